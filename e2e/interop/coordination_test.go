@@ -41,17 +41,17 @@ func TestLeaseAnswersAreEqual(t *testing.T) {
 	}
 	grant := func(id, ttl int64) {
 		do(fmt.Sprintf("grant %d for %d s", id, ttl), func(c pb.LeaseClient) (proto.Message, error) {
-			return c.LeaseGrant(t.Context(), &pb.LeaseGrantRequest{ID: id, TTL: ttl})
+			return c.LeaseGrant(lab.Context(t), &pb.LeaseGrantRequest{ID: id, TTL: ttl})
 		})
 	}
 	revoke := func(id int64) {
 		do(fmt.Sprintf("revoke %d", id), func(c pb.LeaseClient) (proto.Message, error) {
-			return c.LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: id})
+			return c.LeaseRevoke(lab.Context(t), &pb.LeaseRevokeRequest{ID: id})
 		})
 	}
 	keepAlive := func(id int64) {
 		do(fmt.Sprintf("keep %d alive", id), func(c pb.LeaseClient) (proto.Message, error) {
-			stream, err := c.LeaseKeepAlive(t.Context())
+			stream, err := c.LeaseKeepAlive(lab.Context(t))
 			if err != nil {
 				return nil, err
 			}
@@ -63,7 +63,7 @@ func TestLeaseAnswersAreEqual(t *testing.T) {
 	}
 	timeToLive := func(id int64) {
 		do(fmt.Sprintf("time to live of %d", id), func(c pb.LeaseClient) (proto.Message, error) {
-			r, err := c.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
+			r, err := c.LeaseTimeToLive(lab.Context(t), &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
 			if r != nil {
 				r.TTL = (r.TTL + 50) / 100 // time passes between the two
 				slices.SortFunc(r.Keys, bytes.Compare)
@@ -73,7 +73,7 @@ func TestLeaseAnswersAreEqual(t *testing.T) {
 	}
 	list := func() {
 		do("list", func(c pb.LeaseClient) (proto.Message, error) {
-			return c.LeaseLeases(t.Context(), &pb.LeaseLeasesRequest{})
+			return c.LeaseLeases(lab.Context(t), &pb.LeaseLeasesRequest{})
 		})
 	}
 	list()
@@ -93,10 +93,10 @@ func TestLeaseAnswersAreEqual(t *testing.T) {
 	grant(-7, 9000)
 	for _, conn := range connections {
 		for _, key := range []string{"b", "a", "c"} {
-			_, err := pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte(key), Lease: -7})
+			_, err := pb.NewKVClient(conn).Put(lab.Context(t), &pb.PutRequest{Key: []byte(key), Lease: -7})
 			check(t, err)
 		}
-		_, err := pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte("c"), Lease: 7})
+		_, err := pb.NewKVClient(conn).Put(lab.Context(t), &pb.PutRequest{Key: []byte("c"), Lease: 7})
 		check(t, err)
 	}
 	for _, id := range []int64{7, -7, 8} {
@@ -121,7 +121,7 @@ func TestLeasesOfEtcdsClient(t *testing.T) {
 	t.Parallel()
 	m := lab.StartOne(t, lab.Subject(t))
 	c := lab.Client(t, m)
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(lab.Context(t))
 	defer cancel()
 	const ttl = 10 // seconds, for which a busy machine does not stop this process
 	kept, err := c.Grant(ctx, ttl)
@@ -172,7 +172,7 @@ func TestConcurrencyOfEtcdsClient(t *testing.T) {
 			defer session.Close()
 			lock := concurrency.NewMutex(session, "/lock")
 			for range rounds {
-				if err := lock.Lock(t.Context()); err != nil {
+				if err := lock.Lock(lab.Context(t)); err != nil {
 					t.Error(err)
 					return
 				}
@@ -185,11 +185,11 @@ func TestConcurrencyOfEtcdsClient(t *testing.T) {
 				_, err := concurrency.NewSTM(c, func(s concurrency.STM) error {
 					s.Put("/sum", s.Get("/sum")+"x")
 					return nil
-				})
+				}, concurrency.WithAbortContext(lab.Context(t)))
 				mu.Lock()
 				holders--
 				mu.Unlock()
-				if err := errors.Join(err, lock.Unlock(t.Context())); err != nil {
+				if err := errors.Join(err, lock.Unlock(lab.Context(t))); err != nil {
 					t.Error(err)
 					return
 				}
@@ -198,7 +198,7 @@ func TestConcurrencyOfEtcdsClient(t *testing.T) {
 	}
 	group.Wait()
 	c := lab.Client(t, members...)
-	r, err := c.Get(t.Context(), "/sum")
+	r, err := c.Get(lab.Context(t), "/sum")
 	check(t, err)
 	if count != workers*rounds || len(r.Kvs) != 1 || len(r.Kvs[0].Value) != count {
 		t.Fatalf("%d turns, the sum is %v", count, r.Kvs)
@@ -212,32 +212,47 @@ func TestConcurrencyOfEtcdsClient(t *testing.T) {
 		check(t, err)
 		elections[i] = concurrency.NewElection(sessions[i], "/election")
 	}
-	check(t, elections[0].Campaign(t.Context(), "first"))
-	ctx, cancel := context.WithCancel(t.Context())
+	check(t, elections[0].Campaign(lab.Context(t), "first"))
+	ctx, cancel := context.WithCancel(lab.Context(t))
 	defer cancel()
 	second := make(chan error, 1)
+	// A campaign that is canceled before its client has the response to the first transaction leaves its key behind, and the third
+	// would wait for that key forever. Another member may show the key earlier, so wait for the watch that follows the response.
+	waiting := make(chan struct{})
+	candidate := sessions[1].Client()
+	candidate.Watcher = notifyingWatcher{candidate.Watcher, sync.OnceFunc(func() { close(waiting) })}
 	go func() { second <- elections[1].Campaign(ctx, "second") }()
-	// Given up earlier, it would leave a key behind that everybody waits for.
-	eventually(t, "the second one waits in line", func() bool {
-		r, err := c.Get(t.Context(), "/election/", clientv3.WithPrefix(), clientv3.WithCountOnly())
-		check(t, err)
-		return r.Count == 2
-	})
+	select {
+	case <-waiting:
+	case err := <-second:
+		t.Fatalf("the second candidate did not wait: %v", err)
+	}
 	time.Sleep(300 * time.Millisecond) // in which it must not win
 	cancel()
 	if err := <-second; !errors.Is(err, context.Canceled) {
 		t.Fatalf("a second leader: %v", err)
 	}
 	won := make(chan error, 1)
-	go func() { won <- elections[2].Campaign(t.Context(), "third") }()
-	check(t, elections[0].Resign(t.Context()))
+	go func() { won <- elections[2].Campaign(lab.Context(t), "third") }()
+	check(t, elections[0].Resign(lab.Context(t)))
 	check(t, <-won)
-	leader, err := elections[1].Leader(t.Context())
+	leader, err := elections[1].Leader(lab.Context(t))
 	check(t, err)
 	if string(leader.Kvs[0].Value) != "third" {
 		t.Fatalf("%s leads", leader.Kvs[0].Value)
 	}
-	go func() { won <- elections[0].Campaign(t.Context(), "first again") }()
+	go func() { won <- elections[0].Campaign(lab.Context(t), "first again") }()
 	check(t, sessions[2].Close())
 	check(t, <-won)
+}
+
+// notifyingWatcher calls notify before each watch.
+type notifyingWatcher struct {
+	clientv3.Watcher
+	notify func()
+}
+
+func (w notifyingWatcher) Watch(ctx context.Context, key string, opts ...clientv3.OpOption) clientv3.WatchChan {
+	w.notify()
+	return w.Watcher.Watch(ctx, key, opts...)
 }

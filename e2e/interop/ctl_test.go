@@ -82,7 +82,7 @@ type normalizer struct{ ids *strings.Replacer }
 
 func newNormalizer(t *testing.T, m *lab.Member, program string) normalizer {
 	t.Helper()
-	header := must[*pb.StatusResponse](t)(pb.NewMaintenanceClient(m.Conn(t)).Status(t.Context(), &pb.StatusRequest{})).Header
+	header := must[*pb.StatusResponse](t)(pb.NewMaintenanceClient(m.Conn(t)).Status(lab.Context(t), &pb.StatusRequest{})).Header
 	var pairs []string
 	for _, id := range []struct {
 		n    uint64

@@ -72,7 +72,7 @@ type stage struct {
 
 func (s *stage) members(t *testing.T) []*clientMember {
 	t.Helper()
-	list := must[*clientv3.MemberListResponse](t)(s.c.MemberList(t.Context()))
+	list := must[*clientv3.MemberListResponse](t)(s.c.MemberList(lab.Context(t)))
 	var out []*clientMember
 	for _, m := range list.Members {
 		out = append(out, &clientMember{m.ID, m.Name, m.PeerURLs})
@@ -98,7 +98,7 @@ func (s *stage) prepare(t *testing.T, line string) string {
 	}
 	if strings.Contains(line, "{new}") {
 		url := fmt.Sprintf("http://127.0.0.1:%d", s.port)
-		m := must[*clientv3.MemberAddResponse](t)(s.c.MemberAddAsLearner(t.Context(), []string{url}))
+		m := must[*clientv3.MemberAddResponse](t)(s.c.MemberAddAsLearner(lab.Context(t), []string{url}))
 		s.added = fmt.Sprintf("%x", m.Member.ID)
 		line = strings.ReplaceAll(line, "{new}", s.added)
 		for _, one := range s.cluster.Members {
@@ -227,7 +227,7 @@ func TestClusterCommandLine(t *testing.T) {
 	s.cluster.Start(t, lab.Etcd, lab.Etcd, lab.Etcd)
 	speak(t, "3.7.0", s.cluster.Members...) // the status shows it, and a downgrade is judged by it
 	s.c = lab.Client(t, s.cluster.Members...)
-	must[*clientv3.PutResponse](t)(s.c.Put(t.Context(), "k", "is in the way of a check"))
+	must[*clientv3.PutResponse](t)(s.c.Put(lab.Context(t), "k", "is in the way of a check"))
 	s.settle(t)
 	for _, line := range clusterScript() {
 		want, got := s.run(t, "etcdctl", line), s.run(t, "quoinctl", line)
@@ -243,7 +243,7 @@ func TestSnapshotSave(t *testing.T) {
 	m := lab.StartOne(t, lab.Etcd)
 	c := lab.Client(t, m)
 	for i := range 500 {
-		must[*clientv3.PutResponse](t)(c.Put(t.Context(), fmt.Sprintf("key/%d", i), strings.Repeat("value", 100)))
+		must[*clientv3.PutResponse](t)(c.Put(lab.Context(t), fmt.Sprintf("key/%d", i), strings.Repeat("value", 100)))
 	}
 	dir := t.TempDir()
 	var hashes [2]struct{ Hash uint32 }

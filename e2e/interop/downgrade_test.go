@@ -43,7 +43,7 @@ func speak(t *testing.T, want string, members ...*lab.Member) {
 
 func memberStatus(t *testing.T, m *lab.Member) *pb.StatusResponse {
 	t.Helper()
-	s, err := pb.NewMaintenanceClient(m.Conn(t)).Status(t.Context(), &pb.StatusRequest{})
+	s, err := pb.NewMaintenanceClient(m.Conn(t)).Status(lab.Context(t), &pb.StatusRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func equalContent(t *testing.T, members ...*lab.Member) {
 	var want *pb.HashKVResponse
 	headOf(t, members)
 	for _, m := range members {
-		h, err := pb.NewMaintenanceClient(m.Conn(t)).HashKV(t.Context(), &pb.HashKVRequest{})
+		h, err := pb.NewMaintenanceClient(m.Conn(t)).HashKV(lab.Context(t), &pb.HashKVRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -227,7 +227,7 @@ func TestDowngradeOfOne(t *testing.T) {
 	m := lab.StartOne(t, subject)
 	speak(t, "3.7.0", m)
 	newWriter(7).write(t, m, 200)
-	before, err := pb.NewMaintenanceClient(m.Conn(t)).HashKV(t.Context(), &pb.HashKVRequest{})
+	before, err := pb.NewMaintenanceClient(m.Conn(t)).HashKV(lab.Context(t), &pb.HashKVRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,7 +241,7 @@ func TestDowngradeOfOne(t *testing.T) {
 		m.Stop(t)
 	}
 	m.Start(t, lab.Etcd36)
-	after, err := pb.NewMaintenanceClient(m.Conn(t)).HashKV(t.Context(), &pb.HashKVRequest{Revision: before.Header.Revision})
+	after, err := pb.NewMaintenanceClient(m.Conn(t)).HashKV(lab.Context(t), &pb.HashKVRequest{Revision: before.Header.Revision})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -92,7 +92,7 @@ func TestEdgesGetEqualAnswers(t *testing.T) {
 	connections := [2]*grpc.ClientConn{reference.Conn(t), subject.Conn(t)}
 	for _, request := range edgeRequests() {
 		answers := both(connections, func(conn *grpc.ClientConn) (proto.Message, error) {
-			return randomkv.Execute(t.Context(), conn, request)
+			return randomkv.Execute(lab.Context(t), conn, request)
 		})
 		if d := randomkv.Difference(request, answers[0], answers[1]); d != "" {
 			t.Errorf("etcd first, %s second: %s\nrequest %T:\n%s", subject.Kind, d, request, show(request))
@@ -124,15 +124,15 @@ func TestHashesOfCompactedRevisions(t *testing.T) {
 		if rev%5 == 4 {
 			request = txn(deleteOp("b", "e"), putOp("x"))
 		}
-		equal(request, func(c *grpc.ClientConn) (proto.Message, error) { return randomkv.Execute(t.Context(), c, request) })
+		equal(request, func(c *grpc.ClientConn) (proto.Message, error) { return randomkv.Execute(lab.Context(t), c, request) })
 	}
 	for _, compacted := range []int64{3, 5, 6, 10, 11, 14, 15, 20, 21, 25, 28, 30, 31} {
 		compact := &pb.CompactionRequest{Revision: compacted, Physical: true}
-		equal(compact, func(c *grpc.ClientConn) (proto.Message, error) { return randomkv.Execute(t.Context(), c, compact) })
+		equal(compact, func(c *grpc.ClientConn) (proto.Message, error) { return randomkv.Execute(lab.Context(t), c, compact) })
 		for rev := range int64(last + 3) {
 			r := &pb.HashKVRequest{Revision: rev}
 			equal(r, func(c *grpc.ClientConn) (proto.Message, error) {
-				return pb.NewMaintenanceClient(c).HashKV(t.Context(), r)
+				return pb.NewMaintenanceClient(c).HashKV(lab.Context(t), r)
 			})
 			if t.Failed() {
 				t.Fatalf("that was after compacting %d", compacted)

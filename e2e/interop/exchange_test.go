@@ -30,7 +30,7 @@ func (w *writer) write(t *testing.T, m *lab.Member, requests int) {
 	good := 0
 	for range requests {
 		request := w.generator.Next()
-		response, err := randomkv.Execute(t.Context(), conn, request)
+		response, err := randomkv.Execute(lab.Context(t), conn, request)
 		if err != nil {
 			continue
 		}
@@ -47,7 +47,7 @@ func (w *writer) write(t *testing.T, m *lab.Member, requests int) {
 
 func memberList(t *testing.T, m *lab.Member) *pb.MemberListResponse {
 	t.Helper()
-	list, err := pb.NewClusterClient(m.Conn(t)).MemberList(t.Context(), &pb.MemberListRequest{})
+	list, err := pb.NewClusterClient(m.Conn(t)).MemberList(lab.Context(t), &pb.MemberListRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ func watchAll(t *testing.T, members []*lab.Member) (all []*history) {
 	for _, m := range members {
 		h := &history{of: m.Name + " " + string(m.Kind)}
 		all = append(all, h)
-		ch := lab.Client(t, m).Watch(t.Context(), "", clientv3.WithPrefix(), clientv3.WithRev(1))
+		ch := lab.Client(t, m).Watch(lab.Context(t), "", clientv3.WithPrefix(), clientv3.WithRev(1))
 		go func() {
 			for r := range ch {
 				h.take(r)

@@ -99,7 +99,7 @@ var gatewayRequests = []httpRequest{
 }
 
 // ofOneRun are what differs between clusters.
-var ofOneRun = regexp.MustCompile(`"(cluster_id|member_id|raft_term|ID|name|peerURLs|clientURLs)":("[0-9a-z]{2,}"|\["[^"]*"\])`)
+var ofOneRun = regexp.MustCompile(`"(cluster_id|member_id|raft_term|ID|name|peerURLs|clientURLs)":("[0-9a-z]{2,}"|\["[^"]*"\])|"(raft_term)":"[0-9]"`)
 
 // httpAnswer sends a request and describes the answer.
 func httpAnswer(t *testing.T, m *lab.Member, r httpRequest) string {
@@ -151,7 +151,7 @@ func plainJSON(body []byte) string {
 		}
 		out.WriteByte('\n')
 	}
-	return ofOneRun.ReplaceAllString(out.String(), `"$1":"…"`)
+	return ofOneRun.ReplaceAllString(out.String(), `"$1$3":"…"`)
 }
 
 // TestHTTPAlike sends the same requests to etcd and to the subject.

@@ -25,9 +25,9 @@ func TestMakeMirror(t *testing.T) {
 			from, to := lab.StartOne(t, kinds[0]), lab.StartOne(t, kinds[1])
 			source, copied := lab.Client(t, from), lab.Client(t, to)
 			for i := range 300 {
-				must[*clientv3.PutResponse](t)(source.Put(t.Context(), fmt.Sprintf("app/%03d", i), "before"))
+				must[*clientv3.PutResponse](t)(source.Put(lab.Context(t), fmt.Sprintf("app/%03d", i), "before"))
 			}
-			must[*clientv3.PutResponse](t)(source.Put(t.Context(), "other", "not copied"))
+			must[*clientv3.PutResponse](t)(source.Put(lab.Context(t), "other", "not copied"))
 			startMirror(t, "--endpoints="+from.Endpoint, "make-mirror", "--prefix=app/", "--dest-prefix=copy/", to.Endpoint)
 			change := func(round int) {
 				for i := range 50 {
@@ -36,7 +36,7 @@ func TestMakeMirror(t *testing.T) {
 					if i%9 == 8 {
 						ops = []clientv3.Op{clientv3.OpDelete(left), clientv3.OpDelete(right), clientv3.OpDelete(fmt.Sprintf("app/%03d", i))}
 					}
-					must[*clientv3.TxnResponse](t)(source.Txn(t.Context()).Then(ops...).Commit())
+					must[*clientv3.TxnResponse](t)(source.Txn(lab.Context(t)).Then(ops...).Commit())
 				}
 			}
 			change(1)
@@ -81,7 +81,7 @@ func startMirror(t *testing.T, args ...string) {
 func awaitCopy(t *testing.T, source, copied *clientv3.Client) {
 	t.Helper()
 	contents := func(c *clientv3.Client, prefix string) map[string]string {
-		resp, err := c.Get(t.Context(), prefix, clientv3.WithPrefix())
+		resp, err := c.Get(lab.Context(t), prefix, clientv3.WithPrefix())
 		if err != nil {
 			return nil
 		}

@@ -60,7 +60,7 @@ func TestLeasesInMixedClusters(t *testing.T) {
 			t.Parallel()
 			c := lab.StartCluster(t, kinds...)
 			client := lab.Client(t, c.Members...)
-			ctx := t.Context()
+			ctx := lab.Context(t)
 			kept := must[*clientv3.LeaseGrantResponse](t)(client.Grant(ctx, 30)).ID
 			alive := must[<-chan *clientv3.LeaseKeepAliveResponse](t)(client.KeepAlive(ctx, kept))
 			idle := must[*clientv3.LeaseGrantResponse](t)(client.Grant(ctx, 3600)).ID
@@ -211,17 +211,21 @@ func TestRecordsOfLeasesDoNoHarm(t *testing.T) {
 	t.Parallel()
 	c := lab.StartCluster(t, lab.Quoin, lab.Quoin, lab.Quoin)
 	const granted = 200
-	id := must[*clientv3.LeaseGrantResponse](t)(lab.Client(t, c.Members...).Grant(t.Context(), granted)).ID
-	must[*clientv3.PutResponse](t)(lab.Client(t, c.Members...).Put(t.Context(), "held/by", "1", clientv3.WithLease(id)))
+	id := must[*clientv3.LeaseGrantResponse](t)(lab.Client(t, c.Members...).Grant(lab.Context(t), granted)).ID
+	must[*clientv3.PutResponse](t)(lab.Client(t, c.Members...).Put(lab.Context(t), "held/by", "1", clientv3.WithLease(id)))
 	left := func() int64 {
 		t.Helper()
 		r, err := pb.NewLeaseClient(leaderOf(t, c.Members...).Conn(t)).LeaseTimeToLive(deadline(t), &pb.LeaseTimeToLiveRequest{ID: int64(id)})
 		check(t, err)
 		return r.TTL
 	}
-	for left() > granted-65 { // by then it is recorded
-		time.Sleep(time.Second)
+	awaitCheckpoint := func() {
+		t.Helper()
+		for ctx := lab.Context(t); left() > granted-65; time.Sleep(time.Second) {
+			check(t, ctx.Err())
+		}
 	}
+	awaitCheckpoint()
 	swapped := killLeader(t, c)
 	next := leaderOf(t, others(c.Members, swapped)...)
 	r, err := pb.NewLeaseClient(next.Conn(t)).LeaseTimeToLive(deadline(t), &pb.LeaseTimeToLiveRequest{ID: int64(id)})
@@ -233,9 +237,7 @@ func TestRecordsOfLeasesDoNoHarm(t *testing.T) {
 		t.Fatalf("renewed for %d s", got)
 	}
 	swapped.Start(t, swapped.Kind)
-	for left() > granted-65 {
-		time.Sleep(time.Second)
-	}
+	awaitCheckpoint()
 	swapped.Stop(t)
 	swapped.Start(t, lab.Etcd)
 	leaderOf(t, c.Members...).AwaitLog(t, "stopped recording what is left of leases")

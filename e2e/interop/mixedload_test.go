@@ -56,7 +56,7 @@ func newEveryRequest(t *testing.T, members []*lab.Member, seed uint64, compact b
 // run lets each worker send requests, while something else is done, until that has ended and so many requests were sent.
 func (l *everyRequest) run(requests int, meanwhile func()) {
 	l.t.Helper()
-	ctx, stop := context.WithCancel(l.t.Context())
+	ctx, stop := context.WithCancel(lab.Context(l.t))
 	defer stop()
 	var group sync.WaitGroup
 	for _, w := range l.workers {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"quoin.dev/quoin/e2e/interop/lab"
 )
 
 // forPrograms are the packages of etcd that programs import.
@@ -31,7 +33,7 @@ var leftOut = map[string]*regexp.Regexp{
 // exportedNames lists the names of packages as tools/apinames prints them, each behind the path of its package.
 func exportedNames(t *testing.T, program, dir string, env string, packages ...string) map[string]bool {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program, packages...)
+	cmd := exec.CommandContext(lab.Context(t), program, packages...)
 	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), env), os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -61,7 +63,7 @@ func exportedNames(t *testing.T, program, dir string, env string, packages ...st
 func TestNamesOfEtcdsClient(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "apinames")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./tools/apinames")
+	build := exec.CommandContext(lab.Context(t), "go", "build", "-o", program, "./tools/apinames")
 	build.Dir = "../.."
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

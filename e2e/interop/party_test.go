@@ -154,7 +154,7 @@ type etcdParty struct {
 
 func (p *etcdParty) begin(t *testing.T, verb, name, value string) *deed {
 	d := newDeed("etcd's client:", verb, name, value)
-	go func() { d.end(p.do(t.Context(), verb, name, value)) }()
+	go func() { d.end(p.do(lab.Context(t), verb, name, value)) }()
 	return d
 }
 

@@ -25,7 +25,7 @@ func applyImportRule(t *testing.T, dir string) {
 	if command == nil {
 		t.Fatal("docs/go-client.md has no command for the imports")
 	}
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", string(command))
+	cmd := exec.CommandContext(lab.Context(t), "sh", "-c", string(command))
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", command, err, out)
@@ -63,7 +63,7 @@ func TestProgramsMove(t *testing.T) {
 	}
 	bin := t.TempDir()
 	for name, flags := range map[string][]string{"etcd": nil, "quoin": {"-overlay=" + list}} {
-		cmd := exec.CommandContext(t.Context(), "go", append(append([]string{"build", "-o", filepath.Join(bin, name)}, flags...), "./programs")...)
+		cmd := exec.CommandContext(lab.Context(t), "go", append(append([]string{"build", "-o", filepath.Join(bin, name)}, flags...), "./programs")...)
 		cmd.Env = append(os.Environ(), "GOWORK=off")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("with the client of %s: %v\n%s", name, err, out)
@@ -80,7 +80,7 @@ func TestProgramsMove(t *testing.T) {
 		"kubernetes": "updated\nconflict, it is v2\n1 listed, 1 in all\n",
 	} {
 		for _, client := range []string{"etcd", "quoin"} {
-			out, err := exec.CommandContext(t.Context(), filepath.Join(bin, client), "-endpoint", m.Endpoint, program).CombinedOutput()
+			out, err := exec.CommandContext(lab.Context(t), filepath.Join(bin, client), "-endpoint", m.Endpoint, program).CombinedOutput()
 			if err != nil || string(out) != want {
 				t.Errorf("%s with the client of %s: %v\n got %q\nwant %q", program, client, err, out, want)
 			}

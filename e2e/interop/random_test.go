@@ -68,7 +68,7 @@ func TestRandomRequestsGetEqualAnswers(t *testing.T) {
 	for i := range ops {
 		request := g.Next()
 		answers := both(connections, func(conn *grpc.ClientConn) (proto.Message, error) {
-			return randomkv.Execute(t.Context(), conn, request)
+			return randomkv.Execute(lab.Context(t), conn, request)
 		})
 		if d := randomkv.Difference(request, answers[0], answers[1]); d != "" {
 			t.Errorf("request %d of %d, etcd first, %s second: %s\nrequest %T:\n%s", i, ops, subject.Kind, d, request, show(request))
@@ -109,7 +109,7 @@ func compareCompactionHash(t *testing.T, connections [2]*grpc.ClientConn) {
 	compact := &pb.CompactionRequest{Physical: true}
 	for _, request := range []proto.Message{&pb.PutRequest{Key: []byte("last")}, &pb.PutRequest{Key: []byte("after")}, compact} {
 		answers := both(connections, func(conn *grpc.ClientConn) (proto.Message, error) {
-			return randomkv.Execute(t.Context(), conn, request)
+			return randomkv.Execute(lab.Context(t), conn, request)
 		})
 		if d := randomkv.Difference(request, answers[0], answers[1]); d != "" || answers[0].Err != nil {
 			t.Fatalf("%T: %s %v", request, d, answers[0].Err)
@@ -119,7 +119,7 @@ func compareCompactionHash(t *testing.T, connections [2]*grpc.ClientConn) {
 		}
 	}
 	answers := both(connections, func(conn *grpc.ClientConn) (proto.Message, error) {
-		return pb.NewMaintenanceClient(conn).HashKV(t.Context(), &pb.HashKVRequest{Revision: compact.Revision})
+		return pb.NewMaintenanceClient(conn).HashKV(lab.Context(t), &pb.HashKVRequest{Revision: compact.Revision})
 	})
 	if d := randomkv.Difference(compact, answers[0], answers[1]); d != "" {
 		t.Errorf("HashKV at the compacted revision, etcd first: %s", d)
@@ -146,7 +146,7 @@ func compareStream(t *testing.T, connections [2]*grpc.ClientConn, r *pb.RangeReq
 		return true
 	}
 	answers := both(connections, func(conn *grpc.ClientConn) (proto.Message, error) {
-		return randomkv.ExecuteStream(t.Context(), conn, r)
+		return randomkv.ExecuteStream(lab.Context(t), conn, r)
 	})
 	if d := randomkv.Difference(r, answers[0], answers[1]); d != "" {
 		t.Errorf("RangeStream, etcd first: %s\nrequest:\n%s", d, show(r))

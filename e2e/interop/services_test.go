@@ -49,7 +49,7 @@ func (p *pair) grant(ids ...int64) {
 	p.t.Helper()
 	p.each(func(conn *grpc.ClientConn) error {
 		for _, id := range ids {
-			if _, err := pb.NewLeaseClient(conn).LeaseGrant(p.t.Context(), &pb.LeaseGrantRequest{ID: id, TTL: 600}); err != nil {
+			if _, err := pb.NewLeaseClient(conn).LeaseGrant(lab.Context(p.t), &pb.LeaseGrantRequest{ID: id, TTL: 600}); err != nil {
 				return err
 			}
 		}
@@ -69,11 +69,11 @@ func TestLockServiceAnswersAreEqual(t *testing.T) {
 	}
 	unlock := func(key string) func(*grpc.ClientConn) (proto.Message, error) {
 		return func(conn *grpc.ClientConn) (proto.Message, error) {
-			return v3lockpb.NewLockClient(conn).Unlock(t.Context(), &v3lockpb.UnlockRequest{Key: []byte(key)})
+			return v3lockpb.NewLockClient(conn).Unlock(lab.Context(t), &v3lockpb.UnlockRequest{Key: []byte(key)})
 		}
 	}
-	p.same("lock", lock(t.Context(), 0xa1))
-	p.same("lock again", lock(t.Context(), 0xa1))
+	p.same("lock", lock(lab.Context(t), 0xa1))
+	p.same("lock again", lock(lab.Context(t), 0xa1))
 	short, cancel := context.WithTimeout(t.Context(), 5*time.Second) // long enough for both to have put the key that waits
 	defer cancel()
 	for i, answer := range both(p.conns, lock(short, 0xa2)) {
@@ -83,11 +83,11 @@ func TestLockServiceAnswersAreEqual(t *testing.T) {
 		}
 	}
 	p.each(func(conn *grpc.ClientConn) error { return waitForKeys(t, conn, "/l/a2", 0) })
-	p.same("lock with a lease that is not there", lock(t.Context(), 0xa3))
+	p.same("lock with a lease that is not there", lock(lab.Context(t), 0xa3))
 	waiting := make(chan struct{})
 	go func() {
 		defer close(waiting)
-		p.same("lock once it is free", lock(t.Context(), 0xa2))
+		p.same("lock once it is free", lock(lab.Context(t), 0xa2))
 	}()
 	p.each(func(conn *grpc.ClientConn) error { return waitForKeys(t, conn, "/l/a2", 1) })
 	p.same("unlock", unlock("/l/a1"))
@@ -119,20 +119,20 @@ func TestElectionServiceAnswersAreEqual(t *testing.T) {
 	}
 	campaign := func(lease int64, value string) func(*grpc.ClientConn) (proto.Message, error) {
 		return election(func(c v3electionpb.ElectionClient) (proto.Message, error) {
-			return c.Campaign(t.Context(), &v3electionpb.CampaignRequest{Name: []byte("e"), Lease: lease, Value: []byte(value)})
+			return c.Campaign(lab.Context(t), &v3electionpb.CampaignRequest{Name: []byte("e"), Lease: lease, Value: []byte(value)})
 		})
 	}
 	leader := election(func(c v3electionpb.ElectionClient) (proto.Message, error) {
-		return c.Leader(t.Context(), &v3electionpb.LeaderRequest{Name: []byte("e")})
+		return c.Leader(lab.Context(t), &v3electionpb.LeaderRequest{Name: []byte("e")})
 	})
 	proclaim := func(k *v3electionpb.LeaderKey, value string) func(*grpc.ClientConn) (proto.Message, error) {
 		return election(func(c v3electionpb.ElectionClient) (proto.Message, error) {
-			return c.Proclaim(t.Context(), &v3electionpb.ProclaimRequest{Leader: k, Value: []byte(value)})
+			return c.Proclaim(lab.Context(t), &v3electionpb.ProclaimRequest{Leader: k, Value: []byte(value)})
 		})
 	}
 	resign := func(k *v3electionpb.LeaderKey) func(*grpc.ClientConn) (proto.Message, error) {
 		return election(func(c v3electionpb.ElectionClient) (proto.Message, error) {
-			return c.Resign(t.Context(), &v3electionpb.ResignRequest{Leader: k})
+			return c.Resign(lab.Context(t), &v3electionpb.ResignRequest{Leader: k})
 		})
 	}
 	first := &v3electionpb.LeaderKey{Name: []byte("e"), Key: []byte("e/e1"), Rev: 2, Lease: 0xe1}

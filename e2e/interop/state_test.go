@@ -31,7 +31,7 @@ func everything(revision int64) *pb.RangeRequest {
 func readState(t *testing.T, m *lab.Member, compacted int64) *state {
 	t.Helper()
 	conn := m.Conn(t)
-	now, err := pb.NewKVClient(conn).Range(t.Context(), everything(0))
+	now, err := pb.NewKVClient(conn).Range(lab.Context(t), everything(0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,13 +41,13 @@ func readState(t *testing.T, m *lab.Member, compacted int64) *state {
 	for i := range int64(parts + 1) {
 		rev := s.revision - behind*i/parts
 		if rev > compacted {
-			hash, err := pb.NewMaintenanceClient(conn).HashKV(t.Context(), &pb.HashKVRequest{Revision: rev})
+			hash, err := pb.NewMaintenanceClient(conn).HashKV(lab.Context(t), &pb.HashKVRequest{Revision: rev})
 			if err != nil {
 				t.Fatalf("HashKV at %d: %v", rev, err)
 			}
 			s.hashes[rev] = hash.Hash
 		}
-		kvs, err := pb.NewKVClient(conn).Range(t.Context(), everything(rev))
+		kvs, err := pb.NewKVClient(conn).Range(lab.Context(t), everything(rev))
 		if err != nil {
 			t.Fatalf("range at %d: %v", rev, err)
 		}
@@ -62,7 +62,7 @@ func expectState(t *testing.T, m *lab.Member, want *state) {
 	t.Helper()
 	conn := m.Conn(t)
 	for rev, kvs := range want.kvs {
-		got, err := pb.NewKVClient(conn).Range(t.Context(), everything(rev))
+		got, err := pb.NewKVClient(conn).Range(lab.Context(t), everything(rev))
 		if err != nil {
 			t.Fatalf("%s: range at revision %d: %v", m.Kind, rev, err)
 		}
@@ -73,7 +73,7 @@ func expectState(t *testing.T, m *lab.Member, want *state) {
 		if !proto.Equal(got, kvs) {
 			t.Errorf("%s: keys at revision %d differ: %d and %d of them", m.Kind, rev, len(got.Kvs), len(kvs.Kvs))
 		}
-		hash, err := pb.NewMaintenanceClient(conn).HashKV(t.Context(), &pb.HashKVRequest{Revision: rev})
+		hash, err := pb.NewMaintenanceClient(conn).HashKV(lab.Context(t), &pb.HashKVRequest{Revision: rev})
 		if err != nil {
 			t.Fatalf("%s: HashKV at %d: %v", m.Kind, rev, err)
 		}
@@ -89,7 +89,7 @@ func expectState(t *testing.T, m *lab.Member, want *state) {
 // of nothing until it is started again. Quoin answers with the hash of the head.
 func compareHashes(t *testing.T, a, b *lab.Member, compacted int64) {
 	t.Helper()
-	probe, err := pb.NewKVClient(a.Conn(t)).Range(t.Context(), everything(0))
+	probe, err := pb.NewKVClient(a.Conn(t)).Range(lab.Context(t), everything(0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,8 +101,8 @@ func compareHashes(t *testing.T, a, b *lab.Member, compacted int64) {
 		if rev <= compacted {
 			continue
 		}
-		x, errX := ca.HashKV(t.Context(), &pb.HashKVRequest{Revision: rev})
-		y, errY := cb.HashKV(t.Context(), &pb.HashKVRequest{Revision: rev})
+		x, errX := ca.HashKV(lab.Context(t), &pb.HashKVRequest{Revision: rev})
+		y, errY := cb.HashKV(lab.Context(t), &pb.HashKVRequest{Revision: rev})
 		if errX != nil || errY != nil {
 			if errX == nil || errY == nil || errX.Error() != errY.Error() {
 				t.Fatalf("HashKV at %d: %v, %v", rev, errX, errY)

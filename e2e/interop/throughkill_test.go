@@ -72,7 +72,7 @@ func TestEtcdsClientThroughKills(t *testing.T) {
 	t.Parallel()
 	subject := lab.Subject(t)
 	c := lab.StartCluster(t, subject, subject, subject)
-	ctx, stop := context.WithCancel(t.Context())
+	ctx, stop := context.WithCancel(lab.Context(t))
 	defer stop()
 	w := &work{t: t, members: c.Members, ctx: ctx}
 	seen := watchers(t, c.Members)
@@ -83,8 +83,8 @@ func TestEtcdsClientThroughKills(t *testing.T) {
 	})
 	transfers := bank(w)
 	turns, numbers := counts(w)
-	kept := must[*clientv3.LeaseGrantResponse](t)(lab.Client(t, c.Members...).Grant(t.Context(), 30))
-	alive := must[<-chan *clientv3.LeaseKeepAliveResponse](t)(lab.Client(t, c.Members...).KeepAlive(t.Context(), kept.ID))
+	kept := must[*clientv3.LeaseGrantResponse](t)(lab.Client(t, c.Members...).Grant(lab.Context(t), 30))
+	alive := must[<-chan *clientv3.LeaseKeepAliveResponse](t)(lab.Client(t, c.Members...).KeepAlive(lab.Context(t), kept.ID))
 	for range 2 {
 		reach(t, 30, puts, transfers, turns)
 		m := killLeader(t, c)
@@ -132,7 +132,7 @@ func watchers(t *testing.T, members []*lab.Member) (all []*sight) {
 		}
 		s := &sight{}
 		all = append(all, s)
-		ch := lab.Client(t, at...).Watch(t.Context(), "load/", clientv3.WithPrefix())
+		ch := lab.Client(t, at...).Watch(lab.Context(t), "load/", clientv3.WithPrefix())
 		go func() {
 			for r := range ch {
 				s.take(r)
@@ -193,7 +193,7 @@ var isolations = []concurrency.Isolation{
 func bank(w *work) *atomic.Int64 {
 	account := func(i int) string { return fmt.Sprint("account/", i) }
 	for i := range accounts {
-		must[*clientv3.PutResponse](w.t)(lab.Client(w.t, w.members...).Put(w.t.Context(), account(i), "100"))
+		must[*clientv3.PutResponse](w.t)(lab.Client(w.t, w.members...).Put(lab.Context(w.t), account(i), "100"))
 	}
 	return w.begin(3, func(ctx context.Context, c *clientv3.Client, worker int) bool {
 		from := rand.IntN(accounts)

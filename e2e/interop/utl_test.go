@@ -195,25 +195,25 @@ func TestBumpedRevision(t *testing.T) {
 				c.Start(t, kind)
 				client := lab.Client(t, c.Members[0])
 				lost := s.revision + 500 // a revision that somebody has seen, and that the snapshot does not hold
-				w := <-client.Watch(t.Context(), "", clientv3.WithPrefix(), clientv3.WithRev(lost))
+				w := <-client.Watch(lab.Context(t), "", clientv3.WithPrefix(), clientv3.WithRev(lost))
 				if w.CompactRevision != s.revision+1_000_000 || w.Err() == nil {
 					t.Errorf("the watch from revision %d gets %+v", lost, w)
 				}
-				if _, err := client.Get(t.Context(), "k", clientv3.WithRev(s.revision)); err == nil || !strings.Contains(err.Error(), "compacted") {
+				if _, err := client.Get(lab.Context(t), "k", clientv3.WithRev(s.revision)); err == nil || !strings.Contains(err.Error(), "compacted") {
 					t.Errorf("a read at revision %d: %v", s.revision, err)
 				}
-				now, err := client.Put(t.Context(), "k", "v")
+				now, err := client.Put(lab.Context(t), "k", "v")
 				if check(t, err); now.Header.Revision != s.revision+1_000_001 {
 					t.Errorf("the next revision is %d, after %d", now.Header.Revision, s.revision+1_000_000)
 				}
-				all, err := client.Get(t.Context(), "", clientv3.WithPrefix())
+				all, err := client.Get(lab.Context(t), "", clientv3.WithPrefix())
 				if check(t, err); len(all.Kvs) < len(s.kvs[s.revision].Kvs) {
 					t.Errorf("%d keys are left of %d", len(all.Kvs), len(s.kvs[s.revision].Kvs))
 				}
 				agree(t, hashes, c.Members[0], s.revision+1_000_000, now.Header.Revision)
-				_, err = client.Put(t.Context(), "k", "w")
+				_, err = client.Put(lab.Context(t), "k", "w")
 				check(t, err)
-				_, err = client.Compact(t.Context(), now.Header.Revision, clientv3.WithCompactPhysical())
+				_, err = client.Compact(lab.Context(t), now.Header.Revision, clientv3.WithCompactPhysical())
 				check(t, err)
 				agree(t, hashes, c.Members[0], now.Header.Revision+1)
 				c.Members[0].Stop(t)
@@ -228,7 +228,7 @@ func TestBumpedRevision(t *testing.T) {
 func agree(t *testing.T, hashes map[int64]uint32, m *lab.Member, revisions ...int64) {
 	t.Helper()
 	for _, rev := range revisions {
-		got, err := pb.NewMaintenanceClient(m.Conn(t)).HashKV(t.Context(), &pb.HashKVRequest{Revision: rev})
+		got, err := pb.NewMaintenanceClient(m.Conn(t)).HashKV(lab.Context(t), &pb.HashKVRequest{Revision: rev})
 		check(t, err)
 		if want, ok := hashes[rev]; ok && want != got.Hash {
 			t.Errorf("%s: HashKV at revision %d is %d, others say %d", m.Kind, rev, got.Hash, want)

@@ -41,7 +41,7 @@ type reply struct {
 func newWatching(t *testing.T, conns [2]*grpc.ClientConn) *watching {
 	w := &watching{t: t, conns: conns}
 	for i, conn := range conns {
-		stream, err := pb.NewWatchClient(conn).Watch(t.Context())
+		stream, err := pb.NewWatchClient(conn).Watch(lab.Context(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,7 +82,7 @@ func (w *watching) create(r *pb.WatchCreateRequest) {
 func (w *watching) do(requests ...proto.Message) {
 	w.t.Helper()
 	for _, r := range requests {
-		answers := both(w.conns, func(conn *grpc.ClientConn) (proto.Message, error) { return randomkv.Execute(w.t.Context(), conn, r) })
+		answers := both(w.conns, func(conn *grpc.ClientConn) (proto.Message, error) { return randomkv.Execute(lab.Context(w.t), conn, r) })
 		if d := randomkv.Difference(r, answers[0], answers[1]); d != "" || answers[0].Err != nil {
 			w.t.Fatalf("%s: %s %v", show(r), d, answers[0].Err)
 		}
@@ -212,7 +212,7 @@ func TestFragmentsAreEqual(t *testing.T) {
 	}
 	for _, conn := range conns {
 		for range 2 {
-			if _, err := pb.NewKVClient(conn).Txn(t.Context(), txn(large("k1"), large("k2"), large("k3"))); err != nil {
+			if _, err := pb.NewKVClient(conn).Txn(lab.Context(t), txn(large("k1"), large("k2"), large("k3"))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -231,7 +231,7 @@ func TestFragmentsAreEqual(t *testing.T) {
 // shapeOf watches the second transaction from the past, with the values before it, and tells how the replies were cut.
 func shapeOf(t *testing.T, conn *grpc.ClientConn, fragment bool) string {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(lab.Context(t))
 	defer cancel()
 	stream, err := pb.NewWatchClient(conn).Watch(ctx, grpc.MaxCallRecvMsgSize(64<<20))
 	if err != nil {

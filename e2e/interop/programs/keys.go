@@ -28,7 +28,7 @@ func watch(ctx context.Context, cli *clientv3.Client) error {
 		return err
 	}
 	from := first.Header.Revision
-	for {
+	for ctx.Err() == nil {
 		ctx, cancel := context.WithCancel(ctx)
 		for r := range cli.Watch(clientv3.WithRequireLeader(ctx), "w/", clientv3.WithPrefix(), clientv3.WithRev(from), clientv3.WithPrevKV()) {
 			if err := r.Err(); errors.Is(err, rpctypes.ErrCompacted) {
@@ -59,6 +59,7 @@ func watch(ctx context.Context, cli *clientv3.Client) error {
 		}
 		cancel()
 	}
+	return ctx.Err()
 }
 
 // swap writes only what nobody else has written.
