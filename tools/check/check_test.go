@@ -36,3 +36,23 @@ func TestReportOfGinkgo(t *testing.T) {
 		t.Errorf("what failed is not shown:\n%s", out.String())
 	}
 }
+
+func TestTimeoutNamesTheTestThatHangs(t *testing.T) {
+	const report = `{"Action":"pass","Package":"p","Test":"TestDone"}
+{"Action":"output","Package":"p","Test":"TestQueued","Output":"=== PAUSE TestQueued\n"}
+{"Action":"output","Package":"p/q","Test":"TestElsewhere","Output":"=== RUN TestElsewhere\n"}
+{"Action":"output","Package":"p","Test":"TestHangs","Output":"panic: test timed out\n\t/src/a_test.go:12 +0x1\n"}
+{"Action":"fail","Package":"p"}
+`
+	var out bytes.Buffer
+	c := &counts{out: &out}
+	if err := c.read(strings.NewReader(report)); err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Join(c.failures, ", "); got != "p TestHangs: did not finish a_test.go:12, p" {
+		t.Errorf("failures: %q", got)
+	}
+	if !strings.Contains(out.String(), "test timed out") {
+		t.Errorf("the goroutine dump is not shown:\n%s", &out)
+	}
+}

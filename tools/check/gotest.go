@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -86,6 +88,9 @@ func (c *counts) take(e event, outputs map[string]*strings.Builder) {
 			c.skip(name, reasonOf(o.String()))
 		}
 	case "fail", "build-fail":
+		if e.Test == "" {
+			c.failUnfinished(e.Package, outputs)
+		}
 		c.fail(name, complaintOf(o.String()))
 		c.printf("%s", o.String())
 		c.printf("FAIL %-60s %6.1fs\n", name, e.Elapsed)
@@ -94,6 +99,26 @@ func (c *counts) take(e event, outputs map[string]*strings.Builder) {
 	}
 	delete(outputs, name)
 }
+
+// failUnfinished reports the tests that were running when their package timed out or crashed. They get no event of their own, and the
+// goroutine dump is in the output of one of them.
+func (c *counts) failUnfinished(pkg string, outputs map[string]*strings.Builder) {
+	for _, name := range slices.Sorted(maps.Keys(outputs)) {
+		if !strings.HasPrefix(name, pkg+" ") {
+			continue
+		}
+		output := outputs[name].String()
+		delete(outputs, name)
+		if strings.Contains(output, "=== PAUSE") && !strings.Contains(output, "=== CONT") {
+			continue // a parallel test that never got its turn
+		}
+		c.fail(name, "did not finish "+strings.Join(testFrame.FindAllString(output, -1), " "))
+		c.printf("%s", output)
+	}
+}
+
+// testFrame finds the places in test files that a goroutine dump names.
+var testFrame = regexp.MustCompile(`\w+_test\.go:\d+`)
 
 // complaintOf is what a failed test said from its first complaint on: a line that names a place, or ginkgo's [FAILED].
 func complaintOf(output string) string {
