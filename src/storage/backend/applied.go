@@ -8,10 +8,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Applied says which raft entry the data covers: the consistent index. It goes to the file in the transaction of
-// the data it covers, never alone and never without it (etcd#13766).
+// Applied is the consistent index: the last raft entry that the data covers. The index and the data it covers are always
+// written in the same transaction (etcd#13766).
 type Applied struct {
-	// Index and Term of the last applied entry. Index 0 leaves both as they are: for writers outside of raft.
+	// Index and Term identify the last applied entry. Index 0 leaves both unchanged, for writers outside of raft.
 	Index, Term uint64
 	// ConfState after that entry; nil leaves the stored one as it is.
 	ConfState *raftpb.ConfState

@@ -1,4 +1,4 @@
-// Package backend keeps the store file: a bbolt database with a table of applied, not yet written changes in front.
+// Package backend manages the store file: a bbolt database behind an in-memory table of applied but unflushed changes.
 package backend
 
 import (
@@ -20,52 +20,51 @@ const (
 	DefaultMmapBytes     = 256 << 30
 )
 
-// rowOverheadBytes is what a row in the table weighs besides its key and value.
+// rowOverheadBytes is the memory that a row in the table takes in addition to its key and value.
 const rowOverheadBytes = 64
 
 // Options configure a Backend. Only Path is required.
 type Options struct {
 	// Path of the bbolt file; it is created when missing unless ReadOnly is set.
 	Path string
-	// BatchInterval is the longest time a committed batch stays out of the file. 0 = 100 ms.
+	// BatchInterval is the longest time a committed batch stays unflushed. 0 = 100 ms.
 	BatchInterval time.Duration
 	// BatchLimit is the number of changes that starts a flush before the interval is over. 0 = 10 000.
 	BatchLimit int
 	// PendingBytes bounds the memory of the table: Commit waits while more is pending. 0 = 64 MiB.
 	PendingBytes int64
-	// MmapBytes is the address space reserved for the file; growing beyond it needs a moment without readers, and writes
-	// wait for it, so it is generous. 0 = 256 GiB; where that much is not available less is taken.
+	// MmapBytes is the address space reserved for the file. It should be generous: growing beyond it blocks writes until no
+	// reader is open. 0 = 256 GiB. Open reserves less if that much is not available.
 	MmapBytes uint64
-	// SnapshotSlackBytes is how much the file may grow on account of a Snapshot that is read slowly, before what is left of
-	// it is set aside. 0 = an eighth of the file, at least 64 MiB.
+	// SnapshotSlackBytes is how much the file may grow because of a slowly read Snapshot. Beyond that, the unread part is
+	// spilled to a temporary file. 0 = an eighth of the file, at least 64 MiB.
 	SnapshotSlackBytes int64
 	// FreelistArray selects bbolt's array freelist instead of the hash map.
 	FreelistArray bool
-	// NoSync leaves it to the system when what was written reaches the disk: the file survives the end of the process, and not
-	// that of the machine.
+	// NoSync disables fsync. The file then survives a process crash, but not a machine crash.
 	NoSync bool
-	// Mlock keeps the file in memory, where the limit of locked memory allows it; not on Windows. Open and a flush that makes the
-	// file grow fail where it does not.
+	// Mlock locks the file in memory; it is not supported on Windows. Open, and any flush that grows the file, fails if it
+	// would exceed the limit on locked memory.
 	Mlock bool
 	// ReadOnly is for tools: nothing is written, a shared lock is taken.
-	ReadOnly bool
-	fresh    bool // the file is a copy in the making: it is synced at its end, not in every transaction
-	// closeFirst: a file can take the place of another only when that is closed. Always so on Windows.
-	closeFirst bool
+	ReadOnly     bool
+	isDefragCopy bool // the file is an unfinished copy: it is synced once at the end, not in every transaction
+	// closeBeforeRename means that a file must be closed before a rename can replace it. It is always true on Windows.
+	closeBeforeRename bool
 	// LockWait is how long to wait for another process that has the file open. 0 = 1 s.
 	LockWait time.Duration
-	// OpenFile is the seam for fault injection. nil = vfs.OpenFile.
+	// OpenFile is a hook for fault injection. nil = vfs.OpenFile.
 	OpenFile func(name string, flag int, perm os.FileMode) (*os.File, error)
-	// Rename and SyncDir are more of it. nil = those of the system.
+	// Rename and SyncDir are also hooks for fault injection. nil = use the operating system.
 	Rename  func(from, to string) error
 	SyncDir func(name string) error
-	// FreeBytes is how much may be written to the disk of a directory. nil = what the system says.
+	// FreeBytes returns the free space on the disk that holds dir. nil = ask the operating system.
 	FreeBytes func(dir string) (int64, error)
-	// OnFatal is called once, from the flusher's goroutine, when a flush failed: the table can't be made durable any
-	// more and the process has to end. nil = the error is only kept and returned by Flush.
+	// OnFatal is called once, on the flusher goroutine, when a flush fails. The table can no longer be made durable, so the
+	// process must exit. nil = the error is only recorded and returned by Flush.
 	OnFatal func(error)
 	Logger  *zap.Logger
-	// Meter counts; nil = one that nobody reads.
+	// Meter receives the metrics. nil = discard them.
 	Meter *Meter
 }
 
@@ -73,38 +72,38 @@ type Options struct {
 // goroutine; all others may be called from any.
 type Backend struct {
 	o  Options
-	db *database // changed under mu, by the flusher; the flusher reads it without
+	db *database // only the flusher changes it, under mu; the flusher reads it without mu
 
 	size, sizeInUse atomic.Int64
-	ahead           atomic.Int64 // of SizeAhead; written under mu
+	sizeAhead       atomic.Int64 // the value of SizeAhead; written under mu
 
 	// mu guards everything below. It is held for table operations only, never across I/O. It is the innermost lock
 	// of the storage packages.
 	mu       sync.RWMutex
-	progress sync.Cond // on mu; told when a flush ended, and on fatal errors
+	progress sync.Cond // uses mu; broadcast after each flush and on fatal errors
 
-	active    *generation // takes writes
-	flushing  *genView    // being written; nil between flushes
-	flushingB int64       // bytes of flushing
-	committed mark        // the part of active that whole batches cover
-	openOps   int         // changes since the last Commit
-	lastKey   Revision    // newest row of the Key bucket
+	active        *generation // takes writes
+	flushing      *genView    // being written; nil between flushes
+	flushingBytes int64       // bytes of flushing
+	committed     mark        // the part of active that whole batches cover
+	openOps       int         // changes since the last Commit
+	lastKey       Revision    // newest row of the Key bucket
 
-	applied  Applied // of the last Commit; ConfState only if it is not in the file yet
-	flushedA Applied // what the file says
+	applied        Applied // of the last Commit; ConfState only if it is not in the file yet
+	flushedApplied Applied // as stored in the file
 
-	commits, flushedCommits uint64 // batches closed, batches in the file
-	laters                  []later
-	laterSeq, flushedLater  uint64
+	commits, flushedCommits         uint64 // number of batches committed, and flushed
+	deferredOps                     []deferredOp
+	deferredSeq, flushedDeferredSeq uint64
 
-	snapshots map[*Snapshot]struct{} // that hold pages of the file
+	snapshots map[*Snapshot]struct{} // open snapshots that pin pages of the file
 
-	defragmented chan struct{} // closed at the end of the defragmentation that is under way; nil if none is
+	defragmented chan struct{} // closed when the running defragmentation ends; nil if none is running
 	mirrored     *defragCopy   // gets every flush as well; nil between defragmentations
-	swapping     *defragCopy   // wants to take the place of the file
+	swapping     *defragCopy   // waiting to replace the file
 
 	cur    *readTx       // shared read transaction; nil while the map grows
-	reopen chan struct{} // closed when cur is there again
+	reopen chan struct{} // closed when cur is set again
 	mapped int64         // lower bound of the mapped size
 
 	err               error
@@ -117,8 +116,9 @@ type Backend struct {
 	beforeWrite func() // test hook: called by the flusher before it writes a transaction
 }
 
-// later is work for the flusher that no reader sees: it may go to the file once batch number after is there.
-type later struct {
+// deferredOp is a write that bypasses the table, so readers do not see it before it is flushed. It may be flushed with or after
+// the batch whose number is in the field after.
+type deferredOp struct {
 	after   uint64
 	seq     uint64
 	bucket  Bucket
@@ -138,7 +138,7 @@ func Open(o Options) (*Backend, error) {
 	if o.PendingBytes <= 0 {
 		o.PendingBytes = DefaultPendingBytes
 	}
-	o = o.withFile()
+	o = o.withFileDefaults()
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
@@ -174,15 +174,15 @@ func (b *Backend) load() error {
 		return fmt.Errorf("backend %s: %w", b.o.Path, err)
 	}
 	b.cur = tx
-	b.setSize(b.db.sizeOf(tx)) // nobody else is here yet
+	b.setSize(b.db.sizeOf(tx)) // no lock needed: b is not shared yet
 	v := b.View()
 	defer v.Close()
-	if b.flushedA, err = v.Applied(); err != nil {
+	if b.flushedApplied, err = v.Applied(); err != nil {
 		v.Close()
 		b.cur.release()
 		return corruptError(b.o.Path, err)
 	}
-	b.applied = b.flushedA
+	b.applied = b.flushedApplied
 	if bucket := tx.buckets[Key]; bucket != nil {
 		if k, _ := bucket.Cursor().Last(); k != nil {
 			if b.lastKey, _, err = ParseRevisionKey(k); err != nil {
@@ -197,7 +197,7 @@ func (b *Backend) load() error {
 	return nil
 }
 
-// Err is the error that made the backend refuse work, nil while all is well.
+// Err returns the fatal error that stopped the backend, or nil.
 func (b *Backend) Err() error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -210,29 +210,30 @@ func (b *Backend) Size() int64 { return b.size.Load() }
 // SizeInUse is Size without free pages.
 func (b *Backend) SizeInUse() int64 { return b.sizeInUse.Load() }
 
-// SizeAhead estimates Size at the time when all that is pending is in the file: it takes free pages first, then the file
-// grows. It is what a quota looks at, since the file is late.
-func (b *Backend) SizeAhead() int64 { return b.ahead.Load() }
+// SizeAhead estimates what Size will be once all pending changes are flushed. They use free pages first, then grow the file.
+// Quota checks use it because the file lags behind.
+func (b *Backend) SizeAhead() int64 { return b.sizeAhead.Load() }
 
-// lookAhead brings SizeAhead up to date. The caller holds mu.
-func (b *Backend) lookAhead() {
-	b.ahead.Store(max(b.size.Load(), b.sizeInUse.Load()+b.active.bytes+b.flushingB))
+// updateSizeAhead brings SizeAhead up to date. The caller holds mu.
+func (b *Backend) updateSizeAhead() {
+	b.sizeAhead.Store(max(b.size.Load(), b.sizeInUse.Load()+b.active.bytes+b.flushingBytes))
 }
 
-// closeWait bounds how long Close waits for readers that forgot to close their View, abandonWait how long Abandon does.
+// closeWait and abandonWait limit how long Close and Abandon wait for a View that is still open.
 const (
 	closeWait   = 10 * time.Second
 	abandonWait = 100 * time.Millisecond
 )
 
-// Close writes every committed batch and closes the file; changes that were not committed are dropped. Views have to be
-// closed before; it waits for forgotten ones only so long.
+// Close flushes every committed batch, drops uncommitted changes and closes the file. The caller must close all views first;
+// Close waits at most closeWait for them.
 func (b *Backend) Close() error { return b.close(false) }
 
-// Abandon closes the file without writing what is pending: it leaves what a crash would leave. It is for a file that is
-// about to be replaced, and for tests. It does not wait for a Snapshot that is on its way through a slow network: that
-// keeps the old file, under whatever name, until its own Close. Where a file can only be replaced when it is closed, it sets aside
-// what it needs, and is waited for.
+// Abandon closes the file without flushing, as a crash would. It is for a file that is about to be replaced, and for tests.
+//
+// It does not wait for a Snapshot that is being sent over a slow network. That Snapshot keeps the old file open until its own
+// Close, even if the file is renamed or removed. On systems that cannot replace an open file, the Snapshot spills its unread
+// part to a temporary file, and Abandon waits for that.
 func (b *Backend) Abandon() error { return b.close(true) }
 
 func (b *Backend) close(abandon bool) error {
@@ -248,14 +249,14 @@ func (b *Backend) close(abandon bool) error {
 	<-b.done
 
 	wait := closeWait
-	if abandon && !b.o.closeFirst {
+	if abandon && !b.o.closeBeforeRename {
 		wait = abandonWait
 	}
 	b.awaitDefragmentation(wait)
 	b.mu.Lock()
 	err := b.err
-	if b.o.closeFirst {
-		b.settleSnapshots(math.MaxInt64)
+	if b.o.closeBeforeRename {
+		b.spillSnapshots(math.MaxInt64)
 	}
 	if b.cur != nil {
 		b.cur.release()

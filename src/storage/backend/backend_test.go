@@ -270,7 +270,7 @@ func TestStalledDisk(t *testing.T) {
 	}
 	v.Close()
 	b.mu.RLock()
-	pending := b.active.bytes + b.flushingB
+	pending := b.active.bytes + b.flushingBytes
 	b.mu.RUnlock()
 	if pending > 1<<20+128<<10 {
 		t.Fatalf("%d bytes pending, bound is 1 MiB and one batch", pending)

@@ -3,7 +3,7 @@ package backend
 // Bucket names one of the fixed top-level buckets of the store file.
 type Bucket uint8
 
-// The buckets, in no particular order; Name gives what stands in the file.
+// The buckets, in no particular order. Name returns their names in the file.
 const (
 	// Key holds one row per revision of a key and is append-only: every row sorts after all earlier ones.
 	Key Bucket = iota

@@ -12,19 +12,19 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// create makes an empty database if there is no file. It is made under another name, and gets its own when all of it is on the disk:
-// bbolt writes it in place, and of that a power cut leaves a part that can not be opened. (etcd#16596)
+// create creates an empty database if the file does not exist. It uses a temporary name until the whole file is durable. bbolt
+// initializes a file in place, so a power loss could otherwise leave a partial file that cannot be opened (etcd#16596).
 func create(o Options) error {
 	if _, err := os.Stat(o.Path); !errors.Is(err, fs.ErrNotExist) {
-		return nil // what is wrong with it, opening tells
+		return nil // opening the file reports any other error
 	}
 	scratch := scratchPath(o.Path)
 	db, err := bbolt.Open(scratch, fileMode, &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, OpenFile: o.OpenFile})
 	if err == nil {
-		err = db.Close() // bbolt has synced what it began with
+		err = db.Close() // bbolt has synced the initial pages
 	}
 	if err == nil {
-		err = enter(o, scratch)
+		err = installFile(o, scratch)
 	}
 	if err != nil {
 		_ = vfs.OS().Remove(scratch)
@@ -33,8 +33,8 @@ func create(o Options) error {
 	return nil
 }
 
-// enter gives the new file its name, unless another process was faster, and makes that durable.
-func enter(o Options, scratch string) error {
+// installFile durably gives the new file its final name, unless another process created that file first.
+func installFile(o Options, scratch string) error {
 	err := os.Link(scratch, o.Path)
 	switch {
 	case err == nil || errors.Is(err, fs.ErrExist):

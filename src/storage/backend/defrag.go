@@ -13,39 +13,39 @@ import (
 )
 
 /*
-Defragmentation of a file that is in use
+Online defragmentation
 
-bbolt does not give space back, so the file is written anew, without its free pages, beside the old one. A file of a hundred
-gigabytes takes minutes, in which the store goes on; the new one has to end with exactly what the old one has then, in bounded
-memory.
+bbolt never shrinks its file, so defragmentation writes a new file, without free pages, next to the old one. A hundred
+gigabytes take minutes, and the store keeps serving meanwhile. The new file must end up with exactly the contents of the old
+one, and memory use must stay bounded.
 
- 1. The Key bucket, which is nearly all of the file, is copied in chunks. Rows are only ever added at its end and removed, so the
-    pages of the new file are built directly (fileBuilder), full and each of them once: bbolt would write the last page anew with
-    every chunk, and for large values that leaves more free pages than rows. Each chunk has a view of its own: no page of the old
-    file is held. The flusher only notes which rows it removes meanwhile.
- 2. When the end of the bucket is reached, the flusher has to wait for one last chunk: the rows that have come since, and the
-    small buckets. Then the file is complete and opened by bbolt, and from then on the flusher mirrors every batch: it writes it
-    to the old file, durably, and then to the new one, without a sync. What the last chunk had no room for is copied by
-    transactions. Such a transaction is opened before its view, so that no flush comes in between: what it copies is as new as
-    what was mirrored, or newer by one batch that is yet to be mirrored, and that sets and removes rows, which can be done twice.
-    The rows from step 1 that were removed go in the same way.
- 3. The flusher, between two batches, syncs the new file, renames it over the old file, syncs the directory, and moves readers to
-    it. Before the rename a crash leaves the old file, and a work file that the next start removes; after it, the new one.
-    Both hold the same batch, and the next one is not begun before the name is durable (etcd#14685, etcd#11613).
+ 1. Build. The Key bucket, which is nearly all of the file, is copied in chunks. Its rows are only appended or deleted, so
+    fileBuilder builds the new pages directly: each is full and written once. bbolt would rewrite the last page for every
+    chunk, which with large values leaves more free space than data. Each chunk uses its own view, so no page of the old file
+    stays pinned. Meanwhile the flusher only records which rows it deletes.
+ 2. Mirror. At the end of the bucket, the flusher blocks for one last chunk: the newly appended rows and the small buckets.
+    bbolt then opens the finished file. From then on the flusher writes every batch durably to the old file, and then to the
+    new one without fsync. Rows that did not fit into the last chunk are copied in transactions. Each transaction begins
+    before its view is opened, so no batch is mirrored in between. The copied rows are therefore as new as the last mirrored
+    batch, or newer by one batch that is yet to be mirrored. That is safe because puts and deletes are idempotent. The
+    deletions recorded in step 1 are applied in transactions too.
+ 3. Swap. Between two batches, the flusher syncs the new file, renames it over the old one, syncs the directory, and moves
+    readers to it. A crash before the rename leaves the old file, and a temporary file that the next start removes. A crash
+    after it leaves the new file. Both end with the same batch, and the next flush does not start until the rename is durable
+    (etcd#14685, etcd#11613).
 
-Windows does not let a file take the place of one that is open. There step 3 closes the old file before the rename: views that are
-open are waited for, and new ones wait, as when the map grows.
+Windows cannot rename over an open file, so there step 3 closes the old file first. It waits for open views and blocks new
+ones, as when the mmap grows.
 
-Only the flusher puts the new file into place, so that it can not happen after the backend was closed: a received snapshot that
-replaces the file closes it first (etcd#20271, etcd#20553).
+Only the flusher swaps the files, so a swap cannot happen after the backend is closed. Installing a received snapshot closes
+the backend before it replaces the file (etcd#20271, etcd#20553).
 
-What goes wrong with the new file ends the defragmentation and nothing else, until the rename. A directory that can't be synced
-then is fatal: nobody knows which of the two files a crash would leave, and the next batch can be in one only.
+Until the rename, an error on the new file only aborts the defragmentation. A failure to sync the directory afterwards is
+fatal: a crash could leave either file, and the next batch can go to only one of them.
 */
 
-// Defragment gives the free pages of the file back to the disk, while reads and writes go on. It returns the size of the file
-// before and after. Errors: ErrDefragmenting, ErrClosed, ErrReadOnly, those of ctx, and those of the disk; after all of them the
-// file is as it was.
+// Defragment returns the free pages of the file to the file system while reads and writes continue. It returns the file size before
+// and after. Errors: ErrDefragmenting, ErrClosed, ErrReadOnly, context errors and I/O errors. On error the file is unchanged.
 func (b *Backend) Defragment(ctx context.Context) (before, after FileSize, err error) {
 	began := time.Now()
 	ended, err := b.beginDefragmentation()
@@ -89,8 +89,8 @@ func (b *Backend) beginDefragmentation() (ended chan struct{}, err error) {
 	return b.defragmented, nil
 }
 
-// awaitDefragmentation waits until the one under way has noticed that the backend is closed, and has removed its file.
-func (b *Backend) awaitDefragmentation(patience time.Duration) {
+// awaitDefragmentation waits until a running defragmentation has noticed that the backend is closed and has removed its file.
+func (b *Backend) awaitDefragmentation(timeout time.Duration) {
 	b.mu.RLock()
 	ended := b.defragmented
 	b.mu.RUnlock()
@@ -99,18 +99,18 @@ func (b *Backend) awaitDefragmentation(patience time.Duration) {
 	}
 	select {
 	case <-ended:
-	case <-time.After(patience): // the disk hangs; what is left is removed by the next start
+	case <-time.After(timeout): // the disk is stalled; the next start removes the leftover file
 	}
 }
 
-// rewrite makes a copy of the file and puts it into place, or leaves nothing.
+// rewrite copies the file and replaces it with the copy. On failure it removes the copy.
 func (b *Backend) rewrite(ctx context.Context, log *zap.Logger) error {
 	t, err := b.newDefragCopy()
 	if err != nil {
 		return err
 	}
 	err = t.copyAll(ctx, log)
-	if err == nil && b.o.closeFirst {
+	if err == nil && b.o.closeBeforeRename {
 		err = b.awaitSnapshots(ctx)
 	}
 	if err == nil {
@@ -122,7 +122,7 @@ func (b *Backend) rewrite(ctx context.Context, log *zap.Logger) error {
 	return nil
 }
 
-// requestSwap lets the flusher put the copy into place, and waits for it. The copy is the flusher's until then.
+// requestSwap asks the flusher to replace the file with the copy and waits for the result. The flusher owns the copy until then.
 func (b *Backend) requestSwap(t *defragCopy) error {
 	b.mu.Lock()
 	if b.closed || b.err != nil {
@@ -136,7 +136,7 @@ func (b *Backend) requestSwap(t *defragCopy) error {
 	return <-t.swapped
 }
 
-// refuseSwap tells who waits for a swap that there will be none. No other can be requested after the end of the flusher.
+// refuseSwap fails a pending swap request. No new swap can be requested once the flusher has stopped.
 func (b *Backend) refuseSwap() {
 	if t := b.takeSwap(); t != nil {
 		t.swapped <- ErrClosed
@@ -151,7 +151,7 @@ func (b *Backend) takeSwap() *defragCopy {
 	return t
 }
 
-// swapIfAsked runs on the flusher, between two batches, and reports whether the backend is still sound.
+// swapIfAsked performs a requested swap and reports whether the backend is still healthy. It runs on the flusher, between batches.
 func (b *Backend) swapIfAsked() bool {
 	t := b.takeSwap()
 	if t == nil {
@@ -159,11 +159,11 @@ func (b *Backend) swapIfAsked() bool {
 	}
 	tx, err := t.ready()
 	var old *os.File
-	if err == nil && b.o.closeFirst {
+	if err == nil && b.o.closeBeforeRename {
 		b.pauseReaders()
-		err = b.db.Close() // waits for them
+		err = b.db.Close() // waits for open readers
 	} else if err == nil {
-		old = doomed(b.o.Path)
+		old = openForShrink(b.o.Path)
 	}
 	if err == nil {
 		err = b.o.Rename(t.path, b.o.Path)
@@ -181,7 +181,7 @@ func (b *Backend) swapIfAsked() bool {
 		_ = old.Close()
 		err = fmt.Errorf("backend %s: sync the directory after a defragmentation: %w", b.o.Path, err)
 		tx.release()
-		if b.o.closeFirst {
+		if b.o.closeBeforeRename {
 			_ = t.db.Close() // readers open it again, under its new name
 			_ = b.resumeReaders()
 		}
@@ -194,8 +194,8 @@ func (b *Backend) swapIfAsked() bool {
 	return true
 }
 
-// moveTo lets everything go on with the new file. The old one goes from the disk when its last reader is gone; file, which may be
-// nil, is open for that.
+// moveTo switches the backend to the new file. The space of the old file is freed after its last reader closes. file is a
+// handle of the old file for that purpose, and may be nil.
 func (b *Backend) moveTo(t *defragCopy, tx *readTx, file *os.File) {
 	t.db.NoSync, t.db.NoGrowSync, t.db.NoFreelistSync = b.o.NoSync, b.o.NoSync, true
 	size, inUse := t.db.sizeOf(tx)
@@ -212,17 +212,18 @@ func (b *Backend) moveTo(t *defragCopy, tx *readTx, file *os.File) {
 		return // closed already
 	}
 	old.release()
-	go func() { // errors do not matter: what is closed has no name any more
+	go func() { // errors do not matter: the old file is already unlinked
 		_ = oldDB.Close() // waits for readers
 		if file != nil {
-			b.shrinkAway(file)
+			b.shrinkGradually(file)
 			_ = file.Close()
 		}
 	}()
 }
 
-// sameEnds compares where the buckets of two files end: whatever else goes wrong, the new one must not be behind.
-func sameEnds(old, fresh *readTx) error {
+// compareLastRows checks that each bucket has the same last row in both files. It is a final guard against a new file that lags
+// behind the old one.
+func compareLastRows(old, fresh *readTx) error {
 	for i, in := range old.buckets {
 		var oldKey, oldValue, key, value []byte
 		if in != nil {

@@ -104,10 +104,10 @@ func TestDefragmentDuringEverything(t *testing.T) {
 	}
 }
 
-// closeFirst is how it goes on Windows.
-func defragmentDuringEverything(t *testing.T, r *rand.Rand, closeFirst bool) {
+// closeBeforeRename is how it goes on Windows.
+func defragmentDuringEverything(t *testing.T, r *rand.Rand, closeBeforeRename bool) {
 	path := filepath.Join(t.TempDir(), "db")
-	b := open(t, Options{Path: path, BatchInterval: time.Millisecond, closeFirst: closeFirst})
+	b := open(t, Options{Path: path, BatchInterval: time.Millisecond, closeBeforeRename: closeBeforeRename})
 	m, rev, index := newModel(), int64(0), uint64(0)
 	stop, runs := make(chan struct{}), atomic.Int64{}
 	var others sync.WaitGroup
@@ -251,7 +251,7 @@ func TestFailedDefragmentation(t *testing.T) {
 		},
 		"rename": func(o *Options) { o.Rename = func(string, string) error { return broken } },
 		"rename of a closed file": func(o *Options) {
-			o.Rename, o.closeFirst = func(string, string) error { return broken }, true
+			o.Rename, o.closeBeforeRename = func(string, string) error { return broken }, true
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -278,17 +278,17 @@ func TestFailedDefragmentation(t *testing.T) {
 
 // TestUnsyncedDirectoryIsFatal: a crash might bring the old file back, which does not get the next batch.
 func TestUnsyncedDirectoryIsFatal(t *testing.T) {
-	for _, closeFirst := range []bool{false, true} {
-		t.Run(fmt.Sprint("close first ", closeFirst), func(t *testing.T) { unsyncedDirectory(t, closeFirst) })
+	for _, closeBeforeRename := range []bool{false, true} {
+		t.Run(fmt.Sprint("close first ", closeBeforeRename), func(t *testing.T) { unsyncedDirectory(t, closeBeforeRename) })
 	}
 }
 
-func unsyncedDirectory(t *testing.T, closeFirst bool) {
+func unsyncedDirectory(t *testing.T, closeBeforeRename bool) {
 	w := gomega.NewWithT(t)
 	broken, fatal := errors.New("broken"), make(chan error, 1)
 	path := filepath.Join(t.TempDir(), "db")
 	check(t, open(t, Options{Path: path}).Close())
-	b, err := Open(Options{Path: path, SyncDir: func(string) error { return broken }, OnFatal: func(err error) { fatal <- err }, closeFirst: closeFirst})
+	b, err := Open(Options{Path: path, SyncDir: func(string) error { return broken }, OnFatal: func(err error) { fatal <- err }, closeBeforeRename: closeBeforeRename})
 	check(t, err)
 	holey(t, b, 100)
 	want := hashOf(t, b)
@@ -309,7 +309,7 @@ func TestCloseDuringDefragmentation(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
 	next := int64(1)
 	for i := range 30 {
-		b := open(t, Options{Path: path, BatchInterval: time.Millisecond, closeFirst: i%3 == 0})
+		b := open(t, Options{Path: path, BatchInterval: time.Millisecond, closeBeforeRename: i%3 == 0})
 		if i == 0 {
 			holey(t, b, 20_000)
 			next = 20_100
@@ -407,13 +407,13 @@ func TestFilesShrinkBitByBit(t *testing.T) {
 		return info.Size()
 	}
 	check(t, f.Truncate(5*shrinkStepBytes/2))
-	b.shrinkAway(f)
+	b.shrinkGradually(f)
 	w.Expect(size()).To(gomega.BeNumerically("==", shrinkStepBytes/2), "the rest is freed by the close")
 	check(t, f.Truncate(1<<40))
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		b.shrinkAway(f)
+		b.shrinkGradually(f)
 	}()
 	w.Eventually(size, "20s").Should(gomega.BeNumerically("<", 1<<40))
 	check(t, b.Close())
@@ -431,7 +431,7 @@ func TestDefragmentOnASmallDisk(t *testing.T) {
 	w.Expect(b.SizeInUse()).To(gomega.BeNumerically("<", b.Size()/2))
 	free = b.SizeInUse()
 	_, _, err := b.Defragment(t.Context())
-	w.Expect(err).To(gomega.MatchError(errNoRoom))
+	w.Expect(err).To(gomega.MatchError(errNoSpace))
 	w.Expect(scratchFiles(t, b)).To(gomega.BeEmpty())
 	free += free / 3
 	_, after, err := b.Defragment(t.Context())

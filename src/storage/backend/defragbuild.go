@@ -13,9 +13,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// copyAll builds the copy, and brings it to where the file is.
+// copyAll builds the copy and catches it up with the live file.
 func (t *defragCopy) copyAll(ctx context.Context, log *zap.Logger) error {
-	p := &progress{log: log, of: t.b.SizeInUse(), told: time.Now()}
+	p := &progress{log: log, totalBytes: t.b.SizeInUse(), lastLogged: time.Now()}
 	rest, err := t.build(ctx, p)
 	if err != nil {
 		return err
@@ -28,11 +28,11 @@ func (t *defragCopy) copyAll(ctx context.Context, log *zap.Logger) error {
 	return t.removeRows(ctx, p)
 }
 
-// rest is a part of a bucket: all rows behind a key.
-type rest struct{ bucket, behind []byte }
+// rest is the part of a bucket that remains to be copied: all rows after a key.
+type rest struct{ bucket, afterKey []byte }
 
-// build writes the file without bbolt. It returns what did not fit into the last chunk: small buckets that are large, and the end of
-// the Key bucket if that grows as fast as it is copied.
+// build writes the file without bbolt. It returns the ranges that did not fit into the last chunk: unusually large buckets
+// other than Key, and the tail of the Key bucket if it grows as fast as it is copied.
 func (t *defragCopy) build(ctx context.Context, p *progress) ([]rest, error) {
 	f, err := t.b.o.OpenFile(t.path, os.O_RDWR|os.O_CREATE|os.O_EXCL, fileMode)
 	if err != nil {
@@ -40,10 +40,10 @@ func (t *defragCopy) build(ctx context.Context, p *progress) ([]rest, error) {
 	}
 	file := newFileBuilder(f)
 	keys := file.tree()
-	var behind []byte
-	for more := true; more && p.copied <= 2*p.of && err == nil; {
+	var afterKey []byte
+	for more := true; more && p.copied <= 2*p.totalBytes && err == nil; {
 		err = t.chunk(ctx, p, f.Sync, func() (copied int, err error) {
-			behind, copied, more, err = t.copyKeys(keys, behind)
+			afterKey, copied, more, err = t.copyKeys(keys, afterKey)
 			return copied, errors.Join(err, file.flush())
 		})
 		more = more && t.removedRows() < maxRemovedRows
@@ -53,7 +53,7 @@ func (t *defragCopy) build(ctx context.Context, p *progress) ([]rest, error) {
 	}
 	t.flushing.Lock()
 	defer t.flushing.Unlock()
-	left, err := t.lastChunk(file, keys, behind)
+	left, err := t.lastChunk(file, keys, afterKey)
 	if err == nil {
 		err = file.finish()
 	}
@@ -61,7 +61,7 @@ func (t *defragCopy) build(ctx context.Context, p *progress) ([]rest, error) {
 		return nil, err
 	}
 	o := t.b.o
-	o.Path, o.fresh = t.path, true
+	o.Path, o.isDefragCopy = t.path, true
 	t.db, t.mapped, err = openFile(o)
 	return left, err
 }
@@ -72,8 +72,8 @@ func (t *defragCopy) removedRows() int {
 	return len(t.removed)
 }
 
-// copyKeys adds a chunk of the Key bucket. Its view is closed before the disk is waited for.
-func (t *defragCopy) copyKeys(keys *tree, behind []byte) (last []byte, copied int, more bool, err error) {
+// copyKeys adds a chunk of the Key bucket. It closes its view before the caller writes to disk.
+func (t *defragCopy) copyKeys(keys *tree, afterKey []byte) (last []byte, copied int, more bool, err error) {
 	v, err := t.b.fileView()
 	if err != nil {
 		return nil, 0, false, err
@@ -83,20 +83,20 @@ func (t *defragCopy) copyKeys(keys *tree, behind []byte) (last []byte, copied in
 	if in == nil {
 		return nil, 0, false, nil
 	}
-	return keys.copyRows(in, behind, copyChunkBytes)
+	return keys.copyRows(in, afterKey, copyChunkBytes)
 }
 
-// lastChunk adds what came to the Key bucket meanwhile, and all others. They can change anywhere, so they are copied while the
-// flusher waits; what is too much for that is returned.
-func (t *defragCopy) lastChunk(file *fileBuilder, keys *tree, behind []byte) (left []rest, err error) {
+// lastChunk adds the newly appended rows of the Key bucket, and all other buckets. Any row of those buckets can change, so they
+// are copied while the flusher is blocked. It returns the ranges that do not fit into the chunk.
+func (t *defragCopy) lastChunk(file *fileBuilder, keys *tree, afterKey []byte) (left []rest, err error) {
 	v, err := t.b.fileView()
 	if err != nil {
 		return nil, err
 	}
 	defer v.Close()
 	room := copyChunkBytes
-	add := func(name []byte, in *bbolt.Bucket, to *tree, behind []byte) error {
-		last, copied, more, err := to.copyRows(in, behind, room)
+	add := func(name []byte, in *bbolt.Bucket, to *tree, afterKey []byte) error {
+		last, copied, more, err := to.copyRows(in, afterKey, room)
 		if err != nil {
 			return fmt.Errorf("copy bucket %s: %w", name, err)
 		}
@@ -107,7 +107,7 @@ func (t *defragCopy) lastChunk(file *fileBuilder, keys *tree, behind []byte) (le
 		return nil
 	}
 	if in := v.tx.buckets[Key]; in != nil {
-		if err := add(bucketNames[Key], in, keys, behind); err != nil {
+		if err := add(bucketNames[Key], in, keys, afterKey); err != nil {
 			return nil, err
 		}
 	}
@@ -120,7 +120,7 @@ func (t *defragCopy) lastChunk(file *fileBuilder, keys *tree, behind []byte) (le
 	return left, err
 }
 
-// copyRest copies the rows that are in a bucket now. Those that come meanwhile are mirrored.
+// copyRest copies the rows that are in a bucket now. The flusher mirrors rows that are added later.
 func (t *defragCopy) copyRest(ctx context.Context, r rest, p *progress) error {
 	v, err := t.b.fileView()
 	if err != nil {
@@ -131,8 +131,8 @@ func (t *defragCopy) copyRest(ctx context.Context, r rest, p *progress) error {
 	v.Close()
 	for more := true; more; {
 		err := t.chunk(ctx, p, t.db.Sync, func() (copied int, err error) {
-			r.behind, copied, err = t.copyRows(r, end)
-			more = bytes.Compare(r.behind, end) < 0 && copied > 0
+			r.afterKey, copied, err = t.copyRows(r, end)
+			more = bytes.Compare(r.afterKey, end) < 0 && copied > 0
 			return copied, err
 		})
 		if err != nil {
@@ -142,24 +142,24 @@ func (t *defragCopy) copyRest(ctx context.Context, r rest, p *progress) error {
 	return nil
 }
 
-// copyRows copies a chunk of rows by a transaction, and returns the last key.
+// copyRows copies a chunk of rows in one transaction and returns the last key.
 func (t *defragCopy) copyRows(r rest, end []byte) (last []byte, copied int, err error) {
-	last = r.behind
+	last = r.afterKey
 	err = t.update(r.bucket, func(out *bbolt.Bucket) error {
-		v, err := t.b.fileView() // with the transaction open: no batch is mirrored between what it shows and the commit
+		v, err := t.b.fileView() // opened inside the transaction, so no batch is mirrored between the view and the commit
 		if err != nil {
 			return err
 		}
 		defer v.Close()
 		c := v.tx.tx.Bucket(r.bucket).Cursor()
-		for k, value := c.Seek(r.behind); k != nil && bytes.Compare(k, end) <= 0 && copied < copyChunkBytes; k, value = c.Next() {
-			if bytes.Equal(k, r.behind) {
+		for k, value := c.Seek(r.afterKey); k != nil && bytes.Compare(k, end) <= 0 && copied < copyChunkBytes; k, value = c.Next() {
+			if bytes.Equal(k, r.afterKey) {
 				continue
 			}
 			if value == nil {
 				return fmt.Errorf("it holds bucket %q, which no store file has", k)
 			}
-			if err := out.Put(k, slices.Clone(value)); err != nil { // the commit comes after the end of the view
+			if err := out.Put(k, slices.Clone(value)); err != nil { // cloned: the view closes before the commit
 				return err
 			}
 			copied += rowBytes(k, value)
@@ -170,7 +170,7 @@ func (t *defragCopy) copyRows(r rest, end []byte) (last []byte, copied int, err 
 	return last, copied, err
 }
 
-// update is a transaction on a bucket of the copy.
+// update runs a write transaction on a bucket of the copy.
 func (t *defragCopy) update(bucket []byte, change func(*bbolt.Bucket) error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -187,7 +187,7 @@ func (t *defragCopy) update(bucket []byte, change func(*bbolt.Bucket) error) (er
 // removeChunkRows is how many rows are removed in one transaction: each may be in a page of its own.
 const removeChunkRows = 500
 
-// removeRows removes what was removed from the file while the copy was built.
+// removeRows deletes from the copy the rows that were deleted from the live file during the build.
 func (t *defragCopy) removeRows(ctx context.Context, p *progress) error {
 	slices.SortFunc(t.removed, func(x, y Revision) int {
 		if x.Less(y) {

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// What a defragmentation does where a file can take the place of another only when that is closed.
+// This file holds the defragmentation steps for systems that cannot rename over an open file.
 
-// snapshotPoll is how often awaitSnapshots looks.
+// snapshotPoll is the polling interval of awaitSnapshots.
 const snapshotPoll = 10 * time.Millisecond
 
-// awaitSnapshots lets all snapshots that read the file set aside what they need of it, and waits for that while the store goes on.
+// awaitSnapshots makes all open snapshots spill their unread part and waits until they have. The store keeps serving meanwhile.
 func (b *Backend) awaitSnapshots(ctx context.Context) error {
 	poll := time.NewTicker(snapshotPoll)
 	defer poll.Stop()
 	for {
 		b.mu.Lock()
-		b.settleSnapshots(math.MaxInt64)
+		b.spillSnapshots(math.MaxInt64)
 		left, closed := len(b.snapshots), b.closed
 		b.mu.Unlock()
 		switch {
@@ -35,18 +35,18 @@ func (b *Backend) awaitSnapshots(ctx context.Context) error {
 	}
 }
 
-// pauseReaders gives up the shared transaction, as a flush does that lets the map grow. New views wait until there is another.
+// pauseReaders releases the shared read transaction, like a flush that grows the mmap. New views block until it is replaced.
 func (b *Backend) pauseReaders() {
 	b.mu.Lock()
-	b.settleSnapshots(math.MaxInt64) // of those that have come since
+	b.spillSnapshots(math.MaxInt64) // snapshots opened since awaitSnapshots
 	old := b.cur
 	b.cur, b.reopen = nil, make(chan struct{})
 	b.mu.Unlock()
 	old.release()
 }
 
-// resumeReaders opens the file of that name again after pauseReaders. It does nothing if readers were not paused. If it fails, the
-// backend has no file any more.
+// resumeReaders reopens the file by its path after pauseReaders. It does nothing if readers are not paused. If it fails, the
+// backend is left without a file.
 func (b *Backend) resumeReaders() error {
 	b.mu.RLock()
 	paused := b.cur == nil

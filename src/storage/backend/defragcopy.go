@@ -18,38 +18,37 @@ import (
 const (
 	// copyChunkBytes is how much is copied from one view. A flush may have to wait for the last chunk.
 	copyChunkBytes = 256 << 10
-	// copyMaxRest bounds the pause after a chunk.
-	copyMaxRest = 20 * time.Millisecond
-	// copySyncEvery is how many chunks are left to the kernel before they are synced: a sync of the log may have to wait for
-	// them.
+	// copyMaxPause bounds the pause after a chunk.
+	copyMaxPause = 20 * time.Millisecond
+	// copySyncEvery is the number of chunks between fsyncs. An fsync of the WAL may have to wait for the unsynced chunks.
 	copySyncEvery = 8
-	// copyRoomEvery is how many chunks are copied between two looks at the room on the disk.
-	copyRoomEvery = 64
-	// copyProgressInterval is how often the log tells how far it is.
+	// copySpaceCheckEvery is the number of chunks between checks of the free disk space.
+	copySpaceCheckEvery = 64
+	// copyProgressInterval is how often progress is logged.
 	copyProgressInterval = 10 * time.Second
 	// maxRemovedRows bounds the memory for rows that are removed while the copy is built: 16 MiB.
 	maxRemovedRows = 1 << 20
 )
 
-// defragCopy is the new file of a defragmentation. It is built first; then it gets every batch that the file gets, until it takes
-// its place.
+// defragCopy is the new database file of a defragmentation. Once it is built, every flush goes to both files until it replaces
+// the old one.
 type defragCopy struct {
 	b       *Backend
 	path    string
-	swapped chan error // capacity 1: the answer of the flusher
+	swapped chan error // capacity 1: the result of the swap, sent by the flusher
 	err     atomic.Pointer[error]
 
-	// flushing keeps the flusher from its next batch while the copy changes from built to mirrored. It guards what follows, and is
-	// held while a batch is mirrored, too.
+	// flushing blocks the flusher while the copy switches from building to mirroring. The flusher also holds it while it
+	// mirrors a batch. It guards the fields below.
 	flushing sync.Mutex
-	db       *database // nil while it is built
+	db       *database // nil during the build
 	mapped   int64
-	removed  []Revision // from the Key bucket, while it was built
+	removed  []Revision // rows deleted from the Key bucket during the build
 }
 
-// newDefragCopy lets every flush from now on tell the copy what it does.
+// newDefragCopy creates a defragCopy and registers it to receive every later flush.
 func (b *Backend) newDefragCopy() (*defragCopy, error) {
-	if err := b.o.checkRoom(b.SizeInUse(), 0); err != nil {
+	if err := b.o.checkFreeSpace(b.SizeInUse(), 0); err != nil {
 		return nil, err
 	}
 	t := &defragCopy{b: b, path: scratchPath(b.o.Path), swapped: make(chan error, 1)}
@@ -59,15 +58,15 @@ func (b *Backend) newDefragCopy() (*defragCopy, error) {
 	return t, nil
 }
 
-// discard leaves nothing of the file.
+// discard stops mirroring and removes the copy.
 func (t *defragCopy) discard() error {
 	t.b.mu.Lock()
 	t.b.mirrored = nil
 	t.b.mu.Unlock()
-	t.flushing.Lock() // a batch is being mirrored
+	t.flushing.Lock() // waits for a batch that is being mirrored
 	defer t.flushing.Unlock()
 	var err error
-	file := doomed(t.path)
+	file := openForShrink(t.path)
 	if t.db != nil {
 		err = t.db.Close()
 	}
@@ -75,18 +74,18 @@ func (t *defragCopy) discard() error {
 		err = errors.Join(err, rerr)
 	}
 	if file != nil {
-		t.b.shrinkAway(file)
+		t.b.shrinkGradually(file)
 		err = errors.Join(err, file.Close())
 	}
 	return err
 }
 
-// mirror brings a batch that is in the file to the copy as well. It runs on the flusher.
+// mirror applies a flushed batch to the copy. It runs on the flusher.
 func (b *Backend) mirror(j job) {
 	b.mu.RLock()
 	t := b.mirrored
 	if b.closed {
-		t = nil // nobody needs it any more
+		t = nil // the copy will be discarded
 	}
 	b.mu.RUnlock()
 	if t == nil || t.failure() != nil {
@@ -103,9 +102,9 @@ func (b *Backend) mirror(j job) {
 	}
 }
 
-// noteRemoved remembers rows that may be in the copy already. All other changes are read from the file later.
+// noteRemoved records deleted rows that may already be in the copy. All other changes are read from the live file later.
 func (t *defragCopy) noteRemoved(j job) {
-	for _, l := range j.laters {
+	for _, l := range j.deferredOps {
 		if l.bucket != Key {
 			continue
 		}
@@ -130,8 +129,8 @@ func (t *defragCopy) failure() error {
 	return nil
 }
 
-// proceed reports why the copying has to end, nil if it does not.
-func (t *defragCopy) proceed(ctx context.Context) error {
+// abortErr returns the reason to abort the copy, or nil to continue.
+func (t *defragCopy) abortErr(ctx context.Context) error {
 	t.b.mu.RLock()
 	err := t.b.err
 	if err == nil && t.b.closed {
@@ -141,9 +140,10 @@ func (t *defragCopy) proceed(ctx context.Context) error {
 	return errors.Join(err, t.failure(), ctx.Err())
 }
 
-// chunk runs work, which copies some rows, and then leaves disk and processor to those who wait for an answer for as long.
+// chunk runs work, which copies some rows. If the store was written meanwhile, chunk then pauses for as long as the work took,
+// at most copyMaxPause, to leave disk and CPU to client requests.
 func (t *defragCopy) chunk(ctx context.Context, p *progress, sync func() error, work func() (copied int, err error)) error {
-	if err := t.proceed(ctx); err != nil {
+	if err := t.abortErr(ctx); err != nil {
 		return err
 	}
 	began, batches := time.Now(), t.b.batches()
@@ -157,15 +157,15 @@ func (t *defragCopy) chunk(ctx context.Context, p *progress, sync func() error, 
 			return err
 		}
 	}
-	if p.chunks%copyRoomEvery == 0 {
-		if err := t.b.o.checkRoom(p.of, p.copied); err != nil {
+	if p.chunks%copySpaceCheckEvery == 0 {
+		if err := t.b.o.checkFreeSpace(p.totalBytes, p.copied); err != nil {
 			return err
 		}
 	}
 	if t.b.batches() == batches {
 		return nil
 	}
-	timer := time.NewTimer(min(time.Since(began), copyMaxRest))
+	timer := time.NewTimer(min(time.Since(began), copyMaxPause))
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -187,26 +187,26 @@ func (t *defragCopy) ready() (*readTx, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := sameEnds(t.b.cur, tx); err != nil {
+	if err := compareLastRows(t.b.cur, tx); err != nil {
 		tx.release()
 		return nil, err
 	}
 	return tx, nil
 }
 
-// progress tells the log now and then how far the copying is.
+// progress periodically logs how much has been copied.
 type progress struct {
-	log        *zap.Logger
-	copied, of int64
-	chunks     int
-	told       time.Time
+	log                *zap.Logger
+	copied, totalBytes int64
+	chunks             int
+	lastLogged         time.Time
 }
 
 func (p *progress) add(n int) {
 	p.copied += int64(n)
 	p.chunks++
-	if time.Since(p.told) >= copyProgressInterval {
-		p.told = time.Now()
-		p.log.Info("defragmenting the database", zap.Int64("copied-bytes", p.copied), zap.Int64("in-use-bytes", p.of))
+	if time.Since(p.lastLogged) >= copyProgressInterval {
+		p.lastLogged = time.Now()
+		p.log.Info("defragmenting the database", zap.Int64("copied-bytes", p.copied), zap.Int64("in-use-bytes", p.totalBytes))
 	}
 }

@@ -8,14 +8,14 @@ import (
 var (
 	// ErrLocked means that a live process holds the lock of the file.
 	ErrLocked = errors.New("the file is in use by another process")
-	// ErrCorrupt means that the file is not a whole store file.
+	// ErrCorrupt means that the file is damaged or is not a store file.
 	ErrCorrupt = errors.New("the file is damaged or not a store file")
-	// ErrByteOrder means that the file is from a machine whose processor has numbers the other way round in memory.
-	// bbolt writes its structures as they are in memory, so neither kind of machine can read the files of the other.
+	// ErrByteOrder means that the file was written on a machine of the opposite endianness. bbolt writes its structures in
+	// native byte order, so its files are not portable between the two.
 	ErrByteOrder = errors.New("the file was written by a machine of the other byte order")
 	// ErrClosed is returned by operations on a closed backend.
 	ErrClosed = errors.New("backend: closed")
-	// ErrDefragmenting is returned by the second of two defragmentations at a time.
+	// ErrDefragmenting means that another defragmentation is already running.
 	ErrDefragmenting = errors.New("a defragmentation is under way already: wait until it has ended")
 	// ErrReadOnly is returned by Flush of a backend that was opened for reading only.
 	ErrReadOnly = errors.New("backend: opened read-only")

@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxMapAhead bounds the map of a file that is shorter: here it costs only address space.
-const maxMapAhead = math.MaxInt / 2
+// maxInitialMmapBytes limits an mmap that is larger than the file. On Unix the excess costs only address space.
+const maxInitialMmapBytes = math.MaxInt / 2
 
 // replacesOpenFile says that a file may be renamed over one that is open.
 const replacesOpenFile = true
 
-// tryLock takes the lock that bbolt takes again, on the same open file, right after it. It returns ErrLocked when another
-// process holds it.
+// tryLock takes the file lock. bbolt takes the same lock on the same descriptor right afterwards. It returns ErrLocked if
+// another process holds the lock.
 func tryLock(f *os.File, exclusive bool) error {
 	how := unix.LOCK_SH
 	if exclusive {
@@ -30,7 +30,7 @@ func tryLock(f *os.File, exclusive bool) error {
 	return err
 }
 
-// freeBytes is how much room a user who is not root finds on the disk of a directory.
+// freeBytes returns the space available to a non-root user on the disk that holds dir.
 func freeBytes(dir string) (int64, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {

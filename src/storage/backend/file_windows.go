@@ -8,15 +8,15 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// maxMapAhead bounds the map of a file that is shorter: here a file gets as long as its map. With a smaller one, readers of a small
-// store would have to wait for each flush, since each could outgrow it.
-const maxMapAhead = 64 << 20
+// maxInitialMmapBytes limits an mmap that is larger than the file. On Windows the file grows to the size of its mmap. With a
+// lower limit, every flush of a small store might outgrow the mmap and so would block readers.
+const maxInitialMmapBytes = 64 << 20
 
 // replacesOpenFile says that a file may be renamed over one that is open.
 const replacesOpenFile = false
 
-// tryLock locks one byte far behind any content, next to the one that bbolt locks right after it: unlike on Unix, an open
-// file can not lock the same range twice. It returns ErrLocked when another process holds it.
+// tryLock locks one byte far past the end of the file, next to the byte that bbolt locks right afterwards. Unlike on Unix, a
+// handle cannot lock the same range twice. It returns ErrLocked if another process holds the lock.
 func tryLock(f *os.File, exclusive bool) error {
 	flags := uint32(windows.LOCKFILE_FAIL_IMMEDIATELY)
 	if exclusive {
@@ -30,7 +30,7 @@ func tryLock(f *os.File, exclusive bool) error {
 	return err
 }
 
-// freeBytes is how much room this user finds on the disk of a directory.
+// freeBytes returns the space available to the current user on the disk that holds dir.
 func freeBytes(dir string) (int64, error) {
 	name, err := windows.UTF16PtrFromString(dir)
 	if err != nil {

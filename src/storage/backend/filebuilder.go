@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// fileBuilder writes a whole bbolt file in one pass, from rows in the order of their keys. bbolt itself writes a page anew whenever
-// a transaction adds to it and leaves the old one free, which for rows of megabytes is more than the rows. Here every page is
-// written once, full, and none is free.
+// fileBuilder writes a whole bbolt file in one pass from rows in key order. bbolt itself rewrites a page whenever a transaction
+// adds to it, and frees the old page. With rows of megabytes, that leaves more free space than data. fileBuilder fills every
+// page, writes it once and leaves no free pages.
 //
-// Pages are kept in memory until flush, so that rows can come from a view that is closed before the disk is waited for.
+// Pages are buffered until flush, so the caller can close the view that supplied the rows before it waits for the disk.
 type fileBuilder struct {
 	file     *os.File
 	pageSize int
@@ -20,17 +20,17 @@ type fileBuilder struct {
 	buckets  []builtBucket
 }
 
-// builtBucket is what the root of the file says about a bucket.
+// builtBucket is a bucket's entry in the root bucket.
 type builtBucket struct{ name, header []byte }
 
 func newFileBuilder(f *os.File) *fileBuilder {
-	return &fileBuilder{file: f, pageSize: os.Getpagesize(), first: 2, next: 2} // behind the meta pages
+	return &fileBuilder{file: f, pageSize: os.Getpagesize(), first: 2, next: 2} // after the meta pages
 }
 
-// size is how long the file gets with what it has now.
+// size returns the file size including the buffered pages.
 func (b *fileBuilder) size() int64 { return int64(b.next) * int64(b.pageSize) }
 
-// page adds a page, with those that it overflows into, and returns its id.
+// page adds a page and its overflow pages, and returns its id.
 func (b *fileBuilder) page(n *node) uint64 {
 	id, start := b.next, len(b.pages)
 	b.pages = n.appendTo(b.pages, id)
@@ -72,7 +72,7 @@ func (b *fileBuilder) finish() error {
 	}
 	metas := make([]byte, 2*b.pageSize)
 	for i := range 2 {
-		m.txid = uint64(i) // which is also the page that bbolt expects it in
+		m.txid = uint64(i) // also the number of the page in which bbolt expects this txid
 		copy(metas[i*b.pageSize:], m.encode())
 	}
 	_, err := b.file.WriteAt(metas, 0)
@@ -81,7 +81,7 @@ func (b *fileBuilder) finish() error {
 
 func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }
 
-// tree builds the pages of a bucket from the bottom up. Of each level only the last page is kept.
+// tree builds the pages of a bucket bottom-up. It keeps only the last page of each level.
 type tree struct {
 	file   *fileBuilder
 	levels []*node // the leaf first
@@ -89,21 +89,21 @@ type tree struct {
 
 func (b *fileBuilder) tree() *tree { return &tree{file: b, levels: []*node{{kind: leafPage}}} }
 
-// add adds a row, whose key has to be behind all others. It keeps neither key nor value.
+// add appends a row, whose key must sort after all earlier keys. It does not retain key or value.
 func (t *tree) add(key, value []byte, flags uint32) {
 	leaf := t.levels[0]
-	if len(leaf.elements) > 0 && leafEnds(leaf.bytes(), elementBytes+len(key)+len(value), t.file.pageSize) {
+	if len(leaf.elements) > 0 && leafIsFull(leaf.bytes(), elementBytes+len(key)+len(value), t.file.pageSize) {
 		t.end(0, len(leaf.elements))
 	}
 	leaf.add(pageElement{flags: flags, keyBytes: uint32(len(key)), valueBytes: uint32(len(value))}, key, value)
 }
 
-// largeLeafPages is the size in pages from which on a leaf gets no more rows: who changes one of them writes them all.
+// largeLeafPages is the size in pages above which a leaf takes no more rows, because changing one row rewrites the whole leaf.
 const largeLeafPages = 16
 
-// leafEnds decides whether a leaf of so many bytes is complete before another row. Rows go on in an overflow page as long as more
-// than an eighth of the space would be lost otherwise, or more than half a page.
-func leafEnds(bytes, row, pageSize int) bool {
+// leafIsFull reports whether the next row should start a new leaf, given the sizes of the leaf and the row in bytes. The leaf
+// continues into an overflow page if ending it would waste more than an eighth of the space or more than half a page.
+func leafIsFull(bytes, row, pageSize int) bool {
 	extent := roundUp(bytes, pageSize)
 	switch {
 	case extent > largeLeafPages*pageSize:
@@ -114,7 +114,7 @@ func leafEnds(bytes, row, pageSize int) bool {
 	return 8*(extent-bytes) <= min(max(extent, row), 4*pageSize)
 }
 
-// end writes the first elements of the last page of a level, and enters it in the level above.
+// end writes the leading elements of a level's last page as a page, and links that page from the level above.
 func (t *tree) end(level, elements int) {
 	n := t.levels[level]
 	done := n.head(elements)
@@ -123,7 +123,7 @@ func (t *tree) end(level, elements int) {
 		t.levels = append(t.levels, &node{kind: branchPage})
 	}
 	above := t.levels[level+1]
-	// bbolt wants two children or more in each branch, so one stays for the next page.
+	// bbolt requires at least two children in a branch, so keep one for the next page.
 	if all := len(above.elements); all > 2 && above.bytes()+elementBytes+len(key) > t.file.pageSize {
 		t.end(level+1, all-1)
 	}
@@ -143,7 +143,7 @@ func (t *tree) root() uint64 {
 	}
 }
 
-// bucket writes what is left and returns what the root of the file says about the bucket. The rows of a small one are in there.
+// bucket writes the remaining pages and returns the bucket's value in the root bucket. A small bucket is inlined in that value.
 func (t *tree) bucket(sequence uint64) []byte {
 	if leaf := t.levels[0]; len(t.levels) == 1 && leaf.bytes() <= t.file.pageSize/4 { // bbolt's limit
 		return leaf.appendTo(appendBucketHeader(nil, 0, sequence), 0)
@@ -155,7 +155,7 @@ func appendBucketHeader(to []byte, root, sequence uint64) []byte {
 	return order.AppendUint64(order.AppendUint64(to, root), sequence)
 }
 
-// node is a page in the making.
+// node is a page under construction.
 type node struct {
 	kind     uint16
 	elements []pageElement
@@ -174,7 +174,7 @@ func (n *node) add(e pageElement, key, value []byte) {
 	n.data = append(append(n.data, key...), value...)
 }
 
-// head is a page of the first elements.
+// head returns a node that holds the leading elements of n.
 func (n *node) head(elements int) node {
 	data := 0
 	for _, e := range n.elements[:elements] {
@@ -183,7 +183,7 @@ func (n *node) head(elements int) node {
 	return node{n.kind, n.elements[:elements], n.data[:data]}
 }
 
-// appendTo appends the page as bbolt has it, without overflow and padding.
+// appendTo appends the page in bbolt's format, without overflow count and padding.
 func (n *node) appendTo(to []byte, id uint64) []byte {
 	to = order.AppendUint64(to, id)
 	to = order.AppendUint16(to, n.kind)

@@ -70,13 +70,13 @@ func (b *Backend) run() {
 
 // job is what one flush writes.
 type job struct {
-	gen     *genView
-	applied Applied
-	commits uint64
-	laters  []later
+	gen         *genView
+	applied     Applied
+	commits     uint64
+	deferredOps []deferredOp
 }
 
-// flush writes what is due and reports whether the backend is still sound. It writes nothing when nothing is due.
+// flush writes the pending work, if any, and reports whether the backend is still healthy.
 func (b *Backend) flush() bool {
 	j, grow, ok := b.seal()
 	if !ok {
@@ -86,7 +86,7 @@ func (b *Backend) flush() bool {
 		b.beforeWrite()
 	}
 	begun := time.Now()
-	stats, err := write(b.db, j, b.flushedA)
+	stats, err := write(b.db, j, b.flushedApplied)
 	var tx *readTx
 	if err == nil {
 		b.o.Meter.committed(begun, stats)
@@ -101,27 +101,27 @@ func (b *Backend) flush() bool {
 	return true
 }
 
-// seal cuts the active generation at the last commit. grow says that the shared transaction was given up.
+// seal cuts the active generation at the last commit. grow reports that it released the shared transaction so the mmap can grow.
 func (b *Backend) seal() (j job, grow, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	due := 0
-	for due < len(b.laters) && b.laters[due].after <= b.commits {
+	for due < len(b.deferredOps) && b.deferredOps[due].after <= b.commits {
 		due++
 	}
 	if b.err != nil || b.abandoned || (b.flushedCommits == b.commits && due == 0) {
 		return j, false, false
 	}
-	j = job{applied: b.applied, commits: b.commits, laters: b.laters[:due:due]}
-	b.laters = append([]later(nil), b.laters[due:]...)
+	j = job{applied: b.applied, commits: b.commits, deferredOps: b.deferredOps[:due:due]}
+	b.deferredOps = append([]deferredOp(nil), b.deferredOps[due:]...)
 	gen := b.active.view(&b.committed)
 	j.gen = &gen
-	b.flushing, b.flushingB = &gen, b.committed.bytes
+	b.flushing, b.flushingBytes = &gen, b.committed.bytes
 	b.active = b.active.tail(b.committed)
 	b.committed = mark{}
 	if b.size.Load()+b.growthBytes(j) > b.mapped {
 		grow = true
-		b.settleSnapshots(math.MaxInt64) // the map waits for all of them
+		b.spillSnapshots(math.MaxInt64) // remapping waits for every snapshot
 		b.cur.release()
 		b.cur = nil
 		b.reopen = make(chan struct{})
@@ -129,22 +129,23 @@ func (b *Backend) seal() (j job, grow, ok bool) {
 	return j, grow, true
 }
 
-// growthBytes is an upper estimate of what a flush adds to the file: rows, half-filled pages and the rewritten paths. It must
-// not be too low: bbolt would wait for the shared transaction to end, and the flusher, who has it, for bbolt. A deletion
-// writes anew what else is in its page, which may be rows of megabytes, but all together no more than there is. The caller
-// holds mu.
+// growthBytes returns an upper bound on what a flush adds to the file: rows, half-filled pages and rewritten paths. An
+// underestimate deadlocks: bbolt would wait for the shared transaction, which the flusher holds while it waits for bbolt. A
+// deletion rewrites the other rows of its page, which may be megabytes, but all deletions together rewrite at most the size in
+// use. The caller holds mu.
 func (b *Backend) growthBytes(j job) int64 {
 	ops, rewritten := int64(j.gen.changes()), int64(0)
-	for _, l := range j.laters {
+	for _, l := range j.deferredOps {
 		ops += int64(len(l.deletes) + 1)
 		if len(l.deletes) > 0 {
 			rewritten = b.sizeInUse.Load()
 		}
 	}
-	return 3*b.flushingB + rewritten + ops*3*4096 + 16<<20
+	return 3*b.flushingBytes + rewritten + ops*3*4096 + 16<<20
 }
 
-// write is one bbolt transaction on a file that goes up to was. bbolt panics when it meets a damaged page.
+// write writes j in one bbolt transaction. was is the file's current consistent index. bbolt panics on a corrupt page; write
+// returns that as an error.
 func write(db *database, j job, was Applied) (stats bbolt.TxStats, err error) {
 	tx, err := db.Begin(true)
 	if err != nil {
@@ -181,7 +182,7 @@ func fill(tx *bbolt.Tx, j job, was Applied) error {
 			return fmt.Errorf("bucket %s: %w", bucketNames[i], err)
 		}
 	}
-	if err := writeLaters(in[:], j.laters); err != nil {
+	if err := writeDeferred(in[:], j.deferredOps); err != nil {
 		return err
 	}
 	return writeApplied(in[Meta], was, j.applied)
@@ -218,8 +219,8 @@ func writeSmall(in *bbolt.Bucket, rows []overlayRow) error {
 	return nil
 }
 
-func writeLaters(in []*bbolt.Bucket, laters []later) error {
-	for _, l := range laters {
+func writeDeferred(in []*bbolt.Bucket, deferredOps []deferredOp) error {
+	for _, l := range deferredOps {
 		var err error
 		if l.key != nil {
 			err = in[l.bucket].Put(l.key, l.value)
@@ -233,7 +234,7 @@ func writeLaters(in []*bbolt.Bucket, laters []later) error {
 	return nil
 }
 
-// deleteRows removes rows in key order, which touches each page once. A revision's tombstone sorts right behind it.
+// deleteRows removes rows in key order, which touches each page once. A revision's tombstone sorts right after it.
 func deleteRows(in *bbolt.Bucket, revisions bool, keys [][]byte) error {
 	sort.Slice(keys, func(i, j int) bool { return bytes.Compare(keys[i], keys[j]) < 0 })
 	c := in.Cursor()
@@ -271,18 +272,18 @@ func (b *Backend) publish(j job, tx *readTx, grow bool) {
 	b.mu.Lock()
 	old := b.cur
 	b.cur = tx
-	b.flushing, b.flushingB = nil, 0
-	b.setSize(size, inUse) // in one step with the rows' move, or they would count twice
-	b.flushedA, b.flushedCommits = j.applied, j.commits
-	if n := len(j.laters); n > 0 {
-		b.flushedLater = j.laters[n-1].seq
+	b.flushing, b.flushingBytes = nil, 0
+	b.setSize(size, inUse) // atomically with dropping the flushed rows, or they would count twice
+	b.flushedApplied, b.flushedCommits = j.applied, j.commits
+	if n := len(j.deferredOps); n > 0 {
+		b.flushedDeferredSeq = j.deferredOps[n-1].seq
 	}
-	b.settleSnapshots(b.size.Load())
+	b.spillSnapshots(b.size.Load())
 	b.mapped = max(b.mapped, mapSize(b.size.Load()+int64(b.db.Info().PageSize)))
 	if grow {
 		close(b.reopen)
 	}
-	if b.commits > b.flushedCommits || len(b.laters) > 0 {
+	if b.commits > b.flushedCommits || len(b.deferredOps) > 0 {
 		b.wake()
 	}
 	b.progress.Broadcast()
@@ -292,8 +293,7 @@ func (b *Backend) publish(j job, tx *readTx, grow bool) {
 	}
 }
 
-// fail makes the backend refuse work. The table keeps what could not be written, so that readers stay consistent
-// until the process ends.
+// fail records a fatal error. The table keeps the unflushed changes, so reads stay consistent until the process exits.
 func (b *Backend) fail(err error, grow bool) {
 	b.o.Logger.Error("the store file can't be written; this member has to stop", zap.String("path", b.o.Path), zap.Error(err))
 	b.mu.Lock()
@@ -311,14 +311,14 @@ func (b *Backend) fail(err error, grow bool) {
 	}
 }
 
-// setSize is for who holds mu.
+// setSize records the file sizes. The caller holds mu.
 func (b *Backend) setSize(size, inUse int64) {
 	b.size.Store(size)
 	b.sizeInUse.Store(inUse)
-	b.lookAhead()
+	b.updateSizeAhead()
 }
 
-// sizeOf counts as free what the next transaction can use, or a later one when the readers of today are gone.
+// sizeOf returns the total and in-use size of the file. Pages that become reusable once the current readers close count as free.
 func (db *database) sizeOf(tx *readTx) (size, inUse int64) {
 	size = tx.tx.Size()
 	stats := db.Stats()

@@ -7,8 +7,8 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Hash is the CRC-32C over every bucket in name order: its name, then each key and value. Rows that ignore names are
-// skipped; nil skips none. Everything committed is flushed first.
+// Hash is the CRC-32C over every bucket in name order: its name, then each key and value. It skips the rows for which ignore
+// returns true; ignore may be nil. Everything committed is flushed first.
 func (b *Backend) Hash(ignore func(bucket, key []byte) bool) (uint32, error) {
 	defer b.o.Meter.Hash.Since(time.Now())
 	h := crc32.New(castagnoli)

@@ -30,15 +30,16 @@ func newLookup(tx *bbolt.Tx, in *bbolt.Bucket) (l lookup, ok bool) {
 	}, true
 }
 
-// place is a row in a leaf page.
-type place struct {
+// leafPosition locates a row in a leaf page.
+type leafPosition struct {
 	page  uint64 // offset; 0 = none
 	index int
 }
 
 func (l *lookup) count(page uint64) int { return int(order.Uint16(l.data[page+10:])) }
 
-// key reads the revision of element i, whose key starts pos behind it. shift is where the element says pos.
+// key returns the revision of element i. shift is the offset within the element of its pos field, which is the distance from
+// the element to its key.
 func (l *lookup) key(page uint64, i int, shift uint64) (main, sub uint64) {
 	e := page + pageHeader + uint64(i)*elementBytes
 	k := l.data[e+uint64(order.Uint32(l.data[e+shift:])):]
@@ -61,17 +62,17 @@ func (l *lookup) after(page uint64, shift, main, sub uint64) int {
 }
 
 const (
-	branchPos = 0 // where a branch element says where its key is
+	branchPos = 0 // offset of the pos field in a branch element
 	leafPos   = 4
 )
 
-// find returns the row of a revision, be it a tombstone or not, and where it is. near is where an earlier one was: what
-// was written one after the other is often read one after the other.
-func (l *lookup) find(r Revision, near place) (at place, value []byte, tombstone, ok bool) {
+// find returns the row of a revision, which may be a tombstone, and its position. near is the position of the previous result.
+// It is a hint: rows are often read in the order in which they were written.
+func (l *lookup) find(r Revision, near leafPosition) (at leafPosition, value []byte, tombstone, ok bool) {
 	main, sub := uint64(r.Main), uint64(r.Sub)
 	if near.page != 0 && near.index+1 < l.count(near.page) {
 		if m, s := l.key(near.page, near.index+1, leafPos); m == main && s == sub {
-			at = place{near.page, near.index + 1}
+			at = leafPosition{near.page, near.index + 1}
 			value, tombstone = l.row(at)
 			return at, value, tombstone, true
 		}
@@ -86,9 +87,9 @@ func (l *lookup) find(r Revision, near place) (at place, value []byte, tombstone
 		n := l.after(page, shift, main, sub)
 		if leaf {
 			if n == 0 {
-				return place{}, nil, false, false
+				return leafPosition{}, nil, false, false
 			}
-			at = place{page, n - 1}
+			at = leafPosition{page, n - 1}
 			if m, s := l.key(page, n-1, shift); m != main || s != sub {
 				return at, nil, false, false
 			}
@@ -101,7 +102,7 @@ func (l *lookup) find(r Revision, near place) (at place, value []byte, tombstone
 	panic("backend: a page tree without an end: the file is damaged, restore this member from a snapshot")
 }
 
-func (l *lookup) row(at place) (value []byte, tombstone bool) {
+func (l *lookup) row(at leafPosition) (value []byte, tombstone bool) {
 	e := at.page + pageHeader + uint64(at.index)*elementBytes
 	pos, keyBytes, valueBytes := uint64(order.Uint32(l.data[e+4:])), uint64(order.Uint32(l.data[e+8:])), uint64(order.Uint32(l.data[e+12:]))
 	start := e + pos + keyBytes

@@ -8,17 +8,17 @@ import (
 	"quoin.dev/pkg/meter"
 )
 
-// Meter is what a store file counts. It is made by NewMeter, and goes on with the file that replaces one.
+// Meter holds the metrics of a store file. Create it with NewMeter. It carries over when the file is replaced.
 type Meter struct {
-	// Commit is for whole transactions that moved batches into the file. Of that, Rebalance and Spill rearrange pages, and Write
-	// brings them to the disk.
+	// Commit times whole flush transactions. Within those, Rebalance and Spill time the rearranging of pages, and Write the
+	// disk I/O.
 	Commit, Rebalance, Spill, Write *meter.Histogram
 	Defragment                      *meter.Histogram
-	Snapshot                        *meter.Histogram // from when it was opened until its reader has closed it
+	Snapshot                        *meter.Histogram // time from opening a snapshot to closing it
 	Hash                            *meter.Histogram
 }
 
-// NewMeter returns a meter that has counted nothing.
+// NewMeter returns a Meter with all metrics at zero.
 func NewMeter() *Meter {
 	disk := meter.Seconds(time.Millisecond, 14)
 	return &Meter{
@@ -37,7 +37,7 @@ func (m *Meter) committed(begun time.Time, stats bbolt.TxStats) {
 	m.Write.Observe(stats.GetWriteTime())
 }
 
-// Pending is what was committed, or is about to be, and is not in the file yet.
+// Pending describes the unflushed changes, whether committed or not.
 type Pending struct {
 	Bytes   int64 // of the table
 	Batches uint64
@@ -47,10 +47,10 @@ type Pending struct {
 func (b *Backend) Pending() Pending {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	return Pending{Bytes: b.active.bytes + b.flushingB, Batches: b.commits - b.flushedCommits}
+	return Pending{Bytes: b.active.bytes + b.flushingBytes, Batches: b.commits - b.flushedCommits}
 }
 
-// OpenReads is how many read transactions of the file are open. One is shared by those who read at present.
+// OpenReads returns the number of open read transactions. One of them is the transaction that current readers share.
 func (b *Backend) OpenReads() int {
 	b.mu.RLock()
 	defer b.mu.RUnlock()

@@ -17,12 +17,12 @@ import (
 // FileSize is the length of a store file, and how much of that is not free pages.
 type FileSize struct{ Bytes, InUseBytes int64 }
 
-// DefragmentFile writes the file of a member that does not run anew, without its free pages. The copy is made under the
-// name temp, in the same directory, and takes the place of the file when it is durable: a crash leaves the old file or the
-// new one. The lock of the old file is held all the time. When it fails, the file is as it was and temp is gone. begin is told
-// how the file was before anything is copied; nil is fine.
+// DefragmentFile rewrites the file of a stopped member without its free pages. It writes the copy to temp, in the same
+// directory, and renames it over the file once it is durable. A crash therefore leaves either the old file or the new one. It
+// holds the lock of the old file throughout. On failure the file is unchanged and temp is removed. If begin is not nil, it is
+// called with the original size before copying starts.
 func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after FileSize, err error) {
-	o = o.withFile()
+	o = o.withFileDefaults()
 	if _, err := os.Stat(o.Path); err != nil {
 		return before, after, openError(o.Path, err)
 	}
@@ -41,7 +41,7 @@ func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after
 	if begin != nil {
 		begin(before)
 	}
-	if after, err = compactInto(o, old.DB, temp); err == nil && o.closeFirst {
+	if after, err = compactInto(o, old.DB, temp); err == nil && o.closeBeforeRename {
 		err = old.Close()
 		old = nil
 	}
@@ -95,12 +95,12 @@ func compactInto(o Options, from *bbolt.DB, name string) (size FileSize, err err
 	return FileSize{Bytes: file.size(), InUseBytes: file.size()}, err
 }
 
-// copyRows adds the rows of a bucket behind a key (nil: all), until they weigh so many bytes. It returns the last key, and whether
-// there is more.
-func (t *tree) copyRows(in *bbolt.Bucket, behind []byte, limit int) (last []byte, copied int, more bool, err error) {
+// copyRows adds the rows of a bucket that follow afterKey (nil = all rows) until it has copied limit bytes. It returns the last
+// key and whether rows remain.
+func (t *tree) copyRows(in *bbolt.Bucket, afterKey []byte, limit int) (last []byte, copied int, more bool, err error) {
 	c := in.Cursor()
-	k, v := c.Seek(behind)
-	if k != nil && bytes.Equal(k, behind) {
+	k, v := c.Seek(afterKey)
+	if k != nil && bytes.Equal(k, afterKey) {
 		k, v = c.Next()
 	}
 	for ; k != nil && copied < limit; k, v = c.Next() {
@@ -112,12 +112,12 @@ func (t *tree) copyRows(in *bbolt.Bucket, behind []byte, limit int) (last []byte
 		last = k
 	}
 	if last == nil {
-		return behind, 0, k != nil, nil
+		return afterKey, 0, k != nil, nil
 	}
 	return slices.Clone(last), copied, k != nil, nil
 }
 
-// rowBytes is what a row weighs in a chunk.
+// rowBytes is how much a row counts toward the size of a chunk.
 func rowBytes(k, v []byte) int { return len(k) + len(v) + rowOverheadBytes/2 }
 
 func sizeOf(db *bbolt.DB) (size FileSize, err error) {

@@ -14,8 +14,7 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// defaultLockWait is how long Open waits for a process that is on its way out to release the file, lockPoll how often it
-// looks.
+// defaultLockWait is how long Open waits for an exiting process to release the file. lockPoll is the retry interval.
 const (
 	defaultLockWait = time.Second
 	lockPoll        = 20 * time.Millisecond
@@ -27,8 +26,8 @@ const fileMode = 0o600
 // minMmapBytes is where Open stops halving the map when the address space is short.
 const minMmapBytes = 64 << 20
 
-// withFile fills in what opening a file needs.
-func (o Options) withFile() Options {
+// withFileDefaults fills in the defaults of the options that are needed to open a file.
+func (o Options) withFileDefaults() Options {
 	if o.MmapBytes == 0 {
 		o.MmapBytes = DefaultMmapBytes
 	}
@@ -47,26 +46,26 @@ func (o Options) withFile() Options {
 	if o.FreeBytes == nil {
 		o.FreeBytes = freeBytes
 	}
-	o.closeFirst = o.closeFirst || !replacesOpenFile
+	o.closeBeforeRename = o.closeBeforeRename || !replacesOpenFile
 	return o
 }
 
 // database is an open file.
 type database struct {
 	*bbolt.DB
-	file *os.File // bbolt's own; it stays open while a transaction is
+	file *os.File // bbolt's handle; it stays open as long as any transaction is open
 }
 
-// openFile opens the database and says how much of it is mapped at least.
+// openFile opens the database and returns a lower bound of the mmap size.
 //
-// The file is locked and verified before bbolt looks at it: in an unverified file bbolt may panic on a goroutine of
-// its own, where nobody can recover.
+// It locks and verifies the file before bbolt reads it. On a corrupt file bbolt may panic on one of its own goroutines, where
+// the panic cannot be recovered.
 func openFile(o Options) (db *database, mapped int64, err error) {
 	if o.ReadOnly {
 		if _, err := os.Stat(o.Path); err != nil {
 			return nil, 0, openError(o.Path, err)
 		}
-	} else if !o.fresh {
+	} else if !o.isDefragCopy {
 		if err := create(o); err != nil {
 			return nil, 0, openError(o.Path, err)
 		}
@@ -75,7 +74,7 @@ func openFile(o Options) (db *database, mapped int64, err error) {
 	if info, err := os.Stat(o.Path); err == nil {
 		size = max(size, 3*uint64(info.Size())) // so that a big file does not seem to outgrow its map soon
 	}
-	size = min(size, maxMapAhead)
+	size = min(size, maxInitialMmapBytes)
 	for {
 		db, err = tryOpen(o, int(size))
 		if err == nil || size < minMmapBytes || !(errors.Is(err, syscall.ENOMEM) || errors.Is(err, syscall.EINVAL)) {
@@ -107,9 +106,9 @@ func tryOpen(o Options, mmapBytes int) (db *database, err error) {
 	db = new(database)
 	db.DB, err = bbolt.Open(o.Path, fileMode, &bbolt.Options{
 		Timeout:         o.LockWait,
-		NoFreelistSync:  !o.fresh, // reading the whole file in order to take back a transaction would hold up the flusher
-		NoSync:          o.fresh || o.NoSync,
-		NoGrowSync:      o.fresh || o.NoSync,
+		NoFreelistSync:  !o.isDefragCopy, // without a stored freelist, a rollback scans the whole file and stalls the flusher
+		NoSync:          o.isDefragCopy || o.NoSync,
+		NoGrowSync:      o.isDefragCopy || o.NoSync,
 		Mlock:           o.Mlock,
 		FreelistType:    freelist,
 		InitialMmapSize: mmapBytes,
@@ -134,7 +133,7 @@ func tryOpen(o Options, mmapBytes int) (db *database, err error) {
 	return db, nil
 }
 
-// lockAndVerify waits until no other process has the file open, and looks at its pages before bbolt does.
+// lockAndVerify waits for the file lock and verifies the pages before bbolt reads them.
 func lockAndVerify(f *os.File, name string, o Options) error {
 	for deadline := time.Now().Add(o.LockWait); ; time.Sleep(lockPoll) {
 		err := tryLock(f, !o.ReadOnly)
@@ -155,26 +154,27 @@ func lockAndVerify(f *os.File, name string, o Options) error {
 	if !info.Mode().IsRegular() {
 		return fmt.Errorf("%w: not a regular file", ErrCorrupt)
 	}
-	// Whoever held the lock may have put another file in the place of this one, as a defragmentation does.
+	// The previous lock holder may have replaced the file, as a defragmentation does.
 	if there, err := os.Stat(name); err != nil || !os.SameFile(info, there) {
 		return ErrLocked
 	}
-	if o.fresh {
-		return nil // it was made a moment ago
+	if o.isDefragCopy {
+		return nil // this process has just built it
 	}
 	if err := verify(f, info.Size()); err != nil || info.Size() == 0 || o.ReadOnly || o.NoSync {
 		return err
 	}
-	if err := settle(f, info.Size()); err != nil {
+	if err := resyncMeta(f, info.Size()); err != nil {
 		return fmt.Errorf("make the last transaction durable: %w", err)
 	}
 	return nil
 }
 
-// settle makes the transaction that is seen in the file durable before another one follows, which may write over pages that the one
-// before it needs. The process that committed it may have been killed before the sync of its meta page, or that sync failed: then
-// the kernel shows the page and takes it for clean. So it is written again. All other pages were synced before it.
-func settle(f *os.File, size int64) error {
+// resyncMeta makes the file's latest transaction durable. That must precede the next transaction, which may overwrite pages
+// that the second-latest one needs. The previous process may have been killed before it synced the meta page. Or its fsync may
+// have failed, in which case the kernel still serves the page but considers it clean. So resyncMeta rewrites the meta pages
+// before it syncs. All other pages were synced before them.
+func resyncMeta(f *os.File, size int64) error {
 	m, err := findMeta(f, size)
 	if err != nil {
 		return err
@@ -206,7 +206,7 @@ func openError(path string, err error) error {
 	}
 }
 
-// mapSize is the size of the map that bbolt makes for so many bytes: doubled from 32 KiB to 1 GiB, then whole GiB.
+// mapSize returns the mmap size that bbolt chooses for a file size: powers of two from 32 KiB to 1 GiB, then multiples of 1 GiB.
 func mapSize(bytes int64) int64 {
 	for s := int64(32 << 10); s <= 1<<30; s *= 2 {
 		if bytes <= s {

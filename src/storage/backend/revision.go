@@ -17,7 +17,7 @@ func (r Revision) Less(o Revision) bool {
 	return r.Main < o.Main || (r.Main == o.Main && r.Sub < o.Sub)
 }
 
-// Row keys are 8 bytes big-endian main, '_', 8 bytes big-endian sub; a tombstone has a 't' behind it.
+// Row keys are 8 bytes big-endian main, '_', 8 bytes big-endian sub; a tombstone has a trailing 't'.
 const (
 	RevisionKeyBytes  = 17
 	TombstoneKeyBytes = RevisionKeyBytes + 1

@@ -12,52 +12,51 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// scratchPrefix begins the names of files that only the running process needs. The next start removes them.
+// scratchPrefix is the name prefix of temporary files. The next start removes them.
 const scratchPrefix = "db.tmp."
 
-// While a copy is made, a part of its size stays free on the disk, maxReserveBytes at most: the database grows meanwhile, and the
-// write-ahead log must not run out of room for the sake of a copy. The log has its next segment ready, which lasts longer than a small
-// copy takes.
+// A copy must leave a fraction of its size free on the disk, at most maxReserveBytes. The database keeps growing during the copy,
+// and the WAL must not run out of space because of it. The WAL has preallocated its next segment, which outlasts a small copy.
 const (
-	reservePart     = 4 // a quarter
+	reserveDivisor  = 4 // a quarter
 	maxReserveBytes = 256 << 20
 )
 
-// syncEveryBytes bounds what a copy leaves to the kernel: a sync of the write-ahead log may have to wait for it.
+// syncEveryBytes limits the unsynced bytes of a copy, because an fsync of the WAL may have to wait for them.
 const syncEveryBytes = 16 << 20
 
-var errNoRoom = errors.New("there is not enough room on the disk")
+var errNoSpace = errors.New("there is not enough room on the disk")
 
-// checkRoom reports whether there is room beside the database for the rest of a copy of so many bytes.
-func (o Options) checkRoom(size, copied int64) error {
+// checkFreeSpace returns an error unless the database's disk has space for the remainder of a copy of the given size.
+func (o Options) checkFreeSpace(size, copied int64) error {
 	free, err := o.FreeBytes(filepath.Dir(o.Path))
 	if err != nil {
 		return fmt.Errorf("ask for the free room on the disk: %w", err)
 	}
-	if need := max(size-copied, 0) + min(size/reservePart, maxReserveBytes); free < need {
-		return fmt.Errorf("%w: %d MiB are needed, %d MiB are free", errNoRoom, need>>20, free>>20)
+	if need := max(size-copied, 0) + min(size/reserveDivisor, maxReserveBytes); free < need {
+		return fmt.Errorf("%w: %d MiB are needed, %d MiB are free", errNoSpace, need>>20, free>>20)
 	}
 	return nil
 }
 
-// scratchPath is a name beside the database that no other file has.
+// scratchPath returns a unique temporary path in the database's directory.
 func scratchPath(path string) string {
 	return filepath.Join(filepath.Dir(path), fmt.Sprintf("%s%016x", scratchPrefix, rand.Uint64()))
 }
 
-// createUnnamed makes a file beside the database that goes away by itself, where the system can do that.
+// createUnnamed creates a temporary file in the database's directory and unlinks it at once, if the system allows that.
 func (b *Backend) createUnnamed() (*os.File, error) {
 	name := scratchPath(b.o.Path)
 	f, err := b.o.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, fileMode)
 	if err != nil {
 		return nil, err
 	}
-	_ = vfs.OS().Remove(name) // where it can't be done now, removeUnnamed does
+	_ = vfs.OS().Remove(name) // if this fails, removeUnnamed removes the file later
 	return f, nil
 }
 
 func (b *Backend) removeUnnamed(f *os.File) error {
-	b.shrinkAway(f)
+	b.shrinkGradually(f)
 	err := f.Close()
 	if rerr := vfs.OS().Remove(f.Name()); !errors.Is(rerr, fs.ErrNotExist) {
 		err = errors.Join(err, rerr)
@@ -65,15 +64,15 @@ func (b *Backend) removeUnnamed(f *os.File) error {
 	return err
 }
 
-// A file system that frees a gigabyte at once, and tells the disk of each block, makes every sync wait meanwhile. So a file that
-// is not needed any more becomes shorter by shrinkStepBytes, and the others have the disk for shrinkRest.
+// Freeing a gigabyte at once stalls every fsync on a file system that issues a discard for each block. So an obsolete file is
+// truncated by shrinkStepBytes at a time, with shrinkPause between the steps.
 const (
 	shrinkStepBytes = 8 << 20
-	shrinkRest      = 20 * time.Millisecond
+	shrinkPause     = 20 * time.Millisecond
 )
 
-// doomed opens a file for shrinkAway, nil if it can't be: then its space is freed at once.
-func doomed(path string) *os.File {
+// openForShrink opens a file for shrinkGradually. It returns nil on failure; the file's space is then freed all at once.
+func openForShrink(path string) *os.File {
 	f, err := vfs.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return nil
@@ -81,8 +80,8 @@ func doomed(path string) *os.File {
 	return f
 }
 
-// shrinkAway gives the space of a file back bit by bit. It ends early when the backend is closed.
-func (b *Backend) shrinkAway(f *os.File) {
+// shrinkGradually truncates a file in steps. It stops early when the backend is closed.
+func (b *Backend) shrinkGradually(f *os.File) {
 	info, err := f.Stat()
 	if err != nil {
 		return
@@ -98,6 +97,6 @@ func (b *Backend) shrinkAway(f *os.File) {
 		if f.Truncate(size) != nil {
 			return
 		}
-		timer.Reset(shrinkRest)
+		timer.Reset(shrinkPause)
 	}
 }

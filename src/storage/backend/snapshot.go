@@ -13,39 +13,38 @@ import (
 
 // Snapshot reads a consistent copy of the file, as of the last flush.
 //
-// Its reader may be a slow network, while the pages it shows can not be used again: the file would grow without end. Copying
-// them first would make every reader wait, and take the space of a second file. So it reads the file itself for as long as
-// that does no harm, which is told by the growth of the file. Then the rest is set aside, at the speed of the disk, in a file
-// without a name, and the pages are given back.
+// bbolt cannot reuse the pages that a snapshot pins, so a slow reader could make the file grow without bound. Copying the pages
+// up front would delay every reader and double the disk usage. So a Snapshot reads from the database until the file has grown
+// past a threshold. It then spills the unread part to an unlinked temporary file, at disk speed, and releases the pages.
 //
-//	own == nil: the transaction is open, and what is read comes from the database
-//	own != nil: the bytes from ownFrom on come from there
+//	spillFile == nil: the transaction is open, and reads come from the database
+//	spillFile != nil: the bytes from spillOffset on come from spillFile
 //
-// Read and Close belong to one goroutine.
+// Read and Close must be called from one goroutine.
 type Snapshot struct {
-	b       *Backend
-	opened  time.Time
-	size    int64
-	applied Applied
-	head    []byte // the meta pages: those in the file are those of later transactions
-	slack   int64  // how long the file may get
+	b            *Backend
+	opened       time.Time
+	size         int64
+	applied      Applied
+	head         []byte // the snapshot's meta pages; later transactions overwrite those in the file
+	spillAtBytes int64  // file size above which the snapshot spills
 
-	settle sync.Once // begins to set the rest aside
-	end    sync.Once
+	spillOnce sync.Once // starts the spill
+	end       sync.Once
 
-	mu      sync.Mutex // guards the rest
-	tx      *readTx    // nil once the pages are given back
-	at      int64
-	own     *os.File
-	ownFrom int64
-	err     error // the rest could not be set aside
-	closed  bool
+	mu          sync.Mutex // guards the fields below
+	tx          *readTx    // nil once the pages are released
+	at          int64
+	spillFile   *os.File
+	spillOffset int64
+	err         error // set if the spill failed
+	closed      bool
 }
 
-// minSnapshotSlack is how much a small file may grow before a Snapshot is set aside; a big one may by an eighth.
+// minSnapshotSlack is how much a small file may grow before a Snapshot spills. A large file may grow by an eighth.
 const minSnapshotSlack = 64 << 20
 
-// Snapshot flushes and opens a snapshot of what is in the file then. It has to be closed.
+// Snapshot flushes and then opens a snapshot of the file. The caller must close it.
 func (b *Backend) Snapshot() (*Snapshot, error) {
 	v, err := b.flushed()
 	if err != nil {
@@ -56,14 +55,14 @@ func (b *Backend) Snapshot() (*Snapshot, error) {
 		v.Close()
 		return nil, corruptError(b.o.Path, err)
 	}
-	s := &Snapshot{b: b, opened: time.Now(), tx: v.tx, size: v.tx.tx.Size(), applied: applied} // the reference of the view is now its own
+	s := &Snapshot{b: b, opened: time.Now(), tx: v.tx, size: v.tx.tx.Size(), applied: applied} // takes over the view's reference
 	if s.head, err = metaPages(v.tx); err != nil {
 		v.Close()
 		return nil, fmt.Errorf("backend %s: %w", b.o.Path, err)
 	}
-	s.slack = s.size + b.o.SnapshotSlackBytes
+	s.spillAtBytes = s.size + b.o.SnapshotSlackBytes
 	if b.o.SnapshotSlackBytes == 0 {
-		s.slack = s.size + max(s.size/8, minSnapshotSlack)
+		s.spillAtBytes = s.size + max(s.size/8, minSnapshotSlack)
 	}
 	b.mu.Lock()
 	b.snapshots[s] = struct{}{}
@@ -71,18 +70,18 @@ func (b *Backend) Snapshot() (*Snapshot, error) {
 	return s, nil
 }
 
-// metaPages are the first pages of a file that holds the transaction and nothing later.
+// metaPages returns the meta pages for a file whose latest transaction is t.
 func metaPages(t *readTx) ([]byte, error) {
 	w := headWriter{room: 2 * t.tx.DB().Info().PageSize}
-	if _, err := t.tx.WriteTo(&w); err != nil && !errors.Is(err, errEnough) {
+	if _, err := t.tx.WriteTo(&w); err != nil && !errors.Is(err, errHeadFull) {
 		return nil, err
 	}
 	return w.head, nil
 }
 
-var errEnough = errors.New("enough")
+var errHeadFull = errors.New("enough")
 
-// headWriter takes the first bytes and refuses the others.
+// headWriter keeps the first room bytes and fails on the rest.
 type headWriter struct {
 	head []byte
 	room int
@@ -92,7 +91,7 @@ func (w *headWriter) Write(p []byte) (int, error) {
 	n := min(len(p), w.room-len(w.head))
 	w.head = append(w.head, p[:n]...)
 	if n < len(p) {
-		return n, errEnough
+		return n, errHeadFull
 	}
 	return n, nil
 }
@@ -103,7 +102,7 @@ func (s *Snapshot) Size() int64 { return s.size }
 // Applied is the consistent index of the snapshot.
 func (s *Snapshot) Applied() Applied { return s.applied }
 
-// Get reads a row of one of the small buckets as the snapshot has it, before the first Read.
+// Get reads a row of one of the small buckets from the snapshot. Call it before the first Read.
 func (s *Snapshot) Get(bucket Bucket, key []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,36 +132,36 @@ func (s *Snapshot) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// readAt reads what is inside of the file. The caller holds mu.
+// readAt reads a range that lies within the snapshot. The caller holds mu.
 func (s *Snapshot) readAt(p []byte, at int64) (int, error) {
 	switch {
 	case at < int64(len(s.head)):
 		return copy(p, s.head[at:]), nil
-	case s.own != nil:
-		return io.ReadFull(io.NewSectionReader(s.own, at-s.ownFrom, int64(len(p))), p)
+	case s.spillFile != nil:
+		return io.ReadFull(io.NewSectionReader(s.spillFile, at-s.spillOffset, int64(len(p))), p)
 	default:
 		return io.ReadFull(io.NewSectionReader(s.tx.file, at, int64(len(p))), p)
 	}
 }
 
-// Close gives the snapshot back; the second call does nothing.
+// Close releases the snapshot. It is idempotent.
 func (s *Snapshot) Close() error {
 	err := error(nil)
 	s.end.Do(func() {
 		s.b.o.Meter.Snapshot.Since(s.opened)
-		s.settle.Do(func() {}) // it is too late to begin with that
+		s.spillOnce.Do(func() {}) // prevents a spill from starting
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.closed = true
-		if s.own != nil {
-			err = s.b.removeUnnamed(s.own)
+		if s.spillFile != nil {
+			err = s.b.removeUnnamed(s.spillFile)
 		}
 		s.free()
 	})
 	return err
 }
 
-// free gives the pages back. The caller holds mu.
+// free releases the pinned pages. The caller holds mu.
 func (s *Snapshot) free() {
 	if s.tx == nil {
 		return
@@ -174,17 +173,17 @@ func (s *Snapshot) free() {
 	s.b.mu.Unlock()
 }
 
-// settleSnapshots sets those aside for which a file of that size has grown too much. The caller holds the lock of b.
-func (b *Backend) settleSnapshots(size int64) {
+// spillSnapshots starts to spill every snapshot whose threshold is below the given file size. The caller holds b.mu.
+func (b *Backend) spillSnapshots(size int64) {
 	for s := range b.snapshots {
-		if size > s.slack {
-			s.settle.Do(func() { go s.setAside() })
+		if size > s.spillAtBytes {
+			s.spillOnce.Do(func() { go s.spill() })
 		}
 	}
 }
 
-// setAside copies what has not been read yet, and gives the pages back. Reading goes on meanwhile.
-func (s *Snapshot) setAside() {
+// spill copies the unread part to a temporary file and releases the pages. Reads continue meanwhile.
+func (s *Snapshot) spill() {
 	s.mu.Lock()
 	if s.tx == nil {
 		s.mu.Unlock()
@@ -192,9 +191,9 @@ func (s *Snapshot) setAside() {
 	}
 	from := max(s.at, int64(len(s.head)))
 	pages := s.tx
-	pages.refs.Add(1) // a Close meanwhile must not take them away
+	pages.refs.Add(1) // keeps the pages pinned across a concurrent Close
 	s.mu.Unlock()
-	own, err := s.copyRest(pages.file, from)
+	spillFile, err := s.copyRest(pages.file, from)
 	pages.release()
 	if err != nil {
 		err = fmt.Errorf("the receiver of a snapshot of %s is slow, and what is left of it could not be set aside: %w: "+
@@ -204,39 +203,39 @@ func (s *Snapshot) setAside() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		if own != nil {
-			_ = s.b.removeUnnamed(own) // nobody has seen it
+		if spillFile != nil {
+			_ = s.b.removeUnnamed(spillFile) // it was never read
 		}
 		return
 	}
-	s.own, s.ownFrom, s.err = own, from, err
+	s.spillFile, s.spillOffset, s.err = spillFile, from, err
 	s.free()
 }
 
-// copyRest returns a file that holds the bytes from a place on, nil if nobody wants it any more.
+// copyRest returns a temporary file with the bytes that start at offset from, or nil if the snapshot was closed meanwhile.
 func (s *Snapshot) copyRest(file io.ReaderAt, from int64) (*os.File, error) {
-	if err := s.b.o.checkRoom(s.size-from, 0); err != nil {
+	if err := s.b.o.checkFreeSpace(s.size-from, 0); err != nil {
 		return nil, err
 	}
-	own, err := s.b.createUnnamed()
+	spillFile, err := s.b.createUnnamed()
 	if err != nil {
 		return nil, err
 	}
 	for at := from; at < s.size && err == nil; at += syncEveryBytes {
-		if s.over() {
-			return nil, s.b.removeUnnamed(own)
+		if s.isClosed() {
+			return nil, s.b.removeUnnamed(spillFile)
 		}
-		if _, err = io.Copy(own, io.NewSectionReader(file, at, min(syncEveryBytes, s.size-at))); err == nil {
-			err = own.Sync()
+		if _, err = io.Copy(spillFile, io.NewSectionReader(file, at, min(syncEveryBytes, s.size-at))); err == nil {
+			err = spillFile.Sync()
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(err, s.b.removeUnnamed(own))
+		return nil, errors.Join(err, s.b.removeUnnamed(spillFile))
 	}
-	return own, nil
+	return spillFile, nil
 }
 
-func (s *Snapshot) over() bool {
+func (s *Snapshot) isClosed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.closed

@@ -179,7 +179,7 @@ func TestSnapshotClosedWhileItIsSetAside(t *testing.T) {
 // TestAbandonedFileIsClosed: a received database replaces the file after Abandon, which Windows allows only when nobody has it open.
 func TestAbandonedFileIsClosed(t *testing.T) {
 	w := gomega.NewWithT(t)
-	b := open(t, Options{closeFirst: true})
+	b := open(t, Options{closeBeforeRename: true})
 	putRows(b, 1, 5000)
 	check(t, b.Flush())
 	want := hashOf(t, b)

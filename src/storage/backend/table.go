@@ -6,9 +6,8 @@ import (
 	"sort"
 )
 
-// The table is made of generations. The active one takes writes; a sealed one is being flushed. Both kinds of
-// storage in a generation only ever grow at their end, so that a reader that has noted the lengths owns an
-// immutable prefix and needs no lock to walk it.
+// The table consists of generations. The active one takes writes; a sealed one is being flushed. Both structures in a generation,
+// keyLog and overlay, are append-only. A reader that has recorded their lengths can therefore read that prefix without a lock.
 
 // keyRow is one unflushed row of the Key bucket. The row key is derived from the revision at flush time.
 type keyRow struct {
@@ -147,7 +146,7 @@ type generation struct {
 	bytes int64
 }
 
-// mark is a position in a generation: so many rows of each kind.
+// mark is a position in a generation, given as a row count per bucket.
 type mark struct {
 	keys  int
 	small [bucketCount]int32
@@ -175,7 +174,7 @@ func (g *generation) view(m *mark) genView {
 	return genView{keys: g.keys.prefix(m.keys), small: g.small, n: m.small}
 }
 
-// tail is a new generation that holds what was written behind m.
+// tail returns a new generation that holds the changes written after m.
 func (g *generation) tail(m mark) *generation {
 	t := newGeneration()
 	for i := m.keys; i < g.keys.rows; i++ {

@@ -11,8 +11,8 @@ import (
 	"os"
 )
 
-// The structure of a bbolt file, as far as it has to be right for bbolt to read it without a panic or a fault: meta
-// pages, and for every page that is reachable from the root its id, kind, extent, elements, and key order.
+// The parts of the bbolt file format that must be valid for bbolt to read a file without a panic or a memory fault: the meta
+// pages, and the id, type, extent, elements and key order of every page reachable from the root.
 const (
 	boltMagic      = 0xED0CDAED
 	boltVersion    = 2
@@ -78,7 +78,7 @@ func (corruption) Unwrap() error { return ErrCorrupt }
 
 func corruptf(format string, a ...any) error { return corruption(fmt.Sprintf(format, a...)) }
 
-// unwrapCorrupt is the bare finding, for a message that says the rest itself.
+// unwrapCorrupt returns only the description of the corruption, for a message that supplies its own context.
 func unwrapCorrupt(err error) error {
 	if c, ok := errors.AsType[corruption](err); ok {
 		return c
@@ -86,7 +86,7 @@ func unwrapCorrupt(err error) error {
 	return err
 }
 
-// verify reads the structure of the file. An empty file is fine: bbolt makes a database of it.
+// verify checks the structure of the file. An empty file is valid: bbolt initializes it.
 func verify(f io.ReaderAt, size int64) error {
 	if size == 0 {
 		return nil
@@ -145,7 +145,7 @@ func findMeta(f io.ReaderAt, size int64) (boltMeta, error) {
 	}
 }
 
-// otherByteOrder reports whether the first meta page begins with the magic number read backwards.
+// otherByteOrder reports whether the first meta page begins with the byte-swapped magic number.
 func otherByteOrder(f io.ReaderAt) bool {
 	var magic [4]byte
 	_, err := f.ReadAt(magic[:], pageHeader)
@@ -237,7 +237,7 @@ func (c *checker) page(id uint64, low, high []byte, depth int) ([]byte, error) {
 	return nil, corruptf("page %d is neither branch nor leaf (flags %#x)", id, order.Uint16(buf[8:]))
 }
 
-// element cuts an element's key, and what follows it, out of a page. pos counts from the element itself.
+// element returns an element's key and value from a page. pos is relative to the element.
 func element(buf []byte, at int, pos, keyBytes, valueBytes uint32) (key, value []byte, ok bool) {
 	start := uint64(at) + uint64(pos)
 	end := start + uint64(keyBytes)
@@ -298,7 +298,7 @@ func (c *checker) leaf(id uint64, buf []byte, low, high []byte, depth int) (last
 	return last, nil
 }
 
-// bucket checks the tree of a bucket, or the page inside the element of a small one.
+// bucket checks the tree of a bucket, or the inline page of a small bucket.
 func (c *checker) bucket(id uint64, name, value []byte, depth int) error {
 	if len(value) < bucketHeader {
 		return corruptf("leaf page %d: bucket %q has no header", id, name)

@@ -14,15 +14,15 @@ import (
 // every flush, so that bbolt can reuse old pages) and its last view is closed.
 type readTx struct {
 	tx      *bbolt.Tx
-	file    *os.File                   // that it reads
+	file    *os.File                   // the file that tx reads
 	buckets [bucketCount]*bbolt.Bucket // nil where the file has no such bucket yet
 	refs    atomic.Int64
 	lookup  lookup // of the Key bucket
 	direct  bool   // lookup can be used
 }
 
-// newReadTx opens a transaction with one reference, the caller's. Buckets are looked up now: later, concurrent use of
-// the transaction only reads.
+// newReadTx opens a transaction with one reference, which the caller owns. It looks up the buckets now, so that later
+// concurrent use does not mutate the transaction.
 func newReadTx(db *database) (*readTx, error) {
 	tx, err := db.Begin(false)
 	if err != nil {
@@ -43,21 +43,22 @@ func (t *readTx) release() {
 	}
 }
 
-// View is a consistent state of the store: everything written before it was opened, nothing after. Bytes it returns
-// are valid until Close and must not be changed. A View belongs to one goroutine and should be short: it holds old
-// pages in the file. While a goroutine holds a View it must not open a second one, call Commit or Flush, or wait for a
-// lock whose holder might: a growing map waits for the first view and holds all of these back.
+// View is a consistent state of the store: everything written before it was opened, nothing after. Returned bytes are valid
+// until Close and must not be modified. A View belongs to one goroutine and should be short-lived, because it pins old pages.
+//
+// A goroutine that holds a View must not open a second one, call Commit or Flush, or wait for a lock whose holder might.
+// Growing the mmap waits for the first view and blocks all of these, so it would deadlock.
 type View struct {
 	b        *Backend
 	tx       *readTx
 	flushing genView
 	active   genView
 
-	near   place // of the row read last
+	near   leafPosition // of the row read last
 	closed bool
 }
 
-// View opens a view. It waits only while the file's map grows.
+// View opens a view. It blocks only while the mmap grows.
 func (b *Backend) View() *View {
 	v, err := b.openView()
 	if err != nil {
@@ -66,7 +67,7 @@ func (b *Backend) View() *View {
 	return v
 }
 
-// openView is View for who does not know whether the backend is still open.
+// openView is like View, but returns an error if the backend is closed.
 func (b *Backend) openView() (*View, error) {
 	for {
 		b.mu.RLock()
@@ -94,7 +95,7 @@ func (b *Backend) openView() (*View, error) {
 	return v, nil
 }
 
-// flushed is a view of the file alone, behind a flush of all that was committed.
+// flushed flushes all committed batches and returns a view of the file without the table.
 func (b *Backend) flushed() (*View, error) {
 	if !b.o.ReadOnly {
 		if err := b.Flush(); err != nil {
@@ -104,7 +105,7 @@ func (b *Backend) flushed() (*View, error) {
 	return b.fileView()
 }
 
-// fileView is a view of the file alone.
+// fileView returns a view of the file without the table.
 func (b *Backend) fileView() (*View, error) {
 	v, err := b.openView()
 	if err != nil {
@@ -114,7 +115,7 @@ func (b *Backend) fileView() (*View, error) {
 	return v, nil
 }
 
-// Close gives the view back. It is safe to call twice.
+// Close releases the view. It is idempotent.
 func (v *View) Close() {
 	if v.closed {
 		return
@@ -179,7 +180,7 @@ func (v *View) GetRevision(r Revision) (value []byte, tombstone, ok bool) {
 	return seekRevision(v.tx.buckets[Key], r)
 }
 
-// seekRevision is for a bucket so small that it has no page of its own.
+// seekRevision looks up a revision in an inline bucket, which has no page of its own.
 func seekRevision(in *bbolt.Bucket, r Revision) (value []byte, tombstone, ok bool) {
 	if in == nil {
 		return nil, false, false
@@ -199,8 +200,8 @@ func notNil(v []byte) []byte {
 	return v
 }
 
-// Scan calls fn for the rows with from <= key < to in ascending order until fn returns an error, which it passes on.
-// A nil from starts at the first row, a nil to ends behind the last. key and value are valid during the call.
+// Scan calls fn for the rows with from <= key < to in ascending order until fn returns an error, which it passes on. A nil from
+// starts at the first row, a nil to ends after the last. key and value are valid during the call.
 func (v *View) Scan(bucket Bucket, from, to []byte, fn func(key, value []byte) error) error {
 	if bucket == Key {
 		return v.scanKeys(from, to, fn)
@@ -241,7 +242,7 @@ func (v *View) Scan(bucket Bucket, from, to []byte, fn func(key, value []byte) e
 }
 
 func (v *View) overlaidRows(bucket Bucket, from, to []byte) []overlayRow {
-	var both [2][]overlayRow // older first, so that newest lets the younger win
+	var both [2][]overlayRow // older first, so that the later change wins in newest
 	for i, g := range []*genView{&v.flushing, &v.active} {
 		if g.small == nil || g.n[bucket] == 0 {
 			continue

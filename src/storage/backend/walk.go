@@ -6,9 +6,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Walk flushes, and calls fn for every bucket of the file in the order of names, known or not: once with its name alone,
-// then with each of its rows. It passes an error of fn on. Bytes are valid during the call. It sees one state of the file,
-// and holds old pages of it as long as it takes.
+// Walk flushes and then visits every bucket of the file in name order, including unknown buckets. It calls fn once with only
+// the bucket name, then once per row, and returns fn's first error. The bytes are valid only during the call. Walk sees one
+// consistent state of the file and pins its pages until it returns.
 func (b *Backend) Walk(fn func(bucket, key, value []byte) error) error {
 	view, err := b.flushed()
 	if err != nil {

@@ -29,11 +29,11 @@ func (b *Backend) change(bucket Bucket, key, value []byte, deleted bool) {
 	b.active.small[bucket].append(key, value, deleted)
 	b.active.bytes += int64(len(key)+len(value)) + 2*rowOverheadBytes
 	b.openOps++
-	b.lookAhead()
+	b.updateSizeAhead()
 	b.mu.Unlock()
 }
 
-// PutRevision is Put on the Key bucket without a detour over the encoded row key.
+// PutRevision is like Put on the Key bucket, but avoids encoding the row key.
 func (b *Backend) PutRevision(r Revision, tombstone bool, value []byte) {
 	b.mu.Lock()
 	if !b.lastKey.Less(r) {
@@ -46,12 +46,12 @@ func (b *Backend) PutRevision(r Revision, tombstone bool, value []byte) {
 	b.active.keys.append(keyRow{rev: r, tombstone: tombstone, value: value})
 	b.active.bytes += int64(len(value)) + rowOverheadBytes
 	b.openOps++
-	b.lookAhead()
+	b.updateSizeAhead()
 	b.mu.Unlock()
 }
 
-// Commit closes the batch of all changes since the previous Commit: they will be in the file together, and together
-// with a. It waits while more than PendingBytes are not in the file yet, and not for anything else.
+// Commit closes the batch of all changes since the previous Commit. The batch and a are flushed atomically. Commit blocks only
+// while more than PendingBytes are unflushed.
 func (b *Backend) Commit(a Applied) {
 	if b.o.ReadOnly {
 		panic("backend: opened read-only, found a Commit: this is a fault of the caller")
@@ -74,13 +74,14 @@ func (b *Backend) Commit(a Applied) {
 	b.commits++
 	b.committed = b.active.mark()
 	b.wake()
-	for b.active.bytes+b.flushingB > b.o.PendingBytes && b.err == nil && !b.closed {
+	for b.active.bytes+b.flushingBytes > b.o.PendingBytes && b.err == nil && !b.closed {
 		signal(b.urgent)
 		b.progress.Wait()
 	}
 }
 
-// CommitNewLog is Commit for a file that begins a new log: a counts although the file covers more of another log.
+// CommitNewLog is like Commit for a file that starts a new raft log. It accepts a even if the file has a higher index from the
+// previous log.
 func (b *Backend) CommitNewLog(a Applied) {
 	b.mu.Lock()
 	b.applied = Applied{}
@@ -88,7 +89,7 @@ func (b *Backend) CommitNewLog(a Applied) {
 	b.Commit(a)
 }
 
-// wake tells the flusher that there is work, and that it is urgent if there is much or somebody waits. The caller holds mu.
+// wake signals the flusher. It requests an immediate flush if much is pending or a caller is waiting. The caller holds mu.
 func (b *Backend) wake() {
 	signal(b.kick)
 	if b.waiters > 0 || b.committed.bytes >= b.o.PendingBytes/2 || b.committed.ops() >= b.o.BatchLimit {
@@ -104,14 +105,14 @@ func (m *mark) ops() int {
 	return n
 }
 
-// batches is how many were closed.
+// batches returns the number of committed batches.
 func (b *Backend) batches() uint64 {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.commits
 }
 
-// Applied is the index and term of the last Commit, or what the file said at Open.
+// Applied returns the index and term of the last Commit, or those stored in the file at Open.
 func (b *Backend) Applied() (index, term uint64) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -122,34 +123,34 @@ func (b *Backend) Applied() (index, term uint64) {
 func (b *Backend) Durable() (index, term uint64) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	return b.flushedA.Index, b.flushedA.Term
+	return b.flushedApplied.Index, b.flushedApplied.Term
 }
 
 // DeleteLater removes rows once everything written so far is in the file. Views may or may not show the rows until
 // then: it is for rows that nothing refers to any more. In the Key bucket a 17-byte key removes a tombstone as well.
 func (b *Backend) DeleteLater(bucket Bucket, keys ...[]byte) {
 	if len(keys) > 0 {
-		b.addLater(later{bucket: bucket, deletes: keys})
+		b.addDeferred(deferredOp{bucket: bucket, deletes: keys})
 	}
 }
 
-// PutLater sets a row in the order of DeleteLater: in the same transaction as the deletions before it, or a later one.
-// Views show it only once it is in the file. Any goroutine may call it.
+// PutLater sets a row in order with DeleteLater: in the same transaction as the preceding deletions, or in a later one. Views
+// show the row only once it is flushed. Any goroutine may call PutLater.
 func (b *Backend) PutLater(bucket Bucket, key, value []byte) {
-	b.addLater(later{bucket: bucket, key: key, value: value})
+	b.addDeferred(deferredOp{bucket: bucket, key: key, value: value})
 }
 
-func (b *Backend) addLater(l later) {
+func (b *Backend) addDeferred(l deferredOp) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// What the open batch says (a compaction begins) has to be in the file before its consequences are.
+	// The open batch may schedule a compaction. It must be flushed no later than that compaction's deletions.
 	l.after = b.commits
 	if b.openOps > 0 {
 		l.after++
 	}
-	b.laterSeq++
-	l.seq = b.laterSeq
-	b.laters = append(b.laters, l)
+	b.deferredSeq++
+	l.seq = b.deferredSeq
+	b.deferredOps = append(b.deferredOps, l)
 	signal(b.kick)
 }
 
@@ -157,8 +158,8 @@ func (b *Backend) addLater(l later) {
 func (b *Backend) PendingDeletes() (n int) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	for i := range b.laters {
-		n += len(b.laters[i].deletes)
+	for i := range b.deferredOps {
+		n += len(b.deferredOps[i].deletes)
 	}
 	return n
 }
@@ -168,7 +169,7 @@ func (b *Backend) Flush() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var due uint64
-	for _, l := range b.laters {
+	for _, l := range b.deferredOps {
 		if l.after <= b.commits {
 			due = l.seq
 		}
@@ -181,14 +182,14 @@ func (b *Backend) Flush() error {
 func (b *Backend) FlushLater() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.await(0, b.laterSeq)
+	return b.await(0, b.deferredSeq)
 }
 
-// await waits for batches and laters to be in the file. The caller holds mu.
-func (b *Backend) await(commits, laterSeq uint64) error {
+// await waits until the given batch and deferred operation are flushed. The caller holds mu.
+func (b *Backend) await(commits, deferredSeq uint64) error {
 	b.waiters++
 	defer func() { b.waiters-- }()
-	for b.flushedCommits < commits || b.flushedLater < laterSeq {
+	for b.flushedCommits < commits || b.flushedDeferredSeq < deferredSeq {
 		switch {
 		case b.err != nil:
 			return b.err
