@@ -15,7 +15,7 @@ import (
 type Contents struct {
 	Metadata  []byte
 	HardState *raftpb.HardState // the last one; empty when there is none
-	Entries   []*raftpb.Entry   // indexes From.Index+1 and on, without a hole
+	Entries   []*raftpb.Entry   // consecutive indexes starting at From.Index+1
 }
 
 // Read returns the contents from a mark on and changes nothing. A torn tail is left out.
@@ -36,7 +36,7 @@ type tail struct {
 	state  hardState
 	last   uint64 // index of the last entry
 	torn   *tornError
-	noHead bool // the segment has no complete head: everything in it is to be written anew
+	noHead bool // the segment's header records are incomplete, so the whole segment must be rewritten
 }
 
 // replay reads all records and closes the scanner.
@@ -77,11 +77,11 @@ func replay(s *scanner, from Mark, o Options) (c *Contents, t tail, err error) {
 	return c, t, nil
 }
 
-// logBuilder puts the log together: an entry replaces what was at its index and after.
+// logBuilder reassembles the raft log. An entry replaces any earlier entries at or after its index.
 type logBuilder struct {
 	from     Mark
 	found    bool   // the record of from was read
-	fromTerm uint64 // of what the log has at from.Index, 0 for nothing
+	fromTerm uint64 // term of the log at from.Index, or 0 if it has nothing there
 	replaced uint64 // index of a snapshot record later than from whose entry the log does not have
 
 	entries  []*raftpb.Entry
@@ -127,7 +127,7 @@ func (l *logBuilder) addEntry(data []byte) error {
 	}
 	index, term := e.GetIndex(), e.GetTerm()
 	if index <= l.from.Index {
-		e.Data = nil // it points into the read buffer, and the slab lives on with its neighbours
+		e.Data = nil // it points into the read buffer, which the slab would keep alive
 		l.fromTerm = 0
 		if index == l.from.Index {
 			l.fromTerm = term
@@ -157,7 +157,7 @@ func (l *logBuilder) addEntry(data []byte) error {
 	return nil
 }
 
-// checkEntry refuses what raft never writes, since the type of a record is not under the checksum.
+// checkEntry rejects entries that raft never writes. This is needed because the checksum does not cover the record type.
 func checkEntry(e *raftpb.Entry) error {
 	switch {
 	case e.GetIndex() == 0 || e.GetTerm() == 0:
@@ -170,8 +170,9 @@ func checkEntry(e *raftpb.Entry) error {
 	return nil
 }
 
-// addMark finds the mark to read from. A mark at an index where the log has another entry or none belongs to a snapshot
-// from the leader: raft dropped the log when it took that, so entries that stood after the index are void.
+// addMark handles a snapshot record and looks for the mark to read from. If the log has a different entry or none at a mark's
+// index, the mark belongs to a snapshot from the leader. Raft discarded its log when it restored that snapshot, so earlier
+// entries after the index are invalid.
 func (l *logBuilder) addMark(data []byte) error {
 	m, err := parseMark(data)
 	if err != nil {
@@ -195,7 +196,7 @@ func (l *logBuilder) addMark(data []byte) error {
 	return nil
 }
 
-// finish checks what only the whole log shows.
+// finish runs the checks that need the whole log.
 func (l *logBuilder) finish(s *scanner) error {
 	switch {
 	case !l.found:

@@ -16,9 +16,9 @@ const (
 	filePerm fs.FileMode = 0o600
 )
 
-// Create makes a new log with its first segment: checksum, metadata, and the mark of the empty state. The segment gets its name when it
-// is durable, so that after a crash the log is there whole or not at all. dir may exist and be empty, or be the root of a fresh volume,
-// which can neither be renamed nor removed; the directory above has to exist. (etcd#16596)
+// Create creates a new log. Its first segment holds a checksum, the metadata and the mark of the empty state. The segment is
+// renamed into place once it is durable, so a crash leaves a complete log or none. dir may be an existing empty directory, or
+// the root of a fresh volume, which cannot be renamed or removed. Its parent must exist. (etcd#16596)
 func Create(dir string, metadata []byte, o Options) (*WAL, error) {
 	o = o.withDefaults()
 	if Exists(dir, o.FS) {
@@ -34,11 +34,11 @@ func Create(dir string, metadata []byte, o Options) (*WAL, error) {
 	if err := o.FS.Rename(built, segmentPath(dir, 0, 0)); err != nil {
 		return nil, fmt.Errorf("wal: create: %w", err)
 	}
-	w, _, err := Open(dir, Mark{}, o) // which makes the names durable
+	w, _, err := Open(dir, Mark{}, o) // Open syncs the directory entries
 	return w, err
 }
 
-// prepareDir makes dir, unless it is there and holds nothing but what a volume or a creation that was cut off left in it.
+// prepareDir creates dir. If dir exists, it may hold only the entries of a fresh volume and leftovers of an interrupted Create.
 func prepareDir(dir string, fsys vfs.FS) error {
 	entries, err := fsys.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -87,8 +87,8 @@ func (w *WAL) head(enc *encoder) {
 	}
 }
 
-// cut ends the newest segment at its used length and goes on in the next one, which gets its name only when its head is
-// durable: a crash at any point leaves a log that reads as before.
+// cut truncates the newest segment to its used length and starts the next one. The new segment is renamed into place only once
+// its header records are durable, so a crash at any point leaves the log's contents unchanged.
 func (w *WAL) cut() error {
 	if err := w.file.Truncate(w.offset); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (w *WAL) cut() error {
 	}
 	enc := encoder{crc: w.enc.crc}
 	w.head(&enc)
-	if err := w.enter(f, name, enc.buf); err != nil {
+	if err := w.installSegment(f, name, enc.buf); err != nil {
 		return errors.Join(err, f.Close())
 	}
 	w.enc.crc = enc.crc
@@ -112,8 +112,8 @@ func (w *WAL) cut() error {
 	return nil
 }
 
-// enter makes the prepared file the next segment.
-func (w *WAL) enter(f vfs.File, name string, head []byte) error {
+// installSegment makes the prepared file the next segment.
+func (w *WAL) installSegment(f vfs.File, name string, head []byte) error {
 	if _, err := f.WriteAt(head, 0); err != nil {
 		return err
 	}

@@ -20,8 +20,8 @@ var (
 	ErrMissingSegment = errors.New("wal: a segment is missing")
 )
 
-// DamageError reports bytes that no crash can leave behind: they were changed after they were written, or the log was
-// put together from parts of different logs. The directory is as it was.
+// DamageError reports corruption that a crash cannot cause: bytes changed after they were written, or the directory mixes parts
+// of different logs. The directory is left unmodified.
 type DamageError struct {
 	Path   string
 	Offset int64
@@ -33,7 +33,7 @@ func (e *DamageError) Error() string {
 		"or remove it from the cluster and add it again with an empty data directory", e.Path, e.Offset, e.Reason)
 }
 
-// tornError ends reading at a record that was not written whole; everything before Offset is good.
+// tornError reports a partially written record. Everything before offset is valid.
 type tornError struct {
 	path   string
 	offset int64

@@ -33,8 +33,8 @@ func (hs hardState) append(b []byte) []byte {
 
 var errHardState = errors.New("not a hard state")
 
-// parseHardState accepts what append writes and no more: the type of a record is not under the checksum, and an entry
-// taken for a hard state must not pass.
+// parseHardState accepts only what append writes. The checksum does not cover the record type, so an entry that is mislabeled
+// as a hard state must fail here.
 func parseHardState(b []byte) (hardState, error) {
 	var v [3]uint64
 	for i := range v {

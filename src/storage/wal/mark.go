@@ -9,8 +9,8 @@ import (
 	"quoin.dev/api/walpb"
 )
 
-// Mark is a snapshot record: the state machine up to Index is stored elsewhere, and ConfState are the members then. The
-// zero Mark, in every new log, is the empty state.
+// Mark is a snapshot record: the state machine up to Index is stored elsewhere, and ConfState is the membership at that index.
+// Every new log has the zero Mark, which stands for the empty state.
 type Mark struct {
 	Index, Term uint64
 	ConfState   *raftpb.ConfState
@@ -33,12 +33,12 @@ func parseMark(data []byte) (Mark, error) {
 	return Mark{rec.GetIndex(), rec.GetTerm(), rec.GetConfState()}, nil
 }
 
-// Marks returns the snapshot records that a start may use, oldest first. A record is written before the state it speaks
-// of is known to be committed here, so only those up to the commit index of the last hard state count; and only those
-// that say who the members were, which logs of etcd before 3.5 may not. It changes nothing on disk.
+// Marks returns the snapshot records that a member may start from, oldest first. It modifies nothing on disk. A record is
+// written before this member knows that its index is committed, so only records up to the commit index of the last hard state
+// qualify. They must also have a ConfState, which logs of etcd before 3.5 may lack.
 //
-// A kill between saving a snapshot and its record leaves a snapshot without a mark; one between the record and the hard
-// state after it leaves a mark past the commit index. Both are left out, and the start uses the one before. (etcd#11888)
+// A crash between saving a snapshot and writing its record leaves a snapshot without a mark. A crash between the record and the
+// next hard state leaves a mark past the commit index. In both cases the member starts from the previous snapshot. (etcd#11888)
 func Marks(dir string, o Options) (out []Mark, err error) {
 	o = o.withDefaults()
 	s, err := scanAll(dir, o.FS)

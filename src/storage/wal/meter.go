@@ -6,13 +6,13 @@ import (
 	"quoin.dev/pkg/meter"
 )
 
-// Meter is what a log counts. It is made by NewMeter, and may outlive the log.
+// Meter holds the metrics of a log. Create it with NewMeter. It may outlive the WAL.
 type Meter struct {
 	Fsync, Write *meter.Histogram // each fdatasync, each write
 	WrittenBytes meter.Counter
 }
 
-// NewMeter returns a meter that has counted nothing.
+// NewMeter returns a Meter with all metrics at zero.
 func NewMeter() *Meter {
 	l := meter.Seconds(time.Millisecond, 14)
 	return &Meter{Fsync: meter.New(l), Write: meter.New(l)}

@@ -15,9 +15,9 @@ import (
 // brokenSuffix is added to the name of the copy that repair keeps.
 const brokenSuffix = ".broken"
 
-// Open reads the log from a mark on and makes it ready to append to. Segments are locked first: a log that a live process
-// uses is an error that wraps vfs.ErrLocked. A torn tail is cut off after the segment was copied to *.broken; every other
-// fault is an error that leaves the directory as it was.
+// Open reads the log starting at a mark and prepares it for appending. It locks the segments first; if a live process holds
+// them, the error wraps vfs.ErrLocked. It truncates a torn tail after copying the segment to *.broken. Any other damage is an
+// error and leaves the directory unmodified.
 func Open(dir string, from Mark, o Options) (*WAL, *Contents, error) {
 	o = o.withDefaults()
 	segments, err := segmentsFrom(dir, o.FS, from.Index)
@@ -33,7 +33,7 @@ func Open(dir string, from Mark, o Options) (*WAL, *Contents, error) {
 	return w, c, nil
 }
 
-// removeSpares deletes what a killed process had prepared.
+// removeSpares deletes the preallocated files that a killed process left behind.
 func (w *WAL) removeSpares() error {
 	for _, name := range spareNames {
 		if err := w.options.FS.Remove(filepath.Join(w.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -63,20 +63,20 @@ func (w *WAL) open(segments []segment, from Mark) (*Contents, error) {
 	w.state, w.last, w.offset = t.state, t.last, t.offset
 	w.enc.crc = t.crc
 	if t.torn != nil {
-		if err := w.keepBroken(t.torn); err != nil {
+		if err := w.saveBrokenCopy(t.torn); err != nil {
 			return nil, fmt.Errorf("wal: copy %s before its repair: %w", t.torn.path, err)
 		}
 	}
-	if err := errors.Join(w.writeAgain(), w.clearTail(t), w.removeSpares(), w.syncNames()); err != nil {
+	if err := errors.Join(w.rewriteSegment(), w.clearTail(t), w.removeSpares(), w.syncDirs()); err != nil {
 		return nil, fmt.Errorf("wal: prepare %s for writing: %w", w.file.Name(), err)
 	}
 	return c, nil
 }
 
-// writeAgain writes what was read of the newest segment to where it is, so that the sync in clearTail is about all of it. The last
-// sync of the process before may have failed: then the kernel still shows what was written, but takes it for clean, and a sync of
-// what follows it would leave a hole. The segments before were synced, or they would have no successor.
-func (w *WAL) writeAgain() error {
+// rewriteSegment rewrites the valid part of the newest segment in place, so that the fsync in clearTail covers all of it. The
+// previous process's last fsync may have failed. The kernel then still serves those pages but considers them clean, so syncing
+// later records would leave a hole. Earlier segments are known to be synced, because they have a successor.
+func (w *WAL) rewriteSegment() error {
 	buf := make([]byte, min(w.offset, readBytes))
 	for at := int64(0); at < w.offset; {
 		n, err := w.file.ReadAt(buf[:min(int64(len(buf)), w.offset-at)], at)
@@ -91,9 +91,9 @@ func (w *WAL) writeAgain() error {
 	return nil
 }
 
-// syncNames makes the names of the segments and of the log durable: who gave them may have been killed before he did. A directory
-// above that this process may not read was not the place where it made the log.
-func (w *WAL) syncNames() error {
+// syncDirs syncs the log directory and its parent, because the process that created their entries may have been killed before
+// it synced them. A permission error on the parent is ignored: the log directory cannot have been created there by this user.
+func (w *WAL) syncDirs() error {
 	above := w.options.FS.SyncDir(filepath.Dir(w.dir))
 	if errors.Is(above, fs.ErrPermission) {
 		above = nil
@@ -101,8 +101,8 @@ func (w *WAL) syncNames() error {
 	return errors.Join(w.options.FS.SyncDir(w.dir), above)
 }
 
-// clearTail makes everything behind the valid records zeros again: parts of records that were never synced would else be
-// read as records once shorter ones are written before them. (etcd#6515)
+// clearTail zeroes everything after the valid records. Otherwise, fragments of unsynced records could be read as records once
+// shorter ones are written before them. (etcd#6515)
 func (w *WAL) clearTail(t tail) error {
 	if err := w.file.Truncate(w.offset); err != nil {
 		return err
@@ -120,8 +120,8 @@ func (w *WAL) clearTail(t tail) error {
 	return w.file.Sync()
 }
 
-// keepBroken copies the newest segment as it is, with holes where it has zeros.
-func (w *WAL) keepBroken(torn *tornError) (err error) {
+// saveBrokenCopy makes a sparse copy of the newest segment before it is repaired.
+func (w *WAL) saveBrokenCopy(torn *tornError) (err error) {
 	name := torn.path + brokenSuffix
 	out, err := vfs.Create(w.options.FS, name, filePerm)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// DefaultSegmentBytes is etcd's segment size: the log goes on in a new segment after the Sync that finds it reached.
+// DefaultSegmentBytes is etcd's segment size. Sync starts a new segment once the current one has reached it.
 const DefaultSegmentBytes = 64_000_000
 
 // writeBytes bounds the encode buffer: a larger Append is written in pieces of about this size.
@@ -14,10 +14,10 @@ const writeBytes = 1 << 20
 
 // Options of a log. The zero value works.
 type Options struct {
-	FS           vfs.FS      // default: the machine's
+	FS           vfs.FS      // default: the OS file system
 	SegmentBytes int64       // default: DefaultSegmentBytes
 	Logger       *zap.Logger // default: none
-	Meter        *Meter      // default: one that nobody reads
+	Meter        *Meter      // default: metrics are discarded
 }
 
 func (o Options) withDefaults() Options {

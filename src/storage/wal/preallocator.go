@@ -9,15 +9,15 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// preallocator keeps one file of full size ready, so that the cut of a segment does not wait for the file system. The
-// names alternate, since the file taken last keeps its name until it is renamed.
+// preallocator keeps one full-size file ready, so that starting a new segment does not wait for the file system. It alternates
+// between two names, because the previous file keeps its name until it is renamed.
 type preallocator struct {
 	dir     string
 	options Options
 	ready   chan spareFile
 	stop    chan struct{}
 	done    chan struct{}
-	err     error // of the last file; read after done
+	err     error // from discarding the last file; read it after done is closed
 }
 
 var spareNames = [2]string{"0.tmp", "1.tmp"}
@@ -26,8 +26,9 @@ type spareFile struct {
 	file vfs.File
 	name string
 	err  error
-	// noRoom: the file could not get its size. A failed sync is another matter: nobody knows what else was lost with it.
-	noRoom bool
+	// noSpace means that preallocation failed, which can be retried. A failed fsync cannot: other writes may have been lost
+	// with it.
+	noSpace bool
 }
 
 func newPreallocator(dir string, o Options) *preallocator {
@@ -39,8 +40,8 @@ func newPreallocator(dir string, o Options) *preallocator {
 // take returns the prepared file, locked, and its name.
 func (p *preallocator) take() (vfs.File, string, error) {
 	s := <-p.ready
-	if s.noRoom {
-		s = <-p.ready // it is prepared now, and there may be room again
+	if s.noSpace {
+		s = <-p.ready // retry with a newly prepared file: space may have been freed
 	}
 	return s.file, s.name, s.err
 }
@@ -67,17 +68,17 @@ func (p *preallocator) prepare(name string) spareFile {
 	if err == nil {
 		err = f.Preallocate(p.options.SegmentBytes)
 	}
-	noRoom := err != nil
+	noSpace := err != nil
 	if err == nil {
 		err = f.Sync() // so that a sync of records has no block allocation to write
 	}
 	if err != nil {
-		return spareFile{name: name, err: errors.Join(err, f.Close(), p.options.FS.Remove(name)), noRoom: noRoom}
+		return spareFile{name: name, err: errors.Join(err, f.Close(), p.options.FS.Remove(name)), noSpace: noSpace}
 	}
 	return spareFile{file: f, name: name}
 }
 
-// discard removes a file that nobody took. A failure to prepare it, like a full disk, hurts nobody any more.
+// discard removes an unused file. An error from preparing it, such as a full disk, no longer matters.
 func (p *preallocator) discard(s spareFile) error {
 	var err error
 	if s.file != nil {

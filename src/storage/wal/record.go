@@ -39,14 +39,14 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encoder builds frames in a buffer that is used again. crc is the running checksum after the last frame.
+// encoder builds frames in a reusable buffer. crc is the running checksum after the last frame.
 type encoder struct {
 	buf []byte
 	crc uint32
 }
 
-// entry appends the frame of e. The record is built around the entry's bytes in place: room for the longest checksum is
-// left before them, and closed in the one case of sixteen in which it is shorter.
+// entry appends the frame of e, encoding the entry in place. It reserves space for the longest checksum varint before the
+// entry. In one case out of sixteen the varint is shorter, and the entry is moved to close the gap.
 func (c *encoder) entry(e *raftpb.Entry) {
 	frame := c.begin(typeEntry)
 	c.buf = append(c.buf, tagData)
@@ -98,7 +98,7 @@ func (c *encoder) end(frame int, data []byte) {
 	c.buf = append(c.buf, make([]byte, pad)...)
 }
 
-// padding returns how many zeros follow a record of so many bytes.
+// padding returns the number of zero bytes that follow a record of the given size.
 func padding(recordBytes int64) int64 { return -recordBytes & 7 }
 
 func lengthField(recordBytes int64) uint64 {
@@ -130,8 +130,8 @@ type head struct {
 
 var errRecord = errors.New("not a record")
 
-// parseHead reads the head of a record from its first bytes; fields stand in the order in which they are written, and
-// nothing else is accepted, since only the data is under the checksum. b may be cut off: then the head must fit in it.
+// parseHead parses the head of a record. It accepts fields only in the order that the encoder writes, because the checksum
+// covers only the data. b may be a prefix of the record but must contain the whole head.
 func parseHead(b []byte) (head, error) {
 	if len(b) < crcOffset || b[0] != tagType || b[1] == 0 || b[1] > byte(typeSnapshot) || b[2] != tagCRC {
 		return head{}, errRecord
@@ -159,10 +159,10 @@ func parseHead(b []byte) (head, error) {
 	return h, nil
 }
 
-// recordBytes is the length that the whole record has by its head.
+// recordBytes returns the length of the whole record according to its head.
 func (h head) recordBytes() int64 { return int64(h.bytes) + max(h.dataBytes, 0) }
 
-// reset empties the buffer, and gives one back that grew far beyond what a usual Append needs.
+// reset empties the buffer. It frees a buffer that has grown far beyond what a typical Append needs.
 func (c *encoder) reset() {
 	if cap(c.buf) > 4*writeBytes {
 		c.buf = nil

@@ -9,8 +9,8 @@ import (
 	"quoin.dev/api/raftwire"
 )
 
-// Record is a record as it stands in a segment. The field of its kind is set; a record that only carries the checksum has
-// none. Everything is valid until the callback returns.
+// Record is one record of a segment. Only the field for its type is set; a checksum record sets none. All fields are valid
+// until the callback returns.
 type Record struct {
 	Path      string // of the segment
 	Offset    int64  // of its frame
@@ -21,16 +21,16 @@ type Record struct {
 	Mark      *Mark
 }
 
-// Torn is the record at the end of a log that was not written whole.
+// Torn describes a partially written record at the end of a log.
 type Torn struct {
 	Path   string
 	Offset int64
 	Reason string
 }
 
-// Records calls fn for every record of all segments in their order, those that later ones void as well, and passes its
-// error on. It is for tools that show a log, locks nothing and changes nothing. torn is set when the log ends in a record
-// that was not written whole, which is no error.
+// Records calls fn for every record of every segment in order, including superseded records, and returns fn's first error. It
+// is for tools that dump a log: it takes no locks and modifies nothing. torn is set if the log ends in a partially written
+// record, which is not an error.
 func Records(dir string, o Options, fn func(Record) error) (torn *Torn, err error) {
 	o = o.withDefaults()
 	s, err := scanAll(dir, o.FS)

@@ -37,7 +37,7 @@ type scanner struct {
 	hasMeta bool
 }
 
-// scanAll begins with the first record of a log.
+// scanAll returns a scanner positioned at the first record of a log.
 func scanAll(dir string, fsys vfs.FS) (*scanner, error) {
 	segments, err := listSegments(dir, fsys)
 	if err != nil {
@@ -69,14 +69,14 @@ func (s *scanner) path() string { return s.segments[s.current].path }
 
 func (s *scanner) last() bool { return s.current == len(s.segments)-1 }
 
-// damage reports the record that next returned last.
+// damage returns a DamageError for the record that next returned last.
 func (s *scanner) damage(format string, args ...any) error {
 	return &DamageError{Path: s.path(), Offset: s.start, Reason: fmt.Sprintf(format, args...)}
 }
 
-// next returns the next record; its data is valid until the call after. It returns io.EOF after the last record, a
-// *tornError when the newest segment ends in a record that was not written whole, and else a *DamageError or an error
-// of the file system. Checksum and metadata records are consumed, not returned.
+// next returns the next record, whose data is valid until the following call. It returns io.EOF after the last record, and a
+// *tornError if the newest segment ends in a partially written record. Any other error is a *DamageError or comes from the file
+// system. Checksum and metadata records are consumed, not returned.
 func (s *scanner) next() (recordType, []byte, error) {
 	for {
 		h, data, consumed, err := s.record()
@@ -89,7 +89,7 @@ func (s *scanner) next() (recordType, []byte, error) {
 	}
 }
 
-// record is next with the records that next consumes.
+// record is like next, but also returns checksum and metadata records.
 func (s *scanner) record() (h head, data []byte, consumed bool, err error) {
 	for {
 		if s.file == nil {
@@ -143,7 +143,7 @@ func (s *scanner) leaveSegment() error {
 	return nil
 }
 
-// checkHead holds every segment to its head: a checksum that continues the chain, then the same metadata.
+// checkHead verifies that every segment starts with a checksum record that continues the chain, followed by the same metadata.
 func (s *scanner) checkHead(h head, data []byte) (consumed bool, err error) {
 	s.records++
 	switch {
@@ -167,7 +167,7 @@ func (s *scanner) frame() (head, []byte, error) {
 	}
 	frameBytes := lengthBytes + recordBytes + padding(recordBytes)
 	if frameBytes > s.size-s.offset {
-		return head{}, nil, s.bad(recordBytes, fmt.Sprintf("a record of %d bytes does not fit in the file", recordBytes))
+		return head{}, nil, s.tornOrDamaged(recordBytes, fmt.Sprintf("a record of %d bytes does not fit in the file", recordBytes))
 	}
 	record, err := s.read(frameBytes)
 	if err != nil {
@@ -176,7 +176,7 @@ func (s *scanner) frame() (head, []byte, error) {
 	record = record[lengthBytes : lengthBytes+recordBytes]
 	h, err := parseHead(record)
 	if err != nil || h.recordBytes() != recordBytes {
-		return head{}, nil, s.bad(recordBytes, "the bytes are not a record")
+		return head{}, nil, s.tornOrDamaged(recordBytes, "the bytes are not a record")
 	}
 	data := record[h.bytes:]
 	if h.typ == typeCRC {
@@ -184,7 +184,7 @@ func (s *scanner) frame() (head, []byte, error) {
 			return head{}, nil, err
 		}
 	} else if crc := crc32.Update(s.crc, castagnoli, data); crc != h.crc {
-		return head{}, nil, s.bad(recordBytes, fmt.Sprintf("the checksum is %08x, not %08x as the record says", crc, h.crc))
+		return head{}, nil, s.tornOrDamaged(recordBytes, fmt.Sprintf("the checksum is %08x, not %08x as the record says", crc, h.crc))
 	}
 	s.crc = h.crc
 	s.offset += frameBytes
@@ -232,9 +232,8 @@ func (s *scanner) length() (int64, error) {
 	return 0, s.damage("%v %016x", err, value)
 }
 
-// checkEnd returns io.EOF when a zero length really is the end. Sectors reach the disk whole, so a zero length with
-// something behind it in the same sector was set to zero later. Only the newest segment may have anything in later
-// sectors: writes that were never synced.
+// checkEnd returns io.EOF if a zero length really marks the end. Sector writes are atomic, so a zero length followed by data in
+// the same sector must have been zeroed later. Only the newest segment may have data in later sectors, from unsynced writes.
 func (s *scanner) checkEnd() error {
 	end := s.size
 	if s.last() {
@@ -269,7 +268,7 @@ func (s *scanner) read(n int64) ([]byte, error) {
 	return s.scratch[:n], noEOF(err)
 }
 
-// noEOF keeps a file that got shorter while it was read from looking like a log that ends.
+// noEOF turns io.EOF into io.ErrUnexpectedEOF, so that a file truncated during a read is not mistaken for the end of the log.
 func noEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF

@@ -12,8 +12,8 @@ import (
 
 const segmentSuffix = ".wal"
 
-// segment is a file of the log: its place in the sequence, and the index of the first entry it may hold that none
-// before it holds (an entry that overwrites older ones has a lower index).
+// segment is one file of the log. seq is its sequence number. first is the first entry index that no earlier segment holds. An
+// entry that overwrites older ones can have a lower index.
 type segment struct {
 	path       string
 	seq, first uint64
@@ -33,13 +33,13 @@ func parseSegment(dir, name string) (segment, bool) {
 	return s, filepath.Base(s.path) == name
 }
 
-// Exists reports whether dir holds a log. A log that was being created when the power went is none.
+// Exists reports whether dir holds a log. An interrupted Create does not count.
 func Exists(dir string, fsys vfs.FS) bool {
 	segments, err := listSegments(dir, fsys)
 	return err == nil && len(segments) > 0
 }
 
-// listSegments returns the segments of dir in their order, with holes if there are any.
+// listSegments returns the segments of dir in order. It does not check for gaps.
 func listSegments(dir string, fsys vfs.FS) ([]segment, error) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {

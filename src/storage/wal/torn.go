@@ -6,15 +6,16 @@ import (
 	"io"
 )
 
-// bad decides whether the frame at the offset, which failed for the given reason, is torn or damaged. It can be torn only
-// in the newest segment, and only if the head of the record, as far as it was written, agrees with the length field:
-// else a changed length would make good records look torn. Then it is torn when
-//   - it goes on behind the end of the file, or
-//   - one of its sectors is all zeros, as preallocated: it never reached the disk (etcd#15069), or
-//   - zeros follow from inside the record to the end of the file: some file systems fill a lost tail so (etcd#11220).
+// tornOrDamaged classifies the frame at s.offset, which is invalid for the given reason. It can be torn only in the newest
+// segment, and only if the written part of the record's head agrees with the length field. Without that check, a corrupt length
+// would make good records look torn. Such a frame is torn if
+//
+//   - it extends past the end of the file, or
+//   - one of its sectors is all zeros, as preallocated, so it never reached the disk (etcd#15069), or
+//   - the file is all zeros from inside the record to the end, which is how some file systems fill a lost tail (etcd#11220).
 //
 // Anything else was changed after it was written. (etcd#11918)
-func (s *scanner) bad(recordBytes int64, reason string) error {
+func (s *scanner) tornOrDamaged(recordBytes int64, reason string) error {
 	torn, err := s.torn(s.offset+lengthBytes, recordBytes)
 	switch {
 	case err != nil:
@@ -43,7 +44,7 @@ func (s *scanner) torn(from, recordBytes int64) (bool, error) {
 	if to+padding(recordBytes) > s.size && (agrees || headEnd > s.size) {
 		return true, nil
 	}
-	zerosFrom := headEnd - 1 // a head that zeros end may have meant anything
+	zerosFrom := headEnd - 1 // a head that ends in zeros may be incomplete, so its length is unreliable
 	if agrees || parseErr != nil {
 		zerosFrom = to - 1
 	}
@@ -86,7 +87,7 @@ func (s *scanner) zeros(from, to int64) (bool, error) {
 func (s *scanner) readAt(b []byte, at int64) error {
 	_, err := s.file.ReadAt(b, at)
 	if errors.Is(err, io.EOF) {
-		return nil // a full read may say so as well; the file is locked, it does not get shorter
+		return nil // a full read may also return EOF; the file is locked, so it cannot shrink
 	}
 	return err
 }

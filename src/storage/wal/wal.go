@@ -13,8 +13,8 @@ import (
 
 // WAL is a log open for appending.
 //
-// writing puts writers in line and is held across their I/O on purpose: the order of records in the file is the order in
-// which it was taken. holding guards only held, so that Release never waits for a disk; it may be taken under writing.
+// writing serializes writers and is deliberately held across their I/O, so records appear in the file in lock acquisition
+// order. holding guards only held, so that Release never waits for the disk. It may be taken while writing is held.
 type WAL struct {
 	dir      string
 	options  Options
@@ -40,9 +40,9 @@ type heldSegment struct {
 	file  vfs.File
 }
 
-// Append writes entries, then the hard state (nil or empty: none), without making them durable: Sync does. Entries must
-// follow each other; the first may overwrite earlier ones but not leave a hole. Any error is final: the log takes no more
-// writes, and the member has to stop, since it does not know what is on disk.
+// Append writes entries and then the hard state, unless that is nil or empty. Call Sync to make them durable. Entries must be
+// consecutive; the first may overwrite earlier ones but must not leave a gap. Any error is permanent: the log accepts no more
+// writes, and the member must stop because the state on disk is unknown.
 func (w *WAL) Append(hs *raftpb.HardState, entries []*raftpb.Entry) error {
 	w.writing.Lock()
 	defer w.writing.Unlock()
@@ -128,8 +128,8 @@ func (w *WAL) sync() error {
 	return nil
 }
 
-// AppendSnapshot records that the state up to m.Index is durable elsewhere, and syncs. A start may use the snapshot once
-// the log knows that m.Index is committed. The membership is mandatory.
+// AppendSnapshot records that the state up to m.Index is durable elsewhere, and syncs. A restart may use the snapshot once the
+// log's commit index has reached m.Index. m.ConfState is required.
 func (w *WAL) AppendSnapshot(m Mark) error {
 	if m.Index > 0 && m.ConfState == nil {
 		return ErrNoConfState
@@ -154,7 +154,7 @@ func (w *WAL) AppendSnapshot(m Mark) error {
 	return w.sync()
 }
 
-// fail makes err the answer to all later writes.
+// fail makes all later writes return err.
 func (w *WAL) fail(err error) error {
 	w.err = fmt.Errorf("wal: the log in %s cannot be written any more: %w", w.dir, err)
 	return w.err
