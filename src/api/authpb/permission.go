@@ -1,7 +1,7 @@
 // Package authpb has users, roles and permissions as they are stored and returned.
 package authpb
 
-// The kinds of access under their short names.
+// Short names for the permission types.
 const (
 	READ      = Permission_READ
 	WRITE     = Permission_WRITE
