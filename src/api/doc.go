@@ -1,5 +1,5 @@
-// Package api is the root of the wire contract: the messages and services in the folders named …pb, each with its .proto
-// file and the code generated from it, and the errors, versions and codecs that belong to them.
+// Package api is the root of the wire protocol. The directories named …pb hold the messages and services, each with its .proto
+// file and generated code. The others hold the related errors, versions and codecs.
 //
-// Its test holds all of them to testdata/wire.json, the facts about the API of etcd 3.7.3.
+// Its test checks all of them against testdata/wire.json, which describes the API of etcd 3.7.3.
 package api
