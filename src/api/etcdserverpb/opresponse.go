@@ -1,9 +1,9 @@
-// Package etcdserverpb has the public services and their messages, and the entries of the log.
+// Package etcdserverpb defines the public gRPC services, their messages, and the payloads of raft log entries.
 package etcdserverpb
 
 import "google.golang.org/protobuf/proto"
 
-// OpResponse is the response to one operation on keys, whichever it was: one of its methods returns it, the others nil.
+// OpResponse is the response to any one key-value operation. The matching method returns it; the others return nil.
 type OpResponse struct {
 	put *PutResponse
 	get *RangeResponse
@@ -23,19 +23,19 @@ func (r OpResponse) Del() *DeleteRangeResponse { return r.del }
 // Txn returns the response to a transaction, else nil.
 func (r OpResponse) Txn() *TxnResponse { return r.txn }
 
-// OpResponse returns the response as that of an operation.
+// OpResponse wraps x in an OpResponse.
 func (x *PutResponse) OpResponse() OpResponse { return OpResponse{put: x} }
 
-// OpResponse returns the response as that of an operation.
+// OpResponse wraps x in an OpResponse.
 func (x *RangeResponse) OpResponse() OpResponse { return OpResponse{get: x} }
 
-// OpResponse returns the response as that of an operation.
+// OpResponse wraps x in an OpResponse.
 func (x *DeleteRangeResponse) OpResponse() OpResponse { return OpResponse{del: x} }
 
-// OpResponse returns the response as that of an operation.
+// OpResponse wraps x in an OpResponse.
 func (x *TxnResponse) OpResponse() OpResponse { return OpResponse{txn: x} }
 
-// Clone returns a copy that shares nothing with the header; that of nil is an empty header.
+// Clone returns a deep copy of the header, or an empty header if x is nil.
 func (x *ResponseHeader) Clone() *ResponseHeader {
 	if x == nil {
 		return &ResponseHeader{}
