@@ -1,7 +1,7 @@
-// Package mvccpb has keys with their revisions, and events, as they are on the wire and on disk.
+// Package mvccpb defines the wire and disk format of key-value pairs and events.
 package mvccpb
 
-// The kinds of events under their short names.
+// Short names for the event types.
 const (
 	PUT    = Event_PUT
 	DELETE = Event_DELETE
