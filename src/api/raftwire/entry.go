@@ -47,7 +47,7 @@ func UnmarshalEntry(data []byte, e *raftpb.Entry) error {
 	return decodeEntry(data, e, new(entryValues))
 }
 
-// decodeEntry fills the empty entry e, whose numbers go to v.
+// decodeEntry fills the empty entry e and stores its numeric fields in v.
 func decodeEntry(data []byte, e *raftpb.Entry, v *entryValues) error {
 	for len(data) > 0 {
 		f, rest, err := nextField(data)
@@ -83,7 +83,7 @@ type entrySlot struct {
 	values entryValues
 }
 
-// slabBlock is the largest number of entries allocated ahead of the bytes that justify them (about 9 KiB).
+// slabBlock is the maximum number of entries that are allocated before their input is read (about 9 KiB).
 const slabBlock = 64
 
 // Decode returns the entry encoded in data, under the rules of UnmarshalEntry. expect is how many entries the caller

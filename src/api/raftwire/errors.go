@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// ErrMalformed reports bytes that are no protobuf encoding of the wanted type. Errors of this package wrap it.
+// ErrMalformed reports bytes that are not a valid encoding of the expected type. Errors of this package wrap it.
 var ErrMalformed = errors.New("raftwire: malformed protobuf")
 
 // MaxEntries is the largest number of entries one decoded message may carry. Raft bounds a message to 1 MiB of

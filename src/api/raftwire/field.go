@@ -2,12 +2,12 @@ package raftwire
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// field is one decoded key of the wire format with the value of the two wire types that raft uses.
+// field is one decoded protobuf field. It holds a value only for the two wire types that raft uses.
 type field struct {
 	num    protowire.Number
 	typ    protowire.Type
 	varint uint64 // when typ is VarintType
-	bytes  []byte // when typ is BytesType; its capacity ends with it
+	bytes  []byte // when typ is BytesType; its capacity equals its length
 }
 
 // nextField consumes one field of data and returns the rest. Fields of other wire types are consumed whole and
@@ -36,7 +36,7 @@ func nextField(data []byte) (field, []byte, error) {
 	return f, data[n:], nil
 }
 
-// consumeTag is protowire.ConsumeTag with a short way for the one-byte tags, which are all that raft has.
+// consumeTag is protowire.ConsumeTag with a fast path for one-byte tags, the only ones that raft uses.
 func consumeTag(data []byte) (protowire.Number, protowire.Type, int) {
 	if len(data) > 0 && data[0] < 0x80 {
 		return protowire.Number(data[0] >> 3), protowire.Type(data[0] & 7), 1
@@ -44,8 +44,8 @@ func consumeTag(data []byte) (protowire.Number, protowire.Type, int) {
 	return protowire.ConsumeTag(data)
 }
 
-// isVarint and isBytes say whether f is field num in the wanted wire type; a known number in another wire type is
-// unknown to protobuf, not an error.
+// isVarint and isBytes report whether f is field num with the expected wire type. Protobuf treats a known number with another
+// wire type as an unknown field, not as an error.
 func (f *field) isVarint(num protowire.Number) bool {
 	return f.num == num && f.typ == protowire.VarintType
 }
