@@ -1,7 +1,7 @@
 package rpctypes
 
-// known lists the wire errors that a client gives a typed form, by their text: the text is the only thing that is
-// unique, and a few of them leave a member with the code Unknown instead of their own.
+// known maps message text to the wire errors that a client converts to EtcdError. Only the text is unique, and members send a
+// few of these errors with the code Unknown instead of the declared one.
 var known = byText(
 	ErrGRPCEmptyKey,
 	ErrGRPCKeyNotFound,

@@ -1,8 +1,7 @@
-// Package rpctypes holds the errors and metadata keys of the wire: what a member answers and what a client makes of it.
+// Package rpctypes defines the errors and metadata keys of the gRPC API.
 //
-// An ErrGRPC… variable is what a service method returns: a gRPC status with a fixed code and a fixed text. The variable
-// without GRPC in its name is the same error as a client returns it to its caller. Names, codes and texts are those of
-// the etcd 3.7 API.
+// An ErrGRPC… variable is what a service method returns: a gRPC status with a fixed code and a fixed text. The variable without
+// GRPC in its name is the same error as a client returns it to its caller. Names, codes and texts are those of the etcd 3.7 API.
 package rpctypes
 
 import (
@@ -12,7 +11,7 @@ import (
 
 // Metadata keys and values of requests.
 const (
-	// MetadataRequireLeaderKey asks the member to refuse or end a call while it knows no leader.
+	// MetadataRequireLeaderKey asks the member to reject or cancel a call while it has no leader.
 	MetadataRequireLeaderKey = "hasleader"
 	// MetadataHasLeader is the value under MetadataRequireLeaderKey.
 	MetadataHasLeader = "true"
@@ -27,7 +26,7 @@ const (
 // TokenFieldNameGRPCKey is the key under which a context holds the authentication token of its request.
 type TokenFieldNameGRPCKey struct{}
 
-// EtcdError is an error that a member answered, in the form that clients return. It is comparable.
+// EtcdError is the client-side form of an error that a member returned. It is comparable.
 type EtcdError struct {
 	code codes.Code
 	desc string
@@ -36,7 +35,7 @@ type EtcdError struct {
 // Code returns the gRPC code that is declared for the error.
 func (e EtcdError) Code() codes.Code { return e.code }
 
-// Error returns the text of the error without the "rpc error" frame of a gRPC status.
+// Error returns the text of the error without the "rpc error" prefix of a gRPC status.
 func (e EtcdError) Error() string { return e.desc }
 
 // Error returns the EtcdError for an error that carries the text of a known wire error, and any other error unchanged.
@@ -51,7 +50,7 @@ func Error(err error) error {
 	return err
 }
 
-// ErrorDesc returns the text of an error without the "rpc error" frame of a gRPC status.
+// ErrorDesc returns the text of an error without the "rpc error" prefix of a gRPC status.
 func ErrorDesc(err error) string {
 	if s, ok := status.FromError(err); ok {
 		return s.Message()
