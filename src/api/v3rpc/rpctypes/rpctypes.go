@@ -1,4 +1,4 @@
-// Package rpctypes is quoin.dev/api/rpctypes under the path that it has below etcd's API module.
+// Package rpctypes re-exports quoin.dev/api/rpctypes under the path that etcd's API module uses.
 package rpctypes
 
 import "quoin.dev/api/rpctypes"
@@ -13,7 +13,7 @@ const (
 )
 
 type (
-	// EtcdError is an error that a member answered, in the form that clients return.
+	// EtcdError is the client-side form of an error that a member returned.
 	EtcdError = rpctypes.EtcdError
 	// TokenFieldNameGRPCKey is the key under which a context holds the authentication token of its request.
 	TokenFieldNameGRPCKey = rpctypes.TokenFieldNameGRPCKey
@@ -22,5 +22,5 @@ type (
 // Error returns the EtcdError for an error that carries the text of a known wire error, and any other error unchanged.
 func Error(err error) error { return rpctypes.Error(err) }
 
-// ErrorDesc returns the text of an error without the "rpc error" frame of a gRPC status.
+// ErrorDesc returns the text of an error without the "rpc error" prefix of a gRPC status.
 func ErrorDesc(err error) string { return rpctypes.ErrorDesc(err) }
