@@ -6,13 +6,13 @@ import (
 	"github.com/coreos/go-semver/semver"
 )
 
-// These are the names of etcd's package version, so that programs written for it find them here.
+// These names exist for compatibility with etcd's version package.
 var (
 	// Version is API.
 	Version = API
 	// MinClusterVersion is MinCluster.
 	MinClusterVersion = MinCluster
-	// APIVersion is the minor version of API: what a cluster of such members speaks.
+	// APIVersion is the major.minor part of API, which a cluster of such members uses as its version.
 	APIVersion = Cluster(API)
 )
 
@@ -29,11 +29,11 @@ var (
 	V3_8 = semver.Version{Major: 3, Minor: 8}
 	V4_0 = semver.Version{Major: 4, Minor: 0}
 
-	// AllVersions are those that a release of the API has, in ascending order.
+	// AllVersions lists the versions of API releases in ascending order.
 	AllVersions = []semver.Version{V3_0, V3_1, V3_2, V3_3, V3_4, V3_5, V3_6, V3_7, V4_0}
 )
 
-// Versions is what the path /version answers.
+// Versions is the response of the /version endpoint.
 type Versions struct {
 	Server  string `json:"etcdserver"`
 	Cluster string `json:"etcdcluster"`

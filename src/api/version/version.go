@@ -1,4 +1,4 @@
-// Package version holds the two version numbers of quoin: the one the cluster speaks and the one the product carries.
+// Package version holds quoin's two version numbers: the etcd API version and the product version.
 package version
 
 import (
@@ -7,16 +7,16 @@ import (
 )
 
 const (
-	// API is the version of the etcd contract that this code implements. Members negotiate the cluster version with
-	// it, and /version reports it as etcdserver.
+	// API is the version of the etcd API that this code implements. Members negotiate the cluster version with it, and /version
+	// reports it as etcdserver.
 	API = "3.7.4"
 
 	// MinCluster is the oldest cluster version that a member of this code can join.
 	MinCluster = "3.0.0"
 )
 
-// Product is the version of quoin itself. It says nothing about compatibility on the wire. A release sets it by the
-// linker; what stands here is the version under development, kept by `go run ./tools/release modules update-versions`.
+// Product is the version of quoin itself. It says nothing about wire compatibility. Release builds set it with a linker flag.
+// The value here is the version under development, maintained by `go run ./tools/release modules update-versions`.
 var Product = "0.1.0"
 
 // GitSHA is the commit of the build, set by the linker; empty in a plain `go build`.
