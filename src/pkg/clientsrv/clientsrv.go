@@ -9,18 +9,18 @@ import (
 	"strings"
 )
 
-// Services that DNS lists: members that talk to clients with TLS, and those that talk without.
+// SRV service names for client endpoints with and without TLS.
 const (
 	secureService = "etcd-client-ssl"
 	plainService  = "etcd-client"
 )
 
-// LookupSRV is the method of net.Resolver.
+// LookupSRV has the signature of net.Resolver.LookupSRV.
 type LookupSRV func(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 
 // Record is one member. Priority and Weight are those of RFC 2782.
 type Record struct {
-	Host             string // without the dot at its end
+	Host             string // without the trailing dot
 	Port             uint16
 	Priority, Weight uint16
 	TLS              bool
@@ -35,8 +35,8 @@ func (r Record) URL() string {
 	return scheme + net.JoinHostPort(r.Host, strconv.Itoa(int(r.Port)))
 }
 
-// Find returns the members of a domain that have TLS and, if insecure is set, those without TLS behind them. A domain can have several
-// clusters: name, if set, is appended to the names of the services. It is an error if DNS has no record of what was asked for.
+// Find returns the TLS members of a domain, followed by the plaintext members if insecure is set. A domain can have several
+// clusters: name, if set, is appended to the service names. Find returns an error if DNS has no matching record.
 func Find(ctx context.Context, dns LookupSRV, domain, name string, insecure bool) ([]Record, error) {
 	if name != "" {
 		name = "-" + name
@@ -60,7 +60,7 @@ func find(ctx context.Context, dns LookupSRV, service, domain string, tls bool) 
 	var records []Record
 	for _, r := range found {
 		host := strings.TrimSuffix(r.Target, ".")
-		if host == "" { // RFC 2782: the service is decidedly not there
+		if host == "" { // RFC 2782: the service is explicitly unavailable
 			return nil, fmt.Errorf("the domain %s does not provide the service %s, as its DNS record says", domain, service)
 		}
 		records = append(records, Record{Host: host, Port: r.Port, Priority: r.Priority, Weight: r.Weight, TLS: tls})
