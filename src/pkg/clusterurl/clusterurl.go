@@ -1,4 +1,4 @@
-// Package clusterurl reads the URLs of members and the list of founders of a cluster, as flags and requests write them.
+// Package clusterurl parses member URLs and the initial cluster list, as given in flags and requests.
 package clusterurl
 
 import (
@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// Parse reads one URL of a member: scheme http or https with host:port and no path, or unix or unixs, where host
-// and path together name the socket. An IPv6 address may have a zone, with its % as it is or as %25.
+// Parse parses one member URL. An http or https URL has host:port and no path. In a unix or unixs URL, host and path together
+// name the socket. An IPv6 address may have a zone, introduced by % or %25.
 func Parse(s string) (url.URL, error) {
 	s = strings.TrimSpace(s)
 	u, err := url.Parse(escapeZone(s))
@@ -34,7 +34,7 @@ func Parse(s string) (url.URL, error) {
 	return *u, nil
 }
 
-// escapeZone writes the % before the zone of an address the way that URLs have it (RFC 6874), and that people leave out.
+// escapeZone escapes the % before an IPv6 zone as %25. RFC 6874 requires that, but users often omit it.
 func escapeZone(s string) string {
 	begin, end := strings.Index(s, "://["), strings.IndexByte(s, ']')
 	if begin < 0 || end < begin {
@@ -47,7 +47,7 @@ func escapeZone(s string) string {
 	return s[:begin] + address + "%25" + zone + s[end:]
 }
 
-// withHint adds the right form to an error about a URL, for mistakes whose error has none.
+// withHint adds the correct form to a URL error, for common mistakes that the error does not explain.
 func withHint(err error, s string) error {
 	switch hint := hintForIPv6(s); {
 	case hint != "":
@@ -63,7 +63,7 @@ func withHint(err error, s string) error {
 	return err
 }
 
-// hintForIPv6 tells how to write an address that stands in a URL without brackets; "" for any other URL.
+// hintForIPv6 returns a hint for a URL whose IPv6 address lacks brackets, and "" for any other URL.
 func hintForIPv6(s string) string {
 	scheme, host, _ := strings.Cut(s, "://")
 	if last := strings.LastIndexByte(host, ':'); last > 0 && isIPv6(host[:last]) {
@@ -80,8 +80,8 @@ func isIPv6(s string) bool {
 	return err == nil && ip.Is6()
 }
 
-// Equal reports whether two URLs of members mean the same address. Text differs where IPv6 has several ways to write one, and names of
-// hosts are not looked up.
+// Equal reports whether two member URLs refer to the same address. Different spellings of an IPv6 address are equal. Host names
+// are not resolved.
 func Equal(a, b url.URL) bool {
 	if a.Scheme != b.Scheme || a.Path != b.Path || a.Port() != b.Port() {
 		return false
@@ -111,11 +111,11 @@ func ParseList(list []string) ([]url.URL, error) {
 	return urls, nil
 }
 
-// Founders is what --initial-cluster says: the peer URLs of every founding member by name.
+// Founders is a parsed --initial-cluster: the peer URLs of each initial member, by name.
 type Founders map[string][]string
 
-// ParseFounders reads "a=http://h1:2380,a=http://h2:2380,b=http://h3:2380". The URLs of a name are sorted. An
-// empty text is an empty cluster, and a comma around it adds nothing.
+// ParseFounders reads "a=http://h1:2380,a=http://h2:2380,b=http://h3:2380". The URLs of a name are sorted. An empty string is
+// an empty cluster. Leading and trailing commas are ignored.
 func ParseFounders(s string) (Founders, error) {
 	c := Founders{}
 	s = strings.Trim(s, ", \t\r\n")
