@@ -1,2 +1,2 @@
-// Package pkg is the root of small utilities that know nothing of a store.
+// Package pkg is the root of small utility packages that do not depend on the store.
 package pkg
