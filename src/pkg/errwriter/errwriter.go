@@ -1,5 +1,5 @@
-// Package errwriter remembers that output was lost, for programs that print with fmt and have to end with an error then: a full disk
-// is no success.
+// Package errwriter records the first error of an io.Writer. A program that prints with fmt can then exit with an error if
+// output was lost, for example on a full disk.
 package errwriter
 
 import (
@@ -7,11 +7,11 @@ import (
 	"sync"
 )
 
-// Writer passes on what is written until the first error, which it keeps. Many goroutines may use it if they may use To.
+// Writer forwards writes to To until the first error, which it records. It is safe for concurrent use if To is.
 type Writer struct {
 	To io.Writer
 
-	mu  sync.Mutex // guards err, and is not held while somebody writes
+	mu  sync.Mutex // guards err; not held during a write
 	err error
 }
 
