@@ -1,6 +1,6 @@
-// Package fileformat recognises a file that was given where another kind of file is needed, so that an error can say what the file
-// is and what to do with it: a backup that is still compressed or encrypted, an error page that a download saved, a file of another
-// program.
+// Package fileformat identifies the format of a file that was passed by mistake. An error message can then say what the file is
+// and what to do. Typical cases are a backup that is still compressed or encrypted, a downloaded error page, and another
+// program's file.
 package fileformat
 
 import (
@@ -18,14 +18,14 @@ const HeadBytes = 1024
 type Format struct {
 	// Name completes the sentence "the file is ...".
 	Name string
-	// Next is what to do to get the file that is needed; empty if that depends on what is needed.
+	// Next tells the user how to get the right file. It is empty if that depends on which file the caller needs.
 	Next string
 }
 
 // Known reports whether the format was recognised.
 func (f Format) Known() bool { return f.Name != "" }
 
-// String is the name and, behind a colon, what to do next.
+// String returns Name, followed by a colon and Next if that is set.
 func (f Format) String() string {
 	if f.Next == "" {
 		return f.Name
@@ -33,7 +33,7 @@ func (f Format) String() string {
 	return f.Name + ": " + f.Next
 }
 
-// Formats that a caller may want to tell from the others.
+// Formats that callers may want to compare against.
 var (
 	Empty       = Format{"empty", "what wrote it failed or has not finished; copy the original again"}
 	Directory   = Format{"a directory", ""}
@@ -44,11 +44,11 @@ var (
 	Certificate = Format{"a PEM file with a certificate or key", ""}
 	Text        = Format{"a text file", ""}
 	JSON        = Format{"a JSON document", "if a download saved it, it is the error of a server in place of the file; read it, and download the file again"}
-	// PowerShell 5 decodes what a program writes and saves it as UTF-16: no binary file survives that.
+	// PowerShell 5 re-encodes redirected output as UTF-16, which corrupts any binary file.
 	UTF16 = Format{"a text file in UTF-16", "if > of PowerShell wrote it, write it anew from cmd.exe, or with the program's own option for an output file"}
 )
 
-// IsText reports whether a file is text that a program which reads text could have been meant to get.
+// IsText reports whether the format is plausible input for a program that reads text.
 func (f Format) IsText() bool { return f == Text || f == JSON || f == UTF16 }
 
 // Identify detects the format of the file at path. Errors are those of opening and reading it.
@@ -57,7 +57,7 @@ func Identify(path string) (Format, error) {
 		return Format{}, err
 	} else if info.IsDir() {
 		return Directory, nil
-	} else if !info.Mode().IsRegular() { // to open a pipe is to wait for its writer, and what is read of it is gone
+	} else if !info.Mode().IsRegular() { // opening a pipe blocks until it has a writer, and reading consumes its data
 		return Stream, nil
 	}
 	f, err := os.Open(path)
@@ -110,7 +110,7 @@ func encrypted(by, command string) Format {
 	return Format{"encrypted with " + by, fmt.Sprintf("decrypt it first (%s)", command)}
 }
 
-// signatures are fixed bytes at a fixed place, by the documentation of each format.
+// signatures lists magic bytes and their offsets, taken from the documentation of each format.
 var signatures = []signature{
 	{0, "\x1f\x8b", compressed("gzip", "gzip -dc FILE > NEWFILE")},
 	{0, "\x28\xb5\x2f\xfd", compressed("zstd", "zstd -dc FILE > NEWFILE")},

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// detectText tells answers of web servers, which a download saved in place of the file, from other text.
+// detectText distinguishes HTTP responses that a download saved instead of the file from other text.
 func detectText(head []byte) Format {
 	if !isText(head) {
 		return Format{}
