@@ -1,4 +1,4 @@
-// Package human writes numbers for people.
+// Package human formats numbers in human-readable form.
 package human
 
 import (
@@ -6,7 +6,7 @@ import (
 	"math"
 )
 
-// Bytes writes a size in decimal units with two significant digits at least: "20 kB", "2.1 GB".
+// Bytes formats a size in decimal units with at least two significant digits: "20 kB", "2.1 GB".
 func Bytes(n uint64) string {
 	if n < 10 {
 		return fmt.Sprintf("%d B", n)
