@@ -1,5 +1,4 @@
-// Package logutil builds loggers that write lines as members do, in the form in which programs that were written for etcd
-// (go.etcd.io/etcd/client/pkg/v3/logutil) use it.
+// Package logutil builds loggers that use the server's log format. It is compatible with go.etcd.io/etcd/client/pkg/v3/logutil.
 package logutil
 
 import (
@@ -11,7 +10,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// Formats of lines.
+// Log formats.
 const (
 	JSONLogFormat    = "json"
 	ConsoleLogFormat = "console"
@@ -27,8 +26,8 @@ var (
 // timeLayout has microseconds, and the offset of the time zone without a colon.
 const timeLayout = "2006-01-02T15:04:05.000000Z0700"
 
-// DefaultZapLoggerConfig writes JSON lines from level info to stderr. Of equal messages in one second, the first 100 are written and then
-// every 100th. A copy shares its Level.
+// DefaultZapLoggerConfig writes JSON lines at level info and above to stderr. Each second it logs the first 100 identical
+// messages and then every 100th. Copies share its Level.
 var DefaultZapLoggerConfig = zap.Config{
 	Level:    zap.NewAtomicLevelAt(ConvertToZapLevel(DefaultLogLevel)),
 	Sampling: &zap.SamplingConfig{Initial: 100, Thereafter: 100},
@@ -50,14 +49,14 @@ var DefaultZapLoggerConfig = zap.Config{
 	ErrorOutputPaths: []string{"stderr"},
 }
 
-// CreateDefaultZapLogger returns a logger as DefaultZapLoggerConfig says, with a level of its own.
+// CreateDefaultZapLogger returns a logger built from DefaultZapLoggerConfig with the given level.
 func CreateDefaultZapLogger(level zapcore.Level) (*zap.Logger, error) {
 	c := DefaultZapLoggerConfig
 	c.Level = zap.NewAtomicLevelAt(level)
 	return c.Build()
 }
 
-// ConvertToZapLevel returns the level with a name: debug, info, warn, error, dpanic, panic or fatal. It panics for any other.
+// ConvertToZapLevel parses a level name: debug, info, warn, error, dpanic, panic or fatal. It panics on any other name.
 func ConvertToZapLevel(lvl string) zapcore.Level {
 	level, err := zapcore.ParseLevel(lvl)
 	if err != nil {
@@ -77,7 +76,7 @@ func ConvertToZapFormat(format string) (string, error) {
 	return "", fmt.Errorf("unknown log format: %s, supported values json, console", format)
 }
 
-// MergeOutputPaths sorts both lists of outputs and leaves out repetitions. Where one has /dev/null, that is all it has.
+// MergeOutputPaths sorts and deduplicates both lists of outputs. A list that contains /dev/null is reduced to that entry.
 func MergeOutputPaths(cfg zap.Config) zap.Config {
 	cfg.OutputPaths, cfg.ErrorOutputPaths = mergePaths(cfg.OutputPaths), mergePaths(cfg.ErrorOutputPaths)
 	return cfg
