@@ -1,4 +1,4 @@
-// Package meter counts what happens, at the cost of an atomic addition, for whoever wants to look at the counts later.
+// Package meter provides counters and histograms whose updates cost only atomic additions.
 package meter
 
 import (
@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Counter counts what only grows. The zero value works.
+// Counter is a monotonic counter. The zero value is ready to use.
 type Counter struct{ n atomic.Uint64 }
 
 // Inc adds one.
@@ -21,14 +21,14 @@ func (c *Counter) Add(n uint64) { c.n.Add(n) }
 // Load is the count so far.
 func (c *Counter) Load() uint64 { return c.n.Load() }
 
-// Layout is the buckets of a histogram: the first one ends at First, each other one at twice the end of the one before, and what
-// is larger than the last end is counted beyond them.
+// Layout defines the buckets of a histogram. The first upper bound is First, and each later one is twice the previous. Larger
+// values go to an overflow bucket.
 type Layout struct {
 	First   int64
 	Buckets int // at most MaxBuckets
-	// PerUnit is how many of what is counted make one of what is shown: 1e9 for nanoseconds that are shown as seconds.
+	// PerUnit is the number of recorded units per reported unit: 1e9 for nanoseconds that are reported as seconds.
 	PerUnit float64
-	// Ends, if not nil, are the ends of the buckets, ascending, instead of First and Buckets.
+	// Ends, if not nil, lists the upper bounds in ascending order and overrides First and Buckets.
 	Ends []int64
 }
 
@@ -45,14 +45,14 @@ func Milliseconds(first time.Duration, buckets int) Layout {
 	return Layout{First: int64(first), Buckets: buckets, PerUnit: float64(time.Millisecond)}
 }
 
-// Histogram counts values by their size. It is made by New.
+// Histogram counts values in buckets. Create it with New.
 type Histogram struct {
 	layout  Layout
-	buckets [MaxBuckets + 1]atomic.Uint64 // not cumulative; the one behind the last of the layout is beyond them
+	buckets [MaxBuckets + 1]atomic.Uint64 // not cumulative; buckets[layout.Buckets] is the overflow bucket
 	sum     atomic.Int64
 }
 
-// New returns a histogram of a layout. It panics if that makes no sense.
+// New returns a histogram with the given layout. It panics if the layout is invalid.
 func New(l Layout) *Histogram {
 	if l.Ends != nil {
 		l.First, l.Buckets = l.Ends[0], len(l.Ends)
@@ -76,7 +76,7 @@ func (h *Histogram) Count(n int64) {
 	h.sum.Add(n)
 }
 
-// bucket is the first one whose end is not below n.
+// bucket returns the first bucket whose upper bound is at least n.
 func (l Layout) bucket(n int64) int {
 	if n <= l.First {
 		return 0
@@ -91,7 +91,7 @@ func (l Layout) bucket(n int64) int {
 	return min(bits.Len64(uint64(n-1)/uint64(l.First)), l.Buckets)
 }
 
-// end is that of a bucket, as it is shown.
+// end returns the upper bound of bucket i in reported units.
 func (l Layout) end(i int) float64 {
 	if l.Ends != nil {
 		return float64(l.Ends[i]) / l.PerUnit
@@ -99,15 +99,15 @@ func (l Layout) end(i int) float64 {
 	return math.Ldexp(float64(l.First)/l.PerUnit, i)
 }
 
-// Snapshot is a histogram at one time, in the unit that is shown.
+// Snapshot is the state of a histogram at one point in time, in reported units.
 type Snapshot struct {
 	Count uint64
 	Sum   float64
-	// Cumulative has, for each end of a bucket, how many values were not larger.
+	// Cumulative maps each upper bound to the number of values less than or equal to it.
 	Cumulative map[float64]uint64
 }
 
-// Snapshot reads the histogram. What is counted meanwhile may be in Count and not in Sum.
+// Snapshot reads the histogram. A concurrent observation may be included in Count but not in Sum.
 func (h *Histogram) Snapshot() Snapshot {
 	s := Snapshot{Sum: float64(h.sum.Load()) / h.layout.PerUnit, Cumulative: make(map[float64]uint64, h.layout.Buckets)}
 	for i := range h.layout.Buckets {
