@@ -1,5 +1,5 @@
-// Package settingtext removes what shells, templates and editors leave around the value of a setting: blanks, quotes that were not
-// meant to be part of it, and the brackets and last comma of a list.
+// Package settingtext strips what shells, templates and editors leave around a setting's value: white space, stray quotes, and
+// the brackets and trailing comma of a list.
 package settingtext
 
 import (
@@ -10,10 +10,10 @@ import (
 	"unicode"
 )
 
-// ErrQuote means that a value begins or ends with a quotation mark whose other half is missing.
+// ErrQuote means that a value begins or ends with an unmatched quotation mark.
 var ErrQuote = errors.New("a quotation mark at its beginning or end has no other half; write the value without quotes")
 
-// quotes are the pairs that people put around values, the last ones because editors and web pages turn " and ' into them.
+// quotes lists the recognized quote pairs. It includes typographic quotes, which editors and web pages substitute for " and '.
 var quotes = [][2]string{{`"`, `"`}, {`'`, `'`}, {"`", "`"}, {"\u201c", "\u201d"}, {"\u201e", "\u201c"}, {"\u2018", "\u2019"}}
 
 // Trim removes white space, line ends and invisible characters around a text.
@@ -57,9 +57,9 @@ func Bool(s string) (bool, error) {
 	return strconv.ParseBool(s)
 }
 
-// List splits a list at its commas and line ends. Quotes may stand around the whole, around an item, and behind the = of an item,
-// brackets around the whole. Commas before the first and after the last item do not count; an item that is empty between two
-// others stays, since something is missing there. Error: ErrQuote.
+// List splits a list at commas and line breaks. Quotes may enclose the whole list, an item, or the part of an item after =.
+// Brackets may enclose the whole list. Leading and trailing commas are ignored. An empty item between two others is kept,
+// because it indicates a missing value. Error: ErrQuote.
 func List(s string) ([]string, error) {
 	if whole, err := Value(s); err == nil {
 		s = whole
@@ -102,7 +102,7 @@ func listItem(s string) (string, error) {
 	return Value(s)
 }
 
-// withoutBrackets removes a bracket that opens at the beginning of a text and closes at its end, unless it is that of an IPv6 address.
+// withoutBrackets removes a pair of brackets that encloses all of s, unless s is a bracketed IPv6 address.
 func withoutBrackets(s string) string {
 	if !strings.HasPrefix(s, "[") || !strings.HasSuffix(s, "]") {
 		return s
