@@ -1,4 +1,4 @@
-// Package stall tells for how long something has been under way that should take a moment only.
+// Package stall measures how long an operation that should be brief has been running.
 package stall
 
 import (
@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// Watch looks at one operation at a time, which begins and ends on one goroutine; others may look at the same time. The zero
-// value works.
+// Watch times one operation at a time. One goroutine calls Begin and End; others may call For concurrently. The zero value is
+// ready to use.
 type Watch struct{ begun atomic.Pointer[time.Time] }
 
-// Begin says that the operation begins.
+// Begin marks the start of an operation.
 func (w *Watch) Begin() {
 	now := time.Now()
 	w.begun.Store(&now)
 }
 
-// End says that it has ended, and returns how long it took.
+// End marks the end of the operation and returns its duration.
 func (w *Watch) End() time.Duration { return time.Since(*w.begun.Swap(nil)) }
 
-// For is for how long the present operation has been under way; 0 if none is.
+// For returns how long the current operation has been running, or 0 if there is none.
 func (w *Watch) For(now time.Time) time.Duration {
 	begun := w.begun.Load()
 	if begun == nil {
