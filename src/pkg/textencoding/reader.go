@@ -9,13 +9,13 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// NewReader returns the text of in as UTF-8, without a mark. It takes no more of in than what it returns, so that somebody
-// else can go on where a line ends.
+// NewReader returns a reader that converts in to UTF-8 without a byte-order mark (BOM). It does not read ahead, so another
+// reader can continue on in after the end of a line.
 func NewReader(in *bufio.Reader) io.Reader { return &reader{in: in} }
 
 type reader struct {
 	in   *bufio.Reader
-	text io.Reader // nil before the first Read, which may have to wait for somebody who types
+	text io.Reader // set by the first Read, because detection may block on interactive input
 }
 
 func (r *reader) Read(p []byte) (int, error) {
@@ -25,18 +25,18 @@ func (r *reader) Read(p []byte) (int, error) {
 	return r.text.Read(p)
 }
 
-// decodeFrom looks at the first bytes. It waits for a second one only if a text can not end after the first.
+// decodeFrom detects the encoding from the first bytes. It waits for a second byte only if the text cannot end after the first.
 func decodeFrom(in *bufio.Reader) io.Reader {
 	first, err := in.Peek(1)
 	if err != nil {
 		return in
 	}
 	switch first[0] {
-	case utf8Mark[0]:
-		if start, _ := in.Peek(len(utf8Mark)); bytes.Equal(start, utf8Mark) {
-			_, _ = in.Discard(len(utf8Mark)) // it is there
+	case utf8BOM[0]:
+		if start, _ := in.Peek(len(utf8BOM)); bytes.Equal(start, utf8BOM) {
+			_, _ = in.Discard(len(utf8BOM)) // cannot fail after Peek
 		}
-	case utf16LEMark[0], utf16BEMark[0], 0: // none of them begins a text in UTF-8
+	case utf16LEBOM[0], utf16BEBOM[0], 0: // none of them begins a text in UTF-8
 		return decodeUTF16(in, unicode.BigEndian)
 	default:
 		if in.Buffered() < 2 {
@@ -49,22 +49,22 @@ func decodeFrom(in *bufio.Reader) io.Reader {
 	return in
 }
 
-// decodeUTF16 decodes a text that has this order of bytes unless its mark names the other.
+// decodeUTF16 decodes UTF-16 in the given byte order, unless a BOM overrides it.
 func decodeUTF16(in io.Reader, order unicode.Endianness) io.Reader {
-	return transform.NewReader(singly{in}, unicode.UTF16(order, unicode.UseBOM).NewDecoder())
+	return transform.NewReader(oneByteReader{in}, unicode.UTF16(order, unicode.UseBOM).NewDecoder())
 }
 
-// singly reads byte by byte, since a transform.Reader takes all that it can get.
-type singly struct{ io.Reader }
+// oneByteReader reads one byte at a time, to keep transform.Reader from reading ahead.
+type oneByteReader struct{ io.Reader }
 
-func (s singly) Read(p []byte) (int, error) { return s.Reader.Read(p[:min(len(p), 1)]) }
+func (s oneByteReader) Read(p []byte) (int, error) { return s.Reader.Read(p[:min(len(p), 1)]) }
 
-// Name says how a text is encoded that begins with a mark, or "".
+// Name returns the encoding that the byte-order mark of text indicates, or "" if there is none.
 func Name(text []byte) string {
 	switch {
-	case bytes.HasPrefix(text, utf8Mark):
+	case bytes.HasPrefix(text, utf8BOM):
 		return "UTF-8 with a byte-order mark"
-	case bytes.HasPrefix(text, utf16LEMark), bytes.HasPrefix(text, utf16BEMark):
+	case bytes.HasPrefix(text, utf16LEBOM), bytes.HasPrefix(text, utf16BEBOM):
 		return "UTF-16"
 	}
 	return ""

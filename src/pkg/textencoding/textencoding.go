@@ -11,19 +11,19 @@ import (
 )
 
 var (
-	utf8Mark    = []byte{0xef, 0xbb, 0xbf}
-	utf16LEMark = []byte{0xff, 0xfe}
-	utf16BEMark = []byte{0xfe, 0xff}
+	utf8BOM    = []byte{0xef, 0xbb, 0xbf}
+	utf16LEBOM = []byte{0xff, 0xfe}
+	utf16BEBOM = []byte{0xfe, 0xff}
 )
 
 // ErrUTF16 means that a text in UTF-16 ends in half a character.
 var ErrUTF16 = errors.New("it is UTF-16 and ends in half a character; save it as UTF-8")
 
-// Decode returns a text in UTF-8 without a byte-order mark. It reads UTF-8, and UTF-16 in both byte orders, with a mark or without
-// one. Line ends stay as they are. It is for text alone: of a value that may be binary it could change the bytes.
+// Decode converts text to UTF-8 without a byte-order mark (BOM). It accepts UTF-8, and UTF-16 in either byte order, with or
+// without a BOM. It preserves line endings. Do not use it on values that may be binary, because it could alter them.
 //
-// Errors say what is wrong and how to save the text; text in another encoding, such as Windows-1252, names its first line
-// that is not UTF-8.
+// Errors say what is wrong and how to save the text. For another encoding, such as Windows-1252, the error names the first line
+// that is not valid UTF-8.
 func Decode(raw []byte) ([]byte, error) {
 	text, err := io.ReadAll(NewReader(bufio.NewReader(bytes.NewReader(raw))))
 	if err != nil {
