@@ -10,18 +10,18 @@ import (
 	"strings"
 )
 
-// Types of blocks that have a meaning here. Those of DER files are made up by derBlocks.
+// The PEM block types that this package recognizes. derBlocks assigns them to the contents of DER files.
 const (
 	typeCertificate = "CERTIFICATE"
 	typeTrusted     = "TRUSTED CERTIFICATE"
-	typeList        = "X509 CRL"
+	typeCRL         = "X509 CRL"
 	typeKey         = "PRIVATE KEY"
 	typeEncrypted   = "ENCRYPTED PRIVATE KEY"
 	typePKCS7       = "PKCS7"
 	typePKCS12      = "PKCS #12"
 )
 
-// DamagedError says that a file has blocks that can not be read, beside others, which are used.
+// DamagedError reports that some blocks of a file are unreadable. The remaining blocks are used.
 type DamagedError struct {
 	File            string
 	Damaged, Usable int
@@ -31,10 +31,10 @@ func (e *DamagedError) Error() string {
 	return fmt.Sprintf("%s: %d of %d PEM blocks are cut off or damaged", e.File, e.Damaged, e.Damaged+e.Usable)
 }
 
-// Blocks returns what a file holds: its PEM blocks, or the certificates or the key that it has in DER form. damaged counts blocks that
-// begin and can not be read; encoding/pem passes over them.
+// Blocks returns the PEM blocks of a file, or the certificates or key of a DER file as blocks. damaged counts the blocks that
+// have a BEGIN line but do not decode, which encoding/pem skips silently.
 func Blocks(content []byte) (all []*pem.Block, damaged int) {
-	text := plainText(content)
+	text := normalizePEM(content)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		all = append(all, block)
 	}
@@ -52,20 +52,21 @@ func Blocks(content []byte) (all []*pem.Block, damaged int) {
 
 var (
 	pemBegin  = []byte("-----BEGIN ")
-	utf8Mark  = []byte("\xef\xbb\xbf")
-	utf16Mark = [][]byte{[]byte("\xff\xfe"), []byte("\xfe\xff")}
+	utf8BOM   = []byte("\xef\xbb\xbf")
+	utf16BOMs = [][]byte{[]byte("\xff\xfe"), []byte("\xfe\xff")}
 )
 
-// plainText undoes what editors, shells and careless concatenation do to PEM, since encoding/pem finds a block only where it begins a
-// line of ASCII: UTF-16 and byte-order marks, indentation, line ends of any system or written as \n, and blocks on the line of the last.
-func plainText(content []byte) []byte {
-	if slices.ContainsFunc(utf16Mark, func(mark []byte) bool { return bytes.HasPrefix(content, mark) }) {
+// normalizePEM undoes what editors, shells and careless concatenation do to PEM. It handles UTF-16, byte-order marks,
+// indentation, any line ending including a literal \n, and a block that starts on the last line of the previous one.
+// encoding/pem finds a block only at the start of an ASCII line.
+func normalizePEM(content []byte) []byte {
+	if slices.ContainsFunc(utf16BOMs, func(mark []byte) bool { return bytes.HasPrefix(content, mark) }) {
 		content = bytes.ReplaceAll(content[2:], []byte{0}, nil)
 	}
 	if !bytes.Contains(content, pemBegin) {
 		return content
 	}
-	content = bytes.ReplaceAll(content, utf8Mark, nil)
+	content = bytes.ReplaceAll(content, utf8BOM, nil)
 	for _, end := range []string{"\r\n", `\r\n`, `\n`, "\r"} {
 		content = bytes.ReplaceAll(content, []byte(end), []byte("\n"))
 	}
@@ -77,7 +78,7 @@ func plainText(content []byte) []byte {
 	return bytes.Join(lines, []byte("\n"))
 }
 
-// derBlocks returns what a DER file would be in PEM form; nothing if it is not known.
+// derBlocks converts a DER file to PEM blocks. It returns nil if the content is not recognized.
 func derBlocks(content []byte) []*pem.Block {
 	if certs, err := x509.ParseCertificates(content); err == nil && len(certs) > 0 {
 		all := make([]*pem.Block, len(certs))
@@ -90,8 +91,8 @@ func derBlocks(content []byte) []*pem.Block {
 	if kind := kindOfKey(content); kind != "" {
 		return one(kind)
 	}
-	if _, err := parseList(content); err == nil {
-		return one(typeList)
+	if _, err := parseCRL(content); err == nil {
+		return one(typeCRL)
 	}
 	var encrypted struct { // RFC 5958, section 3
 		Algorithm asn1.RawValue
@@ -147,13 +148,13 @@ func certificatesOf(blocks []*pem.Block) (all [][]byte) {
 	return all
 }
 
-// limits are what OpenSSL writes behind a certificate (X509_CERT_AUX): the usages that it is trusted for, and those that it is not.
-type limits struct {
+// trustSettings is what OpenSSL appends to a certificate (X509_CERT_AUX): the usages for which it is trusted or rejected.
+type trustSettings struct {
 	Trust  []asn1.ObjectIdentifier `asn1:"optional"`
 	Reject []asn1.ObjectIdentifier `asn1:"optional,tag:0"`
 }
 
-func splitTrusted(content []byte) (cert []byte, l limits, err error) {
+func splitTrusted(content []byte) (cert []byte, l trustSettings, err error) {
 	var first asn1.RawValue
 	rest, err := asn1.Unmarshal(content, &first)
 	if err == nil && len(rest) > 0 {
@@ -162,7 +163,7 @@ func splitTrusted(content []byte) (cert []byte, l limits, err error) {
 	return first.FullBytes, l, err
 }
 
-// distrusted reports whether a block is a certificate that must not vouch for the other side of a TLS connection.
+// distrusted reports whether a block is a certificate whose trust settings forbid its use as a CA for TLS.
 func distrusted(block *pem.Block) bool {
 	if block.Type != typeTrusted {
 		return false
@@ -171,7 +172,7 @@ func distrusted(block *pem.Block) bool {
 	return err != nil || slices.ContainsFunc(l.Reject, forTLS) || len(l.Trust) > 0 && !slices.ContainsFunc(l.Trust, forTLS)
 }
 
-// forTLS reports whether an extended key usage is that of servers, of clients, or any.
+// forTLS reports whether an extended key usage is serverAuth, clientAuth or anyExtendedKeyUsage.
 func forTLS(usage asn1.ObjectIdentifier) bool {
 	return slices.Contains([]string{"1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2", "2.5.29.37.0"}, usage.String())
 }
@@ -186,11 +187,11 @@ func keyOf(blocks []*pem.Block) *pem.Block {
 }
 
 func encrypted(key *pem.Block) bool {
-	return key.Type == typeEncrypted || strings.Contains(key.Headers["Proc-Type"], "ENCRYPTED") // RFC 1421, by OpenSSL for older forms
+	return key.Type == typeEncrypted || strings.Contains(key.Headers["Proc-Type"], "ENCRYPTED") // RFC 1421: legacy OpenSSL keys
 }
 
-// lacks says what is in a file instead of what it should have.
-func lacks(file, wanted string, content []byte, blocks []*pem.Block, damaged int) error {
+// missingBlockError returns an error that says what a file contains instead of the wanted block.
+func missingBlockError(file, wanted string, content []byte, blocks []*pem.Block, damaged int) error {
 	kinds := make([]string, len(blocks))
 	for i, block := range blocks {
 		kinds[i] = block.Type

@@ -180,7 +180,7 @@ func TestAuthoritiesWithLimits(t *testing.T) {
 		"rejected for anything": {reject: []asn1.ObjectIdentifier{{2, 5, 29, 37, 0}}, refused: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			limits, err := asn1.Marshal(struct {
+			trustSettings, err := asn1.Marshal(struct {
 				Trust  []asn1.ObjectIdentifier `asn1:"omitempty"`
 				Reject []asn1.ObjectIdentifier `asn1:"omitempty,tag:0"`
 				Alias  string                  `asn1:"utf8"`
@@ -188,7 +188,7 @@ func TestAuthoritiesWithLimits(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			block := pem.EncodeToMemory(&pem.Block{Type: "TRUSTED CERTIFICATE", Bytes: append(authority[:len(authority):len(authority)], limits...)})
+			block := pem.EncodeToMemory(&pem.Block{Type: "TRUSTED CERTIFICATE", Bytes: append(authority[:len(authority):len(authority)], trustSettings...)})
 			certtest.Replace(t, w.ca.Path("bundle"), append(block, other...))
 			w.at.CA = w.ca.Path("bundle")
 			if at := w.open(w.at); c.refused {

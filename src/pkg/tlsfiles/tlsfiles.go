@@ -1,7 +1,7 @@
-// Package tlsfiles makes TLS settings from files, and follows the files when they are replaced.
+// Package tlsfiles builds TLS configurations from files and reloads the files when they change.
 //
-// Every new connection looks at the files first, so that no restart and no signal is needed. A file that can not be used,
-// such as a key that does not belong to the certificate yet, is reported, and what was there before stays in force.
+// Every new connection checks the files first, so no restart or signal is needed. If a file is unusable, such as a key that
+// does not match the certificate yet, the error is reported and the previous contents stay in effect.
 package tlsfiles
 
 import (
@@ -14,35 +14,35 @@ import (
 	"time"
 )
 
-// Files are the paths of one side of connections, PEM or DER. Each may be empty.
+// Files holds the paths of the PEM or DER files for one side of a connection. Each may be empty.
 type Files struct {
-	// Cert and Key are what this side shows: a chain, and the key to one of its certificates. They may be one file.
+	// Cert is the chain that this side presents, and Key the private key of one of its certificates. They may be the same file.
 	Cert, Key string
-	// CA are the certificates of those who vouch for the other side. Empty: those that the system trusts.
+	// CA holds the CA certificates that verify the peer. Empty means the system roots.
 	CA string
-	// CRL are lists of revoked certificates of the other side.
+	// CRL holds the CRLs that the peer's certificates are checked against.
 	CRL string
 }
 
-// Options of a Store. All may be left out.
+// Options configure a Store. All fields are optional.
 type Options struct {
 	Files
-	// Base has the settings that are not from files. Its VerifyConnection is called when all else is in order.
+	// Base holds the settings that do not come from files. Its VerifyConnection runs after the chain and CRL checks have passed.
 	Base *tls.Config
-	// VerifyAddress, if set, judges a verified client by where it comes from; ctx ends with the handshake.
+	// VerifyAddress, if set, checks the remote address of a verified client. ctx is canceled when the handshake ends.
 	VerifyAddress func(ctx context.Context, from net.Addr, state tls.ConnectionState) error
-	// Trouble is told of each change of the files that could not be followed, once; and with a *DamagedError of what was left out.
+	// Trouble is called once for each change of the files that cannot be loaded. It gets a *DamagedError if blocks were skipped.
 	Trouble func(error)
 }
 
-// Store holds what the files said when they were last looked at. All methods may be called from many goroutines.
+// Store holds the most recently loaded contents of the files. It is safe for concurrent use.
 type Store struct {
 	o     Options
-	leaf  *followed[*tls.Certificate] // nil: none
-	trust *followed[*trust]
+	leaf  *reloader[*tls.Certificate] // nil: none
+	trust *reloader[*trust]
 }
 
-// Open reads the files, all of which must be in order.
+// Open loads the files. It fails if any of them is unusable.
 func Open(o Options) (*Store, error) {
 	if (o.Cert == "") != (o.Key == "") {
 		return nil, fmt.Errorf("tlsfiles: a certificate needs its key, and a key its certificate (certificate: %q, key: %q)", o.Cert, o.Key)
@@ -55,17 +55,17 @@ func Open(o Options) (*Store, error) {
 	}
 	s := &Store{o: o}
 	if o.Cert != "" {
-		s.leaf = follow([]string{o.Cert, o.Key}, parsePair, o.Trouble)
-		if err := s.leaf.first(); err != nil {
+		s.leaf = newReloader([]string{o.Cert, o.Key}, parsePair, o.Trouble)
+		if err := s.leaf.load(); err != nil {
 			return nil, err
 		}
 	}
-	s.trust = follow([]string{o.CA, o.CRL}, parseTrust, o.Trouble)
-	return s, s.trust.first()
+	s.trust = newReloader([]string{o.CA, o.CRL}, parseTrust, o.Trouble)
+	return s, s.trust.load()
 }
 
-// Server returns settings for listeners, which look at the files with each handshake. There are no session tickets: a client
-// that resumes a session would not show its certificate again.
+// Server returns a listener configuration that checks the files for changes on each handshake. Session tickets are disabled,
+// because a client that resumes a session would not present its certificate again.
 func (s *Store) Server() *tls.Config {
 	c := s.o.Base.Clone()
 	c.SessionTicketsDisabled = true
@@ -92,7 +92,7 @@ func (s *Store) Server() *tls.Config {
 	return c
 }
 
-// Client returns settings for one connection that is about to be made, as the files are now. The caller sets ServerName.
+// Client returns a configuration for one new connection, based on the current files. The caller sets ServerName.
 func (s *Store) Client() *tls.Config {
 	c := s.o.Base.Clone()
 	if s.leaf != nil {
@@ -105,7 +105,7 @@ func (s *Store) Client() *tls.Config {
 	return c
 }
 
-// Certificate returns what this side shows, as the files are now; nil without one.
+// Certificate returns the certificate that this side currently presents, or nil if there is none.
 func (s *Store) Certificate() *x509.Certificate {
 	if s.leaf == nil {
 		return nil
@@ -113,14 +113,14 @@ func (s *Store) Certificate() *x509.Certificate {
 	return s.leaf.get().Leaf
 }
 
-// Intermediates returns the authorities that are in the file of this side's certificate, behind it.
+// Intermediates returns the CA certificates that follow the leaf in this side's chain.
 func (s *Store) Intermediates() *x509.CertPool {
 	pool := x509.NewCertPool()
 	if s.leaf == nil {
 		return pool
 	}
 	for _, der := range s.leaf.get().Certificate[1:] {
-		if cert, err := x509.ParseCertificate(der); err == nil { // others skip what they can not read, too
+		if cert, err := x509.ParseCertificate(der); err == nil { // other readers also skip unparsable certificates
 			pool.AddCert(cert)
 		}
 	}
@@ -137,14 +137,14 @@ func (s *Store) verify(t *trust, state tls.ConnectionState) error {
 	return nil
 }
 
-// Kinds of what has an end.
+// Values of Expiry.Kind.
 const (
 	KindCertificate    = "certificate"
 	KindAuthority      = "authority"
 	KindRevocationList = "revocation-list"
 )
 
-// Expiry is when something in a file ends to be valid, or, for a revocation list, when the next one is due.
+// Expiry is the time at which a certificate expires or the next update of a CRL is due.
 type Expiry struct {
 	File    string
 	Kind    string // one of the constants above
@@ -152,7 +152,7 @@ type Expiry struct {
 	At      time.Time
 }
 
-// Expiries lists all that was read, in the order of the files.
+// Expiries returns the expiry times of the loaded certificate, CAs and CRLs, in file order.
 func (s *Store) Expiries() []Expiry {
 	var all []Expiry
 	if s.leaf != nil {

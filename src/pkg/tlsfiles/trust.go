@@ -14,27 +14,27 @@ import (
 	"strings"
 )
 
-// trust is who vouches for the other side, and which of the certificates they have taken back.
+// trust holds the CAs and CRLs that verify the peer.
 type trust struct {
-	pool        *x509.CertPool // nil: that of the system
+	pool        *x509.CertPool // nil means the system roots
 	authorities []*x509.Certificate
 	lists       []*revocations
 }
 
-// revocations is a list with its serial numbers at hand.
+// revocations is a CRL indexed by serial number.
 type revocations struct {
 	*x509.RevocationList
 	serials map[string]bool
 }
 
-// RevokedError refuses a certificate that is on a revocation list.
+// RevokedError reports that a certificate is on a CRL.
 type RevokedError struct{ Serial *big.Int }
 
 func (e *RevokedError) Error() string {
 	return fmt.Sprintf("certificate serial %x revoked", e.Serial.Bytes())
 }
 
-// parsePair reads a chain and its key. The certificate of the key is shown first, wherever it stands in its file.
+// parsePair parses a chain and its key. It moves the certificate that matches the key to the front of the chain.
 func parsePair(names []string, contents [][]byte) (*tls.Certificate, error) {
 	blocks, damaged := Blocks(contents[0])
 	keyBlocks, damagedKeys := Blocks(contents[1])
@@ -42,13 +42,13 @@ func parsePair(names []string, contents [][]byte) (*tls.Certificate, error) {
 	switch {
 	case len(blocks)+damaged+len(keyBlocks)+damagedKeys == 0 && len(contents[0]) > 0:
 		_, err := tls.X509KeyPair(contents[0], contents[1])
-		return nil, fmt.Errorf("%s: %w", among(names), err)
+		return nil, fmt.Errorf("%s: %w", joinNames(names), err)
 	case len(chain) == 0 && keyOf(blocks) != nil && key == nil && len(certificatesOf(keyBlocks)) > 0:
 		return nil, fmt.Errorf("%s has the private key and %s the certificate: the two are swapped", names[0], names[1])
 	case len(chain) == 0:
-		return nil, lacks(names[0], "certificate", contents[0], blocks, damaged)
+		return nil, missingBlockError(names[0], "certificate", contents[0], blocks, damaged)
 	case key == nil:
-		return nil, lacks(names[1], "private key", contents[1], keyBlocks, damagedKeys)
+		return nil, missingBlockError(names[1], "private key", contents[1], keyBlocks, damagedKeys)
 	case encrypted(key):
 		return nil, fmt.Errorf("%s: the private key is encrypted; openssl pkey -in FILE writes it without a password", names[1])
 	}
@@ -68,7 +68,7 @@ func parsePair(names []string, contents [][]byte) (*tls.Certificate, error) {
 		}
 		wrong = cmp.Or(wrong, err)
 	}
-	return nil, fmt.Errorf("%s: %w", among(names), wrong)
+	return nil, fmt.Errorf("%s: %w", joinNames(names), wrong)
 }
 
 func damage(file string, damaged, usable int) error {
@@ -93,12 +93,12 @@ func parseTrust(names []string, contents [][]byte) (*trust, error) {
 			t.pool.AddCert(ca)
 		}
 		if len(t.authorities) == 0 {
-			return nil, lacks(names[0], "certificate", contents[0], blocks, damaged)
+			return nil, missingBlockError(names[0], "certificate", contents[0], blocks, damaged)
 		}
 		partly = damage(names[0], damaged, len(blocks))
 	}
 	if names[1] != "" {
-		lists, err := parseLists(contents[1])
+		lists, err := parseCRLs(contents[1])
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", names[1], err)
 		}
@@ -111,32 +111,32 @@ func parseTrust(names []string, contents [][]byte) (*trust, error) {
 	return t, partly
 }
 
-// parseLists takes what tools write: one list in DER, or any number of them in PEM, beside other things. A list that can not be read
-// is an error, since what it revokes would be accepted.
-func parseLists(content []byte) ([]*x509.RevocationList, error) {
+// parseCRLs parses one DER CRL, or any number of PEM CRLs among other blocks. An unreadable CRL is an error, because skipping
+// it would accept revoked certificates.
+func parseCRLs(content []byte) ([]*x509.RevocationList, error) {
 	blocks, damaged := Blocks(content)
 	if damaged > 0 {
 		return nil, errors.New("its PEM data is cut off or damaged")
 	}
-	if slices.ContainsFunc(blocks, func(b *pem.Block) bool { return b.Type == typeList }) {
-		blocks = slices.DeleteFunc(blocks, func(b *pem.Block) bool { return b.Type != typeList })
+	if slices.ContainsFunc(blocks, func(b *pem.Block) bool { return b.Type == typeCRL }) {
+		blocks = slices.DeleteFunc(blocks, func(b *pem.Block) bool { return b.Type != typeCRL })
 	}
 	if len(blocks) == 0 {
-		blocks = []*pem.Block{{Bytes: content}} // for the reason
+		blocks = []*pem.Block{{Bytes: content}} // parse it anyway, to get a specific error
 	}
 	lists := make([]*x509.RevocationList, len(blocks))
 	for i, block := range blocks {
 		var err error
-		if lists[i], err = parseList(block.Bytes); err != nil {
+		if lists[i], err = parseCRL(block.Bytes); err != nil {
 			return nil, fmt.Errorf("no revocation list: %w", err)
 		}
 	}
 	return lists, nil
 }
 
-// parseList also reads version 1, which openssl ca -gencrl writes by default and crypto/x509 refuses: version 2 without extensions has
-// the same fields behind its number.
-func parseList(der []byte) (*x509.RevocationList, error) {
+// parseCRL parses a DER CRL. It also accepts version 1, which openssl ca -gencrl writes by default and crypto/x509 rejects.
+// Apart from the version field, version 1 is the same as version 2 without extensions.
+func parseCRL(der []byte) (*x509.RevocationList, error) {
 	list, err := x509.ParseRevocationList(der)
 	var outer struct{ TBS, Algorithm, Signature asn1.RawValue }
 	if err == nil {
@@ -157,15 +157,15 @@ func parseList(der []byte) (*x509.RevocationList, error) {
 	return list, nil
 }
 
-// add takes a list in. Its signature must be that of the authority that it names; where only an intermediate authority
-// below the trusted ones can have signed it, whose certificate is not at hand, it is taken as it is: it can only refuse.
+// add adds a CRL. If its issuer is a trusted CA, the signature must verify. A CRL from an intermediate CA whose certificate is
+// not available is accepted unverified, because a CRL can only reject certificates.
 func (t *trust) add(list *x509.RevocationList) error {
 	var wrong error
 	for _, ca := range t.authorities {
 		if !bytes.Equal(ca.RawSubject, list.RawIssuer) || !sameKey(ca.SubjectKeyId, list.AuthorityKeyId) {
 			continue
 		}
-		// CheckSignatureFrom would also want a key usage that many authorities lack.
+		// CheckSignatureFrom would also require a key usage that many CAs lack.
 		if wrong = ca.CheckSignature(list.SignatureAlgorithm, list.RawTBSRevocationList, list.Signature); wrong == nil {
 			break
 		}
@@ -181,10 +181,10 @@ func (t *trust) add(list *x509.RevocationList) error {
 	return nil
 }
 
-// sameKey compares two key identifiers, as far as both are there.
+// sameKey reports whether two key identifiers match. A missing identifier matches any other.
 func sameKey(a, b []byte) bool { return len(a) == 0 || len(b) == 0 || bytes.Equal(a, b) }
 
-// check wants one chain without a revoked certificate. A list whose time is over counts as well as any other.
+// check requires at least one chain without a revoked certificate. Expired CRLs still apply.
 func (t *trust) check(chains [][]*x509.Certificate) error {
 	var refused error
 	for _, chain := range chains {
@@ -198,7 +198,7 @@ func (t *trust) check(chains [][]*x509.Certificate) error {
 func (t *trust) checkChain(chain []*x509.Certificate) error {
 	for _, cert := range chain {
 		for _, list := range t.lists {
-			if list.names(cert) {
+			if list.revokes(cert) {
 				return &RevokedError{cert.SerialNumber}
 			}
 		}
@@ -206,8 +206,8 @@ func (t *trust) checkChain(chain []*x509.Certificate) error {
 	return nil
 }
 
-// names reports whether the list is that of the certificate's issuer, and has its number. The two may be signed with different keys of
-// the issuer, and have its name in different encodings (RFC 5280, sections 5 and 7.1).
-func (r *revocations) names(cert *x509.Certificate) bool {
+// revokes reports whether the CRL is from the certificate's issuer and lists its serial number. The CRL and the certificate may
+// be signed with different keys of the issuer and may encode its name differently (RFC 5280, sections 5 and 7.1).
+func (r *revocations) revokes(cert *x509.Certificate) bool {
 	return r.serials[string(cert.SerialNumber.Bytes())] && strings.EqualFold(r.Issuer.String(), cert.Issuer.String())
 }

@@ -10,7 +10,7 @@ import (
 
 // slowFile is a followed file, the later readings of which take as long as the test wants.
 type slowFile struct {
-	*followed[string]
+	*reloader[string]
 	name  string
 	parse chan struct{}
 }
@@ -20,11 +20,11 @@ func newSlowFile(t *testing.T) *slowFile {
 	f := &slowFile{name: filepath.Join(t.TempDir(), "file"), parse: make(chan struct{}, 1)}
 	f.write(t, "old")
 	f.parse <- struct{}{}
-	f.followed = follow([]string{f.name}, func(_ []string, contents [][]byte) (string, error) {
+	f.reloader = newReloader([]string{f.name}, func(_ []string, contents [][]byte) (string, error) {
 		<-f.parse
 		return string(contents[0]), nil
 	}, func(err error) { t.Error(err) })
-	if err := f.first(); err != nil {
+	if err := f.load(); err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -67,7 +67,7 @@ func TestNobodyWaitsForAHangingFile(t *testing.T) {
 		if value := f.get(); value != "old" {
 			t.Errorf("got %q", value)
 		}
-		if waited := time.Since(before); waited != patience {
+		if waited := time.Since(before); waited != reloadWaitTimeout {
 			t.Errorf("waited %v", waited)
 		}
 		close(f.parse)
