@@ -1,4 +1,4 @@
-// Package certtest makes certificate authorities, certificates and revocation lists for tests, and writes them to files.
+// Package certtest generates CA, certificate and CRL files for tests.
 package certtest
 
 import (
@@ -20,8 +20,8 @@ import (
 	"time"
 )
 
-// T is the part of a test that is needed here. It is small so that a program that tests something can play it, too; its Fatal must
-// not return.
+// T is the subset of testing.TB that this package needs. It is small so that standalone test programs can implement it. Fatal
+// must not return.
 type T interface {
 	Helper()
 	TempDir() string
@@ -65,7 +65,7 @@ func key(generate func() (crypto.Signer, error)) Option {
 	return func(s *spec) { s.newKey = generate }
 }
 
-// Hosts replaces the names of a certificate, which are localhost and 127.0.0.1 otherwise, by host names and addresses.
+// Hosts sets the SANs to the given host names and IP addresses. The default is localhost and 127.0.0.1.
 func Hosts(hosts ...string) Option {
 	return func(s *spec) {
 		s.template.DNSNames, s.template.IPAddresses = nil, nil
@@ -79,17 +79,17 @@ func Hosts(hosts ...string) Option {
 	}
 }
 
-// Usage replaces the extended usages, which are those of servers and clients otherwise.
+// Usage sets the extended key usages. The default is server and client authentication.
 func Usage(usages ...x509.ExtKeyUsage) Option {
 	return func(s *spec) { s.template.ExtKeyUsage = usages }
 }
 
-// KeyUsage replaces what the key may be used for.
+// KeyUsage sets the key usage.
 func KeyUsage(usage x509.KeyUsage) Option {
 	return func(s *spec) { s.template.KeyUsage = usage }
 }
 
-// Valid sets when a certificate begins and ends to be valid; without it that is from an hour ago to a day from now.
+// Valid sets the validity period. The default is from an hour ago until a day from now.
 func Valid(from, to time.Time) Option {
 	return func(s *spec) { s.template.NotBefore, s.template.NotAfter = from, to }
 }
@@ -99,13 +99,13 @@ func Serial(n int64) Option {
 	return func(s *spec) { s.template.SerialNumber = big.NewInt(n) }
 }
 
-// New makes an authority whose certificate, DIR/ca.crt, is signed by itself. It calls itself name.
+// New creates a self-signed CA with the given common name and writes its certificate to DIR/ca.crt.
 func New(t T, name string, options ...Option) *Authority {
 	t.Helper()
 	return newAuthority(t, nil, t.TempDir(), name, options)
 }
 
-// Intermediate makes an authority that a signs, with a directory of its own.
+// Intermediate creates an intermediate CA, signed by a, in its own directory.
 func (a *Authority) Intermediate(name string, options ...Option) *Authority {
 	a.t.Helper()
 	return newAuthority(a.t, a, a.t.TempDir(), name, options)
@@ -124,13 +124,13 @@ func newAuthority(t T, parent *Authority, dir, name string, options []Option) *A
 	return a
 }
 
-// CA is the file of the authority's certificate.
+// CA returns the path of the CA certificate.
 func (a *Authority) CA() string { return a.Path("ca.crt") }
 
-// Path is that of a file in the authority's directory.
+// Path returns the path of a file in the CA's directory.
 func (a *Authority) Path(name string) string { return filepath.Join(a.Dir, name) }
 
-// Issue signs a certificate for a common name and writes DIR/NAME.crt and DIR/NAME.key, over those that were there.
+// Issue signs a certificate for a common name and writes DIR/NAME.crt and DIR/NAME.key, replacing existing files.
 func (a *Authority) Issue(name string, options ...Option) Leaf {
 	a.t.Helper()
 	cert, private := sign(a.t, a, name, options)
@@ -142,14 +142,14 @@ func (a *Authority) Issue(name string, options ...Option) Leaf {
 	return leaf
 }
 
-// Revoke writes DIR/crl.pem, a list of the given certificates that has to be renewed an hour from now.
+// Revoke writes DIR/crl.pem, a CRL that revokes the given certificates. Its NextUpdate is an hour from now.
 func (a *Authority) Revoke(leaves ...Leaf) string {
 	a.t.Helper()
 	a.write("crl.pem", block("X509 CRL", a.RevocationList(time.Now().Add(time.Hour), leaves...)))
 	return a.Path("crl.pem")
 }
 
-// RevocationList signs a list of the given certificates, in DER form, that has to be renewed at next.
+// RevocationList returns a signed DER CRL that revokes the given certificates. Its NextUpdate is next.
 func (a *Authority) RevocationList(next time.Time, leaves ...Leaf) []byte {
 	a.t.Helper()
 	list := &x509.RevocationList{Number: big.NewInt(time.Now().UnixNano()), ThisUpdate: next.Add(-24 * time.Hour), NextUpdate: next}
@@ -159,13 +159,13 @@ func (a *Authority) RevocationList(next time.Time, leaves ...Leaf) []byte {
 		})
 	}
 	issuer := *a.Cert
-	issuer.KeyUsage |= x509.KeyUsageCRLSign // x509 signs for no other; openssl does
+	issuer.KeyUsage |= x509.KeyUsageCRLSign // crypto/x509 requires this usage; openssl does not
 	der, err := x509.CreateRevocationList(rand.Reader, list, &issuer, a.key)
 	must(a.t, err)
 	return der
 }
 
-// RevocationListV1 signs a list of the given certificates in the form that had no extensions yet, which x509 does not write.
+// RevocationListV1 returns a signed version 1 CRL, which has no extensions. crypto/x509 cannot write that format.
 func (a *Authority) RevocationListV1(leaves ...Leaf) []byte {
 	a.t.Helper()
 	ecdsaWithSHA256 := pkix.AlgorithmIdentifier{Algorithm: asn1.ObjectIdentifier{1, 2, 840, 10045, 4, 3, 2}}
@@ -204,7 +204,7 @@ func Bundle(t T, file string, authorities ...*Authority) string {
 	return file
 }
 
-// Replace puts a file with this content in the place of another in one step, as careful operators do.
+// Replace atomically replaces a file with the given content, as a careful operator would.
 func Replace(t T, file string, content []byte) {
 	t.Helper()
 	must(t, os.WriteFile(file+".new", content, 0o600))
