@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// TLSVersion is a version as settings name it.
+// TLSVersion is the name of a TLS version in configuration.
 type TLSVersion string
 
-// The versions that settings may name.
+// The supported version names.
 const (
 	TLSVersionDefault TLSVersion = "" // leaves the choice to crypto/tls
 	TLSVersion12      TLSVersion = "TLS1.2"
 	TLSVersion13      TLSVersion = "TLS1.3"
 )
 
-// GetTLSVersion returns the version of crypto/tls with the name; 0 for TLSVersionDefault.
+// GetTLSVersion returns the crypto/tls constant for a version name, or 0 for TLSVersionDefault.
 func GetTLSVersion(version string) (uint16, error) {
 	switch TLSVersion(version) {
 	case TLSVersionDefault:
@@ -30,8 +30,8 @@ func GetTLSVersion(version string) (uint16, error) {
 	return 0, fmt.Errorf("unexpected TLS version %q (must be one of: TLS1.2, TLS1.3)", version)
 }
 
-// GetCipherSuite finds a cipher suite by its standard name (IANA). It knows insecure ones, too: whoever offers them has to say so.
-// The names of ChaCha20 suites may lack their _SHA256, as crypto/tls had them until Go 1.14.
+// GetCipherSuite looks up a cipher suite by its IANA name. It also accepts insecure suites, which must be named explicitly to
+// be offered. ChaCha20 names may omit the _SHA256 suffix, as they did in crypto/tls until Go 1.14.
 func GetCipherSuite(s string) (uint16, bool) {
 	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		if suite.Name == s || strings.HasSuffix(s, "_CHACHA20_POLY1305") && suite.Name == s+"_SHA256" {
@@ -41,7 +41,7 @@ func GetCipherSuite(s string) (uint16, bool) {
 	return 0, false
 }
 
-// GetCipherSuites finds all of the cipher suites by name, in their order. Error: one is unknown.
+// GetCipherSuites looks up cipher suites by name and preserves their order. An unknown name is an error.
 func GetCipherSuites(ss []string) ([]uint16, error) {
 	ids := make([]uint16, len(ss))
 	for i, name := range ss {

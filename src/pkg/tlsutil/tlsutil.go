@@ -1,5 +1,5 @@
-// Package tlsutil reads certificates and the names of TLS versions and cipher suites, in the form in which programs that were written
-// for etcd (go.etcd.io/etcd/client/pkg/v3/tlsutil) use it. Files are read by tlsfiles, which can also follow them when they change.
+// Package tlsutil parses certificates and the names of TLS versions and cipher suites. It is compatible with
+// go.etcd.io/etcd/client/pkg/v3/tlsutil. It reads files with tlsfiles, which can also reload them when they change.
 package tlsutil
 
 import (
@@ -12,7 +12,7 @@ import (
 	"quoin.dev/pkg/tlsfiles"
 )
 
-// NewCert reads a certificate and its key. parseFunc, if it is not nil, is given the contents of both files in place of tlsfiles.
+// NewCert reads a certificate and its key. If parseFunc is not nil, it parses the two files instead of tlsfiles.
 func NewCert(certfile, keyfile string, parseFunc func([]byte, []byte) (tls.Certificate, error)) (*tls.Certificate, error) {
 	if parseFunc == nil {
 		store, err := tlsfiles.Open(tlsfiles.Options{Files: tlsfiles.Files{Cert: certfile, Key: keyfile}})
@@ -39,7 +39,8 @@ func NewCert(certfile, keyfile string, parseFunc func([]byte, []byte) (tls.Certi
 	return &pair, nil
 }
 
-// NewCertPool reads the certificates of all files into one pool. A file without any is an error, and no file is an empty pool.
+// NewCertPool reads the certificates of all files into one pool. A file without a certificate is an error. An empty list gives
+// an empty pool.
 func NewCertPool(CAFiles []string) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	for _, file := range CAFiles {
