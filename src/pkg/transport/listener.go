@@ -13,18 +13,18 @@ import (
 	"golang.org/x/net/netutil"
 )
 
-// NewListener listens on an address, "host:port" or the path of a socket, as the scheme of a URL says: http, https, unix or unixs. The
-// schemes with an s need certificates.
+// NewListener listens on addr, which is "host:port" for the schemes http and https, and a socket path for unix and unixs. https
+// and unixs require a certificate.
 func NewListener(addr, scheme string, tlsinfo *TLSInfo) (l net.Listener, err error) {
 	return NewListenerWithOpts(addr, scheme, WithTLSInfo(tlsinfo))
 }
 
-// NewTimeoutListener is NewListener with a limit for each read and each write of the connections that it accepts. 0: none.
+// NewTimeoutListener is like NewListener, with a timeout for each read and write on accepted connections. 0 means no timeout.
 func NewTimeoutListener(addr string, scheme string, tlsinfo *TLSInfo, readTimeout, writeTimeout time.Duration) (net.Listener, error) {
 	return NewListenerWithOpts(addr, scheme, WithTimeout(readTimeout, writeTimeout), WithTLSInfo(tlsinfo))
 }
 
-// NewListenerWithOpts is NewListener with everything that can be chosen.
+// NewListenerWithOpts is like NewListener, but takes options.
 func NewListenerWithOpts(addr, scheme string, opts ...ListenerOption) (net.Listener, error) {
 	var o ListenerOptions
 	for _, opt := range opts {
@@ -73,8 +73,8 @@ func (lo *ListenerOptions) listen(addr, scheme string) (net.Listener, error) {
 	return config.Listen(context.Background(), "tcp", addr)
 }
 
-// NewUnixListener listens on a socket file. One that is there already is replaced: a process that was killed leaves it behind. The file is
-// removed when the listener is closed.
+// NewUnixListener listens on a Unix socket. It replaces an existing file, which a killed process may have left behind. Closing
+// the listener removes the file.
 func NewUnixListener(addr string) (net.Listener, error) {
 	if err := os.Remove(addr); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -85,14 +85,14 @@ func NewUnixListener(addr string) (net.Listener, error) {
 // LimitListener returns a listener with at most n connections that are open at a time; others wait to be accepted.
 func LimitListener(l net.Listener, n int) net.Listener { return netutil.LimitListener(l, n) }
 
-// ErrNotTCP means that a connection can not be asked for signs of life.
+// ErrNotTCP means that a connection does not support TCP keepalive.
 var ErrNotTCP = errors.New("only tcp connections have keepalive")
 
-// keepAlivePeriod is the silence after which the kernel asks for a sign of life.
+// keepAlivePeriod is the idle time after which the kernel sends a keepalive probe.
 const keepAlivePeriod = 30 * time.Second
 
-// NewKeepAliveListener returns a listener whose connections are asked for signs of life while they are silent. With the scheme https or
-// unixs it speaks TLS, for which tlscfg is needed. Accept fails with ErrNotTCP where connections have nothing of the kind.
+// NewKeepAliveListener returns a listener that enables TCP keepalive on its connections. The schemes https and unixs use TLS
+// and require tlscfg. Accept returns ErrNotTCP if a connection does not support keepalive.
 func NewKeepAliveListener(l net.Listener, scheme string, tlscfg *tls.Config) (net.Listener, error) {
 	alive := keepAliveListener{l}
 	if scheme != "https" && scheme != "unixs" {

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// ListenerOptions are how NewListenerWithOpts listens. Options of the program's own may set the exported fields.
+// ListenerOptions configure NewListenerWithOpts. A custom ListenerOption may set the exported fields.
 type ListenerOptions struct {
-	// Listener, if set, is used in place of one on the address.
+	// Listener, if set, is used instead of listening on the address.
 	Listener net.Listener
 	// ListenConfig opens the socket.
 	ListenConfig net.ListenConfig
@@ -19,7 +19,7 @@ type ListenerOptions struct {
 	readTimeout, writeTimeout time.Duration
 }
 
-// IsTimeout reports whether reads or writes have a limit.
+// IsTimeout reports whether a read or write timeout is set.
 func (lo *ListenerOptions) IsTimeout() bool { return lo.readTimeout != 0 || lo.writeTimeout != 0 }
 
 // IsSocketOpts reports whether options of the socket were given.

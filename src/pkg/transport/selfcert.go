@@ -21,9 +21,9 @@ import (
 
 const serialBits = 128
 
-// SelfCert makes a certificate that nobody vouches for, cert.pem and key.pem in dirpath, unless there is one that can be used. hosts are
-// the names and addresses that it carries, with or without a port; it is valid for selfSignedCertValidity years. Clients that are made from
-// the result take every server, so they are safe from those who only listen.
+// SelfCert writes a self-signed certificate to cert.pem and key.pem in dirpath, unless a usable one exists. hosts lists its
+// names and IP addresses, with or without a port. It is valid for selfSignedCertValidity years. Clients built from the result
+// do not verify the server, so they are protected only against passive eavesdropping.
 func SelfCert(lg *zap.Logger, dirpath string, hosts []string, selfSignedCertValidity uint, additionalUsages ...x509.ExtKeyUsage) (TLSInfo, error) {
 	if lg == nil {
 		lg = zap.NewNop()
@@ -66,7 +66,7 @@ func selfSigned(hosts []string, end time.Time, usages []x509.ExtKeyUsage) (cert,
 		NotBefore: time.Now(), NotAfter: end,
 		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: append([]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, usages...),
-		// Its own authority, so that the other side can be given the file as TrustedCAFile.
+		// The certificate is its own CA, so the peer can use the file as TrustedCAFile.
 		IsCA: true, BasicConstraintsValid: true,
 	}
 	for _, host := range hosts {

@@ -10,7 +10,7 @@ type SocketOpts struct {
 	// ReusePort lets several processes listen on one port at a time, each of which gets a part of the connections (SO_REUSEPORT). Not on
 	// Windows.
 	ReusePort bool `json:"reuse-port"`
-	// ReuseAddress lets a port be used while connections of its last user linger (SO_REUSEADDR). Go does so except on Windows.
+	// ReuseAddress allows binding a port that still has lingering connections (SO_REUSEADDR). Go sets it anyway, except on Windows.
 	ReuseAddress bool `json:"reuse-address"`
 }
 

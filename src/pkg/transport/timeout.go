@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// timeoutConn fails a read or a write that takes longer than its limit. 0: no limit.
+// timeoutConn applies a timeout to each read and write. 0 means no timeout.
 type timeoutConn struct {
 	net.Conn
 	read, write time.Duration
@@ -29,7 +29,7 @@ func (c timeoutConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// timeoutListener accepts connections with limits.
+// timeoutListener wraps accepted connections in timeoutConn.
 type timeoutListener struct {
 	net.Listener
 	read, write time.Duration

@@ -12,59 +12,59 @@ import (
 	"quoin.dev/pkg/tlsfiles"
 )
 
-// TLSInfo names the files of certificates, and the rules about who may connect with which. All fields may be left out.
+// TLSInfo holds certificate paths and the rules for verifying peers. All fields are optional.
 type TLSInfo struct {
-	// CertFile and KeyFile are what a server shows, and a client unless it has its own.
+	// CertFile and KeyFile are the server's certificate and key. A client also uses them unless it has its own.
 	CertFile string
 	KeyFile  string
-	// ClientCertFile and ClientKeyFile are what a client shows instead.
+	// ClientCertFile and ClientKeyFile override CertFile and KeyFile for a client.
 	ClientCertFile string
 	ClientKeyFile  string
 
-	// TrustedCAFile has the authorities that vouch for the other side. Empty: those that the system trusts. A server that has the file
-	// wants a certificate of every client.
+	// TrustedCAFile holds the CAs that verify the peer. Empty means the system roots. If it is set, a server requires client
+	// certificates.
 	TrustedCAFile string
-	// ClientCertAuth makes a server want a certificate of every client.
+	// ClientCertAuth makes a server require client certificates.
 	ClientCertAuth bool
-	// CRLFile has revocation lists. Certificates on them are refused.
+	// CRLFile holds CRLs. Certificates listed in them are rejected.
 	CRLFile string
-	// InsecureSkipVerify lets a client take every certificate.
+	// InsecureSkipVerify makes a client accept any server certificate.
 	InsecureSkipVerify bool
-	// SkipClientSANVerify lets clients connect from other addresses than their certificates name.
+	// SkipClientSANVerify lets clients connect from addresses that are not among their certificate's SANs.
 	SkipClientSANVerify bool
 
-	// ServerName is the name that a server must prove. Empty: the host that is called.
+	// ServerName is the name that the server's certificate must match. Empty means the dialed host.
 	ServerName string
 
 	// HandshakeFailure, if set, is called for each connection that a listener drops because its handshake has failed.
 	HandshakeFailure func(*tls.Conn, error)
 
-	// CipherSuites are those of TLS 1.2 to offer. Empty: those that crypto/tls finds secure.
+	// CipherSuites lists the TLS 1.2 suites to offer. Empty means the secure defaults of crypto/tls.
 	CipherSuites []uint16
 	// MinVersion is the oldest version of TLS. 0: TLS 1.2.
 	MinVersion uint16
 	// MaxVersion is the newest version of TLS. 0: the newest that crypto/tls has.
 	MaxVersion uint16
 
-	// AllowedCN is one more of AllowedCNs.
+	// AllowedCN is added to AllowedCNs.
 	AllowedCN string
-	// AllowedHostname is one more of AllowedHostnames.
+	// AllowedHostname is added to AllowedHostnames.
 	AllowedHostname string
-	// AllowedCNs are common names of which the certificate of a client must have one.
+	// AllowedCNs, if not empty, requires a client certificate to have one of these common names.
 	AllowedCNs []string
-	// AllowedHostnames are host names and addresses of which the certificate of a client must carry one.
+	// AllowedHostnames, if not empty, requires a client certificate to match one of these host names or IP addresses.
 	AllowedHostnames []string
 
-	// Logger is told of files that have changed and can not be used. nil: nobody is.
+	// Logger logs failures to reload changed files. It may be nil.
 	Logger *zap.Logger
 
-	// EmptyCN makes ClientConfig refuse a certificate with a common name, which a server could take for that of a user.
+	// EmptyCN makes ClientConfig reject a certificate with a common name, which a server could treat as a user name.
 	EmptyCN bool
 
-	// LocalAddr is the address of this machine from which NewTransport connects. Empty: the system chooses.
+	// LocalAddr is the source IP address for connections of NewTransport. If it is empty, the system chooses.
 	LocalAddr string
 
-	selfCert bool // made by SelfCert, so that nobody vouches for it
+	selfCert bool // self-signed by SelfCert
 }
 
 // String lists the files for a log.
@@ -76,8 +76,7 @@ func (info TLSInfo) String() string {
 // Empty reports whether there is no certificate for a server.
 func (info TLSInfo) Empty() bool { return info.CertFile == "" && info.KeyFile == "" }
 
-// ServerConfig returns settings for a server. Each handshake shows the certificate, and goes by the revocation lists, that the files
-// hold then.
+// ServerConfig returns a server configuration. Each handshake uses the current contents of the certificate and CRL files.
 func (info TLSInfo) ServerConfig() (*tls.Config, error) {
 	if info.CertFile == "" || info.KeyFile == "" {
 		return nil, fmt.Errorf("transport: a server needs CertFile and KeyFile (cert: %q, key: %q)", info.CertFile, info.KeyFile)
@@ -88,7 +87,7 @@ func (info TLSInfo) ServerConfig() (*tls.Config, error) {
 	}
 	c := info.base()
 	c.NextProtos = []string{"h2", "http/1.1"}
-	c.SessionTicketsDisabled = true // whoever resumes a session does not show a certificate again
+	c.SessionTicketsDisabled = true // a resumed session would skip the client certificate
 	c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return store.Client().GetClientCertificate(nil) }
 	c.ClientCAs = store.Client().RootCAs
 	names := info.allowedNames()
@@ -104,8 +103,8 @@ func (info TLSInfo) ServerConfig() (*tls.Config, error) {
 	return c, nil
 }
 
-// ClientConfig returns settings for a client. Each handshake shows the certificate, and goes by the revocation lists, that the files
-// hold then; authorities stay as they are now. With no file at all these are the settings for servers that the system trusts.
+// ClientConfig returns a client configuration. Each handshake uses the current contents of the certificate and CRL files, but
+// the CAs are loaded only once. If no file is set, the configuration trusts the system roots.
 func (info TLSInfo) ClientConfig() (*tls.Config, error) {
 	cert, key := info.CertFile, info.KeyFile
 	if info.ClientCertFile != "" || info.ClientKeyFile != "" {
@@ -133,8 +132,8 @@ func (info TLSInfo) ClientConfig() (*tls.Config, error) {
 	return c, nil
 }
 
-// ConfigureCRLVerification makes settings refuse the certificates on the lists of CRLFile, after whatever their VerifyConnection wants.
-// If the lists can not be read, every connection is refused.
+// ConfigureCRLVerification makes cfg reject the certificates listed in CRLFile. The check runs after cfg's existing
+// VerifyConnection. If the CRLs cannot be read, every connection is rejected.
 func (info TLSInfo) ConfigureCRLVerification(cfg *tls.Config) {
 	if info.CRLFile == "" {
 		return
@@ -157,13 +156,13 @@ func (info TLSInfo) ConfigureCRLVerification(cfg *tls.Config) {
 func (info TLSInfo) open(cert, key string) (*tlsfiles.Store, error) {
 	o := tlsfiles.Options{Files: tlsfiles.Files{Cert: cert, Key: key, CA: info.TrustedCAFile, CRL: info.CRLFile}}
 	if info.Logger != nil {
-		o.Trouble = info.logTrouble
+		o.Trouble = info.logReloadError
 	}
 	return tlsfiles.Open(o)
 }
 
-// logTrouble writes what members write about their own files.
-func (info TLSInfo) logTrouble(err error) {
+// logReloadError logs the same messages that the server logs for its own TLS files.
+func (info TLSInfo) logReloadError(err error) {
 	if damaged := (*tlsfiles.DamagedError)(nil); errors.As(err, &damaged) {
 		info.Logger.Warn("a part of a TLS file can not be read, the rest is used", zap.Error(err))
 		return
@@ -179,7 +178,7 @@ func (info TLSInfo) base() *tls.Config {
 	}
 }
 
-// names are what the certificate of a client has to carry: one of each list that is not empty.
+// names holds the allowed client names. A certificate must match one entry of each non-empty list.
 type names struct{ common, hosts []string }
 
 func (info TLSInfo) allowedNames() names {

@@ -12,27 +12,27 @@ import (
 )
 
 const (
-	// handshakeTimeout is how long a client may take for its handshake, and a name server for the names of its address.
+	// handshakeTimeout limits a client's handshake, including the DNS lookups that verify its address.
 	handshakeTimeout = 10 * time.Second
-	// maxHandshakes may be under way at a time; further clients wait in the backlog of the kernel.
+	// maxHandshakes limits concurrent handshakes. Further clients wait in the kernel's listen backlog.
 	maxHandshakes = 1024
 )
 
-// tlsListener accepts connections whose handshake is done, so that a client that takes its time holds up no other. Its connections are of
-// type *tls.Conn, which net/http wants to see.
+// tlsListener completes handshakes concurrently before Accept returns, so a slow client does not block others. It returns
+// *tls.Conn, as net/http requires.
 type tlsListener struct {
 	net.Listener
 	config *tls.Config
 	info   TLSInfo
 	ready  chan net.Conn
-	failed chan error // of accepting, for the caller to decide whether it goes on
+	failed chan error // accept errors; the caller decides whether to continue
 
-	ctx  context.Context // ends when the listener is closed
+	ctx  context.Context // canceled when the listener is closed
 	stop context.CancelFunc
 }
 
-// NewTLSListener returns a listener that speaks TLS on top of l. A certificate of a client has to name the address that it comes from, if it
-// names any, unless SkipClientSANVerify is set.
+// NewTLSListener wraps l with TLS. If a client certificate has SANs, one must match the client's address, unless
+// SkipClientSANVerify is set.
 func NewTLSListener(l net.Listener, tlsinfo *TLSInfo) (net.Listener, error) {
 	if tlsinfo == nil || tlsinfo.Empty() {
 		return nil, errors.New("transport: a listener with TLS needs a certificate and a key")
@@ -55,7 +55,7 @@ func (l *tlsListener) acceptAll() {
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
-		case err != nil: // such as for the lack of a file descriptor
+		case err != nil: // for example, out of file descriptors
 			select {
 			case l.failed <- err:
 			case <-l.ctx.Done():
@@ -115,7 +115,8 @@ func (l *tlsListener) Close() error {
 	return l.Listener.Close()
 }
 
-// verifyAddress accepts a certificate without names, one with the address, and one with a name or a wildcard for a host of the address.
+// verifyAddress accepts a certificate that has no SANs, has the client's IP address, or has a DNS name or wildcard that matches
+// a host name of that address.
 func verifyAddress(ctx context.Context, from net.Addr, state tls.ConnectionState) error {
 	tcp, ok := from.(*net.TCPAddr)
 	if !ok || len(state.VerifiedChains) == 0 {

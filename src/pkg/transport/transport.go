@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// NewTransport returns an HTTP transport with the certificates of info. dialtimeoutd is how long connecting may take. Beside http and https it
-// knows the schemes unix and unixs: the host of such a URL, with its port, is the name of a socket file.
+// NewTransport returns an HTTP transport that uses the certificates of info. dialtimeoutd is the dial timeout. Besides http and
+// https it supports unix and unixs, where the URL's host and port form the name of the socket file.
 func NewTransport(info TLSInfo, dialtimeoutd time.Duration) (*http.Transport, error) {
 	return NewTimeoutTransport(info, dialtimeoutd, 0, 0)
 }
 
-// NewTimeoutTransport is NewTransport with a limit for each read and each write. 0: none. With a limit for one of them, connections are used
-// for one request only, since they would fail while they wait for the next.
+// NewTimeoutTransport is like NewTransport, with a timeout for each read and write. 0 means no timeout. Setting either one
+// disables connection reuse, because idle connections would time out.
 func NewTimeoutTransport(info TLSInfo, dialtimeoutd, rdtimeoutd, wtimeoutd time.Duration) (*http.Transport, error) {
 	dialer := &net.Dialer{Timeout: dialtimeoutd}
 	if info.LocalAddr != "" {
@@ -56,18 +56,18 @@ func NewTimeoutTransport(info TLSInfo, dialtimeoutd, rdtimeoutd, wtimeoutd time.
 		return nil, err
 	}
 	files.Proxy = nil
-	t.RegisterProtocol("unix", socketFiles{files, "http"})
-	t.RegisterProtocol("unixs", socketFiles{files, "https"})
+	t.RegisterProtocol("unix", unixRoundTripper{files, "http"})
+	t.RegisterProtocol("unixs", unixRoundTripper{files, "https"})
 	return t, nil
 }
 
-// socketFiles sends requests for unix://HOST:PORT/path to the socket file HOST:PORT.
-type socketFiles struct {
+// unixRoundTripper sends requests for unix://HOST:PORT/path to the socket file HOST:PORT.
+type unixRoundTripper struct {
 	transport *http.Transport
 	scheme    string
 }
 
-func (s socketFiles) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s unixRoundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.URL.Scheme = s.scheme
 	return s.transport.RoundTrip(r)
