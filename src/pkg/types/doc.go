@@ -1,3 +1,3 @@
-// Package types has the ids and URLs of members, and sets of strings, in the form in which programs that were written for etcd
-// (go.etcd.io/etcd/client/pkg/v3/types) use them. URLs are read by clusterurl.
+// Package types provides member ids, member URLs and string sets. It is compatible with go.etcd.io/etcd/client/pkg/v3/types. It
+// parses URLs with clusterurl.
 package types

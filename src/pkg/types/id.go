@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// ID identifies a member or a cluster. People see it in hexadecimal, without leading zeros.
+// ID identifies a member or a cluster. It is displayed in hexadecimal, without leading zeros.
 type ID uint64
 
 // String returns the id in hexadecimal.

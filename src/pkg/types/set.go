@@ -10,11 +10,11 @@ import (
 type Set interface {
 	Add(string)
 	Remove(string)
-	// Contains reports whether all values are in the set. That is so for no value.
+	// Contains reports whether all values are in the set. It returns true if none are given.
 	Contains(val ...string) bool
 	Equals(Set) bool
 	Length() int
-	// Values returns the strings in no certain order.
+	// Values returns the strings in unspecified order.
 	Values() []string
 	// Copy returns a set of the same kind that is independent of this one.
 	Copy() Set

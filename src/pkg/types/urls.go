@@ -11,13 +11,13 @@ import (
 // URLs are URLs of one member. NewURLs returns them sorted by text; the sort.Interface is for lists made by hand.
 type URLs []url.URL
 
-// NewURLs reads URLs of the schemes http, https, unix and unixs and sorts them. Errors: no URL at all, a wrong one.
+// NewURLs parses and sorts http, https, unix and unixs URLs. An empty list or an invalid URL is an error.
 func NewURLs(strs []string) (URLs, error) {
 	urls, err := clusterurl.ParseList(strs)
 	return URLs(urls), err
 }
 
-// MustNewURLs is NewURLs for texts that are known to be URLs. It panics if they are not.
+// MustNewURLs is like NewURLs, but panics on error.
 func MustNewURLs(strs []string) URLs {
 	urls, err := NewURLs(strs)
 	if err != nil {

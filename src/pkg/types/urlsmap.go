@@ -21,7 +21,7 @@ func NewURLsMap(s string) (URLsMap, error) {
 	return newURLsMap(founders)
 }
 
-// NewURLsMapFromStringMap reads a map whose values are URLs, several of which are separated by sep.
+// NewURLsMapFromStringMap parses a map whose values are lists of URLs separated by sep.
 func NewURLsMapFromStringMap(m map[string]string, sep string) (URLsMap, error) {
 	lists := map[string][]string{}
 	for name, text := range m {
