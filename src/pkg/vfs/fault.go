@@ -28,21 +28,21 @@ const (
 	OpSyncDir     Op = "syncdir"
 )
 
-// Rule breaks matching operations. The zero value of each field means: any operation, any name, from the first one on,
-// for ever, without an error, without delay.
+// Rule injects a fault into matching operations. The zero value matches every operation on every name, from the first one on
+// and indefinitely, and adds no error or delay.
 type Rule struct {
 	Op    Op
 	Name  string // pattern of path/filepath.Match on the base name; for a rename, on the new name
-	Skip  int    // let so many matching operations through first
-	Times int    // then break so many
+	Skip  int    // number of matching operations to let through first
+	Times int    // number of operations to affect after that
 
 	Err        error         // returned instead of doing the operation
-	ShortBytes int           // a write that fails with Err writes so many bytes first
-	Delay      time.Duration // waited before the operation
+	ShortBytes int           // number of bytes that a write completes before it fails with Err
+	Delay      time.Duration // sleep before the operation
 	Do         func()        // called before the operation
 }
 
-// Fault passes operations on to another file system, except those that a rule breaks.
+// Fault wraps another file system and injects faults according to its rules.
 //
 // The mutex guards the rules and their counters, and is not held while an operation runs.
 type Fault struct {
@@ -80,7 +80,7 @@ func (f *Fault) Heal() {
 	f.rules = nil
 }
 
-// check returns the error for this operation, if any, and with it how many bytes a write still does.
+// check returns the error to inject, if any, and the number of bytes that a failing write still writes.
 func (f *Fault) check(op Op, name string) (shortBytes int, err error) {
 	for _, r := range f.matching(op, name) {
 		if r.Do != nil {

@@ -75,7 +75,7 @@ func (f *faultFile) TryLock() error {
 	return f.File.TryLock()
 }
 
-// Close always closes the file below, since a leaked descriptor would hold its lock.
+// Close always closes the underlying file, since a leaked descriptor would hold its lock.
 func (f *faultFile) Close() error {
 	err := f.check(OpClose)
 	if closeErr := f.File.Close(); err == nil {

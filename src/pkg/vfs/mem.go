@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Mem is a file system in memory that remembers, next to what programs see, what has been synced. Files are sparse:
-// memory is used only for pages that were written.
+// Mem is an in-memory file system that tracks the synced state separately from the visible state. Files are sparse: memory is
+// used only for pages that were written.
 //
 // One mutex guards the whole tree and every file in it; nothing is called while it is held.
 type Mem struct {
@@ -21,14 +21,14 @@ type Mem struct {
 	root *memNode
 }
 
-// memNode is a directory (children is not nil) or a file. The synced fields are what a power cut leaves at least.
+// memNode is a directory (children is not nil) or a file. The synced fields always survive a power loss.
 type memNode struct {
 	mode fs.FileMode
 
 	children, syncedChildren map[string]*memNode
 
 	content, synced memContent
-	dirty           map[int64]struct{} // pages that differ, perhaps, between content and synced
+	dirty           map[int64]struct{} // pages that may differ between content and synced
 	locked          *memFile
 }
 

@@ -2,21 +2,20 @@ package vfs
 
 import "maps"
 
-// PowerCut returns what a machine would find after losing power now: a new file system, unlocked, with everything that
-// was synced. Each thing that was written but not synced survives when keep says so: every 512-byte sector by itself,
-// the size of every file, and the entries of every directory together. A nil keep loses all of it. The receiver goes
-// on unchanged, so that a test can cut the power at every step of one run.
+// PowerCut simulates a power loss. It returns a new file system with all synced data and no locks. keep decides whether each
+// unsynced change survives: it is called per 512-byte sector, per file size, and once for all entries of a directory. A nil
+// keep drops them all. The receiver is unchanged, so a test can cut the power at every step of one run.
 func (m *Mem) PowerCut(keep func() bool) *Mem {
 	if keep == nil {
 		keep = func() bool { return false }
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return &Mem{root: m.root.survivor(keep, map[*memNode]*memNode{})}
+	return &Mem{root: m.root.afterPowerCut(keep, map[*memNode]*memNode{})}
 }
 
-// survivor copies a node as it is after a cut. seen keeps a file that has two names one file.
-func (n *memNode) survivor(keep func() bool, seen map[*memNode]*memNode) *memNode {
+// afterPowerCut returns a copy of the node as it is after a power loss. seen ensures that a file with two names is copied once.
+func (n *memNode) afterPowerCut(keep func() bool, seen map[*memNode]*memNode) *memNode {
 	if done := seen[n]; done != nil {
 		return done
 	}
@@ -32,7 +31,7 @@ func (n *memNode) survivor(keep func() bool, seen map[*memNode]*memNode) *memNod
 	}
 	out.children = make(map[string]*memNode, len(children))
 	for _, name := range sortedNames(children) {
-		out.children[name] = children[name].survivor(keep, seen)
+		out.children[name] = children[name].afterPowerCut(keep, seen)
 	}
 	out.syncedChildren = maps.Clone(out.children)
 	return out
@@ -67,22 +66,22 @@ func (n *memNode) survivingContent(out *memNode, keep func() bool) {
 	out.sync()
 }
 
-// Kill does to the files what the end of a process does, however it came about: nothing is locked any more.
+// Kill simulates the exit of the process: it releases all file locks.
 func (m *Mem) Kill() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.root.each(func(n *memNode) { n.locked = nil })
 }
 
-// LoseWrites does what a sync that fails does in a kernel: everything that was written to the files and not synced is shown from
-// now on, but does not reach the disk, whatever is synced later, unless the same page is written again.
+// LoseWrites simulates how a kernel handles a failed fsync. All unsynced writes stay visible, but no later sync makes them
+// durable unless the same page is written again.
 func (m *Mem) LoseWrites() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.root.each(func(n *memNode) { clear(n.dirty) })
 }
 
-// each calls fn for everything below a directory that has a name, and for the directory.
+// each calls fn for n and every node reachable from it.
 func (n *memNode) each(fn func(*memNode)) {
 	fn(n)
 	for _, child := range n.children {

@@ -2,8 +2,8 @@ package vfs
 
 import "io/fs"
 
-// NoSync returns a file system that says that everything is durable at once. What it writes is, for as long as the machine
-// runs: it is for members whose data may be lost, such as those of tests.
+// NoSync wraps fsys and turns every sync into a no-op. Written data is safe only as long as the machine keeps running. It is
+// for members that can afford to lose data, as in tests.
 func NoSync(fsys FS) FS { return noSyncFS{fsys} }
 
 type noSyncFS struct{ FS }

@@ -5,10 +5,10 @@ import (
 	"os"
 )
 
-// OS returns the file system of the machine. Its files can be renamed and removed while they are open, on Windows too.
+// OS returns the operating system's file system. Its files can be renamed and removed while they are open, on Windows too.
 func OS() FS { return osFS{} }
 
-// OpenFile opens a file of OS for those who need an *os.File.
+// OpenFile is like OS().OpenFile, but returns an *os.File.
 func OpenFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	return openFile(name, flag, perm)
 }
@@ -24,15 +24,15 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 }
 
 func (osFS) Rename(oldName, newName string) error {
-	return whenUnused(func() error { return os.Rename(oldName, newName) })
+	return retryWhileInUse(func() error { return os.Rename(oldName, newName) })
 }
 
 func (osFS) Remove(name string) error {
-	return whenUnused(func() error { return os.Remove(name) })
+	return retryWhileInUse(func() error { return os.Remove(name) })
 }
 
 func (osFS) RemoveAll(name string) error {
-	return whenUnused(func() error { return os.RemoveAll(name) })
+	return retryWhileInUse(func() error { return os.RemoveAll(name) })
 }
 
 func (osFS) ReadDir(name string) ([]fs.DirEntry, error)   { return os.ReadDir(name) }

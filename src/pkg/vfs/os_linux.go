@@ -12,8 +12,8 @@ func datasync(f *os.File) error {
 	return retry(func() error { return unix.Fdatasync(int(f.Fd())) })
 }
 
-// preallocate reserves blocks, so that a later write cannot meet a full disk; a file system that has no such call gets
-// a sparse file of the same size.
+// preallocate reserves blocks, so that later writes cannot fail on a full disk. If the file system lacks fallocate, it makes a
+// sparse file of the same size.
 func preallocate(f *os.File, size int64) error {
 	err := retry(func() error { return unix.Fallocate(int(f.Fd()), 0, 0, size) })
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
@@ -22,8 +22,8 @@ func preallocate(f *os.File, size int64) error {
 	return err
 }
 
-// tryLock takes an open-file-description lock, the kind that etcd takes on its segments, so that the two see each
-// other; where the kernel or file system has none, flock.
+// tryLock takes an open file description lock. etcd locks its segments the same way, so the two exclude each other. It falls
+// back to flock if the kernel or file system lacks such locks.
 func tryLock(f *os.File) error {
 	lock := unix.Flock_t{Type: unix.F_WRLCK, Whence: int16(io.SeekStart)}
 	err := retry(func() error { return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lock) })

@@ -13,8 +13,8 @@ func openFile(name string, flag int, perm os.FileMode) (*os.File, error) {
 	return os.OpenFile(name, flag, perm)
 }
 
-// whenUnused runs op: a file that others have open can be renamed and removed here.
-func whenUnused(op func() error) error { return op() }
+// retryWhileInUse runs op once: Unix can rename and remove open files.
+func retryWhileInUse(op func() error) error { return op() }
 
 func syncDir(name string) error {
 	d, err := os.Open(name)

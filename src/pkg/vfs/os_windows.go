@@ -9,19 +9,19 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Windows lets a file be renamed or removed only if everybody who has it open allowed that (FILE_SHARE_DELETE), which package os
-// does not. Other programs do not either: virus scanners, indexers and backups open what has just been written. So files are opened
-// to be shared, and what fails because of other programs is tried again.
+// Windows can rename or remove a file only if every open handle has FILE_SHARE_DELETE. Package os does not set that flag.
+// Neither do virus scanners, indexers and backup tools, which open newly written files. So this package opens files with the
+// flag and retries operations that other programs block.
 const (
-	// sharedPatience bounds the attempts: a scan takes milliseconds, for a segment of the log perhaps a second.
-	sharedPatience = 5 * time.Second
-	sharedPoll     = 5 * time.Millisecond
+	// sharingRetryTimeout limits the retries. A virus scan takes milliseconds, or perhaps a second for a WAL segment.
+	sharingRetryTimeout  = 5 * time.Second
+	sharingRetryInterval = 5 * time.Millisecond
 )
 
-// whenUnused runs op again while another program has the file open. Windows says ERROR_ACCESS_DENIED where that program has mapped
-// the file, or is about to remove it.
-func whenUnused(op func() error) error {
-	for deadline := time.Now().Add(sharedPatience); ; time.Sleep(sharedPoll) {
+// retryWhileInUse retries op while another program has the file open. Windows returns ERROR_ACCESS_DENIED if that program has
+// mapped the file or is about to remove it.
+func retryWhileInUse(op func() error) error {
+	for deadline := time.Now().Add(sharingRetryTimeout); ; time.Sleep(sharingRetryInterval) {
 		err := op()
 		if !errors.Is(err, windows.ERROR_SHARING_VIOLATION) && !errors.Is(err, windows.ERROR_ACCESS_DENIED) || time.Now().After(deadline) {
 			return err
@@ -31,11 +31,11 @@ func whenUnused(op func() error) error {
 
 var reOpenFile = windows.NewLazySystemDLL("kernel32.dll").NewProc("ReOpenFile")
 
-// openFile opens a file as package os does, and then once more to share it: so flags, modes and errors are those of package os.
+// openFile opens a file with os.OpenFile, which keeps its flags, modes and errors, and then reopens it with FILE_SHARE_DELETE.
 func openFile(name string, flag int, perm fs.FileMode) (f *os.File, err error) {
 	f, err = os.OpenFile(name, flag, perm)
-	for deadline := time.Now().Add(sharedPatience); errors.Is(err, windows.ERROR_SHARING_VIOLATION) && time.Now().Before(deadline); {
-		time.Sleep(sharedPoll)
+	for deadline := time.Now().Add(sharingRetryTimeout); errors.Is(err, windows.ERROR_SHARING_VIOLATION) && time.Now().Before(deadline); {
+		time.Sleep(sharingRetryInterval)
 		f, err = os.OpenFile(name, flag, perm)
 	}
 	if err != nil {
@@ -55,7 +55,7 @@ func openFile(name string, flag int, perm fs.FileMode) (f *os.File, err error) {
 	return shared, nil
 }
 
-// share returns a second open file that may be renamed and removed.
+// share returns a second handle of f that allows renaming and removing the file.
 func share(f *os.File, flag int) (*os.File, error) {
 	access := uint32(windows.GENERIC_READ)
 	switch flag & (os.O_RDONLY | os.O_WRONLY | os.O_RDWR) {
@@ -72,13 +72,13 @@ func share(f *os.File, flag int) (*os.File, error) {
 	return os.NewFile(h, f.Name()), nil
 }
 
-// syncDir only looks whether the directory is there: Windows journals names itself and cannot flush a directory.
+// syncDir only checks that the directory exists. Windows journals directory entries itself and cannot flush a directory.
 func syncDir(name string) error {
 	_, err := os.Stat(name)
 	return err
 }
 
-// tryLock locks one byte far behind any content: Windows keeps even readers out of a locked range.
+// tryLock locks one byte far past the end of the file, because Windows blocks even reads of a locked range.
 func tryLock(f *os.File) error {
 	farAway := windows.Overlapped{OffsetHigh: 1<<31 - 1}
 	err := windows.LockFileEx(windows.Handle(f.Fd()), windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, &farAway)

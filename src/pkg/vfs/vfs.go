@@ -1,7 +1,7 @@
-// Package vfs is the small file system that storage code writes through, so that tests can cut the power or break the disk.
+// Package vfs is a small file system interface that lets tests of storage code simulate power loss and disk faults.
 //
-// There are four implementations: OS, Mem (which knows what a power cut would leave behind), Fault (which breaks another one on
-// demand) and NoSync (another one that does not wait for the disk). Names are paths as package os takes them.
+// There are four implementations. OS is the real file system. Mem tracks what would survive a power loss. Fault wraps another
+// FS and injects faults. NoSync wraps another FS and skips fsync. Names are paths as in package os.
 package vfs
 
 import (
@@ -27,7 +27,7 @@ type File interface {
 	Name() string
 	Stat() (fs.FileInfo, error)
 
-	// Truncate sets the size; a longer file reads as zeros.
+	// Truncate sets the size. Bytes added by growing the file read as zeros.
 	Truncate(size int64) error
 	// Sync makes content and metadata durable, Datasync the content and what is needed to read it back.
 	// The directory entry of a new or renamed file is only durable after FS.SyncDir.
@@ -58,7 +58,7 @@ func Open(fsys FS, name string) (File, error) {
 	return fsys.OpenFile(name, os.O_RDONLY, 0)
 }
 
-// Create opens name for reading and writing, empty.
+// Create creates or truncates name and opens it for reading and writing.
 func Create(fsys FS, name string, perm fs.FileMode) (File, error) {
 	return fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, perm)
 }
@@ -75,7 +75,7 @@ func Lock(fsys FS, name string) (File, error) {
 	return f, nil
 }
 
-// MkdirAll creates a directory and those above it that are missing, and makes their names durable.
+// MkdirAll creates a directory and any missing parents, and syncs their directory entries.
 func MkdirAll(fsys FS, name string, perm fs.FileMode) error {
 	if _, err := fsys.Stat(name); err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -100,8 +100,8 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 	return data, errors.Join(err, f.Close())
 }
 
-// WriteFile writes name durably and all or nothing: fill writes to temp, a name in the same directory, which is synced,
-// renamed to name, and the directory synced. When it fails, temp is removed and name is as it was.
+// WriteFile writes name atomically and durably. fill writes to temp, which must be in the same directory. WriteFile then syncs
+// temp, renames it to name and syncs the directory. On failure temp is removed and name is unchanged.
 func WriteFile(fsys FS, name, temp string, perm fs.FileMode, fill func(io.Writer) error) (err error) {
 	f, err := Create(fsys, temp, perm)
 	if err != nil {
