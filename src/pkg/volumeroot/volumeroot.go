@@ -1,5 +1,5 @@
-// Package volumeroot tells what belongs to a volume from what somebody has put on it: the root of a fresh volume is as good as an
-// empty directory, though it is seldom empty.
+// Package volumeroot distinguishes a volume's system entries from user files. The root of a fresh volume is seldom empty, but
+// should count as an empty directory.
 package volumeroot
 
 import (
@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// own are entries of file systems, storage appliances and desktops at the root of a volume, besides names that begin with a dot.
-var own = []string{
+// systemEntries are the names, other than dot files, that file systems, storage appliances and desktops create in a volume's root.
+var systemEntries = []string{
 	"lost+found", "aquota.user", "aquota.group", "quota.user", "quota.group",
 	"~snapshot", "#snapshot", "#recycle", "@eaDir", "@Recycle", "@Recently-Snapshot",
 	"System Volume Information", "$RECYCLE.BIN", "RECYCLER", "Thumbs.db", "desktop.ini",
@@ -18,7 +18,7 @@ var own = []string{
 // Foreign returns the names of entries that do not belong to the volume itself.
 func Foreign(entries []fs.DirEntry) (names []string) {
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), ".") && !slices.Contains(own, e.Name()) {
+		if !strings.HasPrefix(e.Name(), ".") && !slices.Contains(systemEntries, e.Name()) {
 			names = append(names, e.Name())
 		}
 	}
