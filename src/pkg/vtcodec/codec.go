@@ -1,8 +1,7 @@
-// Package vtcodec is the gRPC codec of members and clients: protobuf on the wire, without reflection where messages bring
-// generated code.
+// Package vtcodec is the gRPC protobuf codec of members and clients. It avoids reflection for messages that have generated code.
 //
-// It is given to each connection (grpc.ForceCodecV2, grpc.ForceServerCodecV2) and never registered, so that other users
-// of gRPC in the same process keep theirs.
+// It is set per connection (grpc.ForceCodecV2, grpc.ForceServerCodecV2) and never registered globally, so it does not affect
+// other gRPC users in the same process.
 package vtcodec
 
 import (
@@ -12,10 +11,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// BufferMarshaler is a message that brings its encoding as ready buffers, spliced from bytes that exist already.
+// BufferMarshaler is a message that assembles its encoding from already encoded buffers.
 //
-// The codec hands the buffers on as they are; gRPC frees them when they are sent. Together they must hold one encoded
-// message of the type that the method declares.
+// The codec passes the buffers on unchanged, and gRPC frees them after sending. Together they must hold one encoded message of
+// the type that the method declares.
 type BufferMarshaler interface {
 	MarshalBuffers() (mem.BufferSlice, error)
 }
@@ -36,7 +35,7 @@ type (
 // Codec implements encoding.CodecV2. The zero value works.
 type Codec struct{}
 
-// Name is the content-subtype: the bytes are those of the standard protobuf codec, so peers with either understand both.
+// Name returns the content-subtype. The encoding is that of the standard protobuf codec, so the two interoperate.
 func (Codec) Name() string { return "proto" }
 
 // Marshal encodes a BufferMarshaler, a message with generated code, or any other protobuf message.
@@ -69,14 +68,14 @@ func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	}
 	buf := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer buf.Free()
-	if u, ok := v.(unmarshaler); ok && fast(u.ProtoReflect().Descriptor(), buf.Len()) {
+	if u, ok := v.(unmarshaler); ok && canUseGenerated(u.ProtoReflect().Descriptor(), buf.Len()) {
 		proto.Reset(u)
 		return u.UnmarshalVT(buf.ReadOnlyData())
 	}
 	return proto.Unmarshal(buf.ReadOnlyData(), m)
 }
 
-// encode lets write fill a buffer of size bytes, taken from the pool where gRPC gives buffers back to it.
+// encode calls write to fill a buffer of size bytes. It takes the buffer from gRPC's pool if gRPC recycles buffers of that size.
 func encode(size int, write func([]byte) error) (mem.BufferSlice, error) {
 	if mem.IsBelowBufferPoolingThreshold(size) {
 		b := make([]byte, size)

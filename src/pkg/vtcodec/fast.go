@@ -6,38 +6,38 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// A member must not let a request through that the protobuf library would refuse: the members that apply it later decode
-// it with the library and would fail. The generated decoder checks less. It does not look whether strings are UTF-8, and
-// it follows messages within messages to any depth, where the library stops at 10 000. So it is used where there is nothing
-// to check: for types without strings, and, if such a type can hold itself, while the bytes are too few to nest that deep.
+// A member must not accept a request that the protobuf library would reject, because members decode it with the library when
+// they apply it. The generated decoder checks less: it does not validate UTF-8 in strings, and it has no nesting limit, whereas
+// the library stops at 10 000 levels. So the codec uses it only where neither check can fail. The type must have no strings,
+// and a message of a recursive type must be too short to nest that deep.
 const (
 	maxDepth = 10_000
 	// Every level takes at least a tag and a length.
 	minLevelBytes = 2
-	// longest is the size from which a message of a type that can hold itself may nest too deep.
-	longest = maxDepth * minLevelBytes
+	// maxRecursiveBytes is the size at which a message of a recursive type can start to nest too deep.
+	maxRecursiveBytes = maxDepth * minLevelBytes
 )
 
-// shape is what fast has to know about a message type and all that it can hold.
-type shape struct{ strings, recursive bool }
+// typeTraits is what canUseGenerated needs to know about a message type and all types nested in it.
+type typeTraits struct{ strings, recursive bool }
 
-// shapes caches shapes by descriptor. It holds one entry per message type that was ever decoded.
-var shapes sync.Map // protoreflect.MessageDescriptor -> shape
+// traitsCache caches typeTraits by descriptor. It has one entry per message type that was ever decoded.
+var traitsCache sync.Map // protoreflect.MessageDescriptor -> typeTraits
 
-// fast reports whether the generated decoder may read size bytes of a stranger into a message of the type.
-func fast(d protoreflect.MessageDescriptor, size int) bool {
-	v, ok := shapes.Load(d)
+// canUseGenerated reports whether the generated decoder is safe for size bytes of untrusted input of type d.
+func canUseGenerated(d protoreflect.MessageDescriptor, size int) bool {
+	v, ok := traitsCache.Load(d)
 	if !ok {
-		var s shape
+		var s typeTraits
 		s.add(d, map[protoreflect.FullName]bool{})
-		v, _ = shapes.LoadOrStore(d, s)
+		v, _ = traitsCache.LoadOrStore(d, s)
 	}
-	s := v.(shape)
-	return !s.strings && (!s.recursive || size < longest)
+	s := v.(typeTraits)
+	return !s.strings && (!s.recursive || size < maxRecursiveBytes)
 }
 
-// add walks the tree of types below d; above holds those on the way from the root to d.
-func (s *shape) add(d protoreflect.MessageDescriptor, above map[protoreflect.FullName]bool) {
+// add visits d and the types nested in it. above holds the types on the path from the root to d.
+func (s *typeTraits) add(d protoreflect.MessageDescriptor, above map[protoreflect.FullName]bool) {
 	if above[d.FullName()] {
 		s.recursive = true
 		return

@@ -49,7 +49,7 @@ func TestFast(t *testing.T) {
 		"HoldsText":   {false, false},
 		"HoldsItself": {true, false},
 	} {
-		got := [2]bool{fast(all.ByName(name), longest-1), fast(all.ByName(name), longest)}
+		got := [2]bool{canUseGenerated(all.ByName(name), maxRecursiveBytes-1), canUseGenerated(all.ByName(name), maxRecursiveBytes)}
 		if got != want {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
