@@ -12,10 +12,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Kind is what a Value is.
+// Kind is the type of a Value.
 type Kind int
 
-// The kinds of values. Null is a key without a value, too.
+// The kinds of values. A key without a value is also Null.
 const (
 	Null Kind = iota
 	Scalar
@@ -23,8 +23,8 @@ const (
 	Map
 )
 
-// Value is one of a document. Its text is as it was written: whether `no`, `0123` or `1e3` is a word, a truth value or a number
-// depends on who reads it.
+// Value is a node of a document. Scalars keep their source text: the caller decides whether `no`, `0123` or `1e3` is a string,
+// a boolean or a number.
 type Value struct {
 	Kind   Kind
 	Line   int     // in the document, from 1
@@ -39,18 +39,18 @@ type Field struct {
 	Value
 }
 
-// maxValues bounds a document with everything that its aliases repeat.
+// maxValues limits the number of values in a document after alias expansion.
 const maxValues = 10_000
 
 // Read reads a text that is one document in YAML or JSON. An empty text is Null. Errors name the line.
 func Read(text []byte) (Value, error) {
 	r := reader{text: text, line: 1}
-	if json.Valid(text) { // not every JSON text is YAML to the library: some escapes, and tabs
+	if json.Valid(text) { // the YAML library rejects some valid JSON: certain escapes, and tabs
 		r.tokens = json.NewDecoder(bytes.NewReader(text))
 		r.tokens.UseNumber()
 		return r.json()
 	}
-	if rest, ok := bytes.CutPrefix(text, []byte("%YAML 1.2")); ok { // the library knows 1.1; texts as they were written are the same in both
+	if rest, ok := bytes.CutPrefix(text, []byte("%YAML 1.2")); ok { // the library supports only 1.1; scalar text is the same in both
 		text = append([]byte("%YAML 1.1"), rest...)
 	}
 	documents := yaml.NewDecoder(bytes.NewReader(text))
@@ -68,7 +68,7 @@ func Read(text []byte) (Value, error) {
 	return r.yaml(root.Content[0])
 }
 
-// explain adds to an error of the library in which line the mistake is, and the right form, for the most common mistakes.
+// explain adds the line number and a suggested fix to an error of the YAML library, for the most common mistakes.
 func explain(text []byte, err error) error {
 	var syntax *json.SyntaxError
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) && errors.As(json.Unmarshal(text, new(any)), &syntax) {
@@ -80,7 +80,7 @@ func explain(text []byte, err error) error {
 		if line = strings.TrimRight(line, " \r\n"); line == "" || strings.HasPrefix(strings.TrimLeft(line, " "), "#") {
 			continue
 		}
-		if what := mistake(line, above, text); what != "" {
+		if what := diagnoseLine(line, above, text); what != "" {
 			return fmt.Errorf("%w (line %d %s)", err, number, what)
 		}
 		above = line
@@ -89,14 +89,14 @@ func explain(text []byte, err error) error {
 }
 
 var (
-	// noBlank is a key that a value follows at once.
-	noBlank = regexp.MustCompile(`^[A-Za-z][A-Za-z_-]*:[^\s/]`)
-	// setting is a key or the dash of a list, the value behind it, and a comment.
+	// missingSpace matches a key with no space between the colon and the value.
+	missingSpace = regexp.MustCompile(`^[A-Za-z][A-Za-z_-]*:[^\s/]`)
+	// setting matches a key or list dash, its value, and an optional comment.
 	setting = regexp.MustCompile(`^((?:- +)?(?:"?[\w.-]+"? *: +)?)(.*?)(?: +#.*)?$`)
 )
 
-// mistake returns what is wrong with a line, as the end of a sentence; "" if it seems to be right. above is the line before.
-func mistake(line, above string, text []byte) string {
+// diagnoseLine returns what is wrong with a line, as the end of a sentence; "" if it seems to be right. above is the line before.
+func diagnoseLine(line, above string, text []byte) string {
 	content := strings.TrimLeft(line, " ")
 	switch {
 	case strings.HasPrefix(content, "\t"):
@@ -109,7 +109,7 @@ func mistake(line, above string, text []byte) string {
 		return "is ``` of Markdown; remove it"
 	case strings.HasPrefix(content, "//"), strings.HasPrefix(content, "/*"):
 		return "is a comment of another language; begin it with #"
-	case noBlank.MatchString(content):
+	case missingSpace.MatchString(content):
 		return "needs a blank behind the colon"
 	}
 	if parts := setting.FindStringSubmatch(content); parts[1] != "" && !isYAML(content, parts[2], text) {
@@ -123,7 +123,7 @@ func mistake(line, above string, text []byte) string {
 	return ""
 }
 
-// isYAML reports whether a line with a value can be part of a document, as far as the line alone tells.
+// isYAML reports whether a line with a value could be valid YAML, judging by that line alone.
 func isYAML(line, value string, text []byte) bool {
 	goesOn := strings.HasPrefix(value, "[") && !strings.Contains(value, "]") || strings.HasPrefix(value, "{") && !strings.Contains(value, "}")
 	isAlias := len(value) > 1 && value[0] == '*' && bytes.Contains(text, []byte("&"+value[1:]))
@@ -134,11 +134,11 @@ func isYAML(line, value string, text []byte) bool {
 type reader struct {
 	values int // how many were read
 
-	// Of a JSON text:
+	// Used only for JSON:
 	tokens *json.Decoder
 	text   []byte
-	read   int // how much of the text the tokens so far have
-	line   int // in which they end
+	read   int // bytes of text consumed so far
+	line   int // line number at that offset
 }
 
 // yaml converts a node and what is below it.
@@ -189,7 +189,7 @@ func (r *reader) yamlFields(v *Value, n *yaml.Node) error {
 			return err
 		}
 	}
-	for _, from := range merged { // their keys count where there is none
+	for _, from := range merged { // merged keys do not override existing ones
 		for _, source := range append(from.Items, from) {
 			for _, field := range source.Fields {
 				_ = v.add(field.Key, field.Line, field.Value)
@@ -199,7 +199,7 @@ func (r *reader) yamlFields(v *Value, n *yaml.Node) error {
 	return nil
 }
 
-// add appends a field. Error: the key is there already.
+// add appends a field. A duplicate key is an error.
 func (v *Value) add(key string, line int, value Value) error {
 	for _, f := range v.Fields {
 		if f.Key == key {
@@ -211,7 +211,7 @@ func (v *Value) add(key string, line int, value Value) error {
 	return nil
 }
 
-// json converts the next value of a text that is valid.
+// json converts the next value. The input must be valid JSON.
 func (r *reader) json() (v Value, err error) {
 	token, err := r.tokens.Token()
 	if err != nil {
@@ -256,6 +256,6 @@ func (r *reader) jsonContent(v *Value, isMap bool) error {
 			return err
 		}
 	}
-	_, err := r.tokens.Token() // the end
+	_, err := r.tokens.Token() // the closing delimiter
 	return err
 }

@@ -1,5 +1,5 @@
-// Package yamldoc reads documents in YAML or JSON with their texts as they were written, and writes JSON documents as YAML: the same
-// names in the same order.
+// Package yamldoc reads and writes YAML documents. Read also accepts JSON and preserves the source text of scalars. Write
+// converts JSON to YAML and preserves the keys and their order.
 package yamldoc
 
 import (
@@ -12,8 +12,8 @@ import (
 
 const indentSpaces = 2
 
-// Write writes each document of a JSON text behind a line `---`, by which a reader of a stream tells them apart. Numbers keep
-// all their digits. It holds one document in memory.
+// Write converts each line of text, a JSON document, to YAML and precedes it with the separator `---`. Numbers keep all their
+// digits. It holds one document in memory at a time.
 func Write(w io.Writer, text []byte) error {
 	for line := range bytes.Lines(text) {
 		if err := write(w, line); err != nil {
@@ -23,7 +23,7 @@ func Write(w io.Writer, text []byte) error {
 	return nil
 }
 
-// write takes a document without line breaks between its tokens. JSON is YAML in another style, so that only the style changes.
+// write converts one single-line JSON document. JSON is flow-style YAML, so only the style changes.
 func write(w io.Writer, document []byte) error {
 	var root yaml.Node
 	if err := yaml.Unmarshal(document, &root); err != nil {
@@ -43,11 +43,11 @@ func write(w io.Writer, document []byte) error {
 	return out.Close()
 }
 
-// mergeKey is a word that readers obey as a key.
+// mergeKey is YAML's merge key, which parsers interpret unless it is quoted.
 const mergeKey = "<<"
 
-// restyle takes the braces from what is not empty, and the quotes from strings that are strings without them to every reader:
-// the encoder itself knows words like `no` and `on`, which are booleans to some.
+// restyle switches non-empty collections to block style. It unquotes strings that every parser still reads as strings. The
+// encoder decides that, since it knows words like `no` and `on`, which some parsers read as booleans.
 func restyle(n *yaml.Node) error {
 	for _, child := range n.Content {
 		if err := restyle(child); err != nil {
