@@ -7,11 +7,11 @@ import (
 	"quoin.dev/storage/mvcc/index"
 )
 
-// A restore with a bumped revision leaves a row without content, which moves the revision. To etcd it is a revision of the
-// key with the empty name, which lives for ever, since no request can name it: it is hashed, and compaction keeps the newest.
-// Members of one cluster have to agree on both, so it is so here, except that nobody ever reads that key.
+// A restore with a revision bump writes an empty row that advances the revision. etcd treats that row as a revision of the
+// empty key, which no request can delete. So etcd hashes such rows, and compaction keeps the newest one. All members of a
+// cluster must agree on both, so this package does the same, except that reads never return that key.
 
-// bumpAt is the newest such row at or before a revision. The caller holds mu.
+// bumpAt returns the newest bump row at or before rev. The caller holds mu.
 func (s *Store) bumpAt(rev int64) (row backend.Revision, ok bool) {
 	i := sort.Search(len(s.bumps), func(i int) bool { return s.bumps[i].Main > rev })
 	if i == 0 {
@@ -20,7 +20,7 @@ func (s *Store) bumpAt(rev int64) (row backend.Revision, ok bool) {
 	return s.bumps[i-1], true
 }
 
-// compactBumps forgets those that a later one at or before rev supersedes. The caller holds mu for writing.
+// compactBumps drops the bump rows that a later one at or before rev supersedes. The caller holds mu for writing.
 func (s *Store) compactBumps(rev int64, drop func(index.Rev)) {
 	newest, ok := s.bumpAt(rev)
 	for ok && s.bumps[0] != newest {

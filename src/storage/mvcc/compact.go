@@ -12,7 +12,7 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// compactChunk is how much work the index does per hold of the lock while it is compacted.
+// compactChunk limits the work of index compaction per lock acquisition.
 const compactChunk = 512
 
 // compaction is one scheduled compaction.
@@ -27,10 +27,10 @@ func newCompaction(rev, prev int64, resumed bool) *compaction {
 	return &compaction{rev: rev, prev: prev, resumed: resumed, hashed: make(chan struct{}), done: make(chan struct{})}
 }
 
-// Compact makes revisions below rev unreadable, and lets the background delete what rev supersedes: of every key it keeps
-// the newest revision up to rev, unless that is a tombstone older than rev. The announcement belongs to the batch that
-// the next Commit of the backend closes. done is closed when the deletion is in the file, which needs that Commit: the
-// writer must not wait for it. Errors: ErrCompacted, ErrFutureRevision.
+// Compact makes revisions below rev unreadable and schedules the deletion of superseded revisions. For each key it keeps the
+// newest revision up to rev, unless that is a tombstone older than rev. The scheduled-compaction marker is part of the batch
+// that the backend's next Commit closes. done is closed once the deletions are flushed. That requires the Commit, so the writer
+// must not wait for done. Errors: ErrCompacted, ErrFutureRevision.
 func (s *Store) Compact(rev int64) (done <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,9 +56,9 @@ type compactor struct {
 	ended  chan struct{}
 	kick   chan struct{}
 
-	mu     sync.Mutex // guards what follows; innermost
+	mu     sync.Mutex // guards the fields below; innermost lock
 	queue  []*compaction
-	busy   bool        // one is under way
+	busy   bool        // a compaction is running
 	last   *compaction // newest one ever added
 	hashes []HashKV    // of the last compactions, oldest first
 }
@@ -100,7 +100,7 @@ func (c *compactor) run() {
 		if len(jobs) == 0 {
 			continue
 		}
-		// The newest compaction deletes what those before it would; their hashes are not taken.
+		// The newest compaction subsumes the earlier ones, which get no hash.
 		for _, j := range jobs[:len(jobs)-1] {
 			close(j.hashed)
 		}
@@ -127,7 +127,7 @@ func (c *compactor) run() {
 
 func (c *compactor) do(j *compaction) error {
 	begun := time.Now()
-	// A reader below the compact revision came before the compaction did.
+	// Wait for readers below the compact revision: they started before the compaction.
 	if err := c.s.pins.waitBelow(c.ctx, j.rev); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (c *compactor) do(j *compaction) error {
 	return nil
 }
 
-// hash takes the hash of the compaction before anything is deleted. After a restart that is too late.
+// hash computes the compaction's hash before anything is deleted. A compaction that is resumed after a restart gets no hash.
 func (c *compactor) hash(j *compaction) error {
 	defer close(j.hashed)
 	if j.resumed {
@@ -160,25 +160,25 @@ func (c *compactor) hash(j *compaction) error {
 	return err
 }
 
-// gatherRevisions is how many revisions are dropped from the index before the first of them is deleted: 16 bytes each.
-const gatherRevisions = 1 << 20
+// sortBatchRevisions is how many revisions are dropped from the index before the first of them is deleted: 16 bytes each.
+const sortBatchRevisions = 1 << 20
 
-// How a compaction leaves the processor to others: after each stretch of work it rests restShare times as long as that took.
+// Compaction throttles its CPU use: after each stretch of work it pauses pauseFactor times as long as the work took.
 const (
-	restAfter = 500 * time.Microsecond
-	restShare = 3
-	maxRest   = 20 * time.Millisecond
+	pauseAfter  = 500 * time.Microsecond
+	pauseFactor = 3
+	maxPause    = 20 * time.Millisecond
 )
 
-// restFor is the rest after so much work.
-func restFor(worked time.Duration) time.Duration { return min(restShare*worked, maxRest) }
+// pauseFor returns how long to pause after working for the given time.
+func pauseFor(worked time.Duration) time.Duration { return min(pauseFactor*worked, maxPause) }
 
-// delete drops revisions from the index in small steps, so that nobody waits long for its lock, and deletes their rows.
+// delete drops revisions from the index and deletes their rows. It works in small steps to hold the index lock only briefly.
 //
-// The index has them by key, the file by revision. The old revisions of one key are in as many pages, and each page would be
-// written anew for every key that has something in it. So they are gathered and sorted: then whole pages become free.
+// The index is ordered by key, the file by revision. Each old revision of a key is on a different page, so deleting in key order
+// would rewrite a page once for every key on it. delete therefore collects and sorts the revisions first, which frees whole pages.
 func (c *compactor) delete(rev int64) (deleted int, err error) {
-	var gone gathering
+	var gone revisionSorter
 	c.s.mu.Lock()
 	c.s.compactBumps(rev, gone.add)
 	c.s.mu.Unlock()
@@ -190,13 +190,13 @@ func (c *compactor) delete(rev int64) (deleted int, err error) {
 		c.s.mu.Unlock()
 		took := time.Since(begun)
 		c.s.o.Meter.IndexPause.Observe(took)
-		if worked += took; worked >= restAfter {
-			if err := c.pause(restFor(worked)); err != nil {
+		if worked += took; worked >= pauseAfter {
+			if err := c.pause(pauseFor(worked)); err != nil {
 				return deleted, err
 			}
 			worked = 0
 		}
-		if done || gone.n >= c.s.gatherRevisions {
+		if done || gone.n >= c.s.sortBatchRevisions {
 			deleted += gone.n
 			if err := c.deleteRows(&gone); err != nil {
 				return deleted, err
@@ -209,11 +209,11 @@ func (c *compactor) delete(rev int64) (deleted int, err error) {
 // maxPendingDeletes bounds the deletions that wait for a slow disk.
 const maxPendingDeletes = 100_000
 
-// deleteRows hands rows to the backend in batches with a pause, so that the disk is not taken for long (etcd#13777).
-func (c *compactor) deleteRows(gone *gathering) error {
+// deleteRows passes rows to the backend in batches with pauses between them, so that it does not monopolize the disk (etcd#13777).
+func (c *compactor) deleteRows(gone *revisionSorter) error {
 	begun := time.Now()
 	err := gone.sort(func() error {
-		err := c.pause(restFor(time.Since(begun)))
+		err := c.pause(pauseFor(time.Since(begun)))
 		begun = time.Now()
 		return err
 	})
@@ -236,7 +236,7 @@ func (c *compactor) deleteRows(gone *gathering) error {
 	return nil
 }
 
-// rowKeys are in one buffer.
+// rowKeys returns the row keys of revs. They share one buffer.
 func rowKeys(revs []index.Rev) [][]byte {
 	buffer := make([]byte, 0, len(revs)*backend.RevisionKeyBytes)
 	keys := make([][]byte, len(revs))

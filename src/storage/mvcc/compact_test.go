@@ -13,7 +13,7 @@ import (
 // write all of these anew; in the order of revisions pages become free as a whole, and the file does not grow.
 func TestCompactionFreesWholePages(t *testing.T) {
 	grown := map[int]int64{}
-	for _, gather := range []int{1, gatherRevisions} {
+	for _, gather := range []int{1, sortBatchRevisions} {
 		b, err := backend.Open(backend.Options{Path: filepath.Join(t.TempDir(), "db"), BatchInterval: time.Millisecond})
 		if err != nil {
 			t.Fatal(err)
@@ -22,7 +22,7 @@ func TestCompactionFreesWholePages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.gatherRevisions = gather
+		s.sortBatchRevisions = gather
 		value := make([]byte, 300)
 		for i := range 20_000 {
 			txn := s.Begin()
@@ -50,8 +50,8 @@ func TestCompactionFreesWholePages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	t.Logf("the file grows by %d bytes key by key, by %d in the order of revisions", grown[1], grown[gatherRevisions])
-	if grown[gatherRevisions] > 256<<10 {
-		t.Errorf("the file grew by %d bytes", grown[gatherRevisions])
+	t.Logf("the file grows by %d bytes key by key, by %d in the order of revisions", grown[1], grown[sortBatchRevisions])
+	if grown[sortBatchRevisions] > 256<<10 {
+		t.Errorf("the file grew by %d bytes", grown[sortBatchRevisions])
 	}
 }

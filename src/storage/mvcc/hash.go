@@ -21,17 +21,17 @@ type HashKV struct {
 	Revision        int64 // current revision when it was taken
 }
 
-// keptHashes is how many hashes of compactions are remembered.
+// keptHashes is the number of compaction hashes to keep.
 const keptHashes = 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// HashKV hashes the rows up to rev, 0 or less = current. If rev names a revision that this process has compacted, it is the hash
-// that was taken before the compaction deleted anything, as long as it is kept. It takes as long as reading everything does,
-// and Close ends it. Errors: ErrCompacted, ErrFutureRevision, ErrClosed.
+// HashKV hashes the rows up to rev; 0 or less means the current revision. If this process compacted at rev and still has the
+// hash it computed before deleting, HashKV returns that hash. Otherwise it reads the whole store. Close cancels it. Errors:
+// ErrCompacted, ErrFutureRevision, ErrClosed.
 func (s *Store) HashKV(rev int64) (HashKV, error) {
 	defer s.o.Meter.HashKV.Since(time.Now())
-	s.hashing.RLock() // held across reading: Close has to know when nobody reads any more
+	s.hashing.RLock() // held during the scan, so that Close can wait for it
 	defer s.hashing.RUnlock()
 	if s.closed {
 		return HashKV{}, ErrClosed
@@ -52,7 +52,7 @@ func (s *Store) HashKV(rev int64) (HashKV, error) {
 		}
 		s.mu.RUnlock()
 		if !s.pinIf(compacted) {
-			continue // compacted meanwhile: begin again
+			continue // compacted meanwhile: retry
 		}
 		h, err := s.hash(s.compact.ctx, at, compacted)
 		s.pins.remove(compacted)
@@ -64,8 +64,7 @@ func (s *Store) HashKV(rev int64) (HashKV, error) {
 	}
 }
 
-// pinIf pins the compact revision if it still is what the caller saw: then no later compaction begins to delete, and the
-// rows stay those of this compact revision.
+// pinIf pins the compact revision if it still equals compacted. The pin keeps later compactions from deleting rows.
 func (s *Store) pinIf(compacted int64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -92,7 +91,7 @@ func (c *compactor) keep(h HashKV) {
 	}
 }
 
-// hashOf finds the hash that the compaction at rev took; if it is about to be taken it waits for it.
+// hashOf returns the hash of the compaction at rev. It waits if that hash is still pending.
 func (c *compactor) hashOf(rev int64) (HashKV, bool, error) {
 	c.mu.Lock()
 	last := c.last
@@ -114,9 +113,9 @@ func (c *compactor) hashOf(rev int64) (HashKV, bool, error) {
 	return HashKV{}, false, nil
 }
 
-// hash is CRC-32C over "key" and, in order, key and value of the rows up to rev that either are newer than compacted or
-// hold a key that is alive at rev. If no key is alive at rev, all rows that compaction at compacted left count. The
-// caller makes sure that nothing newer than compacted is being deleted.
+// hash computes the CRC-32C of "key" followed by the key and value of each included row, in order. A row up to rev is included
+// if it is newer than compacted or holds a key that is live at rev. If no key is live at rev, all rows that survived the
+// compaction at compacted are included. The caller ensures that nothing newer than compacted is being deleted.
 func (s *Store) hash(ctx context.Context, rev, compacted int64) (HashKV, error) {
 	keep, any, err := s.aliveAt(ctx, rev, compacted)
 	if err == nil && !any && compacted > 0 {
@@ -144,9 +143,9 @@ func (s *Store) hash(ctx context.Context, rev, compacted int64) (HashKV, error) 
 	return HashKV{Hash: h, CompactRevision: compacted, HashRevision: rev}, err
 }
 
-// aliveAt lists, ascending, the rows up to limit that hold a key at rev; any says whether there is a key at all.
+// aliveAt returns, in ascending order, the rows up to limit that hold a key live at rev. any reports whether any key is live.
 func (s *Store) aliveAt(ctx context.Context, rev, limit int64) (rows []backend.Revision, any bool, err error) {
-	r := ranger{s: s, ctx: ctx, rev: rev}
+	r := rangeReader{s: s, ctx: ctx, rev: rev}
 	r.pinned = true // by the caller
 	s.mu.RLock()
 	err = r.scan(func(_ []byte, m index.Meta) bool {
@@ -176,13 +175,13 @@ func (s *Store) aliveAt(ctx context.Context, rev, limit int64) (rows []backend.R
 	return rows, any, err
 }
 
-// rowsPerView bounds how long a walk over all rows holds old pages of the file.
+// rowsPerView limits how long a full scan pins old pages of the file.
 const rowsPerView = 4096
 
-var errEnough = errors.New("enough")
+var errStopScan = errors.New("enough")
 
-// eachRow walks the key bucket in short views until fn returns false. While the store is written it rests after each view, as
-// a compaction does: nobody waits for a hash, and many may wait for the processor.
+// eachRow scans the key bucket in short-lived views until fn returns false. While the store is being written it pauses after
+// each view, like compaction: a hash is not urgent, and requests may be waiting for the CPU.
 func (s *Store) eachRow(ctx context.Context, from backend.Revision, fn func(r backend.Revision, key, value []byte) bool) error {
 	next, more := backend.AppendRevisionKey(nil, from, false), true
 	for more {
@@ -200,19 +199,19 @@ func (s *Store) eachRow(ctx context.Context, from backend.Revision, fn func(r ba
 			}
 			if n++; n > s.rowsPerView {
 				next, more = append(next[:0], key...), true
-				return errEnough
+				return errStopScan
 			}
 			if !fn(r, key, value) {
-				return errEnough
+				return errStopScan
 			}
 			return nil
 		})
 		v.Close()
-		if err != nil && !errors.Is(err, errEnough) {
+		if err != nil && !errors.Is(err, errStopScan) {
 			return err
 		}
 		if more && s.current.Load() != current {
-			time.Sleep(restFor(time.Since(began)))
+			time.Sleep(pauseFor(time.Since(began)))
 		}
 	}
 	return nil

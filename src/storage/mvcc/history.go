@@ -8,9 +8,9 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// Changes reads what happened from revision from on, oldest first: whole revisions, until their rows have about maxBytes.
-// It returns the revision to go on from, which is one above the current if everything was read. The changes stay valid.
-// Errors: ErrCompacted if a change at from or behind it may be gone, ErrClosed, and the context's.
+// Changes calls fn for each change starting at revision from, oldest first. It reads whole revisions until their rows total about
+// maxBytes. It returns the revision to resume from, which is the current revision plus one if it read everything. The changes stay
+// valid after the call. Errors: ErrCompacted if a change at or after from may have been compacted, ErrClosed, and context errors.
 func (s *Store) Changes(ctx context.Context, from int64, maxBytes int, fn func(Change)) (next int64, err error) {
 	s.mu.RLock()
 	current := s.current.Load()
@@ -42,18 +42,18 @@ func (s *Store) Changes(ctx context.Context, from int64, maxBytes int, fn func(C
 			}
 			switch {
 			case r.Main > current:
-				return errEnough
+				return errStopScan
 			case r.Main > start.Main && bytes >= maxBytes:
 				next = r.Main
-				return errEnough
+				return errStopScan
 			case rows == s.rowsPerView:
 				more, start = true, r
-				return errEnough
+				return errStopScan
 			}
 			rows++
 			start.Main = r.Main
 			if len(value) == 0 {
-				return nil // only moves the revision
+				return nil // a revision bump
 			}
 			raw := append(make([]byte, 0, len(value)), value...)
 			kv := mustParse(raw)
@@ -62,7 +62,7 @@ func (s *Store) Changes(ctx context.Context, from int64, maxBytes int, fn func(C
 			return nil
 		})
 		v.Close()
-		if err != nil && !errors.Is(err, errEnough) {
+		if err != nil && !errors.Is(err, errStopScan) {
 			return 0, err
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The wire tags of mvccpb.KeyValue. Rows are encoded by hand: field order, omitted zero fields and all, since the bytes
-// are hashed, compared between members and sent to clients as they are.
+// The wire tags of mvccpb.KeyValue. Rows are encoded by hand to fix the field order and the omission of zero fields, because
+// the bytes are hashed, compared between members and sent to clients verbatim.
 const (
 	wireVarint = byte(protowire.VarintType)
 	wireBytes  = byte(protowire.BytesType)
@@ -133,8 +133,8 @@ func mustParse(raw []byte) (kv keyValue) {
 	return kv
 }
 
-// Value cuts the value out of an encoded key-value.
+// Value returns the value of an encoded key-value.
 func Value(raw []byte) []byte { kv := mustParse(raw); return kv.value }
 
-// LeaseID cuts the lease out of an encoded key-value; 0 = none.
+// LeaseID returns the lease of an encoded key-value; 0 = none.
 func LeaseID(raw []byte) int64 { kv := mustParse(raw); return kv.lease }

@@ -7,21 +7,21 @@ import (
 	"quoin.dev/pkg/meter"
 )
 
-// Meter is what a store counts. It is made by NewMeter, and goes on with the store that replaces one.
+// Meter holds the metrics of a store. Create it with NewMeter. It carries over when the store is replaced.
 type Meter struct {
-	// Ranges, Puts and Deletes count operations, those inside of transactions as well, Txns the transactions of several.
+	// Ranges, Puts and Deletes count operations, including those in transactions. Txns counts transactions with several operations.
 	Ranges, Puts, Deletes, Txns meter.Counter
 	PutBytes                    meter.Counter // of keys and values
 
 	CompactedRows  meter.Counter
 	LastCompaction atomic.Int64 // when the last one ended, in unix seconds; 0 if none has
-	// Compaction is for whole compactions, IndexPause for each step in the index, during which nobody else reads it, and
-	// RowsPause for handing over the rows of one batch.
+	// Compaction times whole compactions. IndexPause times each step that locks the index. RowsPause times passing one batch of
+	// rows to the backend.
 	Compaction, IndexPause, RowsPause *meter.Histogram
 	HashKV                            *meter.Histogram
 }
 
-// NewMeter returns a meter that has counted nothing.
+// NewMeter returns a Meter with all metrics at zero.
 func NewMeter() *Meter {
 	return &Meter{
 		Compaction: meter.New(meter.Milliseconds(100*time.Millisecond, 14)),
@@ -49,7 +49,7 @@ func (m *Meter) add(o operations) {
 	}
 }
 
-// Compacting reports whether a compaction is under way or waits for one.
+// Compacting reports whether a compaction is running or queued.
 func (s *Store) Compacting() bool {
 	s.compact.mu.Lock()
 	defer s.compact.mu.Unlock()

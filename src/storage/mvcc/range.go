@@ -12,7 +12,7 @@ import (
 // SortOrder is the order of a range.
 type SortOrder uint8
 
-// The orders; None is ascending by key, or ascending if the target is another than the key.
+// The sort orders. None sorts in ascending order, by key or by the target if another is set.
 const (
 	None SortOrder = iota
 	Ascend
@@ -22,7 +22,7 @@ const (
 // SortTarget is what a range is sorted by.
 type SortTarget uint8
 
-// The targets, in the order of the wire.
+// The sort targets, numbered as in the protocol.
 const (
 	ByKey SortTarget = iota
 	ByVersion
@@ -39,7 +39,7 @@ type RangeOptions struct {
 	Limit int64
 	// CountOnly returns no key-values; KeysOnly returns them without their values.
 	CountOnly, KeysOnly bool
-	// NoCount leaves Count of a range with a limit unknown, which at an old revision saves a walk over the whole interval.
+	// NoCount leaves Count undefined for a range with a limit. At an old revision that avoids scanning the whole interval.
 	NoCount bool
 	// The bounds are inclusive; 0 = none.
 	MinModRevision, MaxModRevision, MinCreateRevision, MaxCreateRevision int64
@@ -54,21 +54,21 @@ type RangeInfo struct {
 	Revision int64
 	// Count of the keys in the interval at the revision read, before filters and limit.
 	Count int64
-	// More says that the limit cut something off.
+	// More reports that the limit truncated the result.
 	More bool
 	// Kvs is the number of key-values emitted.
 	Kvs int
 }
 
-// chunkKeys is how many keys of the index a reader visits per hold of the lock; tests lower Store.chunkKeys.
+// chunkKeys is how many keys of the index a reader visits per lock acquisition; tests lower Store.chunkKeys.
 const chunkKeys = 1024
 
-// Range reads [key, end): an empty end means key alone, a single zero byte means all keys from key on. emit gets each
-// encoded mvccpb.KeyValue in order; the bytes are valid during the call only. emit should not wait for a network: it
-// holds old pages of the file. Errors: ErrCompacted, ErrFutureRevision, the context's, and emit's.
+// Range reads [key, end): an empty end means key alone, a single zero byte means all keys from key on. emit gets each encoded
+// mvccpb.KeyValue in order; the bytes are valid during the call only. emit should not block on the network, because Range pins
+// old pages of the file. Errors: ErrCompacted, ErrFutureRevision, the context's, and emit's.
 func (s *Store) Range(ctx context.Context, key, end []byte, o RangeOptions, emit func(kv []byte) error) (RangeInfo, error) {
 	s.o.Meter.Ranges.Inc()
-	return (&ranger{s: s, ctx: ctx, o: o, emit: emit}).run(key, end)
+	return (&rangeReader{s: s, ctx: ctx, o: o, emit: emit}).run(key, end)
 }
 
 // interval is [from, to); to nil means to the end.
@@ -89,7 +89,7 @@ func newInterval(key, end []byte) interval {
 
 // entry is a key at a revision, as the index knows it.
 type entry struct {
-	key                  []byte // of the index: stays valid
+	key                  []byte // owned by the index; stays valid
 	mod, create, version int64
 	sub                  int32
 	leased               bool
@@ -99,8 +99,9 @@ func newEntry(key []byte, m index.Meta) entry {
 	return entry{key: key, mod: m.Mod.Main, sub: m.Mod.Sub, create: m.Create.Main, version: m.Version, leased: m.Leased}
 }
 
-// ranger is one range. Without a transaction it locks the store for reading in small chunks and opens views of its own.
-type ranger struct {
+// rangeReader executes one range request. Outside a transaction it read-locks the store for one small chunk at a time and opens
+// its own views.
+type rangeReader struct {
 	s    *Store
 	txn  *Txn
 	ctx  context.Context
@@ -119,37 +120,37 @@ type ranger struct {
 
 var chunks = sync.Pool{New: func() any { c := make([]entry, 0, chunkKeys); return &c }}
 
-func (r *ranger) lock() {
+func (r *rangeReader) lock() {
 	if r.txn == nil || !r.txn.locked {
 		r.s.mu.RLock()
 	}
 }
 
-func (r *ranger) unlock() {
+func (r *rangeReader) unlock() {
 	if r.txn == nil || !r.txn.locked {
 		r.s.mu.RUnlock()
 	}
 }
 
-// pin keeps the revision readable after the lock is given up; the caller holds the lock. A transaction needs no pin,
-// since compactions come from its own goroutine.
-func (r *ranger) pin() {
+// pin keeps the revision readable after the lock is released; the caller holds the lock. A transaction needs no pin, since
+// compactions come from its own goroutine.
+func (r *rangeReader) pin() {
 	if r.txn == nil && !r.pinned {
 		r.s.pins.add(r.rev)
 		r.pinned = true
 	}
 }
 
-func (r *ranger) close() {
+func (r *rangeReader) close() {
 	r.closeView()
 	if r.pinned {
 		r.s.pins.remove(r.rev)
 	}
 }
 
-// openView is called with the revision pinned: the rows of that revision are in any view that is opened from then on. It is
-// not called under the lock, since it waits while the file's map grows, which waits for the views of others.
-func (r *ranger) openView() {
+// openView requires the revision to be pinned, so that any later view has its rows. Do not call it under the lock: it blocks
+// while the mmap grows, and that waits for other goroutines' views.
+func (r *rangeReader) openView() {
 	if r.txn != nil {
 		r.txn.openView()
 	} else if r.view == nil {
@@ -157,14 +158,14 @@ func (r *ranger) openView() {
 	}
 }
 
-func (r *ranger) closeView() {
+func (r *rangeReader) closeView() {
 	if r.view != nil {
 		r.view.Close()
 		r.view = nil
 	}
 }
 
-func (r *ranger) row(e *entry) []byte {
+func (r *rangeReader) row(e *entry) []byte {
 	if r.txn != nil {
 		return r.txn.row(e)
 	}
@@ -180,7 +181,7 @@ func mustRow(v *backend.View, e *entry) []byte {
 	return raw
 }
 
-func (r *ranger) run(key, end []byte) (RangeInfo, error) {
+func (r *rangeReader) run(key, end []byte) (RangeInfo, error) {
 	defer r.close()
 	r.in = newInterval(key, end)
 	r.lock()
@@ -209,7 +210,7 @@ func (r *ranger) run(key, end []byte) (RangeInfo, error) {
 
 // Each of the following is entered with the lock held and returns without it.
 
-func (r *ranger) single() error {
+func (r *rangeReader) single() error {
 	m, ok := r.s.index.Get(r.in.from, r.rev)
 	if !ok {
 		r.unlock()
@@ -231,7 +232,7 @@ func (r *ranger) single() error {
 	return r.put(&e)
 }
 
-func (r *ranger) count() error {
+func (r *rangeReader) count() error {
 	if r.head {
 		r.info.Count = r.s.index.CountLatest(r.in.from, r.in.to)
 		r.unlock()
@@ -245,7 +246,7 @@ func (r *ranger) count() error {
 
 // scan visits the interval in chunks. fn is called under the lock and returns false to end; between, if not nil, is
 // called after each chunk without the lock.
-func (r *ranger) scan(fn func(key []byte, m index.Meta) bool, between func() error) error {
+func (r *rangeReader) scan(fn func(key []byte, m index.Meta) bool, between func() error) error {
 	for from := r.in.from; ; {
 		next, done := r.s.index.Scan(from, r.in.to, r.rev, r.s.chunkKeys, fn)
 		if !done {
@@ -269,7 +270,7 @@ func (r *ranger) scan(fn func(key []byte, m index.Meta) bool, between func() err
 }
 
 // stream emits in key order while it scans.
-func (r *ranger) stream() error {
+func (r *rangeReader) stream() error {
 	counted := r.head || r.o.NoCount
 	if r.head && !r.o.NoCount {
 		r.info.Count = r.s.index.CountLatest(r.in.from, r.in.to)
@@ -314,16 +315,16 @@ func (r *ranger) stream() error {
 	})
 }
 
-func (r *ranger) wanted(e *entry) bool {
+func (r *rangeReader) wanted(e *entry) bool {
 	o := &r.o
 	return (o.MaxModRevision == 0 || e.mod <= o.MaxModRevision) && (o.MinModRevision == 0 || e.mod >= o.MinModRevision) &&
 		(o.MaxCreateRevision == 0 || e.create <= o.MaxCreateRevision) && (o.MinCreateRevision == 0 || e.create >= o.MinCreateRevision)
 }
 
-// needsRow: a key without its value is known to the index, but for the id of its lease (etcd#22209).
-func (r *ranger) needsRow(e *entry) bool { return !r.o.KeysOnly || e.leased }
+// needsRow reports whether the row must be read. The index has everything for a keys-only result except the lease id (etcd#22209).
+func (r *rangeReader) needsRow(e *entry) bool { return !r.o.KeysOnly || e.leased }
 
-func (r *ranger) put(e *entry) error {
+func (r *rangeReader) put(e *entry) error {
 	var raw []byte
 	switch {
 	case !r.o.KeysOnly:

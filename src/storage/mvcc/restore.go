@@ -25,7 +25,7 @@ func (s *Store) restore() (pending bool, err error) {
 			s.o.Leases.Attach(lease, []byte(key))
 		}
 	}
-	// Compaction may have removed the newest rows: then its markers know the revision (etcd#17780).
+	// Compaction may have removed the newest rows. The compaction markers then supply the revision (etcd#17780).
 	s.compacted.Store(max(marks.Scheduled, marks.Finished))
 	s.current.Store(max(r.last.Main, marks.Scheduled, marks.Finished, 1))
 	return marks.Scheduled > marks.Finished, nil
@@ -33,8 +33,8 @@ func (s *Store) restore() (pending bool, err error) {
 
 type restorer struct {
 	s      *Store
-	last   backend.Revision // of the row before
-	leases map[string]int64 // of the keys at head that have one
+	last   backend.Revision // revision of the previous row
+	leases map[string]int64 // lease of each key that currently has one
 }
 
 func (r *restorer) row(key, value []byte) error {
@@ -47,7 +47,7 @@ func (r *restorer) row(key, value []byte) error {
 	}
 	r.last = rev
 	if len(value) == 0 {
-		// A restore with a bumped revision leaves a row without content: it only moves the revision.
+		// A restore with a revision bump writes an empty row, which only advances the revision.
 		r.s.bumps = append(r.s.bumps, rev)
 		return nil
 	}

@@ -10,15 +10,15 @@ import (
 	"quoin.dev/storage/mvcc/index"
 )
 
-// sorted says whether the order of the index is not the order of the answer.
-func (r *ranger) sorted() bool { return r.o.Target != ByKey || r.o.Order == Descend }
+// sorted reports whether the response needs an order other than that of the index.
+func (r *rangeReader) sorted() bool { return r.o.Target != ByKey || r.o.Order == Descend }
 
-// sort collects what the interval holds, sorts it by what the index knows, cuts it to the limit, and only then reads
-// rows. Only sorting by value reads rows first. It is entered with the lock held and returns without it.
-func (r *ranger) sort() error {
+// sort collects the keys of the interval, sorts them by their index metadata, applies the limit, and only then reads rows. Only
+// sorting by value reads rows first. It is called with the lock held and releases it.
+func (r *rangeReader) sort() error {
 	r.pin()
 	var all []entry
-	// Without an order, though with a target, etcd takes the first keys up to the limit and sorts only those.
+	// With a sort target but no sort order, etcd takes the first keys up to the limit and sorts only those.
 	enough := int64(math.MaxInt64)
 	if r.o.Order == None && r.o.Limit > 0 && !r.filtered() {
 		enough = r.o.Limit + 1
@@ -63,21 +63,21 @@ func (r *ranger) sort() error {
 	return nil
 }
 
-func (r *ranger) directed(compare func(a, b entry) int) func(a, b entry) int {
+func (r *rangeReader) directed(compare func(a, b entry) int) func(a, b entry) int {
 	if r.o.Order == Descend {
 		return func(a, b entry) int { return compare(b, a) }
 	}
 	return compare
 }
 
-// filtered says whether a bound may leave keys out.
-func (r *ranger) filtered() bool {
+// filtered reports whether any revision filter is set.
+func (r *rangeReader) filtered() bool {
 	o := &r.o
 	return o.MinModRevision|o.MaxModRevision|o.MinCreateRevision|o.MaxCreateRevision != 0
 }
 
 // cut applies the limit to n results.
-func (r *ranger) cut(n int) int {
+func (r *rangeReader) cut(n int) int {
 	if r.o.Limit > 0 && int64(n) > r.o.Limit {
 		r.info.More = true
 		return int(r.o.Limit)
@@ -85,8 +85,8 @@ func (r *ranger) cut(n int) int {
 	return n
 }
 
-// sortByValue keeps one view open, so that values are compared where they lie.
-func (r *ranger) sortByValue(all []entry) error {
+// sortByValue keeps one view open, so that it can compare values without copying them.
+func (r *rangeReader) sortByValue(all []entry) error {
 	type valued struct {
 		entry
 		value []byte

@@ -28,8 +28,8 @@ var (
 // noCompaction is the compact revision of a store that was never compacted.
 const noCompaction = -1
 
-// LeaseTracker is told which keys hang on which lease. It is called by the writer goroutine while the store is locked,
-// and must not call the store.
+// LeaseTracker is notified when a key is attached to or detached from a lease. The writer goroutine calls it with the store
+// locked, so it must not call the store.
 type LeaseTracker interface {
 	Attach(lease int64, key []byte)
 	Detach(lease int64, key []byte)
@@ -44,9 +44,9 @@ type Options struct {
 	CompactionBatch int
 	// CompactionPause is how long it pauses. 0 = 10 ms.
 	CompactionPause time.Duration
-	// Meter counts; nil = one that nobody reads.
+	// Meter receives the metrics. nil = discard them.
 	Meter *Meter
-	// NoCompaction leaves a compaction that was under way as it is, for tools that only read.
+	// NoCompaction keeps Open from resuming an interrupted compaction. It is for read-only tools.
 	NoCompaction bool
 }
 
@@ -55,22 +55,22 @@ type Options struct {
 //	compacted <= current + 1 transaction in progress
 //	a pinned revision is never below a compaction whose deletions have begun
 //
-// There is one writer: Begin..End and Compact belong to the goroutine that also calls Commit on the backend. Reads may
-// come from any goroutine. A reader pins a revision, so that it needs the lock for small chunks of the index only; rows
-// are read without it, from views that are opened after the chunk's lock is given up and closed before the next is taken.
+// There is one writer: the goroutine that calls Commit on the backend also calls Begin, End and Compact. Any goroutine may
+// read. A reader pins its revision, so it needs the lock for only one small chunk of the index at a time. It reads rows without
+// the lock: it opens a view after unlocking and closes it before locking for the next chunk.
 type Store struct {
 	b *backend.Backend
 	o Options
 
-	// mu guards the index, current, compacted and bumps. It is taken before the backend's lock. A transaction holds it
-	// from its first change to its end, so that readers see whole transactions; nobody holds it across I/O, but for the
-	// row of a leased key that a transaction replaces.
+	// mu guards the index, current, compacted and bumps. It is taken before the backend's lock. A transaction holds it from its
+	// first change to its end, so that readers see whole transactions. It is not held across I/O, except when a transaction
+	// reads the row of a leased key that it replaces.
 	mu        sync.RWMutex
 	index     *index.Index
 	current   atomic.Int64 // written under mu
 	compacted atomic.Int64 // written under mu
 	bumps     []backend.Revision
-	anyLease  bool // some key has had a lease: replaced keys have to be looked at
+	anyLease  bool // some key has had a lease, so Put must check the key that it replaces
 
 	pins    pins
 	compact compactor
@@ -79,13 +79,13 @@ type Store struct {
 	hashing sync.RWMutex
 	closed  bool
 
-	txn Txn // the writer's: one at a time, so it is reused
+	txn Txn // reused, since only one transaction runs at a time
 
-	chunkKeys, rowsPerView, gatherRevisions int // the constants of these names, but for tests
+	chunkKeys, rowsPerView, sortBatchRevisions int // the constants of the same names; tests override them
 }
 
-// Open rebuilds the index from the rows of the backend and resumes a compaction that was under way. The backend stays
-// the caller's, who closes it after the Store.
+// Open rebuilds the index from the rows of the backend and resumes an interrupted compaction. The caller still owns the backend
+// and closes it after the Store.
 func Open(b *backend.Backend, o Options) (*Store, error) {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
@@ -99,7 +99,7 @@ func Open(b *backend.Backend, o Options) (*Store, error) {
 	if o.Meter == nil {
 		o.Meter = NewMeter()
 	}
-	s := &Store{b: b, o: o, index: index.New(), chunkKeys: chunkKeys, rowsPerView: rowsPerView, gatherRevisions: gatherRevisions}
+	s := &Store{b: b, o: o, index: index.New(), chunkKeys: chunkKeys, rowsPerView: rowsPerView, sortBatchRevisions: sortBatchRevisions}
 	s.pins.init()
 	pending, err := s.restore()
 	if err != nil {
@@ -112,10 +112,10 @@ func Open(b *backend.Backend, o Options) (*Store, error) {
 	return s, nil
 }
 
-// Close stops the background work, and calls of HashKV, which return ErrClosed. Transactions and other reads have to be over.
+// Close stops background work and cancels HashKV calls, which return ErrClosed. Transactions and other reads must have finished.
 func (s *Store) Close() {
 	s.compact.close()
-	s.hashing.Lock() // waits for those that read
+	s.hashing.Lock() // waits for running HashKV calls
 	defer s.hashing.Unlock()
 	s.closed = true
 }

@@ -32,13 +32,13 @@ type Txn struct {
 	done    operations
 	changes []Change
 	locked  bool          // the store is locked for writing, since the first change
-	view    *backend.View // opened by the first read of a row; own changes are in changes, all others in it
+	view    *backend.View // opened on the first row read; the transaction's own rows come from changes instead
 }
 
-// keptChanges is how many changes the store keeps room for between transactions.
+// keptChanges is the largest capacity of Txn.changes that is reused between transactions.
 const keptChanges = 1024
 
-// Begin starts a transaction. It has to be ended. What the transaction before returned at its End is overwritten.
+// Begin starts a transaction, which the caller must End. It invalidates the slice that the previous End returned.
 func (s *Store) Begin() *Txn {
 	t := &s.txn
 	if t.begun {
@@ -52,7 +52,7 @@ func (s *Store) Begin() *Txn {
 	return t
 }
 
-// Revision is the current revision, one more once the transaction has changed something.
+// Revision returns the current revision, plus one once the transaction has changed something.
 func (t *Txn) Revision() int64 {
 	if len(t.changes) > 0 {
 		return t.begin + 1
@@ -60,8 +60,8 @@ func (t *Txn) Revision() int64 {
 	return t.begin
 }
 
-// End publishes the changes and returns them in order. The list is valid until the next Begin, what its elements refer to
-// for good. Bytes that reads of the transaction returned end with it.
+// End publishes the changes and returns them in order. The slice is valid until the next Begin; the bytes that its elements
+// refer to stay valid. End invalidates the bytes returned by the transaction's reads.
 func (t *Txn) End() []Change {
 	t.begun = false
 	if t.view != nil {
@@ -102,7 +102,7 @@ func (t *Txn) row(e *entry) []byte {
 // Range is Store.Range as the transaction sees it: its own changes are at Revision. The emitted bytes stay valid until End.
 func (t *Txn) Range(ctx context.Context, key, end []byte, o RangeOptions, emit func(kv []byte) error) (RangeInfo, error) {
 	t.done.ranges++
-	return (&ranger{s: t.s, txn: t, ctx: ctx, o: o, emit: emit}).run(key, end)
+	return (&rangeReader{s: t.s, txn: t, ctx: ctx, o: o, emit: emit}).run(key, end)
 }
 
 // Entry is a key as the transaction sees it.
@@ -114,7 +114,7 @@ type Entry struct {
 
 // Get returns a key as of now; false if it does not exist.
 func (t *Txn) Get(key []byte) (Entry, bool) {
-	r := ranger{s: t.s, txn: t}
+	r := rangeReader{s: t.s, txn: t}
 	r.lock()
 	m, ok := t.s.index.Get(key, t.Revision())
 	r.unlock()
@@ -128,7 +128,7 @@ func publicEntry(e entry) Entry {
 	return Entry{Key: e.key, Create: e.create, Mod: e.mod, Version: e.version, e: e}
 }
 
-// Raw returns the encoded mvccpb.KeyValue of an entry, valid until End. Value and LeaseID cut it up.
+// Raw returns the encoded mvccpb.KeyValue of an entry, valid until End. Value and LeaseID extract its fields.
 func (t *Txn) Raw(e Entry) []byte { return t.row(&e.e) }
 
 // LeaseOf returns the lease of an entry, 0 for none; it reads the row only if there is one.
@@ -149,7 +149,7 @@ func (t *Txn) Each(key, end []byte, fn func(Entry) bool) {
 }
 
 func (t *Txn) collect(key, end []byte) (all []entry) {
-	r := ranger{s: t.s, txn: t, ctx: context.Background(), in: newInterval(key, end), rev: t.Revision()}
+	r := rangeReader{s: t.s, txn: t, ctx: context.Background(), in: newInterval(key, end), rev: t.Revision()}
 	r.lock()
 	if r.in.single {
 		m, ok := t.s.index.Get(key, r.rev)
@@ -166,7 +166,7 @@ func (t *Txn) collect(key, end []byte) (all []entry) {
 	return all
 }
 
-// Put sets a key and attaches it to a lease, 0 for none; a former lease loses it. key and value are copied.
+// Put sets a key, detaches it from its previous lease and attaches it to lease (0 = none). It copies key and value.
 func (t *Txn) Put(key, value []byte, lease int64) {
 	t.done.puts++
 	t.done.putBytes += uint64(len(key) + len(value))
@@ -217,7 +217,7 @@ func (t *Txn) record(rev index.Rev, kv *keyValue, tombstone bool) {
 	})
 }
 
-// leaseOf is the lease a key has before it is replaced. Stores that never saw a lease don't look.
+// leaseOf returns the lease of a key that is about to be replaced. It skips the lookup if no key has ever had a lease.
 func (t *Txn) leaseOf(key []byte) int64 {
 	if !t.s.anyLease {
 		return 0

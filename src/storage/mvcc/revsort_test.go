@@ -10,7 +10,7 @@ import (
 
 func TestGatheringGivesAllInOrder(t *testing.T) {
 	for _, n := range []int{0, 1, runRevisions, 3*runRevisions + 17} {
-		var g gathering
+		var g revisionSorter
 		var want, got []index.Rev
 		for range n {
 			r := index.Rev{Main: rand.Int64N(int64(n)), Sub: rand.Int32N(3)}

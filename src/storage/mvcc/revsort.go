@@ -7,16 +7,17 @@ import (
 	"quoin.dev/storage/mvcc/index"
 )
 
-// runRevisions is how many revisions are sorted at once: a few milliseconds of a processor.
+// runRevisions is how many revisions are sorted at once, which takes a few milliseconds of CPU time.
 const runRevisions = 1 << 15
 
-// gathering takes revisions in any order and gives them back in theirs. It sorts a part at a time, so that no step is long.
-type gathering struct {
-	runs [][]index.Rev // each but the last one is sorted
+// revisionSorter accepts revisions in any order and returns them in ascending order. It sorts one run at a time to keep each
+// step short.
+type revisionSorter struct {
+	runs [][]index.Rev // each run is sorted separately, by sort
 	n    int
 }
 
-func (g *gathering) add(r index.Rev) {
+func (g *revisionSorter) add(r index.Rev) {
 	if g.n++; len(g.runs) == 0 || len(g.runs[len(g.runs)-1]) == runRevisions {
 		g.runs = append(g.runs, nil)
 	}
@@ -24,19 +25,19 @@ func (g *gathering) add(r index.Rev) {
 	*last = append(*last, r)
 }
 
-// sort has to be called before next, with a rest after each run.
-func (g *gathering) sort(rest func() error) error {
+// sort sorts the runs and calls pause after each one. It must be called before next.
+func (g *revisionSorter) sort(pause func() error) error {
 	for _, run := range g.runs {
 		slices.SortFunc(run, compareRevs)
-		if err := rest(); err != nil {
+		if err := pause(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// next takes up to so many of the lowest revisions out, none when there are no more.
-func (g *gathering) next(most int) []index.Rev {
+// next removes and returns the lowest revisions, up to the given number. The result is empty when none are left.
+func (g *revisionSorter) next(most int) []index.Rev {
 	batch := make([]index.Rev, 0, min(most, g.n))
 	for len(batch) < cap(batch) {
 		lowest := &g.runs[0]
