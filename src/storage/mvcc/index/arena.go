@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// An addr is the place of a block in the arena, in units of 8 bytes; 0 means none.
+// An addr is the address of a block in the arena, in units of 8 bytes; 0 means none.
 type addr = uint32
 
 const (
@@ -20,7 +20,7 @@ const (
 // The first word of a block: the length of its key, and flags.
 const (
 	blockMaxKeyBytes    = 1<<28 - 1
-	blockSeparator      = 1 << 28 // a separator of the tree: the key follows at once
+	blockSeparator      = 1 << 28 // a separator of the tree: the key directly follows this word
 	blockDead           = 1 << 29 // garbage
 	blockTombstone      = 1 << 30 // the newest revision of the key is a tombstone
 	blockLeased         = 1 << 31 // … is attached to a lease
@@ -29,14 +29,14 @@ const (
 	recordKeyShiftBytes = recordHeadBytes - separatorHeadBytes
 )
 
-// The arena holds blocks of bytes in chunks that are only ever appended to. Freed blocks stay where they are until their
-// chunk is all garbage, or is queued as a victim for Index.sweep, which moves what is left elsewhere.
+// The arena stores blocks of bytes in append-only chunks. A freed block stays in place until its chunk is released. That
+// happens when the chunk is all garbage, or after Index.sweep has moved the remaining live blocks out of a victim chunk.
 type arena struct {
-	bytes   [][]byte // a chunk may be larger than arenaChunkBytes when it holds a single block; nil where released
-	chunks  []arenaChunk
-	vacant  []uint32 // places that are nil
-	tail    int      // the chunk being filled, when filling
-	filling bool
+	bytes     [][]byte // a chunk may be larger than arenaChunkBytes when it holds a single block; nil where released
+	chunks    []arenaChunk
+	freeSlots []uint32 // indexes of released chunks
+	tail      int      // the chunk being filled, when filling
+	filling   bool
 
 	victims    []uint32 // chunks that were more than half garbage when sealed or later
 	sweeping   int      // the chunk being swept, when sweepOn
@@ -90,7 +90,7 @@ func (a *arena) add(word uint32) (addr, []byte) {
 	if a.filling && a.chunks[a.tail].usedBytes+size > arenaChunkBytes {
 		a.filling = false
 		a.chunks[a.tail].sealed = true
-		a.settle(a.tail)
+		a.releaseOrQueue(a.tail)
 	}
 	if !a.filling {
 		a.tail = a.newChunk(arenaChunkBytes)
@@ -112,9 +112,9 @@ func (a *arena) newChunk(size int) int {
 		a.chunks = append(a.chunks, arenaChunk{sealed: true})
 	}
 	a.totalBytes += int64(size)
-	if n := len(a.vacant); n > 0 {
-		at := int(a.vacant[n-1])
-		a.vacant = a.vacant[:n-1]
+	if n := len(a.freeSlots); n > 0 {
+		at := int(a.freeSlots[n-1])
+		a.freeSlots = a.freeSlots[:n-1]
 		a.bytes[at] = make([]byte, size)
 		a.chunks[at] = arenaChunk{}
 		return at
@@ -137,11 +137,11 @@ func (a *arena) free(at addr) {
 	binary.LittleEndian.PutUint32(b, word|blockDead)
 	chunk := int(at >> arenaChunkBits)
 	a.chunks[chunk].liveBytes -= blockBytes(word)
-	a.settle(chunk)
+	a.releaseOrQueue(chunk)
 }
 
-// settle releases a chunk without live blocks, and queues one that is more than half garbage.
-func (a *arena) settle(chunk int) {
+// releaseOrQueue releases a chunk without live blocks, and queues one that is more than half garbage.
+func (a *arena) releaseOrQueue(chunk int) {
 	c := &a.chunks[chunk]
 	switch {
 	case !c.sealed:
@@ -152,7 +152,7 @@ func (a *arena) settle(chunk int) {
 		if a.sweepOn && a.sweeping == chunk {
 			a.sweepOn = false
 		}
-		a.vacant = append(a.vacant, uint32(chunk))
+		a.freeSlots = append(a.freeSlots, uint32(chunk))
 	case !c.queued && c.liveBytes < len(a.bytes[chunk])/2:
 		c.queued = true
 		a.victims = append(a.victims, uint32(chunk))
@@ -160,5 +160,5 @@ func (a *arena) settle(chunk int) {
 }
 
 func (a *arena) heldBytes() int64 {
-	return a.totalBytes + int64(cap(a.bytes))*24 + int64(cap(a.chunks))*24 + int64(cap(a.vacant)+cap(a.victims))*4
+	return a.totalBytes + int64(cap(a.bytes))*24 + int64(cap(a.chunks))*24 + int64(cap(a.freeSlots)+cap(a.victims))*4
 }

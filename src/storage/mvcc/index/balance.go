@@ -2,12 +2,12 @@ package index
 
 import "math/bits"
 
-// leafMinKeys and innerMinChildren bound how empty a node may become before it shares with a neighbour. The nodes on the
-// way to the last leaf may be emptier, since ascending inserts start new ones there.
+// leafMinKeys and innerMinChildren are the sizes below which a node is rebalanced with a sibling. Nodes on the rightmost path
+// may be smaller, since ascending inserts start new nodes there.
 func (x *Index) leafMinKeys() int      { return max(1, x.leafMaxKeys*2/5) }
 func (x *Index) innerMinChildren() int { return max(2, (x.innerMaxKeys+1)*2/5) }
 
-// removeKeys takes the keys whose bits are set out of the path's leaf. They are dead, so no count changes.
+// removeKeys removes from the path's leaf the keys whose bits are set in gone. They are tombstoned, so no live count changes.
 func (x *Index) removeKeys(p *path, gone uint64) {
 	l := x.leaves.at(p.leaf)
 	for ; gone != 0; gone &^= 1 << (bits.Len64(gone) - 1) {
@@ -15,7 +15,7 @@ func (x *Index) removeKeys(p *path, gone uint64) {
 		x.arena.free(l.entries[pos].ref())
 		l.run.remove(pos)
 		l.live = removeBit(l.live, pos)
-		l.busy = removeBit(l.busy, pos)
+		l.compactable = removeBit(l.compactable, pos)
 	}
 	if int(l.n) >= x.leafMinKeys() || x.height == 0 {
 		return
@@ -27,13 +27,13 @@ func (x *Index) removeKeys(p *path, gone uint64) {
 	}
 	// at is the left one of the two neighbours.
 	at := int(min(s.at, parent.n-1))
-	if x.shareLeaves(parent, at) {
+	if x.rebalanceLeaves(parent, at) {
 		x.balanceInner(p, x.height-1)
 	}
 }
 
-// shareLeaves evens out children at and at+1, or merges them into one and returns true.
-func (x *Index) shareLeaves(parent *inner, at int) (merged bool) {
+// rebalanceLeaves evens out children at and at+1, or merges them into one and returns true.
+func (x *Index) rebalanceLeaves(parent *inner, at int) (merged bool) {
 	left, right := x.leaves.at(parent.child[at]), x.leaves.at(parent.child[at+1])
 	var entries [2 * runMaxKeys]entry
 	ln, n := int(left.n), int(left.n+right.n)
@@ -42,7 +42,7 @@ func (x *Index) shareLeaves(parent *inner, at int) (merged bool) {
 	if n <= x.leafMaxKeys {
 		left.set(&x.arena, entries[:n])
 		left.live |= right.live << ln
-		left.busy |= right.busy << ln
+		left.compactable |= right.compactable << ln
 		left.next = right.next
 		x.leaves.release(parent.child[at+1])
 		x.separators.free(parent.entries[at].ref())
@@ -51,7 +51,7 @@ func (x *Index) shareLeaves(parent *inner, at int) (merged bool) {
 	}
 	cut := n / 2
 	left.live, right.live = moveBits(left.live, right.live, ln, cut)
-	left.busy, right.busy = moveBits(left.busy, right.busy, ln, cut)
+	left.compactable, right.compactable = moveBits(left.compactable, right.compactable, ln, cut)
 	left.set(&x.arena, entries[:cut])
 	right.set(&x.arena, entries[cut:n])
 	last, first := x.arena.key(entries[cut-1].ref()), x.arena.key(entries[cut].ref())
@@ -62,7 +62,7 @@ func (x *Index) shareLeaves(parent *inner, at int) (merged bool) {
 	return false
 }
 
-// moveBits moves the border between two neighbouring bit sets, the left of n bits, to cut.
+// moveBits moves the boundary between two adjacent bit sets, so that the left one has cut bits instead of n.
 func moveBits(left, right uint64, n, cut int) (uint64, uint64) {
 	if cut <= n {
 		return left & (1<<cut - 1), right<<(n-cut) | left>>cut
@@ -71,7 +71,7 @@ func moveBits(left, right uint64, n, cut int) (uint64, uint64) {
 	return left | right&(1<<d-1)<<n, right >> d
 }
 
-// balanceInner looks after the path's inner node at level, which has lost a child.
+// balanceInner rebalances the path's inner node at level after it has lost a child.
 func (x *Index) balanceInner(p *path, level int) {
 	in := x.inners.at(p.steps[level].node)
 	if level == 0 {
@@ -91,13 +91,13 @@ func (x *Index) balanceInner(p *path, level int) {
 	if parent.n == 0 {
 		return
 	}
-	if x.shareInners(parent, int(min(s.at, parent.n-1))) {
+	if x.rebalanceInners(parent, int(min(s.at, parent.n-1))) {
 		x.balanceInner(p, level-1)
 	}
 }
 
-// shareInners is shareLeaves for children that are inner nodes: the separator between them comes down, another goes up.
-func (x *Index) shareInners(parent *inner, at int) (merged bool) {
+// rebalanceInners is like rebalanceLeaves for inner nodes. The separator between them moves down and another one moves up.
+func (x *Index) rebalanceInners(parent *inner, at int) (merged bool) {
 	left, right := x.inners.at(parent.child[at]), x.inners.at(parent.child[at+1])
 	var entries [2*runMaxKeys + 1]entry
 	var child, live [2 * (runMaxKeys + 1)]uint32

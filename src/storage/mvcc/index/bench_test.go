@@ -104,7 +104,7 @@ func BenchmarkPutExisting(b *testing.B) {
 		x.Put(keys[i*7919%benchKeys], Rev{Main: int64(benchKeys + i + 1)}, false)
 	}
 	b.StopTimer()
-	b.ReportMetric(float64(x.pasts.heldBytes()+x.lives.heldBytes())/float64(b.N), "history-bytes/op")
+	b.ReportMetric(float64(x.oldRevs.heldBytes()+x.generations.heldBytes())/float64(b.N), "history-bytes/op")
 }
 
 func BenchmarkScan10k(b *testing.B) {

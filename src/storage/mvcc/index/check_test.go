@@ -8,17 +8,17 @@ import (
 
 // checker walks the whole index and says what is wrong with it.
 type checker struct {
-	x                     *Index
-	leaves, inners, pasts int
-	lives                 map[uint32]bool
-	lastLeaf              uint32
-	lastKey               []byte
-	started               bool
-	liveBytes             [2]map[int]int // per chunk of the arena, per chunk of the separators
+	x                       *Index
+	leaves, inners, oldRevs int
+	generations             map[uint32]bool
+	lastLeaf                uint32
+	lastKey                 []byte
+	started                 bool
+	liveBytes               [2]map[int]int // per chunk of the arena, per chunk of the separators
 }
 
 func check(x *Index) (err error) {
-	c := &checker{x: x, lives: map[uint32]bool{}}
+	c := &checker{x: x, generations: map[uint32]bool{}}
 	c.liveBytes[0], c.liveBytes[1] = map[int]int{}, map[int]int{}
 	defer func() {
 		if r := recover(); r != nil {
@@ -34,8 +34,8 @@ func check(x *Index) (err error) {
 	c.must(x.leaves.at(c.lastLeaf).next == 0, "the last leaf has a next")
 	c.must(c.leaves == x.leaves.used, "leaves: %d in the tree, %d in the slab", c.leaves, x.leaves.used)
 	c.must(c.inners == x.inners.used, "inner nodes: %d in the tree, %d in the slab", c.inners, x.inners.used)
-	c.must(c.pasts == x.pasts.used, "pasts: %d in histories, %d in the slab", c.pasts, x.pasts.used)
-	c.must(len(c.lives) == x.lives.used, "lives: %d in histories, %d in the slab", len(c.lives), x.lives.used)
+	c.must(c.oldRevs == x.oldRevs.used, "pasts: %d in histories, %d in the slab", c.oldRevs, x.oldRevs.used)
+	c.must(len(c.generations) == x.generations.used, "lives: %d in histories, %d in the slab", len(c.generations), x.generations.used)
 	c.arena(&x.arena, c.liveBytes[0])
 	c.arena(&x.separators, c.liveBytes[1])
 	return nil
@@ -88,7 +88,7 @@ func (c *checker) leaf(id uint32, from, to []byte, rightmost bool) (live int) {
 	c.run(&c.x.arena, &l.run, from, to)
 	c.must(int(l.n) <= c.x.leafMaxKeys, "a leaf has %d keys", l.n)
 	c.must(rightmost || int(l.n) >= c.x.leafMinKeys(), "a leaf has %d keys only", l.n)
-	c.must(l.live>>l.n == 0 && l.busy>>l.n == 0, "bits beyond the keys are set")
+	c.must(l.live>>l.n == 0 && l.compactable>>l.n == 0, "bits beyond the keys are set")
 	for i, e := range l.entries[:l.n] {
 		ref := e.ref()
 		r := c.x.arena.record(ref)
@@ -96,7 +96,7 @@ func (c *checker) leaf(id uint32, from, to []byte, rightmost bool) (live int) {
 		c.must(!c.started || bytes.Compare(c.lastKey, r.key()) < 0, "keys %q and %q are out of order", c.lastKey, r.key())
 		c.lastKey, c.started = r.key(), true
 		c.must(l.live>>i&1 == 1 == !r.tombstone(), "the live bit of %q is wrong", r.key())
-		c.must(l.busy>>i&1 == 1 == (r.tombstone() || r.history() != 0), "the busy bit of %q is wrong", r.key())
+		c.must(l.compactable>>i&1 == 1 == (r.tombstone() || r.history() != 0), "the busy bit of %q is wrong", r.key())
 		if !r.tombstone() {
 			live++
 		}
@@ -123,12 +123,12 @@ func (c *checker) history(r record) {
 	newer := r.meta()
 	c.must(!newer.Tombstone || newer == Meta{Mod: newer.Mod, Tombstone: true}, "tombstone %v has more than a revision", newer)
 	for id := r.history(); id != 0; {
-		p := c.x.pasts.at(id)
-		c.pasts++
-		m := c.x.pastMeta(p)
+		p := c.x.oldRevs.at(id)
+		c.oldRevs++
+		m := c.x.oldRevMeta(p)
 		c.must(newer.Mod.after(m.Mod), "revisions %v and %v of %q are out of order", newer.Mod, m.Mod, r.key())
-		if p.life != lifeNone && p.life != lifeOwn {
-			c.lives[p.life] = true
+		if p.generation != generationNone && p.generation != generationFirst {
+			c.generations[p.generation] = true
 		}
 		newer, id = m, p.next
 	}

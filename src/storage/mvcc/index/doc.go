@@ -1,19 +1,19 @@
 // Package index maps every key to its revisions, in key order.
 //
-// The index holds millions of keys in a few large blocks of memory that contain no pointers, so the garbage collector
-// never looks inside. Everything refers to everything else by number:
+// The index holds millions of keys in a few large pointer-free blocks of memory, so the garbage collector never scans them. All
+// references are integer ids:
 //
-//   - A B+tree finds keys. A node keeps, for each of its keys, the number of the key's block in the arena and the four
-//     bytes that follow the prefix common to all keys of the node; a search seldom reads more than one key in full.
-//   - An arena is append-only. There is one for the keys, each a block with its newest revision, and one for the keys of
-//     inner nodes. Blocks of removed keys are garbage; chunks more than half garbage are emptied by sweep and released.
-//   - Superseded revisions of a key are a list in a slab, newest first; creation and version, which they mostly have in
-//     common, are stored once per life.
-//   - A leaf has two bits per key: live (the newest revision is not a tombstone) makes counting logarithmic, since inner
-//     nodes hold the sums; busy (there is something compaction could remove) lets compaction pass over idle keys without
+//   - A B+tree finds keys. For each key, a node stores the address of the key's block in the arena and the four bytes
+//     that follow the node's common prefix. A search seldom reads more than one key in full.
+//   - Arenas are append-only. One holds the keys, each in a block with its newest revision. Another holds the keys of
+//     inner nodes. Blocks of removed keys are garbage; sweep empties and releases chunks that are more than half garbage.
+//   - The superseded revisions of a key form a linked list in a slab, newest first. The create revision and the base
+//     version, which they mostly share, are stored once per generation.
+//   - A leaf has two bits per key. live means that the newest revision is not a tombstone; inner nodes hold the sums, so
+//     counting is logarithmic. compactable means that compaction might remove something; it skips the other keys without
 //     reading them.
 //
-// The caller guards the index: any number of Get, Latest, Scan, CountLatest, Len and Bytes may run at once, everything
-// else runs alone. Key bytes handed out are never overwritten and stay valid after the guard is released; holding them
-// holds the chunk of memory they are in.
+// The caller does the locking. Get, Latest, Scan, CountLatest, Len and Bytes may run concurrently; all other methods need
+// exclusive access. Returned key bytes are never overwritten and stay valid after the lock is released. Retaining them keeps
+// their whole chunk in memory.
 package index

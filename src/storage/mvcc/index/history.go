@@ -2,76 +2,76 @@ package index
 
 import "math"
 
-// A past is a superseded revision of a key, linked to the next older one.
-type past struct {
-	main int64
-	sub  int32
-	next uint32
-	life uint32 // lifeNone for a tombstone, lifeOwn for the first revision of a life, else the number of a life
-	step uint32 // version minus life.firstVersion, and pastLeased
+// An oldRev is a superseded revision of a key, linked to the next older one.
+type oldRev struct {
+	main       int64
+	sub        int32
+	next       uint32
+	generation uint32 // generationNone for a tombstone, generationFirst for the revision that created the key, else an id
+	step       uint32 // version minus generation.firstVersion, plus the flag oldRevLeased
 }
 
-// A life is what consecutive pasts of one key have in common between two deletions.
-type life struct {
+// A generation holds what consecutive oldRevs of one key share between two deletions.
+type generation struct {
 	createMain   int64
-	firstVersion int64 // of the oldest past that shares it
+	firstVersion int64 // version of the oldest oldRev in the generation
 	createSub    int32
 }
 
 const (
-	lifeNone    = 0
-	lifeOwn     = math.MaxUint32
-	pastLeased  = 1 << 31
-	pastMaxStep = pastLeased - 1
+	generationNone  = 0
+	generationFirst = math.MaxUint32
+	oldRevLeased    = 1 << 31
+	oldRevMaxStep   = oldRevLeased - 1
 )
 
 // supersede puts m, the newest revision until now, at the front of the history and returns its new front.
 func (x *Index) supersede(front uint32, m Meta) uint32 {
-	id := x.pasts.alloc()
-	p := x.pasts.at(id)
-	*p = past{main: m.Mod.Main, sub: m.Mod.Sub, next: front}
+	id := x.oldRevs.alloc()
+	p := x.oldRevs.at(id)
+	*p = oldRev{main: m.Mod.Main, sub: m.Mod.Sub, next: front}
 	switch {
 	case m.Tombstone:
-		p.life = lifeNone
+		p.generation = generationNone
 	case m.Version == 1 && m.Create == m.Mod:
-		p.life = lifeOwn
+		p.generation = generationFirst
 	default:
-		p.life, p.step = x.lifeFor(front, m)
+		p.generation, p.step = x.generationFor(front, m)
 	}
 	if m.Leased {
-		p.step |= pastLeased
+		p.step |= oldRevLeased
 	}
 	return id
 }
 
-// lifeFor returns the life of the front of the history when m continues it, else a new one.
-func (x *Index) lifeFor(front uint32, m Meta) (id, step uint32) {
+// generationFor returns the generation of front if m continues it, and otherwise a new one.
+func (x *Index) generationFor(front uint32, m Meta) (id, step uint32) {
 	if front != 0 {
-		id = x.pasts.at(front).life
+		id = x.oldRevs.at(front).generation
 	}
-	if id != lifeNone && id != lifeOwn {
-		l := x.lives.at(id)
+	if id != generationNone && id != generationFirst {
+		l := x.generations.at(id)
 		d := m.Version - l.firstVersion
-		if l.createMain == m.Create.Main && l.createSub == m.Create.Sub && d >= 0 && d <= pastMaxStep {
+		if l.createMain == m.Create.Main && l.createSub == m.Create.Sub && d >= 0 && d <= oldRevMaxStep {
 			return id, uint32(d)
 		}
 	}
-	id = x.lives.alloc()
-	*x.lives.at(id) = life{createMain: m.Create.Main, createSub: m.Create.Sub, firstVersion: m.Version}
+	id = x.generations.alloc()
+	*x.generations.at(id) = generation{createMain: m.Create.Main, createSub: m.Create.Sub, firstVersion: m.Version}
 	return id, 0
 }
 
-func (x *Index) pastMeta(p *past) Meta {
-	m := Meta{Mod: Rev{Main: p.main, Sub: p.sub}, Leased: p.step&pastLeased != 0}
-	switch p.life {
-	case lifeNone:
+func (x *Index) oldRevMeta(p *oldRev) Meta {
+	m := Meta{Mod: Rev{Main: p.main, Sub: p.sub}, Leased: p.step&oldRevLeased != 0}
+	switch p.generation {
+	case generationNone:
 		m.Tombstone = true
-	case lifeOwn:
+	case generationFirst:
 		m.Create, m.Version = m.Mod, 1
 	default:
-		l := x.lives.at(p.life)
+		l := x.generations.at(p.generation)
 		m.Create = Rev{Main: l.createMain, Sub: l.createSub}
-		m.Version = l.firstVersion + int64(p.step&pastMaxStep)
+		m.Version = l.firstVersion + int64(p.step&oldRevMaxStep)
 	}
 	return m
 }
@@ -84,39 +84,39 @@ func (x *Index) metaAt(r record, atRev int64) (Meta, bool) {
 		}
 		return r.meta(), true
 	}
-	return x.pastAt(r.history(), atRev)
+	return x.oldRevAt(r.history(), atRev)
 }
 
-// pastAt returns what a key was at atRev, according to its superseded revisions from front on.
-func (x *Index) pastAt(front uint32, atRev int64) (Meta, bool) {
+// oldRevAt returns what a key was at atRev, according to its superseded revisions from front on.
+func (x *Index) oldRevAt(front uint32, atRev int64) (Meta, bool) {
 	for id := front; id != 0; {
-		p := x.pasts.at(id)
+		p := x.oldRevs.at(id)
 		if p.main <= atRev {
-			if p.life == lifeNone {
+			if p.generation == generationNone {
 				return Meta{}, false
 			}
-			return x.pastMeta(p), true
+			return x.oldRevMeta(p), true
 		}
 		id = p.next
 	}
 	return Meta{}, false
 }
 
-// dropPasts frees the revisions from front on, at most max of them, and returns what is left. keptLife is the life of the
-// past in front of them, or lifeNone.
-func (x *Index) dropPasts(front uint32, keptLife uint32, max int, drop func(Rev)) (rest uint32, dropped int) {
+// dropOldRevs frees up to max revisions starting at front and returns the rest of the list. keptGeneration is the generation of
+// the oldRev that precedes front in the list, or generationNone.
+func (x *Index) dropOldRevs(front uint32, keptGeneration uint32, max int, drop func(Rev)) (rest uint32, dropped int) {
 	for front != 0 && dropped < max {
-		p := *x.pasts.at(front)
-		x.pasts.release(front)
+		p := *x.oldRevs.at(front)
+		x.oldRevs.release(front)
 		dropped++
 		drop(Rev{Main: p.main, Sub: p.sub})
 		front = p.next
-		// Pasts that share a life are neighbours, so this one was the last of its life unless a neighbour shares it.
-		if p.life == lifeNone || p.life == lifeOwn || p.life == keptLife {
+		// The revisions of a generation are adjacent, so this was the last one unless a neighbour has the same generation.
+		if p.generation == generationNone || p.generation == generationFirst || p.generation == keptGeneration {
 			continue
 		}
-		if front == 0 || x.pasts.at(front).life != p.life {
-			x.lives.release(p.life)
+		if front == 0 || x.oldRevs.at(front).generation != p.generation {
+			x.generations.release(p.generation)
 		}
 	}
 	return front, dropped

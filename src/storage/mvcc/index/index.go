@@ -22,13 +22,13 @@ type Meta struct {
 
 // Index holds the revisions of all keys. New makes one.
 type Index struct {
-	leaves slab[leaf]
-	inners slab[inner]
-	pasts  slab[past]
-	lives  slab[life]
+	leaves      slab[leaf]
+	inners      slab[inner]
+	oldRevs     slab[oldRev]
+	generations slab[generation]
 
 	arena      arena // keys with their newest revision
-	separators arena // keys of inner nodes, apart so that the few pages they fill stay close to the processor
+	separators arena // keys of inner nodes, kept separately so that their few pages stay in the CPU cache
 
 	root   uint32 // a leaf when height is 0, else an inner node
 	height int    // levels of inner nodes
@@ -44,15 +44,15 @@ func New() *Index {
 	x := &Index{leafMaxKeys: runMaxKeys, innerMaxKeys: runMaxKeys}
 	x.leaves.what = "leaves"
 	x.inners.what = "inner nodes"
-	x.pasts.what = "superseded revisions"
-	x.lives.what = "lives of keys"
+	x.oldRevs.what = "superseded revisions"
+	x.generations.what = "lives of keys"
 	x.root = x.leaves.alloc()
 	x.leaves.at(x.root).set(&x.arena, nil)
 	return x
 }
 
-// Put records a change of key at mod and returns what the key is from then on: a key that is absent or dead starts a new
-// life at version 1. It panics when mod is not newer than every revision the key has.
+// Put records a change of key at mod and returns the key's new Meta. An absent or deleted key starts a new generation at
+// version 1. Put panics if mod is not newer than every revision of the key.
 func (x *Index) Put(key []byte, mod Rev, leased bool) Meta {
 	var p path
 	l, pos, found := x.locate(key, &p)
@@ -69,8 +69,8 @@ func (x *Index) Put(key []byte, mod Rev, leased bool) Meta {
 	return m
 }
 
-// Tombstone records the deletion of key at mod; it returns false, changing nothing, when the key is absent or dead.
-// It panics when mod is not newer than every revision the key has.
+// Tombstone records the deletion of key at mod; it returns false, changing nothing, when the key is absent or deleted. It
+// panics when mod is not newer than every revision the key has.
 func (x *Index) Tombstone(key []byte, mod Rev) bool {
 	var p path
 	l, pos, found := x.locate(key, &p)
@@ -106,7 +106,7 @@ func (x *Index) replace(p *path, l *leaf, pos int, r record, m Meta) {
 	r.setHistory(x.supersede(r.history(), was))
 	r.setMeta(m)
 	bit := uint64(1) << pos
-	l.busy |= bit
+	l.compactable |= bit
 	switch {
 	case was.Tombstone && !m.Tombstone:
 		l.live |= bit
@@ -140,8 +140,8 @@ func (x *Index) Latest(key []byte) (Meta, bool) {
 // Len returns how many keys exist at head.
 func (x *Index) Len() int { return x.live }
 
-// Bytes returns the memory held, free room within it included.
+// Bytes returns the allocated memory, including unused capacity.
 func (x *Index) Bytes() int64 {
 	return x.arena.heldBytes() + x.separators.heldBytes() +
-		x.leaves.heldBytes() + x.inners.heldBytes() + x.pasts.heldBytes() + x.lives.heldBytes()
+		x.leaves.heldBytes() + x.inners.heldBytes() + x.oldRevs.heldBytes() + x.generations.heldBytes()
 }

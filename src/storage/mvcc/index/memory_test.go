@@ -126,8 +126,8 @@ func TestSlab(t *testing.T) {
 	for _, id := range ids {
 		s.release(id)
 	}
-	if s.used != 0 || len(s.chunks)-len(s.vacant) != 1 {
-		t.Fatalf("%d items and %d chunks are left", s.used, len(s.chunks)-len(s.vacant))
+	if s.used != 0 || len(s.chunks)-len(s.freeSlots) != 1 {
+		t.Fatalf("%d items and %d chunks are left", s.used, len(s.chunks)-len(s.freeSlots))
 	}
 	mustPanic(t, "release", func() { s.release(7) })
 }

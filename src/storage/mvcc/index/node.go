@@ -2,11 +2,11 @@ package index
 
 import "math/bits"
 
-// A leaf holds keys. Bit i of live and busy belongs to key i of the run.
+// A leaf holds keys. Bit i of live and compactable belongs to key i of the run.
 type leaf struct {
-	live uint64 // the newest revision is not a tombstone
-	busy uint64 // has history or is a tombstone: compaction may find something
-	next uint32 // the leaf to the right, or 0
+	live        uint64 // the newest revision is not a tombstone
+	compactable uint64 // has history or is a tombstone: compaction may find something
+	next        uint32 // the leaf to the right, or 0
 	run
 }
 
@@ -53,10 +53,10 @@ func (in *inner) setSeparator(a *arena, at int, separator addr) {
 
 func (l *leaf) liveSum() uint32 { return uint32(bits.OnesCount64(l.live)) }
 
-func (l *leaf) insertKey(a *arena, pos int, key []byte, ref addr, live, busy bool) {
+func (l *leaf) insertKey(a *arena, pos int, key []byte, ref addr, live, compactable bool) {
 	l.run.insert(a, pos, key, ref)
 	l.live = insertBit(l.live, pos, live)
-	l.busy = insertBit(l.busy, pos, busy)
+	l.compactable = insertBit(l.compactable, pos, compactable)
 }
 
 func insertBit(word uint64, pos int, on bool) uint64 {

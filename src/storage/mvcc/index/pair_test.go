@@ -286,8 +286,8 @@ func (p *pair) wipe() {
 	p.compact(func() {})
 	p.check()
 	x := p.x
-	if x.leaves.used != 1 || x.inners.used != 0 || x.pasts.used != 0 || x.lives.used != 0 {
+	if x.leaves.used != 1 || x.inners.used != 0 || x.oldRevs.used != 0 || x.generations.used != 0 {
 		p.t.Fatalf("left over: %d leaves, %d inner nodes, %d pasts, %d lives",
-			x.leaves.used, x.inners.used, x.pasts.used, x.lives.used)
+			x.leaves.used, x.inners.used, x.oldRevs.used, x.generations.used)
 	}
 }

@@ -8,7 +8,7 @@ import (
 // A record is the block of a key with its newest revision, little-endian:
 //
 //	 0  uint32  key length and flags      24  int64  version
-//	 4  uint32  newest past, or 0         32  int32  mod sub
+//	 4  uint32  newest oldRev, or 0       32  int32  mod sub
 //	 8  int64   mod main                  36  int32  create sub
 //	16  int64   create main               40  key
 type record []byte
@@ -31,12 +31,12 @@ func (a *arena) addSeparator(key []byte) addr {
 	return at
 }
 
-func (r record) word() uint32           { return binary.LittleEndian.Uint32(r) }
-func (r record) tombstone() bool        { return r.word()&blockTombstone != 0 }
-func (r record) history() uint32        { return binary.LittleEndian.Uint32(r[4:]) }
-func (r record) modMain() int64         { return int64(binary.LittleEndian.Uint64(r[8:])) }
-func (r record) version() int64         { return int64(binary.LittleEndian.Uint64(r[24:])) }
-func (r record) setHistory(past uint32) { binary.LittleEndian.PutUint32(r[4:], past) }
+func (r record) word() uint32             { return binary.LittleEndian.Uint32(r) }
+func (r record) tombstone() bool          { return r.word()&blockTombstone != 0 }
+func (r record) history() uint32          { return binary.LittleEndian.Uint32(r[4:]) }
+func (r record) modMain() int64           { return int64(binary.LittleEndian.Uint64(r[8:])) }
+func (r record) version() int64           { return int64(binary.LittleEndian.Uint64(r[24:])) }
+func (r record) setHistory(oldRev uint32) { binary.LittleEndian.PutUint32(r[4:], oldRev) }
 
 func (r record) create() Rev {
 	return Rev{Main: int64(binary.LittleEndian.Uint64(r[16:])), Sub: int32(binary.LittleEndian.Uint32(r[36:]))}

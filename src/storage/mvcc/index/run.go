@@ -14,12 +14,12 @@ const runMaxKeys = 60
 type run struct {
 	n      uint32
 	prefix uint32 // bytes that all keys of the run have in common
-	// Entries from n on are noEntry, so a search need not ask for n.
+	// Entries from n on are noEntry, so a search does not need to check n.
 	entries [runMaxKeys]entry
 }
 
-// An entry is a key of a run: above, as a big-endian number, the headBytes bytes after the prefix, zero where the key ends;
-// below, the block in the arena. Heads are in order, and only where they are equal a search has to read keys.
+// An entry is one key of a run. The high 32 bits are its head: the headBytes bytes after the prefix, big-endian and zero-padded.
+// The low 32 bits are the address of its block in the arena. Heads are sorted, so a search reads keys only when heads are equal.
 type entry uint64
 
 const (
@@ -83,7 +83,7 @@ func (r *run) lowerBound(h uint32) int {
 		less(line[4], limit) + less(line[5], limit) + less(line[6], limit) + less(line[7], limit)
 }
 
-// lookup returns where key is. When it is absent, pos is right only if the key has the prefix of the run.
+// lookup returns the position of key. If key is absent, pos is valid only if key has the run's prefix.
 func (r *run) lookup(a *arena, key []byte) (pos int, found bool) {
 	if len(key) < int(r.prefix) {
 		return 0, false
@@ -109,7 +109,7 @@ func (r *run) lookup(a *arena, key []byte) (pos int, found bool) {
 	return lo, false
 }
 
-// hasPrefix tells whether key begins with what all keys of the run have in common.
+// hasPrefix reports whether key starts with the run's common prefix.
 func (r *run) hasPrefix(a *arena, key []byte) bool {
 	return r.prefix == 0 || r.n == 0 || bytes.HasPrefix(key, a.key(r.entries[0].ref())[:r.prefix])
 }
@@ -154,14 +154,14 @@ func (r *run) shorten(prefix []byte, c int) {
 	r.prefix = uint32(c)
 }
 
-// remove takes out the key at pos. The prefix stays, if shorter than it could be.
+// remove removes the key at pos. It keeps the prefix, even if a longer one is now possible.
 func (r *run) remove(pos int) {
 	copy(r.entries[pos:], r.entries[pos+1:r.n])
 	r.n--
 	r.entries[r.n] = noEntry
 }
 
-// set makes the run consist of the keys of these entries, whose heads do not matter, with the longest prefix.
+// set replaces the run's keys with those of entries. It computes the longest common prefix and recomputes the heads.
 func (r *run) set(a *arena, entries []entry) {
 	r.n = uint32(copy(r.entries[:], entries))
 	for i := int(r.n); i < runMaxKeys; i++ {

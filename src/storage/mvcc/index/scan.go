@@ -6,9 +6,9 @@ import (
 	"math/bits"
 )
 
-// Scan calls fn for the keys in [from, to) that exist at main revision atRev, in ascending order; to nil means to the end.
-// It visits at most max keys of the index, those that did not exist at atRev included, no bound when max <= 0; then it
-// returns the key to resume from and false. It returns true when the range is done or fn returned false.
+// Scan calls fn in ascending order for the keys in [from, to) that exist at main revision atRev. A nil to means no upper bound.
+// Scan visits at most max keys, counting those that did not exist at atRev; max <= 0 means no limit. At the limit it returns
+// the key to resume from and false. It returns true when the range is exhausted or fn returned false.
 func (x *Index) Scan(from, to []byte, atRev int64, max int, fn func(key []byte, m Meta) bool) (next []byte, done bool) {
 	if to != nil && bytes.Compare(from, to) >= 0 {
 		return nil, true
@@ -45,25 +45,25 @@ func (x *Index) Scan(from, to []byte, atRev int64, max int, fn func(key []byte, 
 
 // scanLeaf calls fn for those of the keys pos to end-1 of a leaf that exist at atRev; false when fn returned false.
 func (x *Index) scanLeaf(l *leaf, pos, end int, atRev int64, fn func(key []byte, m Meta) bool) bool {
-	// Bit i of settled: the newest revision of key i is what there is at atRev. Finding that out first reads all the records
-	// in one sweep that the processor can overlap; one by one, between calls of fn, each would be waited for.
-	settled := uint64(0)
+	// Bit i of latestVisible is set if the newest revision of key i is the one visible at atRev. Computing it up front lets the
+	// CPU overlap the loads of all records. Between calls of fn, each load would stall separately.
+	latestVisible := uint64(0)
 	for i := pos; i < end; i++ {
 		if x.arena.record(l.entries[i].ref()).modMain() <= atRev {
-			settled |= 1 << i
+			latestVisible |= 1 << i
 		}
 	}
 	for i := pos; i < end; i++ {
 		bit := uint64(1) << i
-		if settled&bit != 0 && l.live&bit == 0 {
+		if latestVisible&bit != 0 && l.live&bit == 0 {
 			continue
 		}
 		r := x.arena.record(l.entries[i].ref())
 		m, ok := Meta{}, true
-		if settled&bit != 0 {
+		if latestVisible&bit != 0 {
 			m = r.meta()
 		} else {
-			m, ok = x.pastAt(r.history(), atRev)
+			m, ok = x.oldRevAt(r.history(), atRev)
 		}
 		if ok && !fn(r.key(), m) {
 			return false

@@ -2,8 +2,8 @@ package index
 
 import "encoding/binary"
 
-// sweep moves about max live blocks out of chunks that are mostly garbage, which releases those chunks; true when none is
-// left. It pays for itself: a chunk is swept once more was freed in it than has to be moved.
+// sweep moves about max live blocks out of chunks that are mostly garbage, which releases those chunks. It returns true when no
+// such chunk is left. The cost is amortized: a chunk is swept only when it has more freed bytes than live bytes.
 func (x *Index) sweep(max int) (done bool) {
 	return x.sweepArena(&x.arena, max) && x.sweepArena(&x.separators, max)
 }
@@ -33,7 +33,7 @@ func (a *arena) nextVictim() bool {
 	for len(a.victims) > 0 {
 		v := int(a.victims[len(a.victims)-1])
 		a.victims = a.victims[:len(a.victims)-1]
-		// A chunk that has been released since, and perhaps begun anew, is not queued.
+		// Skip a chunk that was released, and perhaps reused, after it was queued.
 		if a.chunks[v].queued {
 			a.sweeping, a.sweepAt, a.sweepOn = v, 0, true
 			return true
@@ -67,7 +67,7 @@ func (x *Index) entryOfKey(key []byte) *entry {
 	return nil
 }
 
-// entryOfSeparator looks in the nodes on the way to its key: one of them has it.
+// entryOfSeparator finds a separator's entry, which is in one of the nodes on the path to its key.
 func (x *Index) entryOfSeparator(key []byte) *entry {
 	id := x.root
 	for range x.height {

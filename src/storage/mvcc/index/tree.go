@@ -20,10 +20,11 @@ type step struct {
 	at   uint32
 }
 
-// locate returns the leaf that holds key, or would; how many of its keys are less; and whether the next one equals it.
+// locate returns the leaf that holds or would hold key, the number of smaller keys in that leaf, and whether key is present.
 //
-// It first descends as if the key had the prefix of every node on the way, which spares reading a key per level. That is
-// right when it finds the key, and when it ends strictly between two keys of one leaf. Else it descends again with care.
+// It first descends optimistically, assuming that key has the prefix of every node on the path. That saves reading one key per
+// level. The result is correct if it finds the key or ends strictly between two keys of one leaf. Otherwise locate descends
+// again and checks the prefixes.
 func (x *Index) locate(key []byte, p *path) (l *leaf, pos int, found bool) {
 	id := x.root
 	for level := range x.height {
@@ -46,7 +47,7 @@ func (x *Index) locate(key []byte, p *path) (l *leaf, pos int, found bool) {
 	return l, pos, found
 }
 
-// descend notes the path to the leaf that holds key, or would, and returns that leaf.
+// descend records the path to the leaf that holds or would hold key, and returns that leaf.
 func (x *Index) descend(key []byte, p *path) *leaf {
 	id := x.root
 	for level := range x.height {
@@ -62,7 +63,7 @@ func (x *Index) descend(key []byte, p *path) *leaf {
 	return x.leaves.at(id)
 }
 
-// addLive counts a key in or out of every subtree on the path.
+// addLive adds delta to the live count of every subtree on the path.
 func (x *Index) addLive(p *path, delta int) {
 	x.live += delta
 	for _, s := range p.steps[:x.height] {
@@ -128,10 +129,10 @@ func (x *Index) splitLeaf(p *path, pos int, key []byte) {
 	separator := x.separators.addSeparator(first[:commonLen(last, first)+1])
 	right.set(&x.arena, left.entries[cut:n])
 	if cut < n {
-		right.live, right.busy = left.live>>cut, left.busy>>cut
+		right.live, right.compactable = left.live>>cut, left.compactable>>cut
 		left.set(&x.arena, left.entries[:cut])
 		left.live &= 1<<cut - 1
-		left.busy &= 1<<cut - 1
+		left.compactable &= 1<<cut - 1
 	}
 	x.addChild(p, x.height-1, separator, id, left.liveSum(), right.liveSum())
 }
