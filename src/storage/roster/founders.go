@@ -6,9 +6,9 @@ import (
 	"quoin.dev/pkg/clusterurl"
 )
 
-// ParseFounders reads the members of a new cluster from --initial-cluster, with their ids and sorted by them, which is
-// also the order of their first log entries. Every founder must put the same bytes there, so contexts are made of these
-// members as they are, name included.
+// ParseFounders parses --initial-cluster into the initial members of a new cluster. They are sorted by id, which is also the
+// order of their bootstrap log entries. Every initial member must write identical entries, so the conf change contexts encode
+// these members unmodified, including the name.
 func ParseFounders(initialCluster, token string) ([]Member, error) {
 	founders, err := clusterurl.ParseFounders(initialCluster)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package roster is what a list of members looks like outside of the database: ids, the first entries of a log, and the
-// image in a .snap file.
+// Package roster encodes cluster membership outside the database: ids, bootstrap log entries, and the v2 store image in .snap
+// files.
 package roster
 
 import (
@@ -16,22 +16,22 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// Member is one member, with the JSON form that its row has.
+// Member is a cluster member. Its JSON form is its database row.
 type Member = schema.Member
 
-// FormatID writes an id the way it stands in rows, URLs, headers and logs: lower-case hex without leading zeros.
+// FormatID formats an id as it appears in rows, URLs, headers and logs: lower-case hex without leading zeros.
 func FormatID(id uint64) string { return strconv.FormatUint(id, 16) }
 
 // ParseID reads what FormatID writes.
 func ParseID(s string) (uint64, error) { return strconv.ParseUint(s, 16, 64) }
 
-// FoundingID is the id of a member of a new cluster. Every founder computes the same ids from the same flags.
+// FoundingID returns the id of an initial member of a new cluster. All initial members compute the same ids from the same flags.
 func FoundingID(peerURLs []string, token string) uint64 {
 	return memberID(peerURLs, token)
 }
 
-// AddedID is the id of a member that is added to a running cluster. The time keeps it apart from earlier members with
-// the same URLs, whose ids must not come back once removed.
+// AddedID returns the id of a member that is added to a running cluster. The time distinguishes it from earlier members with
+// the same URLs, because a removed id must never be reused.
 func AddedID(peerURLs []string, now time.Time) uint64 {
 	return memberID(peerURLs, strconv.FormatInt(now.Unix(), 10))
 }
@@ -46,7 +46,7 @@ func memberID(peerURLs []string, suffix string) uint64 {
 	return binary.BigEndian.Uint64(h.Sum(nil))
 }
 
-// ClusterID is the id of a cluster that these members found.
+// ClusterID returns the id of the cluster with these initial members.
 func ClusterID(founders []uint64) uint64 {
 	var b []byte
 	for _, id := range slices.Sorted(slices.Values(founders)) {

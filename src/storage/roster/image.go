@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// A .snap file carries the member list as the JSON image of etcd's old v2 store. Since 3.7 nobody boots from it, but
-// older versions read it and their decoder wants the whole shape: the tree of nodes, the ring of past events with its
-// full capacity, and the counters.
+// A .snap file carries the member list as a JSON image of etcd's old v2 store. Since 3.7 no server boots from it, but older
+// versions read it. Their decoder requires the full structure: the node tree, the event ring buffer at full capacity, and the
+// counters.
 
 // EncodeImage writes the image of a member list at a cluster version, "" for none yet.
 func EncodeImage(members []Member, removed []uint64, version string) []byte {
@@ -27,7 +27,7 @@ func EncodeImage(members []Member, removed []uint64, version string) []byte {
 		s.create("/0/removed_members/"+FormatID(id), "")
 	}
 	if version != "" {
-		s.Stats.GetsFail++ // etcd looks whether there is one before it sets it
+		s.Stats.GetsFail++ // etcd reads the version before it sets it
 		s.set("/0/version", version)
 	}
 	return mustJSON(s)
@@ -40,7 +40,7 @@ type Contents struct {
 	Version string
 }
 
-// DecodeImage reads an image, of any version that wrote one.
+// DecodeImage decodes an image written by any etcd version.
 func DecodeImage(image []byte) (Contents, error) {
 	var s v2Image
 	if err := json.Unmarshal(image, &s); err != nil {
@@ -103,7 +103,7 @@ type attributes struct {
 	ClientURLs []string `json:"clientURLs,omitempty"`
 }
 
-// v2EventCapacity is the length of the ring of events; its decoder indexes into a slice of just this length.
+// v2EventCapacity is the length of the event ring buffer. etcd's decoder expects a slice of exactly this length.
 const v2EventCapacity = 1000
 
 type v2Image struct {
@@ -186,7 +186,7 @@ func (s *v2Image) set(path, value string) {
 	s.add("set", path, value)
 }
 
-// add makes the node and the directories on its way, all with the next index, and notes the event.
+// add creates the node and its missing parent directories, all at the next index, and records the event.
 func (s *v2Image) add(action, path, value string) {
 	s.CurrentIndex++
 	node, at := s.Root, ""
