@@ -13,13 +13,13 @@ var (
 	keyAuthRevision = []byte("authRevision")
 )
 
-// AuthEnabled reads the switch; off when there is no row.
+// AuthEnabled reports whether auth is enabled. A missing row means disabled.
 func AuthEnabled(r Reader) bool {
 	row := r.Get(backend.Auth, keyAuthEnabled)
 	return len(row) == 1 && row[0] == 1
 }
 
-// PutAuthEnabled sets the switch.
+// PutAuthEnabled stores whether auth is enabled.
 func PutAuthEnabled(w Writer, on bool) {
 	value := []byte{0}
 	if on {

@@ -55,7 +55,7 @@ func PutAlarm(w Writer, a *etcdserverpb.AlarmMember) {
 	w.Put(backend.Alarm, mustMarshal(a), []byte{})
 }
 
-// DeleteAlarm lowers an alarm.
+// DeleteAlarm clears an alarm.
 func DeleteAlarm(w Writer, a *etcdserverpb.AlarmMember) { w.Delete(backend.Alarm, mustMarshal(a)) }
 
 func mustMarshal(m interface{ MarshalVT() ([]byte, error) }) []byte {

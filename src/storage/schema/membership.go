@@ -8,8 +8,8 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// Member is one member. The JSON form is the row of the members bucket, and with that the context of a conf change and an
-// element of GET /members; the order of the fields is that of etcd. Slices are shared and must not be changed.
+// Member is a cluster member. Its JSON form is the row in the members bucket, the context of a conf change, and an element of
+// GET /members. The field order matches etcd's. Slices are shared and must not be modified.
 type Member struct {
 	ID         uint64   `json:"id"`
 	PeerURLs   []string `json:"peerURLs"`
@@ -66,7 +66,7 @@ func Members(r Reader) (out []Member, err error) {
 // PutMember sets a member's row.
 func PutMember(w Writer, m Member) { w.Put(backend.Members, memberKey(m.ID), mustJSON(m)) }
 
-// RemoveMember removes a member's row and remembers that its id is gone for good.
+// RemoveMember deletes a member's row and records its id as permanently removed.
 func RemoveMember(w Writer, id uint64) {
 	w.Delete(backend.Members, memberKey(id))
 	w.Put(backend.MembersRemoved, memberKey(id), removedValue)

@@ -10,8 +10,8 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// Reader is the part of a backend.View that reading rows needs. Rows it returns may be gone when it is closed;
-// everything this package returns is a copy.
+// Reader is the subset of backend.View needed to read rows. Its rows may become invalid when it is closed, so this package
+// returns only copies.
 type Reader interface {
 	Getter
 	Scan(bucket backend.Bucket, from, to []byte, fn func(key, value []byte) error) error
@@ -22,7 +22,7 @@ type Getter interface {
 	Get(bucket backend.Bucket, key []byte) []byte
 }
 
-// Writer is the part of a backend.Backend that writing rows needs. It owns the bytes it is given.
+// Writer is the subset of backend.Backend needed to write rows. It takes ownership of the bytes passed to it.
 type Writer interface {
 	Put(bucket backend.Bucket, key, value []byte)
 	Delete(bucket backend.Bucket, key []byte)
@@ -55,8 +55,8 @@ func PutStorageVersion(w Writer, version string) {
 	w.Put(backend.Meta, keyStorageVersion, []byte(version))
 }
 
-// StorageVersionFor is the version row of a member of a cluster that speaks this version: any server of that version can go on
-// from the file. Files before 3.6 have no such row, so it is "" then.
+// StorageVersionFor returns the storage version to write at a given cluster version, so that any server of that version can
+// open the file. It returns "" for versions before 3.6, which have no such row.
 func StorageVersionFor(cluster string) string {
 	if major, minor, err := majorMinor(cluster); err != nil || major < 3 || (major == 3 && minor < 6) {
 		return ""
@@ -115,7 +115,7 @@ func compactRev(r Reader, key []byte) (int64, error) {
 	return rev.Main, nil
 }
 
-// PutScheduledCompaction announces the deletion of what revision rev supersedes.
+// PutScheduledCompaction records that a compaction at rev is scheduled.
 func PutScheduledCompaction(w Writer, rev int64) {
 	w.Put(backend.Meta, keyScheduled, backend.AppendRevisionKey(nil, backend.Revision{Main: rev}, false))
 }
