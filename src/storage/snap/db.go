@@ -11,9 +11,8 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// SaveDB writes a store received from the leader as the database of the snapshot at index, durably and all or nothing,
-// and returns its size. A database that is there already is kept, since the content of an index is the same everywhere;
-// r is then read to its end.
+// SaveDB atomically and durably stores a database received from the leader for the snapshot at index, and returns its size. If
+// that database already exists, SaveDB keeps it and drains r, since all members have the same content at an index.
 func (d *Dir) SaveDB(r io.Reader, index uint64) (int64, error) {
 	name := filepath.Join(d.path, dbName(index))
 	if _, err := d.fsys.Stat(name); err == nil {
@@ -49,7 +48,7 @@ func (d *Dir) DBPath(index uint64) (string, error) {
 	return name, nil
 }
 
-// RemoveOrphanDBs deletes the databases of snapshots before index, which nobody will ask for, and returns their names.
+// RemoveOrphanDBs deletes the obsolete databases of snapshots before index and returns their names.
 func (d *Dir) RemoveOrphanDBs(index uint64) ([]string, error) {
 	return d.remove(func(name string) bool {
 		i, ok := parseDBIndex(name)

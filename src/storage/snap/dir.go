@@ -27,13 +27,13 @@ var (
 	ErrNone = errors.New("snap: no snapshot")
 	// ErrNoDB reports that no store was received for a snapshot.
 	ErrNoDB = errors.New("snap: no database file for the snapshot")
-	// ErrDamaged reports a .snap file that does not hold what its checksum says.
+	// ErrDamaged reports a .snap file whose content does not match its checksum.
 	ErrDamaged = errors.New("snap: damaged snapshot file")
 )
 
 const (
 	dirPerm  fs.FileMode = 0o700
-	filePerm fs.FileMode = 0o666 // less the umask, as etcd leaves them
+	filePerm fs.FileMode = 0o666 // before the umask, as in etcd
 	dbPerm   fs.FileMode = 0o600
 
 	// maxFileBytes bounds the .snap file that is read into memory; it holds membership only, some kilobytes.
@@ -44,9 +44,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Options of a directory of snapshots. The zero value works.
 type Options struct {
-	FS     vfs.FS      // default: the machine's
+	FS     vfs.FS      // default: the OS file system
 	Logger *zap.Logger // default: none
-	Meter  *Meter      // default: one that nobody reads
+	Meter  *Meter      // default: metrics are discarded
 }
 
 // Dir is the snap directory of a member. Its methods may be called from any goroutine.
@@ -84,7 +84,7 @@ func (d *Dir) tempName(name string) string {
 // Path returns the path of the directory.
 func (d *Dir) Path() string { return d.path }
 
-// Save writes a raft snapshot durably, whole or not at all. It must be saved before its record is written to the WAL.
+// Save writes a raft snapshot atomically and durably. Call it before writing the snapshot record to the WAL.
 func (d *Dir) Save(s *raftpb.Snapshot) error {
 	if raft.IsEmptySnap(s) {
 		return errors.New("snap: an empty snapshot cannot be saved")
@@ -114,8 +114,8 @@ func (d *Dir) Save(s *raftpb.Snapshot) error {
 	return nil
 }
 
-// Load returns the newest readable snapshot that has one of the given marks, which are the WAL's valid snapshot records.
-// Files that cannot be read are renamed to *.broken and an older one is taken. ErrNone: there is none.
+// Load returns the newest readable snapshot that matches one of marks, the WAL's valid snapshot records. It renames a damaged
+// file to *.broken and tries an older one. It returns ErrNone if no snapshot matches.
 func (d *Dir) Load(marks []wal.Mark) (*raftpb.Snapshot, error) {
 	names, err := d.list(parseSnapName)
 	if err != nil {
@@ -124,7 +124,7 @@ func (d *Dir) Load(marks []wal.Mark) (*raftpb.Snapshot, error) {
 	for _, name := range slices.Backward(names) {
 		s, err := ReadFile(d.fsys, filepath.Join(d.path, name))
 		if errors.Is(err, ErrDamaged) {
-			if err := d.setAside(name, err); err != nil {
+			if err := d.renameBroken(name, err); err != nil {
 				return nil, err
 			}
 			continue
@@ -141,7 +141,7 @@ func (d *Dir) Load(marks []wal.Mark) (*raftpb.Snapshot, error) {
 	return nil, ErrNone
 }
 
-func (d *Dir) setAside(name string, reason error) error {
+func (d *Dir) renameBroken(name string, reason error) error {
 	from := filepath.Join(d.path, name)
 	d.logger.Warn("set a damaged snapshot file aside", zap.String("path", from), zap.Error(reason))
 	if err := d.fsys.Rename(from, from+brokenSuffix); err != nil {
@@ -150,7 +150,7 @@ func (d *Dir) setAside(name string, reason error) error {
 	return nil
 }
 
-// ReadFile returns the raft snapshot in a .snap file. Content that cannot be right is an error that wraps ErrDamaged.
+// ReadFile returns the raft snapshot in a .snap file. If the content is invalid, the error wraps ErrDamaged.
 func ReadFile(fsys vfs.FS, name string) (*raftpb.Snapshot, error) {
 	info, err := fsys.Stat(name)
 	if err != nil {
@@ -186,7 +186,7 @@ func decode(file []byte) (*raftpb.Snapshot, error) {
 		return nil, err
 	}
 	if raft.IsEmptySnap(s) {
-		return nil, errors.New("it is of no place in the log") // else it would pass for the beginning of the log
+		return nil, errors.New("it is of no place in the log") // it would be mistaken for the start of the log
 	}
 	return s, nil
 }

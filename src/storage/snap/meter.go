@@ -6,16 +6,16 @@ import (
 	"quoin.dev/pkg/meter"
 )
 
-// Meter is what a directory of snapshots counts. It is made by NewMeter, and may outlive the directory.
+// Meter holds the metrics of a snapshot directory. Create it with NewMeter. It may outlive the Dir.
 type Meter struct {
-	// Save is for whole .snap files, Encode for their encoding, Fsync for what comes after their last byte was written: until
-	// file and name are durable.
+	// Save times saving a whole .snap file, and Encode its encoding. Fsync is the time from the last write until the file and
+	// its directory entry are durable.
 	Save, Encode, Fsync *meter.Histogram
-	// SaveDB and SyncDB are the same for received databases, whose time is mostly that of their sender.
+	// SaveDB and SyncDB are the equivalents for received databases, where the sender accounts for most of the time.
 	SaveDB, SyncDB *meter.Histogram
 }
 
-// NewMeter returns a meter that has counted nothing.
+// NewMeter returns a Meter with all metrics at zero.
 func NewMeter() *Meter {
 	disk := meter.Seconds(time.Millisecond, 14)
 	return &Meter{
