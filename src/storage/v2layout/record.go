@@ -12,21 +12,21 @@ import (
 type Record struct {
 	// Value is the content of a file. Bytes that are not UTF-8 can not be stored, as the API can not show them.
 	Value string `json:"value"`
-	// Action made the node what it is: create, update or compareAndSwap. Empty: set.
+	// Action is the last action on the node: create, update or compareAndSwap. Empty means set.
 	Action string `json:"action,omitempty"`
-	// New is set if the node was not there before. Its key may have been: as what was left of a directory that has expired.
+	// New is set if the node did not exist before. Its key may have existed, as a leftover of an expired directory.
 	New bool `json:"new,omitempty"`
 	// Created is the index at which the node was created, if that is not the revision of its key.
 	Created int64 `json:"createdIndex,omitempty"`
-	// Expiration is when the lease will end by the clock of the server that granted it. It is shown, nothing depends on it.
+	// Expiration is when the lease expires, by the clock of the server that granted it. It is informational only.
 	Expiration *time.Time `json:"expiration,omitempty"`
-	// Silent hides the change from those who wait: only a TTL was refreshed, or a directory was created for the sake of what is in it.
+	// Silent hides the change from watchers. It marks a TTL refresh or an implicitly created parent directory.
 	Silent bool `json:"silent,omitempty"`
 }
 
-// Deletion is the value of the key of that name.
+// Deletion is the value of the key that Layout.Deletion returns.
 type Deletion struct {
-	// Action is delete, compareAndDelete, or expire for what is left of a directory whose lease has ended.
+	// Action is delete, compareAndDelete, or expire for the leftovers of a directory whose lease expired.
 	Action string `json:"action"`
 	// Path is the file or directory that was deleted, with all that is in it.
 	Path string `json:"path"`
@@ -43,7 +43,8 @@ func Encode(record any) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// Decode reads the value of a file or directory. What is no record, since another program wrote it, is the content of a file.
+// Decode decodes the value of a file or directory. A value that is not a Record, because another program wrote it, becomes the
+// content of a file.
 func Decode(value []byte) Record {
 	var r struct {
 		Record
@@ -58,7 +59,7 @@ func Decode(value []byte) Record {
 	return r.Record
 }
 
-// DecodeDeletion reads the value of the Deletion key. The zero value means that it is none.
+// DecodeDeletion decodes the value of the Deletion key. It returns the zero value for invalid input.
 func DecodeDeletion(value []byte) Deletion {
 	var d Deletion
 	if json.Unmarshal(value, &d) != nil {
