@@ -1,8 +1,8 @@
-// Package v2request reads the entries that etcd 3.5 and older wrote to the raft log as requests of the v2 API.
+// Package v2request decodes the v2 API requests that etcd 3.5 and older wrote to the raft log.
 //
-// Such entries are read when a member of etcd 3.5 is upgraded that was killed, and they come from members of a cluster that have not been
-// upgraded yet. Two of them are about the cluster: the attributes that a member publishes, and the cluster version. Newer versions write
-// them as ClusterMemberAttrSet and ClusterVersionSet. All others are about the keys of the v2 API, which etcd 3.6 removed.
+// Such entries appear when an etcd 3.5 member is upgraded after it was killed. Members that are not upgraded yet also propose
+// them. Two kinds concern the cluster: a member's published attributes and the cluster version. Newer versions write those as
+// ClusterMemberAttrSet and ClusterVersionSet. All others concern the keys of the v2 API, which etcd 3.6 removed.
 package v2request
 
 import (
@@ -18,7 +18,7 @@ import (
 	"quoin.dev/storage/roster"
 )
 
-// Request is a request of the v2 API, as far as it matters here.
+// Request holds the fields of a v2 API request that quoin uses.
 type Request struct {
 	ID     uint64
 	Method string
@@ -28,19 +28,20 @@ type Request struct {
 	Conditions
 	// Dir and Recursive are for directories, Refresh keeps the value.
 	Dir, Recursive, Refresh bool
-	// Expiration is when the key ends, and Time, of a SYNC, up to when keys have ended by then. Both are in Unix nanoseconds; 0: never.
+	// Expiration is when the key expires. Time, in a SYNC, is the time up to which keys have expired. Both are in Unix
+	// nanoseconds; 0 = never.
 	Expiration, Time int64
 }
 
-// Conditions are what a request wants to find.
+// Conditions are the preconditions of a request.
 type Conditions struct {
 	PrevValue string
 	PrevIndex uint64
-	// PrevExist is 0 if it does not matter whether the key is there, 1 if it has to be and -1 if it must not.
+	// PrevExist is 1 if the key must exist, -1 if it must not, and 0 if it does not matter.
 	PrevExist int
 }
 
-// Numbers of the fields of the message.
+// Protobuf field numbers.
 const (
 	idField         = 1
 	methodField     = 2
@@ -56,7 +57,7 @@ const (
 	refreshField    = 17
 )
 
-// set takes the value of a field that is a number.
+// set stores the value of a varint field.
 func (r *Request) set(field protowire.Number, value uint64) {
 	switch field {
 	case idField:
@@ -83,9 +84,10 @@ func (r *Request) set(field protowire.Number, value uint64) {
 
 var errForm = errors.New("v2request: this is no request of the v2 API")
 
-// Parse reads the data of a normal log entry. Error: it is no request of the v2 API, which the entries of newer versions never are.
+// Parse decodes the data of a normal log entry. It returns an error if the data is not a v2 request, as with all entries of
+// newer versions.
 //
-// The request stands for itself, or in the field 2 of an InternalRaftRequest, which etcd 3.6 still reads.
+// The request is either the whole entry or field 2 of an InternalRaftRequest, which etcd 3.6 still reads.
 func Parse(data []byte) (Request, error) {
 	var r Request
 	texts := map[protowire.Number]*string{methodField: &r.Method, pathField: &r.Path, valueField: &r.Value, prevValueField: &r.PrevValue}
@@ -122,7 +124,7 @@ func Parse(data []byte) (Request, error) {
 	return Parse([]byte(r.Method))
 }
 
-// methods are those of the requests that went through the log.
+// methods lists the request methods that went through the raft log.
 var methods = map[string]bool{"PUT": true, "POST": true, "DELETE": true, "QGET": true, "SYNC": true}
 
 // String is for logs; values of keys are left out.
@@ -136,7 +138,7 @@ func (e *KeysError) Error() string {
 		"of the v2 API that are still needed, and end it with SIGTERM before you start this version", e.Request)
 }
 
-// Paths of what is about the cluster.
+// Paths of the cluster metadata.
 const (
 	membersPath    = "/0/members/"
 	attributesPath = "/attributes"
