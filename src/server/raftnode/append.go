@@ -7,17 +7,17 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// appendWork is either a MsgStorageAppend or a job that needs the WAL for itself, such as recording a snapshot.
+// appendWork is either a MsgStorageAppend or a job that needs exclusive access to the WAL, such as recording a snapshot.
 type appendWork struct {
 	message *raftpb.Message
 	job     func() error
 }
 
-// InWAL queues f behind everything the core has handed to the appender so far, and runs it there. The WAL is f's alone
-// while it runs. An error ends the member.
+// InWAL runs f on the appender goroutine, after all appends queued so far. f has exclusive access to the WAL. An error from f is
+// fatal to the member.
 func (n *Node) InWAL(f func() error) { n.appends.push(appendWork{job: f}) }
 
-// runAppender makes log entries durable: all that is queued is written, then synced once, then answered.
+// runAppender makes log entries durable. It writes all queued work, fsyncs once, and then sends the responses.
 func (n *Node) runAppender() {
 	var work []appendWork
 	for {
@@ -30,13 +30,13 @@ func (n *Node) runAppender() {
 			n.cfg.Fatal(err)
 			return
 		}
-		n.wrote(n.writing.End())
-		n.answer(work)
+		n.logSlowWrite(n.writing.End())
+		n.sendResponses(work)
 	}
 }
 
-// persist returns when everything in work is durable. It is in the log in memory by then, too: in the order in which it
-// was handed out, since a snapshot drops the entries that came before it.
+// persist returns when all of work is durable and in the in-memory log. It keeps raft's order, since a snapshot drops the entries
+// that came before it.
 func (n *Node) persist(work []appendWork) error {
 	mustSync := false
 	for _, w := range work {
@@ -47,7 +47,7 @@ func (n *Node) persist(work []appendWork) error {
 			continue
 		}
 		m := w.message
-		// A received snapshot comes first: the hard state that goes with it commits entries that only it stands for.
+		// Persist a received snapshot first: its hard state commits entries that exist only in the snapshot.
 		if m.GetSnapshot() != nil {
 			if err := n.persistSnapshot(m.GetSnapshot()); err != nil {
 				return err
@@ -73,9 +73,9 @@ func (n *Node) persist(work []appendWork) error {
 		}
 	}
 	for _, w := range work {
-		// A snapshot is installed only now that the hard state which commits it is durable: a start would not trust its
-		// mark before, and find a database ahead of the log. The entries that follow come later, since raft hands them
-		// out only after it saw the answer to this append.
+		// Install a snapshot only after the hard state that commits it is durable. Otherwise a restart would ignore the snapshot
+		// record and find the database ahead of the log. Later entries cannot overtake the snapshot, since raft hands them out
+		// only after the response to this append.
 		if w.message.GetSnapshot() != nil {
 			n.applies.push(applyWork{snapshot: w.message.GetSnapshot()})
 		}
@@ -97,8 +97,8 @@ func (n *Node) persistSnapshot(snapshot *raftpb.Snapshot) error {
 	return nil
 }
 
-// answer releases what was waiting for the sync: acknowledgements to the leader, votes, and the core's own.
-func (n *Node) answer(work []appendWork) {
+// sendResponses sends the messages that waited for the fsync: acknowledgements to the leader, votes, and responses to the core.
+func (n *Node) sendResponses(work []appendWork) {
 	var remote, own []*raftpb.Message
 	for _, w := range work {
 		for _, r := range w.message.GetResponses() {

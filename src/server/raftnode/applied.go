@@ -2,11 +2,11 @@ package raftnode
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// Applied is the last log index that raft knows to be applied. The state machine may be ahead of it, since raft hears of that a moment
-// later. Until then raft reads the log from there on, so what follows Applied must not be compacted.
+// Applied returns the last log index that raft knows to be applied. The state machine may be ahead, since raft is notified
+// asynchronously. Raft still reads the entries after Applied, so they must not be compacted.
 func (n *Node) Applied() uint64 { return n.applied.Load() }
 
-// noteApplied follows the messages by which raft hears what is applied. The core calls it once raft has taken m.
+// noteApplied advances Applied if m is a storage response. The core calls it after stepping m.
 func (n *Node) noteApplied(m *raftpb.Message) {
 	switch m.GetType() {
 	case raftpb.MsgStorageApplyResp:

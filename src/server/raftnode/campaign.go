@@ -7,15 +7,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Raft refuses to begin an election, with a warning, while a change of membership is committed and not applied: the member would count
-// the votes of a former configuration. Each start is such a time, since the log is applied again from the last snapshot on, and the log
-// of a new cluster begins with the addition of its members. So the node knows where these changes are, and does not ask before.
+// Raft refuses to campaign, and logs a warning, while a membership change is committed but not applied: it would count votes
+// under an outdated configuration. This is common at startup, because the log is replayed from the last snapshot and a new
+// cluster's log begins by adding its members. The node therefore tracks these changes and campaigns only after they are applied.
 
-// changeIndexes are the places in the log of changes of membership that may not be applied yet, in ascending order.
-type changeIndexes []uint64
+// confChangeIndexes lists, in ascending order, the log indexes of membership changes that may not be applied yet.
+type confChangeIndexes []uint64
 
-// follow notes what is appended to the log. It takes the place of what was there from its first entry on.
-func (c *changeIndexes) follow(entries []*raftpb.Entry) {
+// track records the membership changes among appended entries. The entries overwrite the log from their first index on.
+func (c *confChangeIndexes) track(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		for len(*c) > 0 && (*c)[len(*c)-1] >= e.GetIndex() {
 			*c = (*c)[:len(*c)-1]
@@ -26,18 +26,18 @@ func (c *changeIndexes) follow(entries []*raftpb.Entry) {
 	}
 }
 
-// pending reports whether one of the changes up to committed is not applied, and forgets those that are.
-func (c *changeIndexes) pending(applied, committed uint64) bool {
+// pending reports whether a change at or below committed is still unapplied. It drops the applied changes.
+func (c *confChangeIndexes) pending(applied, committed uint64) bool {
 	for len(*c) > 0 && (*c)[0] <= applied {
 		*c = (*c)[1:]
 	}
 	return len(*c) > 0 && (*c)[0] <= committed
 }
 
-// followLog notes the changes in the log that the node starts with.
-func (n *Node) followLog() error {
+// trackInitialLog records the membership changes in the log that the node starts with.
+func (n *Node) trackInitialLog() error {
 	for i := range n.cfg.Bootstrap {
-		n.changes = append(n.changes, uint64(i+1))
+		n.confChanges = append(n.confChanges, uint64(i+1))
 	}
 	first, err := n.cfg.Storage.FirstIndex()
 	if err != nil {
@@ -48,18 +48,18 @@ func (n *Node) followLog() error {
 		return err
 	}
 	entries, err := n.cfg.Storage.Entries(first, last+1, math.MaxUint64)
-	n.changes.follow(entries)
+	n.confChanges.track(entries)
 	return err
 }
 
-// changePending reports whether raft would refuse to begin an election for now.
-func (n *Node) changePending() bool {
+// confChangePending reports whether an unapplied membership change would make raft refuse to campaign.
+func (n *Node) confChangePending() bool {
 	s := n.raw.BasicStatus()
-	return n.changes.pending(s.Applied, s.HardState.GetCommit())
+	return n.confChanges.pending(s.Applied, s.HardState.GetCommit())
 }
 
-// Campaign starts an election now, if raft lets this node: a single member needs not wait for its election timeout. Where the node has no
-// vote, or still has a change of membership to apply, nothing happens, and it may be asked again.
+// Campaign starts an election now, so that a single member need not wait for its election timeout. It does nothing if the node is
+// not a voter or has a membership change to apply. The caller may retry.
 func (n *Node) Campaign() {
 	n.inbox.addCall(func(raw *raft.RawNode) {
 		if _, voter := raw.Status().Config.Voters.IDs()[n.cfg.ID]; voter {
@@ -69,15 +69,15 @@ func (n *Node) Campaign() {
 }
 
 func (n *Node) campaign() {
-	if !n.changePending() {
+	if !n.confChangePending() {
 		_ = n.raw.Campaign() // fails only where it would at an election timeout
 	}
 }
 
-// SkipWait shortens the first wait for a leader: who starts has not heard of one for longer than it has been counting.
+// SkipWait shortens the first election timeout, since a starting member has already been without a leader while it was down.
 func (n *Node) SkipWait() {
 	n.inbox.addCall(func(raw *raft.RawNode) {
-		// Two ticks are left for a leader that is there to show itself, and raft's random part keeps members apart.
+		// Leave two ticks for an existing leader's heartbeat. Raft's randomised timeout still staggers the members.
 		for left := n.cfg.ElectionTicks - 2; left > 0; left-- {
 			if s := raw.BasicStatus(); s.Lead != raft.None || s.RaftState != raft.StateFollower {
 				return
@@ -87,12 +87,12 @@ func (n *Node) SkipWait() {
 	})
 }
 
-// tick is a tick of raft's clock. After a start the clock stands still before the first election timeout could end, until the changes
-// of membership in the log are applied: a slow disk may take longer.
+// tick advances raft's clock. At startup it pauses the clock just before the first election timeout until the membership changes
+// in the log are applied, which can take longer on a slow disk.
 func (n *Node) tick() {
 	if n.starting {
 		if n.startTicks++; n.startTicks >= n.cfg.ElectionTicks {
-			if n.leader.Load() == raft.None && n.changePending() {
+			if n.leader.Load() == raft.None && n.confChangePending() {
 				return
 			}
 			n.starting = false

@@ -48,14 +48,14 @@ func TestChangesAreFollowedThroughTheLog(t *testing.T) {
 		}
 		return list
 	}
-	var c changeIndexes
-	c.follow(entries(1, change, change, normal, normal, change))
-	w.Expect(c).To(Equal(changeIndexes{1, 2, 5}))
+	var c confChangeIndexes
+	c.track(entries(1, change, change, normal, normal, change))
+	w.Expect(c).To(Equal(confChangeIndexes{1, 2, 5}))
 	w.Expect(c.pending(0, 1)).To(BeTrue())
 	w.Expect(c.pending(2, 4)).To(BeFalse(), "the last one is not committed")
 	w.Expect(c.pending(2, 5)).To(BeTrue())
-	c.follow(entries(4, normal, normal, change)) // another leader had another end
-	w.Expect(c).To(Equal(changeIndexes{6}))
+	c.track(entries(4, normal, normal, change)) // another leader had another end
+	w.Expect(c).To(Equal(confChangeIndexes{6}))
 	w.Expect(c.pending(6, 9)).To(BeFalse())
 	w.Expect(c).To(BeEmpty())
 }

@@ -6,15 +6,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A leader takes one change of membership at a time: while another is not applied, and for a moment after its election,
-// raft puts an empty entry into the log in place of a change. Whoever proposed it would wait for an answer until the
-// request times out, so such a change is held here and proposed again once more has been applied.
+// A leader accepts one membership change at a time. While another is unapplied, and briefly after an election, raft replaces a
+// proposed change with an empty entry. The proposer would then wait until its request times out. The node therefore holds such a
+// change and retries it once the applied index has advanced.
 
-// changes reports whether a proposal changes the membership.
-func (p Proposal) changes() bool { return p.Type != raftpb.EntryNormal }
+// isConfChange reports whether a proposal changes the membership.
+func (p Proposal) isConfChange() bool { return p.Type != raftpb.EntryNormal }
 
-// carriesChange reports whether a message of another member proposes a change of membership.
-func carriesChange(m *raftpb.Message) bool {
+// proposesConfChange reports whether a message from another member proposes a membership change.
+func proposesConfChange(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgProp && slices.ContainsFunc(m.GetEntries(), func(e *raftpb.Entry) bool {
 		return e.GetType() != raftpb.EntryNormal
 	})
@@ -22,12 +22,12 @@ func carriesChange(m *raftpb.Message) bool {
 
 // mustWait reports whether raft would still refuse a change.
 func (n *Node) mustWait(p Proposal) bool {
-	return p.changes() && n.refusedAt != nil && *n.refusedAt == n.raw.BasicStatus().Applied
+	return p.isConfChange() && n.refusedAt != nil && *n.refusedAt == n.raw.BasicStatus().Applied
 }
 
-// refused reports whether raft has put something empty in the place of a change.
+// refused reports whether raft replaced a membership change with an empty entry. If so, it records the applied index.
 func (n *Node) refused(p Proposal, entry *raftpb.Entry) bool {
-	if !p.changes() || entry.GetType() != raftpb.EntryNormal {
+	if !p.isConfChange() || entry.GetType() != raftpb.EntryNormal {
 		return false
 	}
 	n.refusedAt = new(n.raw.BasicStatus().Applied)

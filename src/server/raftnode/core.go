@@ -28,8 +28,8 @@ func (n *Node) runCore() {
 			n.tick()
 			n.campaignInTurn()
 			n.blocked = false
-			n.propose(nil) // raft may take what it refused before, and the owners of held proposals may be gone
-			n.yieldIfUnfit(now)
+			n.propose(nil) // retry held proposals and drop those whose owners have stopped waiting
+			n.transferIfUnfit(now)
 		case <-n.inbox.wake:
 		}
 		n.handle(n.inbox.take())
@@ -39,17 +39,17 @@ func (n *Node) runCore() {
 	}
 }
 
-// handle gives a batch of work to raft. Messages go first: they may bring the leader that proposals wait for.
+// handle passes a batch of work to raft. Messages go first, since they may announce the leader that proposals wait for.
 func (n *Node) handle(b *batch) {
 	for _, m := range b.messages {
 		if n.logIsLost(m) {
 			continue
 		}
-		if carriesChange(m) {
+		if proposesConfChange(m) {
 			n.holdForwarded(m)
 			continue
 		}
-		// Any other error means that the message came from a stranger or answers something that is no longer asked.
+		// Any other error means that the message came from an unknown peer or is a stale response.
 		if err := n.raw.Step(m); errors.Is(err, raft.ErrProposalDropped) {
 			n.holdForwarded(m)
 		} else if err != nil {
@@ -67,20 +67,20 @@ func (n *Node) handle(b *batch) {
 	n.inbox.release(b)
 }
 
-// propose steps the held proposals and then fresh ones, in as few messages as maxMessageBytes allows. What raft cannot
-// take now is held in order; it has not entered any log, so trying again cannot apply it twice. That is done at the next
-// tick or when there is another leader, and not for every message that arrives: there may be many held.
+// propose steps the held proposals and then the fresh ones, in as few messages as maxMessageBytes allows. It holds, in order,
+// those that raft cannot accept now. They have not entered any log, so a retry cannot apply them twice. Many may be held, so the
+// retry happens at the next tick or leader change, not for every incoming message.
 func (n *Node) propose(fresh []Proposal) {
 	if n.blocked {
 		n.held = append(n.held, fresh...)
 		return
 	}
-	pending := n.live(fresh)
+	pending := n.takeLive(fresh)
 	if n.leader.Load() == raft.None {
 		n.hold(pending)
 		return
 	}
-	var later []Proposal // changes of membership that wait for another one
+	var later []Proposal // membership changes that wait for an earlier one
 	for len(pending) > 0 {
 		if n.mustWait(pending[0]) {
 			later, pending = append(later, pending[0]), pending[1:]
@@ -90,21 +90,21 @@ func (n *Node) propose(fresh []Proposal) {
 		entries := entriesOf(pending[:used])
 		err := n.raw.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(n.cfg.ID), Entries: entries})
 		if errors.Is(err, raft.ErrProposalDropped) {
-			later = append(later, pending...) // a transfer of leadership is under way, or too much is uncommitted
+			later = append(later, pending...) // a leadership transfer is in progress, or too much is uncommitted
 			break
 		}
 		if n.refused(pending[0], entries[0]) {
 			continue
 		}
-		n.tellTaken(pending[:used])
-		n.inbox.settle(pending[:used])
+		n.notifyTaken(pending[:used])
+		n.inbox.unreserve(pending[:used])
 		pending = pending[used:]
 	}
 	n.held = later
 }
 
-// tellTaken tells owners what raft did with their proposals just now.
-func (n *Node) tellTaken(proposals []Proposal) {
+// notifyTaken tells the owners that raft has just appended or forwarded their proposals.
+func (n *Node) notifyTaken(proposals []Proposal) {
 	s := n.raw.BasicStatus()
 	for _, p := range proposals {
 		if p.Owner != nil {
@@ -124,40 +124,40 @@ func entriesOf(proposals []Proposal) []*raftpb.Entry {
 	return entries
 }
 
-// hold keeps what raft did not take.
+// hold keeps proposals that raft did not accept for a later retry.
 func (n *Node) hold(pending []Proposal) {
 	n.held = slices.Clone(pending)
 	n.blocked = len(pending) > 0
 }
 
-// holdForwarded holds proposals of another member that raft can not take now: leadership is being handed over, and the
-// next leader is known in a moment. In here they would be lost, and their clients would wait for nothing.
+// holdForwarded holds another member's proposals that raft cannot accept now, as during a leadership transfer. The next leader
+// will be known shortly. Dropping the proposals would leave their clients waiting for a timeout.
 func (n *Node) holdForwarded(m *raftpb.Message) {
-	until := expiry(time.Now().Add(forwardedElections * n.electionTimeout()))
+	until := deadlineOwner(time.Now().Add(forwardedElections * n.electionTimeout()))
 	for _, e := range m.GetEntries() {
 		p := Proposal{Data: e.GetData(), Type: e.GetType(), Owner: until}
-		if !n.inbox.admit(p) {
+		if !n.inbox.reserve(p) {
 			return
 		}
 		n.held = append(n.held, p)
 	}
 }
 
-// forwardedElections is for how many election timeouts a proposal of another member is held: nobody tells this one when
-// the client that waits for it has given up.
+// forwardedElections is how long a forwarded proposal is held, in election timeouts. It needs a limit because this member is not
+// told when the client gives up.
 const forwardedElections = 2
 
-// expiry is the owner of a proposal who leaves at a time.
-type expiry time.Time
+// deadlineOwner is an Owner that stops waiting at a fixed time.
+type deadlineOwner time.Time
 
 // Gone implements Owner.
-func (e expiry) Gone() bool { return time.Now().After(time.Time(e)) }
+func (e deadlineOwner) Gone() bool { return time.Now().After(time.Time(e)) }
 
-// Taken implements Owner: who waits for it is on another member.
-func (expiry) Taken(uint64, bool) {}
+// Taken implements Owner. It does nothing, since the proposer is on another member.
+func (deadlineOwner) Taken(uint64, bool) {}
 
-// live returns the held and the fresh proposals that somebody still waits for, and takes them out of held.
-func (n *Node) live(fresh []Proposal) []Proposal {
+// takeLive empties held and returns the held and fresh proposals that are still wanted.
+func (n *Node) takeLive(fresh []Proposal) []Proposal {
 	all := fresh
 	if len(n.held) > 0 {
 		all = append(n.held, fresh...)
@@ -166,7 +166,7 @@ func (n *Node) live(fresh []Proposal) []Proposal {
 	kept := all[:0]
 	for i, p := range all {
 		if (p.Owner != nil && p.Owner.Gone()) || (p.Term != 0 && !n.leadsIn(p.Term)) {
-			n.inbox.settle(all[i : i+1])
+			n.inbox.unreserve(all[i : i+1])
 			continue
 		}
 		kept = append(kept, p)
@@ -190,30 +190,30 @@ func urgentFirst(proposals []Proposal) []Proposal {
 	return proposals
 }
 
-// leadsIn says whether this node leads in a term, with everything that it was told so far.
+// leadsIn reports whether this node is the leader in term, given all messages stepped so far.
 func (n *Node) leadsIn(term uint64) bool {
 	s := n.raw.BasicStatus()
 	return s.RaftState == raft.StateLeader && s.HardState.GetTerm() == term
 }
 
-// prefixWithin returns how many leading proposals go into one message: those that fit in limit bytes, at least one, however
-// large. A change of membership goes alone, since raft may refuse it.
+// prefixWithin returns how many leading proposals go into one message: as many as fit in limit bytes, but at least one. A
+// membership change gets its own message, since raft may refuse it.
 func prefixWithin(proposals []Proposal, limit int) int {
 	size := 0
 	for i, p := range proposals {
 		size += len(p.Data)
-		if i > 0 && (size > limit || p.changes()) {
+		if i > 0 && (size > limit || p.isConfChange()) {
 			return i
 		}
-		if p.changes() {
+		if p.isConfChange() {
 			return 1
 		}
 	}
 	return len(proposals)
 }
 
-// dispatch sends everything that a Ready asks for on its way. The commit index comes first: somebody may learn by these
-// messages that a request is done, and ask for what it did.
+// dispatch routes the contents of a Ready. It publishes the commit index first, because these messages may complete a request
+// whose client then reads its own write.
 func (n *Node) dispatch(rd raft.Ready) {
 	if !raft.IsEmptyHardState(rd.HardState) {
 		n.commit.Store(rd.HardState.GetCommit())
@@ -222,7 +222,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 	for _, m := range rd.Messages {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
-			n.changes.follow(m.GetEntries())
+			n.confChanges.track(m.GetEntries())
 			n.appends.push(appendWork{message: m})
 		case raft.LocalApplyThread:
 			n.applies.push(applyWork{message: m})
@@ -245,7 +245,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 	}
 }
 
-// publishStatus makes the core's view readable without asking the core.
+// publishStatus publishes the commit index, term and leader to other goroutines.
 func (n *Node) publishStatus() {
 	s := n.raw.BasicStatus()
 	n.commit.Store(s.HardState.GetCommit())
@@ -259,21 +259,21 @@ func (n *Node) publishStatus() {
 		n.blocked, n.refusedAt = false, nil
 		n.cfg.LeaderChanged(lead, term)
 	}
-	if termChanged || leadChanged || n.young {
-		n.lookAround()
+	if termChanged || leadChanged || n.awaitingTermCommit {
+		n.updateSoleVoter()
 	}
 }
 
-// lookAround finds out whether this node is the only voter. While nothing of its own term is committed it does not know yet what is
-// (raft thesis, section 6.4).
-func (n *Node) lookAround() {
+// updateSoleVoter records whether this node is the leader and the only voter. That takes effect only once it has committed an
+// entry of its own term, since its commit index may be stale until then (raft thesis, section 6.4).
+func (n *Node) updateSoleVoter() {
 	s := n.raw.Status()
 	_, voter := s.Config.Voters[0][n.cfg.ID]
 	sole := s.RaftState == raft.StateLeader && voter && len(s.Config.Voters[0]) == 1 && len(s.Config.Voters[1]) == 0
-	n.young = false
+	n.awaitingTermCommit = false
 	if sole {
 		term, err := n.cfg.Storage.Term(s.HardState.GetCommit())
-		n.young = err != nil || term != s.HardState.GetTerm()
+		n.awaitingTermCommit = err != nil || term != s.HardState.GetTerm()
 	}
-	n.alone.Store(sole && !n.young)
+	n.soleVoter.Store(sole && !n.awaitingTermCommit)
 }

@@ -8,15 +8,14 @@ import (
 	"go.uber.org/zap"
 )
 
-// fastElection starts elections as soon as the leader is known to lead no more, since its process has exited or it was removed. Waiting
-// for the election timeout would be in vain then: the followers forget the leader, which lets them grant each other a pre-vote, and
-// campaign one after the other.
+// fastElection starts an election as soon as the leader is known to have exited or been removed, instead of waiting for the
+// election timeout. The followers forget the leader, which lets them grant each other pre-votes, and campaign in turn.
 //
-// This changes who asks for votes and when, and nothing of what a vote is worth. A member that is wrong about the leader gets
-// no pre-vote from those who hear it, and follows it again at its next heartbeat.
+// This changes only who campaigns and when, not the voting rules. A member that is wrong about the leader gets no pre-vote from
+// members that still hear from the leader. It follows the leader again at the next heartbeat.
 type fastElection struct {
-	gone  uint64 // the former leader; 0 = no fast election is under way
-	ticks int    // since it began
+	oldLeader uint64 // the former leader; 0 = no fast election is under way
+	ticks     int    // since it began
 }
 
 // ReportGone reports that member id refuses connections, so its process has exited.
@@ -27,7 +26,7 @@ func (n *Node) ReportGone(id uint64) {
 // electWithout begins a fast election if this node follows the given leader.
 func (n *Node) electWithout(leader uint64) {
 	s := n.raw.BasicStatus()
-	// Without pre-vote a member that is wrong would depose a leader that is well.
+	// Without pre-vote, a mistaken member would depose a healthy leader.
 	if !n.cfg.PreVote || s.RaftState != raft.StateFollower || s.Lead != leader || leader == raft.None {
 		return
 	}
@@ -35,23 +34,23 @@ func (n *Node) electWithout(leader uint64) {
 		n.cfg.Logger.Debug("raft does not forget the leader", zap.Error(err))
 		return
 	}
-	n.fastElection = fastElection{gone: leader}
+	n.fastElection = fastElection{oldLeader: leader}
 }
 
-// campaignInTurn is called at every tick. In a fast election the voters have turns by their ids, a tick each, so that two do not split
-// the votes; the turns go on until one has won, since the log of the first may be too short, or the others may notice later. After an
-// election timeout raft goes on by itself.
+// campaignInTurn runs at every tick. In a fast election the voters take turns in ID order, one tick each, to avoid split votes.
+// The turns repeat until one wins, since the first voter's log may be behind or the others may notice the failure later. After
+// one election timeout, raft's normal election takes over.
 func (n *Node) campaignInTurn() {
-	if n.fastElection.gone == raft.None {
+	if n.fastElection.oldLeader == raft.None {
 		return
 	}
 	s := n.raw.Status()
 	if s.Lead != raft.None || n.fastElection.ticks >= n.cfg.ElectionTicks {
-		n.fastElection.gone = raft.None
+		n.fastElection.oldLeader = raft.None
 		return
 	}
 	order := slices.Sorted(maps.Keys(s.Config.Voters.IDs()))
-	order = slices.DeleteFunc(order, func(id uint64) bool { return id == n.fastElection.gone })
+	order = slices.DeleteFunc(order, func(id uint64) bool { return id == n.fastElection.oldLeader })
 	if len(order) == 0 {
 		return
 	}

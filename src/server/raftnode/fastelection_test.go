@@ -98,7 +98,7 @@ func TestFastElectionEndsWithoutAQuorum(t *testing.T) {
 		g.cutOff(gone)
 		left.ReportGone(gone)
 		time.Sleep(time.Second)
-		open := call(left, func(*raft.RawNode) bool { return left.fastElection.gone != 0 })
+		open := call(left, func(*raft.RawNode) bool { return left.fastElection.oldLeader != 0 })
 		if open || left.Leader() != 0 || left.Term() != term {
 			t.Errorf("open %v, leader %d, term %d after %d", open, left.Leader(), left.Term(), term)
 		}

@@ -10,16 +10,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// ErrLogLost means that this member has acknowledged entries that its log does not hold: the data directory was emptied
-// or put back to an earlier state. It must not vote or acknowledge any more, since a majority may rest on what is gone.
+// ErrLogLost means that this member has acknowledged entries that are missing from its log: the data directory was emptied or
+// rolled back. The member must stop voting and acknowledging, since a quorum may depend on the lost entries.
 var ErrLogLost = errors.New("the log of this member is shorter than what it has acknowledged to the leader: its data directory was " +
 	"emptied, or replaced by an older copy; remove this member from the cluster and add it again with an empty data directory")
 
-// logIsLost reports whether the leader relies on entries that are not in the log any more, and ends the member then. A
-// heartbeat commits at most what its receiver has acknowledged in the same term, and that was in the log by then
+// logIsLost reports whether the leader relies on entries that are missing from the log, and calls Fatal if so. A heartbeat's
+// commit index never exceeds what its receiver has acknowledged in the same term, so those entries were once in the log
 // (etcd#21178, etcd#10817: raft itself would panic).
 func (n *Node) logIsLost(m *raftpb.Message) bool {
-	if n.lost {
+	if n.logLost {
 		return true
 	}
 	if m.GetType() != raftpb.MsgHeartbeat {
@@ -29,33 +29,32 @@ func (n *Node) logIsLost(m *raftpb.Message) bool {
 	if err != nil || m.GetCommit() <= last || m.GetTerm() < n.raw.BasicStatus().HardState.GetTerm() {
 		return false
 	}
-	n.lost = true
+	n.logLost = true
 	n.cfg.Fatal(fmt.Errorf("raftnode: the leader has this member's acknowledgement up to log index %d, the log ends at %d: %w",
 		m.GetCommit(), last, ErrLogLost))
 	return true
 }
 
-// slowWrite is from when on a write of the log is worth a line.
+// slowWrite is the duration at which a WAL write is logged as slow.
 const slowWrite = time.Second
 
-// wrote looks at how long a write of the log took.
-func (n *Node) wrote(took time.Duration) {
+// logSlowWrite logs a warning if a WAL write took slowWrite or longer.
+func (n *Node) logSlowWrite(took time.Duration) {
 	if took >= slowWrite {
 		n.cfg.Logger.Warn("slow fdatasync", zap.Duration("took", took), zap.Duration("expected-duration", slowWrite))
 	}
 }
 
-// StalledFor is for how long the disk has kept the same write of the log waiting; 0 when it does not.
+// StalledFor returns how long the current WAL write has been waiting for the disk, or 0 if none is in progress.
 func (n *Node) StalledFor(now time.Time) time.Duration { return n.writing.For(now) }
 
-// SetUnfit says whether this member should not lead, for a reason that raft does not see. It hands leadership over then, as
-// often as it gets it, for as long as there is another member to take it.
+// SetUnfit sets whether this member should not lead, for a reason that raft cannot see. An unfit member transfers leadership
+// whenever it is elected, provided that another member can take over.
 func (n *Node) SetUnfit(unfit bool) { n.unfit.Store(unfit) }
 
-// yieldIfUnfit hands leadership over when this member should not lead, or when its disk has not answered for an election
-// timeout. Followers would see a healthy leader, since heartbeats need no disk, while every request that is applied here
-// waits (etcd#13527).
-func (n *Node) yieldIfUnfit(now time.Time) {
+// transferIfUnfit transfers leadership if this member is unfit or its disk has stalled for an election timeout. Heartbeats need
+// no disk, so followers would see a healthy leader while every request applied here is blocked (etcd#13527).
+func (n *Node) transferIfUnfit(now time.Time) {
 	stalled := n.StalledFor(now)
 	if n.leader.Load() != n.cfg.ID || stalled < n.electionTimeout() && !n.unfit.Load() {
 		return

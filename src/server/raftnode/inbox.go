@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// batch is what arrived since the core last looked.
+// batch is the work that has arrived since the core last emptied the inbox.
 type batch struct {
 	messages  []*raftpb.Message
 	proposals []Proposal
@@ -46,7 +46,7 @@ func (in *inbox) signal() {
 
 func (in *inbox) addProposal(p Proposal) error {
 	in.mu.Lock()
-	if !in.count(p) {
+	if !in.reserveLocked(p) {
 		in.mu.Unlock()
 		return ErrTooManyProposals
 	}
@@ -59,14 +59,14 @@ func (in *inbox) addProposal(p Proposal) error {
 	return nil
 }
 
-// admit counts a proposal that the core itself is going to hold; false when there are too many already.
-func (in *inbox) admit(p Proposal) bool {
+// reserve counts a proposal that the core is about to hold as pending. It returns false if that would exceed the limits.
+func (in *inbox) reserve(p Proposal) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.count(p)
+	return in.reserveLocked(p)
 }
 
-func (in *inbox) count(p Proposal) bool {
+func (in *inbox) reserveLocked(p Proposal) bool {
 	factor := 1
 	if p.Urgent {
 		factor = urgentFactor
@@ -104,7 +104,7 @@ func (in *inbox) take() *batch {
 	return b
 }
 
-// release returns a handled batch for reuse, without what it pointed to.
+// release clears a handled batch and keeps it for reuse.
 func (in *inbox) release(b *batch) {
 	clear(b.messages)
 	clear(b.proposals)
@@ -116,8 +116,8 @@ func (in *inbox) release(b *batch) {
 	in.mu.Unlock()
 }
 
-// settle takes proposals off the count of pending ones: raft has them, or they ended.
-func (in *inbox) settle(proposals []Proposal) {
+// unreserve subtracts proposals from the pending counts, after raft accepted them or they were dropped.
+func (in *inbox) unreserve(proposals []Proposal) {
 	bytes := 0
 	for _, p := range proposals {
 		bytes += len(p.Data)

@@ -6,11 +6,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// raftLogger gives raft's messages to the member's log.
+// raftLogger adapts the member's logger to raft.Logger.
 type raftLogger struct{ *zap.SugaredLogger }
 
-// Infof passes on what raft says, except for what it says all the time under load: that the disk has confirmed an entry
-// which was confirmed before.
+// Infof logs at info level. It demotes one message that is frequent under load to debug level: a repeated storage acknowledgement
+// for the same entry.
 func (l raftLogger) Infof(format string, v ...any) {
 	if strings.HasPrefix(format, "entry at index") {
 		l.Debugf(format, v...)

@@ -8,24 +8,24 @@ import (
 	"quoin.dev/pkg/meter"
 )
 
-// Meter is what a node has counted.
+// Meter holds the metrics of a node.
 type Meter struct {
-	LeaderChanges meter.Counter // times that there was a leader, and it was another one or none before
-	LateTicks     meter.Counter // heartbeats that this node, as the leader, was late with by an interval or more
+	LeaderChanges meter.Counter // times that a new leader became known
+	LateTicks     meter.Counter // heartbeats that this leader sent late by an interval or more
 }
 
-// Meter is what the node has counted.
+// Meter returns the node's metrics.
 func (n *Node) Meter() *Meter { return &n.meter }
 
-// Queues is what waits inside of a node.
+// Queues holds the lengths of a node's queues.
 type Queues struct {
 	// Proposals that raft has not taken yet, and their bytes.
 	Proposals, ProposalBytes int
-	// Appends wait for the disk, Applies for the state machine; each may hold many entries. What is under way does not count.
+	// Appends wait for the disk, Applies for the state machine. Each may hold many entries. Work in progress is not counted.
 	Appends, Applies int
 }
 
-// Queues returns what waits now.
+// Queues returns the current queue lengths.
 func (n *Node) Queues() (q Queues) {
 	n.inbox.mu.Lock()
 	q.Proposals, q.ProposalBytes = n.inbox.pending, n.inbox.pendingBytes
@@ -34,8 +34,8 @@ func (n *Node) Queues() (q Queues) {
 	return q
 }
 
-// Lags is how many log entries each follower has not acknowledged to this node; nil where it does not lead, or when ctx ends
-// before the core has answered.
+// Lags returns the number of unacknowledged log entries per follower. It returns nil if this node is not the leader, or if ctx is
+// done before the core responds.
 func (n *Node) Lags(ctx context.Context) map[uint64]uint64 {
 	answer := make(chan map[uint64]uint64, 1)
 	n.inbox.addCall(func(raw *raft.RawNode) { answer <- lags(raw.Status()) })

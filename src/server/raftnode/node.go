@@ -1,15 +1,15 @@
 // Package raftnode runs the consensus core of one member.
 //
-// One goroutine owns the raft.RawNode; nothing else touches it. Work reaches it through the inbox, and leaves it on three
-// ways that never wait for each other:
+// One goroutine, the core, owns the raft.RawNode. Work reaches it through the inbox and leaves on three paths that never block
+// each other:
 //
-//	            ┌──────────────▶ network        messages that promise nothing about the disk
-//	inbox ─▶ core ─▶ appender ─▶ WAL, one sync ─▶ answers that were waiting for that sync ─▶ network, inbox
+//	            ┌──────────────▶ network        messages that do not depend on the disk
+//	inbox ─▶ core ─▶ appender ─▶ WAL, one fsync ─▶ responses that waited for that fsync ─▶ network, inbox
 //	            └──────────────▶ applier ─▶ state machine ─▶ inbox
 //
-// The core therefore keeps accepting proposals and acknowledgements while a sync is under way, and everything that
-// arrived meanwhile shares the next sync. This is the AsyncStorageWrites contract of go.etcd.io/raft: an answer that
-// depends on stable storage is attached to the append it depends on, and the appender releases it after the sync.
+// The core therefore keeps accepting proposals and acknowledgements during an fsync, and everything that arrives meanwhile shares
+// the next fsync. This is the AsyncStorageWrites contract of go.etcd.io/raft: a response that depends on stable storage is
+// attached to its append, and the appender sends it after the fsync.
 package raftnode
 
 import (
@@ -41,11 +41,11 @@ const (
 	// maxPendingProposals and maxPendingProposalBytes bound what waits in the inbox for a leader.
 	maxPendingProposals     = 20_000
 	maxPendingProposalBytes = 256 << 20
-	// urgentFactor is how many times of that are for urgent proposals, so that they get in where others do not.
+	// urgentFactor multiplies both limits for urgent proposals, so that they are accepted when others are rejected.
 	urgentFactor = 2
 )
 
-// ErrTooManyProposals means that the inbox is full; the proposal was not taken and may be repeated.
+// ErrTooManyProposals means that the inbox is full. The proposal was not accepted and may be retried.
 var ErrTooManyProposals = errors.New("raftnode: too many pending proposals")
 
 // ErrStopped means that the node is stopping; whether a proposal was taken is unknown.
@@ -53,7 +53,7 @@ var ErrStopped = errors.New("raftnode: stopped")
 
 // WAL is the part of the write-ahead log that the appender needs.
 type WAL interface {
-	// Append writes without making durable.
+	// Append writes without an fsync.
 	Append(state *raftpb.HardState, entries []*raftpb.Entry) error
 	// Sync makes everything appended durable.
 	Sync() error
@@ -87,13 +87,13 @@ type Config struct {
 	SaveSnapshot func(*raftpb.Snapshot) error
 	// Send hands messages to the network and returns at once.
 	Send func([]*raftpb.Message)
-	// SendSnapshot ships the state machine to the target of a MsgSnap, and reports how that went through ReportSnapshot.
+	// SendSnapshot sends the state machine to the target of a MsgSnap and reports the result through ReportSnapshot.
 	SendSnapshot func(*raftpb.Message)
 	// LeaderChanged is called from the core when the known leader or the term changes; it must not block.
 	LeaderChanged func(leader, term uint64)
 	// ReadReady is called from the core with the answer to ReadIndex; it must not block.
 	ReadReady func(raft.ReadState)
-	// Fatal is called once when the disk fails; the process must end without acknowledging anything else.
+	// Fatal is called once when the disk fails. The process must exit without acknowledging anything else.
 	Fatal  func(error)
 	Logger *zap.Logger
 }
@@ -103,37 +103,37 @@ type Node struct {
 	cfg   Config
 	raw   *raft.RawNode
 	inbox inbox
-	// held are proposals that raft could not take, because there is no leader to give them to or because it leaves.
-	// blocked says that it is too early to try again, and refusedAt how much was applied when raft refused a change of
-	// membership, nil if it did not. All are of the core alone.
-	held      []Proposal
-	blocked   bool
-	young     bool // of the core alone: the only voter leads, but not for long enough
-	refusedAt *uint64
-	appends   queue[appendWork]
-	applies   queue[applyWork]
-	meter     Meter
-	stopOnce  sync.Once
-	stop      chan struct{}
-	done      sync.WaitGroup
+	// held lists the proposals that raft could not accept because there is no leader or leadership is being transferred. blocked
+	// means that it is too early to retry them. refusedAt is the applied index at which raft refused a membership change, or nil.
+	// Only the core accesses these fields.
+	held               []Proposal
+	blocked            bool
+	awaitingTermCommit bool // core only: the sole voter leads but has not yet committed an entry of its term
+	refusedAt          *uint64
+	appends            queue[appendWork]
+	applies            queue[applyWork]
+	meter              Meter
+	stopOnce           sync.Once
+	stop               chan struct{}
+	done               sync.WaitGroup
 
 	leader, term, commit atomic.Uint64
 	applied              atomic.Uint64     // see Applied
-	alone                atomic.Bool       // see CommitAlone
-	lastState            *raftpb.HardState // of the appender alone
-	writing              stall.Watch       // the appender, from what is queued to its sync
+	soleVoter            atomic.Bool       // see CommitAlone
+	lastState            *raftpb.HardState // appender only
+	writing              stall.Watch       // times each batch of the appender, up to the end of its fsync
 	unfit                atomic.Bool       // this member should not lead
-	lost                 bool              // of the core alone: this member's log is not the one it has promised
+	logLost              bool              // core only: acknowledged entries are missing from the log
 
-	// What follows is of the core alone.
+	// Only the core accesses the fields below.
 	fastElection fastElection
-	changes      changeIndexes
+	confChanges  confChangeIndexes
 	starting     bool // the first election timeout has not passed yet
 	startTicks   int
 }
 
-// New returns a node that does nothing until Run, so that what it calls back can hold it by then. It returns an error when
-// the log cannot be the log of this member.
+// New returns a node that is idle until Run, so that the caller can store it before any callback runs. It returns an error if the
+// log is not valid for this member.
 func New(cfg Config) (*Node, error) {
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID:                        cfg.ID,
@@ -148,8 +148,8 @@ func New(cfg Config) (*Node, error) {
 		MaxInflightMsgs:           maxInflightMessages,
 		CheckQuorum:               true,
 		PreVote:                   cfg.PreVote,
-		// A leader that was removed would take those that are left for a quorum without it. If only one is left, it would not even ask
-		// that one before it answers reads (etcd#22652).
+		// A removed leader would keep leading with a quorum of the remaining members. If only one remained, it would serve reads
+		// without even contacting that member (etcd#22652).
 		StepDownOnRemoval:         true,
 		ReadOnlyOption:            raft.ReadOnlySafe,
 		DisableProposalForwarding: false,
@@ -164,7 +164,7 @@ func New(cfg Config) (*Node, error) {
 		}
 	}
 	n := &Node{cfg: cfg, raw: raw, stop: make(chan struct{}), starting: true}
-	if err := n.followLog(); err != nil {
+	if err := n.trackInitialLog(); err != nil {
 		return nil, fmt.Errorf("raftnode: read the log: %w", err)
 	}
 	n.applied.Store(cfg.Applied)
@@ -192,7 +192,7 @@ func (n *Node) Stop() {
 	n.done.Wait()
 }
 
-// Leader is the member that this node believes to lead, 0 if none. Term and Commit likewise are a recent view.
+// Leader returns the ID of the known leader, or 0 if there is none. Like Term and Commit, it may be slightly stale.
 func (n *Node) Leader() uint64 { return n.leader.Load() }
 
 // Term is the current raft term.
@@ -201,49 +201,49 @@ func (n *Node) Term() uint64 { return n.term.Load() }
 // Commit is the highest log index known to be committed.
 func (n *Node) Commit() uint64 { return n.commit.Load() }
 
-// CommitAlone is the commit index if this node leads and is the only voter: then nothing is committed that it does not know of,
-// and nobody has to be asked.
+// CommitAlone returns the commit index if this node is the leader and the only voter. That index is then up to date and needs no
+// confirmation by a quorum.
 func (n *Node) CommitAlone() (index uint64, ok bool) {
-	if !n.alone.Load() {
+	if !n.soleVoter.Load() {
 		return 0, false
 	}
 	return n.commit.Load(), true
 }
 
-// Proposal is an entry on its way into the log.
+// Proposal is an entry to be appended to the log.
 type Proposal struct {
 	Data []byte
 	Type raftpb.EntryType
 	// Owner, if not nil, can withdraw the proposal for as long as raft has not taken it.
 	Owner Owner
-	// Urgent goes ahead of what is not, and has its own half of the room where proposals wait.
+	// Urgent proposals go ahead of the others. Half of the capacity for pending proposals is reserved for them.
 	Urgent bool
-	// Term, if not 0, is the only one in which this node proposes it, as its leader; otherwise it is dropped without a word.
+	// If Term is not 0, the node proposes the entry only as the leader of that term, and silently drops it otherwise.
 	Term uint64
 }
 
-// Owner is who waits for a proposal.
+// Owner is the caller that waits for a proposal.
 type Owner interface {
-	// Gone reports whether nobody waits any more; from then on it stays true.
+	// Gone reports whether the caller has stopped waiting. Once true, it stays true.
 	Gone() bool
-	// Taken is called by the core when raft takes the proposal in a term: into the log of this node, which leads, or to forward
-	// it. It may be called again after TakeBack or another Propose, and must not block.
+	// Taken is called by the core when raft accepts the proposal in term. logged is true if this node appended it as the leader,
+	// and false if it forwards it. Taken may be called again after TakeBack or another Propose, and must not block.
 	Taken(term uint64, logged bool)
 }
 
-// Propose queues p and returns. Its fate is learned from what is applied.
+// Propose queues p and returns. The caller learns the outcome from the applied entries.
 func (n *Node) Propose(p Proposal) error { return n.inbox.addProposal(p) }
 
-// TakeBack holds proposals that were forwarded, and of which it is certain that nothing has left this member, until the next
-// tick or another leader. Those that there is no room for are dropped.
+// TakeBack requeues forwarded proposals that are known never to have left this member. They are retried at the next tick or
+// leader change. Proposals over the pending limits are dropped.
 func (n *Node) TakeBack(proposals []Proposal) {
 	n.inbox.addCall(func(*raft.RawNode) {
 		for _, p := range proposals {
-			if n.inbox.admit(p) {
+			if n.inbox.reserve(p) {
 				n.held = append(n.held, p)
 			}
 		}
-		// At once they would take the same way again, which is closed.
+		// An immediate retry would use the same broken connection.
 		n.blocked = n.leader.Load() != n.cfg.ID
 	})
 }
@@ -251,8 +251,8 @@ func (n *Node) TakeBack(proposals []Proposal) {
 // Step queues a message from another member.
 func (n *Node) Step(m *raftpb.Message) { n.inbox.addMessages(m) }
 
-// ReadIndex asks for the commit index as of now, confirmed by a quorum. The answer reaches ReadReady with the same
-// token, or never does.
+// ReadIndex requests the current commit index, confirmed by a quorum. ReadReady receives the response with the same token. The
+// request may be dropped silently.
 func (n *Node) ReadIndex(token []byte) { n.inbox.addRead(token) }
 
 // ReportUnreachable tells raft that messages to id are being lost.
@@ -269,7 +269,7 @@ func (n *Node) ReportSnapshot(id uint64, ok bool) {
 	n.inbox.addCall(func(raw *raft.RawNode) { raw.ReportSnapshot(id, status) })
 }
 
-// Probe returns once the core has taken what was before it, or ctx ends.
+// Probe returns once the core has handled all earlier work, or when ctx is done.
 func (n *Node) Probe(ctx context.Context) error {
 	answered := make(chan struct{})
 	n.inbox.addCall(func(*raft.RawNode) { close(answered) })
@@ -283,19 +283,19 @@ func (n *Node) Probe(ctx context.Context) error {
 	}
 }
 
-// TransferLeader asks the leader to hand over to target. It may be asked again, since the first time may come to nothing: a
-// member does not stand for election while it has a change of membership to apply.
+// TransferLeader asks the leader to transfer leadership to target. The caller may need to retry, since target does not campaign
+// while it has a membership change to apply.
 func (n *Node) TransferLeader(target uint64) {
 	n.inbox.addCall(func(raw *raft.RawNode) {
 		if raw.BasicStatus().LeadTransferee == target {
-			raw.TransferLeader(n.cfg.ID) // ends the one that is under way, which else would last an election timeout
+			raw.TransferLeader(n.cfg.ID) // abort the transfer in progress, which would otherwise last an election timeout
 		}
 		raw.TransferLeader(target)
 	})
 }
 
-// ApplyConfChange makes a committed configuration change effective and returns the new configuration. The state machine
-// calls it while it applies the entry. A leader that is removed by it steps down, and the others elect without waiting.
+// ApplyConfChange applies a committed configuration change and returns the new configuration. The state machine calls it while it
+// applies the entry. If the change removes the leader, the leader steps down and the others start a fast election.
 func (n *Node) ApplyConfChange(change raftpb.ConfChangeI) *raftpb.ConfState {
 	return call(n, func(raw *raft.RawNode) *raftpb.ConfState {
 		lead := raw.BasicStatus().Lead
@@ -304,7 +304,7 @@ func (n *Node) ApplyConfChange(change raftpb.ConfChangeI) *raftpb.ConfState {
 		if voted && !slices.Contains(state.GetVoters(), lead) && !slices.Contains(state.GetVotersOutgoing(), lead) {
 			n.electWithout(lead)
 		}
-		n.lookAround()
+		n.updateSoleVoter()
 		return state
 	})
 }

@@ -2,9 +2,9 @@ package raftnode
 
 import "sync"
 
-// queue is an unbounded first-in first-out queue between the core, which must never wait, and one consumer that takes
-// everything at once. What it can hold is bounded by raft: uncommitted entries by maxUncommittedBytes in a leader and by the
-// messages in flight in a follower, committed ones by maxApplyingBytes.
+// queue is an unbounded FIFO queue between the core, which must never block, and one consumer that takes all items at once. Raft
+// bounds its contents: uncommitted entries by maxUncommittedBytes on a leader and by the messages in flight on a follower,
+// committed entries by maxApplyingBytes.
 type queue[T any] struct {
 	mu     sync.Mutex
 	filled *sync.Cond
@@ -21,8 +21,8 @@ func (q *queue[T]) push(v T) {
 	q.filled.Signal()
 }
 
-// takeAll waits until there is something and returns all of it, reusing the given slice for what comes next.
-// ok is false once the queue is closed: what is left then is not worth doing.
+// takeAll blocks until the queue has items and returns them all. reuse becomes the buffer for later items. Once the queue is
+// closed, ok is false and the remaining items are discarded.
 func (q *queue[T]) takeAll(reuse []T) (items []T, ok bool) {
 	clear(reuse)
 	q.mu.Lock()

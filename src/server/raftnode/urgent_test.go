@@ -14,7 +14,7 @@ func TestUrgentProposals(t *testing.T) {
 	w.Expect(in.addProposal(large)).To(Succeed())
 	w.Expect(in.addProposal(Proposal{Data: []byte("x")})).To(MatchError(ErrTooManyProposals))
 	w.Expect(in.addProposal(Proposal{Data: []byte("x"), Urgent: true})).To(Succeed())
-	in.settle([]Proposal{large})
+	in.unreserve([]Proposal{large})
 	for range maxPendingProposals - 1 {
 		w.Expect(in.addProposal(Proposal{})).To(Succeed())
 	}
