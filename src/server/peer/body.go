@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// requestContext ends with the request or with the transport, whichever is first; release frees it.
+// requestContext returns a context that is cancelled when the request ends or the transport stops. The caller must call release.
 func (t *Transport) requestContext(r *http.Request) (ctx context.Context, release func()) {
 	ctx, cancel := context.WithCancel(r.Context())
 	unhook := onDone(t.ctx, cancel)
@@ -17,7 +17,7 @@ func (t *Transport) requestContext(r *http.Request) (ctx context.Context, releas
 	}
 }
 
-// onDone calls f when ctx ends, unless the returned function is called before; after that f neither runs nor will.
+// onDone calls f when ctx is done, unless unhook is called first. Once unhook returns, f is not running and will not run.
 func onDone(ctx context.Context, f func()) (unhook func()) {
 	ran := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
@@ -31,20 +31,20 @@ func onDone(ctx context.Context, f func()) (unhook func()) {
 	}
 }
 
-// limitBody returns the body of a request with a limit to its bytes, a deadline for each read (so a large body may take
-// its time, but not stand still), and an end when the transport stops; release frees it.
+// limitBody wraps the request body with a size limit and a deadline per read, so a large body may be slow but must not stall.
+// Reads fail once the transport stops. The caller must call release.
 func (t *Transport) limitBody(w http.ResponseWriter, r *http.Request, limit int64) (body io.Reader, release func()) {
-	b := &movingBody{
+	b := &deadlineBody{
 		ctx:     t.ctx,
 		body:    http.MaxBytesReader(w, r.Body, limit),
 		control: http.NewResponseController(w),
 		timeout: t.cfg.ReadTimeout,
 	}
-	return b, onDone(t.ctx, func() { b.deadline(time.Unix(1, 0)) })
+	return b, onDone(t.ctx, func() { b.setDeadline(time.Unix(1, 0)) })
 }
 
-// movingBody is a request body that has to keep moving.
-type movingBody struct {
+// deadlineBody is a request body with a deadline for each read.
+type deadlineBody struct {
 	ctx     context.Context
 	body    io.Reader
 	control *http.ResponseController
@@ -52,22 +52,22 @@ type movingBody struct {
 }
 
 // Read implements io.Reader.
-func (b *movingBody) Read(p []byte) (int, error) {
-	b.deadline(time.Now().Add(b.timeout))
-	// Looking at the context after setting the deadline, not before, leaves no moment in which Stop could be missed.
+func (b *deadlineBody) Read(p []byte) (int, error) {
+	b.setDeadline(time.Now().Add(b.timeout))
+	// Check the context after setting the deadline, so that a concurrent Stop is not missed.
 	if err := b.ctx.Err(); err != nil {
 		return 0, err
 	}
 	n, err := b.body.Read(p)
 	if err == io.EOF {
-		// The server goes on to watch the connection for a hang-up, which must not end with this deadline. After any
-		// other error the deadline stays: the server will try to read the rest, and must not wait for it.
-		b.deadline(time.Time{})
+		// Clear the deadline, because the server keeps reading the connection to detect a disconnect. After any other error the
+		// deadline stays, so that the server does not block while it drains the body.
+		b.setDeadline(time.Time{})
 	}
 	return n, err
 }
 
-func (b *movingBody) deadline(at time.Time) {
-	// A writer that knows no deadlines (a test's recorder) does without.
+func (b *deadlineBody) setDeadline(at time.Time) {
+	// Ignore the error from a writer without deadline support, such as a test's recorder.
 	_ = b.control.SetReadDeadline(at)
 }

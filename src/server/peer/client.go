@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// client sends requests to other members. Streams have connections of their own: on theirs each read has a deadline,
-// which the link heartbeats meet; on the others only writes have, since an answer may wait for raft or for a disk.
+// client sends requests to other members. Streams use separate connections with a deadline per read, which the link heartbeats
+// satisfy. Other connections have only write deadlines, since a response may wait for raft or for a disk.
 //
-// Each snapshot gets a new connection. One that was kept may lead to a process that has ended: a proxy or a firewall in between
-// need not say so, and would swallow a whole database while the receiver, a new process at the same address, waits for it.
+// Each snapshot uses a new connection. A pooled connection may lead to a process that has exited, and a proxy or firewall need
+// not report that. It would discard the whole database while the receiver, a new process at the same address, waits for it.
 type client struct {
 	*identity
 	streams   *RoundTripper
@@ -32,7 +32,7 @@ func newClient(id *identity, c Config) *client {
 	}
 }
 
-// request builds a signed request for the member at base.
+// request builds a request with the identity headers for the member at base.
 func (c *client) request(ctx context.Context, method string, base *url.URL, path string, body io.Reader) *http.Request {
 	u := *base
 	u.Path = strings.TrimSuffix(u.Path, "/") + path
@@ -40,31 +40,31 @@ func (c *client) request(ctx context.Context, method string, base *url.URL, path
 	if err != nil {
 		panic(fmt.Sprintf("peer: no request could be built for the checked URL %q: %v", u.String(), err))
 	}
-	c.sign(req.Header)
+	c.setHeaders(req.Header)
 	return req
 }
 
-// closeIdle closes the connections that no request uses. The next requests dial again, so it is also for the time when a member
-// has gone: another one may come to its address.
+// closeIdle closes idle connections, so that later requests dial again. It is also called when a member goes away, since another
+// member may reuse the address.
 func (c *client) closeIdle() {
 	c.streams.CloseIdleConnections()
 	c.posts.CloseIdleConnections()
 }
 
-// refusal turns an answer that is not the wanted one into an error; it reads and closes the body.
-func refusal(res *http.Response) error {
+// responseError converts an unexpected response into an error. It reads and closes the body.
+func responseError(res *http.Response) error {
 	text, _ := io.ReadAll(io.LimitReader(res.Body, maxReplyBytes))
 	res.Body.Close()
-	return &refusedError{code: res.StatusCode, text: strings.TrimSpace(string(text))}
+	return &statusError{code: res.StatusCode, text: strings.TrimSpace(string(text))}
 }
 
-// refusedError is an answer other than success.
-type refusedError struct {
+// statusError is an unsuccessful HTTP response.
+type statusError struct {
 	code int
 	text string
 }
 
-func (e *refusedError) Error() string {
+func (e *statusError) Error() string {
 	if e.text == "" {
 		return fmt.Sprintf("answered %d %s", e.code, http.StatusText(e.code))
 	}

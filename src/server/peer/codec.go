@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// encoder appends the frame of one message; it may remember what the frames before told the other end.
+// encoder appends the frame of one message. It may keep state from earlier frames.
 type encoder interface {
 	encode(dst []byte, m *raftpb.Message) []byte
 }
@@ -18,16 +18,16 @@ type decoder interface {
 	decode() (*raftpb.Message, error)
 }
 
-// linkHeartbeat keeps an idle stream from timing out; it comes from nobody and goes to nobody.
+// linkHeartbeat keeps an idle stream from timing out. Its From and To are 0.
 var linkHeartbeat = &raftpb.Message{Type: new(raftpb.MsgHeartbeat)}
 
 func isLinkHeartbeat(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgHeartbeat && m.GetFrom() == 0 && m.GetTo() == 0
 }
 
-// checkReceived refuses messages that no correct member sends over a stream or POST /raft. Besides what checkAddressed
-// refuses: a snapshot, which without its database would leave the member with a log it has no data for, and an append
-// whose entries do not follow each other.
+// checkReceived rejects messages that no correct member sends over a stream or POST /raft. Beyond checkAddressed, it rejects
+// appends with non-consecutive entries, and snapshots. A snapshot without its database would leave the member with a log that it
+// has no data for.
 func checkReceived(m *raftpb.Message, local uint64) error {
 	if err := checkAddressed(m, local); err != nil {
 		return err
@@ -41,8 +41,8 @@ func checkReceived(m *raftpb.Message, local uint64) error {
 	return nil
 }
 
-// checkAddressed refuses messages for somebody else, and those that raft would not survive or would believe: types
-// outside of its table, which it indexes arrays with, and the types and senders of its own storage threads.
+// checkAddressed rejects messages for another member, and messages that would crash or mislead raft. Those are unknown types,
+// which raft uses as array indexes, and the types and senders reserved for its local storage threads.
 func checkAddressed(m *raftpb.Message, local uint64) error {
 	t := m.GetType()
 	switch {

@@ -8,13 +8,13 @@ import (
 	"quoin.dev/api/raftwire"
 )
 
-// appendSized appends a message with its length ahead, the frame of message streams and of the snapshot envelope.
+// appendSized appends a length-prefixed message. Message streams and the snapshot envelope use this frame.
 func appendSized(dst []byte, m *raftpb.Message) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(raftwire.SizeMessage(m)))
 	return raftwire.AppendMessage(dst, m)
 }
 
-// readSized reads such a frame of at most limit bytes. The message borrows from memory that nobody else writes to.
+// readSized reads a length-prefixed message of at most limit bytes. The message aliases a buffer that is never overwritten.
 func readSized(f *frameReader, limit uint64) (*raftpb.Message, error) {
 	data, err := f.sized(limit)
 	if err != nil {
@@ -24,7 +24,7 @@ func readSized(f *frameReader, limit uint64) (*raftpb.Message, error) {
 	return m, raftwire.UnmarshalMessage(data, m)
 }
 
-// messageEncoder writes the frames of message streams, which stand for themselves.
+// messageEncoder writes the frames of message streams. Each frame is self-contained.
 type messageEncoder struct{}
 
 func (messageEncoder) encode(dst []byte, m *raftpb.Message) []byte { return appendSized(dst, m) }

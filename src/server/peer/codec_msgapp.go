@@ -16,17 +16,17 @@ const (
 	frameMessage   byte = 2 // a whole message
 )
 
-// appPosition is what both ends of a msgapp stream remember: where the log of the last append ended.
+// appPosition is the state that both ends of a msgapp stream keep: the term and last index of the previous append.
 type appPosition struct {
 	term, index uint64
 }
 
-// continues says whether m needs no more than its entries and commit index to be understood.
+// continues reports whether m directly follows the previous append, so that only its entries and commit index need to be sent.
 func (p *appPosition) continues(m *raftpb.Message) bool {
 	return m.GetIndex() == p.index && m.GetLogTerm() == p.term && m.GetLogTerm() == m.GetTerm()
 }
 
-// reset moves the position behind a whole message.
+// reset moves the position to the end of m, which was sent in full.
 func (p *appPosition) reset(m *raftpb.Message) {
 	p.term, p.index = m.GetTerm(), m.GetIndex()
 	if n := len(m.Entries); n > 0 {
@@ -89,8 +89,8 @@ func (d *appDecoder) decode() (*raftpb.Message, error) {
 	}
 }
 
-// entries reads a frame that continues the append before. The bytes of all its entries together are held to the limit of
-// a frame, and their number to that of a message.
+// entries reads a frame that continues the previous append. It limits the total size of the entries to maxFrameBytes and their
+// number to raftwire.MaxEntries.
 func (d *appDecoder) entries() (*raftpb.Message, error) {
 	count, err := d.frames.uint64()
 	if err != nil {

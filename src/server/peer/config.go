@@ -14,19 +14,19 @@ import (
 
 // Raft is the local consensus node that the transport serves. All methods may be called from many goroutines.
 type Raft interface {
-	// Process hands a received message to raft. It may wait until ctx ends. Proposals (MsgProp) are handed over by
-	// goroutines of their own, so that one which waits for a leader delays only other proposals.
+	// Process passes a received message to raft. It may block until ctx is done. Separate goroutines deliver proposals (MsgProp),
+	// so a proposal that waits for a leader delays only other proposals.
 	Process(ctx context.Context, m *raftpb.Message) error
-	// IsRemoved says whether id was a member and has been removed for good.
+	// IsRemoved reports whether id has been permanently removed from the cluster.
 	IsRemoved(id uint64) bool
 	// ReportUnreachable says that a message to id was lost. Reports about one member may be merged.
 	ReportUnreachable(id uint64)
-	// ReportUnsent says that nothing of m, a proposal, has left this member, and nothing will. It must not block.
+	// ReportUnsent reports that no part of proposal m was sent or will be sent. It must not block.
 	ReportUnsent(m *raftpb.Message)
-	// ReportSnapshot says how the sending of a snapshot to id ended.
+	// ReportSnapshot reports whether a snapshot was sent to id successfully.
 	ReportSnapshot(id uint64, ok bool)
-	// ReportGone says that id was connected, is not any more, and that a new connection is refused at once: its process has
-	// ended, or its machine does not let it be reached. It must not block.
+	// ReportGone reports that id has disconnected and refuses new connections. Either its process has exited or its host blocks
+	// access to it. It must not block.
 	ReportGone(id uint64)
 }
 
@@ -44,20 +44,20 @@ type Dialer interface {
 type Config struct {
 	LocalID   uint64
 	ClusterID uint64
-	// PeerURLs are the local member's peer URLs; they travel with each request, so that a member which does not know
-	// the local one yet can answer it.
+	// PeerURLs are the local member's peer URLs. Each request carries them, so that a member that does not know the local one yet
+	// can respond.
 	PeerURLs []string
 	// Version is the local API version and MinVersion the oldest cluster version it can join, both "major.minor.patch".
 	Version    string
 	MinVersion string
-	// Software is what the local member is, in the form of the HTTP header "Server", such as quoin/0.1.0. Empty = it does not
-	// say, as etcd.
+	// Software names the local implementation in the format of the HTTP Server header, such as quoin/0.1.0. If it is empty, the
+	// header is omitted, as in etcd.
 	Software string
 
 	Raft        Raft
 	SnapshotDir SnapshotDir
 
-	// TLS returns the client side of https and unixs URLs, for each connection anew. nil = Go's defaults.
+	// TLS returns the client configuration for https and unixs URLs. It is called for each connection. nil = Go's defaults.
 	TLS func() *tls.Config
 	// Dialer is the network to dial through; nil = the operating system's.
 	Dialer Dialer
@@ -76,8 +76,8 @@ type Config struct {
 	Logger *zap.Logger
 	// Observer may be nil.
 	Observer Observer
-	// OnRemoved is called when another member says that the local one was removed from the cluster, once for each. It must not
-	// wait for Stop. May be nil.
+	// OnRemoved is called once for each member that reports that the local one was removed from the cluster. It must not wait for
+	// Stop. May be nil.
 	OnRemoved func(by uint64)
 }
 
@@ -93,21 +93,21 @@ const (
 	maxEnvelopeBytes = 64 << 20 // the raft message ahead of a snapshot's database
 	maxSnapshots     = 16       // being sent at a time
 
-	// Ours: bounds where etcd has none.
+	// Limits that etcd does not have.
 	maxSnapshotsReceived = 4                // being received at a time
 	maxRemotes           = 64               // members known only from their requests
 	maxRemoteURLs        = 16               // URLs accepted from such a member
 	snapshotReplyTimeout = 5 * time.Minute  // for the receiver to sync and process a database it has read
 	writeChunkBytes      = 1 << 20          // one write under one deadline
 	batchBytes           = 64 << 10         // encoded bytes that are written without waiting for the rest of the batch
-	keptBufferBytes      = 1 << 20          // a larger encoding buffer is given back after use
-	maxReplyBytes        = 64 << 10         // of an answer's body
+	keptBufferBytes      = 1 << 20          // a larger encoding buffer is freed after use
+	maxReplyBytes        = 64 << 10         // of a response body
 	defaultSnapshotLimit = int64(128) << 30 // bytes
 	defaultDialTimeout   = 2 * time.Second
 	defaultStreamTimeout = 5 * time.Second
 )
 
-// withDefaults fills in what may be left out.
+// withDefaults fills in the optional fields.
 func (c Config) withDefaults() Config {
 	if c.DialTimeout == 0 {
 		c.DialTimeout = defaultDialTimeout

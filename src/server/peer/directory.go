@@ -9,15 +9,15 @@ import (
 	"go.uber.org/zap"
 )
 
-// AddPeer begins to talk to a member; for one that is known already it is UpdatePeer. URLs that cannot be used are logged
-// and leave everything as it was. It does not wait.
+// AddPeer starts connecting to a member, without blocking. For a known member it acts like UpdatePeer. If the URLs are invalid,
+// it logs an error and changes nothing.
 func (t *Transport) AddPeer(id uint64, urls []string) {
 	parsed, err := parseURLs(urls)
 	if err != nil {
 		t.log.Error("could not add peer", zap.String("remote-peer-id", formatID(id)), zap.Error(err))
 		return
 	}
-	t.change(func(d *directory) {
+	t.updateDirectory(func(d *directory) {
 		if p := d.peers[id]; p != nil {
 			p.urls.set(parsed)
 			return
@@ -44,10 +44,10 @@ func (t *Transport) UpdatePeer(id uint64, urls []string) {
 	}
 }
 
-// RemovePeer stops talking to a member. It does not wait for what is under way, so it may be called while a received
-// message is being processed.
+// RemovePeer disconnects from a member. It does not wait for messages in flight, so it may be called while a received message is
+// being processed.
 func (t *Transport) RemovePeer(id uint64) {
-	t.change(func(d *directory) {
+	t.updateDirectory(func(d *directory) {
 		if p := d.peers[id]; p != nil {
 			p.cancel()
 			delete(d.peers, id)
@@ -60,9 +60,9 @@ func (t *Transport) RemovePeer(id uint64) {
 	t.client.closeIdle()
 }
 
-// RemoveOthers stops talking to everyone but the given members. What is under way to and from those goes on.
+// RemoveOthers disconnects from all members except those in keep, whose traffic is not interrupted.
 func (t *Transport) RemoveOthers(keep []uint64) {
-	t.change(func(d *directory) {
+	t.updateDirectory(func(d *directory) {
 		for id, p := range d.peers {
 			if !slices.Contains(keep, id) {
 				p.cancel()
@@ -79,7 +79,7 @@ func (t *Transport) RemoveOthers(keep []uint64) {
 	t.client.closeIdle()
 }
 
-// RemoveAll stops talking to everyone.
+// RemoveAll disconnects from all members.
 func (t *Transport) RemoveAll() { t.RemoveOthers(nil) }
 
 // AddRemote makes it possible to send to a member that the local membership does not contain yet. Known members stay as
@@ -90,7 +90,7 @@ func (t *Transport) AddRemote(id uint64, urls []string) {
 		t.log.Warn("could not add remote", zap.String("remote-peer-id", formatID(id)), zap.Error(err))
 		return
 	}
-	t.change(func(d *directory) {
+	t.updateDirectory(func(d *directory) {
 		if id == t.local || d.peers[id] != nil || d.remotes[id] != nil || len(d.remotes) >= maxRemotes {
 			return
 		}
@@ -99,8 +99,7 @@ func (t *Transport) AddRemote(id uint64, urls []string) {
 	})
 }
 
-// route is how a member that is known as peer or remote is reached; ok is false for others. The context ends when the
-// member is removed.
+// route returns the URLs of a peer or remote, and a context that is cancelled when it is removed. ok is false if id is unknown.
 func (t *Transport) route(id uint64) (ctx context.Context, urls *urlPicker, ok bool) {
 	d := t.directory.Load()
 	if p := d.peers[id]; p != nil {
@@ -125,9 +124,9 @@ func (t *Transport) addSender(h http.Header, id uint64) {
 	t.AddRemote(id, strings.Split(list, ","))
 }
 
-// change replaces the directory by a copy that f has worked on; after Stop it does nothing. f must not spawn, which
-// takes the same lock: it uses t.work.Go.
-func (t *Transport) change(f func(*directory)) {
+// updateDirectory replaces the directory with a copy that f has modified. After Stop it does nothing. f must start goroutines
+// with t.work.Go, because spawn takes the same lock.
+func (t *Transport) updateDirectory(f func(*directory)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.stopped {

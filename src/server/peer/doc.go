@@ -12,10 +12,10 @@
 // stream is down, goes over the message stream; the POST pipeline serves while neither is up, and members that are known
 // only from their requests (remotes), which have no streams.
 //
-// Send never waits. What does not fit in a queue is dropped and reported to raft as unreachable, since raft repeats
-// itself. Proposals it does not repeat: those that were queued for a connection that broke, or that found none, are given
-// back. Whatever else this package tells raft on its own account goes through the reporter goroutine, because Send is
-// called by raft's own loop, which must not be waited for.
+// Send never blocks. A message that does not fit in its queue is dropped and the peer is reported as unreachable, since raft
+// retransmits. Raft does not retransmit proposals, so those whose connection broke or could not be opened before they were
+// written are returned to it. Other reports go through the reporter goroutine, because raft's own loop calls Send and so Send
+// must not wait for that loop.
 //
 // Every goroutine is started by Transport.spawn and ends with the context of its owner (a peer, or the transport); Stop
 // waits for all of them. The raft side is the interface Raft, the network is the interface Dialer, and time is the

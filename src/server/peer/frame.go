@@ -11,8 +11,8 @@ const (
 	readBufferBytes = 32 << 10
 	// growBytes is the most that is allocated for a frame before any of its bytes has arrived.
 	growBytes = 64 << 10
-	// Frames up to smallFrame are cut from chunks of arenaBytes, so that small messages cost a fraction of an
-	// allocation. What is cut from one chunk lives about equally long.
+	// Frames up to smallFrame bytes are sliced from chunks of arenaBytes, so that small messages share an allocation. Frames from
+	// one chunk have similar lifetimes.
 	smallFrame = 4 << 10
 	arenaBytes = 32 << 10
 )
@@ -21,8 +21,8 @@ const (
 type frameReader struct {
 	r     *bufio.Reader
 	arena []byte
-	// taken counts the bytes handed out, for the observer.
-	taken int
+	// consumedBytes counts the bytes handed out, for the observer.
+	consumedBytes int
 }
 
 func newFrameReader(r io.Reader) *frameReader {
@@ -35,7 +35,7 @@ func (f *frameReader) uint64() (uint64, error) {
 	if _, err := io.ReadFull(f.r, b[:]); err != nil {
 		return 0, err
 	}
-	f.taken += len(b)
+	f.consumedBytes += len(b)
 	return binary.BigEndian.Uint64(b[:]), nil
 }
 
@@ -43,13 +43,13 @@ func (f *frameReader) uint64() (uint64, error) {
 func (f *frameReader) kind() (byte, error) {
 	b, err := f.r.ReadByte()
 	if err == nil {
-		f.taken++
+		f.consumedBytes++
 	}
 	return b, err
 }
 
-// sized reads a length and as many bytes, at most limit. The result is the caller's to keep; memory is taken only as the
-// bytes arrive, whatever length the other end claims.
+// sized reads a length-prefixed byte string of at most limit bytes. The caller owns the result. Memory is allocated as the bytes
+// arrive, whatever length the sender claims.
 func (f *frameReader) sized(limit uint64) ([]byte, error) {
 	n, err := f.uint64()
 	if err != nil {
@@ -59,7 +59,7 @@ func (f *frameReader) sized(limit uint64) ([]byte, error) {
 		return nil, fmt.Errorf("frame of %d bytes is over the limit of %d", n, limit)
 	}
 	b, err := f.bytes(int(n))
-	f.taken += len(b)
+	f.consumedBytes += len(b)
 	return b, err
 }
 
@@ -94,7 +94,7 @@ func (f *frameReader) small(n int) ([]byte, error) {
 	return b, nil
 }
 
-// noEOF is for ends in the middle of a frame, which are never clean.
+// noEOF converts io.EOF to io.ErrUnexpectedEOF, for reads in the middle of a frame.
 func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF

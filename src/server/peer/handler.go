@@ -14,8 +14,8 @@ import (
 	"quoin.dev/api/raftwire"
 )
 
-// only lets one method through.
-func only(method string, h http.HandlerFunc) http.HandlerFunc {
+// requireMethod rejects requests with any other HTTP method.
+func requireMethod(method string, h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != method {
 			w.Header().Set("Allow", method)
@@ -26,7 +26,7 @@ func only(method string, h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// admit checks the headers that all raft requests share; on false the answer is written.
+// admit checks the headers that all raft requests share. If it returns false, it has written the response.
 func (t *Transport) admit(w http.ResponseWriter, r *http.Request) bool {
 	w.Header().Set(headerCluster, formatID(t.cluster))
 	err := t.check(r.Header)
@@ -50,7 +50,7 @@ func sender(h http.Header) uint64 {
 	return id
 }
 
-// serveStream gives a response body to the writer of the peer that asks for it, and keeps it open until the writer lets go.
+// serveStream passes the response body to the requesting peer's stream writer and keeps it open until the writer is done.
 func (t *Transport) serveStream(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(headerVersion, t.version.String())
 	if t.cfg.Software != "" {
@@ -83,7 +83,7 @@ func (t *Transport) serveStream(w http.ResponseWriter, r *http.Request) {
 	writer.serve(w, r)
 }
 
-// streamPeer finds whom a stream request comes from, or says how to refuse it.
+// streamPeer returns the peer that sent a stream request, or the status code and reason to reject it with.
 func (t *Transport) streamPeer(r *http.Request) (p *peer, kind streamKind, code int, reason string) {
 	switch path.Dir(r.URL.Path) {
 	case pathStream + "/" + string(streamMessage):
@@ -102,7 +102,7 @@ func (t *Transport) streamPeer(r *http.Request) (p *peer, kind streamKind, code 
 	}
 	p = t.directory.Load().peers[id]
 	if p == nil {
-		// A member that was added while the local one lags behind: being able to answer it helps to catch up.
+		// The sender may have been added while the local member lags. Being able to respond to it helps to catch up.
 		t.addSender(r.Header, id)
 		return nil, "", http.StatusNotFound, "error sender not found"
 	}
@@ -140,7 +140,7 @@ func (t *Transport) servePost(w http.ResponseWriter, r *http.Request) {
 		t.log.Warn("could not process a posted message", zap.String("remote-peer-id", formatID(from)),
 			zap.Stringer("message-type", m.GetType()), zap.Error(err))
 		http.Error(w, "error processing raft message", http.StatusInternalServerError)
-		// The other end is told by the status, and by the broken connection if it does not look at that.
+		// Send the status, then abort the connection in case the sender ignores the status.
 		_ = http.NewResponseController(w).Flush()
 		panic(http.ErrAbortHandler)
 	}

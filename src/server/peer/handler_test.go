@@ -305,7 +305,7 @@ func TestStrangersBecomeOnlySoManyRemotes(t *testing.T) {
 	tr, _, url := served(t)
 	h := http.Header{}
 	for i := range uint64(200) {
-		tr.sign(h)
+		tr.setHeaders(h)
 		h.Set(headerFrom, formatID(i+1))
 		tr.addSender(h, i+1)
 	}

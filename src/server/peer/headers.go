@@ -28,22 +28,22 @@ const (
 	headerCluster    = "X-Etcd-Cluster-ID"
 	headerPeerURLs   = "X-PeerURLs"
 	headerTo         = "X-Raft-To"
-	// headerSoftware is HTTP's own, on answers to requests for a stream. etcd does not send it.
+	// headerSoftware is the standard HTTP header, set on stream responses. etcd does not send it.
 	headerSoftware = "Server"
 )
 
-// Errors that both ends know by their text.
+// Errors that both ends recognise by their text.
 var (
 	errIncompatibleVersion = errors.New("incompatible version")
 	errClusterMismatch     = errors.New("cluster ID mismatch")
 	errRemoved             = errors.New("removed member")
 )
 
-// oldVersion is what a member without version headers counts as.
+// oldVersion is the version assumed for a member that sends no version headers.
 var oldVersion = semver.Version{Major: 2}
 
-// streamVersions are the releases older than ours whose streams are understood. Members refuse older ones at the version
-// check already; the list keeps a stray peer that skips that check from being read.
+// streamVersions lists the older releases whose streams this member can read. The version check already rejects anything older.
+// The list guards against a peer that skips that check.
 var streamVersions = []string{"2.1", "2.2", "2.3", "3.0", "3.1", "3.2", "3.3", "3.4", "3.5", "3.6", "3.7"}
 
 // formatID writes an id as it appears in URLs and headers; parseID reads it back.
@@ -51,14 +51,14 @@ func formatID(id uint64) string { return strconv.FormatUint(id, 16) }
 
 func parseID(s string) (uint64, error) { return strconv.ParseUint(s, 16, 64) }
 
-// identity is what the local member says of itself and expects of others.
+// identity holds the IDs, versions and URLs that the local member sends in headers and checks requests against.
 type identity struct {
 	local, cluster uint64
 	version, min   semver.Version
 	peerURLs       string
 }
 
-// newIdentity panics when the versions are not versions: they are constants of the program.
+// newIdentity panics if a version does not parse, since the versions are program constants.
 func newIdentity(c Config) identity {
 	parse := func(name, s string) semver.Version {
 		v, err := semver.NewVersion(s)
@@ -74,8 +74,8 @@ func newIdentity(c Config) identity {
 	}
 }
 
-// sign sets the headers that every raft request carries.
-func (id *identity) sign(h http.Header) {
+// setHeaders sets the headers that every raft request carries.
+func (id *identity) setHeaders(h http.Header) {
 	h.Set(headerFrom, formatID(id.local))
 	h.Set(headerVersion, id.version.String())
 	h.Set(headerMinVersion, id.min.String())
@@ -83,7 +83,7 @@ func (id *identity) sign(h http.Header) {
 	h.Set(headerPeerURLs, id.peerURLs)
 }
 
-// check judges the headers of a request: first the versions, then the cluster.
+// check validates the headers of a request: first the versions, then the cluster ID.
 func (id *identity) check(h http.Header) error {
 	remote, err := versionHeader(h, headerVersion)
 	if err != nil || compareMinor(remote, id.min) < 0 {
@@ -99,7 +99,7 @@ func (id *identity) check(h http.Header) error {
 	return nil
 }
 
-// canRead says whether the streams of a member which answers with these headers are understood.
+// canRead reports whether this member can decode the stream of a peer that responded with headers h.
 func (id *identity) canRead(h http.Header) bool {
 	remote, err := versionHeader(h, headerVersion)
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"quoin.dev/pkg/meter"
 )
 
-// Meter is an Observer that counts, apart for each other member. The zero value works.
+// Meter is an Observer that keeps metrics per peer. The zero value is ready to use.
 type Meter struct{ links sync.Map } // *Link by id
 
-// Link is what was counted about one other member, for as long as the process runs.
+// Link holds the metrics of one peer for the lifetime of the process.
 type Link struct {
 	SentBytes, ReceivedBytes      meter.Counter
 	SendFailures, ReceiveFailures meter.Counter
@@ -21,11 +21,11 @@ type Link struct {
 	SnapshotsSent, SnapshotsTaken Transfers
 }
 
-// Transfers is what became of snapshots on one way.
+// Transfers holds the metrics of snapshot transfers in one direction.
 type Transfers struct {
 	UnderWay     atomic.Int64
 	Done, Failed meter.Counter
-	Took         *meter.Histogram // of those that were done
+	Took         *meter.Histogram // duration of successful transfers
 }
 
 func newTransfers() Transfers {

@@ -2,8 +2,8 @@ package peer
 
 import "time"
 
-// Observer is told what happens on the network, for metrics. Its methods are called on hot paths by many goroutines: they
-// must be fast and must not call back.
+// Observer receives network events, for metrics. Many goroutines call its methods on hot paths, so they must be fast and must not
+// call into the transport.
 type Observer interface {
 	// Sent and Received count bytes of raft traffic with another member, snapshots included.
 	Sent(to uint64, bytes int)
@@ -21,7 +21,7 @@ type Observer interface {
 	SnapshotReceive(from uint64) func(ok bool)
 }
 
-// noObserver is the observer of a transport whose owner did not give one.
+// noObserver is the default Observer. It does nothing.
 type noObserver struct{}
 
 func (noObserver) Sent(uint64, int)                  {}

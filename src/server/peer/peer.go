@@ -10,8 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// peer is another member of the cluster: the two streams in each direction, the pipeline beside them, and the queues of
-// what was received.
+// peer is another member of the cluster. It has two streams in each direction, a pipeline, and queues of received messages.
 type peer struct {
 	t      *Transport
 	id     uint64
@@ -27,7 +26,7 @@ type peer struct {
 	pipeline      *pipeline
 
 	received  chan *raftpb.Message
-	proposals chan *raftpb.Message // apart, since raft may make a proposal wait for a leader
+	proposals chan *raftpb.Message // a separate queue, since a proposal may block until there is a leader
 }
 
 func newPeer(t *Transport, id uint64, urls []*url.URL) *peer {
@@ -58,8 +57,7 @@ func (p *peer) start() {
 	p.log.Info("started remote peer")
 }
 
-// send queues m on the best way that is open. A full queue loses the message rather than sending it another way, which
-// would only overtake what waits.
+// send queues m on the best available path. If that queue is full, it drops m, since another path would reorder messages.
 func (p *peer) send(m *raftpb.Message) {
 	result := offerClosed
 	if m.GetType() == raftpb.MsgApp {
@@ -76,7 +74,7 @@ func (p *peer) send(m *raftpb.Message) {
 	}
 }
 
-// dropped accounts for a message that found its queue full.
+// dropped reports a message that was dropped because its queue was full.
 func (p *peer) dropped(m *raftpb.Message) {
 	p.t.observer.SendFailed(p.id)
 	p.t.reports.lost(p.id)
@@ -84,8 +82,8 @@ func (p *peer) dropped(m *raftpb.Message) {
 	p.log.Debug("dropped a message, since the queue to the peer is full", zap.Stringer("message-type", m.GetType()))
 }
 
-// deliver queues a message that a stream has brought. It never waits: raft repeats what gets lost, but a reader that
-// waits would let the link time out.
+// deliver queues a message received from a stream. It drops the message rather than block: raft retransmits, whereas a blocked
+// reader would make the link time out.
 func (p *peer) deliver(m *raftpb.Message) {
 	if err := checkReceived(m, p.t.local); err != nil {
 		p.t.observer.ReceiveFailed(p.id)

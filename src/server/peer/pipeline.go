@@ -30,7 +30,7 @@ func newPipeline(t *Transport, ctx context.Context, id uint64, urls *urlPicker, 
 	return &pipeline{t: t, ctx: ctx, id: id, urls: urls, log: log, queue: make(chan *raftpb.Message, pipelineQueueLen)}
 }
 
-func (p *pipeline) offer(m *raftpb.Message) offered {
+func (p *pipeline) offer(m *raftpb.Message) offerResult {
 	p.start.Do(func() {
 		for range pipelineWorkers {
 			p.t.spawn(p.run)
@@ -50,7 +50,7 @@ func (p *pipeline) run() {
 		case m := <-p.queue:
 			if err := p.post(m); err != nil && p.ctx.Err() == nil {
 				p.dropped(m)
-				if unconnected := new(unconnectedError); errors.As(err, &unconnected) {
+				if unconnected := new(dialError); errors.As(err, &unconnected) {
 					p.t.notSent(m)
 				}
 				p.log.Debug("could not post a message", zap.Stringer("message-type", m.GetType()), zap.Error(err))
@@ -83,7 +83,7 @@ func (p *pipeline) post(m *raftpb.Message) error {
 	return nil
 }
 
-// do sends a post to member id and returns nil when it was taken. A member that answers 403 has removed the local one.
+// do sends a POST request to member id and returns nil if it was accepted. Status 403 means that the local member was removed.
 func (t *Transport) do(over *RoundTripper, req *http.Request, id uint64) error {
 	res, err := over.RoundTrip(req)
 	if err != nil {
@@ -95,10 +95,10 @@ func (t *Transport) do(over *RoundTripper, req *http.Request, id uint64) error {
 		_, err := io.Copy(io.Discard, io.LimitReader(res.Body, maxReplyBytes))
 		return errors.Join(err, res.Body.Close())
 	case http.StatusForbidden:
-		err = refusal(res)
+		err = responseError(res)
 		t.memberRemoved(id)
 		return err
 	default:
-		return refusal(res)
+		return responseError(res)
 	}
 }

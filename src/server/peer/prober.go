@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	maxClockDrift = time.Second
-	driftEvery    = 30 * time.Second // the same clock is written about at most this often
-	failureEvery  = 5 * time.Second  // the same silence is written about at most this often
+	maxClockDrift      = time.Second
+	driftLogInterval   = 30 * time.Second // minimum time between clock drift warnings for one peer
+	failureLogInterval = 5 * time.Second  // minimum time between probe failure warnings for one peer
 )
 
-// probeReply is the body that a probe is answered with.
+// probeReply is the body of a probe response.
 type probeReply struct {
 	OK  bool
 	Now time.Time
 }
 
-// serveProbing tells anyone who asks that the member is alive, and what time it has.
+// serveProbing responds to any caller with the member's liveness and current time.
 func serveProbing(w http.ResponseWriter, _ *http.Request) {
 	// An error means that the prober hung up.
 	_ = json.NewEncoder(w).Encode(probeReply{OK: true, Now: time.Now().UTC()})
@@ -32,7 +32,7 @@ func serveProbing(w http.ResponseWriter, _ *http.Request) {
 type prober struct {
 	p        *peer
 	interval time.Duration
-	// failureLogged and driftLogged are when these were last written about.
+	// failureLogged and driftLogged are the times of the last warning of each kind.
 	failureLogged, driftLogged time.Time
 }
 
@@ -57,28 +57,28 @@ func (b *prober) run() {
 
 func (b *prober) probe() {
 	start := time.Now()
-	reply, err := b.ask()
+	reply, err := b.sendProbe()
 	now := time.Now()
 	rtt := now.Sub(start)
 	if err != nil {
-		if b.p.ctx.Err() == nil && now.Sub(b.failureLogged) >= failureEvery {
+		if b.p.ctx.Err() == nil && now.Sub(b.failureLogged) >= failureLogInterval {
 			b.failureLogged = now
 			b.p.log.Warn("peer does not answer probes", zap.Duration("waited", rtt), zap.Error(err))
 		}
 		return
 	}
 	b.p.t.observer.RoundTrip(b.p.id, rtt)
-	// The answer was written about half a round trip ago.
+	// The peer wrote the response about half a round trip ago.
 	drift := now.Add(-rtt / 2).Sub(reply.Now).Abs()
-	if drift > maxClockDrift && now.Sub(b.driftLogged) >= driftEvery {
+	if drift > maxClockDrift && now.Sub(b.driftLogged) >= driftLogInterval {
 		b.driftLogged = now
 		b.p.log.Warn("the clocks of this member and the peer differ; leases and certificates depend on them",
 			zap.Duration("clock-drift", drift), zap.Duration("rtt", rtt))
 	}
 }
 
-// ask sends one probe and waits for its answer, at most for one interval.
-func (b *prober) ask() (probeReply, error) {
+// sendProbe sends one probe and waits at most one interval for the response.
+func (b *prober) sendProbe() (probeReply, error) {
 	ctx, cancel := context.WithTimeout(b.p.ctx, b.interval)
 	defer cancel()
 	base := b.p.urls.current()
@@ -89,7 +89,7 @@ func (b *prober) ask() (probeReply, error) {
 		return probeReply{}, err
 	}
 	if res.StatusCode != http.StatusOK {
-		return probeReply{}, refusal(res)
+		return probeReply{}, responseError(res)
 	}
 	defer res.Body.Close()
 	var reply probeReply

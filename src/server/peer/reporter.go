@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// reporter tells raft about lost messages and finished snapshots from a goroutine of its own. Send is called by raft's
-// loop: calling raft back from there could wait for that very loop.
+// reporter reports lost messages and finished snapshots to raft from a separate goroutine. Raft's loop calls Send, so calling
+// back into raft from Send could deadlock.
 type reporter struct {
 	raft Raft
 	wake chan struct{}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// maxIdleConns are kept to one member: renewals of leases go to the leader by the dozen.
+// maxIdleConns bounds the idle connections per member. Dozens of lease renewals may be forwarded to the leader at once.
 const maxIdleConns = 64
 
 // RoundTripper sends requests to http and https over TCP, and to unix and unixs, whose host part names a socket file.
@@ -18,8 +18,8 @@ type RoundTripper struct {
 	tcp, unix *http.Transport
 }
 
-// NewRoundTripper returns one for requests of few bytes in either direction. Of the configuration it uses TLS, Dialer,
-// DialTimeout and WriteTimeout.
+// NewRoundTripper returns a RoundTripper for small requests and responses. It uses only TLS, Dialer, DialTimeout and WriteTimeout
+// from c.
 func NewRoundTripper(c Config) *RoundTripper { return newRoundTripper(c.withDefaults(), 0) }
 
 func newRoundTripper(c Config, readTimeout time.Duration) *RoundTripper {
@@ -29,7 +29,7 @@ func newRoundTripper(c Config, readTimeout time.Duration) *RoundTripper {
 			defer cancel()
 			conn, err := c.Dialer.DialContext(ctx, network, address)
 			if err != nil {
-				return nil, &unconnectedError{err}
+				return nil, &dialError{err}
 			}
 			return &deadlineConn{Conn: conn, read: readTimeout, write: c.WriteTimeout}, nil
 		}
@@ -40,7 +40,7 @@ func newRoundTripper(c Config, readTimeout time.Duration) *RoundTripper {
 				if err != nil {
 					return nil, err
 				}
-				return c.secure(ctx, conn, address)
+				return c.handshake(ctx, conn, address)
 			},
 			// HTTP/2 would put both streams and the posts on one connection, and etcd does not speak it here.
 			TLSNextProto:        map[string]func(string, *tls.Conn) http.RoundTripper{},
@@ -53,8 +53,8 @@ func newRoundTripper(c Config, readTimeout time.Duration) *RoundTripper {
 	return &RoundTripper{tcp: over("tcp"), unix: over("unix")}
 }
 
-// secure makes the TLS handshake of a new connection, with the settings as they are now; it closes the connection if that fails.
-func (c Config) secure(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
+// handshake performs the TLS handshake on a new connection with the current settings. It closes the connection on failure.
+func (c Config) handshake(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		_ = conn.Close()
@@ -66,22 +66,22 @@ func (c Config) secure(ctx context.Context, conn net.Conn, address string) (net.
 	}
 	if settings.ServerName == "" {
 		settings = settings.Clone()
-		settings.ServerName, _, _ = strings.Cut(host, "%") // certificates know addresses without the zone
+		settings.ServerName, _, _ = strings.Cut(host, "%") // addresses in certificates have no IPv6 zone
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.DialTimeout)
 	defer cancel()
 	secure := tls.Client(conn, settings)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
-		return nil, &unconnectedError{err}
+		return nil, &dialError{err}
 	}
 	return secure, nil
 }
 
-// unconnectedError is why there is no connection: nothing of the request that wanted one was written.
-type unconnectedError struct{ error }
+// dialError is a failed dial or TLS handshake. No part of the request was written.
+type dialError struct{ error }
 
-func (e *unconnectedError) Unwrap() error { return e.error }
+func (e *dialError) Unwrap() error { return e.error }
 
 // RoundTrip implements http.RoundTripper.
 func (r *RoundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -93,12 +93,12 @@ func (r *RoundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	default:
 		return r.tcp.RoundTrip(req)
 	}
-	sent, to := *req, *req.URL // what is given is not changed
+	sent, to := *req, *req.URL // do not modify the caller's request
 	to.Scheme, sent.URL = scheme, &to
 	return over.RoundTrip(&sent)
 }
 
-// CloseIdleConnections closes those that no request uses; http.Client has a method of this name that calls it.
+// CloseIdleConnections closes idle connections. http.Client.CloseIdleConnections calls it.
 func (r *RoundTripper) CloseIdleConnections() {
 	r.tcp.CloseIdleConnections()
 	r.unix.CloseIdleConnections()

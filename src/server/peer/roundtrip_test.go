@@ -26,7 +26,7 @@ func TestCertificateOfAnAddressWithAZone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		secure, err := c.secure(t.Context(), conn, address)
+		secure, err := c.handshake(t.Context(), conn, address)
 		if err != nil {
 			t.Errorf("%s: %v", address, err)
 			continue

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// NewServer returns a server for a member's peer listener. h is Transport.Handler together with what else a member
-// serves there. Slow headers and idle connections are ended (etcd#22143); the transport's own handlers replace the limit
-// for a whole request by one for each read, so streams and large snapshots are not cut off.
+// NewServer returns a server for a member's peer listener. h combines Transport.Handler with the member's other peer endpoints.
+// Slow headers and idle connections time out (etcd#22143). The transport's handlers replace the request timeout with a deadline
+// per read, so streams and large snapshots are not cut off.
 func NewServer(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler:           h,

@@ -43,7 +43,7 @@ func (t *Transport) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// receiveSnapshot returns the status for an error.
+// receiveSnapshot reads, checks and stores a snapshot. On error it also returns the HTTP status to respond with.
 func (t *Transport) receiveSnapshot(w http.ResponseWriter, r *http.Request, from uint64) (int, error) {
 	// The envelope and the database share one reader, whose buffer may already hold the start of the latter.
 	body, release := t.limitBody(w, r, t.cfg.SnapshotLimitBytes+maxEnvelopeBytes)
@@ -62,7 +62,7 @@ func (t *Transport) receiveSnapshot(w http.ResponseWriter, r *http.Request, from
 	return t.storeSnapshot(r, m, frames, from)
 }
 
-// checkSnapshot refuses, before anything is stored, what raft would not take.
+// checkSnapshot rejects a snapshot that raft would not accept, before anything is stored.
 func (t *Transport) checkSnapshot(m *raftpb.Message) error {
 	if err := checkAddressed(m, t.local); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (t *Transport) storeSnapshot(r *http.Request, m *raftpb.Message, frames *fr
 	return 0, nil
 }
 
-// countedReader tells how many bytes went through.
+// countedReader reports the number of bytes of each read.
 type countedReader struct {
 	r     io.Reader
 	count func(int)

@@ -16,15 +16,15 @@ import (
 )
 
 var (
-	errShortDatabase = errors.New("the snapshot's database is shorter than announced")
-	errBodyClosed    = errors.New("the snapshot's body is closed")
-	errReceiverAway  = errors.New("the connections of the receiver broke before it answered")
-	errNoReply       = fmt.Errorf("the receiver did not answer within %v", snapshotReplyTimeout)
+	errShortDatabase        = errors.New("the snapshot's database is shorter than announced")
+	errBodyClosed           = errors.New("the snapshot's body is closed")
+	errReceiverDisconnected = errors.New("the connections of the receiver broke before it answered")
+	errNoReply              = fmt.Errorf("the receiver did not answer within %v", snapshotReplyTimeout)
 )
 
-// SendSnapshot sends the snapshot message m with size bytes of its database, and returns without waiting. The end is
-// reported to Raft.ReportSnapshot unless the transport has stopped, and db is closed exactly once, before the report. At
-// most 16 snapshots are sent at a time; more fail at once.
+// SendSnapshot sends the snapshot message m and size bytes of its database in the background. It reports the result to
+// Raft.ReportSnapshot unless the transport has stopped. It closes db exactly once, before the report. At most 16 snapshots are
+// sent at a time; more fail immediately.
 func (t *Transport) SendSnapshot(m *raftpb.Message, db io.ReadCloser, size int64) {
 	to := m.GetTo()
 	refuse := func(why string) {
@@ -70,8 +70,7 @@ func (t *Transport) sendSnapshot(m *raftpb.Message, db io.ReadCloser, size int64
 	t.reports.snapshot(to, err == nil)
 }
 
-// postSnapshot returns after db is closed. Progress is bounded by the deadline of each write, and what comes after the
-// last byte by awaitReply.
+// postSnapshot returns after db is closed. Each write has a deadline, and awaitReply bounds the wait after the last byte.
 func (t *Transport) postSnapshot(m *raftpb.Message, db io.ReadCloser, size int64) error {
 	owner, urls, ok := t.route(m.GetTo())
 	if !ok {
@@ -98,7 +97,7 @@ func (t *Transport) postSnapshot(m *raftpb.Message, db io.ReadCloser, size int64
 	if err != nil {
 		urls.failed(base)
 	}
-	// An early answer leaves the HTTP client writing; ending the context stops it, and then it closes the body.
+	// After an early response the HTTP client may still be writing. Cancelling makes it stop and close the body.
 	end(nil)
 	<-body.closed
 	if bad := body.failure(); bad != nil {
@@ -107,9 +106,9 @@ func (t *Transport) postSnapshot(m *raftpb.Message, db io.ReadCloser, size int64
 	return err
 }
 
-// awaitReply returns when ctx ends, or when it is of no use any more to wait for the answer to a snapshot that was sent as a whole.
-// The receiver may need minutes to sync it. But if its streams have broken since the post began, its process may have ended, and
-// the connection of the post need not show that.
+// awaitReply bounds the wait for the response to a fully sent snapshot. It returns nil when ctx is done, or an error to give up
+// with. The receiver may need minutes to fsync the snapshot. But if its streams have broken since the POST began, its process may
+// have exited even though the POST's connection looks healthy.
 func (t *Transport) awaitReply(ctx context.Context, to uint64, began time.Time) error {
 	late := time.NewTimer(snapshotReplyTimeout)
 	defer late.Stop()
@@ -122,15 +121,15 @@ func (t *Transport) awaitReply(ctx context.Context, to uint64, began time.Time) 
 		case <-late.C:
 			return errNoReply
 		case <-look.C:
-			if p := t.directory.Load().peers[to]; p != nil && !p.status.steadySince(began) {
-				return errReceiverAway
+			if p := t.directory.Load().peers[to]; p != nil && !p.status.uninterruptedSince(began) {
+				return errReceiverDisconnected
 			}
 		}
 	}
 }
 
-// snapshotBody is the body of a snapshot post: the framed message, then exactly size bytes of the database. The HTTP
-// client may close it while it reads, which a database does not like, so the two exclude each other.
+// snapshotBody is the body of a snapshot POST: the framed message, then exactly size bytes of the database. The HTTP client may
+// call Close during Read. The database does not allow that, so a mutex serialises the two.
 type snapshotBody struct {
 	sent   func(int)
 	read   chan struct{} // closed when everything was read
@@ -141,7 +140,7 @@ type snapshotBody struct {
 	db   io.ReadCloser
 	left int64
 	done bool
-	err  error // what ended reading; io.EOF is the right one
+	err  error // the first read error; io.EOF on success
 }
 
 // Read implements io.Reader.
@@ -192,7 +191,7 @@ func (b *snapshotBody) Close() error {
 	return b.db.Close()
 }
 
-// failure is why the database could not be read, nil if it could.
+// failure returns the error from reading the database, if any.
 func (b *snapshotBody) failure() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

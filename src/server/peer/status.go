@@ -9,35 +9,35 @@ import (
 	"go.uber.org/zap"
 )
 
-// linkStatus knows since when a member is reachable without a break: at least one of the two streams dialled to it has
-// been up, and none has gone down. It also knows what the member says that it is.
+// linkStatus tracks how long a member has been continuously reachable: at least one of the two streams dialled to it has been up,
+// and none has gone down. It also records which software the member reports.
 type linkStatus struct {
 	id       uint64
 	log      *zap.Logger
 	observer Observer
 
-	mu       sync.Mutex // guards the rest
-	streams  int
-	since    time.Time
-	broke    time.Time // when a stream last went down
-	answered bool      // a stream has been up
-	software string
+	mu            sync.Mutex // guards the rest
+	streams       int
+	since         time.Time
+	lastDown      time.Time // when a stream last went down
+	softwareKnown bool      // a stream has been up
+	software      string
 }
 
-// answeredAs is called when a stream is answered, with what the answer says of its sender.
-func (s *linkStatus) answeredAs(software string) {
+// setSoftware records the Server header of a stream response.
+func (s *linkStatus) setSoftware(software string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answered, s.software = true, software
+	s.softwareKnown, s.software = true, software
 }
 
-func (s *linkStatus) saidToBe() (software string, answered bool) {
+func (s *linkStatus) peerSoftware() (software string, answered bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.software, s.answered
+	return s.software, s.softwareKnown
 }
 
-// streamUp is called when a stream begins to be read; streamDown once for each such call.
+// streamUp is called when a reader starts reading a stream. Each call is paired with one streamDown.
 func (s *linkStatus) streamUp() {
 	s.mu.Lock()
 	s.streams++
@@ -57,7 +57,7 @@ func (s *linkStatus) streamDown(cause error) {
 	s.streams--
 	last := s.streams == 0
 	s.since = time.Now()
-	s.broke = s.since
+	s.lastDown = s.since
 	if last {
 		s.since = time.Time{}
 		s.observer.Active(s.id, false)
@@ -78,9 +78,9 @@ func (s *linkStatus) activeSince() time.Time {
 	return s.since
 }
 
-// steadySince reports whether a stream is up, and none has gone down since a time.
-func (s *linkStatus) steadySince(begin time.Time) bool {
+// uninterruptedSince reports whether a stream is up and none has gone down since begin.
+func (s *linkStatus) uninterruptedSince(begin time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.streams > 0 && !s.broke.After(begin)
+	return s.streams > 0 && !s.lastDown.After(begin)
 }

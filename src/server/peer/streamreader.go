@@ -10,27 +10,27 @@ import (
 	"go.uber.org/zap"
 )
 
-// complaintInterval is how often the log repeats an error that lasts: what comes too often is left out there, the first time, too.
-const complaintInterval = time.Minute
+// errorLogInterval is how often a persistent error is logged again. Log sampling may have dropped even its first occurrence.
+const errorLogInterval = time.Minute
 
 // streamReader keeps one stream of a peer dialled and reads it.
 type streamReader struct {
 	p    *peer
 	kind streamKind
 	log  *zap.Logger
-	// complaint is the last error that was logged, so that a member which is down fills no log.
-	complaint  string
-	complained time.Time
+	// lastError is the last error logged. It keeps a member that is down from flooding the log.
+	lastError  string
+	lastLogged time.Time
 }
 
 func newStreamReader(p *peer, kind streamKind) *streamReader {
 	return &streamReader{p: p, kind: kind, log: p.log.With(zap.String("stream", string(kind)))}
 }
 
-// run dials, reads and dials again, at most once per redialInterval, until the peer is removed or says that the local
-// member was.
+// run dials and reads the stream, and redials at most once per redialInterval. It returns when the peer is removed or reports
+// that the local member was removed.
 func (r *streamReader) run() {
-	broken := false // the stream was up, and nobody has been told yet that the peer may be gone
+	broken := false // the stream was up, and ReportGone has not been called since
 	for {
 		again := time.After(redialInterval)
 		body, err := r.dial()
@@ -40,7 +40,7 @@ func (r *streamReader) run() {
 		}
 		if err == nil {
 			broken = true
-			r.complaint = ""
+			r.lastError = ""
 			r.p.status.streamUp()
 			err = r.read(body)
 			body.Close()
@@ -54,7 +54,7 @@ func (r *streamReader) run() {
 			r.p.t.memberRemoved(r.p.id)
 			return
 		}
-		r.complain(err)
+		r.logError(err)
 		select {
 		case <-again:
 		case <-r.p.ctx.Done():
@@ -63,14 +63,14 @@ func (r *streamReader) run() {
 	}
 }
 
-func (r *streamReader) complain(err error) {
-	if text := err.Error(); text != r.complaint || time.Since(r.complained) >= complaintInterval {
-		r.complaint, r.complained = text, time.Now()
+func (r *streamReader) logError(err error) {
+	if text := err.Error(); text != r.lastError || time.Since(r.lastLogged) >= errorLogInterval {
+		r.lastError, r.lastLogged = text, time.Now()
 		r.log.Warn("stream from peer is down", zap.Error(err))
 	}
 }
 
-// dial asks the peer for its stream and returns the endless body of the answer.
+// dial requests the peer's stream and returns the streaming response body.
 func (r *streamReader) dial() (io.ReadCloser, error) {
 	base := r.p.urls.current()
 	path := pathStream + "/" + string(r.kind) + "/" + formatID(r.p.t.local)
@@ -87,13 +87,13 @@ func (r *streamReader) dial() (io.ReadCloser, error) {
 		return nil, errRemoved
 	case res.StatusCode != http.StatusOK:
 		r.p.urls.failed(base)
-		return nil, refusal(res)
+		return nil, responseError(res)
 	case !r.p.t.canRead(res.Header):
 		res.Body.Close()
 		r.p.urls.failed(base)
 		return nil, errIncompatibleVersion
 	}
-	r.p.status.answeredAs(res.Header.Get(headerSoftware))
+	r.p.status.setSoftware(res.Header.Get(headerSoftware))
 	return res.Body, nil
 }
 
@@ -109,8 +109,8 @@ func (r *streamReader) read(body io.Reader) error {
 			}
 			return err
 		}
-		r.p.t.observer.Received(r.p.id, frames.taken)
-		frames.taken = 0
+		r.p.t.observer.Received(r.p.id, frames.consumedBytes)
+		frames.consumedBytes = 0
 		if !isLinkHeartbeat(m) {
 			r.p.deliver(m)
 		}

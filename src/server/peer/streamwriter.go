@@ -20,13 +20,13 @@ const (
 	streamApp     streamKind = "msgapp"
 )
 
-// offered is what became of a message.
-type offered int
+// offerResult is the result of trying to queue a message.
+type offerResult int
 
 const (
-	offerTaken offered = iota
+	offerTaken offerResult = iota
 	offerFull
-	offerClosed // there is nobody to write to
+	offerClosed // the stream has no connection
 )
 
 var errReplaced = errors.New("the peer has dialled again")
@@ -47,7 +47,7 @@ type streamWriter struct {
 type outgoing struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
-	// ctx ends when the peer hangs up, dials again or is removed. Its end also breaks off a write that is stuck.
+	// ctx is cancelled when the peer disconnects, redials or is removed. Cancellation also aborts a blocked write.
 	ctx  context.Context
 	end  context.CancelCauseFunc
 	done chan struct{}
@@ -61,9 +61,9 @@ func newStreamWriter(p *peer, kind streamKind) *streamWriter {
 	}
 }
 
-// offer queues m if the peer has dialled this stream. A message that slips in while the connection breaks waits for the
-// next one; raft does not mind old messages.
-func (w *streamWriter) offer(m *raftpb.Message) offered {
+// offer queues m if the peer has dialled this stream. A message queued just as the connection breaks is sent on the next
+// connection; raft tolerates stale messages.
+func (w *streamWriter) offer(m *raftpb.Message) offerResult {
 	if !w.attached.Load() {
 		return offerClosed
 	}
@@ -75,7 +75,7 @@ func (w *streamWriter) offer(m *raftpb.Message) offered {
 	}
 }
 
-// serve gives the writer a connection in place of the one before, and waits until the writer has let go of it.
+// serve replaces the writer's connection and blocks until the writer is done with the new one.
 func (w *streamWriter) serve(rw http.ResponseWriter, r *http.Request) {
 	ctx, end := context.WithCancelCause(r.Context())
 	defer end(nil)
@@ -99,7 +99,7 @@ func (w *streamWriter) run() {
 			err := w.write(out)
 			w.attached.Store(false)
 			close(out.done)
-			w.giveUpQueue()
+			w.dropQueued()
 			w.p.log.Info("stopped writing a stream to peer", zap.String("stream", string(w.kind)), zap.Error(err))
 		case <-w.p.ctx.Done():
 			return
@@ -109,11 +109,11 @@ func (w *streamWriter) run() {
 
 // write serves one connection until it breaks or its context ends; it never returns nil.
 func (w *streamWriter) write(out *outgoing) error {
-	release := onDone(out.ctx, func() { out.deadline(time.Unix(1, 0)) })
+	release := onDone(out.ctx, func() { out.setDeadline(time.Unix(1, 0)) })
 	defer func() {
 		release()
-		// The server still has the end of the response to write. Over TLS half of that would be worse than nothing.
-		out.deadline(time.Now().Add(w.p.t.cfg.WriteTimeout))
+		// Give the server time to write the end of the response. Over TLS a partial write is worse than none.
+		out.setDeadline(time.Now().Add(w.p.t.cfg.WriteTimeout))
 	}()
 	enc := w.newEncoder()
 	beat := time.NewTicker(w.p.t.cfg.ReadTimeout / 3)
@@ -123,7 +123,7 @@ func (w *streamWriter) write(out *outgoing) error {
 		var err error
 		select {
 		case m := <-w.queue:
-			if out.ctx.Err() != nil { // which select may overlook
+			if out.ctx.Err() != nil { // select may pick this case even after cancellation
 				w.p.t.observer.SendFailed(w.p.id)
 				w.p.t.notSent(m)
 				return context.Cause(out.ctx)
@@ -170,12 +170,12 @@ func (w *streamWriter) writeBatch(out *outgoing, enc encoder, m *raftpb.Message)
 	return w.flush(out)
 }
 
-// drain writes out the buffer, in parts that a slow but living link can take within one deadline.
+// drain writes the buffer in chunks that a slow link can send within one deadline each.
 func (w *streamWriter) drain(out *outgoing) error {
 	for rest := w.buf; len(rest) > 0; {
 		part := rest[:min(len(rest), writeChunkBytes)]
-		out.deadline(time.Now().Add(w.p.t.cfg.WriteTimeout))
-		// Looking at the context after setting the deadline leaves no moment in which its end could be missed.
+		out.setDeadline(time.Now().Add(w.p.t.cfg.WriteTimeout))
+		// Check the context after setting the deadline, so that a concurrent cancellation is not missed.
 		if out.ctx.Err() != nil {
 			return context.Cause(out.ctx)
 		}
@@ -199,14 +199,14 @@ func (w *streamWriter) flush(out *outgoing) error {
 	return out.control.Flush()
 }
 
-func (out *outgoing) deadline(at time.Time) {
-	// A writer that knows no deadlines (a test's recorder) does without.
+func (out *outgoing) setDeadline(at time.Time) {
+	// Ignore the error from a writer without deadline support, such as a test's recorder.
 	_ = out.control.SetWriteDeadline(at)
 }
 
-// giveUpQueue drops what waits for a connection that broke: by the next one raft has something newer to say. Only proposals are
-// not repeated by raft.
-func (w *streamWriter) giveUpQueue() {
+// dropQueued drops the messages queued for a broken connection, since they will be stale after a reconnect. It reports proposals
+// as unsent, because raft does not retransmit them.
+func (w *streamWriter) dropQueued() {
 	for lost := false; ; lost = true {
 		select {
 		case m := <-w.queue:

@@ -32,13 +32,13 @@ type Transport struct {
 
 	// directory is read by Send without a lock; it is replaced as a whole, never changed.
 	directory atomic.Pointer[directory]
-	// mu guards replacing the directory, the start of goroutines against Stop, and toldRemoved. Nothing else is locked under it.
-	mu          sync.Mutex
-	stopped     bool
-	toldRemoved map[uint64]bool // the members that have said that the local one was removed
+	// mu guards directory updates and removalReportedBy, and orders goroutine starts against Stop. No lock is taken under it.
+	mu                sync.Mutex
+	stopped           bool
+	removalReportedBy map[uint64]bool // the members that have reported the local member's removal
 }
 
-// directory is whom the transport knows. No id is in both maps.
+// directory holds the members that the transport knows. No ID is in both maps.
 type directory struct {
 	peers   map[uint64]*peer
 	remotes map[uint64]*remote
@@ -48,7 +48,7 @@ func (d *directory) clone() *directory {
 	return &directory{peers: maps.Clone(d.peers), remotes: maps.Clone(d.remotes)}
 }
 
-// New starts a transport that knows nobody yet. It panics when Version or MinVersion of the configuration is no version.
+// New starts a transport with no peers. It panics if c.Version or c.MinVersion does not parse.
 func New(c Config) *Transport {
 	c = c.withDefaults()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -59,7 +59,7 @@ func New(c Config) *Transport {
 		observer: c.Observer,
 		reports:  newReporter(c.Raft),
 		ctx:      ctx, cancel: cancel,
-		sending: make(chan struct{}, maxSnapshots), toldRemoved: map[uint64]bool{},
+		sending: make(chan struct{}, maxSnapshots), removalReportedBy: map[uint64]bool{},
 		receiving: make(chan struct{}, maxSnapshotsReceived),
 	}
 	t.client = newClient(&t.identity, c)
@@ -91,8 +91,8 @@ func (t *Transport) enter() bool {
 	return true
 }
 
-// Stop ends all traffic, closes the streams and waits for every goroutine of the transport, also for those inside
-// Raft.Process, whose context has ended. It must not be called from inside a method of Raft or from OnRemoved.
+// Stop stops all traffic, closes the streams and waits for every goroutine of the transport. That includes those in Raft.Process,
+// whose context it cancels. It must not be called from a method of Raft or from OnRemoved.
 func (t *Transport) Stop() {
 	t.mu.Lock()
 	t.stopped = true
@@ -125,7 +125,7 @@ func (t *Transport) Send(msgs []*raftpb.Message) {
 	}
 }
 
-// notSent tells raft of a proposal of which nothing was written. Everything else raft repeats by itself.
+// notSent reports m as unsent if it is a proposal. Raft retransmits all other messages itself.
 func (t *Transport) notSent(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgProp {
 		t.cfg.Raft.ReportUnsent(m)
@@ -147,8 +147,7 @@ func supersededByLater(m *raftpb.Message, later []*raftpb.Message) bool {
 	return false
 }
 
-// ActiveSince returns since when a stream from member id has been up without any of its streams breaking; zero when none
-// is up.
+// ActiveSince returns the time since which member id has had a stream up and none has broken. It returns zero if no stream is up.
 func (t *Transport) ActiveSince(id uint64) time.Time {
 	if p := t.directory.Load().peers[id]; p != nil {
 		return p.status.activeSince()
@@ -156,20 +155,20 @@ func (t *Transport) ActiveSince(id uint64) time.Time {
 	return time.Time{}
 }
 
-// Software returns what member id said that it is when it last answered to a request for its stream; it says nothing if it
-// is etcd. known is false as long as there was no such answer.
+// Software returns the Server header of member id's last stream response, which is empty for etcd. known is false until the first
+// such response.
 func (t *Transport) Software(id uint64) (software string, known bool) {
 	if p := t.directory.Load().peers[id]; p != nil {
-		return p.status.saidToBe()
+		return p.status.peerSoftware()
 	}
 	return "", false
 }
 
-// memberRemoved tells the owner, once for each member that says so, that the cluster has removed the local one.
+// memberRemoved calls OnRemoved, once for each member that reports the local member's removal.
 func (t *Transport) memberRemoved(by uint64) {
 	t.mu.Lock()
-	again := t.toldRemoved[by]
-	t.toldRemoved[by] = true
+	again := t.removalReportedBy[by]
+	t.removalReportedBy[by] = true
 	t.mu.Unlock()
 	if again {
 		return
@@ -184,9 +183,9 @@ func (t *Transport) memberRemoved(by uint64) {
 // connections itself, so the server needs only limits for headers and idle connections.
 func (t *Transport) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc(pathRaft, only(http.MethodPost, t.servePost))
-	mux.HandleFunc(pathStream+"/", only(http.MethodGet, t.serveStream))
-	mux.HandleFunc(pathSnapshot, only(http.MethodPost, t.serveSnapshot))
+	mux.HandleFunc(pathRaft, requireMethod(http.MethodPost, t.servePost))
+	mux.HandleFunc(pathStream+"/", requireMethod(http.MethodGet, t.serveStream))
+	mux.HandleFunc(pathSnapshot, requireMethod(http.MethodPost, t.serveSnapshot))
 	mux.HandleFunc(pathProbing, serveProbing)
 	return mux
 }

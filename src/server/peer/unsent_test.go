@@ -56,7 +56,7 @@ func TestProposalThatWaitsForABrokenConnectionIsGivenBack(t *testing.T) {
 			t.Fatal("not queued")
 		}
 	}
-	w.giveUpQueue()
+	w.dropQueued()
 	if unsent := raft.unsentProposals(); len(unsent) != 1 || !proto.Equal(unsent[0], want) {
 		t.Errorf("given back: %v", unsent)
 	}
@@ -91,7 +91,7 @@ func TestProposalIsGivenBackWhenItsConnectionHasEnded(t *testing.T) {
 		if err := w.write(&outgoing{w: body, control: http.NewResponseController(body), ctx: ctx, end: end}); !errors.Is(err, errReplaced) {
 			t.Fatal(err)
 		}
-		w.giveUpQueue()
+		w.dropQueued()
 		if unsent := len(raft.unsentProposals()); unsent != n+1 || body.Body.Len() > 0 {
 			t.Fatalf("%d of %d proposals were given back, %d bytes written", unsent, n+1, body.Body.Len())
 		}

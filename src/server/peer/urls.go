@@ -50,7 +50,7 @@ func (p *urlPicker) current() *url.URL {
 	return p.urls[p.pick]
 }
 
-// failed moves on to the next URL, unless somebody else has done so since u was current.
+// failed advances to the next URL, unless another caller has already advanced past u.
 func (p *urlPicker) failed(u *url.URL) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
