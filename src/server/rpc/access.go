@@ -17,43 +17,43 @@ import (
 type rule int
 
 const (
-	// onlyRoot is also the rule for a method that the table does not know.
+	// onlyRoot requires the root role. It is the default for methods missing from the table.
 	onlyRoot rule = iota
-	// anyone has a name, whatever the roles.
-	anyone
-	// byKeys is decided by the service, since it depends on the keys that a request is about.
-	byKeys
-	// open to those who have no name, too. A token that is wrong is refused all the same.
-	open
-	// unasked: whoever wants a token has none, or an old one.
-	unasked
+	// anyUser admits any authenticated user, whatever their roles.
+	anyUser
+	// checkedByService leaves the check to the service, since it depends on the keys in the request.
+	checkedByService
+	// optionalAuth also admits anonymous callers, but still rejects an invalid token.
+	optionalAuth
+	// skipAuth ignores credentials: a caller that requests a token has none, or an expired one.
+	skipAuth
 )
 
 // rules is the table of all methods (CVE-2026-33413).
 var rules = map[string]rule{
-	pb.KV_Range_FullMethodName:       byKeys,
-	pb.KV_RangeStream_FullMethodName: byKeys,
-	pb.KV_Put_FullMethodName:         byKeys,
-	pb.KV_DeleteRange_FullMethodName: byKeys,
-	pb.KV_Txn_FullMethodName:         byKeys,
+	pb.KV_Range_FullMethodName:       checkedByService,
+	pb.KV_RangeStream_FullMethodName: checkedByService,
+	pb.KV_Put_FullMethodName:         checkedByService,
+	pb.KV_DeleteRange_FullMethodName: checkedByService,
+	pb.KV_Txn_FullMethodName:         checkedByService,
 	pb.KV_Compact_FullMethodName:     onlyRoot,
 
-	pb.Watch_Watch_FullMethodName: byKeys,
+	pb.Watch_Watch_FullMethodName: checkedByService,
 
-	pb.Lease_LeaseGrant_FullMethodName:      anyone,
-	pb.Lease_LeaseRevoke_FullMethodName:     anyone, // and by its keys
-	pb.Lease_LeaseKeepAlive_FullMethodName:  byKeys,
-	pb.Lease_LeaseTimeToLive_FullMethodName: anyone, // and by its keys
-	pb.Lease_LeaseLeases_FullMethodName:     anyone, // and by their keys
+	pb.Lease_LeaseGrant_FullMethodName:      anyUser,
+	pb.Lease_LeaseRevoke_FullMethodName:     anyUser, // the lease's keys are checked too
+	pb.Lease_LeaseKeepAlive_FullMethodName:  checkedByService,
+	pb.Lease_LeaseTimeToLive_FullMethodName: anyUser, // the lease's keys are checked too
+	pb.Lease_LeaseLeases_FullMethodName:     anyUser, // the leases' keys are checked too
 
-	pb.Cluster_MemberList_FullMethodName:    anyone,
+	pb.Cluster_MemberList_FullMethodName:    anyUser,
 	pb.Cluster_MemberAdd_FullMethodName:     onlyRoot,
 	pb.Cluster_MemberRemove_FullMethodName:  onlyRoot,
 	pb.Cluster_MemberUpdate_FullMethodName:  onlyRoot,
 	pb.Cluster_MemberPromote_FullMethodName: onlyRoot,
 
-	pb.Maintenance_Status_FullMethodName:     anyone,
-	pb.Maintenance_Alarm_FullMethodName:      onlyRoot, // but to list them, see ruleOf
+	pb.Maintenance_Status_FullMethodName:     anyUser,
+	pb.Maintenance_Alarm_FullMethodName:      onlyRoot, // except for listing, see ruleOf
 	pb.Maintenance_Defragment_FullMethodName: onlyRoot,
 	pb.Maintenance_Hash_FullMethodName:       onlyRoot,
 	pb.Maintenance_HashKV_FullMethodName:     onlyRoot,
@@ -61,47 +61,47 @@ var rules = map[string]rule{
 	pb.Maintenance_MoveLeader_FullMethodName: onlyRoot,
 	pb.Maintenance_Downgrade_FullMethodName:  onlyRoot,
 
-	pb.Auth_AuthStatus_FullMethodName:           open,
-	pb.Auth_Authenticate_FullMethodName:         unasked,
+	pb.Auth_AuthStatus_FullMethodName:           optionalAuth,
+	pb.Auth_Authenticate_FullMethodName:         skipAuth,
 	pb.Auth_AuthEnable_FullMethodName:           onlyRoot,
 	pb.Auth_AuthDisable_FullMethodName:          onlyRoot,
 	pb.Auth_UserAdd_FullMethodName:              onlyRoot,
-	pb.Auth_UserGet_FullMethodName:              byKeys, // users ask about themselves
+	pb.Auth_UserGet_FullMethodName:              checkedByService, // users may get themselves
 	pb.Auth_UserList_FullMethodName:             onlyRoot,
 	pb.Auth_UserDelete_FullMethodName:           onlyRoot,
 	pb.Auth_UserChangePassword_FullMethodName:   onlyRoot,
 	pb.Auth_UserGrantRole_FullMethodName:        onlyRoot,
 	pb.Auth_UserRevokeRole_FullMethodName:       onlyRoot,
 	pb.Auth_RoleAdd_FullMethodName:              onlyRoot,
-	pb.Auth_RoleGet_FullMethodName:              byKeys, // users ask about their roles
+	pb.Auth_RoleGet_FullMethodName:              checkedByService, // users may get their own roles
 	pb.Auth_RoleList_FullMethodName:             onlyRoot,
 	pb.Auth_RoleDelete_FullMethodName:           onlyRoot,
 	pb.Auth_RoleGrantPermission_FullMethodName:  onlyRoot,
 	pb.Auth_RoleRevokePermission_FullMethodName: onlyRoot,
 
-	// Locks and elections are made of keys, leases and watches, each of which is decided about.
-	v3lockpb.Lock_Lock_FullMethodName:             byKeys,
-	v3lockpb.Lock_Unlock_FullMethodName:           byKeys,
-	v3electionpb.Election_Campaign_FullMethodName: byKeys,
-	v3electionpb.Election_Proclaim_FullMethodName: byKeys,
-	v3electionpb.Election_Leader_FullMethodName:   byKeys,
-	v3electionpb.Election_Observe_FullMethodName:  byKeys,
-	v3electionpb.Election_Resign_FullMethodName:   byKeys,
+	// Locks and elections are built from key, lease and watch operations, each of which is authorized separately.
+	v3lockpb.Lock_Lock_FullMethodName:             checkedByService,
+	v3lockpb.Lock_Unlock_FullMethodName:           checkedByService,
+	v3electionpb.Election_Campaign_FullMethodName: checkedByService,
+	v3electionpb.Election_Proclaim_FullMethodName: checkedByService,
+	v3electionpb.Election_Leader_FullMethodName:   checkedByService,
+	v3electionpb.Election_Observe_FullMethodName:  checkedByService,
+	v3electionpb.Election_Resign_FullMethodName:   checkedByService,
 
-	healthpb.Health_Check_FullMethodName: unasked,
-	healthpb.Health_List_FullMethodName:  unasked,
-	healthpb.Health_Watch_FullMethodName: unasked,
+	healthpb.Health_Check_FullMethodName: skipAuth,
+	healthpb.Health_List_FullMethodName:  skipAuth,
+	healthpb.Health_Watch_FullMethodName: skipAuth,
 }
 
 // ruleOf finds the rule for a request. request is nil for a stream.
 func ruleOf(method string, request any) rule {
 	if r, ok := request.(*pb.AlarmRequest); ok && r.Action == pb.AlarmRequest_GET {
-		return anyone
+		return anyUser
 	}
 	return rules[method]
 }
 
-// access holds requests against the table.
+// access checks requests against the rules table.
 type access struct{ identity }
 
 // unary is a grpc.UnaryServerInterceptor.
@@ -120,20 +120,20 @@ func (a access) stream(server any, stream grpc.ServerStream, info *grpc.StreamSe
 	return handler(server, stream)
 }
 
-// check decides what can be decided without the keys of a request.
+// check performs the authorization that does not depend on the keys in the request.
 func (a access) check(ctx context.Context, method string, request any) error {
 	if !a.m.Auth().Enabled() {
 		return nil
 	}
 	r := ruleOf(method, request)
-	if r == byKeys || r == unasked {
+	if r == checkedByService || r == skipAuth {
 		return nil
 	}
-	who, err := a.of(ctx)
-	if err != nil || r == open {
+	who, err := a.caller(ctx)
+	if err != nil || r == optionalAuth {
 		return err
 	}
-	if r == anyone {
+	if r == anyUser {
 		return a.m.Permit(ctx, who, (*auth.View).Anyone)
 	}
 	return a.m.Permit(ctx, who, (*auth.View).Root)

@@ -20,18 +20,18 @@ import (
 	"quoin.dev/server/auth"
 )
 
-// auditor writes down what clients ask for, and what becomes of it.
+// auditor writes client requests and their outcomes to the audit log.
 type auditor struct {
 	log      *audit.Log // nil: nothing is written
 	revision func() (int64, error)
 }
 
-// senderKey finds in a context where the user is noted from whom a request turns out to be.
+// senderKey is the context key of the sender, which receives the user name once the request is authenticated.
 type senderKey struct{}
 
 type sender struct{ user atomic.Pointer[string] }
 
-// noteUser says who sends a request, for its line.
+// noteUser stores the user of a request for its audit record.
 func noteUser(ctx context.Context, user string) {
 	if s, ok := ctx.Value(senderKey{}).(*sender); ok {
 		s.user.Store(&user)
@@ -42,7 +42,7 @@ func noteUser(ctx context.Context, user string) {
 func (a *auditor) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	ctx = context.WithValue(ctx, senderKey{}, new(sender))
 	reply, err := handler(ctx, request)
-	a.tell(ctx, info.FullMethod, request, reply, err)
+	a.record(ctx, info.FullMethod, request, reply, err)
 	return reply, err
 }
 
@@ -55,19 +55,19 @@ func (a *auditor) stream(server any, stream grpc.ServerStream, info *grpc.Stream
 	return err
 }
 
-// auditedStream is a stream that is told about once it has answered, or ended without an answer.
+// auditedStream is a stream that is audited at its first response, or when it ends without one.
 type auditedStream struct {
 	grpc.ServerStream
 	a      *auditor
 	ctx    context.Context
 	method string
 
-	mu      sync.Mutex // guards what follows
-	request any        // the first one
-	told    bool
+	mu       sync.Mutex // guards what follows
+	request  any        // the first one
+	recorded bool
 }
 
-// Context knows where to note the user.
+// Context returns the context that carries the stream's sender.
 func (s *auditedStream) Context() context.Context { return s.ctx }
 
 // RecvMsg implements grpc.ServerStream.
@@ -87,26 +87,27 @@ func (s *auditedStream) RecvMsg(m any) error {
 func (s *auditedStream) SendMsg(m any) error {
 	err := s.ServerStream.SendMsg(m)
 	if err == nil {
-		s.tellOnce(nil)
+		s.recordOnce(nil)
 	}
 	return err
 }
 
-// ended tells of a stream that had no answer, or that was denied later.
+// ended audits a stream that sent no response, or that was denied after its first response.
 func (s *auditedStream) ended(err error) {
-	if !s.tellOnce(err) && outcome(s.method, err) == audit.Denied {
-		s.a.tell(s.ctx, s.method, s.first(), nil, err)
+	if !s.recordOnce(err) && outcome(s.method, err) == audit.Denied {
+		s.a.record(s.ctx, s.method, s.first(), nil, err)
 	}
 }
 
-// tellOnce reports whether it was the first to tell. Watches tell of themselves one by one.
-func (s *auditedStream) tellOnce(err error) bool {
+// recordOnce audits the stream on the first call and reports whether this was that call. It skips Watch streams, whose watches
+// are audited individually.
+func (s *auditedStream) recordOnce(err error) bool {
 	s.mu.Lock()
-	told, request := s.told, s.request
-	s.told = true
+	told, request := s.recorded, s.request
+	s.recorded = true
 	s.mu.Unlock()
 	if !told && s.method != pb.Watch_Watch_FullMethodName {
-		s.a.tell(s.ctx, s.method, request, nil, err)
+		s.a.record(s.ctx, s.method, request, nil, err)
 	}
 	return !told
 }
@@ -117,8 +118,8 @@ func (s *auditedStream) first() any {
 	return s.request
 }
 
-// tell writes the line of a request, if one is wanted.
-func (a *auditor) tell(ctx context.Context, method string, request, reply any, err error) {
+// record writes the audit record of a request, if the log is configured to include it.
+func (a *auditor) record(ctx context.Context, method string, request, reply any, err error) {
 	if a.log == nil {
 		return
 	}
@@ -135,7 +136,7 @@ func (a *auditor) tell(ctx context.Context, method string, request, reply any, e
 	if p, ok := peer.FromContext(ctx); ok {
 		r.Address = p.Addr.String()
 	}
-	// The gateway of this member puts the address of its client at the end. Before that, and without it, it is what somebody says.
+	// This member's gateway appends its client's address. All other entries come from the client and cannot be trusted.
 	r.Forwarded = strings.Join(metadata.ValueFromIncomingContext(ctx, "x-forwarded-for"), ", ")
 	r.Targets, r.More = audit.Targets(request)
 	if err != nil {
@@ -150,17 +151,17 @@ func (a *auditor) tell(ctx context.Context, method string, request, reply any, e
 	a.log.Write(r)
 }
 
-// denials are the texts of errors by which requests are denied, apart from those whose code says so.
+// denials holds the error messages that mean a denial even when the status code does not.
 var denials = map[string]bool{
 	status.Convert(rpctypes.ErrGRPCUserEmpty).Message():        true,
 	status.Convert(rpctypes.ErrGRPCAuthOldRevision).Message():  true,
 	status.Convert(rpctypes.ErrGRPCAuthFailed).Message():       true,
-	status.Convert(rpctypes.ErrGRPCPermissionDenied).Message(): true, // locks and elections tell it with another code
+	status.Convert(rpctypes.ErrGRPCPermissionDenied).Message(): true, // locks and elections return it with another code
 	status.Convert(rpctypes.ErrGRPCInvalidAuthToken).Message(): true,
 	auth.ErrNoPasswordUser.Error():                             true,
 }
 
-// outcome tells what an error means for the log. A user who is not found is the one who asks, unless it is users who are asked for.
+// outcome classifies an error for the audit log. Outside the Auth service, "user not found" refers to the caller and is a denial.
 func outcome(method string, err error) string {
 	if err == nil {
 		return audit.Allowed

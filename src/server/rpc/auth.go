@@ -8,8 +8,7 @@ import (
 	"quoin.dev/server/auth"
 )
 
-// authServer serves etcdserverpb.Auth. Changes go through the log. Questions do not: they wait until this member knows what was
-// acknowledged before, as any read does.
+// authServer serves etcdserverpb.Auth. Changes go through the raft log. Queries are linearizable reads of local state.
 type authServer struct {
 	pb.UnimplementedAuthServer
 	identity
@@ -21,7 +20,7 @@ func (s *authServer) change(ctx context.Context, r *pb.InternalRaftRequest) (*pb
 	return s.header(err)
 }
 
-// header is that of a response, unless there is an error.
+// header returns a response header, or the gRPC form of err if it is not nil.
 func (s *authServer) header(err error) (*pb.ResponseHeader, error) {
 	if err != nil {
 		return nil, toWire(err)
@@ -30,12 +29,12 @@ func (s *authServer) header(err error) (*pb.ResponseHeader, error) {
 	return s.m.Header(now), toWire(err)
 }
 
-// ask returns the state of users and roles that allowed lets the sender ask about.
-func (s *authServer) ask(ctx context.Context, allowed func(*auth.View, auth.Identity) error) (*auth.View, error) {
+// readView does a linearizable read of users and roles, and authorizes the caller with allowed.
+func (s *authServer) readView(ctx context.Context, allowed func(*auth.View, auth.Identity) error) (*auth.View, error) {
 	if err := s.m.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +64,7 @@ func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*
 	return reply(&pb.AuthStatusResponse{Header: header, Enabled: v.Enabled(), AuthRevision: v.Revision()}, err)
 }
 
-// Authenticate makes a token for who knows a password.
+// Authenticate checks a password and returns a token.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	token, err := s.m.Authenticate(ctx, r.Name, r.Password)
 	header, err := s.header(err)
@@ -74,7 +73,7 @@ func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest
 
 // UserAdd makes a user without roles.
 func (s *authServer) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err == nil {
 		err = s.m.AddUser(ctx, who, r)
 	}
@@ -84,7 +83,7 @@ func (s *authServer) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb
 
 // UserGet lists the roles of a user.
 func (s *authServer) UserGet(ctx context.Context, r *pb.AuthUserGetRequest) (*pb.AuthUserGetResponse, error) {
-	v, err := s.ask(ctx, func(v *auth.View, who auth.Identity) error { return v.OfUser(who, r.Name) })
+	v, err := s.readView(ctx, func(v *auth.View, who auth.Identity) error { return v.OfUser(who, r.Name) })
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -95,7 +94,7 @@ func (s *authServer) UserGet(ctx context.Context, r *pb.AuthUserGetRequest) (*pb
 
 // UserList lists all users.
 func (s *authServer) UserList(ctx context.Context, _ *pb.AuthUserListRequest) (*pb.AuthUserListResponse, error) {
-	v, err := s.ask(ctx, (*auth.View).Root)
+	v, err := s.readView(ctx, (*auth.View).Root)
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -111,7 +110,7 @@ func (s *authServer) UserDelete(ctx context.Context, r *pb.AuthUserDeleteRequest
 
 // UserChangePassword gives a user another password.
 func (s *authServer) UserChangePassword(ctx context.Context, r *pb.AuthUserChangePasswordRequest) (*pb.AuthUserChangePasswordResponse, error) {
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err == nil {
 		err = s.m.ChangePassword(ctx, who, r)
 	}
@@ -131,7 +130,7 @@ func (s *authServer) UserRevokeRole(ctx context.Context, r *pb.AuthUserRevokeRol
 	return reply(&pb.AuthUserRevokeRoleResponse{Header: header}, err)
 }
 
-// RoleAdd makes a role that grants nothing.
+// RoleAdd creates a role without permissions.
 func (s *authServer) RoleAdd(ctx context.Context, r *pb.AuthRoleAddRequest) (*pb.AuthRoleAddResponse, error) {
 	header, err := s.change(ctx, &pb.InternalRaftRequest{AuthRoleAdd: r})
 	return reply(&pb.AuthRoleAddResponse{Header: header}, err)
@@ -139,7 +138,7 @@ func (s *authServer) RoleAdd(ctx context.Context, r *pb.AuthRoleAddRequest) (*pb
 
 // RoleGet lists what a role grants.
 func (s *authServer) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*pb.AuthRoleGetResponse, error) {
-	v, err := s.ask(ctx, func(v *auth.View, who auth.Identity) error { return v.OfRole(who, r.Role) })
+	v, err := s.readView(ctx, func(v *auth.View, who auth.Identity) error { return v.OfRole(who, r.Role) })
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -150,7 +149,7 @@ func (s *authServer) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*pb
 
 // RoleList lists all roles.
 func (s *authServer) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*pb.AuthRoleListResponse, error) {
-	v, err := s.ask(ctx, (*auth.View).Root)
+	v, err := s.readView(ctx, (*auth.View).Root)
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -164,19 +163,19 @@ func (s *authServer) RoleDelete(ctx context.Context, r *pb.AuthRoleDeleteRequest
 	return reply(&pb.AuthRoleDeleteResponse{Header: header}, err)
 }
 
-// RoleGrantPermission lets a role grant something.
+// RoleGrantPermission grants a permission to a role.
 func (s *authServer) RoleGrantPermission(ctx context.Context, r *pb.AuthRoleGrantPermissionRequest) (*pb.AuthRoleGrantPermissionResponse, error) {
 	header, err := s.change(ctx, &pb.InternalRaftRequest{AuthRoleGrantPermission: r})
 	return reply(&pb.AuthRoleGrantPermissionResponse{Header: header}, err)
 }
 
-// RoleRevokePermission takes back what a role grants.
+// RoleRevokePermission revokes a permission from a role.
 func (s *authServer) RoleRevokePermission(ctx context.Context, r *pb.AuthRoleRevokePermissionRequest) (*pb.AuthRoleRevokePermissionResponse, error) {
 	header, err := s.change(ctx, &pb.InternalRaftRequest{AuthRoleRevokePermission: r})
 	return reply(&pb.AuthRoleRevokePermissionResponse{Header: header}, err)
 }
 
-// reply is a response, or the error.
+// reply returns response, or only err if it is not nil.
 func reply[T any](response *T, err error) (*T, error) {
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// clusterServer serves etcdserverpb.Cluster. Its answers have no revision in their header, since membership has none.
+// clusterServer serves etcdserverpb.Cluster. Its response headers carry no revision, since membership has none.
 type clusterServer struct {
 	pb.UnimplementedClusterServer
 	m *member.Member
@@ -46,7 +46,7 @@ func (s *clusterServer) MemberRemove(ctx context.Context, r *pb.MemberRemoveRequ
 	return &pb.MemberRemoveResponse{Header: s.m.Header(0), Members: memberList(left)}, nil
 }
 
-// MemberUpdate refuses URLs under which nobody could be reached; etcd takes them.
+// MemberUpdate rejects invalid peer URLs, which etcd accepts.
 func (s *clusterServer) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (*pb.MemberUpdateResponse, error) {
 	urls, err := memberURLs(r.PeerURLs)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 // unary is a grpc.UnaryServerInterceptor. It is the first one, so that it sees what the others refuse.
 func (m *Meter) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	method := m.methods[info.FullMethod]
-	m.came(ctx, unaryCalls)
+	m.countCall(ctx, unaryCalls)
 	begun := method.begin()
 	method.Received.Inc()
 	response, err := handler(ctx, request)
@@ -33,14 +33,14 @@ func (m *Meter) unary(ctx context.Context, request any, info *grpc.UnaryServerIn
 // stream is a grpc.StreamServerInterceptor.
 func (m *Meter) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	method := m.methods[info.FullMethod]
-	m.came(stream.Context(), streamed)
+	m.countCall(stream.Context(), streamed)
 	begun := method.begin()
 	err := handler(server, &countedStream{ServerStream: stream, m: m, method: method})
 	method.end(begun, err)
 	return err
 }
 
-// begin looks at the clock only if somebody wants to know.
+// begin counts the start of a call. It reads the clock only if latencies are recorded.
 func (c *Method) begin() (begun time.Time) {
 	c.Started.Inc()
 	if c.Handling != nil {
@@ -60,7 +60,7 @@ func (c *Method) end(begun time.Time, err error) {
 	}
 }
 
-// codeOf is the code with which an error leaves.
+// codeOf returns the gRPC status code that the client receives for err.
 func codeOf(err error) codes.Code {
 	if s, ok := status.FromError(err); ok {
 		return s.Code()
@@ -81,7 +81,7 @@ func (s *countedStream) SendMsg(message any) error {
 	if err == nil {
 		s.method.Sent.Inc()
 	} else {
-		s.m.broke(s.method, "send", err)
+		s.m.countStreamFailure(s.method, "send", err)
 	}
 	return err
 }
@@ -92,7 +92,7 @@ func (s *countedStream) RecvMsg(message any) error {
 	if err == nil {
 		s.method.Received.Inc()
 	} else {
-		s.m.broke(s.method, "receive", err)
+		s.m.countStreamFailure(s.method, "receive", err)
 	}
 	return err
 }
@@ -116,8 +116,8 @@ func (c countingCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	return c.Codec.Unmarshal(data, v)
 }
 
-// broke counts a stream that broke for another reason than that its client left, or that it ended.
-func (m *Meter) broke(method *Method, way string, err error) {
+// countStreamFailure counts a stream error other than EOF, cancellation or an exceeded deadline.
+func (m *Meter) countStreamFailure(method *Method, way string, err error) {
 	if code := codeOf(err); errors.Is(err, io.EOF) || code == codes.Canceled || code == codes.DeadlineExceeded {
 		return
 	}

@@ -9,11 +9,10 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// errUnknownMethod answers an action that this version does not know.
+// errUnknownMethod is returned for an action that this version does not know.
 var errUnknownMethod = status.Error(codes.Unknown, "etcdserver: unknown method")
 
-// Downgrade begins or ends the way to the version before, or tells whether it could begin. The answer names the version that
-// the cluster speaks at this moment.
+// Downgrade validates, enables or cancels a downgrade to the previous version. The response carries the current cluster version.
 func (s *maintenanceServer) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
 	var cluster string
 	var err error

@@ -12,7 +12,7 @@ import (
 	"quoin.dev/api/v3electionpb"
 )
 
-// What can be wrong with an election.
+// Election errors.
 var (
 	errNotLeader        = errors.New("election: not leader")
 	errNoLeader         = errors.New("election: no leader")
@@ -25,20 +25,20 @@ type electionServer struct {
 	kv *kvServer
 }
 
-func placeOf(k *v3electionpb.LeaderKey) place {
-	return place{key: string(k.Key), revision: k.Rev, lease: k.Lease}
+func waiterOf(k *v3electionpb.LeaderKey) waiter {
+	return waiter{key: string(k.Key), revision: k.Rev, lease: k.Lease}
 }
 
 // Campaign waits until the caller leads.
 func (s *electionServer) Campaign(ctx context.Context, r *v3electionpb.CampaignRequest) (*v3electionpb.CampaignResponse, error) {
-	l := line{s.kv, string(r.Name)}
+	l := waitQueue{s.kv, string(r.Name)}
 	var response *v3electionpb.CampaignResponse
 	err := l.withLease(ctx, r.Lease, func(lease int64) error {
 		var (
-			p    place
+			p    waiter
 			held *mvccpb.KeyValue
 		)
-		err := repeatAfterCrash(ctx, func() (err error) {
+		err := retryOnLeaderFailure(ctx, func() (err error) {
 			p, held, err = l.enter(ctx, lease, r.Value)
 			return err
 		})
@@ -64,7 +64,7 @@ func (s *electionServer) Campaign(ctx context.Context, r *v3electionpb.CampaignR
 		}
 		return nil
 	})
-	return response, plain(err)
+	return response, withUnknownCode(err)
 }
 
 // Proclaim changes the value of a leader.
@@ -72,14 +72,14 @@ func (s *electionServer) Proclaim(ctx context.Context, r *v3electionpb.ProclaimR
 	if r.Leader == nil {
 		return nil, toWire(errMissingLeaderKey)
 	}
-	header, err := s.proclaim(ctx, placeOf(r.Leader), r.Value)
+	header, err := s.proclaim(ctx, waiterOf(r.Leader), r.Value)
 	if err != nil {
-		return nil, plain(err)
+		return nil, withUnknownCode(err)
 	}
 	return &v3electionpb.ProclaimResponse{Header: header}, nil
 }
 
-func (s *electionServer) proclaim(ctx context.Context, p place, value []byte) (*pb.ResponseHeader, error) {
+func (s *electionServer) proclaim(ctx context.Context, p waiter, value []byte) (*pb.ResponseHeader, error) {
 	r, err := s.kv.Txn(ctx, &pb.TxnRequest{
 		Compare: []*pb.Compare{p.created(p.revision)},
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(p.key), Value: value, Lease: p.lease}}}},
@@ -93,42 +93,42 @@ func (s *electionServer) proclaim(ctx context.Context, p place, value []byte) (*
 	return r.Header, nil
 }
 
-// Resign gives leadership up. Who does not lead any more has done so.
+// Resign gives up leadership. It also succeeds if the caller is no longer the leader.
 func (s *electionServer) Resign(ctx context.Context, r *v3electionpb.ResignRequest) (*v3electionpb.ResignResponse, error) {
 	if r.Leader == nil {
 		return nil, toWire(errMissingLeaderKey)
 	}
 	var left *pb.TxnResponse
-	err := repeatAfterCrash(ctx, func() (err error) {
-		left, err = line{kv: s.kv}.leave(ctx, placeOf(r.Leader))
+	err := retryOnLeaderFailure(ctx, func() (err error) {
+		left, err = waitQueue{kv: s.kv}.leave(ctx, waiterOf(r.Leader))
 		return err
 	})
 	if err != nil {
-		return nil, plain(err)
+		return nil, withUnknownCode(err)
 	}
 	return &v3electionpb.ResignResponse{Header: left.Header}, nil
 }
 
 // Leader returns the leader and its value.
 func (s *electionServer) Leader(ctx context.Context, r *v3electionpb.LeaderRequest) (*v3electionpb.LeaderResponse, error) {
-	kv, header, err := line{s.kv, string(r.Name)}.first(ctx)
+	kv, header, err := waitQueue{s.kv, string(r.Name)}.first(ctx)
 	switch {
 	case err != nil:
-		return nil, plain(err)
+		return nil, withUnknownCode(err)
 	case kv == nil:
 		return nil, toWire(errNoLeader)
 	}
 	return &v3electionpb.LeaderResponse{Header: header, Kv: kv}, nil
 }
 
-// Observe sends the leader, and then every change of the leader or of its value. While there is none it says nothing.
+// Observe sends the leader, and then every change of the leader or of its value. It sends nothing while there is no leader.
 func (s *electionServer) Observe(r *v3electionpb.LeaderRequest, stream grpc.ServerStreamingServer[v3electionpb.LeaderResponse]) error {
-	l, ctx := line{s.kv, string(r.Name)}, stream.Context()
-	var last int64 // modification that was sent
+	l, ctx := waitQueue{s.kv, string(r.Name)}, stream.Context()
+	var last int64 // mod revision of the last value sent
 	for {
 		kv, header, err := l.first(ctx)
 		if err != nil {
-			return plain(err)
+			return withUnknownCode(err)
 		}
 		from := header.Revision + 1
 		if kv == nil {
@@ -150,8 +150,8 @@ func (s *electionServer) Observe(r *v3electionpb.LeaderRequest, stream grpc.Serv
 				return false, stream.Send(&v3electionpb.LeaderResponse{Header: s.kv.m.Header(e.Kv.ModRevision), Kv: e.Kv})
 			})
 		}
-		if err != nil && !errors.Is(err, errBegunTooLate) {
-			return plain(err)
+		if err != nil && !errors.Is(err, errWatchCompacted) {
+			return withUnknownCode(err)
 		}
 	}
 }

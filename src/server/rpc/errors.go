@@ -17,8 +17,8 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// wire says as which error of the API an error of the member leaves it.
-var wire = []struct{ from, to error }{
+// wireErrors maps internal errors to API errors.
+var wireErrors = []struct{ from, to error }{
 	{mvcc.ErrCompacted, rpctypes.ErrGRPCCompacted},
 	{mvcc.ErrFutureRevision, rpctypes.ErrGRPCFutureRev},
 	{apply.ErrKeyNotFound, rpctypes.ErrGRPCKeyNotFound},
@@ -68,13 +68,13 @@ var wire = []struct{ from, to error }{
 	{member.ErrStopped, rpctypes.ErrGRPCStopped},
 	// The published API gives this one no code of its own, and clients match the text.
 	{member.ErrTooManyRequests, status.Error(codes.Unknown, "etcdserver: too many requests")},
-	// Unavailable makes clients ask another member; the published API has no error for this.
+	// Unavailable makes clients retry on another member. The published API has no error for this.
 	{member.ErrDiffers, status.Error(codes.Unavailable, member.ErrDiffers.Error())},
 	{context.Canceled, status.Error(codes.Canceled, "context canceled")},
 	{context.DeadlineExceeded, status.Error(codes.DeadlineExceeded, "context deadline exceeded")},
 }
 
-// notEnoughStarted leaves with code Unknown, though it is published with another.
+// notEnoughStarted is returned with code Unknown, although the published API declares another code.
 var notEnoughStarted = status.Error(codes.Unknown, member.ErrNotEnoughStarted.Error())
 
 // toWire translates an error for the client; one that has a gRPC status already keeps it.
@@ -82,7 +82,7 @@ func toWire(err error) error {
 	if err == nil {
 		return nil
 	}
-	for _, w := range wire {
+	for _, w := range wireErrors {
 		if errors.Is(err, w.from) {
 			return w.to
 		}

@@ -13,23 +13,24 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// founderGuard keeps clients of another cluster from a member that has none yet: they would read an empty store. Code Unavailable
-// lets them ask another member, and does not end their watches.
+// founderGuard rejects requests while this member bootstraps a new cluster but its peers already run as another one. Clients
+// of that cluster would otherwise read an empty store. Code Unavailable makes them retry on another member and does not cancel
+// their watches.
 type founderGuard struct {
 	// notFounded returns why this member does not serve clients yet, nil if it does.
 	notFounded func() error
 }
 
-// aboutTheMember are the services that say something of this member itself.
-var aboutTheMember = []string{
+// memberServices are the services that describe this member itself.
+var memberServices = []string{
 	pb.Maintenance_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, healthpb.Health_ServiceDesc.ServiceName,
 }
 
-// check refuses every method of the other services.
+// check rejects every method outside memberServices while notFounded returns an error.
 func (g founderGuard) check(method string) error {
 	reason := g.notFounded()
 	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
-	if reason == nil || slices.Contains(aboutTheMember, service) {
+	if reason == nil || slices.Contains(memberServices, service) {
 		return nil
 	}
 	return status.Error(codes.Unavailable, reason.Error())

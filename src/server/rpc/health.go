@@ -7,7 +7,7 @@ import (
 	"quoin.dev/server/member"
 )
 
-// newHealth serves grpc.health.v1: whether clients should ask this member. It follows the member until that has stopped.
+// newHealth serves grpc.health.v1, which tells clients whether to use this member. It tracks the member's health until it stops.
 func newHealth(m *member.Member) *health.Server {
 	h := health.NewServer()
 	reasons, changed := m.Health()

@@ -17,24 +17,24 @@ import (
 	"quoin.dev/server/member"
 )
 
-// bearer may stand before a token.
+// bearer is an optional prefix of a token.
 const bearer = "Bearer "
 
-// gatewayMark is in the metadata of requests that came through a JSON gateway: the certificate of its connection is not that of
-// who sends them (CVE-2018-16886).
-const gatewayMark = "grpcgateway-accept"
+// gatewayMetadataKey marks requests that came through a JSON gateway. The certificate of such a connection belongs to the
+// gateway, not to the caller (CVE-2018-16886).
+const gatewayMetadataKey = "grpcgateway-accept"
 
-// identity finds out who sends requests.
+// identity authenticates the callers of requests.
 type identity struct {
 	m *member.Member
-	// certificates: the common name of a client's certificate is the name of its user, where every client has to show one.
+	// certificates means that client certificates are required and their common name is the user name.
 	certificates bool
-	// audited: users are noted for the lines of their requests.
+	// audited means that the user is stored for the request's audit record.
 	audited bool
 }
 
-// of returns who sends a request; it costs next to nothing while authentication is off. Error: auth.ErrInvalidAuthToken.
-func (i identity) of(ctx context.Context) (auth.Identity, error) {
+// caller returns the identity behind a request. It is nearly free while authentication is off. Error: auth.ErrInvalidAuthToken.
+func (i identity) caller(ctx context.Context) (auth.Identity, error) {
 	if !i.m.Auth().Enabled() {
 		return auth.Identity{}, nil
 	}
@@ -51,14 +51,14 @@ func (i identity) of(ctx context.Context) (auth.Identity, error) {
 
 // propose sends a request through the log, on behalf of the client that it comes from.
 func (i identity) propose(ctx context.Context, r *pb.InternalRaftRequest) (apply.Result, error) {
-	who, err := i.of(ctx)
+	who, err := i.caller(ctx)
 	if err != nil {
 		return apply.Result{}, err
 	}
 	result, err := i.m.ProposeFor(ctx, who, r)
 	if who == (auth.Identity{}) && errors.Is(err, auth.ErrUserEmpty) {
-		// If authentication was enabled while the request was on its way, nobody had asked for its sender yet.
-		if who, unknown := i.of(ctx); unknown == nil && who != (auth.Identity{}) {
+		// Authentication may have been enabled while the request was in flight. Identify the caller now and retry.
+		if who, unknown := i.caller(ctx); unknown == nil && who != (auth.Identity{}) {
 			return i.m.ProposeFor(ctx, who, r)
 		}
 	}
@@ -75,9 +75,9 @@ func tokenOf(ctx context.Context) string {
 	return ""
 }
 
-// commonName is that of the certificate of the client, "" if it has shown none that can be trusted.
+// commonName returns the common name of the client's verified certificate, or "" if there is none.
 func commonName(ctx context.Context) string {
-	if len(metadata.ValueFromIncomingContext(ctx, gatewayMark)) > 0 {
+	if len(metadata.ValueFromIncomingContext(ctx, gatewayMetadataKey)) > 0 {
 		return ""
 	}
 	p, ok := peer.FromContext(ctx)

@@ -55,7 +55,7 @@ func TestWhoSends(t *testing.T) {
 			if c.peer != nil {
 				ctx = peer.NewContext(ctx, c.peer)
 			}
-			who, err := identity{m: g.m, certificates: c.certificates}.of(ctx)
+			who, err := identity{m: g.m, certificates: c.certificates}.caller(ctx)
 			if c.err != nil {
 				w.Expect(err).To(MatchError(c.err))
 				return
@@ -78,7 +78,7 @@ func TestNobodyIsAskedWhileAuthenticationIsOff(t *testing.T) {
 	check := access{who}
 	ctx := metadata.NewIncomingContext(context.Background(), metadata.Pairs("token", "x"))
 	w.Expect(testing.AllocsPerRun(100, func() {
-		if _, err := who.of(ctx); err != nil {
+		if _, err := who.caller(ctx); err != nil {
 			t.Error(err)
 		}
 		if err := check.check(ctx, "/etcdserverpb.KV/Put", nil); err != nil {

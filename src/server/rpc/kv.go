@@ -19,8 +19,8 @@ type kvServer struct {
 	identity
 }
 
-// kvServiceDesc is the generated description with one method replaced: a range answers with spliced bytes instead of a
-// message.
+// kvServiceDesc returns the generated service description with the Range handler replaced. The new handler responds with
+// pre-encoded bytes instead of a message.
 func kvServiceDesc() *grpc.ServiceDesc {
 	desc := pb.KV_ServiceDesc
 	desc.Methods = append([]grpc.MethodDesc(nil), desc.Methods...)
@@ -50,7 +50,7 @@ func rangeHandler(srv any, ctx context.Context, decode func(any) error, intercep
 	return interceptor(ctx, r, &grpc.UnaryServerInfo{Server: srv, FullMethod: pb.KV_Range_FullMethodName}, handler)
 }
 
-// Range answers with a decoded message, for callers inside of this process.
+// Range returns a decoded response, for in-process callers.
 func (s *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	reply, err := s.splicedRange(ctx, r)
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *kvServer) splicedRange(ctx context.Context, r *pb.RangeRequest) (*range
 		}
 		return err
 	})
-	if refused := s.mayShow(who, r.Key, r.RangeEnd); refused != nil {
+	if refused := s.recheckRead(who, r.Key, r.RangeEnd); refused != nil {
 		err = refused
 	}
 	ended := time.Now()
@@ -98,7 +98,7 @@ func (s *kvServer) splicedRange(ctx context.Context, r *pb.RangeRequest) (*range
 	return reply, nil
 }
 
-// beforeRead waits until local state may answer: at once when the client accepts the past.
+// beforeRead waits until local state is recent enough for a linearizable read. Serializable reads do not wait.
 func (s *kvServer) beforeRead(ctx context.Context, serializable bool) error {
 	if serializable {
 		return nil
@@ -106,17 +106,17 @@ func (s *kvServer) beforeRead(ctx context.Context, serializable bool) error {
 	return s.m.ReadIndex(ctx)
 }
 
-// mayRead returns who asks for a range that they may read. What was read goes to them only if mayShow agrees.
+// mayRead checks that the caller may read a range and returns its identity. Call recheckRead before returning the result.
 func (s *kvServer) mayRead(ctx context.Context, key, end []byte) (auth.Identity, error) {
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err == nil {
 		err = s.m.Auth().Read(who, key, end)
 	}
 	return who, err
 }
 
-// mayShow decides whether what was read of a range after mayRead may be shown: users and roles may have changed meanwhile.
-func (s *kvServer) mayShow(who auth.Identity, key, end []byte) error {
+// recheckRead checks the permission again after a read, since users and roles may have changed since mayRead.
+func (s *kvServer) recheckRead(who auth.Identity, key, end []byte) error {
 	return s.m.Auth().MayShow(who, func(v *auth.View, who auth.Identity) error { return v.Read(who, key, end) })
 }
 
@@ -156,7 +156,7 @@ func (s *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	return response, nil
 }
 
-// txn reads locally what only reads, and sends everything else through the log.
+// txn serves read-only transactions locally and sends all others through the log.
 func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	if !apply.OnlyReads(r) {
 		return propose[pb.TxnResponse](ctx, s.identity, &pb.InternalRaftRequest{Txn: r})
@@ -171,7 +171,7 @@ func (s *kvServer) readTxn(ctx context.Context, r *pb.TxnRequest) (response *pb.
 	if err := s.beforeRead(ctx, apply.OnlySerializable(r)); err != nil {
 		return nil, err
 	}
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err == nil {
 		err = s.m.Auth().Txn(who, r)
 	}

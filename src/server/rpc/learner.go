@@ -9,8 +9,8 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// learnerServes reports whether a member without a vote answers a request: what it knows of itself, and a range from who
-// accepts the past. Clients shall look for another member for everything else.
+// learnerServes reports whether a learner serves a request. It serves only Status and serializable ranges. Clients must use
+// another member for everything else.
 func learnerServes(request any) bool {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
@@ -21,7 +21,7 @@ func learnerServes(request any) bool {
 	return false
 }
 
-// learnerGuard refuses what a learner does not serve, ahead of everything else that may be wrong with a request.
+// learnerGuard rejects requests that a learner does not serve. It runs before any other check.
 type learnerGuard struct{ IsLearner func() bool }
 
 // unary is a grpc.UnaryServerInterceptor.
@@ -32,7 +32,7 @@ func (g learnerGuard) unary(ctx context.Context, request any, _ *grpc.UnaryServe
 	return handler(ctx, request)
 }
 
-// stream is a grpc.StreamServerInterceptor. Of streams, a learner serves its database only.
+// stream is a grpc.StreamServerInterceptor. Snapshot is the only stream that a learner serves.
 func (g learnerGuard) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	if g.IsLearner() && info.FullMethod != pb.Maintenance_Snapshot_FullMethodName {
 		return rpctypes.ErrGRPCNotSupportedForLearner

@@ -12,8 +12,8 @@ import (
 	"quoin.dev/server/lease"
 )
 
-// keepAlivesAtOnce bounds how many renewals of one stream are under way; they share a question to the leader.
-const keepAlivesAtOnce = 128
+// maxKeepAliveBatch bounds the renewals in flight for one stream. They share one request to the leader.
+const maxKeepAliveBatch = 128
 
 // leaseServer serves etcdserverpb.Lease.
 type leaseServer struct {
@@ -21,9 +21,9 @@ type leaseServer struct {
 	identity
 }
 
-// LeaseGrant makes a lease.
+// LeaseGrant creates a lease.
 func (s *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -35,7 +35,7 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (
 	return response, nil
 }
 
-// LeaseRevoke ends a lease.
+// LeaseRevoke revokes a lease.
 func (s *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
 	response, err := propose[pb.LeaseRevokeResponse](ctx, s.identity, &pb.InternalRaftRequest{LeaseRevoke: r})
 	if err != nil {
@@ -45,8 +45,8 @@ func (s *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest)
 	return response, nil
 }
 
-// LeaseTimeToLive tells what is left of a lease; -1 for one that is not there. Its keys are shown to those who may read all of them
-// (CVE-2023-32082).
+// LeaseTimeToLive returns the remaining TTL of a lease, or -1 if it does not exist. Listing its keys requires read permission for
+// all of them (CVE-2023-32082).
 func (s *leaseServer) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
 	response, err := s.m.LeaseTimeToLive(ctx, r)
 	switch {
@@ -62,22 +62,22 @@ func (s *leaseServer) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLive
 	return response, err
 }
 
-// mayRead decides whether a client may see keys that it has not named.
+// mayRead checks that the caller may read keys that its request did not name.
 func (s *leaseServer) mayRead(ctx context.Context, keys [][]byte) error {
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err == nil {
 		err = s.m.Auth().ReadKeys(who, keys)
 	}
 	return err
 }
 
-// LeaseLeases lists the leases that this member knows, to those who may read the keys of all of them.
+// LeaseLeases lists the leases that this member knows. It requires read permission for the keys of all leases.
 func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
 	leases, revision, err := s.m.Leases()
 	if err != nil {
 		return nil, toWire(err)
 	}
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -96,12 +96,12 @@ func (s *leaseServer) header() (*pb.ResponseHeader, error) {
 	return s.m.Header(now), toWire(err)
 }
 
-// LeaseKeepAlive renews leases as the client asks, and answers in that order. What has arrived is renewed together, since it
-// may have to wait for the leader.
+// LeaseKeepAlive renews leases and responds in request order. It batches the requests that have arrived, since a renewal may have
+// to wait for the leader.
 func (s *leaseServer) LeaseKeepAlive(client grpc.BidiStreamingServer[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]) error {
 	ctx, cancel := context.WithCancel(client.Context())
 	defer cancel()
-	asked := make(chan lease.ID, keepAlivesAtOnce)
+	asked := make(chan lease.ID, maxKeepAliveBatch)
 	var ended error // why asked is closed
 	go func() {
 		defer close(asked)
@@ -135,9 +135,9 @@ func (s *leaseServer) LeaseKeepAlive(client grpc.BidiStreamingServer[pb.LeaseKee
 	return toWire(ended)
 }
 
-// renew renews leases and answers for each of them. A client that may not write a key of one of them renews none.
+// renew renews leases and sends a response for each. It renews none unless the caller may write all of their keys.
 func (s *leaseServer) renew(ctx context.Context, client grpc.BidiStreamingServer[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse], ids []lease.ID) error {
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err != nil {
 		return toWire(err)
 	}

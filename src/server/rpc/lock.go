@@ -8,7 +8,7 @@ import (
 	"quoin.dev/api/v3lockpb"
 )
 
-// errSessionExpired: the lease ended while its holder waited for the lock.
+// errSessionExpired means that the lease expired or was revoked while its holder waited for the lock.
 var errSessionExpired = errors.New("mutex: session is expired")
 
 // lockServer serves v3lockpb.Lock.
@@ -20,11 +20,11 @@ type lockServer struct {
 // Lock waits until the caller has the lock. The create revision of the key that it returns is a fencing token: it is larger
 // for each holder than for all before.
 func (s *lockServer) Lock(ctx context.Context, r *v3lockpb.LockRequest) (*v3lockpb.LockResponse, error) {
-	l := line{s.kv, string(r.Name)}
+	l := waitQueue{s.kv, string(r.Name)}
 	var response *v3lockpb.LockResponse
 	err := l.withLease(ctx, r.Lease, func(lease int64) error {
-		var p place
-		err := repeatAfterCrash(ctx, func() (err error) {
+		var p waiter
+		err := retryOnLeaderFailure(ctx, func() (err error) {
 			p, _, err = l.enter(ctx, lease, nil)
 			return err
 		})
@@ -41,14 +41,14 @@ func (s *lockServer) Lock(ctx context.Context, r *v3lockpb.LockRequest) (*v3lock
 		response = &v3lockpb.LockResponse{Header: header, Key: []byte(p.key)}
 		return nil
 	})
-	return response, plain(err)
+	return response, withUnknownCode(err)
 }
 
-// Unlock gives a lock up.
+// Unlock releases a lock.
 func (s *lockServer) Unlock(ctx context.Context, r *v3lockpb.UnlockRequest) (*v3lockpb.UnlockResponse, error) {
 	deleted, err := s.kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: r.Key})
 	if err != nil {
-		return nil, plain(err)
+		return nil, withUnknownCode(err)
 	}
 	return &v3lockpb.UnlockResponse{Header: deleted.Header}, nil
 }

@@ -18,10 +18,10 @@ import (
 type maintenanceServer struct {
 	pb.UnimplementedMaintenanceServer
 	identity
-	stall time.Duration // how long a reader of the database may pause
+	stall time.Duration // how long a snapshot download may stall
 }
 
-// Status answers from this member alone, so that it works without a quorum.
+// Status uses only local state, so that it works without a quorum.
 func (s *maintenanceServer) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
 	st := s.m.Status()
 	response := &pb.StatusResponse{
@@ -50,7 +50,7 @@ func (s *maintenanceServer) Status(context.Context, *pb.StatusRequest) (*pb.Stat
 	return response, nil
 }
 
-// Alarm goes through the log, so that all members list the same alarms at the same place in it.
+// Alarm goes through the log, so that all members list the same alarms at the same log index.
 func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	response, err := propose[pb.AlarmResponse](ctx, s.identity, &pb.InternalRaftRequest{Alarm: r})
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *maintenanceServer) Hash(context.Context, *pb.HashRequest) (*pb.HashResp
 	return &pb.HashResponse{Header: s.m.Header(revision), Hash: hash}, nil
 }
 
-// Defragment returns when the database has been written anew. Requests are served meanwhile.
+// Defragment returns when the database has been rewritten. Requests are served meanwhile.
 func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
 	switch err := s.m.Defragment(ctx); {
 	case err == nil:

@@ -19,8 +19,8 @@ import (
 const (
 	// snapshotBlobBytes is how much of the database a message carries.
 	snapshotBlobBytes = 32 << 10
-	// snapshotStall is how long a client may take for a message: it holds space on the disk.
-	snapshotStall = 5 * time.Minute
+	// snapshotStallTimeout is how long a client may take to read one message. An open snapshot pins disk space.
+	snapshotStallTimeout = 5 * time.Minute
 )
 
 // Snapshot sends the database as it is now, and its SHA-256 in a message of its own at the end.
@@ -38,7 +38,7 @@ func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 		err := sendDatabase(db, stream, &messages)
 		sent <- errors.Join(err, db.Close())
 	}()
-	// A send that waits for its client can be ended only by leaving: that ends the context of the stream.
+	// The only way to abort a blocked Send is to return from the handler, which cancels the stream's context.
 	ticker := time.NewTicker(s.stall)
 	defer ticker.Stop()
 	for before := int64(-1); ; {
@@ -55,7 +55,7 @@ func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 	}
 }
 
-// sendDatabase counts what it sends in messages.
+// sendDatabase sends db and then its checksum. It increments messages for each chunk sent.
 func sendDatabase(db *member.Database, stream grpc.ServerStreamingServer[pb.SnapshotResponse], messages *atomic.Int64) error {
 	sum, left := sha256.New(), db.Size()
 	blob := make([]byte, snapshotBlobBytes)
@@ -64,7 +64,7 @@ func sendDatabase(db *member.Database, stream grpc.ServerStreamingServer[pb.Snap
 		if err != nil {
 			return err
 		}
-		_, _ = sum.Write(blob[:n]) // a hash takes all
+		_, _ = sum.Write(blob[:n]) // writing to a hash never fails
 		left -= int64(n)
 		if err := stream.Send(&pb.SnapshotResponse{RemainingBytes: uint64(left), Blob: blob[:n], Version: db.Version}); err != nil {
 			return err

@@ -17,7 +17,7 @@ import (
 	"quoin.dev/server/watch"
 )
 
-// Meter is what is counted of calls. It is made by NewMeter; the server that it is given to makes it know its methods.
+// Meter holds the metrics of gRPC calls. Create it with NewMeter. NewServer registers the server's methods with it.
 type Meter struct {
 	ReceivedBytes, SentBytes meter.Counter // of messages, as they are encoded
 	Watch                    WatchMeter
@@ -30,7 +30,7 @@ type Meter struct {
 	failures sync.Map // *meter.Counter by streamFailure
 }
 
-// Method is what is counted of one method.
+// Method holds the metrics of one gRPC method.
 type Method struct {
 	Service, Name, Type     string
 	Started, Received, Sent meter.Counter
@@ -44,11 +44,11 @@ var handlingLayout = meter.Layout{
 	PerUnit: float64(time.Second),
 }
 
-// NewMeter returns a meter that has counted nothing. One that is extensive has the latencies of every method.
+// NewMeter returns an empty Meter. If extensive is set, it also records a latency histogram per method.
 func NewMeter(extensive bool) *Meter { return &Meter{extensive: extensive, Watch: newWatchMeter()} }
 
-// know makes the methods of a server known.
-func (m *Meter) know(services map[string]grpc.ServiceInfo) {
+// registerMethods creates the metrics for each method of a server.
+func (m *Meter) registerMethods(services map[string]grpc.ServiceInfo) {
 	methods := map[string]*Method{}
 	for service, info := range services {
 		for _, in := range info.Methods {
@@ -81,17 +81,17 @@ func (m *Meter) Methods(f func(*Method)) {
 	}
 }
 
-// maxClientVersions bounds the versions that are counted apart: clients say them, and may say anything.
+// maxClientVersions bounds the client versions that get their own counter, since clients can send arbitrary values.
 const (
 	maxClientVersions    = 32
 	maxVersionBytes      = 32
-	versionUnknown       = "unknown" // says nothing
+	versionUnknown       = "unknown" // the client sent no version
 	versionOther         = "other"
 	unaryCalls, streamed = 0, 1
 )
 
-// came counts a call of a client.
-func (m *Meter) came(ctx context.Context, kind int) {
+// countCall counts a call by its kind and client version.
+func (m *Meter) countCall(ctx context.Context, kind int) {
 	version := versionUnknown
 	if said := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey); len(said) > 0 && said[0] != "" {
 		version = said[0]
@@ -111,7 +111,7 @@ func isPrintable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
-// Clients calls f for each type of call, unary or stream, and each version that clients said.
+// Clients calls f for each combination of call type (unary or stream) and reported client version.
 func (m *Meter) Clients(f func(kind, version string, n uint64)) {
 	for i, kind := range []string{"unary", "stream"} {
 		m.clients[i].Range(func(version, c any) bool {
@@ -121,19 +121,19 @@ func (m *Meter) Clients(f func(kind, version string, n uint64)) {
 	}
 }
 
-// streamFailure is where a stream broke.
-type streamFailure struct{ api, way string }
+// streamFailure identifies the API and the direction in which a stream failed.
+type streamFailure struct{ api, direction string }
 
 // StreamFailures calls f for each API whose streams broke, and whether that was while sending or while receiving.
 func (m *Meter) StreamFailures(f func(api, way string, n uint64)) {
 	m.failures.Range(func(at, c any) bool {
-		f(at.(streamFailure).api, at.(streamFailure).way, c.(*meter.Counter).Load())
+		f(at.(streamFailure).api, at.(streamFailure).direction, c.(*meter.Counter).Load())
 		return true
 	})
 }
 
-// WatchMeter is how long it took to hand replies of watches over to gRPC: those that say that a watcher was created or
-// canceled, those that tell how far nothing has happened, those with events, and those again by event.
+// WatchMeter records how long it takes to pass watch responses to gRPC. Control covers created and canceled responses, Progress
+// covers progress notifications, and Events covers responses with events. PerEvent is the latter divided by the event count.
 type WatchMeter struct{ Control, Progress, Events, PerEvent *meter.Histogram }
 
 func newWatchMeter() WatchMeter {

@@ -17,7 +17,7 @@ func TestVersionsOfClientsAreBounded(t *testing.T) {
 	w := NewWithT(t)
 	m := NewMeter(false)
 	said := func(version string) {
-		m.came(metadata.NewIncomingContext(context.Background(), metadata.Pairs(rpctypes.MetadataClientAPIVersionKey, version)), unaryCalls)
+		m.countCall(metadata.NewIncomingContext(context.Background(), metadata.Pairs(rpctypes.MetadataClientAPIVersionKey, version)), unaryCalls)
 	}
 	said("3.7")
 	said("3.7")
@@ -26,7 +26,7 @@ func TestVersionsOfClientsAreBounded(t *testing.T) {
 	for i := range 1000 {
 		said(fmt.Sprint("4.", i))
 	}
-	m.came(context.Background(), unaryCalls)
+	m.countCall(context.Background(), unaryCalls)
 	counts, all := map[string]uint64{}, uint64(0)
 	m.Clients(func(kind, version string, n uint64) {
 		w.Expect(kind).To(Equal("unary"))

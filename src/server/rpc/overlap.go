@@ -9,15 +9,15 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// writes is what the operations of one branch may change: the keys they put and the intervals they delete. The intervals are
-// sorted and apart from each other: one request has room for tens of thousands of both.
+// writes holds the keys that one branch may put and the intervals that it may delete. The intervals are sorted and disjoint for
+// fast lookup, since one request can hold tens of thousands of both.
 type writes struct {
 	puts    map[string]struct{}
 	deletes []interval
 }
 
-// interval is [from, to). An open end, which the wire writes as one zero byte, is taken as it stands: etcd does not find
-// a put inside of a delete "from key on", and members must accept the same transactions.
+// interval is [from, to). An open end, one zero byte on the wire, is compared literally. etcd does not detect a put inside an
+// open-ended delete, and all members must accept the same transactions.
 type interval struct{ from, to []byte }
 
 func intervalOf(r *pb.DeleteRangeRequest) interval {
@@ -31,8 +31,8 @@ func intervalOf(r *pb.DeleteRangeRequest) interval {
 // the order of such changes would decide the outcome. Deleting twice is harmless. The two branches of a nested
 // transaction exclude each other, so both may change one key.
 //
-// What is held against what follows etcd: deletes of the branch itself count first, then nested transactions in their
-// order, each against what came before it, then puts of the branch itself against everything.
+// The order of checks follows etcd. The branch's own deletes are collected first. Each nested transaction is then checked, in
+// order, against the writes collected so far. The branch's own puts are checked last, against everything.
 func branchWrites(ops []*pb.RequestOp) (writes, error) {
 	all := writes{puts: map[string]struct{}{}}
 	for _, op := range ops {
@@ -99,7 +99,7 @@ func covers(list []interval, key []byte) bool {
 	return behind > 0 && bytes.Compare(key, list[behind-1].to) < 0
 }
 
-// union merges two sorted lists; intervals that meet become one, those that hold nothing are left out.
+// union merges two sorted lists. It joins overlapping or adjacent intervals and drops empty ones.
 func union(a, b []interval) []interval {
 	if len(b) == 0 {
 		return a

@@ -14,11 +14,11 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// firstChunkKeys is how many pairs the first message of a stream holds; later ones follow the size of the pairs.
+// firstChunkKeys is the number of key-value pairs in the first message of a stream. Later messages adapt to the size of the pairs.
 const firstChunkKeys = 10
 
-// RangeStream answers a range in several messages, in memory bounded by the size of one. All of them show the revision
-// that the first one found; the last one carries the header, whether there is more, and the count.
+// RangeStream returns a range in several messages, and holds only one in memory at a time. All messages read at the revision of
+// the first. The last one carries the header, More and Count.
 func (s *kvServer) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) (err error) {
 	if err := validateStream(r); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (c *chunks) next(ctx context.Context) (reply *rangeReply, last bool, err er
 		o.Limit = min(o.Limit, remaining)
 	}
 	if o.CountOnly || o.Target != mvcc.ByKey {
-		o.Limit = c.request.Limit // what is sorted can not be cut into pieces, and a count has none
+		o.Limit = c.request.Limit // sorted results and counts cannot be split into chunks
 	}
 	err = c.s.m.Read(func(state *apply.State) error {
 		info, err := state.KV.Range(ctx, c.key, c.request.RangeEnd, o, func(kv []byte) error {
@@ -109,7 +109,7 @@ func (c *chunks) next(ctx context.Context) (reply *rangeReply, last bool, err er
 	return reply, last, nil
 }
 
-// resize steers the chunks towards half of the largest request.
+// resize adjusts the keys per chunk, aiming at half the maximum request size.
 func (c *chunks) resize(bytes int) {
 	target := c.s.m.MaxRequestBytes() / 2
 	switch {

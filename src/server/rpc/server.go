@@ -25,35 +25,35 @@ import (
 const (
 	// OverheadBytes is how much larger than the largest request a message may be: room for the envelope.
 	OverheadBytes = 512 << 10
-	// writeBufferBytes is for each connection that is writing: a busy one writes many small responses at once. readBufferBytes
-	// is for each connection, however quiet.
+	// writeBufferBytes is allocated per connection while it writes; a busy connection batches many small responses.
+	// readBufferBytes is allocated for every connection, even an idle one.
 	writeBufferBytes = 64 << 10
 	readBufferBytes  = 16 << 10
-	// greetingTimeout bounds how long a new connection may take until it can carry requests.
-	greetingTimeout = 10 * time.Second
+	// handshakeTimeout bounds the setup of a new connection.
+	handshakeTimeout = 10 * time.Second
 	// headerListBytes bounds the metadata of a request: a token of a few kilobytes, and what proxies add.
 	headerListBytes = 64 << 10
-	// streamWorkers serve requests on goroutines that are kept, whose stacks have grown already.
+	// streamWorkers is the number of long-lived goroutines that serve requests. Reusing them avoids stack growth.
 	streamWorkers = 64
 )
 
 // Options are the limits of the client port.
 type Options struct {
-	// Credentials tell what is known of a connection; nil: nothing, and they are in plain text.
+	// Credentials provide the security information of a connection. nil means plaintext.
 	Credentials          credentials.TransportCredentials
 	MaxConcurrentStreams uint32
-	Meter                *Meter // nil: one that nobody reads
-	// CertificatesName users: every client has shown a certificate that can be trusted, and its common name is that of a user, unless
-	// there is a token.
+	Meter                *Meter // nil: metrics are discarded
+	// CertificatesName means that every client presents a verified certificate. Its common name is the user name, unless the
+	// request carries a token.
 	CertificatesName bool
-	// KeepAliveMinTime is how often a client may ping; KeepAliveInterval and KeepAliveTimeout are how the server does.
+	// KeepAliveMinTime is the minimum time between client pings. KeepAliveInterval and KeepAliveTimeout control the server's pings.
 	KeepAliveMinTime, KeepAliveInterval, KeepAliveTimeout time.Duration
-	// SlowAfter is how long a request with one answer may take before it is logged; 0: as long as it likes.
+	// SlowAfter is how long a unary request may take before it is logged. 0 disables this logging.
 	SlowAfter time.Duration
 	Logger    *zap.Logger // may be nil
-	// Tracing begins and ends a span for every call; nil: nobody traces.
+	// Tracing creates a span for every call. nil disables tracing.
 	Tracing stats.Handler
-	// Audit is told of every request; nil: nobody wants to know who asks for what.
+	// Audit receives every request. nil disables auditing.
 	Audit *audit.Log
 	// Additional options come last, so that they override the others.
 	Additional []grpc.ServerOption
@@ -85,7 +85,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		grpc.ChainUnaryInterceptor(unary...),
 		grpc.ChainStreamInterceptor(stream...),
 		grpc.ForceServerCodecV2(countingCodec{m: o.Meter}),
-		grpc.ConnectionTimeout(greetingTimeout),
+		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxRecvMsgSize(m.MaxRequestBytes() + OverheadBytes),
 		grpc.MaxSendMsgSize(1<<31 - 1),
 		grpc.MaxHeaderListSize(headerListBytes),
@@ -107,7 +107,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	s.RegisterService(kvServiceDesc(), kv)
 	v3lockpb.RegisterLockServer(s, &lockServer{kv: kv})
 	v3electionpb.RegisterElectionServer(s, &electionServer{kv: kv})
-	pb.RegisterMaintenanceServer(s, &maintenanceServer{identity: who, stall: snapshotStall})
+	pb.RegisterMaintenanceServer(s, &maintenanceServer{identity: who, stall: snapshotStallTimeout})
 	pb.RegisterClusterServer(s, &clusterServer{m: m})
 	pb.RegisterLeaseServer(s, &leaseServer{identity: who})
 	pb.RegisterWatchServer(s, &watchServer{identity: who, progress: m.WatchProgressInterval(), meter: o.Meter, audits: audits})
@@ -116,6 +116,6 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	if o.Register != nil {
 		o.Register(s)
 	}
-	o.Meter.know(s.GetServiceInfo())
+	o.Meter.registerMethods(s.GetServiceInfo())
 	return s
 }

@@ -13,7 +13,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// slowLog tells of requests whose answer took longer than a limit.
+// slowLog logs requests that take longer than a limit.
 type slowLog struct {
 	limit  time.Duration
 	logger *zap.Logger
@@ -24,12 +24,12 @@ func (s slowLog) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 	start := time.Now()
 	response, err := handler(ctx, request)
 	if took := time.Since(start); took > s.limit {
-		s.tell(ctx, start, took, request, info.FullMethod, err)
+		s.logRequest(ctx, start, took, request, info.FullMethod, err)
 	}
 	return response, err
 }
 
-func (s slowLog) tell(ctx context.Context, start time.Time, took time.Duration, request any, method string, err error) {
+func (s slowLog) logRequest(ctx context.Context, start time.Time, took time.Duration, request any, method string, err error) {
 	fields := []zap.Field{
 		zap.Time("start time", start),
 		zap.Duration("time spent", took),
@@ -48,13 +48,13 @@ func (s slowLog) tell(ctx context.Context, start time.Time, took time.Duration, 
 	s.logger.Warn("request stats", fields...)
 }
 
-// shownKeyBytes is how much of a key goes to the log; shownOps is of how many operations in a transaction.
+// shownKeyBytes bounds the logged length of a key. shownOps bounds the logged operations per transaction branch.
 const (
 	shownKeyBytes = 128
 	shownOps      = 4
 )
 
-// describe names the keys of a request. Values and passwords are nobody's business (CVE-2021-28235).
+// describe formats the keys of a request for the log. It never includes values or passwords (CVE-2021-28235).
 func describe(request any) string {
 	switch r := request.(type) {
 	case *pb.RangeRequest:

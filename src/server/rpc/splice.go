@@ -9,7 +9,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// Sizes of the pieces a range response is built in: small ones are common, large ones should not be copied to grow.
+// Buffer sizes for building a range response. Small responses are common, and large ones should grow without copying.
 const (
 	firstPieceBytes = 512
 	pieceBytes      = 32 << 10 // a size class of gRPC's buffer pool
@@ -25,8 +25,8 @@ const (
 	streamPayloadField = 1
 )
 
-// spliced is a message that is encoded piece by piece, mostly of bytes that are stored as they go on the wire: they are
-// copied once and never decoded. It implements vtcodec.BufferMarshaler.
+// spliced is a message that is encoded incrementally, mostly from bytes that are stored in wire format. These are copied once and
+// never decoded. It implements vtcodec.BufferMarshaler.
 type spliced struct {
 	full  mem.BufferSlice
 	piece []byte
@@ -62,7 +62,7 @@ func (r *spliced) write(p []byte) {
 	}
 }
 
-// share appends bytes that stay as they are, without copying them.
+// share appends p without copying it. p must not change afterwards.
 func (r *spliced) share(p []byte) {
 	r.flush()
 	r.full = append(r.full, mem.SliceBuffer(p))
@@ -127,7 +127,7 @@ func (r *rangeReply) finish(h *pb.ResponseHeader, more bool, count int64) {
 	r.number(rangeCountField, count)
 }
 
-// MarshalBuffers gives the encoding away.
+// MarshalBuffers returns the encoded message. The caller owns the buffers.
 func (r *spliced) MarshalBuffers() (mem.BufferSlice, error) {
 	r.flush()
 	return r.full, nil
@@ -139,7 +139,7 @@ func (r *spliced) free() {
 	r.full.Free()
 }
 
-// decode turns the reply into the message it encodes, for callers that are not on the wire.
+// decode decodes the reply, for in-process callers.
 func (r *rangeReply) decode() (*pb.RangeResponse, error) {
 	r.flush()
 	defer r.full.Free()
@@ -150,7 +150,7 @@ func (r *rangeReply) decode() (*pb.RangeResponse, error) {
 // streamReply is a RangeStreamResponse around a reply.
 type streamReply struct{ *rangeReply }
 
-// MarshalBuffers prefixes the reply with the field it is the payload of.
+// MarshalBuffers prefixes the reply with the tag and length of its enclosing field.
 func (s streamReply) MarshalBuffers() (mem.BufferSlice, error) {
 	head := protowire.AppendTag(nil, streamPayloadField, protowire.BytesType)
 	head = protowire.AppendVarint(head, uint64(s.bytes))

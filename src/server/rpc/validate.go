@@ -21,7 +21,7 @@ func validateRange(r *pb.RangeRequest) error {
 	return nil
 }
 
-// validateStream holds a range against what can be answered piece by piece. No order at all passes with every target.
+// validateStream checks that a range can be served in chunks. Sort order NONE is accepted with any sort target.
 func validateStream(r *pb.RangeRequest) error {
 	if err := validateRange(r); err != nil {
 		return err
@@ -87,7 +87,7 @@ func validateOps(r *pb.TxnRequest, maxOps int) error {
 	return nil
 }
 
-// validateOp gives a nested transaction what its parent left of the operations.
+// validateOp checks one operation. remaining is the operation limit that is left for a nested transaction.
 func validateOp(op *pb.RequestOp, remaining int) error {
 	switch r := op.GetRequest().(type) {
 	case *pb.RequestOp_RequestRange:

@@ -20,7 +20,7 @@ import (
 	"quoin.dev/server/watch"
 )
 
-// Field numbers of WatchResponse; events are fields already.
+// Field numbers of WatchResponse. Events arrive already encoded with their tag.
 const (
 	watchIDField              = 2
 	watchCreatedField         = 3
@@ -30,18 +30,18 @@ const (
 	watchFragmentField        = 7
 )
 
-// sharedFrameBytes is from which size on an event is not copied.
+// sharedFrameBytes is the minimum size at which an event is shared instead of copied.
 const sharedFrameBytes = 1 << 10
 
-// progressJitter is how much later than its interval progress may be told, as part of the interval: streams that were opened
-// together shall not speak together.
+// progressJitter lengthens a stream's progress interval by a random fraction of up to 1/progressJitter. Streams that were opened
+// together then do not send their notifications together.
 const progressJitter = 10
 
 // watchServer serves etcdserverpb.Watch.
 type watchServer struct {
 	pb.UnimplementedWatchServer
 	identity
-	progress time.Duration // how often a watch that is quiet hears of the revision
+	progress time.Duration // interval of progress notifications for idle watches
 	meter    *Meter
 	audits   *auditor
 }
@@ -65,7 +65,7 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	ctx, stop := context.WithCancelCause(trusted)
 	defer stop(nil)
 	go func() {
-		// Who has nothing more to ask may still listen.
+		// A client that has closed its send side may still receive events.
 		if err := s.receive(ctx, client, stream); !errors.Is(err, io.EOF) {
 			stop(err)
 		}
@@ -95,7 +95,7 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	}
 }
 
-// receive handles requests until the client has no more.
+// receive handles requests until the client closes its send side or an error occurs.
 func (s *watchServer) receive(ctx context.Context, client grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse], stream *watch.Stream) error {
 	for {
 		if err := stream.Ready(ctx); err != nil {
@@ -107,7 +107,7 @@ func (s *watchServer) receive(ctx context.Context, client grpc.BidiStreamingServ
 		}
 		refused := toWire(s.mayWatch(ctx, r.GetCreateRequest()))
 		if r.GetCreateRequest() != nil {
-			s.audits.tell(ctx, pb.Watch_Watch_FullMethodName, r.GetCreateRequest(), nil, refused)
+			s.audits.record(ctx, pb.Watch_Watch_FullMethodName, r.GetCreateRequest(), nil, refused)
 		}
 		err = s.m.Read(func(state *apply.State) error {
 			now := state.KV.Revision()
@@ -129,13 +129,13 @@ func (s *watchServer) receive(ctx context.Context, client grpc.BidiStreamingServ
 	}
 }
 
-// mayWatch decides about a new watcher, nil for any other request. What is decided holds for as long as it watches. A negative
-// revision is refused for itself, whoever asks.
+// mayWatch authorizes a create request, and returns nil if r is nil. The decision holds for the lifetime of the watch. It skips
+// requests with a negative revision, which create rejects for every caller.
 func (s *watchServer) mayWatch(ctx context.Context, r *pb.WatchCreateRequest) error {
 	if r == nil || r.StartRevision < 0 || !s.m.Auth().Enabled() {
 		return nil
 	}
-	who, err := s.of(ctx)
+	who, err := s.caller(ctx)
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (s *watchServer) mayWatch(ctx context.Context, r *pb.WatchCreateRequest) er
 	return s.m.Permit(ctx, who, func(v *auth.View, who auth.Identity) error { return v.Read(who, key, r.RangeEnd) })
 }
 
-// create adds a watcher, or answers why there is none.
+// create adds a watcher, or queues a response with the reason why it failed.
 func create(stream *watch.Stream, r *pb.WatchCreateRequest, now, compacted int64) {
 	o := watch.Options{
 		Key: r.Key, End: r.RangeEnd, ID: r.WatchId, Start: r.StartRevision,
@@ -165,14 +165,14 @@ func create(stream *watch.Stream, r *pb.WatchCreateRequest, now, compacted int64
 	}
 }
 
-// send writes one reply, in parts if it is large and the watcher takes that.
+// send writes one reply. It fragments a large reply if the watcher allows that.
 func (s *watchSender) send(r *watch.Reply) error {
 	most := s.m.MaxRequestBytes() + OverheadBytes
 	frames := r.Frames
 	for {
 		n, more := len(frames), false
 		if r.Fragment {
-			n = part(frames, most)
+			n = fragmentLen(frames, most)
 			more = n < len(frames)
 		}
 		if err := s.client.SendMsg(s.message(r, frames[:n], more)); err != nil || !more {
@@ -182,8 +182,8 @@ func (s *watchSender) send(r *watch.Reply) error {
 	}
 }
 
-// part is how many frames go into a message that is smaller than most bytes: one at least.
-func part(frames [][]byte, most int) int {
+// fragmentLen returns how many frames fit in a message smaller than most bytes, but at least one.
+func fragmentLen(frames [][]byte, most int) int {
 	bytes := 0
 	for i, f := range frames {
 		if bytes += len(f); bytes >= most && i > 0 {
@@ -193,7 +193,7 @@ func part(frames [][]byte, most int) int {
 	return len(frames)
 }
 
-// message encodes a reply. A frame that is alone or large is sent as it is; small ones are copied together.
+// message encodes a reply. It shares a single or large frame and copies small frames into one buffer.
 func (s *watchSender) message(r *watch.Reply, frames [][]byte, more bool) *spliced {
 	header := s.encodedHeader(r.Revision)
 	size := len(header) + 2*binary.MaxVarintLen64 + len(r.Reason)
@@ -203,7 +203,7 @@ func (s *watchSender) message(r *watch.Reply, frames [][]byte, more bool) *splic
 			size += len(f)
 		}
 	}
-	// Many small replies wait at once: each takes the memory that it needs, and only a large one goes into pooled pieces.
+	// Many small replies may be queued at once, so allocate only what each needs. Only large replies use pooled buffers.
 	m := &spliced{piece: make([]byte, 0, min(size, pieceBytes-1))}
 	m.write(header)
 	m.number(watchIDField, r.ID)
@@ -224,7 +224,7 @@ func (s *watchSender) message(r *watch.Reply, frames [][]byte, more bool) *splic
 	return m
 }
 
-// encodedHeader is the header of a reply as its first field.
+// encodedHeader returns the response header, encoded as the first field of a reply.
 func (s *watchSender) encodedHeader(revision int64) []byte {
 	h := pb.ResponseHeader{Revision: revision}
 	s.m.FillHeader(&h)

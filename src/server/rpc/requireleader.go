@@ -13,23 +13,23 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// electionsWithoutLeader is after how many election timeouts without a leader a stream ends that wants one.
+// electionsWithoutLeader is the number of election timeouts without a leader after which require-leader streams are cancelled.
 const electionsWithoutLeader = 3
 
-// leaderGuard serves clients that say by their metadata that they want nothing from a member without a leader: it may be
-// cut off from the others, and what it knows may be old.
+// leaderGuard enforces the require-leader metadata. Clients set it to avoid a member without a leader, which may be partitioned
+// and have stale data.
 //
-// Such a client takes the refusal of a watch for its end, and lists everything again. So a request that arrives between two
-// leaders waits for the next one, for up to an election timeout after the last one was lost. A follower of etcd does not
-// know before that its leader has crashed, and would let the request in.
+// Such a client treats a rejected watch as terminated and lists everything again. A request that arrives during an election
+// therefore waits for the new leader, for up to one election timeout after the old one was lost. An etcd follower would not
+// notice the leader's crash before then, and would accept the request.
 type leaderGuard struct {
-	// leaderless returns since when there is no leader, zero if there is one, and a channel that is closed once there is one.
+	// leaderless returns when the leader was lost (zero if there is one) and a channel that is closed once there is a leader.
 	leaderless func() (since time.Time, ended <-chan struct{})
 	election   time.Duration
 
 	mu       sync.Mutex
 	streams  map[*guardedStream]struct{}
-	watching bool // a goroutine looks after the streams
+	watching bool // the watch goroutine is running
 }
 
 // guardedStream is a stream that ends when its member has been without a leader for too long.
@@ -39,10 +39,10 @@ type guardedStream struct {
 	end context.CancelCauseFunc
 }
 
-// Context ends with the stream, or with the reason why the guard ended it.
+// Context is cancelled when the stream ends. If the guard cancels it, the cause gives the reason.
 func (s *guardedStream) Context() context.Context { return s.ctx }
 
-func wantsLeader(ctx context.Context) bool {
+func requiresLeader(ctx context.Context) bool {
 	return slices.Contains(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
 }
 
@@ -70,7 +70,7 @@ func (g *leaderGuard) await(ctx context.Context) error {
 
 // unary is a grpc.UnaryServerInterceptor.
 func (g *leaderGuard) unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if wantsLeader(ctx) {
+	if requiresLeader(ctx) {
 		if err := g.await(ctx); err != nil {
 			return nil, err
 		}
@@ -80,7 +80,7 @@ func (g *leaderGuard) unary(ctx context.Context, request any, _ *grpc.UnaryServe
 
 // stream is a grpc.StreamServerInterceptor.
 func (g *leaderGuard) stream(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if !wantsLeader(stream.Context()) {
+	if !requiresLeader(stream.Context()) {
 		return handler(server, stream)
 	}
 	if err := g.await(stream.Context()); err != nil {
@@ -93,7 +93,7 @@ func (g *leaderGuard) stream(server any, stream grpc.ServerStream, _ *grpc.Strea
 	defer g.remove(s)
 	err := handler(server, s)
 	if context.Cause(s.ctx) == rpctypes.ErrGRPCNoLeader {
-		return rpctypes.ErrGRPCNoLeader // rather than that something was canceled, which the client did not do
+		return rpctypes.ErrGRPCNoLeader // not Canceled, since the client did not cancel
 	}
 	return err
 }
@@ -117,8 +117,8 @@ func (g *leaderGuard) remove(s *guardedStream) {
 	delete(g.streams, s)
 }
 
-// watch runs while there are streams, and ends them when no leader has been found for too long. Several short times without a
-// leader do not add up.
+// watch runs while there are streams, and cancels them when there has been no leader for too long. Separate short periods without
+// a leader do not accumulate.
 func (g *leaderGuard) watch() {
 	ticker := time.NewTicker(g.election)
 	defer ticker.Stop()

@@ -20,38 +20,38 @@ import (
 	"quoin.dev/server/watch"
 )
 
-// line is the keys below a name, of which the oldest comes first: what locks and elections are made of. A place in it is
-// the key name/LEASE, with the lease in hexadecimal, and lasts as long as the lease.
-type line struct {
+// waitQueue is the queue behind a lock or election: the keys under a name, ordered by create revision. Each waiter has the key
+// name/LEASE, with the lease ID in hexadecimal. The key expires with the lease.
+type waitQueue struct {
 	kv   *kvServer
 	name string
 }
 
-// place is a key in a line; its create revision says who came first, and later that it still is the same place.
-type place struct {
+// waiter is a key in a waitQueue. Its create revision gives its position and distinguishes it from a recreated key.
+type waiter struct {
 	key      string
 	revision int64
 	lease    int64
-	header   *pb.ResponseHeader // of the answer by which it was taken
+	header   *pb.ResponseHeader // of the transaction that entered the queue
 }
 
-func (l line) prefix() []byte { return []byte(l.name + "/") }
+func (l waitQueue) prefix() []byte { return []byte(l.name + "/") }
 
-// end is that of the keys with the prefix, whose last byte is a slash.
-func (l line) end() []byte { return []byte(l.name + "0") }
+// end returns the range end for prefix: "0" is the byte after "/".
+func (l waitQueue) end() []byte { return []byte(l.name + "0") }
 
-func (l line) member() *member.Member { return l.kv.m }
+func (l waitQueue) member() *member.Member { return l.kv.m }
 
-// enter takes a place for a lease, with a value. A lease that has one keeps it, and its value.
-func (l line) enter(ctx context.Context, lease int64, value []byte) (place, *mvccpb.KeyValue, error) {
-	p := place{key: fmt.Sprintf("%s/%x", l.name, lease), lease: lease}
+// enter adds a waiter with the given lease and value. If the lease already has one, enter returns it unchanged, with its KeyValue.
+func (l waitQueue) enter(ctx context.Context, lease int64, value []byte) (waiter, *mvccpb.KeyValue, error) {
+	p := waiter{key: fmt.Sprintf("%s/%x", l.name, lease), lease: lease}
 	r, err := l.kv.Txn(ctx, &pb.TxnRequest{
 		Compare: []*pb.Compare{p.created(0)},
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(p.key), Value: value, Lease: lease}}}},
 		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(p.key)}}}},
 	})
 	if err != nil {
-		return place{}, nil, err
+		return waiter{}, nil, err
 	}
 	p.header = r.Header
 	if p.revision = r.Header.Revision; r.Succeeded {
@@ -62,24 +62,24 @@ func (l line) enter(ctx context.Context, lease int64, value []byte) (place, *mvc
 	return p, held, nil
 }
 
-// created compares when the key of a place was created; 0 = never.
-func (p place) created(revision int64) *pb.Compare {
+// created returns a comparison of the waiter's create revision. Revision 0 means that the key does not exist.
+func (p waiter) created(revision int64) *pb.Compare {
 	return &pb.Compare{
 		Key: []byte(p.key), Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
 		TargetUnion: &pb.Compare_CreateRevision{CreateRevision: revision},
 	}
 }
 
-// await waits until nobody is in front of a place, and returns the header of the answer that says so; false when the place
-// itself is gone by then. Whoever gives up waiting leaves the line.
-func (l line) await(ctx context.Context, p place) (header *pb.ResponseHeader, holds bool, err error) {
+// await blocks until p is first in the queue and returns the header of the read that showed it. holds is false if p's key has
+// been deleted by then. On error, await removes p from the queue.
+func (l waitQueue) await(ctx context.Context, p waiter) (header *pb.ResponseHeader, holds bool, err error) {
 	defer func() {
 		if err != nil {
 			l.abandon(ctx, p)
 		}
 	}()
 	for {
-		// The place and the one in front of it, as of one revision.
+		// Read the waiter and its predecessor at one revision.
 		r, err := l.kv.Txn(ctx, &pb.TxnRequest{
 			Compare: []*pb.Compare{p.created(p.revision)},
 			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{
@@ -100,32 +100,32 @@ func (l line) await(ctx context.Context, p place) (header *pb.ResponseHeader, ho
 		err = l.watch(ctx, front[0].Key, nil, r.Header.Revision+1, func(e *mvccpb.Event) (bool, error) {
 			return e.Type == mvccpb.Event_DELETE, nil
 		})
-		if err != nil && !errors.Is(err, errBegunTooLate) {
+		if err != nil && !errors.Is(err, errWatchCompacted) {
 			return nil, false, err
 		}
 	}
 }
 
-// abandonTimeout bounds leaving a line on behalf of a caller who is gone.
+// abandonTimeout bounds the removal of a waiter whose caller has given up.
 const abandonTimeout = 5 * time.Second
 
-// abandon leaves a line, if the place still is the same. When that fails the lease ends it.
-func (l line) abandon(ctx context.Context, p place) {
+// abandon calls leave even if ctx is cancelled. If that fails, the key expires with its lease.
+func (l waitQueue) abandon(ctx context.Context, p waiter) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
 	_, _ = l.leave(ctx, p)
 }
 
-// leave gives a place up, if it still is the same.
-func (l line) leave(ctx context.Context, p place) (*pb.TxnResponse, error) {
+// leave deletes the waiter's key, unless it has been recreated.
+func (l waitQueue) leave(ctx context.Context, p waiter) (*pb.TxnResponse, error) {
 	return l.kv.Txn(ctx, &pb.TxnRequest{
 		Compare: []*pb.Compare{p.created(p.revision)},
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(p.key)}}}},
 	})
 }
 
-// first is the key that is in front of everybody, nil if the line is empty.
-func (l line) first(ctx context.Context) (*mvccpb.KeyValue, *pb.ResponseHeader, error) {
+// first returns the key at the head of the queue, or nil if the queue is empty.
+func (l waitQueue) first(ctx context.Context) (*mvccpb.KeyValue, *pb.ResponseHeader, error) {
 	r, err := l.kv.Range(ctx, &pb.RangeRequest{
 		Key: l.prefix(), RangeEnd: l.end(), Limit: 1, SortOrder: pb.RangeRequest_ASCEND, SortTarget: pb.RangeRequest_CREATE,
 	})
@@ -135,11 +135,11 @@ func (l line) first(ctx context.Context) (*mvccpb.KeyValue, *pb.ResponseHeader, 
 	return r.Kvs[0], r.Header, nil
 }
 
-// errBegunTooLate says that what was to be watched is compacted: the caller looks again instead.
-var errBegunTooLate = errors.New("mvcc: the watch begins at a compacted revision")
+// errWatchCompacted means that the start revision of a watch is compacted. The caller reads the queue again.
+var errWatchCompacted = errors.New("mvcc: the watch begins at a compacted revision")
 
-// watch calls fn for every event of [key, end) from a revision on, until fn says that it is enough.
-func (l line) watch(ctx context.Context, key, end []byte, from int64, fn func(*mvccpb.Event) (enough bool, err error)) error {
+// watch calls fn for every event in [key, end), starting at revision from, until fn returns true or an error.
+func (l waitQueue) watch(ctx context.Context, key, end []byte, from int64, fn func(*mvccpb.Event) (enough bool, err error)) error {
 	if _, err := l.kv.mayRead(ctx, key, end); err != nil {
 		return toWire(err)
 	}
@@ -159,7 +159,7 @@ func (l line) watch(ctx context.Context, key, end []byte, from int64, fn func(*m
 		case err != nil:
 			return toWire(err)
 		case r.Canceled:
-			return errBegunTooLate
+			return errWatchCompacted
 		}
 		for _, frame := range r.Frames {
 			_, _, n := protowire.ConsumeTag(frame)
@@ -175,8 +175,9 @@ func (l line) watch(ctx context.Context, key, end []byte, from int64, fn func(*m
 	}
 }
 
-// plain is an error as the services made of lines tell it: by its text alone.
-func plain(err error) error {
+// withUnknownCode converts err to the form that the lock and election services return: the same message with code Unknown. It
+// leaves cancellations and exceeded deadlines unchanged.
+func withUnknownCode(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok || s.Code() == codes.Canceled || s.Code() == codes.DeadlineExceeded {
 		return err
@@ -184,16 +185,16 @@ func plain(err error) error {
 	return status.Error(codes.Unknown, s.Message())
 }
 
-// callTTL is the time to live of a lease that is made for one call, in seconds: it is renewed while the call runs, and what
-// the caller got by it ends so much later.
+// callTTL is the TTL, in seconds, of a lease granted for one call. The lease is renewed while the call runs, so the lock or
+// leadership expires at most this long after the call returns.
 const callTTL = 60
 
-// withLease calls fn with a lease, or with one made for the call if it is 0.
-func (l line) withLease(ctx context.Context, id int64, fn func(id int64) error) error {
+// withLease calls fn with lease id. If id is 0, it grants a lease for the call.
+func (l waitQueue) withLease(ctx context.Context, id int64, fn func(id int64) error) error {
 	if id != 0 {
 		return fn(id)
 	}
-	who, err := l.kv.of(ctx)
+	who, err := l.kv.caller(ctx)
 	if err == nil {
 		err = l.member().Permit(ctx, who, (*auth.View).Anyone)
 	}
@@ -212,7 +213,7 @@ func (l line) withLease(ctx context.Context, id int64, fn func(id int64) error) 
 		for {
 			select {
 			case <-ticker.C:
-				// One that fails is followed by another before the lease ends.
+				// If a renewal fails, the next one still comes before the lease expires.
 				_, _ = l.member().LeaseRenew(ctx, lease.ID(granted.ID))
 			case <-ctx.Done():
 				return
