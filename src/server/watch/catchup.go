@@ -10,35 +10,35 @@ import (
 )
 
 const (
-	// historyBytes is about how much of the store's rows one pass reads at most.
+	// historyBytes is the approximate limit on the bytes that one pass reads from the store.
 	historyBytes = 256 << 10
-	// longestBreath bounds the pause after a pass that was held up itself.
-	longestBreath = 20 * time.Millisecond
-	// recentPerPass is how many batches in memory one pass takes while the dispatcher waits.
+	// maxThrottleDelay bounds the pause after a pass, in case the pass itself was slow.
+	maxThrottleDelay = 20 * time.Millisecond
+	// recentPerPass bounds the in-memory batches of one pass, since the dispatcher is blocked meanwhile.
 	recentPerPass = 256
 )
 
-// catchUp lets watchers that are behind get on whenever one of them may.
+// catchUp runs catch-up passes whenever an unsynced watcher can make progress.
 func (h *Hub) catchUp() {
 	for {
 		select {
-		case <-h.moves:
+		case <-h.catchUpWake:
 		case <-h.ctx.Done():
 			return
 		}
 		for h.ctx.Err() == nil && h.pass() {
-			h.breathe()
+			h.throttle()
 		}
 	}
 }
 
-// breathe leaves time to writes, if there were any since the last breath.
-func (h *Hub) breathe() {
+// throttle pauses between passes to leave time for writes, if there were any since the last call.
+func (h *Hub) throttle() {
 	h.mu.Lock()
-	took, gained, written := h.took, h.gained, h.dispatched-h.seen
-	h.took, h.seen = 0, h.dispatched
+	took, gained, written := h.passDuration, h.passRevisions, h.dispatched-h.dispatchedAtPass
+	h.passDuration, h.dispatchedAtPass = 0, h.dispatched
 	h.mu.Unlock()
-	pause := breath(took, gained, written)
+	pause := throttleDelay(took, gained, written)
 	if pause == 0 {
 		return
 	}
@@ -48,9 +48,10 @@ func (h *Hub) breathe() {
 	}
 }
 
-// breath is how long to leave the machine to writes after a pass: four fifths of the time, and half of it when the watchers would
-// hardly come nearer, which would never catch up otherwise. gained and written are revisions: passed by the watchers, and new.
-func breath(took time.Duration, gained, written int64) time.Duration {
+// throttleDelay returns the pause after a pass. Writes normally get four fifths of the time. They get only half if the watchers
+// barely gain on them and would otherwise never catch up. gained counts the revisions that the pass covered, written the new
+// ones.
+func throttleDelay(took time.Duration, gained, written int64) time.Duration {
 	if written == 0 {
 		return 0
 	}
@@ -58,14 +59,13 @@ func breath(took time.Duration, gained, written int64) time.Duration {
 	if gained < 2*written {
 		pause = took
 	}
-	return min(pause, longestBreath)
+	return min(pause, maxThrottleDelay)
 }
 
-// pass takes one step with the watchers that are at one place in the past or ahead of it. It returns false when nobody can
-// get on.
+// pass advances the unsynced watchers at or after one start revision by one step. It returns false if no watcher can make progress.
 func (h *Hub) pass() bool {
 	h.mu.Lock()
-	from, ok := h.choose()
+	from, ok := h.planPass()
 	if !ok {
 		h.mu.Unlock()
 		return false
@@ -73,55 +73,56 @@ func (h *Hub) pass() bool {
 	if batches, ok := h.recent.from(from, recentPerPass); ok {
 		next := h.dispatched + 1
 		for _, b := range batches {
-			h.match(&h.late, b, b.revision)
+			h.match(&h.unsynced, b, b.revision)
 			next = b.revision + 1
 		}
 		if len(batches) < recentPerPass {
 			next = h.dispatched + 1
 		}
-		h.arrive(next)
+		h.finishPass(next)
 		h.mu.Unlock()
 		return true
 	}
 	h.mu.Unlock()
-	return h.history(from)
+	return h.passFromStore(from)
 }
 
-// choose decides where the next pass begins, and who takes part: all that are there or ahead, and whose stream has room. Places
-// take turns, so that a watcher far behind does not hold up those that are nearly there; those at one place share the way.
-func (h *Hub) choose() (from int64, ok bool) {
+// planPass picks the start revision of the next pass and its watchers: those at or after that revision whose stream has room.
+// Start revisions rotate, so that a watcher far behind does not delay those that are nearly synced. Watchers at the same revision
+// share one read.
+func (h *Hub) planPass() (from int64, ok bool) {
 	if !h.attached {
 		return 0, false
 	}
 	first, following := int64(-1), int64(-1)
-	h.late.all(func(w *Watcher) {
-		if w.pass = passNone; !w.stream.room() {
+	h.unsynced.all(func(w *Watcher) {
+		if w.pass = passNone; !w.stream.hasRoom() {
 			return
 		}
 		w.pass = passWaiting
 		if first < 0 || w.next < first {
 			first = w.next
 		}
-		if w.next > h.place && (following < 0 || w.next < following) {
+		if w.next > h.passStart && (following < 0 || w.next < following) {
 			following = w.next
 		}
 	})
 	if first < 0 {
 		return 0, false
 	}
-	if h.place = following; following < 0 {
-		h.place = first
+	if h.passStart = following; following < 0 {
+		h.passStart = first
 	}
-	h.late.all(func(w *Watcher) {
-		if w.pass == passWaiting && w.next >= h.place {
-			w.pass = passTaken
+	h.unsynced.all(func(w *Watcher) {
+		if w.pass == passWaiting && w.next >= h.passStart {
+			w.pass = passActive
 		}
 	})
-	return h.place, true
+	return h.passStart, true
 }
 
-// history takes a pass through the rows of the store.
-func (h *Hub) history(from int64) bool {
+// passFromStore runs a pass that reads the changes from the store.
+func (h *Hub) passFromStore(from int64) bool {
 	h.storeMu.RLock()
 	store := h.store
 	if store == nil {
@@ -141,34 +142,34 @@ func (h *Hub) history(from int64) bool {
 	compacted := store.CompactRevision()
 	h.storeMu.RUnlock()
 	if err != nil {
-		return h.cannotRead(err, compacted)
+		return h.handleReadError(err, compacted)
 	}
 	for _, b := range batches {
 		h.mu.Lock()
-		h.match(&h.late, b, max(now, b.revision))
+		h.match(&h.unsynced, b, max(now, b.revision))
 		h.mu.Unlock()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.arrive(next)
-	h.took, h.gained = time.Since(began), next-from
+	h.finishPass(next)
+	h.passDuration, h.passRevisions = time.Since(began), next-from
 	return true
 }
 
-// arrive ends a pass: those who took part and were not held up are at next, and who has seen what was dispatched is up to
-// date.
-func (h *Hub) arrive(next int64) {
-	for i, s := range h.filled {
+// finishPass advances the watchers of the pass to next, except those whose stream filled up. Watchers that have reached the
+// dispatched revision become synced.
+func (h *Hub) finishPass(next int64) {
+	for i, s := range h.heldStreams {
 		s.release()
-		h.filled[i] = nil
+		h.heldStreams[i] = nil
 	}
-	h.filled = h.filled[:0]
+	h.heldStreams = h.heldStreams[:0]
 	if !h.attached {
 		return
 	}
 	var arrived []*Watcher
-	h.late.all(func(w *Watcher) {
-		if w.pass != passTaken {
+	h.unsynced.all(func(w *Watcher) {
+		if w.pass != passActive {
 			return
 		}
 		if w.next = max(w.next, next); w.next > h.dispatched {
@@ -177,13 +178,13 @@ func (h *Hub) arrive(next int64) {
 	})
 	for _, w := range arrived {
 		w.behind = false
-		h.late.move(w, &h.upToDate)
+		h.unsynced.move(w, &h.synced)
 	}
 }
 
-// cannotRead cancels the watchers whose next changes are compacted. Any other error is one of the file: the watchers that
-// would need it hear nothing more, which the log says.
-func (h *Hub) cannotRead(err error, compacted int64) bool {
+// handleReadError cancels the watchers whose next revision is compacted. Any other error comes from the database file and is
+// logged. Watchers that need the unreadable data receive no more events.
+func (h *Hub) handleReadError(err error, compacted int64) bool {
 	if !errors.Is(err, mvcc.ErrCompacted) {
 		if h.ctx.Err() == nil {
 			h.logger.Error("failed to read history for watchers that are behind", zap.Error(err))
@@ -193,14 +194,14 @@ func (h *Hub) cannotRead(err error, compacted int64) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var gone []*Watcher
-	h.late.all(func(w *Watcher) {
+	h.unsynced.all(func(w *Watcher) {
 		if w.next < compacted {
 			gone = append(gone, w)
 		}
 	})
 	for _, w := range gone {
 		h.remove(w)
-		w.stream.say(Reply{ID: w.id, Canceled: true, CompactRevision: compacted})
+		w.stream.queueControl(Reply{ID: w.id, Canceled: true, CompactRevision: compacted})
 	}
 	return true
 }

@@ -14,7 +14,7 @@ func TestWatchersGetNearerBesideWrites(t *testing.T) {
 			if passes == 10_000 {
 				t.Fatalf("with %d new revisions in a millisecond, watchers are %d behind after %d passes", perMillisecond, distance, passes)
 			}
-			written = int64((took + breath(took, gained, written)) / time.Millisecond * time.Duration(perMillisecond))
+			written = int64((took + throttleDelay(took, gained, written)) / time.Millisecond * time.Duration(perMillisecond))
 			distance += written - gained
 		}
 	}
@@ -29,10 +29,10 @@ func TestBreath(t *testing.T) {
 		{took: time.Millisecond, gained: 900},
 		{took: time.Millisecond, gained: 900, written: 1, want: 4 * time.Millisecond},
 		{took: time.Millisecond, gained: 900, written: 451, want: time.Millisecond},
-		{took: time.Minute, gained: 900, written: 1, want: longestBreath},
+		{took: time.Minute, gained: 900, written: 1, want: maxThrottleDelay},
 		{gained: 900, written: 1},
 	} {
-		if got := breath(c.took, c.gained, c.written); got != c.want {
+		if got := throttleDelay(c.took, c.gained, c.written); got != c.want {
 			t.Errorf("breath(%v, %d, %d) = %v, want %v", c.took, c.gained, c.written, got, c.want)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// Field numbers of WatchResponse, mvccpb.Event and mvccpb.KeyValue, and the type of an event that deletes.
+// Field numbers of WatchResponse, mvccpb.Event and mvccpb.KeyValue, and the value of the DELETE event type.
 const (
 	responseEventsField = 11
 
@@ -22,17 +22,17 @@ const (
 	eventTypeDelete = 1
 )
 
-// Event is one change of one key. It is encoded once, however many watch it.
+// Event is one change of one key. It is encoded once and shared by all watchers.
 type Event struct {
 	Key      []byte
 	Revision int64
 	Delete   bool
 
 	created bool   // there was no key before, hence no previous value
-	frame   []byte // as field of a WatchResponse
+	frame   []byte // encoded as a field of a WatchResponse
 
 	prev     sync.Once
-	withPrev []byte // the same with the previous value, once somebody asked for it
+	withPrev []byte // the frame with the previous value, built on first use
 }
 
 // newEvent encodes a change.
@@ -48,14 +48,14 @@ func newEvent(c *mvcc.Change) *Event {
 	body = protowire.AppendVarint(body, uint64(kv))
 	body = append(body, c.Raw...)
 	if c.Tombstone {
-		// The stored row of a deletion has the key alone.
+		// A stored tombstone holds only the key.
 		body = protowire.AppendTag(body, kvModRevisionField, protowire.VarintType)
 		body = protowire.AppendVarint(body, uint64(c.Revision))
 	}
 	return &Event{Key: c.Key, Revision: c.Revision, Delete: c.Tombstone, created: !c.Tombstone && c.Version == 1, frame: frameOf(body)}
 }
 
-// frameOf makes a field of a WatchResponse of the parts of an event.
+// frameOf joins the parts of an encoded event into a field of a WatchResponse.
 func frameOf(parts ...[]byte) []byte {
 	size := 0
 	for _, p := range parts {
@@ -70,14 +70,14 @@ func frameOf(parts ...[]byte) []byte {
 	return frame
 }
 
-// frameWithPrev is the frame with the value that the key had at the revision before, if it had one that is not compacted.
+// frameWithPrev returns the frame with the key's previous value, if there is one and it is not compacted.
 func (e *Event) frameWithPrev(store *mvcc.Store) []byte {
 	if e.created {
 		return e.frame
 	}
 	e.prev.Do(func() {
 		e.withPrev = e.frame
-		// The only error is that the revision before is compacted: then the event goes without its previous value.
+		// Range fails only if the previous revision is compacted. The event is then sent without its previous value.
 		_, _ = store.Range(context.Background(), e.Key, nil, mvcc.RangeOptions{Revision: e.Revision - 1}, func(prev []byte) error {
 			_, _, tag := protowire.ConsumeTag(e.frame)
 			body, _ := protowire.ConsumeBytes(e.frame[tag:])

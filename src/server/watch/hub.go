@@ -1,9 +1,10 @@
-// Package watch tells watchers what happened to their keys: every change of every revision, in order, once.
+// Package watch delivers key changes to watchers: every change of every revision, in order, exactly once.
 //
-// The applier publishes what it has changed and goes on. A dispatcher matches it with the watchers that are up to date and
-// queues the events in their streams. A watcher that starts in the past, or whose stream is full, is behind: it catches up
-// outside of all that, from the recent changes in memory or from the rows of the store, and is up to date again when it has
-// seen what the dispatcher has. It never skips a change: when one it needs is compacted, it is canceled and told so.
+// The applier publishes its changes without blocking. A dispatcher matches them against the synced watchers and queues the events
+// in their streams. A watcher that starts at an old revision, or whose stream is full, is unsynced ("behind"). A separate
+// goroutine catches it up in passes, from the recent changes in memory or from the store. It is synced again once it reaches the
+// dispatcher's revision. A watcher never skips a change: if it needs a compacted revision, it is canceled and its client is
+// notified.
 package watch
 
 import (
@@ -44,34 +45,34 @@ type Hub struct {
 	loops  sync.WaitGroup
 	meter  Meter
 
-	// storeMu lets those who read rows finish before the store is taken away.
+	// storeMu makes Detach wait for reads of the store that are in progress.
 	storeMu sync.RWMutex
 	store   *mvcc.Store // nil between Detach and Attach
 
-	inbox    inbox
-	streams  atomic.Int64 // that are open
-	allBytes int64        // about how much may wait in all of them together
+	inbox            inbox
+	streams          atomic.Int64 // number of open streams
+	totalStreamBytes int64        // approximate limit on the bytes queued in all streams
 
-	mu         sync.Mutex // before the lock of a stream
-	open       map[*Stream]struct{}
-	attached   bool
-	upToDate   matcher
-	late       matcher
-	recent     recent
-	dispatched int64 // every batch up to this revision was matched
-	place      int64 // where the last pass of those that are behind began
-	touched    []touch
-	filled     []*Stream     // got events in the present pass
-	took       time.Duration // of the last pass, if it was through the rows of the store
-	gained     int64         // revisions that it has passed
-	seen       int64         // what was dispatched when it ended
+	mu               sync.Mutex // taken before Stream.mu
+	open             map[*Stream]struct{}
+	attached         bool
+	synced           matcher
+	unsynced         matcher
+	recent           recent
+	dispatched       int64 // every batch up to this revision was matched
+	passStart        int64 // start revision of the last catch-up pass
+	touched          []touch
+	heldStreams      []*Stream     // streams that were offered events in the current pass
+	passDuration     time.Duration // of the last pass, if it read from the store
+	passRevisions    int64         // revisions that this pass covered
+	dispatchedAtPass int64         // value of dispatched when it ended
 
-	moves chan struct{} // has one token when watchers that are behind may get on
+	catchUpWake chan struct{} // signalled when unsynced watchers may be able to make progress
 }
 
 // New returns a hub without a store.
 func New(logger *zap.Logger) *Hub {
-	h := &Hub{logger: logger, allBytes: allBytes, open: map[*Stream]struct{}{}, moves: make(chan struct{}, 1)}
+	h := &Hub{logger: logger, totalStreamBytes: totalStreamBytes, open: map[*Stream]struct{}{}, catchUpWake: make(chan struct{}, 1)}
 	h.inbox.init()
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	h.loops.Go(h.dispatch)
@@ -79,14 +80,13 @@ func New(logger *zap.Logger) *Hub {
 	return h
 }
 
-// Close ends the hub's goroutines. Streams get nothing more.
+// Close stops the hub's goroutines. Streams receive no more events.
 func (h *Hub) Close() {
 	h.stop()
 	h.loops.Wait()
 }
 
-// Attach connects the hub with a store, at a start and after a snapshot has replaced the store. All watchers go on from
-// where they were.
+// Attach connects the hub to a store, at startup and after a snapshot has replaced the store. All watchers resume where they were.
 func (h *Hub) Attach(store *mvcc.Store) {
 	h.storeMu.Lock()
 	h.store = store
@@ -95,11 +95,11 @@ func (h *Hub) Attach(store *mvcc.Store) {
 	h.attached = true
 	h.dispatched = store.Revision()
 	h.mu.Unlock()
-	h.behindMayMove()
+	h.wakeCatchUp()
 }
 
-// Detach lets go of the store: when it returns the hub does not read it any more. The applier calls it, so nothing is
-// published meanwhile.
+// Detach disconnects the store. Once it returns, the hub no longer reads from it. The applier calls it, so nothing is published
+// concurrently.
 func (h *Hub) Detach() {
 	h.storeMu.Lock()
 	h.store = nil
@@ -107,13 +107,13 @@ func (h *Hub) Detach() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.attached = false
-	h.inbox.take() // the next store has it
+	h.inbox.take() // the next store contains these changes
 	h.recent = recent{}
-	h.fallBehind()
-	h.late.all(func(w *Watcher) { w.pass = passNone })
+	h.markAllUnsynced()
+	h.unsynced.all(func(w *Watcher) { w.pass = passNone })
 }
 
-// Publish tells of the changes of one transaction, in the order of revisions. It does not wait for anybody.
+// Publish queues the changes of one transaction without blocking. Calls must be in revision order.
 func (h *Hub) Publish(changes []mvcc.Change) {
 	if len(changes) > 0 {
 		h.inbox.put(changes)
@@ -141,13 +141,13 @@ func (s *Stream) Close() {
 	}
 }
 
-// streamBytes is how much may wait in one stream.
+// streamBytes returns the limit on the bytes queued in one stream.
 func (h *Hub) streamBytes() int {
-	return int(min(max(h.allBytes/max(h.streams.Load(), 1), leastStreamBytes), mostStreamBytes))
+	return int(min(max(h.totalStreamBytes/max(h.streams.Load(), 1), minStreamBytes), maxStreamBytes))
 }
 
-// watched begins to keep what is published, when the first watcher comes. What was published before is not in the inbox.
-func (h *Hub) watched() {
+// startBuffering makes the inbox keep published changes when the first watcher is added. Earlier changes are not in the inbox.
+func (h *Hub) startBuffering() {
 	if h.inbox.watched.Swap(true) || !h.attached {
 		return
 	}
@@ -157,20 +157,20 @@ func (h *Hub) watched() {
 	h.dispatched = h.store.Revision()
 }
 
-// remove takes a watcher out of everything.
+// remove removes a watcher from its matcher and its stream.
 func (h *Hub) remove(w *Watcher) {
 	if w.behind {
-		h.late.remove(w)
+		h.unsynced.remove(w)
 	} else {
-		h.upToDate.remove(w)
+		h.synced.remove(w)
 	}
 	delete(w.stream.watchers, w.id)
-	if h.late.count+h.upToDate.count == 0 {
+	if h.unsynced.count+h.synced.count == 0 {
 		h.inbox.watched.Store(false)
 	}
 }
 
-// dispatch matches batches with the watchers that are up to date.
+// dispatch matches batches against the synced watchers.
 func (h *Hub) dispatch() {
 	for {
 		select {
@@ -182,15 +182,15 @@ func (h *Hub) dispatch() {
 		batches, upTo, lost := h.inbox.take()
 		if lost && h.attached && upTo > h.dispatched {
 			h.recent = recent{}
-			h.fallBehind()
+			h.markAllUnsynced()
 			h.dispatched = upTo
-			h.behindMayMove()
+			h.wakeCatchUp()
 		}
 		h.mu.Unlock()
 		for i := range batches {
 			h.mu.Lock()
 			if b := &batches[i]; h.attached && b.revision > h.dispatched {
-				h.match(&h.upToDate, b, b.revision)
+				h.match(&h.synced, b, b.revision)
 				h.dispatched = b.revision
 				h.recent.add(b)
 			}
@@ -205,12 +205,12 @@ type touch struct {
 	events []*Event
 }
 
-// match offers a batch to the watchers in m that want it. Those whose stream is full are behind from then on.
+// match offers a batch to the matching watchers in m. Watchers whose stream is full become unsynced.
 func (h *Hub) match(m *matcher, b *batch, header int64) {
 	for i := range b.changes {
 		c := &b.changes[i]
 		m.each(c.Key, func(w *Watcher) {
-			if w.next > b.revision || (w.behind && w.pass != passTaken) || (c.Tombstone && w.noDelete) || (!c.Tombstone && w.noPut) {
+			if w.next > b.revision || (w.behind && w.pass != passActive) || (c.Tombstone && w.noDelete) || (!c.Tombstone && w.noPut) {
 				return
 			}
 			h.touch(w, b.event(i))
@@ -225,15 +225,15 @@ func (h *Hub) match(m *matcher, b *batch, header int64) {
 	h.touched = h.touched[:0]
 }
 
-// touch notes an event for a watcher. The lists of events are used again.
+// touch records an event for a watcher. The event slices are reused.
 func (h *Hub) touch(w *Watcher, e *Event) {
-	if w.hits == 0 {
+	if w.touchedIndex == 0 {
 		n := len(h.touched)
 		h.touched = slices.Grow(h.touched, 1)[:n+1]
 		h.touched[n].w = w
-		w.hits = int32(n + 1)
+		w.touchedIndex = int32(n + 1)
 	}
-	t := &h.touched[w.hits-1]
+	t := &h.touched[w.touchedIndex-1]
 	t.events = append(t.events, e)
 }
 
@@ -241,11 +241,11 @@ func (h *Hub) touch(w *Watcher, e *Event) {
 func (h *Hub) offer(w *Watcher, b *batch, header int64, events []*Event) {
 	taken := w.stream.offer(w, header, events)
 	if w.behind {
-		h.filled = append(h.filled, w.stream) // released when the pass is over
+		h.heldStreams = append(h.heldStreams, w.stream) // released when the pass is over
 	} else {
 		w.stream.signal()
 	}
-	w.hits, w.quiet = 0, false
+	w.touchedIndex, w.quiet = 0, false
 	switch {
 	case taken:
 		w.next = b.revision + 1
@@ -253,32 +253,32 @@ func (h *Hub) offer(w *Watcher, b *batch, header int64, events []*Event) {
 		w.pass, w.next = passNone, b.revision
 	default:
 		w.behind, w.pass, w.next = true, passNone, b.revision
-		h.upToDate.move(w, &h.late)
+		h.synced.move(w, &h.unsynced)
 	}
 }
 
-// fallBehind makes every watcher one that has to catch up, from behind what was dispatched.
-func (h *Hub) fallBehind() {
+// markAllUnsynced makes every synced watcher catch up, starting after the dispatched revision.
+func (h *Hub) markAllUnsynced() {
 	var all []*Watcher
-	h.upToDate.all(func(w *Watcher) { all = append(all, w) })
+	h.synced.all(func(w *Watcher) { all = append(all, w) })
 	for _, w := range all {
 		w.behind, w.pass, w.next = true, passNone, max(w.next, h.dispatched+1)
-		h.upToDate.move(w, &h.late)
+		h.synced.move(w, &h.unsynced)
 	}
 }
 
-// behindMayMove wakes the goroutine that lets watchers catch up.
-func (h *Hub) behindMayMove() {
+// wakeCatchUp wakes the goroutine that lets watchers catch up.
+func (h *Hub) wakeCatchUp() {
 	select {
-	case h.moves <- struct{}{}:
+	case h.catchUpWake <- struct{}{}:
 	default:
 	}
 }
 
-// reply completes an entry that was taken out of its stream.
+// reply builds the Reply for a dequeued entry.
 func (h *Hub) reply(e *entry) Reply {
-	if e.plain != nil {
-		return *e.plain
+	if e.control != nil {
+		return *e.control
 	}
 	r := Reply{ID: e.w.id, Revision: e.revision, Fragment: e.w.fragment, Frames: make([][]byte, len(e.events))}
 	if e.w.prevKV {

@@ -121,8 +121,8 @@ func (s *bench) settle() {
 	s.t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Microsecond) {
 		s.hub.mu.Lock()
-		done := s.hub.dispatched >= s.store.Revision() || s.hub.upToDate.count+s.hub.late.count == 0
-		s.hub.late.all(func(w *Watcher) { done = done && !w.stream.room() })
+		done := s.hub.dispatched >= s.store.Revision() || s.hub.synced.count+s.hub.unsynced.count == 0
+		s.hub.unsynced.all(func(w *Watcher) { done = done && !w.stream.hasRoom() })
 		s.hub.mu.Unlock()
 		if done {
 			return

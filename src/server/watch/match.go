@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// interval is [from, to); one that is single is the key from alone, and an open one has no end, whatever to says.
+// interval is [from, to). If single is set, it is only the key from. If open is set, it has no upper bound and to is ignored.
 type interval struct {
 	from, to     string
 	single, open bool
 }
 
-// matcher finds the watchers of a key. Those of equal intervals are linked; the first of a single key is looked up in a map,
-// that of another interval in a treap by their start in which each node knows the furthest end below it.
+// matcher finds the watchers of a key. Watchers with equal intervals form a linked list. Lists for single keys are in a map.
+// Lists for ranges are in an interval tree: a treap ordered by start, in which each node stores the furthest end in its subtree.
 type matcher struct {
 	keys  map[string]*Watcher
 	root  *node
@@ -27,36 +27,36 @@ type node struct {
 	furthest    end
 }
 
-// place is where a watcher is in a matcher.
-type place struct {
-	key           string // of one that watches a single key
-	node          *node  // of the others
+// position locates a watcher in a matcher.
+type position struct {
+	key           string // for a single-key watcher
+	node          *node  // for a range watcher
 	before, after *Watcher
 }
 
-func (p *place) interval() interval {
+func (p *position) interval() interval {
 	if p.node != nil {
 		return p.node.interval
 	}
 	return interval{from: p.key, single: true}
 }
 
-// add puts a watcher of an interval in.
+// add inserts w with the given interval.
 func (m *matcher) add(in interval, w *Watcher) {
 	m.count++
 	if in.single {
 		if m.keys == nil {
 			m.keys = map[string]*Watcher{}
 		}
-		w.place = place{key: in.from, after: m.keys[in.from]}
+		w.position = position{key: in.from, after: m.keys[in.from]}
 		if w.after != nil {
-			w.key = w.after.key // one string for all
+			w.key = w.after.key // share one copy of the key
 		}
 		m.keys[w.key] = w
 	} else {
 		var n *node
 		m.root, n = m.root.insert(in)
-		w.place = place{node: n, after: n.first}
+		w.position = position{node: n, after: n.first}
 		n.first = w
 	}
 	if w.after != nil {
@@ -64,7 +64,7 @@ func (m *matcher) add(in interval, w *Watcher) {
 	}
 }
 
-// remove takes a watcher out that is in.
+// remove removes w, which must be in the matcher.
 func (m *matcher) remove(w *Watcher) {
 	m.count--
 	if w.after != nil {
@@ -83,7 +83,7 @@ func (m *matcher) remove(w *Watcher) {
 	default:
 		delete(m.keys, w.key)
 	}
-	w.place = place{}
+	w.position = position{}
 }
 
 // move takes a watcher out and puts it into another matcher.
@@ -107,7 +107,7 @@ func (m *matcher) all(fn func(*Watcher)) {
 	m.root.walk(fn)
 }
 
-// each calls fn for the watcher, which may be nil, and those that are linked behind it.
+// each calls fn for every watcher in the list that starts at w, which may be nil.
 func (w *Watcher) each(fn func(*Watcher)) {
 	for ; w != nil; w = w.after {
 		fn(w)
@@ -124,19 +124,19 @@ func (n *node) walk(fn func(*Watcher)) {
 }
 
 func (n *node) stab(key string, fn func(*Watcher)) {
-	for n != nil && !n.furthest.by(key) {
+	for n != nil && !n.furthest.excludes(key) {
 		n.left.stab(key, fn)
 		if n.from > key {
-			return // and so does everything to the right
+			return // the right subtree also starts after key
 		}
-		if !n.end().by(key) {
+		if !n.end().excludes(key) {
 			n.first.each(fn)
 		}
 		n = n.right
 	}
 }
 
-// end is where an interval ends, or that it does not.
+// end is the upper bound of an interval. open means unbounded.
 type end struct {
 	to   string
 	open bool
@@ -144,10 +144,10 @@ type end struct {
 
 func (in interval) end() end { return end{in.to, in.open} }
 
-// by says that an interval with this end does not reach key.
-func (e end) by(key string) bool { return !e.open && e.to <= key }
+// excludes reports whether key is at or beyond this end.
+func (e end) excludes(key string) bool { return !e.open && e.to <= key }
 
-// compare orders ends; none is the last.
+// compare orders ends. An open end sorts last.
 func (e end) compare(other end) int {
 	switch {
 	case e.open && other.open:
@@ -190,7 +190,7 @@ func (n *node) insert(in interval) (root, found *node) {
 	return n, found
 }
 
-// erase returns the root of the subtree without the interval, which is in it.
+// erase removes the interval, which must be present, and returns the new root of the subtree.
 func (n *node) erase(in interval) *node {
 	switch c := in.compare(n.interval); {
 	case c < 0:

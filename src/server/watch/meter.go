@@ -2,33 +2,33 @@ package watch
 
 import "quoin.dev/pkg/meter"
 
-// Meter is what a hub has counted.
+// Meter holds the metrics of a hub.
 type Meter struct {
-	Events meter.Counter // taken out of the streams, to be sent
+	Events meter.Counter // dequeued for sending
 }
 
-// Meter is what the hub has counted.
+// Meter returns the hub's metrics.
 func (h *Hub) Meter() *Meter { return &h.meter }
 
-// Counts is how much is being watched, and how much of it waits.
+// Counts holds the numbers of streams and watchers, and the sizes of their queues.
 type Counts struct {
 	Streams, Watchers int
-	// Behind is how many of the watchers catch up.
+	// Behind is the number of unsynced watchers.
 	Behind int
-	// WaitingEvents and WaitingBytes are in the streams, until their clients take them.
+	// WaitingEvents and WaitingBytes measure the events queued in all streams.
 	WaitingEvents, WaitingBytes int
-	// InboxBytes of changes wait for the dispatcher.
+	// InboxBytes is the size of the changes queued for the dispatcher.
 	InboxBytes int
 }
 
-// Counts looks at every stream.
+// Counts returns the current counts. It visits every stream.
 func (h *Hub) Counts() Counts {
 	h.inbox.mu.Lock()
 	c := Counts{InboxBytes: h.inbox.bytes}
 	h.inbox.mu.Unlock()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	c.Streams, c.Behind, c.Watchers = len(h.open), h.late.count, h.late.count+h.upToDate.count
+	c.Streams, c.Behind, c.Watchers = len(h.open), h.unsynced.count, h.unsynced.count+h.synced.count
 	for s := range h.open {
 		s.mu.Lock()
 		c.WaitingEvents += s.events

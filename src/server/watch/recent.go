@@ -8,17 +8,17 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// Limits of what is kept in memory: of what the dispatcher has not seen yet, and of what it has.
+// Memory limits for changes that are not dispatched yet (inbox) and for dispatched ones (recent).
 const (
 	inboxBytes    = 64 << 20
 	recentBytes   = 8 << 20
 	recentBatches = 8 << 10
 )
 
-// inbox takes what the applier has changed until the dispatcher comes.
+// inbox buffers the applier's changes for the dispatcher.
 type inbox struct {
-	wake    chan struct{} // has one token when there is something
-	watched atomic.Bool   // somebody watches: otherwise nothing is kept
+	wake    chan struct{} // signalled when there is work for the dispatcher
+	watched atomic.Bool   // there is a watcher; otherwise changes are discarded
 
 	mu      sync.Mutex
 	batches []batch
@@ -30,7 +30,7 @@ type inbox struct {
 
 func (in *inbox) init() { in.wake = make(chan struct{}, 1) }
 
-// put copies the list of changes; what they refer to stays valid.
+// put queues a shallow copy of changes. The bytes that they refer to stay valid.
 func (in *inbox) put(changes []mvcc.Change) {
 	if !in.watched.Load() {
 		return

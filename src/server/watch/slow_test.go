@@ -35,7 +35,7 @@ func TestStarvedStreams(t *testing.T) {
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 16839))
 	s := newBench(t)
-	s.hub.allBytes = 64 << 20
+	s.hub.totalStreamBytes = 64 << 20
 	value := strings.Repeat("v", 8<<10)
 	var streams []*Stream
 	for range 200 {
@@ -57,7 +57,7 @@ func TestStarvedStreams(t *testing.T) {
 	s.settle()
 	held, queued := memory(streams)
 	t.Logf("%d kB held, %d kB queued", held>>10, queued>>10)
-	if limit := int(s.hub.allBytes) + len(streams)*2*len(value); queued > limit || queued < limit/4 {
+	if limit := int(s.hub.totalStreamBytes) + len(streams)*2*len(value); queued > limit || queued < limit/4 {
 		t.Errorf("%d bytes are queued, the limit is %d", queued, limit)
 	}
 	if held > queued/4 { // what a pass at a place of its own encodes is its own; without sharing all of it would be held
@@ -90,7 +90,7 @@ func TestWritesDoNotWaitForWatchers(t *testing.T) {
 	check(t, s.watch(live, Options{Key: []byte("b")}))
 	s.created(live, 0)
 	s.settle()
-	if slow.room() {
+	if slow.hasRoom() {
 		t.Fatal("the watcher is not behind")
 	}
 	rev := s.put("b", "while it is behind")

@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// Limits of what waits in a stream. One that is full gets nothing more until half of it is sent; its watchers then catch up.
-// Each has its part of allBytes, within bounds, since clients that do not listen may all stand at places of their own
+// Limits of a stream's queue. A full stream accepts no events until it is half empty; its watchers then catch up. Each stream
+// gets a bounded share of totalStreamBytes, since stalled clients may all be at different revisions and share no events
 // (etcd#16839).
 const (
-	allBytes         = 1 << 30
-	leastStreamBytes = 64 << 10
-	mostStreamBytes  = 4 << 20
+	totalStreamBytes = 1 << 30
+	minStreamBytes   = 64 << 10
+	maxStreamBytes   = 4 << 20
 	streamEvents     = 16 << 10
-	// streamReplies is how many replies without events may wait until no more requests are taken.
+	// streamReplies is the number of queued control replies at which the stream stops accepting requests.
 	streamReplies = 1 << 10
 	// replyRevisions and replyBytes bound what is joined into one reply.
 	replyRevisions = 1000
 	replyBytes     = 1 << 20
 )
 
-// Reply is what a stream says next.
+// Reply is one watch response.
 type Reply struct {
 	ID       int64
 	Revision int64 // of the header
@@ -29,20 +29,20 @@ type Reply struct {
 	Created, Canceled bool
 	Reason            string
 	CompactRevision   int64
-	Fragment          bool // the watcher takes its events in parts
+	Fragment          bool // the watcher accepts fragmented responses
 	// Frames are the events, each as field of a WatchResponse. They are shared and must not be changed.
 	Frames [][]byte
 }
 
-// entry is a reply that waits: a plain one, or the events of a watcher. Events are added while nothing that must come later
-// stands behind it.
+// entry is a queued reply: a control reply, or the events of one watcher. Events can be appended to it until a control reply is
+// queued behind it.
 type entry struct {
-	plain *Reply
+	control *Reply
 
 	w         *Watcher
 	revision  int64 // of the header
 	events    []*Event
-	one       [1]*Event // room for the most common list
+	one       [1]*Event // inline storage for the common case of one event
 	revisions int
 	bytes     int
 	epoch     uint64
@@ -51,27 +51,27 @@ type entry struct {
 // Stream is the queue of replies to the watchers of one client stream. Hub methods fill it, Next empties it.
 type Stream struct {
 	hub *Hub
-	// watchers and nextID belong to the hub's lock.
+	// Hub.mu guards watchers and nextID.
 	watchers map[int64]*Watcher
 	nextID   int64
 
-	wake chan struct{} // has one token when there is something to send
-	sent chan struct{} // has one token when something was
+	wake chan struct{} // signalled when there is a reply to send
+	sent chan struct{} // signalled when a reply was dequeued
 
 	mu sync.Mutex // innermost
-	// queue[head:] waits.
-	queue  []*entry
-	head   int
-	epoch  uint64 // entries of older epochs are closed
-	bytes  int
-	events int
-	plain  int // replies without events
-	full   bool
-	held   bool // a pass is adding events, which go out together when it is over
+	// queue[head:] holds the unsent entries.
+	queue   []*entry
+	head    int
+	epoch   uint64 // entries of older epochs accept no more events
+	bytes   int
+	events  int
+	control int // number of queued replies without events
+	full    bool
+	held    bool // a pass is adding events, which go out together when it is over
 }
 
-// Next returns the next reply; it waits for one until ctx ends. Whenever tick says so, watchers that have been quiet hear of
-// the revision. It is for one goroutine.
+// Next blocks until there is a reply or ctx is done. On each tick it queues progress notifications for idle watchers. Only one
+// goroutine may call it.
 func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error) {
 	for {
 		if e := s.pop(); e != nil {
@@ -88,11 +88,11 @@ func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error)
 	}
 }
 
-// Ready waits until the stream takes another request: a client that asks and does not listen has to wait.
+// Ready blocks until the stream can accept another request. This applies backpressure to a client that does not read responses.
 func (s *Stream) Ready(ctx context.Context) error {
 	for {
 		s.mu.Lock()
-		ready := s.plain < streamReplies
+		ready := s.control < streamReplies
 		s.mu.Unlock()
 		if ready {
 			return nil
@@ -108,7 +108,7 @@ func (s *Stream) Ready(ctx context.Context) error {
 func (s *Stream) pop() *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.head == len(s.queue) || (s.held && s.queue[s.head].plain == nil) {
+	if s.head == len(s.queue) || (s.held && s.queue[s.head].control == nil) {
 		return nil
 	}
 	e := s.queue[s.head]
@@ -118,8 +118,8 @@ func (s *Stream) pop() *entry {
 	}
 	s.bytes -= e.bytes
 	s.events -= len(e.events)
-	if e.plain != nil {
-		s.plain--
+	if e.control != nil {
+		s.control--
 	}
 	select {
 	case s.sent <- struct{}{}:
@@ -130,22 +130,22 @@ func (s *Stream) pop() *entry {
 	}
 	if s.full && s.bytes <= s.hub.streamBytes()/2 && s.events <= streamEvents/2 {
 		s.full = false
-		s.hub.behindMayMove()
+		s.hub.wakeCatchUp()
 	}
 	return e
 }
 
-// say queues a reply that is not about events. Nothing that comes later gets in front of it.
-func (s *Stream) say(r Reply) {
+// queueControl queues a reply without events. Later events never overtake it.
+func (s *Stream) queueControl(r Reply) {
 	s.mu.Lock()
 	s.epoch++
-	s.plain++
-	s.push(&entry{plain: &r})
+	s.control++
+	s.push(&entry{control: &r})
 	s.mu.Unlock()
 	s.signal()
 }
 
-// release ends a pass for the stream.
+// release lets the stream send the events that a catch-up pass has queued.
 func (s *Stream) release() {
 	s.mu.Lock()
 	s.held = false
@@ -183,8 +183,8 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	return true
 }
 
-// room says whether the stream takes events.
-func (s *Stream) room() bool {
+// hasRoom reports whether the stream accepts events.
+func (s *Stream) hasRoom() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !s.full
@@ -200,7 +200,7 @@ func (s *Stream) push(e *entry) {
 	s.queue = append(s.queue, e)
 }
 
-// signal tells the goroutine in Next that there is something.
+// signal wakes the goroutine in Next.
 func (s *Stream) signal() {
 	select {
 	case s.wake <- struct{}{}:

@@ -17,37 +17,37 @@ type Options struct {
 	NoPut    bool
 	NoDelete bool
 	Fragment bool
-	Progress bool // wants to hear of the revision when it has been quiet
+	Progress bool // send progress notifications while idle
 }
 
-// Watcher is one watch of a stream. Its fields belong to the hub's lock, but for open, which belongs to its stream's. There may
-// be a million of them: it is kept small.
+// Watcher is one watch of a stream. Hub.mu guards its fields, except open, which Stream.mu guards. The struct is kept small,
+// since there may be a million watchers.
 type Watcher struct {
-	place
-	stream *Stream
-	id     int64
-	start  int64 // first revision of interest
-	next   int64 // first revision that was not seen
-	open   *entry
-	hits   int32 // its place among those with events of the batch that is being matched, from 1 on
+	position
+	stream       *Stream
+	id           int64
+	start        int64 // first revision of interest
+	next         int64 // first revision that was not seen
+	open         *entry
+	touchedIndex int32 // 1-based index in Hub.touched while a batch is matched; 0 if absent
 
 	prevKV, noPut, noDelete, fragment, progress bool
 
 	behind bool
-	pass   pass // part in the current pass, for one that is behind
+	pass   pass // role in the current catch-up pass, if behind
 	quiet  bool // no event since the last tick
 }
 
-// pass is the part that a watcher has in a pass of those that are behind.
+// pass is the role of an unsynced watcher in a catch-up pass.
 type pass uint8
 
 const (
-	passNone    pass = iota // its stream is full, or it came later
-	passWaiting             // it is further behind than where the pass begins
-	passTaken
+	passNone    pass = iota // its stream is full, or it became unsynced after the pass began
+	passWaiting             // its next revision is before the start of the pass
+	passActive
 )
 
-// newInterval reads the ends of a watch: no key is the first possible one, and an end of one zero byte is none.
+// newInterval converts the range of a watch. An empty key means the smallest key. An end of one zero byte means no upper bound.
 func newInterval(key, end []byte) (interval, error) {
 	if len(key) == 0 {
 		key = []byte{0}
@@ -63,8 +63,8 @@ func newInterval(key, end []byte) (interval, error) {
 	return interval{from: string(key), to: string(end)}, nil
 }
 
-// Watch adds a watcher, and queues the reply that says so with the revision now. A watcher of revisions that are compacted is
-// canceled right behind that.
+// Watch adds a watcher and queues its created reply with revision now. If the start revision is compacted, a canceled reply
+// follows immediately.
 func (s *Stream) Watch(o Options, now, compacted int64) error {
 	in, err := newInterval(o.Key, o.End)
 	if err != nil {
@@ -90,24 +90,24 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 	if o.Start == 0 {
 		w.next = now + 1
 	}
-	s.say(Reply{ID: id, Created: true, Revision: now})
+	s.queueControl(Reply{ID: id, Created: true, Revision: now})
 	if w.next < compacted {
-		s.say(Reply{ID: id, Canceled: true, CompactRevision: compacted})
+		s.queueControl(Reply{ID: id, Canceled: true, CompactRevision: compacted})
 		return nil
 	}
 	s.watchers[id] = w
-	h.watched()
+	h.startBuffering()
 	if w.next > h.dispatched && h.attached {
-		h.upToDate.add(in, w)
+		h.synced.add(in, w)
 		return nil
 	}
 	w.behind = true
-	h.late.add(in, w)
-	h.behindMayMove()
+	h.unsynced.add(in, w)
+	h.wakeCatchUp()
 	return nil
 }
 
-// Cancel ends a watcher, and queues the reply that says so; false if the stream has none of that id.
+// Cancel removes a watcher and queues its canceled reply. It returns false if the stream has no watcher with that ID.
 func (s *Stream) Cancel(id, now int64) bool {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
@@ -116,35 +116,35 @@ func (s *Stream) Cancel(id, now int64) bool {
 		return false
 	}
 	s.hub.remove(w)
-	s.say(Reply{ID: id, Canceled: true, Revision: now})
+	s.queueControl(Reply{ID: id, Canceled: true, Revision: now})
 	return true
 }
 
 // Refuse queues the reply to a watch that could not be created.
 func (s *Stream) Refuse(reason string, now int64) {
-	s.say(Reply{ID: -1, Created: true, Canceled: true, Reason: reason, Revision: now})
+	s.queueControl(Reply{ID: -1, Created: true, Canceled: true, Reason: reason, Revision: now})
 }
 
-// Progress answers a request for progress: with the revision up to which all of the stream's watchers have seen everything,
-// in the order of the events; or with nothing while one of them is behind or has not begun, or there is none.
+// Progress handles a progress request. Behind the pending events, it queues the revision that all of the stream's watchers have
+// reached. It queues nothing if the stream has no watchers, or if one is unsynced or starts at a future revision.
 func (s *Stream) Progress() {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	for _, w := range s.watchers {
-		if !s.hub.current(w) {
+		if !s.hub.canReportProgress(w) {
 			return
 		}
 	}
 	if len(s.watchers) > 0 {
-		s.say(Reply{ID: -1, Revision: s.hub.dispatched})
+		s.queueControl(Reply{ID: -1, Revision: s.hub.dispatched})
 	}
 }
 
-// Tick tells the watchers of a stream that want it, and that have been quiet since the last tick, up to which revision
-// there was nothing. A client that has not read what it was told before is told nothing new.
+// Tick queues a progress notification for each watcher that requested them and has had no event since the last tick. It does
+// nothing while earlier control replies are still queued.
 func (s *Stream) Tick() {
 	s.mu.Lock()
-	waiting := s.plain > 0
+	waiting := s.control > 0
 	s.mu.Unlock()
 	if waiting {
 		return
@@ -152,12 +152,12 @@ func (s *Stream) Tick() {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	for _, w := range s.watchers {
-		if w.progress && w.quiet && s.hub.current(w) {
-			s.say(Reply{ID: w.id, Revision: s.hub.dispatched})
+		if w.progress && w.quiet && s.hub.canReportProgress(w) {
+			s.queueControl(Reply{ID: w.id, Revision: s.hub.dispatched})
 		}
 		w.quiet = true
 	}
 }
 
-// current says whether a watcher was offered everything that was dispatched, and that has reached where it begins.
-func (h *Hub) current(w *Watcher) bool { return !w.behind && w.start <= h.dispatched }
+// canReportProgress reports whether w is synced and the dispatcher has reached its start revision.
+func (h *Hub) canReportProgress(w *Watcher) bool { return !w.behind && w.start <= h.dispatched }
