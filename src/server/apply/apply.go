@@ -1,4 +1,4 @@
-// Package apply is the deterministic state machine of a member: a committed request in, its effect and its result out.
+// Package apply is the deterministic state machine of a member: it applies committed requests and returns their results.
 //
 // It has no clock, no goroutine, no randomness and no I/O of its own, so that every member that applies the same log
 // holds the same state. What depends on the member alone, such as who waits for a result, comes in as an argument.
@@ -18,7 +18,7 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// Errors that a request can end with, beside those of mvcc, lease, auth and membership.
+// Errors that a request can fail with, besides those of mvcc, lease, auth and membership.
 var (
 	// ErrKeyNotFound: ignore_value or ignore_lease names a key that does not exist.
 	ErrKeyNotFound = errors.New("etcdserver: key not found")
@@ -35,36 +35,36 @@ type State struct {
 	Members *membership.Cluster
 	Alarms  *alarm.Set
 	Auth    *auth.Store
-	// Rows takes rows into the batch that is being applied.
+	// Rows writes rows to the batch that is being applied.
 	Rows schema.Writer
-	// Watches is told of every change once it is made; nil if nobody watches.
+	// Watches is notified after every change. It may be nil.
 	Watches interface{ Publish([]mvcc.Change) }
 }
 
-// end ends a transaction and tells of what it changed.
+// end ends a transaction and publishes its changes to watchers.
 func (s *State) end(txn *mvcc.Txn) {
 	if changes := txn.End(); s.Watches != nil {
 		s.Watches.Publish(changes)
 	}
 }
 
-// Result is what became of a request.
+// Result is the outcome of a request.
 type Result struct {
-	// Response is the message of the request's RPC without the member's part of the header; nil when Err is set.
+	// Response is the RPC response, without the member-specific header fields. It is nil when Err is set.
 	Response any
 	Err      error
 	// Physical is closed when a compaction has removed what it compacted; nil for other requests.
 	Physical <-chan struct{}
 }
 
-// Apply applies the request of the entry at index. wanted says that somebody on this member waits for the result; without it,
-// reads inside of a transaction are skipped, since they change nothing. Whether the sender may do this is decided here, whatever
-// was decided before: users and roles may have changed on the way.
+// Apply applies the request of the entry at index. wanted means that a caller on this member waits for the result. Otherwise
+// reads inside a transaction are skipped, since they change nothing. Apply always authorizes the request, because users and roles
+// may have changed since any earlier check.
 func (s *State) Apply(r *pb.InternalRaftRequest, index uint64, wanted bool) Result {
 	if err := s.Auth.View().Decide(senderOf(r), r, s.Leases); err != nil {
 		return Result{Err: err}
 	}
-	if err := s.refuse(r); err != nil {
+	if err := s.checkAlarms(r); err != nil {
 		return Result{Err: err}
 	}
 	switch {
@@ -95,7 +95,7 @@ func (s *State) Apply(r *pb.InternalRaftRequest, index uint64, wanted bool) Resu
 		s.Members.SetAttributes(r.ClusterMemberAttrSet.Member_ID, attributes.GetName(), attributes.GetClientUrls())
 		return Result{}
 	case r.ClusterVersionSet != nil:
-		// The storage version follows the cluster version in the same batch, so that no file claims what it does not hold.
+		// Update the storage version in the same batch as the cluster version, so that it always matches the file's contents.
 		s.Members.SetVersion(r.ClusterVersionSet.Ver)
 		schema.PutStorageVersion(s.Rows, schema.StorageVersionFor(r.ClusterVersionSet.Ver))
 		return Result{}
@@ -119,8 +119,8 @@ func result[T any](response *T, err error) Result {
 	return Result{Response: response}
 }
 
-// refuse holds a request against the active alarms.
-func (s *State) refuse(r *pb.InternalRaftRequest) error {
+// checkAlarms rejects a request that an active alarm forbids.
+func (s *State) checkAlarms(r *pb.InternalRaftRequest) error {
 	if s.Alarms.Empty() {
 		return nil
 	}

@@ -6,13 +6,13 @@ import (
 	"quoin.dev/server/auth"
 )
 
-// senderOf is the user for whom a request was proposed; nobody in requests of members, and where authentication was off.
+// senderOf returns the user for whom a request was proposed. It is zero for internal requests and if authentication was off.
 func senderOf(r *pb.InternalRaftRequest) auth.Identity {
 	return auth.Identity{User: r.GetHeader().GetUsername(), Revision: r.GetHeader().GetAuthRevision()}
 }
 
-// applyAuth applies requests about users, roles and the switch; false for any other. The response to an authentication is an
-// auth.Login, and the others have none.
+// applyAuth applies an auth request, and returns false for any other request. The response to Authenticate is an auth.Login. The
+// other requests have no response.
 func (s *State) applyAuth(r *pb.InternalRaftRequest, index uint64) (Result, bool) {
 	var err error
 	switch {
@@ -43,7 +43,7 @@ func (s *State) applyAuth(r *pb.InternalRaftRequest, index uint64) (Result, bool
 		p := r.AuthRoleRevokePermission
 		err = s.Auth.RevokePermission(p.Role, p.Key, p.RangeEnd)
 	case r.AuthStatus != nil, r.AuthUserGet != nil, r.AuthUserList != nil, r.AuthRoleGet != nil, r.AuthRoleList != nil:
-		// Questions, which only members of etcd send through the log, for themselves.
+		// Only etcd members send these queries through the log, and only the proposer needs the result.
 	default:
 		return Result{}, false
 	}

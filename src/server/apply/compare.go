@@ -11,13 +11,13 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// Reader is what comparisons need of the store: a range as of the state they are decided against.
+// Reader reads ranges from the state that comparisons are evaluated against.
 type Reader interface {
 	Range(ctx context.Context, key, end []byte, o mvcc.RangeOptions, emit func([]byte) error) (mvcc.RangeInfo, error)
 }
 
-// holdAll reports whether every comparison holds; none at all do.
-func holdAll(reader Reader, comparisons []*pb.Compare) (bool, error) {
+// allHold reports whether every comparison holds. It returns true for an empty list.
+func allHold(reader Reader, comparisons []*pb.Compare) (bool, error) {
 	for _, c := range comparisons {
 		ok, err := holds(reader, c)
 		if err != nil || !ok {

@@ -2,7 +2,7 @@ package apply
 
 import pb "quoin.dev/api/etcdserverpb"
 
-// What a change is taken to add to the database file, beside its key and value.
+// Estimated bytes that a change adds to the database file, besides its key and value.
 const (
 	putOverheadBytes = 256
 	leaseBytes       = 64
@@ -23,7 +23,7 @@ func Cost(r *pb.InternalRaftRequest) int {
 
 func putCost(r *pb.PutRequest) int { return putOverheadBytes + len(r.Key) + len(r.Value) }
 
-// txnCost is that of the dearer branch, nested transactions included (etcd#22139).
+// txnCost returns the cost of the more expensive branch, nested transactions included (etcd#22139).
 func txnCost(r *pb.TxnRequest) int { return max(opsCost(r.Success), opsCost(r.Failure)) }
 
 func opsCost(ops []*pb.RequestOp) int {

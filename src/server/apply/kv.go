@@ -25,7 +25,7 @@ func (s *State) deleteRange(r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, 
 	return deleteIn(txn, r)
 }
 
-// rangeInLog answers a range that went through the log by itself, as members of old versions propose it.
+// rangeInLog serves a standalone range from the log. Members of old versions propose these.
 func (s *State) rangeInLog(r *pb.RangeRequest, wanted bool) (*pb.RangeResponse, error) {
 	if !wanted {
 		return &pb.RangeResponse{}, nil
@@ -38,7 +38,7 @@ func (s *State) rangeInLog(r *pb.RangeRequest, wanted bool) (*pb.RangeResponse, 
 	return rangeIn(txn, r)
 }
 
-// checkPut finds out whether a put can succeed, before anything of its transaction is written.
+// checkPut checks that a put can succeed, before its transaction writes anything.
 func (s *State) checkPut(txn *mvcc.Txn, r *pb.PutRequest) error {
 	if r.IgnoreValue || r.IgnoreLease {
 		if _, ok := txn.Get(r.Key); !ok {
@@ -51,8 +51,8 @@ func (s *State) checkPut(txn *mvcc.Txn, r *pb.PutRequest) error {
 	return nil
 }
 
-// checkRevision finds out whether a range inside of a transaction can be served, before anything is written. Unlike in a
-// range by itself, a negative revision is a revision there, and was compacted long ago.
+// checkRevision checks that a range inside a transaction can be served, before anything is written. Unlike in a standalone range,
+// a negative revision does not mean the latest one: it is compared with the compacted revision like any other.
 func checkRevision(revision, head, compacted int64) error {
 	switch {
 	case revision > head:

@@ -18,7 +18,7 @@ func (s *State) leaseGrant(r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, err
 	}, nil
 }
 
-// leaseRevoke ends a lease and deletes its keys, in byte order and all at one revision.
+// leaseRevoke revokes a lease and deletes its keys, in byte order and all at one revision.
 func (s *State) leaseRevoke(r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
 	keys, err := s.Leases.Revoke(lease.ID(r.ID))
 	if err != nil {

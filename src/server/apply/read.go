@@ -12,8 +12,8 @@ import (
 // readAttempts bounds how often a read-only transaction starts again because its revision was compacted meanwhile.
 const readAttempts = 8
 
-// OnlyReads reports whether a transaction can be answered without the log: its own operations are all ranges. One with
-// a nested transaction goes through the log whatever it holds.
+// OnlyReads reports whether all operations of a transaction are ranges, so that it can be served without the log. A transaction
+// with a nested transaction always goes through the log.
 func OnlyReads(r *pb.TxnRequest) bool {
 	for _, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
 		for _, op := range ops {
@@ -25,7 +25,7 @@ func OnlyReads(r *pb.TxnRequest) bool {
 	return true
 }
 
-// OnlySerializable reports whether every range of a read-only transaction accepts the local state.
+// OnlySerializable reports whether a read-only transaction has ranges and all of them are serializable.
 func OnlySerializable(r *pb.TxnRequest) bool {
 	for _, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
 		for _, op := range ops {
@@ -37,12 +37,12 @@ func OnlySerializable(r *pb.TxnRequest) bool {
 	return len(r.Success)+len(r.Failure) > 0
 }
 
-// ReadTxn answers a transaction for which OnlyReads holds; all of it sees one revision.
+// ReadTxn serves a transaction for which OnlyReads is true. The whole transaction sees one revision.
 func (s *State) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	for attempt := 1; ; attempt++ {
 		pinned := pinnedReader{store: s.KV, revision: s.KV.Revision()}
 		response, err := pinned.run(ctx, r)
-		// The head may have been compacted away between looking at it and reading it; then there is a newer head.
+		// The pinned revision may have been compacted before it was read. Retry at the newer revision.
 		if errors.Is(err, errPinCompacted) && attempt < readAttempts {
 			continue
 		}
@@ -76,7 +76,7 @@ func (p pinnedReader) Range(ctx context.Context, key, end []byte, o mvcc.RangeOp
 }
 
 func (p pinnedReader) run(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	succeeded, err := holdAll(p, r.Compare)
+	succeeded, err := allHold(p, r.Compare)
 	if err != nil {
 		return nil, err
 	}

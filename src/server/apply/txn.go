@@ -6,8 +6,8 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// branches is the outcome of every comparison of a transaction and of those nested in the branches that will run, in the
-// order in which running visits them. All of them are decided before anything is written.
+// branches records which branch a transaction takes, and likewise each nested transaction that will run, in execution order. All
+// comparisons are evaluated before anything is written.
 type branches []bool
 
 func (b *branches) next() bool {
@@ -16,7 +16,7 @@ func (b *branches) next() bool {
 	return first
 }
 
-// txn runs a transaction: decide, check, then write. A check that fails leaves no trace.
+// txn runs a transaction: it evaluates the comparisons, checks the operations, then writes. A failed check changes nothing.
 func (s *State) txn(r *pb.TxnRequest, wanted bool) (*pb.TxnResponse, error) {
 	txn := s.KV.Begin()
 	defer s.end(txn)
@@ -30,8 +30,8 @@ func (s *State) txn(r *pb.TxnRequest, wanted bool) (*pb.TxnResponse, error) {
 	}
 	response, err := s.run(txn, r, &decided, wanted)
 	if err != nil {
-		// Everything that a client can cause was checked; what is left is a read that failed, and then part of the
-		// transaction is in the table already. Going on would make this member differ from the others.
+		// The checks cover every error that a client can cause, so this is a failed read. Part of the transaction is already
+		// written, and continuing would make this member diverge from the others.
 		panic("apply: a transaction failed after its checks: expected none to, found: " + err.Error() +
 			"; stop this member and inspect its database file")
 	}
@@ -47,7 +47,7 @@ func branch(r *pb.TxnRequest, succeeded bool) []*pb.RequestOp {
 }
 
 func decide(reader Reader, r *pb.TxnRequest, decided *branches) error {
-	succeeded, err := holdAll(reader, r.Compare)
+	succeeded, err := allHold(reader, r.Compare)
 	if err != nil {
 		return err
 	}
