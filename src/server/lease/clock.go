@@ -8,44 +8,44 @@ import (
 	"time"
 )
 
-// Clock runs leases down while this member leads. A lease whose time is over is handed out once to be revoked, and again
-// when that has failed; it is gone when its revoke is applied. Nothing is done per tick: the leases wait in a heap by their
-// deadlines, and a renewal only moves the deadline, which the heap learns when the lease gets to its top.
+// Clock tracks lease expiry while this member is the leader. It returns an expired lease once for revocation, and again if that
+// fails. It drops the lease when the revoke is applied. There is no per-tick work: leases are in a heap ordered by deadline. A
+// renewal only updates the deadline, and the heap is fixed lazily when the lease reaches the top.
 type Clock struct {
 	meter *Meter
 
 	mu sync.Mutex // guards what follows
-	// hears: grants and revokes count. running: every lease is known.
-	hears, running bool
+	// tracking means that grants and revokes are recorded. running means that all existing leases have been loaded too.
+	tracking, running bool
 
-	of   map[ID]*countdown
-	due  dueHeap
-	wake chan struct{} // has one token when the earliest deadline may have changed
+	countdowns map[ID]*countdown
+	due        dueHeap
+	wake       chan struct{} // signalled when the earliest deadline may have changed
 }
 
 type countdown struct {
 	Lease
-	deadline time.Time
-	queued   time.Time     // the deadline by which the heap has it
-	place    int           // in the heap, -1 while its revoke is under way
-	gone     chan struct{} // closed when the lease has left the clock, made when somebody waits for that
+	deadline     time.Time
+	heapDeadline time.Time     // the key in the heap, which renewals do not update
+	heapIndex    int           // -1 while the revoke is in flight
+	removed      chan struct{} // closed when the lease is removed from the clock; created on demand
 }
 
-// NewClock returns a clock that stands still.
+// NewClock returns a stopped clock.
 func NewClock() *Clock { return &Clock{meter: newMeter(), wake: make(chan struct{}, 1)} }
 
-// Start begins to run leases down: each from what was left of it at its last checkpoint, and longer by grace, since nobody
-// could renew it while there was no leader. list is called once the clock hears of grants, so none falls between. A lease
-// that is revoked right then may stay, until its own revoke finds nothing and the caller says that with Revoked.
+// Start starts the countdown of all leases. Each gets the remaining TTL of its last checkpoint plus grace, since clients could
+// not renew without a leader. Start calls list after it begins to track grants, so no lease is missed. A lease that is revoked
+// concurrently may stay in the clock until it expires. Its revoke then finds nothing, and the caller reports that with Revoked.
 func (c *Clock) Start(list func() []Lease, now time.Time, grace time.Duration) {
 	c.mu.Lock()
-	c.hears, c.of, c.due = true, map[ID]*countdown{}, nil
+	c.tracking, c.countdowns, c.due = true, map[ID]*countdown{}, nil
 	c.mu.Unlock()
 	leases := list()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range leases {
-		if c.of[l.ID] == nil {
+		if c.countdowns[l.ID] == nil {
 			c.add(l, now.Add(seconds(l.Countdown())+grace))
 		}
 	}
@@ -53,21 +53,21 @@ func (c *Clock) Start(list func() []Lease, now time.Time, grace time.Duration) {
 	c.signal()
 }
 
-// Stop forgets everything.
+// Stop stops the clock and drops all countdowns.
 func (c *Clock) Stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, d := range c.of {
-		d.leave()
+	for _, d := range c.countdowns {
+		d.notifyRemoved()
 	}
-	c.hears, c.running, c.of, c.due = false, false, nil, nil
+	c.tracking, c.running, c.countdowns, c.due = false, false, nil, nil
 }
 
-// Granted starts the time of a new lease.
+// Granted starts the countdown of a new lease.
 func (c *Clock) Granted(l Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.hears {
+	if c.tracking {
 		c.add(l, time.Now().Add(seconds(l.TTL)))
 		c.signal()
 	}
@@ -77,31 +77,31 @@ func (c *Clock) Granted(l Lease) {
 func (c *Clock) Revoked(id ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	d := c.of[id]
+	d := c.countdowns[id]
 	if d == nil {
 		return
 	}
-	delete(c.of, id)
-	if d.place >= 0 {
-		heap.Remove(&c.due, d.place)
+	delete(c.countdowns, id)
+	if d.heapIndex >= 0 {
+		heap.Remove(&c.due, d.heapIndex)
 	}
-	d.leave()
+	d.notifyRemoved()
 }
 
-// Checkpointed notes what was recorded of a lease.
+// Checkpointed records the remaining TTL from an applied checkpoint.
 func (c *Clock) Checkpointed(id ID, remaining int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d := c.of[id]; d != nil {
+	if d := c.countdowns[id]; d != nil {
 		d.RemainingTTL = remaining
 	}
 }
 
-// ErrStands means that leases do not run down here, or not yet.
+// ErrStands means that the clock is stopped or has not finished starting.
 var ErrStands = errors.New("not a primary lessor")
 
-// Renew gives a lease its whole time again. A lease whose time is over can not come back: then over is closed once it has
-// left the clock, because it was revoked or because the clock was stopped. Errors: ErrNotFound, ErrStands.
+// Renew resets a lease to its full TTL. An expired lease cannot be renewed. In that case over is not nil, and is closed once the
+// lease is revoked or the clock is stopped. Errors: ErrNotFound, ErrStands.
 func (c *Clock) Renew(id ID, now time.Time) (l Lease, over <-chan struct{}, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,17 +110,17 @@ func (c *Clock) Renew(id ID, now time.Time) (l Lease, over <-chan struct{}, err 
 	case err != nil:
 		return Lease{}, nil, err
 	case !d.deadline.After(now):
-		if d.gone == nil {
-			d.gone = make(chan struct{})
+		if d.removed == nil {
+			d.removed = make(chan struct{})
 		}
-		return d.Lease, d.gone, nil
+		return d.Lease, d.removed, nil
 	}
 	d.deadline = now.Add(seconds(d.TTL))
 	c.meter.Renewed.Inc()
 	return d.Lease, nil, nil
 }
 
-// Remaining is what is left of a lease, zero or less when its time is over. Errors: ErrNotFound, ErrStands.
+// Remaining returns the time until a lease expires, zero or less if it has expired. Errors: ErrNotFound, ErrStands.
 func (c *Clock) Remaining(id ID, now time.Time) (time.Duration, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,11 +131,11 @@ func (c *Clock) Remaining(id ID, now time.Time) (time.Duration, error) {
 	return d.deadline.Sub(now), nil
 }
 
-// Sort brings leases into the order in which they end. Those that do not run down here keep theirs, behind the others.
+// Sort sorts leases by deadline. Leases that the clock does not track come last, in their original order.
 func (c *Clock) Sort(leases []Lease) {
 	deadlines := make(map[ID]time.Time, len(leases))
 	c.mu.Lock()
-	for id, d := range c.of {
+	for id, d := range c.countdowns {
 		deadlines[id] = d.deadline
 	}
 	c.mu.Unlock()
@@ -158,23 +158,23 @@ func (c *Clock) find(id ID) (*countdown, error) {
 	if !c.running {
 		return nil, ErrStands
 	}
-	if d := c.of[id]; d != nil {
+	if d := c.countdowns[id]; d != nil {
 		return d, nil
 	}
 	return nil, ErrNotFound
 }
 
-// Expired hands out leases whose time is over, at most most of them, and says when to ask again, zero for when Wake tells.
+// Expired dequeues expired leases, limited to a count of most. next is the time to call it again; if it is zero, wait for Wake.
 func (c *Clock) Expired(now time.Time, most int) (ids []ID, next time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.due) > 0 {
 		d := c.due[0]
 		switch {
-		case d.queued.After(now) || len(ids) == most:
-			return ids, d.queued
-		case d.deadline.After(d.queued): // was renewed
-			d.queued = d.deadline
+		case d.heapDeadline.After(now) || len(ids) == most:
+			return ids, d.heapDeadline
+		case d.deadline.After(d.heapDeadline): // was renewed
+			d.heapDeadline = d.deadline
 			heap.Fix(&c.due, 0)
 		default:
 			heap.Pop(&c.due)
@@ -184,23 +184,24 @@ func (c *Clock) Expired(now time.Time, most int) (ids []ID, next time.Time) {
 	return ids, time.Time{}
 }
 
-// Retry takes a lease back whose revoke has failed.
+// Retry requeues a lease whose revoke has failed.
 func (c *Clock) Retry(id ID, at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d := c.of[id]; d != nil && d.place < 0 {
-		d.queued = at
+	if d := c.countdowns[id]; d != nil && d.heapIndex < 0 {
+		d.heapDeadline = at
 		heap.Push(&c.due, d)
 		c.signal()
 	}
 }
 
-// Checkpoints lists leases of which at least step has passed since what is recorded of them, with what is left, at most most.
+// Checkpoints lists the leases whose remaining TTL has dropped by at least step since it was last recorded, each with its current
+// remaining TTL. most limits their number.
 func (c *Clock) Checkpoints(now time.Time, step time.Duration, most int) []Lease {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var list []Lease
-	for _, d := range c.of {
+	for _, d := range c.countdowns {
 		if len(list) == most {
 			break
 		}
@@ -212,12 +213,12 @@ func (c *Clock) Checkpoints(now time.Time, step time.Duration, most int) []Lease
 	return list
 }
 
-// Wake has a token when the time that Expired said may be wrong.
+// Wake returns a channel that is signalled when the time that Expired returned may be out of date.
 func (c *Clock) Wake() <-chan struct{} { return c.wake }
 
 func (c *Clock) add(l Lease, deadline time.Time) {
-	d := &countdown{Lease: l, deadline: deadline, queued: deadline}
-	c.of[l.ID] = d
+	d := &countdown{Lease: l, deadline: deadline, heapDeadline: deadline}
+	c.countdowns[l.ID] = d
 	heap.Push(&c.due, d)
 }
 
@@ -228,29 +229,29 @@ func (c *Clock) signal() {
 	}
 }
 
-func (d *countdown) leave() {
-	if d.gone != nil {
-		close(d.gone)
+func (d *countdown) notifyRemoved() {
+	if d.removed != nil {
+		close(d.removed)
 	}
 }
 
-// seconds is a time to live as a duration, which the longest one almost fills.
+// seconds converts a TTL to a duration. MaxTTL is close to the largest duration.
 func seconds(ttl int64) time.Duration { return time.Duration(min(ttl, MaxTTL)) * time.Second }
 
-// dueHeap is a heap by the queued deadline.
+// dueHeap is a min-heap ordered by heapDeadline.
 type dueHeap []*countdown
 
 func (h dueHeap) Len() int           { return len(h) }
-func (h dueHeap) Less(i, j int) bool { return h[i].queued.Before(h[j].queued) }
+func (h dueHeap) Less(i, j int) bool { return h[i].heapDeadline.Before(h[j].heapDeadline) }
 func (h dueHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].place, h[j].place = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
 func (h *dueHeap) Push(x any) {
 	d := x.(*countdown)
-	d.place = len(*h)
+	d.heapIndex = len(*h)
 	*h = append(*h, d)
 }
 
@@ -260,6 +261,6 @@ func (h *dueHeap) Pop() any {
 	d := (*h)[last]
 	(*h)[last] = nil
 	*h = (*h)[:last]
-	d.place = -1
+	d.heapIndex = -1
 	return d
 }

@@ -1,4 +1,4 @@
-// Package lease holds the leases of the cluster and the keys that live by them, as of the last applied entry.
+// Package lease holds the leases of the cluster and their attached keys, as of the last applied entry.
 package lease
 
 import (
@@ -16,15 +16,15 @@ const None ID = 0
 // MaxTTL is the longest time to live in seconds, about 285 years.
 const MaxTTL = 9_000_000_000
 
-// Why a request about a lease is refused.
+// Errors of lease requests.
 var (
 	ErrNotFound    = errors.New("lease not found")
 	ErrExists      = errors.New("lease already exists")
 	ErrTTLTooLarge = errors.New("too large lease TTL")
 )
 
-// Lease is one lease. TTL is the granted time to live in seconds. RemainingTTL is what was left at the last
-// checkpoint, 0 when the whole of it counts.
+// Lease is one lease. TTL is the granted time to live in seconds. RemainingTTL is the time left at the last checkpoint; 0 means
+// the full TTL.
 type Lease struct {
 	ID           ID
 	TTL          int64
@@ -39,11 +39,11 @@ func (l Lease) Countdown() int64 {
 	return l.TTL
 }
 
-// Options are the rules of granting. All members need the same, as each applies them.
+// Options configure a Lessor. They must be equal on all members, since each member applies grants.
 type Options struct {
-	// MinTTL is the shortest time to live in seconds; a shorter wish is raised to it. See MinTTL.
+	// MinTTL is the minimum TTL in seconds. A shorter requested TTL is raised to it. See the function MinTTL.
 	MinTTL int64
-	// Clock runs the leases down where this member leads. nil: nobody does.
+	// Clock tracks expiry while this member is the leader. If it is nil, leases do not expire.
 	Clock *Clock
 }
 

@@ -10,15 +10,15 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// Lessor is the table of leases. Applying entries changes it, from one goroutine; any may read. It knows no clock:
-// when a lease has run out is for the leader to find, and it ends by a revoke in the log like any other.
+// Lessor is the table of leases. Only the applier changes it; any goroutine may read it. It does not track time: the leader
+// detects expired leases and revokes them through the log.
 //
 // A key is attached to at most one lease at a time. Attachments are not rows of their own: the store attaches every
 // key again when it rebuilds its index.
 type Lessor struct {
 	options Options
-	rows    schema.Writer // takes rows into the batch that is being applied
-	clock   *Clock        // is told of every change
+	rows    schema.Writer // writes rows to the batch that is being applied
+	clock   *Clock        // notified of every change
 
 	mu     sync.RWMutex // guards leases and the keys in them; held for lookups and copies only
 	leases map[ID]*entry
@@ -77,8 +77,8 @@ func (l *Lessor) Grant(id ID, ttl int64) (Lease, error) {
 	return e.Lease, nil
 }
 
-// Revoke ends a lease and returns the keys that were attached, in byte order: the order in which every member deletes
-// them. The caller deletes them in the same batch. Error: ErrNotFound.
+// Revoke removes a lease and returns its attached keys in byte order, so that every member deletes them in the same order. The
+// caller deletes them in the same batch. Error: ErrNotFound.
 func (l *Lessor) Revoke(id ID) ([][]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,8 +93,8 @@ func (l *Lessor) Revoke(id ID) ([][]byte, error) {
 	return sortedKeys(e), nil
 }
 
-// Checkpoint records how much of a lease is left, in seconds; 0 means all of it, as after a renewal. An unknown lease
-// has been revoked meanwhile: there is nothing to record.
+// Checkpoint records the remaining TTL of a lease in seconds. 0 means the full TTL, as after a renewal. It returns ErrNotFound if
+// the lease has been revoked meanwhile.
 func (l *Lessor) Checkpoint(id ID, remainingTTL int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,7 +108,7 @@ func (l *Lessor) Checkpoint(id ID, remainingTTL int64) error {
 	return nil
 }
 
-// Attach lets the key live by the lease. A lease that is gone is passed over: its revoke deletes the key, or has.
+// Attach attaches a key to a lease. It ignores an unknown lease, whose revoke has deleted the key or will delete it.
 func (l *Lessor) Attach(id int64, key []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -120,7 +120,7 @@ func (l *Lessor) Attach(id int64, key []byte) {
 	}
 }
 
-// Detach ends what Attach began.
+// Detach detaches a key from a lease.
 func (l *Lessor) Detach(id int64, key []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -156,7 +156,7 @@ func (l *Lessor) Keys(id ID) [][]byte {
 	return sortedKeys(e)
 }
 
-// EveryKey reports whether ok holds for every key of a lease, so also for an unknown one. ok must not call back.
+// EveryKey reports whether ok is true for every key of a lease. It returns true for an unknown lease. ok must not call the Lessor.
 func (l *Lessor) EveryKey(id ID, ok func(key string) bool) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

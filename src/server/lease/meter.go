@@ -6,11 +6,11 @@ import (
 	"quoin.dev/pkg/meter"
 )
 
-// Meter is what happened to leases at one member. It belongs to the member's Clock, which stays when the table is replaced.
+// Meter holds the lease metrics of one member. It belongs to the Clock, which survives when the Lessor is replaced.
 type Meter struct {
 	Granted, Revoked meter.Counter
 	Renewed          meter.Counter    // by this member, as the leader
-	Expired          meter.Counter    // that this member, as the leader, has revoked since their time was over
+	Expired          meter.Counter    // expired leases that this member revoked as the leader
 	TTL              *meter.Histogram // of granted leases, in seconds
 }
 
@@ -18,22 +18,22 @@ func newMeter() *Meter {
 	return &Meter{TTL: meter.New(meter.Layout{First: 1, Buckets: 24, PerUnit: 1})}
 }
 
-// Meter is what happened to the leases that the clock was told of, whether it ran or not.
+// Meter returns the lease metrics. They are updated even while the clock is stopped.
 func (c *Clock) Meter() *Meter { return c.meter }
 
-// Overdue is how many leases are over whose revoke is under way or has not begun.
+// Overdue returns the number of expired leases whose revoke is in flight or has not started.
 func (c *Clock) Overdue(now time.Time) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.of) - len(c.due) + c.due.over(now, 0)
+	return len(c.countdowns) - len(c.due) + c.due.countExpired(now, 0)
 }
 
-// over counts the leases below a place in the heap whose time is over. It looks at those only whose queued deadline is.
-func (h dueHeap) over(now time.Time, at int) int {
-	if at >= len(h) || h[at].queued.After(now) {
+// countExpired counts the expired leases in the subtree rooted at index at. It skips subtrees whose heapDeadline is in the future.
+func (h dueHeap) countExpired(now time.Time, at int) int {
+	if at >= len(h) || h[at].heapDeadline.After(now) {
 		return 0
 	}
-	n := h.over(now, 2*at+1) + h.over(now, 2*at+2)
+	n := h.countExpired(now, 2*at+1) + h.countExpired(now, 2*at+2)
 	if !h[at].deadline.After(now) {
 		n++
 	}

@@ -22,7 +22,7 @@ func TestOverdue(t *testing.T) {
 	for _, passed := range []time.Duration{0, 10 * time.Second, 30 * time.Second, 99 * time.Second, time.Hour} {
 		then := now.Add(passed)
 		slow := 0
-		for _, d := range c.of {
+		for _, d := range c.countdowns {
 			if !d.deadline.After(then) {
 				slow++
 			}
