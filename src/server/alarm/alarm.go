@@ -1,4 +1,4 @@
-// Package alarm holds the alarms of a cluster: which member raised which.
+// Package alarm holds the active alarms of a cluster, by member and type.
 package alarm
 
 import (
@@ -18,7 +18,7 @@ type key struct {
 
 // Set is the alarms that are active. It may be read by many goroutines while one changes it.
 type Set struct {
-	rows schema.Writer // takes rows into the batch that is being applied
+	rows schema.Writer // writes rows to the batch that is being applied
 
 	mu     sync.RWMutex // guards active
 	active map[key]struct{}
@@ -64,7 +64,7 @@ func (s *Set) Raised(member uint64, a pb.AlarmType) bool {
 	return ok
 }
 
-// List returns the active alarms of one type, or all for NONE, by member and type.
+// List returns the active alarms of one type, or all alarms for NONE, sorted by member and type.
 func (s *Set) List(a pb.AlarmType) []*pb.AlarmMember {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -80,7 +80,7 @@ func (s *Set) List(a pb.AlarmType) []*pb.AlarmMember {
 	return list
 }
 
-// Activate raises an alarm; raising it twice is raising it once.
+// Activate raises an alarm. It is idempotent.
 func (s *Set) Activate(m *pb.AlarmMember) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
