@@ -6,8 +6,8 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// SetAttributes records the name and client URLs that a member publishes when it has started. It reports false, and
-// changes nothing, for an id that is no member: one that was removed may still have published (etcd#20051).
+// SetAttributes records the name and client URLs that a member publishes at startup. For an unknown ID it changes nothing and
+// returns false, since a removed member may still have published (etcd#20051).
 func (c *Cluster) SetAttributes(id uint64, name string, clientURLs []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -21,8 +21,8 @@ func (c *Cluster) SetAttributes(id uint64, name string, clientURLs []string) boo
 	return true
 }
 
-// SetVersion records the version that the cluster speaks from now on. A member whose own version is older must have stopped
-// before, as it would misread what the others write: see CheckVersion.
+// SetVersion records the cluster version. A member with an older version must have stopped before, since it would misread what
+// the others write. See CheckVersion.
 func (c *Cluster) SetVersion(version string) {
 	if err := c.options.CheckVersion(version); err != nil {
 		panic("membership: " + err.Error())
@@ -33,7 +33,7 @@ func (c *Cluster) SetVersion(version string) {
 	schema.PutClusterVersion(c.rows, version)
 }
 
-// Version is the version that the cluster speaks, "X.Y.0"; empty before the leader has set it.
+// Version returns the cluster version, "X.Y.0". It is empty until the leader has set it.
 func (c *Cluster) Version() string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -55,7 +55,7 @@ func (c *Cluster) Downgrade() Downgrade {
 	return c.downgrade
 }
 
-// CheckVersion refuses a version that the cluster is to speak if this member could not go on with it.
+// CheckVersion returns an error if this member does not support the given cluster version.
 func (c *Cluster) CheckVersion(cluster string) error { return c.options.CheckVersion(cluster) }
 
 // CheckVersion refuses a cluster version that is newer than this member's. Patch levels do not count.

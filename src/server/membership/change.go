@@ -25,12 +25,12 @@ func RemoveChange(id uint64) *raftpb.ConfChange {
 	return newChange(raftpb.ConfChangeRemoveNode, id, nil)
 }
 
-// UpdateChange is the change that gives a member other peer URLs.
+// UpdateChange is the change that replaces a member's peer URLs.
 func UpdateChange(id uint64, peerURLs []string) *raftpb.ConfChange {
 	return newChange(raftpb.ConfChangeUpdateNode, id, mustJSON(Member{ID: id, PeerURLs: peerURLs}))
 }
 
-// PromoteChange is the change that gives a learner a vote.
+// PromoteChange is the change that promotes a learner to a voter.
 func PromoteChange(id uint64) *raftpb.ConfChange {
 	return newChange(raftpb.ConfChangeAddNode, id, mustJSON(changeContext{Member: Member{ID: id}, IsPromote: true}))
 }
@@ -50,14 +50,14 @@ const (
 	Promoted
 )
 
-// Effect is what an applied change did, for those who keep connections by it. Member is the state after the change,
+// Effect describes an applied change, so that the caller can update its peer connections. Member is the state after the change,
 // or before it for Removed.
 type Effect struct {
 	Kind   EffectKind
 	Member Member
 }
 
-// Validate tells what Apply would refuse at this moment, so that a proposal that can not succeed is not made.
+// Validate returns the error that Apply would return now, so that the caller need not propose a change that will fail.
 func (c *Cluster) Validate(change *raftpb.ConfChange) error {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -65,8 +65,8 @@ func (c *Cluster) Validate(change *raftpb.ConfChange) error {
 	return err
 }
 
-// Apply makes a committed change effective and persists it, or refuses it with one of the errors above and changes
-// nothing. Every member decides alike, since all hold the same state at the same entry.
+// Apply applies and persists a committed change, or rejects it with one of this package's errors and changes nothing. Every
+// member reaches the same decision, since all have the same state at the same entry.
 func (c *Cluster) Apply(change *raftpb.ConfChange) (Effect, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,7 +86,7 @@ func (c *Cluster) Apply(change *raftpb.ConfChange) (Effect, error) {
 	return effect, nil
 }
 
-// resolve holds a change against the applied members. Seeds do not count: their own entries are still to come.
+// resolve validates a change against the applied members and returns its effect. It ignores seeds, whose entries come later.
 func (c *Cluster) resolve(change *raftpb.ConfChange) (Effect, error) {
 	id := change.GetNodeId()
 	present, known := c.members[id]
@@ -112,7 +112,7 @@ func (c *Cluster) resolve(change *raftpb.ConfChange) (Effect, error) {
 		if c.urlTaken(urls, id) {
 			return Effect{}, ErrPeerURLExists
 		}
-		// Only the URLs change: a record built anew would lose the learner flag and make a voter of it (etcd#21694).
+		// Change only the URLs. A new record would lose the learner flag and turn a learner into a voter (etcd#21694).
 		present.PeerURLs = urls
 		return Effect{Updated, present}, nil
 	}
@@ -175,8 +175,8 @@ func (c *Cluster) isLastVoter(id uint64) bool {
 	return true
 }
 
-// decodeContext reads the context of a change that was committed. One that does not fit is a damaged log or a fault of
-// the proposer, and going on would let the members drift apart.
+// decodeContext decodes the context of a committed change. An invalid context means a corrupt log or a bug in the proposer. It
+// panics then, since continuing would let the members diverge.
 func decodeContext(change *raftpb.ConfChange) changeContext {
 	var context changeContext
 	if err := json.Unmarshal(change.GetContext(), &context); err != nil {

@@ -14,18 +14,18 @@ import (
 type Options struct {
 	// MaxLearners bounds the learners; every member of a cluster must have the same bound, since each applies it.
 	MaxLearners int
-	// Version is the version of this member's contract; a cluster that speaks a newer one can not be joined.
+	// Version is this member's API version. The member cannot join a cluster with a newer version.
 	Version string
 }
 
 // Cluster is the membership as of the last applied entry. One goroutine, the applier, changes it; any may read.
 //
-// Seeds are members that are known before their entries are applied: the founders while a new cluster starts, or the
-// present members while a joining one catches up. They are listed beside the applied ones, are never persisted, and
-// an applied change of the same member always wins.
+// Seeds are members that are known before their entries are applied: the initial members while a new cluster starts, or the
+// existing members while a joining member catches up. They are listed with the applied members but never persisted. An applied
+// change to the same member takes precedence.
 type Cluster struct {
 	options Options
-	rows    schema.Writer // takes rows into the batch that is being applied
+	rows    schema.Writer // writes rows to the batch that is being applied
 
 	mu        sync.RWMutex // guards everything below; held for lookups and copies only
 	members   map[uint64]Member

@@ -2,7 +2,7 @@ package membership
 
 import "errors"
 
-// Why a change of membership is refused. The texts are those that cross the peer port.
+// Errors of membership changes. Their texts are part of the peer protocol.
 var (
 	ErrIDRemoved       = errors.New("membership: ID removed")
 	ErrIDExists        = errors.New("membership: ID exists")
@@ -10,6 +10,6 @@ var (
 	ErrPeerURLExists   = errors.New("membership: peerURL exists")
 	ErrNotLearner      = errors.New("membership: can only promote a learner member")
 	ErrTooManyLearners = errors.New("membership: too many learner members in cluster")
-	// ErrLastVoter: without a voter nothing could be committed any more. etcd ends all of its members with a panic.
+	// ErrLastVoter protects the last voter, without which nothing could be committed. In etcd all members panic instead.
 	ErrLastVoter = errors.New("membership: can not remove the last voting member")
 )

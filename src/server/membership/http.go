@@ -8,7 +8,7 @@ import (
 // ClusterIDHeader carries the cluster id in requests and replies between members.
 const ClusterIDHeader = "X-Etcd-Cluster-ID"
 
-// Handler serves GET /members on the peer port: the list with which a new member finds its cluster.
+// Handler serves GET /members on the peer port. A joining member fetches the member list from it.
 func Handler(c *Cluster, clusterID uint64) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {

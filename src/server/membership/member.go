@@ -1,4 +1,4 @@
-// Package membership is the state of the cluster: who belongs to it, who was removed, and which version it speaks.
+// Package membership holds the cluster's membership state: its members, the removed members, and the cluster version.
 package membership
 
 import (
@@ -8,12 +8,12 @@ import (
 	"quoin.dev/storage/roster"
 )
 
-// The names below are those of storage/roster, which tools share that have no running cluster.
+// The names below are re-exported from storage/roster, which offline tools also use.
 
-// Member is one member, with the JSON form that its row has.
+// Member is one cluster member. Its JSON encoding is the stored format.
 type Member = roster.Member
 
-// FormatID writes an id the way it stands in rows, URLs, headers and logs.
+// FormatID formats an ID as it appears in rows, URLs, headers and logs.
 func FormatID(id uint64) string { return roster.FormatID(id) }
 
 // ParseID reads what FormatID writes.
@@ -25,7 +25,7 @@ func FoundingID(peerURLs []string, token string) uint64 { return roster.Founding
 // AddedID is the id of a member that is added to a running cluster.
 func AddedID(peerURLs []string, now time.Time) uint64 { return roster.AddedID(peerURLs, now) }
 
-// ClusterID is the id of a cluster that these members found.
+// ClusterID derives the ID of a new cluster from the IDs of its initial members.
 func ClusterID(founders []uint64) uint64 { return roster.ClusterID(founders) }
 
 // IDs lists the ids of members, in their order.
@@ -36,7 +36,7 @@ func ParseInitialCluster(initialCluster, token string) ([]Member, error) {
 	return roster.ParseFounders(initialCluster, token)
 }
 
-// EncodeV2Store writes the image of this cluster that a .snap file carries.
+// EncodeV2Store encodes the cluster as the v2 store image of a .snap file.
 func (c *Cluster) EncodeV2Store() []byte {
 	c.mu.RLock()
 	version := c.version

@@ -19,7 +19,7 @@ func ParseMinor(version string) (Minor, error) {
 	return Minor{v.Major, v.Minor}, nil
 }
 
-// ParseTarget reads the version that an operator wants a cluster to go to: as ParseMinor, or "3.6" alone.
+// ParseTarget parses a target version given by an operator. It accepts the same forms as ParseMinor, and also "3.6".
 func ParseTarget(text string) (Minor, error) {
 	m, err := ParseMinor(text)
 	if err != nil {
@@ -39,5 +39,5 @@ func (m Minor) Before(other Minor) bool { return m.Major == other.Major && m.Min
 // String is the short form, "3.7".
 func (m Minor) String() string { return fmt.Sprintf("%d.%d", m.Major, m.Minor) }
 
-// ClusterVersion is the form in which rows and entries hold it, "3.7.0".
+// ClusterVersion returns the form used in rows and log entries, such as "3.7.0".
 func (m Minor) ClusterVersion() string { return m.String() + ".0" }

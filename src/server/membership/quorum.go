@@ -1,11 +1,10 @@
 package membership
 
-// The rules of --strict-reconfig-check that look at the member list alone. A change is allowed when, after it, the
-// members that have ever started still form a quorum of the voters. Whether they are connected right now is for the
-// member to ask.
+// These are the rules of --strict-reconfig-check that need only the member list. A change is allowed if the voters that have ever
+// started still form a quorum afterwards. The caller checks whether they are currently connected.
 
-// MayAddVoter tells whether one more voter, not started yet, leaves a quorum of started ones. A cluster of one that
-// runs may always grow.
+// MayAddVoter reports whether the started voters still form a quorum after an unstarted voter is added. A running single-voter
+// cluster may always grow.
 func (c *Cluster) MayAddVoter() bool {
 	voters, started := c.voters(0)
 	if voters == 1 && started == 1 {
@@ -14,8 +13,7 @@ func (c *Cluster) MayAddVoter() bool {
 	return started >= (voters+1)/2+1
 }
 
-// MayRemoveVoter tells whether the voters that remain without id hold a quorum of started ones. A learner may always
-// be removed.
+// MayRemoveVoter reports whether the started voters still form a quorum without id. A learner may always be removed.
 func (c *Cluster) MayRemoveVoter(id uint64) bool {
 	if m, ok := c.Member(id); ok && m.IsLearner {
 		return true
@@ -24,7 +22,7 @@ func (c *Cluster) MayRemoveVoter(id uint64) bool {
 	return started >= voters/2+1
 }
 
-// MayPromote tells whether the voters, with a learner among them, hold a quorum of started ones.
+// MayPromote reports whether the started voters form a quorum after learner id is promoted.
 func (c *Cluster) MayPromote(id uint64) bool {
 	voters, started := c.voters(0)
 	if learner, _ := c.Member(id); learner.Started() {

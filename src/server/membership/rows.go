@@ -23,11 +23,11 @@ func Load(stored schema.Reader, rows schema.Writer, o Options) (*Cluster, error)
 		return nil, fmt.Errorf("membership: %w", err)
 	}
 	for _, id := range removed {
-		// A row in both buckets is what a crash of an old version left; removed wins (etcd#20967).
+		// A crash of an old version can leave a member in both buckets. Treat it as removed (etcd#20967).
 		delete(c.members, id)
 		c.removed[id] = true
 	}
-	if err := c.takeRoles(stored); err != nil {
+	if err := c.repairLearnerFlags(stored); err != nil {
 		return nil, fmt.Errorf("membership: %w", err)
 	}
 	if c.version = schema.ClusterVersion(stored); c.version != "" {
@@ -41,10 +41,10 @@ func Load(stored schema.Reader, rows schema.Writer, o Options) (*Cluster, error)
 	return c, nil
 }
 
-// takeRoles corrects who is a learner by the configuration of raft, which goes to the file in the same transaction. etcd before 3.5.20 did
-// not note the promotion of a learner in its row (etcd#19557), and before 3.5.31 an update of a learner made a voter of the row
+// repairLearnerFlags corrects the learner flags from raft's ConfState, which is stored in the same transaction. Before 3.5.20,
+// etcd did not record a learner's promotion in its row (etcd#19557). Before 3.5.31, updating a learner marked its row as a voter
 // (etcd#21694).
-func (c *Cluster) takeRoles(stored schema.Reader) error {
+func (c *Cluster) repairLearnerFlags(stored schema.Reader) error {
 	view, ok := stored.(interface {
 		Applied() (backend.Applied, error)
 	})
@@ -58,7 +58,7 @@ func (c *Cluster) takeRoles(stored schema.Reader) error {
 	for id, m := range c.members {
 		isLearner := slices.Contains(applied.ConfState.GetLearners(), id)
 		isVoter := slices.Contains(applied.ConfState.GetVoters(), id)
-		if isLearner == isVoter || m.IsLearner == isLearner { // one that raft does not know was added by a restored snapshot
+		if isLearner == isVoter || m.IsLearner == isLearner { // a member unknown to raft comes from a restored snapshot
 			continue
 		}
 		m.IsLearner = isLearner
