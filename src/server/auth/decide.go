@@ -12,11 +12,11 @@ type Attached interface {
 	EveryKey(id lease.ID, ok func(key string) bool) bool
 }
 
-// Decide holds a request of the log against what its sender may do: nil, or why not. Every member decides the same about an
-// entry, since it depends on nothing but the arguments, and all of the request counts: what a transaction would not run, too.
+// Decide authorizes a request from the log and returns nil if it is allowed. The result depends only on the view and the
+// arguments, so it is the same on every member. The whole request is checked, including transaction branches that will not run.
 //
-// What no user sends passes: versions, attributes and checkpoints come from members, and alarms and compactions are decided where
-// they enter the cluster, since members raise and run them as well (see Rules).
+// Internal requests always pass: versions, attributes and checkpoints come from members. Members also propose alarms and
+// compactions, so a client's are authorized in the RPC layer instead (see rules in package rpc).
 func (v *View) Decide(who Identity, r *pb.InternalRaftRequest, leases Attached) error {
 	if !v.enabled {
 		return nil
@@ -33,21 +33,22 @@ func (v *View) Decide(who Identity, r *pb.InternalRaftRequest, leases Attached) 
 		return s.delete(r.DeleteRange)
 	case r.LeaseRevoke != nil:
 		return v.WriteLease(who, lease.ID(r.LeaseRevoke.ID), leases)
-	case manages(r):
+	case isAdminRequest(r):
 		return v.Root(who)
 	}
 	return nil
 }
 
-// manages reports whether a request reads or changes users, roles or the switch, but for what users may ask about themselves.
-func manages(r *pb.InternalRaftRequest) bool {
+// isAdminRequest reports whether a request enables or disables auth, or reads or changes users or roles. It excludes the queries
+// that users may make about themselves.
+func isAdminRequest(r *pb.InternalRaftRequest) bool {
 	return r.AuthEnable != nil || r.AuthDisable != nil ||
 		r.AuthUserAdd != nil || r.AuthUserDelete != nil || r.AuthUserChangePassword != nil || r.AuthUserGrantRole != nil || r.AuthUserRevokeRole != nil ||
 		r.AuthUserList != nil || r.AuthRoleList != nil ||
 		r.AuthRoleAdd != nil || r.AuthRoleDelete != nil || r.AuthRoleGrantPermission != nil || r.AuthRoleRevokePermission != nil
 }
 
-// Read decides about a range, or about a watch.
+// Read authorizes a range or a watch.
 func (v *View) Read(who Identity, key, end []byte) error {
 	if !v.enabled {
 		return nil
@@ -56,7 +57,7 @@ func (v *View) Read(who Identity, key, end []byte) error {
 	return s.read(key, end)
 }
 
-// Txn decides about a transaction that does not go through the log.
+// Txn authorizes a transaction that does not go through the log.
 func (v *View) Txn(who Identity, r *pb.TxnRequest) error {
 	if !v.enabled {
 		return nil
@@ -65,7 +66,7 @@ func (v *View) Txn(who Identity, r *pb.TxnRequest) error {
 	return s.txn(r)
 }
 
-// WriteLease decides about the end of a lease, or its renewal: who may not write one of its keys may do neither.
+// WriteLease authorizes revoking or renewing a lease. Both require write permission for all of its keys.
 func (v *View) WriteLease(who Identity, id lease.ID, leases Attached) error {
 	if !v.enabled || v.Root(who) == nil {
 		return nil
@@ -74,7 +75,7 @@ func (v *View) WriteLease(who Identity, id lease.ID, leases Attached) error {
 	return s.lease(id)
 }
 
-// ReadLease decides about the existence of a lease, which says something about its keys.
+// ReadLease authorizes listing a lease. That reveals something about its keys, so it requires read permission for all of them.
 func (v *View) ReadLease(who Identity, id lease.ID, leases Attached) (err error) {
 	if !v.enabled || v.Root(who) == nil {
 		return nil
@@ -87,7 +88,7 @@ func (v *View) ReadLease(who Identity, id lease.ID, leases Attached) (err error)
 	return err
 }
 
-// ReadKeys decides about keys that are listed one by one.
+// ReadKeys authorizes reading each of keys.
 func (v *View) ReadKeys(who Identity, keys [][]byte) error {
 	if !v.enabled || v.Root(who) == nil {
 		return nil
@@ -101,7 +102,8 @@ func (v *View) ReadKeys(who Identity, keys [][]byte) error {
 	return nil
 }
 
-// Root decides about what only root may do. Root stays root, so that the revision of the credentials does not matter.
+// Root authorizes an operation that requires the root role. It checks the user's current roles, so the auth revision of the
+// credentials does not matter.
 func (v *View) Root(who Identity) error {
 	u := v.users[who.User]
 	switch {
@@ -117,7 +119,7 @@ func (v *View) Root(who Identity) error {
 	return nil
 }
 
-// Anyone decides about what everybody may do who has shown who they are.
+// Anyone authorizes an operation that any authenticated user may perform.
 func (v *View) Anyone(who Identity) error {
 	if v.enabled && who == (Identity{}) {
 		return ErrUserEmpty
@@ -125,7 +127,7 @@ func (v *View) Anyone(who Identity) error {
 	return nil
 }
 
-// OfUser decides about a question about a user: users may ask about themselves.
+// OfUser authorizes a query about a user. Non-root users may query only themselves.
 func (v *View) OfUser(who Identity, name string) error {
 	if err := v.Root(who); err != nil && (name != who.User || name == "") {
 		return err
@@ -133,7 +135,7 @@ func (v *View) OfUser(who Identity, name string) error {
 	return nil
 }
 
-// OfRole decides about a question about a role: users may ask about the roles that they have.
+// OfRole authorizes a query about a role. Non-root users may query only their own roles.
 func (v *View) OfRole(who Identity, role string) error {
 	err := v.Root(who)
 	if u := v.users[who.User]; err != nil && u != nil {
@@ -146,8 +148,8 @@ func (v *View) OfRole(who Identity, role string) error {
 	return err
 }
 
-// MayShow decides whether what was read for who may be shown, since users or roles may have changed after allowed was asked. Clients get
-// a new token then, and ask again. A certificate stays what it is, so allowed is asked once more.
+// MayShow checks whether the result of a read may be returned, since users or roles may have changed after allowed approved it.
+// In that case a client with a token must get a new one and retry. A certificate stays valid, so MayShow calls allowed again.
 func (v *View) MayShow(who Identity, allowed func(*View, Identity) error) error {
 	err := v.Seen(who)
 	if err != nil && who.Certificate {
@@ -156,7 +158,8 @@ func (v *View) MayShow(who Identity, allowed func(*View, Identity) error) error 
 	return err
 }
 
-// Seen decides whether what who has read may be shown: not if users or roles have changed since who was asked for.
+// Seen returns ErrAuthOldRevision if users or roles have changed since who was authenticated. The caller must then discard the
+// result of its read.
 func (v *View) Seen(who Identity) error {
 	if v.enabled && who.Revision != 0 && who.Revision != v.revision {
 		return ErrAuthOldRevision

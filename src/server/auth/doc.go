@@ -1,3 +1,2 @@
-// Package auth decides who may do what: it holds users, roles and permissions as the log says, and holds requests against
-// them.
+// Package auth authorizes requests against the users, roles and permissions that the raft log defines.
 package auth

@@ -12,21 +12,21 @@ import (
 // maxPasswordsWaiting bounds how many requests wait for a password to be hashed or checked.
 const maxPasswordsWaiting = 1024
 
-// Passwords hashes and checks passwords. That is slow on purpose, so only half of the processors do it at a time, and whoever tries
-// passwords all day does not hold up the requests of others.
+// Passwords hashes and checks passwords. bcrypt is slow by design, so at most half of the processors run it at a time. A flood of
+// login attempts then cannot starve other requests.
 type Passwords struct {
 	cost    int
 	slots   chan struct{}
 	waiting atomic.Int64
 }
 
-// NewPasswords returns one that hashes with the given cost of bcrypt, 4 to 31.
+// NewPasswords returns a Passwords with the given bcrypt cost, 4 to 31.
 func NewPasswords(cost int) *Passwords {
 	return &Passwords{cost: cost, slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 }
 
-// Hash returns the hash of a password as entries of the log carry it. Errors: a password of more than 72 bytes, ErrTooManyPasswords,
-// and the end of ctx.
+// Hash returns the hash of a password in base64, as log entries carry it. Errors: a password of more than 72 bytes,
+// ErrTooManyPasswords, and ctx.Err().
 func (p *Passwords) Hash(ctx context.Context, password string) (string, error) {
 	var hash []byte
 	err := p.run(ctx, func() (err error) {
@@ -36,8 +36,8 @@ func (p *Passwords) Hash(ctx context.Context, password string) (string, error) {
 	return base64.StdEncoding.EncodeToString(hash), err
 }
 
-// Check holds a password against a hash. Without a hash, which is that of nobody, it fails after the time that a hash takes, so that
-// nobody learns from a clock which users there are. Errors: ErrAuthFailed, ErrTooManyPasswords, and the end of ctx.
+// Check compares a password with a hash. An empty hash stands for an unknown user. Check then takes the usual time to fail, so
+// that timing does not reveal which users exist. Errors: ErrAuthFailed, ErrTooManyPasswords, and ctx.Err().
 func (p *Passwords) Check(ctx context.Context, hash []byte, password string) error {
 	return p.run(ctx, func() error {
 		if len(hash) == 0 {

@@ -11,7 +11,7 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// AddRole makes a role that grants nothing. Errors: ErrRoleEmpty, ErrRoleAlreadyExist.
+// AddRole creates a role without permissions. Errors: ErrRoleEmpty, ErrRoleAlreadyExist.
 func (s *Store) AddRole(name string) error {
 	v := s.View()
 	switch {
@@ -29,7 +29,7 @@ func (s *Store) AddRole(name string) error {
 // setRole puts the row of a role into a view that is being changed.
 func (s *Store) setRole(next *View, row *authpb.Role) {
 	next.roles[string(row.Name)] = row
-	next.forget(string(row.Name))
+	next.invalidateGrants(string(row.Name))
 	schema.PutRole(s.rows, row)
 }
 
@@ -48,14 +48,14 @@ func (s *Store) DeleteRole(name string) error {
 	schema.DeleteRole(s.rows, name)
 	for _, user := range next.Users() {
 		if u := next.users[user]; slices.Contains(u.row.Roles, name) {
-			s.setUser(next, without(u.row, name))
+			s.setUser(next, withoutRole(u.row, name))
 		}
 	}
 	s.publish(next)
 	return nil
 }
 
-// GrantPermission lets a role grant something. Errors: ErrPermissionNotGiven, ErrInvalidAuthMgmt for a range without keys
+// GrantPermission grants a permission to a role. Errors: ErrPermissionNotGiven, ErrInvalidAuthMgmt for an empty range
 // (etcd#15619), ErrRoleNotFound.
 func (s *Store) GrantPermission(role string, p *authpb.Permission) error {
 	v := s.View()
@@ -75,9 +75,9 @@ func (s *Store) GrantPermission(role string, p *authpb.Permission) error {
 	return nil
 }
 
-// merge adds a permission to a list that is ordered by key. One with the same range is replaced if it is the first with its key;
-// permissions with the same key end up in the order that the sorting of the standard library gives them. Both are what etcd does,
-// and what is in the file has to be equal to the byte on all members.
+// merge adds a permission to a list that is sorted by key. It replaces a permission with the same range only if that is the first
+// with its key. Permissions with equal keys end up in the order that sort.Sort gives them. Both rules match etcd, because the
+// stored rows must be byte-identical on all members.
 func merge(list []*authpb.Permission, p *authpb.Permission) []*authpb.Permission {
 	i := sort.Search(len(list), func(i int) bool { return bytes.Compare(list[i].Key, p.Key) >= 0 })
 	if i < len(list) && sameRange(list[i], p.Key, p.RangeEnd) {
@@ -100,7 +100,7 @@ func sameRange(p *authpb.Permission, key, end []byte) bool {
 	return bytes.Equal(p.Key, key) && bytes.Equal(p.RangeEnd, end)
 }
 
-// RevokePermission takes back every permission of a role with exactly this range. Errors: ErrRoleNotFound, ErrPermissionNotGranted.
+// RevokePermission revokes every permission of a role with exactly this range. Errors: ErrRoleNotFound, ErrPermissionNotGranted.
 func (s *Store) RevokePermission(role string, key, end []byte) error {
 	v := s.View()
 	if v.roles[role] == nil {

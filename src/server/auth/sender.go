@@ -6,14 +6,14 @@ import (
 	"quoin.dev/server/lease"
 )
 
-// sender is somebody whose request is walked through, part by part.
+// sender checks each part of a request against the permissions of its caller.
 type sender struct {
 	v      *View
 	who    Identity
 	leases Attached
 }
 
-// access returns what the sender may touch; all says everything. Errors: ErrUserEmpty for nobody, ErrAuthOldRevision, and
+// access returns the sender's grants, or all = true for root. Errors: ErrUserEmpty if unauthenticated, ErrAuthOldRevision, and
 // ErrPermissionDenied for a user who does not exist.
 func (s *sender) access() (g *grants, all bool, err error) {
 	switch {
@@ -35,7 +35,7 @@ func (s *sender) access() (g *grants, all bool, err error) {
 
 func (s *sender) read(key, end []byte) error {
 	g, all, err := s.access()
-	if err == nil && !all && !g.read.holds(key, end) {
+	if err == nil && !all && !g.read.contains(key, end) {
 		err = ErrPermissionDenied
 	}
 	return err
@@ -43,19 +43,19 @@ func (s *sender) read(key, end []byte) error {
 
 func (s *sender) write(key, end []byte) error {
 	g, all, err := s.access()
-	if err == nil && !all && !g.write.holds(key, end) {
+	if err == nil && !all && !g.write.contains(key, end) {
 		err = ErrPermissionDenied
 	}
 	return err
 }
 
-// lease: to attach a key to a lease, to renew the lease and to end it are changes of the keys on it. Its receiver is a copy, so that only
-// requests with a lease need memory for it.
+// lease requires write permission for every key of a lease, since attaching to it, renewing it and revoking it all count as
+// changes to these keys. It has a value receiver, so that only requests with a lease allocate a sender on the heap.
 func (s sender) lease(id lease.ID) (err error) {
 	s.leases.EveryKey(id, func(key string) bool {
 		var g *grants
 		var all bool
-		if g, all, err = s.access(); err == nil && !all && !holdsKey(g.write, key) {
+		if g, all, err = s.access(); err == nil && !all && !containsKey(g.write, key) {
 			err = ErrPermissionDenied
 		}
 		return err == nil && !all
@@ -63,7 +63,7 @@ func (s sender) lease(id lease.ID) (err error) {
 	return err
 }
 
-// put also shows the previous value if it is asked for (CVE-2026-44283).
+// put authorizes a put. PrevKv also requires read permission (CVE-2026-44283).
 func (s *sender) put(r *pb.PutRequest) error {
 	if err := s.write(r.Key, nil); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (s *sender) delete(r *pb.DeleteRangeRequest) error {
 	return s.read(r.Key, r.RangeEnd)
 }
 
-// txn walks through comparisons and both branches, at every depth (CVE-2026-33343).
+// txn authorizes the comparisons and both branches, at every nesting depth (CVE-2026-33343).
 func (s *sender) txn(r *pb.TxnRequest) error {
 	for _, c := range r.Compare {
 		if err := s.read(c.Key, c.RangeEnd); err != nil {

@@ -31,10 +31,10 @@ func slowly(all []span, asked span) bool {
 	for moved := true; moved; {
 		moved = false
 		for _, s := range all {
-			if s.empty() || s.begin > at || (!s.endless && s.end <= at) {
+			if s.empty() || s.begin > at || (!s.unbounded && s.end <= at) {
 				continue
 			}
-			if s.endless || (!asked.endless && s.end >= asked.end) {
+			if s.unbounded || (!asked.unbounded && s.end >= asked.end) {
 				return true
 			}
 			at, moved = s.end, true
@@ -53,18 +53,18 @@ func TestSpansHoldWhatTheirPermissionsHold(t *testing.T) {
 		for range r.IntN(8) {
 			all = append(all, spanOf(randomKey(r, 0), randomKey(r, 0)))
 		}
-		set := unite(append([]span(nil), all...))
+		set := mergeSpans(append([]span(nil), all...))
 		for i := 1; i < len(set); i++ {
-			if set[i-1].endless || set[i-1].end >= set[i].begin {
+			if set[i-1].unbounded || set[i-1].end >= set[i].begin {
 				t.Fatalf("seed %d, round %d: no gap in %+v", seed, n, set)
 			}
 		}
 		key, end := randomKey(r, 1), randomKey(r, 0)
 		want := slowly(all, spanOf(key, end))
-		if got := set.holds([]byte(key), []byte(end)); got != want {
+		if got := set.contains([]byte(key), []byte(end)); got != want {
 			t.Fatalf("seed %d, round %d: %+v holds %q to %q: got %v, want %v", seed, n, all, key, end, got, want)
 		}
-		if one := slowly(all, spanOf(key, "")); holdsKey(set, key) != one || set.holds([]byte(key), nil) != one {
+		if one := slowly(all, spanOf(key, "")); containsKey(set, key) != one || set.contains([]byte(key), nil) != one {
 			t.Fatalf("seed %d, round %d: %+v holds %q: want %v", seed, n, all, key, one)
 		}
 		if want {
@@ -130,13 +130,13 @@ func FuzzSpans(f *testing.F) {
 		if asked.empty() {
 			asked = spanOf(parts[0], "")
 		}
-		within := func(s span, key string) bool { return s.begin <= key && (s.endless || key < s.end) }
+		within := func(s span, key string) bool { return s.begin <= key && (s.unbounded || key < s.end) }
 		want := true
 		for _, key := range keys {
 			want = want && (!within(asked, key) || slices.ContainsFunc(all, func(s span) bool { return within(s, key) }))
 		}
-		set := unite(slices.Clone(all))
-		if got := set.holds([]byte(parts[0]), []byte(parts[1])); got != want {
+		set := mergeSpans(slices.Clone(all))
+		if got := set.contains([]byte(parts[0]), []byte(parts[1])); got != want {
 			t.Errorf("%+v holds %q to %q: got %v, want %v", all, parts[0], parts[1], got, want)
 		}
 	})

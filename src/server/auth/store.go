@@ -8,30 +8,30 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// firstRevision is that of a store in which nothing has changed yet.
+// firstRevision is the auth revision of a new store.
 const firstRevision = 1
 
-// Store holds users, roles and the switch as the log says. One goroutine changes it, the applier; any may look at it, without a
-// lock. It outlives the database: after a received snapshot it holds what that one says.
+// Store holds the users, the roles and the enabled flag, as of the last applied entry. Only the applier changes it; any goroutine
+// may read it without a lock. It outlives the database and is reloaded after a snapshot is received.
 type Store struct {
 	tokens TokenProvider
-	rows   schema.Writer // takes rows into the batch that is being applied
+	rows   schema.Writer // writes rows to the batch that is being applied
 	view   atomic.Pointer[View]
 }
 
-// New returns a store without users, in which authentication is off. Load gives it what is stored.
+// New returns a store with no users and authentication disabled. Call Load to read the stored state.
 func New(tokens TokenProvider) *Store {
 	s := &Store{tokens: tokens}
 	s.view.Store(&View{revision: firstRevision, users: map[string]*user{}, roles: map[string]*authpb.Role{}})
 	return s
 }
 
-// View returns users, roles and the switch as they are now.
+// View returns the current users, roles and enabled flag.
 func (s *Store) View() *View { return s.view.Load() }
 
-// Load replaces everything by what is stored, and persists further changes into rows. A start and a received snapshot share it,
-// so that neither can forget a part (etcd#14571, etcd#14355). Tokens stay (etcd#13205), but for those of users who were deleted or got
-// a new password meanwhile.
+// Load replaces the whole state with the stored one, and persists further changes into rows. Startup and snapshot recovery both
+// use it, so that neither can miss a part (etcd#14571, etcd#14355). Tokens stay valid (etcd#13205), unless their user was deleted
+// or changed password meanwhile.
 func (s *Store) Load(stored schema.Reader, rows schema.Writer) error {
 	next := &View{enabled: schema.AuthEnabled(stored), revision: schema.AuthRevision(stored), users: map[string]*user{}, roles: map[string]*authpb.Role{}}
 	users, err := schema.Users(stored)
@@ -68,14 +68,14 @@ func (s *Store) Load(stored schema.Reader, rows schema.Writer) error {
 	return nil
 }
 
-// publish shows a changed view to everybody, at the next revision.
+// publish increments the auth revision and makes next the current view.
 func (s *Store) publish(next *View) {
 	next.revision++
 	schema.PutAuthRevision(s.rows, next.revision)
 	s.view.Store(next)
 }
 
-// Enable switches authentication on; again changes nothing. Errors: ErrRootUserNotExist, ErrRootRoleNotExist.
+// Enable enables authentication. It is idempotent. Errors: ErrRootUserNotExist, ErrRootRoleNotExist.
 func (s *Store) Enable() error {
 	next := s.View().clone()
 	u := next.users[Root]
@@ -94,7 +94,7 @@ func (s *Store) Enable() error {
 	return nil
 }
 
-// Disable switches authentication off; again changes nothing. All tokens end.
+// Disable disables authentication and invalidates all tokens. It is idempotent.
 func (s *Store) Disable() {
 	next := s.View().clone()
 	if !next.enabled {
@@ -106,15 +106,15 @@ func (s *Store) Disable() {
 	s.tokens.Disable()
 }
 
-// Login is what became of an authentication that was applied.
+// Login is the result of an applied Authenticate request.
 type Login struct {
-	Token    string // "" if tokens of this kind are made by who asked, see Issue
-	Revision uint64 // of users and roles when it was applied
-	Password []byte // that the user had then, hashed: another one than was checked does not count
+	Token    string // "" for kinds of tokens that the proposing member issues itself
+	Revision uint64 // auth revision when the request was applied
+	Password []byte // the user's password hash at that time; the login is valid only if this is the hash that was checked
 }
 
-// Login assigns the token of a user whose password was checked before the entry was proposed. Errors: those of View.Password, and
-// of the tokens.
+// Login assigns a token to a user whose password was checked before the entry was proposed. Errors: those of View.Password and
+// TokenProvider.Assign.
 func (s *Store) Login(name, secret string, index uint64) (l Login, err error) {
 	v := s.View()
 	l.Revision = v.revision

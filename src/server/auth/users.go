@@ -11,7 +11,7 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// AddUser makes a user without roles. Errors: ErrUserEmpty, ErrUserAlreadyExist, and a hash that is none.
+// AddUser creates a user without roles. Errors: ErrUserEmpty, ErrUserAlreadyExist, and a hash that is not valid base64.
 func (s *Store) AddUser(r *pb.AuthUserAddRequest) error {
 	v := s.View()
 	switch {
@@ -44,7 +44,8 @@ func (s *Store) setUser(next *View, row *authpb.User) {
 	schema.PutUser(s.rows, row)
 }
 
-// DeleteUser removes a user, whose tokens end. Errors: ErrInvalidAuthMgmt for root while authentication is on, ErrUserNotFound.
+// DeleteUser removes a user and invalidates their tokens. Errors: ErrInvalidAuthMgmt for root while authentication is on,
+// ErrUserNotFound.
 func (s *Store) DeleteUser(name string) error {
 	v := s.View()
 	switch {
@@ -61,8 +62,8 @@ func (s *Store) DeleteUser(name string) error {
 	return nil
 }
 
-// ChangePassword gives a user another password; the tokens of the user end. A user without password stays without. Errors:
-// ErrUserNotFound, and a hash that is none.
+// ChangePassword sets a user's password and invalidates their tokens. A NoPassword user stays without a password. Errors:
+// ErrUserNotFound, and a hash that is not valid base64.
 func (s *Store) ChangePassword(r *pb.AuthUserChangePasswordRequest) error {
 	v := s.View()
 	u := v.users[r.Name]
@@ -84,8 +85,7 @@ func (s *Store) ChangePassword(r *pb.AuthUserChangePasswordRequest) error {
 	return nil
 }
 
-// GrantRole gives a role to a user; one that the user has changes nothing. The role root needs not exist. Errors: ErrUserNotFound,
-// ErrRoleNotFound.
+// GrantRole grants a role to a user. It is idempotent. The root role need not exist. Errors: ErrUserNotFound, ErrRoleNotFound.
 func (s *Store) GrantRole(name, role string) error {
 	v := s.View()
 	u := v.users[name]
@@ -106,8 +106,8 @@ func (s *Store) GrantRole(name, role string) error {
 	return nil
 }
 
-// RevokeRole takes a role from a user. Errors: ErrInvalidAuthMgmt for root's own while authentication is on, ErrUserNotFound,
-// ErrRoleNotGranted.
+// RevokeRole revokes a role from a user. Errors: ErrInvalidAuthMgmt for the root user's root role while authentication is on,
+// ErrUserNotFound, ErrRoleNotGranted.
 func (s *Store) RevokeRole(name, role string) error {
 	v := s.View()
 	u := v.users[name]
@@ -120,13 +120,13 @@ func (s *Store) RevokeRole(name, role string) error {
 		return ErrRoleNotGranted
 	}
 	next := v.clone()
-	s.setUser(next, without(u.row, role))
+	s.setUser(next, withoutRole(u.row, role))
 	s.publish(next)
 	return nil
 }
 
-// without is the row of a user who does not have a role any more.
-func without(row *authpb.User, role string) *authpb.User {
+// withoutRole returns a copy of a user's row with role removed.
+func withoutRole(row *authpb.User, role string) *authpb.User {
 	row = proto.CloneOf(row)
 	row.Roles = slices.DeleteFunc(row.Roles, func(r string) bool { return r == role })
 	return row

@@ -11,8 +11,8 @@ import (
 // Root is the name of the user and of the role that may do everything.
 const Root = "root"
 
-// View is users, roles and the switch at one moment. It does not change, so that a request is held against one state of them,
-// and no request waits for another.
+// View is an immutable snapshot of the users, the roles and the enabled flag. Each request is checked against one consistent
+// state, and requests never block each other.
 type View struct {
 	enabled  bool
 	revision uint64
@@ -20,8 +20,8 @@ type View struct {
 	roles    map[string]*authpb.Role
 }
 
-// user is a user with what the roles grant, which is found out when it is needed first. When a role of the user changes,
-// another one takes its place.
+// user is a user's row and the grants of its roles, which are computed on first use. The struct is replaced when one of the roles
+// changes.
 type user struct {
 	row    *authpb.User
 	isRoot bool
@@ -48,13 +48,13 @@ func (v *View) grantsOf(u *user) *grants {
 	return &u.grants
 }
 
-// clone is a view to be changed before it is shown to anybody.
+// clone returns a copy that the caller may modify until it is published.
 func (v *View) clone() *View {
 	return &View{enabled: v.enabled, revision: v.revision, users: maps.Clone(v.users), roles: maps.Clone(v.roles)}
 }
 
-// forget makes the users of a role find out anew what it grants.
-func (v *View) forget(role string) {
+// invalidateGrants drops the cached grants of all users that have role.
+func (v *View) invalidateGrants(role string) {
 	for name, u := range v.users {
 		if slices.Contains(u.row.Roles, role) {
 			v.users[name] = newUser(u.row)
@@ -62,7 +62,7 @@ func (v *View) forget(role string) {
 	}
 }
 
-// Enabled reports whether requests are held against anything at all.
+// Enabled reports whether authentication is enabled.
 func (v *View) Enabled() bool { return v.enabled }
 
 // Revision counts the changes of users and roles.
@@ -83,8 +83,8 @@ func (v *View) RolesOf(name string) ([]string, error) {
 	return slices.Clone(u.row.Roles), nil
 }
 
-// Permissions lists what a role grants, in the order of the keys. The role root grants everything, whether it was made or not that
-// root has it. Error: ErrRoleNotFound.
+// Permissions lists the permissions of a role, sorted by key. The root role always grants everything. Error: ErrRoleNotFound,
+// also for a root role that was granted but never created.
 func (v *View) Permissions(role string) ([]*authpb.Permission, error) {
 	r := v.roles[role]
 	switch {
@@ -96,8 +96,8 @@ func (v *View) Permissions(role string) ([]*authpb.Permission, error) {
 	return slices.Clone(r.KeyPermission), nil
 }
 
-// Password returns what a password of the user is to be held against. Errors: ErrAuthNotEnabled, ErrAuthFailed for a user who
-// does not exist, ErrNoPasswordUser.
+// Password returns the password hash of a user. Errors: ErrAuthNotEnabled, ErrAuthFailed for a user who does not exist,
+// ErrNoPasswordUser.
 func (v *View) Password(name string) (hash []byte, err error) {
 	u := v.users[name]
 	switch {
