@@ -1,20 +1,19 @@
-// Package token makes the tokens that stand for a user who has shown a password, and tells whose they are.
+// Package token issues and verifies the auth tokens of users who authenticated with a password.
 //
-// What --auth-token says decides about the kind:
+// --auth-token selects the kind of token:
 //
-//   - "simple" (the default): a random text that every member remembers. A token that is not used for --auth-token-ttl seconds
-//     ends; all of them end when the member does. The clients then show their passwords again.
-//   - "jwt,sign-method=ES256,pub-key=FILE,priv-key=FILE,ttl=5m": a signed text (RFC 7519) with the claims username, revision
-//     and exp, which a member that has the key believes without having seen it before. Somebody else may issue them: a member
+//   - "simple" (the default): a random string that every member stores. A token that is not used for --auth-token-ttl seconds
+//     expires. A member loses all tokens when it stops. Clients then authenticate again.
+//   - "jwt,sign-method=ES256,pub-key=FILE,priv-key=FILE,ttl=5m": a signed JWT (RFC 7519) with the claims username, revision
+//     and exp. Any member that has the key can verify it without stored state. A third party may issue the tokens: a member
 //     with pub-key alone only verifies. The method is RS*, PS*, ES*, HS* (with 256, 384 or 512) or EdDSA; for HS* the bytes of
-//     priv-key are the secret, which should be as long as the hash, and pub-key means nothing.
+//     priv-key are the secret, which should be as long as the hash, and pub-key is not used.
 //   - "": no tokens. Users come from client certificates only.
 //
-// # Changing keys
+// # Key rotation
 //
-// The key files are read every second, and what they hold counts at once; a file that can not be used is reported in the log,
-// and the keys before it stay. pub-key may hold several keys, each of which verifies. So no token is refused when an
-// operator, on all members, first adds the new public key to pub-key, then replaces priv-key, and after the ttl takes the old
-// public key away. With HS*, or without pub-key, the tokens of the former key end with it, and clients show their passwords
-// again.
+// The key files are read every second, and changes take effect immediately. If a file is invalid, the error is logged and the
+// previous keys stay in use. pub-key may hold several verification keys. To rotate keys without rejecting any token, take each
+// step on all members: add the new public key to pub-key, replace priv-key, and remove the old public key after the ttl. With
+// HS*, or without pub-key, replacing the key invalidates its tokens, and clients authenticate again.
 package token

@@ -62,8 +62,8 @@ func (f keyFiles) read() (d keyData, err error) {
 	return d, err
 }
 
-// readKeyFile returns what a file holds; nothing if it has no name. An empty file is an error: it may be about to be written, and the
-// other key alone would mean something else.
+// readKeyFile returns the contents of a file, or nil if path is empty. An empty file is an error: it may be in the middle of a
+// rewrite, and the other key alone would be a different configuration.
 func readKeyFile(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
@@ -86,10 +86,10 @@ func readKeyFile(path string) ([]byte, error) {
 	return data, nil
 }
 
-// weakness says why keys that can be used should be replaced; nil if there is no reason.
+// weakness returns an error if the keys are usable but too weak.
 func weakness(method jwt.SigningMethod, data keyData) error {
 	m, symmetric := method.(*jwt.SigningMethodHMAC)
-	secretBytes := len(bytes.TrimSpace(data.private)) // the end of a line is no secret, though it counts as a part of the key
+	secretBytes := len(bytes.TrimSpace(data.private)) // a trailing newline is part of the key but adds no entropy
 	if !symmetric || secretBytes >= m.Hash.Size() {
 		return nil
 	}
@@ -97,8 +97,7 @@ func weakness(method jwt.SigningMethod, data keyData) error {
 		"openssl rand -base64 %d writes a better one", secretBytes, m.Name, m.Hash.Size(), m.Hash.Size())
 }
 
-// newKeyring makes keys of what the files hold. All of them are held against the method here, so that a token can not choose
-// how it is verified.
+// newKeyring parses the key files. It checks every key against the signing method, so that a token cannot choose how it is verified.
 func newKeyring(method jwt.SigningMethod, data keyData) (*keyring, error) {
 	if _, symmetric := method.(*jwt.SigningMethodHMAC); symmetric {
 		if len(data.private) == 0 {
@@ -113,7 +112,7 @@ func newKeyring(method jwt.SigningMethod, data keyData) (*keyring, error) {
 	for _, block := range publicBlocks(data.public) {
 		key, err := publicKey(block)
 		if err == nil {
-			err = fits(method, key)
+			err = checkKey(method, key)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("auth: pub-key: %s: %w", data.files.public, err)
@@ -128,7 +127,7 @@ func newKeyring(method jwt.SigningMethod, data keyData) (*keyring, error) {
 	}
 	signer, err := privateKey(data.private)
 	if err == nil {
-		err = fits(method, signer.Public())
+		err = checkKey(method, signer.Public())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("auth: priv-key: %s: %w", data.files.private, err)
@@ -137,7 +136,7 @@ func newKeyring(method jwt.SigningMethod, data keyData) (*keyring, error) {
 	switch {
 	case len(ring.verifying) == 0:
 		ring.verifying = []jwt.VerificationKey{signer.Public()}
-	case !holds(ring.verifying, signer.Public()):
+	case !containsKey(ring.verifying, signer.Public()):
 		return nil, fmt.Errorf("%w: %s, %s", ErrKeyMismatch, data.files.public, data.files.private)
 	}
 	return ring, nil
@@ -145,7 +144,7 @@ func newKeyring(method jwt.SigningMethod, data keyData) (*keyring, error) {
 
 var errNotPEM = errors.New("no key in PEM format found")
 
-// blocks are those of a file. Parameters, which openssl writes before a key, are none.
+// blocks returns the PEM blocks of a file, without the EC parameters that openssl writes before a key.
 func blocks(data []byte) []*pem.Block {
 	all, _ := tlsfiles.Blocks(data)
 	return slices.DeleteFunc(all, func(b *pem.Block) bool { return b.Type == "EC PARAMETERS" })
@@ -153,7 +152,8 @@ func blocks(data []byte) []*pem.Block {
 
 func isPrivate(b *pem.Block) bool { return strings.HasSuffix(b.Type, "PRIVATE KEY") }
 
-// publicBlocks are those of pub-key. The private key may be in the same file; alone it is a mistake.
+// publicBlocks returns the PEM blocks of pub-key. It skips private keys, unless the file holds nothing else, which publicKey then
+// reports as an error.
 func publicBlocks(data []byte) []*pem.Block {
 	all := blocks(data)
 	if slices.ContainsFunc(all, func(b *pem.Block) bool { return !isPrivate(b) }) {
@@ -204,8 +204,8 @@ func privateKey(data []byte) (crypto.Signer, error) {
 	return nil, fmt.Errorf("a %s is not a private key that is known here", block.Type)
 }
 
-// fits holds a public key against the method: its family, for ES* its curve, and for RSA its size.
-func fits(method jwt.SigningMethod, key any) error {
+// checkKey checks that a public key suits the signing method: its type, its curve for ES*, and its size for RSA.
+func checkKey(method jwt.SigningMethod, key any) error {
 	ok := false
 	switch m := method.(type) {
 	case *jwt.SigningMethodRSA, *jwt.SigningMethodRSAPSS:
@@ -227,7 +227,7 @@ func fits(method jwt.SigningMethod, key any) error {
 	return nil
 }
 
-func holds(keys []jwt.VerificationKey, key any) bool {
+func containsKey(keys []jwt.VerificationKey, key any) bool {
 	for _, k := range keys {
 		if k.(interface{ Equal(crypto.PublicKey) bool }).Equal(key) {
 			return true

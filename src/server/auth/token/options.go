@@ -16,7 +16,7 @@ var (
 	ErrInvalidOptions = errors.New("auth: invalid auth options")
 	ErrMissingKey     = errors.New("auth: missing key data")
 	ErrKeyMismatch    = errors.New("auth: public and private keys don't match")
-	// ErrVerifyOnly says that a token was asked for where only a public key is.
+	// ErrVerifyOnly means that a token was requested from a member that has only a public key.
 	ErrVerifyOnly = errors.New("auth: token signing attempted with verify-only key")
 )
 
@@ -29,9 +29,9 @@ const (
 
 const defaultJWTTTL = 5 * time.Minute
 
-// Options are what the text of --auth-token means. Parse makes them.
+// Options are the parsed value of --auth-token. Create them with Parse.
 type Options struct {
-	// Unknown are the names of options that mean nothing here, sorted.
+	// Unknown lists the names of unrecognised options, sorted.
 	Unknown []string
 
 	kind   string
@@ -81,7 +81,7 @@ func parseJWT(values map[string]string) (Options, error) {
 			return Options{}, invalid("ttl: %v", err)
 		}
 		if o.ttl < time.Second {
-			// Tokens carry their end in whole seconds.
+			// Tokens carry their expiry time in whole seconds.
 			return Options{}, invalid("ttl must be at least 1s, got %s", text)
 		}
 	}
@@ -92,7 +92,7 @@ func parseJWT(values map[string]string) (Options, error) {
 	return o, nil
 }
 
-// CheckFiles reads the key files and returns what would stop a member from starting with them.
+// CheckFiles reads the key files and returns any error that would prevent a member from starting.
 func (o Options) CheckFiles() error {
 	if o.kind != kindJWT {
 		return nil
@@ -101,7 +101,7 @@ func (o Options) CheckFiles() error {
 	return err
 }
 
-// Weakness reads the key files and says why keys that a member starts with should be replaced all the same; nil if there is no reason.
+// Weakness reads the key files and returns an error if the keys are weak and should be replaced. A member still starts with them.
 func (o Options) Weakness() error {
 	if o.kind != kindJWT {
 		return nil

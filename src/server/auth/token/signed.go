@@ -18,15 +18,15 @@ const (
 	// pollInterval is how often the key files are read.
 	pollInterval = time.Second
 
-	// maxVerified bounds the tokens that are remembered as good, and maxVerifiedBytes each of them: 16 MB at most. What does
-	// not fit is verified at each use.
+	// maxVerified bounds the number of cached verified tokens, and maxVerifiedBytes the size of each: 16 MB at most. Tokens that
+	// are not cached are verified on every use.
 	maxVerified      = 4096
 	maxVerifiedBytes = 4 << 10
 )
 
-// signed believes what is signed with a key. It remembers which tokens were, since a signature takes longer to verify than
-// everything else about a request.
-type signed struct {
+// jwtProvider issues and verifies JWTs. It caches verified tokens, since checking a signature takes longer than the rest of a
+// request.
+type jwtProvider struct {
 	method jwt.SigningMethod
 	ttl    time.Duration
 	parser *jwt.Parser
@@ -37,20 +37,20 @@ type signed struct {
 	poller sync.WaitGroup
 }
 
-// verifier is a set of keys, and what they have verified.
+// verifier is a set of keys and a cache of the tokens verified with them.
 type verifier struct {
 	*keyring
-	mu   sync.RWMutex // guards seen
-	seen map[string]verified
+	mu    sync.RWMutex // guards cache
+	cache map[string]verified
 }
 
-// verified is what a good token says.
+// verified holds the claims of a valid token.
 type verified struct {
 	identity auth.Identity
-	end      time.Time // zero: never
+	expires  time.Time // zero: never
 }
 
-func newSigned(o Options, logger *zap.Logger) (*signed, error) {
+func newJWTProvider(o Options, logger *zap.Logger) (*jwtProvider, error) {
 	data, err := o.files.read()
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func newSigned(o Options, logger *zap.Logger) (*signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &signed{
+	s := &jwtProvider{
 		method: o.method,
 		ttl:    o.ttl,
 		parser: jwt.NewParser(jwt.WithValidMethods([]string{o.method.Alg()}), jwt.WithJSONNumber()),
@@ -67,21 +67,21 @@ func newSigned(o Options, logger *zap.Logger) (*signed, error) {
 		logger: logger,
 		stop:   make(chan struct{}),
 	}
-	s.use(ring, data)
+	s.setKeys(ring, data)
 	s.poller.Go(func() { s.poll(data) })
 	return s, nil
 }
 
-// use takes over keys, and warns if they are weak.
-func (s *signed) use(ring *keyring, data keyData) {
+// setKeys installs new keys, and warns if they are weak.
+func (s *jwtProvider) setKeys(ring *keyring, data keyData) {
 	if weak := weakness(s.method, data); weak != nil {
 		s.logger.Warn("the key of tokens is weak", zap.Error(weak))
 	}
-	s.state.Store(&verifier{keyring: ring, seen: map[string]verified{}})
+	s.state.Store(&verifier{keyring: ring, cache: map[string]verified{}})
 }
 
-// poll takes over keys whose files have changed.
-func (s *signed) poll(last keyData) {
+// poll reloads the keys when their files change.
+func (s *jwtProvider) poll(last keyData) {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	failed := ""
@@ -108,15 +108,15 @@ func (s *signed) poll(last keyData) {
 			continue
 		}
 		last, failed = data, ""
-		s.use(ring, data)
+		s.setKeys(ring, data)
 		s.logger.Info("use changed keys of tokens", zap.Int("verifying-keys", len(ring.verifying)), zap.Bool("can-sign", ring.signing != nil))
 	}
 }
 
-// Secret implements auth.TokenProvider: all of a token is made when it is assigned.
-func (s *signed) Secret() (string, error) { return "", nil }
+// Secret implements auth.TokenProvider. A JWT has no random part; Assign creates the whole token.
+func (s *jwtProvider) Secret() (string, error) { return "", nil }
 
-func (s *signed) Assign(user string, revision uint64, _ string, _ uint64) (string, error) {
+func (s *jwtProvider) Assign(user string, revision uint64, _ string, _ uint64) (string, error) {
 	key := s.state.Load().signing
 	if key == nil {
 		return "", ErrVerifyOnly
@@ -128,10 +128,10 @@ func (s *signed) Assign(user string, revision uint64, _ string, _ uint64) (strin
 	}).SignedString(key)
 }
 
-func (s *signed) Lookup(_ context.Context, token string, _ uint64) (auth.Identity, bool) {
+func (s *jwtProvider) Lookup(_ context.Context, token string, _ uint64) (auth.Identity, bool) {
 	state := s.state.Load()
 	state.mu.RLock()
-	known, ok := state.seen[token]
+	known, ok := state.cache[token]
 	state.mu.RUnlock()
 	if !ok {
 		var err error
@@ -139,14 +139,14 @@ func (s *signed) Lookup(_ context.Context, token string, _ uint64) (auth.Identit
 			s.logger.Debug("refused a signed token", zap.String("token-fingerprint", Fingerprint(token)), zap.Error(err))
 			return auth.Identity{}, false
 		}
-		state.remember(token, known)
-	} else if !known.end.IsZero() && !time.Now().Before(known.end) {
+		state.addToCache(token, known)
+	} else if !known.expires.IsZero() && !time.Now().Before(known.expires) {
 		return auth.Identity{}, false
 	}
 	return known.identity, true
 }
 
-func (s *signed) verify(state *verifier, text string) (v verified, err error) {
+func (s *jwtProvider) verify(state *verifier, text string) (v verified, err error) {
 	if len(text) > maxTokenBytes {
 		return v, jwt.ErrTokenMalformed
 	}
@@ -160,9 +160,9 @@ func (s *signed) verify(state *verifier, text string) (v verified, err error) {
 		return v, err
 	}
 	if end != nil {
-		v.end = end.Time
+		v.expires = end.Time
 	}
-	// etcd#15676: what is signed may still say anything.
+	// A valid signature does not imply well-formed claims (etcd#15676).
 	user, _ := claims["username"].(string)
 	number, _ := claims["revision"].(json.Number)
 	revision, err := strconv.ParseUint(number.String(), 10, 64)
@@ -173,26 +173,26 @@ func (s *signed) verify(state *verifier, text string) (v verified, err error) {
 	return v, nil
 }
 
-// remember notes a good token. When there is no room, it forgets all of them: those in use come back at their next use.
-func (v *verifier) remember(token string, good verified) {
+// addToCache caches a valid token. It clears a full cache; active tokens are cached again on their next use.
+func (v *verifier) addToCache(token string, good verified) {
 	if len(token) > maxVerifiedBytes {
 		return
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if len(v.seen) >= maxVerified {
-		clear(v.seen)
+	if len(v.cache) >= maxVerified {
+		clear(v.cache)
 	}
-	v.seen[token] = good
+	v.cache[token] = good
 }
 
-// Enable, Disable and Forget do nothing: a signed token carries the revision of the users, which moves on with each change.
+// Enable, Disable and Forget do nothing: a JWT carries the auth revision, which advances with each change.
 
-func (s *signed) Enable()       {}
-func (s *signed) Disable()      {}
-func (s *signed) Forget(string) {}
+func (s *jwtProvider) Enable()       {}
+func (s *jwtProvider) Disable()      {}
+func (s *jwtProvider) Forget(string) {}
 
-func (s *signed) Close() {
+func (s *jwtProvider) Close() {
 	close(s.stop)
 	s.poller.Wait()
 }

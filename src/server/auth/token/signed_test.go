@@ -108,7 +108,7 @@ func (f files) option(method string) string {
 	return text
 }
 
-func startSigned(t *testing.T, option string, logger *zap.Logger) *signed {
+func startSigned(t *testing.T, option string, logger *zap.Logger) *jwtProvider {
 	t.Helper()
 	w := NewWithT(t)
 	o, err := Parse(option)
@@ -118,7 +118,7 @@ func startSigned(t *testing.T, option string, logger *zap.Logger) *signed {
 	w.Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(p.Close)
 	p.Enable()
-	return p.(*signed)
+	return p.(*jwtProvider)
 }
 
 // methods are all of them, with a key for each.
@@ -236,7 +236,7 @@ func FuzzLookup(f *testing.F) {
 	}
 	signed := must(New(o, Env{Logger: zap.NewNop()}))
 	f.Cleanup(signed.Close)
-	simple := newSimple(Env{Applied: func(context.Context, uint64) error { return nil }})
+	simple := newSimpleProvider(Env{Applied: func(context.Context, uint64) error { return nil }})
 	simple.Enable()
 	f.Cleanup(simple.Close)
 	f.Add(`{"username":"u","revision":4,"exp":1}`)
@@ -382,10 +382,10 @@ func TestVerifiedTokensAreBounded(t *testing.T) {
 	for i := range maxVerified + 10 {
 		w.Expect(whose(t, p, signText("secret", fmt.Sprintf(`{"username":"u%d","revision":1}`, i)))).To(Equal(fmt.Sprintf("u%d", i)))
 	}
-	w.Expect(p.state.Load().seen).To(HaveLen(10))
+	w.Expect(p.state.Load().cache).To(HaveLen(10))
 	large := signText("secret", fmt.Sprintf(`{"username":"u","revision":1,"more":"%0*d"}`, maxVerifiedBytes, 0))
 	w.Expect(whose(t, p, large)).To(Equal("u"))
-	w.Expect(p.state.Load().seen).To(HaveLen(10), "a large one is verified each time")
+	w.Expect(p.state.Load().cache).To(HaveLen(10), "a large one is verified each time")
 }
 
 func TestNoTokens(t *testing.T) {

@@ -15,27 +15,27 @@ import (
 )
 
 const (
-	// DefaultSimpleTTL is how long an unused simple token lives if nobody says otherwise.
+	// DefaultSimpleTTL is the default time after which an unused simple token expires.
 	DefaultSimpleTTL = 300 * time.Second
 
 	letters       = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 	secretLetters = 16
 	sweepInterval = time.Second
 
-	// maxTokens bounds what is remembered, about 10 MB. Above it, tokens that have not been used for long end first.
+	// maxTokens bounds the stored tokens, to about 10 MB. Beyond it, tokens are evicted in approximate LRU order.
 	maxTokens = 1 << 16
-	// evictionSample is how many tokens are compared to find one that has not been used for long.
+	// evictionSample is the number of tokens sampled for one eviction.
 	evictionSample = 16
 
-	// A token may arrive here before its entry is applied. Anybody can make up such tokens, so few may wait, and not for long.
+	// A token may arrive before its entry is applied. Anyone can forge such a token, so limit how many lookups wait and for how long.
 	maxWaiting = 1024
 	maxWait    = 5 * time.Second
 )
 
 var errDisabled = errors.New("auth: a token was asked for while authentication is disabled")
 
-// simple remembers a session for each token. Time passes in sweeps, so that a lookup needs no clock.
-type simple struct {
+// simpleProvider stores a session for each token. It measures time in sweeps, so that a lookup need not read the clock.
+type simpleProvider struct {
 	ttl     int64 // in sweeps
 	applied func(ctx context.Context, index uint64) error
 	sweeps  atomic.Int64
@@ -47,21 +47,21 @@ type simple struct {
 	stop     chan struct{}       // ends the sweeper; nil while disabled
 }
 
-// session is a user for whom a token stands.
+// session is the state of one token.
 type session struct {
-	user string
-	used atomic.Int64 // the sweep before its last use
+	user     string
+	lastUsed atomic.Int64 // sweep count at the last use
 }
 
-func newSimple(env Env) *simple {
+func newSimpleProvider(env Env) *simpleProvider {
 	ttl := env.SimpleTTL
 	if ttl <= 0 {
 		ttl = DefaultSimpleTTL
 	}
-	return &simple{ttl: int64((ttl + sweepInterval - 1) / sweepInterval), applied: env.Applied}
+	return &simpleProvider{ttl: int64((ttl + sweepInterval - 1) / sweepInterval), applied: env.Applied}
 }
 
-func (s *simple) Secret() (string, error) {
+func (s *simpleProvider) Secret() (string, error) {
 	secret := make([]byte, 0, secretLetters)
 	var random [4 * secretLetters]byte
 	for len(secret) < secretLetters {
@@ -70,7 +70,7 @@ func (s *simple) Secret() (string, error) {
 		}
 		for _, value := range random {
 			b := int(value)
-			// Values beyond a multiple of the number of letters would make some of them likelier.
+			// Reject values beyond the last multiple of len(letters), to avoid modulo bias.
 			if b < 256/len(letters)*len(letters) && len(secret) < secretLetters {
 				secret = append(secret, letters[b%len(letters)])
 			}
@@ -79,12 +79,11 @@ func (s *simple) Secret() (string, error) {
 	return string(secret), nil
 }
 
-// Assign ends the token with the index of the entry before its own, as etcd does: in a cluster of both, a token of one is known to
-// the other.
-func (s *simple) Assign(user string, _ uint64, secret string, index uint64) (string, error) {
+// Assign uses index-1 as the token's suffix, as etcd does, so that tokens work on all members of a mixed cluster.
+func (s *simpleProvider) Assign(user string, _ uint64, secret string, index uint64) (string, error) {
 	token := secret + "." + strconv.FormatUint(index-1, 10)
 	added := &session{user: user}
-	added.used.Store(s.sweeps.Load())
+	added.lastUsed.Store(s.sweeps.Load())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sessions == nil {
@@ -97,12 +96,12 @@ func (s *simple) Assign(user string, _ uint64, secret string, index uint64) (str
 	return token, nil
 }
 
-// evict ends the token of a few that was not used for the longest time. The caller holds mu.
-func (s *simple) evict() {
+// evict removes the least recently used token of a sample. The caller holds mu.
+func (s *simpleProvider) evict() {
 	var victim string
 	oldest, seen := int64(0), 0
-	for token, session := range s.sessions { // begins anywhere
-		if used := session.used.Load(); seen == 0 || used < oldest {
+	for token, session := range s.sessions { // map iteration starts at a random position
+		if used := session.lastUsed.Load(); seen == 0 || used < oldest {
 			victim, oldest = token, used
 		}
 		if seen++; seen == evictionSample {
@@ -112,35 +111,35 @@ func (s *simple) evict() {
 	delete(s.sessions, victim)
 }
 
-func (s *simple) Lookup(ctx context.Context, token string, current uint64) (auth.Identity, bool) {
-	user, ok := s.use(token)
+func (s *simpleProvider) Lookup(ctx context.Context, token string, current uint64) (auth.Identity, bool) {
+	user, ok := s.touch(token)
 	if !ok {
 		if !s.awaitEntry(ctx, token) {
 			return auth.Identity{}, false
 		}
-		if user, ok = s.use(token); !ok {
+		if user, ok = s.touch(token); !ok {
 			return auth.Identity{}, false
 		}
 	}
 	return auth.Identity{User: user, Revision: current}, true
 }
 
-// use finds the user of a token, and keeps the token from ending.
-func (s *simple) use(token string) (user string, ok bool) {
+// touch returns the user of a token and resets the token's TTL.
+func (s *simpleProvider) touch(token string) (user string, ok bool) {
 	s.mu.RLock()
 	found := s.sessions[token]
 	s.mu.RUnlock()
 	if found == nil {
 		return "", false
 	}
-	if now := s.sweeps.Load(); found.used.Load() != now {
-		found.used.Store(now)
+	if now := s.sweeps.Load(); found.lastUsed.Load() != now {
+		found.lastUsed.Store(now)
 	}
 	return found.user, true
 }
 
-// awaitEntry waits for the entry that a token says it comes from, and reports whether it is applied.
-func (s *simple) awaitEntry(ctx context.Context, token string) bool {
+// awaitEntry waits for the log entry that a token refers to, and reports whether it is applied.
+func (s *simpleProvider) awaitEntry(ctx context.Context, token string) bool {
 	index, ok := entryOf(token)
 	if !ok {
 		return false
@@ -154,7 +153,7 @@ func (s *simple) awaitEntry(ctx context.Context, token string) bool {
 	return s.applied(ctx, index) == nil
 }
 
-// entryOf is the index of the entry behind a text that has the shape of a token.
+// entryOf returns the index of the log entry that a token refers to. ok is false if the token is malformed.
 func entryOf(token string) (index uint64, ok bool) {
 	if len(token) <= secretLetters+1 || token[secretLetters] != '.' {
 		return 0, false
@@ -163,7 +162,7 @@ func entryOf(token string) (index uint64, ok bool) {
 	return before + 1, err == nil && before < math.MaxUint64
 }
 
-func (s *simple) Enable() {
+func (s *simpleProvider) Enable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sessions != nil {
@@ -174,8 +173,8 @@ func (s *simple) Enable() {
 	s.sweeper.Go(func() { s.sweep(stop) })
 }
 
-// sweep ends the tokens that have not been used for their time to live.
-func (s *simple) sweep(stop chan struct{}) {
+// sweep periodically removes the tokens that have been unused for longer than the TTL.
+func (s *simpleProvider) sweep(stop chan struct{}) {
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	for {
@@ -185,12 +184,12 @@ func (s *simple) sweep(stop chan struct{}) {
 		case <-ticker.C:
 		}
 		now := s.sweeps.Add(1)
-		s.drop(func(l *session) bool { return now-l.used.Load() > s.ttl })
+		s.drop(func(l *session) bool { return now-l.lastUsed.Load() > s.ttl })
 	}
 }
 
-// drop ends the tokens that are to end. Requests go on while they are looked for.
-func (s *simple) drop(ends func(*session) bool) {
+// drop removes the tokens for which ends returns true. It scans under the read lock, so that lookups can continue.
+func (s *simpleProvider) drop(ends func(*session) bool) {
 	var ended []string
 	s.mu.RLock()
 	for token, session := range s.sessions {
@@ -205,14 +204,14 @@ func (s *simple) drop(ends func(*session) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, token := range ended {
-		// One that was used meanwhile is a use too late by a moment, but nobody was told so yet.
+		// Check again. A token that was used since the scan may stay, since no client has seen it expire.
 		if session := s.sessions[token]; session != nil && ends(session) {
 			delete(s.sessions, token)
 		}
 	}
 }
 
-func (s *simple) Disable() {
+func (s *simpleProvider) Disable() {
 	s.mu.Lock()
 	if s.sessions != nil {
 		close(s.stop)
@@ -222,6 +221,6 @@ func (s *simple) Disable() {
 	s.sweeper.Wait()
 }
 
-func (s *simple) Forget(user string) { s.drop(func(l *session) bool { return l.user == user }) }
+func (s *simpleProvider) Forget(user string) { s.drop(func(l *session) bool { return l.user == user }) }
 
-func (s *simple) Close() { s.Disable() }
+func (s *simpleProvider) Close() { s.Disable() }

@@ -45,7 +45,7 @@ func (l *log) wait(ctx context.Context, index uint64) error {
 	}
 }
 
-func startSimple(t *testing.T, ttl time.Duration) (*simple, *log) {
+func startSimple(t *testing.T, ttl time.Duration) (*simpleProvider, *log) {
 	l := &log{moved: make(chan struct{})}
 	o, err := Parse("simple")
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
@@ -53,7 +53,7 @@ func startSimple(t *testing.T, ttl time.Duration) (*simple, *log) {
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(p.Close)
 	p.Enable()
-	return p.(*simple), l
+	return p.(*simpleProvider), l
 }
 
 // assign makes a token and applies its entry.
@@ -216,7 +216,7 @@ func TestSimpleTokensAreBounded(t *testing.T) {
 }
 
 func BenchmarkSimpleLookup(b *testing.B) {
-	p := newSimple(Env{})
+	p := newSimpleProvider(Env{})
 	p.Enable()
 	defer p.Close()
 	token, err := p.Assign("alice", 1, "abcdefghijklmnop", 12)

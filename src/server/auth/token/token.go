@@ -11,7 +11,7 @@ import (
 	"quoin.dev/server/auth"
 )
 
-// maxTokenBytes is the longest text that is looked at: a JWT of an RSA key of 4096 bits has about 800 bytes.
+// maxTokenBytes bounds the length of a token. A JWT signed with a 4096-bit RSA key has about 800 bytes.
 const maxTokenBytes = 16 << 10
 
 // Env is what a provider needs of its member.
@@ -27,35 +27,37 @@ type Env struct {
 func New(o Options, env Env) (auth.TokenProvider, error) {
 	switch o.kind {
 	case kindSimple:
-		return newSimple(env), nil
+		return newSimpleProvider(env), nil
 	case kindJWT:
-		s, err := newSigned(o, env.Logger)
+		s, err := newJWTProvider(o, env.Logger)
 		if err != nil {
-			return nil, err // a nil *signed would be a provider that ends the process
+			return nil, err // a nil *jwtProvider would be a non-nil interface that panics on use
 		}
 		return s, nil
 	}
-	return none{}, nil
+	return noopProvider{}, nil
 }
 
-// Fingerprint names a token in logs without giving it away.
+// Fingerprint identifies a token in logs without revealing it.
 func Fingerprint(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:6])
 }
 
-// none is a member without tokens.
-type none struct{}
+// noopProvider issues no tokens and accepts none.
+type noopProvider struct{}
 
-func (none) Secret() (string, error) { return "", nil }
+func (noopProvider) Secret() (string, error) { return "", nil }
 
-func (none) Assign(string, uint64, string, uint64) (string, error) { return "", auth.ErrAuthFailed }
+func (noopProvider) Assign(string, uint64, string, uint64) (string, error) {
+	return "", auth.ErrAuthFailed
+}
 
-func (none) Lookup(context.Context, string, uint64) (auth.Identity, bool) {
+func (noopProvider) Lookup(context.Context, string, uint64) (auth.Identity, bool) {
 	return auth.Identity{}, false
 }
 
-func (none) Enable()       {}
-func (none) Disable()      {}
-func (none) Forget(string) {}
-func (none) Close()        {}
+func (noopProvider) Enable()       {}
+func (noopProvider) Disable()      {}
+func (noopProvider) Forget(string) {}
+func (noopProvider) Close()        {}
