@@ -1,9 +1,9 @@
-// Package corrupt finds out whether the members of a cluster hold the same keys.
+// Package corrupt detects members whose key-value data differs from the rest of the cluster.
 //
-// Members that have applied the same log have to agree on the hash of every revision. Three occasions to compare are taken: a
-// start, before clients are served; a compaction, whose hash was taken while it read every row anyway; and the clock, where
-// there is nothing to compact. What most members hold is taken for right. Every member looks after itself, so that one that
-// differs stops to show what it holds at once; the leader looks after all, and raises the alarm for others.
+// Members that have applied the same log must agree on the hash of every revision. They compare hashes at three points: at
+// startup, before serving clients; after a compaction, which computes a hash since it reads every row anyway; and periodically,
+// for clusters that do not compact. The majority's hash is considered correct. Every member checks itself, so that a diverged
+// member stops serving its data immediately. The leader checks all members and also raises the alarm for others.
 package corrupt
 
 import (
@@ -16,41 +16,41 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// ErrDiffers means that this member holds something else than the others.
+// ErrDiffers means that this member's data differs from that of the other members.
 var ErrDiffers = errors.New("etcdserver: this member holds something else than the others; ask another member")
 
-// Host is the member that compares, and its way to the others.
+// Host gives the checker access to the local member and its peers.
 type Host struct {
 	ID     uint64
 	Others func() []uint64
-	// Revision is the current one here.
+	// Revision returns the current local revision.
 	Revision func() (int64, error)
-	// Hash is that of this member's keys at a revision.
+	// Hash returns the hash of the local keys at a revision.
 	Hash func(revision int64) (mvcc.HashKV, error)
-	// Compactions are the hashes that the last compactions took, oldest first.
+	// Compactions returns the hashes computed by recent compactions, oldest first.
 	Compactions func() []mvcc.HashKV
-	// Ask is Hash of another member; any error means that it can not tell now.
+	// Ask requests Hash from another member. Any error means that the hash is unavailable for now.
 	Ask func(ctx context.Context, member uint64, revision int64) (mvcc.HashKV, error)
 	// ReadIndex returns when everything that is committed at the time of the call is applied here.
 	ReadIndex func(context.Context) error
 	// Leads reports whether this member leads.
 	Leads func() bool
-	// Differs is called when this member holds something else than most.
+	// Differs is called when this member's data differs from the majority's.
 	Differs func()
-	// Alarm raises CORRUPT for a member, 0 for nobody knows which.
+	// Alarm raises CORRUPT for a member. ID 0 means that the corrupt member is unknown.
 	Alarm  func(ctx context.Context, member uint64) error
 	Logger *zap.Logger
 }
 
 // Options say how often members are compared.
 type Options struct {
-	// Patience is how long another member may take to answer; one that takes no longer than this one may take longer.
+	// Patience is the timeout for a peer's response. If computing the local hash took longer, that duration is used instead.
 	Patience time.Duration
-	// CompactionInterval is the time between two tries to compare the hash of a compaction; 0: they are not compared.
+	// CompactionInterval is the time between attempts to compare the hash of a compaction. 0 disables these checks.
 	CompactionInterval time.Duration
-	// FullInterval is the time between two comparisons of all that there is; 0: never.
+	// FullInterval is the time between comparisons of the whole store. 0 disables them.
 	FullInterval time.Duration
-	// FullWhenIdle leaves those out that follow a comparison of a compaction with every other member.
+	// FullWhenIdle skips a full comparison if a compaction hash was compared with every peer within the last FullInterval.
 	FullWhenIdle bool
 }
 
@@ -62,39 +62,39 @@ type Checker struct {
 	compared time.Time // when the last compaction was compared with every other member
 }
 
-// New returns a checker that does nothing by itself.
+// New returns a checker. It starts no background work.
 func New(h Host, o Options) *Checker { return &Checker{h: h, o: o} }
 
 // Limits of comparisons.
 const (
-	// initialTries is how often a start compares when there was nothing to compare: a compaction may have come between.
+	// initialTries bounds the attempts of the startup check. A concurrent compaction can leave an attempt with nothing to compare.
 	initialTries = 3
-	// lookInterval is how often a new compaction is looked for. Its hash is asked for at the second look: the others have
-	// theirs by then, and need not take one for the question.
-	lookInterval = time.Second
+	// pollInterval is how often the checker polls for a new compaction. It requests the peers' hashes one poll later. By then the
+	// peers have them from their own compaction and need not compute them for the request.
+	pollInterval = time.Second
 	// triesPerMember is how often another member is asked for the hash of one compaction.
 	triesPerMember = 3
 )
 
-// Initial compares this member with the others before it is asked anything. It returns ErrDiffers when it is not among most
-// members, nil when it is or when nobody could be compared. It waits no longer than it has to: until most members agree.
+// Initial compares this member with its peers before it serves requests. It returns ErrDiffers if the member is not in the
+// majority, and nil if it is or if no peer could be compared. It returns as soon as a majority agrees.
 func (c *Checker) Initial(ctx context.Context) error {
 	for range initialTries {
 		revision, err := c.h.Revision()
 		if err != nil {
 			return err
 		}
-		v, err := c.compare(ctx, revision, func() (mvcc.HashKV, error) { return c.h.Hash(revision) }, untilMostAgree)
+		v, err := c.compare(ctx, revision, func() (mvcc.HashKV, error) { return c.h.Hash(revision) }, untilMajorityAgrees)
 		switch {
 		case errors.Is(err, mvcc.ErrCompacted):
 			continue
 		case err != nil:
 			return err
-		case len(v.wrong) > 0 && !v.rightAbout(c.h.ID):
+		case len(v.diverged) > 0 && !v.inMajority(c.h.ID):
 			c.log(v, revision)
 			return ErrDiffers
-		case len(v.wrong) > 0:
-			c.log(v, revision) // the leader does what has to be done about it
+		case len(v.diverged) > 0:
+			c.log(v, revision) // the leader raises the alarm
 			return nil
 		case v.compared > 0:
 			c.h.Logger.Info("this member holds what the others hold", zap.Int64("revision", revision), zap.Int("members-compared", v.compared))
@@ -108,21 +108,21 @@ func (c *Checker) Initial(ctx context.Context) error {
 func (c *Checker) Run(ctx context.Context) {
 	look, full := new(time.Ticker), new(time.Ticker)
 	if c.o.CompactionInterval > 0 {
-		look = time.NewTicker(lookInterval)
+		look = time.NewTicker(pollInterval)
 		defer look.Stop()
 	}
 	if c.o.FullInterval > 0 {
 		full = time.NewTicker(c.o.FullInterval)
 		defer full.Stop()
 	}
-	var newest compaction
+	var newest compactionCheck
 	for {
 		select {
 		case now := <-look.C:
-			c.look(ctx, &newest, now)
+			c.checkCompaction(ctx, &newest, now)
 		case now := <-full.C:
 			if c.h.Leads() && (!c.o.FullWhenIdle || now.Sub(c.compared) >= c.o.FullInterval) {
-				c.full(ctx)
+				c.checkFull(ctx)
 			}
 		case <-ctx.Done():
 			return
@@ -130,22 +130,23 @@ func (c *Checker) Run(ctx context.Context) {
 	}
 }
 
-// compaction is the comparison of one compaction.
-type compaction struct {
-	hash    mvcc.HashKV
-	due     time.Time // of the next try; zero: none
-	answers map[uint64]mvcc.HashKV
-	tries   int
+// compactionCheck is the state of the hash check for one compaction.
+type compactionCheck struct {
+	hash       mvcc.HashKV
+	due        time.Time // of the next try; zero: none
+	peerHashes map[uint64]mvcc.HashKV
+	tries      int
 }
 
-// look compares the newest compaction, at the second look at it and, while answers are missing, a few times more.
-func (c *Checker) look(ctx context.Context, newest *compaction, now time.Time) {
+// checkCompaction compares the hash of the newest compaction one poll after it appears. It retries a few times while responses
+// are missing.
+func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, now time.Time) {
 	hashes := c.h.Compactions()
 	if len(hashes) == 0 {
 		return
 	}
 	if last := hashes[len(hashes)-1]; last.HashRevision != newest.hash.HashRevision {
-		*newest = compaction{hash: last, due: now, answers: map[uint64]mvcc.HashKV{}}
+		*newest = compactionCheck{hash: last, due: now, peerHashes: map[uint64]mvcc.HashKV{}}
 		return
 	}
 	if newest.due.IsZero() || now.Before(newest.due) {
@@ -154,21 +155,21 @@ func (c *Checker) look(ctx context.Context, newest *compaction, now time.Time) {
 	var missing []uint64
 	others := c.h.Others()
 	for _, id := range others {
-		if _, ok := newest.answers[id]; !ok {
+		if _, ok := newest.peerHashes[id]; !ok {
 			missing = append(missing, id)
 		}
 	}
-	c.ask(ctx, missing, newest.hash.HashRevision, func(id uint64, h mvcc.HashKV) {
+	c.collectHashes(ctx, missing, newest.hash.HashRevision, func(id uint64, h mvcc.HashKV) {
 		if comparable(newest.hash, h) {
-			newest.answers[id] = h
+			newest.peerHashes[id] = h
 		}
 	})
 	newest.due = time.Time{}
-	if newest.tries++; len(newest.answers) < len(others) && newest.tries < triesPerMember {
+	if newest.tries++; len(newest.peerHashes) < len(others) && newest.tries < triesPerMember {
 		newest.due = now.Add(c.o.CompactionInterval)
 	}
-	v := judge(len(others)+1, c.h.ID, newest.hash, newest.answers)
-	if len(v.wrong) == 0 {
+	v := compareHashes(len(others)+1, c.h.ID, newest.hash, newest.peerHashes)
+	if len(v.diverged) == 0 {
 		if v.compared == len(others) {
 			c.compared = now
 		}
@@ -176,12 +177,12 @@ func (c *Checker) look(ctx context.Context, newest *compaction, now time.Time) {
 			zap.Int("number-of-peers-checked", v.compared))
 		return
 	}
-	c.accuse(ctx, v, newest.hash.HashRevision)
+	c.reportMismatch(ctx, v, newest.hash.HashRevision)
 }
 
-// full compares everything that there is. Only the leader does so; it is also where a member that is ahead of all that is
-// committed, or a hash that does not stay the same, comes to light.
-func (c *Checker) full(ctx context.Context) {
+// checkFull compares the hash of the whole store. Only the leader runs it. It also detects a member that is ahead of the
+// committed state, and a local hash that changes between two computations.
+func (c *Checker) checkFull(ctx context.Context) {
 	revision, err := c.h.Revision()
 	if err != nil {
 		return
@@ -204,32 +205,32 @@ func (c *Checker) full(ctx context.Context) {
 		}
 		return
 	}
-	if comparable(v.mine, again) && v.mine.Hash != again.Hash {
+	if comparable(v.localHash, again) && v.localHash.Hash != again.Hash {
 		v.add(c.h.ID)
 	}
-	for id, h := range v.answers {
+	for id, h := range v.peerHashes {
 		if h.Revision > now || h.CompactRevision > again.CompactRevision {
 			v.add(id)
 		}
 	}
-	if len(v.wrong) == 0 {
+	if len(v.diverged) == 0 {
 		c.h.Logger.Info("finished a comparison of the members", zap.Int64("revision", revision), zap.Int("members-compared", v.compared))
 		return
 	}
-	c.accuse(ctx, v, revision)
+	c.reportMismatch(ctx, v, revision)
 }
 
-// accuse does what has to be done about members that differ. This member takes itself out of service first, whether the
-// alarm gets through or not.
-func (c *Checker) accuse(ctx context.Context, v *verdict, revision int64) {
+// reportMismatch logs diverged members and raises the CORRUPT alarm. If this member has diverged, it first takes itself out of
+// service, since raising the alarm may fail.
+func (c *Checker) reportMismatch(ctx context.Context, v *comparison, revision int64) {
 	c.log(v, revision)
-	for _, id := range v.wrong {
+	for _, id := range v.diverged {
 		if id == c.h.ID {
 			c.h.Differs()
 		}
 	}
-	for _, id := range v.wrong {
-		if id != c.h.ID && id != nobody && !c.h.Leads() {
+	for _, id := range v.diverged {
+		if id != c.h.ID && id != unknownMember && !c.h.Leads() {
 			continue
 		}
 		if err := c.h.Alarm(ctx, id); err != nil && ctx.Err() == nil {

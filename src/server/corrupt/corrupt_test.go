@@ -126,11 +126,11 @@ func TestJudge(t *testing.T) {
 		"one missing":                   {3, []mvcc.HashKV{same(1)}, 1, nil},
 		"another differs":               {3, []mvcc.HashKV{same(1), same(2)}, 2, []uint64{3}},
 		"this one differs":              {3, []mvcc.HashKV{same(2), same(2)}, 2, []uint64{1}},
-		"all differ":                    {3, []mvcc.HashKV{same(2), same(3)}, 2, []uint64{nobody}},
-		"two of two":                    {2, []mvcc.HashKV{same(2)}, 1, []uint64{nobody}},
-		"a tie of which one is missing": {3, []mvcc.HashKV{same(2)}, 1, []uint64{nobody}},
+		"all differ":                    {3, []mvcc.HashKV{same(2), same(3)}, 2, []uint64{unknownMember}},
+		"two of two":                    {2, []mvcc.HashKV{same(2)}, 1, []uint64{unknownMember}},
+		"a tie of which one is missing": {3, []mvcc.HashKV{same(2)}, 1, []uint64{unknownMember}},
 		"two of five differ, each in its own way": {5, []mvcc.HashKV{same(2), same(1), same(3), same(1)}, 4, []uint64{2, 4}},
-		"two of four is not most":                 {4, []mvcc.HashKV{same(2), same(2), same(1)}, 3, []uint64{nobody}},
+		"two of four is not most":                 {4, []mvcc.HashKV{same(2), same(2), same(1)}, 3, []uint64{unknownMember}},
 		"another compaction in between":           {3, []mvcc.HashKV{other, same(1)}, 1, nil},
 		"nothing comparable":                      {2, []mvcc.HashKV{other}, 0, nil},
 	} {
@@ -139,10 +139,10 @@ func TestJudge(t *testing.T) {
 			for i, h := range c.answers {
 				answers[uint64(i+2)] = h
 			}
-			v := judge(c.members, 1, same(1), answers)
+			v := compareHashes(c.members, 1, same(1), answers)
 			w := NewWithT(t)
 			w.Expect(v.compared).To(Equal(c.compared))
-			w.Expect(v.wrong).To(Equal(c.wrong))
+			w.Expect(v.diverged).To(Equal(c.wrong))
 		})
 	}
 }
@@ -281,7 +281,7 @@ func TestLeaderRaisesTheAlarmForOthers(t *testing.T) {
 	play(t, func() *world { return three(1, 2, 3) }, compactions, func(g *GomegaWithT, w *world) {
 		w.set(func() { w.compactions = []mvcc.HashKV{same(1)} })
 		w.pass(3 * time.Second)
-		g.Expect(w.alarms).To(Equal([]uint64{nobody}))
+		g.Expect(w.alarms).To(Equal([]uint64{unknownMember}))
 		g.Expect(w.differs).To(BeZero())
 	})
 }
@@ -323,7 +323,7 @@ func TestFullComparison(t *testing.T) {
 		"its compaction is behind":  {func(w *world) { h := same(7); h.CompactRevision = 4; w.hashes[3] = h }, nil, 0},
 		"there is no quorum":        {func(w *world) { w.hashes[2] = same(7); w.readFails = errors.New("no quorum") }, nil, 0},
 		"another member leads":      {func(w *world) { w.hashes[2] = same(7); w.leads = false }, nil, 0},
-		"one is down, one differs":  {func(w *world) { w.hashes[2] = same(7); delete(w.hashes, 3) }, []uint64{nobody}, 0},
+		"one is down, one differs":  {func(w *world) { w.hashes[2] = same(7); delete(w.hashes, 3) }, []uint64{unknownMember}, 0},
 		"it is compacted meanwhile": {func(w *world) { w.hashes[2] = same(7); delete(w.hashes, 1) }, nil, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
