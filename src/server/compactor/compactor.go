@@ -1,4 +1,4 @@
-// Package compactor compacts a store by itself: what is older than a time, or further back than a number of revisions.
+// Package compactor implements auto-compaction, which retains history for a period of time or a number of revisions.
 package compactor
 
 import (
@@ -8,25 +8,25 @@ import (
 	"go.uber.org/zap"
 )
 
-// Store is what is compacted.
+// Store is the store to compact.
 type Store struct {
-	// Leads reports whether this member leads: one compacts for all.
+	// Leads reports whether this member is the leader. Only the leader starts compactions.
 	Leads func() bool
-	// Revision is the current one.
+	// Revision returns the current revision.
 	Revision func() (int64, error)
-	// Compact compacts at a revision; at one that is compacted already it does nothing.
+	// Compact compacts at a revision. It does nothing if that revision is already compacted.
 	Compact func(ctx context.Context, revision int64) error
 	Logger  *zap.Logger
 }
 
-// Timing of compactions; etcd's.
+// Compaction timing, as in etcd.
 const (
-	// longestPause is the longest time between two compactions in periodic mode.
-	longestPause = time.Hour
-	// samples is how many revisions are noted in the time from one compaction to the next.
-	samples = 10
-	// shortestSample keeps a retention of next to nothing from taking all the time there is.
-	shortestSample = 10 * time.Millisecond
+	// maxPeriod is the longest time between two compactions in periodic mode.
+	maxPeriod = time.Hour
+	// samplesPerPeriod is how often the revision is sampled between two compactions.
+	samplesPerPeriod = 10
+	// minSampleInterval keeps a tiny retention from causing a busy loop.
+	minSampleInterval = 10 * time.Millisecond
 	// revisionInterval is the time between two compactions in revision mode.
 	revisionInterval = 5 * time.Minute
 )
@@ -37,15 +37,15 @@ type sample struct {
 	revision int64
 }
 
-// Periodic keeps what is younger than a retention until ctx ends. Every member notes the revisions of the past, so that the next
-// leader knows them; only the leader compacts. The first time is after one retention, further ones are an hour apart, or a
-// retention if that is shorter. A compaction that failed is tried again with the next sample.
+// Periodic compacts history older than retention until ctx is done. Only the leader compacts, but every member samples revisions,
+// so that a new leader has them. The first compaction runs after one retention period. Later ones run every hour, or every
+// retention period if that is shorter. A failed compaction is retried at the next sample.
 func Periodic(ctx context.Context, s Store, retention time.Duration) {
-	pause := min(retention, longestPause)
-	ticker := time.NewTicker(max(pause/samples, shortestSample))
+	pause := min(retention, maxPeriod)
+	ticker := time.NewTicker(max(pause/samplesPerPeriod, minSampleInterval))
 	defer ticker.Stop()
 	var past []sample // oldest first; bounded by the retention
-	c := once{s: s}
+	c := runner{s: s}
 	for last, now := (time.Time{}), time.Now(); ; {
 		if revision, err := s.Revision(); err == nil {
 			past = append(past, sample{now, revision})
@@ -64,11 +64,11 @@ func Periodic(ctx context.Context, s Store, retention time.Duration) {
 	}
 }
 
-// Revisions keeps so many revisions behind the current one until ctx ends.
+// Revisions compacts all but the last retention revisions, periodically until ctx is done.
 func Revisions(ctx context.Context, s Store, retention int64) {
 	ticker := time.NewTicker(revisionInterval)
 	defer ticker.Stop()
-	c := once{s: s}
+	c := runner{s: s}
 	for {
 		select {
 		case <-ticker.C:
@@ -81,14 +81,14 @@ func Revisions(ctx context.Context, s Store, retention int64) {
 	}
 }
 
-// once compacts at each revision once.
-type once struct {
+// runner runs compactions, at most once per revision.
+type runner struct {
 	s    Store
 	last int64
 }
 
-// compact reports whether the store is compacted at a revision by this member.
-func (c *once) compact(ctx context.Context, revision int64) bool {
+// compact compacts at revision if this member is the leader, and reports whether it did.
+func (c *runner) compact(ctx context.Context, revision int64) bool {
 	if revision == c.last || !c.s.Leads() {
 		return false
 	}
