@@ -1,27 +1,27 @@
-// Package audit writes down who asked for what, and whether it was allowed.
+// Package audit logs who made each request and whether it was allowed.
 //
 // Each line is a JSON object:
 //
 //	time         RFC 3339 in UTC, with microseconds
-//	user         whose token or certificate it was; left out for nobody, and while authentication is off
-//	address      where the request came from; "bufconn" for the JSON gateway of this member
-//	forwarded    what the request says about whom it is sent for; of those that came through the gateway of this member, the
-//	             last address is true
-//	certificate  the common name of the certificate that the client has shown
-//	method       of gRPC, as /etcdserverpb.KV/Put
-//	targets      what it was about: keys, leases, users, roles, members; at most 16, more says how many are left out
-//	outcome      allowed; denied, for want of permission or credentials; or failed for another reason
-//	code, reason the gRPC code and message of a request that was not answered
-//	revision     of the key space, with the answer
+//	user         the user of the token or certificate; omitted for anonymous requests and while authentication is off
+//	address      the remote address; "bufconn" for this member's JSON gateway
+//	forwarded    the addresses that the request claims to be forwarded for; if it came through this member's gateway, the
+//	             last address can be trusted
+//	certificate  the common name of the client certificate
+//	method       the gRPC method, such as /etcdserverpb.KV/Put
+//	targets      the keys, leases, users, roles or members concerned; at most 16, and the field "more" counts the rest
+//	outcome      allowed; denied, for missing permission or credentials; or failed, for any other reason
+//	code, reason the gRPC status code and message, if the request returned an error
+//	revision     the store revision in the response
 //
-// A key that is not UTF-8 is written in base64, as key_base64, and of a long one only the beginning, with its length as
-// key_bytes. Values, passwords and tokens are never written.
+// A key that is not UTF-8 is logged in base64, as key_base64. A long key is truncated, and key_bytes holds its full length.
+// Values, passwords and tokens are never logged.
 //
-// A request with one answer is written when that is known, a stream once: with its first answer, or at its end if there was
-// none. Each watch of a stream has a line of its own, the renewals of leases do not. One that is denied later has another.
+// A unary request is logged when its response is known. A stream is logged once: at its first response, or at its end if it had
+// none. Each watch on a stream gets its own line, but lease renewals do not. A later denial adds another line.
 //
-// Lines are written in the background, and in order. Up to 4096 of them wait; then requests wait for the disk, but not longer
-// than 100 ms, since a store that can not be read is worse than a hole in its log. Lines that are lost for that reason, or since
-// they can not be written, are counted: a line {"time":…,"lost":N} stands where they are missing, the log of the member warns,
-// and so do the metrics quoin_audit_lines_total and quoin_audit_lost_lines_total.
+// A background goroutine writes the lines in order. The queue holds 4096 lines. When it is full, requests wait for the disk for at
+// most 100 ms, because an unavailable store is worse than a gap in the audit log. Lines that are dropped after this timeout or
+// after a write error are counted. A line {"time":…,"lost":N} marks the gap, and the member logs a warning. The metrics
+// quoin_audit_lines_total and quoin_audit_lost_lines_total count written and dropped lines.
 package audit

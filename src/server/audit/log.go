@@ -24,7 +24,7 @@ const (
 	bufferBytes  = 64 << 10
 )
 
-// Log takes records and writes them. A nil Log takes nothing.
+// Log queues records and writes them. A nil Log is disabled: its Wants returns false.
 type Log struct {
 	level  Level
 	out    io.Writer
@@ -34,7 +34,7 @@ type Log struct {
 	lines, lost meter.Counter
 
 	queue chan []byte
-	// stalled is set when a line has waited for too long, until another one could be written: nobody else waits meanwhile.
+	// stalled is set when an enqueue times out, and cleared by the next successful flush. While it is set, no request waits.
 	stalled atomic.Bool
 
 	close   sync.Once
@@ -42,8 +42,7 @@ type Log struct {
 	done    chan struct{}
 }
 
-// Open begins a log. The file is made if it is not there, for its owner alone; otherwise it is continued. Error: the file can not
-// be written.
+// Open opens the audit log. It appends to the file, or creates it with mode 0600. It fails if the file is not writable.
 func Open(o Options, logger *zap.Logger) (*Log, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -51,7 +50,7 @@ func Open(o Options, logger *zap.Logger) (*Log, error) {
 	if o.Path == Stderr {
 		return newLog(o.Level, os.Stderr, nil, logger), nil
 	}
-	// The file that rotates itself is opened by its first line only, which is too late to refuse a start.
+	// The rotating writer does not open the file until the first write, which is too late to fail at startup.
 	f, err := os.OpenFile(o.Path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("audit: %w", err)
@@ -84,7 +83,7 @@ func (l *Log) Wants(outcome string, change bool) bool {
 	return l.level == LevelWrites && change
 }
 
-// Write takes a record. It waits for 100 ms at most when too many lines are waiting.
+// Write queues a record. If the queue is full, it waits for at most 100 ms.
 func (l *Log) Write(r *Record) {
 	text, err := r.encode()
 	if err != nil || !l.enqueue(text) {
@@ -117,7 +116,7 @@ func (l *Log) enqueue(text []byte) bool {
 	}
 }
 
-// Lines counts what was written.
+// Lines returns the number of lines written.
 func (l *Log) Lines() uint64 {
 	if l == nil {
 		return 0
@@ -125,7 +124,7 @@ func (l *Log) Lines() uint64 {
 	return l.lines.Load()
 }
 
-// Lost counts the lines that are missing.
+// Lost returns the number of lines dropped.
 func (l *Log) Lost() uint64 {
 	if l == nil {
 		return 0
@@ -133,7 +132,7 @@ func (l *Log) Lost() uint64 {
 	return l.lost.Load()
 }
 
-// run writes what waits, and flushes when nothing does.
+// run writes queued lines and flushes when the queue is empty.
 func (l *Log) run() {
 	defer close(l.done)
 	w := writer{Log: l, buffer: bufio.NewWriterSize(l.out, bufferBytes)}
@@ -150,17 +149,17 @@ func (l *Log) run() {
 	}
 }
 
-// writer is the end of the queue.
+// writer consumes the queue.
 type writer struct {
 	*Log
 	buffer   *bufio.Writer
 	buffered uint64 // lines
-	told     uint64 // lost lines for which a line stands
+	reported uint64 // lost lines that a gap line already covers
 	failing  bool
 }
 
 func (w *writer) write(text []byte) {
-	_, _ = w.buffer.Write(text) // its error stays for Flush
+	_, _ = w.buffer.Write(text) // Flush returns the error
 	w.buffered++
 	if len(w.queue) == 0 || w.buffer.Buffered() >= bufferBytes/2 {
 		w.flush()
@@ -170,8 +169,8 @@ func (w *writer) write(text []byte) {
 
 func (w *writer) flush() {
 	lost := w.lost.Load()
-	if lost > w.told {
-		_, _ = w.buffer.Write(gap(lost - w.told))
+	if lost > w.reported {
+		_, _ = w.buffer.Write(gapLine(lost - w.reported))
 	}
 	if err := w.buffer.Flush(); err != nil {
 		if !w.failing {
@@ -182,16 +181,16 @@ func (w *writer) flush() {
 		w.buffer.Reset(w.out)
 		return
 	}
-	if lost > w.told {
-		w.logger.Warn("lines of the audit log are lost, since they could not be written in time", zap.Uint64("lines", lost-w.told))
+	if lost > w.reported {
+		w.logger.Warn("lines of the audit log are lost, since they could not be written in time", zap.Uint64("lines", lost-w.reported))
 	}
-	w.failing, w.told = false, lost
+	w.failing, w.reported = false, lost
 	w.lines.Add(w.buffered)
 	w.stalled.Store(false)
 }
 
-// gap is the line that stands for those that are missing.
-func gap(lost uint64) []byte {
+// gapLine returns the line that marks lost lines.
+func gapLine(lost uint64) []byte {
 	text, _ := json.Marshal(struct {
 		Time string `json:"time"`
 		Lost uint64 `json:"lost"`
@@ -199,7 +198,7 @@ func gap(lost uint64) []byte {
 	return append(text, '\n')
 }
 
-// Close writes what waits, for five seconds at most. What comes afterwards is lost.
+// Close flushes the queue, waiting at most five seconds. Later records are dropped.
 func (l *Log) Close() {
 	if l == nil {
 		return
@@ -209,7 +208,7 @@ func (l *Log) Close() {
 		select {
 		case <-l.done:
 			if l.closer != nil {
-				_ = l.closer.Close() // all is written
+				_ = l.closer.Close() // everything is flushed
 			}
 		case <-time.After(flushTimeout):
 			l.logger.Warn("the end of the audit log could not be written in time")

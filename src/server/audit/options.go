@@ -6,28 +6,28 @@ import (
 	"quoin.dev/server/logging"
 )
 
-// Level is what is written down.
+// Level selects which requests are logged.
 type Level string
 
-// Each level has what the one before has.
+// Each level includes the previous one.
 const (
 	LevelDenied Level = "denied" // requests that were denied
 	LevelWrites Level = "writes" // and changes, logins and snapshots
 	LevelAll    Level = "all"    // and everything else
 )
 
-// Stderr is the path that stands for the standard error output.
+// Stderr is the Path that selects standard error.
 const Stderr = "stderr"
 
-// Options choose place and extent of the log; without a path there is none.
+// Options set the destination and level of the audit log. An empty Path disables it.
 type Options struct {
-	Path  string // of a file, or Stderr
+	Path  string // a file, or Stderr
 	Level Level
-	// RotationJSON says when the file is put aside, as --log-rotation-config-json does.
+	// RotationJSON configures file rotation, in the format of --log-rotation-config-json.
 	RotationJSON string
 }
 
-// Check reports what Open would refuse about the options themselves.
+// Check validates the options without opening the file.
 func (o Options) Check() error {
 	switch o.Level {
 	case LevelDenied, LevelWrites, LevelAll:

@@ -13,7 +13,7 @@ const (
 	Failed  = "failed"
 )
 
-// Bounds of a line.
+// Size limits for one line.
 const (
 	maxTargets   = 16
 	maxKeyBytes  = 128
@@ -23,7 +23,7 @@ const (
 // timeLayout is RFC 3339 with microseconds.
 const timeLayout = "2006-01-02T15:04:05.000000Z07:00"
 
-// Record is one request and what became of it.
+// Record is one request and its outcome.
 type Record struct {
 	Time        time.Time
 	User        string
@@ -32,14 +32,14 @@ type Record struct {
 	Certificate string
 	Method      string
 	Targets     []Target
-	More        int // targets that are left out
+	More        int // number of omitted targets
 	Outcome     string
 	Code        string
 	Reason      string
 	Revision    int64
 }
 
-// Target is something that a request is about.
+// Target is an object that a request operates on.
 type Target struct {
 	Op       string
 	Key, End []byte
@@ -49,7 +49,7 @@ type Target struct {
 	Member   uint64
 }
 
-// line is a record as it is written.
+// line is the JSON form of a Record.
 type line struct {
 	Time        string       `json:"time"`
 	User        string       `json:"user,omitempty"`
@@ -69,7 +69,7 @@ type targetLine struct {
 	Op        string `json:"op"`
 	Key       string `json:"key,omitempty"`
 	KeyBase64 []byte `json:"key_base64,omitempty"`
-	KeyBytes  int    `json:"key_bytes,omitempty"` // of a key that was cut
+	KeyBytes  int    `json:"key_bytes,omitempty"` // full length, if the key was truncated
 	End       string `json:"range_end,omitempty"`
 	EndBase64 []byte `json:"range_end_base64,omitempty"`
 	EndBytes  int    `json:"range_end_bytes,omitempty"`
@@ -79,36 +79,36 @@ type targetLine struct {
 	Member    uint64 `json:"member,omitempty"`
 }
 
-// encode makes the line of a record.
+// encode returns the record as one line of JSON.
 func (r *Record) encode() ([]byte, error) {
 	l := line{
-		Time: r.Time.UTC().Format(timeLayout), User: cut(r.User), Address: r.Address, Forwarded: cut(r.Forwarded),
-		Certificate: cut(r.Certificate), Method: cut(r.Method), More: r.More, Outcome: r.Outcome, Code: r.Code, Reason: cut(r.Reason), Revision: r.Revision,
+		Time: r.Time.UTC().Format(timeLayout), User: truncate(r.User), Address: r.Address, Forwarded: truncate(r.Forwarded),
+		Certificate: truncate(r.Certificate), Method: truncate(r.Method), More: r.More, Outcome: r.Outcome, Code: r.Code, Reason: truncate(r.Reason), Revision: r.Revision,
 	}
 	for _, t := range r.Targets {
-		o := targetLine{Op: t.Op, User: cut(t.User), Role: cut(t.Role), Lease: t.Lease, Member: t.Member}
-		o.Key, o.KeyBase64, o.KeyBytes = shown(t.Key)
-		o.End, o.EndBase64, o.EndBytes = shown(t.End)
+		o := targetLine{Op: t.Op, User: truncate(t.User), Role: truncate(t.Role), Lease: t.Lease, Member: t.Member}
+		o.Key, o.KeyBase64, o.KeyBytes = formatKey(t.Key)
+		o.End, o.EndBase64, o.EndBytes = formatKey(t.End)
 		l.Targets = append(l.Targets, o)
 	}
 	text, err := json.Marshal(l)
 	return append(text, '\n'), err
 }
 
-// shown is a key as text or bytes, with its length if only the beginning is shown.
-func shown(key []byte) (text string, raw []byte, length int) {
+// formatKey returns a key as text or as raw bytes. If it truncates the key, it also returns the full length.
+func formatKey(key []byte) (text string, raw []byte, length int) {
 	if len(key) > maxKeyBytes {
 		length = len(key)
 		key = key[:maxKeyBytes]
 	}
-	if head := whole(key); utf8.Valid(head) && (length > 0 || len(head) == len(key)) {
+	if head := trimPartialRune(key); utf8.Valid(head) && (length > 0 || len(head) == len(key)) {
 		return string(head), nil, length
 	}
 	return "", key, length
 }
 
-// whole drops a character at the end that was cut.
-func whole(text []byte) []byte {
+// trimPartialRune removes an incomplete UTF-8 sequence from the end of text.
+func trimPartialRune(text []byte) []byte {
 	for i := 1; i < utf8.UTFMax && i <= len(text); i++ {
 		if c := text[len(text)-i]; utf8.RuneStart(c) {
 			if !utf8.FullRune(text[len(text)-i:]) {
@@ -120,9 +120,9 @@ func whole(text []byte) []byte {
 	return text
 }
 
-func cut(text string) string {
+func truncate(text string) string {
 	if len(text) <= maxNameBytes {
 		return text
 	}
-	return string(whole([]byte(text[:maxNameBytes])))
+	return string(trimPartialRune([]byte(text[:maxNameBytes])))
 }

@@ -6,7 +6,7 @@ import (
 	"quoin.dev/api/v3lockpb"
 )
 
-// Targets finds what a request is about; more is how many are left out. What they refer to is the request's.
+// Targets returns the targets of a request and the number of omitted ones. The targets share memory with the request.
 func Targets(request any) (list []Target, more int) {
 	var c collector
 	c.request(request)
@@ -43,7 +43,7 @@ func (c *collector) request(request any) {
 	}
 }
 
-// txn collects all that a transaction could do, at every depth.
+// txn collects the comparisons and both branches of a transaction, including nested transactions.
 func (c *collector) txn(r *pb.TxnRequest) {
 	for _, compare := range r.GetCompare() {
 		c.add(Target{Op: "compare", Key: compare.GetKey(), End: compare.GetRangeEnd()})
@@ -64,7 +64,7 @@ func (c *collector) txn(r *pb.TxnRequest) {
 	}
 }
 
-// other collects from requests that are not about keys.
+// other collects the targets of requests outside the KV and Watch services.
 func (c *collector) other(request any) {
 	switch r := request.(type) {
 	case *pb.LeaseGrantRequest, *pb.LeaseRevokeRequest, *pb.LeaseKeepAliveRequest, *pb.LeaseTimeToLiveRequest:
@@ -104,8 +104,8 @@ func (c *collector) other(request any) {
 	}
 }
 
-// reads are the methods that change nothing, and tell nothing but keys, names and sizes. A copy of the database and a login count
-// as changes: both are what an audit is about.
+// reads are the read-only methods that reveal only keys, names and sizes. Snapshot and Authenticate count as changes, because an
+// audit needs to see both.
 var reads = map[string]bool{
 	pb.KV_Range_FullMethodName:              true,
 	pb.KV_RangeStream_FullMethodName:        true,
@@ -130,7 +130,7 @@ var reads = map[string]bool{
 	"/grpc.health.v1.Health/Watch": true,
 }
 
-// Changes reports whether a request is a change, for LevelWrites. A method that is not known is one.
+// Changes reports whether a request counts as a change for LevelWrites. Unknown methods do.
 func Changes(method string, request any) bool {
 	switch r := request.(type) {
 	case *pb.TxnRequest:
