@@ -1,5 +1,6 @@
-// Package bootstrap finds out who a member without data is: a founder of a new cluster, or a member that was added to
-// a running one.
+// Package bootstrap determines the identity of a member that starts without data.
+//
+// The member either founds a new cluster or joins a running cluster that has added it.
 package bootstrap
 
 import (
@@ -16,27 +17,27 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// Bounds of the questions to other members.
+// Limits on requests to other members.
 const (
 	requestTimeout = 10 * time.Second
 	resolveTimeout = 30 * time.Second
-	meetTimeout    = 2 * time.Second // for members that answer to hear of the addition of this one
-	meetPause      = 100 * time.Millisecond
-	maxBodyBytes   = 4 << 20 // thousands of members; real answers have a few hundred bytes
+	joinTimeout    = 2 * time.Second // for reachable members to learn that this one was added
+	joinRetryPause = 100 * time.Millisecond
+	maxBodyBytes   = 4 << 20 // thousands of members; real responses have a few hundred bytes
 )
 
 // Errors that a caller may want to tell apart.
 var (
-	// ErrNoAnswer: none of the other members gave its member list.
+	// ErrNoAnswer means that no other member returned its member list.
 	ErrNoAnswer = errors.New("could not retrieve cluster information from the given URLs")
-	// ErrOtherCluster: those with whom this member is to found a cluster have founded another one.
+	// ErrOtherCluster means that the other initial members have already founded a different cluster.
 	ErrOtherCluster = errors.New("the members to found a cluster with belong to another one")
-	// ErrIncompatible: the running cluster speaks a version that this member does not, or told none.
+	// ErrIncompatible means that this member does not support the cluster version, or that no member reported one.
 	ErrIncompatible = errors.New("incompatible with current running cluster")
 )
 
-// AlreadyBootstrappedError is a member whose id the running cluster knows as one that has served before. Its data is
-// gone, and starting with none under the same id could undo what it had promised.
+// AlreadyBootstrappedError means that the running cluster knows this member ID as one that has served before. The member has lost
+// its data. Starting it empty under the same ID could undo its votes and acknowledgements.
 type AlreadyBootstrappedError struct{ ID uint64 }
 
 func (e *AlreadyBootstrappedError) Error() string {
@@ -44,29 +45,30 @@ func (e *AlreadyBootstrappedError) Error() string {
 		"to rebuild the whole cluster in place, start all members with --initial-cluster-state=new and the same new --initial-cluster-token", membership.FormatID(e.ID))
 }
 
-// Options are the flags that matter for a member without data, and the ways to ask others.
+// Options hold the bootstrap flags and the means to query other members.
 type Options struct {
 	Name              string
 	InitialCluster    string
 	Token             string
 	AdvertisePeerURLs []string
 	MaxLearners       int
-	// OwnID is that of a member whose data directory is there, and its log empty; 0 for one without a directory. It has lost nothing, so
-	// it may come back even if it has served: it can publish its client URLs through the leader before it has an entry itself.
+	// OwnID is the member's ID if its data directory exists but its log is empty, and 0 if there is no directory. Such a member
+	// has lost nothing, so it may rejoin even if it has served: it can publish its client URLs through the leader before it has
+	// stored any entry.
 	OwnID             uint64
-	Version           string // of this member's contract, "3.7.3"
+	Version           string // etcd API version of this member, "3.7.3"
 	MinClusterVersion string // oldest cluster version that it can join
 
 	Client *http.Client
 	// LookupHost resolves a host name to addresses, as net.Resolver.LookupHost does.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
-	// Log receives what went wrong with single members while others may still answer; nil drops it.
+	// Log receives errors from individual members while others may still respond. It may be nil.
 	Log func(message string, member string, err error)
 	// RetryPause is the time between two attempts to resolve a name; 0 is one second.
 	RetryPause time.Duration
 }
 
-// Identity is who the member is and whom it will meet.
+// Identity holds the member ID, the cluster ID and the initial membership.
 type Identity struct {
 	MemberID  uint64
 	ClusterID uint64
@@ -75,9 +77,9 @@ type Identity struct {
 
 // Found makes this member a founder of a new cluster. Every founder computes the same identity from the same flags.
 //
-// Neighbours that run as another cluster do not keep it from founding: a cluster is rebuilt in place by giving one member after
-// the other an empty directory and a new token. It refuses when a running member answers that this one has served before, and
-// when another cluster waits for this very member.
+// Peers that still run as another cluster do not prevent this. Operators rebuild a cluster in place by restarting one member at a
+// time with an empty directory and a new token. Found fails if a running member reports that this member has served before, or if
+// another cluster is waiting for this member.
 func Found(ctx context.Context, o Options) (Identity, error) {
 	founders, err := o.founders(ctx)
 	if err != nil {
@@ -90,15 +92,15 @@ func Found(ctx context.Context, o Options) (Identity, error) {
 	own := members[slices.IndexFunc(members, func(m membership.Member) bool { return m.Name == o.Name })]
 	found := Identity{MemberID: own.ID, ClusterID: membership.ClusterID(membership.IDs(members)), Members: members}
 	var refusal error
-	_, _ = o.fetchMembers(ctx, others(founders, o.Name), func(r running) error {
+	_, _ = o.fetchMembers(ctx, others(founders, o.Name), func(r remoteCluster) error {
 		switch {
 		case own.ID != o.OwnID && slices.ContainsFunc(r.members, func(m membership.Member) bool { return m.ID == own.ID && hasServed(m) }):
 			refusal = &AlreadyBootstrappedError{own.ID}
 		case r.clusterID == found.ClusterID:
 			refusal = nil
 		default:
-			refusal = cmp.Or(refusal, o.waitedFor(ctx, found, own, r))
-			return ErrOtherCluster // somebody else may run as the cluster that is founded, and know better
+			refusal = cmp.Or(refusal, o.checkNotExpected(ctx, found, own, r))
+			return ErrOtherCluster // keep looking: another peer may already belong to the new cluster
 		}
 		return nil
 	})
@@ -111,8 +113,8 @@ func Found(ctx context.Context, o Options) (Identity, error) {
 // hasServed reports whether a member has ever published its client URLs.
 func hasServed(m membership.Member) bool { return len(m.ClientURLs) > 0 }
 
-// waitedFor refuses to found a cluster while another one, which serves, waits for this very member.
-func (o Options) waitedFor(ctx context.Context, found Identity, own membership.Member, r running) error {
+// checkNotExpected returns an error if another cluster is serving and is waiting for this member to start.
+func (o Options) checkNotExpected(ctx context.Context, found Identity, own membership.Member, r remoteCluster) error {
 	if !slices.ContainsFunc(r.members, hasServed) {
 		return nil
 	}
@@ -122,7 +124,7 @@ func (o Options) waitedFor(ctx context.Context, found Identity, own membership.M
 	if i < 0 {
 		return nil
 	}
-	// That cluster has room for this member and will not go away for its sake.
+	// That cluster lists this member as unstarted, and it will keep running.
 	theirs := membership.FormatID(r.clusterID)
 	if r.members[i].Name == "" {
 		return fmt.Errorf("%w: cluster %s runs, and this member was added to it: start it with --initial-cluster-state=existing "+
@@ -133,14 +135,14 @@ func (o Options) waitedFor(ctx context.Context, found Identity, own membership.M
 		membership.FormatID(found.ClusterID), theirs)
 }
 
-// Join finds the identity that a running cluster gave to this member when it was added. It refuses when this member has
-// served before.
+// Join returns the identity that a running cluster assigned to this member when it was added. It fails if this member has served
+// before.
 func Join(ctx context.Context, o Options) (Identity, error) {
 	founders, err := o.founders(ctx)
 	if err != nil {
 		return Identity{}, err
 	}
-	running, own, err := o.meet(ctx, founders)
+	running, own, err := o.findCluster(ctx, founders)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -159,23 +161,24 @@ func Join(ctx context.Context, o Options) (Identity, error) {
 	return Identity{MemberID: own.ID, ClusterID: running.clusterID, Members: running.members}, nil
 }
 
-// errFounding: a cluster waits for this member, and has never served.
+// errFounding means that a cluster is waiting for this member and has never served.
 var errFounding = errors.New("the cluster has not been founded yet")
 
-// meet finds the running cluster that --initial-cluster describes, and this member in it. A member that has not heard yet of
-// the addition of this one tells an older list, maybe with its predecessor at the same URLs, and one that has yet to be replaced tells
-// that of the former cluster. So another answer may fit, or the same member's a moment later.
+// findCluster finds the running cluster that --initial-cluster describes, and this member's entry in it. A peer that has not yet
+// applied the addition of this member returns a stale list, possibly with a predecessor at the same URLs. A peer that has not yet
+// been replaced returns the list of the former cluster. So findCluster considers every response, and retries.
 //
-// A cluster that serves and has room for this member goes first. One that is being founded will do if nobody knows this member from
-// before, or if it is the one that the flags describe: a member that has lost its data must not help to found what was started by mistake.
-func (o Options) meet(ctx context.Context, founders clusterurl.Founders) (found running, own membership.Member, err error) {
-	end := time.Now().Add(meetTimeout)
+// It prefers a serving cluster that is waiting for this member. It accepts a cluster that is still being founded if no peer
+// reports that this member has served, or if the flags describe exactly that cluster. A member that has lost its data must not
+// help to found a cluster that was started by mistake.
+func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) (found remoteCluster, own membership.Member, err error) {
+	end := time.Now().Add(joinTimeout)
 	served := map[uint64]bool{}
-	var lost error // what is wrong if nobody has room
+	var lost error // the error to return if no cluster accepts this member
 	for {
-		var founding running
-		var founder membership.Member // this member in there
-		found, err = o.fetchMembers(ctx, others(founders, o.Name), func(r running) error {
+		var founding remoteCluster
+		var founder membership.Member // this member's entry in founding
+		found, err = o.fetchMembers(ctx, others(founders, o.Name), func(r remoteCluster) error {
 			byName, err := o.match(ctx, founders, r.members)
 			own = byName[o.Name]
 			if err != nil {
@@ -205,16 +208,16 @@ func (o Options) meet(ctx context.Context, founders clusterurl.Founders) (found 
 			err = lost
 		}
 		if errors.Is(err, ErrNoAnswer) {
-			return running{}, own, fmt.Errorf("cannot fetch cluster info from peer urls: %w", err)
+			return remoteCluster{}, own, fmt.Errorf("cannot fetch cluster info from peer urls: %w", err)
 		}
 		if err == nil || ctx.Err() != nil || time.Now().After(end) {
 			return found, own, err
 		}
-		time.Sleep(meetPause)
+		time.Sleep(joinRetryPause)
 	}
 }
 
-// founders reads --initial-cluster and holds it against the flags about this member.
+// founders parses --initial-cluster and checks it against this member's name and advertised peer URLs.
 func (o Options) founders(ctx context.Context) (clusterurl.Founders, error) {
 	founders, err := clusterurl.ParseFounders(o.InitialCluster)
 	if err != nil {
@@ -247,7 +250,7 @@ func without(list, drop []string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(drop, s) })
 }
 
-// others lists the peer URLs of everyone but name, sorted.
+// others returns the sorted peer URLs of all members except name.
 func others(founders clusterurl.Founders, name string) []string {
 	var urls []string
 	for other, list := range founders {
@@ -259,7 +262,7 @@ func others(founders clusterurl.Founders, name string) []string {
 	return urls
 }
 
-// match finds for every name of --initial-cluster the running member with the same peer URLs.
+// match maps each name in --initial-cluster to the running member with the same peer URLs.
 func (o Options) match(ctx context.Context, founders clusterurl.Founders, running []membership.Member) (map[string]membership.Member, error) {
 	if len(founders) != len(running) {
 		return nil, fmt.Errorf("member count is unequal (%d in --initial-cluster, %d in the cluster)", len(founders), len(running))

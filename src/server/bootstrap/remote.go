@@ -12,19 +12,19 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// running is the membership that a running member told.
-type running struct {
+// remoteCluster is the membership that a running member reported.
+type remoteCluster struct {
 	clusterID uint64
 	members   []membership.Member
 }
 
-// fetchMembers asks all URLs at once and returns the first answer that is accepted. When there are answers and none is, the
-// error is that of the last refusal.
-func (o Options) fetchMembers(ctx context.Context, peerURLs []string, accept func(running) error) (running, error) {
+// fetchMembers queries all URLs concurrently and returns the first response that accept approves. If accept rejects every
+// response, fetchMembers returns the last rejection.
+func (o Options) fetchMembers(ctx context.Context, peerURLs []string, accept func(remoteCluster) error) (remoteCluster, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the questions that are still open
+	defer cancel() // cancels the requests still in flight
 	type answer struct {
-		running
+		remoteCluster
 		from string
 		err  error
 	}
@@ -42,39 +42,39 @@ func (o Options) fetchMembers(ctx context.Context, peerURLs []string, accept fun
 			o.log("could not get the member list", a.from, a.err)
 			continue
 		}
-		if err = accept(a.running); err == nil {
-			return a.running, nil
+		if err = accept(a.remoteCluster); err == nil {
+			return a.remoteCluster, nil
 		}
 	}
-	return running{}, err
+	return remoteCluster{}, err
 }
 
-func (o Options) fetchMembersOf(ctx context.Context, peerURL string) (running, error) {
+func (o Options) fetchMembersOf(ctx context.Context, peerURL string) (remoteCluster, error) {
 	body, header, err := o.get(ctx, peerURL, "/members")
 	if err != nil {
-		return running{}, err
+		return remoteCluster{}, err
 	}
-	var r running
+	var r remoteCluster
 	if r.clusterID, err = membership.ParseID(header.Get(membership.ClusterIDHeader)); err != nil {
-		return running{}, fmt.Errorf("the answer carries no cluster id: %w", err)
+		return remoteCluster{}, fmt.Errorf("the answer carries no cluster id: %w", err)
 	}
 	if err := json.Unmarshal(body, &r.members); err != nil {
-		return running{}, fmt.Errorf("the member list does not decode: %w", err)
+		return remoteCluster{}, fmt.Errorf("the member list does not decode: %w", err)
 	}
 	seen := map[uint64]bool{}
 	for _, m := range r.members {
 		if m.ID == 0 || seen[m.ID] {
-			return running{}, fmt.Errorf("the member list holds member %s twice or without an id", membership.FormatID(m.ID))
+			return remoteCluster{}, fmt.Errorf("the member list holds member %s twice or without an id", membership.FormatID(m.ID))
 		}
 		seen[m.ID] = true
 	}
 	if len(r.members) == 0 {
-		return running{}, errors.New("the member list is empty")
+		return remoteCluster{}, errors.New("the member list is empty")
 	}
 	return r, nil
 }
 
-// get returns the body of a successful answer, which may have at most maxBodyBytes.
+// get returns the body of a successful response. The body is limited to maxBodyBytes.
 func (o Options) get(ctx context.Context, base, path string) ([]byte, http.Header, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -100,9 +100,8 @@ func (o Options) get(ctx context.Context, base, path string) ([]byte, http.Heade
 	return body, response.Header, nil
 }
 
-// checkCompatible asks every other member which version the cluster speaks. All that answer must tell one that this
-// member speaks too, and at least one must answer. While the cluster is being downgraded to this member's version, it
-// still speaks the next newer one.
+// checkCompatible asks every other member for the cluster version. At least one must respond, and this member must support every
+// reported version. During a downgrade to this member's version, the cluster still reports the next newer one.
 func (o Options) checkCompatible(ctx context.Context, members []membership.Member, own uint64) error {
 	local, err := membership.ParseMinor(o.Version)
 	if err != nil {
@@ -147,7 +146,7 @@ func (o Options) checkCompatible(ctx context.Context, members []membership.Membe
 	return nil
 }
 
-// clusterVersionOf returns the cluster version that a member tells, nil when it tells none.
+// clusterVersionOf returns the cluster version that m reports, or nil if it reports none.
 func (o Options) clusterVersionOf(ctx context.Context, m membership.Member) *membership.Minor {
 	for _, u := range m.PeerURLs {
 		body, _, err := o.get(ctx, u, "/version")
@@ -172,7 +171,7 @@ func (o Options) clusterVersionOf(ctx context.Context, m membership.Member) *mem
 	return nil
 }
 
-// downgradeEnabled asks until a member tells whether a downgrade is under way.
+// downgradeEnabled reports whether a downgrade is in progress, according to the first member that responds.
 func (o Options) downgradeEnabled(ctx context.Context, members []membership.Member, own uint64) bool {
 	for _, m := range members {
 		if m.ID == own {

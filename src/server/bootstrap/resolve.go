@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// sameURLs compares two lists of URLs: by text first, then by the addresses behind the host names, since one side may
-// use a name and the other an address. It returns nil when they are the same, the difference when they are not, and
-// an error when a name could not be resolved.
+// sameURLs compares two lists of URLs, first as text and then by resolved address, since one side may use a host name and the
+// other an IP address. difference is nil if the lists match. err is set if a name cannot be resolved.
 func (o Options) sameURLs(ctx context.Context, a, b []string) (difference, err error) {
 	a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
 	if slices.Equal(a, b) {
@@ -44,7 +43,7 @@ func intersect(a, b []string) bool {
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 }
 
-// resolveAll returns for every URL the forms it can take with an address in place of the name.
+// resolveAll returns the resolved forms of each URL, one per IP address of its host.
 func (o Options) resolveAll(ctx context.Context, urls []string) ([][]string, error) {
 	out := make([][]string, len(urls))
 	for i, raw := range urls {
@@ -79,7 +78,7 @@ func (o Options) resolve(ctx context.Context, u *url.URL) ([]string, error) {
 			}
 			return forms, nil
 		}
-		// In a fresh deployment the names of the members appear a little later than the members.
+		// In a new deployment, DNS records may appear shortly after the members start.
 		o.log("could not resolve a peer URL, trying again", u.String(), err)
 		select {
 		case <-ctx.Done():

@@ -12,11 +12,10 @@ import (
 // lookupTimeout bounds the lookup of the host names that SameURLs compares.
 const lookupTimeout = 5 * time.Second
 
-// SameURLs reports whether two lists of URLs lead to the same places, as far as that is known now. The order does not matter, nor
-// does a slash at the end, nor whether a host is given by its name or by one of its addresses. lookup resolves a host name, as
-// net.Resolver.LookupHost does; it is asked only when the texts differ.
+// SameURLs reports whether two lists of URLs currently point to the same endpoints. It ignores order and trailing slashes, and a
+// host name matches any of its addresses. lookup works like net.Resolver.LookupHost and is called only if the URLs differ as text.
 func SameURLs(ctx context.Context, lookup func(context.Context, string) ([]string, error), a, b []string) bool {
-	a, b = plainURLs(a), plainURLs(b)
+	a, b = normalizeURLs(a), normalizeURLs(b)
 	if slices.Equal(a, b) {
 		return true
 	}
@@ -27,10 +26,10 @@ func SameURLs(ctx context.Context, lookup func(context.Context, string) ([]strin
 	defer cancel()
 	left := make([][]string, len(b))
 	for i, u := range b {
-		left[i] = places(ctx, lookup, u)
+		left[i] = resolvedForms(ctx, lookup, u)
 	}
 	for _, u := range a {
-		own := places(ctx, lookup, u)
+		own := resolvedForms(ctx, lookup, u)
 		i := slices.IndexFunc(left, func(other []string) bool { return intersect(own, other) })
 		if i < 0 {
 			return false
@@ -40,8 +39,8 @@ func SameURLs(ctx context.Context, lookup func(context.Context, string) ([]strin
 	return true
 }
 
-// plainURLs sorts URLs, in lower case up to the path and without a slash at the end.
-func plainURLs(list []string) []string {
+// normalizeURLs returns the URLs sorted, with scheme and host in lower case and without a trailing slash.
+func normalizeURLs(list []string) []string {
 	plain := make([]string, len(list))
 	for i, raw := range list {
 		plain[i] = strings.TrimSuffix(raw, "/")
@@ -54,8 +53,8 @@ func plainURLs(list []string) []string {
 	return plain
 }
 
-// places are the forms that a URL takes with addresses instead of the name of its host, and the URL itself.
-func places(ctx context.Context, lookup func(context.Context, string) ([]string, error), raw string) []string {
+// resolvedForms returns the URL itself, plus one comparison key for each address of its host.
+func resolvedForms(ctx context.Context, lookup func(context.Context, string) ([]string, error), raw string) []string {
 	forms := []string{raw}
 	u, err := url.Parse(raw)
 	if err != nil || strings.HasPrefix(u.Scheme, "unix") {
