@@ -1,5 +1,6 @@
-// Package certs has the certificates of a member: those that it is given and those that it makes itself, the rules about who
-// may connect with which, and when they end.
+// Package certs manages a member's TLS certificates.
+//
+// It loads configured certificates, generates self-signed ones, verifies those of clients and peers, and tracks expiry.
 package certs
 
 import (
@@ -18,21 +19,21 @@ import (
 	"quoin.dev/server/config"
 )
 
-// Certs are the TLS settings of one member. They follow the files they are made from.
+// Certs are the TLS settings of one member. They are reloaded when their files change.
 type Certs struct {
 	log          *zap.Logger
-	client, peer *side           // nil: no certificate, no TLS
-	dialer       *tlsfiles.Store // for calls to other members
-	own          []*selfSigned   // what this member made itself
+	client, peer *portTLS        // nil: no certificate, no TLS
+	dialer       *tlsfiles.Store // for outgoing peer connections
+	own          []*selfSigned   // certificates that this member generated
 }
 
-// side is a kind of port.
-type side struct {
+// portTLS holds the TLS files of either the client ports or the peer ports.
+type portTLS struct {
 	files config.TLSFiles
 	store *tlsfiles.Store
 }
 
-// Open reads the files of a configuration that is valid, and makes those that it asks for.
+// Open loads the TLS files of a validated configuration, and generates self-signed certificates if it enables auto TLS.
 func Open(cfg *config.Config, logger *zap.Logger) (*Certs, error) {
 	c := &Certs{log: logger}
 	s := cfg.Security
@@ -52,24 +53,24 @@ func Open(cfg *config.Config, logger *zap.Logger) (*Certs, error) {
 	return c, nil
 }
 
-// open reads the certificates of the port that is called name, which listens on and is found at these URLs.
-func (c *Certs) open(cfg *config.Config, to **side, name string, f config.TLSFiles, listen, advertised []url.URL) error {
+// open loads the certificates of the named port. listen and advertised are the port's URLs.
+func (c *Certs) open(cfg *config.Config, to **portTLS, name string, f config.TLSFiles, listen, advertised []url.URL) error {
 	if f.Auto && !f.Empty() {
 		c.log.Warn("ignoring " + name + " auto TLS since certs given")
 	}
 	if f.Auto && f.Empty() {
 		if name == "peer" {
-			c.noteUnsigned(f)
+			c.warnUnsigned(f)
 		}
 		years := cfg.Security.SelfSignedCertValidity
 		own := newSelfSigned(filepath.Join(cfg.DataDir, "fixtures", name), slices.Concat(listen, advertised), years, c.log)
-		if err := own.keep(); err != nil {
+		if err := own.ensure(); err != nil {
 			return err
 		}
 		c.own = append(c.own, own)
 		f.CertFile, f.KeyFile = own.cert(), own.key()
 	}
-	c.noteIgnored(name, f, listen)
+	c.warnIneffective(name, f, listen)
 	if f.Empty() {
 		return nil
 	}
@@ -78,22 +79,22 @@ func (c *Certs) open(cfg *config.Config, to **side, name string, f config.TLSFil
 		return err
 	}
 	if domain := discoveryDomain(cfg); name == "peer" && domain != "" {
-		o.Base.VerifyConnection = carriesDomain(domain, o.Base.VerifyConnection)
+		o.Base.VerifyConnection = requireDomain(domain, o.Base.VerifyConnection)
 	}
-	o.Trouble = c.trouble(name + " port")
+	o.Trouble = c.reloadErrorLogger(name + " port")
 	store, err := tlsfiles.Open(o)
 	if err != nil {
 		return err
 	}
 	c.log.Info("starting with "+name+" TLS", zap.String("tls-info", info(f)), zap.Strings("cipher-suites", cfg.Security.CipherSuites))
-	c.noteReadable(f.KeyFile)
-	c.noteSuites(f, o.Base.CipherSuites, store.Certificate())
-	*to = &side{f, store}
+	c.warnReadable(f.KeyFile)
+	c.warnSuites(f, o.Base.CipherSuites, store.Certificate())
+	*to = &portTLS{f, store}
 	return nil
 }
 
-// openDialer reads what this member shows to others, and who vouches for them. Their certificates have to carry the domain, if there
-// is one, instead of the host that is called.
+// openDialer loads the client certificate and the CAs for outgoing peer connections. If domain is set, peer certificates must be
+// valid for it instead of for the dialed host.
 func (c *Certs) openDialer(s config.Security, domain string) error {
 	f := s.PeerTLS
 	made := c.peer != nil && f.Empty()
@@ -104,21 +105,21 @@ func (c *Certs) openDialer(s config.Security, domain string) error {
 	if err != nil {
 		return err
 	}
-	// Nobody vouches for certificates that members make themselves: they keep out who only listens, as with etcd.
+	// No CA signs auto TLS certificates. As in etcd, they protect only against passive eavesdropping.
 	o.Base.InsecureSkipVerify = made && f.TrustedCAFile == ""
 	o.Base.ServerName = domain
 	if c.peer != nil && domain != "" && !o.Base.InsecureSkipVerify {
-		c.noteDomain(domain, c.peer.store.Certificate())
+		c.logDomain(domain, c.peer.store.Certificate())
 	}
-	o.Trouble = c.trouble("calls to other members")
+	o.Trouble = c.reloadErrorLogger("calls to other members")
 	if f.ClientKeyFile != "" {
-		c.noteReadable(f.ClientKeyFile)
+		c.warnReadable(f.ClientKeyFile)
 	}
 	c.dialer, err = tlsfiles.Open(o)
 	return err
 }
 
-// Check opens the files of a configuration that is valid, and makes none. It returns what is wrong with those of either port.
+// Check loads the TLS files of a validated configuration without generating any. It returns one error for each port.
 func Check(s config.Security) (client, peer error) {
 	attempt := func(o tlsfiles.Options, err error) error {
 		if err == nil {
@@ -138,7 +139,7 @@ func Check(s config.Security) (client, peer error) {
 	return client, peer
 }
 
-// portOptions says how a port is secured with the certificates of f.
+// portOptions returns the server-side TLS options for a port with the files f.
 func portOptions(s config.Security, name string, f config.TLSFiles) (tlsfiles.Options, error) {
 	base, err := s.TLSBase()
 	if err != nil {
@@ -153,7 +154,7 @@ func portOptions(s config.Security, name string, f config.TLSFiles) (tlsfiles.Op
 	}
 	base.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := namesAllowed(f)(state); err != nil {
-			return fmt.Errorf("client certificate authentication failed: %w", err) // begins as in etcd
+			return fmt.Errorf("client certificate authentication failed: %w", err) // same prefix as in etcd
 		}
 		return nil
 	}
@@ -167,8 +168,8 @@ func portOptions(s config.Security, name string, f config.TLSFiles) (tlsfiles.Op
 	return o, nil
 }
 
-// dialerOptions says what is shown to other members, and what they must show: the allowed names of the peer port, too. Else whoever has
-// any certificate of the authority could be taken for a member.
+// dialerOptions returns the TLS options for outgoing peer connections. The allowed names of the peer port apply here too.
+// Otherwise anyone with a certificate from the same CA could impersonate a member.
 func dialerOptions(s config.Security, f config.TLSFiles) (tlsfiles.Options, error) {
 	base, err := s.TLSBase()
 	if err != nil {
@@ -185,8 +186,8 @@ func dialerOptions(s config.Security, f config.TLSFiles) (tlsfiles.Options, erro
 	return o, nil
 }
 
-// trouble logs that files of a use could not be followed.
-func (c *Certs) trouble(use string) func(error) {
+// reloadErrorLogger returns a callback that logs failures to reload TLS files. use says what the files are for.
+func (c *Certs) reloadErrorLogger(use string) func(error) {
 	return func(err error) {
 		if damaged := (*tlsfiles.DamagedError)(nil); errors.As(err, &damaged) {
 			c.log.Warn("a part of a TLS file can not be read, the rest is used", zap.String("use", use), zap.Error(err))
@@ -196,29 +197,29 @@ func (c *Certs) trouble(use string) func(error) {
 	}
 }
 
-// Client is the TLS of the ports for clients; nil without a certificate.
+// Client returns the TLS configuration of the client ports, or nil if they have no certificate.
 func (c *Certs) Client() *tls.Config { return c.client.settings() }
 
-// Peer is the TLS of the port for other members; nil without a certificate.
+// Peer returns the TLS configuration of the peer port, or nil if it has no certificate.
 func (c *Certs) Peer() *tls.Config { return c.peer.settings() }
 
-func (s *side) settings() *tls.Config {
+func (s *portTLS) settings() *tls.Config {
 	if s == nil {
 		return nil
 	}
 	return s.store.Server()
 }
 
-// Dialer returns the settings of a connection to another member that is about to be made.
+// Dialer returns the TLS configuration for the next outgoing peer connection.
 func (c *Certs) Dialer() *tls.Config { return c.dialer.Client() }
 
-// Expiry is the end of something that one or more ports use.
+// Expiry is the expiry time of a certificate, CA or CRL that one or more ports use.
 type Expiry struct {
 	tlsfiles.Expiry
 	Use string // client or peer
 }
 
-// Expiries lists everything that ends; what the peer port shows and what other members are shown may be one file.
+// Expiries lists all expiry times without duplicates. The peer port and the peer dialer may share a file.
 func (c *Certs) Expiries() []Expiry {
 	var all []Expiry
 	add := func(use string, store *tlsfiles.Store) {

@@ -424,9 +424,9 @@ func TestEndsOfRevocationLists(t *testing.T) {
 	logger, logs := watched()
 	c, err := Open(cfg, logger)
 	w.Expect(err).NotTo(HaveOccurred())
-	c.look(time.Now())
+	c.checkExpiry(time.Now())
 	w.Expect(logs.FilterMessageSnippet("revocation list").Len()).To(BeZero())
-	c.look(time.Now().Add(2 * time.Hour))
+	c.checkExpiry(time.Now().Add(2 * time.Hour))
 	w.Expect(logs.FilterMessage("a revocation list has ended").Len()).To(Equal(1))
 	w.Expect(logs.FilterMessage("an authority is about to end").Len()).To(Equal(2))
 }

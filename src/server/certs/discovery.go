@@ -13,11 +13,11 @@ import (
 	"quoin.dev/server/config"
 )
 
-// discoveryDomain returns the name that the certificates of other members must carry; empty for the host of their URL.
+// discoveryDomain returns the name that peer certificates must be valid for. Empty means the host of the peer's URL.
 //
-// Members that DNS lists (--discovery-srv) may be anybody's, if the answer was forged: with the authorities of the system, each host
-// has a good certificate for its own name. So the domain that was asked for has to be in it. As in etcd 3.7 this does not apply with
-// --peer-trusted-ca-file, whose authority vouches for the members alone, nor once there is a log: then the members are known from that.
+// With --discovery-srv, a forged DNS response can list any host, and any host can get a certificate for its own name from a system
+// CA. So the certificate must contain the queried domain. As in etcd 3.7, this does not apply with --peer-trusted-ca-file, whose
+// CA signs only members. Nor does it apply once a WAL exists, because the membership then comes from the log.
 func discoveryDomain(cfg *config.Config) string {
 	if cfg.Discovery.SRV == "" || cfg.Security.PeerTLS.TrustedCAFile != "" {
 		return ""
@@ -29,9 +29,10 @@ func discoveryDomain(cfg *config.Config) string {
 	return strings.TrimSuffix(cfg.Discovery.SRV, ".")
 }
 
-// carriesDomain lets members connect that show the discovery domain, and then asks next. The certificates that members serve with must
-// carry it already, since the others check it; etcd does not ask for it in one that is for clients alone (--peer-client-cert-file).
-func carriesDomain(domain string, next func(tls.ConnectionState) error) func(tls.ConnectionState) error {
+// requireDomain checks that a connecting peer's certificate is valid for the discovery domain, and then calls next. Server
+// certificates need the domain anyway, since dialing peers verify it. Client-only certificates (--peer-client-cert-file) are
+// exempt, because etcd does not require the domain in them.
+func requireDomain(domain string, next func(tls.ConnectionState) error) func(tls.ConnectionState) error {
 	return func(state tls.ConnectionState) error {
 		if len(state.VerifiedChains) > 0 && forServers(state.VerifiedChains[0][0]) {
 			if err := state.VerifiedChains[0][0].VerifyHostname(domain); err != nil {
@@ -48,8 +49,8 @@ func forServers(cert *x509.Certificate) bool {
 	})
 }
 
-// noteDomain says whom this member will take for a member, and warns if the others will not take this one.
-func (c *Certs) noteDomain(domain string, own *x509.Certificate) {
+// logDomain logs the domain that peer certificates need, and warns if this member's own certificate lacks it.
+func (c *Certs) logDomain(domain string, own *x509.Certificate) {
 	c.log.Info("other members must show certificates for the discovery domain", zap.String("discovery-srv", domain))
 	if err := own.VerifyHostname(domain); err != nil {
 		c.log.Warn("other members will refuse this one: put the discovery domain into its certificate, or give all members --peer-trusted-ca-file",

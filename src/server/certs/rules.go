@@ -13,8 +13,8 @@ import (
 	"quoin.dev/server/config"
 )
 
-// namesAllowed lets a verified certificate pass when it carries one of the allowed names. Both lists at once: it must satisfy
-// each. Without a list there is nothing to check.
+// namesAllowed returns a check that accepts a verified certificate with one of the allowed names. If both lists are set, the
+// certificate must satisfy both. If neither is set, the check accepts everything.
 func namesAllowed(f config.TLSFiles) func(tls.ConnectionState) error {
 	return func(state tls.ConnectionState) error {
 		if len(f.AllowedCNs) == 0 && len(f.AllowedHostnames) == 0 {
@@ -24,7 +24,7 @@ func namesAllowed(f config.TLSFiles) func(tls.ConnectionState) error {
 			return errors.New("the certificate is not verified, so its names count for nothing")
 		}
 		leaf := state.VerifiedChains[0][0]
-		// No name is no allowed one, even if the list has an empty item.
+		// An empty common name is never allowed, even if the list has an empty item.
 		if cn := leaf.Subject.CommonName; len(f.AllowedCNs) > 0 && (cn == "" || !slices.Contains(f.AllowedCNs, cn)) {
 			return fmt.Errorf("the common name %q is none of %q", cn, f.AllowedCNs)
 		}
@@ -36,23 +36,23 @@ func namesAllowed(f config.TLSFiles) func(tls.ConnectionState) error {
 	}
 }
 
-// names asks the DNS; a *net.Resolver.
-type names interface {
+// resolver is the part of *net.Resolver that addressCheck uses.
+type resolver interface {
 	LookupHost(ctx context.Context, host string) (addresses []string, err error)
 	LookupAddr(ctx context.Context, address string) (names []string, err error)
 }
 
-// addressCheck holds the names in the certificate of a member against the address that it connects from, so that a stolen
-// certificate is of no use on another machine.
-type addressCheck struct{ names names }
+// addressCheck checks the SANs of a peer certificate against the remote address, so that a stolen certificate is useless on
+// another machine.
+type addressCheck struct{ resolver resolver }
 
-// verify accepts a certificate without names; one that has the address; one with a host name of that address; and one that names, or
-// has a wildcard for, a host that the DNS gives for the address.
+// verify accepts a certificate that has no IP or DNS SANs, lists the remote IP, has a DNS name that resolves to that IP, or has a
+// DNS name or wildcard that matches a reverse lookup of that IP.
 func (c addressCheck) verify(ctx context.Context, from net.Addr, state tls.ConnectionState) error {
 	leaf := state.PeerCertificates[0]
 	tcp, ok := from.(*net.TCPAddr)
 	if !ok || len(leaf.IPAddresses) == 0 && len(leaf.DNSNames) == 0 {
-		return nil // a socket file is on this machine
+		return nil // a Unix socket is local
 	}
 	ip := tcp.IP.String()
 	wrongAddress := leaf.VerifyHostname(ip)
@@ -65,12 +65,12 @@ func (c addressCheck) verify(ctx context.Context, from net.Addr, state tls.Conne
 	return c.search(ctx, leaf.DNSNames, tcp.IP)
 }
 
-// search asks for the names of the address and for the addresses of the names at once, since often only one of the two is set up, and a
-// name server may take longer than the handshake to say so.
+// search runs the reverse and forward lookups concurrently. Often only one of them is set up, and the other may take longer to
+// fail than the handshake allows.
 func (c addressCheck) search(ctx context.Context, certified []string, ip net.IP) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	questions := []func(context.Context, []string, net.IP) error{c.byAddress, c.byName}
+	questions := []func(context.Context, []string, net.IP) error{c.reverseLookup, c.forwardLookup}
 	answers := make(chan error, len(questions))
 	for _, ask := range questions {
 		go func() { answers <- ask(ctx, certified, ip) }()
@@ -87,23 +87,23 @@ func (c addressCheck) search(ctx context.Context, certified []string, ip net.IP)
 	return fmt.Errorf("tls: %q does not match any of DNSNames %q (%s)", ip, certified, strings.Join(reasons, ", "))
 }
 
-// byAddress looks for a host of the address that a name or a wildcard certifies.
-func (c addressCheck) byAddress(ctx context.Context, certified []string, ip net.IP) error {
-	hosts, err := c.names.LookupAddr(ctx, ip.String())
-	if slices.ContainsFunc(hosts, func(host string) bool { return certifies(certified, host) }) {
+// reverseLookup succeeds if a host name of ip matches one of the certified names or wildcards.
+func (c addressCheck) reverseLookup(ctx context.Context, certified []string, ip net.IP) error {
+	hosts, err := c.resolver.LookupAddr(ctx, ip.String())
+	if slices.ContainsFunc(hosts, func(host string) bool { return matchesHost(certified, host) }) {
 		return nil
 	}
 	return cmp.Or(err, fmt.Errorf("its names are %q", hosts))
 }
 
-// byName looks for a name that has the address.
-func (c addressCheck) byName(ctx context.Context, certified []string, ip net.IP) error {
+// forwardLookup succeeds if one of the certified names resolves to ip.
+func (c addressCheck) forwardLookup(ctx context.Context, certified []string, ip net.IP) error {
 	var failed error
 	for _, name := range certified {
 		if strings.Contains(name, "*") {
 			continue
 		}
-		addresses, err := c.names.LookupHost(ctx, name)
+		addresses, err := c.resolver.LookupHost(ctx, name)
 		if slices.ContainsFunc(addresses, func(a string) bool { return net.ParseIP(a).Equal(ip) }) {
 			return nil
 		}
@@ -115,9 +115,9 @@ func (c addressCheck) byName(ctx context.Context, certified []string, ip net.IP)
 	return cmp.Or(failed, errors.New("none of the names has this address"))
 }
 
-// certifies reports whether one of the names is that of a host, or a wildcard for it. As in etcd, and unlike where a server is
-// verified, *.example.org stands for any number of labels.
-func certifies(names []string, host string) bool {
+// matchesHost reports whether one of the names or wildcards matches host. As in etcd, and unlike in server verification,
+// *.example.org matches any number of labels.
+func matchesHost(names []string, host string) bool {
 	plain := func(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 	host = plain(host)
 	return slices.ContainsFunc(names, func(name string) bool {

@@ -24,12 +24,12 @@ import (
 )
 
 const (
-	// renewBefore is how long before its end a certificate is replaced that a member has made itself.
+	// renewBefore is how long before expiry a self-signed certificate is renewed.
 	renewBefore = 30 * 24 * time.Hour
 	serialBits  = 128
 )
 
-// selfSigned is a certificate that this member makes for a port, with the names that etcd gives the files.
+// selfSigned is a certificate that this member generates for a port. The file names are the same as in etcd.
 type selfSigned struct {
 	dir   string
 	hosts []string
@@ -40,7 +40,7 @@ type selfSigned struct {
 func newSelfSigned(dir string, urls []url.URL, years uint, log *zap.Logger) *selfSigned {
 	s := &selfSigned{dir: dir, years: years, log: log}
 	for _, u := range urls {
-		host, _, _ := strings.Cut(u.Hostname(), "%") // the zone of an IPv6 address has a meaning on this machine only
+		host, _, _ := strings.Cut(u.Hostname(), "%") // an IPv6 zone is meaningful only on this machine
 		if host = cmp.Or(host, "localhost"); !slices.Contains(s.hosts, host) {
 			s.hosts = append(s.hosts, host)
 		}
@@ -51,8 +51,8 @@ func newSelfSigned(dir string, urls []url.URL, years uint, log *zap.Logger) *sel
 func (s *selfSigned) cert() string { return filepath.Join(s.dir, "cert.pem") }
 func (s *selfSigned) key() string  { return filepath.Join(s.dir, "key.pem") }
 
-// keep makes the certificate unless there is one that holds for a while.
-func (s *selfSigned) keep() error {
+// ensure generates the certificate, unless the existing one is valid for longer than renewBefore.
+func (s *selfSigned) ensure() error {
 	pair, err := tls.LoadX509KeyPair(s.cert(), s.key())
 	switch {
 	case err == nil && time.Until(pair.Leaf.NotAfter) > renewBefore:
@@ -63,13 +63,13 @@ func (s *selfSigned) keep() error {
 	case !errors.Is(err, os.ErrNotExist):
 		s.log.Warn("the certificate that this member made itself can not be used, making another one", zap.Error(err))
 	}
-	if err := s.make(); err != nil {
+	if err := s.generate(); err != nil {
 		return fmt.Errorf("make a certificate in %s: %w", s.dir, err)
 	}
 	return nil
 }
 
-func (s *selfSigned) make() error {
+func (s *selfSigned) generate() error {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (s *selfSigned) make() error {
 		NotBefore: now, NotAfter: now.AddDate(int(s.years), 0, 0),
 		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		// Its own authority, so that a client can be given the file as the one that it trusts.
+		// The certificate is its own CA, so that a client can use it as its trusted CA file.
 		IsCA: true, BasicConstraintsValid: true,
 	}
 	for _, host := range s.hosts {
@@ -117,7 +117,7 @@ func (s *selfSigned) make() error {
 	return nil
 }
 
-// replace puts a file in its place as a whole; nobody else may read it.
+// replace replaces a file atomically. Only the owner may read the new file.
 func replace(file string, content []byte) error {
 	if err := os.WriteFile(file+".tmp", content, 0o600); err != nil {
 		return err

@@ -9,24 +9,24 @@ import (
 )
 
 const (
-	// lookEvery is how often ends are looked at.
-	lookEvery = 24 * time.Hour
-	// warnBefore is how long before its end each thing is written about, at every look.
+	// checkInterval is the time between two expiry checks.
+	checkInterval = 24 * time.Hour
+	// warnBefore is how long before an expiry the warnings begin. Every check repeats them.
 	warnBefore = 30 * 24 * time.Hour
 )
 
-// kinds are the kinds of what ends, in a sentence.
+// kinds maps each expiry kind to its wording in log messages.
 var kinds = map[string]string{
 	tlsfiles.KindCertificate: "a certificate", tlsfiles.KindAuthority: "an authority", tlsfiles.KindRevocationList: "a revocation list",
 }
 
-// Watch writes about what is going to end, at once and then every day, and renews what this member made itself. It returns
-// when stop is closed.
+// Watch warns about upcoming expiries and renews self-signed certificates, immediately and then daily. It returns when stop is
+// closed.
 func (c *Certs) Watch(stop <-chan struct{}) {
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
-		c.look(time.Now())
+		c.checkExpiry(time.Now())
 		select {
 		case <-tick.C:
 		case <-stop:
@@ -35,9 +35,9 @@ func (c *Certs) Watch(stop <-chan struct{}) {
 	}
 }
 
-func (c *Certs) look(now time.Time) {
+func (c *Certs) checkExpiry(now time.Time) {
 	for _, own := range c.own {
-		if err := own.keep(); err != nil {
+		if err := own.ensure(); err != nil {
 			c.log.Warn("failed to renew a certificate that this member made itself", zap.Error(err))
 		}
 	}
@@ -45,7 +45,7 @@ func (c *Certs) look(now time.Time) {
 		left := e.At.Sub(now)
 		message := kinds[e.Kind] + " has ended"
 		if left > 0 {
-			if left > warnBefore || e.Kind == tlsfiles.KindRevocationList { // lists last for days, and are replaced at their end
+			if left > warnBefore || e.Kind == tlsfiles.KindRevocationList { // CRLs last only days and are replaced on expiry
 				continue
 			}
 			message = kinds[e.Kind] + " is about to end"

@@ -15,17 +15,17 @@ import (
 	"quoin.dev/server/config"
 )
 
-// openToOthers are the permissions that let others than the owner and the group of a file read it, or anybody else change it.
-const openToOthers = 0o027
+// unsafeKeyPerms are the mode bits that give write access to the group, or any access to other users.
+const unsafeKeyPerms = 0o027
 
-// info has the form that etcd logs.
+// info formats the TLS settings as etcd logs them.
 func info(f config.TLSFiles) string {
 	return fmt.Sprintf("cert = %s, key = %s, client-cert=%s, client-key=%s, trusted-ca = %s, client-cert-auth = %v, crl-file = %s",
 		f.CertFile, f.KeyFile, f.ClientCertFile, f.ClientKeyFile, f.TrustedCAFile, f.ClientCertAuth, f.CRLFile)
 }
 
-// noteIgnored says which URLs are served without what the flags ask for.
-func (c *Certs) noteIgnored(name string, f config.TLSFiles, listen []url.URL) {
+// warnIneffective warns about TLS flags that have no effect on a URL, or that protect less than they seem to.
+func (c *Certs) warnIneffective(name string, f config.TLSFiles, listen []url.URL) {
 	for _, u := range listen {
 		if u.Scheme != "http" && u.Scheme != "unix" {
 			continue
@@ -46,16 +46,16 @@ func (c *Certs) noteIgnored(name string, f config.TLSFiles, listen []url.URL) {
 	}
 }
 
-// noteUnsigned warns when members that make their own certificates want signed ones of each other.
-func (c *Certs) noteUnsigned(f config.TLSFiles) {
+// warnUnsigned warns if members use self-signed certificates but require CA-signed ones from each other.
+func (c *Certs) warnUnsigned(f config.TLSFiles) {
 	if f.ClientCertAuth || f.TrustedCAFile != "" || len(f.AllowedCNs)+len(f.AllowedHostnames) > 0 {
 		c.log.Warn("members with --peer-auto-tls will refuse each other, since nobody has signed their certificates; give --peer-cert-file and " +
 			"--peer-key-file, or leave out --peer-client-cert-auth, --peer-trusted-ca-file and --peer-cert-allowed-* (etcd ignores them here)")
 	}
 }
 
-// noteSuites warns when a port has no cipher suite of TLS 1.2 for the key of its certificate. Those of TLS 1.3 fit every key.
-func (c *Certs) noteSuites(f config.TLSFiles, offered []uint16, cert *x509.Certificate) {
+// warnSuites warns if none of a port's TLS 1.2 cipher suites matches its key type. TLS 1.3 suites work with every key.
+func (c *Certs) warnSuites(f config.TLSFiles, offered []uint16, cert *x509.Certificate) {
 	kind := "_ECDSA_" // Ed25519 keys use the same (RFC 8422, section 5.10)
 	if cert.PublicKeyAlgorithm == x509.RSA {
 		kind = "_RSA_"
@@ -67,10 +67,10 @@ func (c *Certs) noteSuites(f config.TLSFiles, offered []uint16, cert *x509.Certi
 	}
 }
 
-// noteReadable warns about a key that is not kept from others (CVE-2020-15113).
-func (c *Certs) noteReadable(key string) {
+// warnReadable warns if other users can access a private key file (CVE-2020-15113).
+func (c *Certs) warnReadable(key string) {
 	stat, err := os.Stat(key)
-	if err != nil || runtime.GOOS == "windows" || stat.Mode().Perm()&openToOthers == 0 {
+	if err != nil || runtime.GOOS == "windows" || stat.Mode().Perm()&unsafeKeyPerms == 0 {
 		return
 	}
 	c.log.Warn("other users can read or change the key of a certificate; its permissions should be -rw-r----- or less",
