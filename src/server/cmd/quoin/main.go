@@ -27,10 +27,10 @@ import (
 
 func main() { os.Exit(run()) }
 
-// Exit codes. 2 comes from config.Explain, for flags that can not be read.
+// Exit codes. config.Explain returns 2 for flags that cannot be parsed.
 const (
-	exitStopped = 0 // after an orderly stop, or when the member was removed from its cluster
-	exitFailed  = 1 // the member could not start or go on, or was told twice to stop
+	exitStopped = 0 // graceful shutdown, or the member was removed from its cluster
+	exitFailed  = 1 // startup failure, fatal error, or a second signal during shutdown
 )
 
 func run() int {
@@ -55,12 +55,12 @@ func run() int {
 	defer log.Close()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	// Who read the log may be gone. Lines are lost then, and the member goes on; the runtime would end it.
+	// If the log's reader exits, drop the lines and keep running. By default, the runtime would exit on SIGPIPE.
 	signal.Ignore(syscall.SIGPIPE)
 
-	// What happens to single connections of gRPC is their clients' matter, and the log has its format.
+	// Discard gRPC's log: errors on single connections concern their clients, and its lines would break the log format.
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
-	grpc.EnableTracing = cfg.Logging.Level == "debug" // for /debug/requests, which is served then
+	grpc.EnableTracing = cfg.Logging.Level == "debug" // for /debug/requests, which is served at this level
 	log.Info("starting a member", cfg.Fields()...)
 	for _, w := range append(cfg.Warnings, config.UnknownVariables(os.Environ())...) {
 		log.Warn(w.Message, w.LogFields()...)
@@ -68,7 +68,7 @@ func run() int {
 	return runMember(cfg, log, signals)
 }
 
-// runMember is the life of the member, from its start to its exit code.
+// runMember runs the member until it stops, and returns the exit code.
 func runMember(cfg *config.Config, log *logging.Log, signals <-chan os.Signal) int {
 	manager := systemd.New(log.Logger)
 	sockets, err := systemd.Sockets()
@@ -101,7 +101,7 @@ func runMember(cfg *config.Config, log *logging.Log, signals <-chan os.Signal) i
 		log.Info("received signal; shutting down", zap.Stringer("signal", s))
 	case <-server.Removed():
 	case err := <-server.Failed():
-		// The disk may be what failed, so nothing more is written and nothing more is acknowledged.
+		// The disk may have failed, so exit without writing or acknowledging anything more.
 		log.Error("the member can not go on", zap.Error(err))
 		return exitFailed
 	}
@@ -110,8 +110,8 @@ func runMember(cfg *config.Config, log *logging.Log, signals <-chan os.Signal) i
 	return stop(server, log, signals)
 }
 
-// start returns nil when a signal came first. A start may wait long, for other members or for a large database, and
-// nothing of it has to be brought to an end: what it leaves is what a crash would leave.
+// start starts the server, or returns nil if a signal arrives first. Startup may wait a long time for peers or for a large
+// database. Abandoning it is safe, because it leaves the same state as a crash.
 func start(cfg *config.Config, o embed.Options, signals <-chan os.Signal) (*embed.Server, error) {
 	type outcome struct {
 		server *embed.Server
@@ -131,11 +131,11 @@ func start(cfg *config.Config, o embed.Options, signals <-chan os.Signal) (*embe
 	}
 }
 
-// stopTimeout bounds an orderly stop; supervisors and scripts count on an end within 1.5 s.
+// stopTimeout bounds a graceful shutdown. Supervisors and scripts expect the process to exit within 1.5 s.
 const stopTimeout = 1400 * time.Millisecond
 
-// stop ends the server in order as far as there is time, and nobody is more impatient than that. What is left is made up for at
-// the next start: the log on disk holds everything that was acknowledged.
+// stop shuts the server down gracefully, but gives up after stopTimeout or a second signal. The next start recovers unfinished
+// work, because the WAL holds every acknowledged write.
 func stop(server *embed.Server, log *logging.Log, signals <-chan os.Signal) int {
 	stopped := make(chan struct{})
 	go func() {
