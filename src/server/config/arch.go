@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// architectures are those that releases are made for, and tests run on.
+// architectures are the released and tested architectures.
 var architectures = []string{"amd64", "arm64", "ppc64le", "riscv64", "s390x"}
 
-// archVariable has to name any other architecture, for who takes the risk.
+// archVariable must be set to the architecture's name to run on any other one.
 const archVariable = "ETCD_UNSUPPORTED_ARCH"
 
-// checkArch refuses an architecture that nobody tests: where a store loses data, it should not be a surprise.
+// checkArch rejects an untested architecture unless the operator has accepted the risk of data loss.
 func (c *Config) checkArch(arch string, env func(string) (string, bool)) error {
 	if arch == "" || slices.Contains(architectures, arch) {
 		return nil

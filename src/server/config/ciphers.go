@@ -9,16 +9,16 @@ import (
 	"unicode"
 )
 
-// cipherSuites is what a list of names comes to. Insecure suites are never offered (GHSA-5x4g-q5rc-36jp), but lists in use name some
-// of them, and suites that Go does not have, beside good ones; so these are left out and reported instead of ending the start.
+// cipherSuites is a parsed --cipher-suites list. Insecure suites are never offered (GHSA-5x4g-q5rc-36jp). Real lists mix good
+// suites with insecure ones and with ones that Go lacks, so those are skipped with a warning instead of failing startup.
 type cipherSuites struct {
 	tls12             []uint16 // to offer in TLS 1.2
-	tls13             []string // named suites of TLS 1.3. Go offers all of them, whatever is named
-	insecure, unknown []string // left out, as they were written
+	tls13             []string // listed TLS 1.3 suites; Go always offers all of them
+	insecure, unknown []string // skipped names, in their original spelling
 }
 
-// parseCipherSuites reads names as etcd takes them, in any case, and those of OpenSSL. Blanks, colons and empty items only separate. The !
-// that excludes a suite from a list of OpenSSL stays with its name, so that it adds none.
+// parseCipherSuites parses etcd and OpenSSL suite names, ignoring case. Spaces, colons and empty items act as separators.
+// OpenSSL's exclusion prefix "!" stays part of the name, so an excluded suite is never added.
 func parseCipherSuites(list []string) cipherSuites {
 	var s cipherSuites
 	notInNames := func(r rune) bool {
@@ -40,7 +40,7 @@ func parseCipherSuites(list []string) cipherSuites {
 	return s
 }
 
-// openSSLName turns the standard name of a suite of TLS 1.2 into that of OpenSSL, such as ECDHE-RSA-AES128-GCM-SHA256.
+// openSSLName converts the standard name of a TLS 1.2 suite to its OpenSSL name, such as ECDHE-RSA-AES128-GCM-SHA256.
 var openSSLName = strings.NewReplacer("TLS_RSA_WITH_", "", "TLS_", "", "_WITH", "", "AES_", "AES", "_CBC", "", "POLY1305_SHA256", "POLY1305", "_", "-")
 
 // cipherSuite finds a suite by name; nil if Go has none.
@@ -66,8 +66,8 @@ func (s cipherSuites) none() bool {
 	return len(s.tls12)+len(s.tls13)+len(s.insecure)+len(s.unknown) == 0
 }
 
-// restrict applies the list to versions that are decided on. Where only suites of TLS 1.3 remain, TLS 1.2 is not offered. Error: no
-// suite remains.
+// restrict applies the list to c, whose TLS versions must already be set. If only TLS 1.3 suites remain, it disables TLS 1.2. It
+// fails if no suite remains.
 func (s cipherSuites) restrict(c *tls.Config) error {
 	with12, with13 := c.MinVersion <= tls.VersionTLS12, c.MaxVersion == 0 || c.MaxVersion >= tls.VersionTLS13
 	switch {
@@ -102,7 +102,7 @@ func quoted(names []string) string {
 	return strings.Join(all, ", ")
 }
 
-// CipherWarnings says how what is offered differs from --cipher-suites, for the log of a start.
+// CipherWarnings returns startup warnings about differences between --cipher-suites and the suites actually offered.
 func (s Security) CipherWarnings() []Warning {
 	list := parseCipherSuites(s.CipherSuites)
 	base, err := s.TLSBase()
@@ -123,11 +123,11 @@ func (s Security) CipherWarnings() []Warning {
 	if low, err := tlsVersion(s.TLSMinVersion); err == nil && low < base.MinVersion && base.MinVersion == tls.VersionTLS13 {
 		all = append(all, Warning{Message: "clients need TLS 1.3, since --cipher-suites has no usable suite of TLS 1.2"})
 	}
-	if n := len(list.tls13); n > 0 && n < suitesOfTLS13 && (base.MaxVersion == 0 || base.MaxVersion >= tls.VersionTLS13) {
+	if n := len(list.tls13); n > 0 && n < numTLS13Suites && (base.MaxVersion == 0 || base.MaxVersion >= tls.VersionTLS13) {
 		all = append(all, Warning{Message: "all cipher suites of TLS 1.3 are offered: --cipher-suites can only choose among those of TLS 1.2"})
 	}
 	return all
 }
 
-// suitesOfTLS13 is how many Go has.
-const suitesOfTLS13 = 3
+// numTLS13Suites is the number of TLS 1.3 suites that Go implements.
+const numTLS13Suites = 3

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// completionCommand is the one word that the program takes instead of flags.
+// completionCommand is the program's only subcommand.
 const completionCommand = "completion"
 
 // CompletionRequest is returned for "completion SHELL": print the script for that shell and stop.
@@ -20,8 +20,8 @@ type CompletionRequest struct{ Args []string }
 
 func (r *CompletionRequest) Error() string { return "completion requested" }
 
-// answer prints the script and returns the exit code.
-func (r *CompletionRequest) answer(stdout, stderr io.Writer) int {
+// run prints the script and returns the exit code.
+func (r *CompletionRequest) run(stdout, stderr io.Writer) int {
 	shell := strings.Join(r.Args, " ")
 	if err := WriteCompletion(stdout, strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe"), shell); err != nil {
 		fmt.Fprintln(stderr, err)
@@ -30,12 +30,12 @@ func (r *CompletionRequest) answer(stdout, stderr io.Writer) int {
 	return 0
 }
 
-// completers write the script of a shell for a program of some name.
+// completers maps each shell to the function that writes its completion script.
 var completers = map[string]func(w io.Writer, program string, flags []completable){
 	"bash": completeBash, "fish": completeFish, "powershell": completePowerShell, "zsh": completeZsh,
 }
 
-// WriteCompletion writes the script that lets a shell complete the flags of the program, which is called by the given name.
+// WriteCompletion writes a shell's flag completion script for the given program name.
 func WriteCompletion(w io.Writer, program, shell string) error {
 	complete, ok := completers[shell]
 	if !ok {
@@ -45,7 +45,7 @@ func WriteCompletion(w io.Writer, program, shell string) error {
 	return nil
 }
 
-// completable is what a shell may know about a flag.
+// completable describes a flag for shell completion.
 type completable struct {
 	name, help string
 	bool       bool // takes no value
@@ -53,7 +53,7 @@ type completable struct {
 	values     []string
 }
 
-// knownValues are those of flags that take one out of few.
+// knownValues lists the values of enumerated flags.
 var knownValues = map[string][]string{
 	"auto-compaction-mode":        {CompactionModePeriodic, CompactionModeRevision},
 	"backend-bbolt-freelist-type": {"array", "map"},
@@ -66,7 +66,7 @@ var knownValues = map[string][]string{
 	"tls-min-version":             {"TLS1.2", "TLS1.3"},
 }
 
-// completables are all flags but the retired ones, by name.
+// completables returns all flags except the retired ones, sorted by name.
 func completables() []completable {
 	_, r := newDefault()
 	new(actions).register(r.fs)

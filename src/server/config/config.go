@@ -28,21 +28,22 @@ const (
 	recommendedMaxQuotaBytes      = int64(8 << 30)
 )
 
-// Config is everything an operator can decide about one member. Names, defaults and meaning are those of etcd 3.7's
-// flags; a duration or size of 0 means "the default of the part that uses it" unless the field says otherwise.
-// Parse returns it complete and valid; a program that fills it by hand starts from Default and calls Validate.
+// Config holds all settings of one member. Names, defaults and meanings match etcd 3.7's flags. A duration or size of 0 selects
+// the default of the component that uses it, unless the field says otherwise.
+//
+// Parse returns a complete, valid Config. A program that builds one by hand starts from Default and calls Validate.
 type Config struct {
-	// Name is the human-readable name; it finds this member in InitialCluster.
+	// Name is the human-readable name that identifies this member in InitialCluster.
 	Name string
 	// DataDir is the data directory; empty becomes "<name>.etcd".
 	DataDir string
-	// WALDir, if set, is a directory of its own for the WAL; empty keeps it below DataDir.
+	// WALDir is a dedicated WAL directory. If it is empty, the WAL is under DataDir.
 	WALDir string
 
 	ListenPeerURLs       []url.URL
 	ListenClientURLs     []url.URL
-	ListenClientHTTPURLs []url.URL // HTTP on ports of its own; empty: the client port serves both
-	ListenMetricsURLs    []url.URL // further ports for /metrics and /health
+	ListenClientHTTPURLs []url.URL // dedicated HTTP ports; empty: the client port serves gRPC and HTTP
+	ListenMetricsURLs    []url.URL // additional ports for /metrics and /health
 
 	Raft       Raft
 	Storage    Storage
@@ -56,11 +57,11 @@ type Config struct {
 	GRPC       GRPC
 
 	Logging logging.Options
-	// Audit is the log of who asks for what; there is none without a path.
+	// Audit configures the audit log. An empty path disables it.
 	Audit audit.Options
 	// Metrics is "basic" or "extensive" (latency histograms of every RPC).
 	Metrics string
-	// Features are the feature gates by name, after defaults; use Feature to read one.
+	// Features are the feature gates that were set, by name. Use Features.Enabled to read one with its default.
 	Features Features
 
 	WarningApplyDuration        time.Duration
@@ -73,14 +74,14 @@ type Config struct {
 	// ConfigFile is the file that the settings came from; empty when they came from flags and variables.
 	ConfigFile string
 
-	// Warnings are what the start should log once a logger exists: deprecated or odd settings that do not stop it.
+	// Warnings describe deprecated or unusual settings that do not prevent startup. The caller logs them once it has a logger.
 	Warnings []Warning
-	derived  int // how many of them, at the end, are from complete: the others are about what was written
+	derived  int // number of trailing Warnings that complete added; the others come from parsing
 
-	explicit map[string]bool // flag names that the operator gave a value, by whatever way
+	explicit map[string]bool // flags that the operator set, from any source
 }
 
-// Raft is the timing and log-keeping of consensus.
+// Raft holds the raft timing and log retention settings.
 type Raft struct {
 	HeartbeatInterval          time.Duration
 	ElectionTimeout            time.Duration
@@ -92,10 +93,10 @@ type Raft struct {
 	WriteTimeout               time.Duration
 }
 
-// ElectionTicks is the election timeout counted in heartbeats, as raft wants it.
+// ElectionTicks returns the election timeout in heartbeat intervals, the unit that raft uses.
 func (r Raft) ElectionTicks() int { return int(r.ElectionTimeout / r.HeartbeatInterval) }
 
-// Storage is what is kept on disk and how it is written.
+// Storage holds the settings of the WAL, the snapshots and the backend.
 type Storage struct {
 	MaxSnapshots         uint // .snap files kept; 0 keeps all
 	MaxWALs              uint // WAL segments kept; 0 keeps all
@@ -104,7 +105,7 @@ type Storage struct {
 	BatchInterval        time.Duration
 	BatchLimit           int
 	UnsafeNoFsync        bool
-	DefragThresholdMiB   uint // free space at start above which the db file is rewritten; 0: never
+	DefragThresholdMiB   uint // defragment at startup if more space than this is free; 0: never
 	ForceNewCluster      bool
 	CorruptCheckTime     time.Duration // 0: off
 	CompactHashCheckTime time.Duration
@@ -127,8 +128,8 @@ type Limits struct {
 	MaxRequestBytes      uint
 	MaxConcurrentStreams uint32
 	MaxLearners          int
-	// MaxApplyLag is how many committed entries may wait to be applied before requests are refused; the end of a lease has
-	// twice as many.
+	// MaxApplyLag is how many committed entries may wait to be applied before requests are rejected. The limit for lease
+	// revocations is twice as high.
 	MaxApplyLag uint
 }
 
@@ -153,7 +154,7 @@ type Compaction struct {
 	Revisions     int64
 	BatchLimit    int
 	SleepInterval time.Duration
-	Retention     string // as the flag has it; Period and Revisions follow from it
+	Retention     string // the raw flag value; Period and Revisions are derived from it
 }
 
 // GRPC is the keepalive policy of the client port.
@@ -171,7 +172,7 @@ type HTTP struct {
 	EnablePprof   bool
 }
 
-// Tracing is where OpenTelemetry spans go.
+// Tracing configures the export of OpenTelemetry spans.
 type Tracing struct {
 	Enabled      bool
 	Address      string
@@ -189,12 +190,12 @@ type Discovery struct {
 	KeepAliveTime, KeepAliveTimeout                time.Duration
 	InsecureTransport, InsecureSkipTLSVerify       bool
 	CertFile, KeyFile, CAFile, User, Password, URL string
-	ServerName                                     string // that its certificate must carry; empty: its host
+	ServerName                                     string // name to verify in the server certificate; empty: the host
 	AuthToken                                      string // instead of User and Password
-	MaxRequestBytes, MaxRecvBytes                  int    // 0: what the client and quoin take
+	MaxRequestBytes, MaxRecvBytes                  int    // 0: the defaults of the client and of quoin
 }
 
-// Security is TLS and the kind of auth tokens.
+// Security holds the TLS and auth token settings.
 type Security struct {
 	ClientTLS              TLSFiles
 	PeerTLS                TLSFiles
@@ -213,16 +214,16 @@ type Warning struct {
 	Fields  map[string]string
 }
 
-// Explicit tells whether the operator set the flag of this name, by flag, variable or file.
+// Explicit reports whether the operator set the named flag, on the command line, in the environment or in a file.
 func (c *Config) Explicit(flagName string) bool { return c.explicit[flagName] }
 
-// MemberDir is where everything this member keeps lies.
+// MemberDir is the directory that holds this member's persistent state.
 func (c *Config) MemberDir() string { return c.DataDir + "/member" }
 
 // SnapDir holds the db file and the snapshots.
 func (c *Config) SnapDir() string { return c.MemberDir() + "/snap" }
 
-// WALPath is the directory of the WAL, wherever it was put.
+// WALPath is the effective WAL directory.
 func (c *Config) WALPath() string {
 	if c.WALDir != "" {
 		return c.WALDir
@@ -256,7 +257,7 @@ func (c *Config) warn(message string, fields ...string) {
 	c.Warnings = append(c.Warnings, w)
 }
 
-// defaultInitialCluster is the cluster of one that a member founds when nobody names another.
+// defaultInitialCluster returns the single-member cluster to use when --initial-cluster is not set.
 func (c *Config) defaultInitialCluster() string {
 	parts := make([]string, len(c.Cluster.InitialAdvertisePeerURLs))
 	for i, u := range c.Cluster.InitialAdvertisePeerURLs {

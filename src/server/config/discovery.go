@@ -9,7 +9,7 @@ import (
 	"quoin.dev/pkg/tlsfiles"
 )
 
-// validate refuses a discovery cluster that could not be asked. Only what is used is looked at.
+// validate rejects unusable settings for the discovery cluster. It ignores settings that are not in use.
 func (d Discovery) validate() error {
 	if (d.Token == "") != (len(d.Endpoints) == 0) {
 		return errors.New("both --discovery-token and --discovery-endpoints must be set")
@@ -35,7 +35,7 @@ func (d Discovery) validate() error {
 	return nil
 }
 
-// Credentials are the user and the password in the discovery cluster; empty for none.
+// Credentials returns the user and password for the discovery cluster, or empty strings if there are none.
 func (d Discovery) Credentials() (user, password string) {
 	if d.Password == "" {
 		user, password, _ = strings.Cut(d.User, ":")
@@ -44,8 +44,8 @@ func (d Discovery) Credentials() (user, password string) {
 	return d.User, d.Password
 }
 
-// TLS is how the discovery cluster is called: nil when no flag asks for TLS. Endpoints with the scheme https use it all the
-// same, with the roots of the system.
+// TLS returns the client TLS configuration for the discovery cluster, or nil if no flag enables TLS. Even then, https endpoints
+// use TLS, with the system root CAs.
 func (d Discovery) TLS() (*tls.Config, error) {
 	if d.InsecureTransport && d.CAFile == "" && d.CertFile == "" && d.ServerName == "" && !d.InsecureSkipTLSVerify {
 		return nil, nil

@@ -36,8 +36,8 @@ var beta = map[string]bool{
 	FeatureTxnModeWriteWithSharedBuffer: true,
 }
 
-// onHere are alpha gates of etcd that are on in quoin, where what they guard costs little.
-var onHere = map[string]bool{
+// alphaOnByDefault are etcd's alpha gates that quoin enables by default, because the features cost little here.
+var alphaOnByDefault = map[string]bool{
 	FeatureCompactHashCheck:       true,
 	FeatureInitialCorruptCheck:    true,
 	FeatureLeaseCheckpoint:        true,
@@ -45,7 +45,7 @@ var onHere = map[string]bool{
 	FeaturePriorityRequest:        true,
 }
 
-// fixed are gates that change nothing here, whatever they are set to, and why. A start says so when the other is asked for.
+// fixed lists the gates that have no effect in quoin, with the reason. Setting the opposite value causes a startup warning.
 var fixed = map[string]struct {
 	on  bool
 	why string
@@ -65,7 +65,7 @@ func (f Features) Enabled(name string) bool {
 	if v, ok := f[name]; ok {
 		return v
 	}
-	return beta[name] || onHere[name]
+	return beta[name] || alphaOnByDefault[name]
 }
 
 // String lists the gates that were set, in alphabetical order.
@@ -77,7 +77,7 @@ func (f Features) String() string {
 	return strings.Join(parts, ",")
 }
 
-// Set reads the value of the flag. A gate that is named itself wins over its stage, whatever the order.
+// Set parses the flag value. An individual gate overrides AllAlpha and AllBeta, regardless of order.
 func (f *Features) Set(s string) error {
 	named, stages := Features{}, Features{}
 	for part := range strings.SplitSeq(s, ",") {
@@ -118,7 +118,7 @@ type Gate struct {
 	On          bool
 }
 
-// Gates lists every gate, and those of the two stages, which are on if the operator has switched on all of them.
+// Gates lists every gate, including AllAlpha and AllBeta. Those two are on if the operator enabled every gate of their stage.
 func (f Features) Gates() []Gate {
 	gates := []Gate{{"AllAlpha", "ALPHA", true}, {"AllBeta", "BETA", true}}
 	for _, name := range slices.Sorted(maps.Keys(beta)) {
@@ -132,8 +132,8 @@ func (f Features) Gates() []Gate {
 	return gates
 }
 
-// validate looks at what was set, not at what is on without a word: who asks for one half of a feature alone is refused, as by
-// etcd.
+// validate considers only explicitly set gates, not defaults. As in etcd, it rejects a gate that is enabled without the gate it
+// depends on.
 func (f Features) validate() error {
 	if f[FeatureLeaseCheckpointPersist] && !f[FeatureLeaseCheckpoint] {
 		return fmt.Errorf("--feature-gates: enabling feature gate %s requires enabling feature gate %s", FeatureLeaseCheckpointPersist, FeatureLeaseCheckpoint)
@@ -141,8 +141,8 @@ func (f Features) validate() error {
 	return nil
 }
 
-// noteGates warns about gates that are set to what they can not be.
-func (c *Config) noteGates() {
+// warnFixedGates warns about gate settings that have no effect.
+func (c *Config) warnFixedGates() {
 	for _, name := range slices.Sorted(maps.Keys(c.Features)) {
 		if f, ok := fixed[name]; ok && c.Features[name] != f.on {
 			c.warn("feature gate has no effect in quoin", "gate", name, "reason", f.why)

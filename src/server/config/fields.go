@@ -11,7 +11,7 @@ import (
 	"quoin.dev/api/version"
 )
 
-// Fields describe the settings in the log line of a start, under the names that etcd gives them.
+// Fields returns the settings as fields for the startup log line, under etcd's field names.
 func (c *Config) Fields() []zap.Field {
 	return []zap.Field{
 		zap.String("etcd-version", version.API),
@@ -62,7 +62,7 @@ func (c *Config) Fields() []zap.Field {
 	}
 }
 
-// LogFields are the details of a warning as log fields, by name.
+// LogFields returns the details of a warning as log fields, sorted by name.
 func (w Warning) LogFields() []zap.Field {
 	fields := make([]zap.Field, 0, len(w.Fields))
 	for _, key := range slices.Sorted(maps.Keys(w.Fields)) {

@@ -16,7 +16,7 @@ import (
 	"quoin.dev/pkg/yamldoc"
 )
 
-// parseFile reads a YAML or JSON file whose keys are flag names. Flags and variables do not count beside it.
+// parseFile reads a YAML or JSON file whose keys are flag names. Flags and environment variables are then ignored.
 func parseFile(path string, src Sources) (*Config, error) {
 	raw, err := src.ReadFile(path)
 	if err != nil {
@@ -39,7 +39,7 @@ func parseDocument(path string, raw []byte) (*Config, error) {
 	}
 	c, r := newDefault()
 	registerFileOnly(r.fs, c)
-	tolerate(r.fs, c)
+	makeLenient(r.fs, c)
 	c.ConfigFile = path
 	c.warn("loaded server configuration, other configuration command line flags and environment variables will be ignored if provided", "path", path)
 	if err := (fileSettings{c, r.fs}).applyAll("", document.Fields); err != nil {
@@ -58,7 +58,7 @@ func readDocument(raw []byte) (yamldoc.Value, error) {
 	if err == nil {
 		document, err = yamldoc.Read(text)
 		if err != nil {
-			err = fmt.Errorf("error converting YAML to JSON: %w", err) // etcd's sentence
+			err = fmt.Errorf("error converting YAML to JSON: %w", err) // etcd's message
 		}
 	}
 	format := fileformat.Detect(raw[:min(len(raw), fileformat.HeadBytes)])
@@ -75,7 +75,7 @@ func readDocument(raw []byte) (yamldoc.Value, error) {
 	return document, fmt.Errorf(`line %d: want settings as "name: value"`, document.Line)
 }
 
-// fileSettings are what a file is applied to.
+// fileSettings applies a configuration file to a Config through its flags.
 type fileSettings struct {
 	*Config
 	flags *flag.FlagSet
@@ -98,7 +98,7 @@ func (s fileSettings) applyAll(prefix string, fields []yamldoc.Field) error {
 	return nil
 }
 
-// flag is what a key sets, or nil. Keys may have any case, as in etcd.
+// flag returns the flag that a key sets, or nil. Keys are case-insensitive, as in etcd.
 func (s fileSettings) flag(key string) *flag.Flag {
 	name := strings.ToLower(key)
 	if mapped, ok := nestedKeys[name]; ok {
@@ -112,7 +112,7 @@ func (s fileSettings) flag(key string) *flag.Flag {
 func (s fileSettings) apply(key string, value yamldoc.Value) error {
 	f := s.flag(key)
 	switch {
-	case value.Kind == yamldoc.Null: // as sample files have keys that are not set
+	case value.Kind == yamldoc.Null: // sample files list keys without values
 		return nil
 	case f == nil && isSection(strings.ToLower(key)):
 		return fmt.Errorf(`%q holds further settings; want them below it, indented, as "name: value"`, key)
@@ -131,8 +131,8 @@ func (s fileSettings) apply(key string, value yamldoc.Value) error {
 	return nil
 }
 
-// unknownKey warns, as a key of a later version does no harm, but refuses TLS settings: a protection that is silently
-// absent does.
+// unknownKey warns about an unknown key, which may belong to a later version. It rejects unknown TLS settings, because ignoring
+// one could silently disable a protection.
 func (s fileSettings) unknownKey(key string) error {
 	section, name := "", strings.ToLower(strings.ReplaceAll(key, "_", "-"))
 	if dot := strings.LastIndex(name, "."); dot >= 0 {
@@ -150,9 +150,9 @@ func (s fileSettings) unknownKey(key string) error {
 	return nil
 }
 
-// text writes a value the way the flag of the same name takes it.
+// text converts a YAML value to the syntax of the corresponding flag.
 func (s fileSettings) text(f *flag.Flag, v yamldoc.Value) (string, error) {
-	flag := f.Value.(input)
+	flag := f.Value.(lenientValue)
 	switch {
 	case v.Kind == yamldoc.Scalar && flag.isDuration():
 		return s.duration(flag, v.Text), nil
@@ -160,14 +160,14 @@ func (s fileSettings) text(f *flag.Flag, v yamldoc.Value) (string, error) {
 		return v.Text, nil
 	case v.Kind == yamldoc.List && !flag.isList():
 		return "", errors.New("want one value, not a list")
-	case v.Kind == yamldoc.Map && !flag.hasNames():
-		return "", wanting(errors.New("there are settings below it"), cmp.Or(flag.form(""), "one value"))
+	case v.Kind == yamldoc.Map && !flag.isPairList():
+		return "", withHint(errors.New("there are settings below it"), cmp.Or(flag.form(""), "one value"))
 	}
-	all, err := items(v, flag.hasNames())
+	all, err := items(v, flag.isPairList())
 	return strings.Join(all, ","), err
 }
 
-// items returns the items of a list. Where they are pairs, people also write them as a map: {a: URL} is a=URL.
+// items returns the items of a list. If pairs is set, it also accepts a map: {a: URL} becomes a=URL.
 func items(v yamldoc.Value, pairs bool) (all []string, err error) {
 	switch {
 	case v.Kind == yamldoc.Scalar:
@@ -194,11 +194,12 @@ func items(v yamldoc.Value, pairs bool) (all []string, err error) {
 	return all, nil
 }
 
-// duration reads a number as nanoseconds, as etcd does in a file. Nobody means so few that a unit must have been forgotten.
-func (s fileSettings) duration(flag input, text string) string {
-	n, err := strconv.ParseInt(strings.ReplaceAll(flag.wholeNumber(settingtext.Trim(text)), "_", ""), 10, 64)
+// duration reads a bare number as nanoseconds, as etcd does in a file. It warns if the value is so small that the unit is probably
+// missing.
+func (s fileSettings) duration(flag lenientValue, text string) string {
+	n, err := strconv.ParseInt(strings.ReplaceAll(flag.normalizeInteger(settingtext.Trim(text)), "_", ""), 10, 64)
 	if err != nil {
-		return text // with a unit, or wrong
+		return text // has a unit, or is invalid
 	}
 	d := time.Duration(n)
 	if d > 0 && d < time.Microsecond {

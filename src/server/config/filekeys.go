@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// nestedKeys maps the keys of a configuration file that stand inside another one to their flags. All other keys are
-// flag names themselves.
+// nestedKeys maps the nested keys of a configuration file to flag names. All other keys are flag names already.
 var nestedKeys = map[string]string{
 	"client-transport-security.cert-file":                     "cert-file",
 	"client-transport-security.key-file":                      "key-file",
@@ -63,7 +62,7 @@ func isSection(key string) bool {
 	return false
 }
 
-// tlsKeys lists what can stand below peer-transport-security, and below client-transport-security as well.
+// tlsKeys lists the valid keys under peer-transport-security and client-transport-security.
 func tlsKeys() (names []string) {
 	for key := range nestedKeys {
 		if name, ok := strings.CutPrefix(key, "peer-transport-security."); ok {
@@ -74,7 +73,7 @@ func tlsKeys() (names []string) {
 	return names
 }
 
-// registerFileOnly declares settings that a file can have and the command line can not.
+// registerFileOnly declares the settings that are available only in a configuration file.
 func registerFileOnly(fs *flag.FlagSet, c *Config) {
 	client := &c.Security.ClientTLS
 	fs.Var(stringList{list: &client.AllowedCNs}, "client-cert-allowed-cn", "Common names of which a client certificate must carry one.")

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// registrar declares flags on a FlagSet and remembers in which section of the help they stand.
+// registrar declares flags on a FlagSet and records the help section of each.
 type registrar struct {
 	fs       *flag.FlagSet
 	sections []section
@@ -27,49 +27,49 @@ func newRegistrar() *registrar {
 
 func (r *registrar) section(title string) { r.sections = append(r.sections, section{title: title}) }
 
-func (r *registrar) note(name string) {
+func (r *registrar) addToSection(name string) {
 	last := &r.sections[len(r.sections)-1]
 	last.names = append(last.names, name)
 }
 
 func (r *registrar) str(p *string, name, def, usage string) {
 	r.fs.StringVar(p, name, def, usage)
-	r.note(name)
+	r.addToSection(name)
 }
 
 func (r *registrar) bool(p *bool, name string, def bool, usage string) {
 	r.fs.BoolVar(p, name, def, usage)
-	r.note(name)
+	r.addToSection(name)
 }
 
 func (r *registrar) uint(p *uint, name string, def uint, usage string) {
 	r.fs.UintVar(p, name, def, usage)
-	r.note(name)
+	r.addToSection(name)
 }
 
 func (r *registrar) uint64(p *uint64, name string, def uint64, usage string) {
 	r.fs.Uint64Var(p, name, def, usage)
-	r.note(name)
+	r.addToSection(name)
 }
 
 func (r *registrar) int(p *int, name string, def int, usage string) {
 	r.fs.IntVar(p, name, def, usage)
-	r.note(name)
+	r.addToSection(name)
 }
 
 func (r *registrar) int64(p *int64, name string, def int64, usage string) {
 	r.fs.Int64Var(p, name, def, usage)
-	r.note(name)
+	r.addToSection(name)
 }
 
 func (r *registrar) duration(p *time.Duration, name string, def time.Duration, usage string) {
 	r.fs.DurationVar(p, name, def, usage)
-	r.note(name)
+	r.addToSection(name)
 }
 
 func (r *registrar) value(v flag.Value, name, usage string) {
 	r.fs.Var(v, name, usage)
-	r.note(name)
+	r.addToSection(name)
 }
 
 func (r *registrar) urls(p *[]url.URL, name, def, usage string) {

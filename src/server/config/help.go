@@ -68,8 +68,9 @@ func WriteHelp(w io.Writer) {
 	fmt.Fprint(w, usageFoot)
 }
 
-// Explain writes what a failed Parse has to say and returns the exit code: 0 for --help and --version, 2 with the
-// usage for a command line that cannot be read, 1 with one log line for settings that cannot be used, or if the output is lost.
+// Explain prints the output for an error from Parse and returns the exit code. The code is 0 for --help and --version. It is 2,
+// with the usage text, for a malformed command line. It is 1, with one log line, for invalid settings. It is also 1 if writing to
+// stdout fails.
 func Explain(err error, stdout, stderr io.Writer) int {
 	out := &errwriter.Writer{To: stdout}
 	code := explain(err, out, stderr)
@@ -93,7 +94,7 @@ func explain(err error, stdout, stderr io.Writer) int {
 		fmt.Fprint(stdout, version.Text())
 		return 0
 	case errors.As(err, &completion):
-		return completion.answer(stdout, stderr)
+		return completion.run(stdout, stderr)
 	case errors.As(err, &usage):
 		fmt.Fprintf(stderr, "%s\n%s", usage.Error(), strings.SplitAfterN(usageHead, "\n\n", 2)[0])
 		return 2

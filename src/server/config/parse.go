@@ -27,7 +27,7 @@ func (e *ConflictError) Error() string {
 	return fmt.Sprintf("conflicting environment variable %q is shadowed by corresponding command-line flag (either unset environment variable or disable flag)", e.Variable)
 }
 
-// CheckRequest is returned for --check-config: look at what the settings refer to, and start nothing.
+// CheckRequest is returned for --check-config: check the settings and the resources they refer to, but do not start.
 type CheckRequest struct {
 	Config *Config // nil if Err is set
 	Err    error   // what Parse would have returned otherwise
@@ -41,12 +41,12 @@ type Sources struct {
 	Env         func(string) (string, bool)
 	ReadFile    func(path string) ([]byte, error)
 	DefaultHost func() string // address that other machines reach this one by, or "" when unknown
-	Arch        string        // what the program was compiled for; empty: not looked at
+	Arch        string        // GOARCH; empty skips the architecture check
 }
 
-// Parse reads the arguments (without the program name) and the ETCD_* variables, or the file that one of them names,
-// and returns checked settings. Errors: flag.ErrHelp, ErrVersion, *UsageError, *ConflictError, or what is wrong with
-// the settings. Explain turns each into output and an exit code.
+// Parse reads the arguments (without the program name) and the ETCD_* variables, or the configuration file that either names, and
+// returns validated settings. The error is flag.ErrHelp, ErrVersion, *UsageError, *ConflictError or a validation error. Explain
+// turns each into output and an exit code.
 func Parse(args []string, env func(string) (string, bool)) (*Config, error) {
 	return ParseFrom(args, Sources{Env: env, ReadFile: os.ReadFile, DefaultHost: DefaultHost, Arch: runtime.GOARCH})
 }
@@ -59,7 +59,7 @@ func ParseFrom(args []string, src Sources) (*Config, error) {
 	c, r := newDefault()
 	var actions actions
 	actions.register(r.fs)
-	tolerate(r.fs, c)
+	makeLenient(r.fs, c)
 	if err := r.fs.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return nil, flag.ErrHelp
@@ -71,15 +71,15 @@ func ParseFrom(args []string, src Sources) (*Config, error) {
 	} else if actions.version {
 		return nil, ErrVersion
 	}
-	c, err := settle(c, r.fs, src)
+	c, err := loadEnvOrFile(c, r.fs, src)
 	if actions.check {
 		return nil, &CheckRequest{c, err}
 	}
 	return c, err
 }
 
-// actions are flags that do something else than start a member. They have no variable and no place in a file: a container that
-// sets one by mistake would never start.
+// actions are flags that do something other than start a member. They cannot be set by variable or file, because a container that
+// set one by mistake would never start.
 type actions struct{ version, check bool }
 
 func (a *actions) register(fs *flag.FlagSet) {
@@ -92,8 +92,8 @@ const (
 	checkFlag   = "check-config"
 )
 
-// settle adds what was not given by flag, from the variables or a file.
-func settle(c *Config, fs *flag.FlagSet, src Sources) (*Config, error) {
+// loadEnvOrFile completes the configuration from the environment, or loads it from the configuration file if one is named.
+func loadEnvOrFile(c *Config, fs *flag.FlagSet, src Sources) (*Config, error) {
 	if extra := fs.Args(); len(extra) > 0 {
 		return nil, notAFlag(extra[0])
 	}
@@ -154,7 +154,7 @@ func (c *Config) complete(src Sources) error {
 	if err := c.Validate(); err != nil {
 		return err
 	}
-	c.noteOddSettings()
+	c.warnOddSettings()
 	return nil
 }
 
@@ -176,7 +176,7 @@ func applyEnv(c *Config, fs *flag.FlagSet, env func(string) (string, bool)) erro
 		}
 		switch {
 		case f.Name == checkFlag:
-			// It is for the command line alone; UnknownEnv names the variable.
+			// This flag is command-line only. UnknownEnv reports the variable.
 		case f.Name == versionFlag:
 			c.warn("cannot set special environment variable", "key", "ETCD_VERSION", "value", value)
 		case c.explicit[f.Name]:
@@ -201,8 +201,8 @@ func configFile(c *Config, env func(string) (string, bool)) string {
 	return path
 }
 
-// UnknownEnv lists the ETCD_* variables of an environment ("KEY=value" texts) that no flag reads: those with small letters in their
-// names, too, unless the system takes them for the same.
+// UnknownEnv lists the ETCD_* variables in environ ("KEY=value" strings) that no flag reads. That includes names with lower-case
+// letters, unless the operating system ignores case.
 func UnknownEnv(environ []string) []string {
 	_, r := newDefault()
 	known := map[string]bool{"ETCD_VERSION": true, archVariable: true}

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Complete makes settings complete and valid that a program has filled in, beginning with those of Default. given are the names of flags
-// whose values count as chosen where that makes a difference, see Explicit. It may be called again after a change. Errors: those of Parse.
+// Complete fills in derived values and validates a Config that a program built from Default. given names the flags that count as
+// explicitly set; see Explicit. Complete may be called again after a change. It returns the same errors as Parse.
 func (c *Config) Complete(given map[string]bool) error {
 	c.explicit = map[string]bool{}
 	maps.Copy(c.explicit, given)
@@ -16,11 +16,11 @@ func (c *Config) Complete(given map[string]bool) error {
 	return c.complete(Sources{})
 }
 
-// Flags returns the settings of a member that was given nothing, and flags that change them, for a program that has flags of its own.
-// Those without an effect, and --config-file, are left out. What they were given still has to be completed.
+// Flags returns the default settings and a FlagSet that modifies them, for programs that have their own flags. It omits
+// --config-file and flags without effect. Call Complete after parsing.
 func Flags() (*Config, *flag.FlagSet) {
 	c, r := newDefault()
-	tolerate(r.fs, c)
+	makeLenient(r.fs, c)
 	flags := flag.NewFlagSet(r.fs.Name(), flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	r.fs.VisitAll(func(f *flag.Flag) {

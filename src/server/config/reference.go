@@ -10,15 +10,15 @@ type SettingGroup struct {
 
 // Setting describes one setting.
 type Setting struct {
-	Name    string // of the flag, and of the key in a file
+	Name    string // flag name, and key in a file
 	Default string
 	Usage   string
-	// NestedKey is the key in etcd's own files when it stands inside of another one, as in client-transport-security.cert-file.
+	// NestedKey is the key in etcd's file format if it is nested there, such as client-transport-security.cert-file.
 	NestedKey string
 	FileOnly  bool // there is no flag and no variable
 }
 
-// Reference returns every setting, in the groups and the order of --help, and in the last group those of files alone.
+// Reference returns every setting, grouped and ordered as in --help. The last group holds the file-only settings.
 func Reference() []SettingGroup {
 	nested := map[string]string{}
 	for key, name := range nestedKeys {

@@ -14,9 +14,9 @@ import (
 	"quoin.dev/pkg/clusterurl"
 )
 
-// resolve fills what follows from other settings. It runs once, before Validate.
+// resolve fills in derived settings. It runs once, before Validate.
 func (c *Config) resolve(defaultHost func() string) error {
-	c.foldWords()
+	c.normalizeCase()
 	c.Metrics = cmp.Or(c.Metrics, "basic")
 	c.Compaction.Mode = cmp.Or(c.Compaction.Mode, CompactionModePeriodic)
 	for i := range c.HTTP.HostWhitelist {
@@ -46,7 +46,7 @@ func (c *Config) resolve(defaultHost func() string) error {
 	return c.Compaction.resolve()
 }
 
-// hostOf returns what follows one of the schemes: a host, with or without a port, that somebody has written as a URL.
+// hostOf strips one of the schemes from a host or host:port that was written as a URL.
 func hostOf(text string, schemes ...string) string {
 	for _, scheme := range schemes {
 		if rest, ok := strings.CutPrefix(text, scheme); ok {
@@ -74,8 +74,8 @@ func (c *Config) advertiseDefaultHost(defaultHost func() string) {
 	c.Cluster.InitialAdvertisePeerURLs = []url.URL{listen}
 }
 
-// advertiseAsListed gives the advertised peer URLs the spelling that --initial-cluster has for this member. Ids of members follow from
-// the text of their URLs, so the list has to stay as every member has it.
+// advertiseAsListed respells the advertised peer URLs to match this member's entry in --initial-cluster. Member IDs are derived
+// from the URL text, so that list must stay identical on all members.
 func (c *Config) advertiseAsListed() {
 	founders, err := clusterurl.ParseFounders(c.Cluster.InitialCluster)
 	if err != nil {
@@ -94,8 +94,8 @@ func (c *Config) advertiseAsListed() {
 	}
 }
 
-// DefaultHost is the address of this machine on its default route, of IPv6 if there is none of IPv4, or "" without either. Nothing
-// is sent: a UDP socket that is connected to a documentation address (RFC 5737, RFC 3849) only asks the kernel which way it would go.
+// DefaultHost returns this machine's address on its default route: IPv4 if possible, otherwise IPv6, otherwise "". It sends no
+// packets. Connecting a UDP socket to a documentation address (RFC 5737, RFC 3849) only makes the kernel select a route.
 func DefaultHost() string {
 	for _, way := range []struct{ network, documentation string }{{"udp4", "192.0.2.1:9"}, {"udp6", "[2001:db8::1]:9"}} {
 		if host := hostTowards(way.network, way.documentation); host != "" {
@@ -121,7 +121,7 @@ func hostTowards(network, address string) string {
 // resolve reads the retention according to the mode.
 func (c *Compaction) resolve() error {
 	c.Period, c.Revisions = 0, 0
-	if c.Retention == "" { // as a template leaves it
+	if c.Retention == "" { // templates render unset values as empty
 		c.Retention = "0"
 	}
 	n, numberErr := strconv.ParseInt(c.Retention, 10, 64)

@@ -11,7 +11,7 @@ import (
 // setting is a flag, with a value if that is known.
 type setting struct{ name, value string }
 
-// write returns the setting as its source has it: by the name of the flag or of its variable, with "=" or ": " before a value.
+// write formats the setting for its source. name is the flag or variable name, and assign is "=" or ": ".
 func (s setting) write(name, assign string) string {
 	if s.value == "" {
 		return name
@@ -19,8 +19,8 @@ func (s setting) write(name, assign string) string {
 	return name + assign + s.value
 }
 
-// similar finds the setting that a name which is none was most likely meant for: one that differs in _ for -, capitals or one letter,
-// or what became of an experimental flag of etcd 3.5.
+// similar suggests a setting for an unknown name. The suggestion differs only in separators, case or one letter, or it replaces an
+// experimental flag of etcd 3.5.
 func similar(fs *flag.FlagSet, name string) (s setting, found bool) {
 	name = strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(name[strings.LastIndex(name, ".")+1:]))
 	name, experimental := strings.CutPrefix(strings.TrimPrefix(name, "etcd"), "experimental")
@@ -44,7 +44,7 @@ func similar(fs *flag.FlagSet, name string) (s setting, found bool) {
 	return s, found
 }
 
-// nearlyEqual reports whether one letter at most was added, left out or changed.
+// nearlyEqual reports whether the edit distance between a and b is at most 1.
 func nearlyEqual(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
@@ -59,7 +59,7 @@ func nearlyEqual(a, b string) bool {
 	return a[i:] == b[i+1:]
 }
 
-// unknownFlag adds to the error of the flag package which flag may have been meant.
+// unknownFlag adds a "did you mean" hint to the flag package's error.
 func unknownFlag(fs *flag.FlagSet, err error) error {
 	_, name, ok := strings.Cut(err.Error(), "flag provided but not defined: -")
 	if !ok {

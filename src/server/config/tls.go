@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// maxSelfSignedYears keeps the end of a certificate within what its format can say.
+// maxSelfSignedYears keeps the expiry date within the range that X.509 can encode.
 const maxSelfSignedYears = 1000
 
-// TLSFiles are the certificates of one port and the rules about those who connect to it.
+// TLSFiles holds the certificates of one port and its client authentication rules.
 type TLSFiles struct {
 	CertFile, KeyFile             string
-	ClientCertFile, ClientKeyFile string // shown when this member connects; empty: CertFile and KeyFile
+	ClientCertFile, ClientKeyFile string // for outgoing connections; empty: CertFile and KeyFile
 	TrustedCAFile                 string
 	CRLFile                       string
 	AllowedCNs                    []string
@@ -49,7 +49,7 @@ func (s Security) validate() error {
 	return s.PeerTLS.check("peer-cert-file", "peer-key-file")
 }
 
-// validateTLSNeeded wants a certificate for every URL that promises TLS.
+// validateTLSNeeded requires a certificate for every listen URL with a TLS scheme.
 func (c *Config) validateTLSNeeded() error {
 	for _, p := range []struct {
 		urls  []url.URL
@@ -73,7 +73,7 @@ func (c *Config) validateTLSNeeded() error {
 
 func secure(u url.URL) bool { return u.Scheme == "https" || u.Scheme == "unixs" }
 
-// TLSBase has what the settings say about versions and cipher suites.
+// TLSBase returns a tls.Config with the configured versions and cipher suites.
 func (s Security) TLSBase() (*tls.Config, error) {
 	low, err := tlsVersion(s.TLSMinVersion)
 	if err != nil {
@@ -90,7 +90,7 @@ func (s Security) TLSBase() (*tls.Config, error) {
 	return base, parseCipherSuites(s.CipherSuites).restrict(base)
 }
 
-// versionName leaves nothing but the digits of the ways in which versions are written: TLS1.2, TLSv1.2, tls_1_2, VersionTLS12, 1.2.
+// versionName reduces any spelling of a TLS version to its digits: TLS1.2, TLSv1.2, tls_1_2, VersionTLS12, 1.2.
 var versionName = strings.NewReplacer("VERSION", "", "TLS", "", "V", "", ".", "", "_", "", "-", "", " ", "")
 
 func tlsVersion(s string) (uint16, error) {

@@ -41,7 +41,7 @@ func (c *Config) Validate() error {
 func (c *Config) validateLogging() error {
 	err := c.Logging.Check()
 	if err != nil && strings.Contains(err.Error(), "config-json") {
-		return wanting(err, jsonForm)
+		return withHint(err, jsonForm)
 	}
 	return err
 }
@@ -71,7 +71,7 @@ func (c *Config) validateURLs() error {
 	return nil
 }
 
-// checkBind wants an address: which interface a host name means can change between two starts.
+// checkBind requires an IP address or localhost, because a host name may resolve to another interface after a restart.
 func checkBind(u url.URL) error {
 	switch u.Scheme {
 	case "unix", "unixs":
@@ -88,7 +88,7 @@ func checkBind(u url.URL) error {
 	return checkPort(u)
 }
 
-// checkPort wants a port, which is missing when a variable in the URL was not set. Without one, any would be taken.
+// checkPort requires a port. An unset variable in the URL can leave it empty, and the system would then pick a random one.
 func checkPort(u url.URL) error {
 	if _, err := strconv.ParseUint(u.Port(), 10, 16); err != nil {
 		return fmt.Errorf("want a port from 1 to 65535 at the end of %s", u.String())
@@ -96,7 +96,7 @@ func checkPort(u url.URL) error {
 	return nil
 }
 
-// checkHost wants a host and port that others can dial.
+// checkHost requires a host and port that others can dial.
 func checkHost(urls []url.URL) error {
 	for _, u := range urls {
 		if u.Scheme != "http" && u.Scheme != "https" {
@@ -155,7 +155,7 @@ func (c *Config) validateBootstrapFlags() error {
 		return fmt.Errorf("--initial-cluster-state must be %q or %q (got %q)", ClusterStateNew, ClusterStateExisting, s)
 	}
 	if _, err := clusterurl.ParseFounders(c.Cluster.InitialCluster); err != nil {
-		return wanting(fmt.Errorf("--initial-cluster: error setting up initial cluster: %w", err), clusterForm)
+		return withHint(fmt.Errorf("--initial-cluster: error setting up initial cluster: %w", err), clusterForm)
 	}
 	return nil
 }

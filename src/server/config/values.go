@@ -12,8 +12,8 @@ import (
 	"quoin.dev/pkg/clusterurl"
 )
 
-// The types below are flag values that the flag package does not have. Their Set returns the sentence that the flag
-// package appends to `invalid value "x" for flag -name: `.
+// The types below are flag values that the flag package lacks. The flag package appends the error from their Set to
+// `invalid value "x" for flag -name: `.
 
 // millis is a count of milliseconds on the command line and a duration in the configuration.
 type millis time.Duration
@@ -113,7 +113,7 @@ func (v *originList) Set(s string) error {
 	return nil
 }
 
-// withPort writes an origin as etcd wants it, with the port that browsers leave out because its scheme implies it.
+// withPort adds the scheme's default port to an origin. Browsers omit it, but etcd requires it.
 func withPort(origin string) string {
 	origin = strings.TrimSuffix(strings.TrimSpace(origin), "/")
 	u, err := url.Parse(origin)
@@ -156,7 +156,7 @@ func (v stringList) Set(s string) error {
 	return nil
 }
 
-// choice is a text out of a fixed set.
+// choice is a string from a fixed set.
 type choice struct {
 	value   *string
 	allowed []string

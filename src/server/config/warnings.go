@@ -7,8 +7,8 @@ import (
 	"quoin.dev/server/auth/token"
 )
 
-// noteOddSettings collects the warnings about settings that are valid but not what an operator may expect.
-func (c *Config) noteOddSettings() {
+// warnOddSettings collects warnings about settings that are valid but may surprise the operator.
+func (c *Config) warnOddSettings() {
 	if c.explicit["max-snapshots"] {
 		c.warn("--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.")
 	}
@@ -35,7 +35,7 @@ func (c *Config) noteOddSettings() {
 	if c.Storage.UnsafeNoFsync {
 		c.warn("writes are acknowledged before they are on disk and are lost when the machine fails; use this for tests only", "flag", "--unsafe-no-fsync")
 	}
-	c.noteGates()
+	c.warnFixedGates()
 	if o, err := token.Parse(c.Security.AuthToken); err == nil && len(o.Unknown) > 0 {
 		c.warn("unknown JWT options", "keys", strings.Join(o.Unknown, ","))
 	}

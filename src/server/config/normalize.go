@@ -8,9 +8,9 @@ import (
 	"quoin.dev/server/logging"
 )
 
-// foldWords gives words out of a fixed set the case that they have here, so that INFO is info and STDERR is no file of that name.
-// What is not in a set stays as it is, for Validate to refuse.
-func (c *Config) foldWords() {
+// normalizeCase converts enumerated values to their canonical case, so that INFO means info and STDERR is not a file name. It
+// leaves unknown values for Validate to reject.
+func (c *Config) normalizeCase() {
 	for _, w := range []struct {
 		text    *string
 		allowed []string
@@ -42,7 +42,7 @@ func fold(text *string, allowed []string) {
 
 var signMethods = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "HS256", "HS384", "HS512", "EdDSA"}
 
-// foldAuthToken does the same for "jwt,sign-method=RS256,...", whose paths stay as they are.
+// foldAuthToken normalizes the case of "jwt,sign-method=RS256,...". It leaves paths unchanged.
 func foldAuthToken(text string) string {
 	parts := strings.Split(text, ",")
 	parts[0] = strings.ToLower(parts[0])

@@ -13,34 +13,34 @@ import (
 	"quoin.dev/pkg/settingtext"
 )
 
-// input is a flag that takes a value as people, shells and templates write it, from wherever it comes: arguments, variables or a
-// file. What it refuses, it answers with the right form.
-type input struct {
+// lenientValue wraps a flag value to accept input as people, shells and templates write it, whether it comes from arguments,
+// variables or a file. Its errors show the expected format.
+type lenientValue struct {
 	flag.Value
 	name     string
-	flags    *flag.FlagSet // all of them
-	settings *Config       // which the flag belongs to
+	flags    *flag.FlagSet // all flags
+	settings *Config       // the Config that the flag sets
 }
 
-// verbatim are flags whose values may begin and end with anything.
+// verbatim lists the flags whose values keep surrounding quotes and spaces.
 var verbatim = []string{"discovery-user", "discovery-password", "discovery-auth-token"}
 
-// tolerate puts an input in front of each flag that has none.
-func tolerate(fs *flag.FlagSet, c *Config) {
+// makeLenient wraps each flag in a lenientValue, unless it is already wrapped.
+func makeLenient(fs *flag.FlagSet, c *Config) {
 	fs.VisitAll(func(f *flag.Flag) {
-		if _, done := f.Value.(input); !done {
-			f.Value = input{f.Value, f.Name, fs, c}
+		if _, done := f.Value.(lenientValue); !done {
+			f.Value = lenientValue{f.Value, f.Name, fs, c}
 		}
 	})
 }
 
 // Set implements flag.Value.
-func (v input) Set(s string) error {
+func (v lenientValue) Set(s string) error {
 	text, err := v.read(s)
 	if err != nil {
 		return err
 	}
-	if text == "" && v.needsValue() { // as templates leave it
+	if text == "" && v.needsValue() { // templates render unset values as empty
 		return nil
 	}
 	if err := v.Value.Set(text); err != nil {
@@ -52,22 +52,22 @@ func (v input) Set(s string) error {
 	return nil
 }
 
-// Get implements flag.Getter, as far as the flag does.
-func (v input) Get() any {
+// Get implements flag.Getter. It returns nil if the wrapped value is not a Getter.
+func (v lenientValue) Get() any {
 	if getter, ok := v.Value.(flag.Getter); ok {
 		return getter.Get()
 	}
 	return nil
 }
 
-// IsBoolFlag tells the flag package whether the flag may stand without a value.
-func (v input) IsBoolFlag() bool {
+// IsBoolFlag tells the flag package whether the value may be omitted.
+func (v lenientValue) IsBoolFlag() bool {
 	b, ok := v.Value.(interface{ IsBoolFlag() bool })
 	return ok && b.IsBoolFlag()
 }
 
-// read removes what is around the value, and says so if somebody could have meant it.
-func (v input) read(s string) (string, error) {
+// read strips quotes and whitespace around the value, and warns if they may have been intended.
+func (v lenientValue) read(s string) (string, error) {
 	if name, _, _ := strings.Cut(strings.TrimLeft(s, "-"), "="); strings.HasPrefix(s, "-") && v.flags.Lookup(name) != nil {
 		return "", fmt.Errorf("the value is missing, and the next flag stands in its place; write --%s=VALUE", v.name)
 	}
@@ -94,8 +94,8 @@ func (v input) read(s string) (string, error) {
 	if v.needsValue() {
 		text = strings.TrimRight(text, ",; ")
 	}
-	if v.isWhole() {
-		return v.wholeNumber(text), nil
+	if v.isInteger() {
+		return v.normalizeInteger(text), nil
 	}
 	if _, isBool := v.Get().(bool); isBool {
 		if on, err := settingtext.Bool(text); err == nil {
@@ -111,17 +111,17 @@ func (v input) read(s string) (string, error) {
 	return text, nil
 }
 
-// placeholder is what shells, templates and Windows replace.
+// placeholder matches unexpanded shell, template and Windows variables.
 var placeholder = regexp.MustCompile(`\$[({A-Za-z_]|\{\{|%[A-Za-z_]+%`)
 
-// readList returns the items with nothing but commas between them.
-func (v input) readList(s string) (string, error) {
+// readList normalizes a list so that only commas separate its items.
+func (v lenientValue) readList(s string) (string, error) {
 	items, err := settingtext.List(s)
 	if err != nil {
 		return "", err
 	}
-	// Something is missing between two commas: a variable that was not set, perhaps, and with it a member.
-	if i := slices.Index(items, ""); i >= 0 && v.name != "discovery-endpoints" { // which Validate refuses with etcd's sentence
+	// An empty item may come from an unset variable, and could mean that a member is missing.
+	if i := slices.Index(items, ""); i >= 0 && v.name != "discovery-endpoints" { // Validate rejects that with etcd's message
 		return "", fmt.Errorf("item %d of the list is empty; remove a comma, or write what is missing", i+1)
 	}
 	isSpaced := func(item string) bool { return strings.ContainsAny(item, " ;") }
@@ -131,23 +131,23 @@ func (v input) readList(s string) (string, error) {
 	return strings.Join(items, ","), nil
 }
 
-func (v input) isPath() bool {
+func (v lenientValue) isPath() bool {
 	return strings.HasSuffix(v.name, "-dir") || strings.HasSuffix(v.name, "-file")
 }
 
-// needsValue reports whether no text at all is no value of the flag.
-func (v input) needsValue() bool {
+// needsValue reports whether the empty string is invalid for the flag's type.
+func (v lenientValue) needsValue() bool {
 	_, isBool := v.Get().(bool)
 	_, isChoice := v.Value.(choice)
-	return isBool || isChoice || v.isDuration() || v.isWhole()
+	return isBool || isChoice || v.isDuration() || v.isInteger()
 }
 
-func (v input) isDuration() bool {
+func (v lenientValue) isDuration() bool {
 	_, is := v.Get().(time.Duration)
 	return is
 }
 
-func (v input) isWhole() bool {
+func (v lenientValue) isInteger() bool {
 	switch v.Value.(type) {
 	case *millis, *seconds, *uint32Value:
 		return true
@@ -156,7 +156,7 @@ func (v input) isWhole() bool {
 	case int, int64, uint, uint64:
 		return true
 	}
-	return v.name == "auto-compaction-retention" // or a duration, which no whole number looks like
+	return v.name == "auto-compaction-retention" // may also be a duration, which never looks like an integer
 }
 
 var (
@@ -164,9 +164,9 @@ var (
 	octalForm = regexp.MustCompile(`^0[0-7]+$`)
 )
 
-// wholeNumber writes 8.589934592e+09, as Helm renders large numbers, and 250.0 as whole numbers. 10.000 stays as it is: it is ten
-// thousand to some. It warns of 0100, which is 64 to Go and YAML.
-func (v input) wholeNumber(text string) string {
+// normalizeInteger converts 8.589934592e+09 (Helm's format for large numbers) and 250.0 to integers. It leaves 10.000 unchanged,
+// since that means ten thousand in some locales. It warns about 0100, which Go and YAML read as 64.
+func (v lenientValue) normalizeInteger(text string) string {
 	if octalForm.MatchString(text) {
 		v.settings.warn("a number that begins with 0 is octal", "setting", v.name, "given", text)
 	}
@@ -176,7 +176,7 @@ func (v input) wholeNumber(text string) string {
 	return text
 }
 
-func (v input) isList() bool {
+func (v lenientValue) isList() bool {
 	switch v.Value.(type) {
 	case urlList, stringList, *originList, *Features:
 		return true
@@ -184,37 +184,37 @@ func (v input) isList() bool {
 	return v.name == "initial-cluster" || v.name == "auth-token"
 }
 
-// hasNames reports whether the flag is a list of NAME=VALUE.
-func (v input) hasNames() bool {
+// isPairList reports whether the flag is a list of NAME=VALUE.
+func (v lenientValue) isPairList() bool {
 	_, ofGates := v.Value.(*Features)
 	return ofGates || v.name == "initial-cluster"
 }
 
-// explain adds the right form to an error that has none.
-func (v input) explain(text string, err error) error {
+// explain adds the expected format to an error that lacks it.
+func (v lenientValue) explain(text string, err error) error {
 	if strings.Contains(err.Error(), "out of range") {
 		return err
 	}
-	return wanting(err, v.form(text))
+	return withHint(err, v.form(text))
 }
 
-// wanting adds the right form to an error, unless the form is empty or the error tells one behind a semicolon.
-func wanting(err error, form string) error {
+// withHint appends the expected format to an error, unless form is empty or the error already has a hint after a semicolon.
+func withHint(err error, form string) error {
 	if form == "" || strings.Contains(err.Error(), "; ") {
 		return err
 	}
 	return fmt.Errorf("%w; want %s", err, form)
 }
 
-// Right forms.
+// Expected formats, for error messages.
 const (
 	urlForm     = `"http://HOST:PORT"`
 	clusterForm = `"NAME=http://HOST:PORT,NAME=http://HOST:PORT"`
 	jsonForm    = `JSON in quotes: '{"maxsize": 100}'`
 )
 
-// form describes values of the flag, by the one that was probably meant if that is known.
-func (v input) form(text string) string {
+// form describes the expected format. Where possible, it suggests the value that the user probably meant.
+func (v lenientValue) form(text string) string {
 	d, durationErr := time.ParseDuration(text)
 	switch v.Value.(type) {
 	case *millis:
