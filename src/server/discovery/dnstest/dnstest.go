@@ -1,4 +1,4 @@
-// Package dnstest is a name server for tests, on a loopback address, that knows what it was told and nothing else.
+// Package dnstest provides a loopback DNS server for tests that serves only the records it is given.
 package dnstest
 
 import (
@@ -10,24 +10,24 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// Zone is what a server knows: the SRV records of names such as "_etcd-server._tcp.example.org", and addresses (IPv4) of hosts.
-// Names are written without the dot at their end.
+// Zone holds a server's records: SRV records for names such as "_etcd-server._tcp.example.org", and IPv4 addresses for hosts.
+// Names have no trailing dot.
 type Zone struct {
 	SRV  map[string][]net.SRV
 	Host map[string]string
 }
 
-// Server answers questions over UDP.
+// Server answers DNS queries over UDP.
 type Server struct {
 	conn  net.PacketConn
 	ended chan struct{}
 	zone  Zone
 }
 
-// messageMaxBytes is the most that a question over UDP has (RFC 1035, and more with EDNS0).
+// messageMaxBytes is the maximum size of a UDP query (RFC 1035, raised by EDNS0).
 const messageMaxBytes = 4096
 
-// Listen begins to answer at an address such as "127.0.0.1:0".
+// Listen starts a server on an address such as "127.0.0.1:0".
 func Listen(address string, zone Zone) (*Server, error) {
 	conn, err := net.ListenPacket("udp", address)
 	if err != nil {
@@ -38,13 +38,13 @@ func Listen(address string, zone Zone) (*Server, error) {
 	return s, nil
 }
 
-// Close ends the server.
+// Close stops the server.
 func (s *Server) Close() {
 	_ = s.conn.Close()
 	<-s.ended
 }
 
-// Resolver asks this server and nobody else.
+// Resolver returns a resolver that queries only this server.
 func (s *Server) Resolver() *net.Resolver {
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		var d net.Dialer
@@ -69,7 +69,7 @@ func (s *Server) serve() {
 	}
 }
 
-// answer replies to a question; that there is no such name if nothing is known of it.
+// answer returns the response to a query. Unknown names get NXDOMAIN.
 func (s *Server) answer(question []byte) ([]byte, error) {
 	var parser dnsmessage.Parser
 	header, err := parser.Start(question)
