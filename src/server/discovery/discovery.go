@@ -1,5 +1,6 @@
-// Package discovery finds the founding members of a new cluster when no flag names them: in DNS, or in another cluster at which
-// they all report.
+// Package discovery finds the initial members of a new cluster when no flag lists them.
+//
+// It uses either DNS or another cluster with which they all register.
 package discovery
 
 import (
@@ -10,19 +11,19 @@ import (
 	"go.uber.org/zap"
 )
 
-// Self is the member that looks for the others.
+// Self describes the local member.
 type Self struct {
 	Name     string
-	PeerURLs []string // as the others reach it, sorted
+	PeerURLs []string // advertised URLs, sorted
 }
 
-// Resolver asks DNS, as net.Resolver does.
+// Resolver performs DNS lookups, like net.Resolver.
 type Resolver interface {
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 	LookupHost(ctx context.Context, host string) ([]string, error)
 }
 
-// lookupTimeout bounds all questions to DNS.
+// lookupTimeout bounds the total time of all DNS lookups.
 const lookupTimeout = 30 * time.Second
 
 func logger(l *zap.Logger) *zap.Logger {

@@ -18,29 +18,29 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// Why a member can not found a cluster through a registry. They are wrapped with what to do about it.
+// Errors from discovery through a registry. They are returned wrapped, with advice for the operator.
 var (
 	ErrSizeNotFound = errors.New("discovery: size key not found")
 	ErrBadSize      = errors.New("discovery: size key is bad")
 	ErrFull         = errors.New("discovery: cluster is full")
-	// ErrTaken: another member reported with the same name, or with the same peer URLs.
+	// ErrTaken means that another member registered with the same name or the same peer URLs.
 	ErrTaken = errors.New("discovery: another member reported like this one")
 )
 
-// Registry is another cluster at which the founders report. They do so at
+// Registry is another cluster with which the initial members register. It uses these keys:
 //
-//	/_etcd/registry/TOKEN/_config/size       how many members the cluster will have, written by its operator
-//	/_etcd/registry/TOKEN/members/ID         "name=URL,name=URL" of the member with this id (hexadecimal)
+//	/_etcd/registry/TOKEN/_config/size       the size of the new cluster, written by its operator
+//	/_etcd/registry/TOKEN/members/ID         "name=URL,name=URL" of the member with this ID (hexadecimal)
 //
-// and those that reported first found the cluster.
+// The first members to register form the cluster.
 type Registry struct {
 	Token string
-	// RequestTimeout bounds one question.
+	// RequestTimeout bounds one request.
 	RequestTimeout time.Duration
-	// RetryPause is the pause after the first question that failed; it doubles up to retryPauseMax. 0 is one second.
+	// RetryPause is the initial backoff after a failed request. It doubles up to retryPauseMax. 0 means one second.
 	RetryPause time.Duration
 	Client     *client.Client
-	Logger     *zap.Logger // nil drops it
+	Logger     *zap.Logger // may be nil
 }
 
 const retryPauseMax = time.Minute
@@ -49,9 +49,9 @@ func (r Registry) sizeKey() string           { return "/_etcd/registry/" + r.Tok
 func (r Registry) membersKey() string        { return "/_etcd/registry/" + r.Token + "/members/" }
 func (r Registry) memberKey(s string) string { return r.membersKey() + s }
 
-// Founders reports this member and waits until all founders have, for as long as ctx lets it; then it returns them in the form
-// of --initial-cluster. A registry that does not answer is asked again. Errors: the four above, that of ctx, and what the
-// registry refuses.
+// Founders registers this member, waits for all initial members to register, and returns them in --initial-cluster format. It
+// retries an unavailable registry until ctx is done. The error is one of the four above, the context's error, or a permanent error
+// from the registry.
 func (r Registry) Founders(ctx context.Context, self Self) (string, error) {
 	size, err := retry(ctx, r, "the size of the cluster", r.size)
 	if err != nil {
@@ -66,14 +66,14 @@ func (r Registry) Founders(ctx context.Context, self Self) (string, error) {
 		return "", r.explain(err)
 	}
 	if _, err := retry(ctx, r, "reporting this member", func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, r.report(ctx, id, self)
+		return struct{}{}, r.register(ctx, id, self)
 	}); err != nil {
 		return "", err
 	}
 	return r.await(ctx, id, size)
 }
 
-// await returns the founders once all have reported.
+// await returns the initial members once all have registered.
 func (r Registry) await(ctx context.Context, id string, size int) (string, error) {
 	for {
 		present, err := retry(ctx, r, "the members that have reported", r.members)
@@ -83,12 +83,12 @@ func (r Registry) await(ctx context.Context, id string, size int) (string, error
 		if err := present.admits(id, size); err != nil {
 			return "", r.explain(err)
 		}
-		if len(present.reports) >= size {
-			return r.founders(present.reports[:size])
+		if len(present.entries) >= size {
+			return r.founders(present.entries[:size])
 		}
 		logger(r.Logger).Info("waiting for peers from discovery service", zap.String("discovery-token", r.Token),
-			zap.Int("cluster-size", size), zap.Int("found-peers", len(present.reports)))
-		if err := r.change(ctx, present.revision); err != nil {
+			zap.Int("cluster-size", size), zap.Int("found-peers", len(present.entries)))
+		if err := r.waitForChange(ctx, present.revision); err != nil {
 			return "", err
 		}
 	}
@@ -110,43 +110,43 @@ func (r Registry) size(ctx context.Context) (int, error) {
 	return size, nil
 }
 
-// report is what one member wrote; the name is the one in the text.
-type report struct{ id, name, text string }
+// registration is one member's entry in the registry. name is parsed from text.
+type registration struct{ id, name, text string }
 
-// reported are the members in the order in which they came, as of a revision.
-type reported struct {
-	reports  []report
+// registrations lists the members in registration order, as of a revision.
+type registrations struct {
+	entries  []registration
 	revision int64
 }
 
-// members lists who has reported. What is no member does not count.
-func (r Registry) members(ctx context.Context) (reported, error) {
+// members lists the registered members. It skips invalid entries.
+func (r Registry) members(ctx context.Context) (registrations, error) {
 	response, err := r.Client.Get(ctx, r.membersKey(), client.WithPrefix(), client.WithSort(client.SortByCreateRevision, client.SortAscend))
 	if err != nil {
-		return reported{}, err
+		return registrations{}, err
 	}
-	list := reported{revision: response.Header.Revision}
+	list := registrations{revision: response.Header.Revision}
 	for _, kv := range response.Kvs {
-		if one, ok := r.reportOf(kv.Key, kv.Value); ok {
-			list.reports = append(list.reports, one)
+		if one, ok := r.parseRegistration(kv.Key, kv.Value); ok {
+			list.entries = append(list.entries, one)
 		}
 	}
 	return list, nil
 }
 
-// reportOf reads what stands at a key.
-func (r Registry) reportOf(key, text []byte) (report, bool) {
+// parseRegistration parses one registry entry.
+func (r Registry) parseRegistration(key, text []byte) (registration, bool) {
 	founder, err := clusterurl.ParseFounders(string(text))
 	if err != nil || len(founder) != 1 {
 		logger(r.Logger).Warn("invalid peer info returned from discovery service", zap.ByteString("member-key", key), zap.ByteString("member-info", text))
-		return report{}, false
+		return registration{}, false
 	}
-	return report{strings.TrimPrefix(string(key), r.membersKey()), founder.Names()[0], string(text)}, true
+	return registration{strings.TrimPrefix(string(key), r.membersKey()), founder.Names()[0], string(text)}, true
 }
 
-// admits tells whether a member is, or can still become, one of the first.
-func (l reported) admits(id string, size int) error {
-	for i, one := range l.reports {
+// admits returns ErrFull unless the member is, or can still become, one of the first size members.
+func (l registrations) admits(id string, size int) error {
+	for i, one := range l.entries {
 		if i >= size {
 			return ErrFull
 		}
@@ -154,15 +154,15 @@ func (l reported) admits(id string, size int) error {
 			return nil
 		}
 	}
-	if len(l.reports) >= size {
+	if len(l.entries) >= size {
 		return ErrFull
 	}
 	return nil
 }
 
-// report writes this member, unless it has reported already. Another one that reported with the same URLs, as happens when
-// both advertise localhost, is not overwritten.
-func (r Registry) report(ctx context.Context, id string, self Self) error {
+// register writes this member's entry unless it exists. It does not overwrite another member with the same URLs, which happens
+// when both advertise localhost.
+func (r Registry) register(ctx context.Context, id string, self Self) error {
 	key, text := r.memberKey(id), self.Name+"="+strings.Join(self.PeerURLs, ","+self.Name+"=")
 	response, err := r.Client.Txn(ctx).
 		If(client.Compare(client.CreateRevision(key), "=", 0)).
@@ -183,8 +183,8 @@ func (r Registry) report(ctx context.Context, id string, self Self) error {
 	return nil
 }
 
-// founders joins the reports, which must be those of different members.
-func (r Registry) founders(first []report) (string, error) {
+// founders joins the registrations, which must have distinct names.
+func (r Registry) founders(first []registration) (string, error) {
 	names := map[string]bool{}
 	texts := make([]string, len(first))
 	for i, one := range first {
@@ -202,8 +202,8 @@ func (r Registry) explain(err error) error {
 		"cluster, or add this member to the running cluster", err, r.sizeKey())
 }
 
-// change returns when something was written after a revision, or may have been.
-func (r Registry) change(ctx context.Context, after int64) error {
+// waitForChange returns when the member list has changed after the given revision, or may have.
+func (r Registry) waitForChange(ctx context.Context, after int64) error {
 	watching, cancel := context.WithCancel(ctx)
 	defer cancel()
 	changes := r.Client.Watch(watching, r.membersKey(), client.WithPrefix(), client.WithRev(after+1))
@@ -215,7 +215,7 @@ func (r Registry) change(ctx context.Context, after int64) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return pause(ctx, r.firstPause()) // the watch broke: look again, though not at once
+	return pause(ctx, r.firstPause()) // the watch failed: back off before listing again
 }
 
 func (r Registry) firstPause() time.Duration {
@@ -225,14 +225,14 @@ func (r Registry) firstPause() time.Duration {
 	return r.RetryPause
 }
 
-// retry asks until there is an answer, or an error that another attempt would not change.
+// retry calls ask until it succeeds or fails permanently.
 func retry[T any](ctx context.Context, r Registry, what string, ask func(context.Context) (T, error)) (T, error) {
 	wait := r.firstPause()
 	for {
 		once, cancel := context.WithTimeout(ctx, r.RequestTimeout)
 		answer, err := ask(once)
 		cancel()
-		if err == nil || !passes(err) || ctx.Err() != nil {
+		if err == nil || !isTransient(err) || ctx.Err() != nil {
 			return answer, err
 		}
 		logger(r.Logger).Warn("retry connecting to discovery service", zap.String("question", what), zap.Duration("backoff", wait), zap.Error(err))
@@ -243,8 +243,8 @@ func retry[T any](ctx context.Context, r Registry, what string, ask func(context
 	}
 }
 
-// passes tells whether an error is one of the moment.
-func passes(err error) bool {
+// isTransient reports whether a retry might succeed.
+func isTransient(err error) bool {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return true
 	}

@@ -15,9 +15,9 @@ func FuzzReports(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, values string) {
 		r := Registry{Token: "t"}
-		var reports []report
+		var reports []registration
 		for value := range strings.SplitSeq(values, "\n") {
-			if one, ok := r.reportOf([]byte(r.memberKey("1")), []byte(value)); ok {
+			if one, ok := r.parseRegistration([]byte(r.memberKey("1")), []byte(value)); ok {
 				reports = append(reports, one)
 			}
 		}

@@ -15,23 +15,23 @@ import (
 	"quoin.dev/pkg/clusterurl"
 )
 
-// SRV says where DNS keeps the members.
+// SRV discovers members through DNS SRV records.
 type SRV struct {
 	Domain string
 	// Name, if set, is appended to the names of the services, so that a domain can have several clusters.
 	Name     string
 	Resolver Resolver
-	Logger   *zap.Logger // nil drops it
+	Logger   *zap.Logger // may be nil
 }
 
-// services are those of members that talk with TLS and of those that talk without.
+// services are the SRV service names for peers with and without TLS.
 var services = []struct{ name, scheme string }{{"etcd-server-ssl", "https"}, {"etcd-server", "http"}}
 
-// Founders returns the members that DNS lists, in the form of --initial-cluster. This member has its own name there, found by
-// the address; the others have numbers, since DNS knows no names of members, and ids come from the URLs alone.
+// Founders returns the members that DNS lists, in --initial-cluster format. This member is recognized by its address and keeps its
+// name. The others are numbered, since DNS has no member names and IDs depend only on the URLs.
 //
-// A record whose host has no address yet counts all the same. etcd drops it, and so founds a cluster of those it could resolve
-// at that moment.
+// Founders includes a record even if its host does not resolve yet. etcd drops it, and so forms a cluster from only the hosts that
+// resolve at that moment.
 func (s SRV) Founders(ctx context.Context, self Self) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -50,13 +50,13 @@ func (s SRV) Founders(ctx context.Context, self Self) (string, error) {
 		}
 		for _, r := range records {
 			host := strings.TrimSuffix(r.Target, ".")
-			if host == "" { // RFC 2782: the service is decidedly not there
+			if host == "" { // RFC 2782: the service is explicitly unavailable
 				failed = append(failed, fmt.Errorf("the DNS SRV records for _%s._tcp.%s say that the service does not exist", name, s.Domain))
 				continue
 			}
 			member := strconv.Itoa(others)
 			found := service.scheme + "://" + net.JoinHostPort(host, strconv.Itoa(int(r.Port)))
-			if s.isOne(ctx, found, self.PeerURLs) {
+			if s.isSelf(ctx, found, self.PeerURLs) {
 				member, own = self.Name, true
 			} else {
 				others++
@@ -67,7 +67,7 @@ func (s SRV) Founders(ctx context.Context, self Self) (string, error) {
 	if len(founders) == 0 {
 		return "", errors.Join(failed...)
 	}
-	// Most clusters have one of the two services, so that the other is not there is no failure.
+	// Most clusters publish only one of the two services, so a missing one is not an error.
 	for _, err := range failed {
 		logger(s.Logger).Warn("failed to resolve during SRV discovery", zap.Error(err))
 	}
@@ -80,8 +80,8 @@ func (s SRV) Founders(ctx context.Context, self Self) (string, error) {
 	return strings.Join(founders, ","), nil
 }
 
-// isOne tells whether a URL that DNS lists is one of this member's, by text or by address.
-func (s SRV) isOne(ctx context.Context, listed string, own []string) bool {
+// isSelf reports whether a URL from DNS matches one of this member's, by text or by address.
+func (s SRV) isSelf(ctx context.Context, listed string, own []string) bool {
 	candidate, err := clusterurl.Parse(listed)
 	if err != nil {
 		return false
