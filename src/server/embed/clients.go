@@ -17,18 +17,18 @@ import (
 	"quoin.dev/server/rpc"
 )
 
-// messageRoom is how many times larger than a message of gRPC one in JSON may be: bytes are base64 there, and names are spelled out.
-const messageRoom = 2
+// jsonSizeFactor is how many times larger a JSON message may be than a gRPC one. JSON uses base64 and includes field names.
+const jsonSizeFactor = 2
 
-// clientListeners are open ports, by what is served on them.
+// clientListeners are the open client ports, grouped by what they serve.
 type clientListeners struct {
-	grpc    []net.Listener // and HTTP, unless that has ports of its own
+	grpc    []net.Listener // also HTTP, unless that has dedicated ports
 	http    []net.Listener
 	metrics []net.Listener
 }
 
 // listen opens all of them, or none.
-func (l *clientListeners) listen(cfg *config.Config, how listening) error {
+func (l *clientListeners) listen(cfg *config.Config, how listenOptions) error {
 	for _, open := range []struct {
 		urls []url.URL
 		to   *[]net.Listener
@@ -48,15 +48,15 @@ func (l *clientListeners) close() {
 	closeAll(l.metrics)
 }
 
-// web is what serves HTTP to clients, once they are served.
+// web holds the HTTP side of the client ports. openClients fills it in.
 type web struct {
 	ports   []*oneport.Port
 	servers []*http.Server
-	gateway *gateway.Gateway // nil if it is not wanted
+	gateway *gateway.Gateway // nil if disabled
 	metrics http.Handler
 }
 
-// openClients serves all listeners of clients.
+// openClients starts serving on all client listeners.
 func (s *Server) openClients() (err error) {
 	calls := rpc.NewMeter(s.cfg.Metrics == "extensive")
 	options := rpc.Options{
@@ -80,7 +80,7 @@ func (s *Server) openClients() (err error) {
 	s.web.metrics = metrics.Handler(metrics.Options{Config: s.cfg, Member: s.Member, Calls: calls, Checks: &s.checks, Audit: s.audits, Certificates: s.certificates})
 	if s.cfg.HTTP.EnableGateway {
 		s.web.gateway, err = gateway.New(s.grpc, gateway.Options{
-			MaxMessageBytes: messageRoom * (s.Member.MaxRequestBytes() + rpc.OverheadBytes),
+			MaxMessageBytes: jsonSizeFactor * (s.Member.MaxRequestBytes() + rpc.OverheadBytes),
 			AuthEnabled:     func() bool { return s.Member.Auth().Enabled() },
 		})
 		if err != nil {
@@ -98,7 +98,7 @@ func (s *Server) openClients() (err error) {
 	s.servePorts(s.clients.metrics, oneport.Options{NoGRPC: true}, s.metricsHandler())
 	s.loops.Go(func() {
 		select {
-		case <-s.Member.Leaving(): // new requests are for the others
+		case <-s.Member.Leaving(): // new requests should go to other members
 			s.grpc.GracefulStop()
 		case <-s.stopping:
 		}
@@ -106,7 +106,7 @@ func (s *Server) openClients() (err error) {
 	return nil
 }
 
-// servePorts serves listeners that speak the same.
+// servePorts serves a group of listeners with the same protocols.
 func (s *Server) servePorts(listeners []net.Listener, speak oneport.Options, handler http.Handler) {
 	server := oneport.NewHTTPServer(handler, s.cfg.Limits.MaxConcurrentStreams)
 	server.ErrorLog = zap.NewStdLog(s.logger)
@@ -122,7 +122,7 @@ func (s *Server) servePorts(listeners []net.Listener, speak oneport.Options, han
 	}
 }
 
-// stopClients lets requests finish for a moment. Their listeners are closed already.
+// stopClients gives in-flight requests stopTimeout to finish. The listeners are already closed.
 func (s *Server) stopClients() {
 	for _, port := range s.web.ports {
 		_ = port.Close()
@@ -144,7 +144,7 @@ func (s *Server) stopClients() {
 	stopping.Wait()
 }
 
-// stopGRPC stops it in order until ctx ends, and then at once.
+// stopGRPC stops the gRPC server gracefully, and forcibly once ctx is done.
 func (s *Server) stopGRPC(ctx context.Context) {
 	stopped := make(chan struct{})
 	go func() {
@@ -154,7 +154,7 @@ func (s *Server) stopGRPC(ctx context.Context) {
 	select {
 	case <-stopped:
 	case <-ctx.Done():
-		// A client in the middle of its greeting would hold up gRPC until it has waited long enough for the rest.
+		// A client in the middle of its HTTP/2 handshake would block Stop until the handshake times out.
 		for _, port := range s.web.ports {
 			port.GRPC.Cut()
 		}
@@ -163,7 +163,7 @@ func (s *Server) stopGRPC(ctx context.Context) {
 	}
 }
 
-// stopTracing sends the spans that are left, if the collector takes them at once.
+// stopTracing flushes the remaining spans, waiting at most stopTimeout for the collector.
 func (s *Server) stopTracing() {
 	if s.tracing == nil {
 		return
@@ -175,7 +175,7 @@ func (s *Server) stopTracing() {
 	}
 }
 
-// certificates are what ends, in the terms of metrics.
+// certificates returns the TLS expiry times for the metrics package.
 func (s *Server) certificates() []metrics.Certificate {
 	var all []metrics.Certificate
 	for _, e := range s.certs.Expiries() {

@@ -8,7 +8,7 @@ import (
 	"quoin.dev/server/member"
 )
 
-// Cluster is what a member knows of its cluster, as far as it has applied the log.
+// Cluster is a member's view of its cluster, as of its applied index.
 type Cluster struct{ member *member.Member }
 
 // ClusterMember is a member as its cluster knows it. One that was added and never started has no Name and no ClientURLs.

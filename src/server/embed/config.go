@@ -13,8 +13,8 @@ import (
 	"quoin.dev/server/config"
 )
 
-// Config has the settings of a member for StartEtcd. It is made by NewConfig, ConfigFromFile or AddFlags. The flag that a field stands for has
-// the name in its tag; docs/settings.md describes it. Comments here are about what is different inside of a program.
+// Config holds a member's settings for StartEtcd. Build it with NewConfig, ConfigFromFile or AddFlags. Each field's tag names the
+// corresponding flag, which docs/settings.md describes. The comments here cover only what differs for an embedded member.
 type Config struct {
 	Name string `json:"name"`
 	// Dir is the data directory. Empty: NAME.etcd in the working directory.
@@ -39,14 +39,14 @@ type Config struct {
 	MaxRequestBytes      uint          `json:"max-request-bytes"`
 	MaxConcurrentStreams uint32        `json:"max-concurrent-streams"`
 
-	// ListenPeerUrls and ListenClientUrls may have port 0 for any that is free; Etcd.Peers and Etcd.Clients have the real one. They may be
-	// empty for a cluster of one that only this program uses, through v3client.
+	// ListenPeerUrls and ListenClientUrls may use port 0 to pick a free port; Etcd.Peers and Etcd.Clients report the actual one.
+	// They may be empty for a single-member cluster that only this program uses, through v3client.
 	ListenPeerUrls, ListenClientUrls, ListenClientHttpUrls []url.URL
 	AdvertisePeerUrls, AdvertiseClientUrls                 []url.URL
 
-	// ClientTLSInfo and PeerTLSInfo are the certificates of either port. Beside the files and names these fields count: CipherSuites, which
-	// has to be the same for both ports, ClientCertAuth and SkipClientSANVerify. Versions of TLS are set below, for both. The member has a
-	// Logger of its own, and calls nobody with ClientTLSInfo.
+	// ClientTLSInfo and PeerTLSInfo hold the certificates of the two ports. Besides the files and allowed names, the member uses
+	// ClientCertAuth, SkipClientSANVerify and CipherSuites, which must be the same for both ports. TLS versions are set below, for
+	// both ports. The member ignores their Logger and never dials with ClientTLSInfo.
 	ClientTLSInfo transport.TLSInfo
 	ClientAutoTLS bool
 	PeerTLSInfo   transport.TLSInfo
@@ -63,7 +63,8 @@ type Config struct {
 	DNSClusterServiceName string          `json:"discovery-srv-name"`
 	DiscoveryCfg          DiscoveryConfig `json:"discovery-config"`
 
-	// InitialCluster names the founders. As NewConfig leaves it, or empty: this member alone, with its Name and AdvertisePeerUrls.
+	// InitialCluster lists the initial members. If it is empty or unchanged from NewConfig, the cluster consists of this member,
+	// with its Name and AdvertisePeerUrls.
 	InitialCluster      string `json:"initial-cluster"`
 	InitialClusterToken string `json:"initial-cluster-token"`
 	StrictReconfigCheck bool   `json:"strict-reconfig-check"`
@@ -75,18 +76,18 @@ type Config struct {
 	GRPCKeepAliveMinTime  time.Duration `json:"grpc-keepalive-min-time"`
 	GRPCKeepAliveInterval time.Duration `json:"grpc-keepalive-interval"`
 	GRPCKeepAliveTimeout  time.Duration `json:"grpc-keepalive-timeout"`
-	// GRPCAdditionalServerOptions override what follows from the other fields.
+	// GRPCAdditionalServerOptions override the options derived from the other fields.
 	GRPCAdditionalServerOptions []grpc.ServerOption `json:"grpc-additional-server-options"`
 
 	SocketOpts transport.SocketOpts `json:"socket-options"`
 	PreVote    bool                 `json:"pre-vote"`
 
-	// CORS are the origins whose pages may call, and HostWhitelist the names that requests without TLS may be addressed to; "*" for all.
+	// CORS lists the allowed origins. HostWhitelist lists the allowed Host names for requests without TLS. "*" allows all.
 	CORS          map[string]struct{}
 	HostWhitelist map[string]struct{}
 
-	// UserHandlers answer further HTTP requests on the client port, by the pattern of an http.ServeMux. They must not stand where the member
-	// answers itself, see Options.Handlers.
+	// UserHandlers are additional HTTP handlers on the client port, keyed by http.ServeMux pattern. They must not use the member's
+	// reserved paths; see Options.Handlers.
 	UserHandlers map[string]http.Handler `json:"-"`
 	// ServiceRegister adds further services to the gRPC server for clients. While authentication is on, only root may call them.
 	ServiceRegister func(*grpc.Server) `json:"-"`
@@ -96,7 +97,7 @@ type Config struct {
 	// AuthTokenTTL is in seconds.
 	AuthTokenTTL uint `json:"auth-token-ttl"`
 
-	// CorruptCheckTime of 0 leaves the choice to the member, unless FlagsExplicitlySet has corrupt-check-time: then there is no check.
+	// A CorruptCheckTime of 0 selects the default. If FlagsExplicitlySet contains corrupt-check-time, 0 disables the check.
 	CorruptCheckTime                  time.Duration `json:"corrupt-check-time"`
 	CompactHashCheckTime              time.Duration `json:"compact-hash-check-time"`
 	CompactionBatchLimit              int           `json:"compaction-batch-limit"`
@@ -111,8 +112,8 @@ type Config struct {
 	EnablePprof       bool   `json:"enable-pprof"`
 	Metrics           string `json:"metrics"`
 	ListenMetricsUrls []url.URL
-	// ListenMetricsUrlsJSON is a list of URLs, separated by commas, for programs that read a Config from JSON. It counts if ListenMetricsUrls
-	// is empty.
+	// ListenMetricsUrlsJSON is a comma-separated list of URLs, for programs that read a Config from JSON. It applies only if
+	// ListenMetricsUrls is empty.
 	ListenMetricsUrlsJSON string `json:"listen-metrics-urls"`
 
 	EnableDistributedTracing                 bool   `json:"enable-distributed-tracing"`
@@ -121,8 +122,8 @@ type Config struct {
 	DistributedTracingServiceInstanceID      string `json:"distributed-tracing-instance-id"`
 	DistributedTracingSamplingRatePerMillion int    `json:"distributed-tracing-sampling-rate"`
 
-	// ZapLoggerBuilder, if set, chooses the logger, see NewZapLoggerBuilder. The other fields about the log have to be valid all the same, and
-	// the LogLevel debug has the member serve its debug pages.
+	// ZapLoggerBuilder, if set, supplies the logger; see NewZapLoggerBuilder. The other logging fields must still be valid, and a
+	// LogLevel of debug still enables the debug endpoints.
 	ZapLoggerBuilder      func(*Config) error `json:"-"`
 	Logger                string              `json:"logger"`
 	LogLevel              string              `json:"log-level"`
@@ -139,12 +140,13 @@ type Config struct {
 	// V2Deprecation has no meaning: there is no v2 store.
 	V2Deprecation string `json:"v2-deprecation"`
 
-	// ServerFeatureGate are the gates that are switched. Its Set takes the value of the flag: "Name=true,Name=false".
+	// ServerFeatureGate holds the feature gate overrides. Its Set method takes the flag syntax: "Name=true,Name=false".
 	ServerFeatureGate config.Features
-	// FlagsExplicitlySet are the names of the flags, or keys of a file, that were given. It only matters where not to be given has a meaning.
+	// FlagsExplicitlySet names the flags or file keys that were set. It matters only for settings that behave differently when
+	// unset.
 	FlagsExplicitlySet map[string]bool
 
-	settings *config.Config // those that were read from flags or a file, for what has no field here; may be nil
+	settings *config.Config // parsed from flags or a file, for settings without a field here; may be nil
 	logger   *zap.Logger
 }
 
@@ -162,7 +164,7 @@ type DiscoveryConfig struct {
 	Auth               DiscoveryAuth `json:"auth"`
 }
 
-// DiscoveryTLS is how the discovery cluster is called.
+// DiscoveryTLS holds the TLS settings for connections to the discovery cluster.
 type DiscoveryTLS struct {
 	Cert               string `json:"cert"`
 	Key                string `json:"key"`
@@ -172,7 +174,7 @@ type DiscoveryTLS struct {
 	InsecureSkipVerify bool   `json:"insecure-skip-tls-verify"`
 }
 
-// DiscoveryAuth is who calls the discovery cluster.
+// DiscoveryAuth holds the credentials for the discovery cluster.
 type DiscoveryAuth struct {
 	Username string `json:"username"`
 	Password string `json:"password"`

@@ -218,7 +218,7 @@ func TestHandlersOfPrograms(t *testing.T) {
 		"/": false, "/mine/": false, "GET /mine": false, "/healthy": false,
 		"/health": true, "GET /metrics": true, "/v3/kv/range": true, "mine": true, "": true, "/{": true,
 	} {
-		_, err := programHandlers(map[string]http.Handler{pattern: http.NotFoundHandler()})
+		_, err := newUserMux(map[string]http.Handler{pattern: http.NotFoundHandler()})
 		if (err != nil) != refused {
 			t.Errorf("%q: got %v", pattern, err)
 		}

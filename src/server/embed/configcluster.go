@@ -9,7 +9,8 @@ import (
 	"quoin.dev/server/config"
 )
 
-// InitialClusterFromName returns the InitialCluster of a member alone: its AdvertisePeerUrls under a name, which is Name if it is empty.
+// InitialClusterFromName returns the InitialCluster of a single-member cluster, built from name and AdvertisePeerUrls. An empty
+// name means cfg.Name.
 func (cfg *Config) InitialClusterFromName(name string) (ret string) {
 	name = cmp.Or(name, cfg.Name, DefaultName)
 	pairs := make([]string, len(cfg.AdvertisePeerUrls))
@@ -19,9 +20,9 @@ func (cfg *Config) InitialClusterFromName(name string) (ret string) {
 	return strings.Join(pairs, ",")
 }
 
-// UpdateDefaultClusterFromName replaces localhost by the address of this machine in default URLs that are advertised, where the member listens
-// on all addresses. Then, an InitialCluster that still is defaultInitialCluster becomes that of this member alone. It returns the address, if
-// one was needed; the error is always nil.
+// UpdateDefaultClusterFromName replaces localhost with this machine's address in default advertise URLs, if the member listens on
+// all addresses. If InitialCluster still equals defaultInitialCluster, it is then set to this member alone. The result is the
+// address, if one was used. The error is always nil.
 func (cfg *Config) UpdateDefaultClusterFromName(defaultInitialCluster string) (string, error) {
 	peer := advertiseDefaultHost(cfg.ListenPeerUrls, &cfg.AdvertisePeerUrls, DefaultInitialAdvertisePeerURLs)
 	client := advertiseDefaultHost(cfg.ListenClientUrls, &cfg.AdvertiseClientUrls, DefaultAdvertiseClientURLs)

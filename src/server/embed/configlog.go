@@ -8,7 +8,7 @@ import (
 	"quoin.dev/server/logging"
 )
 
-// NewZapLoggerBuilder returns a Config.ZapLoggerBuilder that makes the member use a logger of the program. nil: nothing is logged.
+// NewZapLoggerBuilder returns a Config.ZapLoggerBuilder that makes the member use lg. A nil lg disables logging.
 func NewZapLoggerBuilder(lg *zap.Logger) func(*Config) error {
 	if lg == nil {
 		lg = zap.NewNop()
@@ -19,7 +19,7 @@ func NewZapLoggerBuilder(lg *zap.Logger) func(*Config) error {
 	}
 }
 
-// GetLogger returns the logger of the member that was started last with this Config; before that, one that drops everything.
+// GetLogger returns the logger of the member last started with this Config, or a no-op logger if none was started.
 func (cfg *Config) GetLogger() *zap.Logger {
 	if cfg.logger == nil {
 		return zap.NewNop()
@@ -27,14 +27,14 @@ func (cfg *Config) GetLogger() *zap.Logger {
 	return cfg.logger
 }
 
-// SetupGlobalLoggers makes the logger of GetLogger that of the whole process: of zap's global functions, and of gRPC. StartEtcd does not,
-// since a program may run several members.
+// SetupGlobalLoggers installs GetLogger's result as the global zap and gRPC logger. StartEtcd does not call it, since a program
+// may run several members.
 func (cfg *Config) SetupGlobalLoggers() {
 	zap.ReplaceGlobals(cfg.GetLogger())
 	grpclog.SetLoggerV2(zapgrpc.NewLogger(cfg.GetLogger()))
 }
 
-// openLog sets the logger. The log is nil if the program has one of its own, and has to be closed otherwise.
+// openLog sets cfg.logger. It returns nil if the program supplies its own logger. Otherwise the caller must close the log.
 func (cfg *Config) openLog(o logging.Options) (*logging.Log, error) {
 	if cfg.ZapLoggerBuilder != nil {
 		cfg.logger = nil

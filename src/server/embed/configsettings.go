@@ -13,16 +13,16 @@ import (
 	"quoin.dev/server/config"
 )
 
-// NewConfig returns the settings of a member that was given no flag: a cluster of one on localhost, with ports 2379 and 2380.
+// NewConfig returns the default settings: a single-member cluster on localhost, with ports 2379 and 2380.
 func NewConfig() *Config {
 	cfg := &Config{V2Deprecation: "write-only"}
 	cfg.read(config.Default())
-	cfg.Dir = "" // follows the name, which may change
+	cfg.Dir = "" // derived from Name, which the caller may still change
 	cfg.FlagsExplicitlySet = map[string]bool{}
 	return cfg
 }
 
-// ConfigFromFile reads the settings of a file for --config-file.
+// ConfigFromFile reads a file in the format of --config-file.
 func ConfigFromFile(path string) (*Config, error) {
 	c, err := config.Parse([]string{"--config-file", path}, os.LookupEnv)
 	if err != nil {
@@ -33,15 +33,15 @@ func ConfigFromFile(path string) (*Config, error) {
 	return cfg, nil
 }
 
-// AddFlags declares the flags of a member on fs. Each sets a field of cfg when it is parsed, whose present value is its default.
+// AddFlags declares the member's flags on fs. Parsing a flag sets a field of cfg. The field's current value is the default.
 func (cfg *Config) AddFlags(fs *flag.FlagSet) {
 	c, flags := config.Flags()
-	_ = cfg.write(c) // what can not be had is refused by Validate
+	_ = cfg.write(c) // Validate rejects unsupported fields
 	cfg.settings = c
 	flags.VisitAll(func(f *flag.Flag) { fs.Var(boundFlag{cfg, c, f.Value}, f.Name, f.Usage) })
 }
 
-// boundFlag keeps a Config up to date with the settings that a flag belongs to.
+// boundFlag wraps a config.Config flag so that setting it also updates the Config.
 type boundFlag struct {
 	cfg      *Config
 	settings *config.Config
@@ -61,7 +61,7 @@ func (f boundFlag) Set(s string) error {
 	return nil
 }
 
-// String implements flag.Value, also for the zero value, which the flag package makes.
+// String implements flag.Value. It handles the zero value, which the flag package creates.
 func (f boundFlag) String() string {
 	if f.Value == nil {
 		return ""
@@ -69,24 +69,24 @@ func (f boundFlag) String() string {
 	return f.Value.String()
 }
 
-// IsBoolFlag tells the flag package whether the flag may stand without a value.
+// IsBoolFlag tells the flag package whether the value may be omitted.
 func (f boundFlag) IsBoolFlag() bool {
 	b, ok := f.Value.(interface{ IsBoolFlag() bool })
 	return ok && b.IsBoolFlag()
 }
 
-// read takes over settings into the fields.
+// read copies c into the fields of cfg.
 func (cfg *Config) read(c *config.Config) {
-	for _, p := range cfg.pairs(c) {
+	for _, p := range cfg.bindings(c) {
 		p.toField()
 	}
 	cfg.ClientTLSInfo, cfg.ClientAutoTLS = tlsInfo(c.Security.ClientTLS), c.Security.ClientTLS.Auto
 	cfg.PeerTLSInfo, cfg.PeerAutoTLS = tlsInfo(c.Security.PeerTLS), c.Security.PeerTLS.Auto
 }
 
-// write takes over the fields into settings.
+// write copies the fields of cfg into c.
 func (cfg *Config) write(c *config.Config) error {
-	for _, p := range cfg.pairs(c) {
+	for _, p := range cfg.bindings(c) {
 		p.toSetting()
 	}
 	return cfg.writeTLS(c)
@@ -98,7 +98,7 @@ func (cfg *Config) Validate() error {
 	return err
 }
 
-// complete returns the settings that the fields stand for, with all that follows from them.
+// complete converts cfg to a validated config.Config, including derived settings.
 func (cfg *Config) complete() (*config.Config, error) {
 	c := config.Default()
 	if cfg.settings != nil {
@@ -119,14 +119,14 @@ func (cfg *Config) complete() (*config.Config, error) {
 			return nil, ErrMissingClientTLSInfoForMetricsURL
 		}
 	}
-	return c, known(c.Complete(cfg.given()))
+	return c, toSentinel(c.Complete(cfg.given()))
 }
 
-// given are the flags that count as given.
+// given returns the flags that count as explicitly set.
 func (cfg *Config) given() map[string]bool {
 	given := map[string]bool{}
 	maps.Copy(given, cfg.FlagsExplicitlySet)
-	given["initial-advertise-peer-urls"] = true // a program sees what is there, and can change it
+	given["initial-advertise-peer-urls"] = true // the program can see and change the value
 	alone := []string{"", DefaultName + "=" + DefaultInitialAdvertisePeerURLs, cfg.InitialClusterFromName("")}
 	given["initial-cluster"] = !slices.Contains(alone, cfg.InitialCluster)
 	given["advertise-client-urls"] = given["advertise-client-urls"] || types.URLs(cfg.AdvertiseClientUrls).String() != DefaultAdvertiseClientURLs
@@ -134,5 +134,5 @@ func (cfg *Config) given() map[string]bool {
 	return given
 }
 
-// dir is the data directory, as the member will have it.
+// dir returns the effective data directory.
 func (cfg *Config) dir() string { return cmp.Or(cfg.Dir, cfg.Name+".etcd") }

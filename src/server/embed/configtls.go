@@ -14,7 +14,7 @@ import (
 	"quoin.dev/server/config"
 )
 
-// writeTLS takes over the certificates of both ports. Error: a field has something that members can not do.
+// writeTLS copies the TLS settings of both ports into c. It fails if a field asks for something unsupported.
 func (cfg *Config) writeTLS(c *config.Config) error {
 	if err := cfg.checkVersions(); err != nil {
 		return err
@@ -35,11 +35,11 @@ func (cfg *Config) writeTLS(c *config.Config) error {
 	return nil
 }
 
-// checkVersions wants TLSInfo to say nothing else about versions than the fields that count.
+// checkVersions rejects TLSInfo versions that conflict with TlsMinVersion and TlsMaxVersion, and HandshakeFailure callbacks.
 func (cfg *Config) checkVersions() error {
 	low, err := tlsutil.GetTLSVersion(cfg.TlsMinVersion)
 	if err != nil {
-		return nil // the settings have a better sentence for it
+		return nil // the config package gives a better message
 	}
 	high, _ := tlsutil.GetTLSVersion(cfg.TlsMaxVersion)
 	for name, info := range map[string]transport.TLSInfo{"ClientTLSInfo": cfg.ClientTLSInfo, "PeerTLSInfo": cfg.PeerTLSInfo} {
@@ -53,7 +53,7 @@ func (cfg *Config) checkVersions() error {
 	return nil
 }
 
-// cipherSuites are the names of those that any of the three fields has.
+// cipherSuites returns the suite names from whichever of the three CipherSuites fields are set.
 func (cfg *Config) cipherSuites() ([]string, error) {
 	suites := slices.Clone(cfg.CipherSuites)
 	for _, info := range []transport.TLSInfo{cfg.ClientTLSInfo, cfg.PeerTLSInfo} {
@@ -81,8 +81,8 @@ func (cfg *Config) tlsFiles(port string, info transport.TLSInfo, auto bool) conf
 		Auto: auto,
 	}
 	if auto && f.CertFile == filepath.Join(cfg.selfCertDir(port), "cert.pem") {
-		// ClientSelfCert or PeerSelfCert has named what the member makes itself. Members take such certificates from each other only if
-		// nobody has given them.
+		// ClientSelfCert or PeerSelfCert filled in the paths of the generated files. Clear them, because peers accept self-signed
+		// certificates only if no files are configured.
 		f.CertFile, f.KeyFile, f.ClientCertFile, f.ClientKeyFile = "", "", "", ""
 	}
 	return f
@@ -105,8 +105,8 @@ func tlsInfo(f config.TLSFiles) transport.TLSInfo {
 	}
 }
 
-// ClientSelfCert makes the certificate that ClientAutoTLS asks for, unless there is one, and sets ClientTLSInfo, with which clients can be
-// made. StartEtcd does it by itself for Etcd.Config.
+// ClientSelfCert generates the certificate for ClientAutoTLS unless one exists. It sets ClientTLSInfo, which callers can use to
+// create clients. StartEtcd does this automatically for Etcd.Config.
 func (cfg *Config) ClientSelfCert() (err error) {
 	return cfg.selfCert("client", cfg.ClientAutoTLS, &cfg.ClientTLSInfo, slices.Concat(cfg.ListenClientUrls, cfg.AdvertiseClientUrls))
 }
@@ -131,5 +131,5 @@ func (cfg *Config) selfCert(port string, auto bool, info *transport.TLSInfo, url
 	return err
 }
 
-// selfCertDir is where members keep what they make themselves.
+// selfCertDir returns the directory of a port's self-signed certificate.
 func (cfg *Config) selfCertDir(port string) string { return filepath.Join(cfg.dir(), "fixtures", port) }

@@ -1,8 +1,8 @@
 // Package embed starts a member inside a Go program: its listeners, the member itself, and the services on top of it.
 //
-// Settings are a config.Config: config.Default gives those of a member alone on the usual ports, config.Parse those of a command
-// line, and Private those of a store that nobody else reaches. Start brings the member up, Wait waits until it serves, Client
-// talks to it without a network, and Stop ends it:
+// Settings are a config.Config. Use config.Default for a single member on the usual ports, config.Parse for a command line, or
+// Private for a store without listeners. Start starts the member, Wait waits until it serves, Client
+// connects to it in memory, and Stop shuts it down:
 //
 //	server, err := embed.Start(embed.Private(dir), nil)
 //	...
@@ -10,12 +10,12 @@
 //	store, err := server.Client()
 //
 // A program may run many servers, of one cluster or of several, as long as each has a data directory of its own. Nothing is
-// global. A member that can not go on says so through Failed and does not end the program.
+// global. A member reports a fatal error through Failed and does not exit the process.
 //
 // # Programs written for etcd
 //
-// StartEtcd, Config, Etcd and what belongs to them have the names and the meaning of those in go.etcd.io/etcd/server/v3/embed, so that a
-// program moves by its import paths:
+// StartEtcd, Config, Etcd and related names match go.etcd.io/etcd/server/v3/embed, so that a
+// program only needs to change its import paths:
 //
 //	cfg := embed.NewConfig()
 //	cfg.Dir = dir
@@ -25,5 +25,5 @@
 //	<-e.Server.ReadyNotify()
 //	store := v3client.New(e.Server)
 //
-// They are a layer on Start. What a field of Config asks for is done, or StartEtcd fails with a sentence that names the field.
+// They wrap Start. StartEtcd either honors a Config field or fails with an error that names the field.
 package embed

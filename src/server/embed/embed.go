@@ -24,31 +24,31 @@ import (
 	"quoin.dev/server/tracing"
 )
 
-// Timeouts of a start, and of requests that are open when the member stops.
+// Timeouts for startup, and for in-flight requests at shutdown.
 const (
 	stopTimeout = 500 * time.Millisecond
-	// readyTimeout is after how long a member that has no quorum serves what it can without one.
+	// readyTimeout is how long a member waits for a quorum before it serves the requests that need none.
 	readyTimeout = 5 * time.Second
 )
 
 // Server is a running member with its network. Its methods may be called from any goroutine.
 type Server struct {
-	// Member is what the server is built around, for what its methods do not offer.
+	// Member is the underlying member, for operations that Server does not expose.
 	Member *member.Member
 
-	fs      vfs.FS
-	cfg     *config.Config
-	given   *givenSockets
-	memory  *memoryListener
-	logger  *zap.Logger
-	audits  *audit.Log // nil: none
-	certs   *certs.Certs
-	grpc    *grpc.Server
-	peers   []net.Listener
-	clients clientListeners
-	web     web
-	program http.Handler // for the paths that the member does not answer itself
-	// grpcOptions and services are further ones of the program.
+	fs        vfs.FS
+	cfg       *config.Config
+	inherited *inheritedSockets
+	memory    *memoryListener
+	logger    *zap.Logger
+	audits    *audit.Log // nil if disabled
+	certs     *certs.Certs
+	grpc      *grpc.Server
+	peers     []net.Listener
+	clients   clientListeners
+	web       web
+	userMux   http.Handler // serves the paths that the member does not reserve
+	// grpcOptions and services come from the embedding program.
 	grpcOptions []grpc.ServerOption
 	services    func(*grpc.Server)
 	tracing     *tracing.Provider // nil if nothing is traced
@@ -63,48 +63,47 @@ type Server struct {
 	stopping chan struct{}
 	stopped  chan struct{}
 	serving  chan struct{}
-	// clientLoop is closed once serveClients has ended: from then on it is settled whether clients were ever served.
+	// clientLoop is closed when serveClients returns. After that, no client server can still be starting.
 	clientLoop chan struct{}
 }
 
-// ClientAddrs are the addresses on which clients are served, in the order of the settings; ports that the settings left
-// open are known here.
+// ClientAddrs returns the client listen addresses in configuration order. Port 0 is replaced by the actual port.
 func (s *Server) ClientAddrs() []net.Addr { return addrs(s.clients.grpc) }
 
-// HTTPAddrs are the addresses on which HTTP is served apart from gRPC; empty if both share ClientAddrs.
+// HTTPAddrs returns the dedicated HTTP addresses. It is empty if HTTP shares ClientAddrs with gRPC.
 func (s *Server) HTTPAddrs() []net.Addr { return addrs(s.clients.http) }
 
-// MetricsAddrs are the further addresses of metrics and health.
+// MetricsAddrs returns the additional addresses for metrics and health checks.
 func (s *Server) MetricsAddrs() []net.Addr { return addrs(s.clients.metrics) }
 
-// PeerAddrs are the addresses on which other members are served.
+// PeerAddrs returns the peer listen addresses.
 func (s *Server) PeerAddrs() []net.Addr { return addrs(s.peers) }
 
 // Options are what a server needs beside its settings. The zero value is a server that logs nothing.
 type Options struct {
-	Logger *zap.Logger // nil: nobody is told
-	// Sockets are listening sockets that are open already, such as those of a service manager. Each has to be named by a URL of
-	// the settings, which is not opened then. They are the server's from here on, and closed with it, even if it does not start.
+	Logger *zap.Logger // nil disables logging
+	// Sockets are listeners that are already open, for example from socket activation. Each must match a listen URL, and is used
+	// instead of opening that URL. The server takes ownership and closes them, even if it fails to start.
 	Sockets []net.Listener
-	// Handlers answer further HTTP requests on the client port, by the pattern of an http.ServeMux. The paths of the member itself stay its
-	// own: /health, /livez, /readyz, /metrics, /version, and all below /debug/, /v3/ and /v3beta/.
+	// Handlers are additional HTTP handlers on the client port, keyed by http.ServeMux pattern. These paths are reserved: /health,
+	// /livez, /readyz, /metrics, /version, and everything under /debug/, /v3/ and /v3beta/.
 	Handlers map[string]http.Handler
-	// GRPCOptions override those of the gRPC server for clients.
+	// GRPCOptions override the options of the client-facing gRPC server.
 	GRPCOptions []grpc.ServerOption
 	// Services, if set, registers further services on that server, before it serves. While authentication is on, only root may call them.
 	Services func(*grpc.Server)
-	// FS holds the write-ahead log; nil for that of the system. It is the seam for faults of the disk.
+	// FS holds the write-ahead log; nil means the OS file system. It allows disk fault injection.
 	FS vfs.FS
 }
 
-// Start brings a member up, with a logger that may be nil. It may take long: a large log is read, and a member that joins asks
-// the others. It returns when the member runs; Serving tells when clients are served. After an error nothing is left running.
-// The settings must not be changed any more.
+// Start starts a member. logger may be nil. Startup can be slow when the WAL is large or a joining member has to query its peers.
+// Start returns once the member is running; Serving signals when it serves clients. After an error nothing is left running. The
+// caller must not modify cfg afterwards.
 func Start(cfg *config.Config, logger *zap.Logger) (*Server, error) {
 	return StartWith(cfg, Options{Logger: logger})
 }
 
-// StartWith is Start with everything that can be chosen.
+// StartWith is Start with additional options.
 func StartWith(cfg *config.Config, o Options) (*Server, error) {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
@@ -116,7 +115,7 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 		fs:          o.FS,
 		cfg:         cfg,
 		logger:      o.Logger,
-		given:       &givenSockets{open: o.Sockets},
+		inherited:   &inheritedSockets{open: o.Sockets},
 		grpcOptions: o.GRPCOptions,
 		services:    o.Services,
 		memory:      newMemoryListener(),
@@ -132,7 +131,7 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 		}
 		closeAll(s.peers)
 		s.clients.close()
-		closeAll(s.given.open)
+		closeAll(s.inherited.open)
 		s.stopTracing()
 		s.loops.Wait()
 		s.audits.Close()
@@ -143,19 +142,19 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 
 func (s *Server) start(handlers map[string]http.Handler) error {
 	var err error
-	if s.program, err = programHandlers(handlers); err != nil {
+	if s.userMux, err = newUserMux(handlers); err != nil {
 		return err
 	}
 	if s.certs, err = certs.Open(s.cfg, s.logger); err != nil {
 		return fmt.Errorf("embed: %w", err)
 	}
-	if s.peers, err = listen(s.cfg.ListenPeerURLs, s.listening("peer", s.certs.Peer(), peerGateTimeout)); err != nil {
+	if s.peers, err = listen(s.cfg.ListenPeerURLs, s.listenOptions("peer", s.certs.Peer(), peerGateTimeout)); err != nil {
 		return err
 	}
-	if err := s.clients.listen(s.cfg, s.listening("client", s.certs.Client(), clientGateTimeout)); err != nil {
+	if err := s.clients.listen(s.cfg, s.listenOptions("client", s.certs.Client(), clientGateTimeout)); err != nil {
 		return err
 	}
-	if err := s.given.leftOver(); err != nil {
+	if err := s.inherited.checkAllUsed(); err != nil {
 		return err
 	}
 	if s.cfg.Audit.Path != "" {
@@ -180,21 +179,22 @@ func (s *Server) start(handlers map[string]http.Handler) error {
 	return nil
 }
 
-// Failed yields the reason, once, when the member can not go on. What it has acknowledged is on disk, and it acknowledges
-// nothing more; a program that goes on has to Stop it.
+// Failed delivers the member's fatal error, once. All acknowledged writes are on disk, and the member acknowledges no more. A
+// program that keeps running must call Stop.
 func (s *Server) Failed() <-chan error { return s.failed }
 
-// Serving is closed once clients are served: when the member takes part in its cluster, or after 5 s, when it answers what it can
-// without a quorum.
+// Serving is closed once the member serves clients. That happens when it has joined its cluster, or after 5 s, when it starts
+// serving the requests that need no quorum.
 func (s *Server) Serving() <-chan struct{} { return s.serving }
 
-// Removed is closed when the member was removed from its cluster; it has to be stopped then, and its data is of no use.
+// Removed is closed when the member has been removed from its cluster. The caller must then stop it. Its data cannot be reused.
 func (s *Server) Removed() <-chan struct{} { return s.Member.Removed() }
 
-// ErrStopped is the answer of a server that was stopped.
+// ErrStopped is returned once the server has been stopped.
 var ErrStopped = errors.New("embed: the server was stopped")
 
-// Wait returns once clients are served. Errors: that of ctx; the one that Failed yields, which still yields it; ErrStopped.
+// Wait blocks until the member serves clients. It can fail with the context's error, ErrStopped, or the member's fatal error,
+// which Failed still delivers afterwards.
 func (s *Server) Wait(ctx context.Context) error {
 	select {
 	case <-s.serving:
@@ -216,8 +216,8 @@ func (s *Server) fail(err error) {
 	}
 }
 
-// servePeers answers other members; until this one runs, by saying so. Founders that start together ask each other, and
-// one that did not answer at all would hold the others up.
+// servePeers starts serving peer requests, and responds with 503 until the member is running. Initial members that start together
+// query each other, so one that did not respond would delay the rest.
 func (s *Server) servePeers() {
 	s.peer = peer.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler := s.peerHandler.Load()
@@ -234,14 +234,14 @@ func (s *Server) servePeers() {
 	}
 }
 
-// serveClients answers clients as soon as the member takes part in its cluster, or has waited long enough for that: a
-// member without a quorum still answers what it can by itself.
+// serveClients starts serving clients when the member has joined its cluster, or after readyTimeout. A member without a quorum
+// still serves the requests that it can handle locally.
 func (s *Server) serveClients() {
 	defer close(s.clientLoop)
 	compared := false
 	select {
 	case <-s.Member.Ready():
-		if !s.compare() {
+		if !s.initialCorruptCheck() {
 			return
 		}
 		compared = true
@@ -257,15 +257,15 @@ func (s *Server) serveClients() {
 	close(s.serving)
 	select {
 	case <-s.Member.Ready():
-		if compared || s.compare() {
+		if compared || s.initialCorruptCheck() {
 			s.logger.Info("ready to serve client requests")
 		}
 	case <-s.stopping:
 	}
 }
 
-// compare holds a member that comes back against the others, and reports whether it may serve.
-func (s *Server) compare() bool {
+// initialCorruptCheck compares a restarted member's data with its peers', and reports whether it may serve.
+func (s *Server) initialCorruptCheck() bool {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
@@ -291,8 +291,8 @@ func (s *Server) serve(l net.Listener, serve func(net.Listener) error) {
 	})
 }
 
-// Stop ends the member in order: requests get half a second to finish, leadership goes to another member, ports and files are
-// given back. It returns when nothing of the server runs any more; once more is nothing. The data can be used by the next Start.
+// Stop shuts the member down gracefully. It gives requests half a second to finish, transfers leadership, and closes ports and
+// files. It returns when all of the server's goroutines have exited. Further calls do nothing. The next Start can reuse the data.
 func (s *Server) Stop() {
 	s.stopOnce.Do(func() {
 		close(s.stopping)

@@ -155,7 +155,7 @@ func TestStaleSocketIsReplaced(t *testing.T) {
 	stale.SetUnlinkOnClose(false)
 	w.Expect(stale.Close()).To(Succeed())
 	w.Expect(path).To(BeAnExistingFile())
-	listeners, err := listen(urls(address), listening{})
+	listeners, err := listen(urls(address), listenOptions{})
 	w.Expect(err).NotTo(HaveOccurred())
 	defer closeAll(listeners)
 	conn, err := net.Dial("unix", path)
@@ -175,9 +175,9 @@ func TestListenIsAllOrNothing(t *testing.T) {
 		"needs a certificate and a key": "https://127.0.0.1:0",
 		"no such file or directory":     "unix:///nowhere/at/all",
 	} {
-		_, err := listen(urls(first, second), listening{})
+		_, err := listen(urls(first, second), listenOptions{})
 		w.Expect(err).To(MatchError(ContainSubstring(want)))
-		again, err := listen(urls(first), listening{})
+		again, err := listen(urls(first), listenOptions{})
 		w.Expect(err).NotTo(HaveOccurred(), "its port was given back")
 		closeAll(again)
 	}

@@ -10,7 +10,7 @@ import (
 
 // Etcd is a running member that was started with a Config.
 type Etcd struct {
-	// Peers and Clients are the listeners for members and for clients, in the order of the settings. Their Addr has the port that was taken.
+	// Peers and Clients are the peer and client listeners, in configuration order. Their Addr reports the actual port.
 	Peers   []net.Listener
 	Clients []net.Listener
 	Server  *EtcdServer
@@ -52,7 +52,7 @@ func StartEtcd(inCfg *Config) (e *Etcd, err error) {
 		errs:    make(chan error, 1),
 	}
 	e.cfg.read(c)
-	if err := e.nameSelfCerts(); err != nil {
+	if err := e.setSelfCertPaths(); err != nil {
 		e.Close()
 		return nil, err
 	}
@@ -60,15 +60,15 @@ func StartEtcd(inCfg *Config) (e *Etcd, err error) {
 	return e, nil
 }
 
-// nameSelfCerts puts the certificates that the member has made itself where a program looks for them.
-func (e *Etcd) nameSelfCerts() error {
+// setSelfCertPaths records the paths of the generated certificates in the Config, where programs expect them.
+func (e *Etcd) setSelfCertPaths() error {
 	if err := e.cfg.ClientSelfCert(); err != nil {
 		return err
 	}
 	return e.cfg.PeerSelfCert()
 }
 
-// watch passes on why the member can not go on, and ends it when the cluster has removed it.
+// watch forwards the member's fatal error, and stops the member if the cluster removes it.
 func (e *Etcd) watch() {
 	defer close(e.errs)
 	select {
@@ -80,18 +80,18 @@ func (e *Etcd) watch() {
 	}
 }
 
-// Close ends the member: requests get half a second to finish, leadership goes to another member, and ports and files are given back. Once
-// more is nothing.
+// Close stops the member. It gives requests half a second to finish, transfers leadership, and closes ports and files. Further
+// calls do nothing.
 func (e *Etcd) Close() {
 	e.Server.Stop()
 	closeLog(e.log)
 }
 
-// Err yields the reason when the member can not go on, after which the program has to Close it. The channel is closed when the member has
-// ended.
+// Err delivers the member's fatal error, after which the program must call Close. The channel is closed when the member has failed
+// or stopped.
 func (e *Etcd) Err() <-chan error { return e.errs }
 
-// Config returns the settings that the member runs with, including what follows from others.
+// Config returns the member's effective settings, including derived ones.
 func (e *Etcd) Config() Config { return e.cfg }
 
 // GetLogger returns the logger of the member.

@@ -10,7 +10,7 @@ import (
 	"quoin.dev/pkg/types"
 )
 
-// EtcdServer is the member of an Etcd. Its methods may be called from any goroutine, also when the member has ended.
+// EtcdServer is the member of an Etcd. Its methods may be called from any goroutine, even after the member has stopped.
 type EtcdServer struct {
 	server *Server
 	ready  chan struct{}
@@ -34,22 +34,22 @@ func newEtcdServer(server *Server) *EtcdServer {
 // ReadyNotify is closed when clients are served and the member takes part in its cluster. Without a quorum it stays open.
 func (s *EtcdServer) ReadyNotify() <-chan struct{} { return s.ready }
 
-// StoppingNotify is closed when the member begins to end.
+// StoppingNotify is closed when shutdown begins.
 func (s *EtcdServer) StoppingNotify() <-chan struct{} { return s.server.stopping }
 
-// StopNotify is closed when the member has ended.
+// StopNotify is closed when the member has stopped.
 func (s *EtcdServer) StopNotify() <-chan struct{} { return s.server.stopped }
 
-// Stop ends the member as Etcd.Close does, and returns when it has ended.
+// Stop stops the member as Etcd.Close does, and waits for it.
 func (s *EtcdServer) Stop() { s.server.Stop() }
 
-// HardStop is Stop: handing over leadership takes less time than an election without it.
+// HardStop is the same as Stop, because a leadership transfer is faster than an election.
 func (s *EtcdServer) HardStop() { s.server.Stop() }
 
 // Client returns a client that needs no network, see Server.Client.
 func (s *EtcdServer) Client() (*client.Client, error) { return s.server.Client() }
 
-// Cluster is what this member knows of the members.
+// Cluster returns this member's view of the membership.
 func (s *EtcdServer) Cluster() Cluster { return Cluster{s.server.Member} }
 
 // MemberID identifies this member.
@@ -58,34 +58,34 @@ func (s *EtcdServer) MemberID() types.ID { return types.ID(s.server.Member.ID())
 // ID is MemberID.
 func (s *EtcdServer) ID() types.ID { return s.MemberID() }
 
-// Leader is the member that leads; 0 while this one knows none.
+// Leader returns the leader's ID, or 0 if this member knows no leader.
 func (s *EtcdServer) Leader() types.ID { return types.ID(s.Lead()) }
 
 // Lead is Leader as a number.
 func (s *EtcdServer) Lead() uint64 { return s.server.Member.Status().Leader }
 
-// IsLeader reports whether this member leads.
+// IsLeader reports whether this member is the leader.
 func (s *EtcdServer) IsLeader() bool { return s.Lead() == s.server.Member.ID() }
 
-// IsLearner reports whether this member has no vote.
+// IsLearner reports whether this member is a learner.
 func (s *EtcdServer) IsLearner() bool { return s.server.Member.IsLearner() }
 
-// Term is the present term of raft.
+// Term returns the current raft term.
 func (s *EtcdServer) Term() uint64 { return s.server.Member.Status().Term }
 
-// CommittedIndex is that of the last log entry that this member knows to be committed.
+// CommittedIndex returns the index of the last entry that this member knows to be committed.
 func (s *EtcdServer) CommittedIndex() uint64 { return s.server.Member.Status().Commit }
 
-// AppliedIndex is that of the last log entry that this member has applied.
+// AppliedIndex returns the index of the last entry that this member has applied.
 func (s *EtcdServer) AppliedIndex() uint64 { return s.server.Member.Status().Applied }
 
-// MoveLeader hands leadership over from this member to another voter, and returns when that leads. Errors: those of
-// member.Member.MoveLeader.
+// MoveLeader transfers leadership from this member to another voter, and waits until that voter is the leader. It returns the
+// errors of member.Member.MoveLeader.
 func (s *EtcdServer) MoveLeader(ctx context.Context, _, transferee uint64) error {
 	return s.server.Member.MoveLeader(ctx, transferee)
 }
 
-// Defragment gives free pages of the database back to the disk, while the member serves.
+// Defragment returns the database's free pages to the file system. The member keeps serving meanwhile.
 func (s *EtcdServer) Defragment() error { return s.server.Member.Defragment(context.Background()) }
 
 // RequestTimeout is how long the member tries to serve one request before it gives up.

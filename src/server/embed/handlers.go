@@ -6,15 +6,16 @@ import (
 	"strings"
 )
 
-// ownPaths are those that a member answers itself; / at the end stands for all below.
-var ownPaths = []string{"/health", "/livez", "/livez/", "/readyz", "/readyz/", "/metrics", "/version", "/debug/", "/v3/", "/v3beta/"}
+// reservedPaths are served by the member itself. A trailing slash covers the whole subtree.
+var reservedPaths = []string{"/health", "/livez", "/livez/", "/readyz", "/readyz/", "/metrics", "/version", "/debug/", "/v3/", "/v3beta/"}
 
-// programHandlers puts the handlers of a program behind one. Error: a pattern is wrong, or is below ownPaths, where nobody would reach it.
-func programHandlers(handlers map[string]http.Handler) (*http.ServeMux, error) {
+// newUserMux combines the embedding program's handlers. It fails if a pattern is invalid, or is unreachable because of
+// reservedPaths.
+func newUserMux(handlers map[string]http.Handler) (*http.ServeMux, error) {
 	mux := http.NewServeMux()
 	for pattern, handler := range handlers {
-		path := pattern[max(0, strings.IndexByte(pattern, '/')):] // behind a method and a host
-		for _, own := range ownPaths {
+		path := pattern[max(0, strings.IndexByte(pattern, '/')):] // skip the optional method and host
+		for _, own := range reservedPaths {
 			if path == own || strings.HasSuffix(own, "/") && strings.HasPrefix(path, own) {
 				return nil, fmt.Errorf("embed: handler for %q: the member answers %s itself", pattern, own)
 			}
@@ -26,7 +27,7 @@ func programHandlers(handlers map[string]http.Handler) (*http.ServeMux, error) {
 	return mux, nil
 }
 
-// handle turns the panic of an http.ServeMux into an error: patterns may come from elsewhere, and a member runs beside other things.
+// handle turns an http.ServeMux panic into an error. Patterns may be external input, and must not crash the embedding program.
 func handle(mux *http.ServeMux, pattern string, handler http.Handler) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {

@@ -16,7 +16,7 @@ import (
 // clientHandler answers HTTP on the client port: everything that is not gRPC.
 func (s *Server) clientHandler() (http.Handler, error) {
 	mux := http.NewServeMux()
-	mux.Handle("/", s.program)
+	mux.Handle("/", s.userMux)
 	probe.Register(mux, s.Member, &s.checks)
 	mux.Handle("/metrics", s.web.metrics)
 	mux.HandleFunc("/version", s.Member.ServeVersion)
@@ -34,14 +34,14 @@ func (s *Server) clientHandler() (http.Handler, error) {
 		mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	}
-	if debug { // for who asks from this machine
+	if debug { // these handlers accept only local requests
 		mux.HandleFunc("/debug/requests", trace.Traces)
 		mux.HandleFunc("/debug/events", trace.Events)
 	}
 	return webguard.New(webguard.Options{Origins: s.cfg.HTTP.CORS, Hosts: s.cfg.HTTP.HostWhitelist}, mux)
 }
 
-// metricsHandler answers on the further ports for those who look after members.
+// metricsHandler serves metrics and health checks on the dedicated metrics ports.
 func (s *Server) metricsHandler() http.Handler {
 	mux := http.NewServeMux()
 	probe.Register(mux, s.Member, &s.checks)
@@ -49,7 +49,7 @@ func (s *Server) metricsHandler() http.Handler {
 	return mux
 }
 
-// orGRPC serves requests of gRPC that come over a connection whose first request was none; a proxy may mix them.
+// orGRPC serves gRPC requests on a connection whose first request was plain HTTP. A proxy may mix both on one connection.
 func orGRPC(server *grpc.Server, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {

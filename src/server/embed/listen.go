@@ -16,32 +16,32 @@ import (
 	"quoin.dev/server/gate"
 )
 
-// Deadlines for the way in, as etcd has them.
+// Handshake timeouts for new connections, as in etcd.
 const (
 	clientGateTimeout = 10 * time.Second
 	peerGateTimeout   = 5 * time.Second
 )
 
-// place is an address on which one listener serves what its URLs ask for.
-type place struct {
-	url           url.URL // the first of them
+// listenAddr is the address of one listener, which may serve several URLs.
+type listenAddr struct {
+	url           url.URL // the first of those URLs
 	secure, plain bool
 }
 
-// address is that of the listener, with its network.
-func (p place) address() (network, address string) {
+// address returns the arguments for net.Listen.
+func (p listenAddr) address() (network, address string) {
 	if strings.HasPrefix(p.url.Scheme, "unix") {
 		return "unix", p.url.Host + p.url.Path
 	}
 	return "tcp", p.url.Host
 }
 
-// places joins URLs that differ only in whether they ask for TLS; ports that are left open are never one.
-func places(urls []url.URL) []*place {
-	var all []*place
-	known := map[string]*place{}
+// listenAddrs merges URLs that differ only in whether they use TLS. URLs with port 0 are never merged.
+func listenAddrs(urls []url.URL) []*listenAddr {
+	var all []*listenAddr
+	known := map[string]*listenAddr{}
 	for _, u := range urls {
-		p := &place{url: u}
+		p := &listenAddr{url: u}
 		network, address := p.address()
 		if former := known[network+address]; former != nil && u.Port() != "0" {
 			p = former
@@ -58,25 +58,25 @@ func places(urls []url.URL) []*place {
 	return all
 }
 
-// listening is how ports of one kind are opened.
-type listening struct {
-	tls     *tls.Config // nil: no URL may ask for it
+// listenOptions configure either the client or the peer listeners.
+type listenOptions struct {
+	tls     *tls.Config // nil: TLS URLs are an error
 	gate    gate.Options
 	sockets sockets
 }
 
-func (s *Server) listening(endpoint string, secure *tls.Config, timeout time.Duration) listening {
-	return listening{
+func (s *Server) listenOptions(endpoint string, secure *tls.Config, timeout time.Duration) listenOptions {
+	return listenOptions{
 		tls:     secure,
 		gate:    gate.Options{Endpoint: endpoint, Timeout: timeout, Logger: s.logger},
-		sockets: sockets{s.given, transport.SocketOpts{ReusePort: s.cfg.SocketReusePort, ReuseAddress: s.cfg.SocketReuseAddress}},
+		sockets: sockets{s.inherited, transport.SocketOpts{ReusePort: s.cfg.SocketReusePort, ReuseAddress: s.cfg.SocketReuseAddress}},
 	}
 }
 
 // listen opens a gate for every address. After an error none is open.
-func listen(urls []url.URL, how listening) ([]net.Listener, error) {
+func listen(urls []url.URL, how listenOptions) ([]net.Listener, error) {
 	var open []net.Listener
-	for _, p := range places(urls) {
+	for _, p := range listenAddrs(urls) {
 		l, err := listenOne(p, how)
 		if err != nil {
 			closeAll(open)
@@ -91,12 +91,12 @@ func listen(urls []url.URL, how listening) ([]net.Listener, error) {
 	return open, nil
 }
 
-func listenOne(p *place, how listening) (net.Listener, error) {
+func listenOne(p *listenAddr, how listenOptions) (net.Listener, error) {
 	if p.secure && how.tls == nil {
 		return nil, fmt.Errorf("embed: %s needs a certificate and a key", p.url.String())
 	}
 	network, address := p.address()
-	if l := how.sockets.given.take(network, address); l != nil {
+	if l := how.sockets.inherited.take(network, address); l != nil {
 		return l, nil
 	}
 	return open(p.url, network, address, how.sockets)
@@ -104,7 +104,7 @@ func listenOne(p *place, how listening) (net.Listener, error) {
 
 func open(u url.URL, network, address string, how sockets) (net.Listener, error) {
 	if network == "unix" {
-		// A socket file that a killed process left behind belongs to nobody.
+		// Remove a stale socket file that a killed process left behind.
 		if err := os.Remove(address); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, fmt.Errorf("embed: remove the stale socket of %s: %w", u.String(), err)
 		}

@@ -11,8 +11,8 @@ import (
 	"quoin.dev/server/config"
 )
 
-// Private returns the settings of a store that only this program uses, through Client: a cluster of one with its data in dir,
-// which is made, that listens nowhere. The caller may change them before Start.
+// Private returns the settings of a store that only this program uses, through Client. It is a single-member cluster without
+// listeners. Its data is in dir, which Start creates. The caller may change the settings before Start.
 func Private(dir string) *config.Config {
 	cfg := config.Default()
 	cfg.DataDir = dir
@@ -20,8 +20,8 @@ func Private(dir string) *config.Config {
 	return cfg
 }
 
-// Client returns a client of this member that needs no network: its connection is memory. Requests wait until clients are
-// served. It is the caller's to close, stays with this member whatever its endpoints are set to, and is of no use after Stop.
+// Client returns a client with an in-memory connection to this member. Requests block until the member serves clients. The client
+// always uses this member, regardless of its endpoints, and stops working after Stop. The caller must close it.
 func (s *Server) Client() (*client.Client, error) {
 	return client.New(client.Config{
 		Endpoints:   []string{memoryAddr{}.String()},
@@ -45,7 +45,7 @@ func newMemoryListener() *memoryListener {
 	return &memoryListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-// dial waits until the connection is accepted. Errors: ErrStopped, that of ctx.
+// dial waits until the connection is accepted. It fails with ErrStopped or the context's error.
 func (l *memoryListener) dial(ctx context.Context) (net.Conn, error) {
 	ours, theirs := net.Pipe()
 	select {
@@ -77,11 +77,11 @@ func (l *memoryListener) Close() error {
 // Addr implements net.Listener.
 func (l *memoryListener) Addr() net.Addr { return memoryAddr{} }
 
-// memoryAddr is the address of what listens in memory.
+// memoryAddr is the address of a memoryListener.
 type memoryAddr struct{}
 
 // Network implements net.Addr.
 func (memoryAddr) Network() string { return "memory" }
 
-// String implements net.Addr. The port has no meaning; there has to be one for the client, which refuses 0.
+// String implements net.Addr. The port is a placeholder, because the client requires a non-zero one.
 func (memoryAddr) String() string { return "memory:1" }

@@ -2,8 +2,8 @@ package embed
 
 import "quoin.dev/pkg/transport"
 
-// sockets is how listening sockets are come by.
+// sockets holds the inherited listeners and the socket options for new ones.
 type sockets struct {
-	given *givenSockets // nil: none
+	inherited *inheritedSockets // may be nil
 	transport.SocketOpts
 }

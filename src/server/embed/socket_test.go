@@ -13,12 +13,12 @@ import (
 
 func TestTwoProcessesCanShareAPort(t *testing.T) {
 	w := NewWithT(t)
-	shared := listening{sockets: sockets{SocketOpts: transport.SocketOpts{ReusePort: true, ReuseAddress: true}}}
+	shared := listenOptions{sockets: sockets{SocketOpts: transport.SocketOpts{ReusePort: true, ReuseAddress: true}}}
 	first, err := listen(urls("http://127.0.0.1:0"), shared)
 	w.Expect(err).NotTo(HaveOccurred())
 	defer closeAll(first)
 	address := "http://" + first[0].Addr().String()
-	_, err = listen(urls(address), listening{})
+	_, err = listen(urls(address), listenOptions{})
 	w.Expect(err).To(MatchError(syscall.EADDRINUSE), "who does not ask for it does not get it")
 	second, err := listen(urls(address), shared)
 	w.Expect(err).NotTo(HaveOccurred())

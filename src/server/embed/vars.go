@@ -7,8 +7,8 @@ import (
 	"net/http"
 )
 
-// serveVars answers GET /debug/vars with what the process has published, and with what is known of this member; a process may hold
-// many.
+// serveVars serves GET /debug/vars: the process's expvars plus this member's state. That state is not an expvar, since a process
+// may run several members.
 func (s *Server) serveVars(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet {
 		w.Header().Set("Allow", http.MethodGet)

@@ -14,14 +14,14 @@ import (
 
 // Values of Config.ClusterState.
 const (
-	ClusterStateFlagNew      = "new"      // found a cluster
-	ClusterStateFlagExisting = "existing" // join one, which has added this member already
+	ClusterStateFlagNew      = "new"      // create a new cluster
+	ClusterStateFlagExisting = "existing" // join a cluster that has already added this member
 )
 
 // Values of Config.AutoCompactionMode.
 var (
-	CompactorModePeriodic = config.CompactionModePeriodic // keeps a time, such as "1h"
-	CompactorModeRevision = config.CompactionModeRevision // keeps a number of revisions, such as "1000"
+	CompactorModePeriodic = config.CompactionModePeriodic // retention is a duration, such as "1h"
+	CompactorModeRevision = config.CompactionModeRevision // retention is a number of revisions, such as "1000"
 )
 
 // Values of Config.LogOutputs that are not paths of files.
@@ -32,7 +32,7 @@ const (
 	StdOutLogOutput  = logging.OutputStdout
 )
 
-// What NewConfig sets.
+// Defaults that NewConfig sets.
 const (
 	DefaultName                          = "default"
 	DefaultMaxSnapshots                  = 5
@@ -66,7 +66,7 @@ const (
 	DefaultStrictReconfigCheck           = true
 )
 
-// What members advertise unless Config says something else.
+// Default advertise URLs.
 var (
 	DefaultInitialAdvertisePeerURLs = config.DefaultListenPeerURL
 	DefaultAdvertiseClientURLs      = config.DefaultListenClientURL
@@ -79,7 +79,7 @@ const ServerFeatureGateFlagName = "feature-gates"
 var (
 	// ErrConflictBootstrapFlags: more than one of InitialCluster, DiscoveryCfg.Endpoints and DNSCluster is set.
 	ErrConflictBootstrapFlags = errors.New(`multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery-endpoints" or "discovery-srv"`)
-	// ErrUnsetAdvertiseClientURLsFlag: flags say where clients are listened to, and not where they find this member.
+	// ErrUnsetAdvertiseClientURLsFlag: --listen-client-urls is set without --advertise-client-urls.
 	ErrUnsetAdvertiseClientURLsFlag = errors.New("--advertise-client-urls is required when --listen-client-urls is set explicitly")
 	// ErrLogRotationInvalidLogOutput: EnableLogRotation needs one file in LogOutputs.
 	ErrLogRotationInvalidLogOutput = errors.New("--log-outputs requires a single file path when --log-rotate-config-json is defined")
@@ -87,8 +87,8 @@ var (
 	ErrMissingClientTLSInfoForMetricsURL = errors.New("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url")
 )
 
-// known returns the variable for an error of the settings that has one; a hint may stand behind its text.
-func known(err error) error {
+// toSentinel maps a config error to its exported error variable, if there is one. It matches by prefix, since a hint may follow.
+func toSentinel(err error) error {
 	for _, variable := range []error{ErrConflictBootstrapFlags, ErrUnsetAdvertiseClientURLsFlag, ErrLogRotationInvalidLogOutput} {
 		if err != nil && strings.HasPrefix(err.Error(), variable.Error()) {
 			return variable

@@ -7,11 +7,11 @@ import (
 	"slices"
 )
 
-// givenSockets are sockets that were open before the server was. They are used by one goroutine.
-type givenSockets struct{ open []net.Listener }
+// inheritedSockets are listeners that were opened before the server started. Only one goroutine uses them.
+type inheritedSockets struct{ open []net.Listener }
 
 // take returns the socket for an address, nil if none was given for it.
-func (g *givenSockets) take(network, address string) net.Listener {
+func (g *inheritedSockets) take(network, address string) net.Listener {
 	if g == nil {
 		return nil
 	}
@@ -24,8 +24,8 @@ func (g *givenSockets) take(network, address string) net.Listener {
 	return l
 }
 
-// sameAddress compares the address of a socket with one from the settings. A socket for all addresses is one whichever family
-// its address is written in, and so is one for localhost.
+// sameAddress compares a socket's address with a configured one. The IPv4 and IPv6 wildcard addresses match each other, and
+// localhost matches the address that it resolves to.
 func sameAddress(has net.Addr, address string) bool {
 	tcp, ok := has.(*net.TCPAddr)
 	if !ok {
@@ -39,8 +39,8 @@ func sameAddress(has net.Addr, address string) bool {
 	return want.IP.Equal(tcp.IP) || everywhere(want.IP) && everywhere(tcp.IP)
 }
 
-// leftOver refuses sockets that no URL asks for: who connects to one would wait for ever.
-func (g *givenSockets) leftOver() error {
+// checkAllUsed rejects sockets that match no listen URL, because their clients would hang forever.
+func (g *inheritedSockets) checkAllUsed() error {
 	var err error
 	for _, l := range g.open {
 		err = errors.Join(err, fmt.Errorf("embed: a socket on %s was given, and no --listen-... URL names it", l.Addr()))
