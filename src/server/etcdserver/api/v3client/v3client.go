@@ -1,4 +1,4 @@
-// Package v3client makes clients of a member in the same process, which need no network, for programs that start it with embed.StartEtcd.
+// Package v3client creates in-process clients for a member that was started with embed.StartEtcd.
 package v3client
 
 import (
@@ -7,12 +7,12 @@ import (
 	"quoin.dev/server/embed"
 )
 
-// New returns a client of this member. Its requests wait until the member serves clients, and fail when it has ended. While authentication
-// is on, the client has to give a user as any other. It is the caller's to close.
+// New returns a client of this member. Its requests block until the member serves clients, and fail once it has stopped. If
+// authentication is on, the client must authenticate like any other. The caller must close it.
 func New(s *embed.EtcdServer) *client.Client {
 	c, err := s.Client()
 	if err != nil {
-		panic("v3client: " + err.Error()) // the settings of the client do not depend on anything
+		panic("v3client: " + err.Error()) // unreachable: the client configuration is constant
 	}
 	return c
 }
