@@ -1,7 +1,7 @@
-// Package gate lets connections in: those who do not speak, or not as they must, get no further than here.
+// Package gate provides a listener that drops connections that stay silent or fail the TLS handshake.
 //
-// A connection is handed on when its TLS handshake is done or, where TLS is not asked for, when its first byte is there.
-// That has a deadline, and only so many may be on their way at a time.
+// Accept returns a connection once its TLS handshake is complete or, for plaintext, once its first byte has arrived. This step has
+// a timeout, and the number of pending connections is limited.
 package gate
 
 import (
@@ -18,53 +18,53 @@ import (
 )
 
 const (
-	// defaultTimeout is that of etcd's client port.
+	// defaultTimeout matches etcd's client port.
 	defaultTimeout = 10 * time.Second
-	// defaultMaxWaiting is far more than members or clients of one cluster begin at once.
+	// defaultMaxWaiting is far more connections than the members or clients of one cluster open at once.
 	defaultMaxWaiting = 1024
-	// acceptRetryMin and acceptRetryMax bound the pause after a connection could not be taken, such as for the lack of a
-	// file descriptor: others will be given back.
+	// acceptRetryMin and acceptRetryMax bound the backoff after a failed Accept. Errors such as running out of file descriptors
+	// are temporary.
 	acceptRetryMin = 5 * time.Millisecond
 	acceptRetryMax = time.Second
-	// Of the lines about refused connections in one second the first logFirst are written, then one of logThereafter:
-	// whoever knocks must not fill the disk.
+	// Each second, the first logFirst rejected connections are logged, and then one in logThereafter. This keeps remote clients
+	// from filling the disk.
 	logFirst, logThereafter = 100, 1000
-	// lingerTimeout and lingerBytes bound how long, and for how much, a refused client is listened to, so that it hears why.
+	// lingerTimeout and lingerBytes bound the draining of a rejected connection, which lets the client receive the TLS alert.
 	lingerTimeout = time.Second
 	lingerBytes   = 64 << 10
-	// recordHandshake is the first byte of a TLS handshake; no request begins so.
+	// recordHandshake is the first byte of a TLS handshake. No plaintext request starts with it.
 	recordHandshake = 0x16
 )
 
 // Options of a Gate.
 type Options struct {
-	// Endpoint is what the log calls the port: client or peer.
+	// Endpoint names the port in log messages: client or peer.
 	Endpoint string
-	// TLS are the settings of handshakes; nil: all connections are plain.
+	// TLS configures handshakes. If it is nil, all connections are plaintext.
 	TLS *tls.Config
-	// Plain lets plain connections in beside those with TLS.
+	// Plain accepts plaintext connections in addition to TLS ones.
 	Plain bool
-	// Timeout is how long a connection may take to get through; 0 = 10 s.
+	// Timeout bounds the wait for the handshake or the first byte; 0 = 10 s.
 	Timeout time.Duration
-	// MaxWaiting is how many may be on their way; 0 = 1024.
+	// MaxWaiting limits the number of pending connections; 0 = 1024.
 	MaxWaiting int
 	// Logger may be nil.
 	Logger *zap.Logger
 }
 
-// Gate is a net.Listener in front of another. Connections with TLS come out as *tls.Conn, their handshake complete.
+// Gate wraps a net.Listener. It returns TLS connections as *tls.Conn, with the handshake complete.
 type Gate struct {
 	net.Listener
-	o       Options
-	log     *zap.Logger
-	room    *Room
-	through chan net.Conn
-	closed  chan struct{}
-	close   sync.Once
-	done    sync.WaitGroup
+	o        Options
+	log      *zap.Logger
+	room     *Room
+	admitted chan net.Conn
+	closed   chan struct{}
+	close    sync.Once
+	done     sync.WaitGroup
 }
 
-// New puts a gate in front of l, which is closed with it.
+// New wraps l in a Gate. Closing the Gate closes l.
 func New(l net.Listener, o Options) *Gate {
 	if o.Timeout == 0 {
 		o.Timeout = defaultTimeout
@@ -78,7 +78,7 @@ func New(l net.Listener, o Options) *Gate {
 	log := o.Logger.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
 		return zapcore.NewSamplerWithOptions(core, time.Second, logFirst, logThereafter)
 	}))
-	g := &Gate{Listener: l, o: o, log: log, through: make(chan net.Conn), closed: make(chan struct{})}
+	g := &Gate{Listener: l, o: o, log: log, admitted: make(chan net.Conn), closed: make(chan struct{})}
 	g.room = NewRoom(o.MaxWaiting, log.With(zap.String("endpoint", o.Endpoint), zap.Stringer("address", l.Addr())))
 	g.done.Go(g.run)
 	return g
@@ -87,14 +87,14 @@ func New(l net.Listener, o Options) *Gate {
 // Accept implements net.Listener. Its only error is net.ErrClosed.
 func (g *Gate) Accept() (net.Conn, error) {
 	select {
-	case conn := <-g.through:
+	case conn := <-g.admitted:
 		return conn, nil
 	case <-g.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-// Close ends the listener and every connection that was not handed on; it returns when nothing runs any more.
+// Close closes the listener and all pending connections, and waits for the gate's goroutines to exit.
 func (g *Gate) Close() error {
 	err := g.Listener.Close()
 	g.close.Do(func() { close(g.closed) })
@@ -116,12 +116,12 @@ func (g *Gate) run() {
 		}
 		g.done.Go(func() {
 			defer leave()
-			g.let(conn)
+			g.handle(conn)
 		})
 	}
 }
 
-// accept takes the next connection. Its only error is that the listener was closed.
+// accept returns the next connection. It fails only if the listener is closed.
 func (g *Gate) accept() (net.Conn, error) {
 	for pause := acceptRetryMin; ; pause = min(2*pause, acceptRetryMax) {
 		conn, err := g.Listener.Accept()
@@ -137,12 +137,12 @@ func (g *Gate) accept() (net.Conn, error) {
 	}
 }
 
-// let brings one connection through, or ends it.
-func (g *Gate) let(conn net.Conn) {
+// handle passes a connection to Accept if it is admitted, and closes it otherwise.
+func (g *Gate) handle(conn net.Conn) {
 	admitted, err := g.admit(conn)
 	if err == nil {
 		select {
-		case g.through <- admitted:
+		case g.admitted <- admitted:
 			return
 		case <-g.closed:
 		}
@@ -150,7 +150,7 @@ func (g *Gate) let(conn net.Conn) {
 	_ = conn.Close()
 }
 
-// admit waits until a connection has shown that it speaks what it should.
+// admit waits for the TLS handshake, or for the first byte of a plaintext connection.
 func (g *Gate) admit(conn net.Conn) (net.Conn, error) {
 	raw, deadline := conn, time.Now().Add(g.o.Timeout)
 	if err := raw.SetDeadline(deadline); err != nil {
@@ -167,19 +167,19 @@ func (g *Gate) admit(conn net.Conn) (net.Conn, error) {
 		}
 	}
 	secure := tls.Server(conn, g.o.TLS)
-	// The deadline of the connection is to come first: its error says who was waited for.
+	// Let the connection's deadline expire first, because its error includes the remote address.
 	ctx, cancel := context.WithDeadline(context.Background(), deadline.Add(time.Second))
 	defer cancel()
 	if err := secure.HandshakeContext(ctx); err != nil {
-		g.refused(secure, err)
+		g.logRejected(secure, err)
 		linger(raw)
 		return nil, err
 	}
 	return secure, raw.SetDeadline(time.Time{})
 }
 
-// linger lets a client that was refused read the alert that says why. With TLS 1.3 it takes its handshake for done and sends its
-// request; a connection that is closed over that is reset, and the alert lost.
+// linger lets a rejected client read the TLS alert. A TLS 1.3 client considers its handshake complete and sends its request.
+// Closing a connection with unread data resets it, which discards the alert.
 func linger(conn net.Conn) {
 	half, ok := conn.(interface{ CloseWrite() error })
 	if !ok || half.CloseWrite() != nil || conn.SetReadDeadline(time.Now().Add(lingerTimeout)) != nil {
@@ -188,10 +188,10 @@ func linger(conn net.Conn) {
 	_, _ = io.CopyN(io.Discard, conn, lingerBytes)
 }
 
-// refused writes the line that operators look for, with the names in the certificate if one was shown.
-func (g *Gate) refused(conn *tls.Conn, err error) {
+// logRejected logs the "rejected connection" line that operators search for, with the SANs of any client certificate.
+func (g *Gate) logRejected(conn *tls.Conn, err error) {
 	if errors.Is(err, net.ErrClosed) {
-		return // by this side
+		return // closed locally
 	}
 	state := conn.ConnectionState()
 	fields := []zap.Field{zap.Stringer("remote-addr", conn.RemoteAddr()), zap.String("server-name", state.ServerName)}

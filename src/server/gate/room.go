@@ -9,26 +9,26 @@ import (
 	"go.uber.org/zap"
 )
 
-// logEvictedEvery is how often the log says that connections had to make room.
+// logEvictedEvery is the minimum interval between warnings about evicted connections.
 const logEvictedEvery = 5 * time.Second
 
-// Room holds connections of which it is not clear yet what they want. When it is full the oldest is closed for the sake of a
-// new one: one that means to speak has done so long before.
+// Room is a bounded set of connections whose protocol is not yet known. When it is full, a new connection evicts the oldest one. A
+// real client would have sent its first bytes long before.
 type Room struct {
 	max int
 	log *zap.Logger
 
-	mu      sync.Mutex // guards what follows; never held across I/O
-	waiting list.List  // of net.Conn, the oldest first
-	closed  bool
-	evicted int       // since it was said last
-	saidAt  time.Time // when that was
+	mu       sync.Mutex // guards what follows; never held across I/O
+	waiting  list.List  // of net.Conn, the oldest first
+	closed   bool
+	evicted  int       // evictions since the last warning
+	warnedAt time.Time // time of the last warning
 }
 
 // NewRoom makes a room for max connections.
 func NewRoom(max int, log *zap.Logger) *Room { return &Room{max: max, log: log} }
 
-// Enter takes a connection in until leave is called; false when the room is closed, and the caller ends the connection.
+// Enter tracks conn until leave is called. If the room is closed, ok is false and the caller must close conn.
 func (r *Room) Enter(conn net.Conn) (leave func(), ok bool) {
 	r.mu.Lock()
 	if r.closed {
@@ -42,8 +42,8 @@ func (r *Room) Enter(conn net.Conn) (leave func(), ok bool) {
 	}
 	place := r.waiting.PushBack(conn)
 	evicted := 0
-	if now := time.Now(); r.evicted > 0 && now.Sub(r.saidAt) > logEvictedEvery {
-		evicted, r.evicted, r.saidAt = r.evicted, 0, now
+	if now := time.Now(); r.evicted > 0 && now.Sub(r.warnedAt) > logEvictedEvery {
+		evicted, r.evicted, r.warnedAt = r.evicted, 0, now
 	}
 	r.mu.Unlock()
 	if oldest != nil {
@@ -55,7 +55,7 @@ func (r *Room) Enter(conn net.Conn) (leave func(), ok bool) {
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.waiting.Remove(place) // nothing, if it had to make room
+		r.waiting.Remove(place) // a no-op if conn was evicted
 	}, true
 }
 
@@ -66,7 +66,7 @@ func (r *Room) Len() int {
 	return r.waiting.Len()
 }
 
-// Close ends all connections in the room, and lets none in any more.
+// Close closes all connections in the room and rejects new ones.
 func (r *Room) Close() {
 	r.mu.Lock()
 	r.closed = true
