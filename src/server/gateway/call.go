@@ -15,38 +15,38 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// answerTimeout bounds how long a call whose messages can not be read any further waits for answers to those before.
-const answerTimeout = 5 * time.Second
+// drainTimeout bounds how long a call waits for outstanding responses after a request message fails to decode.
+const drainTimeout = 5 * time.Second
 
 var (
 	errNoMessage    = errors.New("the request has no message")
 	errEmptyMessage = errors.New("the message has none of create_request, cancel_request and progress_request")
 )
 
-// call is a request that is a stream of messages. The generated handlers read them in a goroutine of their own and drop what is
-// wrong with one, so that its client would wait for ever: call passes the error to where answers come from, behind the answers to
-// the messages before.
+// call is a client-streaming request. The generated handlers decode its messages in a separate goroutine and discard decoding
+// errors, so the client would hang forever. call delivers the error on the response stream, after the responses to earlier
+// messages.
 type call struct {
-	cancel context.CancelFunc // ends the stream to the member
+	cancel context.CancelFunc // cancels the gRPC stream to the member
 
-	endless bool // the member does not end the stream when no message comes any more
+	staysOpen bool // the member keeps the stream open after the client's last message
 
 	mu         sync.Mutex // guards the rest
-	sent       int        // messages that were passed on
-	unanswered int        // of those that the member always answers
-	err        error      // a gRPC status: why no further message is read
+	sent       int        // messages forwarded
+	unanswered int        // outstanding responses, for messages that always get one
+	err        error      // a gRPC status: why decoding stopped
 }
 
 type callKey struct{}
 
-// newCall returns the context for a call. The client's own context goes on when the call ends.
+// newCall returns a call and its context. Canceling the call does not cancel ctx.
 func newCall(ctx context.Context) (context.Context, *call) {
 	c := &call{}
 	ctx, c.cancel = context.WithCancel(ctx)
 	return context.WithValue(ctx, callKey{}, c), c
 }
 
-// fail ends the call because a message can not be read.
+// fail cancels the call because a message cannot be decoded.
 func (c *call) fail(err error) {
 	c.mu.Lock()
 	if c.err == nil {
@@ -55,18 +55,18 @@ func (c *call) fail(err error) {
 	wait := c.unanswered > 0
 	c.mu.Unlock()
 	if wait {
-		time.AfterFunc(answerTimeout, c.cancel)
+		time.AfterFunc(drainTimeout, c.cancel)
 	} else {
 		c.cancel()
 	}
 }
 
-// ended is called when a body has no further message. Without any, a watch would never be answered.
-func (c *call) ended() {
+// onEOF handles the end of the request body. It fails a watch without any message, which would never get a response.
+func (c *call) onEOF() {
 	c.mu.Lock()
 	empty := c.sent == 0
 	c.mu.Unlock()
-	if empty && c.endless {
+	if empty && c.staysOpen {
 		c.fail(errNoMessage)
 	}
 }
@@ -76,7 +76,7 @@ func (c *call) sending(message any) error {
 	defer c.mu.Unlock()
 	answered := true
 	if m, ok := message.(*pb.WatchRequest); ok {
-		if m.GetRequestUnion() == nil && c.sent == 0 { // most likely without the braces of create_request
+		if m.GetRequestUnion() == nil && c.sent == 0 { // the create_request wrapper is probably missing
 			return errEmptyMessage
 		}
 		_, answered = m.GetRequestUnion().(*pb.WatchRequest_CreateRequest)
@@ -101,7 +101,7 @@ func (c *call) received(message any) {
 	}
 }
 
-// reason is why the call was ended, or err if that was not because of a message.
+// reason returns the message error that ended the call, or err if there was none.
 func (c *call) reason(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,11 +111,11 @@ func (c *call) reason(err error) error {
 	return err
 }
 
-// followCall is a grpc.StreamClientInterceptor.
-func followCall(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+// interceptCall is a grpc.StreamClientInterceptor.
+func interceptCall(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := open(ctx, desc, conn, method, o...)
 	if c, ok := ctx.Value(callKey{}).(*call); ok && err == nil && desc.ClientStreams {
-		c.endless = method == pb.Watch_Watch_FullMethodName // the handler reads the first message after this
+		c.staysOpen = method == pb.Watch_Watch_FullMethodName // the handler reads the first message after this
 		return &callStream{stream, c}, nil
 	}
 	return stream, err
@@ -127,7 +127,7 @@ type callStream struct {
 	call *call
 }
 
-// Header implements grpc.ClientStream. An error here is answered like one of any other request, with its HTTP status.
+// Header implements grpc.ClientStream. An error here becomes an ordinary error response with an HTTP status.
 func (s *callStream) Header() (metadata.MD, error) {
 	md, err := s.ClientStream.Header()
 	if md == nil {

@@ -19,8 +19,8 @@ import (
 // errMessageTooLarge ends a request whose message is larger than Options allow.
 var errMessageTooLarge = errors.New("the message is too large")
 
-// codec is JSON as etcd speaks it: names of fields as in the .proto files, 64-bit numbers as strings, bytes as base64; what is unset
-// is left out, what is unknown is ignored.
+// codec implements etcd's JSON encoding: field names as in the .proto files, 64-bit numbers as strings, and bytes as base64. It
+// omits unset fields and ignores unknown ones.
 type codec struct {
 	runtime.Marshaler
 	maxBytes int
@@ -33,16 +33,16 @@ func newCodec(maxBytes int) codec {
 	}}}
 }
 
-// NewDecoder reads one message after the other; none may be larger than maxBytes, with all that stands before it, or twice that in a
-// stream: what is read ahead counts for the message before. What can not be read ends a call.
+// NewDecoder decodes a sequence of messages. Each is limited to maxBytes, including leading whitespace. In a stream, a message can
+// reach twice that, because read-ahead counts toward the previous message. A decoding error fails the call.
 func (c codec) NewDecoder(r io.Reader) runtime.Decoder {
 	limited := &messageReader{from: r}
 	decoder := c.Marshaler.NewDecoder(limited)
 	return runtime.DecoderFunc(func(v any) error {
 		limited.left = c.maxBytes
-		err := published(decoder.Decode(v))
+		err := withPublicNames(decoder.Decode(v))
 		if body, ok := r.(*streamBody); ok && errors.Is(err, io.EOF) {
-			body.call.ended()
+			body.call.onEOF()
 		} else if ok && err != nil {
 			body.call.fail(err)
 		}
@@ -50,18 +50,18 @@ func (c codec) NewDecoder(r io.Reader) runtime.Decoder {
 	})
 }
 
-// publishedNames are the names of the API for those under which the process knows its types.
-var publishedNames = strings.NewReplacer(
+// publicNames maps the protobuf package names registered in this process to those of the etcd API.
+var publicNames = strings.NewReplacer(
 	"quoin.etcdserverpb.", "etcdserverpb.", "quoin.mvccpb.", "mvccpb.", "quoin.authpb.", "authpb.",
 	"quoin.v3lockpb.", "v3lockpb.", "quoin.v3electionpb.", "v3electionpb.",
 )
 
-// published returns an error about a message with the names that its sender knows.
-func published(err error) error {
+// withPublicNames rewrites the type names in a decoding error to those that clients know.
+func withPublicNames(err error) error {
 	if err == nil {
 		return nil
 	}
-	if text := publishedNames.Replace(err.Error()); text != err.Error() {
+	if text := publicNames.Replace(err.Error()); text != err.Error() {
 		return errors.New(text)
 	}
 	return err
@@ -83,7 +83,7 @@ func (m *messageReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// streamingPaths are those whose request is a stream of messages, by the annotations of the API.
+// streamingPaths returns the HTTP paths of client-streaming methods, taken from the API annotations.
 func streamingPaths() map[string]bool {
 	paths := map[string]bool{}
 	for _, f := range []protoreflect.FileDescriptor{

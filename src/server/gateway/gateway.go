@@ -1,8 +1,8 @@
 // Package gateway serves the gRPC API of a member as JSON, over HTTP and WebSocket.
 //
-// Its requests reach the gRPC server of the same process through memory, as those of one more client: limits, checks and errors are
-// the same on both ways. That connection has no certificate, so nobody becomes a user here by one (CVE-2018-16886); a token goes
-// along in the headers Authorization or Grpc-Metadata-Token.
+// The gateway is an ordinary client of the gRPC server, over an in-memory connection, so the same limits, checks and errors apply.
+// That connection has no certificate, so no request can authenticate through one (CVE-2018-16886). Clients pass a token in the
+// Authorization or Grpc-Metadata-Token header.
 package gateway
 
 import (
@@ -33,24 +33,24 @@ const (
 	Path     = "/v3/"
 	BetaPath = "/v3beta/"
 
-	// pipeBytes is how much waits in memory between the gateway and the gRPC server, each way.
+	// pipeBytes is the buffer size, per direction, of the in-memory connection to the gRPC server.
 	pipeBytes = 256 << 10
-	// bodyTimeout bounds how long a request that is one message may take to arrive.
+	// bodyTimeout bounds the time to read a single-message request body.
 	bodyTimeout = time.Minute
-	// bodyLinger is how long the end of a response waits for a client in the middle of its body.
+	// bodyLinger is how long a finished response waits for a client that is still sending its body.
 	bodyLinger = time.Second
-	// writeTimeout bounds how long a client may take nothing of a response before it is given up.
+	// writeTimeout bounds how long a response write may block before the client is dropped.
 	writeTimeout = time.Minute
 	// responseMaxBytes bounds one message of a response: as large as gRPC itself allows.
 	responseMaxBytes = 1<<31 - 1
 )
 
-// Options are how a gateway treats its clients.
+// Options configure a Gateway.
 type Options struct {
-	// MaxMessageBytes bounds one message of a request as JSON. It should leave room: JSON is larger than what gRPC sends, and what
-	// is too large for the server shall get the server's answer.
+	// MaxMessageBytes limits the JSON size of one request message. It should leave headroom: JSON is larger than protobuf, and a
+	// request above the server's limit should get the server's error.
 	MaxMessageBytes int
-	// AuthEnabled reports whether requests need a user; nil for never.
+	// AuthEnabled reports whether authentication is on. nil means always off.
 	AuthEnabled func() bool
 }
 
@@ -58,37 +58,37 @@ type Options struct {
 type Gateway struct {
 	options   Options
 	mux       *runtime.ServeMux
-	streaming map[string]bool // paths whose requests are many messages
+	streaming map[string]bool // paths of client-streaming methods
 	pipe      *bufconn.Listener
 	conn      *grpc.ClientConn
 	serving   sync.WaitGroup
 
-	// open ends with Close. The HTTP server does not know of WebSockets any more.
-	open  context.Context
-	close context.CancelFunc
+	// Close cancels ctx. This also ends WebSockets, which the HTTP server stops tracking after the upgrade.
+	ctx    context.Context
+	cancel context.CancelFunc
 }
 
-// asMetadata names the metadata that a header of a request becomes. It is what services read from clients and nothing else, so that
-// no header passes for something that the gateway says.
+// asMetadata maps a request header to a gRPC metadata key. It allows only the keys that services expect from clients, so that a
+// header cannot spoof metadata that the gateway sets.
 func asMetadata(header string) (name string, ok bool) {
 	name, ok = strings.CutPrefix(strings.ToLower(header), "grpc-metadata-")
 	return name, ok && slices.Contains([]string{"token", "authorization", rpctypes.MetadataRequireLeaderKey}, name)
 }
 
-// plainCodec has no name, so that clients see the content type that they always saw.
+// plainCodec has an empty name, so that it does not change the content type that clients see.
 type plainCodec struct{ vtcodec.Codec }
 
 // Name implements encoding.CodecV2.
 func (plainCodec) Name() string { return "" }
 
-// New returns the gateway to a server, which has all its services already. It has to be closed, before the server is stopped.
+// New returns a gateway to server, whose services must already be registered. Close the gateway before stopping the server.
 func New(server *grpc.Server, o Options) (*Gateway, error) {
 	g := &Gateway{options: o, streaming: streamingPaths(), pipe: bufconn.Listen(pipeBytes)}
 	g.mux = runtime.NewServeMux(
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, newCodec(o.MaxMessageBytes)),
 		runtime.WithIncomingHeaderMatcher(asMetadata),
 	)
-	g.open, g.close = context.WithCancel(context.Background())
+	g.ctx, g.cancel = context.WithCancel(context.Background())
 	conn, err := grpc.NewClient("passthrough:///member",
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return g.pipe.DialContext(ctx) }),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -97,7 +97,7 @@ func New(server *grpc.Server, o Options) (*Gateway, error) {
 			grpc.MaxCallRecvMsgSize(responseMaxBytes),
 			grpc.MaxCallSendMsgSize(responseMaxBytes),
 		),
-		grpc.WithStreamInterceptor(followCall),
+		grpc.WithStreamInterceptor(interceptCall),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 	)
@@ -110,18 +110,18 @@ func New(server *grpc.Server, o Options) (*Gateway, error) {
 		etcdserverpb.RegisterClusterHandler, etcdserverpb.RegisterMaintenanceHandler, etcdserverpb.RegisterAuthHandler,
 		v3electionpb.RegisterElectionHandler, v3lockpb.RegisterLockHandler,
 	} {
-		if err := register(g.open, g.mux, conn); err != nil {
+		if err := register(g.ctx, g.mux, conn); err != nil {
 			g.Close()
 			return nil, fmt.Errorf("gateway: %w", err)
 		}
 	}
-	g.serving.Go(func() { _ = server.Serve(g.pipe) }) // ends with the pipe, or with the server
+	g.serving.Go(func() { _ = server.Serve(g.pipe) }) // returns when the pipe closes or the server stops
 	return g, nil
 }
 
-// Close ends every request. It returns when nothing of the gateway runs any more but what serves HTTP.
+// Close cancels all requests and waits for the gateway's goroutines, except for running HTTP handlers.
 func (g *Gateway) Close() {
-	g.close()
+	g.cancel()
 	_ = g.conn.Close()
 	_ = g.pipe.Close()
 	g.serving.Wait()
@@ -130,13 +130,13 @@ func (g *Gateway) Close() {
 // ServeHTTP implements http.Handler.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if g.ignoresCertificate(r) {
-		// A client that shows who it is, and is then served as nobody, shall learn it.
+		// Tell the client that its certificate is ignored, instead of silently treating it as anonymous.
 		http.Error(w, "CommonName of client sending a request against gateway will be ignored and not used as expected", http.StatusBadRequest)
 		return
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(g.open, cancel)()
+	defer context.AfterFunc(g.ctx, cancel)()
 	r = r.Clone(ctx)
 	if rest, beta := strings.CutPrefix(r.URL.Path, BetaPath); beta {
 		r.URL.Path, r.URL.RawPath = Path+rest, ""
@@ -148,16 +148,16 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	control := http.NewResponseController(w)
 	if !g.streaming[r.URL.Path] {
 		r.Body = g.readAhead(w, r, control)
-		g.mux.ServeHTTP(&pacedWriter{ResponseWriter: w, control: control}, r)
+		g.mux.ServeHTTP(&deadlineWriter{ResponseWriter: w, control: control}, r)
 		return
 	}
 	body := r.Body
 	if whole := r.ContentLength >= 0 && r.ContentLength <= int64(g.options.MaxMessageBytes); whole {
 		body = g.readAhead(w, r, control)
 	} else {
-		_ = control.EnableFullDuplex() // what HTTP/1 does not do by itself: to read on after the answer has begun
+		_ = control.EnableFullDuplex() // by default, HTTP/1 stops reading the body once the response starts
 		if r.ProtoMajor == 1 {
-			// Where the response is over before the body is, the rest of the body must not be taken for the next request.
+			// If the response ends before the body does, the rest of the body must not be parsed as the next request.
 			w.Header().Set("Connection", "close")
 			duplex := newDuplexBody(body)
 			defer func() {
@@ -171,32 +171,32 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer call.cancel()
 	r = r.WithContext(callCtx)
 	r.Body = &streamBody{body, call}
-	g.mux.ServeHTTP(&pacedWriter{ResponseWriter: w, control: control}, r)
+	g.mux.ServeHTTP(&deadlineWriter{ResponseWriter: w, control: control}, r)
 }
 
-// ignoresCertificate reports whether a request brings the name of a user in its certificate, and needs a user.
+// ignoresCertificate reports whether authentication is on and the client certificate has a common name.
 func (g *Gateway) ignoresCertificate(r *http.Request) bool {
 	return r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && r.TLS.PeerCertificates[0].Subject.CommonName != "" &&
 		g.options.AuthEnabled != nil && g.options.AuthEnabled()
 }
 
-// pacedWriter gives a client a time for each part of a response, however long the whole takes.
-type pacedWriter struct {
+// deadlineWriter sets a new deadline for each write, so the response as a whole may take any time.
+type deadlineWriter struct {
 	http.ResponseWriter
 	control *http.ResponseController
 }
 
 // Write implements io.Writer.
-func (w *pacedWriter) Write(p []byte) (int, error) {
+func (w *deadlineWriter) Write(p []byte) (int, error) {
 	_ = w.control.SetWriteDeadline(time.Now().Add(writeTimeout))
 	return w.ResponseWriter.Write(p)
 }
 
 // Flush implements http.Flusher.
-func (w *pacedWriter) Flush() {
+func (w *deadlineWriter) Flush() {
 	_ = w.control.SetWriteDeadline(time.Now().Add(writeTimeout))
 	_ = w.control.Flush()
 }
 
 // Unwrap is for http.ResponseController.
-func (w *pacedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *deadlineWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

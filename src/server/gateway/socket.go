@@ -13,7 +13,8 @@ import (
 	"github.com/coder/websocket"
 )
 
-// bearer is the subprotocol by which a page brings a token: a browser lets it set no header. The token comes second.
+// bearer is the subprotocol that web pages use to pass a token, since browsers cannot set WebSocket headers. The token is the
+// second offered subprotocol.
 const bearer = "Bearer"
 
 func wantsSocket(r *http.Request) bool {
@@ -22,10 +23,10 @@ func wantsSocket(r *http.Request) bool {
 
 // headerHas looks for one word in the comma-separated lists of a header.
 func headerHas(h http.Header, name, word string) bool {
-	return slices.ContainsFunc(words(h, name), func(w string) bool { return strings.EqualFold(w, word) })
+	return slices.ContainsFunc(headerTokens(h, name), func(w string) bool { return strings.EqualFold(w, word) })
 }
 
-func words(h http.Header, name string) (all []string) {
+func headerTokens(h http.Header, name string) (all []string) {
 	for _, line := range h.Values(name) {
 		for word := range strings.SplitSeq(line, ",") {
 			all = append(all, strings.TrimSpace(word))
@@ -34,14 +35,14 @@ func words(h http.Header, name string) (all []string) {
 	return all
 }
 
-// serveSocket serves one request over a WebSocket: every message that comes is one of the request, and every line of the response is
-// sent as a message. The request ends with the socket.
+// serveSocket serves one request over a WebSocket. Each incoming message is a request message, and each response line is sent as a
+// message. Closing the socket cancels the request.
 func (g *Gateway) serveSocket(w http.ResponseWriter, r *http.Request) {
-	// That its origin may call was checked on the way here, and what was set for a response is not for this one.
+	// The origin has already been checked. Response headers that were set earlier do not apply to an upgrade.
 	clear(w.Header())
 	socket, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{bearer}, InsecureSkipVerify: true})
 	if err != nil {
-		return // Accept has answered
+		return // Accept has written the error response
 	}
 	defer func() { _ = socket.CloseNow() }()
 	socket.SetReadLimit(int64(g.options.MaxMessageBytes))
@@ -64,8 +65,9 @@ func (g *Gateway) serveSocket(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// receive writes messages to a pipe until the socket ends. The pipe ends with the first message if the request has no more, or if that
-// is empty as the body of a request can be, and with one that is cut off, as nothing behind it belongs to it.
+// receive copies messages to a pipe until the socket closes. It closes the pipe after the first message if the request is not a
+// stream, or if that message is empty, like an empty request body. It also closes the pipe after truncated JSON, since the next
+// message is not a continuation.
 func receive(ctx context.Context, socket *websocket.Conn, to *io.PipeWriter, stream bool) error {
 	for first, open := true, true; ; first = false {
 		_, message, err := socket.Read(ctx)
@@ -78,7 +80,7 @@ func receive(ctx context.Context, socket *websocket.Conn, to *io.PipeWriter, str
 		if _, err := to.Write(append(message, '\n')); err != nil {
 			return err
 		}
-		if isCutOff(message) {
+		if isTruncated(message) {
 			open = false
 			_ = to.CloseWithError(io.ErrUnexpectedEOF)
 		} else if !stream || first && len(bytes.TrimSpace(message)) == 0 {
@@ -88,8 +90,8 @@ func receive(ctx context.Context, socket *websocket.Conn, to *io.PipeWriter, str
 	}
 }
 
-// isCutOff reports whether a text ends within JSON.
-func isCutOff(text []byte) bool {
+// isTruncated reports whether text ends in the middle of a JSON value.
+func isTruncated(text []byte) bool {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	for {
 		if err := decoder.Decode(new(json.RawMessage)); err != nil {
@@ -98,11 +100,11 @@ func isCutOff(text []byte) bool {
 	}
 }
 
-// asRequest is the request that a client would have sent with POST.
+// asRequest converts a WebSocket upgrade to the equivalent POST request.
 func asRequest(r *http.Request, subprotocol string, body io.ReadCloser) *http.Request {
 	r = r.Clone(r.Context())
 	r.Method, r.Body, r.ContentLength = http.MethodPost, body, -1
-	if offered := words(r.Header, "Sec-WebSocket-Protocol"); subprotocol == bearer && len(offered) == 2 {
+	if offered := headerTokens(r.Header, "Sec-WebSocket-Protocol"); subprotocol == bearer && len(offered) == 2 {
 		r.Header.Set("Authorization", bearer+" "+offered[1])
 	}
 	for _, name := range []string{"Connection", "Upgrade", "Sec-WebSocket-Key", "Sec-WebSocket-Version", "Sec-WebSocket-Protocol", "Sec-WebSocket-Extensions"} {
@@ -119,10 +121,10 @@ type socketWriter struct {
 	line   []byte
 }
 
-// Header implements http.ResponseWriter; nobody sees it.
+// Header implements http.ResponseWriter. The headers are never sent.
 func (s *socketWriter) Header() http.Header { return s.header }
 
-// WriteHeader implements http.ResponseWriter: what went wrong is said in the body.
+// WriteHeader implements http.ResponseWriter. It ignores the status, since the body reports errors.
 func (s *socketWriter) WriteHeader(int) {}
 
 // Write implements http.ResponseWriter.
@@ -140,10 +142,10 @@ func (s *socketWriter) Write(p []byte) (int, error) {
 	}
 }
 
-// Flush implements http.Flusher: lines go out as they come.
+// Flush implements http.Flusher. Write has already sent every complete line.
 func (s *socketWriter) Flush() {}
 
-// finish sends what has no end of line, such as an error.
+// finish sends any remaining text without a newline, such as an error.
 func (s *socketWriter) finish() {
 	if len(s.line) > 0 {
 		_ = s.send(s.line)
