@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// Bounds of the lines that wait for one output. Both hold at once: many short lines and few huge ones.
+// Limits of one output's queue. Both apply, to cover many short lines as well as a few huge ones.
 const (
 	maxPendingLines = 8192
 	maxPendingBytes = 8 << 20
@@ -21,15 +21,15 @@ type line struct {
 	text  []byte
 }
 
-// asyncWriter decouples the member from the reader of its log: write copies the line into a bounded queue and returns.
-// When the queue is full the line is dropped and counted; the count is written as a line of its own as soon as the
-// output takes lines again. A crash of the process can lose only what the output had not yet taken.
+// asyncWriter decouples the member from the reader of its log: write copies the line into a bounded queue and returns. When the
+// queue is full, the line is dropped and counted. The count is logged once the output has caught up. A crash loses only the lines
+// that were not yet written to the output.
 type asyncWriter struct {
 	out     output
 	encoder zapcore.Encoder // for the line about dropped lines
 	queue   chan line
 	pending atomic.Int64  // bytes in the queue or being written
-	dropped atomic.Uint64 // lines, over the whole life
+	dropped atomic.Uint64 // total lines dropped
 
 	mu     sync.RWMutex // guards closed against a send on the closed queue; never held across a write to out
 	closed bool
@@ -47,7 +47,7 @@ func newAsyncWriter(out output, encoder zapcore.Encoder) *asyncWriter {
 	return a
 }
 
-// Write takes what zap has to say about itself.
+// Write receives zap's internal errors.
 func (a *asyncWriter) Write(text []byte) (int, error) {
 	a.write(zapcore.ErrorLevel, text)
 	return len(text), nil
@@ -76,8 +76,8 @@ func (a *asyncWriter) drop(size int64) {
 	a.dropped.Add(1)
 }
 
-// Sync waits until the output has taken everything written before, but not longer than flushTimeout. zap calls it for
-// lines above level error, just before the process ends.
+// Sync waits until the queue is drained, for at most flushTimeout. zap calls it for lines above error level, just before the
+// process exits.
 func (a *asyncWriter) Sync() error {
 	deadline := time.Now().Add(flushTimeout)
 	for a.pending.Load() > 0 && time.Now().Before(deadline) {
@@ -90,7 +90,7 @@ func (a *asyncWriter) run() {
 	defer close(a.done)
 	var reported uint64
 	for l := range a.queue {
-		// An output that fails (a closed pipe, a full disk) must not end the member; the line is lost and counted.
+		// A failing output (a closed pipe, a full disk) must not stop the member. The line is dropped and counted.
 		if err := a.out.put(l.level, l.text); err != nil {
 			a.dropped.Add(1)
 		}
@@ -113,11 +113,11 @@ func (a *asyncWriter) reportDropped(n uint64) {
 	if err != nil {
 		return
 	}
-	_ = a.out.put(entry.Level, buf.Bytes()) // nobody is left to tell
+	_ = a.out.put(entry.Level, buf.Bytes()) // there is nowhere to report this error
 	buf.Free()
 }
 
-// close stops taking lines and waits until the queue is written or the timeout is over.
+// close rejects new lines and waits until the queue is drained or the timeout expires.
 func (a *asyncWriter) close(timeout time.Duration) {
 	a.mu.Lock()
 	if a.closed {

@@ -13,7 +13,7 @@ import (
 
 // journalOutput hands lines to systemd's journal over its native protocol, so that `journalctl -p warning` finds them by level.
 type journalOutput struct {
-	identifier string // the name of the program, whichever it was started under
+	identifier string // the name that the program was started under
 	send       func(message string, priority journal.Priority, fields map[string]string) error
 }
 

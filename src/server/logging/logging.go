@@ -1,4 +1,4 @@
-// Package logging builds the member's logger: etcd's line format, written without ever waiting for the reader of the log.
+// Package logging builds the member's logger, which uses etcd's line format and never blocks on its output.
 package logging
 
 import (
@@ -22,14 +22,14 @@ const (
 	OutputJournal = "systemd/journal"
 )
 
-// Options choose level, shape and place of the log; the zero value is info, JSON, stderr.
+// Options set the level, format and outputs of the log. The zero value means info, JSON, stderr.
 type Options struct {
-	Logger         string   // "zap", the only one left
+	Logger         string   // only "zap" is supported
 	Level          string   // debug, info, warn, error, panic or fatal
 	Format         string   // json or console
 	Outputs        []string // see the Output names; everything else is a file path
 	EnableRotation bool     // rotate the one file among the outputs
-	RotationJSON   string   // how, see Rotation; empty: the defaults there
+	RotationJSON   string   // see Rotation; empty: its defaults
 }
 
 // Log is a logger together with the writers behind it.
@@ -40,7 +40,7 @@ type Log struct {
 	outputs []output
 }
 
-// Check reports what New would refuse, without opening anything.
+// Check validates the options without opening any output.
 func (o Options) Check() error {
 	_, _, err := o.parse()
 	return err
@@ -65,7 +65,7 @@ func (o Options) parse() (zapcore.Level, zapcore.Encoder, error) {
 	return level, encoder, o.checkOutputs()
 }
 
-// checkOutputs wants outputs that can stand beside each other.
+// checkOutputs rejects invalid combinations of outputs.
 func (o Options) checkOutputs() error {
 	if len(o.Outputs) > 1 {
 		if slices.Contains(o.Outputs, OutputDefault) {
@@ -79,7 +79,7 @@ func (o Options) checkOutputs() error {
 	if !o.EnableRotation {
 		return nil
 	}
-	files := slices.DeleteFunc(slices.Clone(o.Outputs), isNamed)
+	files := slices.DeleteFunc(slices.Clone(o.Outputs), isSpecial)
 	if len(files) != 1 {
 		return errors.New("--log-outputs requires a single file path when --log-rotate-config-json is defined")
 	}
@@ -123,7 +123,7 @@ func newEncoder(format string) (zapcore.Encoder, error) {
 	return nil, fmt.Errorf("--log-format: unknown log format: %s, supported values json, console", format)
 }
 
-// New opens the outputs and returns the logger on them. The caller closes it last of all.
+// New opens the outputs and returns a logger that writes to them. The caller must close it after everything else.
 func New(o Options) (*Log, error) {
 	level, encoder, err := o.parse()
 	if err != nil {
@@ -154,7 +154,7 @@ func New(o Options) (*Log, error) {
 	return log, nil
 }
 
-// Dropped counts the lines that were lost because an output did not take them.
+// Dropped returns the number of lines lost because an output was blocked or failed.
 func (l *Log) Dropped() uint64 {
 	var n uint64
 	for _, a := range l.async {
@@ -173,5 +173,5 @@ func (l *Log) Close() {
 	}
 }
 
-// flushTimeout bounds how long a blocked output can hold up a stop.
+// flushTimeout bounds how long a blocked output can delay shutdown.
 const flushTimeout = 500 * time.Millisecond

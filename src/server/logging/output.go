@@ -16,8 +16,8 @@ type output interface {
 	close() error
 }
 
-// isNamed tells whether an output is anything but the path of a file.
-func isNamed(output string) bool {
+// isSpecial reports whether output is a special name rather than a regular file path.
+func isSpecial(output string) bool {
 	return slices.Contains([]string{OutputDefault, OutputStderr, OutputStdout, OutputJournal, os.DevNull}, output)
 }
 
@@ -34,10 +34,10 @@ func (o Options) open(name string) (output, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open sink %q: %w", name, err)
 	}
-	if !o.EnableRotation || isNamed(name) {
+	if !o.EnableRotation || isSpecial(name) {
 		return stream{f, f}, nil
 	}
-	_ = f.Close() // it can be written; whoever rotates it opens it again and again
+	_ = f.Close() // only a writability check; the rotating writer opens the file itself
 	rotation, err := ParseRotation(o.RotationJSON)
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (o Options) open(name string) (output, error) {
 	return stream{rotated, rotated}, nil
 }
 
-// stream is an output that takes lines as they are. closer is nil for what is not ours to close.
+// stream is an output that writes lines unchanged. closer is nil if the stream does not own the writer.
 type stream struct {
 	io.Writer
 	closer io.Closer
@@ -64,7 +64,7 @@ func (s stream) close() error {
 	return s.closer.Close()
 }
 
-// core encodes entries for one output. Unlike the one of zap it passes on their level, which the journal asks for.
+// core encodes entries for one output. Unlike zap's core, it passes on the level, which the journal needs.
 type core struct {
 	zapcore.LevelEnabler
 	encoder zapcore.Encoder

@@ -10,17 +10,17 @@ import (
 	"gopkg.in/natefinch/lumberjack.v2"
 )
 
-// Rotation is when the file of a log is put aside under a name with the time in it, and what becomes of such files; the keys of
-// --log-rotation-config-json. A value of 0 stands for the default.
+// Rotation holds the keys of --log-rotation-config-json. They set when the log file is renamed with a timestamp, and how long
+// rotated files are kept. 0 selects the default.
 type Rotation struct {
-	MaxSizeMiB int  `json:"maxsize"`    // size of the file at which it is put aside; 0: 100
-	MaxAgeDays int  `json:"maxage"`     // days until a file that was put aside is deleted; 0: never
-	MaxBackups int  `json:"maxbackups"` // how many of them are kept; 0: all
-	LocalTime  bool `json:"localtime"`  // names carry the time of this place instead of UTC
+	MaxSizeMiB int  `json:"maxsize"`    // file size that triggers rotation; 0: 100
+	MaxAgeDays int  `json:"maxage"`     // days to keep a rotated file; 0: forever
+	MaxBackups int  `json:"maxbackups"` // number of rotated files to keep; 0: all
+	LocalTime  bool `json:"localtime"`  // use local time instead of UTC in file names
 	Compress   bool `json:"compress"`   // with gzip
 }
 
-// ParseRotation reads the JSON of --log-rotation-config-json; "" is all defaults. Error: what is wrong with it.
+// ParseRotation parses and validates the JSON of --log-rotation-config-json. An empty string selects all defaults.
 func ParseRotation(text string) (Rotation, error) {
 	var r Rotation
 	if text == "" {
@@ -41,8 +41,7 @@ func ParseRotation(text string) (Rotation, error) {
 	return r, nil
 }
 
-// Open returns the file that rotates itself. The names of those that were put aside are those that etcd gives, so that what
-// collects them goes on to find them.
+// Open returns a rotating writer for path. Rotated files are named as in etcd, so that existing log collectors find them.
 func (r Rotation) Open(path string) io.WriteCloser {
 	return &lumberjack.Logger{
 		Filename: path, MaxSize: r.MaxSizeMiB, MaxAge: r.MaxAgeDays, MaxBackups: r.MaxBackups,
