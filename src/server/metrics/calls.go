@@ -32,7 +32,7 @@ var (
 	watchProgressed = callFamilies.histogram(sendLoop+"progress_duration_seconds", "How long it took to hand over up to which revision there was nothing.")
 )
 
-// calls collects what rpc counts.
+// calls collects the metrics of the rpc package.
 type calls struct {
 	from *rpc.Meter
 	live []prometheus.Metric
@@ -42,10 +42,10 @@ func newCalls(from *rpc.Meter) *calls {
 	c := &calls{from: from}
 	from.Methods(func(m *rpc.Method) {
 		labels := []string{"grpc_type", m.Type, "grpc_service", m.Service, "grpc_method", m.Name}
-		c.live = append(c.live, newLive(callsStarted, &m.Started, labels...),
-			newLive(callsReceived, &m.Received, labels...), newLive(callsSent, &m.Sent, labels...))
+		c.live = append(c.live, newLiveCounter(callsStarted, &m.Started, labels...),
+			newLiveCounter(callsReceived, &m.Received, labels...), newLiveCounter(callsSent, &m.Sent, labels...))
 		for code := range m.Handled {
-			c.live = append(c.live, newLive(callsHandled, &m.Handled[code], append([]string{"grpc_code", codes.Code(code).String()}, labels...)...))
+			c.live = append(c.live, newLiveCounter(callsHandled, &m.Handled[code], append([]string{"grpc_code", codes.Code(code).String()}, labels...)...))
 		}
 	})
 	return c
@@ -56,12 +56,12 @@ func (c *calls) Describe(ch chan<- *prometheus.Desc) { callFamilies.describe(ch)
 
 // Collect implements prometheus.Collector.
 func (c *calls) Collect(ch chan<- prometheus.Metric) {
-	o := out(ch)
+	o := emitter(ch)
 	for _, m := range c.live {
 		o <- m
 	}
 	c.from.Methods(func(m *rpc.Method) {
-		// A method that nobody has called has no latency, and a histogram is a dozen lines.
+		// Skip methods that were never called: an empty histogram still takes a dozen lines.
 		if m.Handling != nil {
 			if s := m.Handling.Snapshot(); s.Count > 0 {
 				o.snapshot(callsHandling, s, m.Type, m.Service, m.Name)
@@ -73,8 +73,8 @@ func (c *calls) Collect(ch chan<- prometheus.Metric) {
 	o.count(clientReceived, c.from.ReceivedBytes.Load())
 	o.count(clientSent, c.from.SentBytes.Load())
 	w := &c.from.Watch
-	o.spread(watchSent, w.Events)
-	o.spread(watchSentEach, w.PerEvent)
-	o.spread(watchControlled, w.Control)
-	o.spread(watchProgressed, w.Progress)
+	o.histogram(watchSent, w.Events)
+	o.histogram(watchSentEach, w.PerEvent)
+	o.histogram(watchControlled, w.Control)
+	o.histogram(watchProgressed, w.Progress)
 }

@@ -9,11 +9,11 @@ import (
 var (
 	certificateFamilies catalog
 
-	certificateEnds = certificateFamilies.gauge("quoin_tls_expiry_timestamp_seconds",
+	certificateExpiry = certificateFamilies.gauge("quoin_tls_expiry_timestamp_seconds",
 		"When a certificate, an authority or a revocation list ends, in seconds since 1970.", "use", "kind", "file", "subject")
 )
 
-// Certificate is something that ends.
+// Certificate describes a certificate, CA or CRL and its expiry time.
 type Certificate struct {
 	Use     string // the port: client or peer
 	Kind    string // certificate, authority or revocation-list
@@ -22,7 +22,7 @@ type Certificate struct {
 	End     time.Time
 }
 
-// certificates collects when they end.
+// certificates collects expiry times.
 type certificates func() []Certificate
 
 // Describe implements prometheus.Collector.
@@ -31,7 +31,7 @@ func (certificates) Describe(ch chan<- *prometheus.Desc) { certificateFamilies.d
 // Collect implements prometheus.Collector.
 func (c certificates) Collect(ch chan<- prometheus.Metric) {
 	type labels struct{ use, kind, file, subject string }
-	ends := map[labels]time.Time{} // the first one, since a file of authorities may have one twice
+	ends := map[labels]time.Time{} // keep the earliest, since a CA bundle may repeat a subject
 	for _, one := range c() {
 		l := labels{one.Use, one.Kind, one.File, one.Subject}
 		if known, ok := ends[l]; !ok || one.End.Before(known) {
@@ -39,6 +39,6 @@ func (c certificates) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	for l, end := range ends {
-		out(ch).put(certificateEnds, float64(end.Unix()), l.use, l.kind, l.file, l.subject)
+		emitter(ch).put(certificateExpiry, float64(end.Unix()), l.use, l.kind, l.file, l.subject)
 	}
 }

@@ -19,20 +19,20 @@ var (
 	checksDone = checkFamilies.counter("etcd_server_healthchecks_total", "Checks of /livez and /readyz by their outcome.", "type", "name", "status")
 )
 
-// Checks counts what those who ask for the health of a member are told. The zero value works.
+// Checks counts the results of health checks. The zero value is ready to use.
 type Checks struct {
 	good, bad meter.Counter
 	checks    sync.Map // *check by checkKey
 }
 
-type checkKey struct{ of, name string }
+type checkKey struct{ endpoint, name string }
 
 type check struct {
 	last      atomic.Bool
 	good, bad meter.Counter
 }
 
-// Health counts an answer of /health.
+// Health counts one /health response.
 func (c *Checks) Health(good bool) {
 	if good {
 		c.good.Inc()
@@ -58,15 +58,15 @@ func (c *Checks) Describe(ch chan<- *prometheus.Desc) { checkFamilies.describe(c
 
 // Collect implements prometheus.Collector.
 func (c *Checks) Collect(ch chan<- prometheus.Metric) {
-	o := out(ch)
+	o := emitter(ch)
 	o.count(healthGood, c.good.Load())
 	o.count(healthBad, c.bad.Load())
 	c.checks.Range(func(k, v any) bool {
 		key, one := k.(checkKey), v.(*check)
-		o.truth(checkResult, one.last.Load(), key.of, key.name)
+		o.boolean(checkResult, one.last.Load(), key.endpoint, key.name)
 		for status, n := range map[string]uint64{"success": one.good.Load(), "error": one.bad.Load()} {
 			if n > 0 {
-				o.count(checksDone, n, key.of, key.name, status)
+				o.count(checksDone, n, key.endpoint, key.name, status)
 			}
 		}
 		return true

@@ -12,7 +12,7 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// What never changes while a member runs, or does not exist in it.
+// Metrics that never change while a member runs, or that describe components it does not have.
 var (
 	constantFamilies catalog
 
@@ -22,7 +22,7 @@ var (
 	buildInfo     = constantFamilies.gauge("quoin_build_info", "1, with the version of the program, and the commit it was built from.", "version", "revision")
 	featureOn     = constantFamilies.gauge("etcd_server_feature_enabled", "Whether a feature gate is on.", "name", "stage")
 
-	// No other process shares this one, and what the first store of etcd did is done by the list of members.
+	// No proxy runs in this process, and the member list replaces etcd's v2 store.
 	storeExpires  = constantFamilies.counter("etcd_debugging_store_expires_total", "0: there is no store of version 2, whose keys could expire.")
 	storeRequests = constantFamilies.counter("etcd_debugging_store_watch_requests_total", "0: there is no store of version 2 to watch.")
 	storeWatchers = constantFamilies.gauge("etcd_debugging_store_watchers", "0: there is no store of version 2 to watch.")
@@ -42,13 +42,13 @@ func newConstants(c *config.Config, id uint64) constants {
 	ch := make(chan prometheus.Metric)
 	go func() {
 		defer close(ch)
-		o := out(ch)
+		o := emitter(ch)
 		o.put(serverID, 1, membership.FormatID(id))
 		o.put(serverVersion, 1, version.API)
 		o.put(goVersion, 1, runtime.Version())
 		o.put(buildInfo, 1, version.Product, version.GitSHA)
 		for _, gate := range c.Features.Gates() {
-			o.truth(featureOn, gate.On, gate.Name, gate.Stage)
+			o.boolean(featureOn, gate.On, gate.Name, gate.Stage)
 		}
 		for _, f := range append([]*family{storeExpires, storeRequests, storeWatchers}, noProxy...) {
 			o.put(f, 0)
@@ -78,7 +78,7 @@ var (
 	filesLimit = fileFamilies.gauge("os_fd_limit", "How many it may have open.")
 )
 
-// files collects how many files are open, where the system tells.
+// files collects file descriptor usage, on systems that report it.
 type files struct{}
 
 // Describe implements prometheus.Collector.
@@ -88,12 +88,12 @@ func (files) Describe(ch chan<- *prometheus.Desc) { fileFamilies.describe(ch) }
 func (files) Collect(ch chan<- prometheus.Metric) {
 	self, err := procfs.Self()
 	if err != nil {
-		return // it is Linux that has /proc
+		return // only Linux has /proc
 	}
 	if used, err := self.FileDescriptorsLen(); err == nil {
-		out(ch).put(filesUsed, float64(used))
+		emitter(ch).put(filesUsed, float64(used))
 	}
 	if limits, err := self.Limits(); err == nil {
-		out(ch).put(filesLimit, float64(limits.OpenFiles))
+		emitter(ch).put(filesLimit, float64(limits.OpenFiles))
 	}
 }

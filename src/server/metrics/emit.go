@@ -18,7 +18,7 @@ type family struct {
 	kind   prometheus.ValueType
 }
 
-// catalog is the families of one collector, which describes itself by them.
+// catalog lists the metric families of one collector, for its Describe method.
 type catalog []*family
 
 func (c *catalog) add(kind prometheus.ValueType, name, help string, labels []string) *family {
@@ -46,16 +46,16 @@ func (c *catalog) describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// out is where a collector puts its metrics.
-type out chan<- prometheus.Metric
+// emitter is the channel to which a collector sends its metrics.
+type emitter chan<- prometheus.Metric
 
-func (o out) put(f *family, value float64, labels ...string) {
+func (o emitter) put(f *family, value float64, labels ...string) {
 	o <- prometheus.MustNewConstMetric(f.desc, f.kind, value, labels...)
 }
 
-func (o out) count(f *family, n uint64, labels ...string) { o.put(f, float64(n), labels...) }
+func (o emitter) count(f *family, n uint64, labels ...string) { o.put(f, float64(n), labels...) }
 
-func (o out) truth(f *family, is bool, labels ...string) {
+func (o emitter) boolean(f *family, is bool, labels ...string) {
 	value := 0.0
 	if is {
 		value = 1
@@ -63,24 +63,24 @@ func (o out) truth(f *family, is bool, labels ...string) {
 	o.put(f, value, labels...)
 }
 
-func (o out) spread(f *family, h *meter.Histogram, labels ...string) {
+func (o emitter) histogram(f *family, h *meter.Histogram, labels ...string) {
 	o.snapshot(f, h.Snapshot(), labels...)
 }
 
-func (o out) snapshot(f *family, s meter.Snapshot, labels ...string) {
+func (o emitter) snapshot(f *family, s meter.Snapshot, labels ...string) {
 	o <- prometheus.MustNewConstHistogram(f.desc, s.Count, s.Sum, s.Cumulative, labels...)
 }
 
-// live is a counter whose labels were put together once: there are hundreds of them, and most are asked for in vain.
-type live struct {
+// liveCounter is a counter whose label pairs are built once, not on every scrape. There are hundreds, and most stay at zero.
+type liveCounter struct {
 	desc   *prometheus.Desc
 	labels []*dto.LabelPair
 	from   *meter.Counter
 }
 
-// newLive takes labels as names and values in turn.
-func newLive(f *family, from *meter.Counter, labels ...string) *live {
-	l := &live{desc: f.desc, from: from}
+// newLiveCounter takes labels as alternating names and values.
+func newLiveCounter(f *family, from *meter.Counter, labels ...string) *liveCounter {
+	l := &liveCounter{desc: f.desc, from: from}
 	for i := 0; i < len(labels); i += 2 {
 		l.labels = append(l.labels, &dto.LabelPair{Name: &labels[i], Value: &labels[i+1]})
 	}
@@ -89,10 +89,10 @@ func newLive(f *family, from *meter.Counter, labels ...string) *live {
 }
 
 // Desc implements prometheus.Metric.
-func (l *live) Desc() *prometheus.Desc { return l.desc }
+func (l *liveCounter) Desc() *prometheus.Desc { return l.desc }
 
 // Write implements prometheus.Metric.
-func (l *live) Write(m *dto.Metric) error {
+func (l *liveCounter) Write(m *dto.Metric) error {
 	m.Label = l.labels
 	m.Counter = &dto.Counter{Value: new(float64(l.from.Load()))}
 	return nil

@@ -14,8 +14,8 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// patience is how long the consensus core is waited for while metrics are collected.
-const patience = 250 * time.Millisecond
+// collectTimeout bounds how long a scrape waits for the raft core.
+const collectTimeout = 250 * time.Millisecond
 
 var (
 	memberFamilies catalog
@@ -55,7 +55,7 @@ var (
 	refusedWrites = memberFamilies.counter("etcd_debugging_store_writes_failed_total", "Changes of the list of members that were refused when they were applied.", "action")
 )
 
-// memberCollector collects what a member and its parts count, and how large they are.
+// memberCollector collects the counters and sizes of a member and its components.
 type memberCollector struct {
 	m      *member.Member
 	audits *audit.Log
@@ -63,46 +63,46 @@ type memberCollector struct {
 
 // Describe implements prometheus.Collector.
 func (*memberCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, c := range []*catalog{&memberFamilies, &storageFamilies, &networkFamilies, &ownFamilies} {
+	for _, c := range []*catalog{&memberFamilies, &storageFamilies, &networkFamilies, &quoinFamilies} {
 		c.describe(ch)
 	}
 }
 
 // Collect implements prometheus.Collector.
 func (c *memberCollector) Collect(ch chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
 	defer cancel()
-	o, f, m := out(ch), c.m.Figures(ctx), c.m.Meter()
+	o, f, m := emitter(ch), c.m.Figures(ctx), c.m.Meter()
 	o.raft(c.m.ID(), &f, m)
 	o.requests(m)
 	o.storage(m)
 	o.watches(&f, m)
 	o.network(c.m.ID(), m)
-	o.own(&f, m)
+	o.quoin(&f, m)
 	o.count(auditLines, c.audits.Lines())
 	o.count(auditLost, c.audits.Lost())
 	if f.State != nil {
 		o.members(c.m.ID(), f.State)
-		o.stored(f.State)
-		o.ownState(f.State)
+		o.storeState(f.State)
+		o.quoinState(f.State)
 	}
 }
 
-// raft is about leadership and the log.
-func (o out) raft(id uint64, f *member.Figures, m *member.Meter) {
-	o.truth(hasLeader, f.Leader != 0)
-	o.truth(isLeader, f.Leader == id)
+// raft emits the leadership and raft log metrics.
+func (o emitter) raft(id uint64, f *member.Figures, m *member.Meter) {
+	o.boolean(hasLeader, f.Leader != 0)
+	o.boolean(isLeader, f.Leader == id)
 	o.count(leaderChanges, m.Node.LeaderChanges.Load())
 	o.count(lateTicks, m.Node.LateTicks.Load())
 	o.count(committed, f.Commit)
 	o.count(applied, f.Applied)
 	o.put(pending, float64(f.InFlight))
 	o.put(quota, float64(f.DBQuota))
-	o.truth(installing, f.Installing)
+	o.boolean(installing, f.Installing)
 }
 
-// requests is about what clients ask for, and what becomes of it.
-func (o out) requests(m *member.Meter) {
+// requests emits request latencies and outcomes.
+func (o emitter) requests(m *member.Meter) {
 	m.Requests.Each(func(kind string, ok bool, s meter.Snapshot) { o.snapshot(requestTook, s, kind, success[ok]) })
 	m.Applies.Each(func(kind string, ok bool, s meter.Snapshot) { o.snapshot(applyTook, s, "v3", kind, success[ok]) })
 	m.Reads.Each(func(_ string, ok bool, s meter.Snapshot) { o.snapshot(rangeTook, s, success[ok]) })
@@ -119,8 +119,8 @@ func (o out) requests(m *member.Meter) {
 
 var success = map[bool]string{true: "true", false: "false"}
 
-// members is about who belongs to the cluster, and what it has agreed on.
-func (o out) members(id uint64, s *member.StateFigures) {
+// members emits the membership, cluster version, auth revision and alarms.
+func (o emitter) members(id uint64, s *member.StateFigures) {
 	if s.ClusterVersion != "" {
 		o.put(clusterVersion, 1, minorOf(s.ClusterVersion))
 	}
@@ -130,7 +130,7 @@ func (o out) members(id uint64, s *member.StateFigures) {
 		learner = learner || one.ID == id && one.IsLearner
 		o.put(knownPeers, 1, membership.FormatID(id), membership.FormatID(one.ID))
 	}
-	o.truth(isLearner, learner)
+	o.boolean(isLearner, learner)
 	for member, raised := range s.Alarms {
 		for _, alarm := range raised {
 			o.put(alarms, 1, membership.FormatID(member), alarm)
@@ -138,7 +138,7 @@ func (o out) members(id uint64, s *member.StateFigures) {
 	}
 }
 
-// minorOf makes 3.7 of 3.7.0.
+// minorOf shortens 3.7.0 to 3.7.
 func minorOf(version string) string {
 	if parts := strings.Split(version, "."); len(parts) > 2 {
 		return parts[0] + "." + parts[1]

@@ -1,11 +1,11 @@
-// Package metrics shows what a member counts and measures to Prometheus, under etcd's names where etcd has one.
+// Package metrics exports a member's metrics to Prometheus, under etcd's names where they exist.
 //
-// A number is counted where it arises, by an atomic addition in the meter of that package. Here it gets its name, and is looked
-// at when somebody asks for it. Each member has a registry of its own, so that many can share a process; what is of the process,
-// such as its memory, all of them show.
+// Each package counts its own events with atomic additions in its meter. This package names the values and reads them on each
+// scrape. Each member has its own registry, so that several can share a process. All of them export the process-wide metrics, such
+// as memory use.
 //
-// Names, types, labels and buckets are those of etcd 3.7, since dashboards and alerts go by them. Where quoin works otherwise
-// than etcd, the help of a metric says what it means here.
+// Names, types, labels and buckets match etcd 3.7, since dashboards and alerts depend on them. Where quoin works differently from
+// etcd, a metric's help text explains its meaning.
 package metrics
 
 import (
@@ -21,24 +21,24 @@ import (
 	"quoin.dev/server/rpc"
 )
 
-// maxScrapes bounds the answers that are made at one time; more are refused with 503.
+// maxScrapes limits concurrent scrapes. Additional ones get status 503.
 const maxScrapes = 8
 
-// Options are where the numbers come from. All are required unless they say otherwise.
+// Options are the sources of the metrics. All are required unless noted otherwise.
 type Options struct {
 	Config *config.Config
 	Member *member.Member
 	Calls  *rpc.Meter
 	Checks *Checks
-	// Certificates lists what ends of that which the ports use; nil if they use none.
+	// Certificates lists the certificates, CAs and CRLs in use. It is nil if the ports use none.
 	Certificates func() []Certificate
 	Audit        *audit.Log // may be nil
 }
 
-// Handler returns what serves /metrics: as text, or in the binary form of Prometheus, compressed where the client wants it.
+// Handler returns the /metrics handler. It serves the Prometheus text or protobuf format, compressed if the client accepts that.
 //
-// It does not offer OpenMetrics, as etcd does not: there the name of every counter has to end in _total, which renames those
-// that do not, and Prometheus takes that form when it is offered.
+// Like etcd, it does not offer OpenMetrics. That format requires counter names to end in _total, which would rename some metrics,
+// and Prometheus prefers it when it is offered.
 func Handler(o Options) http.Handler {
 	r := prometheus.NewRegistry()
 	r.MustRegister(
@@ -54,5 +54,5 @@ func Handler(o Options) http.Handler {
 		r.MustRegister(certificates(o.Certificates))
 	}
 	h := promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, DisableCompression: true})
-	return promhttp.InstrumentMetricHandler(r, atOnce(h))
+	return promhttp.InstrumentMetricHandler(r, buffered(h))
 }

@@ -23,7 +23,7 @@ var (
 	snapshotsReceived = transferFamilies("receive", "Databases received from another member", "From")
 )
 
-// transfers are the families about snapshots on one way.
+// transfers are the metric families for snapshot transfers in one direction.
 type transfers struct{ done, failed, underWay, took *family }
 
 func transferFamilies(way, what, label string) transfers {
@@ -36,26 +36,26 @@ func transferFamilies(way, what, label string) transfers {
 	}
 }
 
-// network is about the other members, once there was any traffic with them.
-func (o out) network(id uint64, m *member.Meter) {
+// network emits the metrics of each peer that has had any traffic.
+func (o emitter) network(id uint64, m *member.Meter) {
 	local := membership.FormatID(id)
 	m.Peers.Each(func(id uint64, l *peer.Link) {
 		remote := membership.FormatID(id)
-		o.truth(activePeer, l.Up.Load(), local, remote)
+		o.boolean(activePeer, l.Up.Load(), local, remote)
 		o.count(lostPeer, l.Losses.Load(), local, remote)
 		o.count(peerSent, l.SentBytes.Load(), remote)
 		o.count(peerReceived, l.ReceivedBytes.Load(), remote)
 		o.count(peerSendFailed, l.SendFailures.Load(), remote)
 		o.count(peerReceiveFails, l.ReceiveFailures.Load(), remote)
-		o.spread(peerRoundTrip, l.RoundTrip, remote)
+		o.histogram(peerRoundTrip, l.RoundTrip, remote)
 		o.transfers(snapshotsSent, &l.SnapshotsSent, remote)
 		o.transfers(snapshotsReceived, &l.SnapshotsTaken, remote)
 	})
 }
 
-func (o out) transfers(f transfers, t *peer.Transfers, remote string) {
+func (o emitter) transfers(f transfers, t *peer.Transfers, remote string) {
 	o.count(f.done, t.Done.Load(), remote)
 	o.count(f.failed, t.Failed.Load(), remote)
 	o.put(f.underWay, float64(t.UnderWay.Load()), remote)
-	o.spread(f.took, t.Took, remote)
+	o.histogram(f.took, t.Took, remote)
 }

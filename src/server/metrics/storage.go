@@ -58,55 +58,55 @@ var (
 	watcherStreams = storageFamilies.gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watchers.")
 )
 
-// storage is what the packages below quoin.dev/storage have counted, and the leases beside them.
-func (o out) storage(m *member.Meter) {
-	o.spread(walFsync, m.WAL.Fsync)
-	o.spread(walWrite, m.WAL.Write)
+// storage emits the metrics of the quoin.dev/storage packages and of leases.
+func (o emitter) storage(m *member.Meter) {
+	o.histogram(walFsync, m.WAL.Fsync)
+	o.histogram(walWrite, m.WAL.Write)
 	o.count(walWritten, m.WAL.WrittenBytes.Load())
-	o.spread(commitTook, m.Backend.Commit)
-	o.spread(commitRebalance, m.Backend.Rebalance)
-	o.spread(commitSpill, m.Backend.Spill)
-	o.spread(commitWrite, m.Backend.Write)
-	o.spread(defragmentTook, m.Backend.Defragment)
-	o.spread(snapshotTook, m.Backend.Snapshot)
-	o.spread(hashTook, m.Backend.Hash)
-	o.spread(snapSave, m.Snap.Save)
-	o.spread(snapEncode, m.Snap.Encode)
-	o.spread(snapFsync, m.Snap.Fsync)
-	o.spread(snapDBSave, m.Snap.SaveDB)
-	o.spread(snapDBSync, m.Snap.SyncDB)
+	o.histogram(commitTook, m.Backend.Commit)
+	o.histogram(commitRebalance, m.Backend.Rebalance)
+	o.histogram(commitSpill, m.Backend.Spill)
+	o.histogram(commitWrite, m.Backend.Write)
+	o.histogram(defragmentTook, m.Backend.Defragment)
+	o.histogram(snapshotTook, m.Backend.Snapshot)
+	o.histogram(hashTook, m.Backend.Hash)
+	o.histogram(snapSave, m.Snap.Save)
+	o.histogram(snapEncode, m.Snap.Encode)
+	o.histogram(snapFsync, m.Snap.Fsync)
+	o.histogram(snapDBSave, m.Snap.SaveDB)
+	o.histogram(snapDBSync, m.Snap.SyncDB)
 
 	o.count(ranges, m.KV.Ranges.Load())
 	o.count(puts, m.KV.Puts.Load())
 	o.count(deletes, m.KV.Deletes.Load())
 	o.count(txns, m.KV.Txns.Load())
 	o.count(putBytes, m.KV.PutBytes.Load())
-	o.spread(hashRevTook, m.KV.HashKV)
+	o.histogram(hashRevTook, m.KV.HashKV)
 	o.count(compactedRows, m.KV.CompactedRows.Load())
 	o.put(lastCompaction, float64(m.KV.LastCompaction.Load()))
-	o.spread(compactionTook, m.KV.Compaction)
-	o.spread(compactionRows, m.KV.RowsPause)
-	o.spread(compactionIndex, m.KV.IndexPause)
+	o.histogram(compactionTook, m.KV.Compaction)
+	o.histogram(compactionRows, m.KV.RowsPause)
+	o.histogram(compactionIndex, m.KV.IndexPause)
 
 	o.count(leasesGranted, m.Leases.Granted.Load())
 	o.count(leasesRenewed, m.Leases.Renewed.Load())
 	o.count(leasesRevoked, m.Leases.Revoked.Load())
 	o.count(leasesExpired, m.Leases.Expired.Load())
-	o.spread(leaseTTL, m.Leases.TTL)
+	o.histogram(leaseTTL, m.Leases.TTL)
 }
 
-// stored is how large the store is.
-func (o out) stored(s *member.StateFigures) {
+// storeState emits the store's sizes and revisions.
+func (o emitter) storeState(s *member.StateFigures) {
 	o.put(dbSize, float64(s.DBSize))
 	o.put(dbSizeInUse, float64(s.DBSizeInUse))
 	o.put(openReads, float64(s.OpenReads))
-	o.truth(defragmenting, s.Defragmenting)
+	o.boolean(defragmenting, s.Defragmenting)
 	o.put(keys, float64(s.Keys))
 	o.put(currentRevision, float64(s.Revision))
 	o.put(compactRevision, float64(s.CompactRevision))
 }
 
-func (o out) watches(f *member.Figures, m *member.Meter) {
+func (o emitter) watches(f *member.Figures, m *member.Meter) {
 	o.count(events, m.Watches.Events.Load())
 	o.put(pendingEvents, float64(f.Watches.WaitingEvents))
 	o.put(slowWatchers, float64(f.Watches.Behind))

@@ -12,7 +12,7 @@ import (
 
 func TestAnswersAreCompressedForThoseWhoReadIt(t *testing.T) {
 	status := http.StatusOK
-	h := atOnce(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	h := buffered(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain")
 		w.WriteHeader(status)
 		for range 1000 {
