@@ -11,22 +11,22 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// frameHeaderBytes is the size of what every frame of HTTP/2 begins with.
+// frameHeaderBytes is the size of an HTTP/2 frame header.
 const frameHeaderBytes = 9
 
-// cutter follows the frames in a stream of bytes, however it is cut into pieces. The zero value stands before the first.
-type cutter struct {
+// frameScanner tracks frame boundaries in a byte stream that arrives in arbitrary chunks. The zero value expects the first frame.
+type frameScanner struct {
 	header [frameHeaderBytes]byte
-	have   int // bytes of the header
-	left   int // bytes of the frame behind its header
+	have   int // header bytes read so far
+	left   int // payload bytes remaining
 	keep   bool
 }
 
-// inFrame reports whether it stands within a frame.
-func (c *cutter) inFrame() bool { return c.have > 0 || c.left > 0 }
+// inFrame reports whether the scanner is in the middle of a frame.
+func (c *frameScanner) inFrame() bool { return c.have > 0 || c.left > 0 }
 
-// cut appends those frames in p to out that keep wants.
-func (c *cutter) cut(out, p []byte, keep func(kind http2.FrameType, ack bool) bool) []byte {
+// scan appends to out the frames in p for which keep returns true.
+func (c *frameScanner) scan(out, p []byte, keep func(kind http2.FrameType, ack bool) bool) []byte {
 	for len(p) > 0 {
 		if c.left > 0 {
 			n := min(c.left, len(p))
@@ -53,14 +53,14 @@ func (c *cutter) cut(out, p []byte, keep func(kind http2.FrameType, ack bool) bo
 	return out
 }
 
-// tally counts what a server has said.
-type tally struct {
-	cutter
-	settings, acks, pongs int // SETTINGS of its own, acknowledged ones of the client, and answered pings
+// frameCounter counts the frames that a server has sent.
+type frameCounter struct {
+	frameScanner
+	settings, acks, pongs int // SETTINGS frames, SETTINGS acks and PING acks
 }
 
-func (t *tally) count(p []byte) {
-	t.cut(nil, p, func(kind http2.FrameType, ack bool) bool {
+func (t *frameCounter) count(p []byte) {
+	t.scan(nil, p, func(kind http2.FrameType, ack bool) bool {
 		switch {
 		case kind == http2.FramePing && ack:
 			t.pongs++
@@ -73,17 +73,17 @@ func (t *tally) count(p []byte) {
 	})
 }
 
-// sieve drops so many acknowledgements of SETTINGS from a stream, and then lets everything pass.
-type sieve struct {
-	cutter
+// ackFilter removes the first drop SETTINGS acks from a stream, and passes everything else.
+type ackFilter struct {
+	frameScanner
 	drop int
 }
 
-func (s *sieve) open() bool { return s.drop == 0 && !s.inFrame() }
+func (s *ackFilter) done() bool { return s.drop == 0 && !s.inFrame() }
 
-func (s *sieve) pass(out, p []byte) []byte {
-	return s.cut(out, p, func(kind http2.FrameType, ack bool) bool {
-		if s.drop > 0 && kind == http2.FrameSettings && ack && s.left == 0 { // with something in it, it is none
+func (s *ackFilter) filter(out, p []byte) []byte {
+	return s.scan(out, p, func(kind http2.FrameType, ack bool) bool {
+		if s.drop > 0 && kind == http2.FrameSettings && ack && s.left == 0 { // a valid ack has no payload
 			s.drop--
 			return false
 		}
@@ -91,35 +91,35 @@ func (s *sieve) pass(out, p []byte) []byte {
 	})
 }
 
-// takenConn is a connection that HTTP has taken over from gRPC. Of the acknowledgements of SETTINGS, those of gRPC's do not get through
-// to HTTP, which would be surprised; and HTTP's own for SETTINGS that gRPC has acknowledged do not get through to the client. Nor does
-// what HTTP says about priorities.
-type takenConn struct {
+// handoffConn is a connection that the HTTP server has taken over from gRPC. It drops the client's acks of gRPC's SETTINGS, which
+// the HTTP server does not expect. It drops the HTTP server's acks of SETTINGS that gRPC has already acknowledged. It also clears
+// the HTTP server's priority setting; see withPriorities.
+type handoffConn struct {
 	net.Conn
 	in    *bufio.Reader
 	ready []byte // what Read returns next
-	read  sieve
-	write sieve
+	read  ackFilter
+	write ackFilter
 	out   []byte // reused by Write
 	began bool   // HTTP has written something
 }
 
-func (c *takenConn) tlsState() *tls.ConnectionState { return stateOf(c.Conn) }
+func (c *handoffConn) tlsState() *tls.ConnectionState { return stateOf(c.Conn) }
 
 // Read implements net.Conn.
-func (c *takenConn) Read(p []byte) (int, error) {
+func (c *handoffConn) Read(p []byte) (int, error) {
 	for {
 		if len(c.ready) > 0 {
 			n := copy(p, c.ready)
 			c.ready = c.ready[n:]
 			return n, nil
 		}
-		if c.read.open() {
+		if c.read.done() {
 			return c.in.Read(p)
 		}
 		c.ready = nil
 		n, err := c.in.Read(p)
-		c.ready = c.read.pass(c.ready, p[:n])
+		c.ready = c.read.filter(c.ready, p[:n])
 		if err != nil && len(c.ready) == 0 {
 			return 0, err
 		}
@@ -127,30 +127,30 @@ func (c *takenConn) Read(p []byte) (int, error) {
 }
 
 // Write implements net.Conn. Only one goroutine writes at a time.
-func (c *takenConn) Write(p []byte) (int, error) {
+func (c *handoffConn) Write(p []byte) (int, error) {
 	if !c.began {
 		c.began = true
 		p = withPriorities(p)
 	}
-	if c.write.open() {
+	if c.write.done() {
 		return c.Conn.Write(p)
 	}
-	c.out = c.write.pass(c.out[:0], p)
+	c.out = c.write.filter(c.out[:0], p)
 	if _, err := c.Conn.Write(c.out); err != nil {
 		return 0, err
 	}
 	return len(p), nil
 }
 
-// withPriorities returns what a server writes first, which begins with its SETTINGS, without its word that it ignores priorities. gRPC
-// has not given it, and a client may end a connection on which that changes (RFC 9218, section 2.1), as curl does.
+// withPriorities clears SETTINGS_NO_RFC7540_PRIORITIES in the server's first write, which starts with its SETTINGS frame. gRPC did
+// not send that setting, and a client may close the connection if it changes (RFC 9218, section 2.1), as curl does.
 func withPriorities(greeting []byte) []byte {
 	greeting = slices.Clone(greeting)
 	frame, err := http2.NewFramer(nil, bytes.NewReader(greeting)).ReadFrame()
 	if _, ok := frame.(*http2.SettingsFrame); err != nil || !ok {
 		return greeting
 	}
-	const settingBytes = 6 // the id in 2, the value in 4
+	const settingBytes = 6 // 2 for the ID, 4 for the value
 	for at := frameHeaderBytes; at < frameHeaderBytes+int(frame.Header().Length); at += settingBytes {
 		if http2.SettingID(binary.BigEndian.Uint16(greeting[at:])) == http2.SettingNoRFC7540Priorities {
 			binary.BigEndian.PutUint32(greeting[at+2:], 0)

@@ -61,7 +61,7 @@ func FuzzGreeting(f *testing.F) {
 		if err != nil {
 			t.Fatalf("gRPC reads %d bytes of %q and then %v", len(heard), said, err)
 		}
-		if c.gone.Load() {
+		if c.handedOff.Load() {
 			began := make([]byte, len(http2.ClientPreface))
 			if taken, ok := <-given; ok {
 				if _, err := io.ReadFull(taken, began); err != nil || string(began) != http2.ClientPreface {
@@ -87,12 +87,12 @@ func FuzzPieces(f *testing.F) {
 		if piece <= 0 || drop < 0 {
 			return
 		}
-		once, pieces := sieve{drop: drop}, sieve{drop: drop}
-		want := once.pass(nil, stream)
+		once, pieces := ackFilter{drop: drop}, ackFilter{drop: drop}
+		want := once.filter(nil, stream)
 		var got []byte
 		for rest := stream; len(rest) > 0; {
 			n := min(piece, len(rest))
-			got = pieces.pass(got, rest[:n])
+			got = pieces.filter(got, rest[:n])
 			rest = rest[n:]
 		}
 		if !bytes.Equal(got, want) || once != pieces {

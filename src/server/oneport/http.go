@@ -18,14 +18,14 @@ const (
 	headerMaxBytes = 64 << 10
 )
 
-// NewHTTPServer returns a server for Port.HTTP. maxStreams bounds the requests that one connection of HTTP/2 has open at a time; more
-// wait. There is no limit for a whole request or response, since watches last: that is for the handler.
+// NewHTTPServer returns a server for Port.HTTP. maxStreams limits the concurrent requests on one HTTP/2 connection; additional
+// ones wait. There is no overall request or response timeout, since watches are long-lived. Handlers set their own.
 func NewHTTPServer(handler http.Handler, maxStreams uint32) *http.Server {
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true) // what was encrypted is not any more when it comes here
+	protocols.SetUnencryptedHTTP2(true) // TLS is terminated before connections reach this server
 	server := &http.Server{
-		Handler:           knowingTLS(handler),
+		Handler:           withTLSState(handler),
 		Protocols:         &protocols,
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: int(min(maxStreams, math.MaxInt32))},
 		ReadHeaderTimeout: headerTimeout,
@@ -35,20 +35,20 @@ func NewHTTPServer(handler http.Handler, maxStreams uint32) *http.Server {
 			return context.WithValue(ctx, stateKey{}, stateOf(conn))
 		},
 	}
-	// HTTP/2 comes from golang.org/x/net, whose version go.mod chooses, and not from the copy in net/http: any client can end a process
-	// that was built by a Go before 1.26.9 (GO-2026-6617).
+	// Use HTTP/2 from golang.org/x/net, whose version go.mod controls. With the copy in net/http, any client can crash a process
+	// that was built with a Go version before 1.26.9 (GO-2026-6617).
 	//lint:ignore SA1019 the notice advises the copy in net/http
 	if err := http2.ConfigureServer(server, &http2.Server{}); err != nil {
-		panic(err) // it refuses nothing but cipher suites, and there are none here
+		panic(err) // it fails only on cipher suites, and none are set
 	}
 	return server
 }
 
-// stateKey finds the TLS state of a connection in the context of its requests.
+// stateKey is the request context key for the connection's TLS state.
 type stateKey struct{}
 
-// knowingTLS sets Request.TLS, which net/http knows for its own connections only.
-func knowingTLS(next http.Handler) http.Handler {
+// withTLSState sets Request.TLS, which net/http sets only when it handles TLS itself.
+func withTLSState(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.TLS, _ = r.Context().Value(stateKey{}).(*tls.ConnectionState)
 		next.ServeHTTP(w, r)

@@ -26,7 +26,7 @@ func (c *peekedConn) Read(p []byte) (int, error) {
 
 func (c *peekedConn) tlsState() *tls.ConnectionState { return stateOf(c.Conn) }
 
-// ownedConn is a connection that a Listener remembers until it is closed.
+// ownedConn is a connection that its Listener tracks until it is closed.
 type ownedConn struct {
 	net.Conn
 	owner *Listener
@@ -42,7 +42,7 @@ func (c *ownedConn) Close() error {
 
 func (c *ownedConn) tlsState() *tls.ConnectionState { return stateOf(c.Conn) }
 
-// Listener is a net.Listener that is given its connections.
+// Listener is a net.Listener that receives its connections from a Port.
 type Listener struct {
 	addr      net.Addr
 	conns     chan net.Conn
@@ -67,7 +67,7 @@ func (l *Listener) Cut() {
 	}
 }
 
-func (l *Listener) give(c net.Conn) {
+func (l *Listener) deliver(c net.Conn) {
 	select {
 	case l.conns <- c:
 	case <-l.closed:

@@ -1,8 +1,8 @@
-// Package oneport lets gRPC and HTTP share a port: in plain text and over TLS, HTTP/1 and HTTP/2.
+// Package oneport lets gRPC and HTTP share a port, in plaintext or over TLS, with HTTP/1 or HTTP/2.
 //
-// The first bytes of a connection tell HTTP/1 from HTTP/2. A connection of HTTP/2 is gRPC's at once, since a client of gRPC waits
-// for the server to speak, and may then say nothing for hours. Only if its first request is not one of gRPC, the connection is taken
-// away and given to HTTP (request.go). So gRPC is served by its own transport, without anything in between.
+// The first bytes of a connection distinguish HTTP/1 from HTTP/2. An HTTP/2 connection goes to gRPC immediately, because a gRPC
+// client waits for the server's SETTINGS and may then stay idle for hours. If the first request is not gRPC, the connection is
+// handed off to the HTTP server (request.go). So gRPC runs on its native transport, with no layer in between.
 package oneport
 
 import (
@@ -19,35 +19,34 @@ import (
 const http2Preface = "PRI "
 
 const (
-	// firstBytesTimeout bounds how long a new connection may take to show what it speaks.
+	// firstBytesTimeout bounds the wait for the bytes that identify a new connection's protocol.
 	firstBytesTimeout = 10 * time.Second
-	// maxUndecided bounds connections that have not said yet what they speak.
+	// maxUndecided limits the number of connections whose protocol is not yet known.
 	maxUndecided = 1024
 )
 
-// Options say what a port speaks.
+// Options select the protocols that a port serves.
 type Options struct {
 	Logger *zap.Logger
-	// NoGRPC and NoHTTP leave one of the two out. Who speaks it is cut off.
+	// NoGRPC and NoHTTP each disable one protocol. Clients that use it are disconnected.
 	NoGRPC, NoHTTP bool
 
 	timeout time.Duration // instead of firstBytesTimeout
 	max     int           // instead of maxUndecided
 }
 
-// Port is a listener whose connections come out of one of two others.
+// Port splits the connections of one listener between a gRPC listener and an HTTP listener.
 type Port struct {
 	// GRPC and HTTP yield connections, for grpc.Server.Serve and for an http.Server that comes from NewHTTPServer.
 	GRPC, HTTP *Listener
 
 	net.Listener
 	options   Options
-	undecided *gate.Room // connections that have not said yet what they speak
+	undecided *gate.Room // connections whose protocol is not yet known
 	done      sync.WaitGroup
 }
 
-// New takes the connections of a listener from now on. The listener's Accept must fail only when it is closed, as that of a
-// gate.Gate does.
+// New starts accepting connections from l. As with a gate.Gate, l.Accept must fail only when l is closed.
 func New(l net.Listener, o Options) *Port {
 	if o.timeout == 0 {
 		o.timeout = firstBytesTimeout
@@ -66,7 +65,7 @@ func New(l net.Listener, o Options) *Port {
 	return p
 }
 
-// Close ends the listener and every connection that was not handed on; it returns when nothing runs any more.
+// Close closes the listener and all connections not yet dispatched, and waits for the port's goroutines to exit.
 func (p *Port) Close() error {
 	err := p.Listener.Close()
 	p.undecided.Close()
@@ -89,13 +88,13 @@ func (p *Port) run() {
 		}
 		p.done.Go(func() {
 			defer leave()
-			p.hand(conn)
+			p.dispatch(conn)
 		})
 	}
 }
 
-// hand reads the first bytes of a connection and gives it to who understands them.
-func (p *Port) hand(conn net.Conn) {
+// dispatch reads the first bytes of a connection and passes it to the matching listener.
+func (p *Port) dispatch(conn net.Conn) {
 	first, ok := firstBytes(conn, p.options.timeout)
 	if !ok {
 		_ = conn.Close()
@@ -105,11 +104,11 @@ func (p *Port) hand(conn net.Conn) {
 	isHTTP2 := string(first) == http2Preface
 	switch {
 	case isHTTP2 && !p.options.NoGRPC && !p.options.NoHTTP:
-		p.GRPC.give(newUndecidedConn(peeked, p.HTTP))
+		p.GRPC.deliver(newUndecidedConn(peeked, p.HTTP))
 	case isHTTP2 && !p.options.NoGRPC:
-		p.GRPC.give(peeked)
+		p.GRPC.deliver(peeked)
 	case !p.options.NoHTTP:
-		p.HTTP.give(peeked)
+		p.HTTP.deliver(peeked)
 	default:
 		_ = conn.Close()
 	}

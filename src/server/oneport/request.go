@@ -16,48 +16,48 @@ import (
 )
 
 const (
-	// greetingMaxBytes bounds what an HTTP/2 client may say before and with its first request. Whoever says more is gRPC's, whose
-	// server has limits of its own.
-	greetingMaxBytes = 64 << 10
-	// frameMaxBytes is what a frame may be as long as the server has not allowed more.
+	// sniffMaxBytes limits what an HTTP/2 client may send up to and including its first request. A connection that exceeds it
+	// stays with the gRPC server, which has its own limits.
+	sniffMaxBytes = 64 << 10
+	// frameMaxBytes is HTTP/2's initial maximum frame size.
 	frameMaxBytes = 16 << 10
-	// tableBytes is the size of the table that headers are compressed with, as long as nobody has changed it.
+	// tableBytes is the initial size of the HPACK dynamic table.
 	tableBytes = 4 << 10
 )
 
-// undecidedConn is a connection of HTTP/2 that is served as one of gRPC until its first request is there.
+// undecidedConn is an HTTP/2 connection that the gRPC server handles provisionally, until the first request arrives.
 //
-// gRPC reads it frame by frame. If the first request is one of gRPC, nothing stands between any more. If it is not, gRPC reads the
-// end of the connection, and what it does to it from then on does nothing; HTTP begins with what the client has said so far. The
-// client has got SETTINGS of gRPC by then and may have acknowledged them, and the other way round: takenConn makes up for it. What
-// gRPC has not answered yet is answered by HTTP.
+// gRPC reads it frame by frame. If the first request is gRPC, the connection becomes a passthrough. Otherwise gRPC reads EOF, its
+// later calls have no effect, and the client's frames are replayed to the HTTP server. By then the client and gRPC have exchanged
+// SETTINGS and may have acknowledged them; handoffConn compensates for that. The HTTP server acknowledges the frames that gRPC has
+// not.
 type undecidedConn struct {
 	net.Conn
 	http *Listener
 
-	// Of the goroutine that reads.
-	in      *bufio.Reader
-	frames  *http2.Framer // reads from in, and leaves the bytes in frame
-	frame   growing       // the bytes of the frame that was read last
-	ready   []byte        // what Read returns next
-	replay  []byte        // what HTTP has to hear again
-	heard   int           // bytes before the first request
-	pings   [][]byte      // frames that gRPC owes an answer to, or has answered
-	acks    int           // SETTINGS that the client has acknowledged
-	ours    bool          // decided: gRPC
-	drained bool          // and in is empty
+	// Only the reading goroutine uses these fields.
+	in         *bufio.Reader
+	frames     *http2.Framer // reads from in, and leaves the bytes in frame
+	frame      appendWriter  // the bytes of the frame that was read last
+	ready      []byte        // what Read returns next
+	replay     []byte        // bytes to replay to the HTTP server
+	bytesRead  int           // bytes read before the first request
+	pings      [][]byte      // PING frames passed to gRPC, acknowledged or not
+	acks       int           // SETTINGS that the client has acknowledged
+	keptByGRPC bool          // decided: gRPC
+	drained    bool          // decided for gRPC, and in has no buffered bytes
 
-	grpc atomic.Bool // ours, for those who write
-	gone atomic.Bool // decided: HTTP
-	mu   sync.Mutex  // held while writing as long as it is not decided, so that the connection changes hands between two writes
-	said tally       // frames that gRPC has sent. Guarded by mu
+	grpc      atomic.Bool  // copy of keptByGRPC for writers
+	handedOff atomic.Bool  // decided: HTTP
+	mu        sync.Mutex   // held during writes while undecided, so that a handoff happens between two writes
+	sent      frameCounter // frames that gRPC has sent. Guarded by mu
 }
 
-// growing is a writer that keeps everything.
-type growing []byte
+// appendWriter is a writer that appends to a slice.
+type appendWriter []byte
 
 // Write implements io.Writer.
-func (g *growing) Write(p []byte) (int, error) {
+func (g *appendWriter) Write(p []byte) (int, error) {
 	*g = append(*g, p...)
 	return len(p), nil
 }
@@ -67,7 +67,7 @@ func newUndecidedConn(conn net.Conn, http *Listener) *undecidedConn {
 	c.frames = http2.NewFramer(nil, io.TeeReader(c.in, &c.frame))
 	c.frames.SetMaxReadFrameSize(frameMaxBytes)
 	c.frames.ReadMetaHeaders = hpack.NewDecoder(tableBytes, nil)
-	c.frames.MaxHeaderListSize = greetingMaxBytes
+	c.frames.MaxHeaderListSize = sniffMaxBytes
 	return c
 }
 
@@ -84,47 +84,48 @@ func (c *undecidedConn) Read(p []byte) (int, error) {
 		if c.drained {
 			return c.Conn.Read(p)
 		}
-		if c.ours {
+		if c.keptByGRPC {
 			if c.in.Buffered() > 0 {
 				return c.in.Read(p[:min(len(p), c.in.Buffered())])
 			}
 			c.drained, c.in, c.frames, c.frame, c.replay, c.pings = true, nil, nil, nil, nil, nil
 			continue
 		}
-		if err := c.listen(); err != nil {
+		if err := c.sniff(); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// listen reads what the client says next, and decides if it is a request. Error: the connection has come to its end, for gRPC.
-func (c *undecidedConn) listen() error {
+// sniff reads the preface or the next frame, and chooses the server if the frame starts a request. An error ends the connection
+// for gRPC.
+func (c *undecidedConn) sniff() error {
 	c.frame = c.frame[:0]
-	if c.heard == 0 {
+	if c.bytesRead == 0 {
 		preface := make([]byte, len(http2.ClientPreface))
 		n, err := io.ReadFull(c.in, preface)
-		c.ready, c.heard = preface[:n], n
+		c.ready, c.bytesRead = preface[:n], n
 		c.replay = append(c.replay, c.ready...)
 		if string(c.ready) != http2.ClientPreface {
-			c.decide() // as below
+			c.chooseGRPC() // let gRPC report the error
 		}
 		return ignoreIf(n > 0, err)
 	}
 	frame, err := c.frames.ReadFrame()
 	c.ready = c.frame
-	c.heard += len(c.frame)
+	c.bytesRead += len(c.frame)
 	if err != nil {
-		c.decide()
-		return ignoreIf(len(c.frame) > 0, err) // gRPC says what is wrong with it
+		c.chooseGRPC()
+		return ignoreIf(len(c.frame) > 0, err) // let gRPC report the error
 	}
 	switch f := frame.(type) {
 	case *http2.MetaHeadersFrame:
 		if isGRPC(f) {
-			c.decide()
+			c.chooseGRPC()
 			return nil
 		}
 		c.ready = nil
-		return c.giveAway()
+		return c.handOff()
 	case *http2.SettingsFrame:
 		if f.IsAck() {
 			c.acks++
@@ -139,8 +140,8 @@ func (c *undecidedConn) listen() error {
 	case *http2.WindowUpdateFrame:
 		c.replay = append(c.replay, c.frame...)
 	}
-	if c.heard > greetingMaxBytes {
-		c.decide()
+	if c.bytesRead > sniffMaxBytes {
+		c.chooseGRPC()
 	}
 	return nil
 }
@@ -152,7 +153,7 @@ func ignoreIf(yes bool, err error) error {
 	return err
 }
 
-// isGRPC reports whether a request is for gRPC. One without a type is not.
+// isGRPC reports whether a request has a gRPC content type. A request without a content type is not gRPC.
 func isGRPC(headers *http2.MetaHeadersFrame) bool {
 	for _, h := range headers.RegularFields() {
 		if h.Name == "content-type" {
@@ -162,29 +163,29 @@ func isGRPC(headers *http2.MetaHeadersFrame) bool {
 	return false
 }
 
-// decide leaves the connection to gRPC.
-func (c *undecidedConn) decide() {
-	c.ours = true
+// chooseGRPC leaves the connection to gRPC.
+func (c *undecidedConn) chooseGRPC() {
+	c.keptByGRPC = true
 	c.grpc.Store(true)
 }
 
-// giveAway gives the connection to HTTP. Error: io.EOF, for gRPC.
-func (c *undecidedConn) giveAway() error {
+// handOff passes the connection to the HTTP server. It returns io.EOF, for gRPC to read.
+func (c *undecidedConn) handOff() error {
 	c.mu.Lock()
-	c.gone.Store(true)
-	inFrame := c.said.inFrame()
-	for _, ping := range c.pings[min(c.said.pongs, len(c.pings)):] {
+	c.handedOff.Store(true)
+	inFrame := c.sent.inFrame()
+	for _, ping := range c.pings[min(c.sent.pongs, len(c.pings)):] {
 		c.replay = append(c.replay, ping...)
 	}
-	taken := &takenConn{Conn: c.Conn, in: c.in, ready: append(c.replay, c.frame...)}
-	taken.read.drop, taken.write.drop = c.said.settings-c.acks, c.said.acks
+	taken := &handoffConn{Conn: c.Conn, in: c.in, ready: append(c.replay, c.frame...)}
+	taken.read.drop, taken.write.drop = c.sent.settings-c.acks, c.sent.acks
 	c.mu.Unlock()
-	if inFrame { // gRPC writes whole frames; if it did not, nobody could go on
+	if inFrame { // gRPC writes whole frames; after a partial one the connection is unusable
 		_ = c.Conn.Close()
 		return io.EOF
 	}
 	_ = c.Conn.SetDeadline(time.Time{})
-	c.http.give(taken)
+	c.http.deliver(taken)
 	return io.EOF
 }
 
@@ -195,36 +196,36 @@ func (c *undecidedConn) Write(p []byte) (int, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.gone.Load() {
+	if c.handedOff.Load() {
 		return 0, net.ErrClosed
 	}
 	n, err := c.Conn.Write(p)
-	c.said.count(p[:n])
+	c.sent.count(p[:n])
 	return n, err
 }
 
-// unlessGone does something to the connection if it is still gRPC's. It does not wait for a write that hangs, which it may end.
-func (c *undecidedConn) unlessGone(f func() error) error {
-	if c.gone.Load() {
+// unlessHandedOff calls f if gRPC still owns the connection. It does not wait for a blocked write, which f may need to interrupt.
+func (c *undecidedConn) unlessHandedOff(f func() error) error {
+	if c.handedOff.Load() {
 		return nil
 	}
 	return f()
 }
 
 // Close implements net.Conn.
-func (c *undecidedConn) Close() error { return c.unlessGone(c.Conn.Close) }
+func (c *undecidedConn) Close() error { return c.unlessHandedOff(c.Conn.Close) }
 
 // SetDeadline implements net.Conn.
 func (c *undecidedConn) SetDeadline(t time.Time) error {
-	return c.unlessGone(func() error { return c.Conn.SetDeadline(t) })
+	return c.unlessHandedOff(func() error { return c.Conn.SetDeadline(t) })
 }
 
 // SetReadDeadline implements net.Conn.
 func (c *undecidedConn) SetReadDeadline(t time.Time) error {
-	return c.unlessGone(func() error { return c.Conn.SetReadDeadline(t) })
+	return c.unlessHandedOff(func() error { return c.Conn.SetReadDeadline(t) })
 }
 
 // SetWriteDeadline implements net.Conn.
 func (c *undecidedConn) SetWriteDeadline(t time.Time) error {
-	return c.unlessGone(func() error { return c.Conn.SetWriteDeadline(t) })
+	return c.unlessHandedOff(func() error { return c.Conn.SetWriteDeadline(t) })
 }

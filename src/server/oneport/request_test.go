@@ -289,7 +289,7 @@ func TestEndlessGreetingIsNotKept(t *testing.T) {
 	var said bytes.Buffer
 	said.WriteString(http2.ClientPreface)
 	frames := http2.NewFramer(&said, nil)
-	for said.Len() < 2*greetingMaxBytes {
+	for said.Len() < 2*sniffMaxBytes {
 		w.Expect(frames.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1})).To(Succeed())
 	}
 	want := said.String()
@@ -334,15 +334,15 @@ func TestSieveDropsAcknowledgements(t *testing.T) {
 	stream := ping + ack + data + ack + ack + ping
 	for drop, want := range []string{stream, ping + data + ack + ack + ping, ping + data + ack + ping, ping + data + ping} {
 		for size := 1; size <= len(stream); size++ {
-			s := sieve{drop: drop}
+			s := ackFilter{drop: drop}
 			var got []byte
 			for rest := []byte(stream); len(rest) > 0; {
 				n := min(size, len(rest))
-				got = s.pass(got, rest[:n])
+				got = s.filter(got, rest[:n])
 				rest = rest[n:]
 			}
 			w.Expect(string(got)).To(Equal(want))
-			w.Expect(s.open()).To(BeTrue())
+			w.Expect(s.done()).To(BeTrue())
 		}
 	}
 }

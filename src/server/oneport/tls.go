@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// stateOf is what was agreed on when a connection was secured; nil for one in plain text.
+// stateOf returns a connection's TLS state, or nil for plaintext.
 func stateOf(conn net.Conn) *tls.ConnectionState {
 	switch c := conn.(type) {
 	case *tls.Conn:
@@ -21,12 +21,11 @@ func stateOf(conn net.Conn) *tls.ConnectionState {
 	return nil
 }
 
-// Credentials lets a gRPC server know which certificate the client of a connection from a Port has shown: services find a
-// credentials.TLSInfo, as if gRPC itself had secured it. The port has done that already, and so connections with and without TLS can
-// come to one server.
-func Credentials() credentials.TransportCredentials { return knownCredentials{} }
+// Credentials exposes the client certificate of a Port's connections to a gRPC server. Services see a credentials.TLSInfo, as if
+// gRPC had done the handshake. The handshake is already complete, so one server can handle both TLS and plaintext connections.
+func Credentials() credentials.TransportCredentials { return passthroughCredentials{} }
 
-type knownCredentials struct{}
+type passthroughCredentials struct{}
 
 // plainInfo is the credentials.AuthInfo of a connection without TLS.
 type plainInfo struct{ credentials.CommonAuthInfo }
@@ -35,7 +34,7 @@ type plainInfo struct{ credentials.CommonAuthInfo }
 func (plainInfo) AuthType() string { return "insecure" }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (knownCredentials) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (passthroughCredentials) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if state := stateOf(conn); state != nil {
 		secured := credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}
 		return conn, credentials.TLSInfo{State: *state, CommonAuthInfo: secured}, nil
@@ -44,17 +43,17 @@ func (knownCredentials) ServerHandshake(conn net.Conn) (net.Conn, credentials.Au
 }
 
 // ClientHandshake implements credentials.TransportCredentials; these are for servers.
-func (knownCredentials) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (passthroughCredentials) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	return nil, nil, errors.New("oneport: these credentials are for servers")
 }
 
 // Info implements credentials.TransportCredentials.
-func (knownCredentials) Info() credentials.ProtocolInfo {
+func (passthroughCredentials) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
 }
 
 // Clone implements credentials.TransportCredentials.
-func (c knownCredentials) Clone() credentials.TransportCredentials { return c }
+func (c passthroughCredentials) Clone() credentials.TransportCredentials { return c }
 
 // OverrideServerName implements credentials.TransportCredentials.
-func (knownCredentials) OverrideServerName(string) error { return nil }
+func (passthroughCredentials) OverrideServerName(string) error { return nil }
