@@ -16,13 +16,13 @@ import (
 	"quoin.dev/server/config"
 )
 
-// soon is how long before its end a certificate is worth a warning.
-const soon = 30 * 24 * time.Hour
+// warnBeforeExpiry is how long before its expiry a certificate causes a warning.
+const warnBeforeExpiry = 30 * 24 * time.Hour
 
-// certificates opens what the ports are secured with.
+// certificates checks the TLS files of both ports.
 func (r *report) certificates() {
 	s := r.cfg.Security
-	// Certificates that a start makes itself are not made here.
+	// Do not generate auto TLS certificates here; startup does that.
 	if s.ClientTLS.Auto {
 		r.add(OK, "auto-tls", "", "a start makes a certificate for the client port, unless it finds one")
 	}
@@ -30,14 +30,14 @@ func (r *report) certificates() {
 		r.add(OK, "peer-auto-tls", "", "a start makes a certificate for the peer port, unless it finds one")
 	}
 	client, peer := certs.Check(s)
-	r.usable("client TLS", client)
-	r.usable("peer TLS", peer)
-	r.files("", s.ClientTLS, r.cfg.Cluster.AdvertiseClientURLs, false)
-	r.files("peer-", s.PeerTLS, r.cfg.Cluster.InitialAdvertisePeerURLs, true)
+	r.addLoadError("client TLS", client)
+	r.addLoadError("peer TLS", peer)
+	r.portCerts("", s.ClientTLS, r.cfg.Cluster.AdvertiseClientURLs, false)
+	r.portCerts("peer-", s.PeerTLS, r.cfg.Cluster.InitialAdvertisePeerURLs, true)
 }
 
-// usable reports the error of opening files, if there is one. What a wrong file is, the error says itself.
-func (r *report) usable(subject string, err error) {
+// addLoadError reports err, if it is not nil. It adds advice only for unreadable files, since other errors explain themselves.
+func (r *report) addLoadError(subject string, err error) {
 	next := ""
 	if _, unread := errors.AsType[*fs.PathError](err); unread {
 		next = "look at the path, and at who may read the file"
@@ -47,9 +47,9 @@ func (r *report) usable(subject string, err error) {
 	}
 }
 
-// files looks at the certificates of one port, which is reached by the given URLs. Members call each other, so theirs have to do
-// for that as well.
-func (r *report) files(prefix string, f config.TLSFiles, urls []url.URL, calls bool) {
+// portCerts checks the certificates of one port, which is advertised at urls. calls is set for the peer port, whose certificate
+// must also work as a client certificate.
+func (r *report) portCerts(prefix string, f config.TLSFiles, urls []url.URL, calls bool) {
 	roots := r.roots(prefix+"trusted-ca-file", f.TrustedCAFile)
 	if leaf, intermediates := r.leaf(prefix+"cert-file", f.CertFile, f.KeyFile); leaf != nil {
 		r.validity(prefix+"cert-file", leaf)
@@ -66,14 +66,15 @@ func (r *report) files(prefix string, f config.TLSFiles, urls []url.URL, calls b
 	}
 }
 
-// leaf opens a certificate with its key, and the authorities behind it; nil if there is none, or it was complained about.
+// leaf loads a certificate with its key and intermediate CAs. It returns nil if none is configured, or after an error that was
+// already reported.
 func (r *report) leaf(flag, cert, key string) (leaf *x509.Certificate, intermediates *x509.CertPool) {
 	if cert == "" || key == "" {
 		return nil, nil
 	}
 	store, err := tlsfiles.Open(tlsfiles.Options{Files: tlsfiles.Files{Cert: cert, Key: key}})
 	if err != nil {
-		return nil, nil // the port can not be opened with it, which has been said
+		return nil, nil // already reported from certs.Check
 	}
 	if info, err := os.Stat(key); err == nil && info.Mode().Perm()&0o027 != 0 && hasModes { // a group may read it: root:quoin
 		r.add(Warning, strings.TrimSuffix(flag, "cert-file")+"key-file", "chmod 0640 "+key, "%s is open to others (mode %04o)", key, info.Mode().Perm())
@@ -87,7 +88,7 @@ func (r *report) roots(flag, path string) *x509.CertPool {
 	}
 	store, err := tlsfiles.Open(tlsfiles.Options{Files: tlsfiles.Files{CA: path}})
 	if err != nil {
-		r.usable(flag, err)
+		r.addLoadError(flag, err)
 		return nil
 	}
 	return store.Client().RootCAs
@@ -100,14 +101,14 @@ func (r *report) validity(flag string, leaf *x509.Certificate) {
 		r.add(Problem, flag, "renew it", "the certificate ended at %s", until)
 	case r.now.Before(leaf.NotBefore):
 		r.add(Problem, flag, "look at the clock of this machine", "the certificate begins at %s", leaf.NotBefore.UTC().Format(time.RFC3339))
-	case r.now.Add(soon).After(leaf.NotAfter):
+	case r.now.Add(warnBeforeExpiry).After(leaf.NotAfter):
 		r.add(Warning, flag, "renew it; the file is read again without a restart", "the certificate ends at %s", until)
 	default:
 		r.add(OK, flag, "", "the certificate of %q is valid until %s", leaf.Subject.CommonName, until)
 	}
 }
 
-// names wants the certificate to carry the hosts that others are told.
+// names checks that the certificate is valid for the advertised hosts.
 func (r *report) names(flag string, leaf *x509.Certificate, urls []url.URL) {
 	for _, u := range urls {
 		if u.Scheme != "https" {
@@ -126,7 +127,7 @@ func (r *report) usage(flag string, leaf *x509.Certificate, wanted x509.ExtKeyUs
 	r.add(Problem, flag, "make one with that extended key usage", "the certificate is not made %s", what)
 }
 
-// signed wants the certificate that a member shows to be one that members of the same settings take.
+// signed checks that peers with the same CA file would accept this member's certificate.
 func (r *report) signed(flag string, leaf *x509.Certificate, intermediates, roots *x509.CertPool) {
 	if roots == nil {
 		return

@@ -12,13 +12,13 @@ import (
 	"quoin.dev/server/config"
 )
 
-// cluster looks at who belongs to the cluster, and where they are said to be.
+// cluster checks the initial members and the advertised URLs.
 func (r *report) cluster(ctx context.Context) {
 	r.advertised("advertise-client-urls", r.cfg.Cluster.AdvertiseClientURLs)
 	r.advertised("initial-advertise-peer-urls", r.cfg.Cluster.InitialAdvertisePeerURLs)
 	d := r.cfg.Discovery
 	switch {
-	case r.returns:
+	case r.hasData:
 		return
 	case d.SRV != "":
 		r.add(OK, "discovery-srv", "", "the founders are asked for at the start: SRV records of %s", d.SRV)
@@ -59,7 +59,7 @@ func sameURLs(list []string, urls []url.URL) bool {
 	return slices.Equal(a, b)
 }
 
-// resolve asks for the addresses of a member.
+// resolve checks that a member's host name resolves.
 func (r *report) resolve(ctx context.Context, flag, name, raw string) {
 	u, err := url.Parse(raw)
 	if err != nil || strings.HasPrefix(u.Scheme, "unix") || isAddress(u.Hostname()) {
@@ -79,7 +79,7 @@ func isAddress(host string) bool {
 	return err == nil
 }
 
-// advertised looks at addresses that others are told.
+// advertised warns about advertised URLs that other machines cannot reach.
 func (r *report) advertised(flag string, urls []url.URL) {
 	alone := strings.Count(r.cfg.Cluster.InitialCluster, "=") <= 1
 	for _, u := range urls {

@@ -16,7 +16,7 @@ import (
 
 func sortedKeys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
-// directories looks at where the data goes.
+// directories checks the data and WAL directories.
 func (r *report) directories() {
 	r.directory("data-dir", r.cfg.DataDir)
 	if r.cfg.WALDir != "" {
@@ -34,17 +34,17 @@ func (r *report) directories() {
 	case err != nil:
 		r.add(Problem, "data-dir", "run quoin as the user who owns it", "the log can not be read: %v", err)
 	default:
-		r.returns = true
+		r.hasData = true
 		r.add(OK, "data-dir", "", "holds the data of a member: --initial-cluster and what goes with it do not matter any more")
 	}
 }
 
-// directory looks at one directory, or where it would be made.
+// directory checks one directory or, if it does not exist, whether it can be created.
 func (r *report) directory(flag, path string) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		above := existing(path)
+		above := nearestExisting(path)
 		if err := writable(above); err != nil {
 			r.add(Problem, flag, "make it for the user that quoin runs as", "%s is not there and can not be made in %s: %v", path, above, err)
 			return
@@ -67,11 +67,11 @@ func (r *report) directory(flag, path string) {
 			r.add(OK, flag, "", "%s can be written", path)
 		}
 	}
-	r.space(flag, existing(path))
+	r.space(flag, nearestExisting(path))
 }
 
-// existing is the path, or the nearest directory above it that is there.
-func existing(path string) string {
+// nearestExisting returns path if it exists, and otherwise its nearest existing ancestor.
+func nearestExisting(path string) string {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "."
@@ -84,7 +84,7 @@ func existing(path string) string {
 	}
 }
 
-// space compares what is free with what the database may grow to, twice of which a defragmentation needs for a while.
+// space compares the free disk space with the backend quota. A defragmentation temporarily needs twice the quota.
 func (r *report) space(flag, dir string) {
 	free, known := freeBytes(dir)
 	quota := r.cfg.Storage.Quota()
@@ -97,7 +97,7 @@ func (r *report) space(flag, dir string) {
 	}
 }
 
-// logFiles looks at where the log goes, and the one of who asks for what.
+// logFiles checks the log outputs and the audit log.
 func (r *report) logFiles() {
 	for _, out := range r.cfg.Logging.Outputs {
 		if !slices.Contains([]string{logging.OutputDefault, logging.OutputStderr, logging.OutputStdout, logging.OutputJournal}, out) {
@@ -120,7 +120,7 @@ func (r *report) logFile(flag, out string) {
 	}
 }
 
-// tokens looks at the keys of --auth-token.
+// tokens checks the keys of --auth-token.
 func (r *report) tokens() {
 	o, err := token.Parse(r.cfg.Security.AuthToken)
 	if err == nil {

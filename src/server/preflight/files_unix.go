@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hasModes: permissions of files mean something here.
+// hasModes is true because file mode bits control access on Unix.
 const hasModes = true
 
-// writable asks the system without writing.
+// writable checks for write access without writing.
 func writable(dir string) error {
 	if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
 		return &fs.PathError{Op: "write", Path: dir, Err: err}
@@ -19,7 +19,7 @@ func writable(dir string) error {
 	return nil
 }
 
-// freeBytes is what this user may still write to the file system of dir.
+// freeBytes returns the space available to this user on the file system of dir.
 func freeBytes(dir string) (free uint64, known bool) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {

@@ -2,13 +2,13 @@ package preflight
 
 import "golang.org/x/sys/windows"
 
-// hasModes: permissions of files say nothing here.
+// hasModes is false because file mode bits do not control access on Windows.
 const hasModes = false
 
-// writable can not be told without writing.
+// writable always succeeds, because checking would require a write.
 func writable(string) error { return nil }
 
-// freeBytes is what this user may still write to the volume of dir.
+// freeBytes returns the space available to this user on the volume of dir.
 func freeBytes(dir string) (free uint64, known bool) {
 	name, err := windows.UTF16PtrFromString(dir)
 	if err != nil {

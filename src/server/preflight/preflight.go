@@ -1,4 +1,4 @@
-// Package preflight looks for mistakes in the settings of a member and what they refer to, without starting or writing anything.
+// Package preflight checks a member's settings and the resources they refer to, without starting or writing anything.
 package preflight
 
 import (
@@ -14,10 +14,10 @@ import (
 	"quoin.dev/server/config"
 )
 
-// Level is how bad a finding is.
+// Level is the severity of a finding.
 type Level int
 
-// A member starts in spite of warnings, and does not start, or is of no use, with a problem.
+// A member starts despite a Warning. With a Problem, it fails to start or is unusable.
 const (
 	OK Level = iota
 	Warning
@@ -26,22 +26,22 @@ const (
 
 func (l Level) String() string { return [...]string{"ok", "warning", "problem"}[l] }
 
-// Finding is one thing that was looked at.
+// Finding is the result of one check.
 type Finding struct {
 	Level   Level
 	Subject string // the flag, file or host
-	Text    string // what is so
-	Next    string // what to do about it; empty if nothing
+	Text    string // what was found
+	Next    string // suggested fix; may be empty
 }
 
-// timeout bounds a check as a whole: it waits for nothing but name servers.
+// timeout bounds the whole of Check, which waits only for DNS.
 const timeout = 10 * time.Second
 
 // report collects findings.
 type report struct {
 	cfg      *config.Config
 	now      time.Time
-	returns  bool // the member has data already
+	hasData  bool // the member has data already
 	findings []Finding
 }
 
@@ -49,8 +49,8 @@ func (r *report) add(l Level, subject, next, text string, args ...any) {
 	r.findings = append(r.findings, Finding{l, subject, fmt.Sprintf(text, args...), next})
 }
 
-// Check looks at the outcome of config.Parse: settings, or what is wrong with them. Name servers are asked for hosts; ctx and ten
-// seconds bound that.
+// Check examines the result of config.Parse, either the settings or the error. Its DNS lookups are bounded by ctx and by a timeout
+// of ten seconds.
 func Check(ctx context.Context, cfg *config.Config, err error) []Finding {
 	r := &report{cfg: cfg, now: time.Now()}
 	if err != nil {
@@ -89,7 +89,7 @@ func (r *report) settings() {
 	}
 }
 
-// Report prints findings, a line each, and returns the exit code: 1 if there is a problem, or nobody can read of one.
+// Report prints one line per finding and returns the exit code: 1 if there is a problem or the output cannot be written.
 func Report(w io.Writer, findings []Finding) int {
 	out := &errwriter.Writer{To: w}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -102,7 +102,7 @@ func Report(w io.Writer, findings []Finding) int {
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", f.Level, f.Subject, text)
 	}
-	_ = table.Flush() // out remembers it
+	_ = table.Flush() // out records the error
 	fmt.Fprintf(out, "%d ok, %d warnings, %d problems\n", counts[OK], counts[Warning], counts[Problem])
 	if counts[Problem] > 0 || out.Err() != nil {
 		return 1

@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// sockets tries every address to listen on, for a moment.
+// sockets briefly binds each listen address.
 func (r *report) sockets(ctx context.Context) {
 	for _, list := range []struct {
 		flag string
