@@ -11,31 +11,31 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// check is one question to a member. All who ask it at one time share an answer, so that a member that hangs holds one goroutine
-// for it, however often it is asked.
+// check is one health check. Concurrent callers share a single execution, so a hung member blocks only one goroutine per check,
+// however often it is probed.
 type check struct {
 	name string
-	// quiet is one that etcd does not have: it is mentioned only when it fails.
+	// quiet marks a check that etcd does not have. It is listed only when it fails.
 	quiet bool
-	ask   func(ctx context.Context) error
+	fn    func(ctx context.Context) error
 
-	mu  sync.Mutex // guards now; never held while asking
-	now *asking    // nil if nobody asks
+	mu       sync.Mutex // guards inFlight; never held while fn runs
+	inFlight *execution // nil while idle
 }
 
-type asking struct {
+type execution struct {
 	done chan struct{} // closed when err is set
 	err  error
 }
 
-// run asks, and gives up with ctx.
+// run starts the check or joins the execution in flight. It gives up when ctx is done.
 func (c *check) run(ctx context.Context) error {
 	c.mu.Lock()
-	a := c.now
+	a := c.inFlight
 	if a == nil {
-		a = &asking{done: make(chan struct{})}
-		c.now = a
-		go c.answer(a)
+		a = &execution{done: make(chan struct{})}
+		c.inFlight = a
+		go c.execute(a)
 	}
 	c.mu.Unlock()
 	select {
@@ -46,21 +46,21 @@ func (c *check) run(ctx context.Context) error {
 	}
 }
 
-func (c *check) answer(a *asking) {
-	ctx, cancel := context.WithTimeout(context.Background(), answerWithin)
+func (c *check) execute(a *execution) {
+	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
-	err := c.ask(ctx)
+	err := c.fn(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = errTimeout
 	}
 	c.mu.Lock()
-	c.now = nil
+	c.inFlight = nil
 	c.mu.Unlock()
 	a.err = err
 	close(a.done)
 }
 
-// runAll runs checks beside each other, and returns their errors in their order.
+// runAll runs the checks concurrently and returns their errors in the same order.
 func runAll(ctx context.Context, list []*check) []error {
 	results := make([]error, len(list))
 	var running sync.WaitGroup
@@ -71,60 +71,61 @@ func runAll(ctx context.Context, list []*check) []error {
 	return results
 }
 
-// errNoLeader is the answer of a member that knows no leader.
+// errNoLeader means that the member knows no leader.
 var errNoLeader = errors.New("etcdserver: no leader")
 
-// alarmsRaised is the answer of a member with alarms.
+// alarmsRaised is the error for a member with active alarms.
 type alarmsRaised []*pb.AlarmMember
 
 // Error implements error.
 func (a alarmsRaised) Error() string { return fmt.Sprintf("alarms activated: %d", len(a)) }
 
-// checks are all that a member is asked.
+// checks holds all health checks of a member.
 type checks struct {
 	observer Observer
 
-	local, latest, alarms, leader, known *check
-	live, ready                          []*check
+	local, latest, alarms, leader, selfReported *check
+	live, ready                                 []*check
 }
 
 func newChecks(m Member) *checks {
 	c := &checks{
-		local:  &check{name: "serializable_read", ask: m.ReadLocal},
-		latest: &check{name: "linearizable_read", ask: m.ReadLatest},
-		alarms: &check{name: "alarms", ask: func(context.Context) error {
+		local:  &check{name: "serializable_read", fn: m.ReadLocal},
+		latest: &check{name: "linearizable_read", fn: m.ReadLatest},
+		alarms: &check{name: "alarms", fn: func(context.Context) error {
 			if raised := m.Alarms(); len(raised) > 0 {
 				return alarmsRaised(raised)
 			}
 			return nil
 		}},
-		leader: &check{name: "leader", ask: func(context.Context) error {
+		leader: &check{name: "leader", fn: func(context.Context) error {
 			if !m.HasLeader() {
 				return errNoLeader
 			}
 			return nil
 		}},
-		known: &check{name: "member", quiet: true, ask: func(context.Context) error { return known(m) }},
+		selfReported: &check{name: "member", quiet: true, fn: func(context.Context) error { return selfReportedError(m) }},
 	}
-	learner := &check{name: "non_learner", ask: func(context.Context) error {
+	learner := &check{name: "non_learner", fn: func(context.Context) error {
 		if m.IsLearner() {
 			return errors.New("not supported for learner")
 		}
 		return nil
 	}}
-	corruption := &check{name: "data_corruption", ask: func(context.Context) error {
+	corruption := &check{name: "data_corruption", fn: func(context.Context) error {
 		if slices.ContainsFunc(m.Alarms(), func(a *pb.AlarmMember) bool { return a.Alarm == pb.AlarmType_CORRUPT }) {
 			return fmt.Errorf("alarm activated: %s", pb.AlarmType_CORRUPT)
 		}
 		return m.Trusted()
 	}}
 	c.live = []*check{c.local}
-	c.ready = []*check{c.local, c.latest, learner, corruption, c.known}
+	c.ready = []*check{c.local, c.latest, learner, corruption, c.selfReported}
 	return c
 }
 
-// known is what a member knows against itself, such as a disk that is stuck; that it differs is for another check.
-func known(m Member) error {
+// selfReportedError returns the problems that the member has detected itself, such as a stalled disk. It omits data divergence,
+// which the data_corruption check reports.
+func selfReportedError(m Member) error {
 	reasons, _ := m.Health()
 	differs := m.Trusted()
 	var texts []string

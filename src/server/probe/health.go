@@ -10,11 +10,11 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// serveHealth answers in one JSON object whether a member serves clients: no alarm is raised that the request does not exclude,
-// there is a leader, a read comes back, and nothing is known that speaks against it. With serializable=true the member alone is
-// asked. It tells the first reason why not.
+// serveHealth serves /health as one JSON object. A member is healthy if it has no alarms except those that the request excludes,
+// has a leader, completes a read, and reports no problem itself. With serializable=true, only local checks run. The response gives
+// the reason for the first failure.
 func (c *checks) serveHealth(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), answerWithin)
+	ctx, cancel := context.WithTimeout(r.Context(), checkTimeout)
 	defer cancel()
 	query := r.URL.Query()
 	body := struct {
@@ -35,7 +35,7 @@ func (c *checks) serveHealth(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *checks) unhealthy(ctx context.Context, excluded []string, alone bool) (reason string) {
-	asked := []*check{c.alarms, c.leader, c.latest, c.known}
+	asked := []*check{c.alarms, c.leader, c.latest, c.selfReported}
 	if alone {
 		asked = []*check{c.alarms, c.local}
 	}
@@ -47,7 +47,7 @@ func (c *checks) unhealthy(ctx context.Context, excluded []string, alone bool) (
 	return ""
 }
 
-// explain puts the error of a check in the words of etcd; empty if all is well.
+// explain converts a check's error to etcd's reason string. It returns "" if the check passed.
 func (c *checks) explain(of *check, err error, excluded []string) string {
 	var raised alarmsRaised
 	switch {
@@ -61,7 +61,7 @@ func (c *checks) explain(of *check, err error, excluded []string) string {
 		return "ALARM " + raised[i].Alarm.String()
 	case of == c.leader && err == errNoLeader:
 		return "RAFT NO LEADER"
-	case of == c.known:
+	case of == c.selfReported:
 		return "MEMBER ERROR:" + err.Error()
 	case err == errTimeout:
 		err = context.DeadlineExceeded

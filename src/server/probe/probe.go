@@ -1,4 +1,4 @@
-// Package probe answers whether a member is alive, ready and healthy, within a bounded time whatever is broken.
+// Package probe serves a member's liveness, readiness and health endpoints, which respond in bounded time even if it hangs.
 package probe
 
 import (
@@ -12,33 +12,33 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// answerWithin bounds how long a check may take; probes of operators give up after 2 s or more.
-const answerWithin = 1500 * time.Millisecond
+// checkTimeout bounds one check. Operators' probes time out after 2 s or more.
+const checkTimeout = 1500 * time.Millisecond
 
-// errTimeout is what a check that takes longer says, as a request would.
+// errTimeout is the error of a check that exceeds checkTimeout. Its text matches a request timeout.
 var errTimeout = errors.New("etcdserver: request timed out")
 
-// Member is what is asked. Every method may hang, except that the others then still do not.
+// Member is the member being probed. Any method may hang, but that must not block the others.
 type Member interface {
-	// ReadLocal returns nil if this member can show what it holds.
+	// ReadLocal returns nil if this member can serve a serializable read.
 	ReadLocal(ctx context.Context) error
-	// ReadLatest returns nil once this member has everything that was committed when it was asked.
+	// ReadLatest returns nil once this member has applied everything that was committed before the call.
 	ReadLatest(ctx context.Context) error
-	// Alarms are those that were raised and not taken back.
+	// Alarms returns the active alarms.
 	Alarms() []*pb.AlarmMember
 	HasLeader() bool
 	IsLearner() bool
-	// Health returns why clients should ask another member.
+	// Health returns the reasons why clients should use another member.
 	Health() (reasons []error, changed <-chan struct{})
-	// Trusted returns an error when this member holds something else than the others.
+	// Trusted returns an error if this member's data has diverged from its peers'.
 	Trusted() error
 }
 
-// Observer is told every answer, for metrics.
+// Observer receives every result, for metrics.
 type Observer interface {
-	// Health is an answer of /health.
+	// Health records one /health response.
 	Health(good bool)
-	// Check is one check for "livez" or "readyz".
+	// Check records one check of "livez" or "readyz".
 	Check(of, name string, good bool)
 }
 
@@ -59,7 +59,7 @@ func Register(mux *http.ServeMux, m Member, o Observer) {
 	}
 }
 
-// without leaves out checks by their names. Names of none mean nothing.
+// without returns list without the excluded checks. It ignores unknown names.
 func without(list []*check, excluded []string) []*check {
 	return slices.DeleteFunc(slices.Clone(list), func(c *check) bool { return slices.Contains(excluded, c.name) })
 }
@@ -75,9 +75,9 @@ func onlyGet(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// serve answers with one line per check if it is asked to be verbose or one fails, and with ok otherwise.
+// serve responds with one line per check if the request is verbose or a check fails, and with "ok" otherwise.
 func (c *checks) serve(w http.ResponseWriter, r *http.Request, path string, list []*check) {
-	ctx, cancel := context.WithTimeout(r.Context(), answerWithin)
+	ctx, cancel := context.WithTimeout(r.Context(), checkTimeout)
 	defer cancel()
 	results := runAll(ctx, list)
 	var body strings.Builder

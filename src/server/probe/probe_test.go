@@ -206,7 +206,7 @@ func TestAnswersComeWhateverHangs(t *testing.T) {
 				for range cap(answers) {
 					w.Expect(<-answers).To(Equal(http.StatusServiceUnavailable))
 				}
-				w.Expect(time.Since(start)).To(Equal(answerWithin))
+				w.Expect(time.Since(start)).To(Equal(checkTimeout))
 				synctest.Wait()
 				w.Expect(m.underWay.Load()).To(BeNumerically("<=", 5), "one for each check")
 			})
