@@ -1,4 +1,4 @@
-// Package proxycmd runs quoin-proxy for who starts a proxy as with etcd, whose server has them as commands.
+// Package proxycmd forwards etcd's proxy subcommands to quoin-proxy.
 package proxycmd
 
 import (
@@ -16,8 +16,8 @@ const (
 	program  = "quoin-proxy"
 )
 
-// Run looks at a command line, the name of the program first. If that is "etcd gateway" or "etcd grpc-proxy" it runs quoin-proxy with the
-// same arguments and, where it comes back, returns the exit code; ok is false for everything else.
+// Run inspects a command line, including the program name. For "etcd gateway" and "etcd grpc-proxy", it runs quoin-proxy with the
+// same arguments, and returns the exit code unless the process was replaced. For anything else, ok is false.
 func Run(args []string, stderr io.Writer) (code int, ok bool) {
 	if len(args) < 2 || strings.TrimSuffix(filepath.Base(args[0]), ".exe") != etcdName || args[1] != "gateway" && args[1] != "grpc-proxy" {
 		return 0, false
@@ -33,7 +33,7 @@ func Run(args []string, stderr io.Writer) (code int, ok bool) {
 	return code, true
 }
 
-// find returns the path of quoin-proxy: beside this program, where a release has it, or else in PATH.
+// find returns the path of quoin-proxy. It looks next to this executable, where releases put it, and then in PATH.
 func find() (string, error) {
 	name := program
 	if runtime.GOOS == "windows" {
