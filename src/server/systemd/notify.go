@@ -1,6 +1,6 @@
-// Package systemd tells a service manager how the member is, and takes the sockets that it opened.
+// Package systemd integrates the member with a service manager, through status notifications and socket activation.
 //
-// It speaks sd_notify(3) and sd_listen_fds(3), which other managers know as well. Where none asks for it, nothing happens.
+// It implements sd_notify(3) and sd_listen_fds(3), which other managers also support. Without a manager it does nothing.
 package systemd
 
 import (
@@ -16,13 +16,12 @@ import (
 // Manager is the service manager that started this process, if any.
 type Manager struct {
 	logger *zap.Logger
-	// send tells the manager something; watchdog is how long it lets this process be silent, 0: for ever.
+	// send sends a notification to the manager. watchdog is the watchdog timeout; 0 means disabled.
 	send     func(state string) error
 	watchdog time.Duration
 }
 
-// New returns the manager that the environment names. Programs that this one starts are none of its business, and never hear
-// of it.
+// New returns the manager that NOTIFY_SOCKET names. The manager is meant for this process only, not for its children.
 func New(logger *zap.Logger) *Manager {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	m := &Manager{logger: logger, send: func(string) error { return nil }}
@@ -41,33 +40,33 @@ func New(logger *zap.Logger) *Manager {
 	return m
 }
 
-func (m *Manager) tell(state string) {
+func (m *Manager) notify(state string) {
 	if err := m.send(state); err != nil {
 		m.logger.Warn("the service manager could not be told", zap.String("state", state), zap.Error(err))
 	}
 }
 
-// Ready says that clients are served.
-func (m *Manager) Ready() { m.tell(daemon.SdNotifyReady) }
+// Ready notifies the manager that the member serves clients.
+func (m *Manager) Ready() { m.notify(daemon.SdNotifyReady) }
 
-// Stopping says that the process has begun to end.
-func (m *Manager) Stopping() { m.tell(daemon.SdNotifyStopping) }
+// Stopping notifies the manager that shutdown has begun.
+func (m *Manager) Stopping() { m.notify(daemon.SdNotifyStopping) }
 
-// Status is one line for people, as `systemctl status` shows it.
-func (m *Manager) Status(text string) { m.tell("STATUS=" + text) }
+// Status sets the line that `systemctl status` shows.
+func (m *Manager) Status(text string) { m.notify("STATUS=" + text) }
 
-// Starting asks for patience until ctx ends: a large log or a far away quorum takes its time, and giving up would not make it
-// shorter.
+// Starting keeps extending the startup timeout until ctx is done. Replaying a large WAL or reaching a quorum can be slow, and a
+// restart would not make it faster.
 func (m *Manager) Starting(ctx context.Context) {
-	extend := fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", (3 * patience).Microseconds())
-	m.every(ctx, patience, func() { m.tell(extend) })
+	extend := fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", (3 * extendInterval).Microseconds())
+	m.every(ctx, extendInterval, func() { m.notify(extend) })
 }
 
-// patience is how often a start says that it goes on.
-const patience = 10 * time.Second
+// extendInterval is how often Starting extends the startup timeout.
+const extendInterval = 10 * time.Second
 
-// Watchdog says that all is well for as long as alive does, until ctx ends; the manager ends and restarts a process that has
-// not said so for its interval. alive gets a quarter of that for its answer.
+// Watchdog sends keep-alive pings while alive succeeds, until ctx is done. The manager kills and restarts a process that sends
+// none within the watchdog timeout. Each call to alive gets a quarter of that timeout.
 func (m *Manager) Watchdog(ctx context.Context, alive func(ctx context.Context, bound time.Duration) error) {
 	if m.watchdog <= 0 {
 		return
@@ -77,14 +76,14 @@ func (m *Manager) Watchdog(ctx context.Context, alive func(ctx context.Context, 
 		defer cancel()
 		switch err := alive(within, m.watchdog); {
 		case err == nil:
-			m.tell(daemon.SdNotifyWatchdog)
+			m.notify(daemon.SdNotifyWatchdog)
 		case ctx.Err() == nil:
 			m.logger.Error("this member does not go on, and the service manager is to end it", zap.Error(err))
 		}
 	})
 }
 
-// Report keeps the status what text says, until ctx ends.
+// Report polls text and updates the status line when it changes, until ctx is done.
 func (m *Manager) Report(ctx context.Context, text func() string) {
 	var last string
 	m.every(ctx, reportInterval, func() {
@@ -95,7 +94,7 @@ func (m *Manager) Report(ctx context.Context, text func() string) {
 	})
 }
 
-// reportInterval is how old the status may be.
+// reportInterval is how often Report polls.
 const reportInterval = time.Second
 
 // every calls f now and at an interval.

@@ -8,8 +8,8 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 )
 
-// Sockets are the listening sockets that the manager opened for this process, none if it did not. It may be called once: they
-// are taken from the environment.
+// Sockets returns the listeners passed by socket activation, if any. Call it only once, because it unsets the environment
+// variables.
 func Sockets() ([]net.Listener, error) {
 	var open []net.Listener
 	for _, f := range activation.Files(true) {
@@ -22,7 +22,7 @@ func Sockets() ([]net.Listener, error) {
 			return nil, fmt.Errorf("systemd: %s is not a listening stream socket: %w", f.Name(), err)
 		}
 		if unix, ok := l.(*net.UnixListener); ok {
-			unix.SetUnlinkOnClose(false) // its file is the manager's, which goes on to listen
+			unix.SetUnlinkOnClose(false) // the manager owns the socket file and keeps listening
 		}
 		open = append(open, l)
 	}
