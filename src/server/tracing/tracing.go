@@ -1,7 +1,7 @@
-// Package tracing sends spans about the requests of one member to an OpenTelemetry collector.
+// Package tracing exports the request spans of one member to an OpenTelemetry collector.
 //
-// A request that comes with a trace context (W3C) is traced when its caller says so, others by chance. Nothing here is global: the
-// provider, and with it the tracer of every span, belongs to one server.
+// A request with a W3C trace context follows its caller's sampling decision. Other requests are sampled at random. There is no
+// global state: each server has its own provider and tracers.
 package tracing
 
 import (
@@ -24,14 +24,14 @@ import (
 	"quoin.dev/server/config"
 )
 
-// Provider collects finished spans and sends them in batches. It holds at most 2048 of them; what comes while the collector does
-// not take any is lost, and no request waits.
+// Provider collects finished spans and exports them in batches. It queues at most 2048 spans. While the collector is unavailable,
+// spans are dropped and requests never block.
 type Provider struct {
 	spans *trace.TracerProvider
-	stop  context.CancelFunc // ends what is being sent
+	stop  context.CancelFunc // cancels exports in flight
 }
 
-// New returns a provider for settings that ask for one. It does not wait for the collector, which may come and go.
+// New returns a provider for a configuration that enables tracing. It does not wait for the collector, which may be down at times.
 func New(ctx context.Context, o config.Tracing, logger *zap.Logger) (*Provider, error) {
 	exporter, err := otlptracegrpc.New(ctx, otlptracegrpc.WithEndpoint(o.Address), otlptracegrpc.WithInsecure())
 	if err != nil {
@@ -43,14 +43,14 @@ func New(ctx context.Context, o config.Tracing, logger *zap.Logger) (*Provider, 
 	}
 	sending, stop := context.WithCancel(context.Background())
 	return &Provider{stop: stop, spans: trace.NewTracerProvider(
-		trace.WithBatcher(&quiet{SpanExporter: exporter, logger: logger, sending: sending}),
+		trace.WithBatcher(&loggingExporter{SpanExporter: exporter, logger: logger, sending: sending}),
 		trace.WithResource(resource.NewSchemaless(about...)),
-		trace.WithSampler(trace.ParentBased(byChance(o.SamplingRate))),
+		trace.WithSampler(trace.ParentBased(ratioSampler(o.SamplingRate))),
 	)}, nil
 }
 
-// byChance takes so many of a million requests of callers who do not say whether they want a trace.
-func byChance(perMillion int) trace.Sampler {
+// ratioSampler samples perMillion out of a million requests. It applies when the caller made no sampling decision.
+func ratioSampler(perMillion int) trace.Sampler {
 	if perMillion == 0 {
 		return trace.NeverSample()
 	}
@@ -61,33 +61,32 @@ func byChance(perMillion int) trace.Sampler {
 func (p *Provider) Handler() stats.Handler {
 	return otelgrpc.NewServerHandler(
 		otelgrpc.WithTracerProvider(p.spans),
-		otelgrpc.WithMeterProvider(noop.NewMeterProvider()), // not that of the program
+		otelgrpc.WithMeterProvider(noop.NewMeterProvider()), // not the embedding program's global provider
 		otelgrpc.WithPropagators(propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{})),
 	)
 }
 
-// Close sends what is left, until ctx ends.
+// Close flushes the remaining spans, until ctx is done.
 func (p *Provider) Close(ctx context.Context) error {
 	defer p.stop()
 	return p.spans.Shutdown(ctx)
 }
 
-// quiet tells the log of the member about a collector that can not be reached, and not everybody else on stderr, as OpenTelemetry
-// would.
-type quiet struct {
+// loggingExporter reports export errors in the member's log. OpenTelemetry would print them to stderr.
+type loggingExporter struct {
 	trace.SpanExporter
 	logger  *zap.Logger
-	sending context.Context // ended by Close, which does not wait for a collector that is away
+	sending context.Context // canceled by Close, which does not wait for an unreachable collector
 
-	mu   sync.Mutex // guards told
-	told time.Time
+	mu         sync.Mutex // guards lastWarned
+	lastWarned time.Time
 }
 
-// toldEvery is how often the log hears of a collector that is away.
-const toldEvery = time.Minute
+// warnInterval is the minimum time between warnings about an unreachable collector.
+const warnInterval = time.Minute
 
 // ExportSpans implements trace.SpanExporter.
-func (q *quiet) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) error {
+func (q *loggingExporter) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(q.sending, cancel)()
@@ -97,8 +96,8 @@ func (q *quiet) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) err
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if time.Since(q.told) >= toldEvery {
-		q.told = time.Now()
+	if time.Since(q.lastWarned) >= warnInterval {
+		q.lastWarned = time.Now()
 		q.logger.Warn("lost spans, since the collector does not take them", zap.Int("spans", len(spans)), zap.Error(err))
 	}
 	return nil
