@@ -1,9 +1,8 @@
-// Package webguard keeps web pages that the operator did not allow away from the HTTP port.
+// Package webguard protects the HTTP port from web pages that the operator has not allowed.
 //
-// Three things stand between a page in somebody's browser and a store that the browser can reach: the browser hides answers from
-// pages of other origins unless they are named (CORS); names of hosts that are not expected are refused, which a page needs to make
-// the browser believe that the store is its own origin (CVE-2018-1099); and what changes something is refused when a browser says
-// that it comes from a page of another origin (CVE-2018-1098), which no header of an answer could prevent.
+// It has three defenses against a page in a browser that can reach the store. CORS headers make the browser hide responses from
+// origins that are not listed. Unexpected Host names are rejected, which prevents DNS rebinding (CVE-2018-1099). State-changing
+// cross-origin requests are rejected, which prevents CSRF (CVE-2018-1098); response headers alone cannot do that.
 package webguard
 
 import (
@@ -16,44 +15,44 @@ import (
 	"strings"
 )
 
-// any is the name of every origin and of every host.
-const any = "*"
+// wildcard matches every origin and every host.
+const wildcard = "*"
 
-// Options say who is allowed.
+// Options list the allowed origins and hosts.
 type Options struct {
-	// Origins are those whose pages may call, as URLs with scheme, host and port; "*" for all.
+	// Origins are the allowed origins, as URLs with scheme, host and port. "*" allows all.
 	Origins []string
-	// Hosts are the names that requests without TLS may be addressed to; "*" or none for all. A port behind one does not count, and
-	// an IPv6 address may have brackets.
+	// Hosts are the allowed Host names for requests without TLS. "*" or an empty list allows all. Ports are ignored, and an IPv6
+	// address may have brackets.
 	Hosts []string
 }
 
-// Guard is an http.Handler that stands in front of another.
+// Guard is HTTP middleware that enforces Options.
 type Guard struct {
-	origins  []string
-	hosts    []string
-	anyone   bool // pages of all origins may call
-	anywhere bool // under any name of a host
-	foreign  http.CrossOriginProtection
-	next     http.Handler
+	origins     []string
+	hosts       []string
+	anyOrigin   bool // all origins are allowed
+	anyHost     bool // all Host names are allowed
+	crossOrigin http.CrossOriginProtection
+	next        http.Handler
 }
 
-// New puts a guard in front of a handler. Error: an origin is no URL.
+// New wraps next in a Guard. It fails if an origin is not a valid URL.
 func New(o Options, next http.Handler) (*Guard, error) {
 	g := &Guard{
-		anyone:   slices.Contains(o.Origins, any),
-		anywhere: len(o.Hosts) == 0 || slices.Contains(o.Hosts, any),
-		next:     next,
+		anyOrigin: slices.Contains(o.Origins, wildcard),
+		anyHost:   len(o.Hosts) == 0 || slices.Contains(o.Hosts, wildcard),
+		next:      next,
 	}
 	for _, host := range o.Hosts {
 		g.hosts = append(g.hosts, withoutPort(host))
 	}
 	for _, origin := range o.Origins {
-		if origin = strings.ToLower(origin); origin == any { // browsers write origins in lower case
+		if origin = strings.ToLower(origin); origin == wildcard { // browsers write origins in lower case
 			continue
 		}
 		for _, name := range spellings(origin) {
-			if err := g.foreign.AddTrustedOrigin(name); err != nil {
+			if err := g.crossOrigin.AddTrustedOrigin(name); err != nil {
 				return nil, fmt.Errorf("webguard: %w", err)
 			}
 			g.origins = append(g.origins, name)
@@ -62,7 +61,7 @@ func New(o Options, next http.Handler) (*Guard, error) {
 	return g, nil
 }
 
-// spellings are the origin as it was given, and as a browser spells it: without the port that the scheme implies.
+// spellings returns the origin as given, and as a browser sends it: without the scheme's default port.
 func spellings(origin string) []string {
 	u, err := url.Parse(origin)
 	if err != nil || u.Port() != map[string]string{"http": "80", "https": "443"}[u.Scheme] {
@@ -73,7 +72,7 @@ func spellings(origin string) []string {
 
 // ServeHTTP implements http.Handler.
 func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !g.addressed(r) {
+	if !g.hostAllowed(r) {
 		http.Error(w, fmt.Sprintf(unknownHost, withoutPort(r.Host)), http.StatusMisdirectedRequest)
 		return
 	}
@@ -81,14 +80,14 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodOptions {
 		return
 	}
-	if !g.anyone && g.changes(r) {
+	if !g.anyOrigin && g.isCrossOriginWrite(r) {
 		http.Error(w, "This origin is not among those of --cors.", http.StatusForbidden)
 		return
 	}
 	g.next.ServeHTTP(w, r)
 }
 
-// unknownHost is the answer to a request under a name that is not allowed.
+// unknownHost is the response body for a Host name that is not allowed.
 const unknownHost = `
 This server does not know itself by the name in the Host header: %[1]q.
 
@@ -98,9 +97,9 @@ Requests over TLS are allowed under any name. For plain HTTP, add the name to th
 Without that, a web page could pass the server off as its own (DNS rebinding, CVE-2018-1099).
 `
 
-// addressed reports whether the name that a request is addressed to is one of ours.
-func (g *Guard) addressed(r *http.Request) bool {
-	if g.anywhere || r.TLS != nil { // a page can not make up a certificate
+// hostAllowed reports whether the request's Host header is allowed.
+func (g *Guard) hostAllowed(r *http.Request) bool {
+	if g.anyHost || r.TLS != nil { // a page cannot forge the server's certificate
 		return true
 	}
 	host := withoutPort(r.Host)
@@ -115,17 +114,17 @@ func withoutPort(hostport string) string {
 	return strings.Trim(hostport, "[]")
 }
 
-// sameHost compares addresses by what they mean: IPv6 has several ways to write one.
+// sameHost compares IP addresses by value, since an IPv6 address has several spellings.
 func sameHost(a, b string) bool {
 	x, errX := netip.ParseAddr(a)
 	y, errY := netip.ParseAddr(b)
 	return strings.EqualFold(a, b) || errX == nil && errY == nil && x == y
 }
 
-// setCORS tells a browser whether the page that asks may see the answer.
+// setCORS sets the headers that let an allowed origin read the response.
 func (g *Guard) setCORS(h http.Header, origin string) {
-	if g.anyone {
-		origin = any
+	if g.anyOrigin {
+		origin = wildcard
 	} else {
 		h.Add("Vary", "Origin")
 		if !slices.Contains(g.origins, origin) {
@@ -137,12 +136,12 @@ func (g *Guard) setCORS(h http.Header, origin string) {
 	h.Set("Access-Control-Allow-Headers", "accept, content-type, authorization")
 }
 
-// changes reports whether a browser sends a request that may change something for a page of another origin. Programs other than
-// browsers do not say where they come from, and are not meant.
-func (g *Guard) changes(r *http.Request) bool {
-	if r.Header.Get("Upgrade") != "" { // a WebSocket begins with a GET, and browsers open it for every page
+// isCrossOriginWrite reports whether a browser sent a possibly state-changing request from an untrusted origin. Other clients send
+// no origin and are not affected.
+func (g *Guard) isCrossOriginWrite(r *http.Request) bool {
+	if r.Header.Get("Upgrade") != "" { // a WebSocket starts with a GET, and browsers allow it from any origin
 		r = r.Clone(r.Context())
 		r.Method = http.MethodPost
 	}
-	return g.foreign.Check(r) != nil
+	return g.crossOrigin.Check(r) != nil
 }
