@@ -36,21 +36,21 @@ func (c *Client) autoSync() {
 		case <-ticker.C:
 		}
 		ctx, cancel := context.WithTimeout(c.ctx, syncTimeout)
-		if err := c.follow(ctx); err != nil && c.ctx.Err() == nil {
+		if err := c.syncIfReachable(ctx); err != nil && c.ctx.Err() == nil {
 			c.lg.Info("could not synchronise the endpoints", zap.Error(err))
 		}
 		cancel()
 	}
 }
 
-// follow synchronises the endpoints without losing the cluster. Members may advertise addresses that only they can reach, as behind
-// a load balancer or in containers: then the endpoints stay.
-func (c *Client) follow(ctx context.Context) error {
+// syncIfReachable switches to the advertised endpoints only if the client can reach the cluster through them. Members behind a
+// load balancer or in containers may advertise internal addresses.
+func (c *Client) syncIfReachable(ctx context.Context) error {
 	eps, cluster, err := c.advertised(ctx)
 	if err != nil || sameEndpoints(eps, c.Endpoints()) {
 		return err
 	}
-	if eps, err = c.inReach(ctx, eps, cluster); err != nil {
+	if eps, err = c.probeEndpoints(ctx, eps, cluster); err != nil {
 		return fmt.Errorf("members advertise endpoints that cannot be used from here: %w", err)
 	}
 	if !sameEndpoints(eps, c.Endpoints()) {
@@ -59,20 +59,21 @@ func (c *Client) follow(ctx context.Context) error {
 	return nil
 }
 
-// inReach asks all endpoints, and fails if none of them answers. Those of another cluster are left out: members advertise
-// http://localhost:2379 if nobody tells them otherwise, which may be anybody here. Those that do not answer may do so later.
-func (c *Client) inReach(ctx context.Context, eps []string, cluster uint64) ([]string, error) {
+// probeEndpoints probes all endpoints and fails if none responds. It drops endpoints of another cluster: members advertise
+// http://localhost:2379 by default, which may be an unrelated server on this host. It keeps unresponsive endpoints, since they
+// may come up later.
+func (c *Client) probeEndpoints(ctx context.Context, eps []string, cluster uint64) ([]string, error) {
 	results := make([]error, len(eps))
-	var asking sync.WaitGroup
+	var probes sync.WaitGroup
 	for i, ep := range eps {
-		asking.Go(func() { results[i] = c.belongs(ctx, ep, cluster) })
+		probes.Go(func() { results[i] = c.checkClusterID(ctx, ep, cluster) })
 	}
-	asking.Wait()
+	probes.Wait()
 	var kept []string
 	var failed error
 	for i, err := range results {
 		if err != nil {
-			failed = together(failed, err)
+			failed = mergeErrors(failed, err)
 		}
 		if err != errOtherCluster {
 			kept = append(kept, eps[i])
@@ -84,8 +85,8 @@ func (c *Client) inReach(ctx context.Context, eps []string, cluster uint64) ([]s
 	return kept, nil
 }
 
-// belongs returns nil if a member of the cluster answers at an endpoint, or one that does not say which cluster it is of.
-func (c *Client) belongs(ctx context.Context, ep string, cluster uint64) error {
+// checkClusterID returns nil if the member at ep belongs to the cluster, or responds without revealing its cluster ID.
+func (c *Client) checkClusterID(ctx context.Context, ep string, cluster uint64) error {
 	e, err := c.parse(ep)
 	if err != nil {
 		return err
@@ -96,7 +97,7 @@ func (c *Client) belongs(ctx context.Context, ep string, cluster uint64) error {
 		return err
 	}
 	defer conn.Close()
-	if !connected(ctx, conn) {
+	if !waitConnected(ctx, conn) {
 		return cmp.Or(unreachable(ctx.Err(), to), errNotConnected)
 	}
 	status, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
@@ -109,8 +110,8 @@ func (c *Client) belongs(ctx context.Context, ep string, cluster uint64) error {
 	return nil
 }
 
-// connected waits until a connection is made, or has failed once.
-func connected(ctx context.Context, conn *grpc.ClientConn) bool {
+// waitConnected waits until conn is ready or has failed once, and reports whether it is ready.
+func waitConnected(ctx context.Context, conn *grpc.ClientConn) bool {
 	conn.Connect()
 	for {
 		switch state := conn.GetState(); {
@@ -122,23 +123,23 @@ func connected(ctx context.Context, conn *grpc.ClientConn) bool {
 	}
 }
 
-// returnToGiven adds the endpoints that the program gave to those in use whenever none of these is reached any more. The cluster may
-// have moved while nobody looked.
-func (c *Client) returnToGiven() {
+// fallBackOnOutage adds the configured endpoints back whenever all endpoints in use become unreachable. The cluster may have
+// moved since the last sync.
+func (c *Client) fallBackOnOutage() {
 	for {
 		select {
 		case <-c.ctx.Done():
 			return
 		case <-c.outages:
-			c.addGiven()
+			c.addConfiguredEndpoints()
 		}
 	}
 }
 
-func (c *Client) addGiven() {
+func (c *Client) addConfiguredEndpoints() {
 	inUse := c.Endpoints()
 	c.mu.Lock()
-	given := c.given
+	given := c.configured
 	c.mu.Unlock()
 	all := slices.Clone(inUse)
 	for _, ep := range given {

@@ -3,29 +3,29 @@ package client
 import "sync"
 
 const (
-	// backlogBytes bounds what is kept for a slow reader of a watch, but for the response that goes beyond it.
+	// backlogBytes bounds the buffer for a slow watch reader. The last response added may exceed it.
 	backlogBytes = 32 << 20
-	// eventBytes is about what an event costs beside its keys and values, and a response beside its events.
+	// eventBytes estimates the memory overhead of an event, and of a response.
 	eventBytes = 256
 )
 
-// backlog is what has come for a watch and has not been read yet. What comes while nothing waits and the reader has room goes to him at
-// once; the rest waits for the goroutine that takes it.
+// backlog buffers the unread responses of a watch. A response goes straight to the reader if nothing is queued and the channel
+// has room. Otherwise it is queued for the delivery goroutine.
 type backlog struct {
 	out  chan WatchResponse // to the reader; closed by close
-	wake chan struct{}      // has a token when there is something to take
+	wake chan struct{}      // signaled when there is something to take
 
-	mu      sync.Mutex // guards what follows
-	waiting []WatchResponse
-	bytes   int
-	taken   bool // the goroutine that takes may still have the last response
-	full    bool // since add said so, until take says that half is read
-	over    bool // nothing comes any more
-	closed  bool
+	mu         sync.Mutex // guards the fields below
+	waiting    []WatchResponse
+	bytes      int
+	delivering bool // the delivery goroutine may still hold the last response it took
+	full       bool // set by add above backlogBytes, cleared by take at half of that
+	ended      bool // no more responses will be added
+	closed     bool
 }
 
 func newBacklog() backlog {
-	// There is room for a last response when nobody reads.
+	// The buffer leaves room for a final response when nobody is reading.
 	return backlog{out: make(chan WatchResponse, 1), wake: make(chan struct{}, 1)}
 }
 
@@ -37,10 +37,10 @@ func (b *backlog) close() {
 	close(b.out)
 }
 
-// add puts a response at the end and reports whether there should be no more of them for now.
+// add appends a response and reports whether the backlog is full.
 func (b *backlog) add(r WatchResponse) (full bool) {
 	b.mu.Lock()
-	if len(b.waiting) == 0 && !b.taken && !b.closed {
+	if len(b.waiting) == 0 && !b.delivering && !b.closed {
 		select {
 		case b.out <- r:
 			b.mu.Unlock()
@@ -57,10 +57,10 @@ func (b *backlog) add(r WatchResponse) (full bool) {
 	return full
 }
 
-// end lets the reader know that nothing comes after what is there.
+// end records that no more responses will be added.
 func (b *backlog) end() {
 	b.mu.Lock()
-	b.over = true
+	b.ended = true
 	b.mu.Unlock()
 	b.notify()
 }
@@ -72,33 +72,33 @@ func (b *backlog) notify() {
 	}
 }
 
-// taken is what take found.
-type taken struct {
+// takeResult is the result of take.
+type takeResult struct {
 	response WatchResponse
 	found    bool
-	over     bool // there is nothing, and nothing will come
-	low      bool // more may be added again
+	ended    bool // the backlog is empty and will stay empty
+	drained  bool // the backlog was full and has room again
 }
 
 // take removes the first response.
-func (b *backlog) take() (t taken) {
+func (b *backlog) take() (t takeResult) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.taken = len(b.waiting) > 0
-	if !b.taken {
-		return taken{over: b.over}
+	b.delivering = len(b.waiting) > 0
+	if !b.delivering {
+		return takeResult{ended: b.ended}
 	}
 	t.response, t.found = b.waiting[0], true
 	b.waiting[0] = WatchResponse{}
 	b.waiting = b.waiting[1:]
 	b.bytes -= size(&t.response)
 	if b.full && b.bytes <= backlogBytes/2 {
-		b.full, t.low = false, true
+		b.full, t.drained = false, true
 	}
 	return t
 }
 
-// size is about what a response takes in memory.
+// size estimates the memory that a response uses.
 func size(r *WatchResponse) int {
 	n := eventBytes
 	for _, e := range r.Events {

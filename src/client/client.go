@@ -21,10 +21,10 @@ type Client struct {
 	Maintenance
 	Watcher
 
-	// Username and Password are those of the Config.
+	// Username and Password are copied from the Config.
 	Username string
 	Password string
-	// Token is that of the Config, "" when the client obtains one with the password.
+	// Token is copied from the Config. It is "" if the client obtains its token with a password.
 	Token string
 
 	cfg    Config
@@ -32,25 +32,25 @@ type Client struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	conn   *grpc.ClientConn // nil in a client made by NewCtxClient
-	access *access
+	creds  *rpcCredentials
 	loops  sync.WaitGroup
 
-	outages chan struct{} // has a token when one began; nil without Config.AutoSyncInterval
+	outages chan struct{} // signaled when an outage starts; nil without Config.AutoSyncInterval
 
-	mu        sync.Mutex // guards what follows; no call is made under it
-	endpoints []string
-	given     []string // by the program, before members advertised others
-	resolver  *balance.Endpoints
+	mu         sync.Mutex // guards the fields below; not held across RPCs
+	endpoints  []string
+	configured []string // endpoints set by the caller; syncing does not change them
+	resolver   *balance.Endpoints
 }
 
 // New returns a client of the cluster. It does not wait for a connection, except to obtain a token (Config.Username)
 // or to check versions (Config.RejectOldCluster).
 func New(cfg Config) (*Client, error) {
-	c := &Client{Username: cfg.Username, Password: cfg.Password, Token: cfg.Token, cfg: cfg, access: newAccess(cfg.Token)}
+	c := &Client{Username: cfg.Username, Password: cfg.Password, Token: cfg.Token, cfg: cfg, creds: newRPCCredentials(cfg.Token)}
 	var list []endpoint.Endpoint
 	for _, text := range cfg.Endpoints {
 		if text = strings.TrimSpace(text); text == "" {
-			continue // as behind a comma at the end of a list
+			continue // for example after a trailing comma
 		}
 		e, err := c.parse(text)
 		if err != nil {
@@ -64,7 +64,7 @@ func New(cfg Config) (*Client, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	c.given, c.resolver = c.endpoints, balance.NewEndpoints(list)
+	c.configured, c.resolver = c.endpoints, balance.NewEndpoints(list)
 	lg, err := cfg.Logger, error(nil)
 	if lg == nil {
 		if lg, err = newLogger(cfg.LogConfig); err != nil {
@@ -93,18 +93,18 @@ func New(cfg Config) (*Client, error) {
 	}
 	if cfg.AutoSyncInterval > 0 {
 		c.loops.Go(c.autoSync)
-		c.loops.Go(c.returnToGiven)
+		c.loops.Go(c.fallBackOnOutage)
 	}
 	return c, nil
 }
 
-// NewFromURL returns a client with one endpoint and else the default configuration.
+// NewFromURL returns a client with one endpoint and the default configuration.
 func NewFromURL(url string) (*Client, error) { return New(Config{Endpoints: []string{url}}) }
 
-// NewFromURLs returns a client with these endpoints and else the default configuration.
+// NewFromURLs returns a client with these endpoints and the default configuration.
 func NewFromURLs(urls []string) (*Client, error) { return New(Config{Endpoints: urls}) }
 
-// Option changes a client made by NewCtxClient.
+// Option configures a client made by NewCtxClient.
 type Option func(*Client)
 
 // WithZapLogger sets the logger of the client.
@@ -112,9 +112,9 @@ func WithZapLogger(lg *zap.Logger) Option {
 	return func(c *Client) { c.lg = lg }
 }
 
-// NewCtxClient returns a client without a connection, to be filled with a KV, Cluster and so on of one's own.
+// NewCtxClient returns a client without a connection. The caller supplies its KV, Cluster and other interfaces.
 func NewCtxClient(ctx context.Context, opts ...Option) *Client {
-	c := &Client{lg: zap.NewNop(), access: newAccess("")}
+	c := &Client{lg: zap.NewNop(), creds: newRPCCredentials("")}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	for _, opt := range opts {
 		opt(c)
@@ -122,15 +122,15 @@ func NewCtxClient(ctx context.Context, opts ...Option) *Client {
 	return c
 }
 
-// orBare returns c, or for nil a client with the default settings and no connection.
-func orBare(c *Client) *Client {
+// clientOrDefault returns c or, if c is nil, a client with default settings and no connection.
+func clientOrDefault(c *Client) *Client {
 	if c == nil {
 		return NewCtxClient(context.Background())
 	}
 	return c
 }
 
-// prepare makes the calls that New promises to have made.
+// prepare obtains a token and checks the cluster version, if the Config requires it.
 func (c *Client) prepare() error {
 	ctx := c.ctx
 	if c.cfg.DialTimeout > 0 {
@@ -149,8 +149,7 @@ func (c *Client) prepare() error {
 	return nil
 }
 
-// Close ends the calls in flight, the watches, the renewal of leases and the connections, and waits for what runs in the
-// background.
+// Close cancels in-flight calls, watches and lease keepalives, closes the connections, and waits for background goroutines.
 func (c *Client) Close() error {
 	c.cancel()
 	if c.Watcher != nil {
@@ -166,11 +165,11 @@ func (c *Client) Close() error {
 	return ContextError(c.ctx, c.conn.Close())
 }
 
-// Ctx returns the context that ends when the client is closed.
+// Ctx returns a context that is canceled when the client is closed.
 func (c *Client) Ctx() context.Context { return c.ctx }
 
-// ActiveConnection returns the connection that the client's calls go through, spread over the members. It is nil in
-// a client made by NewCtxClient.
+// ActiveConnection returns the connection that balances the client's calls across the members. It is nil in a client
+// made by NewCtxClient.
 func (c *Client) ActiveConnection() *grpc.ClientConn { return c.conn }
 
 // GetLogger returns the logger of the client.

@@ -7,7 +7,7 @@ import (
 	"quoin.dev/pkg/clusterurl"
 )
 
-// Responses of the calls about members, as they are on the wire.
+// Responses of the Cluster RPCs.
 type (
 	Member                = pb.Member
 	MemberListResponse    = pb.MemberListResponse
@@ -17,9 +17,9 @@ type (
 	MemberPromoteResponse = pb.MemberPromoteResponse
 )
 
-// Cluster lists and changes the members. URLs that no member can have are refused before a member is asked.
+// Cluster lists and changes the members. It rejects invalid peer URLs without sending a request.
 type Cluster interface {
-	// MemberList returns the members. With WithSerializable it is the view of the member that is asked.
+	// MemberList returns the members. With WithSerializable it returns the responding member's local view.
 	MemberList(ctx context.Context, opts ...OpOption) (*MemberListResponse, error)
 	// MemberAdd adds a voting member with these peer URLs.
 	MemberAdd(ctx context.Context, peerAddrs []string) (*MemberAddResponse, error)
@@ -29,7 +29,7 @@ type Cluster interface {
 	MemberRemove(ctx context.Context, id uint64) (*MemberRemoveResponse, error)
 	// MemberUpdate replaces the peer URLs of a member.
 	MemberUpdate(ctx context.Context, id uint64, peerAddrs []string) (*MemberUpdateResponse, error)
-	// MemberPromote gives a learner its vote.
+	// MemberPromote promotes a learner to a voting member.
 	MemberPromote(ctx context.Context, id uint64) (*MemberPromoteResponse, error)
 }
 

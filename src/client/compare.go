@@ -8,12 +8,12 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// Cmp is a condition of a transaction on one key, or on each key of an interval. It is made by Value, Version,
+// Cmp is a condition of a transaction on one key, or on each key of a range. It is made by Value, Version,
 // CreateRevision, ModRevision or LeaseValue and completed by Compare.
 //
 // A missing key has version, revisions and lease 0; a condition on its value is never met.
 //
-// A copy of a Cmp is independent of the original, but for what is changed through GetCompare.
+// A copy of a Cmp is independent of the original, except for changes made through GetCompare.
 type Cmp struct {
 	message *pb.Compare // shared by copies: methods replace it and never change it; nil = the zero condition
 }
@@ -35,7 +35,7 @@ type CompareResult int
 // Compare completes a condition: result is one of =, !=, >, <; v is a string for Value, an int, int64 or LeaseID for the
 // others. It panics on anything else.
 func Compare(cmp Cmp, result string, v any) Cmp {
-	m := cmp.copied()
+	m := cmp.copyMessage()
 	switch result {
 	case "=":
 		m.Result = pb.Compare_EQUAL
@@ -56,7 +56,7 @@ func Compare(cmp Cmp, result string, v any) Cmp {
 		m.TargetUnion = &pb.Compare_Value{Value: []byte(s)}
 		return Cmp{m}
 	}
-	n := integer(v)
+	n := mustInt64(v)
 	switch m.Target {
 	case pb.Compare_VERSION:
 		m.TargetUnion = &pb.Compare_Version{Version: n}
@@ -72,7 +72,7 @@ func Compare(cmp Cmp, result string, v any) Cmp {
 	return Cmp{m}
 }
 
-func integer(v any) int64 {
+func mustInt64(v any) int64 {
 	switch n := v.(type) {
 	case int64:
 		return n
@@ -84,38 +84,38 @@ func integer(v any) int64 {
 	panic(fmt.Sprintf("bad value: %T, want an integer", v))
 }
 
-// FromCompare returns the condition that a message holds. It keeps no part of the message.
+// FromCompare returns a condition that holds a deep copy of c.
 func FromCompare(c *pb.Compare) Cmp { return Cmp{proto.CloneOf(c)} }
 
-func about(key string, target pb.Compare_CompareTarget) Cmp {
+func newCmp(key string, target pb.Compare_CompareTarget) Cmp {
 	return Cmp{&pb.Compare{Key: []byte(key), Target: target}}
 }
 
 // Value is a condition on the value of a key.
-func Value(key string) Cmp { return about(key, pb.Compare_VALUE) }
+func Value(key string) Cmp { return newCmp(key, pb.Compare_VALUE) }
 
 // Version is a condition on the number of puts since a key was created; 0 = there is no such key.
-func Version(key string) Cmp { return about(key, pb.Compare_VERSION) }
+func Version(key string) Cmp { return newCmp(key, pb.Compare_VERSION) }
 
 // CreateRevision is a condition on the revision that created a key; 0 = there is no such key.
-func CreateRevision(key string) Cmp { return about(key, pb.Compare_CREATE) }
+func CreateRevision(key string) Cmp { return newCmp(key, pb.Compare_CREATE) }
 
 // ModRevision is a condition on the revision of the last change of a key; 0 = there is no such key.
-func ModRevision(key string) Cmp { return about(key, pb.Compare_MOD) }
+func ModRevision(key string) Cmp { return newCmp(key, pb.Compare_MOD) }
 
 // LeaseValue is a condition on the lease of a key; NoLease = none.
-func LeaseValue(key string) Cmp { return about(key, pb.Compare_LEASE) }
+func LeaseValue(key string) Cmp { return newCmp(key, pb.Compare_LEASE) }
 
-// WithRange widens the condition to every key from the given one up to, but without, end.
+// WithRange applies the condition to every key in [key, end).
 func (cmp Cmp) WithRange(end string) Cmp {
-	m := cmp.copied()
+	m := cmp.copyMessage()
 	m.RangeEnd = []byte(end)
 	return Cmp{m}
 }
 
 // WithPrefix widens the condition to every key that begins with the given one.
 func (cmp Cmp) WithPrefix() Cmp {
-	m := cmp.copied()
+	m := cmp.copyMessage()
 	m.RangeEnd = prefixEnd(m.Key)
 	return Cmp{m}
 }
@@ -125,7 +125,7 @@ func (cmp *Cmp) KeyBytes() []byte { return cmp.message.GetKey() }
 
 // WithKeyBytes sets the key.
 func (cmp *Cmp) WithKeyBytes(key []byte) {
-	m := cmp.copied()
+	m := cmp.copyMessage()
 	m.Key = key
 	cmp.message = m
 }
@@ -138,12 +138,12 @@ func (cmp *Cmp) WithValueBytes(v []byte) {
 	if cmp.message.GetTarget() != pb.Compare_VALUE {
 		return
 	}
-	m := cmp.copied()
+	m := cmp.copyMessage()
 	m.TargetUnion = &pb.Compare_Value{Value: v}
 	cmp.message = m
 }
 
-// GetCompare returns the message of the condition. A change of it changes the condition.
+// GetCompare returns the underlying message. Modifying it modifies the condition.
 func (cmp *Cmp) GetCompare() *pb.Compare {
 	if cmp.message == nil {
 		cmp.message = &pb.Compare{}
@@ -154,8 +154,8 @@ func (cmp *Cmp) GetCompare() *pb.Compare {
 // Clone returns a condition that shares nothing with this one.
 func (cmp *Cmp) Clone() Cmp { return FromCompare(cmp.message) }
 
-// copied returns a message of its own for a condition that is about to change.
-func (cmp Cmp) copied() *pb.Compare {
+// copyMessage returns a shallow copy of the message for the caller to modify.
+func (cmp Cmp) copyMessage() *pb.Compare {
 	from := cmp.message
 	return &pb.Compare{
 		Result: from.GetResult(), Target: from.GetTarget(), Key: from.GetKey(), RangeEnd: from.GetRangeEnd(), TargetUnion: from.GetTargetUnion(),

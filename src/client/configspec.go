@@ -10,10 +10,10 @@ import (
 	"quoin.dev/pkg/tlsfiles"
 )
 
-// ConfigSpec is what a user can say about a Config in flags, variables or a file. It goes to JSON and back without loss.
+// ConfigSpec is the part of a Config that comes from flags, environment variables or a file. It round-trips through JSON.
 type ConfigSpec struct {
 	Endpoints []string `json:"endpoints"`
-	// RequestTimeout is for the program: a Client takes the deadline of a call from its context.
+	// RequestTimeout is for the caller to apply: a Client takes each call's deadline from its context.
 	RequestTimeout     time.Duration `json:"request-timeout"`
 	DialTimeout        time.Duration `json:"dial-timeout"`
 	KeepAliveTime      time.Duration `json:"keepalive-time"`
@@ -24,14 +24,14 @@ type ConfigSpec struct {
 	Auth               *AuthConfig   `json:"auth"`   // nil = no user
 }
 
-// SecureConfig names the PEM files of TLS, and what is left out of it.
+// SecureConfig names the PEM files for TLS and the protections to disable.
 type SecureConfig struct {
-	// Cert and Key are those of the client, both or neither.
+	// Cert and Key are the client's certificate and key files. Set both or neither.
 	Cert string `json:"cert"`
 	Key  string `json:"key"`
-	// Cacert has the authorities of the members; "" = those of the system.
+	// Cacert is the CA bundle that verifies members; "" = the system CAs.
 	Cacert string `json:"cacert"`
-	// ServerName is the host that the certificates of the members have to name; "" = that of the endpoint.
+	// ServerName is the host that member certificates must match; "" = the endpoint's host.
 	ServerName string `json:"server-name"`
 
 	// InsecureTransport connects without TLS to endpoints without a scheme, if nothing else is set here.
@@ -68,9 +68,9 @@ func (cs *ConfigSpec) Clone() *ConfigSpec {
 	return &out
 }
 
-// NewClientConfig returns the Config for a specification. It reads the files of Secure, and fails when one can not be used. The
-// certificate of the client is followed when its files are replaced. The logger, which may be nil, learns of files that can not be
-// followed; it does not become the logger of the client.
+// NewClientConfig builds a Config from confSpec. It reads the files in Secure and fails if one is unusable. The
+// client certificate is reloaded when its files change. lg, which may be nil, receives reload errors; it does not
+// become the client's logger.
 func NewClientConfig(confSpec *ConfigSpec, lg *zap.Logger) (*Config, error) {
 	cfg := &Config{
 		Endpoints:            confSpec.Endpoints,
@@ -90,15 +90,15 @@ func NewClientConfig(confSpec *ConfigSpec, lg *zap.Logger) (*Config, error) {
 		return cfg, nil
 	}
 	var err error
-	cfg.TLS, err = confSpec.Secure.settings(or(lg, zap.NewNop()))
+	cfg.TLS, err = confSpec.Secure.tlsConfig(or(lg, zap.NewNop()))
 	if err != nil {
 		return nil, err
 	}
 	return cfg, nil
 }
 
-// settings returns TLS settings that the program may change before it makes a client.
-func (s *SecureConfig) settings(lg *zap.Logger) (*tls.Config, error) {
+// tlsConfig returns a TLS config that the caller may modify before creating a client.
+func (s *SecureConfig) tlsConfig(lg *zap.Logger) (*tls.Config, error) {
 	files, err := tlsfiles.Open(tlsfiles.Options{
 		Files:   tlsfiles.Files{Cert: s.Cert, Key: s.Key, CA: s.Cacert},
 		Base:    &tls.Config{MinVersion: tls.VersionTLS12, ServerName: s.ServerName, InsecureSkipVerify: s.InsecureSkipVerify},

@@ -20,10 +20,10 @@ import (
 	"quoin.dev/pkg/vtcodec"
 )
 
-// parse reads one endpoint as the configuration means it.
+// parse parses an endpoint. If its scheme does not decide on TLS, the Config does.
 func (c *Client) parse(text string) (endpoint.Endpoint, error) {
 	e, err := endpoint.Parse(text)
-	if err == nil && len(c.cfg.DialOptions) == 0 { // else their dialer may know hosts without ports
+	if err == nil && len(c.cfg.DialOptions) == 0 { // a custom dialer may accept hosts without ports
 		err = e.CheckPort()
 	}
 	if err != nil {
@@ -38,7 +38,7 @@ func (c *Client) parse(text string) (endpoint.Endpoint, error) {
 	return e, nil
 }
 
-// What a member may send ahead of its readers, on one stream and on a connection.
+// HTTP/2 flow-control windows, per stream and per connection.
 const (
 	streamWindowBytes = 4 << 20
 	connWindowBytes   = 16 << 20
@@ -49,7 +49,7 @@ func (c *Client) connect(to *balance.Endpoints) (*grpc.ClientConn, error) {
 		grpc.WithResolvers(to),
 		grpc.WithContextDialer(dial),
 		grpc.WithTransportCredentials(balance.NewCredentials(to, c.tlsSettings())),
-		grpc.WithPerRPCCredentials(c.access),
+		grpc.WithPerRPCCredentials(c.creds),
 		grpc.WithDefaultCallOptions(
 			grpc.ForceCodecV2(vtcodec.Codec{}),
 			grpc.WaitForReady(true),
@@ -57,13 +57,13 @@ func (c *Client) connect(to *balance.Endpoints) (*grpc.ClientConn, error) {
 			grpc.MaxCallRecvMsgSize(or(c.cfg.MaxCallRecvMsgSize, defaultMaxRecvBytes)),
 		),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: connectBackoff, Multiplier: 1.6, Jitter: 0.2, MaxDelay: connectBackoffMost},
+			Backoff:           backoff.Config{BaseDelay: connectBackoff, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxConnectBackoff},
 			MinConnectTimeout: or(c.cfg.DialTimeout, defaultConnectTimeout),
 		}),
-		// With windows of its own gRPC measures no bandwidth, for which it sends a ping beside most answers.
+		// Fixed windows disable gRPC's bandwidth estimation, which sends a ping for most responses.
 		grpc.WithInitialWindowSize(streamWindowBytes),
 		grpc.WithInitialConnWindowSize(connWindowBytes),
-		grpc.WithChainUnaryInterceptor(explainUnary(to), c.repeatUnary),
+		grpc.WithChainUnaryInterceptor(explainUnary(to), c.retryUnary),
 		grpc.WithChainStreamInterceptor(explainStream(to)),
 	}
 	if c.cfg.DialKeepAliveTime >= 0 {
@@ -76,7 +76,7 @@ func (c *Client) connect(to *balance.Endpoints) (*grpc.ClientConn, error) {
 	return grpc.NewClient(to.Target(), append(opts, c.cfg.DialOptions...)...)
 }
 
-// tlsSettings returns what each TLS handshake begins with.
+// tlsSettings returns a function that supplies the config for each TLS handshake.
 func (c *Client) tlsSettings() func() *tls.Config {
 	if c.cfg.GetTLS != nil {
 		return c.cfg.GetTLS
@@ -117,7 +117,7 @@ func ClientLogLevel() zapcore.Level {
 	return level
 }
 
-// logLevel returns info beside an error, so that a mistake in the environment does not keep a program from its cluster.
+// logLevel returns the info level along with any error, so that a bad environment variable does not prevent connecting.
 func logLevel() (zapcore.Level, error) {
 	text := os.Getenv("ETCD_CLIENT_DEBUG")
 	if text == "" || text == "true" {

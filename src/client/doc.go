@@ -1,6 +1,6 @@
 // Package client is the Go client of quoin and of etcd 3.4 and newer.
 //
-// Names and shapes are those of etcd's Go client, so that a program changes over by changing an import:
+// Names and signatures match etcd's Go client, so a program can migrate by changing an import:
 //
 //	cli, err := client.New(client.Config{Endpoints: []string{"localhost:2379"}})
 //	if err != nil {
@@ -13,29 +13,28 @@
 //
 // # Deadlines
 //
-// A call waits for a member to become reachable until its context ends, so calls want contexts with a deadline.
+// A call waits for a reachable member until its context is done, so give every call a deadline.
 //
-// # Repetition
+// # Retries
 //
-// A call that only reads is repeated at another member when one fails. A call that changes something is sent once: when
-// its answer is lost, the caller gets the error and has to find out for himself whether the change was made. Only an
-// answer that says that nothing was done (the token is out of date, the member is a learner) lets a change be sent again.
+// The client retries a failed read on another member. It sends a write only once. If the response is lost, the caller gets an
+// error and must find out whether the write was applied. The client retries a write only if the response shows that it was not
+// applied: the token is stale, or the member is a learner.
 //
 // # Watches and leases
 //
-// Watches and the renewal of leases go on over broken connections, on streams that many of them share. The channel of a
-// watch has to be read, or the context of the watch ended; a channel of KeepAlive as well.
+// Watches and lease keepalives run on shared streams and survive reconnects. The caller must read a Watch or KeepAlive channel,
+// or cancel its context.
 //
-// # Users
+// # Authentication
 //
-// With Config.Username and Password the client obtains a token that goes with every request. When a member refuses it, since
-// it is too old or users have changed, the client obtains another one and goes on, also with watches and renewals of leases.
-// Neither passwords nor tokens are logged.
+// With Config.Username and Password, the client obtains a token and sends it with every request. A member rejects the token once
+// it has expired or users have changed. The client then obtains a new one and continues, including watches and keepalives. It
+// never logs passwords or tokens.
 //
 // # Errors
 //
-// What a member answers is an rpctypes.EtcdError and compares to the variables of that package. When the context of the
-// call has ended, the error is that of the context: errors.Is finds context.DeadlineExceeded or context.Canceled. If no member
-// could be reached until the deadline, it is an *UnreachableError, whose text says why for each endpoint. Anything else is a
-// gRPC status.
+// An error from a member is an rpctypes.EtcdError, comparable to the variables of that package. If the call's context is done,
+// the error matches context.DeadlineExceeded or context.Canceled under errors.Is. If no member was reachable before the deadline,
+// it is an *UnreachableError, whose text gives the reason for each endpoint. Any other error is a gRPC status.
 package client

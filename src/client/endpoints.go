@@ -19,18 +19,17 @@ func (c *Client) Endpoints() []string {
 	return append([]string{}, c.endpoints...)
 }
 
-// SetEndpoints replaces the endpoints. Connections to members that stay are kept. Endpoints that can not be read are
-// left out with a line in the log; when none is left, the old ones stay. So a source of endpoints that has nothing to say for a moment
-// does not cut the program off.
+// SetEndpoints replaces the endpoints and keeps the connections to members that remain. It logs and skips invalid endpoints. If
+// none is valid it keeps the old list, so a briefly empty discovery result does not disconnect the client.
 func (c *Client) SetEndpoints(eps ...string) {
 	if good := c.useEndpoints(eps); len(good) > 0 {
 		c.mu.Lock()
-		c.given = good
+		c.configured = good
 		c.mu.Unlock()
 	}
 }
 
-// useEndpoints returns those that can be read, which are in use now.
+// useEndpoints switches to the valid endpoints in eps and returns them.
 func (c *Client) useEndpoints(eps []string) []string {
 	good := make([]string, 0, len(eps))
 	list := make([]endpoint.Endpoint, 0, len(eps))
@@ -87,7 +86,7 @@ func (c *Client) advertised(ctx context.Context) (eps []string, cluster uint64, 
 // oldestMinor is the 3.x release that a cluster must have reached under Config.RejectOldCluster.
 const oldestMinor = 4
 
-// checkVersion asks all members at once. One that does not answer may be too old, so that is an error as well.
+// checkVersion queries all members concurrently. An unresponsive member may be too old, so it also causes an error.
 func (c *Client) checkVersion(ctx context.Context) error {
 	endpoints := c.Endpoints()
 	answers := make(chan error, len(endpoints))
@@ -107,14 +106,14 @@ func (c *Client) checkVersion(ctx context.Context) error {
 		case ErrOldCluster:
 			return err
 		default:
-			failed = together(failed, err)
+			failed = mergeErrors(failed, err)
 		}
 	}
 	return failed
 }
 
-// together returns the later one of two errors, with the reasons of both if no endpoint could be reached.
-func together(earlier, later error) error {
+// mergeErrors returns later. If both errors are UnreachableErrors, the result lists the endpoints of both.
+func mergeErrors(earlier, later error) error {
 	var a, b *UnreachableError
 	if errors.As(earlier, &a) && errors.As(later, &b) {
 		return &UnreachableError{Err: b.Err, Endpoints: slices.Concat(a.Endpoints, b.Endpoints)}
@@ -122,7 +121,7 @@ func together(earlier, later error) error {
 	return later
 }
 
-// tooOld reports whether a version, as "3.7.3", is below the oldest one. A text that is no version is.
+// tooOld reports whether a version such as "3.7.3" is below the oldest supported one, or cannot be parsed.
 func tooOld(text string) bool {
 	var major, minor int
 	if n, _ := fmt.Sscanf(text, "%d.%d", &major, &minor); n != 2 {

@@ -16,13 +16,13 @@ var (
 	ErrNoAvailableEndpoints = errors.New("etcdclient: no available endpoints")
 	// ErrOldCluster is returned by New when Config.RejectOldCluster is set and a member is too old.
 	ErrOldCluster = errors.New("etcdclient: old cluster version")
-	// ErrMutuallyExclusiveCfg is returned by New for a Config that has a Token beside Username or Password.
+	// ErrMutuallyExclusiveCfg is returned by New if the Config sets Token together with Username or Password.
 	ErrMutuallyExclusiveCfg = errors.New("Username/Password and Token configurations are mutually exclusive")
 )
 
-// ContextError returns what a call with the context returns for an error of gRPC: the answer of a member as an
-// rpctypes.EtcdError, the error of the context if that has ended, or the error itself. The end of a deadline is an
-// *UnreachableError when no member could be reached.
+// ContextError converts the gRPC error of a call made with ctx. A member's error becomes an rpctypes.EtcdError. If ctx is done, a
+// cancellation or timeout becomes the context's error, or an *UnreachableError if no member was reachable before the deadline.
+// Other errors are unchanged.
 func ContextError(ctx context.Context, err error) error {
 	err = rpctypes.Error(err)
 	if _, answered := err.(rpctypes.EtcdError); err == nil || answered || ctx.Err() == nil {
@@ -39,7 +39,7 @@ func ContextError(ctx context.Context, err error) error {
 	return err
 }
 
-// IsConnCanceled reports whether an error comes from a connection that was closed on this side.
+// IsConnCanceled reports whether an error comes from a locally closed connection.
 func IsConnCanceled(err error) bool {
 	if err == nil {
 		return false

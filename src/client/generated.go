@@ -7,7 +7,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// RetryKVClient returns the generated client of the connection. The connection repeats reads that fail, for any client on it.
+// RetryKVClient returns a generated client on c's connection. The connection itself retries failed reads.
 func RetryKVClient(c *Client) pb.KVClient { return pb.NewKVClient(c.conn) }
 
 // RetryLeaseClient returns the generated client of the connection, as RetryKVClient does.
@@ -19,12 +19,12 @@ func RetryClusterClient(c *Client) pb.ClusterClient { return pb.NewClusterClient
 // RetryAuthClient returns the generated client of the connection, as RetryKVClient does.
 func RetryAuthClient(c *Client) pb.AuthClient { return pb.NewAuthClient(c.conn) }
 
-// RetryMaintenanceClient returns the generated client of a connection that Client.Dial made, or that of the client.
+// RetryMaintenanceClient returns a generated client on conn, which comes from Client.Dial or is the client's own connection.
 func RetryMaintenanceClient(_ *Client, conn *grpc.ClientConn) pb.MaintenanceClient {
 	return pb.NewMaintenanceClient(conn)
 }
 
-// SetLogger sets the logger of gRPC for the whole program, before anything uses gRPC.
+// SetLogger sets gRPC's process-wide logger. Call it before any use of gRPC.
 //
 // Deprecated: use grpclog.SetLoggerV2.
 func SetLogger(l grpclog.LoggerV2) { grpclog.SetLoggerV2(l) }

@@ -12,67 +12,67 @@ import (
 )
 
 const (
-	// LeaseResponseChSize is how many answers a channel of KeepAlive holds for its reader.
+	// LeaseResponseChSize is the capacity of a KeepAlive channel.
 	LeaseResponseChSize = 16
 
-	// renewalsPerTTL is how often a lease is renewed within its time.
+	// renewalsPerTTL is how often a lease is renewed within its TTL.
 	renewalsPerTTL = 3
-	// keepAliveStep is the least time between two looks at all leases; renewals that are due within it go together.
-	keepAliveStep = 50 * time.Millisecond
-	// leastPatience is for how long a member may leave a question unanswered, however short the lease.
-	leastPatience = 500 * time.Millisecond
+	// minScanInterval is the minimum time between scans of all leases. Renewals due within it are batched.
+	minScanInterval = 50 * time.Millisecond
+	// minResponseTimeout is the minimum time to wait for a keepalive response, however short the TTL.
+	minResponseTimeout = 500 * time.Millisecond
 )
 
-var errUnanswered = errors.New("etcdclient: a member did not answer to the renewal of a lease")
+var errKeepAliveTimeout = errors.New("etcdclient: a member did not answer to the renewal of a lease")
 
-// lessor implements Lease. One goroutine (keep) renews, as long as there is a lease to renew.
+// lessor implements Lease. One goroutine, renewLoop, runs as long as there are leases to renew.
 type lessor struct {
 	remote pb.LeaseClient
 	c      *Client
-	// first is how long the first answer about a lease may take, whose time to live is not known then.
-	first time.Duration
+	// firstTimeout bounds the wait for a lease's first keepalive response, before its TTL is known.
+	firstTimeout time.Duration
 
-	ctx     context.Context // ends with Close
+	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	changed chan struct{} // has a token when there is a new lease to renew
+	changed chan struct{} // signaled when a lease is added or removed
 
-	mu      sync.Mutex // guards what follows; nothing is waited for under it
-	keeping bool       // the goroutine runs
-	kept    map[LeaseID]*kept
+	mu         sync.Mutex // guards the fields below; never held while blocking
+	renewing   bool       // renewLoop is running
+	keepAlives map[LeaseID]*keepAlive
 }
 
-// kept is a lease that is renewed.
+// keepAlive is the renewal state of one lease.
 //
-//	asked <= now < deadline, and due <= deadline once there was an answer
-type kept struct {
+//	sentAt <= now < deadline, and due <= deadline after the first response
+type keepAlive struct {
 	readers  map[*keepAliveReader]bool // never empty
-	ttl      time.Duration             // 0 = there was no answer yet
-	due      time.Time                 // when to ask next
-	asked    time.Time                 // when the question was sent that is not answered yet; zero = there is none
-	deadline time.Time                 // when the lease may end without another answer
+	ttl      time.Duration             // 0 = no response yet
+	due      time.Time                 // when to send the next request
+	sentAt   time.Time                 // when the in-flight request was sent; zero = none
+	deadline time.Time                 // when the lease may expire unless another response arrives
 }
 
-// patience is how long an answer may take before another member is asked.
-func (k *kept) patience(first time.Duration) time.Duration {
+// responseTimeout returns how long to wait for a response before trying another member.
+func (k *keepAlive) responseTimeout(first time.Duration) time.Duration {
 	if k.ttl == 0 {
-		return max(first/renewalsPerTTL, leastPatience)
+		return max(first/renewalsPerTTL, minResponseTimeout)
 	}
-	return max(k.ttl/renewalsPerTTL, leastPatience)
+	return max(k.ttl/renewalsPerTTL, minResponseTimeout)
 }
 
-// NewLease returns a Lease of a client's connection. It must be closed, or ends with the client.
+// NewLease returns a Lease on c's connection. It runs until it or the client is closed.
 func NewLease(c *Client) Lease {
 	return NewLeaseFromLeaseClient(pb.NewLeaseClient(c.conn), c, or(c.cfg.DialTimeout, defaultConnectTimeout)+time.Second)
 }
 
-// NewLeaseFromLeaseClient returns a Lease over a generated client. The client, which may be nil, says how calls are
-// repeated; keepAliveTimeout is how long KeepAlive waits for its first answer.
+// NewLeaseFromLeaseClient returns a Lease over a generated client. c, which may be nil, supplies the retry settings.
+// keepAliveTimeout is how long KeepAlive waits for its first response.
 func NewLeaseFromLeaseClient(remote pb.LeaseClient, c *Client, keepAliveTimeout time.Duration) Lease {
-	c = orBare(c)
+	c = clientOrDefault(c)
 	l := &lessor{
-		remote: remote, c: c, first: or(keepAliveTimeout, defaultConnectTimeout),
-		changed: make(chan struct{}, 1), kept: map[LeaseID]*kept{},
+		remote: remote, c: c, firstTimeout: or(keepAliveTimeout, defaultConnectTimeout),
+		changed: make(chan struct{}, 1), keepAlives: map[LeaseID]*keepAlive{},
 	}
 	l.ctx, l.cancel = context.WithCancel(c.ctx)
 	return l
@@ -85,19 +85,19 @@ func (l *lessor) KeepAlive(ctx context.Context, id LeaseID) (<-chan *LeaseKeepAl
 	if err := l.ctx.Err(); err != nil {
 		return nil, ErrKeepAliveHalted{err}
 	}
-	k := l.kept[id]
+	k := l.keepAlives[id]
 	if k == nil {
 		now := time.Now()
-		k = &kept{readers: map[*keepAliveReader]bool{}, due: now, deadline: now.Add(l.first)}
-		l.kept[id] = k
+		k = &keepAlive{readers: map[*keepAliveReader]bool{}, due: now, deadline: now.Add(l.firstTimeout)}
+		l.keepAlives[id] = k
 	}
 	k.readers[r] = true
-	r.forget = context.AfterFunc(ctx, func() { l.unread(id, k, r) })
-	if !l.keeping {
-		l.keeping = true
-		l.running.Go(l.keep)
+	r.stopAfterFunc = context.AfterFunc(ctx, func() { l.removeReader(id, k, r) })
+	if !l.renewing {
+		l.renewing = true
+		l.running.Go(l.renewLoop)
 	}
-	l.change()
+	l.wake()
 	return r.ch, nil
 }
 
@@ -109,16 +109,16 @@ func (l *lessor) Close() error {
 	return nil
 }
 
-// change lets the goroutine look at the leases.
-func (l *lessor) change() {
+// wake makes renewLoop scan the leases.
+func (l *lessor) wake() {
 	select {
 	case l.changed <- struct{}{}:
 	default:
 	}
 }
 
-// unread closes a channel whose context has ended. The lease of the last one is not renewed any more.
-func (l *lessor) unread(id LeaseID, k *kept, r *keepAliveReader) {
+// removeReader closes a channel whose context is done. Removing the last reader stops the lease's renewal.
+func (l *lessor) removeReader(id LeaseID, k *keepAlive, r *keepAliveReader) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !k.readers[r] {
@@ -126,40 +126,40 @@ func (l *lessor) unread(id LeaseID, k *kept, r *keepAliveReader) {
 	}
 	delete(k.readers, r)
 	close(r.ch)
-	if len(k.readers) == 0 && l.kept[id] == k {
-		delete(l.kept, id)
-		l.change()
+	if len(k.readers) == 0 && l.keepAlives[id] == k {
+		delete(l.keepAlives, id)
+		l.wake()
 	}
 }
 
-// lose closes all channels of a lease. It must be called with mu held.
-func (l *lessor) lose(id LeaseID, k *kept) {
+// dropLease stops renewing a lease and closes its channels. The caller must hold mu.
+func (l *lessor) dropLease(id LeaseID, k *keepAlive) {
 	for r := range k.readers {
-		r.forget()
+		r.stopAfterFunc()
 		close(r.ch)
 	}
 	clear(k.readers)
-	delete(l.kept, id)
+	delete(l.keepAlives, id)
 }
 
 // keepAliveReader is a channel of KeepAlive. Only the lessor sends on it and closes it, under its mutex.
 type keepAliveReader struct {
-	lg     *zap.Logger
-	id     LeaseID
-	ch     chan *LeaseKeepAliveResponse
-	forget func() bool // stops the wait for the end of the context
-	late   bool        // answers were dropped, and the log says so
+	lg            *zap.Logger
+	id            LeaseID
+	ch            chan *LeaseKeepAliveResponse
+	stopAfterFunc func() bool // unregisters the context's AfterFunc
+	warned        bool        // the warning about dropped responses was logged
 }
 
-// hand gives an answer to the reader, in place of the oldest one if there is no room. It does not wait.
-func (r *keepAliveReader) hand(answer *LeaseKeepAliveResponse) {
+// send delivers a response without blocking. If the channel is full, it drops the oldest response.
+func (r *keepAliveReader) send(answer *LeaseKeepAliveResponse) {
 	select {
 	case r.ch <- answer:
 		return
 	default:
 	}
-	if !r.late {
-		r.late = true
+	if !r.warned {
+		r.warned = true
 		r.lg.Warn("nobody reads the answers to the renewal of a lease; old ones are dropped", zap.Int64("lease", int64(r.id)))
 	}
 	select {

@@ -1,9 +1,9 @@
 package client
 
-// fromKey is the end of the interval of all keys from its begin on.
+// fromKey is the range end that means all keys >= the start key.
 const fromKey = "\x00"
 
-// GetPrefixRangeEnd returns the end of the interval of all keys with the prefix: the first key after them.
+// GetPrefixRangeEnd returns the end of the range of all keys with the prefix: the first key after them.
 func GetPrefixRangeEnd(prefix string) string { return string(prefixEnd([]byte(prefix))) }
 
 func prefixEnd(prefix []byte) []byte {
@@ -14,6 +14,6 @@ func prefixEnd(prefix []byte) []byte {
 			return end
 		}
 	}
-	// Every key with this prefix, of nothing or 0xff bytes only, is at the end of the key space.
+	// The prefix is empty or all 0xff, so its range extends to the end of the key space.
 	return []byte(fromKey)
 }

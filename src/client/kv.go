@@ -7,7 +7,7 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// Responses of the key-value calls, as they are on the wire.
+// Responses of the KV RPCs.
 type (
 	CompactResponse = pb.CompactionResponse
 	PutResponse     = pb.PutResponse
@@ -21,20 +21,19 @@ type KV interface {
 	// Put sets the value of a key. Both may hold any bytes; the key must not be empty.
 	Put(ctx context.Context, key, val string, opts ...OpOption) (*PutResponse, error)
 
-	// Get reads a key, or with WithRange, WithPrefix or WithFromKey an interval of keys. It is linearizable, unless
-	// WithSerializable says otherwise. WithRev reads the past; that fails with rpctypes.ErrCompacted where the past is
-	// gone. A missing key is no error: Kvs is empty then.
+	// Get reads a key or, with WithRange, WithPrefix or WithFromKey, a key range. It is linearizable unless WithSerializable is
+	// given. WithRev reads a past revision and fails with rpctypes.ErrCompacted if that is compacted. A missing key is not an
+	// error: Kvs is empty.
 	Get(ctx context.Context, key string, opts ...OpOption) (*GetResponse, error)
 
-	// GetStream reads like Get, for intervals too large for one response. It takes neither an order but that of the keys
-	// nor revision filters, and needs members of version 3.7. Programs that read the parts from a channel, as etcd's client has it, get
-	// one from GetStream.Chan.
+	// GetStream is like Get, for ranges too large for one response. It supports only key order and no revision filters, and
+	// requires members of version 3.7. Use GetStream.Chan to read the parts from a channel, as in etcd's client.
 	GetStream(ctx context.Context, key string, opts ...OpOption) (*GetStream, error)
 
-	// Delete deletes a key, or with WithRange, WithPrefix or WithFromKey an interval of keys.
+	// Delete deletes a key, or with WithRange, WithPrefix or WithFromKey a key range.
 	Delete(ctx context.Context, key string, opts ...OpOption) (*DeleteResponse, error)
 
-	// Compact forgets what was overwritten or deleted before the revision.
+	// Compact discards the versions that were overwritten or deleted before the revision.
 	Compact(ctx context.Context, rev int64, opts ...CompactOption) (*CompactResponse, error)
 
 	// Do runs an operation made by OpGet, OpPut, OpDelete or OpTxn.
@@ -44,8 +43,8 @@ type KV interface {
 	Txn(ctx context.Context) Txn
 }
 
-// OpResponse is the result of KV.Do: the one response that belongs to the operation. Put, Get, Del and Txn return it, or nil. Each
-// response has a method OpResponse that makes one, for a KV of one's own.
+// OpResponse is the result of KV.Do. Of its methods Put, Get, Del and Txn, the one that matches the operation returns the
+// response and the others return nil. A custom KV can build one with the OpResponse method of each response type.
 type OpResponse = pb.OpResponse
 
 type kv struct {
@@ -56,9 +55,9 @@ type kv struct {
 // NewKV returns the KV of a client's connection.
 func NewKV(c *Client) KV { return &kv{pb.NewKVClient(c.conn), c} }
 
-// NewKVFromKVClient returns a KV over a generated client, for instance one of an in-process server. The
-// client, which may be nil, says how reads are repeated.
-func NewKVFromKVClient(remote pb.KVClient, c *Client) KV { return &kv{remote, orBare(c)} }
+// NewKVFromKVClient returns a KV over a generated client, for instance that of an in-process server. c, which may be nil,
+// supplies the retry settings for reads.
+func NewKVFromKVClient(remote pb.KVClient, c *Client) KV { return &kv{remote, clientOrDefault(c)} }
 
 func (k *kv) Put(ctx context.Context, key, val string, opts ...OpOption) (*PutResponse, error) {
 	resp, err := k.remote.Put(ctx, OpPut(key, val, opts...).putRequest())
@@ -118,7 +117,7 @@ type CompactOp struct {
 	physical bool
 }
 
-// CompactOption changes a compaction.
+// CompactOption configures a compaction.
 type CompactOption func(*CompactOp)
 
 // OpCompact returns a compaction at a revision.
@@ -130,7 +129,7 @@ func OpCompact(rev int64, opts ...CompactOption) CompactOp {
 	return op
 }
 
-// WithCompactPhysical makes a compaction return only after the member asked has removed the data from its disk.
+// WithCompactPhysical makes Compact wait until the responding member has removed the data from its disk.
 func WithCompactPhysical() CompactOption { return func(op *CompactOp) { op.physical = true } }
 
 func (op CompactOp) request() *pb.CompactionRequest {

@@ -18,35 +18,35 @@ const NoLease LeaseID = 0
 // MaxLeaseTTL is the longest time to live of a lease, in seconds.
 const MaxLeaseTTL = 9000000000
 
-// Lease makes, renews and ends leases: keys that were put WithLease are deleted when their lease ends.
+// Lease grants, renews and revokes leases. Keys put with WithLease are deleted when their lease expires or is revoked.
 type Lease interface {
-	// Grant makes a lease that ends ttl seconds after its last renewal. The member may choose a longer time, which
-	// the response tells.
+	// Grant creates a lease that expires ttl seconds after its last renewal. The member may choose a longer TTL and
+	// returns it in the response.
 	Grant(ctx context.Context, ttl int64) (*LeaseGrantResponse, error)
 
-	// Revoke ends a lease, or fails with rpctypes.ErrLeaseNotFound.
+	// Revoke revokes a lease, or fails with rpctypes.ErrLeaseNotFound.
 	Revoke(ctx context.Context, id LeaseID) (*LeaseRevokeResponse, error)
 
-	// TimeToLive tells what is left of a lease, and under WithAttachedKeys its keys. A lease that is not there is no
+	// TimeToLive returns a lease's remaining TTL and, with WithAttachedKeys, its keys. A missing lease is not an
 	// error: its TTL is -1.
 	TimeToLive(ctx context.Context, id LeaseID, opts ...LeaseOption) (*LeaseTimeToLiveResponse, error)
 
-	// Leases lists the leases, those that end first in front, as one member knows them.
+	// Leases lists the leases known to one member, earliest expiry first.
 	Leases(ctx context.Context) (*LeaseLeasesResponse, error)
 
-	// KeepAlive renews a lease at once, and then each time a third of its time is over, until the context ends.
-	// The channel receives the answers. It is closed when the context ends, when the lease is not there any more, when
-	// its time is over without an answer, or by Close. All leases share one stream, which is opened again at another
-	// member when it breaks or a member does not answer. Client.Unreachable and the log tell why no member is reached.
+	// KeepAlive renews a lease immediately and then every third of its TTL, until the context is done. The channel receives the
+	// responses. It is closed when the context is done, the lease no longer exists, the TTL passes without a response, or Close
+	// is called. All leases share one stream. The client reopens it on another member if it breaks or the member stops
+	// responding. If no member is reachable, Client.Unreachable and the log give the reason.
 	//
-	// A reader who does not keep up misses answers, but never the last one; the log says so once for each channel.
-	// After Close, the error is an ErrKeepAliveHalted.
+	// A slow reader misses responses, but never the latest one. The client logs this once per channel. After Close, KeepAlive
+	// returns an ErrKeepAliveHalted.
 	KeepAlive(ctx context.Context, id LeaseID) (<-chan *LeaseKeepAliveResponse, error)
 
 	// KeepAliveOnce renews a lease, or fails with rpctypes.ErrLeaseNotFound.
 	KeepAliveOnce(ctx context.Context, id LeaseID) (*LeaseKeepAliveResponse, error)
 
-	// Close ends the renewals. It does not revoke the leases.
+	// Close stops the keepalives. It does not revoke the leases.
 	Close() error
 }
 
@@ -72,9 +72,9 @@ type LeaseKeepAliveResponse struct {
 type LeaseTimeToLiveResponse struct {
 	*pb.ResponseHeader
 	ID LeaseID `json:"id"`
-	// TTL is what is left; -1 = there is no such lease.
+	// TTL is the remaining time; -1 = there is no such lease.
 	TTL int64 `json:"ttl"`
-	// GrantedTTL is what each renewal begins with.
+	// GrantedTTL is the value to which each renewal resets the TTL.
 	GrantedTTL int64 `json:"granted-ttl"`
 	// Keys are those attached to the lease, in no order.
 	Keys [][]byte `json:"keys"`
@@ -91,10 +91,10 @@ type LeaseLeasesResponse struct {
 	Leases []LeaseStatus `json:"leases"`
 }
 
-// LeaseOp is a question about a lease.
+// LeaseOp holds the options of a TimeToLive request.
 type LeaseOp struct{ keys bool }
 
-// LeaseOption changes a question about a lease.
+// LeaseOption configures a TimeToLive request.
 type LeaseOption func(*LeaseOp)
 
 // WithAttachedKeys makes TimeToLive list the keys of the lease.
@@ -154,11 +154,11 @@ func (l *lessor) Leases(ctx context.Context) (*LeaseLeasesResponse, error) {
 	return &LeaseLeasesResponse{ResponseHeader: r.Header, Leases: leases}, nil
 }
 
-// KeepAliveOnce repeats what fails, since to renew twice does no harm.
+// KeepAliveOnce retries on failure, since renewing twice is safe.
 func (l *lessor) KeepAliveOnce(ctx context.Context, id LeaseID) (*LeaseKeepAliveResponse, error) {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel()
-	tries := l.c.tries(inner, pb.Lease_LeaseKeepAlive_FullMethodName)
+	tries := l.c.newRetrier(inner, pb.Lease_LeaseKeepAlive_FullMethodName)
 	for {
 		r, err := l.renewOnce(inner, id)
 		if err == nil {
@@ -167,7 +167,7 @@ func (l *lessor) KeepAliveOnce(ctx context.Context, id LeaseID) (*LeaseKeepAlive
 			}
 			return keepAliveResponse(r), nil
 		}
-		if !tries.again(err, true) {
+		if !tries.shouldRetry(err, true) {
 			return nil, ContextError(ctx, err)
 		}
 	}
@@ -182,7 +182,7 @@ func (l *lessor) renewOnce(ctx context.Context, id LeaseID) (*pb.LeaseKeepAliveR
 	}
 	if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}); err == nil {
 		_ = stream.CloseSend()
-	} // else Recv has the reason
+	} // otherwise Recv returns the cause
 	r, err := stream.Recv()
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF

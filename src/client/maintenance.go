@@ -9,7 +9,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// Responses of the maintenance calls, as they are on the wire.
+// Responses of the Maintenance RPCs.
 type (
 	AlarmMember        = pb.AlarmMember
 	AlarmType          = pb.AlarmType
@@ -30,15 +30,15 @@ const (
 	DowngradeCancel   = pb.DowngradeRequest_CANCEL
 )
 
-// Maintenance asks members about themselves and looks after them. Calls with an endpoint go to that member, whether or
-// not it is among the endpoints of the client.
+// Maintenance inspects and administers members. A call that takes an endpoint goes to that member, even if it is not among the
+// client's endpoints.
 type Maintenance interface {
 	// AlarmList returns the alarms that are raised.
 	AlarmList(ctx context.Context) (*AlarmResponse, error)
-	// AlarmDisarm takes back an alarm; with a zero AlarmMember, all of them. It returns those taken back.
+	// AlarmDisarm clears an alarm, or all alarms if m is a zero AlarmMember. It returns the cleared alarms.
 	AlarmDisarm(ctx context.Context, m *AlarmMember) (*AlarmResponse, error)
-	// Defragment gives back the disk space that the member does not use. It can take minutes, and goes on at the member when
-	// ctx ends. A member of quoin serves meanwhile, one of etcd does not.
+	// Defragment releases a member's unused disk space. It can take minutes and continues on the member after ctx is done. A
+	// quoin member keeps serving meanwhile; an etcd member does not.
 	Defragment(ctx context.Context, endpoint string) (*DefragmentResponse, error)
 	// Status returns the state of a member. It needs no quorum.
 	Status(ctx context.Context, endpoint string) (*StatusResponse, error)
@@ -55,14 +55,14 @@ type Maintenance interface {
 	Snapshot(ctx context.Context) (Snapshot, error)
 	// MoveLeader hands leadership to the member with this id. The client must be connected to the leader.
 	MoveLeader(ctx context.Context, transfereeID uint64) (*MoveLeaderResponse, error)
-	// Downgrade checks, begins or calls off the way back to an older minor version, as "3.6".
+	// Downgrade validates, enables or cancels a downgrade to an older minor version, such as "3.6".
 	Downgrade(ctx context.Context, action DowngradeAction, version string) (*DowngradeResponse, error)
 }
 
 type maintenance struct {
 	c *Client
-	// at returns the generated client for one endpoint, "" = any member, and what to call when done with it.
-	at func(endpoint string) (pb.MaintenanceClient, func() error, error)
+	// clientFor returns the generated client for an endpoint ("" = any member) and a function that releases it.
+	clientFor func(endpoint string) (pb.MaintenanceClient, func() error, error)
 }
 
 // NewMaintenance returns the Maintenance of a client.
@@ -79,18 +79,18 @@ func NewMaintenance(c *Client) Maintenance {
 	}}
 }
 
-// NewMaintenanceFromMaintenanceClient returns a Maintenance over a generated client; every endpoint means its server.
+// NewMaintenanceFromMaintenanceClient returns a Maintenance that sends every call to remote, whatever the endpoint.
 func NewMaintenanceFromMaintenanceClient(remote pb.MaintenanceClient, c *Client) Maintenance {
-	return &maintenance{orBare(c), func(string) (pb.MaintenanceClient, func() error, error) { return remote, keepOpen, nil }}
+	return &maintenance{clientOrDefault(c), func(string) (pb.MaintenanceClient, func() error, error) { return remote, keepOpen, nil }}
 }
 
 func keepOpen() error { return nil }
 
-// maintain makes one unary call at an endpoint.
-func maintain[Req, Resp any](ctx context.Context, m *maintenance, endpoint string,
+// callMaintenance makes one unary call at an endpoint.
+func callMaintenance[Req, Resp any](ctx context.Context, m *maintenance, endpoint string,
 	call func(pb.MaintenanceClient, context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req,
 ) (*Resp, error) {
-	remote, done, err := m.at(endpoint)
+	remote, done, err := m.clientFor(endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -105,12 +105,12 @@ func maintain[Req, Resp any](ctx context.Context, m *maintenance, endpoint strin
 }
 
 func (m *maintenance) AlarmList(ctx context.Context) (*AlarmResponse, error) {
-	return maintain(ctx, m, "", pb.MaintenanceClient.Alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
+	return callMaintenance(ctx, m, "", pb.MaintenanceClient.Alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
 }
 
 func (m *maintenance) AlarmDisarm(ctx context.Context, am *AlarmMember) (*AlarmResponse, error) {
 	if am.MemberID != 0 || am.Alarm != pb.AlarmType_NONE {
-		return maintain(ctx, m, "", pb.MaintenanceClient.Alarm,
+		return callMaintenance(ctx, m, "", pb.MaintenanceClient.Alarm,
 			&pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: am.MemberID, Alarm: am.Alarm})
 	}
 	raised, err := m.AlarmList(ctx)
@@ -129,25 +129,25 @@ func (m *maintenance) AlarmDisarm(ctx context.Context, am *AlarmMember) (*AlarmR
 }
 
 func (m *maintenance) Defragment(ctx context.Context, endpoint string) (*DefragmentResponse, error) {
-	return maintain(ctx, m, endpoint, pb.MaintenanceClient.Defragment, &pb.DefragmentRequest{})
+	return callMaintenance(ctx, m, endpoint, pb.MaintenanceClient.Defragment, &pb.DefragmentRequest{})
 }
 
 func (m *maintenance) Status(ctx context.Context, endpoint string) (*StatusResponse, error) {
-	return maintain(ctx, m, endpoint, pb.MaintenanceClient.Status, &pb.StatusRequest{})
+	return callMaintenance(ctx, m, endpoint, pb.MaintenanceClient.Status, &pb.StatusRequest{})
 }
 
 func (m *maintenance) HashKV(ctx context.Context, endpoint string, rev int64) (*HashKVResponse, error) {
-	return maintain(ctx, m, endpoint, pb.MaintenanceClient.HashKV, &pb.HashKVRequest{Revision: rev})
+	return callMaintenance(ctx, m, endpoint, pb.MaintenanceClient.HashKV, &pb.HashKVRequest{Revision: rev})
 }
 
 func (m *maintenance) Hash(ctx context.Context, endpoint string) (*HashResponse, error) {
-	return maintain(ctx, m, endpoint, pb.MaintenanceClient.Hash, &pb.HashRequest{})
+	return callMaintenance(ctx, m, endpoint, pb.MaintenanceClient.Hash, &pb.HashRequest{})
 }
 
 func (m *maintenance) MoveLeader(ctx context.Context, transfereeID uint64) (*MoveLeaderResponse, error) {
-	return maintain(ctx, m, "", pb.MaintenanceClient.MoveLeader, &pb.MoveLeaderRequest{TargetID: transfereeID})
+	return callMaintenance(ctx, m, "", pb.MaintenanceClient.MoveLeader, &pb.MoveLeaderRequest{TargetID: transfereeID})
 }
 
 func (m *maintenance) Downgrade(ctx context.Context, action DowngradeAction, version string) (*DowngradeResponse, error) {
-	return maintain(ctx, m, "", pb.MaintenanceClient.Downgrade, &pb.DowngradeRequest{Action: action, Version: version})
+	return callMaintenance(ctx, m, "", pb.MaintenanceClient.Downgrade, &pb.DowngradeRequest{Action: action, Version: version})
 }

@@ -9,7 +9,7 @@ const (
 	kindTxn
 )
 
-// Op is one operation on keys. One made by OpGet, OpPut, OpDelete or OpTxn is for KV.Do or a part of a Txn.
+// Op is one operation on keys. Create it with OpGet, OpPut, OpDelete or OpTxn, and pass it to KV.Do or a Txn.
 type Op struct {
 	kind kind
 	key  []byte
@@ -19,18 +19,18 @@ type Op struct {
 	rev int64
 
 	// get
-	limit          int64
-	sort           *SortOption
-	serializable   bool
-	keysOnly       bool
-	countOnly      bool
-	minModRev      int64
-	maxModRev      int64
-	minCreateRev   int64
-	maxCreateRev   int64
-	isWithPrefix   bool
-	isWithFromKey  bool
-	chosenInterval bool // some option set end
+	limit         int64
+	sort          *SortOption
+	serializable  bool
+	keysOnly      bool
+	countOnly     bool
+	minModRev     int64
+	maxModRev     int64
+	minCreateRev  int64
+	maxCreateRev  int64
+	isWithPrefix  bool
+	isWithFromKey bool
+	hasRange      bool // some option set end
 
 	// put, delete and watch
 	prevKV bool
@@ -50,71 +50,71 @@ type Op struct {
 	logBuffer      bool
 
 	// txn
-	cmps []Cmp
-	then []Op
-	alt  []Op
+	cmps    []Cmp
+	thenOps []Op
+	elseOps []Op
 }
 
-// NewOp returns an operation without a kind, for tests of what takes an Op. No KV runs it.
+// NewOp returns an operation without a kind, for testing code that takes an Op. A KV cannot run it.
 func NewOp() *Op { return &Op{} }
 
-// OpGet returns an operation that reads a key or, with options, an interval of keys. Options of other operations do nothing.
+// OpGet returns an operation that reads a key or, with options, a key range. Options of other operations do nothing.
 //
 // It panics on WithPrefix together with WithFromKey.
 func OpGet(key string, opts ...OpOption) Op {
 	op := Op{kind: kindGet, key: []byte(key)}
 	op.apply(opts)
-	op.refuseTwoIntervals()
+	op.checkRangeOptions()
 	return op
 }
 
-// OpPut returns an operation that sets the value of a key. It panics on options that would change what other operations do.
+// OpPut returns an operation that sets the value of a key. It panics on options meant for other operations.
 func OpPut(key, val string, opts ...OpOption) Op {
 	op := Op{kind: kindPut, key: []byte(key), val: []byte(val)}
 	op.apply(opts)
-	op.refuse("put", misuse{op.chosenInterval, "range"})
-	op.refuse("put", op.readOptions()...)
-	op.refuse("put", op.watchOptions()...)
+	op.panicIfGiven("put", invalidOption{op.hasRange, "range"})
+	op.panicIfGiven("put", op.readOptions()...)
+	op.panicIfGiven("put", op.watchOptions()...)
 	return op
 }
 
-// OpDelete returns an operation that deletes a key or, with options, an interval of keys. It panics on options that would change what
-// other operations do, and on WithPrefix together with WithFromKey.
+// OpDelete returns an operation that deletes a key or, with options, a key range. It panics on options meant for other
+// operations, and on WithPrefix together with WithFromKey.
 func OpDelete(key string, opts ...OpOption) Op {
 	op := Op{kind: kindDelete, key: []byte(key)}
 	op.apply(opts)
-	op.refuseTwoIntervals()
-	op.refuse("delete", misuse{op.leaseID != NoLease, "lease"})
-	op.refuse("delete", op.readOptions()...)
-	op.refuse("delete", op.watchOptions()...)
+	op.checkRangeOptions()
+	op.panicIfGiven("delete", invalidOption{op.leaseID != NoLease, "lease"})
+	op.panicIfGiven("delete", op.readOptions()...)
+	op.panicIfGiven("delete", op.watchOptions()...)
 	return op
 }
 
 // OpTxn returns a transaction as an operation, to be run by KV.Do or nested in another one.
 func OpTxn(cmps []Cmp, thenOps []Op, elseOps []Op) Op {
-	return Op{kind: kindTxn, cmps: cmps, then: thenOps, alt: elseOps}
+	return Op{kind: kindTxn, cmps: cmps, thenOps: thenOps, elseOps: elseOps}
 }
 
-// OpWatch returns a watch of a key or, with options, of an interval of keys, as Watcher.Watch begins it. A KV takes it for a get. It
-// panics on options that would change what a get does, but for WithRev and WithKeysOnly.
+// OpWatch returns the operation that Watcher.Watch uses to watch a key or, with options, a key range. A KV treats it as a get. It
+// panics on get options other than WithRev and WithKeysOnly.
 func OpWatch(key string, opts ...OpOption) Op {
 	op := Op{kind: kindGet, key: []byte(key)}
 	op.apply(opts)
 	rev := op.rev
 	op.rev = 0
-	op.refuse("watch", misuse{op.leaseID != NoLease, "lease"})
-	op.refuse("watch", op.readOptions()...)
+	op.panicIfGiven("watch", invalidOption{op.leaseID != NoLease, "lease"})
+	op.panicIfGiven("watch", op.readOptions()...)
 	op.rev = rev
 	return op
 }
 
-// misuse is an option that an operation can not have. It is a mistake in the program, not in its input.
-type misuse struct {
+// invalidOption is an option that an operation does not allow. Passing it is a programming error, not bad input.
+type invalidOption struct {
 	given  bool
 	option string
 }
 
-func (op *Op) refuse(name string, list ...misuse) {
+func (op *Op) panicIfGiven(name string, list ...invalidOption) {
 	for _, m := range list {
 		if m.given {
 			panic("unexpected " + m.option + " in " + name)
@@ -122,15 +122,15 @@ func (op *Op) refuse(name string, list ...misuse) {
 	}
 }
 
-func (op *Op) refuseTwoIntervals() {
+func (op *Op) checkRangeOptions() {
 	if op.isWithPrefix && op.isWithFromKey {
 		panic("`WithPrefix` and `WithFromKey` cannot be set at the same time, choose one")
 	}
 }
 
 // readOptions lists the options of a get that no other operation may have. WithKeysOnly is not among them, as with etcd's client.
-func (op *Op) readOptions() []misuse {
-	return []misuse{
+func (op *Op) readOptions() []invalidOption {
+	return []invalidOption{
 		{op.limit != 0, "limit"},
 		{op.rev != 0, "revision"},
 		{op.sort != nil, "sort"},
@@ -141,9 +141,9 @@ func (op *Op) readOptions() []misuse {
 	}
 }
 
-// watchOptions lists the options of a watch that no change may have.
-func (op *Op) watchOptions() []misuse {
-	return []misuse{{op.filterPut || op.filterDelete, "filter"}, {op.createdNotify, "createdNotify"}}
+// watchOptions lists the watch options that a put or delete does not allow.
+func (op *Op) watchOptions() []invalidOption {
+	return []invalidOption{{op.filterPut || op.filterDelete, "filter"}, {op.createdNotify, "createdNotify"}}
 }
 
 // IsGet reports whether the operation was made by OpGet or OpWatch.
@@ -159,7 +159,7 @@ func (op Op) IsDelete() bool { return op.kind == kindDelete }
 func (op Op) IsTxn() bool { return op.kind == kindTxn }
 
 // Txn returns the parts of a transaction.
-func (op Op) Txn() ([]Cmp, []Op, []Op) { return op.cmps, op.then, op.alt }
+func (op Op) Txn() ([]Cmp, []Op, []Op) { return op.cmps, op.thenOps, op.elseOps }
 
 // KeyBytes returns the key.
 func (op Op) KeyBytes() []byte { return op.key }
@@ -167,10 +167,10 @@ func (op Op) KeyBytes() []byte { return op.key }
 // WithKeyBytes sets the key.
 func (op *Op) WithKeyBytes(key []byte) { op.key = key }
 
-// RangeBytes returns the end of the interval: empty for a single key, a zero byte for all keys from KeyBytes on.
+// RangeBytes returns the end of the range: empty for a single key, a zero byte for all keys from KeyBytes on.
 func (op Op) RangeBytes() []byte { return op.end }
 
-// WithRangeBytes sets the end of the interval.
+// WithRangeBytes sets the end of the range.
 func (op *Op) WithRangeBytes(end []byte) { op.end = end }
 
 // ValueBytes returns the value to put.
@@ -188,13 +188,13 @@ func (op Op) Rev() int64 { return op.rev }
 // IsSortSet reports whether WithSort was among the options.
 func (op Op) IsSortSet() bool { return op.sort != nil }
 
-// IsSortOptionValid reports whether the order is one that members know. So is none at all.
+// IsSortOptionValid reports whether the sort option is unset or known to the members.
 func (op Op) IsSortOptionValid() bool {
 	return op.sort == nil ||
 		op.sort.Order >= SortNone && op.sort.Order <= SortDescend && op.sort.Target >= SortByKey && op.sort.Target <= SortByValue
 }
 
-// IsSerializable reports whether any member may answer a get from its own state.
+// IsSerializable reports whether any member may serve a get from its local state.
 func (op Op) IsSerializable() bool { return op.serializable }
 
 // IsKeysOnly reports whether a get leaves the values out.
@@ -221,7 +221,7 @@ func (op Op) MinCreateRev() int64 { return op.minCreateRev }
 // MaxCreateRev returns the upper bound on creation revisions; 0 = none.
 func (op Op) MaxCreateRev() int64 { return op.maxCreateRev }
 
-// IsPrevKV reports whether what was there before is wanted.
+// IsPrevKV reports whether WithPrevKV was among the options.
 func (op Op) IsPrevKV() bool { return op.prevKV }
 
 // IsProgressNotify reports whether WithProgressNotify was among the options.

@@ -27,7 +27,7 @@ func (op Op) deleteRequest() *pb.DeleteRangeRequest {
 	return &pb.DeleteRangeRequest{Key: op.key, RangeEnd: op.end, PrevKv: op.prevKV}
 }
 
-// watchRequest begins a watch at a revision; 0 = the next one.
+// watchRequest returns the request that creates a watch at revision start; 0 = the next revision.
 func (op Op) watchRequest(start int64) *pb.WatchRequest {
 	r := &pb.WatchCreateRequest{
 		Key: op.key, RangeEnd: op.end, StartRevision: start,
@@ -43,18 +43,18 @@ func (op Op) watchRequest(start int64) *pb.WatchRequest {
 }
 
 func (op Op) txnRequest() *pb.TxnRequest {
-	return &pb.TxnRequest{Compare: compares(op.cmps), Success: requestOps(op.then), Failure: requestOps(op.alt)}
+	return &pb.TxnRequest{Compare: compares(op.cmps), Success: requestOps(op.thenOps), Failure: requestOps(op.elseOps)}
 }
 
 func compares(cmps []Cmp) []*pb.Compare {
 	out := make([]*pb.Compare, len(cmps))
 	for i, c := range cmps {
-		out[i] = c.copied()
+		out[i] = c.copyMessage()
 	}
 	return out
 }
 
-// unknownOp is what a program panics with that makes an Op by itself.
+// unknownOp is the panic message for an Op that was not built by a constructor.
 const unknownOp = "Unknown Op: OpGet, OpPut, OpDelete or OpTxn did not make it"
 
 func requestOps(ops []Op) []*pb.RequestOp {

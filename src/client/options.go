@@ -1,6 +1,6 @@
 package client
 
-// OpOption changes an operation.
+// OpOption configures an operation.
 type OpOption func(*Op)
 
 func (op *Op) apply(opts []OpOption) {
@@ -27,16 +27,16 @@ func IsOptsWithFromKey(opts []OpOption) bool {
 	return op.isWithFromKey
 }
 
-// WithRange widens a get, delete or watch to the keys from the given one up to, but without, end.
+// WithRange applies a get, delete or watch to the keys in [key, end).
 func WithRange(end string) OpOption {
-	return func(op *Op) { op.end, op.chosenInterval = []byte(end), true }
+	return func(op *Op) { op.end, op.hasRange = []byte(end), true }
 }
 
 // WithPrefix widens a get, delete or watch to all keys that begin with the given one; with an empty key that is every
 // key.
 func WithPrefix() OpOption {
 	return func(op *Op) {
-		op.isWithPrefix, op.chosenInterval = true, true
+		op.isWithPrefix, op.hasRange = true, true
 		if len(op.key) == 0 {
 			op.key, op.end = []byte(fromKey), []byte(fromKey)
 			return
@@ -45,10 +45,10 @@ func WithPrefix() OpOption {
 	}
 }
 
-// WithFromKey widens a get, delete or watch to all keys from the given one on.
+// WithFromKey applies a get, delete or watch to all keys >= the given key.
 func WithFromKey() OpOption {
 	return func(op *Op) {
-		op.isWithFromKey, op.chosenInterval = true, true
+		op.isWithFromKey, op.hasRange = true, true
 		if len(op.key) == 0 {
 			op.key = []byte(fromKey)
 		}
@@ -56,17 +56,17 @@ func WithFromKey() OpOption {
 	}
 }
 
-// WithLease attaches the key of a put to a lease: the end of the lease deletes it.
+// WithLease attaches the key of a put to a lease. The key is deleted when the lease expires or is revoked.
 func WithLease(id LeaseID) OpOption { return func(op *Op) { op.leaseID = id } }
 
-// WithPrevKV makes a put or delete return what was there before, and a watch tell it with each event.
+// WithPrevKV makes a put, a delete or each event of a watch include the previous key-value pair.
 func WithPrevKV() OpOption { return func(op *Op) { op.prevKV = true } }
 
 // WithIgnoreValue makes a put keep the value of the key, which must exist, and change only its lease. The value given
 // must be empty.
 func WithIgnoreValue() OpOption { return func(op *Op) { op.ignoreValue = true } }
 
-// WithIgnoreLease makes a put keep the lease of the key, which must exist. It excludes WithLease.
+// WithIgnoreLease makes a put keep the lease of the key, which must exist. It cannot be combined with WithLease.
 func WithIgnoreLease() OpOption { return func(op *Op) { op.ignoreLease = true } }
 
 // WithLimit bounds the number of keys that a get returns; 0 = all.
@@ -87,8 +87,8 @@ func WithSort(target SortTarget, order SortOrder) OpOption {
 	}
 }
 
-// WithSerializable lets the member that is asked answer a get, or a list of members, from its own state: fast, without
-// a quorum, and possibly out of date.
+// WithSerializable lets a member serve a get or a member list from its local state. This is fast and needs no quorum, but the
+// result may be stale.
 func WithSerializable() OpOption { return func(op *Op) { op.serializable = true } }
 
 // WithKeysOnly makes a get leave the values out.
@@ -131,13 +131,12 @@ func top(target SortTarget, order SortOrder) []OpOption {
 	return []OpOption{WithPrefix(), WithSort(target, order), WithLimit(1)}
 }
 
-// WithProgressNotify makes a watch that is quiet tell from time to time, every ten minutes if the member is not
-// configured otherwise, how far it is. Such a watch can also go on after a break when the revisions of a long silence
-// are compacted.
+// WithProgressNotify makes an idle watch receive periodic progress notifications, every ten minutes unless the member is
+// configured otherwise. They let the watch resume after a disconnect even if the revisions of a long idle period are compacted.
 func WithProgressNotify() OpOption { return func(op *Op) { op.progressNotify = true } }
 
-// WithCreatedNotify makes a watch begin with a response that has Created set. It comes once, also when the watch has to
-// go on at another member.
+// WithCreatedNotify makes a watch start with a response that has Created set. That response is not repeated when the watch
+// resumes on another member.
 func WithCreatedNotify() OpOption { return func(op *Op) { op.createdNotify = true } }
 
 // WithFilterPut makes a watch leave puts out.
@@ -146,11 +145,11 @@ func WithFilterPut() OpOption { return func(op *Op) { op.filterPut = true } }
 // WithFilterDelete makes a watch leave deletes out.
 func WithFilterDelete() OpOption { return func(op *Op) { op.filterDelete = true } }
 
-// WithFragment lets the member send responses that are larger than a request may be in parts. The client puts them
-// together, so it only matters where Config.MaxCallRecvMsgSize is low.
+// WithFragment lets the member split responses that exceed its request size limit. The client reassembles them, so this only
+// matters if Config.MaxCallRecvMsgSize is low.
 func WithFragment() OpOption { return func(op *Op) { op.fragment = true } }
 
-// WithWatchBufLog writes a line to the log when a watch is given back to the member since its reader is too slow.
+// WithWatchBufLog logs a warning when the watch is paused because its reader is too slow.
 func WithWatchBufLog() OpOption { return func(op *Op) { op.logBuffer = true } }
 
 // SortTarget is what a get is ordered by.

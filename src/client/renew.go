@@ -13,98 +13,98 @@ import (
 type renewer struct {
 	l      *lessor
 	ctx    context.Context
-	line   line[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]
+	conn   reconnectingStream[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]
 	stream pb.Lease_LeaseKeepAliveClient // nil while there is none
 	timer  *time.Timer
 	next   time.Time // when the timer goes off
 }
 
-// keep renews leases until there are none.
-func (l *lessor) keep() {
-	// A member that knows no leader can not renew.
+// renewLoop renews leases until there are none.
+func (l *lessor) renewLoop() {
+	// A member without a leader cannot renew leases.
 	ctx, stop := context.WithCancel(WithRequireLeader(l.ctx))
 	defer stop()
 	r := &renewer{l: l, ctx: ctx, timer: time.NewTimer(time.Hour)}
 	defer r.timer.Stop()
-	r.line = line[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]{
+	r.conn = reconnectingStream[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]{
 		c: l.c, method: pb.Lease_LeaseKeepAlive_FullMethodName, dial: l.remote.LeaseKeepAlive, running: &l.running,
 	}
-	r.line.open(ctx)
-	for r.look() {
+	r.conn.open(ctx)
+	for r.renewDue() {
 		for !r.wait() {
 		}
 	}
 }
 
-// look does what is due and sets the timer. It reports false when there is nothing left to renew.
-func (r *renewer) look() bool {
+// renewDue sends the renewals that are due and sets the timer. It returns false when no lease is left to renew.
+func (r *renewer) renewDue() bool {
 	now := time.Now()
-	step := r.l.step(now, r.stream != nil)
-	for _, id := range step.lost {
+	scan := r.l.scan(now, r.stream != nil)
+	for _, id := range scan.expired {
 		r.l.c.lg.Warn("a lease was not renewed within its time", zap.Int64("lease", int64(id)), zap.Error(r.l.c.Unreachable()))
 	}
-	for _, id := range step.ask {
-		_ = r.stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}) // an error comes with the next arrival as well
+	for _, id := range scan.toRenew {
+		_ = r.stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}) // the next stream event reports any error
 	}
-	if step.idle {
+	if scan.idle {
 		return false
 	}
-	if step.stuck {
-		r.again(errUnanswered)
+	if scan.timedOut {
+		r.reconnect(errKeepAliveTimeout)
 	}
-	r.set(now.Add(max(step.wait, keepAliveStep)))
+	r.setTimer(now.Add(max(scan.wait, minScanInterval)))
 	return true
 }
 
-func (r *renewer) set(t time.Time) {
+func (r *renewer) setTimer(t time.Time) {
 	r.next = t
 	r.timer.Reset(time.Until(t))
 }
 
-// wait handles the next thing that happens and reports whether to look at all leases. An answer alone is no reason to:
-// each lease has one within its time.
+// wait handles the next event and reports whether to scan all leases. A response alone does not trigger a scan, since every lease
+// produces one within its TTL.
 func (r *renewer) wait() bool {
 	select {
 	case <-r.timer.C:
 	case <-r.l.changed:
-	case a := <-r.line.arrivals:
+	case a := <-r.conn.events:
 		switch {
 		case a.err != nil:
-			r.again(a.err)
+			r.reconnect(a.err)
 		case a.opened != nil:
-			r.stream, r.line.token = a.opened, a.token
+			r.stream, r.conn.token = a.opened, a.token
 		default:
-			r.line.accepted()
-			if due := r.l.answered(a.msg); !due.IsZero() && due.Before(r.next) {
-				r.set(due)
+			r.conn.tokenAccepted()
+			if due := r.l.handleResponse(a.msg); !due.IsZero() && due.Before(r.next) {
+				r.setTimer(due)
 			}
 			return false
 		}
 	case <-r.ctx.Done():
-		r.l.loseAll()
+		r.l.dropAll()
 	}
 	return true
 }
 
-// again opens another stream. The reason does not matter: a lease is renewed as long as there is hope.
-func (r *renewer) again(err error) {
+// reconnect opens a new stream whatever the error, since a lease is worth renewing until its deadline.
+func (r *renewer) reconnect(err error) {
 	r.stream = nil
-	r.l.unask()
-	r.line.broke(err)
-	r.line.open(r.ctx)
+	r.l.resetInFlight()
+	r.conn.recordFailure(err)
+	r.conn.open(r.ctx)
 }
 
-// step is what to do now about all leases.
-type step struct {
-	idle  bool          // there is none, and the goroutine ends
-	lost  []LeaseID     // given up
-	ask   []LeaseID     // noted as asked
-	stuck bool          // a question has waited for too long
-	wait  time.Duration // until the next step
+// scanResult is the work that a scan of all leases found.
+type scanResult struct {
+	idle     bool          // no lease is left, and the goroutine exits
+	expired  []LeaseID     // already dropped
+	toRenew  []LeaseID     // already marked as in flight
+	timedOut bool          // an in-flight request has timed out
+	wait     time.Duration // until the next scan
 }
 
-// step looks at all leases and gives up those whose time is over.
-func (l *lessor) step(now time.Time, connected bool) (s step) {
+// scan checks all leases and drops those that are past their deadline.
+func (l *lessor) scan(now time.Time, connected bool) (s scanResult) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next := now.Add(time.Hour)
@@ -113,72 +113,72 @@ func (l *lessor) step(now time.Time, connected bool) (s step) {
 			next = t
 		}
 	}
-	for id, k := range l.kept {
+	for id, k := range l.keepAlives {
 		if !now.Before(k.deadline) {
-			l.lose(id, k)
-			s.lost = append(s.lost, id)
+			l.dropLease(id, k)
+			s.expired = append(s.expired, id)
 			continue
 		}
 		earlier(k.deadline)
-		if k.asked.IsZero() && connected {
+		if k.sentAt.IsZero() && connected {
 			if k.due.After(now) {
 				earlier(k.due)
 				continue
 			}
-			k.asked = now
-			s.ask = append(s.ask, id)
+			k.sentAt = now
+			s.toRenew = append(s.toRenew, id)
 		}
-		if !k.asked.IsZero() {
-			late := k.asked.Add(k.patience(l.first))
+		if !k.sentAt.IsZero() {
+			late := k.sentAt.Add(k.responseTimeout(l.firstTimeout))
 			earlier(late)
-			s.stuck = s.stuck || !late.After(now)
+			s.timedOut = s.timedOut || !late.After(now)
 		}
 	}
-	s.idle = len(l.kept) == 0
-	l.keeping = !s.idle
+	s.idle = len(l.keepAlives) == 0
+	l.renewing = !s.idle
 	s.wait = next.Sub(now)
 	return s
 }
 
-// answered counts the time of a lease from when the member was asked: it began to count later. It returns when to ask
-// again.
-func (l *lessor) answered(r *pb.LeaseKeepAliveResponse) (due time.Time) {
+// handleResponse extends a lease's deadline and returns when its next renewal is due. It counts the TTL from when the request was
+// sent, which is safe because the member started counting later.
+func (l *lessor) handleResponse(r *pb.LeaseKeepAliveResponse) (due time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := LeaseID(r.ID)
-	k := l.kept[id]
-	if k == nil || k.asked.IsZero() {
-		return due // the renewal was ended in the meantime, and may have begun anew
+	k := l.keepAlives[id]
+	if k == nil || k.sentAt.IsZero() {
+		return due // the keepalive was stopped in the meantime, and may have been restarted
 	}
 	if r.TTL <= 0 {
-		l.lose(id, k)
+		l.dropLease(id, k)
 		return due
 	}
 	k.ttl = time.Duration(r.TTL) * time.Second
-	k.due, k.deadline = k.asked.Add(k.ttl/renewalsPerTTL), k.asked.Add(k.ttl)
-	k.asked = time.Time{}
+	k.due, k.deadline = k.sentAt.Add(k.ttl/renewalsPerTTL), k.sentAt.Add(k.ttl)
+	k.sentAt = time.Time{}
 	answer := keepAliveResponse(r)
 	for reader := range k.readers {
-		reader.hand(answer)
+		reader.send(answer)
 	}
 	return k.due
 }
 
-// unask forgets the questions that a broken stream took with it.
-func (l *lessor) unask() {
+// resetInFlight marks the requests that were lost with a broken stream as due again.
+func (l *lessor) resetInFlight() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, k := range l.kept {
-		if !k.asked.IsZero() {
-			k.asked, k.due = time.Time{}, time.Time{}
+	for _, k := range l.keepAlives {
+		if !k.sentAt.IsZero() {
+			k.sentAt, k.due = time.Time{}, time.Time{}
 		}
 	}
 }
 
-func (l *lessor) loseAll() {
+func (l *lessor) dropAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for id, k := range l.kept {
-		l.lose(id, k)
+	for id, k := range l.keepAlives {
+		l.dropLease(id, k)
 	}
 }

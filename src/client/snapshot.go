@@ -13,20 +13,20 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// Snapshot reads the database of a member, followed by its SHA-256, which is verified: instead of io.EOF the last Read
-// returns ErrSnapshotDamaged when something on the way has changed or lost a part. It must be closed.
+// Snapshot streams a member's database, followed by its SHA-256. If data was corrupted or lost in transit, the last Read returns
+// ErrSnapshotDamaged instead of io.EOF. The caller must close it.
 type Snapshot = io.ReadCloser
 
-// ErrSnapshotDamaged is returned at the end of a snapshot that does not have the checksum that it ends with, or was cut.
+// ErrSnapshotDamaged is returned at the end of a snapshot that is truncated or does not match its trailing checksum.
 var ErrSnapshotDamaged = errors.New("etcdclient: the snapshot does not match its SHA-256: it is damaged or not whole, take another one")
 
 // SnapshotResponse is the result of Maintenance.SnapshotWithVersion.
 type SnapshotResponse struct {
-	// Header is that of the first message; etcd sends none.
+	// Header comes from the first message; etcd sends none.
 	Header *pb.ResponseHeader
 	// Snapshot is the database, followed by its SHA-256. It must be closed.
 	Snapshot io.ReadCloser
-	// Version is that of the format of the database, as "3.6.0"; empty from members older than 3.6.
+	// Version is the storage version, such as "3.6.0". It is empty for members older than 3.6.
 	Version string
 }
 
@@ -39,19 +39,19 @@ func (m *maintenance) Snapshot(ctx context.Context) (Snapshot, error) {
 }
 
 func (m *maintenance) SnapshotWithVersion(ctx context.Context) (*SnapshotResponse, error) {
-	remote, _, err := m.at("")
+	remote, _, err := m.clientFor("")
 	if err != nil {
 		return nil, err
 	}
 	inner, cancel := context.WithCancel(ctx)
-	tries := m.c.tries(inner, pb.Maintenance_Snapshot_FullMethodName)
+	tries := m.c.newRetrier(inner, pb.Maintenance_Snapshot_FullMethodName)
 	var first *pb.SnapshotResponse
 	stream, err := remote.Snapshot(inner, &pb.SnapshotRequest{})
 	for {
 		if err == nil {
 			first, err = stream.Recv()
 		}
-		if err == nil || errors.Is(err, io.EOF) || !tries.again(err, true) {
+		if err == nil || errors.Is(err, io.EOF) || !tries.shouldRetry(err, true) {
 			break
 		}
 		stream, err = remote.Snapshot(inner, &pb.SnapshotRequest{})
@@ -64,11 +64,11 @@ func (m *maintenance) SnapshotWithVersion(ctx context.Context) (*SnapshotRespons
 		return nil, ContextError(ctx, err)
 	}
 	r := &snapshotReader{ctx: ctx, cancel: cancel, stream: stream, sum: sha256.New()}
-	r.take(first.Blob)
+	r.addChunk(first.Blob)
 	return &SnapshotResponse{Header: first.Header, Version: first.Version, Snapshot: r}, nil
 }
 
-// snapshotReader hands on one message at a time, so that a snapshot of any size passes in bounded memory.
+// snapshotReader holds one message at a time, so it uses bounded memory for a snapshot of any size.
 type snapshotReader struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -79,12 +79,12 @@ type snapshotReader struct {
 	last []byte    // the last bytes that have arrived, which may be the checksum
 }
 
-// take hands a message on and into the checksum.
-func (r *snapshotReader) take(blob []byte) {
+// addChunk makes blob available to Read and adds it to the checksum.
+func (r *snapshotReader) addChunk(blob []byte) {
 	r.blob = blob
 	r.last = append(r.last, blob...)
 	if n := len(r.last) - sha256.Size; n > 0 {
-		_, _ = r.sum.Write(r.last[:n]) // a hash takes all
+		_, _ = r.sum.Write(r.last[:n]) // writing to a hash never fails
 		r.last = append(r.last[:0], r.last[n:]...)
 	}
 }
@@ -98,14 +98,14 @@ func (r *snapshotReader) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, ContextError(r.ctx, err)
 		}
-		r.take(m.Blob)
+		r.addChunk(m.Blob)
 	}
 	n := copy(p, r.blob)
 	r.blob = r.blob[n:]
 	return n, nil
 }
 
-// verify is what a reader gets at the end.
+// verify returns io.EOF if the checksum matches, and ErrSnapshotDamaged otherwise.
 func (r *snapshotReader) verify() error {
 	if !bytes.Equal(r.last, r.sum.Sum(nil)) {
 		return ErrSnapshotDamaged

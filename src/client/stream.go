@@ -13,20 +13,20 @@ import (
 // GetStream is the result of KV.GetStream, in parts. All parts are of one revision.
 type GetStream struct {
 	ctx     context.Context
-	inner   context.Context // ends with Close
+	inner   context.Context // canceled by Close
 	cancel  context.CancelFunc
 	open    func() (grpc.ServerStreamingClient[pb.RangeStreamResponse], error)
 	remote  grpc.ServerStreamingClient[pb.RangeStreamResponse]
-	tries   tries
+	retrier retrier
 	arrived bool // a part has been received
-	over    bool // the last part or an error has been received
+	done    bool // the last part or an error has been received
 }
 
 func (k *kv) GetStream(ctx context.Context, key string, opts ...OpOption) (*GetStream, error) {
 	request := OpGet(key, opts...).rangeRequest()
 	inner, cancel := context.WithCancel(ctx)
 	s := &GetStream{
-		ctx: ctx, inner: inner, cancel: cancel, tries: k.c.tries(inner, pb.KV_RangeStream_FullMethodName),
+		ctx: ctx, inner: inner, cancel: cancel, retrier: k.c.newRetrier(inner, pb.KV_RangeStream_FullMethodName),
 		open: func() (grpc.ServerStreamingClient[pb.RangeStreamResponse], error) {
 			return k.remote.RangeStream(inner, request)
 		},
@@ -41,20 +41,20 @@ func (k *kv) GetStream(ctx context.Context, key string, opts ...OpOption) (*GetS
 
 // Recv returns the next part, or io.EOF after the last one. Header, Count and More are set in the last part only.
 //
-// A stream that fails before its first part is opened again, at another member. Later it can not be: the revision of
-// the parts that were handed out is not known before the last one.
+// A stream that fails before its first part is retried on another member. A later failure cannot be retried, because only the
+// last part carries the revision of the read.
 func (s *GetStream) Recv() (*GetResponse, error) {
-	if err := s.inner.Err(); err != nil && !s.over {
-		return nil, ContextError(s.inner, err) // parts that have come before Close are dropped
+	if err := s.inner.Err(); err != nil && !s.done {
+		return nil, ContextError(s.inner, err) // drop the parts that were buffered before Close
 	}
 	part, err := s.remote.Recv()
-	for err != nil && !s.arrived && !errors.Is(err, io.EOF) && s.tries.again(err, true) {
+	for err != nil && !s.arrived && !errors.Is(err, io.EOF) && s.retrier.shouldRetry(err, true) {
 		if s.remote, err = s.open(); err == nil {
 			part, err = s.remote.Recv()
 		}
 	}
 	if err != nil {
-		s.over = true
+		s.done = true
 		s.cancel()
 		if errors.Is(err, io.EOF) {
 			return nil, io.EOF
@@ -68,5 +68,5 @@ func (s *GetStream) Recv() (*GetResponse, error) {
 	return part.RangeResponse, nil
 }
 
-// Close ends the stream before its last part. It may be called at any time, also twice.
+// Close cancels the stream. It may be called at any time and more than once.
 func (s *GetStream) Close() { s.cancel() }

@@ -16,11 +16,11 @@ type RangeStreamResponse struct {
 // Err returns the error that ended the stream. Nothing follows it.
 func (r *RangeStreamResponse) Err() error { return r.err }
 
-// GetStreamChan is the parts of a GetStream, as (*GetStream).Chan hands them out.
+// GetStreamChan delivers the parts of a GetStream; see (*GetStream).Chan.
 type GetStreamChan <-chan RangeStreamResponse
 
-// Chan hands out the parts on a channel, which is closed after the last one, or after an error, which may take the place of the part
-// before it. It is used instead of Recv, and once. Whoever stops reading has to Close the stream or end its context.
+// Chan delivers the parts on a channel and closes it after the last part or an error. An error may replace an unread part. Call
+// Chan once, instead of Recv. A caller that stops reading must Close the stream or cancel its context.
 func (s *GetStream) Chan() GetStreamChan {
 	parts := make(chan RangeStreamResponse, 1)
 	go func() {
@@ -31,7 +31,7 @@ func (s *GetStream) Chan() GetStreamChan {
 			case errors.Is(err, io.EOF):
 				return
 			case err != nil:
-				// Nobody may read any more, but whoever does must not take a part of the keys for all of them.
+				// The reader may be gone, so do not block. But deliver the error, or a partial result would look complete.
 				select {
 				case <-parts:
 				default:
@@ -41,14 +41,14 @@ func (s *GetStream) Chan() GetStreamChan {
 			}
 			select {
 			case parts <- RangeStreamResponse{RangeResponse: part}:
-			case <-s.inner.Done(): // Recv has the reason
+			case <-s.inner.Done(): // Recv returns the cause
 			}
 		}
 	}()
 	return parts
 }
 
-// GetStreamToGetResponse puts the parts of a stream together. An error in it is returned, without the parts before.
+// GetStreamToGetResponse merges the parts of a stream. If the stream fails, it returns only the error.
 func GetStreamToGetResponse(stream GetStreamChan) (*GetResponse, error) {
 	whole := &GetResponse{}
 	for part := range stream {
@@ -56,7 +56,7 @@ func GetStreamToGetResponse(stream GetStreamChan) (*GetResponse, error) {
 			return nil, part.err
 		}
 		whole.Kvs = append(whole.Kvs, part.GetKvs()...)
-		if part.GetHeader() != nil { // the last part has what is true of the whole
+		if part.GetHeader() != nil { // the last part describes the whole range
 			whole.Header, whole.Count, whole.More = part.Header, part.Count, part.More
 		}
 	}

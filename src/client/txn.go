@@ -28,28 +28,28 @@ type Txn interface {
 }
 
 type txn struct {
-	kv      *kv
-	ctx     context.Context
-	request pb.TxnRequest // what the caller does to his lists after a call changes nothing
-	after   string        // the last of If, Then, Else that was called
+	kv       *kv
+	ctx      context.Context
+	request  pb.TxnRequest // built at each call, so the caller may modify its slices afterwards
+	lastCall string        // the last of If, Then, Else that was called
 }
 
 func (k *kv) Txn(ctx context.Context) Txn { return &txn{kv: k, ctx: ctx} }
 
 func (t *txn) If(cs ...Cmp) Txn {
-	t.step("If", "")
+	t.checkOrder("If", "")
 	t.request.Compare = compares(cs)
 	return t
 }
 
 func (t *txn) Then(ops ...Op) Txn {
-	t.step("Then", "", "If")
+	t.checkOrder("Then", "", "If")
 	t.request.Success = requestOps(ops)
 	return t
 }
 
 func (t *txn) Else(ops ...Op) Txn {
-	t.step("Else", "", "If", "Then")
+	t.checkOrder("Else", "", "If", "Then")
 	t.request.Failure = requestOps(ops)
 	return t
 }
@@ -62,16 +62,16 @@ func (t *txn) Commit() (*TxnResponse, error) {
 	return resp, nil
 }
 
-// step panics unless the call comes after one of the given ones.
-func (t *txn) step(name string, after ...string) {
+// checkOrder panics unless the call comes after one of the given ones.
+func (t *txn) checkOrder(name string, after ...string) {
 	for _, a := range after {
-		if t.after == a {
-			t.after = name
+		if t.lastCall == a {
+			t.lastCall = name
 			return
 		}
 	}
-	if t.after == name {
+	if t.lastCall == name {
 		panic("cannot call " + name + " twice!")
 	}
-	panic("cannot call " + name + " after " + t.after + "!")
+	panic("cannot call " + name + " after " + t.lastCall + "!")
 }

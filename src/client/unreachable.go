@@ -15,16 +15,14 @@ import (
 	"quoin.dev/client/internal/balance"
 )
 
-// The text of an UnreachableError stays readable with any number of endpoints, whatever the other side puts into its
-// certificate.
+// These limits keep an UnreachableError readable with any number of endpoints and any text in a server's certificate.
 const (
-	reasonsShown    = 8
-	reasonMostRunes = 240
+	maxReasonsShown = 8
+	maxReasonRunes  = 240
 )
 
-// UnreachableError is returned by a call whose time is over while no member is connected, and tells the last failure of
-// each endpoint. errors.Is finds context.DeadlineExceeded in it. A call that the caller cancels has the plain error of its
-// context.
+// UnreachableError is returned by a call that times out while no member is connected. It lists the last failure of each endpoint
+// and matches context.DeadlineExceeded under errors.Is. A canceled call returns the plain context error instead.
 type UnreachableError struct {
 	// Err is what ended the call: context.DeadlineExceeded, or a gRPC status with that code from a generated client. It is
 	// nil in the result of Client.Unreachable.
@@ -35,11 +33,11 @@ type UnreachableError struct {
 
 // EndpointError tells why a member cannot be reached.
 type EndpointError struct {
-	// Endpoint is a URL without credentials, as https://db.example:2379.
+	// Endpoint is a URL without credentials, such as https://db.example:2379.
 	Endpoint string
-	// Reason is a sentence for the operator, as "connection refused".
+	// Reason is a message for the operator, such as "connection refused".
 	Reason string
-	// Err is the failure itself, for errors.As; nil when nothing has answered yet.
+	// Err is the underlying error, for errors.As. It is nil while the connection attempt is pending.
 	Err error
 }
 
@@ -51,7 +49,7 @@ func (e *UnreachableError) Error() string {
 	}
 	b.WriteString("no member can be reached: ")
 	for i, one := range e.Endpoints {
-		if i == reasonsShown {
+		if i == maxReasonsShown {
 			fmt.Fprintf(&b, "; and %d more", len(e.Endpoints)-i)
 			break
 		}
@@ -76,11 +74,12 @@ func (e EndpointError) Error() string { return e.Endpoint + ": " + e.Reason }
 // Unwrap returns the failure itself.
 func (e EndpointError) Unwrap() error { return e.Err }
 
-// Unreachable tells why no member can be reached, with an *UnreachableError. It is nil while one is connected, and before the first
-// call. Watches and renewals of leases wait for a member as long as they live: this and the log tell their callers why.
+// Unreachable returns an *UnreachableError that explains why no member is reachable. It returns nil while a member is
+// connected, and before the first call. Watches and keepalives wait for a member without failing, so use this or the
+// log to see why they stall.
 func (c *Client) Unreachable() error { return unreachable(nil, c.resolver) }
 
-// noteOutage logs for those who wait without a deadline: watches, renewals of leases, and calls whose context has none.
+// noteOutage logs the start or end of an outage, since watches, keepalives and calls without a deadline wait silently.
 func (c *Client) noteOutage(began bool) {
 	if !began {
 		c.lg.Info("a member is connected again")
@@ -89,7 +88,7 @@ func (c *Client) noteOutage(began bool) {
 	c.lg.Warn("no member can be reached; calls, watches and renewals of leases wait", zap.Error(c.Unreachable()))
 	select {
 	case c.outages <- struct{}{}:
-	default: // nobody wants to know, or somebody is about to look
+	default: // auto-sync is off, or a signal is already pending
 	}
 }
 
@@ -109,11 +108,11 @@ func unreachable(ended error, through *balance.Endpoints) error {
 	return e
 }
 
-// oneLine makes a text fit for a terminal and a log.
+// oneLine truncates text and replaces unprintable characters, for terminals and logs.
 func oneLine(text string) string {
 	runes := []rune(text)
-	if len(runes) > reasonMostRunes {
-		runes = append(runes[:reasonMostRunes], '…')
+	if len(runes) > maxReasonRunes {
+		runes = append(runes[:maxReasonRunes], '…')
 	}
 	for i, r := range runes {
 		if !unicode.IsPrint(r) {
@@ -123,7 +122,7 @@ func oneLine(text string) string {
 	return string(runes)
 }
 
-// explain adds to the error of a call that has waited in vain for a connection why there was none.
+// explain adds the connection failures to the error of a call that timed out waiting for a connection.
 func explain(ctx context.Context, err error, through *balance.Endpoints) error {
 	if status.Code(err) != codes.DeadlineExceeded || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return err
@@ -134,9 +133,9 @@ func explain(ctx context.Context, err error, through *balance.Endpoints) error {
 	return err
 }
 
-// atEndpoint adds the endpoint to an error that comes from the connection or from a proxy. Answers of members have texts that
-// programs compare.
-func atEndpoint(err error, endpoint string) error {
+// withEndpoint adds the endpoint to a transport or proxy error. It leaves a member's errors alone, because programs
+// compare their text.
+func withEndpoint(err error, endpoint string) error {
 	s, ok := err.(interface{ GRPCStatus() *status.Status })
 	if !ok || endpoint == "" {
 		return err
@@ -155,13 +154,13 @@ func explainUnary(through *balance.Endpoints) grpc.UnaryClientInterceptor {
 		ctx, place := balance.Placed(ctx)
 		err := invoke(ctx, method, req, reply, cc, opts...)
 		if err != nil {
-			return atEndpoint(explain(ctx, err, through), place.Endpoint())
+			return withEndpoint(explain(ctx, err, through), place.Endpoint())
 		}
 		return nil
 	}
 }
 
-// explainStream has no need to look at a stream that was opened: a member was connected then.
+// explainStream handles only errors from opening a stream. If the stream opened, a member was connected.
 func explainStream(through *balance.Endpoints) grpc.StreamClientInterceptor {
 	return func(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 		stream, err := open(ctx, desc, cc, method, opts...)

@@ -12,8 +12,8 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// Event is a change of a key. A delete carries only the key and the revision of the change; what was there before is in
-// PrevKv under WithPrevKV, unless it was compacted.
+// Event is a change to a key. A delete carries only the key and the revision of the change. With WithPrevKV, PrevKv holds the
+// previous key-value pair, unless that is compacted.
 type Event = mvccpb.Event
 
 // Types of events.
@@ -26,52 +26,50 @@ const (
 const (
 	// AutoWatchID in a request lets the member choose.
 	AutoWatchID = 0
-	// InvalidWatchID in a reply means that it belongs to no one watch.
+	// InvalidWatchID marks a response that does not belong to a single watch.
 	InvalidWatchID = -1
 )
 
 // Watcher watches keys.
 type Watcher interface {
-	// Watch tells of the changes of a key, or with WithRange, WithPrefix or WithFromKey of an interval of keys, in the
-	// order of their revisions and each once. It begins at the revision of WithRev, or else with the first change
-	// after the member has taken the watch. It returns when the member has, so that a put that follows is seen.
+	// Watch delivers the changes to a key or, with WithRange, WithPrefix or WithFromKey, a key range. It delivers each change
+	// once, in revision order. It starts at the revision given by WithRev, or else at the first change after the member creates
+	// the watch. Watch returns once the watch is created, so the watch sees any later put.
 	//
-	// When the connection breaks, the watch goes on at another member behind the last revision that it has told of, and
-	// waits as long as there is none: Client.Unreachable and the log tell why.
+	// If the connection breaks, the watch resumes on another member after the last delivered revision. It waits while no member
+	// is reachable; Client.Unreachable and the log give the reason.
 	//
 	// It ends in one of these ways, each of which closes the channel:
-	//   - The context ends. It must, or the watch stays for as long as the client; nothing more is sent then.
-	//   - The revision to begin or to go on with is compacted, or the member refuses the watch. The last response
+	//   - The context is done. Nothing more is sent. The caller must cancel it, or the watch lives as long as the client.
+	//   - The revision to start or resume at is compacted, or the member rejects the watch. The last response
 	//     says why: Canceled is set and Err returns the reason.
-	//   - The member has no leader and the context is one of WithRequireLeader: the last response has rpctypes.ErrNoLeader.
-	//     Without WithRequireLeader, a watch stays silent at a member that is cut off from the others.
+	//   - The member has no leader and the context comes from WithRequireLeader: the last response has rpctypes.ErrNoLeader.
+	//     Without WithRequireLeader, a watch on a partitioned member stays silent.
 	//   - Close, which leaves a last response with context.Canceled if there is room for it.
 	//
-	// Watches whose contexts carry the same outgoing metadata share one stream. A slow reader does not delay the others:
-	// what he has not read is kept for him up to 32 MiB. Beyond that his watch is given back to the member, and begins
-	// again behind its last event once half of them are read. Revisions that are compacted in the meantime are lost
-	// to him, and end his watch with rpctypes.ErrCompacted.
+	// Watches whose contexts carry the same outgoing metadata share one stream. A slow reader does not delay the others. The
+	// client buffers up to 32 MiB for it and then cancels its watch on the member. The watch resumes after its last event once
+	// half of the buffer is read. If revisions that it needs are compacted in the meantime, it ends with rpctypes.ErrCompacted.
 	Watch(ctx context.Context, key string, opts ...OpOption) WatchChan
 
-	// RequestProgress asks for a response without events to every watch of contexts with the same outgoing metadata.
-	// It comes when all of them have been told of everything up to the revision of its header. A break of the
-	// connection can lose the question.
+	// RequestProgress requests a progress notification for every watch whose context has the same outgoing metadata. It arrives
+	// once all of them have received every event up to its header revision. The request can be lost if the connection breaks.
 	RequestProgress(ctx context.Context) error
 
 	// Close ends all watches.
 	Close() error
 }
 
-// WatchChan is the responses to a watch.
+// WatchChan delivers the responses of a watch.
 type WatchChan <-chan WatchResponse
 
-// WatchResponse is news of a watch: events of one or more whole revisions, or that it began, has come so far, or ended.
+// WatchResponse holds the events of one or more whole revisions, or reports a watch's creation, progress or cancellation.
 type WatchResponse struct {
-	// Header is that of the member; Revision is where its store was.
+	// Header comes from the member. Its Revision is the member's store revision.
 	Header *pb.ResponseHeader
 	Events []*Event
 
-	// CompactRevision, when not 0, is the first revision that is still there. The watch wanted an older one and ended.
+	// CompactRevision, if not 0, is the oldest available revision. The watch was canceled because it needed an older one.
 	CompactRevision int64
 
 	// Canceled is set in the last response of a watch that did not end by its context.
@@ -80,13 +78,13 @@ type WatchResponse struct {
 	// Created is set in the first response under WithCreatedNotify.
 	Created bool
 
-	// CancelReason is why the member ended the watch, in its own words.
+	// CancelReason is the member's reason for canceling the watch.
 	CancelReason string
 
 	closeErr error
 }
 
-// Err returns why the watch ended, nil while it goes on.
+// Err returns why the watch ended, or nil while it is active.
 func (wr *WatchResponse) Err() error {
 	switch {
 	case wr.closeErr != nil:
@@ -101,12 +99,12 @@ func (wr *WatchResponse) Err() error {
 	return nil
 }
 
-// IsProgressNotify reports whether the response only says that everything up to the revision of its header was told.
+// IsProgressNotify reports whether the response only confirms that all events up to its header revision were delivered.
 func (wr *WatchResponse) IsProgressNotify() bool {
 	return len(wr.Events) == 0 && !wr.Canceled && !wr.Created && wr.CompactRevision == 0 && wr.Header.GetRevision() != 0
 }
 
-// reasonError returns the error that a member put into words. Some reasons are a whole gRPC status in text form.
+// reasonError converts a cancel reason to an error. Some reasons are a whole gRPC status in text form.
 func reasonError(reason string) error {
 	text := reason
 	if strings.HasPrefix(reason, "rpc error: code = ") {

@@ -17,32 +17,32 @@ var errNoWatch = errors.New("etcdclient: there is no watch whose context has the
 type watcher struct {
 	c      *Client
 	remote pb.WatchClient
-	// ctx ends with Close. Its values and metadata are not those of any watch.
+	// ctx is canceled by Close. It does not carry the values or metadata of any watch.
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows, and watchStream.users; nothing is waited for under it
+	mu      sync.Mutex // guards the fields below, and watchStream.users; never held while blocking
 	closed  bool
 	streams map[string]*watchStream
 }
 
-// NewWatcher returns a Watcher of a client's connection. It must be closed, or ends with the client.
+// NewWatcher returns a Watcher on c's connection. It runs until it or the client is closed.
 func NewWatcher(c *Client) Watcher { return NewWatchFromWatchClient(pb.NewWatchClient(c.conn), c) }
 
-// NewWatchFromWatchClient returns a Watcher over a generated client. The client, which may be nil, says how long to wait
-// before a broken stream is opened again.
+// NewWatchFromWatchClient returns a Watcher over a generated client. c, which may be nil, supplies the backoff for
+// reopening a broken stream.
 func NewWatchFromWatchClient(remote pb.WatchClient, c *Client) Watcher {
-	c = orBare(c)
+	c = clientOrDefault(c)
 	w := &watcher{c: c, remote: remote, streams: map[string]*watchStream{}}
 	w.ctx, w.cancel = context.WithCancel(c.ctx)
 	return w
 }
 
 func (w *watcher) Watch(ctx context.Context, key string, opts ...OpOption) WatchChan {
-	t := newWatching(ctx, OpWatch(key, opts...))
+	t := newWatchState(ctx, OpWatch(key, opts...))
 	for {
-		s := w.join(ctx)
+		s := w.acquireStream(ctx)
 		if s == nil {
 			t.backlog.out <- WatchResponse{Canceled: true, closeErr: context.Canceled}
 			t.backlog.close()
@@ -51,15 +51,15 @@ func (w *watcher) Watch(ctx context.Context, key string, opts ...OpOption) Watch
 		select {
 		case s.requests <- t:
 			select {
-			case <-t.begun:
+			case <-t.ready:
 			case <-ctx.Done():
 			}
 			return t.backlog.out
 		case <-s.done:
-			// It ended for a reason of its watches, which is none for this one.
-			w.leave(s)
+			// The stream ended before this watch was added, so retry on a new stream.
+			w.releaseStream(s)
 		case <-ctx.Done():
-			w.leave(s)
+			w.releaseStream(s)
 			t.backlog.close()
 			return t.backlog.out
 		}
@@ -74,7 +74,7 @@ func (w *watcher) RequestProgress(ctx context.Context) error {
 		return errNoWatch
 	}
 	select {
-	case s.asked <- struct{}{}:
+	case s.progressRequests <- struct{}{}:
 		return nil
 	case <-s.done:
 		return errNoWatch
@@ -95,11 +95,11 @@ func (w *watcher) Close() error {
 // streamKey is the same for contexts with the same outgoing metadata.
 func streamKey(ctx context.Context) string {
 	md, _ := metadata.FromOutgoingContext(ctx)
-	return fmt.Sprintf("%q", map[string][]string(md)) // in the order of the keys
+	return fmt.Sprintf("%q", map[string][]string(md)) // fmt sorts map keys
 }
 
-// join returns the stream for watches with the metadata of ctx, nil after Close. Who joins must leave.
-func (w *watcher) join(ctx context.Context) *watchStream {
+// acquireStream returns the stream for the metadata of ctx, or nil after Close. Pair it with releaseStream.
+func (w *watcher) acquireStream(ctx context.Context) *watchStream {
 	key := streamKey(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -117,25 +117,25 @@ func (w *watcher) join(ctx context.Context) *watchStream {
 	return s
 }
 
-// leave takes back a join. The last one ends the stream.
-func (w *watcher) leave(s *watchStream) {
+// releaseStream drops a reference to s. Dropping the last one stops the stream.
+func (w *watcher) releaseStream(s *watchStream) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if s.users--; s.users == 0 {
-		w.forget(s)
+		w.removeStreamLocked(s)
 		s.stop()
 	}
 }
 
-// abandon lets those who join from now on begin a new stream.
-func (w *watcher) abandon(s *watchStream) {
+// removeStream makes later watches open a new stream instead of using s.
+func (w *watcher) removeStream(s *watchStream) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.forget(s)
+	w.removeStreamLocked(s)
 }
 
-// forget must be called with mu held.
-func (w *watcher) forget(s *watchStream) {
+// removeStreamLocked must be called with mu held.
+func (w *watcher) removeStreamLocked(s *watchStream) {
 	if w.streams[s.key] == s {
 		delete(w.streams, s.key)
 	}

@@ -11,52 +11,52 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// watchStream is the watches that share a stream, through all its breaks. One goroutine (run) owns it. What members tell of events is
-// handled by the goroutine that reads from the stream, which saves a change of goroutine for each; mu is between the two.
+// watchStream multiplexes watches on one stream, across reconnects. The run goroutine owns it. The stream's reader goroutine
+// handles watch events itself, which saves a goroutine switch per response. mu synchronizes the two.
 //
-// A watch is at each time in one of these places, and in all as long as it is in any:
+// Every watch in the map all is in exactly one of these states:
 //
-//	queue     waits to be begun at the member
-//	creating  the member is asked to begin it
-//	active    the member tells of its events, under an id
-//	nowhere   parked, until its reader has caught up
+//	queue      waiting for its create request to be sent
+//	creating   its create request is in flight
+//	active     the member sends its events, under a watch ID
+//	paused     waiting for its reader to catch up; only all holds it
 //
-// The member is asked to begin one watch at a time. So the next reply of this kind belongs to it, also when it is refused,
-// which is said without an id.
+// Only one create request is in flight at a time. The next create response therefore belongs to it, even a rejection,
+// which carries no ID.
 type watchStream struct {
 	w    *watcher
 	key  string
-	ctx  context.Context // of the streams, with the metadata of the watches
+	ctx  context.Context // parent of each gRPC stream; carries the watches' metadata
 	stop context.CancelFunc
 	done chan struct{} // closed when run returns
 
-	requests chan *watching // to be begun
-	left     chan *watching // nobody wants them any more
-	drained  chan *watching // parked ones whose readers have caught up
-	asked    chan struct{}  // for progress
+	requests         chan *watchState // new watches
+	cancels          chan *watchState // watches whose context is done
+	drained          chan *watchState // paused watches whose readers have caught up
+	progressRequests chan struct{}    // from RequestProgress
 
 	users int // under watcher.mu
 
-	mu       sync.Mutex // guards what follows; watcher.mu may be taken under it
-	handed   int        // messages on their way from the reading goroutine to run, which those behind them must not overtake
-	line     line[pb.WatchRequest, pb.WatchResponse]
-	stream   pb.Watch_WatchClient // nil while there is none
-	all      map[*watching]bool
-	queue    []*watching
-	creating *watching
-	active   map[int64]*watching
-	wanted   bool // progress, as soon as there is nothing to begin
+	mu              sync.Mutex // guards the fields below; watcher.mu may be taken under it
+	forwarded       int        // messages in transit from the reader goroutine to run; later ones must not overtake them
+	conn            reconnectingStream[pb.WatchRequest, pb.WatchResponse]
+	stream          pb.Watch_WatchClient // nil while there is none
+	all             map[*watchState]bool
+	queue           []*watchState
+	creating        *watchState
+	active          map[int64]*watchState
+	progressPending bool // send a progress request once no watch is left to create
 }
 
 func newWatchStream(w *watcher, key string, md metadata.MD) *watchStream {
 	s := &watchStream{
 		w: w, key: key, done: make(chan struct{}),
-		requests: make(chan *watching), left: make(chan *watching), drained: make(chan *watching), asked: make(chan struct{}),
-		all: map[*watching]bool{}, active: map[int64]*watching{},
+		requests: make(chan *watchState), cancels: make(chan *watchState), drained: make(chan *watchState), progressRequests: make(chan struct{}),
+		all: map[*watchState]bool{}, active: map[int64]*watchState{},
 	}
 	s.ctx, s.stop = context.WithCancel(metadata.NewOutgoingContext(w.ctx, md.Copy()))
-	s.line = line[pb.WatchRequest, pb.WatchResponse]{
-		c: w.c, method: pb.Watch_Watch_FullMethodName, dial: w.remote.Watch, running: &w.running, direct: s.direct,
+	s.conn = reconnectingStream[pb.WatchRequest, pb.WatchResponse]{
+		c: w.c, method: pb.Watch_Watch_FullMethodName, dial: w.remote.Watch, running: &w.running, fastPath: s.fastPath,
 	}
 	return s
 }
@@ -66,16 +66,16 @@ func (s *watchStream) run() {
 	defer s.stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.line.close()
-	s.line.open(s.ctx)
+	defer s.conn.close()
+	s.conn.open(s.ctx)
 	for s.step() {
 	}
 }
 
-// step waits for one thing to happen and handles it. It is called with mu held, and does not hold it while it waits. It returns false at
-// the end.
+// step waits for one event and handles it. The caller holds mu, which step releases while it waits. It returns false when the
+// stream is finished.
 func (s *watchStream) step() bool {
-	arrivals := s.line.arrivals
+	events := s.conn.events
 	s.mu.Unlock()
 	select {
 	case t := <-s.requests:
@@ -85,144 +85,144 @@ func (s *watchStream) step() bool {
 		s.enqueue(t)
 	case t := <-s.drained:
 		s.mu.Lock()
-		if s.all[t] && t.parked {
-			t.parked = false
+		if s.all[t] && t.paused {
+			t.paused = false
 			s.enqueue(t)
 		}
-	case t := <-s.left:
+	case t := <-s.cancels:
 		s.mu.Lock()
-		s.dismiss(t)
-	case <-s.asked:
+		s.cancelWatch(t)
+	case <-s.progressRequests:
 		s.mu.Lock()
-		s.wanted = true
-		s.proceed()
-	case a := <-arrivals:
+		s.progressPending = true
+		s.sendNext()
+	case a := <-events:
 		s.mu.Lock()
 		if a.msg != nil {
-			s.handed--
+			s.forwarded--
 		}
-		if err := s.arrived(a); err != nil {
+		if err := s.handleStreamEvent(a); err != nil {
 			s.fail(err)
 			return false
 		}
 	case <-s.ctx.Done():
 		s.mu.Lock()
 		for t := range s.all {
-			t.settle()
+			t.markReady()
 		}
 		return false
 	}
 	return true
 }
 
-// direct handles events and progress on the goroutine that reads from a stream. It returns false for what only run can do, and for what
-// comes behind that until run has done it.
-func (s *watchStream) direct(from chan arrival[pb.WatchRequest, pb.WatchResponse], r *pb.WatchResponse) bool {
+// fastPath handles events and progress on the reader goroutine. It returns false for a response that only run can handle, and for
+// all later ones until run has caught up.
+func (s *watchStream) fastPath(from chan streamEvent[pb.WatchRequest, pb.WatchResponse], r *pb.WatchResponse) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if from != s.line.arrivals {
-		return false // the stream is not the present one, and nobody takes what it hands over
+	if from != s.conn.events {
+		return false // the stream is stale, and nobody receives from its channel
 	}
-	if s.handed > 0 || r.Created || r.Canceled {
-		s.handed++
+	if s.forwarded > 0 || r.Created || r.Canceled {
+		s.forwarded++
 		return false
 	}
-	s.received(r)
+	s.handleResponse(r)
 	return true
 }
 
-// tell hands a watch to the goroutine of the stream, unless that has ended.
-func (s *watchStream) tell(to chan<- *watching, t *watching) {
+// notify sends a watch to the run goroutine, unless that has exited.
+func (s *watchStream) notify(to chan<- *watchState, t *watchState) {
 	select {
 	case to <- t:
 	case <-s.done:
 	}
 }
 
-func (s *watchStream) enqueue(t *watching) {
+func (s *watchStream) enqueue(t *watchState) {
 	s.queue = append(s.queue, t)
-	s.proceed()
+	s.sendNext()
 }
 
-// proceed asks for what is next, if the member is ready for it.
-func (s *watchStream) proceed() {
+// sendNext sends the next create or progress request, if the stream is open and no create request is in flight.
+func (s *watchStream) sendNext() {
 	switch {
 	case s.stream == nil || s.creating != nil:
 	case len(s.queue) > 0:
 		s.creating, s.queue = s.queue[0], s.queue[1:]
 		s.send(s.creating.op.watchRequest(s.creating.next))
-	case s.wanted:
-		s.wanted = false
+	case s.progressPending:
+		s.progressPending = false
 		s.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
 	}
 }
 
-// send leaves errors to the reading side, which hears of the reason.
+// send ignores errors, since Recv reports the cause.
 func (s *watchStream) send(r *pb.WatchRequest) { _ = s.stream.Send(r) }
 
-func (s *watchStream) cancelAt(id int64) {
+func (s *watchStream) sendCancel(id int64) {
 	s.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}})
 }
 
-// arrived returns an error when all watches have to end.
-func (s *watchStream) arrived(a arrival[pb.WatchRequest, pb.WatchResponse]) error {
+// handleStreamEvent returns an error when all watches have to end.
+func (s *watchStream) handleStreamEvent(a streamEvent[pb.WatchRequest, pb.WatchResponse]) error {
 	switch {
 	case a.err != nil:
-		// A member without a leader ends the streams that ask for one; whether to go elsewhere is for the caller to decide.
-		if again := s.line.broke(a.err); !again || rpctypes.Error(a.err) == rpctypes.ErrNoLeader {
+		// A member without a leader closes streams that require one. The caller decides whether to try another member.
+		if again := s.conn.recordFailure(a.err); !again || rpctypes.Error(a.err) == rpctypes.ErrNoLeader {
 			return ContextError(s.ctx, a.err)
 		}
 		s.reopen()
 	case a.opened != nil:
-		s.stream, s.line.token = a.opened, a.token
-		s.proceed()
+		s.stream, s.conn.token = a.opened, a.token
+		s.sendNext()
 	default:
-		s.received(a.msg)
+		s.handleResponse(a.msg)
 	}
 	return nil
 }
 
-// reopen begins all watches again on a new stream, each behind the last revision that it has told of.
+// reopen resumes all watches on a new stream, each after the last revision it received.
 func (s *watchStream) reopen() {
 	s.stream, s.creating = nil, nil
-	s.queue, s.handed = s.queue[:0], 0
+	s.queue, s.forwarded = s.queue[:0], 0
 	clear(s.active)
 	for t := range s.all {
-		t.interrupt()
-		if !t.parked {
+		t.detach()
+		if !t.paused {
 			s.queue = append(s.queue, t)
 		}
 	}
-	s.line.open(s.ctx)
+	s.conn.open(s.ctx)
 }
 
 // fail ends all watches with an error.
 func (s *watchStream) fail(err error) {
-	s.w.abandon(s)
+	s.w.removeStream(s)
 	for t := range s.all {
 		s.end(t, WatchResponse{Canceled: true, closeErr: err})
 	}
 }
 
 // end ends a watch with a last response.
-func (s *watchStream) end(t *watching, last WatchResponse) {
+func (s *watchStream) end(t *watchState, last WatchResponse) {
 	t.backlog.add(last)
 	t.backlog.end()
 	s.drop(t)
 }
 
-func (s *watchStream) drop(t *watching) {
-	t.settle()
+func (s *watchStream) drop(t *watchState) {
+	t.markReady()
 	delete(s.all, t)
-	s.w.leave(s)
+	s.w.releaseStream(s)
 }
 
-// park gives a watch back to the member until its reader has caught up.
-func (s *watchStream) park(t *watching) {
-	t.parked = true
+// pause cancels a watch on the member until its reader has caught up.
+func (s *watchStream) pause(t *watchState) {
+	t.paused = true
 	delete(s.active, t.id)
-	s.cancelAt(t.id)
-	t.interrupt()
+	s.sendCancel(t.id)
+	t.detach()
 	if t.op.logBuffer {
 		s.w.c.lg.Warn("the reader of a watch is too slow; the watch goes on when half of what waits is read",
 			zap.ByteString("key", t.op.key), zap.Int64("next-revision", t.next), zap.Int("buffer-bytes", backlogBytes))
