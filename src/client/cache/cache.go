@@ -21,26 +21,26 @@ const (
 	defaultHistory  = 8192 // events
 )
 
-// Option changes a setting of a Cache.
+// Option configures a setting of a Cache.
 type Option func(*Cache)
 
-// WithMaxBytes limits the copy to a size, 1 GiB by default. The size is that of keys and values and 200 bytes a key. A prefix that is
-// larger is not kept: reads and watches go to the cluster, and every minute the cache looks whether it has become smaller.
+// WithMaxBytes limits the size of the copy, 1 GiB by default. The size counts keys, values and 200 bytes per key. A larger prefix
+// is not cached: reads and watches go to the cluster, and the cache checks every minute whether the prefix fits.
 func WithMaxBytes(n int64) Option { return func(c *Cache) { c.maxBytes = n } }
 
-// WithHistoryWindowSize sets how many events are remembered for watches that begin in the past, and how many may wait for a slow watcher,
-// 8192 by default. Both are also limited to 32 MiB.
+// WithHistoryWindowSize sets how many events the cache keeps for watches that start at a past revision, and how many it queues
+// for a slow watcher. The default is 8192. Both are also limited to 32 MiB.
 func WithHistoryWindowSize(events int) Option { return func(c *Cache) { c.maxEvents = events } }
 
 // Cache is a copy of the keys of one prefix. It is safe for concurrent use.
 type Cache struct {
 	client      *client.Client
-	prefix, end string // the interval of its keys
+	prefix, end string // the cached key range
 	maxBytes    int64
 	maxEvents   int
 
-	// ctx ends with Close. Its metadata give the cache a stream of its own, so that other watches of the client see no progress that the
-	// cache has asked for.
+	// ctx is canceled by Close. Its metadata gives the cache its own watch stream, so that the client's other watches do not see
+	// the progress notifications that the cache requests.
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -48,22 +48,22 @@ type Cache struct {
 	// state is the copy; nil while there is none. It is replaced under mu only.
 	state atomic.Pointer[state]
 
-	questions questions
+	queries revisionQueries
 
-	mu       sync.Mutex // guards what follows; nothing is waited for under it
-	closed   bool
-	failure  error         // why there is no copy
-	changed  chan struct{} // closed when state or failure changes; nil when nobody waits
-	unfollow func()        // ends the watch that feeds the cache
-	history  history
-	watchers watchers
+	mu          sync.Mutex // guards the fields below; never held while blocking
+	closed      bool
+	failure     error         // why there is no copy
+	changed     chan struct{} // closed when state or failure changes; nil when nobody waits
+	cancelWatch func()        // cancels the upstream watch
+	history     history
+	watchers    watchers
 }
 
 // streams numbers the caches of a process.
 var streams atomic.Int64
 
-// New returns a Cache of all keys with the prefix, "" = all there are. It loads them in the background: until then the cluster answers,
-// see WaitReady. The client must stay open until the cache is closed.
+// New returns a Cache of the keys with the prefix; "" = all keys. It loads them in the background and forwards requests to the
+// cluster until then; see WaitReady. The client must stay open until the cache is closed.
 func New(c *client.Client, prefix string, opts ...Option) (*Cache, error) {
 	cache := &Cache{client: c, prefix: prefix, end: client.GetPrefixRangeEnd(prefix), maxBytes: defaultMaxBytes, maxEvents: defaultHistory}
 	for _, o := range opts {
@@ -74,9 +74,9 @@ func New(c *client.Client, prefix string, opts ...Option) (*Cache, error) {
 	}
 	ctx := metadata.AppendToOutgoingContext(client.WithRequireLeader(c.Ctx()), "quoin-cache", strconv.FormatInt(streams.Add(1), 10))
 	cache.ctx, cache.cancel = context.WithCancel(ctx)
-	cache.questions.init()
-	cache.running.Go(cache.feed)
-	cache.running.Go(cache.answerQuestions)
+	cache.queries.init()
+	cache.running.Go(cache.syncLoop)
+	cache.running.Go(cache.queryLoop)
 	cache.running.Go(cache.requestProgress)
 	return cache, nil
 }
@@ -91,13 +91,13 @@ func (c *Cache) Close() error {
 	return nil
 }
 
-// Ready reports whether there is a copy to answer from.
+// Ready reports whether the copy is loaded.
 func (c *Cache) Ready() bool { return c.state.Load() != nil }
 
-// WaitReady waits until there is a copy. When the context ends first, the error also says what keeps the cache from having one.
+// WaitReady waits until the copy is loaded. If the context is done first, the error includes why it is not.
 func (c *Cache) WaitReady(ctx context.Context) error {
 	for {
-		changed := c.change()
+		changed := c.changeNotify()
 		if c.Ready() {
 			return nil
 		}
@@ -113,8 +113,9 @@ func (c *Cache) WaitReady(ctx context.Context) error {
 	}
 }
 
-// change returns a channel that is closed at the next change of state or failure. What is looked at after the call is not missed.
-func (c *Cache) change() <-chan struct{} {
+// changeNotify returns a channel that is closed when state or failure next changes. Call it before reading them, so that no
+// change is missed.
+func (c *Cache) changeNotify() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.changed == nil {
@@ -123,8 +124,8 @@ func (c *Cache) change() <-chan struct{} {
 	return c.changed
 }
 
-// replace puts a state in place of the last one and wakes who waits for it. It must be called with mu held.
-func (c *Cache) replace(s *state, failure error) {
+// setState publishes a new state and wakes the waiters. The caller must hold mu.
+func (c *Cache) setState(s *state, failure error) {
 	c.state.Store(s)
 	c.failure = failure
 	if c.changed != nil {
@@ -133,19 +134,19 @@ func (c *Cache) replace(s *state, failure error) {
 	}
 }
 
-// Pauses between attempts to load the copy.
+// Backoff between attempts to load the copy.
 const (
-	firstPause = 50 * time.Millisecond
-	lastPause  = time.Minute
+	minBackoff = 50 * time.Millisecond
+	maxBackoff = time.Minute
 )
 
-// feed keeps the copy up to date until Close.
-func (c *Cache) feed() {
-	pause := firstPause
+// syncLoop keeps the copy up to date until Close.
+func (c *Cache) syncLoop() {
+	pause := minBackoff
 	for c.ctx.Err() == nil {
 		err := c.load()
 		if err == nil {
-			pause = firstPause
+			pause = minBackoff
 			err = c.follow()
 		}
 		if c.ctx.Err() != nil {
@@ -156,6 +157,6 @@ func (c *Cache) feed() {
 		case <-time.After(pause):
 		case <-c.ctx.Done():
 		}
-		pause = min(2*pause, lastPause)
+		pause = min(2*pause, maxBackoff)
 	}
 }

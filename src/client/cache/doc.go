@@ -1,4 +1,4 @@
-// Package cache keeps a copy of the keys of one prefix in memory, and answers reads and watches from it.
+// Package cache serves reads and watches from an in-memory copy of one key prefix.
 //
 // One watch feeds the copy, however many readers and watchers there are:
 //
@@ -8,12 +8,12 @@
 //	resp, err := c.Get(ctx, "/services/api/", client.WithPrefix())
 //	for r := range c.Watch(ctx, "/services/api/", client.WithPrefix(), client.WithRev(resp.Header.Revision+1)) {
 //
-// A Get is as consistent as one of the client: the cache asks the cluster for its revision, which readers that come together share, and
-// answers when the copy has come that far. With client.WithSerializable it answers at once from what it has; such answers never go back
-// in time.
+// Get is as consistent as the client's Get. The cache reads the cluster's revision and responds once the copy has reached it.
+// Concurrent readers share that request. With client.WithSerializable the cache responds immediately, and the revisions of such
+// responses never decrease.
 //
-// Whatever the cache can not do is passed on to the cluster, so every call has the result that it has without a cache. That is so for
-// keys outside of the prefix, past revisions and sorted reads, for watchers that read too slowly or begin further back than the cache
-// remembers, and for everything while there is no copy: before it is loaded, when it would outgrow WithMaxBytes, and while the cluster
-// can not be reached.
+// The cache forwards to the cluster whatever it cannot serve, so every call has the same result as without a cache.
+// It forwards keys outside the prefix, past revisions, sorted reads, slow watchers and watches that start before its
+// history. It forwards everything while there is no copy: before it is loaded, when it would exceed WithMaxBytes, and
+// while the cluster is unreachable.
 package cache

@@ -29,57 +29,58 @@ func (c *Cache) load() error {
 		}
 		s.header, s.revision = page.Header, keys.Revision()
 		for _, kv := range page.Kvs {
-			s.put(keep(kv))
+			s.put(deepCopy(kv))
 		}
-		if err := c.fits(s); err != nil {
+		if err := c.checkSize(s); err != nil {
 			return c.drop(err)
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.history.restart(s.revision)
-	c.replace(s, nil)
+	c.setState(s, nil)
 	return nil
 }
 
-func (c *Cache) fits(s *state) error {
+func (c *Cache) checkSize(s *state) error {
 	if s.bytes > c.maxBytes {
 		return fmt.Errorf("the keys need more than the %d bytes that WithMaxBytes allows", c.maxBytes)
 	}
 	return nil
 }
 
-// drop gives the copy up, and returns the reason. Watchers go on at the cluster behind the last revision that they were told of.
+// drop discards the copy and returns reason. Watchers resume on the cluster after the last revision they received.
 func (c *Cache) drop(reason error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.state.Load(); s != nil {
-		c.watchers.endAll(func(w *watcher) { w.passOn(s.revision + 1) })
+		c.watchers.endAll(func(w *watcher) { w.fallBack(s.revision + 1) })
 	}
-	c.replace(nil, reason)
+	c.setState(nil, reason)
 	return reason
 }
 
-// restored gives the copy up because the cluster is behind it. Watchers can not go on: what they have seen may never have been.
-func (c *Cache) restored(now int64) {
+// dropAfterRestore discards the copy because the cluster is behind it. Watchers cannot resume, since the events they saw may have
+// been rolled back.
+func (c *Cache) dropAfterRestore(now int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.watchers.endAll(func(w *watcher) { w.compacted = now })
-	c.replace(nil, errRestored)
-	if c.unfollow != nil {
-		c.unfollow()
+	c.setState(nil, errRestored)
+	if c.cancelWatch != nil {
+		c.cancelWatch()
 	}
 }
 
-// follow applies what a watch tells until that ends. The client resumes it by revision when a connection breaks.
+// follow applies the upstream watch's responses until it ends. The client resumes it by revision if a connection breaks.
 func (c *Cache) follow() error {
 	for {
 		err := c.followOnce()
-		// A member without a leader is no reason to load everything again: the watch goes on at another one.
+		// If the member has no leader, resume the watch on another member instead of reloading.
 		if s := c.state.Load(); s == nil || !errors.Is(err, errNoLeader) {
 			return err
 		}
-		if err := sleep(c.ctx, firstPause); err != nil {
+		if err := sleep(c.ctx, minBackoff); err != nil {
 			return err
 		}
 	}
@@ -90,7 +91,7 @@ func (c *Cache) followOnce() error {
 	defer cancel()
 	c.mu.Lock()
 	s := c.state.Load()
-	c.unfollow = cancel
+	c.cancelWatch = cancel
 	c.mu.Unlock()
 	if s == nil {
 		return errRestored
@@ -106,10 +107,10 @@ func (c *Cache) followOnce() error {
 			return c.drop(err)
 		}
 	}
-	return errRestored // or the end of c.ctx
+	return errRestored // or c.ctx is done
 }
 
-// apply takes over the events of one or more whole revisions, or progress.
+// apply applies the events of one or more whole revisions, or a progress notification.
 func (c *Cache) apply(header *pb.ResponseHeader, events []*client.Event) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,23 +122,23 @@ func (c *Cache) apply(header *pb.ResponseHeader, events []*client.Event) error {
 		if header.Revision >= before.revision {
 			s := *before
 			s.revision, s.header = header.Revision, header
-			c.replace(&s, nil)
+			c.setState(&s, nil)
 			c.watchers.progress(s.revision)
 		}
 		return nil
 	}
 	s := before.next(header, events[len(events)-1].Kv.ModRevision)
 	for _, e := range events {
-		ch := change{kind: e.Type, kv: keep(e.Kv)}
+		ch := change{kind: e.Type, kv: deepCopy(e.Kv)}
 		if e.Type == client.EventTypePut {
 			ch.previous = s.put(ch.kv)
 		} else {
 			ch.previous = s.remove(ch.kv.Key)
 		}
 		c.history.add(ch, c.maxEvents)
-		c.watchers.tell(ch, c.maxEvents)
+		c.watchers.dispatch(ch, c.maxEvents)
 	}
 	c.watchers.wake()
-	c.replace(s, nil)
-	return c.fits(s)
+	c.setState(s, nil)
+	return c.checkSize(s)
 }

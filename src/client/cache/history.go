@@ -5,10 +5,10 @@ import (
 	"quoin.dev/client"
 )
 
-// maxBacklogBytes limits what is remembered for new watchers, and what waits for a slow one.
+// maxBacklogBytes limits the history for new watchers, and the queue of a slow watcher.
 const maxBacklogBytes = 32 << 20
 
-// change is an event with what was there before.
+// change is an event with the previous key-value pair.
 type change struct {
 	kind     mvccpb.Event_EventType
 	kv       *mvccpb.KeyValue
@@ -32,9 +32,9 @@ func (ch change) event(withPrevious bool) *client.Event {
 	return e
 }
 
-// history is the newest changes, of whole revisions.
+// history holds the most recent changes, in whole revisions.
 type history struct {
-	after   int64 // every change behind this revision is there
+	after   int64 // the history is complete after this revision
 	changes []change
 	bytes   int64
 }
@@ -50,7 +50,7 @@ func (h *history) add(ch change, maxEvents int) {
 		n := 0
 		for n < len(h.changes) && h.changes[n].kv.ModRevision == h.after {
 			h.bytes -= h.changes[n].size()
-			h.changes[n] = change{} // the array lives on for a while
+			h.changes[n] = change{} // do not let the backing array retain it
 			n++
 		}
 		h.changes = h.changes[n:]

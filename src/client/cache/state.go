@@ -10,13 +10,13 @@ import (
 	"quoin.dev/client"
 )
 
-// keyOverhead is about what a key costs beside its bytes.
+// keyOverhead estimates the memory per key, in addition to its bytes.
 const keyOverhead = 200
 
-// state is the keys of the prefix at one revision. It does not change once others see it: the next one shares all nodes of the tree that
-// stayed as they are, so a reader can take its time.
+// state holds the keys of the prefix at one revision. It is immutable once published, so readers need no lock. The next state
+// shares all unchanged tree nodes with it.
 type state struct {
-	header   *pb.ResponseHeader // of the response that brought it, for the ids of cluster and member
+	header   *pb.ResponseHeader // from the response that produced this state; supplies the cluster and member IDs
 	revision int64
 	keys     *btree.BTreeG[*mvccpb.KeyValue]
 	bytes    int64
@@ -26,14 +26,14 @@ func newState() *state {
 	return &state{keys: btree.NewG(32, func(a, b *mvccpb.KeyValue) bool { return bytes.Compare(a.Key, b.Key) < 0 })}
 }
 
-// next returns a state to be changed.
+// next returns a copy-on-write clone to modify.
 func (s *state) next(header *pb.ResponseHeader, revision int64) *state {
 	return &state{header: header, revision: revision, keys: s.keys.Clone(), bytes: s.bytes}
 }
 
 func size(kv *mvccpb.KeyValue) int64 { return int64(len(kv.Key) + len(kv.Value) + keyOverhead) }
 
-// put sets a key and returns what was there before.
+// put sets a key and returns its previous value.
 func (s *state) put(kv *mvccpb.KeyValue) (previous *mvccpb.KeyValue) {
 	previous, found := s.keys.ReplaceOrInsert(kv)
 	s.bytes += size(kv)
@@ -43,7 +43,7 @@ func (s *state) put(kv *mvccpb.KeyValue) (previous *mvccpb.KeyValue) {
 	return previous
 }
 
-// remove deletes a key and returns what was there before.
+// remove deletes a key and returns its previous value.
 func (s *state) remove(key []byte) (previous *mvccpb.KeyValue) {
 	previous, found := s.keys.Delete(&mvccpb.KeyValue{Key: key})
 	if found {
@@ -52,10 +52,10 @@ func (s *state) remove(key []byte) (previous *mvccpb.KeyValue) {
 	return previous
 }
 
-// get answers a request, one that answerable has accepted.
+// get serves a cacheable request.
 func (s *state) get(op client.Op) *client.GetResponse {
 	answer := &client.GetResponse{Header: headerAt(s.header, s.revision)}
-	if op.IsCountOnly() && len(op.RangeBytes()) > 0 && s.isWhole(op) {
+	if op.IsCountOnly() && len(op.RangeBytes()) > 0 && s.allKeysInRange(op) {
 		answer.Count = int64(s.keys.Len())
 		return answer
 	}
@@ -72,8 +72,8 @@ func (s *state) get(op client.Op) *client.GetResponse {
 	return answer
 }
 
-// isWhole reports whether an interval has every key of the state.
-func (s *state) isWhole(op client.Op) bool {
+// allKeysInRange reports whether op's range contains every key of the state.
+func (s *state) allKeysInRange(op client.Op) bool {
 	first, found := s.keys.Min()
 	if !found {
 		return true
@@ -82,7 +82,7 @@ func (s *state) isWhole(op client.Op) bool {
 	return within(first.Key, op.KeyBytes(), op.RangeBytes()) && within(last.Key, op.KeyBytes(), op.RangeBytes())
 }
 
-// visit calls f for each key of an interval, in order.
+// visit calls f for each key of a range, in order.
 func (s *state) visit(key, end []byte, f func(*mvccpb.KeyValue)) {
 	from := &mvccpb.KeyValue{Key: key}
 	each := func(kv *mvccpb.KeyValue) bool { f(kv); return true }
@@ -98,7 +98,7 @@ func (s *state) visit(key, end []byte, f func(*mvccpb.KeyValue)) {
 	}
 }
 
-// within reports whether a key is in an interval as it is on the wire: an empty end means the key alone, a zero byte all keys behind it.
+// within reports whether k is in a range in wire format: an empty end means key alone, a zero byte means all keys >= key.
 func within(k, key, end []byte) bool {
 	switch {
 	case len(end) == 0:
@@ -109,7 +109,7 @@ func within(k, key, end []byte) bool {
 	return bytes.Compare(k, key) >= 0 && bytes.Compare(k, end) < 0
 }
 
-// clone returns a KeyValue that a caller may change: wrappers of the client cut prefixes off the keys they receive. The bytes are shared.
+// clone returns a shallow copy that the caller may modify, as client wrappers do to strip key prefixes. The bytes are shared.
 func clone(kv *mvccpb.KeyValue, withValue bool) *mvccpb.KeyValue {
 	out := &mvccpb.KeyValue{Key: kv.Key, CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version, Lease: kv.Lease}
 	if withValue {
@@ -118,8 +118,8 @@ func clone(kv *mvccpb.KeyValue, withValue bool) *mvccpb.KeyValue {
 	return out
 }
 
-// keep returns a KeyValue with bytes of its own. Those of a response are parts of one buffer, which a single key would hold on to.
-func keep(kv *mvccpb.KeyValue) *mvccpb.KeyValue {
+// deepCopy copies kv and its bytes. The keys of a response share one buffer, which a single cached key would otherwise retain.
+func deepCopy(kv *mvccpb.KeyValue) *mvccpb.KeyValue {
 	own := make([]byte, 0, len(kv.Key)+len(kv.Value))
 	own = append(append(own, kv.Key...), kv.Value...)
 	out := clone(kv, false)

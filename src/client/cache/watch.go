@@ -8,27 +8,27 @@ import (
 
 var _ client.Watcher = (*Cache)(nil)
 
-// Watch tells of the changes of a key or of an interval of keys, as client.Watcher.Watch does.
+// Watch delivers the changes to a key or a key range, like client.Watcher.Watch.
 func (c *Cache) Watch(ctx context.Context, key string, opts ...client.OpOption) client.WatchChan {
 	op := client.OpWatch(key, opts...)
 	from := op.Rev()
 	if from == 0 && c.covers(op) && c.Ready() {
-		// Whoever puts a key after this call sees the put, and none that was acknowledged before.
-		now, err := c.latest(ctx)
+		// The watch must see every put made after this call, and none acknowledged before it.
+		now, err := c.latestRevision(ctx)
 		if err != nil {
 			return c.client.Watch(ctx, key, opts...)
 		}
 		from = now + 1
 	}
-	w := &watcher{op: op, key: key, opts: opts, from: from, out: make(chan client.WatchResponse, 1), news: make(chan struct{}, 1)}
-	if !c.join(ctx, w) {
+	w := &watcher{op: op, key: key, opts: opts, from: from, out: make(chan client.WatchResponse, 1), wake: make(chan struct{}, 1)}
+	if !c.register(ctx, w) {
 		return c.client.Watch(ctx, key, opts...)
 	}
 	return w.out
 }
 
-// join begins to feed a watcher. It returns false when the cache can not.
-func (c *Cache) join(ctx context.Context, w *watcher) bool {
+// register starts serving a watcher. It returns false if the cache cannot serve it.
+func (c *Cache) register(ctx context.Context, w *watcher) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.state.Load()
@@ -41,13 +41,13 @@ func (c *Cache) join(ctx context.Context, w *watcher) bool {
 			w.bytes += ch.size()
 		}
 	}
-	signal(w.news)
+	signal(w.wake)
 	c.watchers.add(w)
 	w.header = s.header
 	created := client.WatchResponse{Header: headerAt(s.header, s.revision), Created: true}
 	c.running.Go(func() {
 		defer close(w.out)
-		defer c.leave(w)
+		defer c.unregister(w)
 		if w.op.IsCreatedNotify() && !c.send(ctx, w, created) {
 			return
 		}
@@ -56,17 +56,17 @@ func (c *Cache) join(ctx context.Context, w *watcher) bool {
 	return true
 }
 
-func (c *Cache) leave(w *watcher) {
+func (c *Cache) unregister(w *watcher) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.watchers.remove(w)
 }
 
-// serve sends what is queued for a watcher until one of both sides ends it.
+// serve sends a watcher's queued responses until the caller or the cache ends the watch.
 func (c *Cache) serve(ctx context.Context, w *watcher) {
 	for {
 		select {
-		case <-w.news:
+		case <-w.wake:
 		case <-ctx.Done():
 			return
 		case <-c.ctx.Done():
@@ -94,7 +94,7 @@ func (c *Cache) serve(ctx context.Context, w *watcher) {
 			c.send(ctx, w, client.WatchResponse{Header: headerAt(w.header, compacted), Canceled: true, CompactRevision: compacted})
 			return
 		case next > 0:
-			c.passOn(ctx, w, next)
+			c.watchUpstream(ctx, w, next)
 			return
 		case progress > 0 && !c.send(ctx, w, client.WatchResponse{Header: headerAt(w.header, progress)}):
 			return
@@ -121,15 +121,15 @@ func (c *Cache) send(ctx context.Context, w *watcher, r client.WatchResponse) bo
 	}
 }
 
-// passOn gives a watcher a watch of its own at the cluster.
-func (c *Cache) passOn(ctx context.Context, w *watcher, next int64) {
+// watchUpstream serves a watcher from its own watch on the cluster.
+func (c *Cache) watchUpstream(ctx context.Context, w *watcher, next int64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	opts := append(append([]client.OpOption{}, w.opts...), client.WithRev(next))
 	for r := range c.client.Watch(ctx, w.key, opts...) {
 		if r.Created {
-			continue // it has heard that from the cache
+			continue // the cache has already sent this notification
 		}
 		if !c.send(ctx, w, r) {
 			return
@@ -137,12 +137,12 @@ func (c *Cache) passOn(ctx context.Context, w *watcher, next int64) {
 	}
 }
 
-// RequestProgress asks for a response without events to every watch of the cache. It comes when they have been told of everything up to
-// the revision of its header. A break of the connection can lose the question.
+// RequestProgress requests a progress notification for every watch of the cache. It arrives once they have received every event
+// up to its header revision. The request can be lost if the connection breaks.
 func (c *Cache) RequestProgress(ctx context.Context) error {
 	c.mu.Lock()
-	c.watchers.each(func(w *watcher) { w.asked = true })
+	c.watchers.each(func(w *watcher) { w.progressRequested = true })
 	c.mu.Unlock()
-	_ = c.client.RequestProgress(ctx) // an error says that none of its watches is fed by the cluster
+	_ = c.client.RequestProgress(ctx) // an error means that no watch has fallen back to the cluster
 	return c.client.RequestProgress(c.ctx)
 }

@@ -5,72 +5,72 @@ import (
 	"quoin.dev/client"
 )
 
-// watchers finds those who want to hear of a change. The cache guards it.
+// watchers indexes watchers by the keys they watch. Cache.mu guards it.
 type watchers struct {
-	ofKey  map[string]map[*watcher]bool // by the one key that they watch
-	ranges map[*watcher]bool
-	told   map[*watcher]bool // have news since the last call of wake
+	byKey   map[string]map[*watcher]bool // watchers of a single key
+	ranges  map[*watcher]bool
+	pending map[*watcher]bool // have changes queued since the last call of wake
 }
 
 func (ws *watchers) add(w *watcher) {
 	if ws.ranges == nil {
-		ws.ofKey, ws.ranges, ws.told = map[string]map[*watcher]bool{}, map[*watcher]bool{}, map[*watcher]bool{}
+		ws.byKey, ws.ranges, ws.pending = map[string]map[*watcher]bool{}, map[*watcher]bool{}, map[*watcher]bool{}
 	}
 	if len(w.op.RangeBytes()) > 0 {
 		ws.ranges[w] = true
 		return
 	}
 	key := string(w.op.KeyBytes())
-	if ws.ofKey[key] == nil {
-		ws.ofKey[key] = map[*watcher]bool{}
+	if ws.byKey[key] == nil {
+		ws.byKey[key] = map[*watcher]bool{}
 	}
-	ws.ofKey[key][w] = true
+	ws.byKey[key][w] = true
 }
 
 func (ws *watchers) remove(w *watcher) {
-	delete(ws.told, w)
+	delete(ws.pending, w)
 	delete(ws.ranges, w)
 	key := string(w.op.KeyBytes())
-	if same := ws.ofKey[key]; same != nil {
+	if same := ws.byKey[key]; same != nil {
 		delete(same, w)
 		if len(same) == 0 {
-			delete(ws.ofKey, key)
+			delete(ws.byKey, key)
 		}
 	}
 }
 
-// tell queues a change for all who watch its key. Those whose queue is full go on at the cluster.
-func (ws *watchers) tell(ch change, maxEvents int) {
-	tell := func(w *watcher) {
+// dispatch queues a change for all watchers of its key. A watcher whose queue is full falls back to the cluster.
+func (ws *watchers) dispatch(ch change, maxEvents int) {
+	enqueue := func(w *watcher) {
 		if !w.wants(ch) {
 			return
 		}
-		ws.told[w] = true
+		ws.pending[w] = true
 		if !w.queue(ch, maxEvents) {
 			ws.remove(w)
-			signal(w.news)
+			signal(w.wake)
 		}
 	}
-	for w := range ws.ofKey[string(ch.kv.Key)] {
-		tell(w)
+	for w := range ws.byKey[string(ch.kv.Key)] {
+		enqueue(w)
 	}
 	for w := range ws.ranges {
 		if within(ch.kv.Key, w.op.KeyBytes(), w.op.RangeBytes()) {
-			tell(w)
+			enqueue(w)
 		}
 	}
 }
 
-// wake lets those who were told of something send it. It comes after all changes of a revision, which must not be torn apart.
+// wake signals the watchers that have new changes. Call it after all changes of a revision, which must be delivered together.
 func (ws *watchers) wake() {
-	for w := range ws.told {
-		signal(w.news)
+	for w := range ws.pending {
+		signal(w.wake)
 	}
-	clear(ws.told)
+	clear(ws.pending)
 }
 
 func (ws *watchers) each(f func(*watcher)) {
-	for _, same := range ws.ofKey {
+	for _, same := range ws.byKey {
 		for w := range same {
 			f(w)
 		}
@@ -80,21 +80,21 @@ func (ws *watchers) each(f func(*watcher)) {
 	}
 }
 
-// progress tells those who want to know how far the cache is.
+// progress queues a progress notification for the watchers that want one.
 func (ws *watchers) progress(revision int64) {
 	ws.each(func(w *watcher) {
-		if w.op.IsProgressNotify() || w.asked {
-			w.asked, w.progress = false, revision
-			signal(w.news)
+		if w.op.IsProgressNotify() || w.progressRequested {
+			w.progressRequested, w.progress = false, revision
+			signal(w.wake)
 		}
 	})
 }
 
-// endAll ends all of them after f has said how.
+// endAll removes all watchers. It first calls f on each to record how it ends.
 func (ws *watchers) endAll(f func(*watcher)) {
 	ws.each(func(w *watcher) {
 		f(w)
-		signal(w.news)
+		signal(w.wake)
 	})
 	*ws = watchers{}
 }
@@ -104,26 +104,26 @@ type watcher struct {
 	op     client.Op
 	key    string
 	opts   []client.OpOption
-	header *pb.ResponseHeader // for the ids of cluster and member
+	header *pb.ResponseHeader // supplies the cluster and member IDs
 	out    chan client.WatchResponse
-	news   chan struct{} // holds one
+	wake   chan struct{} // capacity 1
 
-	// The mutex of the cache guards what follows.
-	from      int64 // changes below this revision are not wanted
-	changes   []change
-	bytes     int64
-	progress  int64 // to be told behind the changes, 0 = nothing
-	asked     bool  // for progress
-	next      int64 // where the cluster takes over, 0 = not yet
-	compacted int64 // where the cluster is after it has gone back, 0 = it has not
+	// The mutex of the cache guards the fields below.
+	from              int64 // changes below this revision are not wanted
+	changes           []change
+	bytes             int64
+	progress          int64 // progress revision to send after the changes; 0 = none
+	progressRequested bool  // set by RequestProgress
+	next              int64 // revision at which to fall back to the cluster; 0 = not yet
+	compacted         int64 // the cluster's revision after a restore; 0 = no restore
 }
 
 func (w *watcher) wants(ch change) bool {
 	return ch.kv.ModRevision >= w.from && !(ch.kind == client.EventTypePut && w.op.IsFilterPut()) && !(ch.kind == client.EventTypeDelete && w.op.IsFilterDelete())
 }
 
-// queue appends a change. It returns false when the watcher is too slow: then it has the revisions before that change, and the cluster
-// takes over.
+// queue appends a change. If the queue is full, it keeps only the earlier revisions, makes the watcher fall back to the cluster,
+// and returns false.
 func (w *watcher) queue(ch change, maxEvents int) bool {
 	if len(w.changes) < maxEvents && w.bytes+ch.size() <= maxBacklogBytes {
 		w.changes = append(w.changes, ch)
@@ -134,9 +134,9 @@ func (w *watcher) queue(ch change, maxEvents int) bool {
 	for len(w.changes) > 0 && w.changes[len(w.changes)-1].kv.ModRevision == revision {
 		w.changes = w.changes[:len(w.changes)-1]
 	}
-	w.passOn(revision)
+	w.fallBack(revision)
 	return false
 }
 
-// passOn lets the cluster feed the watcher from a revision on, once it has sent what is queued.
-func (w *watcher) passOn(revision int64) { w.next, w.progress = max(revision, w.from), 0 }
+// fallBack makes the watcher resume on the cluster at revision, once it has sent its queue.
+func (w *watcher) fallBack(revision int64) { w.next, w.progress = max(revision, w.from), 0 }
