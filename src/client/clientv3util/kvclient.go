@@ -9,10 +9,10 @@ import (
 	"quoin.dev/client"
 )
 
-// NewKVClient returns a generated client whose requests are made by kv. It is the inverse of client.NewKVFromKVClient: what is put
-// between the two sees each request and each response in its one form on the wire, however the program has put it.
+// NewKVClient adapts kv to the generated client interface. It is the inverse of client.NewKVFromKVClient. A wrapper between the
+// two sees every request and response in wire format, whichever KV method the program called.
 //
-// Options of calls are ignored, and streams have nothing but Recv.
+// Call options are ignored, and streams support only Recv.
 func NewKVClient(kv client.KV) pb.KVClient { return kvClient{kv} }
 
 type kvClient struct{ kv client.KV }
@@ -53,25 +53,25 @@ func (k kvClient) RangeStream(ctx context.Context, r *pb.RangeRequest, _ ...grpc
 	return stream{parts: parts}, nil
 }
 
-// OnParts returns the stream with a function that sees, and may change, each part before the caller gets it.
+// OnParts wraps s so that see can inspect or modify each part before the caller receives it.
 func OnParts(s grpc.ServerStreamingClient[pb.RangeStreamResponse], see func(*pb.RangeResponse)) grpc.ServerStreamingClient[pb.RangeStreamResponse] {
-	return seen{s, see}
+	return hookedStream{s, see}
 }
 
-type seen struct {
+type hookedStream struct {
 	grpc.ServerStreamingClient[pb.RangeStreamResponse]
-	see func(*pb.RangeResponse)
+	hook func(*pb.RangeResponse)
 }
 
-func (s seen) Recv() (*pb.RangeStreamResponse, error) {
+func (s hookedStream) Recv() (*pb.RangeStreamResponse, error) {
 	part, err := s.ServerStreamingClient.Recv()
 	if err == nil && part.RangeResponse != nil {
-		s.see(part.RangeResponse)
+		s.hook(part.RangeResponse)
 	}
 	return part, err
 }
 
-// stream ends with the context that it was opened with, as one of gRPC does.
+// stream ends when the context it was opened with is done, like a gRPC stream.
 type stream struct {
 	grpc.ClientStream // nil
 	parts             *client.GetStream

@@ -73,8 +73,8 @@ func ops(requests []*pb.RequestOp) []client.Op {
 	return out
 }
 
-// relations are those of client.Compare.
-var relations = map[pb.Compare_CompareResult]string{
+// operators maps comparison results to the operators of client.Compare.
+var operators = map[pb.Compare_CompareResult]string{
 	pb.Compare_EQUAL: "=", pb.Compare_NOT_EQUAL: "!=", pb.Compare_GREATER: ">", pb.Compare_LESS: "<",
 }
 
@@ -94,5 +94,5 @@ func condition(c *pb.Compare) client.Cmp {
 	case pb.Compare_LEASE:
 		of, v = client.LeaseValue(key), c.GetLease()
 	}
-	return client.Compare(of, relations[c.Result], v).WithRange(string(c.RangeEnd))
+	return client.Compare(of, operators[c.Result], v).WithRange(string(c.RangeEnd))
 }
