@@ -11,29 +11,29 @@ import (
 )
 
 var (
-	// ErrElectionNotLeader is returned by Proclaim of one who does not lead.
+	// ErrElectionNotLeader is returned by Proclaim if the session is not the leader.
 	ErrElectionNotLeader = errors.New("election: not leader")
-	// ErrElectionNoLeader is returned by Leader when nobody leads.
+	// ErrElectionNoLeader is returned by Leader if there is no leader.
 	ErrElectionNoLeader = errors.New("election: no leader")
 )
 
-// Election finds one leader among sessions. It is for one goroutine at a time, but for Leader and Observe.
+// Election elects one leader among sessions. Only Leader and Observe are safe for concurrent use.
 //
-// The end of the session's lease ends leadership as well; the package comment says how to be safe from that.
+// Leadership is lost when the session's lease expires; see Fencing in the package comment.
 type Election struct {
 	s   *Session
 	pfx string
 
 	key      string // empty = not leading
-	revision int64  // that created key, or the last one
+	revision int64  // create revision of key, or of the previous key
 	header   *pb.ResponseHeader
 }
 
-// NewElection returns an election; all with the same prefix are the same election.
+// NewElection returns the election identified by the prefix.
 func NewElection(s *Session, pfx string) *Election { return &Election{s: s, pfx: pfx} }
 
-// ResumeElection returns an election of which the session is the leader already, by a key that was created at a revision. The prefix is
-// that of NewElection; the slash that keys have behind it may be given as well.
+// ResumeElection returns an election that the session already leads through leaderKey, created at leaderRev. pfx is the prefix
+// given to NewElection, with or without a trailing slash.
 func ResumeElection(s *Session, pfx string, leaderKey string, leaderRev int64) *Election {
 	if !strings.HasPrefix(leaderKey, keyPrefix(pfx)) {
 		pfx = strings.TrimSuffix(pfx, "/")
@@ -41,8 +41,8 @@ func ResumeElection(s *Session, pfx string, leaderKey string, leaderRev int64) *
 	return &Election{s: s, pfx: pfx, key: leaderKey, revision: leaderRev}
 }
 
-// Campaign stands for election with a value and waits until the session leads. When the context ends before, the
-// candidacy is taken back. One who stands already changes the value.
+// Campaign enters the election with a value and waits until the session is the leader. If the context is done first, it
+// withdraws. If the session is already a candidate, Campaign updates its value.
 func (e *Election) Campaign(ctx context.Context, val string) error {
 	key := keyOf(e.pfx, e.s)
 	resp, err := e.s.client.Txn(ctx).
@@ -70,11 +70,11 @@ func (e *Election) Campaign(ctx context.Context, val string) error {
 	return nil
 }
 
-// withdraw takes a candidacy back, for a reason that it returns.
+// withdraw deletes the candidate's key and returns reason.
 func (e *Election) withdraw(reason error) error {
-	ctx, cancel := e.s.aside()
+	ctx, cancel := e.s.cleanupContext()
 	defer cancel()
-	_ = e.Resign(ctx) // the lease does it later, if this does not
+	_ = e.Resign(ctx) // on failure, the key is deleted with the lease
 	e.key = ""
 	return reason
 }
@@ -99,7 +99,7 @@ func (e *Election) Proclaim(ctx context.Context, val string) error {
 	return nil
 }
 
-// Resign gives leadership back. It does nothing for one who does not lead.
+// Resign gives up leadership. It does nothing if the session is not the leader.
 func (e *Election) Resign(ctx context.Context) error {
 	if e.key == "" {
 		return nil
@@ -127,12 +127,12 @@ func (e *Election) Leader(ctx context.Context) (*client.GetResponse, error) {
 	return resp, nil
 }
 
-// Key returns the key of the leader while the session is it, else "".
+// Key returns the leader key if the session is the leader, and "" otherwise.
 func (e *Election) Key() string { return e.key }
 
-// Rev returns the revision that created the key of the leader while the session is it: a fencing token. Afterwards it stays what it was,
-// and Key tells that it is over.
+// Rev returns the create revision of the session's leader key, which is a fencing token. It keeps its value after leadership
+// ends; use Key to detect that.
 func (e *Election) Rev() int64 { return e.revision }
 
-// Header returns the header of the last response to a candidacy that won, a proclamation or a resignation.
+// Header returns the response header of the last successful Campaign, Proclaim or Resign.
 func (e *Election) Header() *pb.ResponseHeader { return e.header }

@@ -15,38 +15,38 @@ var (
 	ErrLocked = errors.New("mutex: Locked by another session")
 	// ErrSessionExpired is returned when the lease of the session ended before the lock was obtained.
 	ErrSessionExpired = errors.New("mutex: session is expired")
-	// ErrLockReleased is returned by Unlock without a lock.
+	// ErrLockReleased is returned by Unlock if the lock is not held.
 	ErrLockReleased = errors.New("mutex: lock has already been released")
 )
 
-// Mutex is a lock that one session at a time holds. A session that holds it gets it again at once, so goroutines that
-// exclude each other need sessions of their own. A Mutex itself is for one goroutine at a time.
+// Mutex is a lock that one session holds at a time. The holding session can lock it again without waiting, so goroutines that
+// must exclude each other need separate sessions. A Mutex is not safe for concurrent use.
 //
-// The end of the session's lease ends the lock as well; the package comment says how to be safe from that.
+// The lock is lost when the session's lease expires; see Fencing in the package comment.
 type Mutex struct {
 	s   *Session
 	pfx string
 
 	key      string // empty = not locked
-	revision int64  // that created key
+	revision int64  // create revision of key
 	header   *pb.ResponseHeader
 }
 
-// NewMutex returns a lock; all with the same prefix are the same lock.
+// NewMutex returns the lock identified by the prefix.
 func NewMutex(s *Session, pfx string) *Mutex { return &Mutex{s: s, pfx: pfx} }
 
-// Lock waits for the lock. When the context ends before, the place in the line is given up. Only an answer that is lost
-// while the place is taken leaves it taken, until the next Lock and Unlock or the end of the session.
+// Lock waits for the lock. If the context is done first, it leaves the wait queue. The exception is a lost response to the
+// request that joins the queue: the key then remains until the next Lock and Unlock, or until the session ends.
 func (m *Mutex) Lock(ctx context.Context) error {
-	first, _, err := m.enter(ctx)
+	first, _, err := m.enqueue(ctx)
 	if err != nil || first {
 		return err
 	}
 	header, err := waitForTurn(ctx, m.s, m.pfx, m.key, m.revision)
 	if err != nil {
-		ctx, cancel := m.s.aside()
+		ctx, cancel := m.s.cleanupContext()
 		defer cancel()
-		_ = m.Unlock(ctx) // the lease does it later, if this does not
+		_ = m.Unlock(ctx) // on failure, the key is deleted with the lease
 		m.key, m.revision = "", 0
 		return err
 	}
@@ -56,11 +56,11 @@ func (m *Mutex) Lock(ctx context.Context) error {
 
 // TryLock takes the lock, or returns ErrLocked if another session holds it.
 func (m *Mutex) TryLock(ctx context.Context) error {
-	first, taken, err := m.enter(ctx)
+	first, created, err := m.enqueue(ctx)
 	if err != nil || first {
 		return err
 	}
-	if taken { // else somebody waits in it
+	if created { // otherwise another caller in this session is waiting with the key
 		if err := m.Unlock(ctx); err != nil {
 			return err
 		}
@@ -69,8 +69,8 @@ func (m *Mutex) TryLock(ctx context.Context) error {
 	return ErrLocked
 }
 
-// enter takes a place in the line, or finds the one that the session has, and reports whether it is the first one.
-func (m *Mutex) enter(ctx context.Context) (first, taken bool, err error) {
+// enqueue creates the session's key in the wait queue, or finds the existing one, and reports whether it is first.
+func (m *Mutex) enqueue(ctx context.Context) (first, created bool, err error) {
 	key := keyOf(m.pfx, m.s)
 	holder := client.OpGet(keyPrefix(m.pfx), client.WithFirstCreate()...)
 	resp, err := m.s.client.Txn(ctx).
@@ -92,7 +92,7 @@ func (m *Mutex) enter(ctx context.Context) (first, taken bool, err error) {
 	return true, resp.Succeeded, nil
 }
 
-// Unlock gives the lock back.
+// Unlock releases the lock.
 func (m *Mutex) Unlock(ctx context.Context) error {
 	if m.key == "" {
 		return ErrLockReleased
@@ -104,7 +104,7 @@ func (m *Mutex) Unlock(ctx context.Context) error {
 	return nil
 }
 
-// IsOwner is the condition of a transaction that the lock is held. Without a lock it is never met.
+// IsOwner returns a transaction condition that is true only while m holds the lock.
 func (m *Mutex) IsOwner() client.Cmp {
 	if m.key == "" {
 		return client.Compare(client.CreateRevision(keyOf(m.pfx, m.s)), "=", -1)
@@ -115,12 +115,12 @@ func (m *Mutex) IsOwner() client.Cmp {
 // Key returns the key of the lock, empty while it is not held.
 func (m *Mutex) Key() string { return m.key }
 
-// Header returns the header of the response that brought the lock.
+// Header returns the header of the response that acquired the lock.
 func (m *Mutex) Header() *pb.ResponseHeader { return m.header }
 
 type locker struct{ Mutex }
 
-// NewLocker returns a lock that waits without bound and panics when it fails.
+// NewLocker returns a lock that waits indefinitely and panics on errors.
 func NewLocker(s *Session, pfx string) sync.Locker { return &locker{Mutex{s: s, pfx: pfx}} }
 
 // Lock implements sync.Locker.

@@ -10,9 +10,8 @@ import (
 	"quoin.dev/client"
 )
 
-// Observe tells of the present leader, if there is one, and then of each new leader and each value that one proclaims. What
-// changes faster than it is read may be left out, but never the last. The channel is closed when the context ends, or on
-// an error that does not go away by itself.
+// Observe delivers the current leader, if any, and then each new leader and each proclaimed value. A slow reader may miss
+// updates, but never the latest. The channel is closed when the context is done, or on a permanent error.
 func (e *Election) Observe(ctx context.Context) <-chan *client.GetResponse {
 	o := &observer{c: e.s.client, prefix: keyPrefix(e.pfx), out: make(chan *client.GetResponse)}
 	go o.run(ctx)
@@ -27,12 +26,12 @@ type observer struct {
 	out    chan *client.GetResponse
 }
 
-// seen names a value of a leader.
-type seen struct{ created, modified int64 }
+// leaderVersion identifies one value of one leader.
+type leaderVersion struct{ created, modified int64 }
 
 func (o *observer) run(ctx context.Context) {
 	defer close(o.out)
-	var told seen
+	var sent leaderVersion
 	for {
 		resp, err := o.c.Get(ctx, o.prefix, client.WithFirstCreate()...)
 		if err != nil {
@@ -41,24 +40,24 @@ func (o *observer) run(ctx context.Context) {
 		key, opts, from := o.prefix, []client.OpOption{client.WithPrefix(), client.WithFilterDelete()}, resp.Header.Revision+1
 		if len(resp.Kvs) > 0 {
 			leader := resp.Kvs[0]
-			// A look again, after the watch was lost, may find what is known.
-			if now := (seen{leader.CreateRevision, leader.ModRevision}); now != told {
-				told = now
+			// A read after a lost watch may return a value that was already sent.
+			if now := (leaderVersion{leader.CreateRevision, leader.ModRevision}); now != sent {
+				sent = now
 				resp.Kvs, resp.Count, resp.More = resp.Kvs[:1], 1, false
-				if !o.tell(ctx, resp) {
+				if !o.send(ctx, resp) {
 					return
 				}
 			}
 			key, opts = string(leader.Key), nil
 		}
-		if err := o.follow(ctx, key, append(opts, client.WithRev(from)), &told); err != nil {
+		if err := o.follow(ctx, key, append(opts, client.WithRev(from)), &sent); err != nil {
 			return
 		}
 	}
 }
 
-// follow returns nil when it is time to look who leads: the leader is gone, there is a candidate, or the watch is lost.
-func (o *observer) follow(ctx context.Context, key string, opts []client.OpOption, told *seen) error {
+// follow returns nil when the leader must be read again: its key was deleted, a candidate appeared, or the watch was lost.
+func (o *observer) follow(ctx context.Context, key string, opts []client.OpOption, sent *leaderVersion) error {
 	inner, cancel := context.WithCancel(client.WithRequireLeader(ctx))
 	defer cancel()
 	for r := range o.c.Watch(inner, key, opts...) {
@@ -71,8 +70,8 @@ func (o *observer) follow(ctx context.Context, key string, opts []client.OpOptio
 			if ev.Type == client.EventTypeDelete || key == o.prefix {
 				return nil
 			}
-			*told = seen{ev.Kv.CreateRevision, ev.Kv.ModRevision}
-			if !o.tell(ctx, &client.GetResponse{Header: r.Header, Kvs: []*mvccpb.KeyValue{ev.Kv}, Count: 1}) {
+			*sent = leaderVersion{ev.Kv.CreateRevision, ev.Kv.ModRevision}
+			if !o.send(ctx, &client.GetResponse{Header: r.Header, Kvs: []*mvccpb.KeyValue{ev.Kv}, Count: 1}) {
 				return ctx.Err()
 			}
 		}
@@ -83,7 +82,7 @@ func (o *observer) follow(ctx context.Context, key string, opts []client.OpOptio
 	return errWatchEnded
 }
 
-func (o *observer) tell(ctx context.Context, r *client.GetResponse) bool {
+func (o *observer) send(ctx context.Context, r *client.GetResponse) bool {
 	select {
 	case o.out <- r:
 		return true

@@ -19,13 +19,13 @@ type Session struct {
 	id     client.LeaseID
 	ttl    time.Duration
 
-	base   context.Context // of WithContext, or of the client
-	ctx    context.Context // ends with the renewals
+	base   context.Context // from WithContext, or the client's context
+	ctx    context.Context // canceled when the keepalives stop
 	cancel context.CancelFunc
 	done   chan struct{}
-	// orphaned is set before the renewals are ended by this side.
+	// orphaned is set before Orphan stops the keepalives.
 	orphaned atomic.Bool
-	expired  chan struct{} // closed when they ended otherwise
+	expired  chan struct{} // closed if the keepalives stop without the caller stopping them
 }
 
 type sessionOptions struct {
@@ -34,10 +34,10 @@ type sessionOptions struct {
 	ctx   context.Context
 }
 
-// SessionOption changes a session.
+// SessionOption configures a session.
 type SessionOption func(*sessionOptions, *zap.Logger)
 
-// WithTTL sets the time to live of the lease in seconds; 60 without it, or when ttl is not positive.
+// WithTTL sets the lease TTL in seconds. The default of 60 also applies if ttl is not positive.
 func WithTTL(ttl int) SessionOption {
 	return func(o *sessionOptions, lg *zap.Logger) {
 		if ttl <= 0 {
@@ -48,18 +48,18 @@ func WithTTL(ttl int) SessionOption {
 	}
 }
 
-// WithLease makes the session take over a lease that exists, for instance that of the program before it was restarted.
+// WithLease makes the session use an existing lease, for instance one from before a restart.
 func WithLease(id client.LeaseID) SessionOption {
 	return func(o *sessionOptions, _ *zap.Logger) { o.lease = id }
 }
 
-// WithContext sets the context of the session; without it, it is that of the client. Its end leaves the lease to run
-// out: Close does not revoke it then.
+// WithContext sets the session's context; the default is the client's. Once it is done, Close cannot revoke the lease, which is
+// left to expire.
 func WithContext(ctx context.Context) SessionOption {
 	return func(o *sessionOptions, _ *zap.Logger) { o.ctx = ctx }
 }
 
-// NewSession makes a lease, or takes one over, and keeps it alive.
+// NewSession grants a lease, or uses an existing one, and keeps it alive.
 func NewSession(c *client.Client, opts ...SessionOption) (*Session, error) {
 	o := sessionOptions{ttl: defaultSessionTTL, ctx: c.Ctx()}
 	for _, opt := range opts {
@@ -105,29 +105,29 @@ func (s *Session) Lease() client.LeaseID { return s.id }
 // Ctx returns a context that ends when the lease is not renewed any more.
 func (s *Session) Ctx() context.Context { return s.ctx }
 
-// Done returns a channel that is closed when the lease is not renewed any more: it is gone, its time was over without an
-// answer, or the session was ended here.
+// Done returns a channel that is closed when the keepalives stop: the lease no longer exists, its TTL passed without a response,
+// or the caller ended the session.
 func (s *Session) Done() <-chan struct{} { return s.done }
 
-// Orphan ends the renewals and leaves the lease to run out, or to another session.
+// Orphan stops the keepalives. The lease expires unless another session takes it over.
 func (s *Session) Orphan() {
 	s.orphaned.Store(true)
 	s.cancel()
 	<-s.done
 }
 
-// Close ends the renewals and revokes the lease.
+// Close stops the keepalives and revokes the lease.
 func (s *Session) Close() error {
 	s.Orphan()
-	// After the TTL the lease is over in any case.
+	// After the TTL the lease has expired anyway.
 	ctx, cancel := context.WithTimeout(s.base, s.ttl)
 	defer cancel()
 	_, err := s.client.Revoke(ctx, s.id)
 	return err
 }
 
-// whileAlive returns a context that also ends, with ErrSessionExpired as its cause, when the session is lost. One that
-// was orphaned on purpose is not.
+// whileAlive derives a context that is canceled with the cause ErrSessionExpired when the session expires. Orphan
+// does not cancel it.
 func (s *Session) whileAlive(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
@@ -140,7 +140,7 @@ func (s *Session) whileAlive(ctx context.Context) (context.Context, context.Canc
 	return ctx, func() { cancel(nil) }
 }
 
-// aside returns a context to tidy up with, whether or not that of a call has ended.
-func (s *Session) aside() (context.Context, context.CancelFunc) {
+// cleanupContext returns a context for cleanup that is independent of the caller's context.
+func (s *Session) cleanupContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(s.client.Ctx(), s.ttl)
 }

@@ -8,36 +8,35 @@ import (
 	"quoin.dev/client"
 )
 
-// STM reads and writes keys within a transaction of several steps. All that it writes is written at once at the end; if
-// what it read has changed by then, as the Isolation says, the function of NewSTM runs again.
+// STM is a software transactional memory. It buffers writes and commits them atomically. If the commit conflicts under the
+// Isolation level, NewSTM runs its function again.
 type STM interface {
-	// Get returns the value of the first key, "" if there is none. The other keys are read along with it, in one
-	// request. An error of the request ends the function and NewSTM.
+	// Get returns the value of the first key, or "" if it is missing. It prefetches the other keys in the same request. If the
+	// request fails, the function is aborted and NewSTM returns the error.
 	Get(key ...string) string
-	// Put sets the value of a key when the transaction ends.
+	// Put sets the value of a key at commit.
 	Put(key, val string, opts ...client.OpOption)
 	// Rev returns the revision of the last change of a key, 0 if there is none.
 	Rev(key string) int64
-	// Del deletes a key when the transaction ends.
+	// Del deletes a key at commit.
 	Del(key string)
 
 	commit() (*client.TxnResponse, error)
 	reset()
 }
 
-// Isolation says what a transaction may notice of others.
+// Isolation is a transaction's isolation level.
 type Isolation int
 
-// Isolations, from the strictest to the loosest.
+// Isolation levels, from strongest to weakest.
 const (
-	// SerializableSnapshot reads at the revision of the first read, and does not end if a key that it read, or one that
-	// it writes, was changed since.
+	// SerializableSnapshot reads at the revision of the first read, and retries if a key it read or writes has changed since.
 	SerializableSnapshot Isolation = iota
-	// Serializable reads at the revision of the first read, and does not end if a key that it read was changed since.
+	// Serializable reads at the revision of the first read, and retries if a key it read has changed since.
 	Serializable
-	// RepeatableReads reads each key once, when it is first asked for, and does not end if one was changed since.
+	// RepeatableReads reads each key once, on first use, and retries if one has changed since.
 	RepeatableReads
-	// ReadCommitted reads each key once, when it is first asked for, and ends in any case.
+	// ReadCommitted reads each key once, on first use, and commits without checking for conflicts.
 	ReadCommitted
 )
 
@@ -47,13 +46,13 @@ type stmOptions struct {
 	prefetch  []string
 }
 
-// STMOption changes an STM.
+// STMOption configures an STM.
 type STMOption func(*stmOptions)
 
-// WithIsolation sets the isolation; SerializableSnapshot without it.
+// WithIsolation sets the isolation level. The default is SerializableSnapshot.
 func WithIsolation(lvl Isolation) STMOption { return func(o *stmOptions) { o.isolation = lvl } }
 
-// WithAbortContext sets the context of all requests; that of the client without it.
+// WithAbortContext sets the context of all requests. The default is the client's context.
 func WithAbortContext(ctx context.Context) STMOption { return func(o *stmOptions) { o.ctx = ctx } }
 
 // WithPrefetch reads keys in one request, before each run of the function.
@@ -61,8 +60,7 @@ func WithPrefetch(keys ...string) STMOption {
 	return func(o *stmOptions) { o.prefetch = append(o.prefetch, keys...) }
 }
 
-// NewSTM runs a function until what it wrote could be written together. An error of the function, or of a request, is
-// returned and ends it; nothing is written then.
+// NewSTM runs apply until its writes commit. If apply or a request fails, NewSTM returns the error and writes nothing.
 func NewSTM(c *client.Client, apply func(STM) error, so ...STMOption) (*client.TxnResponse, error) {
 	o := stmOptions{ctx: c.Ctx()}
 	for _, opt := range so {
@@ -90,7 +88,7 @@ func (s *stm) attempt(apply func(STM) error) (resp *client.TxnResponse, err erro
 		case nil:
 		case stmError:
 			if resp, err = nil, r.error; err == rpctypes.ErrCompacted {
-				err = nil // the revision of the first read is gone; another run has a new one
+				err = nil // the revision of the first read is compacted; retry at a new one
 			}
 		default:
 			panic(r)

@@ -14,9 +14,9 @@ type stm struct {
 	c *client.Client
 	o stmOptions
 
-	read  map[string]*mvccpb.KeyValue // nil for a key that is not there
+	read  map[string]*mvccpb.KeyValue // nil for a key that does not exist
 	write map[string]client.Op        // a put or a delete
-	// revision is that of the first read; 0 = there was none.
+	// revision is the revision of the first read; 0 = no read yet.
 	revision int64
 }
 
@@ -82,7 +82,7 @@ func (s *stm) fetch(keys []string) {
 	}
 }
 
-// conditions say that nothing has changed that must not.
+// conditions returns the conflict checks that the isolation level requires.
 func (s *stm) conditions() (list []client.Cmp) {
 	if s.o.isolation == ReadCommitted {
 		return nil

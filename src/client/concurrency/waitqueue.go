@@ -9,14 +9,14 @@ import (
 	"quoin.dev/client/internal/turn"
 )
 
-// keyPrefix is what the keys of all who stand in one line begin with.
+// keyPrefix returns the prefix of all keys in one wait queue.
 func keyPrefix(pfx string) string { return pfx + "/" }
 
-// keyOf is the key of a session in a line.
+// keyOf returns a session's key in a wait queue.
 func keyOf(pfx string, s *Session) string { return fmt.Sprintf("%s%x", keyPrefix(pfx), s.Lease()) }
 
-// waitForTurn waits until the key that was created at a revision is the first in its line. It fails with
-// ErrSessionExpired when the session ends before.
+// waitForTurn waits until key, created at revision, is first in its queue. It fails with ErrSessionExpired if the
+// session expires first.
 func waitForTurn(ctx context.Context, s *Session, pfx, key string, revision int64) (*pb.ResponseHeader, error) {
 	ctx, cancel := s.whileAlive(ctx)
 	defer cancel()
