@@ -10,13 +10,13 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// NewTransportCredential returns TLS with the settings. The certificate of the member has to name the ServerName of the settings, or
-// without one the authority of the connection.
+// NewTransportCredential returns TLS credentials for cfg. The member's certificate must match cfg.ServerName or, if that is
+// empty, the connection's authority.
 func NewTransportCredential(cfg *tls.Config) credentials.TransportCredentials {
 	return credentials.NewTLS(cfg)
 }
 
-// PerRPCCredentialsBundle puts a token on requests, and may change it while connections are in use.
+// PerRPCCredentialsBundle attaches a token to requests. The token can change while connections are in use.
 type PerRPCCredentialsBundle interface {
 	// UpdateAuthToken sets the token of all requests from now on; "" = none.
 	UpdateAuthToken(token string)

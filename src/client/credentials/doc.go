@@ -1,3 +1,3 @@
-// Package credentials secures gRPC connections to members, and puts a token on their requests. A client.Client does both by itself;
-// this is for programs that make connections of their own.
+// Package credentials provides TLS and token credentials for gRPC connections to members. It is for programs that dial their own
+// connections; a client.Client sets up both itself.
 package credentials
