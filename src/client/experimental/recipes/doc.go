@@ -1,8 +1,8 @@
-// Package recipe has ways in which programs wait for each other through the store: a lock for one writer or many readers, barriers and
-// queues. Names and keys are those of etcd's experimental recipes, so that programs with either of them work together.
+// Package recipe provides distributed synchronization primitives: a read-write lock, barriers and queues. Names and keys match
+// etcd's experimental recipes, so the two interoperate.
 //
-// No call takes a context. Each waits for as long as its client is open or, where it takes one, its session lasts.
+// No call takes a context. A call waits as long as its client is open or, if it uses a session, as long as that is alive.
 //
-// A call that fails may have been carried out, when only its answer was lost: Enqueue again, and the element may be there twice. Dequeue
-// in this case may have taken an element that nobody has seen.
+// A failed call may have been applied if only its response was lost. Retrying Enqueue may then add the element twice, and a
+// failed Dequeue may have removed an element that nobody received.
 package recipe

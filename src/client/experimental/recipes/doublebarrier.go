@@ -9,24 +9,24 @@ import (
 	"quoin.dev/client/concurrency"
 )
 
-// ErrTooManyClients is returned by DoubleBarrier.Enter when as many as it waits for are there already.
+// ErrTooManyClients is returned by DoubleBarrier.Enter if the barrier is already full.
 var ErrTooManyClients = errors.New("too many clients")
 
-// DoubleBarrier lets a number of programs begin together and end together. Each calls Enter, does its work and calls Leave. One whose
-// session ends does not count any more.
+// DoubleBarrier lets a number of participants start and finish together. Each calls Enter, does its work and calls Leave. A
+// participant whose session ends no longer counts.
 //
-// Each has a key below waiters. The last to enter writes the key ready in the same transaction. A DoubleBarrier is for one goroutine at a
-// time, and stands for one of the programs.
+// Each participant has a key under "waiters". The last to enter writes the key "ready" in the same transaction. A DoubleBarrier
+// represents one participant and is not safe for concurrent use.
 type DoubleBarrier struct {
 	s     *concurrency.Session
 	key   string
 	count int
 
-	own   *EphemeralKV // below waiters, nil outside of the barrier
-	began int64        // revision at which ready was written: who is of the same time had entered
+	own           *EphemeralKV // key under "waiters"; nil outside the barrier
+	readyRevision int64        // when "ready" was written; all participants of this round had entered by then
 }
 
-// NewDoubleBarrier returns a barrier for count programs; all with the same key are the same barrier.
+// NewDoubleBarrier returns the barrier identified by the key, for count participants.
 func NewDoubleBarrier(s *concurrency.Session, key string, count int) *DoubleBarrier {
 	return &DoubleBarrier{s: s, key: key, count: count}
 }
@@ -34,7 +34,7 @@ func NewDoubleBarrier(s *concurrency.Session, key string, count int) *DoubleBarr
 func (b *DoubleBarrier) waiters() string { return b.key + "/waiters/" }
 func (b *DoubleBarrier) ready() string   { return b.key + "/ready" }
 
-// Enter waits until as many as the barrier is for have called it. It returns ErrTooManyClients if they had before, and
+// Enter waits until count participants have called it. It returns ErrTooManyClients if the barrier is already full, and
 // concurrency.ErrSessionExpired if the session ends.
 func (b *DoubleBarrier) Enter() error {
 	ctx, cancel := b.context()
@@ -44,13 +44,13 @@ func (b *DoubleBarrier) Enter() error {
 		err = b.awaitReady(ctx)
 	}
 	if err != nil {
-		b.giveUp()
-		return b.reason(err)
+		b.cleanup()
+		return b.sessionError(err)
 	}
 	return nil
 }
 
-// enter adds the own key, unless there are enough.
+// enter adds this participant's key, unless the barrier is full.
 func (b *DoubleBarrier) enter(ctx context.Context) error {
 	c := b.s.Client()
 	for {
@@ -66,7 +66,7 @@ func (b *DoubleBarrier) enter(ctx context.Context) error {
 		if others.Count+1 == int64(b.count) {
 			ops = append(ops, client.OpPut(b.ready(), ""))
 		}
-		b.own = &EphemeralKV{RemoteKV{c: c, key: key}} // also if only the answer is lost
+		b.own = &EphemeralKV{RemoteKV{c: c, key: key}} // set first, in case only the response is lost
 		r, err := c.Txn(ctx).
 			If(client.Compare(client.CreateRevision(b.waiters()).WithPrefix(), "<", others.Header.Revision+1)).
 			Then(ops...).
@@ -74,7 +74,7 @@ func (b *DoubleBarrier) enter(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if r.Succeeded { // else another one has entered since the count
+		if r.Succeeded { // otherwise another participant has entered since the count
 			b.own.revision = r.Header.Revision
 			return nil
 		}
@@ -82,10 +82,11 @@ func (b *DoubleBarrier) enter(ctx context.Context) error {
 	}
 }
 
-// awaitReady waits until somebody has found that all are there. The key may be left from the last time, so it has to be newer than the own.
+// awaitReady waits for the key "ready". It may be left over from the previous round, so it must not be older than this
+// participant's key.
 func (b *DoubleBarrier) awaitReady(ctx context.Context) error {
 	c := b.s.Client()
-	return until(ctx, c, func() (bool, int64, error) {
+	return waitUntil(ctx, c, func() (bool, int64, error) {
 		r, err := c.Get(ctx, b.ready())
 		if err != nil {
 			return false, 0, err
@@ -93,7 +94,7 @@ func (b *DoubleBarrier) awaitReady(ctx context.Context) error {
 		if len(r.Kvs) == 0 || r.Kvs[0].ModRevision < b.own.revision {
 			return false, r.Header.Revision, nil
 		}
-		b.began = r.Kvs[0].ModRevision
+		b.readyRevision = r.Kvs[0].ModRevision
 		// A program that was suspended for longer than its lease does not count, whether or not it has noticed.
 		own, err := c.Get(ctx, b.own.key)
 		if err == nil && len(own.Kvs) == 0 {
@@ -103,7 +104,7 @@ func (b *DoubleBarrier) awaitReady(ctx context.Context) error {
 	}, b.ready(), client.WithFilterDelete())
 }
 
-// Leave waits until all who have entered have called it, or their sessions have ended. It does nothing before Enter.
+// Leave waits until every participant has called it or lost its session. It does nothing before Enter.
 func (b *DoubleBarrier) Leave() error {
 	if b.own == nil {
 		return nil
@@ -111,31 +112,31 @@ func (b *DoubleBarrier) Leave() error {
 	ctx, cancel := b.context()
 	defer cancel()
 	c := b.s.Client()
-	// The last one also deletes ready: no other key has another create revision then.
+	// The last participant also deletes "ready". It is last if no waiter key has a different create revision.
 	_, err := c.Txn(ctx).
 		If(client.Compare(client.CreateRevision(b.waiters()).WithPrefix(), "=", b.own.revision)).
 		Then(client.OpDelete(b.own.key), client.OpDelete(b.ready())).
 		Else(client.OpDelete(b.own.key)).
 		Commit()
 	if err != nil {
-		return b.reason(err)
+		return b.sessionError(err)
 	}
-	err = until(ctx, c, func() (bool, int64, error) {
-		// Who enters from now on belongs to the next time.
-		r, err := c.Get(ctx, b.waiters(), client.WithPrefix(), client.WithMaxCreateRev(b.began))
+	err = waitUntil(ctx, c, func() (bool, int64, error) {
+		// Participants that enter from now on belong to the next round.
+		r, err := c.Get(ctx, b.waiters(), client.WithPrefix(), client.WithMaxCreateRev(b.readyRevision))
 		if err != nil {
 			return false, 0, err
 		}
 		return len(r.Kvs) == 0, r.Header.Revision, nil
 	}, b.waiters(), client.WithPrefix(), client.WithFilterPut())
 	if err != nil {
-		return b.reason(err)
+		return b.sessionError(err)
 	}
 	b.own = nil
 	return nil
 }
 
-// context returns one that ends with the session: without it the own key goes, and the wait would be for nothing.
+// context returns a context that is canceled when the session ends. That deletes this participant's key, so waiting is pointless.
 func (b *DoubleBarrier) context() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(b.s.Client().Ctx())
 	stop := context.AfterFunc(b.s.Ctx(), cancel)
@@ -145,23 +146,23 @@ func (b *DoubleBarrier) context() (context.Context, context.CancelFunc) {
 	}
 }
 
-// reason returns the error of a call that the end of the session may have ended.
-func (b *DoubleBarrier) reason(err error) error {
+// sessionError returns ErrSessionExpired if the session has ended while the client is open, and err otherwise.
+func (b *DoubleBarrier) sessionError(err error) error {
 	if b.s.Ctx().Err() != nil && b.s.Client().Ctx().Err() == nil {
 		return concurrency.ErrSessionExpired
 	}
 	return err
 }
 
-// giveUpTimeout bounds how long an error is held back to delete the own key.
-const giveUpTimeout = 5 * time.Second
+// cleanupTimeout bounds how long cleanup delays the return of an error.
+const cleanupTimeout = 5 * time.Second
 
-// giveUp deletes the own key after a failure. The lease does it later, if this does not.
-func (b *DoubleBarrier) giveUp() {
+// cleanup deletes this participant's key after a failure. If that fails too, the key is deleted with the lease.
+func (b *DoubleBarrier) cleanup() {
 	if b.own == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(b.s.Client().Ctx(), giveUpTimeout)
+	ctx, cancel := context.WithTimeout(b.s.Client().Ctx(), cleanupTimeout)
 	defer cancel()
 	_, _ = b.s.Client().Delete(ctx, b.own.key)
 	b.own = nil

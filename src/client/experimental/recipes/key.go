@@ -10,7 +10,7 @@ import (
 	"quoin.dev/client/recipe"
 )
 
-// ErrKeyExists is returned when a key that has to be new is not.
+// ErrKeyExists is returned when a key to be created already exists.
 var ErrKeyExists = recipe.ErrKeyExists
 
 var errKeyGone = errors.New("the key was deleted, or created again by somebody else")
@@ -19,11 +19,11 @@ var errKeyGone = errors.New("the key was deleted, or created again by somebody e
 type RemoteKV struct {
 	c        *client.Client
 	key      string
-	revision int64 // that created it
+	revision int64 // create revision
 	value    string
 }
 
-// EphemeralKV is a key that goes with the lease of a session.
+// EphemeralKV is a key attached to a session's lease.
 type EphemeralKV struct{ RemoteKV }
 
 // Key returns the key.
@@ -71,6 +71,6 @@ func create(ctx context.Context, c *client.Client, key, value string) (*RemoteKV
 	return &RemoteKV{c: c, key: key, revision: r.Header.Revision, value: value}, nil
 }
 
-// timeKey returns a key with the prefix that ends with the time in nanoseconds, as etcd's recipes name them. It is for people who read the
-// keys: their order is that of their revisions.
+// timeKey returns prefix followed by the time in nanoseconds, as in etcd's recipes. The time is only for human readers: revisions
+// determine the order.
 func timeKey(prefix string) string { return fmt.Sprint(prefix, time.Now().UnixNano()) }

@@ -8,22 +8,21 @@ import (
 	"quoin.dev/client"
 )
 
-// PriorityQueue is a Queue whose elements have priorities. Those with a lower number come first, and those with the same in the order in
-// which they were put in.
+// PriorityQueue is a Queue whose elements have priorities. Lower numbers come first, and equal priorities are in FIFO order.
 //
-// The element with number n of priority p has the key queue/p/n. Whoever adds one writes __queue/p as well, so that of two who have seen
-// the same last number only one succeeds.
+// Element n of priority p has the key queue/p/n. Enqueue also writes __queue/p, so that only one of two callers that read the
+// same last number succeeds.
 type PriorityQueue struct {
 	c   *client.Client
 	key string
 }
 
-// NewPriorityQueue returns a queue; all with the same key are the same queue.
+// NewPriorityQueue returns the queue identified by the key.
 func NewPriorityQueue(client *client.Client, key string) *PriorityQueue {
 	return &PriorityQueue{client, key}
 }
 
-// Enqueue puts an element in.
+// Enqueue adds an element.
 func (q *PriorityQueue) Enqueue(val string, pr uint16) error {
 	ctx := q.c.Ctx()
 	prefix := fmt.Sprintf("%s/%05d", q.key, pr)
@@ -51,7 +50,7 @@ func (q *PriorityQueue) Enqueue(val string, pr uint16) error {
 	}
 }
 
-// Dequeue waits until there is an element, and takes the first out.
+// Dequeue removes and returns the first element. It blocks while the queue is empty.
 func (q *PriorityQueue) Dequeue() (string, error) {
 	return dequeue(q.c, q.key+"/", client.WithFirstKey())
 }

@@ -2,33 +2,32 @@ package recipe
 
 import "quoin.dev/client"
 
-// Queue hands each element that any program puts in to one that takes it out, in the order in which they were put in. It is safe for
-// concurrent use.
+// Queue is a distributed FIFO queue that delivers each element to one consumer. It is safe for concurrent use.
 type Queue struct {
 	c      *client.Client
 	prefix string // of the keys of elements
 }
 
-// NewQueue returns a queue; all with the same prefix are the same queue.
+// NewQueue returns the queue identified by the prefix.
 func NewQueue(client *client.Client, keyPrefix string) *Queue { return &Queue{client, keyPrefix + "/"} }
 
-// Enqueue puts an element in.
+// Enqueue adds an element.
 func (q *Queue) Enqueue(val string) error {
 	for {
 		_, err := create(q.c.Ctx(), q.c, timeKey(q.prefix), val)
-		if err != ErrKeyExists { // else somebody has put one in within the same nanosecond
+		if err != ErrKeyExists { // otherwise another producer used the same nanosecond
 			return err
 		}
 	}
 }
 
-// Dequeue waits until there is an element, and takes the first out.
+// Dequeue removes and returns the first element. It blocks while the queue is empty.
 func (q *Queue) Dequeue() (string, error) { return dequeue(q.c, q.prefix, client.WithFirstCreate()) }
 
 // dequeue waits for a key with the prefix, deletes the first one and returns its value.
 func dequeue(c *client.Client, prefix string, first []client.OpOption) (value string, err error) {
 	ctx := c.Ctx()
-	err = until(ctx, c, func() (bool, int64, error) {
+	err = waitUntil(ctx, c, func() (bool, int64, error) {
 		for {
 			r, err := c.Get(ctx, prefix, first...)
 			if err != nil || len(r.Kvs) == 0 {
@@ -42,7 +41,7 @@ func dequeue(c *client.Client, prefix string, first []client.OpOption) (value st
 			if err != nil {
 				return false, 0, err
 			}
-			if taken.Succeeded { // else somebody was faster
+			if taken.Succeeded { // otherwise another consumer took it
 				value = string(kv.Value)
 				return true, 0, nil
 			}

@@ -5,8 +5,8 @@ import (
 	"quoin.dev/client/recipe"
 )
 
-// RWMutex is a lock that one writer or many readers hold, in the order in which they asked.
+// RWMutex is a read-write lock that is granted in request order.
 type RWMutex = recipe.RWMutex
 
-// NewRWMutex returns a lock; all with the same prefix are the same lock.
+// NewRWMutex returns the lock identified by the prefix.
 func NewRWMutex(s *concurrency.Session, prefix string) *RWMutex { return recipe.NewRWMutex(s, prefix) }

@@ -17,8 +17,8 @@ var (
 	ErrNoWatcher = errors.New("no watcher channel")
 )
 
-// WaitEvents waits until a key had events of these types in this order, others in between do not matter, and returns the last. It begins at
-// revision rev, 0 = now, and fails with rpctypes.ErrCompacted if that is gone.
+// WaitEvents waits for events of the given types on a key, in order, and returns the last. It ignores other events in between. It
+// starts at revision rev (0 = now) and fails with rpctypes.ErrCompacted if that is compacted.
 func WaitEvents(c *client.Client, key string, rev int64, evs []mvccpb.Event_EventType) (*client.Event, error) {
 	return waitEvents(c, key, evs, client.WithRev(rev))
 }
@@ -64,17 +64,17 @@ func watch(ctx context.Context, c *client.Client, key string, opts []client.OpOp
 	return ErrNoWatcher
 }
 
-// until calls look, and again after every event that the watch of key with opts tells of, until look reports that the wait is over. look
-// returns the revision that it has read at.
-func until(ctx context.Context, c *client.Client, look func() (over bool, revision int64, err error), key string, opts ...client.OpOption) error {
+// waitUntil calls check once, and again after each event of a watch on key with opts, until check reports done. check also
+// returns the revision it read at.
+func waitUntil(ctx context.Context, c *client.Client, check func() (done bool, revision int64, err error), key string, opts ...client.OpOption) error {
 	for {
-		over, revision, err := look()
-		if over || err != nil {
+		done, revision, err := check()
+		if done || err != nil {
 			return err
 		}
 		from := append([]client.OpOption{client.WithRev(revision + 1)}, opts...)
 		err = watch(client.WithRequireLeader(ctx), c, key, from, func(*client.Event) bool { return true })
-		// Another look tells what a watch could not: its past is compacted, or its member lost the leader.
+		// If the revision is compacted or the member has no leader, read again to see what the watch missed.
 		if err != nil && err != rpctypes.ErrCompacted && err != rpctypes.ErrNoLeader {
 			return err
 		}
