@@ -17,21 +17,21 @@ import (
 	"quoin.dev/client/internal/endpoint"
 )
 
-// Attempt is what became of connecting to an endpoint that is not connected.
+// Attempt is the connection status of an endpoint that is not connected.
 type Attempt struct {
 	Endpoint endpoint.Endpoint
 	Since    time.Time // when it began
-	Err      error     // of the last failure; nil: there is neither a failure nor a connection yet
+	Err      error     // the last failure; nil = still connecting
 }
 
-// Failed returns the attempts of all endpoints, or nothing while one of them is connected or none was tried.
+// Failed returns the attempts of all endpoints. It returns nil if an endpoint is connected or none has been tried.
 func (e *Endpoints) Failed() []Attempt {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.failed
 }
 
-// setFailed takes what Failed returns, and calls Outage when that has to hear of it.
+// setFailed stores the result for Failed and calls Outage if an outage starts or ends.
 func (e *Endpoints) setFailed(list []Attempt) {
 	e.mu.Lock()
 	e.failed = list
@@ -49,7 +49,7 @@ func (e *Endpoints) setFailed(list []Attempt) {
 	}
 }
 
-// Reason says in a few words why the endpoint is not connected. The rest of Err is how gRPC came to know.
+// Reason says briefly why the endpoint is not connected. It omits the gRPC details in Err.
 func (a Attempt) Reason() string {
 	var dns *net.DNSError
 	var dial *net.OpError
@@ -73,7 +73,7 @@ func (a Attempt) Reason() string {
 	return a.prefaceReason(cmp.Or(errors.Unwrap(a.Err), a.Err))
 }
 
-// dialReason leaves out what the endpoint says already.
+// dialReason describes a dial error without repeating the endpoint's address.
 func dialReason(err *net.OpError, address string) string {
 	reason := err.Err.Error()
 	var call *os.SyscallError
@@ -90,10 +90,10 @@ func (a Attempt) handshakeReason(err error) string {
 	var record tls.RecordHeaderError
 	switch {
 	case errors.As(err, &record):
-		return "there is no TLS" + a.orElse("http://") + ": " + record.Msg
-	case ended(err):
-		return "the connection was closed during the TLS handshake" + a.orElse("http://") + ": " + err.Error()
-	case late(err):
+		return "there is no TLS" + a.suggestScheme("http://") + ": " + record.Msg
+	case closedByPeer(err):
+		return "the connection was closed during the TLS handshake" + a.suggestScheme("http://") + ": " + err.Error()
+	case isTimeout(err):
 		return "no answer to the TLS handshake"
 	case strings.Contains(err.Error(), "missing selected ALPN property"), strings.Contains(err.Error(), "no application protocol"):
 		return "no gRPC server: it speaks TLS, but not HTTP/2"
@@ -101,36 +101,36 @@ func (a Attempt) handshakeReason(err error) string {
 	return err.Error()
 }
 
-// prefaceReason is about the time between the handshake and the first frame of HTTP/2.
+// prefaceReason describes a failure between the handshake and the first HTTP/2 frame.
 func (a Attempt) prefaceReason(err error) string {
 	switch {
-	case late(err):
+	case isTimeout(err):
 		return "connected, but no gRPC server answers; a member that starts does not yet"
-	case a.Endpoint.Security == endpoint.TLS && ended(err):
-		// With TLS 1.3 a member looks at the certificate of the client after the client has ended its handshake.
+	case a.Endpoint.Security == endpoint.TLS && closedByPeer(err):
+		// With TLS 1.3, a member verifies the client certificate after the client has finished its handshake.
 		return "the connection was closed after the TLS handshake, a client certificate may be missing: " + err.Error()
-	case ended(err):
-		return "the connection was closed at once" + a.orElse("https://") + ": " + err.Error()
+	case closedByPeer(err):
+		return "the connection was closed at once" + a.suggestScheme("https://") + ": " + err.Error()
 	case strings.Contains(err.Error(), "frame"):
 		return "no gRPC server: " + err.Error()
 	}
 	return err.Error()
 }
 
-// orElse suggests another scheme. Sockets have no ports that one could take for another.
-func (a Attempt) orElse(scheme string) string {
+// suggestScheme suggests another scheme, except for unix sockets, which have no ports to mix up.
+func (a Attempt) suggestScheme(scheme string) string {
 	if a.Endpoint.Network == "unix" {
 		return ""
 	}
 	return ", " + scheme + " may be right"
 }
 
-// ended reports whether the other side closed the connection.
-func ended(err error) bool {
+// closedByPeer reports whether the other side closed the connection.
+func closedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// late reports whether the time for an attempt was over.
-func late(err error) bool {
+// isTimeout reports whether a connection attempt timed out.
+func isTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
 }

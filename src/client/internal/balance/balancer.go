@@ -1,9 +1,8 @@
 // Package balance spreads the requests of a client over the healthy members among its endpoints.
 //
-// A member is in one of three ranks: connected and well; connected, but lately a request failed there; connected, but
-// it reports through grpc.health.v1 that it does not serve. Requests go round robin over the members of the best rank
-// that has any. So a failing member is left at once, and yet reached when there is no other: an operator must be able to
-// ask a member why it is unwell.
+// A connected member has one of three ranks, best first: healthy; healthy, but a request to it failed recently; not serving
+// according to grpc.health.v1. Requests go round robin over the best non-empty rank. So the client avoids a failing member
+// immediately, but still uses it if there is no other: an operator must be able to query an unhealthy member.
 package balance
 
 import (
@@ -18,7 +17,7 @@ import (
 	"quoin.dev/client/internal/endpoint"
 )
 
-// Name is that of the policy in a service config.
+// Name is the policy's name in a service config.
 const Name = "quoin_endpoints"
 
 func init() { balancer.Register(builder{}) }
@@ -28,33 +27,33 @@ type builder struct{}
 func (builder) Name() string { return Name }
 
 func (builder) Build(cc balancer.ClientConn, _ balancer.BuildOptions) balancer.Balancer {
-	return &spread{cc: cc, members: map[endpoint.Endpoint]*member{}}
+	return &memberBalancer{cc: cc, members: map[endpoint.Endpoint]*member{}}
 }
 
-// spread is the state of one client connection. gRPC calls its methods and listeners one at a time.
-type spread struct {
+// memberBalancer is the state of one client connection. gRPC calls its methods and listeners one at a time.
+type memberBalancer struct {
 	cc      balancer.ClientConn
-	owner   *Endpoints          // is told which members are not reached
+	owner   *Endpoints          // receives the list of unreachable members
 	order   []endpoint.Endpoint // keys of members, as the resolver lists them
 	members map[endpoint.Endpoint]*member
-	left    []*member // removed, and their streams have not been told
+	removed []*member // removed members whose streams have not been notified yet
 }
 
-// member is one endpoint. All fields but trouble belong to the goroutine that gRPC calls the balancer from.
+// member is one endpoint. All fields except failures belong to the goroutine that gRPC calls the balancer from.
 type member struct {
-	conn    balancer.SubConn
-	state   connectivity.State // stays TransientFailure through reconnects, until Ready
-	since   time.Time          // when it began not to be Ready
-	failure error              // of the last attempt to connect
-	healthy bool
-	trouble trouble
-	spot    spot
+	conn     balancer.SubConn
+	state    connectivity.State // stays TransientFailure through reconnects, until Ready
+	since    time.Time          // when it was added or last left Ready
+	failure  error              // of the last attempt to connect
+	healthy  bool
+	failures failureTracker
+	info     memberInfo
 }
 
 var errNoEndpoints = errors.New("no endpoints are configured")
 
 // UpdateClientConnState implements balancer.Balancer.
-func (b *spread) UpdateClientConnState(s balancer.ClientConnState) error {
+func (b *memberBalancer) UpdateClientConnState(s balancer.ClientConnState) error {
 	b.owner, _ = s.ResolverState.Attributes.Value(ownerKey{}).(*Endpoints)
 	listed := map[endpoint.Endpoint]bool{}
 	b.order = b.order[:0]
@@ -82,8 +81,8 @@ func (b *spread) UpdateClientConnState(s balancer.ClientConnState) error {
 	return nil
 }
 
-func (b *spread) add(key endpoint.Endpoint, a resolver.Address) error {
-	m := &member{state: connectivity.Connecting, since: time.Now(), spot: spot{key, make(chan struct{})}}
+func (b *memberBalancer) add(key endpoint.Endpoint, a resolver.Address) error {
+	m := &member{state: connectivity.Connecting, since: time.Now(), info: memberInfo{key, make(chan struct{})}}
 	//lint:ignore SA1019 the notice is about more than one address per connection; there is no other way to make one
 	conn, err := b.cc.NewSubConn([]resolver.Address{a}, balancer.NewSubConnOptions{
 		StateListener: func(s balancer.SubConnState) { b.connectivityChanged(m, s) },
@@ -92,19 +91,19 @@ func (b *spread) add(key endpoint.Endpoint, a resolver.Address) error {
 		return err
 	}
 	m.conn = conn
-	m.trouble.now = time.Now
+	m.failures.now = time.Now
 	b.members[key] = m
 	conn.Connect()
 	return nil
 }
 
-func (b *spread) remove(key endpoint.Endpoint) {
+func (b *memberBalancer) remove(key endpoint.Endpoint) {
 	b.members[key].conn.Shutdown()
-	b.left = append(b.left, b.members[key])
+	b.removed = append(b.removed, b.members[key])
 	delete(b.members, key)
 }
 
-func (b *spread) connectivityChanged(m *member, s balancer.SubConnState) {
+func (b *memberBalancer) connectivityChanged(m *member, s balancer.SubConnState) {
 	if m.state == connectivity.Ready && s.ConnectivityState != connectivity.Ready {
 		m.since, m.failure = time.Now(), nil
 	}
@@ -112,11 +111,11 @@ func (b *spread) connectivityChanged(m *member, s balancer.SubConnState) {
 	case connectivity.Shutdown:
 		return
 	case connectivity.Idle:
-		// The connection ended or a backoff is over: members are connected ahead of requests.
+		// The connection closed or a backoff expired. Reconnect without waiting for a request.
 		m.conn.Connect()
 	case connectivity.Ready:
-		m.trouble.clear()
-		m.healthy = false // until the member says so; it serves meanwhile if no other does
+		m.failures.clear()
+		m.healthy = false // until the health check passes; meanwhile it is used only if no member is healthy
 		m.conn.RegisterHealthListener(func(s balancer.SubConnState) {
 			m.healthy = s.ConnectivityState == connectivity.Ready
 			b.publish()
@@ -130,8 +129,8 @@ func (b *spread) connectivityChanged(m *member, s balancer.SubConnState) {
 	b.publish()
 }
 
-// publish hands gRPC the state of the whole and a picker over the connected members.
-func (b *spread) publish() {
+// publish gives gRPC the aggregate state and a picker over the connected members.
+func (b *memberBalancer) publish() {
 	var p picker
 	whole, err := connectivity.TransientFailure, errNoEndpoints
 	for _, key := range b.order {
@@ -139,7 +138,7 @@ func (b *spread) publish() {
 		switch m.state {
 		case connectivity.Ready:
 			whole = connectivity.Ready
-			c := choice{m.conn, &m.trouble, m.trouble.done, &m.spot}
+			c := candidate{m.conn, &m.failures, m.failures.done, &m.info}
 			if m.healthy {
 				p.healthy = append(p.healthy, c)
 			} else {
@@ -160,19 +159,19 @@ func (b *spread) publish() {
 	switch whole {
 	case connectivity.Ready:
 		b.cc.UpdateState(balancer.State{ConnectivityState: whole, Picker: &p})
-		for _, m := range b.left {
-			close(m.spot.removed)
+		for _, m := range b.removed {
+			close(m.info.removed)
 		}
-		b.left = nil
+		b.removed = nil
 	case connectivity.Connecting:
-		b.cc.UpdateState(balancer.State{ConnectivityState: whole, Picker: failing{balancer.ErrNoSubConnAvailable}})
+		b.cc.UpdateState(balancer.State{ConnectivityState: whole, Picker: errPicker{balancer.ErrNoSubConnAvailable}})
 	default:
-		b.cc.UpdateState(balancer.State{ConnectivityState: whole, Picker: failing{err}})
+		b.cc.UpdateState(balancer.State{ConnectivityState: whole, Picker: errPicker{err}})
 	}
 }
 
-// report tells the owner which members are not reached, or that there is no need to know since one is.
-func (b *spread) report(connected bool) {
+// report gives the owner the unreachable members, or an empty list if any member is connected.
+func (b *memberBalancer) report(connected bool) {
 	var failed []Attempt
 	if !connected {
 		for _, key := range b.order {
@@ -185,18 +184,18 @@ func (b *spread) report(connected bool) {
 	}
 }
 
-// ResolverError implements balancer.Balancer. The list of endpoints is set by the user and can not fail to resolve.
-func (b *spread) ResolverError(error) {}
+// ResolverError implements balancer.Balancer. The list of endpoints is set by the user and cannot fail to resolve.
+func (b *memberBalancer) ResolverError(error) {}
 
 // UpdateSubConnState implements balancer.Balancer; state changes come to the listener of each member instead.
-func (b *spread) UpdateSubConnState(balancer.SubConn, balancer.SubConnState) {}
+func (b *memberBalancer) UpdateSubConnState(balancer.SubConn, balancer.SubConnState) {}
 
 // ExitIdle implements balancer.Balancer.
-func (b *spread) ExitIdle() {
+func (b *memberBalancer) ExitIdle() {
 	for _, m := range b.members {
 		m.conn.Connect()
 	}
 }
 
 // Close implements balancer.Balancer. gRPC shuts the connections down itself.
-func (b *spread) Close() {}
+func (b *memberBalancer) Close() {}

@@ -12,10 +12,10 @@ import (
 	"quoin.dev/client/internal/endpoint"
 )
 
-// Credentials secures each connection as its endpoint asks, with TLS or without. One client may so list members with and
-// without TLS, as during a migration.
+// Credentials uses TLS or plaintext for each connection, depending on its endpoint. One client can therefore mix both, for
+// example during a migration.
 type Credentials struct {
-	credentials.TransportCredentials // answers what gRPC asks apart from the handshake
+	credentials.TransportCredentials // provides the methods other than the handshake
 	plain                            credentials.TransportCredentials
 	settings                         func() *tls.Config
 	endpoints                        *Endpoints
@@ -23,12 +23,12 @@ type Credentials struct {
 
 // NewCredentials returns credentials for connections to the endpoints. They call settings for each handshake with TLS.
 func NewCredentials(endpoints *Endpoints, settings func() *tls.Config) Credentials {
-	// gRPC would refuse a ServerName here that differs from the authority of grpc.WithAuthority, so it learns of none.
+	// Set no ServerName here: gRPC rejects one that differs from the authority given to grpc.WithAuthority.
 	return Credentials{credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS12}), insecure.NewCredentials(), settings, endpoints}
 }
 
-// ClientHandshake implements credentials.TransportCredentials. The certificate of the member has to name the ServerName of
-// the settings; without one the authority that the program has chosen with grpc.WithAuthority, or the host of the endpoint.
+// ClientHandshake implements credentials.TransportCredentials. The member's certificate must match the first of these that is
+// set: the config's ServerName, the authority from grpc.WithAuthority, the endpoint's host.
 func (c Credentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	e, _ := credentials.ClientHandshakeInfoFromContext(ctx).Attributes.Value(endpointKey{}).(endpoint.Endpoint)
 	if e.Security != endpoint.TLS {
@@ -39,7 +39,7 @@ func (c Credentials) ClientHandshake(ctx context.Context, authority string, conn
 	if name == "" && authority != e.Authority {
 		name = authority
 	}
-	// The credentials of gRPC overwrite the ServerName of their settings with the name that they are called with.
+	// gRPC's credentials overwrite the config's ServerName with the name passed here.
 	secured, info, err := credentials.NewTLS(settings).ClientHandshake(ctx, cmp.Or(name, e.ServerName), conn)
 	if err != nil {
 		return nil, nil, &handshakeError{err}

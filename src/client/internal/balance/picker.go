@@ -7,17 +7,17 @@ import (
 	"google.golang.org/grpc/balancer"
 )
 
-// choice is one connected member with the callback for the end of its requests, made once and not per request.
-type choice struct {
-	conn    balancer.SubConn
-	trouble *trouble
-	done    func(balancer.DoneInfo)
-	spot    *spot
+// candidate is a connected member. Its done callback is allocated once rather than per request.
+type candidate struct {
+	conn     balancer.SubConn
+	failures *failureTracker
+	done     func(balancer.DoneInfo)
+	info     *memberInfo
 }
 
-// picker chooses the member of a request; many goroutines call it.
+// picker chooses the member for a request. It is safe for concurrent use.
 type picker struct {
-	healthy, unhealthy []choice
+	healthy, unhealthy []candidate
 	next               atomic.Uint32
 }
 
@@ -35,22 +35,22 @@ func (p *picker) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	}
 	first := p.next.Add(1)
 	chosen := rank[first%uint32(len(rank))]
-	if chosen.trouble.active() {
+	if chosen.failures.shouldAvoid() {
 		for i := range uint32(len(rank)) {
-			if c := rank[(first+i)%uint32(len(rank))]; !c.trouble.active() {
+			if c := rank[(first+i)%uint32(len(rank))]; !c.failures.shouldAvoid() {
 				chosen = c
 				break
 			}
 		}
 	}
-	chosen.spot.note(info.Ctx)
+	chosen.info.recordPick(info.Ctx)
 	return balancer.PickResult{SubConn: chosen.conn, Done: chosen.done}, nil
 }
 
-// failing is the picker while no member is connected. Requests wait for the next picker and end with its error if
-// their context ends first.
-type failing struct{ err error }
+// errPicker is the picker while no member is connected. Requests wait for the next picker, and fail with err if their
+// context is done first.
+type errPicker struct{ err error }
 
-func (f failing) Pick(balancer.PickInfo) (balancer.PickResult, error) {
+func (f errPicker) Pick(balancer.PickInfo) (balancer.PickResult, error) {
 	return balancer.PickResult{}, f.err
 }

@@ -7,18 +7,18 @@ import (
 	"quoin.dev/client/internal/endpoint"
 )
 
-// Place knows the endpoint that a call went to last.
-type Place struct{ at atomic.Pointer[spot] }
+// Place records the endpoint that a call was last sent to.
+type Place struct{ picked atomic.Pointer[memberInfo] }
 
-// spot is what a call may know of its member.
-type spot struct {
+// memberInfo is the part of a member that a call may read.
+type memberInfo struct {
 	endpoint endpoint.Endpoint
 	removed  chan struct{}
 }
 
 type placeKey struct{}
 
-// Placed returns a context to make one call with, and the place that the call gets.
+// Placed returns a context for one call, and a Place that records the call's endpoint.
 func Placed(ctx context.Context) (context.Context, *Place) {
 	p := &Place{}
 	return context.WithValue(ctx, placeKey{}, p), p
@@ -26,7 +26,7 @@ func Placed(ctx context.Context) (context.Context, *Place) {
 
 // Endpoint returns the endpoint, or "" for a call that was not sent.
 func (p *Place) Endpoint() string {
-	if at := p.at.Load(); at != nil {
+	if at := p.picked.Load(); at != nil {
 		return at.endpoint.String()
 	}
 	return ""
@@ -35,18 +35,18 @@ func (p *Place) Endpoint() string {
 // Removed returns a channel that is closed when the endpoint is not listed any more and another is connected. It is nil for a
 // call that was not sent.
 //
-// gRPC lets the streams of an endpoint that is removed go on for as long as they last, which is right for a snapshot. A watch that
-// stayed could be with a member that is cut off from its cluster.
+// gRPC lets streams to a removed endpoint run to completion, which suits a snapshot. But a watch could stay on a member that is
+// partitioned from its cluster.
 func (p *Place) Removed() <-chan struct{} {
-	if at := p.at.Load(); at != nil {
+	if at := p.picked.Load(); at != nil {
 		return at.removed
 	}
 	return nil
 }
 
-// note remembers the member that was chosen for a call, if somebody wants to know.
-func (s *spot) note(ctx context.Context) {
+// recordPick records the chosen member in the context's Place, if there is one.
+func (s *memberInfo) recordPick(ctx context.Context) {
 	if p, ok := ctx.Value(placeKey{}).(*Place); ok {
-		p.at.Store(s)
+		p.picked.Store(s)
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"quoin.dev/client/internal/endpoint"
 )
 
-// Scheme is that of the gRPC targets whose addresses come from an Endpoints.
+// Scheme is the scheme of gRPC targets that an Endpoints resolves.
 const Scheme = "quoin-endpoints"
 
-// serviceConfig selects this package's balancer and asks each member for its health as a whole.
+// serviceConfig selects this package's balancer and enables checks of each member's overall health.
 const serviceConfig = `{"loadBalancingConfig":[{"` + Name + `":{}}],"healthCheckConfig":{"serviceName":""}}`
 
 // Endpoints is the list of members of one client connection, as a gRPC resolver. It may change at any time.
@@ -28,7 +28,7 @@ type Endpoints struct {
 	list   []endpoint.Endpoint
 	cc     resolver.ClientConn
 	failed []Attempt
-	outage bool // what Outage was called with last
+	outage bool // the last value passed to Outage
 }
 
 // NewEndpoints returns a resolver that starts with the list.
@@ -103,7 +103,7 @@ func (e *Endpoints) publish() {
 		Attributes:    attributes.New(ownerKey{}, e),
 	}
 	for _, m := range list {
-		// ServerName is what gRPC calls the :authority of requests to this address.
+		// gRPC uses ServerName as the :authority of requests to this address.
 		address := resolver.Address{Addr: m.DialTarget(), ServerName: m.Authority, Attributes: attributes.New(endpointKey{}, m)}
 		state.Endpoints = append(state.Endpoints, resolver.Endpoint{Addresses: []resolver.Address{address}})
 	}
