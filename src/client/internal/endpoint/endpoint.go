@@ -1,4 +1,4 @@
-// Package endpoint reads the ways in which a user writes the address of a member.
+// Package endpoint parses member addresses.
 package endpoint
 
 import (
@@ -11,7 +11,7 @@ import (
 	"unicode"
 )
 
-// Security says what an endpoint asks of the transport.
+// Security says whether an endpoint uses TLS.
 type Security int
 
 // The scheme of an endpoint decides about TLS; without one, the configuration of the client does.
@@ -21,7 +21,7 @@ const (
 	TLS                          // https://, unixs:
 )
 
-// Endpoint is a parsed endpoint. Endpoints that mean the same are equal.
+// Endpoint is a parsed endpoint. Equivalent endpoints compare equal.
 type Endpoint struct {
 	// Network is "tcp" or "unix".
 	Network string
@@ -29,7 +29,7 @@ type Endpoint struct {
 	Address string
 	// Authority is the :authority header of requests: host:port, or the name of the socket without its directory.
 	Authority string
-	// ServerName is the host that the certificate of the member has to name, unless the TLS settings say otherwise.
+	// ServerName is the host that the member's certificate must match, unless the TLS config overrides it.
 	ServerName string
 	Security   Security
 }
@@ -68,8 +68,8 @@ func (e Endpoint) CheckPort() error {
 	return nil
 }
 
-// Parse reads host:port, http://host:port, https://host:port, unix:path, unix://path and the same with unixs. Blanks around
-// the endpoint, the case of the scheme, and the path of a URL have no meaning. A missing port is left to CheckPort.
+// Parse parses host:port, http://host:port, https://host:port, unix:path, unix://path and the same with unixs. It ignores
+// surrounding whitespace, the case of the scheme and the path of a URL. Use CheckPort to detect a missing port.
 func Parse(text string) (Endpoint, error) {
 	trimmed := strings.TrimSpace(text)
 	scheme, rest, found := strings.Cut(trimmed, ":")
@@ -78,16 +78,16 @@ func Parse(text string) (Endpoint, error) {
 	var err error
 	switch {
 	case found && (scheme == "unix" || scheme == "unixs"):
-		e, err = socket(strings.TrimPrefix(rest, "//"))
+		e, err = parseSocket(strings.TrimPrefix(rest, "//"))
 		if scheme == "unixs" {
 			e.Security = TLS
 		}
 	case found && strings.HasPrefix(rest, "//"):
-		e, err = fromURL(scheme, rest[len("//"):])
+		e, err = parseURL(scheme, rest[len("//"):])
 	case found && (scheme == "http" || scheme == "https") && !isPort(rest):
 		err = fmt.Errorf("want %s://host:port", scheme)
 	default:
-		e, err = tcp(strings.TrimRight(trimmed, "/"))
+		e, err = parseTCP(strings.TrimRight(trimmed, "/"))
 	}
 	if err != nil {
 		return Endpoint{}, fmt.Errorf("endpoint %q: %w", withoutCredentials(text), err)
@@ -95,30 +95,30 @@ func Parse(text string) (Endpoint, error) {
 	return e, nil
 }
 
-func socket(file string) (Endpoint, error) {
+func parseSocket(file string) (Endpoint, error) {
 	file = strings.TrimRightFunc(file, func(r rune) bool { return r == '/' || unicode.IsSpace(r) })
 	if file == "" {
 		return Endpoint{}, errors.New("the path of the socket is missing")
 	}
 	authority := path.Base(file)
 	if strings.ContainsFunc(authority, notInAuthority) {
-		authority = "localhost" // servers refuse requests whose authority is none
+		authority = "localhost" // servers reject requests with an invalid authority
 	}
 	return Endpoint{Network: "unix", Address: file, Authority: authority, ServerName: "localhost"}, nil
 }
 
-func fromURL(scheme, rest string) (Endpoint, error) {
+func parseURL(scheme, rest string) (Endpoint, error) {
 	security := map[string]Security{"http": Plain, "https": TLS}[scheme]
 	if security == AsConfigured {
 		return Endpoint{}, errors.New("unknown scheme, want http, https, unix or unixs")
 	}
 	if strings.Contains(rest, "://") {
-		return Endpoint{}, errSeveral
+		return Endpoint{}, errMultipleEndpoints
 	}
 	if end := strings.IndexAny(rest, "/?#"); end >= 0 {
 		rest = rest[:end]
 	}
-	e, err := tcp(rest[strings.LastIndexByte(rest, '@')+1:])
+	e, err := parseTCP(rest[strings.LastIndexByte(rest, '@')+1:])
 	if _, port, noPort := net.SplitHostPort(e.Address); err == nil && noPort == nil && port != "" && !isPort(port) {
 		return Endpoint{}, errors.New("the port is no number")
 	}
@@ -126,10 +126,10 @@ func fromURL(scheme, rest string) (Endpoint, error) {
 	return e, err
 }
 
-var errSeveral = errors.New("want one endpoint, not several in one text")
+var errMultipleEndpoints = errors.New("want one endpoint, not several in one text")
 
-// tcp reads host:port or a host alone.
-func tcp(address string) (Endpoint, error) {
+// parseTCP parses host:port or a bare host.
+func parseTCP(address string) (Endpoint, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		host, port = address, ""
@@ -142,7 +142,7 @@ func tcp(address string) (Endpoint, error) {
 	case host == "":
 		return Endpoint{}, errors.New("want host:port or a URL: the host is missing")
 	case strings.Contains(address, ",") || strings.Contains(address, ";"):
-		return Endpoint{}, errSeveral
+		return Endpoint{}, errMultipleEndpoints
 	case strings.ContainsFunc(address, notInAuthority):
 		at := strings.IndexFunc(address, notInAuthority)
 		return Endpoint{}, fmt.Errorf("want host:port or a URL: no host has %q", []rune(address[at:])[0])
@@ -165,9 +165,9 @@ func tcp(address string) (Endpoint, error) {
 	return e, nil
 }
 
-// decodeZone reads the zone of an IPv6 address, which stands behind %25 in a URL (RFC 6874) and behind a plain % elsewhere.
+// decodeZone decodes the zone of an IPv6 address, which follows %25 in a URL (RFC 6874) and a plain % elsewhere.
 func decodeZone(zone string) string {
-	for strings.HasPrefix(zone, "25") && len(zone) > len("25") { // more than once in what was escaped twice
+	for strings.HasPrefix(zone, "25") && len(zone) > len("25") { // repeats if the address was escaped twice
 		zone = zone[len("25"):]
 	}
 	return zone
@@ -178,12 +178,12 @@ func isPort(text string) bool {
 	return err == nil && n > 0
 }
 
-// notInAuthority reports whether a character can be in no host, port or IPv6 address (RFC 3986, section 3.2.2).
+// notInAuthority reports whether r is invalid in a host, port or IPv6 address (RFC 3986, section 3.2.2).
 func notInAuthority(r rune) bool {
 	return r <= ' ' || r > '~' || strings.ContainsRune(`"/\<>@^{|}`+"`#?", r)
 }
 
-// withoutCredentials removes what stands before the host of a URL.
+// withoutCredentials removes the userinfo from a URL.
 func withoutCredentials(text string) string {
 	scheme, rest, found := strings.Cut(text, "//")
 	if at := strings.LastIndexByte(rest, '@'); found && at >= 0 {
