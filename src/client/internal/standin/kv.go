@@ -28,7 +28,7 @@ func (m *Member) Put(_ context.Context, r *pb.PutRequest) (*pb.PutResponse, erro
 	}
 	m.head++
 	m.put(r, m.head)
-	m.tell()
+	m.notifyWatchers()
 	return &pb.PutResponse{Header: m.header()}, nil
 }
 
@@ -39,7 +39,7 @@ func (m *Member) DeleteRange(_ context.Context, r *pb.DeleteRangeRequest) (*pb.D
 	n := m.remove(r, m.head+1)
 	if n > 0 {
 		m.head++
-		m.tell()
+		m.notifyWatchers()
 	}
 	return &pb.DeleteRangeResponse{Header: m.header(), Deleted: n}, nil
 }
@@ -80,7 +80,7 @@ func (m *Member) Txn(_ context.Context, r *pb.TxnRequest) (*pb.TxnResponse, erro
 		resp.Responses = append(resp.Responses, one)
 	}
 	if m.head == revision {
-		m.tell()
+		m.notifyWatchers()
 	}
 	resp.Header = m.header()
 	return resp, nil
@@ -145,7 +145,7 @@ func (m *Member) remove(r *pb.DeleteRangeRequest, revision int64) (n int64) {
 	return n
 }
 
-// holds decides about a comparison of a revision or version of one key.
+// holds evaluates a revision or version comparison on one key.
 func holds(c *pb.Compare, kv *mvccpb.KeyValue) bool {
 	var is, want int64
 	switch c.Target {

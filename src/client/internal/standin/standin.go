@@ -1,4 +1,4 @@
-// Package standin is a member that keeps everything in memory, for tests and examples of what is built on the client.
+// Package standin provides a fake in-memory member for tests and examples of packages built on the client.
 package standin
 
 import (
@@ -14,8 +14,8 @@ import (
 	"quoin.dev/pkg/vtcodec"
 )
 
-// Member serves KV, Watch and Lease. It does what the packages beside the client use, in the simplest way: the state at a
-// revision is found by going through all events up to it. Leases end by Expire or LeaseRevoke only.
+// Member serves KV, Watch and Lease. It implements only what the client's subpackages use. It computes the state at a revision by
+// replaying all events up to it. Leases end only through Expire or LeaseRevoke.
 type Member struct {
 	pb.UnimplementedKVServer
 	pb.UnimplementedWatchServer
@@ -24,11 +24,11 @@ type Member struct {
 	// Address is where the member listens.
 	Address string
 
-	server *grpc.Server
-	served sync.WaitGroup
-	begun  atomic.Int64
+	server     *grpc.Server
+	served     sync.WaitGroup
+	watchCount atomic.Int64
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	events  []*mvccpb.Event
 	head    int64
 	leases  map[int64]int64 // id to TTL
@@ -53,20 +53,20 @@ func Start() (*Member, error) {
 	return m, nil
 }
 
-// Stop ends the member.
+// Stop stops the member.
 func (m *Member) Stop() {
 	m.server.Stop()
 	m.served.Wait()
 }
 
-// Expire ends a lease as if its time were over.
+// Expire expires a lease immediately.
 func (m *Member) Expire(id int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.end(id)
+	m.revoke(id)
 }
 
-// Rewind forgets all that came after a revision, as a cluster does that is restored from a backup. Watches go on and learn nothing of it.
+// Rewind discards everything after a revision, like a restore from a backup. Watches continue and are not notified.
 func (m *Member) Rewind(revision int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -74,8 +74,8 @@ func (m *Member) Rewind(revision int64) {
 	m.head = revision
 }
 
-// Watches returns how many watches were begun.
-func (m *Member) Watches() int64 { return m.begun.Load() }
+// Watches returns how many watches were created.
+func (m *Member) Watches() int64 { return m.watchCount.Load() }
 
 // Leases returns how many leases there are.
 func (m *Member) Leases() int {
@@ -84,8 +84,8 @@ func (m *Member) Leases() int {
 	return len(m.leases)
 }
 
-// end deletes a lease and its keys in one revision. It must be called with mu held, as all below.
-func (m *Member) end(id int64) {
+// revoke deletes a lease and its keys in one revision. The caller must hold mu, as for all methods below.
+func (m *Member) revoke(id int64) {
 	delete(m.leases, id)
 	head := m.head
 	for key, kv := range m.state(head) {
@@ -94,13 +94,13 @@ func (m *Member) end(id int64) {
 			m.add(&mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte(key), ModRevision: m.head}})
 		}
 	}
-	m.tell()
+	m.notifyWatchers()
 }
 
 func (m *Member) add(e *mvccpb.Event) { m.events = append(m.events, e) }
 
-// tell wakes who watches.
-func (m *Member) tell() {
+// notifyWatchers wakes the watch streams.
+func (m *Member) notifyWatchers() {
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
@@ -123,7 +123,7 @@ func (m *Member) state(revision int64) map[string]*mvccpb.KeyValue {
 	return state
 }
 
-// within reports whether a key is in the interval of a request.
+// within reports whether a key is in the range of a request.
 func within(key string, from, end []byte) bool {
 	switch {
 	case len(end) == 0:

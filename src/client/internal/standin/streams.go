@@ -8,13 +8,13 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// watching is where a watch is.
-type watching struct {
+// watchState is a watch and its position in the history.
+type watchState struct {
 	create *pb.WatchCreateRequest
 	next   int64 // revision
 }
 
-// Watch implements Watch, but for filters and progress that was not asked for.
+// Watch implements Watch, without filters or periodic progress notifications.
 func (m *Member) Watch(s pb.Watch_WatchServer) error {
 	requests := make(chan *pb.WatchRequest)
 	go func() {
@@ -31,13 +31,13 @@ func (m *Member) Watch(s pb.Watch_WatchServer) error {
 			}
 		}
 	}()
-	watches, id := map[int64]*watching{}, int64(0)
+	watches, id := map[int64]*watchState{}, int64(0)
 	for {
 		m.mu.Lock()
 		head, changed := m.header(), m.changed
 		m.mu.Unlock()
 		for id, w := range watches {
-			if events := m.since(w); len(events) > 0 {
+			if events := m.takeUnsent(w); len(events) > 0 {
 				if err := s.Send(&pb.WatchResponse{Header: head, WatchId: id, Events: events}); err != nil {
 					return err
 				}
@@ -53,14 +53,14 @@ func (m *Member) Watch(s pb.Watch_WatchServer) error {
 			case !ok:
 				return nil
 			case r.GetCreateRequest() != nil:
-				w := &watching{r.GetCreateRequest(), r.GetCreateRequest().StartRevision}
+				w := &watchState{r.GetCreateRequest(), r.GetCreateRequest().StartRevision}
 				if w.next == 0 {
 					w.next = head.Revision + 1
 				}
 				reply.WatchId, reply.Created = id, true
 				watches[id] = w
 				id++
-				m.begun.Add(1)
+				m.watchCount.Add(1)
 			case r.GetProgressRequest() != nil:
 				reply.WatchId = -1
 			case r.GetCancelRequest() != nil:
@@ -74,8 +74,8 @@ func (m *Member) Watch(s pb.Watch_WatchServer) error {
 	}
 }
 
-// since returns the events that a watch has not been told of, and counts them as told.
-func (m *Member) since(w *watching) (events []*mvccpb.Event) {
+// takeUnsent returns the events that a watch has not received, and marks them as sent.
+func (m *Member) takeUnsent(w *watchState) (events []*mvccpb.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, e := range m.events {
@@ -103,7 +103,7 @@ func (m *Member) LeaseRevoke(_ context.Context, r *pb.LeaseRevokeRequest) (*pb.L
 	if m.leases[r.ID] == 0 {
 		return nil, rpctypes.ErrGRPCLeaseNotFound
 	}
-	m.end(r.ID)
+	m.revoke(r.ID)
 	return &pb.LeaseRevokeResponse{Header: m.header()}, nil
 }
 
