@@ -1,4 +1,4 @@
-// Package turn waits in a line of keys for one's turn: whoever created the key before has to delete it first.
+// Package turn waits in a queue of keys, ordered by create revision, until all earlier keys are deleted.
 package turn
 
 import (
@@ -12,15 +12,15 @@ import (
 	"quoin.dev/client"
 )
 
-// ErrLost is returned by Wait when the own key is not there any more.
+// ErrLost is returned by Wait if the caller's key no longer exists.
 var ErrLost = errors.New("the place in the line is lost")
 
 var errWatchEnded = errors.New("a watch ended without a reason")
 
-// Wait waits until no key with the prefix is left that was created before a revision, and that the own key, which was
-// created at it, is still there then. It returns the header of that last look.
+// Wait waits until all keys with the prefix that were created before revision are deleted. It then checks that key, created at
+// revision, still exists, and returns the header of that read.
 //
-// Each waits for the one directly in front, so that the end of a holder wakes one and not all.
+// Each waiter watches only its predecessor, so a release wakes one waiter rather than all.
 func Wait(ctx context.Context, c *client.Client, prefix, key string, revision int64) (*pb.ResponseHeader, error) {
 	if err := waitForDeletes(ctx, c, prefix, revision-1); err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func Wait(ctx context.Context, c *client.Client, prefix, key string, revision in
 	if err != nil {
 		return nil, err
 	}
-	// Whoever was suspended for longer than its lease lost its place, and finds nobody in front of it (Jepsen 3.4.3).
+	// A waiter that was paused beyond its lease TTL also finds no predecessor, but has lost its key (Jepsen 3.4.3).
 	if len(own.Kvs) == 0 || own.Kvs[0].CreateRevision != revision {
 		return nil, ErrLost
 	}
@@ -48,7 +48,7 @@ func waitForDeletes(ctx context.Context, c *client.Client, prefix string, revisi
 			return nil
 		}
 		err = waitForDelete(ctx, c, string(resp.Kvs[0].Key), resp.Header.Revision+1)
-		// A look at the keys tells what a watch could not: its past is compacted, or its member lost the leader.
+		// If the revision is compacted or the member has no leader, read again to see what the watch missed.
 		if err != nil && err != rpctypes.ErrCompacted && err != rpctypes.ErrNoLeader {
 			return err
 		}
