@@ -8,10 +8,10 @@ import (
 	"quoin.dev/client"
 )
 
-// Client is a client of the store with the calls of Interface, which hide those of the same name in client.KV.
+// Client is a client.Client that implements Interface. Those methods shadow the client.KV methods of the same name.
 type Client struct {
 	*client.Client
-	// Kubernetes is the same calls as an interface, for programs that put something around them.
+	// Kubernetes exposes the same methods as an interface, so that programs can wrap them.
 	Kubernetes Interface
 }
 
@@ -34,7 +34,7 @@ func (k Client) Get(ctx context.Context, key string, opts GetOptions) (resp GetR
 	if err != nil {
 		return resp, err
 	}
-	return GetResponse{KV: one(r), Revision: r.Header.Revision}, nil
+	return GetResponse{KV: firstKV(r), Revision: r.Header.Revision}, nil
 }
 
 // List implements Interface.
@@ -79,23 +79,23 @@ func (k Client) OptimisticDelete(ctx context.Context, key string, expectedRevisi
 	return DeleteResponse{KV: now, Succeeded: r.Succeeded, Revision: r.Header.Revision}, nil
 }
 
-// ifUnchanged runs an operation if the last change of the key was at the revision, and otherwise returns the key if it is wanted.
+// ifUnchanged runs op if the key's mod revision equals revision. Otherwise it returns the current key if getOnFailure is set.
 func (k Client) ifUnchanged(
-	ctx context.Context, key string, revision int64, op client.Op, wanted bool,
+	ctx context.Context, key string, revision int64, op client.Op, getOnFailure bool,
 ) (*client.TxnResponse, *mvccpb.KeyValue, error) {
 	txn := k.Txn(ctx).If(client.Compare(client.ModRevision(key), "=", revision)).Then(op)
-	if wanted {
+	if getOnFailure {
 		txn = txn.Else(client.OpGet(key))
 	}
 	r, err := txn.Commit()
-	if err != nil || r.Succeeded || !wanted {
+	if err != nil || r.Succeeded || !getOnFailure {
 		return r, nil, err
 	}
-	return r, one(r.Responses[0].GetResponseRange()), nil
+	return r, firstKV(r.Responses[0].GetResponseRange()), nil
 }
 
-// one returns the only key of a response, nil if there is none.
-func one(r *client.GetResponse) *mvccpb.KeyValue {
+// firstKV returns the only key of a response, nil if there is none.
+func firstKV(r *client.GetResponse) *mvccpb.KeyValue {
 	if len(r.GetKvs()) == 0 {
 		return nil
 	}

@@ -1,5 +1,5 @@
-// Package kubernetes has the calls that the Kubernetes API server makes to its store: read one key, list a prefix in pages, count it,
-// and write or delete a key that nobody has changed in the meantime.
+// Package kubernetes provides the storage calls of the Kubernetes API server: get, paginated list, count, and
+// optimistic put and delete.
 //
-// Each of them is one request. The rest of the API, such as watches and leases, is that of the client inside.
+// Each call is one request. The embedded client provides the rest of the API, such as watches and leases.
 package kubernetes

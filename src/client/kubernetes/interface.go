@@ -8,12 +8,12 @@ import (
 	"quoin.dev/client"
 )
 
-// Interface is what the API server needs beside watches and leases.
+// Interface is what the API server needs in addition to watches and leases.
 //
-// Revisions to read at are those of the store; 0 = the newest one, read linearizably. A read at a compacted revision fails with
+// Reads take a store revision; 0 = a linearizable read of the latest. A read at a compacted revision fails with
 // rpctypes.ErrCompacted.
 type Interface interface {
-	// Get reads one key. A missing one is no error: KV is nil then.
+	// Get reads one key. A missing key is not an error: KV is nil.
 	Get(ctx context.Context, key string, opts GetOptions) (GetResponse, error)
 
 	// List reads the keys that begin with prefix, which must not be empty, in their byte order.
@@ -31,38 +31,38 @@ type Interface interface {
 	OptimisticDelete(ctx context.Context, key string, expectedRevision int64, opts DeleteOptions) (DeleteResponse, error)
 }
 
-// GetOptions are those of Get.
+// GetOptions configures Get.
 type GetOptions struct {
-	// Revision is the one to read at.
+	// Revision is the revision to read at.
 	Revision int64
 }
 
-// ListOptions are those of List.
+// ListOptions configures List.
 type ListOptions struct {
-	// Revision is the one to read at. The pages of one list have to name the revision of the first.
+	// Revision is the revision to read at. Later pages of a list must use the revision of the first page.
 	Revision int64
 	// Limit is the greatest number of keys to return; 0 = all.
 	Limit int64
-	// Continue is the key to begin with instead of the prefix: for the next page the last key of the page before, and a zero byte.
+	// Continue is the key to start at instead of the prefix. For the next page, pass the last returned key plus a zero byte.
 	Continue string
 }
 
-// CountOptions are those of Count, which has none yet.
+// CountOptions configures Count. It has no fields yet.
 type CountOptions struct{}
 
-// PutOptions are those of OptimisticPut.
+// PutOptions configures OptimisticPut.
 type PutOptions struct {
-	// GetOnFailure asks for the key as it is, if it was changed.
+	// GetOnFailure returns the current key if the revision does not match.
 	GetOnFailure bool
-	// LeaseID is the lease that deletes the key when it ends; 0 = none.
+	// LeaseID is the lease to attach the key to; 0 = none.
 	//
 	// Deprecated: etcd intends to replace it with a time to live.
 	LeaseID client.LeaseID
 }
 
-// DeleteOptions are those of OptimisticDelete.
+// DeleteOptions configures OptimisticDelete.
 type DeleteOptions struct {
-	// GetOnFailure asks for the key as it is, if it was changed.
+	// GetOnFailure returns the current key if the revision does not match.
 	GetOnFailure bool
 }
 
@@ -70,7 +70,7 @@ type DeleteOptions struct {
 type GetResponse struct {
 	// KV is the key, nil if it is missing.
 	KV *mvccpb.KeyValue
-	// Revision is that of the store when it was read, also for a read in the past.
+	// Revision is the store's current revision, even for a read of a past revision.
 	Revision int64
 }
 
@@ -80,26 +80,26 @@ type ListResponse struct {
 	Kvs []*mvccpb.KeyValue
 	// Count is the number of keys without the limit, from the beginning of this page on.
 	Count int64
-	// Revision is that of the store when it was read, also for a read in the past.
+	// Revision is the store's current revision, even for a read of a past revision.
 	Revision int64
 }
 
 // PutResponse is the result of OptimisticPut.
 type PutResponse struct {
-	// KV is the key as it is, after a failure with GetOnFailure; nil if it is missing, and after a success.
+	// KV is the current key after a failure with GetOnFailure. It is nil on success or if the key is missing.
 	KV *mvccpb.KeyValue
 	// Succeeded is whether the value was set.
 	Succeeded bool
-	// Revision is that of the store after the request: if it succeeded, that of the change.
+	// Revision is the store's revision after the request. On success, that is the revision of the put.
 	Revision int64
 }
 
 // DeleteResponse is the result of OptimisticDelete.
 type DeleteResponse struct {
-	// KV is the key as it is, after a failure with GetOnFailure; nil if it is missing, and after a success.
+	// KV is the current key after a failure with GetOnFailure. It is nil on success or if the key is missing.
 	KV *mvccpb.KeyValue
 	// Succeeded is whether the key was deleted.
 	Succeeded bool
-	// Revision is that of the store after the request: if it succeeded, that of the change.
+	// Revision is the store's revision after the request. On success, that is the revision of the delete.
 	Revision int64
 }
