@@ -11,8 +11,8 @@ const revoked = "REVOKE"
 
 func (l *leasing) leasingKey(key string) []byte { return []byte(l.prefix + key) }
 
-// acquire reads a key and becomes its owner, if there is none. In the same request it deletes the leasing key of the one that was evicted.
-func (l *leasing) acquire(ctx context.Context, s *session, r *pb.RangeRequest, evicted owned) (*pb.RangeResponse, error) {
+// acquire reads a key and takes ownership if it has no owner. The same request deletes the evicted entry's leasing key.
+func (l *leasing) acquire(ctx context.Context, s *session, r *pb.RangeRequest, evicted ownedKey) (*pb.RangeResponse, error) {
 	key := string(r.Key)
 	read := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: r.Key}}}
 	txn := &pb.TxnRequest{
@@ -21,34 +21,34 @@ func (l *leasing) acquire(ctx context.Context, s *session, r *pb.RangeRequest, e
 		Failure: []*pb.RequestOp{read, {Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: l.leasingKey(key)}}}},
 	}
 	if evicted.created > 0 {
-		give := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: l.deletion(evicted)}}
-		txn.Success, txn.Failure = append(txn.Success, give), append(txn.Failure, give)
+		release := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: l.releaseTxn(evicted)}}
+		txn.Success, txn.Failure = append(txn.Success, release), append(txn.Failure, release)
 	}
 	resp, err := l.KVClient.Txn(ctx, txn)
 	if err != nil {
-		s.cache.refused(key, l.clock())
+		s.cache.acquireFailed(key, l.clock())
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		return l.read(ctx, r) // which may be allowed, and work in a cluster without space
+		return l.read(ctx, r) // a plain read may still be permitted, and works when the cluster is out of space
 	}
-	l.saw(resp.Header)
-	kv := only(resp.Responses[0].GetResponseRange())
+	l.observeRevision(resp.Header)
+	kv := firstKV(resp.Responses[0].GetResponseRange())
 	if resp.Succeeded {
 		s.cache.acquired(key, resp.Header.Revision, kv, resp.Header, l.clock())
 		return l.respond(r, kv, resp.Header), nil
 	}
-	owner := only(resp.Responses[1].GetResponseRange())
+	owner := firstKV(resp.Responses[1].GetResponseRange())
 	if owner.GetLease() == s.id {
-		// It was created by a request whose answer has not come, so that nobody counts on it.
-		_, _ = l.KVClient.Txn(ctx, l.deletion(owned{key, owner.CreateRevision})) // the next read tries again
+		// A request whose response was lost created this leasing key, so nothing relies on it.
+		_, _ = l.KVClient.Txn(ctx, l.releaseTxn(ownedKey{key, owner.CreateRevision})) // the next read tries again
 	}
-	s.cache.refused(key, l.clock())
+	s.cache.acquireFailed(key, l.clock())
 	return l.respond(r, kv, resp.Header), nil
 }
 
-// deletion deletes one leasing key, and none that has taken its place. That makes it harmless when it is carried out late.
-func (l *leasing) deletion(o owned) *pb.TxnRequest {
+// releaseTxn returns a transaction that deletes a leasing key unless it has been recreated. It is therefore safe to apply late.
+func (l *leasing) releaseTxn(o ownedKey) *pb.TxnRequest {
 	key := l.leasingKey(o.key)
 	return &pb.TxnRequest{
 		Compare: []*pb.Compare{createdAt(key, nil, o.created)},

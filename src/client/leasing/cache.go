@@ -13,182 +13,182 @@ const (
 	maxKeys  = 10_000
 	maxBytes = 64 << 20 // of values
 
-	// restTime is how long a key is not acquired after it was given up or found to be another's: an attempt costs a write, and who
-	// has asked for the key should get his turn.
-	restTime = 200 * time.Millisecond
+	// acquireCooldown is how long a key is not acquired after it was released or found to have another owner. Each attempt costs
+	// a write, and the client that requested the key should get its turn.
+	acquireCooldown = 200 * time.Millisecond
 )
 
 // cache holds the keys that one session owns. A value is current at the time now if
 //
-//	now < until         the lease has not ended, so that no member has deleted the leasing key,
-//	created > 0         this session has not deleted it either: it does so only after it has set created to 0,
-//	writes == 0, known  and nothing that this session has written to the key is under way.
+//	now < until          the lease has not expired, so no member has deleted the leasing key,
+//	created > 0          this session has not deleted it either: it sets created to 0 first,
+//	writes == 0, cached  and this session has no write to the key in flight.
 type cache struct {
-	mu      sync.Mutex // guards everything; no request is made under it
-	until   time.Time
-	entries map[string]*entry
-	order   list.List // of *entry, those that were read last in front
-	bytes   int       // of the values that are known
-	changes int64     // counts what makes values that are under way useless
+	mu         sync.Mutex // guards all fields; not held across RPCs
+	until      time.Time
+	entries    map[string]*entry
+	lru        list.List // of *entry, most recently read first
+	bytes      int       // total size of the cached values
+	generation int64     // counts invalidations of in-flight reads
 }
 
 type entry struct {
-	key       string
-	place     *list.Element
-	created   int64 // revision that created the leasing key; 0 = not owned
-	acquiring bool  // a request to create it is under way; there is one at most
-	lost      int64 // a leasing key that was created up to this revision is not owned any more
-	rest      time.Time
+	key           string
+	elem          *list.Element
+	created       int64 // revision that created the leasing key; 0 = not owned
+	acquiring     bool  // a request to create it is in flight; at most one at a time
+	lost          int64 // a leasing key that was created up to this revision is not owned any more
+	cooldownUntil time.Time
 
-	writes  int   // under way
-	changed int64 // cache.changes at the last change
+	writes     int   // number in flight
+	generation int64 // cache.generation at the last invalidation
 
-	known  bool
+	cached bool
 	kv     *mvccpb.KeyValue // nil: there is no such key
 	header *pb.ResponseHeader
 }
 
-// step is how a read is answered.
-type step int
+// readAction is how a read is served.
+type readAction int
 
 const (
-	ask     step = iota // by the cluster
-	answer              // by what is known
-	refresh             // by the cluster, to be kept
-	acquire             // by the cluster, in a request that tries to become the owner; acquired or refused must follow
+	forward     readAction = iota // read from the cluster
+	serveCached                   // return the cached value
+	refresh                       // read from the cluster and cache the result
+	acquire                       // read from the cluster and try to take ownership; acquired or acquireFailed must follow
 )
 
 type plan struct {
-	step
-	kv      *mvccpb.KeyValue
-	header  *pb.ResponseHeader
-	changed int64 // for keep
-	evicted owned // in return for an acquired key; may be none
+	readAction
+	kv         *mvccpb.KeyValue
+	header     *pb.ResponseHeader
+	generation int64    // to pass to refreshed
+	evicted    ownedKey // to release along with the acquisition; may be zero
 }
 
-// owned is a leasing key of this session.
-type owned struct {
+// ownedKey is a leasing key of this session.
+type ownedKey struct {
 	key     string
 	created int64
 }
 
 func newCache() *cache { return &cache{entries: map[string]*entry{}} }
 
-// extend notes that the lease lives until then. The zero time ends all.
+// extend records until when the lease is valid. The zero time disables the cache.
 func (c *cache) extend(until time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.until = until
 }
 
-// alive compares twice: once by the monotonic clock, once by that of the day.
+// alive checks the lease against both the monotonic clock and the wall clock.
 func (c *cache) alive(now time.Time) bool {
 	return now.Before(c.until) && now.Round(0).Before(c.until.Round(0))
 }
 
-// plan decides about a read. The clock is read under the lock: at that time, what is known is current.
+// plan decides how to serve a read. It reads the clock under the lock, so a cached value is current at that instant.
 func (c *cache) plan(key string, clock func() time.Time) plan {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := clock()
 	if !c.alive(now) {
-		return plan{step: ask}
+		return plan{readAction: forward}
 	}
 	e := c.entries[key]
 	if e == nil {
 		e = &entry{key: key}
-		e.place = c.order.PushFront(e)
+		e.elem = c.lru.PushFront(e)
 		c.entries[key] = e
-		c.touch(e)
+		c.invalidateReads(e)
 	}
-	c.order.MoveToFront(e.place)
+	c.lru.MoveToFront(e.elem)
 	switch {
-	case e.writes > 0 || e.acquiring || e.created == 0 && now.Before(e.rest):
-		return plan{step: ask}
-	case e.known:
-		return plan{step: answer, kv: e.kv, header: e.header}
+	case e.writes > 0 || e.acquiring || e.created == 0 && now.Before(e.cooldownUntil):
+		return plan{readAction: forward}
+	case e.cached:
+		return plan{readAction: serveCached, kv: e.kv, header: e.header}
 	case e.created > 0:
-		return plan{step: refresh, changed: e.changed}
+		return plan{readAction: refresh, generation: e.generation}
 	}
 	e.acquiring = true
-	return plan{step: acquire, evicted: c.evict()}
+	return plan{readAction: acquire, evicted: c.evict()}
 }
 
-// evict makes room for a key and returns what it has to be given for.
-func (c *cache) evict() (evicted owned) {
-	for place := c.order.Back(); place != nil && len(c.entries) > maxKeys && evicted.created == 0; {
-		e := place.Value.(*entry)
-		place = place.Prev()
+// evict makes room for a key and returns the leasing key to release, if any.
+func (c *cache) evict() (evicted ownedKey) {
+	for elem := c.lru.Back(); elem != nil && len(c.entries) > maxKeys && evicted.created == 0; {
+		e := elem.Value.(*entry)
+		elem = elem.Prev()
 		if e.acquiring {
 			continue
 		}
-		evicted = owned{e.key, e.created}
-		c.forget(e)
+		evicted = ownedKey{e.key, e.created}
+		c.clearValue(e)
 		e.created = 0
-		c.order.Remove(e.place)
+		c.lru.Remove(e.elem)
 		delete(c.entries, e.key)
 	}
 	return evicted
 }
 
-// acquired notes that this session has created the leasing key, and what the key was then.
+// acquired records that this session created the leasing key, and caches the value read with it.
 func (c *cache) acquired(key string, created int64, kv *mvccpb.KeyValue, header *pb.ResponseHeader, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[key]
 	e.acquiring = false
 	if created <= e.lost {
-		e.rest = now.Add(restTime)
+		e.cooldownUntil = now.Add(acquireCooldown)
 		return
 	}
 	e.created = created
-	c.touch(e)
-	c.know(e, kv, header)
+	c.invalidateReads(e)
+	c.setValue(e, kv, header)
 }
 
-// refused notes that it has not, or does not know.
-func (c *cache) refused(key string, now time.Time) {
+// acquireFailed records that an acquisition failed or has an unknown outcome.
+func (c *cache) acquireFailed(key string, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[key]
-	e.acquiring, e.rest = false, now.Add(restTime)
+	e.acquiring, e.cooldownUntil = false, now.Add(acquireCooldown)
 }
 
-// keep takes what was read after a plan to refresh, unless something has changed since.
-func (c *cache) keep(key string, changed int64, kv *mvccpb.KeyValue, header *pb.ResponseHeader) {
+// refreshed caches the result of a refresh, unless the entry was invalidated in the meantime.
+func (c *cache) refreshed(key string, generation int64, kv *mvccpb.KeyValue, header *pb.ResponseHeader) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.entries[key]; e != nil && e.changed == changed && e.created > 0 {
-		c.know(e, kv, header)
+	if e := c.entries[key]; e != nil && e.generation == generation && e.created > 0 {
+		c.setValue(e, kv, header)
 	}
 }
 
-func (c *cache) know(e *entry, kv *mvccpb.KeyValue, header *pb.ResponseHeader) {
-	c.forget(e)
+func (c *cache) setValue(e *entry, kv *mvccpb.KeyValue, header *pb.ResponseHeader) {
+	c.clearValue(e)
 	if kv.GetLease() != 0 {
 		return
 	}
-	e.known, e.kv, e.header = true, kv, header
+	e.cached, e.kv, e.header = true, kv, header
 	c.bytes += len(kv.GetValue())
-	for place := c.order.Back(); place != nil && c.bytes > maxBytes; place = place.Prev() {
-		c.forget(place.Value.(*entry))
+	for elem := c.lru.Back(); elem != nil && c.bytes > maxBytes; elem = elem.Prev() {
+		c.clearValue(elem.Value.(*entry))
 	}
 }
 
-func (c *cache) forget(e *entry) {
+func (c *cache) clearValue(e *entry) {
 	c.bytes -= len(e.kv.GetValue())
-	e.known, e.kv, e.header = false, nil, nil
+	e.cached, e.kv, e.header = false, nil, nil
 }
 
-// touch makes what is being read useless.
-func (c *cache) touch(e *entry) {
-	c.changes++
-	e.changed = c.changes
+// invalidateReads prevents in-flight reads of e from being cached.
+func (c *cache) invalidateReads(e *entry) {
+	c.generation++
+	e.generation = c.generation
 }
 
-// lose gives up a key, if its leasing key was created at the revision or before. It must be called before that is deleted. It returns the
-// revision that created the leasing key; 0 = the key was not owned.
-func (c *cache) lose(key string, revision int64, now time.Time) (created int64) {
+// disown gives up a key if its leasing key was created at or before revision. Call it before deleting the leasing key. It returns
+// the leasing key's create revision; 0 = the key was not owned.
+func (c *cache) disown(key string, revision int64, now time.Time) (created int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[key]
@@ -207,19 +207,19 @@ func (c *cache) lose(key string, revision int64, now time.Time) (created int64) 
 }
 
 func (c *cache) drop(e *entry, now time.Time) {
-	c.forget(e)
-	c.touch(e)
-	e.created, e.rest = 0, now.Add(restTime)
+	c.clearValue(e)
+	c.invalidateReads(e)
+	e.created, e.cooldownUntil = 0, now.Add(acquireCooldown)
 }
 
-// write is one to a key that was owned when it began.
+// write is a write to a key that this session owned when the write started.
 type write struct {
 	entry   *entry
 	created int64
 }
 
-// begin notes that a key is about to be written to, if it is owned. Then end must follow.
-func (c *cache) begin(key string) write {
+// beginWrite records an in-flight write if the key is owned. In that case endWrite must follow.
+func (c *cache) beginWrite(key string) write {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[key]
@@ -227,18 +227,18 @@ func (c *cache) begin(key string) write {
 		return write{}
 	}
 	e.writes++
-	c.forget(e)
-	c.touch(e)
+	c.clearValue(e)
+	c.invalidateReads(e)
 	return write{e, e.created}
 }
 
-// end notes that a write is over. If it is not known to be, for instance since no answer has come, the key is given up: the member might
-// carry it out later, as long as the leasing key is there.
-func (c *cache) end(w write, over bool, now time.Time) {
+// endWrite records that a write has returned. If its outcome is unknown, for instance after a lost response, the key is given up:
+// the member may still apply the write as long as the leasing key exists.
+func (c *cache) endWrite(w write, completed bool, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	w.entry.writes--
-	if !over && w.entry.created == w.created {
+	if !completed && w.entry.created == w.created {
 		c.drop(w.entry, now)
 	}
 }

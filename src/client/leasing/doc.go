@@ -1,5 +1,5 @@
-// Package leasing answers reads of single keys from memory, and they stay linearizable: who reads a key becomes its owner, and who wants to
-// change it asks the owner to give it up first.
+// Package leasing serves linearizable reads of single keys from a local cache. A client that reads a key becomes its owner.
+// Another client that wants to write the key first asks the owner to release it.
 //
 //	kv, closeKV, err := leasing.NewKV(cli, "leasing/")
 //	if err != nil {
@@ -7,24 +7,25 @@
 //	}
 //	defer closeKV()
 //
-// It is for keys that one program reads often and others change seldom. Every change by somebody else takes four more requests, and waits
-// for the owner.
+// It suits keys that one program reads often and others rarely write. Each write by another client takes four extra requests and
+// waits for the owner.
 //
 // # Protocol
 //
-// The owner of key "a" is who has created the key "leasing/a", with the lease of his session and an empty value. A change of "a" has the
-// condition that "leasing/a" is not there, or is the writer's own. If that fails, the writer sets "leasing/a" to REVOKE and waits until it
-// is deleted: by the owner, who has forgotten the value before, or by the end of his lease. This is the protocol of etcd's package of the
-// same name, and clients of both can share a prefix. All who change keys that are read here must take part in it.
+// A client owns key "a" if it created the leasing key "leasing/a", with its session's lease and an empty value. A write to "a"
+// requires that "leasing/a" is missing or belongs to the writer. Otherwise the writer sets "leasing/a" to REVOKE and waits for
+// its deletion. Either the owner drops its cached value and then deletes it, or the owner's lease expires. etcd's leasing package
+// uses the same protocol, so clients of both can share a prefix. Every writer of cached keys must follow the protocol.
 //
 // # Safety
 //
-// The owner answers from memory only as long as his lease can not have ended: counted from before the last renewal was sent, by the
-// monotonic clock and by that of the day, since the first stands still while a machine sleeps. When that time is over, as after a pause of the
-// process, he asks the cluster until the lease is renewed. Keys that belong to a lease are never kept, since their end asks nobody.
+// The owner serves from its cache only while its lease cannot have expired. It counts the TTL from before it sent the last
+// keepalive. It checks both the monotonic clock and the wall clock, since the former stops while a machine sleeps. Once that time
+// has passed, for example after a process pause, it reads from the cluster until the lease is renewed. Keys attached to a lease
+// are never cached, since their expiry bypasses the protocol.
 //
 // # Limits
 //
-// At most 10,000 keys are owned, and 64 MiB of values kept; those that were not read for the longest time are given up. A write waits for
-// an owner who does not answer until his lease ends, and in any case no longer than its context.
+// A client owns at most 10,000 keys and caches at most 64 MiB of values. It evicts the least recently read first. A write waits
+// for an unresponsive owner until the owner's lease expires or the write's context is done.
 package leasing

@@ -17,11 +17,11 @@ import (
 	"quoin.dev/client/concurrency"
 )
 
-// NewKV returns a KV that keeps the single keys that are read through it, and the function that ends this. The leasing keys begin with pfx,
-// which must not be empty and should have no other keys. The options are for the sessions whose leases own them; with
-// concurrency.WithLease the lease must serve nothing else, and nothing is kept any more when it has ended.
+// NewKV returns a KV that caches single-key reads, and a function that closes it. Leasing keys start with pfx, which must not be
+// empty and should hold no other keys. opts configure the sessions that own the leasing keys. A lease passed with
+// concurrency.WithLease must have no other use, and caching stops for good when it ends.
 //
-// The KV goes through the KV, the Watcher and the Lease that cl has now. After the end it still works, and keeps nothing.
+// The KV uses cl's KV, Watcher and Lease as of this call. After it is closed it still works, without caching.
 func NewKV(cl *client.Client, pfx string, opts ...concurrency.SessionOption) (client.KV, func(), error) {
 	l, err := newLeasing(cl, pfx, time.Now, opts...)
 	if err != nil {
@@ -30,7 +30,7 @@ func NewKV(cl *client.Client, pfx string, opts ...concurrency.SessionOption) (cl
 	return client.NewKVFromKVClient(l, nil), l.close, nil
 }
 
-// leasing is a KV by its requests on the wire.
+// leasing implements the KV at the level of wire requests.
 type leasing struct {
 	pb.KVClient // the cluster
 	watcher     client.Watcher
@@ -40,11 +40,11 @@ type leasing struct {
 	newSession  func() (*concurrency.Session, error)
 
 	session atomic.Pointer[session] // nil while there is none
-	// revision is the highest that was seen: what is known of a key holds for it, too.
+	// revision is the highest revision seen. Cached values are also valid at this revision.
 	revision atomic.Int64
 
 	base    context.Context // of the client
-	ctx     context.Context // ends with close
+	ctx     context.Context // canceled by close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
@@ -76,20 +76,20 @@ func (l *leasing) close() {
 // Range implements pb.KVClient.
 func (l *leasing) Range(ctx context.Context, r *pb.RangeRequest, _ ...grpc.CallOption) (*pb.RangeResponse, error) {
 	s := l.session.Load()
-	if s == nil || !isKept(r) {
+	if s == nil || !isCacheable(r) {
 		return l.read(ctx, r)
 	}
 	key := string(r.Key)
-	switch p := s.cache.plan(key, l.clock); p.step {
-	case answer:
+	switch p := s.cache.plan(key, l.clock); p.readAction {
+	case serveCached:
 		return l.respond(r, p.kv, p.header), nil
 	case refresh:
 		resp, err := l.read(ctx, &pb.RangeRequest{Key: r.Key})
 		if err != nil {
 			return nil, err
 		}
-		kv := only(resp)
-		s.cache.keep(key, p.changed, kv, resp.Header)
+		kv := firstKV(resp)
+		s.cache.refreshed(key, p.generation, kv, resp.Header)
 		return l.respond(r, kv, resp.Header), nil
 	case acquire:
 		return l.acquire(ctx, s, r, p.evicted)
@@ -103,33 +103,33 @@ func (l *leasing) RangeStream(ctx context.Context, r *pb.RangeRequest, _ ...grpc
 	if err != nil {
 		return nil, err
 	}
-	return clientv3util.OnParts(parts, func(part *pb.RangeResponse) { l.saw(part.Header) }), nil
+	return clientv3util.OnParts(parts, func(part *pb.RangeResponse) { l.observeRevision(part.Header) }), nil
 }
 
-// isKept reports whether a request is for one key as it is now.
-func isKept(r *pb.RangeRequest) bool {
+// isCacheable reports whether r is a linearizable, unfiltered read of one key at the latest revision.
+func isCacheable(r *pb.RangeRequest) bool {
 	return len(r.Key) > 0 && len(r.RangeEnd) == 0 && r.Revision == 0 && !r.Serializable &&
 		r.MinModRevision == 0 && r.MaxModRevision == 0 && r.MinCreateRevision == 0 && r.MaxCreateRevision == 0
 }
 
-// read asks the cluster.
+// read forwards r to the cluster.
 func (l *leasing) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	resp, err := l.KVClient.Range(ctx, r)
 	if err == nil {
-		l.saw(resp.Header)
+		l.observeRevision(resp.Header)
 	}
 	return resp, err
 }
 
-// only returns the key of a response to a request for one; nil = there is none.
-func only(resp *pb.RangeResponse) *mvccpb.KeyValue {
+// firstKV returns the result of a single-key read, or nil if the key is missing.
+func firstKV(resp *pb.RangeResponse) *mvccpb.KeyValue {
 	if len(resp.Kvs) == 0 {
 		return nil
 	}
 	return resp.Kvs[0]
 }
 
-// respond makes the response to a request for one key. What is kept stays private: the caller may write to what he gets.
+// respond builds the response to a single-key read. It copies the cached data, so the caller may modify the response.
 func (l *leasing) respond(r *pb.RangeRequest, kv *mvccpb.KeyValue, h *pb.ResponseHeader) *pb.RangeResponse {
 	resp := &pb.RangeResponse{Header: &pb.ResponseHeader{
 		ClusterId: h.GetClusterId(), MemberId: h.GetMemberId(), RaftTerm: h.GetRaftTerm(), Revision: max(h.GetRevision(), l.revision.Load()),
@@ -152,8 +152,8 @@ func (l *leasing) respond(r *pb.RangeRequest, kv *mvccpb.KeyValue, h *pb.Respons
 	return resp
 }
 
-// saw notes the revision of an answer.
-func (l *leasing) saw(h *pb.ResponseHeader) {
+// observeRevision records the revision of a response.
+func (l *leasing) observeRevision(h *pb.ResponseHeader) {
 	for {
 		old := l.revision.Load()
 		if h.GetRevision() <= old || l.revision.CompareAndSwap(old, h.GetRevision()) {

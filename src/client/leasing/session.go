@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// pause is the time before something that failed is tried again.
-	pause = time.Second
-	// requestTimeout bounds one attempt to renew the lease, or to end it.
+	// retryDelay is the wait before a retry.
+	retryDelay = time.Second
+	// requestTimeout bounds one attempt to renew or revoke the lease.
 	requestTimeout = 5 * time.Second
-	// maxGiving bounds how many keys are given up at the same time.
-	maxGiving = 16
+	// maxConcurrentReleases bounds how many keys are released at the same time.
+	maxConcurrentReleases = 16
 )
 
-// session is a lease with the keys that it owns. Whatever casts doubt on it ends it as a whole, and another one begins with nothing.
+// session is a lease and the keys it owns. If its state becomes uncertain, it is replaced by a new session with an empty cache.
 type session struct {
 	*concurrency.Session
 	id    int64
@@ -28,10 +28,10 @@ type session struct {
 
 	ctx    context.Context // ends with the session
 	cancel context.CancelFunc
-	events client.WatchChan // of the leasing keys, from before the first one of this session
+	events client.WatchChan // watches the leasing keys, from before this session creates any
 	next   time.Duration    // till the next renewal; 0 = the lease is gone
 
-	cluster, term uint64 // that have renewed the lease
+	cluster, term uint64 // cluster ID and raft term of the last renewal
 }
 
 // open begins a session and returns when it can own keys.
@@ -42,19 +42,19 @@ func (l *leasing) open() (*session, error) {
 	}
 	s := &session{Session: renewals, id: int64(renewals.Lease()), cache: newCache()}
 	s.ctx, s.cancel = context.WithCancel(l.ctx)
-	// At a member that is cut off the watch ends, instead of leaving those who ask for a key without an answer.
+	// Require a leader, so that the watch fails on a partitioned member instead of missing revocation requests.
 	s.events = l.watcher.Watch(client.WithRequireLeader(s.ctx), l.prefix, client.WithPrefix())
 	s.next = l.renew(s)
 	l.session.Store(s)
 	return s, nil
 }
 
-// run goes from session to session until the end.
+// run replaces each session that ends, until close.
 func (l *leasing) run(s *session) {
 	for {
-		l.hold(s)
+		l.runSession(s)
 		for s = nil; s == nil; {
-			if !wait(l.ctx, pause) {
+			if !wait(l.ctx, retryDelay) {
 				return
 			}
 			var err error
@@ -65,21 +65,21 @@ func (l *leasing) run(s *session) {
 	}
 }
 
-// hold returns when the session is over.
-func (l *leasing) hold(s *session) {
+// runSession renews the lease and handles revocation requests until the session ends.
+func (l *leasing) runSession(s *session) {
 	l.running.Go(func() {
 		for s.next > 0 && wait(s.ctx, s.next) {
 			s.next = l.renew(s)
 		}
 		s.cancel() // which closes events
 	})
-	giving := make(chan struct{}, maxGiving)
+	releasing := make(chan struct{}, maxConcurrentReleases)
 	for over := false; !over; {
 		select {
 		case resp, open := <-s.events:
 			over = !open
 			for _, e := range resp.Events {
-				l.event(s, e, giving)
+				l.handleEvent(s, e, releasing)
 			}
 		case <-s.Done():
 			over = true
@@ -91,41 +91,41 @@ func (l *leasing) hold(s *session) {
 	s.Orphan()
 	ctx, cancel := context.WithTimeout(l.base, requestTimeout)
 	defer cancel()
-	_, _ = l.lease.Revoke(ctx, s.Lease()) // else it runs out
+	_, _ = l.lease.Revoke(ctx, s.Lease()) // on failure, the lease expires
 }
 
-// event handles a change of a leasing key.
-func (l *leasing) event(s *session, e *client.Event, giving chan struct{}) {
+// handleEvent handles a change of a leasing key.
+func (l *leasing) handleEvent(s *session, e *client.Event, releasing chan struct{}) {
 	if e.Type == client.EventTypePut && e.Kv.CreateRevision == e.Kv.ModRevision {
 		return // a new owner
 	}
 	key := strings.TrimPrefix(string(e.Kv.Key), l.prefix)
-	created := s.cache.lose(key, e.Kv.ModRevision, l.clock())
-	// One with the lease that was not owned was created by a request whose answer has not come.
+	created := s.cache.disown(key, e.Kv.ModRevision, l.clock())
+	// If the leasing key has this session's lease but was not owned, the response to its creation has not arrived.
 	if e.Type != client.EventTypePut || e.Kv.CreateRevision != created && e.Kv.Lease != s.id {
 		return
 	}
 	select {
-	case giving <- struct{}{}:
+	case releasing <- struct{}{}:
 	case <-s.ctx.Done():
 		return
 	}
 	l.running.Go(func() {
-		defer func() { <-giving }()
+		defer func() { <-releasing }()
 		for {
-			_, err := l.KVClient.Txn(s.ctx, l.deletion(owned{key, e.Kv.CreateRevision}))
-			if err == nil || !wait(s.ctx, pause) {
+			_, err := l.KVClient.Txn(s.ctx, l.releaseTxn(ownedKey{key, e.Kv.CreateRevision}))
+			if err == nil || !wait(s.ctx, retryDelay) {
 				return
 			}
 		}
 	})
 }
 
-// renew renews the lease, tells the cache how long it lives at least, and returns the time till the next renewal; 0 = the lease is gone. The
-// concurrency.Session renews it as well, but does not say when it has asked: an answer may have waited in a buffer while the process was
-// stopped.
+// renew renews the lease, extends the cache's validity, and returns the time until the next renewal; 0 = the lease is gone. The
+// concurrency.Session also renews the lease, but does not expose when it sent a request. That matters because a response may sit
+// in a buffer while the process is paused.
 func (l *leasing) renew(s *session) time.Duration {
-	asked := l.clock()
+	sentAt := l.clock()
 	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
 	defer cancel()
 	resp, err := l.lease.KeepAliveOnce(ctx, s.Lease())
@@ -133,7 +133,7 @@ func (l *leasing) renew(s *session) time.Duration {
 	case errors.Is(err, rpctypes.ErrLeaseNotFound):
 		return 0
 	case err != nil:
-		return pause
+		return retryDelay
 	}
 	h := resp.ResponseHeader
 	if s.cluster != 0 && h.GetClusterId() != s.cluster || h.GetRaftTerm() < s.term {
@@ -141,11 +141,11 @@ func (l *leasing) renew(s *session) time.Duration {
 	}
 	s.cluster, s.term = h.GetClusterId(), h.GetRaftTerm()
 	ttl := time.Duration(resp.TTL) * time.Second
-	s.cache.extend(asked.Add(ttl - ttl/10)) // the clock of the member may be faster
+	s.cache.extend(sentAt.Add(ttl - ttl/10)) // the clock of the member may be faster
 	return ttl / 3
 }
 
-// wait reports whether the context still lives after the time.
+// wait sleeps for d. It returns false if the context is done first.
 func wait(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

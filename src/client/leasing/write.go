@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// maxOwners bounds how many owners are asked at the same time.
+	// maxOwners bounds how many owners a write asks to release their keys at a time.
 	maxOwners = 100
-	// recheck is how often a write looks by itself whether the owner is gone: a watch may be silent at a member that is cut off.
-	recheck = 5 * time.Second
+	// recheckInterval is how often a write polls whether the owner is gone. A watch on a partitioned member may stay silent.
+	recheckInterval = 5 * time.Second
 )
 
 // Put implements pb.KVClient.
 func (l *leasing) Put(ctx context.Context, r *pb.PutRequest, _ ...grpc.CallOption) (*pb.PutResponse, error) {
-	resp, h, err := l.change(ctx, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: r}})
+	resp, h, err := l.guardedWrite(ctx, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: r}})
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func (l *leasing) Put(ctx context.Context, r *pb.PutRequest, _ ...grpc.CallOptio
 
 // DeleteRange implements pb.KVClient.
 func (l *leasing) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest, _ ...grpc.CallOption) (*pb.DeleteRangeResponse, error) {
-	resp, h, err := l.change(ctx, &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r}})
+	resp, h, err := l.guardedWrite(ctx, &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r}})
 	if err != nil {
 		return nil, err
 	}
@@ -46,14 +46,14 @@ func (l *leasing) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest, _ .
 // Txn implements pb.KVClient.
 func (l *leasing) Txn(ctx context.Context, r *pb.TxnRequest, _ ...grpc.CallOption) (*pb.TxnResponse, error) {
 	op := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: r}}
-	if len(changes(op)) == 0 {
+	if len(writeSet(op)) == 0 {
 		resp, err := l.KVClient.Txn(ctx, r)
 		if err == nil {
-			l.saw(resp.Header)
+			l.observeRevision(resp.Header)
 		}
 		return resp, err
 	}
-	resp, h, err := l.change(ctx, op)
+	resp, h, err := l.guardedWrite(ctx, op)
 	if err != nil {
 		return nil, err
 	}
@@ -62,9 +62,9 @@ func (l *leasing) Txn(ctx context.Context, r *pb.TxnRequest, _ ...grpc.CallOptio
 	return txn, nil
 }
 
-// change carries out an operation when nobody else owns a key that it may write to.
-func (l *leasing) change(ctx context.Context, op *pb.RequestOp) (*pb.ResponseOp, *pb.ResponseHeader, error) {
-	intervals := changes(op)
+// guardedWrite runs op once no other client owns a key that op may write.
+func (l *leasing) guardedWrite(ctx context.Context, op *pb.RequestOp) (*pb.ResponseOp, *pb.ResponseHeader, error) {
+	intervals := writeSet(op)
 	for {
 		s := l.session.Load()
 		txn := &pb.TxnRequest{Success: []*pb.RequestOp{op}}
@@ -72,7 +72,7 @@ func (l *leasing) change(ctx context.Context, op *pb.RequestOp) (*pb.ResponseOp,
 		for _, i := range intervals {
 			var w write
 			if s != nil && len(i.end) == 0 {
-				if w = s.cache.begin(string(i.key)); w.created > 0 {
+				if w = s.cache.beginWrite(string(i.key)); w.created > 0 {
 					own = append(own, w)
 				}
 			}
@@ -84,43 +84,43 @@ func (l *leasing) change(ctx context.Context, op *pb.RequestOp) (*pb.ResponseOp,
 		}
 		resp, err := l.KVClient.Txn(ctx, txn)
 		for _, w := range own {
-			s.cache.end(w, err == nil, l.clock())
+			s.cache.endWrite(w, err == nil, l.clock())
 		}
 		if err != nil {
 			return nil, nil, err
 		}
-		l.saw(resp.Header)
+		l.observeRevision(resp.Header)
 		if resp.Succeeded {
 			return resp.Responses[0], resp.Header, nil
 		}
-		if err := l.takeOver(ctx, s, own, resp); err != nil {
+		if err := l.revokeOwners(ctx, s, own, resp); err != nil {
 			return nil, nil, err
 		}
 	}
 }
 
-// takeOver returns when it is worthwhile to try a change again whose conditions were not met: the owners are gone, or may be.
-func (l *leasing) takeOver(ctx context.Context, s *session, own []write, failed *pb.TxnResponse) error {
-	there := map[owned]bool{}
+// revokeOwners revokes the leasing keys that blocked a write. It returns when they may be gone, so that a retry is worthwhile.
+func (l *leasing) revokeOwners(ctx context.Context, s *session, own []write, failed *pb.TxnResponse) error {
+	exists := map[ownedKey]bool{}
 	var others []*mvccpb.KeyValue
 	for _, r := range failed.Responses {
 		for _, kv := range r.GetResponseRange().GetKvs() {
-			o := owned{strings.TrimPrefix(string(kv.Key), l.prefix), kv.CreateRevision}
-			there[o] = true
+			o := ownedKey{strings.TrimPrefix(string(kv.Key), l.prefix), kv.CreateRevision}
+			exists[o] = true
 			if !contains(own, o) {
 				others = append(others, kv)
 			}
 		}
 	}
 	for _, w := range own {
-		if o := (owned{w.entry.key, w.created}); !there[o] {
-			s.cache.lose(o.key, o.created, l.clock()) // the lease has ended, or somebody has deleted the leasing key
+		if o := (ownedKey{w.entry.key, w.created}); !exists[o] {
+			s.cache.disown(o.key, o.created, l.clock()) // the lease has ended, or somebody has deleted the leasing key
 		}
 	}
 	var asked []*mvccpb.KeyValue
 	for _, kv := range others[:min(len(others), maxOwners)] {
 		if s != nil && kv.Lease == s.id {
-			s.cache.lose(strings.TrimPrefix(string(kv.Key), l.prefix), failed.Header.Revision, l.clock())
+			s.cache.disown(strings.TrimPrefix(string(kv.Key), l.prefix), failed.Header.Revision, l.clock())
 		} else if kv.Lease != 0 {
 			asked = append(asked, kv)
 		}
@@ -129,14 +129,14 @@ func (l *leasing) takeOver(ctx context.Context, s *session, own []write, failed 
 		}
 	}
 	for _, kv := range asked {
-		if err := l.await(ctx, kv); err != nil {
+		if err := l.waitForRelease(ctx, kv); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func contains(own []write, o owned) bool {
+func contains(own []write, o ownedKey) bool {
 	for _, w := range own {
 		if w.entry.key == o.key && w.created == o.created {
 			return true
@@ -145,10 +145,10 @@ func contains(own []write, o owned) bool {
 	return false
 }
 
-// revoke asks the owner of a leasing key to delete it. One of this session was given up already, and one without a lease has no owner: both
-// are deleted at once.
+// revoke asks the owner of a leasing key to delete it. It deletes the key directly if it has no lease, and thus no owner, or if
+// it belongs to this session, which has already disowned it.
 func (l *leasing) revoke(ctx context.Context, s *session, kv *mvccpb.KeyValue) error {
-	txn := l.deletion(owned{strings.TrimPrefix(string(kv.Key), l.prefix), kv.CreateRevision})
+	txn := l.releaseTxn(ownedKey{strings.TrimPrefix(string(kv.Key), l.prefix), kv.CreateRevision})
 	switch {
 	case s != nil && kv.Lease == s.id, kv.Lease == 0:
 	case string(kv.Value) == revoked:
@@ -162,9 +162,9 @@ func (l *leasing) revoke(ctx context.Context, s *session, kv *mvccpb.KeyValue) e
 	return err
 }
 
-// await returns when a leasing key is deleted, or after a while.
-func (l *leasing) await(ctx context.Context, kv *mvccpb.KeyValue) error {
-	short, cancel := context.WithTimeout(ctx, recheck)
+// waitForRelease returns when a leasing key is deleted, or after recheckInterval.
+func (l *leasing) waitForRelease(ctx context.Context, kv *mvccpb.KeyValue) error {
+	short, cancel := context.WithTimeout(ctx, recheckInterval)
 	defer cancel()
 	for resp := range l.watcher.Watch(short, string(kv.Key), client.WithRev(kv.ModRevision+1), client.WithFilterPut()) {
 		for _, e := range resp.Events {

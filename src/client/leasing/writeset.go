@@ -7,18 +7,18 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// maxIntervals bounds the conditions of a request, as members do; some of theirs may be set lower than the usual 128.
+// maxIntervals bounds the conditions of a request. Members limit them too, possibly below the default of 128.
 const maxIntervals = 64
 
-// fromKey as an end means the end of all keys.
+// fromKey is the range end that means all keys >= the start key.
 const fromKey = "\x00"
 
-// interval is as in requests: with an empty end it is one key, with fromKey all keys from the first on.
+// interval is a key range in wire format: an empty end means a single key, and fromKey means all keys >= key.
 type interval struct{ key, end []byte }
 
-// changes returns what an operation may write to, whatever its conditions decide, without overlaps. Beyond maxIntervals that is one
-// interval around all.
-func changes(op *pb.RequestOp) []interval {
+// writeSet returns the disjoint intervals that any branch of op may write. If there are more than maxIntervals, it returns one
+// interval that covers them all.
+func writeSet(op *pb.RequestOp) []interval {
 	all := collect(nil, op)
 	slices.SortFunc(all, func(a, b interval) int { return bytes.Compare(a.key, b.key) })
 	merged := all[:0]
@@ -58,27 +58,27 @@ func (i interval) contains(key []byte) bool {
 	case "":
 		return bytes.Equal(key, i.key)
 	case fromKey:
-		return true // if it is not before the first
+		return true // assumes key >= i.key
 	}
 	return bytes.Compare(key, i.end) < 0
 }
 
-// union returns the interval around two, the second of which does not begin before the first.
+// union returns the interval that covers i and j. j must not start before i.
 func (i interval) union(j interval) interval {
 	if len(i.end) == 0 && len(j.end) == 0 && bytes.Equal(i.key, j.key) {
 		return i
 	}
-	a, b := i.limit(), j.limit()
+	a, b := i.exclusiveEnd(), j.exclusiveEnd()
 	if string(a) == fromKey || string(b) != fromKey && bytes.Compare(a, b) >= 0 {
 		return interval{i.key, a}
 	}
 	return interval{i.key, b}
 }
 
-// limit is an end that is not empty.
-func (i interval) limit() []byte {
+// exclusiveEnd returns a non-empty range end, even for a single key.
+func (i interval) exclusiveEnd() []byte {
 	if len(i.end) == 0 {
-		return append(bytes.Clone(i.key), 0) // the first key behind it
+		return append(bytes.Clone(i.key), 0) // the next possible key
 	}
 	return i.end
 }

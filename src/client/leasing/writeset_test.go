@@ -36,7 +36,7 @@ func TestChanges(t *testing.T) {
 				r = &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: r}}}}
 			}
 		}
-		all := changes(&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: r}})
+		all := writeSet(&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: r}})
 		if len(all) > maxIntervals {
 			t.Fatalf("%d intervals", len(all))
 		}
