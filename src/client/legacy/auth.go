@@ -31,13 +31,13 @@ type AuthRoleAPI interface {
 	AddRole(ctx context.Context, role string) error
 	RemoveRole(ctx context.Context, role string) error
 	GetRole(ctx context.Context, role string) (*Role, error)
-	// GrantRoleKV and RevokeRoleKV change which keys a role is for: paths, or with a * at the end all that begins so.
+	// GrantRoleKV and RevokeRoleKV change the keys that a role can access. Each entry is a path, or a prefix followed by *.
 	GrantRoleKV(ctx context.Context, role string, prefixes []string, permType PermissionType) (*Role, error)
 	RevokeRoleKV(ctx context.Context, role string, prefixes []string, permType PermissionType) (*Role, error)
 	ListRoles(ctx context.Context) ([]string, error)
 }
 
-// User is a user with his roles.
+// User is a user with role names.
 type User struct {
 	User     string   `json:"user"`
 	Password string   `json:"password,omitempty"`
@@ -46,7 +46,7 @@ type User struct {
 	Revoke   []string `json:"revoke,omitempty"`
 }
 
-// UnmarshalJSON reads a user whose roles are names, or whole roles.
+// UnmarshalJSON accepts roles as either names or full role objects.
 func (u *User) UnmarshalJSON(b []byte) error {
 	var names struct {
 		User  string   `json:"user"`
@@ -67,13 +67,13 @@ func (u *User) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// UserRoles is a user with all that his roles allow.
+// UserRoles is a user with full roles, including their permissions.
 type UserRoles struct {
 	User  string `json:"user"`
 	Roles []Role `json:"roles"`
 }
 
-// Role is a role with what it allows.
+// Role is a role with its permissions.
 type Role struct {
 	Role        string       `json:"role"`
 	Permissions Permissions  `json:"permissions"`
@@ -112,41 +112,41 @@ func permissions(prefixes []string, t PermissionType) *Permissions {
 	return p
 }
 
-// IsUserNotFound reports whether an error means that a user is not there.
+// IsUserNotFound reports whether an error means that a user does not exist.
 func IsUserNotFound(err error) bool { return notFound(err, "auth: User ") }
 
-// IsRoleNotFound reports whether an error means that a role is not there.
+// IsRoleNotFound reports whether an error means that a role does not exist.
 func IsRoleNotFound(err error) bool { return notFound(err, "auth: Role ") }
 
 func notFound(err error, kind string) bool {
-	m := (*message)(nil)
+	m := (*apiError)(nil)
 	return errors.As(err, &m) && m.status == http.StatusNotFound && strings.HasPrefix(m.Message, kind)
 }
 
-type access struct{ client Client }
+type authAPI struct{ client Client }
 
 // NewAuthAPI returns the AuthAPI of a client.
-func NewAuthAPI(c Client) AuthAPI { return &access{c} }
+func NewAuthAPI(c Client) AuthAPI { return &authAPI{c} }
 
 // NewAuthUserAPI returns the AuthUserAPI of a client.
-func NewAuthUserAPI(c Client) AuthUserAPI { return &access{c} }
+func NewAuthUserAPI(c Client) AuthUserAPI { return &authAPI{c} }
 
 // NewAuthRoleAPI returns the AuthRoleAPI of a client.
-func NewAuthRoleAPI(c Client) AuthRoleAPI { return &access{c} }
+func NewAuthRoleAPI(c Client) AuthRoleAPI { return &authAPI{c} }
 
-func (a *access) do(ctx context.Context, method, path string, body, into any) error {
-	return answer(ctx, a.client, request{method: method, path: "/v2/auth/" + path, json: body}, into)
+func (a *authAPI) do(ctx context.Context, method, path string, body, into any) error {
+	return doJSON(ctx, a.client, request{method: method, path: "/v2/auth/" + path, json: body}, into)
 }
 
-func (a *access) Enable(ctx context.Context) error {
+func (a *authAPI) Enable(ctx context.Context) error {
 	return a.do(ctx, http.MethodPut, "enable", nil, nil)
 }
 
-func (a *access) Disable(ctx context.Context) error {
+func (a *authAPI) Disable(ctx context.Context) error {
 	return a.do(ctx, http.MethodDelete, "enable", nil, nil)
 }
 
-func (a *access) user(ctx context.Context, method, name string, body any) (*User, error) {
+func (a *authAPI) user(ctx context.Context, method, name string, body any) (*User, error) {
 	u := &User{}
 	if err := a.do(ctx, method, "users/"+url.PathEscape(name), body, u); err != nil {
 		return nil, err
@@ -154,32 +154,32 @@ func (a *access) user(ctx context.Context, method, name string, body any) (*User
 	return u, nil
 }
 
-func (a *access) AddUser(ctx context.Context, name, password string) error {
+func (a *authAPI) AddUser(ctx context.Context, name, password string) error {
 	_, err := a.user(ctx, http.MethodPut, name, User{User: name, Password: password})
 	return err
 }
 
-func (a *access) RemoveUser(ctx context.Context, name string) error {
+func (a *authAPI) RemoveUser(ctx context.Context, name string) error {
 	return a.do(ctx, http.MethodDelete, "users/"+url.PathEscape(name), nil, nil)
 }
 
-func (a *access) GetUser(ctx context.Context, name string) (*User, error) {
+func (a *authAPI) GetUser(ctx context.Context, name string) (*User, error) {
 	return a.user(ctx, http.MethodGet, name, nil)
 }
 
-func (a *access) GrantUser(ctx context.Context, name string, roles []string) (*User, error) {
+func (a *authAPI) GrantUser(ctx context.Context, name string, roles []string) (*User, error) {
 	return a.user(ctx, http.MethodPut, name, User{User: name, Grant: roles})
 }
 
-func (a *access) RevokeUser(ctx context.Context, name string, roles []string) (*User, error) {
+func (a *authAPI) RevokeUser(ctx context.Context, name string, roles []string) (*User, error) {
 	return a.user(ctx, http.MethodPut, name, User{User: name, Revoke: roles})
 }
 
-func (a *access) ChangePassword(ctx context.Context, name, password string) (*User, error) {
+func (a *authAPI) ChangePassword(ctx context.Context, name, password string) (*User, error) {
 	return a.user(ctx, http.MethodPut, name, User{User: name, Password: password})
 }
 
-func (a *access) ListUsers(ctx context.Context) (names []string, err error) {
+func (a *authAPI) ListUsers(ctx context.Context) (names []string, err error) {
 	var all struct{ Users []User }
 	err = a.do(ctx, http.MethodGet, "users", nil, &all)
 	for _, u := range all.Users {
@@ -188,7 +188,7 @@ func (a *access) ListUsers(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-func (a *access) role(ctx context.Context, method, name string, body any) (*Role, error) {
+func (a *authAPI) role(ctx context.Context, method, name string, body any) (*Role, error) {
 	r := &Role{}
 	if err := a.do(ctx, method, "roles/"+url.PathEscape(name), body, r); err != nil {
 		return nil, err
@@ -196,28 +196,28 @@ func (a *access) role(ctx context.Context, method, name string, body any) (*Role
 	return r, nil
 }
 
-func (a *access) AddRole(ctx context.Context, name string) error {
+func (a *authAPI) AddRole(ctx context.Context, name string) error {
 	_, err := a.role(ctx, http.MethodPut, name, Role{Role: name})
 	return err
 }
 
-func (a *access) RemoveRole(ctx context.Context, name string) error {
+func (a *authAPI) RemoveRole(ctx context.Context, name string) error {
 	return a.do(ctx, http.MethodDelete, "roles/"+url.PathEscape(name), nil, nil)
 }
 
-func (a *access) GetRole(ctx context.Context, name string) (*Role, error) {
+func (a *authAPI) GetRole(ctx context.Context, name string) (*Role, error) {
 	return a.role(ctx, http.MethodGet, name, nil)
 }
 
-func (a *access) GrantRoleKV(ctx context.Context, name string, prefixes []string, t PermissionType) (*Role, error) {
+func (a *authAPI) GrantRoleKV(ctx context.Context, name string, prefixes []string, t PermissionType) (*Role, error) {
 	return a.role(ctx, http.MethodPut, name, Role{Role: name, Grant: permissions(prefixes, t)})
 }
 
-func (a *access) RevokeRoleKV(ctx context.Context, name string, prefixes []string, t PermissionType) (*Role, error) {
+func (a *authAPI) RevokeRoleKV(ctx context.Context, name string, prefixes []string, t PermissionType) (*Role, error) {
 	return a.role(ctx, http.MethodPut, name, Role{Role: name, Revoke: permissions(prefixes, t)})
 }
 
-func (a *access) ListRoles(ctx context.Context) (names []string, err error) {
+func (a *authAPI) ListRoles(ctx context.Context) (names []string, err error) {
 	var all struct{ Roles []Role }
 	err = a.do(ctx, http.MethodGet, "roles", nil, &all)
 	for _, r := range all.Roles {

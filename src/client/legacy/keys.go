@@ -36,7 +36,7 @@ const (
 	ErrorCodeEventIndexCleared = 401
 )
 
-// Error is why a request about keys was refused.
+// Error is an error response of the keys API.
 type Error struct {
 	Code    int    `json:"errorCode"`
 	Message string `json:"message"`
@@ -49,16 +49,16 @@ func (e Error) Error() string {
 	return fmt.Sprintf("%v: %v (%v) [%v]", e.Code, e.Message, e.Cause, e.Index)
 }
 
-// IsKeyNotFound reports whether an error means that a key is not there.
+// IsKeyNotFound reports whether an error means that a key does not exist.
 func IsKeyNotFound(err error) bool {
 	var e Error
 	return errors.As(err, &e) && e.Code == ErrorCodeKeyNotFound
 }
 
-// PrevExistType is a condition on whether a node is there.
+// PrevExistType is a condition on whether a node exists.
 type PrevExistType string
 
-// Conditions on whether a node is there.
+// Conditions on whether a node exists.
 const (
 	PrevIgnore  = PrevExistType("")
 	PrevExist   = PrevExistType("true")
@@ -73,59 +73,59 @@ type KeysAPI interface {
 	Set(ctx context.Context, key, value string, opts *SetOptions) (*Response, error)
 	// Delete deletes a file or directory, if the conditions are met.
 	Delete(ctx context.Context, key string, opts *DeleteOptions) (*Response, error)
-	// Create writes a file that is not there yet.
+	// Create writes a file that does not exist yet.
 	Create(ctx context.Context, key, value string) (*Response, error)
-	// CreateInOrder writes a file in a directory, with a name that is greater than those it has given before.
+	// CreateInOrder creates a file in a directory, under a generated name that is greater than all earlier ones.
 	CreateInOrder(ctx context.Context, dir, value string, opts *CreateInOrderOptions) (*Response, error)
-	// Update writes a file that is there.
+	// Update writes an existing file.
 	Update(ctx context.Context, key, value string) (*Response, error)
-	// Watcher tells of the changes of a node.
+	// Watcher returns a Watcher for the changes to a node.
 	Watcher(key string, opts *WatcherOptions) Watcher
 }
 
 // GetOptions of KeysAPI.Get.
 type GetOptions struct {
-	Recursive bool // also what is in the directories below
+	Recursive bool // include the contents of subdirectories
 	Sort      bool // in the order of the keys
-	Quorum    bool // as a majority has it
+	Quorum    bool // read through a quorum
 }
 
 // SetOptions of KeysAPI.Set.
 type SetOptions struct {
-	// PrevValue and PrevIndex are what the file must have. "" and 0 = anything.
+	// PrevValue and PrevIndex must match the existing file. "" and 0 match anything.
 	PrevValue string
 	PrevIndex uint64
 	PrevExist PrevExistType
-	// TTL lets the node end by itself. 0 = never.
+	// TTL is the time after which the node expires. 0 = never.
 	TTL time.Duration
-	// Refresh sets only the TTL, without those who watch being told.
+	// Refresh updates only the TTL and does not notify watchers.
 	Refresh bool
 	// Dir makes a directory.
 	Dir bool
-	// NoValueOnSuccess leaves the node out of the answer.
+	// NoValueOnSuccess omits the node from the response.
 	NoValueOnSuccess bool
 }
 
 // CreateInOrderOptions of KeysAPI.CreateInOrder.
 type CreateInOrderOptions struct {
-	TTL time.Duration // 0 = no end
+	TTL time.Duration // 0 = never expires
 }
 
 // DeleteOptions of KeysAPI.Delete.
 type DeleteOptions struct {
-	// PrevValue and PrevIndex are what the file must have. "" and 0 = anything.
+	// PrevValue and PrevIndex must match the existing file. "" and 0 match anything.
 	PrevValue string
 	PrevIndex uint64
 	Recursive bool // a directory with all that is in it
 	Dir       bool // an empty directory
 }
 
-// Response is the answer to a request, or a change that a Watcher tells of.
+// Response is the result of a request, or an event from a Watcher.
 type Response struct {
 	Action   string `json:"action"` // get, set, delete, update, create, compareAndSwap, compareAndDelete or expire
 	Node     *Node  `json:"node"`
-	PrevNode *Node  `json:"prevNode"` // what was there before a change
-	// Index is the one of the store when it answered, and ClusterID is whose it is.
+	PrevNode *Node  `json:"prevNode"` // the node before the change
+	// Index is the store's index at the time of the response. ClusterID identifies the responding cluster.
 	Index     uint64 `json:"-"`
 	ClusterID string `json:"-"`
 }
@@ -135,7 +135,7 @@ type Node struct {
 	Key           string     `json:"key"`
 	Dir           bool       `json:"dir,omitempty"`
 	Value         string     `json:"value"`
-	Nodes         Nodes      `json:"nodes"` // what a directory has
+	Nodes         Nodes      `json:"nodes"` // the children of a directory
 	CreatedIndex  uint64     `json:"createdIndex"`
 	ModifiedIndex uint64     `json:"modifiedIndex"`
 	Expiration    *time.Time `json:"expiration,omitempty"`
@@ -248,7 +248,7 @@ func (k *keys) CreateInOrder(ctx context.Context, dir, value string, opts *Creat
 	return k.do(ctx, request{method: http.MethodPost, path: dir, form: form})
 }
 
-// do sends a request about a key, and reads the answer.
+// do sends a keys API request and decodes the response.
 func (k *keys) do(ctx context.Context, r request) (*Response, error) {
 	r.path = path.Join(k.prefix, r.path)
 	resp, body, err := k.client.send(ctx, r)

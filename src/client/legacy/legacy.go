@@ -1,9 +1,9 @@
 // Package legacy is a client for the HTTP API of etcd 2, with the names of go.etcd.io/etcd/client/v2. quoin-proxy v2 start serves that API.
 //
-// A program moves by its import path: client "quoin.dev/client/legacy". What is not there are the functions that print requests as commands, and
-// the discovery by DNS.
+// To migrate, change the import to client "quoin.dev/client/legacy". The package omits DNS discovery and the functions that print
+// requests as commands.
 //
-// Deprecated: it is there so that old programs go on. New ones use quoin.dev/client.
+// Deprecated: this package only keeps old programs working. Use quoin.dev/client.
 package legacy
 
 import (
@@ -38,7 +38,7 @@ var DefaultTransport CancelableTransport = &http.Transport{
 // DefaultRequestTimeout is a timeout that programs may give to a request. The client does not use it.
 var DefaultRequestTimeout = 5 * time.Second
 
-// CheckRedirectFunc decides whether a redirect is followed after so many requests; nil means yes.
+// CheckRedirectFunc decides whether to follow a redirect after via requests. It returns nil to follow it.
 type CheckRedirectFunc func(via int) error
 
 // DefaultCheckRedirect follows 10 redirects.
@@ -49,29 +49,29 @@ var DefaultCheckRedirect CheckRedirectFunc = func(via int) error {
 	return nil
 }
 
-// EndpointSelectionMode says which endpoint is asked first.
+// EndpointSelectionMode says which endpoint is tried first.
 type EndpointSelectionMode int
 
 const (
-	// EndpointSelectionRandom begins with any of them.
+	// EndpointSelectionRandom starts with a random endpoint.
 	EndpointSelectionRandom EndpointSelectionMode = iota
-	// EndpointSelectionPrioritizeLeader begins with the leader's, as it was at the last Sync.
+	// EndpointSelectionPrioritizeLeader starts with the leader as of the last Sync.
 	EndpointSelectionPrioritizeLeader
 )
 
 // Config says how a Client reaches the servers. Only Endpoints is required.
 type Config struct {
-	// Endpoints are URLs of servers, as http://10.0.0.1:2379. One that does not answer is passed over.
+	// Endpoints are server URLs, such as http://10.0.0.1:2379. The client skips those that do not respond.
 	Endpoints []string
 	// Transport sends the requests. nil = DefaultTransport.
 	Transport CancelableTransport
 	// CheckRedirect decides about redirects. nil = DefaultCheckRedirect.
 	CheckRedirect CheckRedirectFunc
-	// Username and Password go with every request.
+	// Username and Password are sent with every request.
 	Username, Password string
-	// HeaderTimeoutPerRequest bounds the time until a server begins to answer; a watch has no bound. 0 = none.
+	// HeaderTimeoutPerRequest bounds the wait for response headers, except for watches. 0 = no timeout.
 	HeaderTimeoutPerRequest time.Duration
-	// SelectionMode says which endpoint is asked first.
+	// SelectionMode says which endpoint is tried first.
 	SelectionMode EndpointSelectionMode
 }
 
@@ -79,11 +79,11 @@ type Config struct {
 type Client interface {
 	// Sync replaces the endpoints by those that the servers advertise.
 	Sync(context.Context) error
-	// AutoSync calls Sync at once and then each time the interval is over, until the context ends or a call fails, which it returns.
+	// AutoSync calls Sync immediately and then at each interval. It returns the error when Sync fails or the context is done.
 	AutoSync(context.Context, time.Duration) error
 	// Endpoints returns the endpoints that are in use.
 	Endpoints() []string
-	// SetEndpoints replaces them. Error: one is no URL, or there is none.
+	// SetEndpoints replaces the endpoints. It fails if the list is empty or contains an invalid URL.
 	SetEndpoints(eps []string) error
 	// GetVersion returns the version of the server and of its cluster.
 	GetVersion(ctx context.Context) (*version.Versions, error)
@@ -95,7 +95,7 @@ type client struct {
 	config Config
 	http   *http.Client
 
-	mu        sync.Mutex // guards the endpoints, the first of which answered last
+	mu        sync.Mutex // guards endpoints; the endpoint that responded last comes first
 	endpoints []url.URL
 }
 
@@ -147,8 +147,8 @@ func (c *client) current() []url.URL {
 	return slices.Clone(c.endpoints)
 }
 
-// answered lets later requests begin with an endpoint.
-func (c *client) answered(u url.URL) {
+// preferEndpoint makes later requests try u first.
+func (c *client) preferEndpoint(u url.URL) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if i := slices.Index(c.endpoints, u); i > 0 {
@@ -181,7 +181,7 @@ func (c *client) Sync(ctx context.Context) error {
 	}
 	for _, ep := range leader.ClientURLs {
 		if u, err := url.Parse(ep); err == nil {
-			c.answered(*u)
+			c.preferEndpoint(*u)
 			return nil
 		}
 	}
@@ -213,7 +213,7 @@ var (
 	ErrEmptyBody          = errors.New("client: response body is empty")
 )
 
-// ClusterError means that no endpoint has answered.
+// ClusterError means that no endpoint responded.
 type ClusterError struct {
 	Errors []error // one for each endpoint that was tried
 }

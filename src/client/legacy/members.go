@@ -71,5 +71,5 @@ func (m *members) do(ctx context.Context, method, id string, peerURLs []string, 
 	if peerURLs != nil {
 		r.json = map[string][]string{"peerURLs": peerURLs}
 	}
-	return answer(ctx, m.client, r, into)
+	return doJSON(ctx, m.client, r, into)
 }

@@ -15,27 +15,27 @@ import (
 	"quoin.dev/api/version"
 )
 
-// request is what an endpoint is asked.
+// request is an HTTP request that can be sent to any endpoint.
 type request struct {
 	method, path string
 	query        url.Values
 	form         url.Values // the body, or
 	json         any        // the body as JSON
-	waits        bool       // the answer may take any time
+	longPoll     bool       // no header timeout applies
 }
 
-// send asks one endpoint after another until one answers, and returns the answer with its body.
+// send tries the endpoints in order until one responds, and returns the response and its body.
 //
-// A change is sent again only if nothing of it has left this machine: it may have been made although the answer is missing.
+// It retries a write only after a dial error. Otherwise the write may have been applied even though no response arrived.
 func (c *client) send(ctx context.Context, r request) (*http.Response, []byte, error) {
 	failed := &ClusterError{}
 	for _, u := range c.current() {
-		resp, body, err := c.ask(ctx, u, r)
+		resp, body, err := c.sendTo(ctx, u, r)
 		if ctx.Err() != nil {
 			return nil, nil, ctx.Err()
 		}
 		if err == nil && resp.StatusCode < 500 {
-			c.answered(u)
+			c.preferEndpoint(u)
 			return resp, body, nil
 		}
 		if err == nil {
@@ -53,7 +53,7 @@ func (c *client) send(ctx context.Context, r request) (*http.Response, []byte, e
 	return nil, nil, failed
 }
 
-func (c *client) ask(ctx context.Context, u url.URL, r request) (*http.Response, []byte, error) {
+func (c *client) sendTo(ctx context.Context, u url.URL, r request) (*http.Response, []byte, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	target := u.JoinPath(r.path)
@@ -74,12 +74,12 @@ func (c *client) ask(ctx context.Context, u url.URL, r request) (*http.Response,
 	if c.config.Username != "" {
 		req.SetBasicAuth(c.config.Username, c.config.Password)
 	}
-	begun := func() bool { return true }
-	if limit := c.config.HeaderTimeoutPerRequest; limit > 0 && !r.waits {
-		begun = time.AfterFunc(limit, cancel).Stop
+	stopTimer := func() bool { return true }
+	if limit := c.config.HeaderTimeoutPerRequest; limit > 0 && !r.longPoll {
+		stopTimer = time.AfterFunc(limit, cancel).Stop
 	}
 	resp, err := c.http.Do(req)
-	begun()
+	stopTimer()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -91,28 +91,28 @@ func (c *client) ask(ctx context.Context, u url.URL, r request) (*http.Response,
 // GetVersion implements Client.
 func (c *client) GetVersion(ctx context.Context) (*version.Versions, error) {
 	v := &version.Versions{}
-	if err := answer(ctx, c, request{method: http.MethodGet, path: "/version"}, v); err != nil {
+	if err := doJSON(ctx, c, request{method: http.MethodGet, path: "/version"}, v); err != nil {
 		return nil, err
 	}
 	return v, nil
 }
 
-// message is an error outside of the keys.
-type message struct {
+// apiError is an error response from any API other than the keys API.
+type apiError struct {
 	Message string `json:"message"`
 	status  int
 }
 
-func (m *message) Error() string { return m.Message }
+func (m *apiError) Error() string { return m.Message }
 
-// answer sends a request that is not about keys, and reads the answer, unless into is nil.
-func answer(ctx context.Context, c Client, r request, into any) error {
+// doJSON sends a request outside the keys API and decodes the response, unless into is nil.
+func doJSON(ctx context.Context, c Client, r request, into any) error {
 	resp, body, err := c.send(ctx, r)
 	if err != nil {
 		return err
 	}
 	if resp.StatusCode >= 300 {
-		m := &message{status: resp.StatusCode}
+		m := &apiError{status: resp.StatusCode}
 		if json.Unmarshal(body, m) != nil || m.Message == "" {
 			m.Message = resp.Status
 		}

@@ -8,17 +8,17 @@ import (
 	"strconv"
 )
 
-// Watcher tells of changes.
+// Watcher delivers changes.
 type Watcher interface {
-	// Next waits for the next change. An Error with the code ErrorCodeEventIndexCleared means that changes were missed: get the node, and
-	// begin again after the index of that answer.
+	// Next waits for the next change. An Error with the code ErrorCodeEventIndexCleared means that changes were missed. Get the
+	// node, and watch again after the index of that response.
 	Next(context.Context) (*Response, error)
 }
 
 // WatcherOptions of KeysAPI.Watcher.
 type WatcherOptions struct {
-	AfterIndex uint64 // the changes after this one; 0 = those from now on
-	Recursive  bool   // also of what is below the node
+	AfterIndex uint64 // watch the changes after this index; 0 = from now on
+	Recursive  bool   // also watch the node's descendants
 }
 
 type watcher struct {
@@ -41,8 +41,8 @@ func (w *watcher) Next(ctx context.Context) (*Response, error) {
 		if w.opts.AfterIndex > 0 {
 			q.Set("waitIndex", strconv.FormatUint(w.opts.AfterIndex+1, 10))
 		}
-		resp, err := w.keys.do(ctx, request{method: http.MethodGet, path: w.key, query: q, waits: true})
-		if errors.Is(err, ErrEmptyBody) { // the server has ended the wait
+		resp, err := w.keys.do(ctx, request{method: http.MethodGet, path: w.key, query: q, longPoll: true})
+		if errors.Is(err, ErrEmptyBody) { // the server ended the long poll
 			continue
 		}
 		if err != nil {
