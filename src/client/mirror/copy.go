@@ -11,28 +11,27 @@ import (
 	"quoin.dev/client"
 )
 
-// The transactions in which keys are copied first are bounded by these, which is less than members accept.
+// Limits on the transactions of the initial copy. They stay within what members accept.
 const (
 	pageTxnOps   = 128
 	pageTxnBytes = 512 << 10
 )
 
-// copyPage writes the keys of a page. They need not come in one transaction, since the copy is no state of the source
-// before the last page.
+// copyPage writes the keys of a page. It may use several transactions, since the copy is inconsistent anyway until the last page.
 func (m *Mirror) copyPage(ctx context.Context, page *client.GetResponse) error {
-	most := pageTxnOps
+	maxOps := pageTxnOps
 	if m.MaxTxnOps > 0 {
-		most = min(most, m.MaxTxnOps)
+		maxOps = min(maxOps, m.MaxTxnOps)
 	}
 	var ops []client.Op
 	size := 0
 	for _, kv := range page.Kvs {
-		key, err := m.rename(kv.Key)
+		key, err := m.destinationKey(kv.Key)
 		if err != nil {
 			return err
 		}
 		bytes := len(key) + len(kv.Value)
-		if len(ops) == most || size+bytes > pageTxnBytes && len(ops) > 0 {
+		if len(ops) == maxOps || size+bytes > pageTxnBytes && len(ops) > 0 {
 			if err := m.commitInParts(ctx, ops); err != nil {
 				return err
 			}
@@ -43,8 +42,8 @@ func (m *Mirror) copyPage(ctx context.Context, page *client.GetResponse) error {
 	return m.commitInParts(ctx, ops)
 }
 
-// rename returns the key of the copy.
-func (m *Mirror) rename(key []byte) (string, error) {
+// destinationKey maps a source key to its key in the destination.
+func (m *Mirror) destinationKey(key []byte) (string, error) {
 	name := m.DestinationPrefix + strings.TrimPrefix(string(key), m.Prefix)
 	if name == "" {
 		return "", fmt.Errorf("the copy of key %q would have an empty name: give the copies a prefix", key)
@@ -68,7 +67,7 @@ func (m *Mirror) commitInParts(ctx context.Context, ops []client.Op) error {
 	return err
 }
 
-// copyChanges makes the changes of one revision.
+// copyChanges applies the changes of one revision.
 func (m *Mirror) copyChanges(ctx context.Context, changes []*client.Event) error {
 	ops, err := m.operations(changes)
 	if err != nil {
@@ -89,8 +88,8 @@ func (m *Mirror) copyChanges(ctx context.Context, changes []*client.Event) error
 	return nil
 }
 
-// operations returns what makes the changes of one revision. Of a key that it has changed twice, deleted and put, the last
-// counts: a transaction writes no key twice.
+// operations converts the events of one revision to operations. If the revision both deleted and put a key, the last event wins,
+// since a transaction cannot write a key twice.
 func (m *Mirror) operations(changes []*client.Event) ([]client.Op, error) {
 	last := make(map[string]int, len(changes))
 	for i, ev := range changes {
@@ -101,7 +100,7 @@ func (m *Mirror) operations(changes []*client.Event) ([]client.Op, error) {
 		if last[string(ev.Kv.Key)] != i {
 			continue
 		}
-		key, err := m.rename(ev.Kv.Key)
+		key, err := m.destinationKey(ev.Kv.Key)
 		if err != nil {
 			return nil, err
 		}
@@ -114,7 +113,7 @@ func (m *Mirror) operations(changes []*client.Event) ([]client.Op, error) {
 	return ops, nil
 }
 
-// commit makes one transaction.
+// commit runs one transaction on the destination, with retries.
 func (m *Mirror) commit(ctx context.Context, ops []client.Op) error {
 	err := m.retry(ctx, "destination", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
@@ -128,8 +127,8 @@ func (m *Mirror) commit(ctx context.Context, ops []client.Op) error {
 	return err
 }
 
-// revisions cuts events into those of one revision each.
-func revisions(events []*client.Event) [][]*client.Event {
+// splitByRevision groups events by revision.
+func splitByRevision(events []*client.Event) [][]*client.Event {
 	var all [][]*client.Event
 	for i, ev := range events {
 		if i == 0 || ev.Kv.ModRevision != events[i-1].Kv.ModRevision {

@@ -17,49 +17,48 @@ import (
 const (
 	// attemptTimeout bounds one attempt of a request.
 	attemptTimeout = 10 * time.Second
-	// The pause before a failed request is repeated doubles from the first to the longest.
-	firstPause   = 100 * time.Millisecond
-	longestPause = 3 * time.Second
+	// The retry backoff doubles from minBackoff to maxBackoff.
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 3 * time.Second
 )
 
-// Mirror copies the keys of a prefix to another cluster and keeps the copy up to date. The copy has what the source has had at
-// some revision: the changes of one revision are made in one transaction, as long as MaxTxnOps allows, and revisions in
-// their order. Leases are not copied: the end of a lease is a delete like any other. Nobody else may write to the keys of the copy.
+// Mirror copies the keys of a prefix to another cluster and keeps the copy up to date. The copy matches the source at some
+// revision: Mirror applies revisions in order, each in one transaction if MaxTxnOps allows. It does not copy leases; an expiry
+// arrives as an ordinary delete. Nobody else may write to the destination keys.
 type Mirror struct {
 	// Source and Destination are the clients of the two clusters.
 	Source, Destination *client.Client
 
-	// Prefix is that of the keys to copy, "" = all. DestinationPrefix takes its place in the copy.
+	// Prefix selects the keys to copy; "" = all. DestinationPrefix replaces it in the copy.
 	Prefix, DestinationPrefix string
 
-	// Revision is the one whose successors are copied. 0 = first the keys as they are now.
+	// Revision is the revision after which changes are copied. 0 = copy the current keys first.
 	Revision int64
 
-	// MaxTxnOps bounds the changes of a transaction, as the destination does; 0 = no bound. A revision with more is copied in
-	// several transactions.
+	// MaxTxnOps is the destination's limit on operations per transaction; 0 = no limit. A larger revision is split
+	// into several transactions.
 	MaxTxnOps int
 
-	// Report, which may be nil, takes a sentence about what makes the mirror wait, once for each time it does, and about revisions
-	// that are copied in parts.
+	// Report, if not nil, receives one message each time the mirror stalls, and one for each revision that it splits.
 	Report func(text string)
 
 	copied atomic.Int64
 }
 
-// Copied is the number of keys and changes that the destination has so far.
+// Copied returns the number of keys and changes written to the destination so far.
 func (m *Mirror) Copied() int64 { return m.copied.Load() }
 
-// Run copies until the context ends, or until an error that trying again does not help against. When a cluster can not be
-// reached or has no leader, it goes on where it was as soon as that is over.
+// Run copies until the context is done or a permanent error occurs. If a cluster is unreachable or has no leader, Run resumes
+// where it stopped once the cluster recovers.
 func (m *Mirror) Run(ctx context.Context) error {
 	s := newSyncer(m.Source, m.Prefix, m.Revision)
 	s.get = m.get
 	if s.revision == 0 {
 		if err := s.pages(ctx, func(page *client.GetResponse) error { return m.copyPage(ctx, page) }); err != nil {
-			return explain(err, "start again, when fewer compactions are made")
+			return withCompactionHint(err, "start again, when fewer compactions are made")
 		}
 	}
-	return explain(m.follow(ctx, s), "start again without a revision")
+	return withCompactionHint(m.follow(ctx, s), "start again without a revision")
 }
 
 // get reads a page from the source.
@@ -73,14 +72,14 @@ func (m *Mirror) get(ctx context.Context, key string, opts ...client.OpOption) (
 	return page, err
 }
 
-// follow copies the changes. A watch that ends since its member has no leader begins again where it was.
+// follow copies the changes. It resumes a watch that ends because its member has no leader.
 func (m *Mirror) follow(ctx context.Context, s *syncer) error {
 	for {
 		err := m.retry(ctx, "source", func(ctx context.Context) error {
 			before := s.revision
 			err := m.watch(ctx, s)
 			if s.revision > before && transient(err) {
-				return nil // another failure than the one before
+				return nil // the watch made progress, so reset the backoff
 			}
 			return err
 		})
@@ -90,8 +89,8 @@ func (m *Mirror) follow(ctx context.Context, s *syncer) error {
 	}
 }
 
-// watch copies the changes until the watch ends. Notifications of progress let it go on after a silence whose revisions are
-// compacted.
+// watch copies the changes until the watch ends. Progress notifications let it resume even if the revisions of an
+// idle period are compacted.
 func (m *Mirror) watch(ctx context.Context, s *syncer) error {
 	ctx, cancel := context.WithCancel(client.WithRequireLeader(ctx))
 	defer cancel()
@@ -99,9 +98,9 @@ func (m *Mirror) watch(ctx context.Context, s *syncer) error {
 		if err := r.Err(); err != nil {
 			return err
 		}
-		for _, changes := range revisions(r.Events) {
+		for _, changes := range splitByRevision(r.Events) {
 			if err := m.copyChanges(ctx, changes); err != nil {
-				return &finalError{err}
+				return &permanentError{err}
 			}
 			s.revision = changes[0].Kv.ModRevision
 		}
@@ -115,17 +114,17 @@ func (m *Mirror) watch(ctx context.Context, s *syncer) error {
 	return errors.New("the watch ended without a reason")
 }
 
-// retry makes a request until it succeeds or fails for good. Every request here can be made twice.
+// retry repeats a request until it succeeds or fails permanently. All requests here are idempotent.
 func (m *Mirror) retry(ctx context.Context, cluster string, request func(context.Context) error) error {
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		err := request(ctx)
-		var final *finalError
+		var final *permanentError
 		switch {
 		case err == nil || ctx.Err() != nil || errors.As(err, &final):
 			return err
 		case !transient(err):
-			return &finalError{fmt.Errorf("%s: %w", cluster, err)}
-		case pause == firstPause && m.Report != nil:
+			return &permanentError{fmt.Errorf("%s: %w", cluster, err)}
+		case pause == minBackoff && m.Report != nil:
 			m.Report(fmt.Sprintf("the %s does not answer, trying again: %v", cluster, err))
 		}
 		select {
@@ -136,15 +135,15 @@ func (m *Mirror) retry(ctx context.Context, cluster string, request func(context
 	}
 }
 
-// finalError was tried again already, or is known to stay.
-type finalError struct{ err error }
+// permanentError wraps an error that was already retried or is not retryable.
+type permanentError struct{ err error }
 
-func (e *finalError) Error() string { return e.err.Error() }
-func (e *finalError) Unwrap() error { return e.err }
+func (e *permanentError) Error() string { return e.err.Error() }
+func (e *permanentError) Unwrap() error { return e.err }
 
 // transient reports whether a request may succeed a little later.
 func transient(err error) bool {
-	var final *finalError
+	var final *permanentError
 	var known rpctypes.EtcdError
 	switch {
 	case errors.As(err, &final):
@@ -158,8 +157,8 @@ func transient(err error) bool {
 	return code == codes.Unavailable || code == codes.DeadlineExceeded
 }
 
-// explain adds the next step to the one error that only starting anew helps against.
-func explain(err error, step string) error {
+// withCompactionHint adds advice to ErrCompacted, which only starting over can fix.
+func withCompactionHint(err error, step string) error {
 	if errors.Is(err, rpctypes.ErrCompacted) {
 		return fmt.Errorf("%w: changes that were not copied yet are lost, %s", err, step)
 	}

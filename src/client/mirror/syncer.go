@@ -1,5 +1,5 @@
-// Package mirror follows the keys of a cluster: all of a prefix as they are at one revision, then every change since. Mirror
-// keeps a copy of them in another cluster.
+// Package mirror replicates a key prefix: first its keys at one revision, then every later change. Mirror writes them
+// to another cluster.
 package mirror
 
 import (
@@ -12,10 +12,10 @@ import (
 
 // Syncer reads the keys of a prefix, and then their changes.
 type Syncer interface {
-	// SyncBase sends the keys, in pages, as they are at the revision of the Syncer, or at the newest one if that is 0. Both
-	// channels are closed at the end; an error before that comes on the second.
+	// SyncBase sends the keys in pages, as of the Syncer's revision, or the latest if that is 0. It sends any error on the second
+	// channel and closes both channels when it is done.
 	SyncBase(ctx context.Context) (<-chan *client.GetResponse, chan error)
-	// SyncUpdates watches the keys from behind the revision of the Syncer on. If that was 0, SyncBase must have ended.
+	// SyncUpdates watches for changes after the Syncer's revision. If that was 0, SyncBase must finish first.
 	SyncUpdates(ctx context.Context) client.WatchChan
 }
 
@@ -29,7 +29,7 @@ type syncer struct {
 	prefix   string
 	revision int64
 
-	// get is c.Get, or what a Mirror puts around it.
+	// get is c.Get, or Mirror's wrapper around it.
 	get pages.Get
 }
 
@@ -64,7 +64,7 @@ func (s *syncer) SyncUpdates(ctx context.Context) client.WatchChan {
 	return s.c.Watch(ctx, s.prefix, client.WithPrefix(), client.WithRev(s.revision+1))
 }
 
-// pages reads all keys at one revision, the one of the first answer unless it is given.
+// pages reads all keys at one revision: the configured one, or else that of the first response.
 func (s *syncer) pages(ctx context.Context, take func(*client.GetResponse) error) error {
 	for r := pages.New(s.get, s.prefix, s.revision); ; {
 		page, err := r.Next(ctx)
