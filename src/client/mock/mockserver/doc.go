@@ -1,4 +1,4 @@
-// Package mockserver starts servers for tests of programs that use the client, and of what connects to members: they listen on the
-// loopback interface or on unix sockets, can be stopped and started again at the same address, and give an empty answer to every
-// request about keys and leases. They keep nothing and know no watches.
+// Package mockserver starts mock members for testing code that connects to a cluster. They listen on loopback or unix
+// sockets and can be restarted at the same address. They return empty responses to KV and Lease requests, store
+// nothing and do not support watches.
 package mockserver

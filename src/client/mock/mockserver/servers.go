@@ -33,7 +33,7 @@ func (ms *MockServer) ResolverAddress() resolver.Address {
 	return resolver.Address{Addr: ms.Address}
 }
 
-// MockServers are servers that know nothing of each other. They are for one goroutine at a time.
+// MockServers is a set of independent servers. It is not safe for concurrent use.
 type MockServers struct {
 	Servers []*MockServer
 
@@ -73,7 +73,7 @@ func StartMockServersOnNetwork(count int, network string) (ms *MockServers, err 
 	return ms, nil
 }
 
-// errRunning is returned for a server that would have to listen twice.
+// errRunning is returned by StartAt if the server is already running.
 var errRunning = errors.New("mockserver: the server runs already")
 
 // StartAt starts a server that is stopped, at the address that it had.
@@ -98,7 +98,7 @@ func (ms *MockServers) StartAt(idx int) (err error) {
 	s.GRPCServer, s.served = server, served
 	go func() {
 		defer close(served)
-		_ = server.Serve(l) // ends by StopAt
+		_ = server.Serve(l) // returns after StopAt
 	}()
 	return nil
 }

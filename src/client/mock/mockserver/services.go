@@ -6,10 +6,10 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// kv answers requests about keys.
+// kv implements the KV service with empty responses.
 type kv struct{ pb.UnimplementedKVServer }
 
-// header returns one without content: programs read its fields without looking whether it is there, since members always send one.
+// header returns an empty header. Members always send one, so programs do not check it for nil.
 func header() *pb.ResponseHeader { return &pb.ResponseHeader{} }
 
 func (kv) Range(context.Context, *pb.RangeRequest) (*pb.RangeResponse, error) {
@@ -36,7 +36,7 @@ func (kv) Compact(context.Context, *pb.CompactionRequest) (*pb.CompactionRespons
 	return &pb.CompactionResponse{Header: header()}, nil
 }
 
-// lease answers requests about leases.
+// lease implements the Lease service with empty responses.
 type lease struct{ pb.UnimplementedLeaseServer }
 
 func (lease) LeaseGrant(context.Context, *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
@@ -55,7 +55,7 @@ func (lease) LeaseLeases(context.Context, *pb.LeaseLeasesRequest) (*pb.LeaseLeas
 	return &pb.LeaseLeasesResponse{Header: header()}, nil
 }
 
-// LeaseKeepAlive never answers, so that the client finds its lease expired after the TTL.
+// LeaseKeepAlive never responds, so the client considers its lease expired after the TTL.
 func (lease) LeaseKeepAlive(s pb.Lease_LeaseKeepAliveServer) error {
 	<-s.Context().Done()
 	return s.Context().Err()
