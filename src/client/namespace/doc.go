@@ -1,8 +1,8 @@
-// Package namespace keeps a program to the keys with one prefix, which it does not see.
+// Package namespace transparently confines a client to one key prefix.
 //
-// What it wraps does all that the plain client does, only that the keys without the prefix do not exist: not for an interval without an
-// end, not for a condition of a transaction, not for a watch. The prefix alone is no key either: an empty key is refused with
-// rpctypes.ErrEmptyKey, as without a namespace. Compactions are of the whole store.
+// The wrappers support everything the plain client does. Keys outside the prefix are invisible, even to open-ended ranges,
+// transaction conditions and watches. The bare prefix is not a key either: an empty key fails with rpctypes.ErrEmptyKey, as it
+// does without a namespace. Compaction applies to the whole store.
 //
 //	cli.KV = namespace.NewKV(cli.KV, "orders/")
 //	cli.Watcher = namespace.NewWatcher(cli.Watcher, "orders/")

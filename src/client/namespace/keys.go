@@ -9,10 +9,10 @@ import (
 	"quoin.dev/client/clientv3util"
 )
 
-// addTo puts the prefix in front of a key, or of an interval when end is not nil.
-func (n *remote) addTo(key, end *[]byte) error {
+// addPrefix puts the prefix in front of a key, or of a range when end is not nil.
+func (n *prefixClient) addPrefix(key, end *[]byte) error {
 	if len(*key) == 0 {
-		return rpctypes.ErrGRPCEmptyKey // with the prefix it would not be empty, and a member would take it
+		return rpctypes.ErrGRPCEmptyKey // once prefixed, the key would not be empty and a member would accept it
 	}
 	if end == nil {
 		end = new([]byte)
@@ -21,15 +21,15 @@ func (n *remote) addTo(key, end *[]byte) error {
 	return nil
 }
 
-func (n *remote) addToTxn(r *pb.TxnRequest) error {
+func (n *prefixClient) prefixTxn(r *pb.TxnRequest) error {
 	for _, c := range r.Compare {
-		if err := n.addTo(&c.Key, &c.RangeEnd); err != nil {
+		if err := n.addPrefix(&c.Key, &c.RangeEnd); err != nil {
 			return err
 		}
 	}
 	for _, branch := range [][]*pb.RequestOp{r.Success, r.Failure} {
 		for _, op := range branch {
-			if err := n.addToOp(op); err != nil {
+			if err := n.prefixOp(op); err != nil {
 				return err
 			}
 		}
@@ -37,38 +37,37 @@ func (n *remote) addToTxn(r *pb.TxnRequest) error {
 	return nil
 }
 
-func (n *remote) addToOp(op *pb.RequestOp) error {
+func (n *prefixClient) prefixOp(op *pb.RequestOp) error {
 	switch r := op.Request.(type) {
 	case *pb.RequestOp_RequestRange:
-		return n.addTo(&r.RequestRange.Key, &r.RequestRange.RangeEnd)
+		return n.addPrefix(&r.RequestRange.Key, &r.RequestRange.RangeEnd)
 	case *pb.RequestOp_RequestPut:
-		return n.addTo(&r.RequestPut.Key, nil)
+		return n.addPrefix(&r.RequestPut.Key, nil)
 	case *pb.RequestOp_RequestDeleteRange:
-		return n.addTo(&r.RequestDeleteRange.Key, &r.RequestDeleteRange.RangeEnd)
+		return n.addPrefix(&r.RequestDeleteRange.Key, &r.RequestDeleteRange.RangeEnd)
 	case *pb.RequestOp_RequestTxn:
-		return n.addToTxn(r.RequestTxn)
+		return n.prefixTxn(r.RequestTxn)
 	}
 	return nil
 }
 
-func (n *remote) removeFromTxn(resp *pb.TxnResponse) {
+func (n *prefixClient) unprefixTxn(resp *pb.TxnResponse) {
 	for _, op := range resp.Responses {
 		switch r := op.Response.(type) {
 		case *pb.ResponseOp_ResponseRange:
-			r.ResponseRange.Kvs = removeFromAll(n.prefix, r.ResponseRange.Kvs)
+			r.ResponseRange.Kvs = unprefixKVs(n.prefix, r.ResponseRange.Kvs)
 		case *pb.ResponseOp_ResponsePut:
-			r.ResponsePut.PrevKv = removeFrom(n.prefix, r.ResponsePut.PrevKv)
+			r.ResponsePut.PrevKv = unprefixKV(n.prefix, r.ResponsePut.PrevKv)
 		case *pb.ResponseOp_ResponseDeleteRange:
-			r.ResponseDeleteRange.PrevKvs = removeFromAll(n.prefix, r.ResponseDeleteRange.PrevKvs)
+			r.ResponseDeleteRange.PrevKvs = unprefixKVs(n.prefix, r.ResponseDeleteRange.PrevKvs)
 		case *pb.ResponseOp_ResponseTxn:
-			n.removeFromTxn(r.ResponseTxn)
+			n.unprefixTxn(r.ResponseTxn)
 		}
 	}
 }
 
-// removeFrom returns a key and its value without the prefix. It is a copy: a watcher inside of the process of a member may hand the same
-// event to others.
-func removeFrom(prefix string, kv *mvccpb.KeyValue) *mvccpb.KeyValue {
+// unprefixKV returns a copy of kv without the prefix. It copies because an in-process watcher may share the event with others.
+func unprefixKV(prefix string, kv *mvccpb.KeyValue) *mvccpb.KeyValue {
 	if kv == nil {
 		return nil
 	}
@@ -78,9 +77,9 @@ func removeFrom(prefix string, kv *mvccpb.KeyValue) *mvccpb.KeyValue {
 	}
 }
 
-func removeFromAll(prefix string, kvs []*mvccpb.KeyValue) []*mvccpb.KeyValue {
+func unprefixKVs(prefix string, kvs []*mvccpb.KeyValue) []*mvccpb.KeyValue {
 	for i, kv := range kvs {
-		kvs[i] = removeFrom(prefix, kv)
+		kvs[i] = unprefixKV(prefix, kv)
 	}
 	return kvs
 }

@@ -7,8 +7,8 @@ import (
 	"quoin.dev/client"
 )
 
-// NewLease returns a Lease whose TimeToLive lists the keys with the prefix only, without it. Leases themselves have no names and belong to
-// the whole store.
+// NewLease returns a Lease whose TimeToLive lists only the keys under the prefix, with the prefix stripped. Leases themselves are
+// not namespaced.
 func NewLease(l client.Lease, prefix string) client.Lease { return &lease{l, []byte(prefix)} }
 
 type lease struct {

@@ -9,7 +9,7 @@ import (
 	"quoin.dev/client/clientv3util"
 )
 
-// NewWatcher returns a Watcher of the keys with the prefix, without it. Close ends w as well.
+// NewWatcher wraps w to watch keys under the prefix and strip it from events. Close also closes w.
 func NewWatcher(w client.Watcher, prefix string) client.Watcher {
 	return &watcher{Watcher: w, prefix: prefix, closed: make(chan struct{})}
 }
@@ -18,14 +18,14 @@ type watcher struct {
 	client.Watcher
 	prefix string
 	once   sync.Once
-	closed chan struct{} // behind the end of Watcher
+	closed chan struct{} // closed after Watcher.Close returns
 }
 
 func (w *watcher) Watch(ctx context.Context, key string, opts ...client.OpOption) client.WatchChan {
 	op := client.OpWatch(key, opts...)
 	from, end := op.KeyBytes(), op.RangeBytes()
 	if len(from) == 0 {
-		from = []byte{0} // the first of all keys, as a member takes it
+		from = []byte{0} // a member treats an empty key as the smallest key
 	}
 	from, end = clientv3util.PrefixInterval(w.prefix, from, end)
 	interval := func(op *client.Op) {
@@ -41,13 +41,13 @@ func (w *watcher) Watch(ctx context.Context, key string, opts ...client.OpOption
 func (w *watcher) forward(ctx context.Context, in client.WatchChan, out chan<- client.WatchResponse) {
 	defer close(out)
 	for resp := range in {
-		resp.Events = removeFromEvents(w.prefix, resp.Events)
+		resp.Events = unprefixEvents(w.prefix, resp.Events)
 		select {
 		case out <- resp:
 		case <-ctx.Done():
 			return
 		case <-w.closed:
-			// Nobody has to read on. Who does gets the reason of the end.
+			// The reader may be gone, so do not block. One that keeps reading learns why the watch ended.
 			select {
 			case out <- resp:
 			default:
@@ -62,13 +62,13 @@ func (w *watcher) Close() error {
 	return err
 }
 
-func removeFromEvents(prefix string, events []*client.Event) []*client.Event {
+func unprefixEvents(prefix string, events []*client.Event) []*client.Event {
 	if len(events) == 0 {
 		return events
 	}
 	out := make([]*client.Event, len(events))
 	for i, e := range events {
-		out[i] = &mvccpb.Event{Type: e.Type, Kv: removeFrom(prefix, e.Kv), PrevKv: removeFrom(prefix, e.PrevKv)}
+		out[i] = &mvccpb.Event{Type: e.Type, Kv: unprefixKV(prefix, e.Kv), PrevKv: unprefixKV(prefix, e.PrevKv)}
 	}
 	return out
 }
