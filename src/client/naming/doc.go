@@ -1,3 +1,3 @@
-// Package naming has two packages with which services find each other through the store: endpoints registers and reads their addresses,
-// and resolver hands them to gRPC. The example shows both.
+// Package naming groups the packages for service discovery. Package endpoints registers and reads service addresses, and package
+// resolver passes them to gRPC. The example shows both.
 package naming
