@@ -1,7 +1,7 @@
-// Package endpoints registers the addresses of a service in the store, and reads them. A service is a prefix of keys, and each of its
-// endpoints a key below that. Keys and values are those of etcd's package, so that either finds what the other has registered.
+// Package endpoints manages the addresses of a service in the store. A service is a key prefix, and each endpoint is a key under
+// it. Keys and values match etcd's package, so the two interoperate.
 //
-// An endpoint with a lease goes with the program that registered it:
+// Attach a lease to remove an endpoint when the program that registered it exits:
 //
 //	manager, err := endpoints.NewManager(cli, "payments")
 //	…

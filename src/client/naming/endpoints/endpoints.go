@@ -10,12 +10,12 @@ import (
 type Endpoint struct {
 	// Addr is what gRPC dials, in general host:port.
 	Addr string
-	// Metadata is anything that has a form in JSON. What is read is of the types that encoding/json gives it: a number is a float64, an
-	// object a map[string]any.
+	// Metadata is any JSON-encodable value. It is read back with the default types of encoding/json: float64 for a number,
+	// map[string]any for an object.
 	Metadata any
 }
 
-// Key2EndpointMap maps the keys of endpoints to them.
+// Key2EndpointMap maps keys to endpoints.
 type Key2EndpointMap map[string]Endpoint
 
 // Operation says whether an Update adds or deletes.
@@ -52,7 +52,7 @@ func NewDeleteUpdateOpts(key string, opts ...client.OpOption) *UpdateWithOpts {
 	return &UpdateWithOpts{Update: Update{Op: Delete, Key: key}, Opts: opts}
 }
 
-// WatchChannel tells of changes in their order. Those of one transaction come together, but for what was missed in an outage.
+// WatchChannel delivers updates in order, one batch per transaction, except for updates missed during an outage.
 type WatchChannel <-chan []*Update
 
 // Manager changes and reads the endpoints of one service. It is safe for concurrent use.
@@ -62,13 +62,13 @@ type Manager interface {
 
 	// AddEndpoint is Update with one addition.
 	AddEndpoint(ctx context.Context, key string, endpoint Endpoint, opts ...client.OpOption) error
-	// DeleteEndpoint is Update with one removal. There may be no such endpoint.
+	// DeleteEndpoint is Update with one removal. The endpoint need not exist.
 	DeleteEndpoint(ctx context.Context, key string, opts ...client.OpOption) error
 
 	// List returns all endpoints.
 	List(ctx context.Context) (Key2EndpointMap, error)
-	// NewWatchChannel tells of all endpoints as additions, if there are any, and then of every change. After a compaction, a loss of the
-	// leader or an outage it tells how the endpoints differ from what it told before. The channel has to be read; it is closed when the
-	// context ends or the client is closed.
+	// NewWatchChannel delivers any existing endpoints as additions, and then every change. After a compaction, leader loss or
+	// outage, it delivers the difference from the last delivered state. The caller must read the channel. It is closed when the
+	// context is done or the client is closed.
 	NewWatchChannel(ctx context.Context) (WatchChannel, error)
 }

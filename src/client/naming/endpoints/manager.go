@@ -77,7 +77,7 @@ func (m *manager) List(ctx context.Context) (Key2EndpointMap, error) {
 	}
 	list := make(Key2EndpointMap, len(resp.Kvs))
 	for _, kv := range resp.Kvs {
-		if r, err := registry.Decode(kv.Value); err == nil { // else it is no endpoint
+		if r, err := registry.Decode(kv.Value); err == nil { // skip values that are not endpoints
 			list[string(kv.Key)] = Endpoint{Addr: r.Addr, Metadata: r.Metadata}
 		}
 	}
@@ -91,7 +91,7 @@ func (m *manager) NewWatchChannel(ctx context.Context) (WatchChannel, error) {
 		return nil, err
 	}
 	out := make(chan []*Update, 1)
-	tell := func(changes []registry.Change) {
+	send := func(changes []registry.Change) {
 		if len(changes) == 0 {
 			return
 		}
@@ -103,8 +103,8 @@ func (m *manager) NewWatchChannel(ctx context.Context) (WatchChannel, error) {
 	}
 	go func() {
 		defer close(out)
-		tell(first)
-		f.Follow(ctx, tell, func(err error) {
+		send(first)
+		f.Follow(ctx, send, func(err error) {
 			m.c.GetLogger().Warn("can not follow endpoints, will try again", zap.String("prefix", m.prefix), zap.Error(err))
 		})
 	}()
