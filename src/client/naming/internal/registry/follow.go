@@ -17,26 +17,26 @@ const (
 	// listTimeout bounds a read of the keys, so that the reason of an outage is reported while it lasts.
 	listTimeout = 5 * time.Second
 
-	// After a failure the next attempt waits for leastPause, after each further one for twice as long, up to mostPause.
-	leastPause = 100 * time.Millisecond
-	mostPause  = 10 * time.Second
+	// The retry backoff doubles from minBackoff to maxBackoff.
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 10 * time.Second
 )
 
-// Change tells of one key.
+// Change is a change to one key.
 type Change struct {
 	Key string
-	// Gone is set when the endpoint is not registered any more: the key was deleted, or has a value that is none of an endpoint.
+	// Gone is set if the key was deleted or its value is no longer a valid endpoint.
 	Gone bool
 	// Record is what is registered now, empty when Gone is set.
 	Record Record
 }
 
-// Follower follows the keys with a prefix. It is for one goroutine at a time.
+// Follower tracks the keys with a prefix. It is not safe for concurrent use.
 type Follower struct {
 	c      *client.Client
 	prefix string
 
-	known map[string]string // what the changes that were returned add up to: keys and their values
+	known map[string]string // keys and values after all changes returned so far
 	next  int64             // revision of the first event to come; 0 = the keys have to be read first
 }
 
@@ -47,8 +47,8 @@ func NewFollower(c *client.Client, prefix string) *Follower { return &Follower{c
 func (f *Follower) List(ctx context.Context) ([]Change, error) {
 	opts := []client.OpOption{client.WithPrefix()}
 	if f.known == nil {
-		// Any member may answer at first, even without a quorum: the watch catches up from that revision on. Later a member that
-		// lags behind would bring back what is known to be gone.
+		// The first read can be serializable, since the watch catches up from its revision. On later reads, a lagging member
+		// could bring back deleted endpoints.
 		opts = append(opts, client.WithSerializable())
 	}
 	resp, err := f.c.Get(ctx, f.prefix, opts...)
@@ -76,14 +76,14 @@ func (f *Follower) List(ctx context.Context) ([]Change, error) {
 	return changes, nil
 }
 
-// Follow calls tell with the changes since List, or if that was not called first with all endpoints, even if there are none. It returns
-// when the context ends or the client is closed. Until then it calls failed with every error, and tries again.
-func (f *Follower) Follow(ctx context.Context, tell func([]Change), failed func(error)) {
+// Follow calls notify with the changes since List. If List was not called, it first passes all endpoints, even if there are none.
+// It passes every error to failed and retries, until the context is done or the client is closed.
+func (f *Follower) Follow(ctx context.Context, notify func([]Change), failed func(error)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(f.c.Ctx(), cancel)()
-	for wait := leastPause; ; wait = min(2*wait, mostPause) {
-		read, err := f.listAndWatch(ctx, tell)
+	for wait := minBackoff; ; wait = min(2*wait, maxBackoff) {
+		read, err := f.listAndWatch(ctx, notify)
 		if ctx.Err() != nil {
 			return
 		}
@@ -91,9 +91,9 @@ func (f *Follower) Follow(ctx context.Context, tell func([]Change), failed func(
 			failed(err)
 		}
 		if read {
-			wait = leastPause
+			wait = minBackoff
 		}
-		// Many clients lose a member at the same time, and do not all come back at the same time.
+		// Add jitter, since many clients lose a member at the same time.
 		select {
 		case <-time.After(wait/2 + rand.N(wait)):
 		case <-ctx.Done():
@@ -103,7 +103,7 @@ func (f *Follower) Follow(ctx context.Context, tell func([]Change), failed func(
 }
 
 // listAndWatch follows the keys until it fails, and reports whether they could be read.
-func (f *Follower) listAndWatch(ctx context.Context, tell func([]Change)) (read bool, err error) {
+func (f *Follower) listAndWatch(ctx context.Context, notify func([]Change)) (read bool, err error) {
 	if f.next == 0 {
 		inner, cancel := context.WithTimeout(ctx, listTimeout)
 		defer cancel()
@@ -111,17 +111,17 @@ func (f *Follower) listAndWatch(ctx context.Context, tell func([]Change)) (read 
 		if err != nil {
 			return false, err
 		}
-		tell(changes)
+		notify(changes)
 	}
 	from := f.next
-	f.next = 0 // a list says what a watch that ended has missed
-	return true, f.watch(ctx, from, tell)
+	f.next = 0 // list again after the watch ends, to find what it missed
+	return true, f.watch(ctx, from, notify)
 }
 
 var errWatchEnded = errors.New("naming: a watch ended without a reason")
 
-func (f *Follower) watch(ctx context.Context, from int64, tell func([]Change)) error {
-	// A member that is cut off from the others would be silent, and its endpoints out of date.
+func (f *Follower) watch(ctx context.Context, from int64, notify func([]Change)) error {
+	// Require a leader, since a partitioned member would stay silent and leave the endpoints stale.
 	ctx, cancel := context.WithCancel(client.WithRequireLeader(ctx))
 	defer cancel()
 	for r := range f.c.Watch(ctx, f.prefix, client.WithPrefix(), client.WithRev(from)) {
@@ -129,7 +129,7 @@ func (f *Follower) watch(ctx context.Context, from int64, tell func([]Change)) e
 			return err
 		}
 		if changes := f.changes(r.Events); len(changes) > 0 {
-			tell(changes)
+			notify(changes)
 		}
 	}
 	return errWatchEnded

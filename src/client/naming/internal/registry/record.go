@@ -1,20 +1,19 @@
-// Package registry reads the endpoints that are registered below a prefix of keys, and follows their changes over compactions, losses of
-// the leader and outages.
+// Package registry tracks the endpoints registered under a key prefix, across compactions, leader loss and outages.
 package registry
 
 import "encoding/json"
 
-// Record is the value of the key of an endpoint, as JSON. etcd's clients write and read the same, and have done so since 3.1.
+// Record is the JSON value of an endpoint's key. etcd's clients have used the same format since 3.1.
 type Record struct {
-	// Op is always 0. The form is that of an update in old versions of gRPC, where 0 was an addition.
+	// Op is always 0. The format comes from the update type of old gRPC versions, where 0 meant add.
 	Op uint8
 	// Addr is what gRPC dials.
 	Addr string
-	// Metadata is anything that has a form in JSON.
+	// Metadata is any JSON-encodable value.
 	Metadata any
 }
 
-// Encode returns the value for an endpoint. It fails for metadata that has no form in JSON.
+// Encode returns the value for an endpoint. It fails if metadata cannot be encoded as JSON.
 func Encode(addr string, metadata any) (string, error) {
 	value, err := json.Marshal(Record{Addr: addr, Metadata: metadata})
 	return string(value), err
