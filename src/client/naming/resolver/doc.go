@@ -4,9 +4,9 @@
 //	…
 //	conn, err := grpc.NewClient("etcd:///payments", grpc.WithResolvers(builder), …)
 //
-// The connection follows the endpoints as they come and go. While the store can not be reached, it keeps the last ones known. While a
+// The connection follows the endpoints as they come and go. While the store cannot be reached, it keeps the last ones known. While a
 // service has none, calls fail at once with the code Unavailable, or wait if grpc.WaitForReady is set.
 //
-// One slash at the end of the target has no meaning, and neither has the one in front: a service whose name begins with a slash, as
-// /services/payments, is etcd:////services/payments.
+// The resolver ignores one leading and one trailing slash in the target's path. So the target for a service named
+// /services/payments is etcd:////services/payments.
 package resolver

@@ -39,7 +39,7 @@ func (b builder) Build(target resolver.Target, cc resolver.ClientConn, _ resolve
 		return nil, status.Errorf(codes.InvalidArgument, "resolver: %s names no service, want etcd:///service", &target.URL)
 	}
 	ctx, cancel := context.WithCancel(b.c.Ctx())
-	f := &following{
+	f := &serviceResolver{
 		cc: cc, prefix: service + "/", cancel: cancel, done: make(chan struct{}),
 		addresses: map[string]string{}, seed: maphash.MakeSeed(),
 	}
@@ -50,29 +50,29 @@ func (b builder) Build(target resolver.Target, cc resolver.ClientConn, _ resolve
 	return f, nil
 }
 
-// following is the resolver of one connection.
-type following struct {
+// serviceResolver is the resolver of one connection.
+type serviceResolver struct {
 	cc     resolver.ClientConn
 	prefix string
 	cancel context.CancelFunc
 	done   chan struct{} // closed when cc is not called any more
 
-	// What follows belongs to the goroutine that calls update.
+	// The goroutine that calls update owns the fields below.
 	addresses map[string]string // by key
 	resolved  bool              // cc has addresses
-	seed      maphash.Seed      // of the order of the addresses
+	seed      maphash.Seed      // determines the order of the addresses
 }
 
 // ResolveNow implements resolver.Resolver. There is nothing to do: changes are followed all the time.
-func (*following) ResolveNow(resolver.ResolveNowOptions) {}
+func (*serviceResolver) ResolveNow(resolver.ResolveNowOptions) {}
 
 // Close implements resolver.Resolver.
-func (f *following) Close() {
+func (f *serviceResolver) Close() {
 	f.cancel()
 	<-f.done
 }
 
-func (f *following) update(changes []registry.Change) {
+func (f *serviceResolver) update(changes []registry.Change) {
 	for _, c := range changes {
 		if c.Gone || c.Record.Addr == "" {
 			delete(f.addresses, c.Key)
@@ -80,18 +80,18 @@ func (f *following) update(changes []registry.Change) {
 			f.addresses[c.Key] = c.Record.Addr
 		}
 	}
-	// Balancers that use one address take the first that answers. So the order is another one for each connection, and stays the same.
+	// Pick-first balancers use the first address that responds, so give each connection its own stable order.
 	keys := slices.SortedFunc(maps.Keys(f.addresses), func(a, b string) int {
 		return cmp.Compare(maphash.String(f.seed, a), maphash.String(f.seed, b))
 	})
 	var state resolver.State
 	for _, key := range keys {
-		// Metadata stays out: gRPC compares that of two addresses, and panics if it is a map or a slice (etcd 19700).
+		// Omit the metadata: gRPC compares it between addresses and panics on a map or a slice (etcd 19700).
 		state.Addresses = append(state.Addresses, resolver.Address{Addr: f.addresses[key]})
 	}
 	if len(keys) > 0 || f.resolved {
 		f.resolved = len(keys) > 0
-		_ = f.cc.UpdateState(state) // an error asks to resolve again, which would find the same
+		_ = f.cc.UpdateState(state) // an error requests re-resolution, which would give the same result
 	}
 	if len(keys) == 0 {
 		f.cc.ReportError(fmt.Errorf("no endpoint is registered below %s", f.prefix))
