@@ -13,39 +13,39 @@ import (
 var ErrNoGreaterRev = errors.New("etcdclient: no cluster members have a revision higher than the previously received revision")
 
 const (
-	// attemptsPerEndpoint is how often a read may find nothing but older revisions before the members are asked for theirs: most often
-	// the next one has what the last one lacks.
+	// attemptsPerEndpoint is how many stale reads per endpoint trigger a query of all members' revisions. Usually the next member
+	// has already caught up.
 	attemptsPerEndpoint = 2
-	// statusTimeout bounds that question.
+	// statusTimeout bounds that query.
 	statusTimeout = 2 * time.Second
 )
 
-// NewOrderViolationSwitchEndpointClosure returns a function that has a read repeated at the next endpoint of the client, and ends with
-// ErrNoGreaterRev when no member has the revision. It may serve several KV of one client.
+// NewOrderViolationSwitchEndpointClosure returns a callback that retries a read on the client's next endpoint. It fails with
+// ErrNoGreaterRev if no member has the revision. Several KVs of one client may share it.
 func NewOrderViolationSwitchEndpointClosure(c *client.Client) OrderViolationFunc {
-	s := search{endpoints: c.Endpoints, revision: func(endpoint string) int64 {
+	s := revisionSearch{endpoints: c.Endpoints, revision: func(endpoint string) int64 {
 		ctx, cancel := context.WithTimeout(c.Ctx(), statusTimeout)
 		defer cancel()
 		status, err := c.Status(ctx, endpoint)
 		if err != nil {
-			return 0 // nor can it answer the read
+			return 0 // this member cannot serve the read either
 		}
 		return status.Header.GetRevision()
 	}}
-	return func(_ client.Op, _ client.OpResponse, prevRev int64) error { return s.repeat(prevRev) }
+	return func(_ client.Op, _ client.OpResponse, prevRev int64) error { return s.checkRetry(prevRev) }
 }
 
-// search counts the attempts to find a revision.
-type search struct {
+// revisionSearch counts the attempts to find a revision.
+type revisionSearch struct {
 	endpoints func() []string
 	revision  func(endpoint string) int64
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	wanted   int64      // the highest revision that was missed
-	attempts int        // that missed it
+	attempts int        // number of reads that missed it
 }
 
-func (s *search) repeat(wanted int64) error {
+func (s *revisionSearch) checkRetry(wanted int64) error {
 	endpoints := s.endpoints()
 	if !s.exhausted(wanted, len(endpoints)) {
 		return nil
@@ -62,8 +62,8 @@ func (s *search) repeat(wanted int64) error {
 	return ErrNoGreaterRev
 }
 
-// exhausted reports whether so many attempts have failed that it is time to ask whether there is any hope.
-func (s *search) exhausted(wanted int64, endpoints int) bool {
+// exhausted counts a stale read and reports whether it is time to check that any member has the revision.
+func (s *revisionSearch) exhausted(wanted int64, endpoints int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if wanted > s.wanted {

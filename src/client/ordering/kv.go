@@ -12,24 +12,24 @@ import (
 	"quoin.dev/client/clientv3util"
 )
 
-// OrderViolationFunc is called for an answer of a revision older than prevRev, which an earlier answer had. After nil the request is made
-// again; an error is what the caller gets. It may be called from many goroutines.
+// OrderViolationFunc is called when a response is older than prevRev, the revision of an earlier response. It returns nil to
+// retry the request, or an error for the caller. It may be called concurrently.
 type OrderViolationFunc func(op client.Op, resp client.OpResponse, prevRev int64) error
 
-// NewKV returns a KV whose reads never go back behind a revision that it has returned.
+// NewKV returns a KV whose reads are never older than a revision it has already returned.
 //
-// Writes are never repeated. Neither is GetStream, which hands out keys before it knows their revision: it is linearizable here, also
-// under client.WithSerializable.
+// It never retries writes. It cannot retry GetStream, which delivers keys before their revision is known. GetStream is therefore
+// always linearizable, even with client.WithSerializable.
 func NewKV(kv client.KV, orderViolationFunc OrderViolationFunc) client.KV {
-	o := &ordered{KV: kv, violated: orderViolationFunc}
-	return client.NewKVFromKVClient(&remote{clientv3util.NewKVClient(o), o}, nil)
+	o := &ordered{KV: kv, onViolation: orderViolationFunc}
+	return client.NewKVFromKVClient(&streamClient{clientv3util.NewKVClient(o), o}, nil)
 }
 
-// ordered is asked by way of Do, Compact and GetStream only.
+// ordered checks the order of revisions. It is called only through Do, Compact and GetStream.
 type ordered struct {
 	client.KV
-	violated OrderViolationFunc
-	newest   atomic.Int64 // revision that was returned
+	onViolation OrderViolationFunc
+	newest      atomic.Int64 // highest revision returned
 }
 
 func (o *ordered) Do(ctx context.Context, op client.Op) (client.OpResponse, error) {
@@ -40,21 +40,21 @@ func (o *ordered) Do(ctx context.Context, op client.Op) (client.OpResponse, erro
 			return client.OpResponse{}, err
 		}
 		revision := header(resp).GetRevision()
-		if revision >= known || !readsOnly(op) {
-			o.saw(revision)
+		if revision >= known || !isReadOnly(op) {
+			o.observeRevision(revision)
 			return resp, nil
 		}
-		if err := o.violated(op, resp, known); err != nil {
+		if err := o.onViolation(op, resp, known); err != nil {
 			return client.OpResponse{}, err
 		}
-		if err := ctx.Err(); err != nil { // the function may be all that waits
+		if err := ctx.Err(); err != nil { // the callback may be the only step that blocks
 			return client.OpResponse{}, err
 		}
 	}
 }
 
-// saw notes a revision that the caller learns of.
-func (o *ordered) saw(revision int64) {
+// observeRevision records a revision that is returned to the caller.
+func (o *ordered) observeRevision(revision int64) {
 	for {
 		newest := o.newest.Load()
 		if revision <= newest || o.newest.CompareAndSwap(newest, revision) {
@@ -75,14 +75,14 @@ func header(r client.OpResponse) *pb.ResponseHeader {
 	return r.Txn().GetHeader()
 }
 
-func readsOnly(op client.Op) bool {
+func isReadOnly(op client.Op) bool {
 	if !op.IsTxn() {
 		return op.IsGet()
 	}
 	_, then, alt := op.Txn()
 	for _, branch := range [][]client.Op{then, alt} {
 		for _, op := range branch {
-			if !readsOnly(op) {
+			if !isReadOnly(op) {
 				return false
 			}
 		}
@@ -90,18 +90,18 @@ func readsOnly(op client.Op) bool {
 	return true
 }
 
-// remote adds to the requests of ordered what only their form on the wire allows.
-type remote struct {
+// streamClient makes range streams linearizable and records their revision, which needs access to the wire messages.
+type streamClient struct {
 	pb.KVClient
 	o *ordered
 }
 
-func (r *remote) RangeStream(ctx context.Context, request *pb.RangeRequest, _ ...grpc.CallOption) (grpc.ServerStreamingClient[pb.RangeStreamResponse], error) {
+func (r *streamClient) RangeStream(ctx context.Context, request *pb.RangeRequest, _ ...grpc.CallOption) (grpc.ServerStreamingClient[pb.RangeStreamResponse], error) {
 	request = proto.CloneOf(request)
 	request.Serializable = false
 	inner, err := r.KVClient.RangeStream(ctx, request)
 	if err != nil {
 		return nil, err
 	}
-	return clientv3util.OnParts(inner, func(part *pb.RangeResponse) { r.o.saw(part.Header.GetRevision()) }), nil
+	return clientv3util.OnParts(inner, func(part *pb.RangeResponse) { r.o.observeRevision(part.Header.GetRevision()) }), nil
 }

@@ -167,10 +167,10 @@ func TestEndOfTheContext(t *testing.T) {
 
 func TestSearch(t *testing.T) {
 	m := newMembers(5, 9, 5)
-	s := &search{endpoints: func() []string { return []string{"0", "1", "2"} }, revision: func(endpoint string) int64 {
+	s := &revisionSearch{endpoints: func() []string { return []string{"0", "1", "2"} }, revision: func(endpoint string) int64 {
 		return m.revisions[endpoint[0]-'0'].Load()
 	}}
-	kv := NewKV(client.NewKVFromKVClient(m, nil), func(_ client.Op, _ client.OpResponse, prevRev int64) error { return s.repeat(prevRev) })
+	kv := NewKV(client.NewKVFromKVClient(m, nil), func(_ client.Op, _ client.OpResponse, prevRev int64) error { return s.checkRetry(prevRev) })
 	get := func() (int64, error) {
 		r, err := kv.Get(t.Context(), "k", client.WithSerializable())
 		return r.GetHeader().GetRevision(), err
