@@ -1,4 +1,4 @@
-// Package pages reads the keys of a prefix in pages, all of them as they are at one revision.
+// Package pages reads the keys of a prefix in pages, all at one revision.
 package pages
 
 import (
@@ -8,7 +8,7 @@ import (
 	"quoin.dev/client"
 )
 
-// The keys of a page are as many as fit between these sizes, as far as the page before tells, and at most maxKeys.
+// The number of keys per page adapts to the previous page. It aims for a size between smallPage and largePage, up to maxKeys.
 const (
 	firstKeys = 128
 	maxKeys   = 8192
@@ -16,36 +16,35 @@ const (
 	largePage = 2 << 20   // bytes
 )
 
-// Get is client.KV.Get, or what somebody puts around it: a deadline, another attempt.
+// Get is client.KV.Get, or a wrapper that adds, for example, a timeout or retries.
 type Get func(ctx context.Context, key string, opts ...client.OpOption) (*client.GetResponse, error)
 
 // Reader reads page after page. Large values make the pages short, so that neither side holds more than some megabytes.
 type Reader struct {
 	get       Get
 	opts      []client.OpOption
-	next, end string // of the interval that is left
+	next, end string // the remaining range
 	revision  int64
-	keys      int // of the next page
-	over      bool
+	limit     int // number of keys in the next page
+	done      bool
 }
 
-// New returns a Reader of the keys with the prefix, "" = all, as they are at the revision, 0 = the newest one when the first page
-// is read. The options are for every request; they must not change the interval, the order or the limit.
+// New returns a Reader of the keys with the prefix ("" = all) at the revision (0 = the latest when the first page is read). opts
+// apply to every request. They must not change the range, the order or the limit.
 func New(get Get, prefix string, revision int64, opts ...client.OpOption) *Reader {
-	r := &Reader{get: get, opts: opts, next: "\x00", end: "\x00", revision: revision, keys: firstKeys}
+	r := &Reader{get: get, opts: opts, next: "\x00", end: "\x00", revision: revision, limit: firstKeys}
 	if prefix != "" {
 		r.next, r.end = prefix, client.GetPrefixRangeEnd(prefix)
 	}
 	return r
 }
 
-// Next returns the next page, which may be empty, and io.EOF behind the last one. Its Count is that of the keys that were left
-// before it.
+// Next returns the next page, which may be empty, or io.EOF after the last. A page's Count includes its own and all later keys.
 func (r *Reader) Next(ctx context.Context) (*client.GetResponse, error) {
-	if r.over {
+	if r.done {
 		return nil, io.EOF
 	}
-	opts := append([]client.OpOption{client.WithRange(r.end), client.WithRev(r.revision), client.WithLimit(int64(r.keys))}, r.opts...)
+	opts := append([]client.OpOption{client.WithRange(r.end), client.WithRev(r.revision), client.WithLimit(int64(r.limit))}, r.opts...)
 	page, err := r.get(ctx, r.next, opts...)
 	if err != nil {
 		return nil, err
@@ -54,29 +53,29 @@ func (r *Reader) Next(ctx context.Context) (*client.GetResponse, error) {
 		r.revision = page.Header.Revision
 	}
 	if !page.More || len(page.Kvs) == 0 {
-		r.over = true
+		r.done = true
 		return page, nil
 	}
 	r.next = string(page.Kvs[len(page.Kvs)-1].Key) + "\x00"
-	r.keys = pageKeys(r.keys, page)
+	r.limit = nextLimit(r.limit, page)
 	return page, nil
 }
 
-// Revision is the one that is read at, 0 before the first page if it was not given.
+// Revision returns the revision being read. If none was given, it returns 0 before the first page.
 func (r *Reader) Revision() int64 { return r.revision }
 
-// Skip lets the next page begin at the key, if that is further on. The key "\x00" is the end of all keys, as in a range.
+// Skip advances the start of the next page to key; it never moves back. As in a range, "\x00" means the end of the key space.
 func (r *Reader) Skip(key string) {
 	switch {
 	case key == "\x00" || r.end != "\x00" && key >= r.end:
-		r.over = true
+		r.done = true
 	case key > r.next:
 		r.next = key
 	}
 }
 
-// pageKeys returns how many keys to ask for after a page.
-func pageKeys(keys int, last *client.GetResponse) int {
+// nextLimit returns how many keys to ask for after a page.
+func nextLimit(keys int, last *client.GetResponse) int {
 	size := 0
 	for _, kv := range last.Kvs {
 		size += len(kv.Key) + len(kv.Value)
