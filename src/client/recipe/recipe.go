@@ -1,4 +1,4 @@
-// Package recipe has a lock for one writer or many readers, under the names of etcd's experimental recipes.
+// Package recipe provides a distributed read-write lock, with the names of etcd's experimental recipes.
 package recipe
 
 import (
@@ -13,72 +13,72 @@ import (
 	"quoin.dev/client/internal/turn"
 )
 
-// ErrKeyExists is returned when a key that has to be new is not.
+// ErrKeyExists is returned when a key to be created already exists.
 var ErrKeyExists = errors.New("key already exists")
 
-// RWMutex is a lock that one writer or many readers hold, in the order in which they asked. It is for one goroutine at a
-// time, and holds one lock at a time.
+// RWMutex is a read-write lock that is granted in request order. An RWMutex holds one lock at a time and is not safe for
+// concurrent use.
 //
-// The end of the session's lease ends the lock as well; package concurrency says how to be safe from that.
+// The lock is lost when the session's lease expires; see Fencing in package concurrency.
 type RWMutex struct {
 	s   *concurrency.Session
 	pfx string
 	key string // of the lock that is held, or empty
 }
 
-// NewRWMutex returns a lock; all with the same prefix are the same lock.
+// NewRWMutex returns the lock identified by the prefix.
 func NewRWMutex(s *concurrency.Session, prefix string) *RWMutex {
 	return &RWMutex{s: s, pfx: prefix + "/"}
 }
 
-// RLock waits until no writer is in front.
+// RLock acquires a read lock, waiting for all earlier writers.
 func (rwm *RWMutex) RLock() error { return rwm.lock("read", rwm.pfx+"write") }
 
-// Lock waits until nobody is in front.
+// Lock acquires the write lock, waiting for all earlier readers and writers.
 func (rwm *RWMutex) Lock() error { return rwm.lock("write", rwm.pfx) }
 
-// RUnlock gives a lock of RLock back.
+// RUnlock releases a read lock.
 func (rwm *RWMutex) RUnlock() error { return rwm.unlock() }
 
-// Unlock gives a lock of Lock back.
+// Unlock releases the write lock.
 func (rwm *RWMutex) Unlock() error { return rwm.unlock() }
 
-// lock waits until the keys with a prefix that are older than the own one are deleted.
+// lock creates a key and waits until all older keys under the prefix named by before are deleted.
 func (rwm *RWMutex) lock(kind, before string) error {
 	c, ctx := rwm.s.Client(), rwm.s.Client().Ctx()
-	// As in etcd's recipe the last part is a decimal number, there of nanoseconds. A random one is taken by nobody else.
+	// The key ends in a decimal number, as in etcd's recipe. etcd uses nanoseconds; a random number avoids collisions.
 	key := fmt.Sprintf("%s%s/%d", rwm.pfx, kind, rand.Int64())
 	resp, err := c.Txn(ctx).
 		If(client.Compare(client.CreateRevision(key), "=", 0)).
 		Then(client.OpPut(key, "", client.WithLease(rwm.s.Lease()))).
 		Commit()
 	if err != nil {
-		rwm.leave(key) // only the answer may be lost
+		rwm.cleanup(key) // the key may exist if only the response was lost
 		return err
 	}
 	if !resp.Succeeded {
 		return ErrKeyExists
 	}
 	if err := rwm.wait(before, key, resp.Header.Revision); err != nil {
-		rwm.leave(key)
+		rwm.cleanup(key)
 		return err
 	}
 	rwm.key = key
 	return nil
 }
 
-// leaveTimeout bounds how long an error is held back to give a place in the line up.
-const leaveTimeout = 5 * time.Second
+// cleanupTimeout bounds how long cleanup delays the return of an error.
+const cleanupTimeout = 5 * time.Second
 
-// leave gives a place in the line up. The lease does it later, if this does not.
-func (rwm *RWMutex) leave(key string) {
-	ctx, cancel := context.WithTimeout(rwm.s.Client().Ctx(), leaveTimeout)
+// cleanup removes key from the wait queue. If that fails, the key is deleted with the lease.
+func (rwm *RWMutex) cleanup(key string) {
+	ctx, cancel := context.WithTimeout(rwm.s.Client().Ctx(), cleanupTimeout)
 	defer cancel()
 	_, _ = rwm.s.Client().Delete(ctx, key)
 }
 
 func (rwm *RWMutex) wait(before, key string, revision int64) error {
-	// Without its session the own key goes, and the wait would be for nothing.
+	// Stop waiting when the session ends, since that deletes the key.
 	ctx, cancel := context.WithCancel(rwm.s.Client().Ctx())
 	defer cancel()
 	defer context.AfterFunc(rwm.s.Ctx(), cancel)()
