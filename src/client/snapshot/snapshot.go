@@ -1,5 +1,5 @@
-// Package snapshot saves the database of a member to a file. What is saved is verified on the way, and is what `quoinutl snapshot restore`
-// makes a new cluster from.
+// Package snapshot saves a member's database to a file. It verifies the data during the download. `quoinutl snapshot restore`
+// creates a new cluster from the file.
 package snapshot
 
 import (
@@ -16,11 +16,12 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// SaveWithVersion saves the database of a member to dbPath and returns the version of its format, as "3.6.0"; members older than 3.6 tell
-// none. cfg has that member as its only endpoint, since each one has a state of its own.
+// SaveWithVersion saves a member's database to dbPath and returns its storage version, such as "3.6.0". Members older than 3.6
+// report none. cfg must have exactly one endpoint, since each member has its own state.
 //
-// dbPath is replaced if it is a file, and only when all has come, matches its checksum and is on the disk; till then it grows beside it,
-// under a name that ends with .part. A member that can not be reached is waited for until the context ends. A nil logger is none.
+// It writes to a temporary .part file next to dbPath. That file replaces dbPath only when it is complete, verified
+// and fsynced. An existing dbPath must be a regular file. SaveWithVersion waits for an unreachable member until the
+// context is done. lg may be nil.
 func SaveWithVersion(ctx context.Context, lg *zap.Logger, cfg client.Config, dbPath string) (string, error) {
 	if lg == nil {
 		lg = zap.NewNop()
@@ -54,9 +55,9 @@ func SaveWithVersion(ctx context.Context, lg *zap.Logger, cfg client.Config, dbP
 	return resp.Version, nil
 }
 
-// save writes what r has to path, whole or not at all.
+// save atomically writes the contents of r to path.
 func save(path string, r io.Reader) (size int64, err error) {
-	// A name of its own: another process may save under the same path.
+	// Use a unique name, since another process may save to the same path.
 	part, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
 	if err != nil {
 		return 0, err
