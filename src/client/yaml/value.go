@@ -16,7 +16,7 @@ var errWantList = errors.New("want a list of words")
 // set puts a value into a field, given by a pointer to it.
 func set(field any, v yamldoc.Value) (err error) {
 	if list, isList := field.(*[]string); isList {
-		*list, err = texts(v)
+		*list, err = stringList(v)
 		return err
 	}
 	if v.Kind != yamldoc.Scalar {
@@ -29,7 +29,7 @@ func set(field any, v yamldoc.Value) (err error) {
 		*field, err = settingtext.Bool(v.Text)
 	case *int:
 		var n int64
-		n, err = whole(v.Text)
+		n, err = parseInt(v.Text)
 		*field = int(n)
 	case *uint:
 		var n uint64
@@ -38,15 +38,15 @@ func set(field any, v yamldoc.Value) (err error) {
 	case *float64:
 		*field, err = strconv.ParseFloat(v.Text, 64)
 	case *time.Duration:
-		*field, err = duration(v.Text)
+		*field, err = parseDuration(v.Text)
 	default:
 		err = errors.New("it can only be set in the program")
 	}
 	return err
 }
 
-// texts returns the items of a list; one value is a list of one.
-func texts(v yamldoc.Value) ([]string, error) {
+// stringList returns the items of a list. It treats a scalar as a list of one.
+func stringList(v yamldoc.Value) ([]string, error) {
 	switch v.Kind {
 	case yamldoc.Scalar:
 		return []string{v.Text}, nil
@@ -63,8 +63,8 @@ func texts(v yamldoc.Value) ([]string, error) {
 	return out, nil
 }
 
-// whole reads a number that may be written as 1e9.
-func whole(text string) (int64, error) {
+// parseInt parses an integer, which may have an exponent, as in 1e9.
+func parseInt(text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 0, 64)
 	if err != nil && strings.ContainsAny(text, "eE") {
 		if f, floatErr := strconv.ParseFloat(text, 64); floatErr == nil && f == float64(int64(f)) {
@@ -74,9 +74,9 @@ func whole(text string) (int64, error) {
 	return n, err
 }
 
-// duration refuses a number so low that somebody must have meant another unit.
-func duration(text string) (time.Duration, error) {
-	n, err := whole(text)
+// parseDuration parses a duration or a number of nanoseconds. It rejects a number so small that another unit must be meant.
+func parseDuration(text string) (time.Duration, error) {
+	n, err := parseInt(text)
 	if err != nil {
 		return time.ParseDuration(text)
 	}

@@ -2,13 +2,14 @@
 //
 // The keys are the JSON names of the fields of client.Config, and these:
 //
-//	cert-file, key-file        what the client shows to members
-//	trusted-ca-file            who vouches for members; without it those that the system trusts
+//	cert-file, key-file        the client certificate and its key
+//	trusted-ca-file            the CAs that verify members; the default is the system CAs
 //	insecure-transport         true: no TLS
-//	insecure-skip-tls-verify   true: any certificate of a member will do
+//	insecure-skip-tls-verify   true: accept any member certificate
 //
-// A duration is a text with units, as 5s, or a number of nanoseconds. Keys may have any case, and unknown ones are ignored, but for names
-// that other programs have for files of TLS: whoever writes one counts on a protection that would not be there.
+// A duration is a string with units, such as 5s, or a number of nanoseconds. Keys are case-insensitive, and unknown keys are
+// ignored. But the names that other programs use for TLS files are errors, since ignoring them would silently drop a protection
+// that the user expects.
 package yaml
 
 import (
@@ -25,7 +26,7 @@ import (
 	"quoin.dev/pkg/yamldoc"
 )
 
-// file is what a configuration may say. Fields without a JSON name are known by their own.
+// file is the schema of a configuration file. Fields without a JSON name use their Go name.
 type file struct {
 	client.Config
 
@@ -36,11 +37,11 @@ type file struct {
 	NoTLSVerify bool   `json:"insecure-skip-tls-verify"`
 }
 
-// mistaken are names for files of TLS elsewhere, with the right ones.
-var mistaken = map[string]string{"cert": "cert-file", "key": "key-file", "cacert": "trusted-ca-file", "ca-file": "trusted-ca-file"}
+// misnamedTLSKeys maps other programs' names for TLS files to the correct keys.
+var misnamedTLSKeys = map[string]string{"cert": "cert-file", "key": "key-file", "cacert": "trusted-ca-file", "ca-file": "trusted-ca-file"}
 
-// NewConfig returns the configuration in a file. It has TLS settings unless the file has insecure-transport. The files of TLS are read
-// now; a program that wants to follow them sets Config.GetTLS.
+// NewConfig reads a configuration file. The result has a TLS config unless the file sets insecure-transport. The TLS files are
+// read once; to reload them, set Config.GetTLS.
 func NewConfig(fpath string) (*client.Config, error) {
 	text, err := os.ReadFile(fpath)
 	if err != nil {
@@ -66,7 +67,7 @@ func read(text []byte) (*file, error) {
 	collect(reflect.ValueOf(f).Elem(), fields)
 	for _, setting := range document.Fields {
 		name := strings.ToLower(setting.Key)
-		if right, found := mistaken[name]; found {
+		if right, found := misnamedTLSKeys[name]; found {
 			return nil, fmt.Errorf("line %d: unknown setting %q, want %q", setting.Line, setting.Key, right)
 		}
 		if setting.Kind == yamldoc.Null || fields[name] == nil {
