@@ -1,4 +1,4 @@
-// Package check puts a load on a cluster and measures how it bears it.
+// Package check generates write load on a cluster and measures how the cluster performs.
 package check
 
 import (
@@ -13,39 +13,39 @@ import (
 	"quoin.dev/client"
 )
 
-// maxErrors bounds how many different errors are told apart.
+// maxErrors limits how many distinct error messages are counted separately.
 const maxErrors = 100
 
-// Load is a load of puts, each of a new key.
+// Load describes a workload of puts. Each put writes a new key.
 type Load struct {
-	// Clients make one put at a time each.
+	// Clients send the puts. Each client has at most one put in flight.
 	Clients []*client.Client
-	// Rate is how many puts a second begin at most, in steady steps; 0 = as many as the clients make.
+	// Rate is the maximum number of puts started per second, evenly spaced. 0 means no limit.
 	Rate int
-	// The load ends after Count puts or after Duration; 0 = no bound of that kind.
+	// The load ends after Count puts or after Duration. A zero value disables that limit.
 	Count    int
 	Duration time.Duration
-	// Timeout bounds one put.
+	// Timeout applies to each put.
 	Timeout time.Duration
 
-	// Keys are Prefix and KeyBytes more.
+	// Each key is Prefix followed by KeyBytes bytes.
 	Prefix               string
 	KeyBytes, ValueBytes int
 }
 
-// Outcome is how the puts went.
+// Outcome holds the statistics of a run.
 type Outcome struct {
 	Succeeded int64
 	Elapsed   time.Duration
 	Slowest   time.Duration
-	// Stddev is the standard deviation of the times in seconds; NaN when no put has succeeded.
+	// Stddev is the standard deviation of the latencies in seconds, or NaN if no put succeeded.
 	Stddev float64
-	// Errors counts the puts that failed by what the error says.
+	// Errors counts failed puts by error message.
 	Errors map[string]int
 }
 
-// Run puts until the load is over or the context ends, and waits for the puts that have begun. It counts the puts that are over in
-// done.
+// Run sends puts until the load is complete or ctx is done, then waits for the puts in flight. It increments done
+// for each finished put.
 func (l *Load) Run(ctx context.Context, done *atomic.Int64) Outcome {
 	if l.Duration > 0 {
 		var cancel context.CancelFunc
@@ -71,7 +71,7 @@ func (l *Load) Run(ctx context.Context, done *atomic.Int64) Outcome {
 	return r.outcome(time.Since(start))
 }
 
-// pace sends the permission to begin a put, the n-th when n puts are due.
+// pace signals on begin each time that a put may start. It sends the n-th signal no earlier than n/Rate seconds after start.
 func (l *Load) pace(ctx context.Context, start time.Time, begin chan<- struct{}) {
 	for n := 0; l.Count == 0 || n < l.Count; n++ {
 		if l.Rate > 0 {
@@ -94,7 +94,7 @@ func (l *Load) pace(ctx context.Context, start time.Time, begin chan<- struct{})
 	}
 }
 
-// put makes one put that the end of the load does not cut off.
+// put sends one put. The end of the load does not cancel it.
 func (l *Load) put(c *client.Client) (took time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(c.Ctx(), l.Timeout)
 	defer cancel()
@@ -107,12 +107,12 @@ func (l *Load) put(c *client.Client) (took time.Duration, err error) {
 	return time.Since(start), err
 }
 
-// recorder sums up the puts. The mutex guards all of it.
+// recorder accumulates the statistics of the puts. The mutex guards all fields.
 type recorder struct {
 	mu      sync.Mutex
 	count   int64
-	sum     float64 // of the seconds
-	squares float64 // of the seconds
+	sum     float64 // sum of the latencies in seconds
+	squares float64 // sum of their squares
 	slowest time.Duration
 	errors  map[string]int
 }
@@ -139,7 +139,7 @@ func (r *recorder) outcome(elapsed time.Duration) Outcome {
 	mean := r.sum / n
 	return Outcome{
 		Succeeded: r.count, Elapsed: elapsed, Slowest: r.slowest, Errors: r.errors,
-		// What is rounded away can make the variance of equal times negative.
+		// Rounding errors can make the variance of equal latencies negative.
 		Stddev: math.Sqrt(math.Max(r.squares/n-mean*mean, 0)),
 	}
 }

@@ -13,14 +13,15 @@ import (
 )
 
 const (
-	memoryMetric = "process_resident_memory_bytes"
-	maxMetrics   = 16 << 20 // bytes
+	memoryMetric    = "process_resident_memory_bytes"
+	maxMetricsBytes = 16 << 20 // bytes
 )
 
-// ErrNoMemory is returned by ResidentMemory for a member that does not tell.
+// ErrNoMemory is returned by ResidentMemory if the member does not export the memory metric.
 var ErrNoMemory = errors.New("could not find: " + memoryMetric)
 
-// ResidentMemory asks a member, host:port or a URL, how much memory it has, in bytes. It reads the metrics beside the RPCs.
+// ResidentMemory returns a member's resident memory in bytes. It reads /metrics on the client endpoint, which is
+// host:port or a URL.
 func ResidentMemory(ctx context.Context, endpoint string, secure *tls.Config) (int64, error) {
 	scheme, address, found := strings.Cut(endpoint, "://")
 	if !found {
@@ -40,10 +41,10 @@ func ResidentMemory(ctx context.Context, endpoint string, secure *tls.Config) (i
 		return 0, fmt.Errorf("fetch error: %w", err)
 	}
 	defer resp.Body.Close()
-	return residentMemory(io.LimitReader(resp.Body, maxMetrics))
+	return residentMemory(io.LimitReader(resp.Body, maxMetricsBytes))
 }
 
-// residentMemory finds the metric, a line `name value` with the value of a float.
+// residentMemory finds the metric's `name value` line and parses the value as a float.
 func residentMemory(metrics io.Reader) (int64, error) {
 	lines := bufio.NewScanner(metrics)
 	for lines.Scan() {
