@@ -1,4 +1,4 @@
-// Command quoinctl reads, writes and looks after a cluster that speaks the etcd v3 API.
+// Command quoinctl reads, writes and administers a cluster that serves the etcd v3 API.
 package main
 
 import (
