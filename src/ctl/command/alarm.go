@@ -56,12 +56,12 @@ func (a *app) alarmDisarmCommand() *cobra.Command {
 	}
 }
 
-func (a *app) alarms(cmd *cobra.Command, ask func(context.Context, *client.Client) (*client.AlarmResponse, error)) error {
+func (a *app) alarms(cmd *cobra.Command, send func(context.Context, *client.Client) (*client.AlarmResponse, error)) error {
 	return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
-		resp, err := ask(ctx, c)
+		resp, err := send(ctx, c)
 		if err != nil {
 			return failed(err)
 		}
-		return printed(out.Alarm(resp))
+		return outputError(out.Alarm(resp))
 	})
 }

@@ -45,7 +45,7 @@ func (a *app) authEnableCommand() *cobra.Command {
 	}
 }
 
-// enableAuth makes the role root, and gives it to the user root, where that is all that is missing.
+// enableAuth enables auth. If that fails because the root user lacks the root role, it creates and grants the role and retries.
 func enableAuth(ctx context.Context, c *client.Client) error {
 	_, err := c.AuthEnable(ctx)
 	if !errors.Is(err, rpctypes.ErrRootRoleNotExist) {
@@ -100,19 +100,19 @@ func (a *app) authStatusCommand() *cobra.Command {
 				if err != nil {
 					return failed(err)
 				}
-				return printed(out.AuthStatus(resp))
+				return outputError(out.AuthStatus(resp))
 			})
 		},
 	}
 }
 
-// change runs a command that changes users or roles, and prints the answer or the sentence.
-func change[Resp printer.Change](a *app, cmd *cobra.Command, sentence string, ask func(context.Context, *client.Client) (Resp, error)) error {
+// changeAuth sends a request that changes users or roles. Depending on the format, it prints the response or sentence.
+func changeAuth[Resp printer.Change](a *app, cmd *cobra.Command, sentence string, send func(context.Context, *client.Client) (Resp, error)) error {
 	return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
-		resp, err := ask(ctx, c)
+		resp, err := send(ctx, c)
 		if err != nil {
 			return failed(err)
 		}
-		return printed(out.Changed(sentence, resp))
+		return outputError(out.Changed(sentence, resp))
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"quoin.dev/ctl/printer"
 )
 
-// actions maps what a user may want to do to what he needs for it.
+// actions maps each action of `auth can` to the permission type that it requires.
 var actions = map[string]client.PermissionType{
 	"get": client.PermRead, "watch": client.PermRead, "put": client.PermWrite, "delete": client.PermWrite,
 }
@@ -34,15 +34,15 @@ func (a *app) authCanCommand() *cobra.Command {
 			"auth can alice delete a d --write-out=json"),
 		ValidArgsFunction: a.complete(suggestUsers, suggestActions),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := question(args, prefix, fromKey)
+			v, err := parseAccessQuery(args, prefix, fromKey)
 			if err != nil {
 				return err
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
-				if err := answer(ctx, c, v); err != nil {
+				if err := checkAccess(ctx, c, v); err != nil {
 					return failed(err)
 				}
-				if err := printed(out.Verdict(*v)); err != nil || v.Granted {
+				if err := outputError(out.Verdict(*v)); err != nil || v.Granted {
 					return err
 				}
 				return exit(failure, nil)
@@ -58,8 +58,8 @@ func suggestActions(context.Context, *client.Client) ([]cobra.Completion, error)
 	return slices.Sorted(maps.Keys(actions)), nil
 }
 
-// question reads the arguments.
-func question(args []string, prefix, fromKey bool) (*printer.Verdict, error) {
+// parseAccessQuery parses the arguments of `auth can` into a Verdict for checkAccess to complete.
+func parseAccessQuery(args []string, prefix, fromKey bool) (*printer.Verdict, error) {
 	if len(args) < 3 || len(args) > 4 {
 		return nil, badArgs("auth can command needs a user name, an action, a key and an optional range_end as its arguments")
 	}
@@ -85,8 +85,9 @@ func question(args []string, prefix, fromKey bool) (*printer.Verdict, error) {
 	return &printer.Verdict{User: args[0], Action: action, Access: access, Key: key, RangeEnd: end}, nil
 }
 
-// answer asks for the roles of the user and for their permissions. The role root needs none, and is not always there.
-func answer(ctx context.Context, c *client.Client, v *printer.Verdict) error {
+// checkAccess fetches the user's roles and their permissions and completes v. It does not fetch the root role, which needs no
+// permissions and may not exist.
+func checkAccess(ctx context.Context, c *client.Client, v *printer.Verdict) error {
 	status, err := c.AuthStatus(ctx)
 	if err != nil {
 		return err

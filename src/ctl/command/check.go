@@ -16,15 +16,15 @@ import (
 	"quoin.dev/ctl/check"
 )
 
-// What check perf takes for a cluster that bears a load.
+// The duration of `check perf` and the thresholds that a cluster must meet to pass.
 const (
-	perfDuration = 60 * time.Second
-	perfShare    = 0.9 // of the rate
-	perfSlowest  = 500 * time.Millisecond
-	perfStddev   = 0.1 // seconds
+	perfDuration      = 60 * time.Second
+	perfMinThroughput = 0.9 // fraction of the target rate
+	perfMaxLatency    = 500 * time.Millisecond
+	perfMaxStddev     = 0.1 // seconds
 )
 
-// cleanUpTimeout bounds each request after a check.
+// cleanUpTimeout is the minimum timeout of each cleanup request after a check.
 const cleanUpTimeout = 5 * time.Minute
 
 func (a *app) checkCommand() *cobra.Command {
@@ -51,7 +51,7 @@ func (f *checkFlags) register(fs *pflag.FlagSet, prefix string) {
 	fs.BoolVar(&f.autoDefrag, "auto-defrag", false, "defragment the endpoints after that")
 }
 
-// byLoad picks the value of the load of the flags.
+// byLoad returns the value that --load selects.
 func byLoad[T any](f *checkFlags, small, medium, large, xLarge T) (T, error) {
 	switch strings.ToLower(f.load) {
 	case "s", "small":
@@ -74,7 +74,7 @@ type checkRun struct {
 	c     *client.Client
 }
 
-// check runs a check with keys of its own. quote is that of startCheck.
+// check runs a check under an unused key prefix. See startCheck for quote.
 func (a *app) check(cmd *cobra.Command, f checkFlags, quote string, run func(*checkRun) error) error {
 	if _, err := a.setup(cmd, false); err != nil {
 		return err
@@ -87,8 +87,8 @@ func (a *app) check(cmd *cobra.Command, f checkFlags, quote string, run func(*ch
 	return run(r)
 }
 
-// startCheck makes sure that the keys of a check are its own. The sentence about those that are not has the command between
-// quotes or not, as etcdctl has it.
+// startCheck connects and verifies that no key has the check's prefix. Otherwise the error suggests a del command, enclosed in
+// quote. To match etcdctl, only some checks quote the command.
 func (a *app) startCheck(f checkFlags, quote string) (*checkRun, error) {
 	cfg, err := a.clientConfig()
 	if err != nil {
@@ -98,7 +98,7 @@ func (a *app) startCheck(f checkFlags, quote string) (*checkRun, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := a.request()
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	resp, err := c.Get(ctx, f.prefix, client.WithPrefix(), client.WithLimit(1))
 	switch {
@@ -112,7 +112,7 @@ func (a *app) startCheck(f checkFlags, quote string) (*checkRun, error) {
 	return nil, errors.Join(err, c.Close())
 }
 
-// clients returns connected clients, and what closes them.
+// clients returns n connected clients and a function that closes them.
 func (r *checkRun) clients(n int) (all []*client.Client, closeAll func(), err error) {
 	closeAll = func() {
 		for _, c := range all {
@@ -130,14 +130,14 @@ func (r *checkRun) clients(n int) (all []*client.Client, closeAll func(), err er
 	return all, closeAll, nil
 }
 
-// cleanUpRequest bounds one request of a cleanup: millions of keys take longer than most requests.
-func (r *checkRun) cleanUpRequest() (context.Context, context.CancelFunc) {
+// cleanUpContext returns the context for one cleanup request. Its timeout is long because there may be millions of keys.
+func (r *checkRun) cleanUpContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(r.ctx, max(cleanUpTimeout, r.app.flags.commandTimeout))
 }
 
-// cleanUp deletes the keys, also when the check was interrupted, and makes as much of the space free as the flags say.
+// cleanUp deletes the keys, even if the check was interrupted. It then compacts and defragments if the flags ask for that.
 func (r *checkRun) cleanUp() error {
-	ctx, cancel := r.cleanUpRequest()
+	ctx, cancel := r.cleanUpContext()
 	defer cancel()
 	resp, err := r.c.Delete(ctx, r.flags.prefix, client.WithPrefix())
 	if err != nil {
@@ -165,7 +165,7 @@ func (e *cleanUpError) Unwrap() error { return e.err }
 
 func (r *checkRun) compact(revision int64) error {
 	fmt.Fprintf(r.Stdout, "Compacting with revision %d\n", revision)
-	ctx, cancel := r.cleanUpRequest()
+	ctx, cancel := r.cleanUpContext()
 	defer cancel()
 	if _, err := r.c.Compact(ctx, revision, client.WithCompactPhysical()); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (r *checkRun) compact(revision int64) error {
 
 func (r *checkRun) defragment(endpoint string) error {
 	fmt.Fprintf(r.Stdout, "Defragmenting %q\n", endpoint)
-	ctx, cancel := r.cleanUpRequest()
+	ctx, cancel := r.cleanUpContext()
 	defer cancel()
 	if _, err := r.c.Defragment(ctx, endpoint); err != nil {
 		return err
@@ -185,7 +185,7 @@ func (r *checkRun) defragment(endpoint string) error {
 	return nil
 }
 
-// printErrors tells of the puts that failed.
+// printErrors prints the errors of the failed puts.
 func (r *checkRun) printErrors(o check.Outcome) {
 	fmt.Fprintln(r.Stdout, "FAIL: too many errors")
 	for _, text := range slices.Sorted(maps.Keys(o.Errors)) {
@@ -193,8 +193,8 @@ func (r *checkRun) printErrors(o check.Outcome) {
 	}
 }
 
-// interruption is the error of a check that was asked to stop.
-func interruption(ctx context.Context) error {
+// checkInterrupted returns an error if the user interrupted the check.
+func checkInterrupted(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil
 	}

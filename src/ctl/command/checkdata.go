@@ -11,10 +11,10 @@ import (
 	"quoin.dev/ctl/progress"
 )
 
-// dataKeyBytes are those of a key behind its prefix, and those of its value.
+// dataKeyBytes is the size of each value, and of each key without its prefix.
 const dataKeyBytes = 512
 
-// dataLoad is how many clients put how many keys.
+// dataLoad is the number of clients and the total number of keys that they put.
 type dataLoad struct{ clients, keys int }
 
 func (a *app) checkDataScaleCommand() *cobra.Command {
@@ -29,7 +29,7 @@ func (a *app) checkDataScaleCommand() *cobra.Command {
 		Example: examples(a.Name,
 			"check datascale",
 			"check datascale --load=m --auto-compact --auto-defrag"),
-		Args: takesNone,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			load, err := byLoad(&f, dataLoad{50, 10_000}, dataLoad{200, 100_000}, dataLoad{500, 1_000_000}, dataLoad{1000, 3_000_000})
 			if err != nil {
@@ -64,15 +64,15 @@ func (r *checkRun) dataScale(load dataLoad) error {
 	}
 	o := l.Run(ctx, &done)
 	line.Stop()
-	after, unknown := r.memory("after")
+	after, memoryErr := r.memory("after")
 	if err := r.cleanUp(); err != nil {
 		return failed(err)
 	}
-	switch err := interruption(ctx); {
+	switch err := checkInterrupted(ctx); {
 	case err != nil:
 		return err
-	case unknown != nil:
-		return unknown
+	case memoryErr != nil:
+		return memoryErr
 	case len(o.Errors) > 0:
 		r.printErrors(o)
 		return exit(failure, nil)
@@ -81,9 +81,9 @@ func (r *checkRun) dataScale(load dataLoad) error {
 	return nil
 }
 
-// memory returns that of the first endpoint, in bytes.
+// memory returns the resident memory of the first endpoint in bytes.
 func (r *checkRun) memory(when string) (int64, error) {
-	ctx, cancel := r.request()
+	ctx, cancel := r.requestContext()
 	defer cancel()
 	bytes, err := check.ResidentMemory(ctx, r.cfg.Endpoints[0], r.cfg.TLS)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"quoin.dev/ctl/progress"
 )
 
-// perfLoad is how many clients put, and how many puts a second they make together.
+// perfLoad is the number of clients and their combined rate in puts per second.
 type perfLoad struct{ clients, rate int }
 
 func (a *app) checkPerfCommand() *cobra.Command {
@@ -28,7 +28,7 @@ func (a *app) checkPerfCommand() *cobra.Command {
 		Example: examples(a.Name,
 			"check perf",
 			"check perf --load=m --auto-compact --auto-defrag"),
-		Args: takesNone,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			load, err := byLoad(&f, perfLoad{50, 150}, perfLoad{200, 1000}, perfLoad{500, 8000}, perfLoad{1000, 15000})
 			if err != nil {
@@ -59,11 +59,11 @@ func (r *checkRun) perf(load perfLoad) error {
 	}
 	o := l.Run(ctx, &done)
 	line.Stop()
-	return r.judge(ctx, o, float64(load.rate), r.cleanUp())
+	return r.reportPerf(ctx, o, float64(load.rate), r.cleanUp())
 }
 
-// judge prints the result line by line.
-func (r *checkRun) judge(ctx context.Context, o check.Outcome, rate float64, cleaned error) error {
+// reportPerf compares the outcome with the thresholds and prints a line for each.
+func (r *checkRun) reportPerf(ctx context.Context, o check.Outcome, rate float64, cleanUpErr error) error {
 	passed := true
 	say := func(ok bool, good, bad string, value any) {
 		if passed = passed && ok; ok {
@@ -74,13 +74,13 @@ func (r *checkRun) judge(ctx context.Context, o check.Outcome, rate float64, cle
 	}
 	var notDeleted *cleanUpError
 	switch {
-	case errors.As(cleaned, &notDeleted):
+	case errors.As(cleanUpErr, &notDeleted):
 		passed = false
-		fmt.Fprintf(r.Stdout, "FAIL: Cleanup failed during key deletion: ERROR(%v)\n", cleaned)
-	case cleaned != nil:
-		return failed(cleaned)
+		fmt.Fprintf(r.Stdout, "FAIL: Cleanup failed during key deletion: ERROR(%v)\n", cleanUpErr)
+	case cleanUpErr != nil:
+		return failed(cleanUpErr)
 	}
-	if err := interruption(ctx); err != nil {
+	if err := checkInterrupted(ctx); err != nil {
 		return err
 	}
 	if len(o.Errors) > 0 {
@@ -88,9 +88,9 @@ func (r *checkRun) judge(ctx context.Context, o check.Outcome, rate float64, cle
 		r.printErrors(o)
 	}
 	perSecond := int(float64(o.Succeeded)/o.Elapsed.Seconds()) + 1
-	say(float64(perSecond) > rate*perfShare, "Throughput is %d writes/s", "FAIL: Throughput too low: %d writes/s", perSecond)
-	say(o.Slowest <= perfSlowest, "Slowest request took %fs", "Slowest request took too long: %fs", o.Slowest.Seconds())
-	say(!(o.Stddev > perfStddev), "Stddev is %fs", "Stddev too high: %fs", o.Stddev)
+	say(float64(perSecond) > rate*perfMinThroughput, "Throughput is %d writes/s", "FAIL: Throughput too low: %d writes/s", perSecond)
+	say(o.Slowest <= perfMaxLatency, "Slowest request took %fs", "Slowest request took too long: %fs", o.Slowest.Seconds())
+	say(!(o.Stddev > perfMaxStddev), "Stddev is %fs", "Stddev too high: %fs", o.Stddev)
 	if !passed {
 		fmt.Fprintln(r.Stdout, "FAIL")
 		return exit(failure, nil)

@@ -25,7 +25,7 @@ func (a *app) compactionCommand() *cobra.Command {
 			if len(args) != 1 {
 				return badArgs("compaction command needs 1 argument")
 			}
-			if !strings.HasPrefix(args[0], newestName) {
+			if !strings.HasPrefix(args[0], headName) {
 				if _, err := strconv.ParseInt(args[0], 10, 64); err != nil {
 					return exit(failure, err)
 				}
@@ -48,7 +48,7 @@ func (a *app) compact(revision string, physical bool) error {
 	defer c.Close()
 	rev, err := strconv.ParseInt(revision, 10, 64)
 	if err != nil {
-		if rev, err = a.resolveRevision(c, revision, interval{key: "\x00"}); err != nil {
+		if rev, err = a.resolveRevision(c, revision, keyRange{key: "\x00"}); err != nil {
 			return exit(failure, err)
 		}
 	}
@@ -56,7 +56,7 @@ func (a *app) compact(revision string, physical bool) error {
 	if physical {
 		opts = append(opts, client.WithCompactPhysical())
 	}
-	ctx, cancel := a.request()
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	if _, err := c.Compact(ctx, rev, opts...); err != nil {
 		return failed(err)

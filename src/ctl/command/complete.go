@@ -12,24 +12,25 @@ import (
 	"quoin.dev/client"
 )
 
-// completionWait bounds what a shell waits for a suggestion.
-const completionWait = time.Second
+// completionTimeout limits how long a shell waits for completions.
+const completionTimeout = time.Second
 
-// suggestions are the values of an argument that the cluster knows.
-type suggestions func(context.Context, *client.Client) ([]cobra.Completion, error)
+// suggestFunc fetches the possible values of an argument from the cluster.
+type suggestFunc func(context.Context, *client.Client) ([]cobra.Completion, error)
 
-// complete suggests the first arguments, which only the cluster knows. It says nothing when the cluster can not be asked at once.
-func (a *app) complete(arguments ...suggestions) cobra.CompletionFunc {
+// complete returns a function that completes the i-th argument with arguments[i]. It suggests nothing if the cluster is slow to
+// respond or a password prompt would be needed.
+func (a *app) complete(arguments ...suggestFunc) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		const none = cobra.ShellCompDirectiveNoFileComp
-		a.Stderr = io.Discard // a shell shows it in the middle of the line
-		if len(args) >= len(arguments) || a.loadEnv(cmd) != nil || a.flags.asksPassword() {
+		a.Stderr = io.Discard // the shell would show errors in the middle of the command line
+		if len(args) >= len(arguments) || a.loadEnv(cmd) != nil || a.flags.promptsForPassword() {
 			return nil, none
 		}
-		ctx, cancel := context.WithTimeout(a.ctx, completionWait)
+		ctx, cancel := context.WithTimeout(a.ctx, completionTimeout)
 		defer cancel()
 		a.ctx = ctx
-		a.flags.dialTimeout = min(a.flags.dialTimeout, completionWait)
+		a.flags.dialTimeout = min(a.flags.dialTimeout, completionTimeout)
 		c, err := a.connect()
 		if err != nil {
 			return nil, none
@@ -43,17 +44,17 @@ func (a *app) complete(arguments ...suggestions) cobra.CompletionFunc {
 	}
 }
 
-// asksPassword reports whether a client would ask the operator for the password.
-func (f *globalFlags) asksPassword() bool {
+// promptsForPassword reports whether connecting would prompt for a password.
+func (f *globalFlags) promptsForPassword() bool {
 	return f.token == "" && f.user != "" && f.password == "" && !strings.Contains(f.user, ":")
 }
 
-// completeMember suggests the ids of members that a command can be about.
-func (a *app) completeMember(about func(*client.Member) bool) cobra.CompletionFunc {
+// completeMember suggests the IDs of the members that match filter.
+func (a *app) completeMember(filter func(*client.Member) bool) cobra.CompletionFunc {
 	return a.complete(func(ctx context.Context, c *client.Client) (list []cobra.Completion, err error) {
 		resp, err := c.MemberList(ctx, client.WithSerializable())
 		for _, m := range resp.GetMembers() {
-			if about(m) {
+			if filter(m) {
 				list = append(list, cobra.CompletionWithDesc(fmt.Sprintf("%x", m.ID), m.Name))
 			}
 		}

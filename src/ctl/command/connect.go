@@ -15,7 +15,7 @@ import (
 	"quoin.dev/ctl/printer"
 )
 
-// setup reads the environment and makes the printer; every command that talks to a member calls it first.
+// setup loads the environment variables and creates the printer. Every command that contacts a member calls it first.
 func (a *app) setup(cmd *cobra.Command, valueOnly bool) (printer.Printer, error) {
 	if err := a.loadEnv(cmd); err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (a *app) setup(cmd *cobra.Command, valueOnly bool) (printer.Printer, error)
 	return out, nil
 }
 
-// connect returns a client of the endpoints of the flags. The caller closes it.
+// connect returns a client configured by the global flags. The caller closes it.
 func (a *app) connect() (*client.Client, error) {
 	cfg, err := a.clientConfig()
 	if err != nil {
@@ -59,8 +59,8 @@ func dial(cfg client.Config) (*client.Client, error) {
 	}
 }
 
-// clientConfig turns the global flags into the settings of a client, asking DNS for the endpoints and the operator for
-// the password where the flags say so.
+// clientConfig builds a client config from the global flags. Depending on the flags, it looks up the endpoints in DNS and prompts
+// for the password.
 func (a *app) clientConfig() (client.Config, error) {
 	f := &a.flags
 	cfg := a.commonConfig()
@@ -69,13 +69,13 @@ func (a *app) clientConfig() (client.Config, error) {
 	if cfg.Endpoints, err = f.resolveEndpoints(a.ctx, net.DefaultResolver.LookupSRV); err != nil {
 		return cfg, exit(failure, err)
 	}
-	if err = f.secure(&cfg); err != nil {
+	if err = f.configureTLS(&cfg); err != nil {
 		return cfg, exit(badArguments, err)
 	}
-	if f.token == "" { // which makes both needless
+	if f.token == "" { // a token replaces the user name and password
 		cfg.Username, cfg.Password, err = a.splitUser(f.user, f.password, "Password: ")
 	}
-	a.asked = cfg
+	a.lastConfig = cfg
 	return cfg, err
 }
 
@@ -91,13 +91,13 @@ func (a *app) commonConfig() client.Config {
 		MaxCallRecvMsgSize:   f.maxRecvBytes,
 	}
 	if !f.debug {
-		// The command prints the error that counts; attempts that failed on the way to it are for --debug.
+		// The command prints the final error. Only --debug logs the failed attempts before it.
 		cfg.Logger = zap.NewNop()
 	}
 	return cfg
 }
 
-// splitUser reads name:password. The name alone, without a password of its own, asks for the password.
+// splitUser parses user as name:password, unless password is already set. It prompts if neither argument has a password.
 func (a *app) splitUser(user, password, prompt string) (string, string, error) {
 	switch {
 	case user == "":
@@ -115,8 +115,8 @@ func (a *app) splitUser(user, password, prompt string) (string, string, error) {
 	return name, password, nil
 }
 
-// request bounds one request.
-func (a *app) request() (context.Context, context.CancelFunc) {
+// requestContext returns the context for one request, which expires after --command-timeout.
+func (a *app) requestContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(a.ctx, a.flags.commandTimeout)
 }
 
@@ -127,7 +127,7 @@ func (a *app) memberEndpoints(cfg client.Config) ([]string, error) {
 		return nil, exit(failure, err)
 	}
 	defer c.Close()
-	ctx, cancel := a.request()
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	list, err := c.MemberList(ctx)
 	if err != nil {

@@ -22,7 +22,7 @@ func (a *app) defragCommand() *cobra.Command {
 		Example: examples(a.Name,
 			"defrag --command-timeout=10m",
 			"defrag --cluster --command-timeout=10m"),
-		Args: takesNone,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := a.target(cmd, &cluster)
 			if err != nil {
@@ -59,12 +59,12 @@ func (t *target) defrag() error {
 }
 
 func (t *target) defragOne(ep string) error {
-	c, err := dial(t.at(ep))
+	c, err := dial(t.configFor(ep))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	ctx, cancel := t.app.request()
+	ctx, cancel := t.app.requestContext()
 	defer cancel()
 	_, err = c.Defragment(ctx, ep)
 	return err

@@ -10,9 +10,9 @@ import (
 	"quoin.dev/client"
 )
 
-// regretTime is how long a delete of an interval waits for an interrupt. Someone who types `del a b` to delete two keys
-// would lose everything between them.
-const regretTime = 2 * time.Second
+// rangeDeleteDelay is how long a range delete waits so that the user can interrupt it. A user who types `del a b` to delete two
+// keys would lose every key between them.
+const rangeDeleteDelay = 2 * time.Second
 
 type delFlags struct {
 	prefix  bool
@@ -43,7 +43,7 @@ func (f *delFlags) op(a *app, args []string) (client.Op, error) {
 	if len(args) == 2 && !f.asRange {
 		fmt.Fprintf(a.Stderr, "Warning: Keys between %q and %q will be deleted. Please interrupt the command within next "+
 			"2 seconds to cancel. You can provide `--range` flag to avoid the delay.\n", args[0], args[1])
-		a.Pause(regretTime)
+		a.Pause(rangeDeleteDelay)
 	}
 	if f.prevKV {
 		opts = append(opts, client.WithPrevKV())
@@ -77,7 +77,7 @@ func (a *app) delCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printed(out.DeleteRange(resp.Del()))
+			return outputError(out.DeleteRange(resp.Del()))
 		},
 	}
 	f.register(cmd.Flags())

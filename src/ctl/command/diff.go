@@ -16,8 +16,8 @@ import (
 
 // The exit codes of diff are those of diff(1).
 const (
-	differs exitCode = 1
-	trouble exitCode = 2
+	exitDifferent exitCode = 1
+	exitTrouble   exitCode = 2
 )
 
 func (a *app) diffCommand() *cobra.Command {
@@ -40,9 +40,9 @@ func (a *app) diffCommand() *cobra.Command {
 			different, err := a.diff(cmd, args, values)
 			switch {
 			case err != nil:
-				return withCode(trouble, err)
+				return withCode(exitTrouble, err)
 			case different:
-				return exit(differs, nil)
+				return exit(exitDifferent, nil)
 			}
 			return nil
 		},
@@ -51,7 +51,7 @@ func (a *app) diffCommand() *cobra.Command {
 	return cmd
 }
 
-// withCode ends the process with the code, whatever the one of the error is.
+// withCode returns err with the given exit code, replacing any code that err already has.
 func withCode(code exitCode, err error) error {
 	var e *exitError
 	if errors.As(err, &e) {
@@ -88,15 +88,15 @@ func (a *app) diff(cmd *cobra.Command, args []string, values bool) (different bo
 	line := a.progress(func(time.Duration) string { return fmt.Sprintf("%d keys read", compared.Load()) })
 	err = keydiff.Find(a.ctx, sides[0], sides[1], func(ch keydiff.Change) error {
 		different = true
-		return printed(out.Difference(ch, values))
+		return outputError(out.Difference(ch, values))
 	})
 	line.Stop()
 	return different, errors.Join(err, flush())
 }
 
-// readRevision returns a reader of what the operator calls a revision.
+// readRevision returns a reader for the keys under prefix at the revision that text names. See parseRevision for the syntax.
 func (a *app) readRevision(c *client.Client, text, prefix string, values bool, read *atomic.Int64) (*pages.Reader, error) {
-	revision, err := a.resolveRevision(c, text, prefixInterval(prefix))
+	revision, err := a.resolveRevision(c, text, prefixRange(prefix))
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (a *app) readRevision(c *client.Client, text, prefix string, values bool, r
 		defer cancel()
 		page, err := c.Get(ctx, key, opts...)
 		if err != nil {
-			return nil, a.explainRevision(c, prefixInterval(prefix), revision, requestError(err))
+			return nil, a.explainRevision(c, prefixRange(prefix), revision, requestError(err))
 		}
 		read.Add(int64(len(page.Kvs)))
 		return page, nil

@@ -6,7 +6,7 @@ import (
 	"quoin.dev/pkg/clientsrv"
 )
 
-// resolveEndpoints returns those of --endpoints, or with --discovery-srv those that DNS lists: members with TLS first.
+// resolveEndpoints returns --endpoints or, with --discovery-srv, the endpoints from DNS. Discovered TLS endpoints come first.
 func (f *globalFlags) resolveEndpoints(ctx context.Context, dns clientsrv.LookupSRV) ([]string, error) {
 	if f.discoverySRV == "" {
 		return f.endpoints, nil

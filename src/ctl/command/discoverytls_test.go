@@ -39,7 +39,7 @@ func TestDiscoveredMembersProveTheDomain(t *testing.T) {
 		}
 		cfg := client.Config{Endpoints: []string{"https://" + listenTLS(t, pair)}, Logger: zap.NewNop()}
 		c.flags.caFile, c.flags.insecureTransport = ca.CA(), true
-		if err := c.flags.secure(&cfg); err != nil {
+		if err := c.flags.configureTLS(&cfg); err != nil {
 			t.Fatal(err)
 		}
 		if got := reaches(t, cfg); got != c.trusted {
@@ -48,7 +48,7 @@ func TestDiscoveredMembersProveTheDomain(t *testing.T) {
 	}
 	// An endpoint with https needs no further flag to be secure.
 	cfg := client.Config{}
-	if err := (&globalFlags{discoverySRV: "example.com", insecureTransport: true}).secure(&cfg); err != nil || cfg.TLS == nil || cfg.TLS.ServerName != "example.com" {
+	if err := (&globalFlags{discoverySRV: "example.com", insecureTransport: true}).configureTLS(&cfg); err != nil || cfg.TLS == nil || cfg.TLS.ServerName != "example.com" {
 		t.Errorf("%+v, error %v", cfg.TLS, err)
 	}
 }

@@ -55,7 +55,7 @@ func (a *app) downgradeCancelCommand() *cobra.Command {
 		Short:   "Calls a downgrade off",
 		Long:    "Calls a downgrade off. The cluster goes back up to the version that all its members run.",
 		Example: examples(a.Name, "downgrade cancel"),
-		Args:    takesNone,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.downgrade(cmd, client.DowngradeCancel, "")
 		},
@@ -68,6 +68,6 @@ func (a *app) downgrade(cmd *cobra.Command, action client.DowngradeAction, versi
 		if err != nil {
 			return failed(err)
 		}
-		return printed(out.Downgrade(action, resp))
+		return outputError(out.Downgrade(action, resp))
 	})
 }

@@ -36,7 +36,7 @@ func (a *app) electCommand() *cobra.Command {
 				if listen {
 					return observe(ctx, e, out)
 				}
-				if err := a.canShowKeys(); err != nil {
+				if err := a.checkKeyOutput(); err != nil {
 					return err
 				}
 				return lead(ctx, s, e, args[1], out)
@@ -51,7 +51,7 @@ func (a *app) electCommand() *cobra.Command {
 func observe(ctx context.Context, e *concurrency.Election, out printer.Printer) error {
 	for resp := range e.Observe(ctx) {
 		if err := out.Range(&client.GetResponse{Header: resp.Header, Kvs: resp.Kvs}); err != nil {
-			return printed(err)
+			return outputError(err)
 		}
 	}
 	if ctx.Err() != nil {
@@ -72,7 +72,7 @@ func lead(ctx context.Context, s *concurrency.Session, e *concurrency.Election, 
 		return failed(err)
 	}
 	if err := out.Range(resp); err != nil {
-		return printed(err)
+		return outputError(err)
 	}
 	select {
 	case <-ctx.Done():

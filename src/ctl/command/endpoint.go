@@ -35,15 +35,15 @@ func (a *app) statusCommand(cluster *bool) *cobra.Command {
 		Example: examples(a.Name,
 			"endpoint status --write-out=table",
 			"endpoint status --cluster --write-out=json"),
-		Args: takesNone,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := a.target(cmd, cluster)
 			if err != nil {
 				return err
 			}
 			var list []printer.Status
-			missing, err := t.each("status", func(c *client.Client, ep string) error {
-				ctx, cancel := a.request()
+			lastFailure, err := t.each("status", func(c *client.Client, ep string) error {
+				ctx, cancel := a.requestContext()
 				defer cancel()
 				resp, err := c.Status(ctx, ep)
 				if err == nil {
@@ -54,10 +54,10 @@ func (a *app) statusCommand(cluster *bool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := printed(t.out.Status(list)); err != nil {
+			if err := outputError(t.out.Status(list)); err != nil {
 				return err
 			}
-			if missing != nil {
+			if lastFailure != nil {
 				return exit(failure, nil) // each failure was printed where it occurred
 			}
 			return nil
@@ -73,15 +73,15 @@ func (a *app) hashKVCommand(cluster *bool) *cobra.Command {
 		Long: "Shows a hash over the keys and their history up to a revision. Members that were compacted at the same\n" +
 			"revision have the same hash, or one of them is corrupt.",
 		Example: examples(a.Name, "endpoint hashkv --cluster", "endpoint hashkv --cluster --rev=1234"),
-		Args:    takesNone,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := a.target(cmd, cluster)
 			if err != nil {
 				return err
 			}
 			var list []printer.HashKV
-			missing, err := t.each("hash", func(c *client.Client, ep string) error {
-				ctx, cancel := a.request()
+			lastFailure, err := t.each("hash", func(c *client.Client, ep string) error {
+				ctx, cancel := a.requestContext()
 				defer cancel()
 				resp, err := c.HashKV(ctx, ep, rev)
 				if err == nil {
@@ -92,11 +92,11 @@ func (a *app) hashKVCommand(cluster *bool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := printed(t.out.HashKV(list)); err != nil {
+			if err := outputError(t.out.HashKV(list)); err != nil {
 				return err
 			}
-			if missing != nil {
-				return exit(failure, missing)
+			if lastFailure != nil {
+				return exit(failure, lastFailure)
 			}
 			return nil
 		},
@@ -105,10 +105,10 @@ func (a *app) hashKVCommand(cluster *bool) *cobra.Command {
 	return cmd
 }
 
-// errNoEndpoints has the words of a client without endpoints.
+// errNoEndpoints has the same message as the client's error for an empty endpoint list.
 var errNoEndpoints = errors.New("etcdclient: no available endpoints")
 
-// target is the endpoints that a command asks one by one.
+// target holds the endpoints that a command queries individually.
 type target struct {
 	app       *app
 	out       printer.Printer
@@ -131,41 +131,41 @@ func (a *app) target(cmd *cobra.Command, cluster *bool) (*target, error) {
 			return nil, err
 		}
 	}
-	if len(endpoints) == 0 { // nothing would be asked, and nothing fail
+	if len(endpoints) == 0 { // otherwise the command would send no request and succeed
 		return nil, exit(badConnection, errNoEndpoints)
 	}
 	return &target{app: a, out: out, cfg: cfg, endpoints: endpoints}, nil
 }
 
-// at returns the settings of a client of one endpoint.
-func (t *target) at(endpoint string) client.Config {
+// configFor returns the client config for a single endpoint.
+func (t *target) configFor(endpoint string) client.Config {
 	cfg := t.cfg
 	cfg.Endpoints = []string{endpoint}
 	return cfg
 }
 
-// each asks the endpoints in turn and reports on stderr those that fail; missing is the last such error. The other error
-// is one that all of them would answer with, such as a wrong password.
-func (t *target) each(what string, ask func(c *client.Client, endpoint string) error) (missing, err error) {
+// each calls send for each endpoint in turn and prints failures to stderr. lastFailure is the last of them. It stops and returns
+// err on an error that every endpoint would return, such as a wrong password.
+func (t *target) each(what string, send func(c *client.Client, endpoint string) error) (lastFailure, err error) {
 	for _, ep := range t.endpoints {
-		err := t.askOne(ep, ask)
+		err := t.callOne(ep, send)
 		var refused *exitError
 		if errors.As(err, &refused) && refused.code == badConnection {
 			return nil, err
 		}
 		if err = requestError(err); err != nil {
 			fmt.Fprintf(t.app.Stderr, "Failed to get the %s of endpoint %s (%s)\n", what, ep, t.app.explain(err, ep))
-			missing = err
+			lastFailure = err
 		}
 	}
-	return missing, nil
+	return lastFailure, nil
 }
 
-func (t *target) askOne(endpoint string, ask func(c *client.Client, endpoint string) error) error {
-	c, err := dial(t.at(endpoint))
+func (t *target) callOne(endpoint string, send func(c *client.Client, endpoint string) error) error {
+	c, err := dial(t.configFor(endpoint))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return ask(c, endpoint)
+	return send(c, endpoint)
 }

@@ -14,10 +14,9 @@ import (
 
 const envPrefix = "ETCDCTL_"
 
-// loadEnv sets the inherited flags of a command from ETCDCTL_* variables. A value that is empty or does not parse and a
-// variable that belongs to no flag are reported and ignored, since the variable may be meant for another tool. A flag
-// that is given on the command line as well ends the run, as it does in etcdctl. A command names the further variables that it
-// reads in its annotations.
+// loadEnv sets a command's inherited flags from ETCDCTL_* variables. It warns about and ignores empty values, invalid values and
+// unknown variables, which may be meant for another tool. As in etcdctl, setting both a variable and its flag is fatal. A command
+// that reads additional variables lists them in its annotations.
 func (a *app) loadEnv(cmd *cobra.Command) error {
 	set := make(map[string]string)
 	for _, pair := range a.Env {
@@ -37,7 +36,7 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 			return
 		}
 		if f.Changed && f.Value.Type() == "string" && !isSecret(name) {
-			_ = f.Value.Set(unquoted(f.Value.String())) // a string takes any value
+			_ = f.Value.Set(unquoted(f.Value.String())) // cannot fail for a string flag
 		}
 		if !present {
 			return
@@ -52,25 +51,25 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 			return
 		}
 		delete(set, name)
-		if err := f.Value.Set(a.cleaned(log, name, value)); err != nil {
+		if err := f.Value.Set(a.trimEnvValue(log, name, value)); err != nil {
 			// Some types clear the value before they report the error.
 			_ = f.Value.Set(f.DefValue)
 			log.Warn("ignored an environment variable with a bad value",
-				zap.String("environment-variable", name+"="+concealed(name, value)), zap.Error(err))
+				zap.String("environment-variable", name+"="+redact(name, value)), zap.Error(err))
 		}
 	})
 	if conflict != nil {
 		return conflict
 	}
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		log.Warn("unrecognized environment variable", zap.String("environment-variable", name+"="+concealed(name, set[name])))
+		log.Warn("unrecognized environment variable", zap.String("environment-variable", name+"="+redact(name, set[name])))
 	}
 	return nil
 }
 
-// cleaned returns the value of a variable without the blanks, quotes and line ends that environment files, manifests and secrets
-// leave around it. Blanks and quotes of a password may belong to it.
-func (a *app) cleaned(log *zap.Logger, name, value string) string {
+// trimEnvValue strips the spaces, quotes and newlines that environment files, manifests and secrets leave around a value. A
+// password keeps its spaces and quotes, since they may be part of it.
+func (a *app) trimEnvValue(log *zap.Logger, name, value string) string {
 	line := strings.TrimRight(value, "\r\n")
 	switch {
 	case strings.Contains(name, "PASSWORD"):
@@ -91,8 +90,8 @@ func inQuotes(text string) bool {
 	return n > 1 && text[0] == text[n-1] && (text[0] == '"' || text[0] == '\'')
 }
 
-// variable returns the value of a variable, empty when it is not set.
-func (a *app) variable(name string) string {
+// getenv returns the value of an environment variable, or "" if it is not set.
+func (a *app) getenv(name string) string {
 	var value string
 	for _, pair := range a.Env {
 		if n, v, _ := strings.Cut(pair, "="); n == name {
@@ -102,21 +101,20 @@ func (a *app) variable(name string) string {
 	return value
 }
 
-// dumpEnv writes the settings in force as the variables that would bring them about.
+// dumpEnv prints the effective global flags to stderr in the form of environment variables.
 func (a *app) dumpEnv(cmd *cobra.Command) {
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
-		fmt.Fprintf(a.Stderr, "%s=%s\n", envName(f), concealed(envName(f), f.Value.String()))
+		fmt.Fprintf(a.Stderr, "%s=%s\n", envName(f), redact(envName(f), f.Value.String()))
 	})
 }
 
-// isSecret reports whether a flag of this variable holds something that may have any characters.
+// isSecret reports whether the variable holds credentials, which may contain any character.
 func isSecret(name string) bool {
 	return strings.Contains(name, "PASSWORD") || strings.Contains(name, "TOKEN") || strings.Contains(name, "USER")
 }
 
-// concealed is what is shown of the value of a variable: nothing of passwords and tokens, also where their names are not quite
-// right.
-func concealed(name, value string) string {
+// redact masks passwords and tokens in a variable's value. It matches substrings of the name to cover misnamed variables too.
+func redact(name, value string) string {
 	switch {
 	case value == "":
 		return value
@@ -134,14 +132,14 @@ func envName(f *pflag.Flag) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
 }
 
-// envLogger writes JSON lines to stderr. Its Fatal returns, so that the exit code stays with Run.
+// envLogger returns a logger that writes JSON lines to stderr. Its Fatal does not exit, so Run still decides the exit code.
 func (a *app) envLogger() *zap.Logger {
 	encoder := zap.NewProductionEncoderConfig()
 	encoder.EncodeTime = zapcore.TimeEncoderOfLayout("2006-01-02T15:04:05.999999Z0700")
 	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(encoder), zapcore.AddSync(a.Stderr), zap.InfoLevel),
-		zap.AddCaller(), zap.WithFatalHook(goOn{}))
+		zap.AddCaller(), zap.WithFatalHook(noExitHook{}))
 }
 
-type goOn struct{}
+type noExitHook struct{}
 
-func (goOn) OnWrite(*zapcore.CheckedEntry, []zapcore.Field) {}
+func (noExitHook) OnWrite(*zapcore.CheckedEntry, []zapcore.Field) {}

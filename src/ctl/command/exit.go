@@ -10,21 +10,21 @@ import (
 	"quoin.dev/ctl/printer"
 )
 
-// exitCode is the exit status of the process; scripts that were written for etcdctl tell failures apart by it.
+// exitCode is the exit status of the process. Scripts written for etcdctl use it to distinguish failures.
 type exitCode int
 
 const (
 	success       exitCode = 0
 	failure       exitCode = 1   // the request failed
-	badConnection exitCode = 2   // no client could be made: no endpoint, or the credentials were refused
-	invalidInput  exitCode = 3   // what was read from stdin makes no sense
-	badFeature    exitCode = 4   // a choice that does not exist, or that the response does not have
-	interrupted   exitCode = 5   // the member ended a watch
+	badConnection exitCode = 2   // creating the client failed: no endpoint, or rejected credentials
+	invalidInput  exitCode = 3   // the input on stdin is invalid
+	badFeature    exitCode = 4   // an unknown option value, or a format that the response does not support
+	interrupted   exitCode = 5   // the server canceled a watch, or a snapshot download failed
 	ioFailure     exitCode = 6   // the output could not be written
 	badArguments  exitCode = 128 // the arguments contradict each other
 )
 
-// exitError ends the process with a code. A nil err means that everything was said on stderr already.
+// exitError is an error with an exit code. A nil err means that the failure has already been printed.
 type exitError struct {
 	code exitCode
 	err  error
@@ -41,7 +41,7 @@ func (e *exitError) Unwrap() error { return e.err }
 
 func exit(code exitCode, err error) error { return &exitError{code, err} }
 
-// badArgs is the error of a command that was called with arguments it cannot use.
+// badArgs returns the error for invalid arguments.
 func badArgs(sentence string) error { return exit(badArguments, errors.New(sentence)) }
 
 // usageError is an error in the flags; the usage of the command is printed below it.
@@ -51,8 +51,8 @@ type usageError struct {
 
 func (e *usageError) Error() string { return e.err.Error() }
 
-// requestError is what the operator reads about a failed request. The deadline is noticed here, by the member or by the
-// transport, whoever is first; it begins with the same words either way. The client adds why no member could be reached.
+// requestError normalizes the error of a failed request for display. The client, the member or the transport may notice an
+// expired deadline first. The message starts the same way in all three cases. The client appends why no member was reachable.
 func requestError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return err
@@ -63,11 +63,11 @@ func requestError(err error) error {
 	return err
 }
 
-// failed ends the process because of a failed request.
+// failed attaches the exit code to the error of a failed request.
 func failed(err error) error { return exit(failure, requestError(err)) }
 
-// printed gives the error of a printer its exit code.
-func printed(err error) error {
+// outputError attaches the exit code to a printer's error. It returns nil if err is nil.
+func outputError(err error) error {
 	var unsupported *printer.UnsupportedError
 	switch {
 	case err == nil:

@@ -12,40 +12,42 @@ import (
 	"quoin.dev/client"
 )
 
-// nextSteps are what to do about a reason, by the words that it ends with.
-var nextSteps = strings.NewReplacer(
+// errorHints appends advice to known error messages, which it recognizes by their last words.
+var errorHints = strings.NewReplacer(
 	"signed by unknown authority", "signed by unknown authority, --cacert has to name the one that issued it",
 	"certificate required", "certificate required, give --cert and --key",
 	"etcdserver: unhealthy cluster", "etcdserver: unhealthy cluster, most members have to be connected for 5 s before another change; `status` tells who is not",
 )
 
-// leaderTimeout bounds the question for a leader, which members answer without asking others.
+// leaderTimeout is the timeout of checkLeader's Status requests, which members serve locally.
 const leaderTimeout = time.Second
 
-// explain returns the text of an error with what to do next. When the endpoints, those of the flags if none are given, were reached
-// and did not answer in time, it tells whether they know a leader. Under the name of etcdctl the text stays as it is, since
-// scripts compare it, and a line of the log says more, as etcdctl has one for a failed request.
+// explain returns the error message with advice on what to do next. If reachable endpoints timed out, it checks whether they have
+// a leader. endpoints defaults to those from the flags.
+//
+// When the program runs as etcdctl, the message stays unchanged because scripts match it. The details go to a log line instead,
+// since etcdctl also logs one for a failed request.
 func (a *app) explain(err error, endpoints ...string) string {
 	text := err.Error()
 	var unreachable *client.UnreachableError
 	late := errors.Is(err, rpctypes.ErrTimeout) || errors.Is(err, context.DeadlineExceeded) && !errors.As(err, &unreachable)
-	if late && len(a.asked.Endpoints) > 0 {
-		cfg := a.asked
+	if late && len(a.lastConfig.Endpoints) > 0 {
+		cfg := a.lastConfig
 		if len(endpoints) > 0 {
 			cfg.Endpoints = endpoints
 		}
-		cfg.Username, cfg.Password = "", "" // a login takes a leader
+		cfg.Username, cfg.Password = "", "" // authentication needs a leader
 		if c, err := client.New(cfg); err == nil {
 			defer c.Close()
-			if why := noLeader(a.ctx, c); why != nil {
+			if why := checkLeader(a.ctx, c); why != nil {
 				text += ": " + why.Error()
 			}
 		}
 	}
-	if text = nextSteps.Replace(text); strings.Contains(text, "certificate is valid for ") {
+	if text = errorHints.Replace(text); strings.Contains(text, "certificate is valid for ") {
 		text += " (--tls-server-name takes a certificate for another name)"
 	}
-	if errors.Is(err, rpctypes.ErrUserEmpty) && a.asked.Username == "" {
+	if errors.Is(err, rpctypes.ErrUserEmpty) && a.lastConfig.Username == "" {
 		text += ", give --user"
 	}
 	if a.Name == etcdctlName && text != err.Error() {
@@ -55,13 +57,13 @@ func (a *app) explain(err error, endpoints ...string) string {
 	return text
 }
 
-// noLeader returns what the endpoints of a client lack to serve requests that take a quorum. It is nil if one of them knows a leader,
-// or if none can tell.
-func noLeader(ctx context.Context, c *client.Client) error {
+// checkLeader returns an error that says why the client's endpoints cannot serve requests that need a quorum. It returns nil if
+// any endpoint has a leader, or if no result is conclusive.
+func checkLeader(ctx context.Context, c *client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	endpoints := c.Endpoints()
-	said, led := make([]string, len(endpoints)), make([]bool, len(endpoints))
+	problems, hasLeader := make([]string, len(endpoints)), make([]bool, len(endpoints))
 	var asking sync.WaitGroup
 	for i, ep := range endpoints {
 		asking.Go(func() {
@@ -69,18 +71,18 @@ func noLeader(ctx context.Context, c *client.Client) error {
 			var unreachable *client.UnreachableError
 			switch {
 			case err == nil && resp.GetLeader() == 0:
-				said[i] = ep + " knows no leader"
+				problems[i] = ep + " knows no leader"
 			case err == nil:
-				led[i] = true
+				hasLeader[i] = true
 			case errors.As(err, &unreachable):
-				said[i] = fmt.Sprint(unreachable.Endpoints[0])
+				problems[i] = fmt.Sprint(unreachable.Endpoints[0])
 			}
 		})
 	}
 	asking.Wait()
 	var reasons []string
-	for i, text := range said {
-		if led[i] {
+	for i, text := range problems {
+		if hasLeader[i] {
 			return nil
 		}
 		if text != "" {

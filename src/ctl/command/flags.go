@@ -79,8 +79,8 @@ func (g *globalFlags) register(fs *pflag.FlagSet) {
 	fs.BoolVar(&g.debug, "debug", false, "write the settings and what the connections do to stderr")
 }
 
-// visible copies flags so that they show in a usage text although they are hidden in those of the commands.
-func visible(fs *pflag.FlagSet) *pflag.FlagSet {
+// visibleFlags returns an unhidden copy of fs, for listing the flags that the commands' usage texts hide.
+func visibleFlags(fs *pflag.FlagSet) *pflag.FlagSet {
 	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
 	fs.VisitAll(func(f *pflag.Flag) {
 		c := *f
@@ -90,12 +90,13 @@ func visible(fs *pflag.FlagSet) *pflag.FlagSet {
 	return shown
 }
 
-// longDashes are what editors and web pages make of the dashes of a flag.
+// longDashes are the Unicode dashes that editors and web pages substitute for a flag's hyphens.
 const longDashes = "\u2010\u2011\u2012\u2013\u2014\u2212"
 
-// checkDashes refuses arguments that are flags but for their dashes. They would count as something else, such as the end of a range.
+// checkDashes rejects flags that are written with a Unicode dash. They would otherwise be parsed as positional
+// arguments, such as a range end.
 func checkDashes(flags *pflag.FlagSet, args []string) error {
-	if n := flags.ArgsLenAtDash(); n >= 0 { // what follows -- is meant as it is
+	if n := flags.ArgsLenAtDash(); n >= 0 { // arguments after -- are literal
 		args = args[:n]
 	}
 	for _, arg := range args {
@@ -109,11 +110,11 @@ func checkDashes(flags *pflag.FlagSet, args []string) error {
 	return nil
 }
 
-// plainValue is a flag with a number, a time or a truth value, which people put in quotes and blanks, or call yes and no.
-type plainValue struct{ pflag.Value }
+// lenientValue wraps a number, duration or bool flag. It accepts surrounding quotes and spaces, and yes or no for a bool.
+type lenientValue struct{ pflag.Value }
 
 // Set implements pflag.Value.
-func (v plainValue) Set(text string) error {
+func (v lenientValue) Set(text string) error {
 	text = unquoted(text)
 	switch v.Type() {
 	case "bool":
@@ -128,17 +129,17 @@ func (v plainValue) Set(text string) error {
 	return v.Value.Set(text)
 }
 
-// takePlainValues lets flags take values as people write them.
-func takePlainValues(flags *pflag.FlagSet) {
+// makeFlagsLenient wraps every number, duration and bool flag in a lenientValue.
+func makeFlagsLenient(flags *pflag.FlagSet) {
 	flags.VisitAll(func(f *pflag.Flag) {
-		_, done := f.Value.(plainValue)
+		_, done := f.Value.(lenientValue)
 		if !done && slices.Contains([]string{"bool", "duration", "int", "int64", "uint", "uint64"}, f.Value.Type()) {
-			f.Value = plainValue{f.Value}
+			f.Value = lenientValue{f.Value}
 		}
 	})
 }
 
-// eachCommand calls do with a command and all below it.
+// eachCommand calls do for cmd and all its descendants.
 func eachCommand(cmd *cobra.Command, do func(*cobra.Command)) {
 	do(cmd)
 	for _, below := range cmd.Commands() {

@@ -180,7 +180,7 @@ func (a *app) getCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printed(out.Range(resp))
+			return outputError(out.Range(resp))
 		},
 	}
 	f.register(cmd.Flags())
@@ -197,22 +197,22 @@ func (a *app) read(stream bool, key string, opts []client.OpOption) (*pb.RangeRe
 		return nil, err
 	}
 	defer c.Close()
-	ctx, cancel := a.request()
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	parts, err := c.GetStream(ctx, key, opts...)
 	if err != nil {
 		return nil, failed(err)
 	}
 	defer parts.Close()
-	resp, err := join(parts)
+	resp, err := mergeStream(parts)
 	if err != nil {
 		return nil, failed(err)
 	}
 	return resp, nil
 }
 
-// join puts the parts of a streamed response together; the last part carries the header and the counts.
-func join(parts *client.GetStream) (*pb.RangeResponse, error) {
+// mergeStream merges the parts of a streamed response. The last part carries the header and the counts.
+func mergeStream(parts *client.GetStream) (*pb.RangeResponse, error) {
 	whole := &pb.RangeResponse{}
 	for {
 		part, err := parts.Recv()

@@ -25,14 +25,14 @@ func (a *app) healthCommand(cluster *bool) *cobra.Command {
 			"refused for lack of permission, which takes a quorum too, and no alarm is raised. All are asked at once and\n" +
 			"shown as they answer; the exit code is 1 when one is unhealthy.",
 		Example: examples(a.Name, "endpoint health", "endpoint health --cluster --command-timeout=1s"),
-		Args:    takesNone,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := a.target(cmd, cluster)
 			if err != nil {
 				return err
 			}
 			list := t.health()
-			if err := printed(t.out.Health(list)); err != nil {
+			if err := outputError(t.out.Health(list)); err != nil {
 				return err
 			}
 			for _, h := range list {
@@ -60,14 +60,14 @@ func (t *target) health() []printer.Health {
 
 func (t *target) probe(ep string) printer.Health {
 	h := printer.Health{Endpoint: ep}
-	c, err := client.New(t.at(ep))
+	c, err := client.New(t.configFor(ep))
 	if err != nil {
 		h.Error = err.Error()
 		return h
 	}
 	defer c.Close()
 
-	ctx, cancel := t.app.request()
+	ctx, cancel := t.app.requestContext()
 	defer cancel()
 	start := time.Now()
 	_, err = c.Get(ctx, healthKey)

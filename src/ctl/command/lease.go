@@ -44,7 +44,7 @@ func (a *app) grantCommand() *cobra.Command {
 				if err != nil {
 					return exit(failure, fmt.Errorf("failed to grant lease (%w)", requestError(err)))
 				}
-				return printed(out.Grant(resp))
+				return outputError(out.Grant(resp))
 			})
 		},
 	}
@@ -67,7 +67,7 @@ func (a *app) revokeCommand() *cobra.Command {
 				if err != nil {
 					return exit(failure, fmt.Errorf("failed to revoke lease (%w)", requestError(err)))
 				}
-				return printed(out.Revoke(id, resp))
+				return outputError(out.Revoke(id, resp))
 			})
 		},
 	}
@@ -98,7 +98,7 @@ func (a *app) timeToLiveCommand() *cobra.Command {
 				if err != nil {
 					return leaseFailed(err)
 				}
-				return printed(out.TimeToLive(resp, keys))
+				return outputError(out.TimeToLive(resp, keys))
 			})
 		},
 	}
@@ -112,14 +112,14 @@ func (a *app) leasesCommand() *cobra.Command {
 		Short:   "Lists the leases",
 		Long:    "Lists the ids of the leases that one member knows, those that end first in front.",
 		Example: examples(a.Name, "lease list", "lease list --write-out=json"),
-		Args:    takesNone,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
 				resp, err := c.Leases(ctx)
 				if err != nil {
 					return leaseFailed(err)
 				}
-				return printed(out.Leases(resp))
+				return outputError(out.Leases(resp))
 			})
 		},
 	}
@@ -149,7 +149,7 @@ func (a *app) keepAliveCommand() *cobra.Command {
 				if err != nil {
 					return leaseFailed(err)
 				}
-				return printed(out.KeepAlive(resp))
+				return outputError(out.KeepAlive(resp))
 			})
 		},
 	}
@@ -158,7 +158,7 @@ func (a *app) keepAliveCommand() *cobra.Command {
 }
 
 func (a *app) keepAlive(c *client.Client, id client.LeaseID, out printer.Printer) error {
-	defer a.tellWaiting(c, nil, true)()
+	defer a.reportStalls(c, nil, true)()
 	for {
 		renewals, err := c.KeepAlive(a.ctx, id)
 		if err != nil {
@@ -166,11 +166,11 @@ func (a *app) keepAlive(c *client.Client, id client.LeaseID, out printer.Printer
 		}
 		for resp := range renewals {
 			if err := out.KeepAlive(resp); err != nil {
-				return printed(err)
+				return outputError(err)
 			}
 		}
-		// The renewals also end when nobody answers for as long as the lease lives, or when they are refused.
-		ctx, cancel := a.request()
+		// The channel also closes if no member responds within the TTL or a renewal is rejected, so the lease may still exist.
+		ctx, cancel := a.requestContext()
 		_, err = c.KeepAliveOnce(ctx, id)
 		cancel()
 		if errors.Is(err, rpctypes.ErrLeaseNotFound) {
@@ -186,7 +186,7 @@ func (a *app) keepAlive(c *client.Client, id client.LeaseID, out printer.Printer
 	return exit(failure, nil)
 }
 
-// leaseArg reads the only argument of a command about one lease.
+// leaseArg parses a lease ID, which must be the only argument.
 func leaseArg(args []string, usage string) (client.LeaseID, error) {
 	if len(args) != 1 {
 		return client.NoLease, badArgs(usage)
@@ -198,11 +198,10 @@ func leaseArg(args []string, usage string) (client.LeaseID, error) {
 	return client.LeaseID(id), nil
 }
 
-// leaseFailed ends the process because of a failed question about a lease or a renewal, with the code that etcdctl has
-// for them.
+// leaseFailed attaches etcdctl's exit code to the error of a failed lease query or keep-alive.
 func leaseFailed(err error) error { return exit(badConnection, requestError(err)) }
 
-// call runs a request with the printer and a client of its own. The context bounds one request.
+// call runs request with the printer and a new client. The context expires after --command-timeout.
 func (a *app) call(cmd *cobra.Command, request func(context.Context, *client.Client, printer.Printer) error) error {
 	out, err := a.setup(cmd, false)
 	if err != nil {
@@ -213,7 +212,7 @@ func (a *app) call(cmd *cobra.Command, request func(context.Context, *client.Cli
 		return err
 	}
 	defer c.Close()
-	ctx, cancel := a.request()
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	return request(ctx, c, out)
 }

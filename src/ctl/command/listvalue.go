@@ -6,8 +6,8 @@ import (
 	"quoin.dev/pkg/settingtext"
 )
 
-// listValue is a flag that holds a list, written as people write lists: with blanks behind the commas, a comma at the end, on several
-// lines, or in quotes that an environment file has left. A flag that is given twice adds to the list.
+// listValue is a list flag. It accepts spaces after commas, a trailing comma, multiple lines, and quotes left by an environment
+// file. Repeating the flag appends to the list.
 type listValue struct {
 	list    *[]string
 	changed bool
@@ -38,8 +38,8 @@ func (v *listValue) String() string {
 	return "[" + strings.Join(*v.list, ",") + "]"
 }
 
-// splitList returns the elements of a list, which may have blanks between them, too: only the path of a socket has some in it. Of a
-// list with half a quotation mark it returns the parts, one of which the client refuses.
+// splitList splits a list at commas and spaces. It keeps the spaces in a Unix socket path, the only element that can have any. If
+// a quote is unbalanced, it still splits the list, and the client rejects the element with the quote.
 func splitList(text string) (elements []string) {
 	items, err := settingtext.List(text)
 	if err != nil {
@@ -55,7 +55,7 @@ func splitList(text string) (elements []string) {
 	return elements
 }
 
-// unquoted returns a text without the blanks and quotes around it, as far as they are pairs.
+// unquoted strips surrounding spaces and matching quotes from text.
 func unquoted(text string) string {
 	if plain, err := settingtext.Value(text); err == nil {
 		return plain
@@ -63,7 +63,7 @@ func unquoted(text string) string {
 	return strings.TrimSpace(text)
 }
 
-// hexDigits returns an id as the commands print it, also if somebody has written it as programs do.
+// hexDigits normalizes a hexadecimal ID to the form that the commands print: lower case, without spaces or a 0x prefix.
 func hexDigits(id string) string {
 	return strings.TrimPrefix(strings.ToLower(strings.TrimSpace(id)), "0x")
 }

@@ -51,7 +51,7 @@ func (a *app) lock(ctx context.Context, s *concurrency.Session, out printer.Prin
 		}
 		return a.runWithLock(command, s, m)
 	}
-	if err := a.canShowKeys(); err != nil {
+	if err := a.checkKeyOutput(); err != nil {
 		return err
 	}
 	if err := m.Lock(ctx); err != nil {
@@ -65,7 +65,7 @@ func (a *app) lock(ctx context.Context, s *concurrency.Session, out printer.Prin
 		return exit(failure, errors.New("lock lost on init"))
 	}
 	if err := out.Range(resp); err != nil {
-		return printed(err)
+		return outputError(err)
 	}
 	select {
 	case <-ctx.Done():
@@ -75,19 +75,20 @@ func (a *app) lock(ctx context.Context, s *concurrency.Session, out printer.Prin
 	}
 }
 
-// canShowKeys lets a command that shows what it holds fail before it holds it.
-func (a *app) canShowKeys() error {
+// checkKeyOutput returns an error if the output format cannot print keys. lock and elect call it so that they fail before they
+// acquire anything.
+func (a *app) checkKeyOutput() error {
 	if a.flags.writeOut == "table" {
-		return printed(&printer.UnsupportedError{Format: a.flags.writeOut})
+		return outputError(&printer.UnsupportedError{Format: a.flags.writeOut})
 	}
 	return nil
 }
 
-// runWithLock passes the exit code of the command on; -1 of one that a signal ended becomes 255. An interrupt is for the
-// command, which gets it from the terminal too: the lock is held until it has ended.
+// runWithLock runs command and propagates its exit code. If a signal killed the command, the code -1 becomes 255. Interrupts are
+// left to the command, which also receives them from the terminal. The lock is held until the command exits.
 //
-// A lock that is lost meanwhile does not end the command either, which may be in the middle of something. It is told, and the exit
-// code is not 0 even if that of the command is.
+// Losing the lock does not kill the command, which may be in the middle of its work. runWithLock prints a warning, and the exit
+// code is non-zero even if the command succeeds.
 func (a *app) runWithLock(command []string, s *concurrency.Session, m *concurrency.Mutex) error {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Env = slices.Concat(a.Env, []string{
@@ -99,7 +100,7 @@ func (a *app) runWithLock(command []string, s *concurrency.Session, m *concurren
 	lost := false
 	if err == nil {
 		ended := make(chan struct{})
-		told := a.tellLoss(s, m.Key(), ended)
+		told := a.warnOnLockLoss(s, m.Key(), ended)
 		err = cmd.Wait()
 		close(ended)
 		lost = <-told
@@ -117,8 +118,9 @@ func (a *app) runWithLock(command []string, s *concurrency.Session, m *concurren
 	}
 }
 
-// tellLoss tells when the session is lost before ended is closed. Then the channel that it returns has whether it was.
-func (a *app) tellLoss(s *concurrency.Session, key string, ended <-chan struct{}) <-chan bool {
+// warnOnLockLoss prints a warning if the session expires before ended is closed. After either event, the returned channel
+// delivers whether the session expired.
+func (a *app) warnOnLockLoss(s *concurrency.Session, key string, ended <-chan struct{}) <-chan bool {
 	lost := make(chan bool, 1)
 	go func() {
 		select {
@@ -132,14 +134,14 @@ func (a *app) tellLoss(s *concurrency.Session, key string, ended <-chan struct{}
 	return lost
 }
 
-// inSession gives what a command holds a session of its own. The context of the command ends by an interrupt; what it
-// holds is given back with the session then, or when it returns.
+// inSession calls hold with a new session and a context that an interrupt cancels. When hold returns, inSession closes the
+// session, which releases the lock or the leadership.
 func (a *app) inSession(
 	cmd *cobra.Command, hold func(context.Context, *concurrency.Session, printer.Printer) error, opts ...concurrency.SessionOption,
 ) error {
 	return a.call(cmd, func(_ context.Context, c *client.Client, out printer.Printer) error {
-		defer a.tellWaiting(c, nil, true)()
-		// There is nothing to give back yet, so that an interrupt just ends the process.
+		defer a.reportStalls(c, nil, true)()
+		// Nothing is held yet, so an interrupt may simply terminate the process.
 		s, err := concurrency.NewSession(c, opts...)
 		if err != nil {
 			return failed(err)
@@ -147,7 +149,7 @@ func (a *app) inSession(
 		ctx, cancel := a.Interruptible(a.ctx)
 		defer cancel()
 		err = hold(ctx, s, out)
-		// The end of the lease gives back what is held. It ends by itself if it cannot be revoked.
+		// Revoking the lease releases the lock or the leadership. If the revoke fails, the lease expires.
 		_ = s.Close()
 		return err
 	})

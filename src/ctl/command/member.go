@@ -32,7 +32,7 @@ func (a *app) memberListCommand() *cobra.Command {
 			"member list",
 			"member list --write-out=table",
 			"member list --consistency=s --endpoints=10.0.0.3:2379"),
-		Args: takesNone,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var opts []client.OpOption
 			switch strings.ToLower(consistency) {
@@ -40,7 +40,7 @@ func (a *app) memberListCommand() *cobra.Command {
 			case "s":
 				opts = append(opts, client.WithSerializable())
 			default:
-				// The value in this sentence is that of etcdctl, which always prints l here; scripts may match it.
+				// etcdctl prints "l" here whatever the actual value is, and scripts may match the message.
 				return exit(badFeature, errors.New(`unknown consistency flag "l"`))
 			}
 			out, err := a.setup(cmd, false)
@@ -51,7 +51,7 @@ func (a *app) memberListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printed(out.MemberList(resp))
+			return outputError(out.MemberList(resp))
 		},
 	}
 	cmd.Flags().StringVar(&consistency, "consistency", "l",
@@ -65,7 +65,7 @@ func (a *app) listMembers(opts []client.OpOption) (*client.MemberListResponse, e
 		return nil, err
 	}
 	defer c.Close()
-	ctx, cancel := a.request()
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	resp, err := c.MemberList(ctx, opts...)
 	if err != nil {

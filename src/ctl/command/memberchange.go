@@ -26,7 +26,7 @@ func (a *app) memberAddCommand() *cobra.Command {
 			"member add m4 --learner --peer-urls=https://10.0.0.4:2380",
 			"member add m4 --peer-urls=https://10.0.0.4:2380,https://m4.example.com:2380"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			urls, err := newMemberArgs(args, peerURLs)
+			urls, err := parseMemberAddArgs(args, peerURLs)
 			if err != nil {
 				return err
 			}
@@ -39,7 +39,7 @@ func (a *app) memberAddCommand() *cobra.Command {
 				if err != nil {
 					return failed(err)
 				}
-				return printed(out.MemberAdd(args[0], urls, resp))
+				return outputError(out.MemberAdd(args[0], urls, resp))
 			})
 		},
 	}
@@ -48,8 +48,8 @@ func (a *app) memberAddCommand() *cobra.Command {
 	return cmd
 }
 
-// newMemberArgs helps those who give the URLs as arguments.
-func newMemberArgs(args []string, peerURLs string) (urls []string, err error) {
+// parseMemberAddArgs validates the arguments and returns the peer URLs. It suggests --peer-urls if a URL is given as an argument.
+func parseMemberAddArgs(args []string, peerURLs string) (urls []string, err error) {
 	switch {
 	case len(args) == 0:
 		return nil, badArgs("member name not provided")
@@ -91,7 +91,7 @@ func (a *app) memberRemoveCommand() *cobra.Command {
 				if err != nil {
 					return failed(err)
 				}
-				return printed(out.MemberRemove(id, resp))
+				return outputError(out.MemberRemove(id, resp))
 			})
 		},
 	}
@@ -120,7 +120,7 @@ func (a *app) memberUpdateCommand() *cobra.Command {
 				if err != nil {
 					return failed(err)
 				}
-				return printed(out.MemberUpdate(id, resp))
+				return outputError(out.MemberUpdate(id, resp))
 			})
 		},
 	}
@@ -146,13 +146,13 @@ func (a *app) memberPromoteCommand() *cobra.Command {
 				if err != nil {
 					return failed(err)
 				}
-				return printed(out.MemberPromote(id, resp))
+				return outputError(out.MemberPromote(id, resp))
 			})
 		},
 	}
 }
 
-// memberArg reads the id that is the only argument.
+// memberArg parses a member ID, which must be the only argument.
 func memberArg(args []string) (uint64, error) {
 	if len(args) != 1 {
 		return 0, badArgs("member ID is not provided")

@@ -24,7 +24,7 @@ type mirrorFlags struct {
 	rev          int64
 	maxTxnOps    uint
 
-	dest         globalFlags // of which only those of TLS are set
+	dest         globalFlags // only the TLS flags are set
 	destUser     string
 	destPassword string
 }
@@ -124,7 +124,7 @@ func (a *app) printCopied(ctx context.Context, m *mirror.Mirror) {
 	}
 }
 
-// destinationPrefix is that of the source unless the flags name another one.
+// destinationPrefix returns the key prefix at the destination, which defaults to the source prefix.
 func (f *mirrorFlags) destinationPrefix() string {
 	if f.destPrefix == "" && !f.noDestPrefix {
 		return f.prefix
@@ -132,11 +132,11 @@ func (f *mirrorFlags) destinationPrefix() string {
 	return f.destPrefix
 }
 
-// destinationConfig takes what the flags do not say about the destination from those about the source.
+// destinationConfig returns the client config for the destination. Timeouts and size limits are shared with the source.
 func (a *app) destinationConfig(f mirrorFlags, destination string) (cfg client.Config, err error) {
 	cfg = a.commonConfig()
 	cfg.Endpoints = splitList(destination)
-	if err = f.dest.secure(&cfg); err != nil {
+	if err = f.dest.configureTLS(&cfg); err != nil {
 		return cfg, exit(badArguments, err)
 	}
 	cfg.Username, cfg.Password, err = a.splitUser(f.destUser, f.destPassword, "Destination Password: ")

@@ -46,22 +46,23 @@ func (t *target) moveLeader(to uint64) error {
 	default:
 		return exit(badArguments, fmt.Errorf("no leader endpoint given at %v", t.endpoints))
 	}
-	c, err := dial(t.at(at))
+	c, err := dial(t.configFor(at))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	ctx, cancel := t.app.request()
+	ctx, cancel := t.app.requestContext()
 	defer cancel()
 	resp, err := c.MoveLeader(ctx, to)
 	if err != nil {
 		return failed(err)
 	}
-	return printed(t.out.MoveLeader(leader, to, resp))
+	return outputError(t.out.MoveLeader(leader, to, resp))
 }
 
-// leader asks all endpoints at once and returns the first that says it leads, and the id under which it does, so that one
-// that is down is in nobody's way. The error is why an endpoint has not answered; the leader may be behind it.
+// leader returns the member ID and endpoint of the first member that reports being the leader. It queries all endpoints
+// concurrently, so one that is down causes no delay. If it finds no leader, err is the error of a failed endpoint, if any. That
+// endpoint may be the leader's.
 func (t *target) leader() (id uint64, endpoint string, err error) {
 	type answer struct {
 		id    uint64
@@ -89,12 +90,12 @@ func (t *target) leader() (id uint64, endpoint string, err error) {
 }
 
 func (t *target) leads(ep string) (id uint64, yes bool, err error) {
-	c, err := client.New(t.at(ep))
+	c, err := client.New(t.configFor(ep))
 	if err != nil {
 		return 0, false, err
 	}
 	defer c.Close()
-	ctx, cancel := t.app.request()
+	ctx, cancel := t.app.requestContext()
 	defer cancel()
 	resp, err := c.Status(ctx, ep)
 	if err != nil {

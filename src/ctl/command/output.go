@@ -10,17 +10,17 @@ import (
 	"quoin.dev/ctl/progress"
 )
 
-// outputBytes is how much of a long output is written at once.
-const outputBytes = 64 << 10
+// outputBufferBytes is the buffer size for long output.
+const outputBufferBytes = 64 << 10
 
-// bufferOutput lets a command with a long output write it in large pieces. It is called before setup; flush writes the rest.
+// bufferOutput buffers stdout for a command with long output. Call it before setup, and call flush at the end.
 func (a *app) bufferOutput() (flush func() error) {
-	out := bufio.NewWriterSize(a.Stdout, outputBytes)
+	out := bufio.NewWriterSize(a.Stdout, outputBufferBytes)
 	a.Stdout = out
-	return func() error { return printed(out.Flush()) }
+	return func() error { return outputError(out.Flush()) }
 }
 
-// progress shows on stderr how far a command is, unless its output goes to a terminal, which shows that as well.
+// progress starts a progress line on stderr. It returns nil if stdout is a terminal, where the output itself shows progress.
 func (a *app) progress(describe func(elapsed time.Duration) string) *progress.Line {
 	if isTerminal(a.rawStdout) {
 		return nil

@@ -14,7 +14,7 @@ import (
 // maxPasswordBytes bounds a password that is read from a pipe.
 const maxPasswordBytes = 64 << 10
 
-// askPassword reads the password from the terminal without showing it, or one line from a stdin that is none.
+// askPassword prompts for a password and reads it without echo. If stdin is not a terminal, it reads one line.
 func (a *app) askPassword(prompt string) (string, error) {
 	fmt.Fprint(a.Stdout, prompt)
 	defer fmt.Fprintln(a.Stdout)
@@ -24,11 +24,10 @@ func (a *app) askPassword(prompt string) (string, error) {
 	return readPassword(a.text)
 }
 
-// errInterrupted ends a command at whose prompt somebody has pressed Ctrl-C.
+// errInterrupted means that the user pressed Ctrl-C at a prompt.
 var errInterrupted = errors.New("interrupted")
 
-// readHidden reads a line that the terminal does not show. An interruption gives the terminal back as it was: a process that ended
-// there would leave it without echo.
+// readHidden reads a line with echo disabled. On an interrupt it restores the terminal, since exiting would leave echo off.
 func (a *app) readHidden(fd int) (string, error) {
 	before, err := term.GetState(fd)
 	if err != nil {
@@ -48,16 +47,16 @@ func (a *app) readHidden(fd int) (string, error) {
 	select {
 	case l := <-typed:
 		return strings.TrimSpace(string(l.text)), l.err
-	case <-ctx.Done(): // the reader stays behind until the process ends
+	case <-ctx.Done(): // the reading goroutine leaks until the process exits
 		return "", errors.Join(errInterrupted, term.Restore(fd, before))
 	}
 }
 
-// errNotUTF8 is told of a password in a file of another encoding, such as Windows-1252.
+// errNotUTF8 is returned for a password in another encoding, such as Windows-1252.
 var errNotUTF8 = errors.New("the password is not UTF-8; save its file as UTF-8")
 
-// readPassword reads a line. It goes byte by byte, so that what follows is left for the command, which may read stdin too. Spaces
-// around the password are no part of it, nor is the \r of a line from Windows.
+// readPassword reads one line and trims surrounding spaces and the \r of a Windows line ending. It reads byte by byte to leave
+// the remaining input for the command, which may also read stdin.
 func readPassword(r io.Reader) (string, error) {
 	var line []byte
 	one := make([]byte, 1)

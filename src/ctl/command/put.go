@@ -67,7 +67,8 @@ func (f *putFlags) op(args []string, stdin io.Reader, stderr io.Writer) (client.
 
 var errPutArgs = badArgs("put command needs 1 argument and input from stdin or 2 arguments")
 
-// argOrStdin takes an empty argument for a value, an empty stdin not: a script that meant to pipe something failed.
+// argOrStdin returns the first argument, or else all of stdin. An empty argument is a valid value. An empty stdin is an error,
+// since it suggests that the script that feeds the pipe failed.
 func argOrStdin(args []string, stdin io.Reader, stderr io.Writer) (string, error) {
 	if len(args) > 0 {
 		return args[0], nil
@@ -115,21 +116,21 @@ func (a *app) putCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printed(out.Put(resp.Put()))
+			return outputError(out.Put(resp.Put()))
 		},
 	}
 	f.register(cmd.Flags())
 	return cmd
 }
 
-// do sends one request through a client of its own.
+// do sends one request with a new client.
 func (a *app) do(op client.Op) (client.OpResponse, error) {
 	c, err := a.connect()
 	if err != nil {
 		return client.OpResponse{}, err
 	}
 	defer c.Close()
-	ctx, cancel := a.request()
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	resp, err := c.Do(ctx, op)
 	if err != nil {

@@ -11,12 +11,13 @@ import (
 	"quoin.dev/client"
 )
 
-// newestName stands for the newest revision, as git has it.
-const newestName = "head"
+// headName names the current revision, like HEAD in git.
+const headName = "head"
 
-// parseRevision reads a revision: a number, head, or head~N, which is N before it. back is to be counted from the newest one.
-func parseRevision(text string) (revision int64, back bool, err error) {
-	digits, isHead := strings.CutPrefix(text, newestName)
+// parseRevision parses a number, head, or head~N, which means N revisions before the current one. If relative is true, revision
+// is the distance back from the current revision.
+func parseRevision(text string) (revision int64, relative bool, err error) {
+	digits, isHead := strings.CutPrefix(text, headName)
 	before, counts := strings.CutPrefix(digits, "~")
 	switch {
 	case isHead && digits == "":
@@ -29,33 +30,33 @@ func parseRevision(text string) (revision int64, back bool, err error) {
 		err = strconv.ErrSyntax
 	}
 	if err != nil || revision < 0 || !isHead && revision == 0 {
-		return 0, false, fmt.Errorf("%q is no revision: give a number from 1 on, %s, or %[2]s~10 for ten revisions before it", text, newestName)
+		return 0, false, fmt.Errorf("%q is no revision: give a number from 1 on, %s, or %[2]s~10 for ten revisions before it", text, headName)
 	}
 	return revision, isHead, nil
 }
 
-// interval is the keys that a command is about. The revisions are asked for with reads and watches of no others, which the
-// permissions of the user may not allow.
-type interval struct {
+// keyRange is the range of keys that a command operates on. Revision lookups read and watch only this range, since the user may
+// lack permission for other keys.
+type keyRange struct {
 	key  string
 	opts []client.OpOption
 }
 
-func prefixInterval(prefix string) interval {
-	return interval{prefix, []client.OpOption{client.WithPrefix()}}
+func prefixRange(prefix string) keyRange {
+	return keyRange{prefix, []client.OpOption{client.WithPrefix()}}
 }
 
-// newestRevision asks for the newest revision of the store.
-func (a *app) newestRevision(c *client.Client, keys interval) (int64, error) {
-	ctx, cancel := a.request()
+// newestRevision fetches the current revision of the store.
+func (a *app) newestRevision(c *client.Client, keys keyRange) (int64, error) {
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	resp, err := c.Get(ctx, keys.key, append(keys.opts[:len(keys.opts):len(keys.opts)], client.WithKeysOnly(), client.WithLimit(1))...)
 	return resp.GetHeader().GetRevision(), err
 }
 
-// resolveRevision returns the number of what the operator calls a revision. It must exist.
-func (a *app) resolveRevision(c *client.Client, text string, keys interval) (int64, error) {
-	revision, back, err := parseRevision(text)
+// resolveRevision converts text, in the syntax of parseRevision, to a revision number. The revision must exist.
+func (a *app) resolveRevision(c *client.Client, text string, keys keyRange) (int64, error) {
+	revision, relative, err := parseRevision(text)
 	if err != nil {
 		return 0, err
 	}
@@ -63,9 +64,9 @@ func (a *app) resolveRevision(c *client.Client, text string, keys interval) (int
 	switch {
 	case err != nil:
 		return 0, requestError(err)
-	case back && revision >= newest:
+	case relative && revision >= newest:
 		return 0, fmt.Errorf("there are no %d revisions before the newest one, which is %d", revision, newest)
-	case back:
+	case relative:
 		return newest - revision, nil
 	case revision > newest:
 		return 0, fmt.Errorf("there is no revision %d yet, the newest one is %d", revision, newest)
@@ -73,21 +74,21 @@ func (a *app) resolveRevision(c *client.Client, text string, keys interval) (int
 	return revision, nil
 }
 
-// explainRevision adds to the error of a read or a watch at a revision which ones there are.
-func (a *app) explainRevision(c *client.Client, keys interval, revision int64, err error) error {
+// explainRevision adds the oldest readable revision to an ErrCompacted from a read or a watch. Other errors pass through.
+func (a *app) explainRevision(c *client.Client, keys keyRange, revision int64, err error) error {
 	if !errors.Is(err, rpctypes.ErrCompacted) {
 		return err
 	}
-	oldest, asked := a.oldestRevision(c, keys)
-	if asked != nil {
+	oldest, lookupErr := a.oldestRevision(c, keys)
+	if lookupErr != nil {
 		return fmt.Errorf("%w: revision %d is gone", err, revision)
 	}
 	return fmt.Errorf("%w: revision %d is gone, the oldest one that can be read is %d", err, revision, oldest)
 }
 
-// oldestRevision returns the one of the last compaction, when there was one. Only the end of a watch tells it.
-func (a *app) oldestRevision(c *client.Client, keys interval) (int64, error) {
-	ctx, cancel := a.request()
+// oldestRevision returns the revision of the last compaction, if any. Only the response that cancels a watch reports it.
+func (a *app) oldestRevision(c *client.Client, keys keyRange) (int64, error) {
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	r := <-c.Watch(ctx, keys.key, append(keys.opts[:len(keys.opts):len(keys.opts)], client.WithRev(1))...)
 	switch {
@@ -96,5 +97,5 @@ func (a *app) oldestRevision(c *client.Client, keys interval) (int64, error) {
 	case r.Err() != nil:
 		return 0, r.Err()
 	}
-	return 0, context.DeadlineExceeded // or it has sent a change: nothing was compacted
+	return 0, context.DeadlineExceeded // or the watch sent an event, so nothing was compacted
 }

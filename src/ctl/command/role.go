@@ -31,7 +31,7 @@ func (a *app) roleAddCommand() *cobra.Command {
 			if len(args) != 1 {
 				return badArgs("role add command requires role name as its argument")
 			}
-			return change(a, cmd, fmt.Sprintf("Role %s created", args[0]),
+			return changeAuth(a, cmd, fmt.Sprintf("Role %s created", args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthRoleAddResponse, error) {
 					return c.RoleAdd(ctx, args[0])
 				})
@@ -50,7 +50,7 @@ func (a *app) roleDeleteCommand() *cobra.Command {
 			if len(args) != 1 {
 				return badArgs("role delete command requires role name as its argument")
 			}
-			return change(a, cmd, fmt.Sprintf("Role %s deleted", args[0]),
+			return changeAuth(a, cmd, fmt.Sprintf("Role %s deleted", args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthRoleDeleteResponse, error) {
 					return c.RoleDelete(ctx, args[0])
 				})
@@ -82,7 +82,7 @@ func printRole(ctx context.Context, c *client.Client, out printer.Printer, role 
 	if err != nil {
 		return failed(err)
 	}
-	return printed(out.RoleGet(role, resp))
+	return outputError(out.RoleGet(role, resp))
 }
 
 func (a *app) roleListCommand() *cobra.Command {
@@ -99,7 +99,7 @@ func (a *app) roleListCommand() *cobra.Command {
 				if err != nil {
 					return failed(err)
 				}
-				return printed(out.RoleList(resp))
+				return outputError(out.RoleList(resp))
 			})
 		},
 	}

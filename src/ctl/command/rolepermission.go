@@ -9,17 +9,16 @@ import (
 	"quoin.dev/client"
 )
 
-// permitted is the keys of a permission, as --prefix and --from-key may widen them.
-type permitted struct{ prefix, fromKey bool }
+// permissionFlags holds --prefix and --from-key, which extend a permission's key to a range.
+type permissionFlags struct{ prefix, fromKey bool }
 
-func (p *permitted) register(cmd *cobra.Command) {
+func (p *permissionFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&p.prefix, "prefix", false, "every key that begins with <key>")
 	cmd.Flags().BoolVar(&p.fromKey, "from-key", false, "every key from <key> on, in byte order")
 }
 
-// interval reads a key and an optional end. No permission is about the empty key, so that it stands for the first one that
-// there can be.
-func (p *permitted) interval(args []string) (key, end string, err error) {
+// interval parses a key and an optional range end. A permission cannot have an empty key, so "" means the smallest possible key.
+func (p *permissionFlags) interval(args []string) (key, end string, err error) {
 	key = args[0]
 	switch {
 	case len(args) > 1 && p.prefix:
@@ -42,7 +41,7 @@ func (p *permitted) interval(args []string) (key, end string, err error) {
 }
 
 func (a *app) roleGrantCommand() *cobra.Command {
-	var p permitted
+	var p permissionFlags
 	cmd := &cobra.Command{
 		Use:   "grant-permission [options] <role name> <permission type> <key> [endkey]",
 		Short: "Gives a role a permission",
@@ -66,7 +65,7 @@ func (a *app) roleGrantCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return change(a, cmd, fmt.Sprintf("Role %s updated", args[0]),
+			return changeAuth(a, cmd, fmt.Sprintf("Role %s updated", args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthRoleGrantPermissionResponse, error) {
 					return c.RoleGrantPermission(ctx, args[0], key, end, access)
 				})
@@ -77,7 +76,7 @@ func (a *app) roleGrantCommand() *cobra.Command {
 }
 
 func (a *app) roleRevokeCommand() *cobra.Command {
-	var p permitted
+	var p permissionFlags
 	cmd := &cobra.Command{
 		Use:   "revoke-permission <role name> <key> [endkey]",
 		Short: "Takes a permission from a role",
@@ -95,7 +94,7 @@ func (a *app) roleRevokeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return change(a, cmd, fmt.Sprintf("Permission of %s is revoked from role %s", named(args[1], end), args[0]),
+			return changeAuth(a, cmd, fmt.Sprintf("Permission of %s is revoked from role %s", describeRange(args[1], end), args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthRoleRevokePermissionResponse, error) {
 					return c.RoleRevokePermission(ctx, args[0], key, end)
 				})
@@ -105,8 +104,8 @@ func (a *app) roleRevokeCommand() *cobra.Command {
 	return cmd
 }
 
-// named is how the sentence about a revoked permission calls its keys.
-func named(key, end string) string {
+// describeRange formats the keys for the message about a revoked permission.
+func describeRange(key, end string) string {
 	switch end {
 	case "":
 		return "key " + key

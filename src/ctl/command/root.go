@@ -5,7 +5,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// The groups of the command overview; cobra refuses a group without commands in it, so one comes with its first command.
+// The command groups in the help text. cobra rejects an empty group, so add a group together with its first command.
 const (
 	groupKV          = "kv"
 	groupConcurrency = "concurrency"
@@ -15,7 +15,7 @@ const (
 )
 
 func init() {
-	// Operators type `quoinctl end stat`; etcdctl taught them.
+	// etcdctl accepts abbreviated commands, so operators expect `quoinctl end stat` to work.
 	cobra.EnablePrefixMatching = true
 }
 
@@ -42,9 +42,9 @@ func (a *app) rootCommand() *cobra.Command {
 	root.SetHelpCommand(a.helpCommand())
 	root.SetFlagErrorFunc(a.flagError)
 
-	// They would drown the flags of the command in every usage text; `options` shows them.
+	// The global flags are hidden because they would clutter every command's usage text. `options` lists them.
 	a.flags.register(root.PersistentFlags())
-	_ = root.RegisterFlagCompletionFunc("write-out", cobra.FixedCompletions( // fails for flags that do not exist
+	_ = root.RegisterFlagCompletionFunc("write-out", cobra.FixedCompletions( // fails only for an unknown flag
 		[]cobra.Completion{"fields", "json", "protobuf", "simple", "table", "yaml"}, cobra.ShellCompDirectiveNoFileComp))
 	root.InitDefaultHelpFlag()
 	root.Flags().Lookup("help").Hidden = true

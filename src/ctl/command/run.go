@@ -1,4 +1,4 @@
-// Package command is the command line of quoinctl: it turns arguments into calls of the client and responses into output.
+// Package command implements the quoinctl command line: it turns arguments into client calls and prints the responses.
 package command
 
 import (
@@ -20,12 +20,12 @@ import (
 	"quoin.dev/pkg/textencoding"
 )
 
-// inputBytes is how much of standard input is read at once.
-const inputBytes = 64 << 10
+// inputBufferBytes is the buffer size for stdin.
+const inputBufferBytes = 64 << 10
 
-// Process is what a command line sees of the world around it, so that tests can be that world.
+// Process holds the arguments, environment and I/O of a run, so that tests can substitute them.
 type Process struct {
-	// Name is how the program calls itself in usage texts and in the completion scripts.
+	// Name is the program name in usage texts and completion scripts.
 	Name string
 	// Args are the arguments without the program name.
 	Args []string
@@ -35,8 +35,8 @@ type Process struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 
-	// LogConnections makes gRPC log what its connections do, for --debug; nil leaves them silent. The log of gRPC
-	// belongs to the whole process, so the program decides about it.
+	// LogConnections enables gRPC connection logging for --debug. It may be nil. The gRPC logger is process-wide, so the main
+	// package sets it.
 	LogConnections func(w io.Writer)
 
 	// Pause waits before a command does something that the operator may want to interrupt; nil means time.Sleep.
@@ -45,25 +45,24 @@ type Process struct {
 	// CheckDuration is how long check perf puts a load on a cluster; 0 means a minute.
 	CheckDuration time.Duration
 
-	// Interruptible returns a context that also ends when the process is asked to stop, which does not end it then; nil
-	// means on SIGINT and SIGTERM.
+	// Interruptible returns a context that is canceled when the process is asked to stop. The signal then does not terminate the
+	// process. If nil, it defaults to handling SIGINT and SIGTERM.
 	Interruptible func(context.Context) (context.Context, context.CancelFunc)
 }
 
 // app is one run of the program.
 type app struct {
 	Process
-	flags globalFlags
-	ctx   context.Context
-	asked client.Config // how members were last asked, for what is to be said about an error
+	flags      globalFlags
+	ctx        context.Context
+	lastConfig client.Config // the most recent client config; explain uses it to diagnose errors
 
-	// stdin is what has come on the Stdin of the process, and text the same as UTF-8. All that reads lines or passwords
-	// reads text; a value is data, and comes from stdin as it is.
+	// stdin buffers Process.Stdin, and text decodes stdin to UTF-8. Lines and passwords are read from text. Values are binary
+	// data and are read unchanged from stdin.
 	stdin *bufio.Reader
 	text  io.Reader
 
-	// rawStdout is the Stdout of the process, which commands that are run by this one get as it is. The embedded
-	// Stdout writes to it.
+	// rawStdout is the process's original stdout, which child processes inherit. The embedded Stdout wraps it.
 	rawStdout io.Writer
 }
 
@@ -79,7 +78,7 @@ func Run(ctx context.Context, p Process) int {
 	}
 	p.CheckDuration = cmp.Or(p.CheckDuration, perfDuration)
 	out := &errwriter.Writer{To: p.Stdout}
-	in := bufio.NewReaderSize(p.Stdin, inputBytes)
+	in := bufio.NewReaderSize(p.Stdin, inputBufferBytes)
 	a := &app{Process: p, ctx: ctx, stdin: in, text: textencoding.NewReader(in), rawStdout: p.Stdout}
 	a.Stdout = out
 	if cmd, err := a.checkSubcommand((&app{Process: p}).rootCommand(), p.Args); err != nil {
@@ -87,15 +86,15 @@ func Run(ctx context.Context, p Process) int {
 	}
 	root := a.rootCommand()
 	eachCommand(root, func(cmd *cobra.Command) {
-		takePlainValues(cmd.Flags())
-		takePlainValues(cmd.PersistentFlags())
+		makeFlagsLenient(cmd.Flags())
+		makeFlagsLenient(cmd.PersistentFlags())
 	})
 	root.SetArgs(p.Args)
 	root.SetIn(p.Stdin)
 	root.SetOut(out)
 	root.SetErr(p.Stderr)
 	cmd, err := root.ExecuteC()
-	if lost := out.Err(); err == nil && lost != nil { // many commands print their last line without a look at the error
+	if lost := out.Err(); err == nil && lost != nil { // many commands do not check their last write for errors
 		err = exit(ioFailure, fmt.Errorf("write the output: %w", lost))
 	}
 	if err == nil {
@@ -104,7 +103,7 @@ func Run(ctx context.Context, p Process) int {
 	return int(a.report(cmd, err))
 }
 
-// report prints a failure: the sentence alone when a command ran, with the usage when its flags were wrong.
+// report prints err and returns the exit code. It adds the usage text after a flag error, but not if the command ran.
 func (a *app) report(cmd *cobra.Command, err error) exitCode {
 	var exit *exitError
 	if errors.As(err, &exit) {

@@ -20,7 +20,7 @@ import (
 func (a *app) snapshotCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "snapshot <subcommand>",
-		Aliases: []string{"s"}, // enough for etcdctl, which has no status
+		Aliases: []string{"s"}, // an unambiguous prefix in etcdctl, which has no status command
 		GroupID: groupMaintenance,
 		Short:   "Saves the database of a member",
 	}
@@ -72,12 +72,12 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 		return err
 	}
 	defer c.Close()
-	d := &download{ctx: ctx, c: c, patience: max(patientDials*a.flags.dialTimeout, 2*time.Second)}
+	d := &download{ctx: ctx, c: c, connectTimeout: max(maxDialTimeouts*a.flags.dialTimeout, 2*time.Second)}
 	defer d.Close()
 	line := progress.Start(a.Stderr, d.describe)
-	defer a.tellWaiting(c, line, false)()
+	defer a.reportStalls(c, line, false)()
 	target, err := filepath.EvalSymlinks(path)
-	if err != nil { // most likely it is not there yet
+	if err != nil { // most likely the file does not exist yet
 		target = path
 	}
 	err = snapfile.Save(vfs.OS(), target, d)
@@ -95,25 +95,25 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 	return nil
 }
 
-// patientDials is for how many times --dial-timeout a member may be out of reach before a snapshot is given up: a script that saves one
-// every night would wait for ever.
-const patientDials = 10
+// maxDialTimeouts is how long snapshot save waits for an unreachable member, as a multiple of --dial-timeout. Without a limit, a
+// nightly backup script would hang forever.
+const maxDialTimeouts = 10
 
-// download is a snapshot that is asked for by the first Read, when there is a file for it.
+// download reads a snapshot. It sends the request on the first Read, after the output file has been created.
 type download struct {
-	ctx      context.Context
-	c        *client.Client
-	patience time.Duration // for a member that can not be reached
-	version  string
-	body     io.ReadCloser
+	ctx            context.Context
+	c              *client.Client
+	connectTimeout time.Duration // how long to wait for an unreachable member
+	version        string
+	body           io.ReadCloser
 
-	bytes atomic.Int64 // what has come
+	bytes atomic.Int64 // received so far
 }
 
 func (d *download) Read(p []byte) (int, error) {
 	if d.body == nil {
 		ctx, giveUp := context.WithCancelCause(d.ctx)
-		timer := time.AfterFunc(d.patience, func() {
+		timer := time.AfterFunc(d.connectTimeout, func() {
 			if err := d.c.Unreachable(); err != nil {
 				giveUp(err)
 			}
@@ -141,9 +141,9 @@ func (d *download) Close() error {
 	return d.body.Close()
 }
 
-// describe says how much there is and how fast it comes.
+// describe returns the progress text: the bytes received and the transfer rate.
 func (d *download) describe(elapsed time.Duration) string {
-	came := d.bytes.Load()
-	perSecond := uint64(float64(came) / elapsed.Seconds())
-	return fmt.Sprintf("saving the snapshot: %s, %s/s", human.Bytes(uint64(came)), human.Bytes(perSecond))
+	received := d.bytes.Load()
+	perSecond := uint64(float64(received) / elapsed.Seconds())
+	return fmt.Sprintf("saving the snapshot: %s, %s/s", human.Bytes(uint64(received)), human.Bytes(perSecond))
 }

@@ -38,13 +38,13 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			verdict, err := a.clusterStatus(cmd, args)
 			if err != nil {
-				return withCode(trouble, err)
+				return withCode(exitTrouble, err)
 			}
 			switch verdict {
 			case diagnosis.Healthy:
 				return nil
 			case diagnosis.Unavailable:
-				return exit(trouble, nil)
+				return exit(exitTrouble, nil)
 			default:
 				return exit(failure, nil)
 			}
@@ -64,62 +64,62 @@ func (a *app) clusterStatus(cmd *cobra.Command, args []string) (diagnosis.Verdic
 	if err != nil {
 		return 0, err
 	}
-	// What can not be reached is to be told at once, and not to be tried until the time is over.
+	// Fail fast on unreachable endpoints instead of retrying until the timeout.
 	cfg.MaxUnaryRetries = 1
 	cfg.DialOptions = append(cfg.DialOptions, grpc.WithDefaultCallOptions(grpc.WaitForReady(false)))
-	e := &examination{app: a, cfg: cfg}
-	facts, err := e.facts()
+	p := &prober{app: a, cfg: cfg}
+	facts, err := p.facts()
 	if err != nil {
 		return 0, err
 	}
 	report := diagnosis.Judge(facts)
-	return report.Verdict, printed(out.Report(report))
+	return report.Verdict, outputError(out.Report(report))
 }
 
-// examination asks the members of a cluster.
-type examination struct {
+// prober queries the members of a cluster for the status command.
+type prober struct {
 	app *app
 	cfg client.Config
 }
 
-// said is what one endpoint said.
-type said struct {
+// probeResult holds the responses or the error of one endpoint.
+type probeResult struct {
 	endpoint string
 	status   *client.StatusResponse
 	took     time.Duration
-	list     *client.MemberListResponse // nil if it was not told
+	list     *client.MemberListResponse // nil if the endpoint returned no member list
 	err      error
-	login    bool // what it was asked for is a token
+	login    bool // err comes from an Authenticate request
 }
 
-// facts asks the endpoints first, and then the members that nobody has answered for.
-func (e *examination) facts() (f diagnosis.Facts, err error) {
-	if e.cfg.Username != "" {
-		if refusals := e.login(); len(refusals) > 0 {
-			return withoutList(refusals)
+// facts probes the configured endpoints first, then the members that those endpoints did not cover.
+func (p *prober) facts() (f diagnosis.Facts, err error) {
+	if p.cfg.Username != "" {
+		if refusals := p.login(); len(refusals) > 0 {
+			return explainNoMemberList(refusals)
 		}
 	}
-	answers := e.ask(e.cfg.Endpoints)
+	answers := p.probeAll(p.cfg.Endpoints)
 	list, err := newestList(answers)
 	if err != nil {
 		return f, err
 	}
 	if list == nil {
-		return withoutList(answers)
+		return explainNoMemberList(answers)
 	}
 	var unasked []string
 	for _, m := range list.Members {
-		if at(answers, m) == nil {
+		if resultFor(answers, m) == nil {
 			unasked = append(unasked, m.ClientURLs...)
 		}
 	}
-	answers = append(answers, e.ask(unasked)...)
+	answers = append(answers, p.probeAll(unasked)...)
 	var reached []string
 	for _, m := range list.Members {
 		found := diagnosis.Member{Listed: m, Endpoint: strings.Join(m.ClientURLs, ","), Trouble: "it has told no address"}
-		if ans := at(answers, m); ans != nil {
+		if ans := resultFor(answers, m); ans != nil {
 			found.Endpoint, found.Status, found.Took = ans.endpoint, ans.status, ans.took
-			if ans.status != nil && !m.IsLearner { // a learner refuses what takes a quorum
+			if ans.status != nil && !m.IsLearner { // a learner rejects requests that need a quorum
 				reached = append(reached, ans.endpoint)
 			}
 			if ans.status == nil {
@@ -128,59 +128,59 @@ func (e *examination) facts() (f diagnosis.Facts, err error) {
 		}
 		f.Members = append(f.Members, found)
 	}
-	f.Silent = silent(answers[:len(e.cfg.Endpoints)], f.Members)
+	f.Silent = unreachableNonMembers(answers[:len(p.cfg.Endpoints)], f.Members)
 	slices.SortStableFunc(f.Members, func(a, b diagnosis.Member) int { return strings.Compare(a.Listed.Name, b.Listed.Name) })
-	e.quorum(reached, &f)
+	p.probeQuorum(reached, &f)
 	return f, nil
 }
 
-// login exchanges the password for one token for all members: learners give none, and a password takes long to check. If nobody
-// gives one, it returns what each endpoint said.
-func (e *examination) login() (refusals []said) {
-	name, password := e.cfg.Username, e.cfg.Password
-	e.cfg.Username, e.cfg.Password = "", ""
-	for _, endpoint := range e.cfg.Endpoints {
-		token, err := e.tokenOf(endpoint, name, password)
+// login fetches one token to use with all members, because learners issue no tokens and password checks are slow. If no endpoint
+// issues a token, it returns the error of each endpoint that it tried.
+func (p *prober) login() (refusals []probeResult) {
+	name, password := p.cfg.Username, p.cfg.Password
+	p.cfg.Username, p.cfg.Password = "", ""
+	for _, endpoint := range p.cfg.Endpoints {
+		token, err := p.authenticate(endpoint, name, password)
 		if err == nil || rpctypes.Error(err) == rpctypes.ErrAuthNotEnabled {
-			e.cfg.Token = token
+			p.cfg.Token = token
 			return nil
 		}
-		refusals = append(refusals, said{endpoint: endpoint, err: err, login: true})
-		if isRefusal(err) {
-			break // the others have the same users
+		refusals = append(refusals, probeResult{endpoint: endpoint, err: err, login: true})
+		if isRejection(err) {
+			break // all members have the same users
 		}
 	}
 	return refusals
 }
 
-func (e *examination) tokenOf(endpoint, name, password string) (string, error) {
-	cfg := e.cfg
+func (p *prober) authenticate(endpoint, name, password string) (string, error) {
+	cfg := p.cfg
 	cfg.Endpoints = []string{endpoint}
 	c, err := client.New(cfg)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	ctx, cancel := e.app.request()
+	ctx, cancel := p.app.requestContext()
 	defer cancel()
 	resp, err := c.Authenticate(ctx, name, password)
-	return resp.GetToken(), whyFailed(c, err)
+	return resp.GetToken(), failureCause(c, err)
 }
 
-// ask asks endpoints at once.
-func (e *examination) ask(endpoints []string) []said {
-	answers := make([]said, len(endpoints))
+// probeAll probes the endpoints concurrently.
+func (p *prober) probeAll(endpoints []string) []probeResult {
+	answers := make([]probeResult, len(endpoints))
 	var asking sync.WaitGroup
 	for i, ep := range endpoints {
-		asking.Go(func() { answers[i] = e.askOne(ep) })
+		asking.Go(func() { answers[i] = p.probe(ep) })
 	}
 	asking.Wait()
 	return answers
 }
 
-func (e *examination) askOne(endpoint string) (ans said) {
+func (p *prober) probe(endpoint string) (ans probeResult) {
 	ans.endpoint = endpoint
-	cfg := e.cfg
+	cfg := p.cfg
 	cfg.Endpoints = []string{endpoint}
 	c, err := client.New(cfg)
 	if err != nil {
@@ -188,16 +188,16 @@ func (e *examination) askOne(endpoint string) (ans said) {
 		return ans
 	}
 	defer c.Close()
-	ctx, cancel := e.app.request()
+	ctx, cancel := p.app.requestContext()
 	defer cancel()
 	start := time.Now()
-	ans.status, ans.err = c.Status(ctx, "") // through the only connection of this client, which knows why there is none
+	ans.status, ans.err = c.Status(ctx, "") // use the client's only connection, which records why connecting failed
 	ans.took = time.Since(start)
 	if ans.err != nil {
-		ans.status, ans.err = nil, whyFailed(c, ans.err)
+		ans.status, ans.err = nil, failureCause(c, ans.err)
 		return ans
 	}
-	// A list that this member has without asking others may be old; the newest one counts.
+	// A serializable member list may be stale. newestList picks the most recent one.
 	if list, err := c.MemberList(ctx, client.WithSerializable()); err == nil {
 		ans.list = list
 	} else {
@@ -206,8 +206,8 @@ func (e *examination) askOne(endpoint string) (ans said) {
 	return ans
 }
 
-// newestList returns the list of the member that has applied most. The members must be of one cluster.
-func newestList(answers []said) (newest *client.MemberListResponse, err error) {
+// newestList returns the member list from the member with the highest applied index. It fails if the cluster IDs differ.
+func newestList(answers []probeResult) (newest *client.MemberListResponse, err error) {
 	var applied uint64
 	for _, ans := range answers {
 		if ans.list == nil {
@@ -223,8 +223,8 @@ func newestList(answers []said) (newest *client.MemberListResponse, err error) {
 	return newest, nil
 }
 
-// at returns what was said by a member, or about one that says nothing. It is nil if nobody was asked.
-func at(answers []said, m *client.Member) (found *said) {
+// resultFor returns the response of m, or else a failed probe of one of its client URLs. It returns nil if m was not probed.
+func resultFor(answers []probeResult, m *client.Member) (found *probeResult) {
 	for i, ans := range answers {
 		switch {
 		case ans.status.GetHeader().GetMemberId() == m.ID:
@@ -246,13 +246,13 @@ func hostOf(endpoint string) string {
 	return endpoint
 }
 
-// quorum finds out what takes one, through the members that answer.
-func (e *examination) quorum(reached []string, f *diagnosis.Facts) {
+// probeQuorum sends the requests that need a quorum to the reachable members and records the results in f.
+func (p *prober) probeQuorum(reached []string, f *diagnosis.Facts) {
 	if len(reached) == 0 {
 		f.Read = "no member with a vote answers"
 		return
 	}
-	cfg := e.cfg
+	cfg := p.cfg
 	cfg.Endpoints = reached
 	c, err := client.New(cfg)
 	if err != nil {
@@ -260,11 +260,11 @@ func (e *examination) quorum(reached []string, f *diagnosis.Facts) {
 		return
 	}
 	defer c.Close()
-	ctx, cancel := e.app.request()
+	ctx, cancel := p.app.requestContext()
 	defer cancel()
 	resp, err := c.Get(ctx, healthKey)
 	if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
-		f.Read = explainTransport(whyFailed(c, err))
+		f.Read = explainTransport(failureCause(c, err))
 		return
 	}
 	if before := resp.GetHeader().GetRevision() - 1; before > 0 {

@@ -15,9 +15,9 @@ import (
 	"quoin.dev/ctl/diagnosis"
 )
 
-// silent returns the endpoints that do not answer, but for those of members, about which more is said. They are mistakes in
-// --endpoints, or have been members once.
-func silent(answers []said, members []diagnosis.Member) (endpoints []string) {
+// unreachableNonMembers lists the endpoints that do not respond and belong to no member. They are typos in --endpoints or former
+// members. Unreachable members are reported separately, in more detail.
+func unreachableNonMembers(answers []probeResult, members []diagnosis.Member) (endpoints []string) {
 	for _, ans := range answers {
 		isMember := slices.ContainsFunc(members, func(m diagnosis.Member) bool { return m.Status == nil && m.Endpoint == ans.endpoint })
 		if ans.status == nil && !isMember {
@@ -27,14 +27,15 @@ func silent(answers []said, members []diagnosis.Member) (endpoints []string) {
 	return endpoints
 }
 
-// withoutList tells why nobody tells who the members are. A refusal says nothing about the cluster.
-func withoutList(answers []said) (f diagnosis.Facts, err error) {
+// explainNoMemberList reports why no endpoint returned the member list. A rejected request says nothing about the cluster's
+// health, so it is returned as an error.
+func explainNoMemberList(answers []probeResult) (f diagnosis.Facts, err error) {
 	var troubles []string
 	for _, ans := range answers {
 		switch {
 		case ans.status.GetIsLearner():
 			return f, fmt.Errorf("%s is a learner, which does not tell how the cluster is: give --endpoints of a member with a vote", ans.endpoint)
-		case ans.status != nil || isRefusal(ans.err):
+		case ans.status != nil || isRejection(ans.err):
 			return f, fmt.Errorf("%s does not tell how the cluster is: %w", ans.endpoint, ans.err)
 		case ans.login:
 			troubles = append(troubles, fmt.Sprintf("%s lets nobody log in (%s)", ans.endpoint, explainTransport(ans.err)))
@@ -46,8 +47,8 @@ func withoutList(answers []said) (f diagnosis.Facts, err error) {
 	return f, nil
 }
 
-// isRefusal reports whether a member has answered, and said no. That a learner says so means nothing.
-func isRefusal(err error) bool {
+// isRejection reports whether a member received the request and rejected it. A learner's "not supported" does not count.
+func isRejection(err error) bool {
 	if rpctypes.Error(err) == rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner) {
 		return false
 	}
@@ -63,22 +64,22 @@ func isRefusal(err error) bool {
 	return false
 }
 
-// whyFailed returns why no member is reached in place of the error of a call that did not wait for one.
-func whyFailed(c *client.Client, err error) error {
+// failureCause replaces the error of a fail-fast call with the reason why no member is reachable, if there is one.
+func failureCause(c *client.Client, err error) error {
 	if why := c.Unreachable(); err != nil && why != nil {
 		return why
 	}
 	return err
 }
 
-// explainTransport tells why an endpoint does not answer, without its name.
+// explainTransport describes why an endpoint does not respond, without naming the endpoint.
 func explainTransport(err error) string {
 	var unreachable *client.UnreachableError
 	switch {
 	case err == nil:
 		return "unknown"
 	case errors.As(err, &unreachable) && len(unreachable.Endpoints) == 1:
-		return nextSteps.Replace(unreachable.Endpoints[0].Reason)
+		return errorHints.Replace(unreachable.Endpoints[0].Reason)
 	}
 	err = requestError(err)
 	if s, ok := status.FromError(err); ok && !errors.Is(err, context.DeadlineExceeded) {

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// moved maps commands that former versions of etcdctl had, and commands that only the offline tool has, to what does their
-// work now. $utl stands for the name of the offline tool, $ctl for that of this program.
-var moved = map[string]string{
+// replacements maps commands of older etcdctl versions, and commands of the offline tool, to the command to use instead. $utl
+// expands to the name of the offline tool, and $ctl to the name of this program.
+var replacements = map[string]string{
 	"snapshot restore": "$utl snapshot restore",
 	"snapshot status":  "$utl snapshot status",
 	"snapshot hashkv":  "$utl hashkv",
@@ -51,11 +51,11 @@ var moved = map[string]string{
 // completionRequests are the commands that cobra adds when a shell asks for completions.
 var completionRequests = []string{cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd}
 
-// checkSubcommand returns an error if the arguments name a subcommand that does not exist, or none where one is needed. Below the
-// root, cobra would print the help of the command that lacks it and report success, as etcdctl does for a missing one. Flags do not
-// matter: they may be those of a command that moved.
+// checkSubcommand returns an error if the subcommand is unknown or missing. Below the root, cobra would print the
+// parent's help and report success, as etcdctl does for a missing subcommand. Unknown flags are ignored, since they
+// may belong to a command that has moved.
 //
-// It parses the flags of root, which can not execute a command afterwards.
+// It parses the flags of root, so the caller cannot execute root afterwards.
 func (a *app) checkSubcommand(root *cobra.Command, args []string) (*cobra.Command, error) {
 	root.InitDefaultHelpCmd()
 	cmd, rest, err := root.Find(args)
@@ -63,7 +63,7 @@ func (a *app) checkSubcommand(root *cobra.Command, args []string) (*cobra.Comman
 		return cmd, nil
 	}
 	cmd.InitDefaultHelpFlag()
-	flagErr := cmd.ParseFlags(rest) // is reported when the command runs
+	flagErr := cmd.ParseFlags(rest) // reported later, when the command runs
 	cmd.FParseErrWhitelist.UnknownFlags = true
 	_ = cmd.ParseFlags(rest)
 	words := cmd.Flags().Args()
@@ -76,13 +76,13 @@ func (a *app) checkSubcommand(root *cobra.Command, args []string) (*cobra.Comman
 		return cmd, nil
 	}
 	name := strings.TrimPrefix(cmd.CommandPath()+" "+words[0], root.Name()+" ")
-	if place := a.placeOf(name); place != "" {
+	if place := a.replacementFor(name); place != "" {
 		return cmd, fmt.Errorf("there is no command %q here, use: %s", name, place)
 	}
-	if err != nil { // which suggests others
+	if err != nil { // cobra's error already includes suggestions
 		return cmd, err
 	}
-	cmd.SuggestionsMinimumDistance = 2 // as cobra has it at the root
+	cmd.SuggestionsMinimumDistance = 2 // cobra's default for the root command
 	text := fmt.Sprintf("unknown command %q for %q", words[0], cmd.CommandPath())
 	if similar := cmd.SuggestionsFor(words[0]); len(similar) > 0 {
 		text += "\n\nDid you mean this?\n\t" + strings.Join(similar, "\n\t") + "\n"
@@ -90,9 +90,9 @@ func (a *app) checkSubcommand(root *cobra.Command, args []string) (*cobra.Comman
 	return cmd, errors.New(text)
 }
 
-// placeOf returns what does the work of a command that moved, or "".
-func (a *app) placeOf(name string) string {
-	return os.Expand(moved[name], func(program string) string {
+// replacementFor returns the command to use instead of name, or "" if there is none.
+func (a *app) replacementFor(name string) string {
+	return os.Expand(replacements[name], func(program string) string {
 		switch {
 		case program == "ctl":
 			return a.Name
@@ -103,20 +103,20 @@ func (a *app) placeOf(name string) string {
 	})
 }
 
-// flagError is the error of a command line with a wrong flag.
+// flagError wraps a flag parsing error. If the flag has moved, the error names its replacement.
 func (a *app) flagError(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) {
-		if place := a.placeOf(cmd.Name() + " " + unknown.GetSpecifiedName()); place != "" {
+		if place := a.replacementFor(cmd.Name() + " " + unknown.GetSpecifiedName()); place != "" {
 			return fmt.Errorf("%w: use %s", err, place)
 		}
 	}
 	return &usageError{err}
 }
 
-// takesNone refuses arguments of a command that has no use for any. Somebody may have meant them, like an address
-// behind `defrag`.
-func takesNone(cmd *cobra.Command, args []string) error {
+// noArgs rejects all positional arguments. Ignoring one, such as an address after `defrag`, could do what the user
+// did not intend.
+func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}

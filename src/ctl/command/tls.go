@@ -8,10 +8,9 @@ import (
 	"quoin.dev/pkg/tlsfiles"
 )
 
-// secure puts the TLS flags into the settings of a client. When no flag asks for TLS, endpoints with the scheme https use it all
-// the same, with the roots of the system. Discovered endpoints all have a scheme. Files that are replaced while a command runs count for its next
-// connection.
-func (f *globalFlags) secure(cfg *client.Config) error {
+// configureTLS applies the TLS flags to cfg. If no flag enables TLS, https endpoints still use it, with the system's root CAs.
+// Discovered endpoints always have a scheme. Files that are replaced while a command runs take effect on the next connection.
+func (f *globalFlags) configureTLS(cfg *client.Config) error {
 	if (f.certFile == "") != (f.keyFile == "") {
 		return fmt.Errorf("KeyFile and CertFile must both be present[key: %s, cert: %s]", f.keyFile, f.certFile)
 	}
@@ -20,8 +19,8 @@ func (f *globalFlags) secure(cfg *client.Config) error {
 	}
 	base := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: f.insecureSkipTLSVerify, ServerName: f.tlsServerName}
 	if f.discoverySRV != "" && base.ServerName == "" {
-		// The certificates of a discovered cluster vouch for its domain. Those of the hosts that DNS has answered with would
-		// prove nothing, since whoever forges the answer has a certificate for his host.
+		// Verify the certificates against the discovery domain. Verifying the host names from DNS would prove nothing: an
+		// attacker who forges the DNS response has a valid certificate for their own host.
 		base.ServerName = f.discoverySRV
 	}
 	store, err := tlsfiles.Open(tlsfiles.Options{Files: tlsfiles.Files{Cert: f.certFile, Key: f.keyFile, CA: f.caFile}, Base: base})

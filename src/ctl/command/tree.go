@@ -15,7 +15,7 @@ import (
 	"quoin.dev/ctl/keytree"
 )
 
-// treeFlags are those of get that show keys as a tree.
+// treeFlags are the flags of `get --tree`.
 type treeFlags struct {
 	tree      bool
 	depth     int
@@ -28,10 +28,10 @@ func (f *treeFlags) register(fs *pflag.FlagSet) {
 	fs.StringVar(&f.separator, "separator", "/", "with --tree: what ends the name of a folder in a key")
 }
 
-// treeTakes are the flags of get that a tree obeys.
-var treeTakes = map[string]bool{"tree": true, "depth": true, "separator": true, "rev": true, "consistency": true, "prefix": true, "keys-only": true}
+// allowedWithTree lists the flags of get that can be combined with --tree.
+var allowedWithTree = map[string]bool{"tree": true, "depth": true, "separator": true, "rev": true, "consistency": true, "prefix": true, "keys-only": true}
 
-// check returns what is wrong with the flags and arguments of get together.
+// check validates the tree flags against the other flags and the arguments of get.
 func (f *treeFlags) check(cmd *cobra.Command, args []string) error {
 	if !f.tree {
 		if cmd.Flags().Changed("depth") || cmd.Flags().Changed("separator") {
@@ -41,7 +41,7 @@ func (f *treeFlags) check(cmd *cobra.Command, args []string) error {
 	}
 	var wrong error
 	cmd.Flags().Visit(func(set *pflag.Flag) {
-		if !treeTakes[set.Name] && cmd.InheritedFlags().Lookup(set.Name) == nil {
+		if !allowedWithTree[set.Name] && cmd.InheritedFlags().Lookup(set.Name) == nil {
 			wrong = badArgs(fmt.Sprintf("`--tree` and `--%s` cannot be set at the same time, choose one", set.Name))
 		}
 	})
@@ -87,7 +87,7 @@ func (a *app) showTree(cmd *cobra.Command, f *getFlags, prefix string) error {
 		},
 		Show: func(n keytree.Node) error {
 			shown.Add(1)
-			return printed(out.TreeNode(n))
+			return outputError(out.TreeNode(n))
 		},
 	}
 	line := a.progress(func(time.Duration) string { return fmt.Sprintf("%d folders and keys shown", shown.Load()) })
@@ -95,7 +95,7 @@ func (a *app) showTree(cmd *cobra.Command, f *getFlags, prefix string) error {
 	line.Stop()
 	var exits *exitError
 	if err != nil && !errors.As(err, &exits) {
-		err = failed(a.explainRevision(c, prefixInterval(prefix), reader.Revision(), requestError(err)))
+		err = failed(a.explainRevision(c, prefixRange(prefix), reader.Revision(), requestError(err)))
 	}
 	if ferr := flush(); err == nil {
 		err = ferr

@@ -58,9 +58,9 @@ func (a *app) txn(cmd *cobra.Command, interactive bool) error {
 	}
 	defer c.Close()
 
-	// Who types may want to give up with Ctrl-D.
+	// A user at a terminal may press Ctrl-D to abort, so EOF must not commit a typed transaction.
 	typed := interactive || isTerminal(a.Stdin)
-	r := &txnReader{app: a, in: bufio.NewReaderSize(a.text, inputBytes), interactive: interactive}
+	r := &txnReader{app: a, in: bufio.NewReaderSize(a.text, inputBufferBytes), interactive: interactive}
 	conditions, err := readPart(r, "compares:", false, r.condition)
 	if err != nil {
 		return err
@@ -73,16 +73,16 @@ func (a *app) txn(cmd *cobra.Command, interactive bool) error {
 	if err != nil {
 		return err
 	}
-	if err := r.checkRest(); err != nil {
+	if err := r.checkTrailingInput(); err != nil {
 		return err
 	}
-	ctx, cancel := a.request()
+	ctx, cancel := a.requestContext()
 	defer cancel()
 	resp, err := c.Txn(ctx).If(conditions...).Then(then...).Else(otherwise...).Commit()
 	if err != nil {
 		return failed(err)
 	}
-	return printed(out.Txn(resp))
+	return outputError(out.Txn(resp))
 }
 
 // txnReader reads the three parts of a transaction.
@@ -92,8 +92,8 @@ type txnReader struct {
 	interactive bool
 }
 
-// readPart reads lines up to an empty one. The input may end in the last part, since editors remove empty lines from the end of
-// a file. In another part that is an error: the rest may be missing.
+// readPart parses lines up to the next empty line. EOF may end the last part, since editors strip trailing empty lines. In any
+// other part EOF is an error, because the input may be truncated.
 func readPart[T any](r *txnReader, prompt string, last bool, parse func(line string) (T, error)) ([]T, error) {
 	if r.interactive {
 		fmt.Fprintln(r.app.Stdout, prompt)
@@ -122,9 +122,9 @@ func readPart[T any](r *txnReader, prompt string, last bool, parse func(line str
 	}
 }
 
-// checkRest returns an error if there is text behind the transaction, which has empty lines too many then: what is meant for one part
-// was read as the next one. It does not wait for more than has come.
-func (r *txnReader) checkRest() error {
+// checkTrailingInput returns an error if text follows the transaction. That means an extra empty line moved lines from one part
+// into the next. It checks only buffered input and does not block.
+func (r *txnReader) checkTrailingInput() error {
 	rest, _ := r.in.Peek(r.in.Buffered())
 	line, _, _ := strings.Cut(strings.TrimSpace(string(rest)), "\n")
 	if line == "" {

@@ -9,14 +9,14 @@ import (
 	"quoin.dev/client"
 )
 
-// txnRequest parses one request of a transaction with the flags of the command of that name. Flags that only change
-// the output have no effect; a put cannot read its value from stdin, where the transaction is.
+// txnRequest parses one request of a transaction, using the flags of the command with the same name. Output flags have no effect.
+// A put cannot read its value from stdin, because stdin carries the transaction.
 func (a *app) txnRequest(line, name string, words []string) (client.Op, error) {
 	invalid := exit(invalidInput, fmt.Errorf("invalid txn request: %s", line))
 	flags := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	flags.Usage = func() {}
 	parse := func() error {
-		takePlainValues(flags)
+		makeFlagsLenient(flags)
 		if err := flags.Parse(words); err != nil {
 			fmt.Fprintf(a.Stderr, "Flags of %s:\n%s\n", name, flags.FlagUsages())
 			return invalid
@@ -54,7 +54,7 @@ func (a *app) txnRequest(line, name string, words []string) (client.Op, error) {
 	}
 }
 
-// fullName completes the beginning of the name of a request, as it is done with commands.
+// fullName expands an abbreviated request name, like the prefix matching of commands.
 func fullName(name string) string {
 	for _, full := range []string{"get", "put", "del"} {
 		if name != "" && strings.HasPrefix(full, name) {

@@ -31,7 +31,7 @@ func (a *app) userDeleteCommand() *cobra.Command {
 			if len(args) != 1 {
 				return badArgs("user delete command requires user name as its argument")
 			}
-			return change(a, cmd, fmt.Sprintf("User %s deleted", args[0]),
+			return changeAuth(a, cmd, fmt.Sprintf("User %s deleted", args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthUserDeleteResponse, error) {
 					return c.UserDelete(ctx, args[0])
 				})
@@ -60,7 +60,7 @@ func (a *app) userGetCommand() *cobra.Command {
 				case detail:
 					return a.printRoles(ctx, c, out, args[0], resp.Roles)
 				default:
-					return printed(out.UserGet(args[0], resp))
+					return outputError(out.UserGet(args[0], resp))
 				}
 			})
 		},
@@ -94,7 +94,7 @@ func (a *app) userListCommand() *cobra.Command {
 				if err != nil {
 					return failed(err)
 				}
-				return printed(out.UserList(resp))
+				return outputError(out.UserList(resp))
 			})
 		},
 	}
@@ -110,7 +110,7 @@ func (a *app) userGrantRoleCommand() *cobra.Command {
 			if len(args) != 2 {
 				return badArgs("user grant command requires user name and role name as its argument")
 			}
-			return change(a, cmd, fmt.Sprintf("Role %s is granted to user %s", args[1], args[0]),
+			return changeAuth(a, cmd, fmt.Sprintf("Role %s is granted to user %s", args[1], args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthUserGrantRoleResponse, error) {
 					return c.UserGrantRole(ctx, args[0], args[1])
 				})
@@ -128,7 +128,7 @@ func (a *app) userRevokeRoleCommand() *cobra.Command {
 			if len(args) != 2 {
 				return badArgs("user revoke-role requires user name and role name as its argument")
 			}
-			return change(a, cmd, fmt.Sprintf("Role %s is revoked from user %s", args[1], args[0]),
+			return changeAuth(a, cmd, fmt.Sprintf("Role %s is revoked from user %s", args[1], args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthUserRevokeRoleResponse, error) {
 					return c.UserRevokeRole(ctx, args[0], args[1])
 				})

@@ -13,18 +13,18 @@ import (
 	"quoin.dev/client"
 )
 
-// fewCharacters is from how many characters on a password is not warned about: the least of NIST SP 800-63B, section 5.1.1.
-const fewCharacters = 8
+// recommendedPasswordLen is the shortest password that causes no warning. It is the minimum in NIST SP 800-63B, section 5.1.1.
+const recommendedPasswordLen = 8
 
-// secret says where a new password comes from.
-type secret struct {
-	given       string // by a flag
+// passwordFlags select the source of a new password.
+type passwordFlags struct {
+	given       string // the value of --new-user-password
 	none        bool   // the user gets no password
-	interactive bool   // it is asked for twice
+	interactive bool   // prompt twice
 }
 
 func (a *app) userAddCommand() *cobra.Command {
-	var s secret
+	var s passwordFlags
 	cmd := &cobra.Command{
 		Use:   "add <user name or user:password> [options]",
 		Short: "Adds a user",
@@ -43,7 +43,7 @@ func (a *app) userAddCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return change(a, cmd, fmt.Sprintf("User %s created", name),
+			return changeAuth(a, cmd, fmt.Sprintf("User %s created", name),
 				func(ctx context.Context, c *client.Client) (*client.AuthUserAddResponse, error) {
 					return c.UserAddWithOptions(ctx, name, password, &client.UserAddOptions{NoPassword: s.none})
 				})
@@ -55,16 +55,17 @@ func (a *app) userAddCommand() *cobra.Command {
 	return cmd
 }
 
-// newUser returns the name and the password. A colon ends the name, unless the password is elsewhere or there is none.
-func (a *app) newUser(arg string, s secret) (name, password string, err error) {
+// newUser returns the name and password of the user to add. It splits arg at the first colon, unless --new-user-password or
+// --no-password is set.
+func (a *app) newUser(arg string, s passwordFlags) (name, password string, err error) {
 	if s.none && arg == "" {
-		return "", "", exit(failure, errors.New(rpctypes.ErrUserEmpty.Error())) // it is not about who asks
+		return "", "", exit(failure, errors.New(rpctypes.ErrUserEmpty.Error())) // a new error, so explain does not suggest --user
 	}
 	if s.none {
 		return arg, "", nil
 	}
 	if s.given != "" {
-		a.warnOfShort(s.given)
+		a.warnShortPassword(s.given)
 		return arg, s.given, nil
 	}
 	name, password, found := strings.Cut(arg, ":")
@@ -75,7 +76,7 @@ func (a *app) newUser(arg string, s secret) (name, password string, err error) {
 	case name == "":
 		return "", "", badArgs("empty user name is not allowed")
 	}
-	a.warnOfShort(password)
+	a.warnShortPassword(password)
 	return name, password, nil
 }
 
@@ -96,7 +97,7 @@ func (a *app) userPasswdCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return change(a, cmd, "Password updated",
+			return changeAuth(a, cmd, "Password updated",
 				func(ctx context.Context, c *client.Client) (*client.AuthUserChangePasswordResponse, error) {
 					return c.UserChangePassword(ctx, args[0], password)
 				})
@@ -113,7 +114,7 @@ func (a *app) newPassword(user string, interactive bool) (string, error) {
 		if err != nil {
 			return "", exit(ioFailure, err)
 		}
-		a.warnOfShort(password)
+		a.warnShortPassword(password)
 		return password, nil
 	}
 	password, err := a.askPassword(fmt.Sprintf("Password of %s: ", user))
@@ -132,13 +133,14 @@ func (a *app) newPassword(user string, interactive bool) (string, error) {
 	case again != password:
 		return "", badArgs("given passwords are different")
 	}
-	a.warnOfShort(password)
+	a.warnShortPassword(password)
 	return password, nil
 }
 
-// warnOfShort tells of a password that is guessed too soon. The members take any (CVE-2020-15115), and so does etcdctl.
-func (a *app) warnOfShort(password string) {
-	if n := utf8.RuneCountInString(password); n < fewCharacters && a.Name != etcdctlName {
-		fmt.Fprintf(a.Stderr, "Warning: a password of %d characters is guessed soon; take %d at least.\n", n, fewCharacters)
+// warnShortPassword warns about a password that is short enough to guess. Members accept any length
+// (CVE-2020-15115), and so does etcdctl.
+func (a *app) warnShortPassword(password string) {
+	if n := utf8.RuneCountInString(password); n < recommendedPasswordLen && a.Name != etcdctlName {
+		fmt.Fprintf(a.Stderr, "Warning: a password of %d characters is guessed soon; take %d at least.\n", n, recommendedPasswordLen)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"quoin.dev/api/version"
 )
 
-// etcdctlName is the name under which the program is a stand-in for etcdctl to the letter.
+// etcdctlName is the program name that selects exact compatibility with etcdctl.
 const etcdctlName = "etcdctl"
 
 func (a *app) versionCommand() *cobra.Command {
@@ -18,7 +18,7 @@ func (a *app) versionCommand() *cobra.Command {
 		GroupID: groupUtility,
 		Short:   "Prints the versions of the API and of this program",
 		Example: examples(a.Name, "version"),
-		Args:    takesNone,
+		Args:    noArgs,
 		Run: func(*cobra.Command, []string) {
 			fmt.Fprintf(a.Stdout, "etcdctl version: %s\n", version.API)
 			fmt.Fprintf(a.Stdout, "API version: %s\n", version.API[:strings.LastIndexByte(version.API, '.')])
@@ -77,7 +77,7 @@ func (a *app) completionCommand() *cobra.Command {
 			case "powershell":
 				err = root.GenPowerShellCompletionWithDesc(a.Stdout)
 			}
-			return printed(err)
+			return outputError(err)
 		},
 	}
 }
@@ -88,15 +88,15 @@ func (a *app) optionsCommand() *cobra.Command {
 		GroupID: groupUtility,
 		Short:   "Lists the flags that every command takes",
 		Example: examples(a.Name, "options"),
-		Args:    takesNone,
+		Args:    noArgs,
 		Run: func(cmd *cobra.Command, _ []string) {
 			fmt.Fprintf(a.Stdout, "Every command takes these flags; a variable ETCDCTL_<NAME> sets one as well:\n\n%s",
-				visible(cmd.InheritedFlags()).FlagUsages())
+				visibleFlags(cmd.InheritedFlags()).FlagUsages())
 		},
 	}
 }
 
-// examples puts the program before each command line.
+// examples prefixes each example line with the program name.
 func examples(program string, lines ...string) string {
 	for i, line := range lines {
 		lines[i] = "  " + program + " " + line

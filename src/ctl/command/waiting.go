@@ -11,13 +11,13 @@ import (
 	"quoin.dev/ctl/progress"
 )
 
-// leaderTicks is how many looks at the connections there are for one question whether there is a leader.
-const leaderTicks = 5
+// leaderCheckTicks is the number of connection checks per leader check.
+const leaderCheckTicks = 5
 
-// tellWaiting says on stderr why nothing happens, each time that no member can be reached while a command runs that has no limit of
-// time, or that none knows a leader if the command needs one. The text comes above line if there is one. The caller calls stop before
-// it closes the client.
-func (a *app) tellWaiting(c *client.Client, line *progress.Line, needsLeader bool) (stop func()) {
+// reportStalls prints to stderr why a command without a timeout is stalled: no member is reachable or, with
+// needsLeader, no member has a leader. It prints once per outage, above line if line is not nil. The caller must
+// call stop before it closes the client.
+func (a *app) reportStalls(c *client.Client, line *progress.Line, needsLeader bool) (stop func()) {
 	ctx, cancel := context.WithCancel(a.ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -30,8 +30,8 @@ func (a *app) tellWaiting(c *client.Client, line *progress.Line, needsLeader boo
 				return
 			case <-tick.C:
 			}
-			if needsLeader && ticks%leaderTicks == 0 {
-				leader = noLeader(ctx, c)
+			if needsLeader && ticks%leaderCheckTicks == 0 {
+				leader = checkLeader(ctx, c)
 			}
 			err := cmp.Or(c.Unreachable(), leader)
 			if err != nil && !told && ctx.Err() == nil {

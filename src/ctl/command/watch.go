@@ -14,7 +14,7 @@ import (
 	"quoin.dev/ctl/printer"
 )
 
-// The variables that stand for the arguments of a watch.
+// The environment variables that can replace the arguments of watch.
 const (
 	watchKeyVariable = "ETCDCTL_WATCH_KEY"
 	watchEndVariable = "ETCDCTL_WATCH_RANGE_END"
@@ -40,11 +40,11 @@ func (f *watchFlags) register(fs *pflag.FlagSet) {
 	fs.Var(&f.since, "since", "revision to begin with, or -N for the last N revisions of the store")
 }
 
-// watch is one watch: what it is of, where it begins, and the command to run for each event.
+// watch describes one watch: its keys, its start revision, and the command to run for each event.
 type watch struct {
-	interval
+	keyRange
 	since   sinceFlag
-	opts    []client.OpOption // besides those of the interval
+	opts    []client.OpOption // in addition to keyRange.opts
 	command []string
 }
 
@@ -92,14 +92,14 @@ func (a *app) watchCommand() *cobra.Command {
 
 var errWatchEndPrefix = errors.New("`range_end` and `--prefix` are mutually exclusive")
 
-// newWatch reads the arguments, of which those from dash on (unless it is -1) are the command.
+// newWatch parses the arguments of a watch. Unless dash is -1, args[dash:] is the command to run.
 func (a *app) newWatch(f watchFlags, args []string, dash int) (watch, error) {
 	dashLast := dash == len(args)
 	var command []string
 	if dash >= 0 {
 		args, command = args[:dash], args[dash:]
 	}
-	key, end := a.variable(watchKeyVariable), a.variable(watchEndVariable)
+	key, end := a.getenv(watchKeyVariable), a.getenv(watchEndVariable)
 	switch {
 	case key == "" && end != "":
 		return watch{}, fmt.Errorf("%s is empty but got %s=%q", watchKeyVariable, watchEndVariable, end)
@@ -125,12 +125,12 @@ func (a *app) newWatch(f watchFlags, args []string, dash int) (watch, error) {
 	if f.since.revision != 0 && f.rev != 0 {
 		return watch{}, errors.New("`--since` and `--rev` cannot be set at the same time, choose one")
 	}
-	w := watch{interval: interval{key: args[0]}, since: f.since, opts: f.options(), command: command}
+	w := watch{keyRange: keyRange{key: args[0]}, since: f.since, opts: f.options(), command: command}
 	if len(args) > 1 {
-		w.interval.opts = append(w.interval.opts, client.WithRange(args[1]))
+		w.keyRange.opts = append(w.keyRange.opts, client.WithRange(args[1]))
 	}
 	if f.prefix {
-		w.interval.opts = append(w.interval.opts, client.WithPrefix())
+		w.keyRange.opts = append(w.keyRange.opts, client.WithPrefix())
 	}
 	return w, nil
 }
@@ -156,9 +156,9 @@ func (a *app) watch(cmd *cobra.Command, w watch) error {
 		return err
 	}
 	defer c.Close()
-	defer a.tellWaiting(c, nil, true)()
+	defer a.reportStalls(c, nil, true)()
 	ctx := client.WithRequireLeader(a.ctx)
-	changes, err := a.begin(ctx, c, w)
+	changes, err := a.startWatch(ctx, c, w)
 	if err != nil {
 		return failed(err)
 	}
@@ -168,8 +168,7 @@ func (a *app) watch(cmd *cobra.Command, w watch) error {
 	return exit(interrupted, errWatchCanceled)
 }
 
-// follow shows what a watch tells and runs the command for its events, until the watch ends, or until an error that ends
-// the process.
+// follow prints each watch response and runs the command for each event. It returns when the watch ends or on a fatal error.
 func (a *app) follow(ctx context.Context, changes client.WatchChan, w watch, show func(client.WatchResponse) error) error {
 	for r := range changes {
 		if err := show(r); err != nil {
@@ -202,13 +201,13 @@ func (a *app) showChanges(r client.WatchResponse, w watch, out printer.Printer) 
 		fmt.Fprintf(a.Stdout, "progress notify: %d\n", r.Header.GetRevision())
 	}
 	if r.Canceled && r.CompactRevision == 0 {
-		// The reason was just told. The formats show it as little as etcdctl does, nor the header.
+		// The reason was printed above. Like etcdctl, omit it and the header from the formatted output.
 		r.Header, r.CancelReason = nil, ""
 	}
-	return printed(out.Watch(r))
+	return outputError(out.Watch(r))
 }
 
-// runForEvent runs the command of a watch. It is told the revision of the store at the time of the response.
+// runForEvent runs the watch's command for one event. revision is the store revision from the response header.
 func (a *app) runForEvent(ctx context.Context, command []string, revision int64, ev *client.Event) error {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Env = slices.Concat(a.Env, []string{

@@ -17,8 +17,8 @@ import (
 	"quoin.dev/ctl/txntext"
 )
 
-// watchInteractive begins a watch for each line of stdin. It ends with stdin, a line with wrong flags or a command that
-// fails.
+// watchInteractive starts a watch for each line of stdin. It returns at EOF, on a line with invalid flags, or when
+// a command fails.
 func (a *app) watchInteractive(cmd *cobra.Command) error {
 	out, err := a.setup(cmd, false)
 	if err != nil {
@@ -29,32 +29,32 @@ func (a *app) watchInteractive(cmd *cobra.Command) error {
 		return err
 	}
 	defer c.Close()
-	defer a.tellWaiting(c, nil, true)()
-	s := &watchSession{app: a, client: c, out: out, over: make(chan error, 1)}
+	defer a.reportStalls(c, nil, true)()
+	s := &watchSession{app: a, client: c, out: out, done: make(chan error, 1)}
 	ctx, cancel := context.WithCancel(client.WithRequireLeader(a.ctx))
 	go s.read(ctx)
-	err = <-s.over
+	err = <-s.done
 	cancel()
 	s.watching.Wait()
 	return err
 }
 
-// watchSession is the watches of one interactive run.
+// watchSession holds the state of `watch --interactive`.
 type watchSession struct {
 	app      *app
 	client   *client.Client
-	begun    bool // there was a watch
+	started  bool // at least one watch was started
 	watching sync.WaitGroup
-	over     chan error // has what ends the run
+	done     chan error // receives the error that ends the session
 
-	mu  sync.Mutex // guards out and stderr, so that what is told at once does not mix
+	mu  sync.Mutex // guards out and stderr, so that concurrent output does not interleave
 	out printer.Printer
 }
 
-// end ends the run. Only the first reason counts.
+// end ends the session. Only the first reason is kept.
 func (s *watchSession) end(reason error) {
 	select {
-	case s.over <- reason:
+	case s.done <- reason:
 	default:
 	}
 }
@@ -76,45 +76,45 @@ func (s *watchSession) read(ctx context.Context) {
 	}
 }
 
-// do obeys one line. A line that makes no sense is reported and skipped.
+// do executes one input line. It reports and skips an invalid command.
 func (s *watchSession) do(ctx context.Context, line string) error {
 	words, err := txntext.Tokens(line)
 	switch {
 	case err != nil:
-		s.say("Invalid command %s (%v)\n", line, err)
+		s.warnf("Invalid command %s (%v)\n", line, err)
 	case strings.HasPrefix(strings.TrimSpace(line), "#"): // a comment, as in transactions
 	case len(words) == 0:
-		s.say("Invalid command: %s (watch and progress supported)\n", line)
+		s.warnf("Invalid command: %s (watch and progress supported)\n", line)
 	case words[0] == "watch":
 		return s.watch(ctx, line, words[1:])
 	case words[0] == "progress":
-		if !s.begun {
-			return nil // there is nothing to tell of, which is no fault
+		if !s.started {
+			return nil // without a watch there is no progress to report, which is not an error
 		}
 		if err := s.client.RequestProgress(ctx); err != nil {
-			s.say("no progress: %v\n", err)
+			s.warnf("no progress: %v\n", err)
 		}
 	default:
-		s.say("Invalid command %s (only support watch)\n", line)
+		s.warnf("Invalid command %s (only support watch)\n", line)
 	}
 	return nil
 }
 
 func (s *watchSession) watch(ctx context.Context, line string, words []string) error {
-	if len(words) == 0 && s.app.variable(watchKeyVariable) == "" {
-		s.say("Invalid command %s (command type or key is not provided)\n", line)
+	if len(words) == 0 && s.app.getenv(watchKeyVariable) == "" {
+		s.warnf("Invalid command %s (command type or key is not provided)\n", line)
 		return nil
 	}
 	w, err := s.app.readWatch(words)
 	if errors.Is(err, errWatchEndPrefix) {
-		s.say("Invalid command %s (%v)\n", line, err)
+		s.warnf("Invalid command %s (%v)\n", line, err)
 		return nil
 	}
 	if err != nil {
 		return exit(badArguments, err)
 	}
-	s.begun = true
-	changes, err := s.app.begin(ctx, s.client, w)
+	s.started = true
+	changes, err := s.app.startWatch(ctx, s.client, w)
 	if err != nil {
 		return failed(err)
 	}
@@ -126,16 +126,16 @@ func (s *watchSession) watch(ctx context.Context, line string, words []string) e
 	return nil
 }
 
-// readWatch reads what follows `watch` in a line.
+// readWatch parses the words after `watch` in an input line.
 func (a *app) readWatch(words []string) (watch, error) {
 	var f watchFlags
 	flags := pflag.NewFlagSet("watch", pflag.ContinueOnError)
 	flags.Usage = func() {}
 	flags.SetOutput(io.Discard)
 	f.register(flags)
-	takePlainValues(flags)
+	makeFlagsLenient(flags)
 	if err := flags.Parse(words); err != nil {
-		// Not the error itself: a request for help is none for the help of the program.
+		// Do not wrap err: on pflag.ErrHelp, cobra would print the program's help.
 		return watch{}, errors.New(err.Error())
 	}
 	if err := checkDashes(flags, flags.Args()); err != nil {
@@ -150,7 +150,7 @@ func (s *watchSession) show(r client.WatchResponse, w watch) error {
 	return s.app.showChanges(r, w, s.out)
 }
 
-func (s *watchSession) say(format string, args ...any) {
+func (s *watchSession) warnf(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	fmt.Fprintf(s.app.Stderr, format, args...)

@@ -8,7 +8,7 @@ import (
 	"quoin.dev/client"
 )
 
-// sinceFlag is a revision, or with a minus how many of the newest ones. The zero sinceFlag was not given.
+// sinceFlag is the value of --since: a start revision, or -N for the last N revisions. Zero means unset.
 type sinceFlag struct{ revision int64 }
 
 var errSince = errors.New("give a revision, or -N for the last N revisions; etcd does not keep when a revision was made, so that a time can not be answered")
@@ -31,12 +31,12 @@ func (s *sinceFlag) String() string {
 
 func (s *sinceFlag) Type() string { return "revision" }
 
-// begin begins a watch where it is to begin.
-func (a *app) begin(ctx context.Context, c *client.Client, w watch) (client.WatchChan, error) {
-	opts := append(w.interval.opts[:len(w.interval.opts):len(w.interval.opts)], w.opts...)
+// startWatch resolves --since to a revision and starts the watch.
+func (a *app) startWatch(ctx context.Context, c *client.Client, w watch) (client.WatchChan, error) {
+	opts := append(w.keyRange.opts[:len(w.keyRange.opts):len(w.keyRange.opts)], w.opts...)
 	revision := w.since.revision
 	if revision < 0 {
-		newest, err := a.newestRevision(c, w.interval)
+		newest, err := a.newestRevision(c, w.keyRange)
 		if err != nil {
 			return nil, err
 		}
