@@ -1,4 +1,4 @@
-// Package diagnosis tells from what its members answer how a cluster is, and how many of them may still fail.
+// Package diagnosis derives a cluster's health and remaining fault tolerance from its members' responses.
 package diagnosis
 
 import (
@@ -9,18 +9,18 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// Verdict is how a cluster is. A larger one is worse.
+// Verdict is the overall health of a cluster. Larger values are worse.
 type Verdict int
 
 // The verdicts.
 const (
-	// Healthy: everything is as it should be.
+	// Healthy: no problem was found.
 	Healthy Verdict = iota
-	// Degraded: all requests are served, and something needs care.
+	// Degraded: all requests are served, but something needs attention.
 	Degraded
-	// AtRisk: all requests are served, and something is broken, so that the next failure of a member ends that.
+	// AtRisk: all requests are served, but a member is not working and one more failure loses quorum.
 	AtRisk
-	// Unavailable: changes are refused, or nothing is served.
+	// Unavailable: the cluster rejects writes or serves no requests at all.
 	Unavailable
 )
 
@@ -28,41 +28,41 @@ func (v Verdict) String() string {
 	return [...]string{"healthy", "degraded", "at risk", "unavailable"}[v]
 }
 
-// What a member may be without being called a cause for care.
+// The thresholds for reporting a member as degraded.
 const (
-	// maxLag is how many entries of the log a member may be behind. The members are asked one after the other while writes go
-	// on, so that a little means nothing.
+	// maxLag is how many log entries a member may be behind the leader. Members respond at different times while writes continue,
+	// so a small lag is normal.
 	maxLag = 5000
-	// fullShare is the share of the quota from which on the database is called full, in percent.
-	fullShare = 80
+	// fullPercent is the percentage of the quota at which a database counts as full.
+	fullPercent = 80
 )
 
-// Facts are what was found out about a cluster.
+// Facts holds the observations about a cluster.
 type Facts struct {
 	Members []Member
 	Alarms  []*pb.AlarmMember
-	// Read is why a read that takes a quorum failed, "" if it did not. Without members it is why there are none.
+	// Read is the error of a linearizable read, or "" if it succeeded. If Members is empty, Read says why.
 	Read string
-	// Silent are endpoints that do not answer and belong to no member, each with the reason.
+	// Silent lists the endpoints that do not respond and belong to no member, each with its error.
 	Silent []string
-	// Compacted says that there are no revisions before the newest one.
+	// Compacted is true if all revisions before the current one are compacted.
 	Compacted bool
 }
 
-// Member is what was found out about one member.
+// Member holds the observations about one member.
 type Member struct {
 	// Listed is its entry in the list of members.
 	Listed *pb.Member
-	// Endpoint is where it was asked.
+	// Endpoint is the endpoint that was queried.
 	Endpoint string
-	// Status is what it answered, nil if it did not, and Trouble the reason then.
+	// Status is the member's response. If the request failed, Status is nil and Trouble says why.
 	Status  *pb.StatusResponse
 	Trouble string
-	// Took is how long the answer took.
+	// Took is the latency of the request.
 	Took time.Duration
 }
 
-// name is how the member is called in sentences.
+// name returns the member's name for messages, or its ID if it has no name.
 func (m *Member) name() string {
 	if m.Listed.GetName() != "" {
 		return m.Listed.GetName()
@@ -72,18 +72,19 @@ func (m *Member) name() string {
 
 func (m *Member) started() bool { return m.Listed.GetName() != "" }
 
-// Report is what the facts mean.
+// Report is the diagnosis of a cluster.
 type Report struct {
 	Verdict Verdict
-	// Voters is the number of members with a vote, Working of those that follow the leader, Quorum of those that it takes.
+	// Voters is the number of voting members. Working counts the leader and the voters that follow it. Quorum is
+	// the number of voters needed.
 	Voters, Working, Quorum int
-	// MayFail is how many voters more may fail until nothing is served.
+	// MayFail is how many more voters can fail without losing quorum.
 	MayFail int
 	// Leader is the id of the leader, 0 if there is none.
 	Leader uint64
-	// Reasons are sentences about what is not as it should be, with the next step where there is one; the worst is first.
+	// Reasons describes each problem, with advice if there is any. The most severe problem comes first.
 	Reasons []string
-	// Members are those of the facts, and what is known of each.
+	// Members has one entry for each member in Facts.
 	Members []Line
 }
 
@@ -91,31 +92,31 @@ type Report struct {
 type Line struct {
 	Member
 	Role   string // leader, follower, learner, down, unstarted, or without leader
-	Lag    uint64 // entries of the log that it has to apply to be where the leader is
+	Lag    uint64 // applied log entries behind the leader
 	Alarms []string
 }
 
 func (l *Line) works() bool { return l.Role == "leader" || l.Role == "follower" || l.Role == "learner" }
 
-// Judge tells what the facts mean.
+// Judge diagnoses a cluster from the facts.
 func Judge(f Facts) Report {
 	r := Report{Leader: f.leader()}
-	j := judge{facts: f, report: &r}
+	an := analyzer{facts: f, report: &r}
 	for i := range f.Members {
-		j.member(&f.Members[i])
+		an.checkMember(&f.Members[i])
 	}
 	r.Quorum = r.Voters/2 + 1
 	if f.Read == "" {
 		r.MayFail = max(0, r.Working-r.Quorum)
 	}
-	j.cluster()
+	an.checkCluster()
 	for v := Unavailable; v >= Healthy; v-- {
-		r.Reasons = append(r.Reasons, j.reasons[v]...)
+		r.Reasons = append(r.Reasons, an.reasons[v]...)
 	}
 	return r
 }
 
-// leader is what the members of the newest term follow.
+// leader returns the leader reported for the highest term.
 func (f Facts) leader() (leader uint64) {
 	var term uint64
 	for _, m := range f.Members {
@@ -126,7 +127,7 @@ func (f Facts) leader() (leader uint64) {
 	return leader
 }
 
-// revision is the newest one that a member has told.
+// revision returns the highest revision that any member reported.
 func (f Facts) revision() (newest int64) {
 	for _, m := range f.Members {
 		newest = max(newest, m.Status.GetHeader().GetRevision())
@@ -134,7 +135,7 @@ func (f Facts) revision() (newest int64) {
 	return newest
 }
 
-// name is how the member with an id is called in sentences; one that was removed may have left an alarm.
+// name returns the name of member id for messages. It falls back to the ID, since a removed member may have left an alarm.
 func (f Facts) name(id uint64) string {
 	for _, m := range f.Members {
 		if m.Listed.GetID() == id {
@@ -144,7 +145,7 @@ func (f Facts) name(id uint64) string {
 	return fmt.Sprintf("%x", id)
 }
 
-// applied is how far the leader has applied the log, as far as is known.
+// applied returns the leader's applied index, or 0 if it is unknown.
 func (f Facts) applied(leader uint64) (index uint64) {
 	for _, m := range f.Members {
 		if m.Status.GetHeader().GetMemberId() == leader {
@@ -154,62 +155,62 @@ func (f Facts) applied(leader uint64) (index uint64) {
 	return index
 }
 
-// judge collects reasons by the verdict that each asks for.
-type judge struct {
-	facts   Facts
-	report  *Report
-	reasons [Unavailable + 1][]string
-	broken  bool // a member does not work
-	silent  int  // voters that do not answer
+// analyzer builds a Report. It groups the reasons by the verdict that each one implies.
+type analyzer struct {
+	facts       Facts
+	report      *Report
+	reasons     [Unavailable + 1][]string
+	broken      bool // a member does not work
+	unreachable int  // voters that do not respond
 }
 
-func (j *judge) because(v Verdict, format string, args ...any) {
-	j.reasons[v] = append(j.reasons[v], fmt.Sprintf(format, args...))
-	j.report.Verdict = max(j.report.Verdict, v)
+func (an *analyzer) addReason(v Verdict, format string, args ...any) {
+	an.reasons[v] = append(an.reasons[v], fmt.Sprintf(format, args...))
+	an.report.Verdict = max(an.report.Verdict, v)
 }
 
-func (j *judge) member(m *Member) {
-	line := Line{Member: *m, Role: j.role(m), Alarms: j.alarms(m)}
-	if ahead := j.facts.applied(j.report.Leader); m.Status != nil && ahead > m.Status.RaftAppliedIndex {
+func (an *analyzer) checkMember(m *Member) {
+	line := Line{Member: *m, Role: an.role(m), Alarms: an.alarms(m)}
+	if ahead := an.facts.applied(an.report.Leader); m.Status != nil && ahead > m.Status.RaftAppliedIndex {
 		line.Lag = ahead - m.Status.RaftAppliedIndex
 	}
-	j.report.Members = append(j.report.Members, line)
+	an.report.Members = append(an.report.Members, line)
 	works := line.works()
 	if !m.Listed.GetIsLearner() {
-		j.report.Voters++
+		an.report.Voters++
 		if m.Status == nil {
-			j.silent++
+			an.unreachable++
 		}
 		if works {
-			j.report.Working++
+			an.report.Working++
 		}
 	}
 	switch {
 	case line.Role == "unstarted":
-		j.broken = true
-		j.unstarted(m)
+		an.broken = true
+		an.reportUnstarted(m)
 	case m.Status == nil:
-		j.broken = true
-		j.because(Degraded, "%s does not answer: %s", m.name(), m.Trouble)
-	case !works && (j.report.Leader == 0 || m.Status.Leader == 0 && j.facts.Read != ""):
-		j.broken = true
-		j.because(Degraded, "%s answers, and knows no leader", m.name())
+		an.broken = true
+		an.addReason(Degraded, "%s does not answer: %s", m.name(), m.Trouble)
+	case !works && (an.report.Leader == 0 || m.Status.Leader == 0 && an.facts.Read != ""):
+		an.broken = true
+		an.addReason(Degraded, "%s answers, and knows no leader", m.name())
 	case !works:
-		j.broken = true
-		j.because(Degraded, "%s answers and follows no leader that the others have: look at its log and at the network between the members", m.name())
+		an.broken = true
+		an.addReason(Degraded, "%s answers and follows no leader that the others have: look at its log and at the network between the members", m.name())
 	}
 	if m.Status != nil {
-		j.condition(&line)
+		an.checkStatus(&line)
 	}
 }
 
-func (j *judge) role(m *Member) string {
+func (an *analyzer) role(m *Member) string {
 	switch s := m.Status; {
 	case s == nil && !m.started():
 		return "unstarted"
 	case s == nil:
 		return "down"
-	case s.Leader == 0 || s.Leader != j.report.Leader:
+	case s.Leader == 0 || s.Leader != an.report.Leader:
 		return "without leader"
 	case m.Listed.GetIsLearner():
 		return "learner"
@@ -219,8 +220,8 @@ func (j *judge) role(m *Member) string {
 	return "follower"
 }
 
-func (j *judge) alarms(m *Member) (names []string) {
-	for _, a := range j.facts.Alarms {
+func (an *analyzer) alarms(m *Member) (names []string) {
+	for _, a := range an.facts.Alarms {
 		if a.GetMemberID() == m.Listed.GetID() {
 			names = append(names, a.GetAlarm().String())
 		}
@@ -228,37 +229,37 @@ func (j *judge) alarms(m *Member) (names []string) {
 	return names
 }
 
-// condition looks at a member that answers.
-func (j *judge) condition(m *Line) {
+// checkStatus checks the lag, database size and errors of a member that responded.
+func (an *analyzer) checkStatus(m *Line) {
 	if m.Lag > maxLag {
-		j.because(Degraded, "%s is %d entries of the log behind the leader: it is slow, or has just come back", m.name(), m.Lag)
+		an.addReason(Degraded, "%s is %d entries of the log behind the leader: it is slow, or has just come back", m.name(), m.Lag)
 	}
 	s := m.Status
-	j.full(m)
+	an.checkQuota(m)
 	for _, text := range s.GetErrors() {
-		// Alarms and missing leaders are told already.
+		// Alarms and a missing leader are reported separately.
 		if !strings.Contains(text, "alarm:") && text != "etcdserver: no leader" {
-			j.because(Degraded, "%s reports: %s", m.name(), text)
+			an.addReason(Degraded, "%s reports: %s", m.name(), text)
 		}
 	}
 }
 
-// cluster looks at what concerns all members.
-func (j *judge) cluster() {
-	r := j.report
+// checkCluster checks for cluster-wide problems.
+func (an *analyzer) checkCluster() {
+	r := an.report
 	switch {
 	case r.Voters == 0:
-		j.because(Unavailable, "%s", j.facts.Read)
-	case j.facts.Read != "":
-		j.because(Unavailable, "a read that takes a quorum failed (%s)%s", j.facts.Read, j.quorum())
+		an.addReason(Unavailable, "%s", an.facts.Read)
+	case an.facts.Read != "":
+		an.addReason(Unavailable, "a read that takes a quorum failed (%s)%s", an.facts.Read, an.quorumAdvice())
 	}
-	for _, endpoint := range j.facts.Silent {
-		j.because(Degraded, "an endpoint that no member has told does not answer: %s", endpoint)
+	for _, endpoint := range an.facts.Silent {
+		an.addReason(Degraded, "an endpoint that no member has told does not answer: %s", endpoint)
 	}
-	for _, a := range j.facts.Alarms {
-		j.alarm(a)
+	for _, a := range an.facts.Alarms {
+		an.checkAlarm(a)
 	}
-	if j.broken && r.Verdict == Degraded && r.MayFail == 0 {
+	if an.broken && r.Verdict == Degraded && r.MayFail == 0 {
 		r.Verdict = AtRisk
 	}
 }
