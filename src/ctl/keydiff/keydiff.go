@@ -1,4 +1,4 @@
-// Package keydiff finds the keys that differ between two revisions of a store, in the memory that two pages take.
+// Package keydiff finds the keys that differ between two revisions of a store. It holds only two pages in memory.
 package keydiff
 
 import (
@@ -11,8 +11,8 @@ import (
 	"quoin.dev/client/pages"
 )
 
-// Change is a key that differs. Old is nil where it was added, New where it was removed. Otherwise it was written in between,
-// maybe with the same value.
+// Change is a key that differs. Old is nil if the key was added, and New is nil if it was removed. Otherwise the key was written
+// between the revisions, possibly with the same value.
 type Change struct {
 	Old, New *mvccpb.KeyValue
 }
@@ -25,16 +25,16 @@ func (c Change) Key() []byte {
 	return c.Old.Key
 }
 
-// Find reads both sides, which are of one prefix at two revisions, and tells of every key that differs, in the order of the keys.
-// It ends at the first error.
-func Find(ctx context.Context, from, to *pages.Reader, tell func(Change) error) error {
-	old, current := &side{reader: from}, &side{reader: to}
+// Find calls emit for every key that differs, in key order. from and to must read the same prefix at two revisions. Find stops at
+// the first error.
+func Find(ctx context.Context, from, to *pages.Reader, emit func(Change) error) error {
+	old, current := &cursor{reader: from}, &cursor{reader: to}
 	for {
-		a, err := old.first(ctx)
+		a, err := old.peek(ctx)
 		if err != nil {
 			return err
 		}
-		b, err := current.first(ctx)
+		b, err := current.peek(ctx)
 		if err != nil {
 			return err
 		}
@@ -44,47 +44,47 @@ func Find(ctx context.Context, from, to *pages.Reader, tell func(Change) error) 
 			return nil
 		case a == nil || b != nil && bytes.Compare(b.Key, a.Key) < 0:
 			c.Old = nil
-			current.take()
+			current.advance()
 		case b == nil || bytes.Compare(a.Key, b.Key) < 0:
 			c.New = nil
-			old.take()
+			old.advance()
 		default:
-			old.take()
-			current.take()
+			old.advance()
+			current.advance()
 			if a.ModRevision == b.ModRevision {
 				continue
 			}
 		}
-		if err := tell(c); err != nil {
+		if err := emit(c); err != nil {
 			return err
 		}
 	}
 }
 
-// side is what is left of one revision.
-type side struct {
+// cursor iterates over the keys at one revision.
+type cursor struct {
 	reader *pages.Reader
 	page   []*mvccpb.KeyValue
-	over   bool
+	eof    bool
 }
 
-// first returns the first key, nil if there is none any more.
-func (s *side) first(ctx context.Context) (*mvccpb.KeyValue, error) {
-	for len(s.page) == 0 && !s.over {
-		page, err := s.reader.Next(ctx)
+// peek returns the next key without consuming it, or nil at the end.
+func (c *cursor) peek(ctx context.Context) (*mvccpb.KeyValue, error) {
+	for len(c.page) == 0 && !c.eof {
+		page, err := c.reader.Next(ctx)
 		switch {
 		case errors.Is(err, io.EOF):
-			s.over = true
+			c.eof = true
 		case err != nil:
 			return nil, err
 		default:
-			s.page = page.Kvs
+			c.page = page.Kvs
 		}
 	}
-	if s.over && len(s.page) == 0 {
+	if c.eof && len(c.page) == 0 {
 		return nil, nil
 	}
-	return s.page[0], nil
+	return c.page[0], nil
 }
 
-func (s *side) take() { s.page = s.page[1:] }
+func (c *cursor) advance() { c.page = c.page[1:] }
