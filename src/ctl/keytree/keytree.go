@@ -1,4 +1,4 @@
-// Package keytree shows keys as a tree of folders with the number of keys in each, in the memory that one page takes.
+// Package keytree presents keys as a tree of folders with a key count for each. It holds only one page in memory.
 package keytree
 
 import (
@@ -12,48 +12,48 @@ import (
 	"quoin.dev/client/pages"
 )
 
-// Node is a folder, or a key that is in none of its own.
+// Node is a folder or a single key.
 type Node struct {
-	// Path is the key, or what the keys of the folder begin with, up to and with the separator.
+	// Path is the key, or the folder's key prefix including the trailing separator.
 	Path string
-	// Name is the end of Path that the folder around it does not have.
+	// Name is Path relative to the parent folder.
 	Name   string
 	Folder bool
-	// Keys is the number of keys in a folder and all below.
+	// Keys is the number of keys in a folder, including its subfolders.
 	Keys int64
-	// Depth is the number of folders around it. The root has 0.
+	// Depth is the number of ancestors. It is 0 for the root.
 	Depth int
-	// Last says of each folder around it, but the root, and of the node itself whether nothing follows in the same folder.
+	// Last records, for each ancestor except the root and then for the node itself, whether it is the last child of its parent.
 	Last []bool
 }
 
-// Walk is one way through a tree.
+// Walk is one traversal of a tree.
 type Walk struct {
-	// Reader reads the keys, of which it needs no values. All have Prefix.
+	// Reader supplies the keys, which must all start with Prefix. Values are not needed.
 	Reader *pages.Reader
 	Prefix string
 	// Separator ends the name of a folder; it is not empty.
 	Separator string
 	// Depth is how many levels below the root are shown, 0 = all.
 	Depth int
-	// Count returns the number of keys with a prefix at the revision of the Reader. It is asked for folders that are longer than
-	// the page they begin in.
+	// Count returns the number of keys with a prefix at the Reader's revision. It is called for folders that may extend beyond
+	// the current page.
 	Count func(ctx context.Context, prefix string) (int64, error)
-	// Show takes the nodes, folders before what is in them.
+	// Show is called for each node. A folder comes before its contents.
 	Show func(Node) error
 
-	open []folder // from the root to the one that the last key was in
+	open []folder // the stack of folders from the root to the most recent key
 	page page
 }
 
-// folder is one whose keys are being shown.
+// folder is a folder that the walk has entered.
 type folder struct {
 	path string
 	left int64 // keys that were not shown yet
 	last []bool
 }
 
-// page is what is left of the last page.
+// page holds the unprocessed keys of the current page.
 type page struct {
 	keys []string // in order
 	more bool     // there is another page
@@ -95,20 +95,20 @@ func (w *Walk) root(keys int64) error {
 	return w.Show(Node{Path: path, Name: path, Folder: true, Keys: keys})
 }
 
-// step shows the first key of the page, or the folder that it begins.
+// step shows the next key of the page, or the next folder on the path to that key.
 func (w *Walk) step(ctx context.Context) error {
 	key := w.page.keys[0]
-	for !strings.HasPrefix(key, w.here().path) {
+	for !strings.HasPrefix(key, w.current().path) {
 		w.open = w.open[:len(w.open)-1]
 	}
-	name, _, isFolder := strings.Cut(key[len(w.here().path):], w.Separator)
+	name, _, isFolder := strings.Cut(key[len(w.current().path):], w.Separator)
 	if !isFolder {
 		w.page.keys = w.page.keys[1:]
 		_, err := w.show(Node{Path: key, Name: name, Keys: 1})
 		return err
 	}
 	n := Node{Name: name + w.Separator, Folder: true}
-	n.Path = w.here().path + n.Name
+	n.Path = w.current().path + n.Name
 	inPage := sort.Search(len(w.page.keys), func(i int) bool { return !strings.HasPrefix(w.page.keys[i], n.Path) })
 	n.Keys = int64(inPage)
 	longer := inPage == len(w.page.keys) && w.page.more
@@ -133,13 +133,13 @@ func (w *Walk) step(ctx context.Context) error {
 	return nil
 }
 
-func (w *Walk) here() *folder { return &w.open[len(w.open)-1] }
+func (w *Walk) current() *folder { return &w.open[len(w.open)-1] }
 
-// show puts a node into the folder that is open. The counts tell whether it is the last one there.
+// show emits n as a child of the current folder. It uses the key counts to determine whether n is the last child.
 func (w *Walk) show(n Node) (last []bool, err error) {
-	around := w.here()
-	around.left -= n.Keys
+	parent := w.current()
+	parent.left -= n.Keys
 	n.Depth = len(w.open)
-	n.Last = append(around.last[:len(around.last):len(around.last)], around.left == 0)
+	n.Last = append(parent.last[:len(parent.last):len(parent.last)], parent.left == 0)
 	return n.Last, w.Show(n)
 }
