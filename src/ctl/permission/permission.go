@@ -1,4 +1,4 @@
-// Package permission explains whether the permissions of roles cover what somebody wants to do.
+// Package permission explains whether a set of roles permits access to a key range.
 package permission
 
 import (
@@ -8,7 +8,7 @@ import (
 // Root is the role that may do everything, whatever its permissions say.
 const Root = "root"
 
-// Role is a role with what it permits.
+// Role is a role and its permissions.
 type Role struct {
 	Name        string
 	Permissions []*client.Permission
@@ -20,28 +20,28 @@ type Grant struct {
 	Permission *client.Permission
 }
 
-// Verdict is the answer of Check.
+// Verdict is the result of Check.
 type Verdict struct {
-	// By are the permissions that cover the interval together, in the order of their keys, and no more than needed. Without
-	// Granted it is those up to Missing.
+	// By is a minimal set of permissions that covers the range, in key order. If Granted is false, it covers the
+	// keys before Missing.
 	By []Grant
-	// Granted says that they cover all of it.
+	// Granted is true if the permissions cover the whole range.
 	Granted bool
 	// Missing is the first key that no permission covers.
 	Missing []byte
 }
 
-// everything is what the role root has.
-var everything = &client.Permission{PermType: client.PermReadWrite, RangeEnd: []byte{0}}
+// rootPermission is the implicit permission of the root role.
+var rootPermission = &client.Permission{PermType: client.PermReadWrite, RangeEnd: []byte{0}}
 
-// Check tells whether the roles together permit access of a type, PermRead or PermWrite, to an interval of keys. Permissions of
-// several roles add up, and adjacent ones are as good as one, as a member sees it. An empty end is the key alone, a single zero
-// byte the end of all keys.
+// Check reports whether the roles together permit access, PermRead or PermWrite, to a key range. Like the server,
+// it combines the permissions of all roles and merges adjacent ranges. An empty end means the single key. An end of
+// one zero byte means no upper bound.
 func Check(roles []Role, access client.PermissionType, key, end []byte) Verdict {
 	var grants []Grant
 	for _, r := range roles {
 		if r.Name == Root {
-			return Verdict{Granted: true, By: []Grant{{Root, everything}}}
+			return Verdict{Granted: true, By: []Grant{{Root, rootPermission}}}
 		}
 		for _, p := range r.Permissions {
 			if p.PermType == access || p.PermType == client.PermReadWrite {
@@ -62,11 +62,11 @@ func Check(roles []Role, access client.PermissionType, key, end []byte) Verdict 
 			v.Granted = true
 			return v
 		}
-		at = reach.to // which is behind at, since reach covers at
+		at = reach.to // always advances, since reach covers at
 	}
 }
 
-// farthest returns the permission that covers a key and goes on from there for the longest.
+// farthest returns the permission that covers the key at and extends farthest beyond it.
 func farthest(grants []Grant, at string) (best Grant, reach span, found bool) {
 	for _, g := range grants {
 		s := newSpan(g.Permission.Key, g.Permission.RangeEnd)
@@ -77,7 +77,7 @@ func farthest(grants []Grant, at string) (best Grant, reach span, found bool) {
 	return best, reach, found
 }
 
-// span is the keys from one up to but without another, or without an end.
+// span is the key range [from, to). If open is set, it has no upper bound.
 type span struct {
 	from, to string
 	open     bool
