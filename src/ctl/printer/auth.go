@@ -13,7 +13,7 @@ import (
 	"quoin.dev/ctl/permission"
 )
 
-// Change is the answer to a change of users, roles or permissions, which tells no more than that it was made.
+// Change is the response to a change of users, roles or permissions. It only acknowledges the change.
 type Change interface {
 	proto.Message
 	marshaler
@@ -24,16 +24,16 @@ type Change interface {
 type Verdict struct {
 	permission.Verdict
 	User   string
-	Roles  []string // of the user
+	Roles  []string // the user's roles
 	Action string
-	// Access is what a permission has to allow for the action.
+	// Access is the permission type that the action requires.
 	Access        client.PermissionType
 	Key, RangeEnd []byte
-	// AuthEnabled says whether members ask for permissions at all.
+	// AuthEnabled is true if the cluster enforces permissions.
 	AuthEnabled bool
 }
 
-// Changed writes the sentence where the answers of others are written for people.
+// Changed writes the human-readable sentence instead of the response.
 func (s *simple) Changed(sentence string, _ Change) error {
 	fmt.Fprintln(s.out, sentence)
 	return s.out.Flush()
@@ -72,7 +72,7 @@ func (s *simple) RoleGet(role string, r *pb.AuthRoleGetResponse) error {
 		fmt.Fprintln(s.out, part.title)
 		for _, p := range r.GetPerm() {
 			if p.GetPermType() == part.kind || p.GetPermType() == client.PermReadWrite {
-				fmt.Fprintf(s.out, "\t%s\n", interval(p.GetKey(), p.GetRangeEnd(), asIs))
+				fmt.Fprintf(s.out, "\t%s\n", formatRange(p.GetKey(), p.GetRangeEnd(), asIs))
 			}
 		}
 	}
@@ -84,10 +84,10 @@ func (s *simple) Verdict(v Verdict) error {
 	if !v.Granted {
 		may = "may not"
 	}
-	fmt.Fprintf(s.out, "%s %s %s %s\n", v.User, may, v.Action, interval(v.Key, v.RangeEnd, oneLine))
+	fmt.Fprintf(s.out, "%s %s %s %s\n", v.User, may, v.Action, formatRange(v.Key, v.RangeEnd, oneLine))
 	for _, g := range v.By {
 		fmt.Fprintf(s.out, "\trole %s has %s on %s\n", g.Role, g.Permission.GetPermType(),
-			interval(g.Permission.GetKey(), g.Permission.GetRangeEnd(), oneLine))
+			formatRange(g.Permission.GetKey(), g.Permission.GetRangeEnd(), oneLine))
 	}
 	switch {
 	case v.Granted:
@@ -104,8 +104,8 @@ func (s *simple) Verdict(v Verdict) error {
 	return s.out.Flush()
 }
 
-// interval is how people read the keys from one on: the key alone, or up to but without another one.
-func interval(key, end []byte, show func([]byte) string) string {
+// formatRange formats a single key or a half-open key range for display.
+func formatRange(key, end []byte, show func([]byte) string) string {
 	prefix := ""
 	if len(key) > 0 && client.GetPrefixRangeEnd(string(key)) == string(end) {
 		prefix = fmt.Sprintf(" (prefix %s)", show(key))
@@ -120,7 +120,7 @@ func interval(key, end []byte, show func([]byte) string) string {
 	}
 }
 
-// asIs is how etcdctl shows keys.
+// asIs formats a key without escaping, as etcdctl does.
 func asIs(key []byte) string { return string(key) }
 
 func (f *fields) Changed(_ string, r Change) error {
@@ -131,7 +131,7 @@ func (f *fields) Changed(_ string, r Change) error {
 func (f *fields) RoleGet(_ string, r *pb.AuthRoleGetResponse) error {
 	f.header(r.GetHeader())
 	for _, p := range r.GetPerm() {
-		f.line("PermType", " "+p.GetPermType().String()) // the second space is one of etcdctl
+		f.line("PermType", " "+p.GetPermType().String()) // etcdctl prints the extra space too
 		f.quoted("Key", string(p.GetKey()))
 		f.quoted("RangeEnd", string(p.GetRangeEnd()))
 	}
@@ -155,7 +155,7 @@ func (j *jsonFormat) UserList(r *pb.AuthUserListResponse) error         { return
 func (j *jsonFormat) RoleGet(_ string, r *pb.AuthRoleGetResponse) error { return j.message(r, false) }
 func (j *jsonFormat) RoleList(r *pb.AuthRoleListResponse) error         { return j.message(r, false) }
 
-// Verdict gives each permission the form that it has in the answer about a role.
+// Verdict encodes each permission as in a RoleGet response.
 func (j *jsonFormat) Verdict(v Verdict) error {
 	type grant struct {
 		Role       string          `json:"role"`
@@ -185,10 +185,10 @@ func (p *protobuf) UserList(r *pb.AuthUserListResponse) error         { return p
 func (p *protobuf) RoleGet(_ string, r *pb.AuthRoleGetResponse) error { return p.write(r) }
 func (p *protobuf) RoleList(r *pb.AuthRoleListResponse) error         { return p.write(r) }
 
-func (n none) Changed(string, Change) error                  { return n.refuse() }
-func (n none) AuthStatus(*pb.AuthStatusResponse) error       { return n.refuse() }
-func (n none) UserGet(string, *pb.AuthUserGetResponse) error { return n.refuse() }
-func (n none) UserList(*pb.AuthUserListResponse) error       { return n.refuse() }
-func (n none) RoleGet(string, *pb.AuthRoleGetResponse) error { return n.refuse() }
-func (n none) RoleList(*pb.AuthRoleListResponse) error       { return n.refuse() }
-func (n none) Verdict(Verdict) error                         { return n.refuse() }
+func (u unsupported) Changed(string, Change) error                  { return u.refuse() }
+func (u unsupported) AuthStatus(*pb.AuthStatusResponse) error       { return u.refuse() }
+func (u unsupported) UserGet(string, *pb.AuthUserGetResponse) error { return u.refuse() }
+func (u unsupported) UserList(*pb.AuthUserListResponse) error       { return u.refuse() }
+func (u unsupported) RoleGet(string, *pb.AuthRoleGetResponse) error { return u.refuse() }
+func (u unsupported) RoleList(*pb.AuthRoleListResponse) error       { return u.refuse() }
+func (u unsupported) Verdict(Verdict) error                         { return u.refuse() }

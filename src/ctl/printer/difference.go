@@ -12,9 +12,9 @@ import (
 	"quoin.dev/ctl/keydiff"
 )
 
-func (n none) Difference(keydiff.Change, bool) error { return n.refuse() }
+func (u unsupported) Difference(keydiff.Change, bool) error { return u.refuse() }
 
-// Difference writes a line with a sign and the key, and below it the lines of the values if they are to be seen.
+// Difference writes a line with +, - or ~ and the key. If values is set, the old and new values follow.
 func (s *simple) Difference(c keydiff.Change, values bool) error {
 	sign := "~ "
 	switch {
@@ -37,7 +37,7 @@ func (s *simple) Difference(c keydiff.Change, values bool) error {
 	return s.out.Flush()
 }
 
-// value writes the lines of a value behind a sign.
+// value writes each line of a value, prefixed with sign.
 func (s *simple) value(sign string, kv *mvccpb.KeyValue) {
 	if kv == nil {
 		return
@@ -55,7 +55,7 @@ func (s *simple) value(sign string, kv *mvccpb.KeyValue) {
 	}
 }
 
-// text writes bytes so that a terminal survives them.
+// text writes b in a form that is safe for a terminal.
 func (s *simple) text(b []byte) {
 	if s.hex {
 		writeHex(s.out, b)
@@ -64,7 +64,7 @@ func (s *simple) text(b []byte) {
 	s.out.WriteString(oneLine(b))
 }
 
-// oneLine is bytes as they are if they are text of one line, else quoted.
+// oneLine returns b unchanged if it is a single line of text, and quoted otherwise.
 func oneLine(b []byte) string {
 	if isText(b) && bytes.IndexByte(b, '\n') < 0 {
 		return string(b)
@@ -78,7 +78,7 @@ func writeHex(out *bufio.Writer, b []byte) {
 	}
 }
 
-// isText reports whether a terminal shows bytes as what they are.
+// isText reports whether b is valid UTF-8 with only printable characters, newlines and tabs.
 func isText(b []byte) bool {
 	for len(b) > 0 {
 		r, size := utf8.DecodeRune(b)
@@ -90,7 +90,7 @@ func isText(b []byte) bool {
 	return true
 }
 
-// Difference names the fields of a key as those of a response; there are no values in them unless they are to be seen.
+// Difference uses the same field names as a KeyValue in a response. Values appear only if the caller fetched them.
 func (j *jsonFormat) Difference(c keydiff.Change, _ bool) error {
 	kind := "changed"
 	switch {

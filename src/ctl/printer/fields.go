@@ -11,9 +11,9 @@ import (
 
 // fields writes one `"Name" : value` line for each field, keys and values quoted as Go strings.
 type fields struct {
-	none // changes of the members, of the leader and of the version have no fields
-	out  *bufio.Writer
-	hex  bool
+	unsupported // for membership changes, leader transfers and downgrades
+	out         *bufio.Writer
+	hex         bool
 }
 
 func (f *fields) Put(r *pb.PutResponse) error {
@@ -198,7 +198,7 @@ func (f *fields) HashKV(list []HashKV) error {
 	return f.out.Flush()
 }
 
-// header leaves the revision out when it is zero: answers about membership carry none.
+// header omits a zero revision, since membership responses carry none.
 func (f *fields) header(h *pb.ResponseHeader) {
 	f.id("ClusterID", h.GetClusterId())
 	f.id("MemberID", h.GetMemberId())

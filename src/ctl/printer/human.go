@@ -2,7 +2,7 @@ package printer
 
 import "fmt"
 
-// percentNotInUse is the share of a database file that a defragmentation would give back, rounded up to whole percents.
+// percentNotInUse returns the percentage of a database file that defragmentation would reclaim, rounded up.
 func percentNotInUse(sizeBytes, inUseBytes int64) string {
 	if sizeBytes == 0 {
 		return "0%"

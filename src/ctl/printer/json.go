@@ -13,7 +13,7 @@ import (
 	"quoin.dev/pkg/yamldoc"
 )
 
-// jsonFormat writes one JSON document a line, or the same as YAML; see appendMessage for how a message becomes one.
+// jsonFormat writes one JSON document per line, or the equivalent YAML. See appendMessage for the encoding.
 type jsonFormat struct {
 	out  *bufio.Writer
 	hex  bool
@@ -25,7 +25,7 @@ func (j *jsonFormat) Range(r *pb.RangeResponse) error             { return j.mes
 func (j *jsonFormat) DeleteRange(r *pb.DeleteRangeResponse) error { return j.message(r, false) }
 func (j *jsonFormat) Txn(r *pb.TxnResponse) error                 { return j.message(r, false) }
 
-// Watch writes the fields of the client's response, which are not those of the message.
+// Watch writes the fields of client.WatchResponse, which differ from those of the protobuf message.
 func (j *jsonFormat) Watch(r client.WatchResponse) error {
 	dst := appendMessage([]byte(`{"Header":`), r.Header.ProtoReflect(), false)
 	dst = append(dst, `,"Events":`...)
@@ -50,7 +50,7 @@ func appendEvents(dst []byte, events []*mvccpb.Event) []byte {
 	return append(dst, ']')
 }
 
-// The responses about leases are structs of the client, whose tags are the form; only Revoke is a message.
+// Lease responses are client structs whose JSON tags define the output. Only the Revoke response is a protobuf message.
 func (j *jsonFormat) Grant(r *client.LeaseGrantResponse) error         { return j.document(r) }
 func (j *jsonFormat) KeepAlive(r *client.LeaseKeepAliveResponse) error { return j.document(r) }
 func (j *jsonFormat) Leases(r *client.LeaseLeasesResponse) error       { return j.document(r) }
@@ -61,7 +61,7 @@ func (j *jsonFormat) Revoke(_ client.LeaseID, r *client.LeaseRevokeResponse) err
 	return j.message(r, false)
 }
 
-// The responses about members are those that --hex changes in this format: an id of a member is what the next command needs.
+// In this format --hex affects only membership responses, because follow-up commands take member IDs in hexadecimal.
 func (j *jsonFormat) MemberList(r *pb.MemberListResponse) error { return j.message(r, j.hex) }
 func (j *jsonFormat) MemberAdd(_ string, _ []string, r *pb.MemberAddResponse) error {
 	return j.message(r, j.hex)

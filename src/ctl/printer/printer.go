@@ -21,8 +21,8 @@ var Formats = []string{"fields", "json", "protobuf", "simple", "table", "yaml"}
 // ErrUnknownFormat is returned by New for a format that is not in Formats.
 var ErrUnknownFormat = errors.New("unsupported output format")
 
-// UnsupportedError says that a response has no form in the chosen format. Most responses have no table, and the lists
-// that a command gathers from several endpoints are no protobuf message.
+// UnsupportedError means that the chosen format cannot represent a response. Most responses have no table form. Lists collected
+// from several endpoints have no protobuf form.
 type UnsupportedError struct {
 	Format string
 }
@@ -31,14 +31,13 @@ func (e *UnsupportedError) Error() string {
 	return e.Format + " not supported as output format"
 }
 
-// Options are the choices beside the format.
+// Options configures a Printer.
 type Options struct {
 	// Hex writes keys and values (simple) or ids (fields, member list as json or yaml) in hexadecimal.
 	Hex bool
-	// ValueOnly leaves the keys out of a range; only the simple format knows it.
+	// ValueOnly omits the keys of a range response. Only the simple format supports it.
 	ValueOnly bool
-	// Err receives the lines about endpoints that are not healthy in the simple format, so that stdout carries the
-	// healthy ones alone.
+	// Err receives the simple format's lines about unhealthy endpoints, so that stdout lists only healthy ones.
 	Err io.Writer
 }
 
@@ -57,7 +56,7 @@ type Printer interface {
 	TimeToLive(r *client.LeaseTimeToLiveResponse, keys bool) error
 	Leases(*client.LeaseLeasesResponse) error
 	MemberList(*pb.MemberListResponse) error
-	// MemberAdd tells how to start the new member, which is to have this name and these peer URLs.
+	// MemberAdd prints how to start the new member with the given name and peer URLs.
 	MemberAdd(name string, peerURLs []string, r *pb.MemberAddResponse) error
 	MemberRemove(id uint64, r *pb.MemberRemoveResponse) error
 	MemberUpdate(id uint64, r *pb.MemberUpdateResponse) error
@@ -69,7 +68,7 @@ type Printer interface {
 	Status([]Status) error
 	HashKV([]HashKV) error
 
-	// Changed says that users, roles or permissions were changed; the sentence is for people.
+	// Changed confirms a change of users, roles or permissions. sentence is the human-readable message.
 	Changed(sentence string, r Change) error
 	AuthStatus(*pb.AuthStatusResponse) error
 	UserGet(name string, r *pb.AuthUserGetResponse) error
@@ -112,15 +111,15 @@ func New(format string, w io.Writer, o Options) (Printer, error) {
 	out := bufio.NewWriter(w)
 	switch format {
 	case "fields":
-		return &fields{none: none{format}, out: out, hex: o.Hex}, nil
+		return &fields{unsupported: unsupported{format}, out: out, hex: o.Hex}, nil
 	case "json":
 		return &jsonFormat{out: out, hex: o.Hex}, nil
 	case "yaml":
 		return &jsonFormat{out: out, hex: o.Hex, yaml: true}, nil
 	case "protobuf":
-		return &protobuf{none: none{format}, out: out}, nil
+		return &protobuf{unsupported: unsupported{format}, out: out}, nil
 	case "table":
-		return &table{none: none{format}, out: out}, nil
+		return &table{unsupported: unsupported{format}, out: out}, nil
 	default:
 		errOut := o.Err
 		if errOut == nil {
@@ -130,53 +129,53 @@ func New(format string, w io.Writer, o Options) (Printer, error) {
 	}
 }
 
-// none refuses every response; formats embed it and override what they can write.
-type none struct {
+// unsupported returns an *UnsupportedError for every response. Formats embed it and override the methods that they support.
+type unsupported struct {
 	format string
 }
 
-func (n none) refuse() error { return &UnsupportedError{Format: n.format} }
+func (u unsupported) refuse() error { return &UnsupportedError{Format: u.format} }
 
-func (n none) Put(*pb.PutResponse) error                 { return n.refuse() }
-func (n none) Range(*pb.RangeResponse) error             { return n.refuse() }
-func (n none) DeleteRange(*pb.DeleteRangeResponse) error { return n.refuse() }
-func (n none) Txn(*pb.TxnResponse) error                 { return n.refuse() }
-func (n none) Watch(client.WatchResponse) error          { return n.refuse() }
-func (n none) Grant(*client.LeaseGrantResponse) error    { return n.refuse() }
-func (n none) Revoke(client.LeaseID, *client.LeaseRevokeResponse) error {
-	return n.refuse()
+func (u unsupported) Put(*pb.PutResponse) error                 { return u.refuse() }
+func (u unsupported) Range(*pb.RangeResponse) error             { return u.refuse() }
+func (u unsupported) DeleteRange(*pb.DeleteRangeResponse) error { return u.refuse() }
+func (u unsupported) Txn(*pb.TxnResponse) error                 { return u.refuse() }
+func (u unsupported) Watch(client.WatchResponse) error          { return u.refuse() }
+func (u unsupported) Grant(*client.LeaseGrantResponse) error    { return u.refuse() }
+func (u unsupported) Revoke(client.LeaseID, *client.LeaseRevokeResponse) error {
+	return u.refuse()
 }
-func (n none) KeepAlive(*client.LeaseKeepAliveResponse) error { return n.refuse() }
-func (n none) TimeToLive(*client.LeaseTimeToLiveResponse, bool) error {
-	return n.refuse()
+func (u unsupported) KeepAlive(*client.LeaseKeepAliveResponse) error { return u.refuse() }
+func (u unsupported) TimeToLive(*client.LeaseTimeToLiveResponse, bool) error {
+	return u.refuse()
 }
-func (n none) Leases(*client.LeaseLeasesResponse) error { return n.refuse() }
-func (n none) MemberList(*pb.MemberListResponse) error  { return n.refuse() }
-func (n none) MemberAdd(string, []string, *pb.MemberAddResponse) error {
-	return n.refuse()
+func (u unsupported) Leases(*client.LeaseLeasesResponse) error { return u.refuse() }
+func (u unsupported) MemberList(*pb.MemberListResponse) error  { return u.refuse() }
+func (u unsupported) MemberAdd(string, []string, *pb.MemberAddResponse) error {
+	return u.refuse()
 }
-func (n none) MemberRemove(uint64, *pb.MemberRemoveResponse) error {
-	return n.refuse()
+func (u unsupported) MemberRemove(uint64, *pb.MemberRemoveResponse) error {
+	return u.refuse()
 }
-func (n none) MemberUpdate(uint64, *pb.MemberUpdateResponse) error {
-	return n.refuse()
+func (u unsupported) MemberUpdate(uint64, *pb.MemberUpdateResponse) error {
+	return u.refuse()
 }
-func (n none) MemberPromote(uint64, *pb.MemberPromoteResponse) error {
-	return n.refuse()
+func (u unsupported) MemberPromote(uint64, *pb.MemberPromoteResponse) error {
+	return u.refuse()
 }
-func (n none) MoveLeader(_, _ uint64, _ *pb.MoveLeaderResponse) error {
-	return n.refuse()
+func (u unsupported) MoveLeader(_, _ uint64, _ *pb.MoveLeaderResponse) error {
+	return u.refuse()
 }
-func (n none) Alarm(*pb.AlarmResponse) error { return n.refuse() }
-func (n none) Downgrade(client.DowngradeAction, *pb.DowngradeResponse) error {
-	return n.refuse()
+func (u unsupported) Alarm(*pb.AlarmResponse) error { return u.refuse() }
+func (u unsupported) Downgrade(client.DowngradeAction, *pb.DowngradeResponse) error {
+	return u.refuse()
 }
-func (n none) Health([]Health) error { return n.refuse() }
-func (n none) Status([]Status) error { return n.refuse() }
-func (n none) HashKV([]HashKV) error { return n.refuse() }
+func (u unsupported) Health([]Health) error { return u.refuse() }
+func (u unsupported) Status([]Status) error { return u.refuse() }
+func (u unsupported) HashKV([]HashKV) error { return u.refuse() }
 
 // id renders a member or cluster id as operators write it in commands.
 func id(n uint64) string { return fmt.Sprintf("%x", n) }
 
-// leaseID renders a lease as the commands take it.
+// leaseID formats a lease ID in the form that commands accept.
 func leaseID(n client.LeaseID) string { return fmt.Sprintf("%016x", int64(n)) }

@@ -10,7 +10,7 @@ import (
 
 // protobuf writes the encoded response as it came over the wire, without a frame.
 type protobuf struct {
-	none
+	unsupported
 	out *bufio.Writer
 }
 
@@ -41,7 +41,7 @@ func (p *protobuf) Downgrade(_ client.DowngradeAction, r *pb.DowngradeResponse) 
 	return p.write(r)
 }
 
-// Watch leaves out the id of the watch, which the client keeps to itself.
+// Watch omits the watch ID, which the client does not expose.
 func (p *protobuf) Watch(r client.WatchResponse) error {
 	header := r.Header
 	if header == nil {
@@ -52,7 +52,7 @@ func (p *protobuf) Watch(r client.WatchResponse) error {
 	})
 }
 
-// Of most responses about leases, etcdctl writes the header alone, and programs that read it count on that.
+// etcdctl writes only the header of most lease responses, and programs that parse its output rely on that.
 func (p *protobuf) Grant(r *client.LeaseGrantResponse) error { return p.write(r.ResponseHeader) }
 func (p *protobuf) KeepAlive(r *client.LeaseKeepAliveResponse) error {
 	return p.write(r.ResponseHeader)

@@ -10,11 +10,11 @@ import (
 	"quoin.dev/pkg/human"
 )
 
-func (n none) Report(diagnosis.Report) error { return n.refuse() }
+func (u unsupported) Report(diagnosis.Report) error { return u.refuse() }
 
 var reportHeader = []string{"name", "id", "endpoint", "role", "version", "db size", "in use", "quota", "lag", "latency", "alarms", "errors"}
 
-// reportRows leave empty what a member that does not answer has not told.
+// reportRows returns one row per member. The status columns are empty for a member that did not respond.
 func reportRows(r diagnosis.Report) [][]string {
 	var rows [][]string
 	for _, m := range r.Members {
@@ -73,7 +73,7 @@ func (t *table) Report(r diagnosis.Report) error {
 	return t.draw(reportHeader, reportRows(r))
 }
 
-// reportDocument is a report for programs. Ids are in hexadecimal, as the commands take them.
+// reportDocument is the machine-readable form of a report. IDs are hexadecimal, as commands expect them.
 type reportDocument struct {
 	Verdict string           `json:"verdict"`
 	Voters  int              `json:"voters"`
@@ -110,7 +110,7 @@ func (j *jsonFormat) Report(r diagnosis.Report) error {
 		Reasons: orEmpty(r.Reasons), Members: []memberDocument{},
 	}
 	for _, m := range r.Members {
-		s := m.Status // whose getters are zero where there is none
+		s := m.Status // may be nil; the getters then return zero values
 		d.Members = append(d.Members, memberDocument{
 			Name: m.Listed.GetName(), ID: id(m.Listed.GetID()), Endpoint: m.Endpoint, Role: m.Role, Answers: s != nil,
 			Version: s.GetVersion(), StorageVersion: s.GetStorageVersion(),
@@ -122,7 +122,7 @@ func (j *jsonFormat) Report(r diagnosis.Report) error {
 	return j.document(d)
 }
 
-// orEmpty makes lists that are empty look so, and not like null.
+// orEmpty makes a nil list encode as [] instead of null.
 func orEmpty(list []string) []string {
 	if list == nil {
 		return []string{}

@@ -12,7 +12,7 @@ import (
 	"quoin.dev/client"
 )
 
-// simple writes lines for people and for shell scripts: values raw, one thing a line.
+// simple writes output for people and shell scripts: raw values, one item per line.
 type simple struct {
 	out       *bufio.Writer
 	errOut    io.Writer

@@ -8,10 +8,10 @@ import (
 	"quoin.dev/client"
 )
 
-// The sentences about changes of the cluster pad ids to 16 places, which scripts that cut columns count on.
+// Messages about membership changes pad IDs to 16 characters. Scripts that cut columns rely on that.
 
-// MemberAdd ends with the variables under which the new member is started. Its peer URLs are as they were given: the answer
-// has them in another order.
+// MemberAdd also prints the environment variables for starting the new member. It uses the caller's peerURLs, because the
+// response reorders them.
 func (s *simple) MemberAdd(name string, peerURLs []string, r *pb.MemberAddResponse) error {
 	added := r.GetMember()
 	as := ""
@@ -19,18 +19,18 @@ func (s *simple) MemberAdd(name string, peerURLs []string, r *pb.MemberAddRespon
 		as = "as learner "
 	}
 	fmt.Fprintf(s.out, "Member %16x added %sto cluster %16x\n", added.GetID(), as, r.GetHeader().GetClusterId())
-	var founders []string
+	var initialCluster []string
 	for _, m := range r.GetMembers() {
 		called := m.GetName()
 		if m.GetID() == added.GetID() {
 			called = name
 		}
 		for _, u := range m.GetPeerURLs() {
-			founders = append(founders, called+"="+u)
+			initialCluster = append(initialCluster, called+"="+u)
 		}
 	}
 	fmt.Fprintf(s.out, "\nETCD_NAME=%q\n", name)
-	fmt.Fprintf(s.out, "ETCD_INITIAL_CLUSTER=%q\n", strings.Join(founders, ","))
+	fmt.Fprintf(s.out, "ETCD_INITIAL_CLUSTER=%q\n", strings.Join(initialCluster, ","))
 	fmt.Fprintf(s.out, "ETCD_INITIAL_ADVERTISE_PEER_URLS=%q\n", strings.Join(peerURLs, ","))
 	fmt.Fprintf(s.out, "ETCD_INITIAL_CLUSTER_STATE=%q\n", "existing")
 	return s.out.Flush()
@@ -58,8 +58,8 @@ func (s *simple) MoveLeader(leader, target uint64, _ *pb.MoveLeaderResponse) err
 	return s.out.Flush()
 }
 
-// Alarm has two spaces between the parts, as etcdctl most often prints them: its text form of a message leaves open whether
-// it is one or two.
+// Alarm separates the fields with two spaces, as etcdctl usually does. etcdctl uses the protobuf text format, which
+// may print one space or two.
 func (s *simple) Alarm(r *pb.AlarmResponse) error {
 	for _, a := range r.GetAlarms() {
 		var parts []string

@@ -12,7 +12,7 @@ import (
 
 // table draws the lists of members and endpoints in a box, right aligned under centred headers.
 type table struct {
-	none
+	unsupported
 	out *bufio.Writer
 }
 

@@ -6,9 +6,9 @@ import (
 	"quoin.dev/ctl/keytree"
 )
 
-func (n none) TreeNode(keytree.Node) error { return n.refuse() }
+func (u unsupported) TreeNode(keytree.Node) error { return u.refuse() }
 
-// TreeNode draws the lines that lead to a node in front of it.
+// TreeNode writes a node, preceded by the branch lines of the tree.
 func (s *simple) TreeNode(n keytree.Node) error {
 	for i, last := range n.Last {
 		switch own := i == len(n.Last)-1; {
@@ -28,7 +28,7 @@ func (s *simple) TreeNode(n keytree.Node) error {
 	case n.Folder:
 		s.out.WriteString(".") // the root of all keys
 	default:
-		s.out.WriteString(`""`) // a key that is called like its folder
+		s.out.WriteString(`""`) // the key equals its folder's path
 	}
 	if n.Folder {
 		fmt.Fprintf(s.out, " (%s)", countKeys(n.Keys))
@@ -44,7 +44,7 @@ func countKeys(n int64) string {
 	return fmt.Sprintf("%d keys", n)
 }
 
-// TreeNode writes one document for each node, so that the reader of a large tree has them as they come.
+// TreeNode writes one document per node, so that consumers can stream a large tree.
 func (j *jsonFormat) TreeNode(n keytree.Node) error {
 	return j.document(struct {
 		Key    []byte `json:"key"`
