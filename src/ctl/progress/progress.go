@@ -1,4 +1,4 @@
-// Package progress shows on a terminal how far long work has come, in one line that disappears when the work is done.
+// Package progress shows the progress of a long operation in one terminal line, which it erases at the end.
 package progress
 
 import (
@@ -10,20 +10,20 @@ import (
 	"golang.org/x/term"
 )
 
-// interval is how often the line is written anew; work that is faster shows none.
+// interval is how often the line is redrawn. An operation that finishes sooner shows no line.
 const interval = 200 * time.Millisecond
 
 // erase goes to the beginning of the line and clears it.
 const erase = "\r\x1b[K"
 
-// Line is a line that is being shown. The nil Line is shown nowhere.
+// Line is an active progress line. A nil *Line is valid and shows no progress.
 type Line struct {
 	stop, stopped chan struct{}
 	texts         chan string // to be written above the line
 }
 
-// Start shows what describe says of the time since the start, until Stop. It returns nil when w is no terminal, so that
-// scripts see the result alone. describe is called in another goroutine.
+// Start periodically shows describe(elapsed) until Stop is called. It returns nil if w is not a terminal, so that scripts see
+// only the result. describe runs in another goroutine.
 func Start(w io.Writer, describe func(elapsed time.Duration) string) *Line {
 	f, ok := w.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -52,7 +52,7 @@ func (l *Line) Stop() {
 	}
 }
 
-// Print writes a text to w, which is where the line is, above it.
+// Print writes text above the progress line. w must be the writer that was passed to Start.
 func (l *Line) Print(w io.Writer, text string) {
 	if l != nil {
 		select {
@@ -64,7 +64,7 @@ func (l *Line) Print(w io.Writer, text string) {
 	fmt.Fprintln(w, text)
 }
 
-// show writes a line for each tick, cut where the terminal would wrap it.
+// show redraws the line on each tick, truncated to the terminal width.
 func show(w io.Writer, tick <-chan time.Time, describe func(time.Duration) string, columns func() int) *Line {
 	l := &Line{make(chan struct{}), make(chan struct{}), make(chan string)}
 	start := time.Now()
