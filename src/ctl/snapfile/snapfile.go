@@ -1,4 +1,4 @@
-// Package snapfile writes a snapshot to a file, whole or not at all.
+// Package snapfile writes a snapshot to a file atomically.
 package snapfile
 
 import (
@@ -12,11 +12,12 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// maxParts is how many names are tried for the file that is not whole yet.
+// maxParts limits how many temporary file names are tried.
 const maxParts = 100
 
-// Save writes what r has to path, which is replaced if it is a file; a directory, device, pipe or socket is refused. Until everything is there, on the disk, path is as it
-// was, and what has come is in a file beside it that ends with .part. That is removed when r or the disk fails.
+// Save writes the contents of r to path. It replaces a regular file and rejects a directory, device, pipe or socket. The data
+// goes to a .part file in the same directory, and path is unchanged until all data is synced. Save removes the .part file on a
+// read or write error.
 func Save(fsys vfs.FS, path string, r io.Reader) error {
 	if path == "" {
 		return errors.New("the name of the file is empty")
@@ -24,7 +25,7 @@ func Save(fsys vfs.FS, path string, r io.Reader) error {
 	if info, err := fsys.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is no file: name one, which is then replaced as a whole", path)
 	}
-	part, err := claim(fsys, path)
+	part, err := createPartFile(fsys, path)
 	if err != nil {
 		return fmt.Errorf("could not open %s.part (%w)", path, err)
 	}
@@ -34,9 +35,9 @@ func Save(fsys vfs.FS, path string, r io.Reader) error {
 	})
 }
 
-// claim makes an empty file with a name of its own, so that two who save under the same path do not write to one file. A
-// process that was killed leaves its part behind; it is not taken over, since it may be of one that runs.
-func claim(fsys vfs.FS, path string) (part string, err error) {
+// createPartFile creates an empty file with a unique name, so that concurrent saves to one path do not share a file. A killed
+// process leaves its .part file behind. Such a file is never reused, since it could belong to a running process.
+func createPartFile(fsys vfs.FS, path string) (part string, err error) {
 	part = path + ".part"
 	for i := 2; ; i++ {
 		f, err := fsys.OpenFile(part, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
