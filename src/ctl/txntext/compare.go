@@ -12,25 +12,24 @@ import (
 	"quoin.dev/client"
 )
 
-// errMalformed begins every error about the form of a comparison.
+// errMalformed prefixes every syntax error in a comparison.
 var errMalformed = errors.New("malformed comparison")
 
-// results are the operators of a comparison.
-var results = []string{"=", "!=", ">", "<"}
+// operators lists the comparison operators.
+var operators = []string{"=", "!=", ">", "<"}
 
-// comparison has a target, key, operator and value. Blanks may stand around each of them, and a comma or semicolon at the end.
-var comparison = regexp.MustCompile(`^\s*(\w*)\s*\(\s*(` + side + `|[^\s"'()]+)\s*\)\s*([^\w\s"'` + "`" + `-]+)\s*(` + side + `|[^\s"',;]+)\s*[,;]?\s*$`)
+// comparison matches a target, key, operator and value. It allows spaces around each and a trailing comma or semicolon.
+var comparison = regexp.MustCompile(`^\s*(\w*)\s*\(\s*(` + quotedOperand + `|[^\s"'()]+)\s*\)\s*([^\w\s"'` + "`" + `-]+)\s*(` + quotedOperand + `|[^\s"',;]+)\s*[,;]?\s*$`)
 
-// side is a key or value in quotes, which may be those of a raw string in Go.
-const side = quoted + "|`[^`]*`"
+// quotedOperand matches a key or value in quotes, or in backquotes like a Go raw string.
+const quotedOperand = quoted + "|`[^`]*`"
 
-// Compare reads `target("key") operator "value"`. The target is value or val, version or ver, create or c, mod or m, or
-// lease; the value of a version or revision is a decimal number, that of a lease its id in hexadecimal. Texts without blanks need no
-// quotes.
+// Compare parses `target("key") operator "value"`. The target is value or val, version or ver, create or c, mod or m, or lease.
+// Versions and revisions are decimal, and lease IDs are hexadecimal. Quotes are optional for strings without spaces.
 func Compare(line string) (client.Cmp, error) {
 	parts := comparison.FindStringSubmatch(line)
 	if parts == nil {
-		return client.Cmp{}, fmt.Errorf("%w: %s%s", errMalformed, line, cmp.Or(typographic(line), `; want target("key") operator "value" in a line`))
+		return client.Cmp{}, fmt.Errorf("%w: %s%s", errMalformed, line, cmp.Or(typographicHint(line), `; want target("key") operator "value" in a line`))
 	}
 	target, result := strings.ToLower(parts[1]), parts[3]
 	key, keyErr := unquote(parts[2])
@@ -42,13 +41,13 @@ func Compare(line string) (client.Cmp, error) {
 	if err != nil {
 		return client.Cmp{}, fmt.Errorf("%w: %s (%w)", errMalformed, line, err)
 	}
-	if !slices.Contains(results, result) {
-		return client.Cmp{}, fmt.Errorf("%w: %s (unknown operator %s, want %s)", errMalformed, line, result, strings.Join(results, " "))
+	if !slices.Contains(operators, result) {
+		return client.Cmp{}, fmt.Errorf("%w: %s (unknown operator %s, want %s)", errMalformed, line, result, strings.Join(operators, " "))
 	}
-	if base == text {
+	if base == notNumeric {
 		return client.Compare(left, result, value), nil
 	}
-	if base == 16 { // as programs write ids
+	if base == 16 { // accept a 0x prefix
 		value = strings.TrimPrefix(strings.ToLower(value), "0x")
 	}
 	number, err := strconv.ParseInt(strings.TrimSpace(value), base, 64)
@@ -58,21 +57,21 @@ func Compare(line string) (client.Cmp, error) {
 	return client.Compare(left, result, number), nil
 }
 
-// unquote returns what a key or value stands for.
+// unquote is like unquoteToken but also accepts backquotes.
 func unquote(word string) (string, error) {
 	if word[0] == '`' {
 		return strings.Trim(word, "`"), nil
 	}
-	return plain(word)
+	return unquoteToken(word)
 }
 
-// text is the base of a value that is no number.
-const text = 0
+// notNumeric is the base that operand returns for a value that is compared as a string.
+const notNumeric = 0
 
 func operand(target, key string) (left client.Cmp, base int, err error) {
 	switch target {
 	case "val", "value":
-		return client.Value(key), text, nil
+		return client.Value(key), notNumeric, nil
 	case "ver", "version":
 		return client.Version(key), 10, nil
 	case "c", "create":
@@ -82,6 +81,6 @@ func operand(target, key string) (left client.Cmp, base int, err error) {
 	case "lease":
 		return client.LeaseValue(key), 16, nil
 	default:
-		return client.Cmp{}, text, fmt.Errorf("unknown target %s", target)
+		return client.Cmp{}, notNumeric, fmt.Errorf("unknown target %s", target)
 	}
 }

@@ -1,4 +1,4 @@
-// Package txntext reads the lines that the txn command takes: comparisons, and requests written as on a command line.
+// Package txntext parses the input of the txn command: comparisons, and requests in command-line syntax.
 package txntext
 
 import (
@@ -13,14 +13,13 @@ import (
 // quote is an argument of its own. A quote that is not closed matches nothing.
 var word = regexp.MustCompile(quoted + `|[^\s"']\S*`)
 
-// quoted is a text in double quotes with escapes, or in single quotes.
+// quoted matches a double-quoted string with escapes, or a single-quoted string.
 const quoted = `"(?:\\.|[^"\\])*"|'[^']*'`
 
 var errOpenQuote = errors.New("a quote is not closed")
 
-// Tokens splits a request into its arguments. In double quotes the escapes of Go strings are understood (\n, \x00,
-// \u00e9); in single quotes and outside of quotes every character stands for itself. The errors are those of a bad escape,
-// a quote that is not closed, and quotes that a word processor has made typographic.
+// Tokens splits a request into its arguments. Double-quoted strings support Go escapes (\n, \x00, \u00e9). Single-quoted and
+// unquoted text is literal. Tokens fails on an invalid escape, an unclosed quote, or typographic quotes from a word processor.
 func Tokens(line string) ([]string, error) {
 	var tokens []string
 	end := 0
@@ -29,7 +28,7 @@ func Tokens(line string) ([]string, error) {
 			return nil, errOpenQuote
 		}
 		end = at[1]
-		token, err := plain(line[at[0]:end])
+		token, err := unquoteToken(line[at[0]:end])
 		if err != nil {
 			return nil, err
 		}
@@ -41,8 +40,8 @@ func Tokens(line string) ([]string, error) {
 	return tokens, nil
 }
 
-// plain returns what a word stands for.
-func plain(token string) (string, error) {
+// unquoteToken strips a token's quotes and decodes its escapes.
+func unquoteToken(token string) (string, error) {
 	switch token[0] {
 	case '"':
 		text, err := strconv.Unquote(token)
@@ -53,7 +52,7 @@ func plain(token string) (string, error) {
 	case '\'':
 		return token[1 : len(token)-1], nil
 	}
-	if hint := typographic(token); hint != "" && strings.IndexAny(token, typographicQuotes) == 0 {
+	if hint := typographicHint(token); hint != "" && strings.IndexAny(token, typographicQuotes) == 0 {
 		return "", fmt.Errorf("%s%s", token, hint)
 	}
 	return token, nil
@@ -61,8 +60,8 @@ func plain(token string) (string, error) {
 
 const typographicQuotes = "“”„‘‚"
 
-// typographic says what to do about quotes that a word processor has put in the place of straight ones.
-func typographic(text string) string {
+// typographicHint returns advice if text contains typographic quotes, which word processors substitute for straight ones.
+func typographicHint(text string) string {
 	if !strings.ContainsAny(text, typographicQuotes) {
 		return ""
 	}
