@@ -1,4 +1,4 @@
-// Command quoinutl works on the storage files of members that do not run.
+// Command quoinutl operates on the storage files of stopped members.
 package main
 
 import (
