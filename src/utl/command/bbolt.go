@@ -37,19 +37,19 @@ func (a *app) bboltCheckCommand() *cobra.Command {
 				return err
 			}
 			file := storefile.Find(args[0])
-			summary, err := storefile.CheckFile(file, a.file(), a.progress("reading", fileBytes(file)))
+			summary, err := storefile.CheckFile(file, a.fileOptions(), a.progress("reading", fileBytes(file)))
 			if err != nil {
 				return failed(err)
 			}
-			if a.writeOut == "simple" { // a line of fourteen numbers tells nothing
+			if a.writeOut == "simple" { // a single line of unlabeled numbers would be unreadable
 				for _, f := range summary.Fields() {
 					if _, err := fmt.Fprintf(a.Stdout, "%-17s %s\n", f.Title, f); err != nil {
-						return printed(err)
+						return outputError(err)
 					}
 				}
 				return nil
 			}
-			return printed(p.Print(summary))
+			return outputError(p.Print(summary))
 		},
 	}
 }
@@ -65,7 +65,7 @@ func (a *app) bboltBucketsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			b, err := storefile.Read(storefile.Find(args[0]), a.file())
+			b, err := storefile.Read(storefile.Find(args[0]), a.fileOptions())
 			if err != nil {
 				return failed(err)
 			}
@@ -78,7 +78,7 @@ func (a *app) bboltBucketsCommand() *cobra.Command {
 			for _, bucket := range buckets {
 				records = append(records, bucket)
 			}
-			return printed(p.PrintAll(records))
+			return outputError(p.PrintAll(records))
 		},
 	}
 }
@@ -95,11 +95,11 @@ func (a *app) bboltDumpCommand() *cobra.Command {
 			"bbolt dump backup.db key --value-bytes 0 -w json"),
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			l, err := a.list()
+			l, err := a.newLister()
 			if err != nil {
 				return err
 			}
-			b, err := storefile.Read(storefile.Find(args[0]), a.file())
+			b, err := storefile.Read(storefile.Find(args[0]), a.fileOptions())
 			if err != nil {
 				return failed(err)
 			}
@@ -110,7 +110,7 @@ func (a *app) bboltDumpCommand() *cobra.Command {
 				missing = slices.DeleteFunc(missing, func(name string) bool { return name == string(bucket) })
 				switch {
 				case a.ctx.Err() != nil || limit > 0 && shown == limit:
-					return errEnough
+					return errStopListing
 				case key == nil || len(args) > 1 && !slices.Contains(args[1:], string(bucket)):
 					return nil
 				case from > 0 && string(bucket) == backend.Key.Name() && string(key) < string(first):

@@ -14,8 +14,8 @@ import (
 	"quoin.dev/utl/storefile"
 )
 
-// defragName is what a defragmentation works in. Members delete it when they start.
-const defragName = "db.tmp.offline"
+// defragTempName is the name of defragmentation's temporary file. A member deletes it on startup.
+const defragTempName = "db.tmp.offline"
 
 func (a *app) defragCommand() *cobra.Command {
 	var dir string
@@ -35,12 +35,12 @@ func (a *app) defragCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of the member; required")
-	required(cmd, "data-dir")
+	markRequired(cmd, "data-dir")
 	return cmd
 }
 
-// required marks a flag; that fails only for one that does not exist.
-func required(cmd *cobra.Command, name string) {
+// markRequired marks a flag as required. It panics if the flag does not exist.
+func markRequired(cmd *cobra.Command, name string) {
 	if err := cmd.MarkFlagRequired(name); err != nil {
 		panic(err)
 	}
@@ -51,17 +51,17 @@ func (a *app) defrag(dir string) error {
 	if _, err := os.Stat(db); err != nil {
 		return err
 	}
-	if err := storefile.CheckFormat(db); err != nil { // of an empty file bbolt would make a database without keys
+	if err := storefile.CheckFormat(db); err != nil { // bbolt would initialize an empty file as a database without keys
 		return err
 	}
-	temp := filepath.Join(filepath.Dir(db), defragName)
+	temp := filepath.Join(filepath.Dir(db), defragTempName)
 	start := time.Now()
 	stop := func() {}
-	before, after, err := backend.DefragmentFile(backend.Options{Path: db, LockWait: a.file().LockWait}, temp, func(now backend.FileSize) {
+	before, after, err := backend.DefragmentFile(backend.Options{Path: db, LockWait: a.fileOptions().LockWait}, temp, func(now backend.FileSize) {
 		a.logger.Info("defragmenting", zap.String("path", db),
 			zap.Int64("current-db-size-bytes", now.Bytes), zap.String("current-db-size", human.Bytes(uint64(now.Bytes))),
 			zap.Int64("current-db-size-in-use-bytes", now.InUseBytes), zap.String("current-db-size-in-use", human.Bytes(uint64(now.InUseBytes))))
-		stop = watchFile(temp, a.progress("copying", now.InUseBytes))
+		stop = pollFileSize(temp, a.progress("copying", now.InUseBytes))
 	})
 	stop()
 	if err != nil {
@@ -76,15 +76,15 @@ func (a *app) defrag(dir string) error {
 	return nil
 }
 
-// watchFile tells how long a file is until stop is called.
-func watchFile(path string, tell func(int64)) (stop func()) {
+// pollFileSize calls report with the file's size every second until stop is called.
+func pollFileSize(path string, report func(int64)) (stop func()) {
 	ended, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
 		for tick := time.NewTicker(time.Second); ; {
 			select {
 			case <-tick.C:
-				tell(fileBytes(path))
+				report(fileBytes(path))
 			case <-ended:
 				tick.Stop()
 				return

@@ -24,21 +24,21 @@ func (a *app) exportV2Command() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if walDir == "" {
-				walDir = below(args[0], "wal")
+				walDir = memberSubdir(args[0], "wal")
 			}
-			if err := checkLog(walDir); err != nil {
+			if err := checkWALDir(walDir); err != nil {
 				return failed(err)
 			}
 			out := bufio.NewWriter(a.Stdout)
 			lines := json.NewEncoder(out)
 			lines.SetEscapeHTML(false)
 			var outErr error
-			err := v2store.Read(below(args[0], "snap"), walDir, func(e v2layout.Exported) error {
+			err := v2store.Read(memberSubdir(args[0], "snap"), walDir, func(e v2layout.Exported) error {
 				outErr = lines.Encode(e)
 				return outErr
 			})
 			if outErr = errors.Join(outErr, out.Flush()); outErr != nil {
-				return printed(outErr)
+				return outputError(outErr)
 			}
 			return failed(err)
 		},

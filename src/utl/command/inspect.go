@@ -11,17 +11,17 @@ import (
 	"quoin.dev/utl/printer"
 )
 
-// lister writes what an inspection finds, one line each.
+// lister writes the items of a dump, one per line.
 type lister struct {
 	out    *bufio.Writer
 	format string
 }
 
-// errEnough ends a listing early.
-var errEnough = errors.New("enough")
+// errStopListing ends a listing early.
+var errStopListing = errors.New("enough")
 
-// list returns a lister for --write-out, which knows lines for people and documents here.
-func (a *app) list() (*lister, error) {
+// newLister returns a lister for --write-out. Only simple, json and yaml are supported.
+func (a *app) newLister() (*lister, error) {
 	switch a.writeOut {
 	case "simple", "json", "yaml":
 		return &lister{bufio.NewWriter(a.Stdout), a.writeOut}, nil
@@ -35,19 +35,19 @@ func (a *app) list() (*lister, error) {
 func (l *lister) add(line inspect.Pairs) error {
 	if l.format == "simple" {
 		_, err := fmt.Fprintln(l.out, line)
-		return printed(err)
+		return outputError(err)
 	}
-	return printed(printer.WriteDocument(l.out, l.format, line))
+	return outputError(printer.WriteDocument(l.out, l.format, line))
 }
 
-// end writes out what is there, even if the listing ended early because of a fault.
+// end flushes the output, even if err ended the listing early.
 func (l *lister) end(err error) error {
-	if ferr := printed(l.out.Flush()); ferr != nil {
+	if ferr := outputError(l.out.Flush()); ferr != nil {
 		return ferr
 	}
 	var exit *exitError
 	switch {
-	case errors.Is(err, errEnough):
+	case errors.Is(err, errStopListing):
 		return nil
 	case errors.As(err, &exit):
 		return err
@@ -55,10 +55,10 @@ func (l *lister) end(err error) error {
 	return failed(err)
 }
 
-// styleFlags are the flags about how much is shown.
+// styleFlags registers the flags that limit how much of each item is shown.
 func styleFlags(cmd *cobra.Command, s *inspect.Style) {
 	cmd.Flags().IntVar(&s.ValueBytes, "value-bytes", 64, "how much of each key and value to show in bytes (0: all)")
 }
 
-// noSecrets is what help texts of inspections say.
+// noSecrets is a sentence shared by the help texts of the dump commands.
 const noSecrets = "Passwords, their hashes and tokens are not shown."

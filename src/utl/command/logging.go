@@ -10,7 +10,7 @@ import (
 	"quoin.dev/pkg/human"
 )
 
-// newLogger writes lines of the form of etcdutl's: time, level, place, message, fields, with tabs between.
+// newLogger returns a logger in etcdutl's format: time, level, caller, message and fields, separated by tabs.
 func newLogger(w io.Writer) *zap.Logger {
 	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{
 		TimeKey: "ts", LevelKey: "level", CallerKey: "caller", MessageKey: "msg", LineEnding: "\n",
@@ -20,18 +20,18 @@ func newLogger(w io.Writer) *zap.Logger {
 	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), zapcore.InfoLevel), zap.AddCaller())
 }
 
-// progressEvery is how often long work says how far it is. What is over sooner says nothing.
-const progressEvery = 5 * time.Second
+// progressInterval is how often a long operation logs its progress. A shorter operation logs none.
+const progressInterval = 5 * time.Second
 
-// progress returns a callback that logs how far the work called what is. It belongs to one goroutine.
+// progress returns a callback that logs the progress of the named operation. The callback is not safe for concurrent use.
 func (a *app) progress(what string, totalBytes int64) func(doneBytes int64) {
-	next := time.Now().Add(progressEvery)
+	next := time.Now().Add(progressInterval)
 	return func(done int64) {
 		now := time.Now()
 		if now.Before(next) {
 			return
 		}
-		next = now.Add(progressEvery)
+		next = now.Add(progressInterval)
 		fields := []zap.Field{zap.String("done", human.Bytes(uint64(done)))}
 		if totalBytes > 0 {
 			fields = append(fields, zap.String("of", human.Bytes(uint64(totalBytes))), zap.Int64("percent", 100*done/totalBytes))

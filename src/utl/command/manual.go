@@ -2,7 +2,7 @@ package command
 
 import "github.com/spf13/cobra"
 
-// Manual returns the commands of the program as manuals describe them. They are not to be run.
+// Manual returns the command tree for generating manuals. The caller must not execute it.
 func Manual(name string) *cobra.Command {
 	return (&app{Process: Process{Name: name}}).rootCommand()
 }

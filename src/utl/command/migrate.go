@@ -24,14 +24,14 @@ func (a *app) migrateCommand() *cobra.Command {
 			if o.Target, err = migrate.ParseTarget(strings.TrimPrefix(target, "v")); err != nil {
 				return exit(badArguments, err)
 			}
-			o.File = a.file()
+			o.File = a.fileOptions()
 			return failed(migrate.Run(o))
 		},
 	}
 	cmd.Flags().StringVar(&o.DataDir, "data-dir", "", "data directory of the member; required")
 	cmd.Flags().StringVar(&target, "target-version", "", "version to change to, 3.5 to 3.7; required")
 	cmd.Flags().BoolVar(&o.Force, "force", false, "set the version whatever the log holds; a member may fail on it")
-	required(cmd, "data-dir")
-	required(cmd, "target-version")
+	markRequired(cmd, "data-dir")
+	markRequired(cmd, "target-version")
 	return cmd
 }

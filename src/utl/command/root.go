@@ -12,7 +12,7 @@ import (
 )
 
 func init() {
-	// Operators type `quoinutl snap stat`; etcdutl taught them.
+	// etcdutl accepts abbreviated commands, so operators expect `quoinutl snap stat` to work.
 	cobra.EnablePrefixMatching = true
 }
 
@@ -26,7 +26,7 @@ func (a *app) rootCommand() *cobra.Command {
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
-		PersistentPreRunE: a.plainValues,
+		PersistentPreRunE: a.normalizeFlags,
 	}
 	root.SetHelpCommand(a.helpCommand())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err} })
@@ -41,8 +41,9 @@ func (a *app) rootCommand() *cobra.Command {
 	return root
 }
 
-// plainValues removes what manifests and templates leave around the values of flags, as the server does with the same flags.
-func (a *app) plainValues(cmd *cobra.Command, _ []string) (err error) {
+// normalizeFlags strips the quotes and spaces that manifests and templates leave around flag values. The server
+// does the same for these flags.
+func (a *app) normalizeFlags(cmd *cobra.Command, _ []string) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Value.Type() != "string" || err != nil {
 			return
@@ -64,7 +65,7 @@ func (a *app) plainValues(cmd *cobra.Command, _ []string) (err error) {
 	return err
 }
 
-// examples puts the program before each command line.
+// examples prefixes each example line with the program name.
 func examples(program string, lines ...string) string {
 	for i, line := range lines {
 		lines[i] = "  " + program + " " + line

@@ -1,4 +1,4 @@
-// Package command is the command line of quoinutl: it turns arguments into work on storage files and results into output.
+// Package command implements the quoinutl command line: it runs operations on storage files and prints the results.
 package command
 
 import (
@@ -19,9 +19,9 @@ import (
 	"quoin.dev/utl/storefile"
 )
 
-// Process is what a command line sees of the world around it, so that tests can be that world.
+// Process holds the arguments and output streams of a run, so that tests can substitute them.
 type Process struct {
-	// Name is how the program calls itself in usage texts and in the completion scripts.
+	// Name is the program name in usage texts and completion scripts.
 	Name string
 	// Args are the arguments without the program name.
 	Args []string
@@ -52,7 +52,7 @@ func Run(ctx context.Context, p Process) int {
 	}
 	cmd, err := root.ExecuteC()
 	if err == nil {
-		err = printed(out.Err()) // of what is printed without a look at errors, such as help
+		err = outputError(out.Err()) // catches unchecked writes, such as the help text
 	}
 	if err == nil {
 		return int(success)
@@ -60,26 +60,26 @@ func Run(ctx context.Context, p Process) int {
 	return int(a.report(cmd, err))
 }
 
-// interruptible is for work that has to clean up: the context ends at the first SIGINT or SIGTERM, and the second ends the
-// process. Other work may be ended at any moment.
+// interruptible returns a context for operations that must clean up. The first SIGINT or SIGTERM cancels it, and the second
+// terminates the process. All other operations are safe to kill at any time.
 func (a *app) interruptible() (ctx context.Context, stop context.CancelFunc) {
 	ctx, stop = signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	return ctx, stop
 }
 
-// exitCode is the exit status of the process; scripts that were written for etcdutl tell failures apart by it.
+// exitCode is the exit status of the process. Scripts written for etcdutl use it to distinguish failures.
 type exitCode int
 
 const (
 	success      exitCode = 0
-	failure      exitCode = 1   // the work failed, or the flags were wrong
-	badFeature   exitCode = 4   // a format that does not exist, or that the output does not have
+	failure      exitCode = 1   // the operation failed, or the flags were invalid
+	badFeature   exitCode = 4   // an unknown format, or one that the command does not support
 	ioFailure    exitCode = 6   // the output could not be written
 	badArguments exitCode = 128 // the arguments contradict each other
 )
 
-// exitError ends the process with a code and a sentence.
+// exitError is an error with an exit code.
 type exitError struct {
 	code exitCode
 	err  error
@@ -90,7 +90,7 @@ func (e *exitError) Unwrap() error { return e.err }
 
 func exit(code exitCode, err error) error { return &exitError{code, err} }
 
-// failed ends the process because the work failed; nil stays nil.
+// failed attaches the exit code to the error of a failed operation. It returns nil if err is nil.
 func failed(err error) error {
 	if err == nil {
 		return nil
@@ -98,22 +98,22 @@ func failed(err error) error {
 	return exit(failure, err)
 }
 
-// badArgs is the error of a command that was called with arguments it cannot use.
+// badArgs returns the error for invalid arguments.
 func badArgs(sentence string) error { return exit(badArguments, errors.New(sentence)) }
 
-// printed gives the error of writing the output its exit code.
-func printed(err error) error {
+// outputError attaches the exit code to an error from writing the output. It returns nil if err is nil.
+func outputError(err error) error {
 	if err == nil {
 		return nil
 	}
 	return exit(ioFailure, err)
 }
 
-// report prints a failure: the sentence alone when a command ran, with the usage when it was called wrongly.
+// report prints err and returns the exit code. It adds the usage text after an invalid invocation, but not if the command ran.
 func (a *app) report(cmd *cobra.Command, err error) exitCode {
 	fmt.Fprintf(a.Stderr, "Error: %v\n", err)
-	if place := a.elsewhere(cmd); place != "" {
-		fmt.Fprintln(a.Stderr, place)
+	if hint := a.commandHint(cmd); hint != "" {
+		fmt.Fprintln(a.Stderr, hint)
 	}
 	var exit *exitError
 	if errors.As(err, &exit) {
@@ -125,7 +125,7 @@ func (a *app) report(cmd *cobra.Command, err error) exitCode {
 	} else {
 		fmt.Fprintf(a.Stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
 	}
-	if a.Name == etcdutlName { // it says so twice
+	if a.Name == etcdutlName { // etcdutl prints the error twice
 		fmt.Fprintf(a.Stderr, "Error: %v\n", err)
 	}
 	return failure
@@ -136,7 +136,7 @@ type usageError struct{ err error }
 
 func (e *usageError) Error() string { return e.err.Error() }
 
-// printer returns the printer for --write-out, or what is wrong with that.
+// printer returns the printer for --write-out, or an error if the format is unsupported.
 func (a *app) printer() (*printer.Printer, error) {
 	p, err := printer.New(a.writeOut, a.Stdout)
 	if err != nil {
@@ -145,9 +145,9 @@ func (a *app) printer() (*printer.Printer, error) {
 	return p, nil
 }
 
-// file are the options to open files with.
-func (a *app) file() storefile.Options {
-	const forever = 1<<63 - 1 // also as a time.Duration from now on: some 292 years
+// fileOptions returns the options for opening database files.
+func (a *app) fileOptions() storefile.Options {
+	const forever = 1<<63 - 1 // the largest time.Duration, about 292 years
 	o := storefile.Options{LockWait: a.lockWait, Logger: a.logger}
 	if o.LockWait <= 0 {
 		o.LockWait = forever

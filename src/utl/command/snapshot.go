@@ -37,16 +37,16 @@ func (a *app) statusCommand() *cobra.Command {
 				return err
 			}
 			file := storefile.Find(args[0])
-			status, err := storefile.ReadStatus(file, a.file(), a.progress("reading", fileBytes(file)))
+			status, err := storefile.ReadStatus(file, a.fileOptions(), a.progress("reading", fileBytes(file)))
 			if err != nil {
 				return failed(err)
 			}
-			return printed(p.Print(status))
+			return outputError(p.Print(status))
 		},
 	}
 }
 
-// fileBytes is for the progress only.
+// fileBytes returns a file's size, or 0 on error. It is only used to report progress.
 func fileBytes(path string) int64 {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -102,7 +102,7 @@ func (a *app) restoreCommand() *cobra.Command {
 	return cmd
 }
 
-// commaList is a string flag that is cut at the commas.
+// commaList is a string flag that holds a comma-separated list.
 type commaList struct{ to *[]string }
 
 func (l *commaList) Type() string   { return "string" }
@@ -129,11 +129,11 @@ func (a *app) hashKVCommand() *cobra.Command {
 			if revision < 0 {
 				return badArgs("--rev must not be negative")
 			}
-			hash, err := storefile.ReadHashKV(storefile.Find(args[0]), revision, a.file())
+			hash, err := storefile.ReadHashKV(storefile.Find(args[0]), revision, a.fileOptions())
 			if err != nil {
 				return failed(err)
 			}
-			return printed(p.Print(hash))
+			return outputError(p.Print(hash))
 		},
 	}
 	cmd.Flags().Int64Var(&revision, "rev", 0, "newest revision to hash (0: the newest in the file)")

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// noArgs refuses arguments of a command that takes flags only: one that was ignored may have been meant.
+// noArgs rejects all positional arguments. Ignoring one could do what the user did not intend.
 func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return fmt.Errorf("%s takes no arguments, got %q", cmd.CommandPath(), args)
@@ -16,12 +16,12 @@ func noArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// unknownSubcommand returns an error for a group of commands without one of them behind it, or with a word that is none. cobra prints
-// help for both and reports success, so that scripts go on as if something had been done.
+// unknownSubcommand returns an error if the subcommand of a command group is missing or unknown. In both cases cobra would print
+// help and report success, so a script would continue as if the command had run.
 func unknownSubcommand(root *cobra.Command, args []string) (*cobra.Command, error) {
 	group, rest, err := root.Find(args)
 	if err != nil || len(args) == 0 || group.Runnable() {
-		return nil, nil // cobra sees to these
+		return nil, nil // cobra handles these cases
 	}
 	group.InitDefaultHelpFlag()
 	if help := group.Flags().Lookup("help"); group.ParseFlags(rest) != nil || help.Changed {
@@ -29,7 +29,7 @@ func unknownSubcommand(root *cobra.Command, args []string) (*cobra.Command, erro
 	}
 	words := group.Flags().Args()
 	switch {
-	case len(words) == 0 && root.Name() == etcdutlName: // which prints help for it, too
+	case len(words) == 0 && root.Name() == etcdutlName: // etcdutl also just prints help here
 		return nil, nil
 	case len(words) == 0:
 		return group, &usageError{fmt.Errorf("%s needs one of its commands behind it", group.CommandPath())}
@@ -41,20 +41,20 @@ func unknownSubcommand(root *cobra.Command, args []string) (*cobra.Command, erro
 	return group, fmt.Errorf("unknown command %q for %q", words[0], group.CommandPath())
 }
 
-// ofMembers are commands of etcdctl and quoinctl.
-var ofMembers = []string{
+// clientCommands lists commands of etcdctl and quoinctl.
+var clientCommands = []string{
 	"alarm", "auth", "compaction", "del", "downgrade", "elect", "endpoint", "get", "lease", "lock", "make-mirror", "member",
 	"move-leader", "put", "role", "txn", "user", "watch",
 }
 
-// forFiles are the commands that people mean by other words.
-var forFiles = map[string]string{
+// commandSuggestions maps names that users may try to the commands that they probably mean.
+var commandSuggestions = map[string]string{
 	"buckets": "bbolt buckets", "check": "bbolt check", "dump": "bbolt dump", "restore": "snapshot restore", "status": "snapshot status",
 	"verify": "bbolt check",
 }
 
-// elsewhere tells where a command is that this program does not have, or has no more; "" for any other.
-func (a *app) elsewhere(cmd *cobra.Command) string {
+// commandHint says what to use instead of a command that this program lacks or has dropped. It returns "" if it has no hint.
+func (a *app) commandHint(cmd *cobra.Command) string {
 	client := "quoinctl"
 	if a.Name == etcdutlName {
 		client = "etcdctl"
@@ -79,9 +79,9 @@ func (a *app) elsewhere(cmd *cobra.Command) string {
 	case first == "backup":
 		return fmt.Sprintf("backup was for etcd 2. Of a member that runs: %s snapshot save FILE. Of one that does not: copy member/snap/db, and restore it "+
 			"with snapshot restore --skip-hash-check", client)
-	case forFiles[first] != "":
-		return fmt.Sprintf("For a file that is %s %s; members that run are asked by another program, %s", a.Name, forFiles[first], client)
-	case slices.Contains(ofMembers, first):
+	case commandSuggestions[first] != "":
+		return fmt.Sprintf("For a file that is %s %s; members that run are asked by another program, %s", a.Name, commandSuggestions[first], client)
+	case slices.Contains(clientCommands, first):
 		return fmt.Sprintf("Members that run are asked by another program: %s %s", client, first)
 	}
 	return ""

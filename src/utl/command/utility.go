@@ -9,7 +9,7 @@ import (
 	"quoin.dev/api/version"
 )
 
-// etcdutlName is the name under which the program is a stand-in for etcdutl to the letter.
+// etcdutlName is the program name that selects exact compatibility with etcdutl.
 const etcdutlName = "etcdutl"
 
 func (a *app) versionCommand() *cobra.Command {
@@ -69,7 +69,7 @@ func (a *app) completionCommand() *cobra.Command {
 			case "powershell":
 				err = root.GenPowerShellCompletionWithDesc(a.Stdout)
 			}
-			return printed(err)
+			return outputError(err)
 		},
 	}
 }

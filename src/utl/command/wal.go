@@ -26,8 +26,8 @@ func (a *app) walCommand() *cobra.Command {
 	return cmd
 }
 
-// kinds are the values of --type.
-var kinds = []string{"crc", "entry", "metadata", "snapshot", "state"}
+// recordTypes lists the values of --type.
+var recordTypes = []string{"crc", "entry", "metadata", "snapshot", "state"}
 
 func (a *app) walDumpCommand() *cobra.Command {
 	var style inspect.Style
@@ -42,25 +42,25 @@ func (a *app) walDumpCommand() *cobra.Command {
 			"wal dump /srv/wal --type snapshot,state -w json"),
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			l, err := a.list()
+			l, err := a.newLister()
 			if err != nil {
 				return err
 			}
 			for _, t := range types {
-				if !slices.Contains(kinds, t) {
-					return badArgs("--type takes " + strings.Join(kinds, ", ") + "; got " + t)
+				if !slices.Contains(recordTypes, t) {
+					return badArgs("--type takes " + strings.Join(recordTypes, ", ") + "; got " + t)
 				}
 			}
 			if to > 0 && from > to {
 				return badArgs("--from must not be above --to")
 			}
-			dir := below(args[0], "wal")
-			if err := checkLog(dir); err != nil {
+			dir := memberSubdir(args[0], "wal")
+			if err := checkWALDir(dir); err != nil {
 				return failed(err)
 			}
 			torn, err := wal.Records(dir, wal.Options{}, func(r wal.Record) error {
 				if a.ctx.Err() != nil {
-					return errEnough
+					return errStopListing
 				}
 				if len(types) > 0 && !slices.Contains(types, inspect.Kind(r)) || r.Entry != nil && outside(r.Entry.GetIndex(), from, to) {
 					return nil
@@ -77,12 +77,12 @@ func (a *app) walDumpCommand() *cobra.Command {
 	styleFlags(cmd, &style)
 	cmd.Flags().Uint64Var(&from, "from", 0, "first index of entries to show")
 	cmd.Flags().Uint64Var(&to, "to", 0, "last index of entries to show (0: all)")
-	cmd.Flags().StringSliceVar(&types, "type", nil, "types of records to show: "+strings.Join(kinds, ", ")+" (none: all)")
+	cmd.Flags().StringSliceVar(&types, "type", nil, "types of records to show: "+strings.Join(recordTypes, ", ")+" (none: all)")
 	return cmd
 }
 
-// checkLog refuses what is no directory of a log, and says what it is.
-func checkLog(dir string) error {
+// checkWALDir returns an error if dir is not a WAL directory. The error says what dir is instead.
+func checkWALDir(dir string) error {
 	format, err := fileformat.Identify(dir)
 	switch {
 	case err != nil:
@@ -90,9 +90,9 @@ func checkLog(dir string) error {
 	case format == fileformat.WALSegment:
 		return fmt.Errorf("%s is one segment of a log: give its directory, %s", dir, filepath.Dir(dir))
 	case format != fileformat.Directory:
-		return fmt.Errorf("%s is a file%s: give a data directory, or the directory of a log", dir, described(format))
+		return fmt.Errorf("%s is a file%s: give a data directory, or the directory of a log", dir, formatSuffix(format))
 	}
-	segments, _ := filepath.Glob(filepath.Join(dir, "*.wal*")) // the pattern is right
+	segments, _ := filepath.Glob(filepath.Join(dir, "*.wal*")) // fails only for a malformed pattern
 	if len(segments) == 0 {
 		return fmt.Errorf("no segments of a log in %s: give a data directory, or the directory of a log", dir)
 	}
@@ -105,7 +105,7 @@ func checkLog(dir string) error {
 	return nil
 }
 
-func described(format fileformat.Format) string {
+func formatSuffix(format fileformat.Format) string {
 	if !format.Known() {
 		return ""
 	}
@@ -114,8 +114,8 @@ func described(format fileformat.Format) string {
 
 func outside(index, from, to uint64) bool { return index < from || to > 0 && index > to }
 
-// below finds a directory of a member: the path itself, or the one of that name in the data directory that path is.
-func below(path, name string) string {
+// memberSubdir returns path/member/name if that directory exists, and path itself otherwise.
+func memberSubdir(path, name string) string {
 	if in := filepath.Join(path, "member", name); isDir(in) {
 		return in
 	}
@@ -137,15 +137,15 @@ func (a *app) walSnapshotsCommand() *cobra.Command {
 		Example: examples(a.Name, "wal snapshots /var/lib/etcd", "wal snapshots /var/lib/etcd/member/snap/0000000000000002-0000000000001234.snap -w json"),
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			l, err := a.list()
+			l, err := a.newLister()
 			if err != nil {
 				return err
 			}
-			files, err := snapFiles(below(args[0], "snap"))
+			files, err := snapFiles(memberSubdir(args[0], "snap"))
 			if err != nil {
 				return failed(err)
 			}
-			var first error // the others are shown all the same
+			var first error // an unreadable file does not stop the listing
 			for _, file := range files {
 				s, err := snap.ReadFile(vfs.OS(), file)
 				line := inspect.Pairs{{Name: "file", Value: filepath.Base(file)}}
@@ -168,7 +168,7 @@ func (a *app) walSnapshotsCommand() *cobra.Command {
 	return cmd
 }
 
-// snapFiles are the snapshots in a directory, the oldest first, or path itself if it is a file. A member that is young has none.
+// snapFiles returns the .snap files in a directory, oldest first, or path itself if it is a file. A new member has none yet.
 func snapFiles(path string) ([]string, error) {
 	format, err := fileformat.Identify(path)
 	switch {
