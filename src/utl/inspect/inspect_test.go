@@ -118,7 +118,7 @@ func TestSecretsAreKnown(t *testing.T) {
 		for i := range m.Fields().Len() {
 			f := m.Fields().Get(i)
 			name := strings.ToLower(string(f.Name()))
-			if (strings.Contains(name, "password") || strings.Contains(name, "token")) && !secret[f.Name()] && !harmless[f.FullName()] {
+			if (strings.Contains(name, "password") || strings.Contains(name, "token")) && !redactedFields[f.Name()] && !harmless[f.FullName()] {
 				t.Errorf("%s is shown", f.FullName())
 			}
 			if f.Message() != nil {

@@ -12,7 +12,7 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// Record renders a record of the log.
+// Record renders a WAL record.
 func (s Style) Record(r wal.Record) Pairs {
 	out := Pairs{{"segment", filepath.Base(r.Path)}, {"offset", r.Offset}, {"type", Kind(r)}}
 	switch {
@@ -98,7 +98,7 @@ func confState(c *raftpb.ConfState) Pairs {
 	return out
 }
 
-// Snapshot renders a .snap file: the place in the log, and the members in the image that older versions read.
+// Snapshot renders a .snap file: its log position, and the members in the v2 store image that older versions read.
 func (s Style) Snapshot(path string, snap *raftpb.Snapshot) Pairs {
 	meta := snap.GetMetadata()
 	out := Pairs{{"file", filepath.Base(path)}, {"index", meta.GetIndex()}, {"term", meta.GetTerm()}}

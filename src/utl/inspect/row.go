@@ -13,7 +13,7 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// Row renders a row of a database. What does not decode is shown as it is, with the reason.
+// Row renders a database row. A row that fails to decode is shown raw, with the error.
 func (s Style) Row(bucket string, key, value []byte) Pairs {
 	decode, known := decoders[bucket]
 	if known {
@@ -30,7 +30,7 @@ func (s Style) raw(bucket string, key, value []byte) Pairs {
 	return Pairs{{"bucket", bucket}, {"key", s.bytes(key)}, {"value", s.bytes(value)}}
 }
 
-// decoders know the rows of each bucket.
+// decoders maps a bucket name to the decoder for its rows.
 var decoders = map[string]func(s Style, key, value []byte) (Pairs, error){
 	backend.Key.Name():     Style.revisionRow,
 	backend.Meta.Name():    Style.metaRow,
@@ -58,7 +58,7 @@ func (s Style) revisionRow(key, value []byte) (Pairs, error) {
 	}
 	out := Pairs{{"revision", fmt.Sprintf("%d.%d", rev.Main, rev.Sub)}}
 	if len(value) == 0 {
-		return append(out, Pair{"bump", true}), nil // of a restore: it only moves the revision
+		return append(out, Pair{"bump", true}), nil // written by a restore, only to advance the revision
 	}
 	kv := new(mvccpb.KeyValue)
 	if err := kv.UnmarshalVT(value); err != nil {
@@ -89,9 +89,9 @@ func (s Style) metaRow(key, value []byte) (Pairs, error) {
 	return s.textRow(key, value)
 }
 
-// textRow is for rows that are readable, JSON or plain.
+// textRow renders a row whose value is JSON or plain text.
 func (s Style) textRow(key, value []byte) (Pairs, error) {
-	out := Pairs{{"key", Style{}.bytes(key)}} // one of ours, so short
+	out := Pairs{{"key", Style{}.bytes(key)}} // internal keys are short, so do not truncate
 	if len(value) > 0 && value[0] == '{' && json.Valid(value) {
 		return append(out, Pair{"value", verbatim(value)}), nil
 	}

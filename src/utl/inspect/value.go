@@ -1,4 +1,4 @@
-// Package inspect renders what is in the files of a member for people and scripts: rows, log entries, snapshots.
+// Package inspect renders a member's database rows, log entries and snapshots for people and scripts.
 package inspect
 
 import (
@@ -15,10 +15,10 @@ import (
 // Pair is a value with its name.
 type Pair struct {
 	Name  string
-	Value any // Pairs, a list of them, or something plain
+	Value any // Pairs, a list, or a scalar
 }
 
-// Pairs is an object whose members have an order: `name=value …` as text, and an object in JSON.
+// Pairs is an ordered list of fields. It renders as `name=value …` in text and as an object in JSON.
 type Pairs []Pair
 
 func (p Pairs) String() string {
@@ -75,17 +75,17 @@ func (p Pairs) MarshalJSON() ([]byte, error) {
 
 // Style says how values are rendered.
 type Style struct {
-	// ValueBytes bounds what is shown of keys and values. 0 shows all.
+	// ValueBytes is the length at which keys and values are truncated. 0 means no limit.
 	ValueBytes int
 }
 
-// bytes renders a key or a value: as text if it is some, else in hexadecimal, and cut to the bound.
+// bytes renders a key or value, truncated to ValueBytes. It uses text for valid UTF-8 and hexadecimal otherwise.
 func (s Style) bytes(b []byte) string {
 	cut := b
 	if s.ValueBytes > 0 && len(b) > s.ValueBytes {
 		cut = b[:s.ValueBytes]
 		for len(cut) > 0 && !utf8.Valid(cut) && utf8.Valid(b) {
-			cut = cut[:len(cut)-1] // not in the middle of a character
+			cut = cut[:len(cut)-1] // do not split a character
 		}
 	}
 	out := ""
@@ -100,8 +100,8 @@ func (s Style) bytes(b []byte) string {
 	return out
 }
 
-// secret names the fields whose content is for nobody's eyes.
-var secret = map[protoreflect.Name]bool{"password": true, "hashedPassword": true, "simple_token": true}
+// redactedFields lists the fields whose values must not be shown.
+var redactedFields = map[protoreflect.Name]bool{"password": true, "hashedPassword": true, "simple_token": true}
 
 // message renders the fields of a message that are set, in the order of their numbers.
 func (s Style) message(m proto.Message) Pairs {
@@ -114,7 +114,7 @@ func (s Style) message(m proto.Message) Pairs {
 			continue
 		}
 		name := string(field.Name())
-		if secret[field.Name()] {
+		if redactedFields[field.Name()] {
 			out = append(out, Pair{name, "(not shown)"})
 			continue
 		}
