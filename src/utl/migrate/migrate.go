@@ -18,12 +18,12 @@ import (
 type Options struct {
 	DataDir string
 	Target  Version
-	// Force sets the version even if the log holds entries that the target does not understand, or no way leads there.
+	// Force sets the version even if the WAL has entries that the target does not support, or if there is no migration path.
 	Force bool
 	File  storefile.Options
 }
 
-// Run migrates.
+// Run migrates the data directory to o.Target.
 func Run(o Options) (err error) {
 	logger := o.File.Logger
 	db := storefile.InDataDir(o.DataDir)
@@ -43,7 +43,7 @@ func Run(o Options) (err error) {
 		logger.Info("storage version up-to-date", zap.Stringer("storage-version", o.Target))
 		return nil
 	}
-	err = o.walk(b, current)
+	err = o.applySteps(b, current)
 	if err == nil || !o.Force {
 		return err
 	}
@@ -51,7 +51,7 @@ func Run(o Options) (err error) {
 	return o.force(b)
 }
 
-// currentVersion is 3.5 for a file without a version: that one wrote none.
+// currentVersion returns the storage version. A file without one counts as 3.5, since etcd 3.5 did not write it.
 func currentVersion(b *backend.Backend) (Version, error) {
 	text := storefile.Version(b)
 	if text == "" {
@@ -60,14 +60,14 @@ func currentVersion(b *backend.Backend) (Version, error) {
 	return ParseFull(text)
 }
 
-// walk goes to the target in steps, all in one transaction.
-func (o *Options) walk(b *backend.Backend, from Version) error {
+// applySteps migrates to the target one minor version at a time, in a single transaction.
+func (o *Options) applySteps(b *backend.Backend, from Version) error {
 	way, err := steps(from, o.Target)
 	if err != nil {
 		return err
 	}
 	if o.Target.less(from) {
-		needed, err := o.neededByLog()
+		needed, err := o.minWALVersion()
 		if err != nil {
 			return err
 		}
@@ -92,8 +92,8 @@ func put(b *backend.Backend, v Version) {
 	schema.PutStorageVersion(b, text)
 }
 
-// neededByLog is the oldest version that understands all entries that a member may still read.
-func (o *Options) neededByLog() (needed Version, err error) {
+// minWALVersion returns the oldest version that supports all WAL entries that a member may still replay.
+func (o *Options) minWALVersion() (needed Version, err error) {
 	dir := filepath.Join(o.DataDir, "member", "wal")
 	marks, err := wal.Marks(dir, wal.Options{Logger: o.File.Logger})
 	if err != nil {

@@ -12,37 +12,37 @@ import (
 	"quoin.dev/storage/v2request"
 )
 
-// Needs is the oldest version that understands an entry: the newest version that one of its messages, fields or values was
-// brought by, as their options say.
+// Needs returns the oldest version that supports an entry. That is the newest version that introduced any of the entry's
+// messages, fields or enum values, according to their protobuf options.
 func Needs(e *raftpb.Entry) (Version, error) {
 	if e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 {
-		return Version{}, nil // etcd has had these for ever
+		return Version{}, nil // every etcd version supports these
 	}
 	if _, err := v2request.Parse(e.GetData()); err == nil {
-		return Version{}, nil // etcd 3.5 wrote it, and older versions
+		return Version{}, nil // written by etcd 3.5 or older
 	}
 	var request pb.InternalRaftRequest
 	if err := proto.Unmarshal(e.GetData(), &request); err != nil {
 		return Version{}, fmt.Errorf("entry %d does not decode: %w", e.GetIndex(), err)
 	}
 	if test := request.GetDowngradeVersionTest(); test != nil {
-		// A request of etcd's own tests, which says what it needs.
+		// etcd's own tests use this request, which states the version that it needs.
 		return ParseFull(test.GetVer())
 	}
-	return needsOf(request.ProtoReflect())
+	return minMessageVersion(request.ProtoReflect())
 }
 
-func needsOf(m protoreflect.Message) (Version, error) {
-	needed, err := option(m.Descriptor().Options(), versionpb.E_EtcdVersionMsg)
+func minMessageVersion(m protoreflect.Message) (Version, error) {
+	needed, err := versionOption(m.Descriptor().Options(), versionpb.E_EtcdVersionMsg)
 	if err != nil {
 		return needed, err
 	}
 	if len(m.GetUnknown()) > 0 {
-		return Version{newest.Major, newest.Minor + 1}, nil // whatever it is, this version does not know it
+		return Version{newest.Major, newest.Minor + 1}, nil // unknown fields imply a version newer than this build
 	}
 	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		var of Version
-		if of, err = needsOfField(field, value); err != nil {
+		if of, err = minFieldVersion(field, value); err != nil {
 			return false
 		}
 		needed = needed.max(of)
@@ -51,8 +51,8 @@ func needsOf(m protoreflect.Message) (Version, error) {
 	return needed, err
 }
 
-func needsOfField(field protoreflect.FieldDescriptor, value protoreflect.Value) (Version, error) {
-	needed, err := option(field.Options(), versionpb.E_EtcdVersionField)
+func minFieldVersion(field protoreflect.FieldDescriptor, value protoreflect.Value) (Version, error) {
+	needed, err := versionOption(field.Options(), versionpb.E_EtcdVersionField)
 	if err != nil || field.Message() == nil && field.Enum() == nil || field.IsMap() {
 		return needed, err
 	}
@@ -66,9 +66,9 @@ func needsOfField(field protoreflect.FieldDescriptor, value protoreflect.Value) 
 	for _, v := range values {
 		var of Version
 		if field.Enum() != nil {
-			of, err = needsOfEnum(field.Enum(), v.Enum())
+			of, err = minEnumVersion(field.Enum(), v.Enum())
 		} else {
-			of, err = needsOf(v.Message())
+			of, err = minMessageVersion(v.Message())
 		}
 		if err != nil {
 			return needed, err
@@ -78,18 +78,18 @@ func needsOfField(field protoreflect.FieldDescriptor, value protoreflect.Value) 
 	return needed, nil
 }
 
-func needsOfEnum(enum protoreflect.EnumDescriptor, number protoreflect.EnumNumber) (Version, error) {
-	of, err := option(enum.Options(), versionpb.E_EtcdVersionEnum)
+func minEnumVersion(enum protoreflect.EnumDescriptor, number protoreflect.EnumNumber) (Version, error) {
+	of, err := versionOption(enum.Options(), versionpb.E_EtcdVersionEnum)
 	value := enum.Values().ByNumber(number)
 	if err != nil || value == nil {
 		return of, err
 	}
-	ofValue, err := option(value.Options(), versionpb.E_EtcdVersionEnumValue)
+	ofValue, err := versionOption(value.Options(), versionpb.E_EtcdVersionEnumValue)
 	return of.max(ofValue), err
 }
 
-// option reads the version in an option, the zero Version if there is none.
-func option(options protoreflect.ProtoMessage, which protoreflect.ExtensionType) (Version, error) {
+// versionOption returns the version in a protobuf option, or the zero Version if the option is not set.
+func versionOption(options protoreflect.ProtoMessage, which protoreflect.ExtensionType) (Version, error) {
 	if options == nil || !proto.HasExtension(options, which) {
 		return Version{}, nil
 	}

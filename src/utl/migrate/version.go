@@ -1,4 +1,4 @@
-// Package migrate changes the storage version of a data directory whose member does not run.
+// Package migrate changes the storage version of a stopped member's data directory.
 package migrate
 
 import (
@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// Version is a storage version; its patch level is always 0 and not written down here.
+// Version is a storage version. The patch level is always 0, so it is omitted.
 type Version struct{ Major, Minor int64 }
 
-// The versions that this build can lead from and to.
+// The range of versions that this build can migrate between.
 var (
 	oldest = Version{3, 5}
 	newest = Version{3, 7}
 )
 
-// FormatError means that a text is no "X.Y".
+// FormatError means that a version is not of the form "X.Y".
 type FormatError struct{ Text string }
 
 func (e *FormatError) Error() string {
@@ -60,7 +60,7 @@ func ParseTarget(text string) (Version, error) {
 
 func (v Version) String() string { return fmt.Sprintf("%d.%d", v.Major, v.Minor) }
 
-// Full is the version as it stands in a file.
+// Full returns the version as the database stores it, "X.Y.0".
 func (v Version) Full() string { return v.String() + ".0" }
 
 func (v Version) less(w Version) bool {
@@ -74,7 +74,7 @@ func (v Version) max(w Version) Version {
 	return v
 }
 
-// steps are the versions on the way from one to another, one minor at a time, without the first.
+// steps returns the migration path, one minor version at a time. It excludes from and includes to.
 func steps(from, to Version) ([]Version, error) {
 	switch {
 	case from.Major != to.Major:
