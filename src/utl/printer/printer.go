@@ -1,4 +1,4 @@
-// Package printer writes what the tools found out in the formats of --write-out.
+// Package printer writes the results of quoinutl commands in the formats of --write-out.
 package printer
 
 import (
@@ -22,15 +22,15 @@ var Formats = []string{"fields", "json", "protobuf", "simple", "table", "yaml"}
 // ErrUnknownFormat is returned by New for a format that is not in Formats.
 var ErrUnknownFormat = errors.New("unsupported output format")
 
-// ErrProtobuf is returned by New for the one format that nothing here has.
+// ErrProtobuf is returned by New for the protobuf format, which no record supports.
 var ErrProtobuf = errors.New("protobuf not supported as output format")
 
-// Field is one value: its name in each format, and how the formats for people write it, if not as it is.
+// Field is one value of a record, with its labels and an optional human-readable form.
 type Field struct {
-	Name  string // in the fields format
-	Title string // of the column in a table
-	Value any    // in the fields format, and in the others if they have no Text
-	Text  string // in simple and table
+	Name  string // the label in the fields format
+	Title string // the column header in a table
+	Value any    // printed by the fields format, and by simple and table if Text is empty
+	Text  string // printed by simple and table
 }
 
 // String is the value as simple and table write it.
@@ -41,7 +41,7 @@ func (f Field) String() string {
 	return fmt.Sprint(f.Value)
 }
 
-// Record is something with a JSON form that has fields.
+// Record is a result that can be marshaled to JSON and can list its fields.
 type Record interface{ Fields() []Field }
 
 // Printer writes records in one format.
