@@ -16,10 +16,10 @@ import (
 	"quoin.dev/utl/storefile"
 )
 
-// firstTerm is the term of the founders' entries.
+// firstTerm is the term of the entries that add the initial members.
 const firstTerm = 1
 
-// copyDB takes the database out of the snapshot.
+// copyDB copies the database from the snapshot to the file name, without the checksum.
 func (m *member) copyDB(ctx context.Context, snapshot *os.File, name string) (err error) {
 	to, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -30,7 +30,7 @@ func (m *member) copyDB(ctx context.Context, snapshot *os.File, name string) (er
 	if err != nil {
 		return err
 	}
-	err = storefile.CopyChecked(&interruptible{to, ctx}, snapshot, !m.SkipHashCheck, m.Progress("copying", info.Size()))
+	err = storefile.CopyChecked(&contextWriter{to, ctx}, snapshot, !m.SkipHashCheck, m.Progress("copying", info.Size()))
 	var sum *storefile.ChecksumError
 	if errors.As(err, &sum) {
 		return storefile.ExplainChecksum(m.Snapshot, err)
@@ -38,20 +38,20 @@ func (m *member) copyDB(ctx context.Context, snapshot *os.File, name string) (er
 	return err
 }
 
-// interruptible ends a copy when the context does.
-type interruptible struct {
+// contextWriter fails writes once ctx is done, which aborts a copy.
+type contextWriter struct {
 	io.Writer
 	ctx context.Context
 }
 
-func (w *interruptible) Write(p []byte) (int, error) {
+func (w *contextWriter) Write(p []byte) (int, error) {
 	if w.ctx.Err() != nil {
 		return 0, errInterrupted
 	}
 	return w.Writer.Write(p)
 }
 
-// rewriteDB makes the database that of the first member of a new cluster.
+// rewriteDB converts the copied database into that of an initial member of the new cluster.
 func (m *member) rewriteDB(name string) (err error) {
 	b, err := backend.Open(backend.Options{Path: name, MmapBytes: m.MmapBytes})
 	if err != nil {
@@ -74,17 +74,17 @@ func (m *member) rewriteDB(name string) (err error) {
 			return err
 		}
 	}
-	for _, founder := range m.founders {
-		schema.PutMember(b, founder)
+	for _, peer := range m.initialMembers {
+		schema.PutMember(b, peer)
 		m.Logger.Info("added member", zap.String("cluster-id", roster.FormatID(m.cluster)), zap.String("local-member-id", "0"),
-			zap.String("added-peer-id", roster.FormatID(founder.ID)), zap.Strings("added-peer-peer-urls", founder.PeerURLs),
-			zap.Bool("added-peer-is-learner", founder.IsLearner))
+			zap.String("added-peer-id", roster.FormatID(peer.ID)), zap.Strings("added-peer-peer-urls", peer.PeerURLs),
+			zap.Bool("added-peer-is-learner", peer.IsLearner))
 	}
-	b.CommitNewLog(backend.Applied{Index: uint64(len(m.founders)), Term: firstTerm, ConfState: m.confState()})
+	b.CommitNewLog(backend.Applied{Index: uint64(len(m.initialMembers)), Term: firstTerm, ConfState: m.confState()})
 	return b.Flush()
 }
 
-// clearAlarms takes back what members of the saved cluster had raised. A database that is still full raises its alarm again.
+// clearAlarms deletes the alarms of the original cluster. A database that is still full raises its alarm again.
 func (m *member) clearAlarms(v schema.Reader, b *backend.Backend) error {
 	alarms, err := schema.Alarms(v)
 	for _, a := range alarms {
@@ -94,9 +94,9 @@ func (m *member) clearAlarms(v schema.Reader, b *backend.Backend) error {
 	return err
 }
 
-// bump adds a row without content, which moves the revision and nothing else.
+// bump advances the revision by writing an empty row, which changes no key. It marks the new revision as compacted.
 func (m *member) bump(b *backend.Backend, latest int64) error {
-	next, err := m.bumped(latest)
+	next, err := m.bumpedRevision(latest)
 	if err != nil {
 		return err
 	}
@@ -109,5 +109,5 @@ func (m *member) bump(b *backend.Backend, latest int64) error {
 }
 
 func (m *member) confState() *raftpb.ConfState {
-	return &raftpb.ConfState{Voters: roster.IDs(m.founders)}
+	return &raftpb.ConfState{Voters: roster.IDs(m.initialMembers)}
 }

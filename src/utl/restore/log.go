@@ -12,15 +12,16 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// writeLog makes the log in which the founders join, and the snapshot behind those entries, which the database is.
-func (m *member) writeLog(snapDir string) (err error) {
+// writeWAL creates a WAL with one ConfChange entry per initial member, and a raft snapshot at the last entry. The database holds
+// the state of that snapshot.
+func (m *member) writeWAL(snapDir string) (err error) {
 	metadata, err := (&pb.Metadata{NodeID: new(m.self.ID), ClusterID: new(m.cluster)}).MarshalVT()
 	if err != nil {
 		return err
 	}
 	var entries []*raftpb.Entry
-	for i, founder := range m.founders {
-		change, err := proto.Marshal(roster.AddChange(founder))
+	for i, peer := range m.initialMembers {
+		change, err := proto.Marshal(roster.AddChange(peer))
 		if err != nil {
 			return err
 		}
@@ -29,12 +30,12 @@ func (m *member) writeLog(snapDir string) (err error) {
 		})
 	}
 	last := uint64(len(entries))
-	w, err := wal.Create(m.wal, metadata, wal.Options{Logger: m.Logger})
+	w, err := wal.Create(m.stagingWAL, metadata, wal.Options{Logger: m.Logger})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
-	state := &raftpb.HardState{Term: new(uint64(firstTerm)), Vote: new(m.founders[0].ID), Commit: new(last)}
+	state := &raftpb.HardState{Term: new(uint64(firstTerm)), Vote: new(m.initialMembers[0].ID), Commit: new(last)}
 	if err := w.Append(state, entries); err != nil {
 		return err
 	}
@@ -46,7 +47,7 @@ func (m *member) writeLog(snapDir string) (err error) {
 		return err
 	}
 	err = dir.Save(&raftpb.Snapshot{
-		Data:     roster.EncodeImage(m.founders, nil, ""),
+		Data:     roster.EncodeImage(m.initialMembers, nil, ""),
 		Metadata: &raftpb.SnapshotMetadata{Index: new(last), Term: new(uint64(firstTerm)), ConfState: m.confState()},
 	})
 	if err != nil {

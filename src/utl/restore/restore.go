@@ -1,7 +1,7 @@
-// Package restore makes the data directory of a founding member out of a snapshot.
+// Package restore creates the data directory for an initial member of a new cluster from a snapshot.
 //
-// Everything is built beside its place and gets its name in the end, the data directory's content last: until then a start
-// finds no member in it. What is given a name is durable by then.
+// It builds everything in staging directories next to the destination, syncs it, and then renames it into place. The contents of
+// the data directory are renamed last. Until then, a starting server finds no member there.
 package restore
 
 import (
@@ -35,39 +35,39 @@ type Options struct {
 	Token          string
 
 	SkipHashCheck bool
-	// BumpRevision is added to the revision, and what lies below is marked compacted: so that those who have seen later
-	// revisions than the snapshot holds meet none of them again with another content. (etcd#16028, etcd#16029)
+	// BumpRevision is added to the revision, and all earlier revisions are marked compacted. Clients that saw revisions newer
+	// than the snapshot then never see them reused for different data. (etcd#16028, etcd#16029)
 	BumpRevision  uint64
 	MarkCompacted bool
 	MmapBytes     uint64
 
 	Logger *zap.Logger
-	// Progress makes the callback that is told about the work called what, of so many bytes.
+	// Progress returns the progress callback for the named step, which processes total bytes.
 	Progress func(what string, total int64) func(done int64)
 }
 
-// ErrBump is the answer to a bump that is not marked as compacted, or the other way round. The text is etcdutl's.
+// ErrBump is returned if only one of BumpRevision and MarkCompacted is set. The message matches etcdutl's.
 var ErrBump = errors.New("--mark-compacted required if --revision-bump > 0")
 
 const (
-	unfinished             = ".restoring" // suffix of what is being built
-	dirPerm    os.FileMode = 0o700
+	stagingSuffix             = ".restoring" // marks a directory that is still being built
+	dirPerm       os.FileMode = 0o700
 )
 
-// member is what is to be made, and where.
+// member describes the member to restore and its directories.
 type member struct {
 	Options
-	founders []roster.Member
-	self     roster.Member
-	cluster  uint64
-	place    string // DATADIR/member
-	exists   bool   // whether place does, emptied or as the root of a volume, or will because WALDir is in it
-	dir      string // what place will hold, while it is built
-	wal      string // while it is built
-	walDir   bool   // whether WALDir exists, most likely as the root of a volume
+	initialMembers  []roster.Member
+	self            roster.Member
+	cluster         uint64
+	memberDir       string // DATADIR/member
+	memberDirExists bool   // memberDir exists (emptied, or a volume root), or will because WALDir is inside it
+	stagingDir      string // where the contents of memberDir are built
+	stagingWAL      string // where the WAL is built
+	walDirExists    bool   // WALDir exists, most likely as a volume root
 }
 
-// Run restores. When it fails or ctx ends, nothing is left behind.
+// Run restores the snapshot. If it fails or ctx is canceled, it leaves nothing behind.
 func Run(ctx context.Context, o Options) error {
 	if (o.BumpRevision > 0) != o.MarkCompacted {
 		return ErrBump
@@ -76,11 +76,11 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	place := []zap.Field{
+	logFields := []zap.Field{
 		zap.String("path", m.Snapshot), zap.String("wal-dir", m.WALDir), zap.String("data-dir", m.DataDir),
-		zap.String("snap-dir", filepath.Join(m.place, "snap")), zap.Uint64("initial-memory-map-size", m.MmapBytes),
+		zap.String("snap-dir", filepath.Join(m.memberDir, "snap")), zap.Uint64("initial-memory-map-size", m.MmapBytes),
 	}
-	m.Logger.Info("restoring snapshot", place...)
+	m.Logger.Info("restoring snapshot", logFields...)
 	snapshot, err := os.Open(m.Snapshot)
 	if err != nil {
 		return err
@@ -92,32 +92,32 @@ func Run(ctx context.Context, o Options) error {
 	if err := m.build(ctx, snapshot); err != nil {
 		return err
 	}
-	m.Logger.Info("restored snapshot", place...)
+	m.Logger.Info("restored snapshot", logFields...)
 	return nil
 }
 
-// plan checks what can be checked before anything is written.
+// plan chooses the directories and validates the options before anything is written.
 func plan(o Options) (*member, error) {
 	if o.DataDir == "" {
 		o.DataDir = o.Name + ".etcd"
 	}
-	m := &member{Options: o, place: filepath.Join(o.DataDir, "member")}
-	m.dir = m.place + unfinished
-	holdsLog := strings.HasPrefix(filepath.Clean(o.WALDir), m.place+string(filepath.Separator))
-	if m.exists = holdsLog || statError(m.place) == nil; m.exists {
-		m.dir = filepath.Join(m.place, "member"+unfinished)
+	m := &member{Options: o, memberDir: filepath.Join(o.DataDir, "member")}
+	m.stagingDir = m.memberDir + stagingSuffix
+	holdsLog := strings.HasPrefix(filepath.Clean(o.WALDir), m.memberDir+string(filepath.Separator))
+	if m.memberDirExists = holdsLog || statError(m.memberDir) == nil; m.memberDirExists {
+		m.stagingDir = filepath.Join(m.memberDir, "member"+stagingSuffix)
 	}
-	m.wal = filepath.Join(m.dir, "wal")
+	m.stagingWAL = filepath.Join(m.stagingDir, "wal")
 	if o.WALDir == "" {
-		m.WALDir = filepath.Join(m.place, "wal")
+		m.WALDir = filepath.Join(m.memberDir, "wal")
 	} else {
-		m.wal = filepath.Clean(o.WALDir) + unfinished
+		m.stagingWAL = filepath.Clean(o.WALDir) + stagingSuffix
 	}
-	if err := m.found(); err != nil {
+	if err := m.parseInitialCluster(); err != nil {
 		return nil, err
 	}
-	for _, below := range []string{"", "member"} {
-		if err := checkVacant("data-dir", o.DataDir, below, m.place, o.WALDir); err != nil {
+	for _, subdir := range []string{"", "member"} {
+		if err := checkEmpty("data-dir", o.DataDir, subdir, m.memberDir, o.WALDir); err != nil {
 			return nil, err
 		}
 	}
@@ -127,18 +127,18 @@ func plan(o Options) (*member, error) {
 	if filepath.Clean(o.WALDir) == filepath.Clean(o.DataDir) {
 		return nil, fmt.Errorf("wal-dir %q must be a directory of its own", o.WALDir)
 	}
-	if m.walDir = statError(o.WALDir) == nil; m.walDir {
-		m.wal = filepath.Join(o.WALDir, "wal"+unfinished)
-		if err := checkVacant("wal-dir", o.WALDir, ""); err != nil {
+	if m.walDirExists = statError(o.WALDir) == nil; m.walDirExists {
+		m.stagingWAL = filepath.Join(o.WALDir, "wal"+stagingSuffix)
+		if err := checkEmpty("wal-dir", o.WALDir, ""); err != nil {
 			return nil, fmt.Errorf("wal-dir %q exists: %w", o.WALDir, err)
 		}
-	} else if statError(m.wal) == nil {
-		return nil, fmt.Errorf("wal-dir %q exists: it is of a restore that runs, or was killed: remove it if none runs", m.wal)
+	} else if statError(m.stagingWAL) == nil {
+		return nil, fmt.Errorf("wal-dir %q exists: it is of a restore that runs, or was killed: remove it if none runs", m.stagingWAL)
 	}
 	return m, nil
 }
 
-// checkSnapshot refuses what is no snapshot, before anything is made.
+// checkSnapshot rejects a file that is not a snapshot, before anything is created.
 func (m *member) checkSnapshot(snapshot *os.File) error {
 	if err := storefile.CheckFormat(m.Snapshot); err != nil {
 		return err
@@ -156,25 +156,25 @@ func (m *member) checkSnapshot(snapshot *os.File) error {
 	return fmt.Errorf("%s: %s is a whole database, as in a data directory; give --skip-hash-check to restore it", missing, m.Snapshot)
 }
 
-// found reads who founds the cluster, and who of them this member is.
-func (m *member) found() (err error) {
-	if m.founders, err = roster.ParseFounders(m.InitialCluster, m.Token); err != nil {
+// parseInitialCluster parses the initial members and finds this member among them.
+func (m *member) parseInitialCluster() (err error) {
+	if m.initialMembers, err = roster.ParseFounders(m.InitialCluster, m.Token); err != nil {
 		return fmt.Errorf("--initial-cluster: %w; want NAME=http://HOST:PORT,NAME=http://HOST:PORT", err)
 	}
 	advertised, err := clusterurl.ParseList(m.PeerURLs)
 	if err != nil {
 		return fmt.Errorf("--initial-advertise-peer-urls: %w; want http://HOST:PORT", err)
 	}
-	i := slices.IndexFunc(m.founders, func(f roster.Member) bool { return f.Name == m.Name })
+	i := slices.IndexFunc(m.initialMembers, func(f roster.Member) bool { return f.Name == m.Name })
 	if i < 0 {
 		return fmt.Errorf("couldn't find local name %q in the initial cluster configuration: it is %s", m.Name, m.InitialCluster)
 	}
-	m.self, m.cluster = m.founders[i], roster.ClusterID(roster.IDs(m.founders))
+	m.self, m.cluster = m.initialMembers[i], roster.ClusterID(roster.IDs(m.initialMembers))
 	return m.compareURLs(advertised)
 }
 
-// compareURLs wants the same URLs in both flags: names are not looked up, since the network of the machine on which a directory is
-// made may not be that of the member.
+// compareURLs checks that --initial-cluster and --initial-advertise-peer-urls list the same URLs for this member. It does not
+// resolve host names, since the restore may run on a different network than the member.
 func (m *member) compareURLs(advertised []url.URL) error {
 	listed, err := clusterurl.ParseList(m.self.PeerURLs)
 	if err != nil {
@@ -182,12 +182,12 @@ func (m *member) compareURLs(advertised []url.URL) error {
 	}
 	var missing, extra, all []string
 	for _, u := range listed {
-		if !holds(advertised, u) {
+		if !containsURL(advertised, u) {
 			missing = append(missing, m.Name+"="+u.String())
 		}
 	}
 	for _, u := range advertised {
-		if all = append(all, u.String()); !holds(listed, u) {
+		if all = append(all, u.String()); !containsURL(listed, u) {
 			extra = append(extra, u.String())
 		}
 	}
@@ -201,24 +201,24 @@ func (m *member) compareURLs(advertised []url.URL) error {
 	return nil
 }
 
-func holds(urls []url.URL, wanted url.URL) bool {
+func containsURL(urls []url.URL, wanted url.URL) bool {
 	return slices.ContainsFunc(urls, func(u url.URL) bool { return clusterurl.Equal(u, wanted) })
 }
 
-// build makes the directories and names them. It cleans up after itself.
+// build fills the staging directories and renames them into place. It removes them on failure.
 func (m *member) build(ctx context.Context, snapshot *os.File) (err error) {
-	made := append(missing(m.DataDir), missing(filepath.Dir(m.wal))...)
+	made := append(missingDirs(m.DataDir), missingDirs(filepath.Dir(m.stagingWAL))...)
 	defer func() {
 		if err == nil {
 			return
 		}
-		err = errors.Join(err, os.RemoveAll(m.dir), os.RemoveAll(m.wal))
+		err = errors.Join(err, os.RemoveAll(m.stagingDir), os.RemoveAll(m.stagingWAL))
 		for _, dir := range made {
-			_ = os.Remove(dir) // only if nobody has put something there meanwhile
+			_ = os.Remove(dir) // succeeds only if the directory is still empty
 		}
 	}()
-	snap := filepath.Join(m.dir, "snap")
-	for _, dir := range []string{snap, filepath.Dir(m.wal)} {
+	snap := filepath.Join(m.stagingDir, "snap")
+	for _, dir := range []string{snap, filepath.Dir(m.stagingWAL)} {
 		if err := vfs.MkdirAll(vfs.OS(), dir, dirPerm); err != nil {
 			return fmt.Errorf("make the directories: %w", err)
 		}
@@ -230,13 +230,13 @@ func (m *member) build(ctx context.Context, snapshot *os.File) (err error) {
 	if err := m.rewriteDB(db); err != nil {
 		return err
 	}
-	if err := m.writeLog(snap); err != nil {
+	if err := m.writeWAL(snap); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
 		return errInterrupted
 	}
-	return m.name()
+	return m.install()
 }
 
 var errInterrupted = errors.New("interrupted: nothing was restored")
@@ -246,36 +246,36 @@ func statError(path string) error {
 	return err
 }
 
-// name gives everything its name, the place where a start looks last.
-func (m *member) name() error {
+// install renames the staging directories into place. The member directory comes last, since a starting server looks there.
+func (m *member) install() error {
 	fsys := vfs.OS()
 	undo := func() error { return nil }
-	if m.wal != filepath.Join(m.dir, "wal") {
+	if m.stagingWAL != filepath.Join(m.stagingDir, "wal") {
 		var err error
-		if undo, err = m.nameLog(); err != nil {
+		if undo, err = m.installWAL(); err != nil {
 			return errors.Join(err, undo())
 		}
 	}
-	if m.exists {
-		undoMember, err := moveInto(m.dir, m.place, slices.All)
+	if m.memberDirExists {
+		undoMember, err := moveInto(m.stagingDir, m.memberDir, slices.All)
 		if err != nil {
 			return errors.Join(err, undoMember(), undo())
 		}
-		return fsys.SyncDir(m.place)
+		return fsys.SyncDir(m.memberDir)
 	}
-	if err := os.Rename(m.dir, m.place); err != nil {
+	if err := os.Rename(m.stagingDir, m.memberDir); err != nil {
 		return errors.Join(err, undo())
 	}
 	return fsys.SyncDir(m.DataDir)
 }
 
-// nameLog gives a log outside of the data directory its name.
-func (m *member) nameLog() (undo func() error, err error) {
-	if m.walDir {
-		undo, err = moveInto(m.wal, m.WALDir, slices.Backward)
+// installWAL renames a WAL outside the data directory into place.
+func (m *member) installWAL() (undo func() error, err error) {
+	if m.walDirExists {
+		undo, err = moveInto(m.stagingWAL, m.WALDir, slices.Backward)
 	} else {
 		undo = func() error { return os.RemoveAll(m.WALDir) }
-		if err := os.Rename(m.wal, m.WALDir); err != nil {
+		if err := os.Rename(m.stagingWAL, m.WALDir); err != nil {
 			return func() error { return nil }, err
 		}
 	}
@@ -285,8 +285,8 @@ func (m *member) nameLog() (undo func() error, err error) {
 	return undo, errors.Join(vfs.OS().SyncDir(m.WALDir), vfs.OS().SyncDir(filepath.Dir(m.WALDir)))
 }
 
-// bumped is the revision after the bump.
-func (m *member) bumped(revision int64) (int64, error) {
+// bumpedRevision returns revision plus BumpRevision, or an error on overflow.
+func (m *member) bumpedRevision(revision int64) (int64, error) {
 	if m.BumpRevision > uint64(math.MaxInt64-revision) {
 		return 0, fmt.Errorf("--bump-revision=%d leads from revision %d beyond the largest one, %d: choose a smaller one",
 			m.BumpRevision, revision, int64(math.MaxInt64))

@@ -13,10 +13,10 @@ import (
 	"quoin.dev/pkg/volumeroot"
 )
 
-// checkVacant refuses the directory of a flag when the part of it named below, or all of it if that is empty, holds anything of
-// somebody's besides directories that are looked at by themselves. What belongs to a volume stays where it is.
-func checkVacant(flag, dir, below string, besides ...string) error {
-	entries, err := os.ReadDir(filepath.Join(dir, below))
+// checkEmpty returns an error if dir/subdir is not empty. subdir may be "", and flag names dir in the error. It ignores the paths
+// in except, which the caller checks separately, and entries that belong to the volume, such as lost+found.
+func checkEmpty(flag, dir, subdir string, except ...string) error {
+	entries, err := os.ReadDir(filepath.Join(dir, subdir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -24,12 +24,12 @@ func checkVacant(flag, dir, below string, besides ...string) error {
 		return fmt.Errorf("%s %q not empty or could not be read: %w", flag, dir, err)
 	}
 	for _, name := range volumeroot.Foreign(entries) {
-		name = filepath.Join(below, name)
+		name = filepath.Join(subdir, name)
 		path := filepath.Join(dir, name)
-		if slices.ContainsFunc(besides, func(other string) bool { return path == filepath.Clean(other) }) {
+		if slices.ContainsFunc(except, func(other string) bool { return path == filepath.Clean(other) }) {
 			continue
 		}
-		if strings.HasSuffix(name, unfinished) {
+		if strings.HasSuffix(name, stagingSuffix) {
 			return fmt.Errorf("%s %q not empty or could not be read: %s is of a restore that runs, or was killed: remove it if none runs", flag, dir, name)
 		}
 		return fmt.Errorf("%s %q not empty or could not be read: it holds %s; name a directory that is empty or does not exist", flag, dir, name)
@@ -37,17 +37,17 @@ func checkVacant(flag, dir, below string, besides ...string) error {
 	return nil
 }
 
-// missing lists the directories on the way to path that do not exist yet, the deepest first.
-func missing(path string) (dirs []string) {
+// missingDirs returns those of path and its ancestors that do not exist yet, deepest first.
+func missingDirs(path string) (dirs []string) {
 	for path = filepath.Clean(path); errors.Is(statError(path), fs.ErrNotExist); path = filepath.Dir(path) {
 		dirs = append(dirs, path)
 	}
 	return dirs
 }
 
-// moveInto gives the entries of one directory their place in another that exists and may be the root of a volume, which nothing can be
-// renamed to. What a start looks for has to come last in the order: the first segment of a log, and the log of a member. undo removes
-// them.
+// moveInto moves the entries of from into the existing directory to. That directory may be a volume root, which a rename cannot
+// replace. order must end with the entry that a starting server looks for: the first segment in a WAL directory, or the WAL in a
+// member directory. undo removes the moved entries.
 func moveInto(from, to string, order func([]fs.DirEntry) iter.Seq2[int, fs.DirEntry]) (undo func() error, err error) {
 	var moved []string
 	undo = func() (err error) {
