@@ -6,14 +6,14 @@ import (
 	"quoin.dev/utl/printer"
 )
 
-// Bucket is how much a bucket holds.
+// Bucket holds the row count and size of a bucket.
 type Bucket struct {
 	Name  string `json:"name"`
 	Rows  int64  `json:"rows"`
-	Bytes int64  `json:"bytes"` // of keys and values
+	Bytes int64  `json:"bytes"` // total size of keys and values
 }
 
-// Fields are the columns.
+// Fields implements printer.Record.
 func (b Bucket) Fields() []printer.Field {
 	return []printer.Field{
 		{Name: "Bucket", Title: "bucket", Value: b.Name},

@@ -11,9 +11,9 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// Summary is what a file holds.
+// Summary describes the contents of a database file.
 type Summary struct {
-	// Checksum is whether the file ends in the checksum of a snapshot, which then was found right.
+	// Checksum is true if the file ends in a snapshot checksum, which has then been verified.
 	Checksum        bool   `json:"checksum"`
 	Version         string `json:"version"`
 	ClusterVersion  string `json:"clusterVersion"`
@@ -31,15 +31,15 @@ type Summary struct {
 	Alarms          int    `json:"alarms"`
 }
 
-// CheckFile opens a file, which checks its pages, and checks its rows, and its checksum if it has one. read is told how many
-// bytes were read for that.
+// CheckFile verifies a file's pages (by opening it), its rows, and its checksum if it has one. It calls read with the number of
+// bytes checksummed so far.
 func CheckFile(path string, o Options, read func(bytes int64)) (Summary, error) {
 	b, err := Read(path, o)
 	if err != nil {
 		return Summary{}, err
 	}
 	defer b.Close()
-	sum, err := checkSum(path, read)
+	sum, err := verifyChecksum(path, read)
 	if err != nil {
 		return Summary{}, err
 	}
@@ -51,8 +51,8 @@ func CheckFile(path string, o Options, read func(bytes int64)) (Summary, error) 
 	return s, nil
 }
 
-// checkSum compares a file with its checksum, if it has one.
-func checkSum(path string, read func(int64)) (has bool, err error) {
+// verifyChecksum verifies the file's checksum, if it has one.
+func verifyChecksum(path string, read func(int64)) (has bool, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return false, err
@@ -70,8 +70,8 @@ func checkSum(path string, read func(int64)) (has bool, err error) {
 	return true, err
 }
 
-// Check reads every row as a member does when it starts, and returns the first one that does not decode, is out of order or
-// contradicts its key.
+// Check reads every row, as a member does on startup. It returns an error for the first row that fails to decode, is out of order
+// or does not match its key.
 func Check(b *backend.Backend) (Summary, error) {
 	s, err := summarize(b)
 	if err != nil {

@@ -7,22 +7,22 @@ import (
 	"os"
 )
 
-// A snapshot is a database with the SHA-256 of it behind. A database is made of pages of a multiple of pageBytes, so the
-// length tells whether there is one.
+// A snapshot is a database followed by its SHA-256. A database's page size is a multiple of pageBytes, so the file size shows
+// whether the checksum is present.
 const pageBytes = 512
 
-// HasChecksum reports whether a file of so many bytes ends in a checksum.
+// HasChecksum reports whether a file of the given size ends in a checksum.
 func HasChecksum(bytes int64) bool { return bytes%pageBytes == sha256.Size }
 
-// ChecksumError means that a snapshot is not what was saved. The text is etcdutl's.
+// ChecksumError means that a snapshot does not match its checksum. The message matches etcdutl's.
 type ChecksumError struct{ Expected, Got [sha256.Size]byte }
 
 func (e *ChecksumError) Error() string {
 	return fmt.Sprintf("expected sha256 %v, got %v", e.Expected, e.Got)
 }
 
-// CopyChecked writes the database of a snapshot to w, without its checksum. A wrong checksum is a *ChecksumError after
-// everything was written; verify false takes any. copied is told how many bytes were written so far.
+// CopyChecked writes a snapshot's database to w, without the checksum. If verify is set and the checksum is wrong, it returns a
+// *ChecksumError after writing everything. It calls copied with the number of bytes written so far.
 func CopyChecked(w io.Writer, snapshot *os.File, verify bool, copied func(bytes int64)) error {
 	info, err := snapshot.Stat()
 	if err != nil {
@@ -39,7 +39,7 @@ func CopyChecked(w io.Writer, snapshot *os.File, verify bool, copied func(bytes 
 		verify = false
 	}
 	sum := sha256.New()
-	to := &counter{io.MultiWriter(w, sum), 0, copied}
+	to := &progressWriter{io.MultiWriter(w, sum), 0, copied}
 	if n, err := io.Copy(to, io.NewSectionReader(snapshot, 0, size)); err != nil {
 		return err
 	} else if n != size {
@@ -51,16 +51,16 @@ func CopyChecked(w io.Writer, snapshot *os.File, verify bool, copied func(bytes 
 	return nil
 }
 
-// counter tells how much went through.
-type counter struct {
+// progressWriter reports the total number of bytes written after each write.
+type progressWriter struct {
 	io.Writer
-	bytes int64
-	tell  func(int64)
+	bytes  int64
+	report func(int64)
 }
 
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.Writer.Write(p)
-	c.bytes += int64(n)
-	c.tell(c.bytes)
+func (w *progressWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	w.bytes += int64(n)
+	w.report(w.bytes)
 	return n, err
 }

@@ -13,8 +13,8 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// CheckFormat refuses a file whose first bytes show that it is something else than a store file, and says what it is and what to do.
-// What is not known may still be a damaged one.
+// CheckFormat rejects a file whose first bytes identify a format other than a database. The error names the format and gives
+// advice. An unrecognized file passes, since it may be a corrupt database.
 func CheckFormat(path string) error {
 	format, err := fileformat.Identify(path)
 	switch {
@@ -30,8 +30,8 @@ func CheckFormat(path string) error {
 	return fmt.Errorf("%w: %s is %s", ErrInvalid, path, format)
 }
 
-// Explain turns errors of the backend into those of a tool: what the operator of a member would do does not help one who
-// holds a file.
+// Explain rewrites backend errors for the user of an offline tool. The backend's advice is for a member's operator and does not
+// help someone who only has a file.
 func Explain(path string, err error, _ *zap.Logger) error {
 	switch {
 	case errors.Is(err, backend.ErrLocked):
@@ -39,14 +39,14 @@ func Explain(path string, err error, _ *zap.Logger) error {
 	case errors.Is(err, backend.ErrByteOrder):
 		return err
 	case errors.Is(err, backend.ErrCorrupt):
-		return explainDamage(path, err)
+		return explainCorruption(path, err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: run this as the owner of the file", err)
 	}
 	return err
 }
 
-func explainDamage(path string, err error) error {
+func explainCorruption(path string, err error) error {
 	if other := CheckFormat(path); errors.Is(other, ErrInvalid) {
 		return other
 	}
@@ -54,11 +54,11 @@ func explainDamage(path string, err error) error {
 		return fmt.Errorf("%w: %s begins like no format that is known: decrypt or decompress it if it was encrypted or compressed; else it is damaged, "+
 			"so copy it again, or use another snapshot", ErrInvalid, path)
 	}
-	return fmt.Errorf("%w: %s is damaged (%s): copy it again, or use another snapshot or the file of another member", ErrInvalid, path, reason(err))
+	return fmt.Errorf("%w: %s is damaged (%s): copy it again, or use another snapshot or the file of another member", ErrInvalid, path, corruptionDetail(err))
 }
 
-// reason is what the backend found, without its advice for members.
-func reason(err error) string {
+// corruptionDetail extracts the cause from a backend corruption error, without the advice for members.
+func corruptionDetail(err error) string {
 	_, text, found := strings.Cut(err.Error(), backend.ErrCorrupt.Error()+" (")
 	if text, _, closed := strings.Cut(text, "): restore the member"); found && closed {
 		return text
@@ -66,7 +66,7 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// ExplainChecksum adds to an error about the checksum of a snapshot what else is wrong with the file, such as that its end is missing.
+// ExplainChecksum extends a checksum error with any other problem of the file, such as truncation.
 func ExplainChecksum(path string, err error) error {
 	b, openErr := backend.Open(backend.Options{Path: path, ReadOnly: true, LockWait: time.Second})
 	if openErr == nil {
@@ -74,7 +74,7 @@ func ExplainChecksum(path string, err error) error {
 		return fmt.Errorf("%w: %s has changed since it was saved: copy it again, or use another snapshot; snapshot restore --skip-hash-check takes it if its pages and rows are whole", err, path)
 	}
 	if errors.Is(openErr, backend.ErrCorrupt) {
-		return fmt.Errorf("%w: %w", err, explainDamage(path, openErr))
+		return fmt.Errorf("%w: %w", err, explainCorruption(path, openErr))
 	}
 	return err
 }

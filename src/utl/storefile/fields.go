@@ -27,7 +27,7 @@ func (h HashKV) Fields() []printer.Field {
 	}
 }
 
-// Fields say what a whole file holds.
+// Fields implements printer.Record.
 func (s Summary) Fields() []printer.Field {
 	return []printer.Field{
 		{Name: "Version", Title: "version", Value: s.Version},

@@ -1,4 +1,4 @@
-// Package storefile reads the database file of a member that does not run, or a snapshot of one.
+// Package storefile reads a snapshot or the database file of a stopped member.
 package storefile
 
 import (
@@ -14,8 +14,8 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// ErrInvalid means that a file is no store file, or that its pages do not make a whole tree. The text is etcdutl's; what is
-// wrong in particular follows it.
+// ErrInvalid means that a file is not a database, or that its pages do not form a consistent tree. The message matches etcdutl's.
+// Errors that wrap it append the details.
 var ErrInvalid = errors.New("invalid database")
 
 // Options say how to open a file.
@@ -28,7 +28,7 @@ type Options struct {
 // InDataDir is the path of the database below a data directory.
 func InDataDir(dir string) string { return filepath.Join(dir, "member", "snap", "db") }
 
-// Find takes the path of a file, or of a data directory with one in it.
+// Find returns the database file inside path if path is a data directory, and path itself otherwise.
 func Find(path string) string {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		if db := InDataDir(path); exists(db) {
@@ -48,7 +48,7 @@ func Read(path string, o Options) (*backend.Backend, error) {
 	return open(backend.Options{Path: path, ReadOnly: true}, o)
 }
 
-// Write opens a file that exists for writing.
+// Write opens an existing file for writing.
 func Write(path string, o Options) (*backend.Backend, error) {
 	return open(backend.Options{Path: path}, o)
 }
@@ -61,7 +61,7 @@ func open(b backend.Options, o Options) (*backend.Backend, error) {
 	if info.IsDir() {
 		return nil, fmt.Errorf("%s is a directory without member/snap/db in it: give a file, or a data directory", b.Path)
 	}
-	if err := CheckFormat(b.Path); err != nil { // of an empty file bbolt would make a database
+	if err := CheckFormat(b.Path); err != nil { // bbolt would initialize an empty file as a new database
 		return nil, Explain(b.Path, err, o.Logger)
 	}
 	b.LockWait = o.LockWait
@@ -72,7 +72,7 @@ func open(b backend.Options, o Options) (*backend.Backend, error) {
 	return store, nil
 }
 
-// Version is the storage version of a file; "" for one of a version before 3.6.
+// Version returns the file's storage version, or "" for versions before 3.6.
 func Version(b *backend.Backend) string {
 	v := b.View()
 	defer v.Close()

@@ -8,8 +8,8 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// Status is what `snapshot status` says. The tags and the order are those of etcdutl's JSON, and its ways: Revision is of the
-// last row, 0 without one, and the row of a bumped revision counts as a key. Summary says it better.
+// Status is the output of `snapshot status`. Its JSON tags, field order and quirks match etcdutl's. Revision is the revision of
+// the last row, or 0 if there is none. The row of a revision bump counts as a key. Summary is more accurate.
 type Status struct {
 	Hash      uint32 `json:"hash"`
 	Revision  int64  `json:"revision"`
@@ -18,7 +18,7 @@ type Status struct {
 	Version   string `json:"version"`
 }
 
-// HashKV is what `hashkv` says.
+// HashKV is the output of `hashkv`.
 type HashKV struct {
 	Hash            uint32 `json:"hash"`
 	HashRevision    int64  `json:"hashRevision"`
@@ -27,15 +27,15 @@ type HashKV struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ReadStatus reads every row of a file, and compares the file with its checksum if it has one: what it says would pass for a check of
-// the snapshot. read is told how many bytes of rows were read so far.
+// ReadStatus reads every row of a file. It also verifies the checksum, if there is one, because users treat a successful status
+// as an integrity check. It calls read with the number of row bytes read so far.
 func ReadStatus(path string, o Options, read func(bytes int64)) (Status, error) {
 	b, err := Read(path, o)
 	if err != nil {
 		return Status{}, err
 	}
 	defer b.Close()
-	if _, err := checkSum(path, func(int64) {}); err != nil {
+	if _, err := verifyChecksum(path, func(int64) {}); err != nil {
 		return Status{}, err
 	}
 	s := Status{TotalSize: b.Size(), Version: Version(b)}
@@ -74,15 +74,15 @@ func ReadStatus(path string, o Options, read func(bytes int64)) (Status, error) 
 	return s, nil
 }
 
-// ReadHashKV hashes the keys at a revision, 0 for the newest. Unlike etcdutl it leaves the file as it is, and refuses a snapshot that
-// has changed: the hash would be held against members.
+// ReadHashKV hashes the keys at a revision, or at the latest one if revision is 0. Unlike etcdutl, it does not modify the file.
+// It also rejects a snapshot with a wrong checksum, since users compare the hash with those of members.
 func ReadHashKV(path string, revision int64, o Options) (HashKV, error) {
 	b, err := Read(path, o)
 	if err != nil {
 		return HashKV{}, err
 	}
 	defer b.Close()
-	if _, err := checkSum(path, func(int64) {}); err != nil {
+	if _, err := verifyChecksum(path, func(int64) {}); err != nil {
 		return HashKV{}, err
 	}
 	return hashKV(b, revision)
