@@ -15,8 +15,7 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// Read calls a function for each file and directory that the v2 API of a member had. snapDir and walDir are the directories of its snapshots
-// and its log, which are not changed.
+// Read calls do for each file and directory in a member's v2 store. It does not modify snapDir or walDir.
 func Read(snapDir, walDir string, do func(v2layout.Exported) error) error {
 	t, err := restore(snapDir, walDir)
 	if err != nil {
@@ -34,7 +33,7 @@ func Read(snapDir, walDir string, do func(v2layout.Exported) error) error {
 	})
 }
 
-// restore reads the newest snapshot that fits the log, and what the log has after it.
+// restore loads the newest snapshot that matches the WAL and replays the entries after it.
 func restore(snapDir, walDir string) (*tree, error) {
 	files, err := filepath.Glob(filepath.Join(snapDir, "*.snap"))
 	if err != nil {
@@ -54,7 +53,7 @@ func restore(snapDir, walDir string) (*tree, error) {
 		}
 		problems = errors.Join(problems, fmt.Errorf("%s: %w", file, err))
 	}
-	if problems != nil { // the log does not begin at the beginning any more
+	if problems != nil { // with snapshots present, the WAL may no longer start at the first entry
 		return nil, problems
 	}
 	t, err := newTree(nil)
@@ -75,10 +74,10 @@ func (t *tree) replay(walDir string, from wal.Mark) error {
 			break
 		}
 		if e.GetType() != raftpb.EntryNormal {
-			t.CurrentIndex++ // a change of membership was a change of the store; only the number matters
+			t.CurrentIndex++ // a membership change also wrote to the v2 store; only the index matters here
 			continue
 		}
-		if r, err := v2request.Parse(e.GetData()); err == nil { // others are about keys of v3
+		if r, err := v2request.Parse(e.GetData()); err == nil { // the other entries are v3 requests
 			t.apply(r)
 		}
 	}

@@ -1,7 +1,7 @@
-// Package v2store reads the keys of the v2 API from the files of a member of etcd 2.3 to 3.5 that does not run.
+// Package v2store reads the v2 API keys from the files of a stopped member of etcd 2.3 to 3.5.
 //
-// The keys were kept in memory: a .snap file has them as JSON, and the log has the requests that came after it. So they are read as such a
-// member does when it starts: the tree of the snapshot, and then each request on top of it.
+// Those versions kept the keys in memory. A .snap file holds them as JSON, and the WAL holds the later requests. This package
+// recovers them as such a member does on startup: it loads the snapshot and then replays each request.
 package v2store
 
 import (
@@ -14,10 +14,10 @@ import (
 	"quoin.dev/storage/v2request"
 )
 
-// keys is where the tree has what users wrote; the members of the cluster are beside it.
-const keys = "/1"
+// userKeysPath is the subtree that holds user keys. The cluster membership is in a sibling subtree.
+const userKeysPath = "/1"
 
-// tree is the store. Its index counts changes, and is part of what requests compare and of the names of in-order keys.
+// tree is the v2 store. CurrentIndex counts changes. Conditional requests and the names of in-order keys depend on it.
 type tree struct {
 	Root         *node
 	CurrentIndex uint64
@@ -33,7 +33,7 @@ type node struct {
 
 func newDir() *node { return &node{Children: map[string]*node{}} }
 
-// newTree reads the image in a snapshot, nil for a member that has taken none.
+// newTree decodes the store image of a snapshot. image is nil if the member has no snapshot.
 func newTree(image []byte) (*tree, error) {
 	t := &tree{Root: newDir()}
 	if image == nil {
@@ -45,7 +45,7 @@ func newTree(image []byte) (*tree, error) {
 	return t, nil
 }
 
-// find returns a node and the directory that it is in, nil where there is none.
+// find returns the parent directory, the node at path, and its name. A node that does not exist is nil.
 func (t *tree) find(path string) (in, at *node, name string) {
 	at = t.Root
 	for _, name = range strings.Split(strings.Trim(path, "/"), "/") {
@@ -57,7 +57,7 @@ func (t *tree) find(path string) (in, at *node, name string) {
 	return in, at, name
 }
 
-// apply repeats a request. One that was refused then is refused again.
+// apply replays a request. A request that the member originally rejected has no effect here either.
 func (t *tree) apply(r v2request.Request) {
 	in, at, name := t.find(r.Path)
 	compares := r.PrevValue != "" || r.PrevIndex != 0
@@ -91,7 +91,7 @@ func (t *tree) apply(r v2request.Request) {
 	}
 }
 
-// update changes a node that is there.
+// update changes an existing node.
 func (t *tree) update(r v2request.Request, at *node) {
 	if at == nil || at.Children != nil && r.Value != "" {
 		return
@@ -106,10 +106,10 @@ func (t *tree) update(r v2request.Request, at *node) {
 	at.ExpireTime = expiration(r)
 }
 
-// put writes a new node, and the directories above it that are missing.
+// put writes a new node and creates any missing parent directories.
 func (t *tree) put(r v2request.Request) {
 	parts := strings.Split(strings.Trim(r.Path, "/"), "/")
-	for at, i := t.Root, 0; i < len(parts)-1; i++ { // nothing is made above a file
+	for at, i := t.Root, 0; i < len(parts)-1; i++ { // create nothing if an ancestor is a file
 		if at = at.Children[parts[i]]; at == nil {
 			break
 		}
@@ -140,7 +140,7 @@ func expiration(r v2request.Request) time.Time {
 	return time.Unix(0, r.Expiration).UTC()
 }
 
-// expire deletes what has ended by then.
+// expire deletes the nodes that have expired at time now.
 func (t *tree) expire(in *node, now time.Time) {
 	for name, n := range in.Children {
 		if !n.ExpireTime.IsZero() && !n.ExpireTime.After(now) {
@@ -152,9 +152,9 @@ func (t *tree) expire(in *node, now time.Time) {
 	}
 }
 
-// walk calls a function for each node of the users, directories before what is in them.
+// walk calls do for each node under userKeysPath. A directory comes before its contents.
 func (t *tree) walk(do func(path string, n *node) error) error {
-	_, top, _ := t.find(keys)
+	_, top, _ := t.find(userKeysPath)
 	if top == nil {
 		return nil
 	}
