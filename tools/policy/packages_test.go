@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -75,6 +77,9 @@ func allowedImports(t *testing.T) map[string][]string {
 			if name = strings.Trim(strings.TrimSpace(name), "`"); name != "" && name != "-" {
 				imports = append(imports, name)
 			}
+		}
+		if slices.Equal(imports, []string{"earlier rows"}) {
+			imports = slices.Collect(maps.Keys(allowed))
 		}
 		allowed[m[1]] = imports
 	}

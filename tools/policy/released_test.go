@@ -16,7 +16,16 @@ var library = []string{
 }
 
 // moved are types whose former name is an alias of the present one.
-var moved = strings.NewReplacer("quoin.dev/client.OpResponse", "quoin.dev/api/etcdserverpb.OpResponse")
+var moved = strings.NewReplacer(
+	"quoin.dev/client.OpResponse", "quoin.dev/api/etcdserverpb.OpResponse",
+	"quoin.dev/server/member.Credentials", "quoin.dev/server/internal/access.Credentials",
+	"quoin.dev/server/member.Renewal", "quoin.dev/server/internal/leasekeeper.Renewal",
+	"quoin.dev/server/member.Versions", "quoin.dev/server/internal/peerhttp.Versions",
+	"quoin.dev/server/member.Database", "quoin.dev/server/internal/snapshotter.Database",
+	"quoin.dev/server/member.Labelled", "quoin.dev/server/internal/stats.Labelled",
+	"quoin.dev/server/member.Meter", "quoin.dev/server/internal/stats.Meter",
+	"quoin.dev/server/member.Outcomes", "quoin.dev/server/internal/stats.Outcomes",
+)
 
 // named returns the lines of tools/apinames, each behind the path of its package.
 func named(text string) map[string]bool {

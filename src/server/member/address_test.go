@@ -1,7 +1,6 @@
 package member
 
 import (
-	"net"
 	"net/url"
 	"testing"
 
@@ -43,70 +42,6 @@ func TestMemberThatHasMovedSaysSo(t *testing.T) {
 	w.Eventually(func() int {
 		return logs.FilterMessage("the cluster has the peer URLs of this member's settings now").Len()
 	}, "30s").Should(Equal(1))
-}
-
-// with is a member that has other settings and sees the cluster as m does. m goes on reading its own.
-func (m *Member) with(change func(*config.Config)) *Member {
-	cfg := *m.cfg
-	change(&cfg)
-	return &Member{id: m.id, cfg: &cfg, state: m.state}
-}
-
-func TestPeerURLsThatDoNotDiffer(t *testing.T) {
-	w := NewWithT(t)
-	cfg := settings(t, "m0", "http://127.0.0.1:1")
-	m := beginReady(t, cfg)
-	give := func(urls ...string) *warning {
-		t.Helper()
-		return m.with(func(cfg *config.Config) {
-			cfg.Cluster.InitialAdvertisePeerURLs = nil
-			for _, raw := range urls {
-				u, err := url.Parse(raw)
-				w.Expect(err).NotTo(HaveOccurred())
-				cfg.Cluster.InitialAdvertisePeerURLs = append(cfg.Cluster.InitialAdvertisePeerURLs, *u)
-			}
-		}).peerURLsDiffer(t.Context())
-	}
-	w.Expect(give("http://127.0.0.1:1")).To(BeNil())
-	w.Expect(give("http://127.0.0.1:1/")).To(BeNil())
-	w.Expect(give("http://localhost:1")).To(BeNil())
-	w.Expect(give("http://localhost:2")).NotTo(BeNil())
-	w.Expect(give(config.DefaultListenPeerURL)).To(BeNil(), "the flag was not given")
-
-	_, err := m.UpdateMember(t.Context(), m.id, []string{"http://127.0.0.1:1", "http://127.0.0.1:2"})
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(give("http://127.0.0.1:2", "http://127.0.0.1:1")).To(BeNil())
-	w.Expect(give("http://127.0.0.1:1")).NotTo(BeNil())
-}
-
-func TestAddressesWhereNobodyListens(t *testing.T) {
-	w := NewWithT(t)
-	open, err := net.Listen("tcp", "127.0.0.1:0")
-	w.Expect(err).NotTo(HaveOccurred())
-	defer open.Close()
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(closed.Close()).To(Succeed())
-	cfg := settings(t, "m0", "http://"+open.Addr().String())
-	cfg.Cluster.AdvertiseClientURLs = []url.URL{{Scheme: "http", Host: open.Addr().String()}}
-	m := beginReady(t, cfg)
-	w.Expect(m.unreachable(t.Context())).To(BeNil())
-
-	_, err = m.UpdateMember(t.Context(), m.id, []string{"http://" + closed.Addr().String()})
-	w.Expect(err).NotTo(HaveOccurred())
-	found := m.unreachable(t.Context())
-	w.Expect(found).NotTo(BeNil())
-	w.Expect(found.fields).To(ContainElement(zap.Strings("advertised", []string{"http://" + closed.Addr().String()})))
-	for _, host := range []string{"0.0.0.0", "127.0.0.1"} { // where it listens is not called
-		_, port, err := net.SplitHostPort(closed.Addr().String())
-		w.Expect(err).NotTo(HaveOccurred())
-		there := m.with(func(cfg *config.Config) {
-			cfg.ListenPeerURLs = []url.URL{{Scheme: "http", Host: net.JoinHostPort(host, port)}}
-		})
-		w.Expect(there.unreachable(t.Context())).To(BeNil())
-	}
-	private := m.with(func(cfg *config.Config) { cfg.ListenPeerURLs = nil })
-	w.Expect(private.unreachable(t.Context())).To(BeNil())
 }
 
 // When all members have moved, none can be told by the others: there is no leader.

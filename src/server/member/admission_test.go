@@ -13,41 +13,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-func TestWhatIsUnderWayIsBounded(t *testing.T) {
-	for _, ending := range []struct {
-		name string
-		end  func(*waitlist, uint64)
-	}{
-		{"taken", func(l *waitlist, id uint64) { l.take(id) }},
-		{"abandoned", func(l *waitlist, id uint64) { l.abandon(id) }},
-		{"swept", func(l *waitlist, _ uint64) { l.sweep(farAway().Add(time.Hour)) }},
-	} {
-		t.Run(ending.name, func(t *testing.T) {
-			w := NewWithT(t)
-			l := newWaitlist(time.Second)
-			for id := range uint64(maxUnderWay) {
-				w.Expect(l.add(id, farAway(), 1, false) != nil).To(BeTrue())
-			}
-			w.Expect(l.add(maxUnderWay, farAway(), 1, false)).To(BeNil(), "in number")
-			w.Expect(l.add(maxUnderWay, farAway(), 1, true)).NotTo(BeNil(), "but for what makes room")
-			for id := range uint64(2) {
-				ending.end(l, id)
-			}
-			w.Expect(l.add(maxUnderWay+1, farAway(), 1, false)).NotTo(BeNil(), "for each that ends, one gets in")
-
-			l = newWaitlist(time.Second)
-			w.Expect(l.add(0, farAway(), maxUnderWayBytes, false)).NotTo(BeNil())
-			w.Expect(l.add(1, farAway(), 1, false)).To(BeNil(), "in bytes")
-			w.Expect(l.add(1, farAway(), maxUnderWayBytes, true)).NotTo(BeNil())
-			w.Expect(l.add(2, farAway(), 1, true)).To(BeNil())
-			ending.end(l, 0)
-			ending.end(l, 1)
-			w.Expect(l.underWay.requests.Load()).To(BeZero())
-			w.Expect(l.underWay.bytes.Load()).To(BeZero())
-		})
-	}
-}
-
 // etcd#16287: the lag at which requests are refused is a setting, and what makes room is refused later.
 func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 	w := NewWithT(t)
@@ -57,11 +22,11 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 	m := beginReady(t, cfg)
 	m.speaks(t, "3.7.0")
 	w.Expect(m.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 1000}})).To(Succeed())
-	m.applyMu.Lock() // nothing is applied any more
+	m.store.LockApply() // nothing is applied any more
 	locked := true
 	defer func() {
 		if locked {
-			m.applyMu.Unlock()
+			m.store.UnlockApply()
 		}
 	}()
 	results := make(chan error, 100)
@@ -70,7 +35,7 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 	for range 50 {
 		sent++
 		go func() { results <- m.do(t, putOf("k", 1)) }()
-		w.Eventually(func() bool { return m.node.Commit() >= m.applied.index()+uint64(sent) || len(results) > 0 }, "30s").Should(BeTrue())
+		w.Eventually(func() bool { return m.node.Commit() >= m.store.Applied.Load()+uint64(sent) || len(results) > 0 }, "30s").Should(BeTrue())
 		if refused = len(results) > 0; refused {
 			break
 		}
@@ -81,9 +46,9 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 
 	revoked := make(chan error, 1)
 	go func() { revoked <- m.do(t, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 7}}) }()
-	w.Eventually(func() uint64 { return m.node.Commit() - m.applied.index() }, "30s").Should(BeNumerically(">=", sent))
+	w.Eventually(func() uint64 { return m.node.Commit() - m.store.Applied.Load() }, "30s").Should(BeNumerically(">=", sent))
 	w.Expect(revoked).NotTo(Receive(), "it is in the log")
-	m.applyMu.Unlock()
+	m.store.UnlockApply()
 	locked = false
 	w.Eventually(revoked, "30s").Should(Receive(BeNil()))
 	for range sent - 1 {

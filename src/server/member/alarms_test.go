@@ -76,7 +76,7 @@ func TestAlarmsFromAllMembersUnderLoad(t *testing.T) {
 		w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
 		w.Expect(m.Status().Alarms).To(HaveExactElements(HaveField("MemberID", c.members[1].id)))
 		w.Expect(m.Trusted() == nil).To(Equal(i != 1))
-		view := m.backend.View()
+		view := m.backend().View()
 		rows, err := schema.Alarms(view)
 		view.Close()
 		w.Expect(err).NotTo(HaveOccurred())

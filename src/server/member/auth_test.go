@@ -40,7 +40,7 @@ func (m *Member) enter(t testing.TB, user string) (auth.Identity, string) {
 func (m *Member) authRows(t testing.TB) map[string]string {
 	t.Helper()
 	rows := map[string]string{}
-	err := m.onBackend(func(b *backend.Backend) error {
+	err := m.store.WithBackend(func(b *backend.Backend) error {
 		view := b.View()
 		defer view.Close()
 		for _, bucket := range []backend.Bucket{backend.Auth, backend.AuthUsers, backend.AuthRoles} {
@@ -110,13 +110,13 @@ func TestMembersDecideAlike(t *testing.T) {
 	c.stop(late)
 	from.guardKeys(t)
 	u, token := from.enter(t, "u")
-	root := from.asRoot()
+	root := from.access.Root()
 	for i := range 60 {
 		w.Expect(from.putAs(t.Context(), u, &pb.PutRequest{Key: []byte("a" + strconv.Itoa(i%7))})).To(Succeed())
 	}
 	for i, m := range c.members {
 		if i != late {
-			w.Eventually(func() uint64 { first, _ := m.log.FirstIndex(); return first }, "30s").Should(BeNumerically(">", 20), "the log is cut")
+			w.Eventually(func() uint64 { first, _ := m.dir.Log.FirstIndex(); return first }, "30s").Should(BeNumerically(">", 20), "the log is cut")
 		}
 	}
 	alike := func() {
@@ -132,7 +132,7 @@ func TestMembersDecideAlike(t *testing.T) {
 		}
 	}
 	c.start(t, late)
-	w.Expect(c.members[late].snapshots.last.Load()).To(BeNumerically(">=", 20))
+	w.Expect(c.members[late].lastSnapshot()).To(BeNumerically(">=", 20))
 	alike()
 	for round := range 2 {
 		for _, m := range c.members {
@@ -160,7 +160,7 @@ func TestMembersDecideAlike(t *testing.T) {
 	w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken), "simple tokens end with their member")
 
 	// A lease with a key that only root may write ends, whoever leads.
-	root = from.asRoot()
+	root = from.access.Root()
 	for n := range 3 {
 		leads := c.members[n]
 		w.Eventually(func() uint64 {
@@ -191,7 +191,7 @@ func TestMemberThatIsBehindAsksBeforeItRefuses(t *testing.T) {
 	w.Expect(behind.ReadIndex(t.Context())).To(Succeed())
 	for n := range 20 {
 		key := []byte(fmt.Sprint("new", n))
-		_, err := leads.ProposeFor(t.Context(), leads.asRoot(), &pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{
+		_, err := leads.ProposeFor(t.Context(), leads.access.Root(), &pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{
 			Name: "r", Perm: &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: key},
 		}})
 		w.Expect(err).NotTo(HaveOccurred())
@@ -220,7 +220,7 @@ func TestRefusalsDoNotFillTheLog(t *testing.T) {
 	w.Expect(m.get(t, "a")).To(BeEmpty())
 }
 
-// A token whose entry is not applied here yet is waited for, no longer than its request, and leaves nothing behind.
+// A token whose entry is not applied here yet is waited for, no longer than its request.
 func TestTokenOfTheFutureIsWaitedFor(t *testing.T) {
 	w := NewWithT(t)
 	cfg := alone(t)
@@ -229,11 +229,8 @@ func TestTokenOfTheFutureIsWaitedFor(t *testing.T) {
 	m.guardKeys(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	_, err := m.Identify(ctx, Credentials{Token: "abcdefghijklmnop." + strconv.FormatUint(m.applied.index()+1_000, 10)})
+	_, err := m.Identify(ctx, Credentials{Token: "abcdefghijklmnop." + strconv.FormatUint(m.store.Applied.Load()+1_000, 10)})
 	w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken))
-	m.applied.mu.Lock()
-	defer m.applied.mu.Unlock()
-	w.Expect(m.applied.waiting).To(BeEmpty())
 }
 
 // TestPasswordThatChangesMeanwhileDoesNotCount: it was right when it was checked, and another one when the entry was applied.
@@ -253,7 +250,7 @@ func TestPasswordThatChangesMeanwhileDoesNotCount(t *testing.T) {
 				changed <- nil
 				return
 			default:
-				err = m.ChangePassword(context.WithoutCancel(t.Context()), m.asRoot(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: []string{"password of u", "other"}[n%2]})
+				err = m.ChangePassword(context.WithoutCancel(t.Context()), m.access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: []string{"password of u", "other"}[n%2]})
 			}
 		}
 		changed <- err
@@ -285,7 +282,7 @@ func TestSecretsStayOutOfTheLog(t *testing.T) {
 	w.Eventually(m.Ready(), "30s").Should(BeClosed())
 	m.guardKeys(t)
 	_, token := m.enter(t, "u")
-	w.Expect(m.ChangePassword(t.Context(), m.asRoot(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: "a newer password"})).To(Succeed())
+	w.Expect(m.ChangePassword(t.Context(), m.access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: "a newer password"})).To(Succeed())
 	_, err = m.Authenticate(t.Context(), "u", "a wrong password")
 	w.Expect(err).To(MatchError(auth.ErrAuthFailed))
 	_, err = m.Identify(t.Context(), Credentials{Token: token})

@@ -9,7 +9,6 @@ import (
 
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
@@ -17,7 +16,6 @@ import (
 	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
 	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
@@ -50,7 +48,7 @@ func TestTheLogAloneIsEnough(t *testing.T) {
 	m.put(t, "a", "1")
 	before := m.hash(t)
 	m.Stop()
-	w.Expect(os.Remove(m.dbPath())).To(Succeed())
+	w.Expect(os.Remove(m.store.Path())).To(Succeed())
 	m = beginReady(t, cfg)
 	w.Expect(m.hash(t)).To(Equal(before))
 }
@@ -63,12 +61,12 @@ func TestRestartFromASnapshot(t *testing.T) {
 	for range 30 {
 		m.put(t, "a", "1")
 	}
-	w.Eventually(m.snapshots.last.Load, "30s").ShouldNot(BeZero())
-	w.Eventually(m.snapshots.taking.Load, "30s").Should(BeFalse())
+	w.Eventually(m.lastSnapshot, "30s").ShouldNot(BeZero())
+	w.Eventually(m.takingSnapshot, "30s").Should(BeFalse())
 	before := m.hash(t)
 	m.Stop()
 	m = beginReady(t, cfg)
-	w.Expect(m.snapshots.last.Load()).NotTo(BeZero())
+	w.Expect(m.lastSnapshot()).NotTo(BeZero())
 	w.Expect(m.hash(t)).To(Equal(before))
 	m.put(t, "b", "2")
 }
@@ -80,15 +78,8 @@ func TestRefusedMembershipChangesStayRefused(t *testing.T) {
 	cfg := alone(t)
 	m := beginReady(t, cfg)
 	same := membership.Member{ID: 77, PeerURLs: m.Members()[0].PeerURLs}
-	change := membership.AddChange(same)
-	change.Id = new(m.ids.next())
-	data, err := proto.Marshal(change)
-	w.Expect(err).NotTo(HaveOccurred())
-	waiter := m.waits.add(change.GetId(), farAway(), 10, false)
-	w.Expect(m.node.Propose(raftnode.Proposal{Data: data, Type: raftpb.EntryConfChange, Owner: waiter})).To(Succeed())
-	var o outcome
-	w.Eventually(waiter.done, soon).Should(Receive(&o))
-	w.Expect(o.result.Err).To(MatchError(membership.ErrPeerURLExists))
+	_, err := m.proposer.ChangeMembers(soonCtx(t), membership.AddChange(same))
+	w.Expect(err).To(MatchError(membership.ErrPeerURLExists))
 	m.put(t, "a", "1")
 	m.Stop()
 
@@ -110,14 +101,14 @@ func stopped(t *testing.T) (*Member, uint64) {
 		m.put(t, "a", value)
 	}
 	m.Stop()
-	return m, m.applied.index()
+	return m, m.store.Applied.Load()
 }
 
 // copyDB copies the database of a stopped member; the copy claims to go to index, if that is further.
 func copyDB(t *testing.T, m *Member, to string, index uint64) {
 	t.Helper()
 	w := NewWithT(t)
-	data, err := os.ReadFile(m.dbPath())
+	data, err := os.ReadFile(m.store.Path())
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(os.WriteFile(to, data, 0o600)).To(Succeed())
 	b, err := backend.Open(backend.Options{Path: to})
@@ -144,12 +135,12 @@ func receive(t *testing.T, m *Member, index uint64) {
 	_, err = dir.SaveDB(f, index)
 	w.Expect(err).NotTo(HaveOccurred())
 	confState := &raftpb.ConfState{Voters: []uint64{m.id}}
-	snapshot := &raftpb.Snapshot{Data: []byte("{}"), Metadata: &raftpb.SnapshotMetadata{Index: new(index), Term: new(m.appliedTerm), ConfState: confState}}
+	snapshot := &raftpb.Snapshot{Data: []byte("{}"), Metadata: &raftpb.SnapshotMetadata{Index: new(index), Term: new(m.node.Term()), ConfState: confState}}
 	w.Expect(dir.Save(snapshot)).To(Succeed())
 	log, _, err := wal.Open(m.cfg.WALPath(), wal.Mark{}, wal.Options{FS: vfs.OS()})
 	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(log.AppendSnapshot(wal.Mark{Index: index, Term: m.appliedTerm, ConfState: confState})).To(Succeed())
-	w.Expect(log.Append(&raftpb.HardState{Term: new(m.appliedTerm), Vote: new(m.id), Commit: new(index)}, nil)).To(Succeed())
+	w.Expect(log.AppendSnapshot(wal.Mark{Index: index, Term: m.node.Term(), ConfState: confState})).To(Succeed())
+	w.Expect(log.Append(&raftpb.HardState{Term: new(m.node.Term()), Vote: new(m.id), Commit: new(index)}, nil)).To(Succeed())
 	w.Expect(log.Sync()).To(Succeed())
 	w.Expect(log.Close()).To(Succeed())
 }
@@ -158,11 +149,11 @@ func TestInterruptedInstallIsCompleted(t *testing.T) {
 	w := NewWithT(t)
 	m, last := stopped(t)
 	receive(t, m, last+100)
-	w.Expect(os.Remove(m.dbPath())).To(Succeed()) // to see which database it takes
+	w.Expect(os.Remove(m.store.Path())).To(Succeed()) // to see which database it takes
 	m = beginReady(t, m.cfg)
 	w.Expect(m.get(t, "a")).To(Equal("3"))
-	w.Expect(m.snapshots.last.Load()).To(Equal(last + 100))
-	_, err := m.snaps.DBPath(last + 100)
+	w.Expect(m.lastSnapshot()).To(Equal(last + 100))
+	_, err := m.dir.Snaps.DBPath(last + 100)
 	w.Expect(err).To(MatchError(snap.ErrNoDB), "it is in place now")
 	m.put(t, "b", "1")
 	m.Stop()
@@ -175,7 +166,7 @@ func TestCompletedInstallIsNotUndone(t *testing.T) {
 	w := NewWithT(t)
 	m, last := stopped(t)
 	receive(t, m, last+100)
-	received, err := m.snaps.DBPath(last + 100)
+	received, err := m.dir.Snaps.DBPath(last + 100)
 	w.Expect(err).NotTo(HaveOccurred())
 	left, err := os.ReadFile(received)
 	w.Expect(err).NotTo(HaveOccurred())
@@ -192,16 +183,16 @@ func TestSnapshotWithoutItsDatabaseIsRefused(t *testing.T) {
 	w := NewWithT(t)
 	m, last := stopped(t)
 	receive(t, m, last+100)
-	received, err := m.snaps.DBPath(last + 100)
+	received, err := m.dir.Snaps.DBPath(last + 100)
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(os.Remove(received)).To(Succeed())
-	w.Expect(refused(t, m.cfg)).To(MatchError(ContainSubstring(m.dbPath())))
+	w.Expect(refused(t, m.cfg)).To(MatchError(ContainSubstring(m.store.Path())))
 }
 
 func TestDatabaseAheadOfTheLogIsRefused(t *testing.T) {
 	w := NewWithT(t)
 	m, last := stopped(t)
-	copyDB(t, m, m.dbPath(), last+1)
+	copyDB(t, m, m.store.Path(), last+1)
 	w.Expect(refused(t, m.cfg)).To(MatchError(And(ContainSubstring("goes to log index"), ContainSubstring("do not belong together"))))
 	w.Expect(refused(t, m.cfg)).To(MatchError(ContainSubstring("do not belong together")), "again: the refusal has left nothing open")
 }

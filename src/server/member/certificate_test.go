@@ -11,20 +11,21 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/proposal"
 )
 
 // whileChanging proposes a request for who such that it is allowed before a change of users or roles is applied, and applied after it.
 func (m *Member) whileChanging(t *testing.T, change *pb.InternalRaftRequest, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
 	t.Helper()
 	w := NewWithT(t)
-	root := m.asRoot()
+	root := m.access.Root()
 	outcomes := make(chan apply.Result, 1)
 	changed := make(chan error, 1)
-	m.applyMu.Lock()
+	m.store.LockApply()
 	commit := m.node.Commit()
 	ctx := context.WithoutCancel(t.Context())
 	go func() {
-		_, err := m.proposeIn(ctx, anyTerm, root, change)
+		_, err := m.proposer.ProposeIn(ctx, proposal.AnyTerm, root, change)
 		changed <- err
 	}()
 	w.Eventually(m.node.Commit, "30s", "1ms").Should(Equal(commit + 1))
@@ -34,7 +35,7 @@ func (m *Member) whileChanging(t *testing.T, change *pb.InternalRaftRequest, who
 		outcomes <- result
 	}()
 	w.Eventually(m.node.Commit, "30s", "1ms").Should(Equal(commit + 2))
-	m.applyMu.Unlock()
+	m.store.UnlockApply()
 	w.Expect(<-changed).To(Succeed())
 	result := <-outcomes
 	return result, result.Err
@@ -50,11 +51,11 @@ func certified(t *testing.T) (m *Member, identify func() auth.Identity) {
 	m.speaks(t, "3.7.0") // nothing else comes into the log by itself
 	m.guardKeys(t)
 	for id := range int64(2) {
-		_, err := m.LeaseGrant(t.Context(), m.asRoot(), &pb.LeaseGrantRequest{ID: id + 1, TTL: 6000})
+		_, err := m.LeaseGrant(t.Context(), m.access.Root(), &pb.LeaseGrantRequest{ID: id + 1, TTL: 6000})
 		w.Expect(err).NotTo(HaveOccurred())
 	}
-	w.Expect(m.putAs(t.Context(), m.asRoot(), &pb.PutRequest{Key: []byte("a/old")})).To(Succeed())
-	w.Expect(m.putAs(t.Context(), m.asRoot(), &pb.PutRequest{Key: []byte("a/leased"), Lease: 1})).To(Succeed())
+	w.Expect(m.putAs(t.Context(), m.access.Root(), &pb.PutRequest{Key: []byte("a/old")})).To(Succeed())
+	w.Expect(m.putAs(t.Context(), m.access.Root(), &pb.PutRequest{Key: []byte("a/leased"), Lease: 1})).To(Succeed())
 	return m, func() auth.Identity {
 		who, err := m.Identify(t.Context(), Credentials{CommonName: "u"})
 		w.Expect(err).NotTo(HaveOccurred())
@@ -110,7 +111,7 @@ func TestChangesOfUsersTakeEffectAtOnce(t *testing.T) {
 	w.Expect(err).To(MatchError(auth.ErrPermissionDenied))
 
 	grant := &pb.InternalRaftRequest{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: "u", Role: "r"}}
-	_, err = m.proposeIn(t.Context(), anyTerm, m.asRoot(), grant)
+	_, err = m.proposer.ProposeIn(t.Context(), proposal.AnyTerm, m.access.Root(), grant)
 	w.Expect(err).NotTo(HaveOccurred())
 	remove := &pb.InternalRaftRequest{AuthUserDelete: &pb.AuthUserDeleteRequest{Name: "u"}}
 	_, err = m.whileChanging(t, remove, identify(), put())

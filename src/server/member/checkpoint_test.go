@@ -29,7 +29,6 @@ func TestWhatIsLeftOfLeasesIsRecordedAmongKin(t *testing.T) {
 	c := newTrio(t, nil)
 	c.start(t, 0, 1, 2)
 	m := c.members[c.awaitLeader(t)]
-	w.Eventually(m.company, "30s").Should(Equal(kin))
 	m.grant(t, 1, 1000, "part")
 	m.grant(t, 2, 2000, "whole")
 	_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
@@ -42,7 +41,7 @@ func TestWhatIsLeftOfLeasesIsRecordedAmongKin(t *testing.T) {
 			return list
 		}
 	}
-	w.Consistently(leases(m), 2*companyInterval).Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000, RemainingTTL: 50}, lease.Lease{ID: 2, TTL: 2000}))
+	w.Consistently(leases(m), "1s").Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000, RemainingTTL: 50}, lease.Lease{ID: 2, TTL: 2000}))
 
 	stranger := (place(c, m) + 1) % 3
 	inner := c.members[stranger].PeerHandler()
@@ -54,13 +53,11 @@ func TestWhatIsLeftOfLeasesIsRecordedAmongKin(t *testing.T) {
 	for _, m := range c.members {
 		w.Eventually(leases(m), "30s").Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000}, lease.Lease{ID: 2, TTL: 2000}))
 	}
-	for i, m := range c.members {
-		if i != stranger {
-			w.Eventually(m.company, "30s").Should(Equal(mixed))
-		}
-	}
 
-	// A member that is gone without a word is what it was.
+	// A member that disconnects is still known as what it was.
 	c.stop(stranger)
-	w.Consistently(c.members[(stranger+2)%3].company, companyInterval).Should(Equal(mixed))
+	w.Consistently(func() bool {
+		name, known := m.transport.Software(c.members[stranger].id)
+		return known && name == ""
+	}, "500ms").Should(BeTrue())
 }

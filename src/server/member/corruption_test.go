@@ -87,7 +87,7 @@ func TestDamageIsFoundByACompaction(t *testing.T) {
 	}
 	for _, m := range c.members {
 		w.Expect(m.ReadIndex(t.Context())).To(Succeed())
-		w.Expect(m.backend.Flush()).To(Succeed())
+		w.Expect(m.backend().Flush()).To(Succeed())
 	}
 	victim := c.awaitLeader(t)
 	m := c.members[victim]
@@ -119,7 +119,7 @@ func TestSnapshotRestoresTrust(t *testing.T) {
 	c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
 	c.start(t, 0, 1, 2)
 	m := c.members[(c.awaitLeader(t)+1)%3]
-	m.differs(true)
+	m.health.SetCorrupt(true)
 	c.isolate(place(c, m))
 	other := c.members[(place(c, m)+1)%3]
 	for i := range 200 {
@@ -158,14 +158,14 @@ func TestReadsEndWithTrust(t *testing.T) {
 		})
 	}()
 	<-begun
-	m.differs(true)
-	m.differs(true)
+	m.health.SetCorrupt(true)
+	m.health.SetCorrupt(true)
 	close(goOn)
 	w.Expect(<-answer).To(MatchError(ErrDiffers), "it began before")
 	w.Eventually(ctx.Done(), "30s").Should(BeClosed())
 	w.Expect(context.Cause(ctx)).To(MatchError(ErrDiffers))
 	w.Expect(m.do(t, putOf("k", 1))).To(MatchError(ErrDiffers))
-	m.differs(false)
+	m.health.SetCorrupt(false)
 	w.Expect(m.do(t, putOf("k", 1))).To(Succeed())
 	ctx, cancel = m.WhileTrusted(t.Context())
 	defer cancel()
@@ -180,12 +180,12 @@ func TestAskHash(t *testing.T) {
 	c.members[0].put(t, "a", "1")
 	w.Expect(c.members[1].ReadIndex(t.Context())).To(Succeed())
 	want := c.members[0].hash(t)
-	w.Expect(c.members[0].askHash(t.Context(), c.members[1].id, want.HashRevision)).To(Equal(want))
-	_, err := c.members[0].askHash(t.Context(), c.members[1].id, 1000)
+	w.Expect(c.members[0].peerHash(t.Context(), c.members[1].id, want.HashRevision)).To(Equal(want))
+	_, err := c.members[0].peerHash(t.Context(), c.members[1].id, 1000)
 	w.Expect(err).To(MatchError(ContainSubstring("future revision")))
-	_, err = c.members[0].askHash(t.Context(), 12345, 1)
+	_, err = c.members[0].peerHash(t.Context(), 12345, 1)
 	w.Expect(err).To(MatchError(ContainSubstring("no peer URL")))
 	c.stop(1)
-	_, err = c.members[0].askHash(t.Context(), c.members[1].id, 1)
+	_, err = c.members[0].peerHash(t.Context(), c.members[1].id, 1)
 	w.Expect(err).To(MatchError(ContainSubstring("503")))
 }

@@ -17,6 +17,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/store"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -33,7 +34,7 @@ func rewritten(t *testing.T, m *Member) mvcc.HashKV {
 		})
 	}
 	wg.Wait()
-	w.Expect(m.backend.Flush()).To(Succeed(), "what is compacted before it is written would never be in the file")
+	w.Expect(m.backend().Flush()).To(Succeed(), "what is compacted before it is written would never be in the file")
 	now, err := m.Revision()
 	w.Expect(err).NotTo(HaveOccurred())
 	result, err := m.Propose(t.Context(), &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: now, Physical: true}})
@@ -82,7 +83,7 @@ func TestInstallDuringDefragmentation(t *testing.T) {
 	var others sync.WaitGroup
 	for _, f := range []func() error{
 		func() error {
-			if err := m.Defragment(context.Background()); err != errReplaced {
+			if err := m.Defragment(context.Background()); err != store.ErrReplaced {
 				return err
 			}
 			return nil
@@ -114,7 +115,7 @@ func TestInstallDuringDefragmentation(t *testing.T) {
 	want := m.hash(t)
 	for range 15 {
 		snapshot := received(t, m)
-		w.Expect((&machine{m: m}).install(snapshot)).To(Succeed())
+		w.Expect(m.install(snapshot)).To(Succeed())
 		w.Expect(m.hash(t).Hash).To(Equal(want.Hash))
 		w.Eventually(func() []string {
 			names, err := filepath.Glob(filepath.Join(m.cfg.SnapDir(), "db.tmp.*"))

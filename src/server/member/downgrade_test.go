@@ -24,7 +24,7 @@ import (
 // speaks waits until a member speaks a version, and its file says so.
 func (m *Member) speaks(t testing.TB, want string) {
 	t.Helper()
-	NewWithT(t).Eventually(func() [2]string { return [2]string{m.clusterVersion(), m.storageVersion()} }, "30s").
+	NewWithT(t).Eventually(func() [2]string { return [2]string{m.store.Cluster().Version(), m.store.StorageVersion()} }, "30s").
 		Should(Equal([2]string{want, want}))
 }
 
@@ -55,14 +55,14 @@ func TestDowngradeAndBack(t *testing.T) {
 	w.Expect(follower.ask(http.MethodGet, "/downgrade/enabled").Body.String()).To(Equal("false"))
 
 	w.Expect(follower.EnableDowngrade(t.Context(), "3.6.1")).To(Equal("3.7"))
-	if follower.clusterVersion() == "3.7.0" { // the leader has a look every few seconds
+	if follower.store.Cluster().Version() == "3.7.0" { // the leader has a look every few seconds
 		_, err := follower.EnableDowngrade(t.Context(), "3.6")
 		w.Expect(err).To(Or(MatchError(ErrDowngradeRuns), MatchError(ErrDowngradeTarget)))
 	}
 	for i, m := range c.members {
 		m.speaks(t, "3.6.0")
 		w.Expect(m.Status().Downgrade).To(Equal(membership.Downgrade{Enabled: true, TargetVersion: "3.6.0"}))
-		w.Eventually(m.snapshots.last.Load, "30s").ShouldNot(BeZero(), "an older server would read the log from its beginning")
+		w.Eventually(m.lastSnapshot, "30s").ShouldNot(BeZero(), "an older server would read the log from its beginning")
 		_, err := m.ValidateDowngrade(t.Context(), "3.6")
 		w.Expect(err).To(MatchError(ErrDowngradeTarget))
 		_, err = m.ValidateDowngrade(t.Context(), "3.5")
@@ -104,27 +104,27 @@ func TestSnapshotForADowngradeIsMadeUp(t *testing.T) {
 	}
 	m = beginReady(t, cfg)
 	w.Eventually(func() ([]string, error) { return filepath.Glob(filepath.Join(cfg.SnapDir(), "*.snap")) }, "30s").Should(HaveLen(1))
-	w.Eventually(m.snapshots.taking.Load, "30s").Should(BeFalse())
-	last := m.snapshots.last.Load()
+	w.Eventually(m.takingSnapshot, "30s").Should(BeFalse())
+	last := m.lastSnapshot()
 	w.Expect(m.CancelDowngrade(t.Context())).To(Equal("3.6"))
 	m.speaks(t, "3.7.0")
 	m.Stop()
 	m = beginReady(t, cfg)
 	m.put(t, "a", "1")
-	w.Expect(m.snapshots.last.Load()).To(Equal(last), "without a downgrade there is no need")
+	w.Expect(m.lastSnapshot()).To(Equal(last), "without a downgrade there is no need")
 }
 
 // The snapshot that is under way may be of a place before the entry that asks for one.
 func TestSnapshotThatIsWantedDuringAnother(t *testing.T) {
 	w := NewWithT(t)
-	m := beginReady(t, alone(t))
+	m, logs := observed(t, alone(t))
 	m.speaks(t, "3.7.0")
-	m.applyMu.Lock() // a snapshot begins with the place of it, and waits for that here
-	m.snapshots.forced.Store(true)
-	m.maybeSnapshot()
-	m.snapshots.forced.Store(true)
-	m.applyMu.Unlock()
-	w.Eventually(func() bool { return m.snapshots.forced.Load() || m.snapshots.taking.Load() }, "30s").Should(BeFalse())
+	m.store.LockApply() // a snapshot begins with the place of it, and waits for that here
+	m.snapshots.Force()
+	m.snapshots.MaybeTake()
+	m.snapshots.Force()
+	m.store.UnlockApply()
+	w.Eventually(func() int { return logs.FilterMessage("saved snapshot").Len() }, "30s").Should(Equal(2))
 }
 
 // The members here can not become older. So the job is one whose target they have reached.
@@ -136,7 +136,7 @@ func TestLeaderEndsADowngrade(t *testing.T) {
 	m.speaks(t, "3.7.0")
 	w.Expect(m.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.7.0"})).To(Succeed())
 	for _, m := range c.members {
-		w.Eventually(func() membership.Downgrade { return m.cluster().Downgrade() }, "30s").Should(BeZero())
+		w.Eventually(func() membership.Downgrade { return m.store.Cluster().Downgrade() }, "30s").Should(BeZero())
 	}
 }
 
@@ -153,11 +153,11 @@ func TestDowngradeWaitsForAll(t *testing.T) {
 		}
 	}
 	w.Expect(leader.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.7.0"})).To(Succeed())
-	w.Expect(leader.endDowngrade(t.Context())).To(Succeed())
-	w.Expect(leader.cluster().Downgrade().Enabled).To(BeTrue())
+	w.Expect(leader.versions.CompleteDowngrade(t.Context())).To(Succeed())
+	w.Expect(leader.store.Cluster().Downgrade().Enabled).To(BeTrue())
 	w.Expect(leader.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.6.0"})).To(Succeed())
-	w.Expect(leader.decideVersion(t.Context())).To(Succeed())
-	w.Expect(leader.clusterVersion()).To(Equal("3.7.0"))
+	w.Expect(leader.versions.Decide(t.Context())).To(Succeed())
+	w.Expect(leader.store.Cluster().Version()).To(Equal("3.7.0"))
 }
 
 // A cluster that goes on without a member, to a version that it can not speak, must not take it along.
@@ -169,7 +169,7 @@ func TestMemberEndsBeforeAVersionThatItCanNotSpeak(t *testing.T) {
 		m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { gone <- err }})
 		w.Expect(err).NotTo(HaveOccurred())
 		t.Cleanup(m.Stop)
-		if m.clusterVersion() == "" {
+		if m.store.Cluster().Version() == "" {
 			w.Eventually(m.Ready(), "30s").Should(BeClosed())
 			m.speaks(t, "3.7.0")
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -181,7 +181,7 @@ func TestMemberEndsBeforeAVersionThatItCanNotSpeak(t *testing.T) {
 		var reason error
 		w.Eventually(gone, "30s").Should(Receive(&reason))
 		w.Expect(reason).To(MatchError(ContainSubstring("the cluster speaks version 3.8.0, this member only 3.7.4: start it with a version of at least 3.8")))
-		w.Expect(m.clusterVersion()).To(Equal("3.7.0"))
+		w.Expect(m.store.Cluster().Version()).To(Equal("3.7.0"))
 		m.Stop()
 	}
 }
@@ -193,7 +193,7 @@ func TestStorageVersionIsMadeUp(t *testing.T) {
 	m := beginReady(t, cfg)
 	m.speaks(t, "3.7.0")
 	m.Stop()
-	b, err := backend.Open(backend.Options{Path: m.dbPath()})
+	b, err := backend.Open(backend.Options{Path: m.store.Path()})
 	w.Expect(err).NotTo(HaveOccurred())
 	schema.PutClusterVersion(b, "3.6.0")
 	schema.PutDowngrade(b, schema.Downgrade{TargetVersion: "3.6.0", Enabled: true})
@@ -202,10 +202,15 @@ func TestStorageVersionIsMadeUp(t *testing.T) {
 
 	m = beginReady(t, cfg)
 	m.Stop()
-	b, err = backend.Open(backend.Options{Path: m.dbPath(), ReadOnly: true})
+	b, err = backend.Open(backend.Options{Path: m.store.Path(), ReadOnly: true})
 	w.Expect(err).NotTo(HaveOccurred())
 	defer b.Close()
 	view := b.View()
 	defer view.Close()
 	w.Expect(schema.StorageVersion(view)).To(Equal("3.6.0"))
+}
+
+func (m *Member) setDowngrade(ctx context.Context, r *membershippb.DowngradeInfoSetRequest) error {
+	_, err := m.Propose(ctx, &pb.InternalRaftRequest{DowngradeInfoSet: r})
+	return err
 }

@@ -6,19 +6,40 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/stats"
 	"quoin.dev/server/membership"
 	"quoin.dev/server/raftnode"
 	"quoin.dev/server/watch"
 	"quoin.dev/storage/backend"
 )
 
-// Figures is the present size of what changes all the time.
+// Metric labels of the requests that do not go through the log.
+const (
+	KindRange       = "Range"
+	KindRangeStream = "RangeStream"
+	KindReadonlyTxn = "ReadonlyTxn"
+)
+
+type (
+	// Meter holds what a member has counted since it started.
+	Meter = stats.Meter
+	// Outcomes holds latency histograms by kind of work and success.
+	Outcomes = stats.Outcomes
+	// Labelled holds counters by label.
+	Labelled = stats.Labelled
+)
+
+// Meter returns the member's counters.
+func (m *Member) Meter() *Meter { return m.meter }
+
+// Figures holds the gauges of a member.
 type Figures struct {
 	Leader, Term, Commit, Applied uint64
-	InFlight, InFlightBytes       int64 // requests on their way through the log
+	InFlight, InFlightBytes       int64 // proposals that are not applied yet
 	Queues                        raftnode.Queues
 	Lags                          map[uint64]uint64 // log entries that each follower is behind; nil if this member does not lead
-	DiskStalledFor                time.Duration     // how long the write that is under way has kept the log or the table waiting
+	DiskStalledFor                time.Duration     // how long the current write to the WAL or the database has been blocking
 	Unwell                        []error
 	Watches                       watch.Counts
 	OverdueLeases                 int
@@ -31,7 +52,7 @@ type Figures struct {
 	State *StateFigures
 }
 
-// StateFigures is the present size of the state.
+// StateFigures holds the gauges of the applied state.
 type StateFigures struct {
 	ClusterVersion            string // empty before the leader has set it
 	AuthRevision              uint64
@@ -46,41 +67,32 @@ type StateFigures struct {
 	Defragmenting, Compacting bool
 }
 
-// Figures looks at everything once. It waits for no disk, and for the consensus core not longer than ctx allows.
+// Figures samples all gauges. It never waits for the disk, and waits for the raft core only until ctx ends.
 func (m *Member) Figures(ctx context.Context) Figures {
 	unwell, _ := m.Health()
-	now := time.Now()
+	now, snapshots := time.Now(), m.snapshots.Status()
 	f := Figures{
-		Leader: m.node.Leader(), Term: m.node.Term(), Commit: m.node.Commit(), Applied: m.applied.index(),
-		InFlight: m.waits.underWay.requests.Load(), InFlightBytes: m.waits.underWay.bytes.Load(),
+		Leader: m.node.Leader(), Term: m.node.Term(), Commit: m.node.Commit(), Applied: m.store.Applied.Load(),
 		Queues:           m.node.Queues(),
-		DiskStalledFor:   max(m.node.StalledFor(now), m.committing.For(now)),
+		DiskStalledFor:   m.monitor.StalledFor(now),
 		Unwell:           unwell,
-		Watches:          m.watches.Counts(),
-		OverdueLeases:    m.clock.Overdue(now),
-		TakingSnapshot:   m.snapshots.taking.Load(),
-		SendingSnapshots: int(m.snapshots.sending.Load()),
-		ReadingSnapshots: int(m.snapshots.reading.Load()),
-		Installing:       m.installing.Load(),
+		Watches:          m.store.Watches.Counts(),
+		OverdueLeases:    m.store.Clock.Overdue(now),
+		TakingSnapshot:   snapshots.Taking,
+		SendingSnapshots: snapshots.Sending,
+		ReadingSnapshots: snapshots.Reading,
+		Installing:       m.applier.Installing(),
 		DBQuota:          m.cfg.Storage.Quota(),
 	}
+	f.InFlight, f.InFlightBytes = m.proposer.InFlight()
 	if f.Leader == m.id {
 		f.Lags = m.node.Lags(ctx)
 	}
-	f.State = m.stateFigures()
+	m.store.TryView(func(s *apply.State, b *backend.Backend) { f.State = stateFigures(s, b) })
 	return f
 }
 
-// stateFigures does not wait for the state: what replaces it may take as long as reading a large file does.
-func (m *Member) stateFigures() *StateFigures {
-	if !m.stateMu.TryRLock() {
-		return nil
-	}
-	defer m.stateMu.RUnlock()
-	if m.closed {
-		return nil
-	}
-	s, b := m.state, m.backend
+func stateFigures(s *apply.State, b *backend.Backend) *StateFigures {
 	f := &StateFigures{
 		ClusterVersion: s.Members.Version(), AuthRevision: s.Auth.View().Revision(), Members: s.Members.Members(),
 		Alarms: map[uint64][]string{}, Revision: s.KV.Revision(), CompactRevision: s.KV.CompactRevision(), Keys: s.KV.Keys(),

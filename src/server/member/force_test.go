@@ -78,14 +78,14 @@ func (c *lost) expectAlone(t *testing.T, m *Member) {
 	expectSameMembers(t, m)
 	for _, other := range c.members {
 		if other != nil && other.id != m.id {
-			w.Expect(m.cluster().IsRemoved(other.id)).To(BeTrue())
+			w.Expect(m.store.Cluster().IsRemoved(other.id)).To(BeTrue())
 		}
 	}
-	view := m.backend.View()
+	view := m.backend().View()
 	defer view.Close()
 	removed, err := schema.RemovedMembers(view)
 	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(removed).To(ConsistOf(m.cluster().Removed()))
+	w.Expect(removed).To(ConsistOf(m.store.Cluster().Removed()))
 }
 
 // etcd#12288, etcd#20896, etcd#20071: with a learner, with a raft snapshot in front, and from the log alone, exactly one
@@ -100,13 +100,13 @@ func TestForcedToBeAlone(t *testing.T) {
 			cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5
 		}},
 		"from the log alone": {before: func(t *testing.T, m *Member) {
-			NewWithT(t).Expect(os.Remove(m.dbPath())).To(Succeed())
+			NewWithT(t).Expect(os.Remove(m.store.Path())).To(Succeed())
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := NewWithT(t)
 			c := loseCluster(t, prepare.adapt)
-			w.Expect(c.members[1].snapshots.last.Load() > 0).To(Equal(prepare.adapt != nil))
+			w.Expect(c.members[1].lastSnapshot() > 0).To(Equal(prepare.adapt != nil))
 			if prepare.before != nil {
 				prepare.before(t, c.members[1])
 			}
@@ -220,7 +220,7 @@ func TestForcedMemberThatItsLogDoesNotKnow(t *testing.T) {
 	w.Expect(log.Close()).To(Succeed())
 	m := beginReady(t, cfg)
 	w.Expect(m.Members()).To(HaveExactElements(And(HaveField("ID", uint64(99)), HaveField("Name", "m0"))))
-	w.Expect(m.cluster().Removed()).To(Equal([]uint64{5}))
+	w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{5}))
 	expectSameMembers(t, m)
 }
 
@@ -231,7 +231,7 @@ func TestRemovedMemberIsNotForced(t *testing.T) {
 	_, follower := c.leading(t)
 	_, err := follower.RemoveMember(soonCtx(t), follower.id)
 	w.Expect(err).NotTo(HaveOccurred())
-	w.Eventually(func() bool { return follower.cluster().IsRemoved(follower.id) }, "30s").Should(BeTrue())
+	w.Eventually(func() bool { return follower.store.Cluster().IsRemoved(follower.id) }, "30s").Should(BeTrue())
 	follower.Stop()
 	cfg := *follower.cfg
 	cfg.Storage.ForceNewCluster = true
@@ -243,10 +243,10 @@ func TestForcedMemberListensToNobody(t *testing.T) {
 	w := NewWithT(t)
 	c := loseCluster(t, nil)
 	m := c.force(t, 0)
-	w.Expect(m.hears(c.members[1].id)).To(BeFalse())
-	w.Expect(m.hears(12345)).To(BeFalse(), "one that was added after the end of this log")
+	w.Expect(m.dir.Accepts(c.members[1].id)).To(BeFalse())
+	w.Expect(m.dir.Accepts(12345)).To(BeFalse(), "one that was added after the end of this log")
 	term := m.node.Term()
-	w.Expect(peerSide{m}.Process(t.Context(), &raftpb.Message{
+	w.Expect(events{m}.Process(t.Context(), &raftpb.Message{
 		Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(12345)), To: new(m.id), Term: new(term + 5),
 	})).To(Succeed())
 	w.Expect(m.node.Status().Term).To(Equal(&term))
@@ -311,8 +311,8 @@ func TestLearnersArePromotedByThemselves(t *testing.T) {
 		}
 	}
 	n.start(t, all)
-	w.Eventually(func() bool { return leader.cluster().IsLearner(added.ID) }, "30s").Should(BeFalse())
-	w.Expect(leader.cluster().IsLearner(never.ID)).To(BeTrue(), "etcd#15096")
+	w.Eventually(func() bool { return leader.store.Cluster().IsLearner(added.ID) }, "30s").Should(BeFalse())
+	w.Expect(leader.store.Cluster().IsLearner(never.ID)).To(BeTrue(), "etcd#15096")
 }
 
 // TestForcedWithoutData: whoever forces a cluster wants to keep its data, so a wrong --data-dir must not go unnoticed.

@@ -109,7 +109,7 @@ func TestForcedWithUncommittedRemovalBehindASnapshot(t *testing.T) {
 	w := NewWithT(t)
 	c := loseCluster(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
 	survivor := c.members[1]
-	w.Expect(survivor.snapshots.last.Load()).To(BeNumerically(">", 0))
+	w.Expect(survivor.lastSnapshot()).To(BeNumerically(">", 0))
 	appendTo(t, survivor, func(term, next uint64) []*raftpb.Entry {
 		data, err := proto.Marshal(membership.RemoveChange(survivor.id))
 		w.Expect(err).NotTo(HaveOccurred())

@@ -81,29 +81,11 @@ func TestUnfitLeaderHandsOver(t *testing.T) {
 	c := newTrio(t, nil)
 	c.start(t, 0, 1, 2)
 	first := c.awaitLeader(t)
-	c.members[first].differs(true)
+	c.members[first].health.SetCorrupt(true)
 	w.Eventually(c.leader, "30s").ShouldNot(Or(Equal(-1), Equal(first)))
 	w.Consistently(c.leader, "300ms").ShouldNot(Equal(first))
 	c.members[(first+1)%3].put(t, "k", "v")
 	w.Expect(c.members[first].ReadIndex(t.Context())).To(Succeed(), "it is part of the cluster")
-}
-
-// The reasons come and go one by one.
-func TestReasonsOfHealth(t *testing.T) {
-	w := NewWithT(t)
-	h := health{changed: make(chan struct{})}
-	one, two := errors.New("one"), errors.New("two")
-	_, changed := h.get()
-	w.Expect(h.set(one, false)).To(BeFalse())
-	w.Expect(changed).NotTo(BeClosed())
-	w.Expect(h.set(one, true)).To(BeTrue())
-	w.Expect(changed).To(BeClosed())
-	w.Expect(h.set(one, true)).To(BeFalse())
-	w.Expect(h.set(two, true)).To(BeTrue())
-	w.Expect(h.set(one, false)).To(BeTrue())
-	reasons, changed := h.get()
-	w.Expect(reasons).To(Equal([]error{two}))
-	w.Consistently(changed, 10*time.Millisecond).ShouldNot(BeClosed())
 }
 
 // The watchdog hears of a log that is stuck, and of a core that does not answer.

@@ -21,6 +21,7 @@ import (
 	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
 	"quoin.dev/server/membership"
+	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -227,9 +228,6 @@ func (c *trio) awaitLeader(t testing.TB) (leads int) {
 	return leads
 }
 
-// farAway is a deadline that no test reaches.
-func farAway() time.Time { return time.Now().Add(time.Hour) }
-
 // identity is the metadata of a write-ahead log.
 func identity(member, cluster uint64) []byte {
 	data, err := (&pb.Metadata{NodeID: new(member), ClusterID: new(cluster)}).MarshalVT()
@@ -244,3 +242,14 @@ func bodyOf(text string) io.Reader { return strings.NewReader(text) }
 func hashJSON(h mvcc.HashKV) string {
 	return fmt.Sprintf(`{"header":{"revision":%d},"hash":%d,"compact_revision":%d,"hash_revision":%d}`, h.Revision, h.Hash, h.CompactRevision, h.HashRevision)
 }
+
+const soon, never = "30s", "50ms"
+
+func (m *Member) lastSnapshot() uint64 { return m.snapshots.Status().LastIndex }
+
+func (m *Member) backend() *backend.Backend {
+	_, b := m.store.Current()
+	return b
+}
+
+func (m *Member) takingSnapshot() bool { return m.snapshots.Status().Taking }

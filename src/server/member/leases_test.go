@@ -121,7 +121,7 @@ func TestARevokeOfAnotherTermGoesNowhere(t *testing.T) {
 	revoke := func(m *Member, term uint64) error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := m.proposeIn(ctx, term, auth.Identity{}, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 1}})
+		_, err := m.proposer.ProposeIn(ctx, term, auth.Identity{}, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 1}})
 		return err
 	}
 	for _, m := range c.members {
@@ -136,33 +136,11 @@ func TestARevokeOfAnotherTermGoesNowhere(t *testing.T) {
 	w.Expect(leader.get(t, "kept")).To(BeEmpty())
 }
 
-// TestWhoOnceLedEndsNoLease: etcd#15247. A leader that slept goes on with its leases when it wakes, before it hears that another one
-// leads. What it sends then ends nothing.
-func TestWhoOnceLedEndsNoLease(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, longReign)
-	c.start(t, 0, 1, 2)
-	leader := c.awaitLeader(t)
-	c.members[leader].grant(t, 1, 1000, "kept")
-	m := c.members[(leader+1)%3]
-	for _, term := range []uint64{m.node.Term() - 1, m.node.Term()} {
-		r := revoker{m: m, term: term, logger: m.logger, sent: make(chan revoke, 1)}
-		m.clock.Start(func() []lease.Lease { return []lease.Lease{{ID: 1, TTL: 1000}} }, time.Now().Add(-time.Hour), 0)
-		r.step(time.Now())
-		m.clock.Stop()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err := m.await(ctx, (<-r.sent).pending)
-		w.Expect(err).To(MatchError(context.DeadlineExceeded))
-	}
-	w.Expect(c.members[leader].get(t, "kept")).To(Equal("1"))
-}
-
 // TestManyLeasesEndTogether, more of them than may be on their way at once, and writes go on.
 func TestManyLeasesEndTogether(t *testing.T) {
 	w := NewWithT(t)
 	m := beginReady(t, alone(t))
-	const leases, granters = 2*revokesAtOnce + 100, 64
+	const leases, granters = 4200, 64
 	var all sync.WaitGroup
 	for g := range int64(granters) {
 		all.Go(func() {
@@ -195,11 +173,11 @@ func (e *endless) Read(p []byte) (int, error) {
 func TestEndlessQuestions(t *testing.T) {
 	w := NewWithT(t)
 	m := beginReady(t, alone(t))
-	for _, path := range []string{leasesPath, leasesInternalPath} {
+	for _, path := range []string{"/leases", "/leases/internal"} {
 		var body endless
 		answer := httptest.NewRecorder()
 		m.PeerHandler().ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, io.NopCloser(&body)))
 		w.Expect(answer.Code).To(Equal(http.StatusRequestEntityTooLarge), path)
-		w.Expect(body.read).To(BeNumerically("<=", 2*leaseBodyMaxBytes), path)
+		w.Expect(body.read).To(BeNumerically("<=", 128<<10), path)
 	}
 }

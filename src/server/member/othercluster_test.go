@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+	"go.uber.org/zap/zaptest/observer"
 )
 
 // replace starts a member of a trio anew, as a founder of another cluster, and does not wait for it.
@@ -80,11 +81,13 @@ func TestWhoWaitsIsToldAllThatMakesACluster(t *testing.T) {
 	c := newTrio(t, nil)
 	c.cfgs[1].Cluster.InitialCluster += ",m3=http://127.0.0.1:3"
 	c.launch(t, 0)
-	c.launch(t, 1)
-	for _, m := range c.members[:2] {
-		w.Eventually(m.NotFounded, "30s").Should(MatchError(ErrOtherCluster))
-		for _, advice := range m.whatToDo() {
-			w.Expect(advice.String).To(ContainSubstring("--initial-cluster and --initial-cluster-token"))
-		}
+	m, logs := observed(t, c.cfgs[1])
+	w.Eventually(m.NotFounded, "30s").Should(MatchError(ErrOtherCluster))
+	warnings := func() []observer.LoggedEntry {
+		return logs.FilterMessage("waiting for members that run as another cluster").All()
+	}
+	w.Eventually(warnings, "30s").ShouldNot(BeEmpty())
+	for _, advice := range []string{"if-this-cluster-replaces-theirs", "if-not"} {
+		w.Expect(warnings()[0].ContextMap()).To(HaveKeyWithValue(advice, ContainSubstring("--initial-cluster and --initial-cluster-token")))
 	}
 }

@@ -2,6 +2,7 @@ package member
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -27,13 +28,13 @@ func FuzzPeerRequests(f *testing.F) {
 	}
 	m := beginReady(f, alone(f))
 	cluster := membership.FormatID(m.clusterID)
-	f.Add(http.MethodPost, leasesPath, "", renew)
-	f.Add(http.MethodPost, leasesInternalPath, "", ask)
-	f.Add(http.MethodPost, leasesInternalPath, "", []byte{})
+	f.Add(http.MethodPost, "/leases", "", renew)
+	f.Add(http.MethodPost, "/leases/internal", "", ask)
+	f.Add(http.MethodPost, "/leases/internal", "", []byte{})
 	f.Add(http.MethodGet, "/members/hashkv", cluster, []byte(`{"revision":1}`))
 	f.Add(http.MethodGet, "/members/hashkv", "1", []byte(`{"revision":-1}`))
-	f.Add(http.MethodPost, promotePath+decimal(m.id), "", []byte{})
-	f.Add(http.MethodPost, promotePath+"x", "", []byte{})
+	f.Add(http.MethodPost, "/members/promote/"+fmt.Sprint(m.id), "", []byte{})
+	f.Add(http.MethodPost, "/members/promote/x", "", []byte{})
 	f.Add(http.MethodGet, "/members", "", []byte{})
 	f.Add(http.MethodGet, "/version", "", []byte{})
 	f.Add(http.MethodGet, "/downgrade/enabled", "", []byte{})

@@ -26,12 +26,12 @@ func TestMemberIsReadyWhenItsSnapshotHasItsName(t *testing.T) {
 	for i := range 100 {
 		leader.put(t, "k", strconv.Itoa(i))
 	}
-	w.Eventually(func() uint64 { first, _ := leader.log.FirstIndex(); return first }, "30s").Should(BeNumerically(">", 20), "the log is cut")
+	w.Eventually(func() uint64 { first, _ := leader.dir.Log.FirstIndex(); return first }, "30s").Should(BeNumerically(">", 20), "the log is cut")
 
 	n := newNewcomer(t, "m3")
 	var id atomic.Uint64
 	front := httptest.NewServer(http.HandlerFunc(func(answer http.ResponseWriter, r *http.Request) {
-		known, _ := leader.cluster().Member(id.Load())
+		known, _ := leader.store.Cluster().Member(id.Load())
 		if handler := n.handler.Load(); handler != nil && (r.URL.Path != "/raft/snapshot" || known.Name != "") {
 			(*handler).ServeHTTP(answer, r)
 			return
@@ -50,18 +50,5 @@ func TestMemberIsReadyWhenItsSnapshotHasItsName(t *testing.T) {
 	id.Store(added.ID)
 	n.start(t, all)
 	w.Eventually(n.Ready(), "30s").Should(BeClosed())
-	w.Expect(n.snapshots.last.Load()).NotTo(BeZero(), "it got a snapshot")
-}
-
-// A request that was sent to the leader may be in a snapshot that is installed here: whoever waits for it is told soon that its outcome
-// is unknown.
-func TestRequestsInASnapshotEnd(t *testing.T) {
-	w := NewWithT(t)
-	m := quiet(t)
-	missed, waiting := m.waits.add(7, farAway(), 10, false), m.waits.add(8, farAway(), 10, false)
-	missed.Taken(m.node.Term(), false)
-	w.Expect((&machine{m: m}).install(received(t, m))).To(Succeed())
-	w.Eventually(missed.done, "30s").Should(Receive(Equal(outcome{timedOut: true})))
-	w.Expect(missed.Gone()).To(BeTrue())
-	w.Expect(waiting.Gone()).To(BeFalse(), "raft does not have it yet")
+	w.Expect(n.lastSnapshot()).NotTo(BeZero(), "it got a snapshot")
 }

@@ -125,7 +125,7 @@ func TestSmallestQuotaStopsTheCluster(t *testing.T) {
 	for range 50 {
 		w.Expect(c.members[1].do(t, putOf("small", 1))).To(MatchError(apply.ErrNoSpace))
 	}
-	w.Eventually(func() uint64 { return c.members[c.awaitLeader(t)].snapshots.last.Load() }, "30s").Should(BeNumerically(">", 20))
+	w.Eventually(func() uint64 { return c.members[c.awaitLeader(t)].lastSnapshot() }, "30s").Should(BeNumerically(">", 20))
 	c.start(t, 2)
 	w.Expect(c.members[2].ReadIndex(t.Context())).To(Succeed())
 	w.Expect(c.members[2].raised(t)).To(Equal(full))

@@ -60,8 +60,8 @@ func TestReadsThroughARemovedLeaderAreNotStale(t *testing.T) {
 			t.Errorf("a read shows revision %d, and %d was acknowledged before", now, before)
 		}
 	})
-	_, _ = leader.changeMembers(soonCtx(t), membership.RemoveChange(leader.id)) // without the transfer that RemoveMember begins with
-	w.Eventually(func() bool { return follower.cluster().IsRemoved(leader.id) }, "30s", "1ms").Should(BeTrue())
+	_, _ = leader.proposer.ChangeMembers(soonCtx(t), membership.RemoveChange(leader.id)) // without the transfer that RemoveMember begins with
+	w.Eventually(func() bool { return follower.store.Cluster().IsRemoved(leader.id) }, "30s", "1ms").Should(BeTrue())
 	c.isolate(leads)
 	removedAt := leader.Status().Revision
 	w.Eventually(acknowledged.Load, "30s").Should(BeNumerically(">", removedAt+20))

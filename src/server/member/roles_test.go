@@ -16,9 +16,9 @@ func TestPromotionThatIsNotInTheRow(t *testing.T) {
 	m := beginReady(t, cfg)
 	m.put(t, "k", "v")
 	m.Stop()
-	b, err := backend.Open(backend.Options{Path: m.dbPath()})
+	b, err := backend.Open(backend.Options{Path: m.store.Path()})
 	w.Expect(err).NotTo(HaveOccurred())
-	self, _ := m.cluster().Member(m.id)
+	self, _ := m.store.Cluster().Member(m.id)
 	self.IsLearner = true
 	schema.PutMember(b, self)
 	b.Commit(backend.Applied{})

@@ -17,7 +17,7 @@ func TestMembersOfAFormerClusterAreRemoved(t *testing.T) {
 	m := beginReady(t, cfg)
 	m.put(t, "k", "v")
 	m.Stop()
-	b, err := backend.Open(backend.Options{Path: m.dbPath()})
+	b, err := backend.Open(backend.Options{Path: m.store.Path()})
 	w.Expect(err).NotTo(HaveOccurred())
 	for id := range uint64(2) {
 		schema.PutMember(b, membership.Member{ID: id + 7, Name: "before", PeerURLs: []string{"http://127.0.0.1:1"}})
@@ -29,21 +29,8 @@ func TestMembersOfAFormerClusterAreRemoved(t *testing.T) {
 		m = beginReady(t, cfg)
 		m.speaks(t, "3.7.0")
 		w.Expect(m.Members()).To(HaveExactElements(HaveField("ID", m.id)))
-		w.Expect(m.cluster().Removed()).To(Equal([]uint64{7, 8}))
+		w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{7, 8}))
 		expectSameMembers(t, m)
 		m.Stop()
 	}
-}
-
-// While entries are replayed, the list is ahead of raft's configuration, and has members that raft is yet to hear of.
-func TestNobodyIsLeftOverDuringAReplay(t *testing.T) {
-	w := NewWithT(t)
-	m := beginReady(t, alone(t))
-	old := m.position()
-	_, _, err := m.AddMember(t.Context(), []string{"http://127.0.0.1:2"}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	replaying := &Member{state: m.state, backend: m.backend, confState: old.confState, applied: new(applyWatch)}
-	replaying.applied.advance(old.index)
-	w.Expect(replaying.staleMembers()).To(BeEmpty())
-	w.Expect(m.staleMembers()).To(BeEmpty())
 }

@@ -20,13 +20,12 @@ import (
 func received(t *testing.T, m *Member) *raftpb.Snapshot {
 	t.Helper()
 	w := NewWithT(t)
-	message := new(raftpb.Message)
-	out, err := m.openSnapshot(message)
+	snapshot, out, err := m.store.Snapshot()
 	w.Expect(err).NotTo(HaveOccurred())
-	_, err = m.snaps.SaveDB(out, message.GetSnapshot().GetMetadata().GetIndex())
+	_, err = m.dir.Snaps.SaveDB(out, snapshot.GetMetadata().GetIndex())
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(out.Close()).To(Succeed())
-	return message.GetSnapshot()
+	return snapshot
 }
 
 // The log of a receiver ends at the place of the snapshot until it has got more: a start in between would find a database
@@ -49,8 +48,7 @@ func TestSentDatabaseEndsAtItsPlace(t *testing.T) {
 		})
 	}
 	for i := range 40 {
-		message := new(raftpb.Message)
-		out, err := m.openSnapshot(message)
+		snapshot, out, err := m.store.Snapshot()
 		w.Expect(err).NotTo(HaveOccurred())
 		path := filepath.Join(t.TempDir(), fmt.Sprint(i))
 		f, err := os.Create(path)
@@ -63,18 +61,25 @@ func TestSentDatabaseEndsAtItsPlace(t *testing.T) {
 		w.Expect(err).NotTo(HaveOccurred())
 		index, term := b.Applied()
 		w.Expect(b.Close()).To(Succeed())
-		meta := message.GetSnapshot().GetMetadata()
+		meta := snapshot.GetMetadata()
 		w.Expect([]uint64{index, term}).To(Equal([]uint64{meta.GetIndex(), meta.GetTerm()}))
 	}
 	close(stop)
 	writers.Wait()
 }
 
+// install installs a snapshot on a quiet member, and returns the error that would have ended it.
+func (m *Member) install(snapshot *raftpb.Snapshot) (err error) {
+	m.applier.OnFatal = func(fatal error) { err = fatal }
+	m.applier.Install(snapshot)
+	return err
+}
+
 // quiet starts a member and waits until it has nothing left to write by itself.
 func quiet(t *testing.T) *Member {
 	t.Helper()
 	m := beginReady(t, alone(t))
-	NewWithT(t).Eventually(m.storageVersion, "30s").ShouldNot(BeEmpty())
+	NewWithT(t).Eventually(m.store.StorageVersion, "30s").ShouldNot(BeEmpty())
 	m.put(t, "a", "1")
 	return m
 }
@@ -85,12 +90,12 @@ func TestInstallLeavesTheWorkOfOthers(t *testing.T) {
 	w := NewWithT(t)
 	m := quiet(t)
 	snapshot := received(t, m)
-	out, err := m.openSnapshot(new(raftpb.Message))
+	_, out, err := m.store.Snapshot()
 	w.Expect(err).NotTo(HaveOccurred())
 	unfinished := filepath.Join(m.cfg.SnapDir(), "tmp-9-0000000000000063.snap.db.part")
 	w.Expect(os.WriteFile(unfinished, nil, 0o600)).To(Succeed())
 
-	w.Expect((&machine{m: m}).install(snapshot)).To(Succeed())
+	w.Expect(m.install(snapshot)).To(Succeed())
 	w.Expect(unfinished).To(BeARegularFile())
 	w.Expect(m.get(t, "a")).To(Equal("1"))
 	n, err := io.Copy(io.Discard, out)
@@ -110,14 +115,14 @@ func TestDamagedDatabaseIsNotPutIntoPlace(t *testing.T) {
 	w := NewWithT(t)
 	m := quiet(t)
 	snapshot := received(t, m)
-	before, err := os.Stat(m.dbPath())
+	before, err := os.Stat(m.store.Path())
 	w.Expect(err).NotTo(HaveOccurred())
-	path, err := m.snaps.DBPath(snapshot.GetMetadata().GetIndex())
+	path, err := m.dir.Snaps.DBPath(snapshot.GetMetadata().GetIndex())
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(os.Truncate(path, 10_000)).To(Succeed())
 
-	w.Expect((&machine{m: m}).install(snapshot)).To(MatchError(backend.ErrCorrupt))
-	after, err := os.Stat(m.dbPath())
+	w.Expect(m.install(snapshot)).To(MatchError(backend.ErrCorrupt))
+	after, err := os.Stat(m.store.Path())
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(os.SameFile(before, after)).To(BeTrue())
 }
@@ -127,12 +132,12 @@ func TestDamagedDatabaseIsNotPutIntoPlace(t *testing.T) {
 func TestNothingIsAppliedAfterAFailedInstall(t *testing.T) {
 	w := NewWithT(t)
 	m := quiet(t)
-	m.failing.Do(func() {}) // the end of the process is not under test
-	a := &machine{m: m}
-	applied := m.applied.index()
+	m.applier.OnFatal = func(error) {} // the end of the process is not under test
+	a := m.applier
+	applied := m.store.Applied.Load()
 	a.Install(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(applied + 5), Term: new(uint64(1))}})
 	a.Apply([]*raftpb.Entry{{Index: new(applied + 6), Term: new(uint64(1))}})
-	w.Expect(m.applied.index()).To(Equal(applied))
+	w.Expect(m.store.Applied.Load()).To(Equal(applied))
 }
 
 // A change of membership that is applied while the member stops must not reach the database without the configuration that
@@ -140,16 +145,16 @@ func TestNothingIsAppliedAfterAFailedInstall(t *testing.T) {
 func TestMembershipChangeWhileStoppingIsLeftForTheNextStart(t *testing.T) {
 	w := NewWithT(t)
 	m := quiet(t)
-	applied := m.applied.index()
+	applied := m.store.Applied.Load()
 	m.node.Stop()
 	data, err := proto.Marshal(membership.AddChange(membership.Member{ID: 7, PeerURLs: []string{"http://127.0.0.1:2"}, IsLearner: true}))
 	w.Expect(err).NotTo(HaveOccurred())
-	a := &machine{m: m}
+	a := m.applier
 	a.Apply([]*raftpb.Entry{
 		{Index: new(applied + 1), Term: new(uint64(2)), Type: raftpb.EntryConfChange.Enum(), Data: data},
 		{Index: new(applied + 2), Term: new(uint64(2))},
 	})
-	index, _ := m.backend.Applied()
+	index, _ := m.backend().Applied()
 	w.Expect(index).To(Equal(applied))
-	w.Expect(m.applied.index()).To(Equal(applied))
+	w.Expect(m.store.Applied.Load()).To(Equal(applied))
 }

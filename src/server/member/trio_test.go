@@ -50,12 +50,12 @@ func TestMemberIsBroughtUpToDateBySnapshot(t *testing.T) {
 	}
 	for i, m := range c.members {
 		if i != late {
-			w.Eventually(func() uint64 { first, _ := m.log.FirstIndex(); return first }, "30s").Should(BeNumerically(">", 20), "the log is cut")
+			w.Eventually(func() uint64 { first, _ := m.dir.Log.FirstIndex(); return first }, "30s").Should(BeNumerically(">", 20), "the log is cut")
 		}
 	}
 	for range 2 {
 		c.start(t, late)
-		w.Expect(c.members[late].snapshots.last.Load()).To(BeNumerically(">=", 20))
+		w.Expect(c.members[late].lastSnapshot()).To(BeNumerically(">=", 20))
 		w.Expect(c.members[late].hash(t)).To(Equal(from.hash(t)))
 		w.Expect(c.members[late].Members()).To(Equal(from.Members()))
 		c.stop(late)
@@ -109,8 +109,8 @@ func TestWithoutAQuorum(t *testing.T) {
 	defer cancel()
 	w.Expect(m.ReadIndex(ctx)).To(MatchError(context.DeadlineExceeded))
 	w.Expect(m.Status().Leader).To(BeZero())
-	w.Expect(m.timeoutError(time.Now())).To(MatchError(ErrTimeout))
-	w.Expect(m.quorumConnected(time.Now())).To(BeFalse())
+	w.Expect(m.leadership.TimeoutError(time.Now())).To(MatchError(ErrTimeout))
+	w.Expect(m.topology.QuorumConnected(time.Now())).To(BeFalse())
 	c.start(t, 1)
 	m.put(t, "a", "2")
 }

@@ -63,10 +63,10 @@ func TestRequestsOfEtcd35(t *testing.T) {
 	})
 	for range 2 {
 		m := beginReady(t, cfg)
-		w.Expect([]string{m.clusterVersion(), m.storageVersion()}).To(Equal([]string{"3.5.0", ""}), "the learner cannot say that it knows more")
+		w.Expect([]string{m.store.Cluster().Version(), m.store.StorageVersion()}).To(Equal([]string{"3.5.0", ""}), "the learner cannot say that it knows more")
 		w.Expect(m.get(t, "k")).To(Equal("v"))
 		w.Expect(m.Members()).To(HaveLen(2))
-		now, _ := m.cluster().Member(learner)
+		now, _ := m.store.Cluster().Member(learner)
 		w.Expect(now).To(Equal(membership.Member{
 			ID: learner, Name: "old", PeerURLs: []string{"http://127.0.0.1:2"}, ClientURLs: []string{"http://127.0.0.1:3"}, IsLearner: true,
 		}))
@@ -91,6 +91,6 @@ func TestKeysOfTheV2APIAreRefused(t *testing.T) {
 	w.Eventually(m.node.Leader, "30s").Should(Equal(m.id))
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	w.Expect(m.decideVersion(ctx)).To(MatchError(context.DeadlineExceeded), "etcd 3.5 could not read the answer")
+	w.Expect(m.versions.Decide(ctx)).To(MatchError(context.DeadlineExceeded), "etcd 3.5 could not read the answer")
 	m.Stop()
 }

@@ -86,9 +86,9 @@ func TestWatchesOutliveASnapshot(t *testing.T) {
 	for i := range 100 {
 		from.put(t, "k", fmt.Sprint("while it is away ", i))
 	}
-	before := m.snapshots.last.Load()
+	before := m.lastSnapshot()
 	c.heal()
-	g.Eventually(m.snapshots.last.Load, "30s").Should(BeNumerically(">", before+50), "a snapshot came")
+	g.Eventually(m.lastSnapshot, "30s").Should(BeNumerically(">", before+50), "a snapshot came")
 	from.put(t, "k", "afterwards")
 	for _, w := range []*watcher{live, past, future} {
 		w.expect(t, 107)

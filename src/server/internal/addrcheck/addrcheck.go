@@ -1,0 +1,210 @@
+// Package addrcheck warns when a member is not reachable at the addresses that its cluster and its clients know.
+//
+// --initial-advertise-peer-urls only matters when a member is added; later only `member update` changes its peer URLs. A member that
+// restarts at another address seems to work, because it can still dial its peers. They cannot dial it, so the next membership change
+// or crash may cost the quorum. Client URLs are published at every start.
+package addrcheck
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/server/bootstrap"
+	"quoin.dev/server/config"
+	"quoin.dev/server/membership"
+)
+
+const (
+	// startupGrace is how long an address may refuse connections after the start. The client port opens late.
+	startupGrace  = 5 * time.Second
+	checkInterval = time.Second
+	dialTimeout   = time.Second
+	// warningInterval is how often a warning is repeated.
+	warningInterval = time.Minute
+)
+
+// Checker checks the addresses of one member.
+type Checker struct {
+	ID        uint64
+	Config    *config.Config
+	Logger    *zap.Logger
+	Resolver  *net.Resolver
+	Cluster   func() *membership.Cluster
+	HasLeader func() bool
+}
+
+// Run warns until all addresses are right or ctx ends. ready is closed when the member has caught up with its cluster.
+func (c *Checker) Run(ctx context.Context, ready <-chan struct{}) {
+	select {
+	case <-ready:
+	case <-time.After(startupGrace):
+	case <-ctx.Done():
+		return
+	}
+	c.warnWhile(ctx, 0, c.peerURLsDiffer)
+	c.warnWhile(ctx, startupGrace, c.unreachable)
+}
+
+// warning is a log message about something that the operator must fix.
+type warning struct {
+	text   string
+	fields []zap.Field
+	solved string // logged once it is fixed
+}
+
+// warnWhile logs the result of check once it has persisted for grace, and repeats it. It returns when check passes or ctx ends.
+func (c *Checker) warnWhile(ctx context.Context, grace time.Duration, check func(context.Context) *warning) {
+	poll := time.NewTicker(checkInterval)
+	defer poll.Stop()
+	var last *warning // that was logged
+	for due := time.Now().Add(grace); ; {
+		w := check(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case w == nil:
+			if last != nil {
+				c.Logger.Info(last.solved)
+			}
+			return
+		case !time.Now().Before(due):
+			c.Logger.Warn(w.text, w.fields...)
+			last, due = w, time.Now().Add(warningInterval)
+		}
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// peerURLsDiffer compares the configured peer URLs with those in the member list.
+func (c *Checker) peerURLsDiffer(ctx context.Context) *warning {
+	own, known := c.Cluster().Member(c.ID)
+	if !known || !c.peerURLsConfigured() {
+		return nil
+	}
+	given := config.Strings(c.Config.Cluster.InitialAdvertisePeerURLs)
+	if bootstrap.SameURLs(ctx, c.Resolver.LookupHost, own.PeerURLs, given) {
+		return nil
+	}
+	w := &warning{
+		text: "other members call this one at another address than its settings say: --initial-advertise-peer-urls has no effect on a member that has data",
+		fields: []zap.Field{
+			zap.Strings("peer-urls-in-the-cluster", own.PeerURLs), zap.Strings("initial-advertise-peer-urls", given),
+			zap.String("if-the-member-has-moved", "etcdctl member update "+membership.FormatID(c.ID)+" --peer-urls="+strings.Join(given, ",")),
+			zap.String("if-not", "--initial-advertise-peer-urls="+strings.Join(own.PeerURLs, ",")),
+		},
+		solved: "the cluster has the peer URLs of this member's settings now",
+	}
+	if !c.HasLeader() {
+		w.fields = append(w.fields, zap.String("first", "the cluster has no leader, and can not be changed without one: let enough members be reached at their "+
+			"former addresses; if that is impossible, start one of them with --force-new-cluster, and add the others again with empty data directories"))
+	}
+	return w
+}
+
+// peerURLsConfigured reports whether the operator chose the advertised peer URLs. Defaults say nothing about an existing member.
+func (c *Checker) peerURLsConfigured() bool {
+	if c.Config.Explicit("initial-advertise-peer-urls") {
+		return true
+	}
+	derived := slices.ContainsFunc(c.Config.ListenPeerURLs, func(u url.URL) bool {
+		ip := net.ParseIP(u.Hostname())
+		return ip != nil && ip.IsUnspecified()
+	})
+	return !derived && !slices.Equal(config.Strings(c.Config.Cluster.InitialAdvertisePeerURLs), []string{config.DefaultListenPeerURL})
+}
+
+// unreachable finds advertised URLs that refuse connections.
+func (c *Checker) unreachable(ctx context.Context) *warning {
+	if own, known := c.Cluster().Member(c.ID); known {
+		refused := c.refused(ctx, own.PeerURLs, c.Config.ListenPeerURLs)
+		if len(refused) > 0 {
+			return notListening(refused, zap.Strings("listen-peer-urls", config.Strings(c.Config.ListenPeerURLs)),
+				"change --listen-peer-urls, or: etcdctl member update "+membership.FormatID(c.ID)+" --peer-urls=URL")
+		}
+	}
+	refused := c.refused(ctx, config.Strings(c.Config.Cluster.AdvertiseClientURLs), c.Config.ListenClientURLs)
+	if len(refused) > 0 {
+		return notListening(refused, zap.Strings("listen-client-urls", config.Strings(c.Config.ListenClientURLs)),
+			"change --listen-client-urls or --advertise-client-urls, and start the member again")
+	}
+	return nil
+}
+
+func notListening(refused []string, listens zap.Field, fix string) *warning {
+	return &warning{
+		text:   "nobody listens where this member is said to be, so others can not reach it",
+		fields: []zap.Field{zap.Strings("advertised", refused), listens, zap.String("to-do", fix)},
+		solved: "this member can be reached at the addresses that others know",
+	}
+}
+
+// refused returns the advertised URLs that refuse connections. It returns none for an embedded member without listeners.
+func (c *Checker) refused(ctx context.Context, advertised []string, listen []url.URL) (list []string) {
+	if len(listen) == 0 {
+		return nil
+	}
+	for _, u := range advertised {
+		if !c.listensAt(ctx, u, listen) && refuses(ctx, u) {
+			list = append(list, u)
+		}
+	}
+	return list
+}
+
+// listensAt reports whether this member certainly listens on a URL. Those are not dialed, because the listener would log the empty
+// connection.
+func (c *Checker) listensAt(ctx context.Context, raw string, listen []url.URL) bool {
+	u, err := url.Parse(raw)
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(listen, func(l url.URL) bool {
+		if ip := net.ParseIP(l.Hostname()); ip != nil && ip.IsUnspecified() {
+			return l.Port() == u.Port() && c.isThisMachine(ctx, u.Hostname())
+		}
+		return bootstrap.SameURLs(ctx, c.Resolver.LookupHost, []string{"http://" + u.Host}, []string{"http://" + l.Host})
+	})
+}
+
+// isThisMachine reports whether a host name or address belongs to this machine.
+func (c *Checker) isThisMachine(ctx context.Context, host string) bool {
+	addresses, err := c.Resolver.LookupHost(ctx, host)
+	if err != nil {
+		return false
+	}
+	own, _ := net.InterfaceAddrs() // on error only loopback addresses match
+	return !slices.ContainsFunc(addresses, func(text string) bool {
+		ip := net.ParseIP(text)
+		return !ip.IsLoopback() && !slices.ContainsFunc(own, func(a net.Addr) bool {
+			network, ok := a.(*net.IPNet)
+			return ok && network.IP.Equal(ip)
+		})
+	})
+}
+
+// refuses reports whether a URL refuses connections. A timeout proves nothing: some networks do not let a machine reach its own
+// external address.
+func refuses(ctx context.Context, raw string) bool {
+	u, err := url.Parse(raw)
+	if err != nil || strings.HasPrefix(u.Scheme, "unix") || u.Port() == "" {
+		return false
+	}
+	dialer := net.Dialer{Timeout: dialTimeout}
+	conn, err := dialer.DialContext(ctx, "tcp", u.Host)
+	if err != nil {
+		return errors.Is(err, syscall.ECONNREFUSED)
+	}
+	_ = conn.Close()
+	return false
+}

@@ -1,0 +1,203 @@
+// Package clustercheck detects peers that belong to a different cluster.
+//
+// Operators rebuild a cluster in place by restarting one member after another with an empty or restored directory and a new
+// --initial-cluster-token. Until a majority is replaced, the new members find peers of the old cluster, and wait. That is safe,
+// because members reject messages of other clusters. A wrong token or founder list looks the same, so a waiting member logs a warning
+// and reports itself as not ready.
+package clustercheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/leadership"
+	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/internal/topology"
+	"quoin.dev/server/membership"
+)
+
+// ErrOtherCluster means that there is no leader and that voters belong to another cluster.
+var ErrOtherCluster = errors.New("etcdserver: this member has no leader, and waits for members that run as another cluster")
+
+const (
+	// queryTimeout bounds one round of queries. A peer that does not respond is ignored.
+	queryTimeout = 2 * time.Second
+	// queryInterval is the time between two rounds while there is no leader.
+	queryInterval = time.Second
+	// warningInterval is how often the warning is repeated.
+	warningInterval = time.Minute
+)
+
+// Checker compares this member's cluster id with those of its peers. The exported fields are its dependencies.
+type Checker struct {
+	ID, ClusterID uint64
+	Config        *config.Config
+	Logger        *zap.Logger
+	Topology      topology.View
+	Tracker       *leadership.Tracker
+	Health        *health.State
+	Peers         peerhttp.Client
+
+	notFounded atomic.Pointer[error]
+}
+
+// foreignPeer is a peer that responds with another cluster id.
+type foreignPeer struct{ name, url, id string }
+
+// CheckDirectory rejects the data directory of an established cluster if no peer of that cluster responds, and so many belong to
+// another one that no quorum is possible. Either it is the wrong directory, or this member has yet to be replaced.
+func (c *Checker) CheckDirectory() error {
+	if !c.clusterHasServed() {
+		return nil // just founded or restored, so it may have to wait for its peers
+	}
+	others, own := c.queryPeers(context.Background())
+	voters := len(c.Topology.Voters())
+	if own > 0 || len(others) == 0 || voters-len(others) > voters/2 {
+		return nil
+	}
+	return fmt.Errorf("member: the data directory %s belongs to cluster %s, but the member at %s belongs to cluster %s: "+
+		"give the --data-dir of that cluster, or start the members that go with this one",
+		c.Config.DataDir, membership.FormatID(c.ClusterID), others[0].url, others[0].id)
+}
+
+// clusterHasServed reports whether any member has published client URLs, which requires a leader.
+func (c *Checker) clusterHasServed() bool {
+	return slices.ContainsFunc(c.Topology.Members(), func(one membership.Member) bool { return len(one.ClientURLs) > 0 })
+}
+
+// NotFounded returns an error while this member founds a cluster among peers of another one. It must not serve then: clients of the
+// other cluster would mistake its empty store for their data.
+func (c *Checker) NotFounded() error {
+	reason := c.notFounded.Load()
+	if reason == nil {
+		return nil
+	}
+	if since, _ := c.Tracker.Leaderless(); since.IsZero() {
+		return nil // it has just been founded
+	}
+	return *reason
+}
+
+// queryPeers asks the disconnected voters for their cluster ids. It returns the foreign ones, sorted by URL, and the number of the others.
+func (c *Checker) queryPeers(ctx context.Context) (others []foreignPeer, own int) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	var (
+		mu     sync.Mutex // guards others and own
+		asking sync.WaitGroup
+	)
+	for _, one := range c.Topology.Members() {
+		if one.ID == c.ID || one.IsLearner || !c.Topology.ActiveSince(one.ID).IsZero() {
+			continue
+		}
+		asking.Go(func() {
+			for _, url := range one.PeerURLs {
+				id := c.Peers.ClusterID(ctx, url)
+				if id == "" {
+					continue
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				if id == membership.FormatID(c.ClusterID) {
+					own++
+				} else {
+					others = append(others, foreignPeer{one.Name, url, id})
+				}
+				return
+			}
+		})
+	}
+	asking.Wait()
+	slices.SortFunc(others, func(a, b foreignPeer) int { return strings.Compare(a.url, b.url) })
+	return others, own
+}
+
+// Run reports foreign peers whenever there is no leader, until ctx ends.
+func (c *Checker) Run(ctx context.Context) {
+	poll := time.NewTicker(queryInterval)
+	defer poll.Stop()
+	var (
+		reason error     // why this member is not ready; nil if it is not waiting
+		logged time.Time // when the warning was last logged
+	)
+	for {
+		var current error
+		since, elected := c.Tracker.Leaderless()
+		if !since.IsZero() {
+			others, _ := c.queryPeers(ctx)
+			current = c.describe(others)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		changed := fmt.Sprint(current) != fmt.Sprint(reason)
+		if changed {
+			c.replaceReason(reason, current)
+			reason = current
+		}
+		if reason != nil && (changed || time.Since(logged) >= warningInterval) {
+			logged = time.Now()
+			c.Logger.Warn("waiting for members that run as another cluster", append([]zap.Field{zap.Error(reason)}, c.advice()...)...)
+		}
+		if reason == nil {
+			elected = nil // an election is only urgent if it clears the reason
+		}
+		select {
+		case <-poll.C:
+		case <-elected:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// replaceReason updates the health state. next is nil if no peer is foreign any more.
+func (c *Checker) replaceReason(last, next error) {
+	c.Health.Set(last, false)
+	c.notFounded.Store(nil)
+	if next == nil {
+		c.Logger.Info("this member does not wait for members of another cluster any more")
+		return
+	}
+	c.Health.Set(next, true)
+	if !c.clusterHasServed() {
+		c.notFounded.Store(&next)
+	}
+}
+
+// advice tells the operator how to get back to one cluster.
+func (c *Checker) advice() []zap.Field {
+	if c.clusterHasServed() {
+		return []zap.Field{
+			zap.String("if-their-cluster-replaces-this-one", "start this member anew as well, with an empty data directory, and their --initial-cluster and --initial-cluster-token"),
+			zap.String("if-not", "start those members with the data directories that they had in this cluster"),
+		}
+	}
+	return []zap.Field{
+		zap.String("if-this-cluster-replaces-theirs", "start those members anew as well, with the same --initial-cluster and --initial-cluster-token as this one; it serves once a majority has been"),
+		zap.String("if-not", "stop this member and remove its data directory; then start it with the one that it had among them, or if it had none, "+
+			"with their --initial-cluster and --initial-cluster-token, or let it join them: etcdctl member add, and --initial-cluster-state=existing"),
+	}
+}
+
+// describe returns an error that lists the foreign peers, or nil if there are none.
+func (c *Checker) describe(others []foreignPeer) error {
+	if len(others) == 0 {
+		return nil
+	}
+	names := make([]string, len(others))
+	for i, o := range others {
+		names[i] = strings.TrimSpace(fmt.Sprintf("%s %s (cluster %s)", o.name, o.url, o.id))
+	}
+	return fmt.Errorf("%w: it belongs to cluster %s, not so %s", ErrOtherCluster, membership.FormatID(c.ClusterID), strings.Join(names, ", "))
+}

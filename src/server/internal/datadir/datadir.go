@@ -1,0 +1,175 @@
+// Package datadir manages the data directory of a member: it creates it, recovers it at startup, and purges old files.
+package datadir
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/server/bootstrap"
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/store"
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/snap"
+	"quoin.dev/storage/wal"
+)
+
+// dirMode keeps the data private to its owner.
+const dirMode = 0o700
+
+// Deps are the dependencies of Open.
+type Deps struct {
+	Config     *config.Config
+	Logger     *zap.Logger
+	SnapMeter  *snap.Meter
+	WALOptions wal.Options
+	// Store is opened by Open. The caller closes it, also after an error.
+	Store *store.Store
+	// FindIdentity is called for a member without a log; see join.Finder.
+	FindIdentity func(ownID uint64) (bootstrap.Identity, []raft.Peer, error)
+	// CheckCluster may reject an existing directory that does not belong to the running cluster.
+	CheckCluster func(id, clusterID uint64) error
+}
+
+// Dir is an open data directory, and the state from which raft starts.
+type Dir struct {
+	Deps
+	ID, ClusterID uint64
+	WAL           *wal.WAL
+	Snaps         *snap.Dir
+	Log           *raft.MemoryStorage
+	Snapshot      *raftpb.Snapshot // at which Log starts; nil if it is complete
+	Founders      []raft.Peer      // of a new cluster
+	Existed       bool             // the member has run before
+	forcedTo      uint64           // last entry that --force-new-cluster appended; 0 without it
+}
+
+// Open recovers the data directory, or creates it.
+func Open(deps Deps) (*Dir, error) {
+	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage(), Existed: wal.Exists(deps.Config.WALPath(), deps.WALOptions.FS)}
+	open := d.create
+	if d.Existed {
+		open = d.recover
+	}
+	if err := open(); err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// Close closes the WAL.
+func (d *Dir) Close() {
+	if d.WAL == nil {
+		return
+	}
+	if err := d.WAL.Close(); err != nil {
+		d.Logger.Warn("failed to close the write-ahead log", zap.Error(err))
+	}
+}
+
+// create sets up the directory of a member that has no WAL.
+func (d *Dir) create() error {
+	if d.Config.Storage.ForceNewCluster {
+		d.Logger.Warn("--force-new-cluster has no effect, since there is no data to go on from: if the cluster had any, give its --data-dir",
+			zap.String("data-dir", d.Config.DataDir), zap.String("wal-dir", d.Config.WALPath()))
+	}
+	// Find the identity first, so that wrong flags leave no directory behind.
+	identity, founders, err := d.FindIdentity(d.ID)
+	if err != nil {
+		return err
+	}
+	if err := d.openDirectory(); err != nil {
+		return err
+	}
+	d.Founders = founders
+	return d.createFiles(identity)
+}
+
+func (d *Dir) createFiles(identity bootstrap.Identity) error {
+	if consistent, err := store.ReadConsistentIndex(d.Store.Path()); err != nil || consistent > 0 {
+		if err == nil {
+			err = fmt.Errorf("member: there is a database %s, up to log index %d, but no write-ahead log in %s: "+
+				"give the --wal-dir that belongs to it, or restore this member from a snapshot", d.Store.Path(), consistent, d.Config.WALPath())
+		}
+		return err
+	}
+	if err := d.openStore(); err != nil {
+		return err
+	}
+	if err := d.adopt(identity); err != nil {
+		return err
+	}
+	metadata, err := (&pb.Metadata{NodeID: new(d.ID), ClusterID: new(d.ClusterID)}).MarshalVT()
+	if err != nil {
+		return err
+	}
+	d.WAL, err = wal.Create(d.Config.WALPath(), metadata, d.WALOptions)
+	return err
+}
+
+// adopt takes an identity, unless the WAL has a different one, and seeds the member list.
+func (d *Dir) adopt(identity bootstrap.Identity) error {
+	if d.ID != 0 && (d.ID != identity.MemberID || d.ClusterID != identity.ClusterID) {
+		return fmt.Errorf("member: the data directory %s was made for member %s of cluster %s, the flags describe member %s of "+
+			"cluster %s: give the flags it was made with, or another --data-dir", d.Config.DataDir, membership.FormatID(d.ID),
+			membership.FormatID(d.ClusterID), membership.FormatID(identity.MemberID), membership.FormatID(identity.ClusterID))
+	}
+	d.ID, d.ClusterID = identity.MemberID, identity.ClusterID
+	d.Store.Cluster().Seed(identity.Members)
+	return nil
+}
+
+// openStore opens the database and removes the temporary files of a killed process. Holding the database lock proves that no other
+// process is writing them.
+func (d *Dir) openStore() error {
+	if err := d.Store.Open(); err != nil {
+		return err
+	}
+	_, err := d.Snaps.RemoveTemporary()
+	return err
+}
+
+// openDirectory creates missing directories and opens the snapshot directory.
+func (d *Dir) openDirectory() error {
+	d.warnAboutPermissions()
+	if err := vfs.MkdirAll(vfs.OS(), d.Config.SnapDir(), dirMode); err != nil {
+		return fmt.Errorf("member: make the data directory: %w", err)
+	}
+	if err := checkWritable(d.Config.MemberDir()); err != nil {
+		return err
+	}
+	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{Logger: d.Logger, Meter: d.SnapMeter})
+	d.Snaps = snaps
+	return err
+}
+
+// warnAboutPermissions warns if users other than the owner can enter the data directory (CVE-2020-15113).
+func (d *Dir) warnAboutPermissions() {
+	stat, err := os.Stat(d.Config.DataDir)
+	if err != nil || runtime.GOOS == "windows" || stat.Mode().Perm()&^dirMode == 0 {
+		return
+	}
+	d.Logger.Warn("check file permission", zap.Error(fmt.Errorf("directory %q exist, but the permission is %q. "+
+		"The recommended permission is %q to prevent possible unprivileged access to the data", d.Config.DataDir, stat.Mode(), os.FileMode(dirMode))))
+}
+
+// checkWritable fails early, with the path in the message, if the directory belongs to another user.
+func checkWritable(dir string) error {
+	name := filepath.Join(dir, ".touch")
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return fmt.Errorf("member: the data directory can not be written: %w; "+
+			"run quoin as the user who owns it, or give another --data-dir", err)
+	}
+	_ = f.Close()
+	return os.Remove(name)
+}

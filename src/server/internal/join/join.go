@@ -1,0 +1,60 @@
+// Package join introduces a member to its cluster: it finds the member's identity at the first start, and publishes its name and
+// client URLs at every start.
+package join
+
+import (
+	"context"
+	"net"
+	"net/http"
+
+	"go.etcd.io/raft/v3"
+	"go.uber.org/zap"
+
+	"quoin.dev/api/version"
+
+	"quoin.dev/server/bootstrap"
+	"quoin.dev/server/config"
+	"quoin.dev/server/membership"
+)
+
+// Finder determines the identity of a member that has no log yet.
+type Finder struct {
+	Config   *config.Config
+	Logger   *zap.Logger
+	Resolver *net.Resolver
+	Client   *http.Client // for other members
+}
+
+// Find derives the member and cluster ids from the flags, discovery and running members. ownID is the id in the data directory, or 0.
+// founders is empty when joining an existing cluster, which sends its log instead.
+func (f Finder) Find(ownID uint64) (identity bootstrap.Identity, founders []raft.Peer, err error) {
+	o := bootstrap.Options{
+		Name:              f.Config.Name,
+		InitialCluster:    f.Config.Cluster.InitialCluster,
+		Token:             f.Config.Cluster.InitialClusterToken,
+		AdvertisePeerURLs: config.Strings(f.Config.Cluster.InitialAdvertisePeerURLs),
+		MaxLearners:       f.Config.Limits.MaxLearners,
+		OwnID:             ownID,
+		Version:           version.API,
+		MinClusterVersion: version.MinCluster,
+		Client:            f.Client,
+		LookupHost:        f.Resolver.LookupHost,
+		Log: func(message, member string, err error) {
+			f.Logger.Warn(message, zap.String("remote-member", member), zap.Error(err))
+		},
+	}
+	if err := f.discover(context.Background(), &o); err != nil {
+		return identity, nil, err
+	}
+	if f.Config.Cluster.InitialClusterState == config.ClusterStateExisting {
+		identity, err = bootstrap.Join(context.Background(), o)
+		return identity, nil, err
+	}
+	if identity, err = bootstrap.Found(context.Background(), o); err != nil {
+		return identity, nil, err
+	}
+	for _, member := range identity.Members {
+		founders = append(founders, raft.Peer{ID: member.ID, Context: membership.AddChange(member).GetContext()})
+	}
+	return identity, founders, nil
+}

@@ -1,0 +1,42 @@
+package peerhttp
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/server/config"
+)
+
+// keepAlive is the TCP keepalive interval of connections to other members.
+const keepAlive = 30 * time.Second
+
+// Dialer opens connections to other members.
+type Dialer struct{ from net.Addr } // nil: the system chooses
+
+// NewDialer returns a Dialer. With the feature gate SetMemberLocalAddr it binds to the advertised peer address, which firewalls
+// and certificates may expect.
+func NewDialer(cfg *config.Config, logger *zap.Logger) Dialer {
+	if !cfg.Features.Enabled(config.FeatureSetMemberLocalAddr) {
+		return Dialer{}
+	}
+	for _, u := range cfg.Cluster.InitialAdvertisePeerURLs {
+		if ip, err := netip.ParseAddr(u.Hostname()); err == nil && !ip.IsUnspecified() {
+			return Dialer{from: net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))}
+		}
+	}
+	logger.Warn("no peer URL of this member has an IP address to call others from; the system chooses one")
+	return Dialer{}
+}
+
+// DialContext implements peer.Dialer.
+func (d Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := net.Dialer{KeepAlive: keepAlive}
+	if network == "tcp" {
+		dialer.LocalAddr = d.from
+	}
+	return dialer.DialContext(ctx, network, address)
+}

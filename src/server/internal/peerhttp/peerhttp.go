@@ -1,0 +1,98 @@
+// Package peerhttp is the client and the server of the HTTP calls between members, other than raft traffic.
+//
+// Each file holds both sides of one call, so that its wire format is in one place. The formats are etcd's.
+package peerhttp
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"strings"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/lease"
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/mvcc"
+)
+
+// smallBodyBytes bounds a request, and a response that has a fixed number of fields.
+const smallBodyBytes = 64 << 10
+
+// Server serves the peer port.
+type Server struct {
+	ClusterID      uint64
+	RequestTimeout time.Duration
+	Raft           http.Handler
+
+	Cluster  func() *membership.Cluster
+	Versions func() Versions
+	HashKV   func(revision int64) (mvcc.HashKV, error)
+	// Downgrading reports linearizably whether a downgrade is enabled.
+	Downgrading func(context.Context) (bool, error)
+
+	// These fail unless this member leads. They do not forward.
+	Promote    func(ctx context.Context, id uint64) ([]membership.Member, error)
+	Renew      func(context.Context, lease.ID) (ttl int64, err error)
+	TimeToLive func(context.Context, *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error)
+}
+
+// Handler routes all paths of the peer port.
+func (s *Server) Handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/raft", s.Raft)
+	mux.Handle("/raft/", s.Raft)
+	mux.HandleFunc("/members", func(w http.ResponseWriter, r *http.Request) {
+		membership.Handler(s.Cluster(), s.ClusterID).ServeHTTP(w, r)
+	})
+	mux.HandleFunc(hashPath, s.serveHashKV)
+	mux.HandleFunc(promotePath, s.servePromote)
+	mux.HandleFunc("/version", s.ServeVersion)
+	mux.HandleFunc("/downgrade/enabled", s.serveDowngradeEnabled)
+	s.handleLeases(mux)
+	return mux
+}
+
+// allow reports whether a request has the given method, and rejects it otherwise.
+func allow(w http.ResponseWriter, r *http.Request, method string) bool {
+	if r.Method != method {
+		w.Header().Set("Allow", method)
+		http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
+	}
+	return r.Method == method
+}
+
+func writeJSON(w http.ResponseWriter, v any) {
+	body, err := json.Marshal(v)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(body)
+}
+
+// Client calls other members.
+type Client struct{ HTTP *http.Client }
+
+func (c Client) get(ctx context.Context, url, path string) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	return c.HTTP.Do(request)
+}
+
+// ClusterID returns the cluster id of the member at a peer URL, or "" if it does not respond.
+func (c Client) ClusterID(ctx context.Context, url string) string {
+	response, err := c.get(ctx, url, "/members")
+	if err != nil {
+		return ""
+	}
+	_ = response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return ""
+	}
+	return response.Header.Get(membership.ClusterIDHeader)
+}

@@ -1,0 +1,75 @@
+package proposal
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/corrupt"
+)
+
+// Limits of the requests in flight on one member. Urgent requests may use urgentFactor times as much, so that they get through
+// under overload.
+const (
+	maxInFlight      = 32_768
+	maxInFlightBytes = 256 << 20
+	urgentFactor     = 2
+)
+
+// Variants of ErrTooManyRequests. They have the same text and differ only in their metric label.
+var (
+	errLag      = fmt.Errorf("%w", ErrTooManyRequests) // too many entries are committed but not applied
+	errInFlight = fmt.Errorf("%w", ErrTooManyRequests)
+	errQueue    = fmt.Errorf("%w", ErrTooManyRequests) // too many proposals wait for a leader
+)
+
+// rejections maps admission errors to metric labels.
+var rejections = map[error]string{
+	errLag: "apply_lag", errInFlight: "in_flight", errQueue: "queue",
+	ErrRequestTooLarge: "too_large", apply.ErrNoSpace: "no_space", corrupt.ErrDiffers: "corrupt",
+}
+
+func (p *Proposer) countRejected(err error) {
+	for rejection, label := range rejections {
+		if errors.Is(err, rejection) {
+			p.Meter.Refused.Inc(label)
+		}
+	}
+}
+
+// urgent reports whether a request frees resources.
+func urgent(r *pb.InternalRaftRequest) bool { return r.LeaseRevoke != nil }
+
+// admission counts the requests in flight.
+type admission struct{ requests, bytes atomic.Int64 }
+
+// enter admits a request if the limits allow it. The caller must then call leave.
+func (a *admission) enter(bytes int, urgent bool) bool {
+	factor := int64(1)
+	if urgent {
+		factor = urgentFactor
+	}
+	requests, all := a.requests.Add(1), a.bytes.Add(int64(bytes))
+	if requests > factor*maxInFlight || all > factor*maxInFlightBytes {
+		a.leave(bytes)
+		return false
+	}
+	return true
+}
+
+func (a *admission) leave(bytes int) {
+	a.requests.Add(-1)
+	a.bytes.Add(-int64(bytes))
+}
+
+// applyLags reports whether the applier is further behind than --max-apply-lag allows.
+func (p *Proposer) applyLags(urgent bool) bool {
+	limit := uint64(p.Config.Limits.MaxApplyLag)
+	if urgent {
+		limit *= urgentFactor
+	}
+	return p.Node.Commit() > p.Applied.Load()+limit
+}

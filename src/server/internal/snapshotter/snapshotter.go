@@ -1,0 +1,184 @@
+// Package snapshotter takes snapshots: on disk to truncate the log, for followers that are far behind, and for clients.
+package snapshotter
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"quoin.dev/api/version"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/clusterversion"
+	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/stopper"
+	"quoin.dev/server/internal/store"
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/snap"
+	"quoin.dev/storage/wal"
+)
+
+// Node is the part of raftnode.Node that a Snapshotter uses.
+type Node interface {
+	InWAL(func() error)
+	Applied() uint64
+	ReportSnapshot(id uint64, ok bool)
+}
+
+// Snapshotter takes the snapshots of one member. The exported fields are its dependencies.
+type Snapshotter struct {
+	Config  *config.Config
+	Logger  *zap.Logger
+	Stopper *stopper.Stopper
+	Node    Node
+	Store   *store.Store
+	Health  *health.State
+	Log     *raft.MemoryStorage
+	WAL     *wal.WAL
+	Snaps   *snap.Dir
+	// Transmit sends a snapshot to a follower, reports the result to raft and closes db.
+	Transmit func(message *raftpb.Message, db io.ReadCloser, size int64)
+	// OnFatal is called when a snapshot cannot be saved.
+	OnFatal func(error)
+
+	taking   atomic.Bool
+	forced   atomic.Bool   // take one regardless of --snapshot-count
+	last     atomic.Uint64 // index of the newest one on disk
+	sending  atomic.Int32  // to followers
+	lastSent atomic.Int64  // when the last transfer ended, in Unix nanoseconds
+	reading  atomic.Int32  // by clients
+}
+
+// Status describes the snapshots of a member.
+type Status struct {
+	LastIndex        uint64 // of the newest one on disk
+	Taking           bool
+	Sending, Reading int // to followers, by clients
+}
+
+// Status returns what is in progress.
+func (s *Snapshotter) Status() Status {
+	return Status{LastIndex: s.last.Load(), Taking: s.taking.Load(), Sending: int(s.sending.Load()), Reading: int(s.reading.Load())}
+}
+
+// Reset records the snapshot that the state was just loaded from, at startup or after an installation.
+func (s *Snapshotter) Reset(index uint64, members *membership.Cluster) {
+	s.last.Store(index)
+	if members.Downgrade().Enabled && clusterversion.Lowers(version.API, members.Version()) {
+		// The process may have exited between the downgrade entry and the snapshot that it forced.
+		s.Force()
+	}
+}
+
+// Force makes the next MaybeTake take a snapshot. A downgrade needs that.
+func (s *Snapshotter) Force() { s.forced.Store(true) }
+
+// MaybeTake starts a snapshot in the background if --snapshot-count entries were applied since the last one, or after Force.
+func (s *Snapshotter) MaybeTake() {
+	due := s.Store.Applied.Load()-s.last.Load() > s.Config.Raft.SnapshotCount || s.forced.Load()
+	if !due || !s.taking.CompareAndSwap(false, true) {
+		return
+	}
+	forced := s.forced.Swap(false) // the entry that forced it is applied, so this snapshot covers it
+	s.Stopper.Go(func() {
+		err := s.Take()
+		s.taking.Store(false)
+		if err != nil {
+			s.OnFatal(fmt.Errorf("member: take a snapshot: %w", err))
+			return
+		}
+		if forced {
+			s.reportDowngradable()
+		}
+		if s.forced.Load() {
+			s.MaybeTake()
+		}
+	})
+}
+
+// Take saves a snapshot and releases the log before it. The order makes a crash harmless at every step: flush the database, save
+// the .snap file, mark the WAL, release old segments.
+func (s *Snapshotter) Take() error {
+	snapshot := s.Store.Position()
+	index := snapshot.GetMetadata().GetIndex()
+	err := s.Store.Flush()
+	if errors.Is(err, backend.ErrClosed) {
+		return nil // a received snapshot replaced the database meanwhile, or the member stops
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.Snaps.Save(snapshot); err != nil {
+		return err
+	}
+	recorded := make(chan error, 1)
+	s.Node.InWAL(func() error {
+		err := s.recordMark(snapshot)
+		recorded <- err
+		return err
+	})
+	select {
+	case err := <-recorded:
+		if err != nil {
+			return err
+		}
+	case <-s.Stopper.Done():
+		return nil
+	}
+	if err := s.WAL.Release(index); err != nil {
+		return err
+	}
+	s.last.Store(index)
+	s.Logger.Info("saved snapshot", zap.Uint64("snapshot-index", index))
+	if _, err := s.Snaps.RemoveOrphanDBs(index); err != nil {
+		s.Logger.Warn("failed to remove received databases that nobody will ask for", zap.Error(err))
+	}
+	return s.compactLog(snapshot)
+}
+
+// SaveReceived persists the metadata of a snapshot from the leader; the transport has already stored its database. It runs on the
+// appender. It releases no segments: startup trusts the mark only once the hard state that commits it is durable.
+func (s *Snapshotter) SaveReceived(snapshot *raftpb.Snapshot) error {
+	if err := s.Snaps.Save(snapshot); err != nil {
+		return err
+	}
+	return s.recordMark(snapshot)
+}
+
+// recordMark appends a snapshot mark to the WAL. It runs on the appender.
+func (s *Snapshotter) recordMark(snapshot *raftpb.Snapshot) error {
+	meta := snapshot.GetMetadata()
+	return s.WAL.AppendSnapshot(wal.Mark{Index: meta.GetIndex(), Term: meta.GetTerm(), ConfState: meta.GetConfState()})
+}
+
+// compactLog drops the in-memory entries that live followers should no longer need. It keeps those that raft does not yet know to be
+// applied: raft scans them for membership changes before it campaigns, and panics if they are gone.
+func (s *Snapshotter) compactLog(snapshot *raftpb.Snapshot) error {
+	index := snapshot.GetMetadata().GetIndex()
+	if _, err := s.Log.CreateSnapshot(index, snapshot.GetMetadata().GetConfState(), snapshot.GetData()); err != nil && !errors.Is(err, raft.ErrSnapOutOfDate) {
+		return err
+	}
+	if index <= s.Config.Raft.SnapshotCatchupEntries || !s.mayCompactLog(time.Now()) {
+		return nil
+	}
+	last := min(index-s.Config.Raft.SnapshotCatchupEntries, s.Node.Applied())
+	if err := s.Log.Compact(last); err != nil && !errors.Is(err, raft.ErrCompacted) {
+		return err
+	}
+	return nil
+}
+
+// reportDowngradable logs that the target version of a downgrade can now open the data directory.
+func (s *Snapshotter) reportDowngradable() {
+	if job := s.Store.Cluster().Downgrade(); job.Enabled {
+		s.Logger.Info("The server is ready to downgrade",
+			zap.String("target-version", job.TargetVersion), zap.String("server-version", version.API))
+	}
+}

@@ -1,0 +1,59 @@
+package snapshotter
+
+import (
+	"io"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/stopper"
+	"quoin.dev/server/internal/store/storetest"
+)
+
+func TestLogIsKeptDuringAndAfterATransfer(t *testing.T) {
+	w := NewWithT(t)
+	sent := make(chan io.ReadCloser, 1)
+	s := &Snapshotter{
+		Stopper: stopper.New(), Store: storetest.Open(t), Health: health.New(zap.NewNop()),
+		Transmit: func(_ *raftpb.Message, db io.ReadCloser, _ int64) { sent <- db },
+	}
+	s.Send(new(raftpb.Message))
+	var db io.ReadCloser
+	w.Eventually(sent, "30s").Should(Receive(&db))
+	_, err := io.ReadFull(db, make([]byte, 100))
+	w.Expect(err).NotTo(HaveOccurred())
+	now := time.Now()
+	w.Expect(s.mayCompactLog(now.Add(time.Hour))).To(BeFalse())
+	w.Expect(db.Close()).To(Succeed(), "in the middle of the transfer")
+	w.Expect(s.mayCompactLog(now)).To(BeFalse())
+	w.Expect(s.mayCompactLog(now.Add(time.Hour))).To(BeTrue())
+}
+
+// laggingRaft knows that entries are applied only up to an index.
+type laggingRaft struct {
+	Node
+	applied uint64
+}
+
+func (r laggingRaft) Applied() uint64 { return r.applied }
+
+// Raft learns late what was applied, and panics in an election if the log was compacted beyond that.
+func TestLogIsNotCompactedBeyondRaftsAppliedIndex(t *testing.T) {
+	w := NewWithT(t)
+	s := &Snapshotter{Config: config.Default(), Log: raft.NewMemoryStorage()}
+	s.Config.Raft.SnapshotCatchupEntries = 2
+	for i := range uint64(10) {
+		w.Expect(s.Log.Append([]*raftpb.Entry{{Index: new(i + 1), Term: new(uint64(1))}})).To(Succeed())
+	}
+	for _, c := range []struct{ applied, first uint64 }{{5, 6}, {10, 9}} {
+		s.Node = laggingRaft{applied: c.applied}
+		w.Expect(s.compactLog(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(10))}})).To(Succeed())
+		w.Expect(s.Log.FirstIndex()).To(Equal(c.first))
+	}
+}

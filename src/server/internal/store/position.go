@@ -1,0 +1,87 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/backend"
+)
+
+// LockApply excludes other batches, Position and Replace until UnlockApply.
+func (s *Store) LockApply() { s.applyMu.Lock() }
+
+// UnlockApply ends LockApply.
+func (s *Store) UnlockApply() { s.applyMu.Unlock() }
+
+// Advance records the last applied entry. A nil confState leaves raft's configuration unchanged. After startup the caller must
+// hold LockApply.
+func (s *Store) Advance(index, term uint64, confState *raftpb.ConfState) {
+	if confState != nil {
+		s.confState = confState
+	}
+	s.appliedTerm = term
+	s.Applied.Advance(index)
+}
+
+// Position describes the last applied entry as a raft snapshot. Its data is only the member list, which old etcd versions read.
+func (s *Store) Position() *raftpb.Snapshot {
+	s.applyMu.Lock()
+	defer s.applyMu.Unlock()
+	return s.positionLocked()
+}
+
+func (s *Store) positionLocked() *raftpb.Snapshot {
+	s.Meter.MemberReads.Inc()
+	return &raftpb.Snapshot{
+		Data:     s.state.Members.EncodeV2Store(),
+		Metadata: &raftpb.SnapshotMetadata{Index: new(s.Applied.Load()), Term: new(s.appliedTerm), ConfState: proto.CloneOf(s.confState)},
+	}
+}
+
+// Snapshot returns the current position and a copy of the database at exactly that position. A later copy would not do: a receiver
+// that crashed before it had the entries in between would find its database ahead of its log. Applying pauses while both are
+// taken; flushing first keeps that pause short.
+func (s *Store) Snapshot() (*raftpb.Snapshot, *backend.Snapshot, error) {
+	if err := s.Flush(); err != nil {
+		return nil, nil, err
+	}
+	s.applyMu.Lock()
+	defer s.applyMu.Unlock()
+	p := s.positionLocked()
+	snapshot, err := s.backend.Snapshot()
+	if err != nil {
+		return nil, nil, err
+	}
+	if at, index := snapshot.Applied().Index, p.GetMetadata().GetIndex(); at != index {
+		_ = snapshot.Close()
+		return nil, nil, fmt.Errorf("member: the database goes to log index %d, of which entries to %d are replayed: try again", at, index)
+	}
+	return p, snapshot, nil
+}
+
+// StaleMembers lists the members that are in the database but not in raft's configuration at the same entry. It returns none
+// during replay, when the database legitimately has members that raft has not seen yet.
+func (s *Store) StaleMembers() (list []membership.Member) {
+	s.applyMu.Lock()
+	confState, members := s.confState, s.Cluster().Copy(Discard{}).Members() // the copy omits members that are not applied yet
+	consistent, _ := s.backend.Applied()
+	replaying := s.Applied.Load() < consistent
+	s.applyMu.Unlock()
+	if replaying || len(confState.GetVoters()) == 0 {
+		return nil
+	}
+	for _, one := range members {
+		if !inConfig(confState, one.ID) {
+			list = append(list, one)
+		}
+	}
+	return list
+}
+
+func inConfig(c *raftpb.ConfState, id uint64) bool {
+	return slices.Contains(slices.Concat(c.GetVoters(), c.GetLearners(), c.GetVotersOutgoing(), c.GetLearnersNext()), id)
+}

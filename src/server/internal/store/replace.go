@@ -1,0 +1,104 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/snap"
+)
+
+// Replace swaps in the database that was received with a snapshot and rebuilds the state. It calls prepare before any reader can
+// see the new state; prepare must not call the Store. After an error the member must stop.
+func (s *Store) Replace(snaps *snap.Dir, meta *raftpb.SnapshotMetadata, prepare func(*apply.State)) error {
+	received, err := receivedDB(snaps, meta.GetIndex())
+	if err != nil {
+		return err
+	}
+	s.applyMu.Lock()
+	defer s.applyMu.Unlock()
+	s.stateMu.Lock()
+	defer s.stateMu.Unlock()
+
+	s.Watches.Detach()
+	s.state.KV.Close()
+	// The unflushed writes of the old database are obsolete.
+	if err := s.backend.Abandon(); err != nil {
+		return err
+	}
+	if err := renameDB(received, s.Path()); err != nil {
+		return err
+	}
+	if err := s.Open(); err != nil {
+		return err
+	}
+	prepare(s.state)
+	s.Advance(meta.GetIndex(), meta.GetTerm(), proto.CloneOf(meta.GetConfState()))
+	return nil
+}
+
+// CompleteReplace finishes an installation that a crash interrupted: the WAL has the snapshot at index, but its database was not
+// renamed yet. Call it before Open.
+func (s *Store) CompleteReplace(snaps *snap.Dir, index uint64) error {
+	if _, err := snaps.DBPath(index); errors.Is(err, snap.ErrNoDB) || index == 0 {
+		return nil
+	}
+	consistent, err := ReadConsistentIndex(s.Path())
+	if err != nil {
+		return err
+	}
+	if consistent >= index {
+		return nil
+	}
+	received, err := receivedDB(snaps, index)
+	if err != nil {
+		return err
+	}
+	s.Logger.Info("Recovering from snapshot backend", zap.Uint64("snapshot-index", index), zap.Uint64("consistent-index", consistent))
+	return renameDB(received, s.Path())
+}
+
+// receivedDB finds and checks the database of the snapshot at index. After the rename there is no way back to the old one.
+func receivedDB(snaps *snap.Dir, index uint64) (path string, err error) {
+	if path, err = snaps.DBPath(index); err != nil {
+		return "", err
+	}
+	consistent, err := ReadConsistentIndex(path)
+	if err != nil {
+		return "", err
+	}
+	if consistent < index {
+		return "", fmt.Errorf("member: the database %s goes to log index %d: expected at least that of its snapshot", path, consistent)
+	}
+	return path, nil
+}
+
+// renameDB replaces a database file atomically and durably.
+func renameDB(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return fmt.Errorf("move the received database into place: %w", err)
+	}
+	return vfs.OS().SyncDir(filepath.Dir(to))
+}
+
+// ReadConsistentIndex returns the consistent index of a database file, or 0 if it is missing or empty. etcd creates it empty.
+func ReadConsistentIndex(path string) (uint64, error) {
+	if info, err := os.Stat(path); os.IsNotExist(err) || err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+		return 0, nil
+	}
+	b, err := backend.Open(backend.Options{Path: path, ReadOnly: true})
+	if err != nil {
+		return 0, err
+	}
+	index, _ := b.Applied()
+	return index, b.Close()
+}

@@ -1,0 +1,84 @@
+// Package topology tells which members the cluster has and which of them are connected to this one.
+package topology
+
+import (
+	"time"
+
+	"quoin.dev/server/membership"
+)
+
+// View combines the applied membership with the state of the peer connections.
+type View struct {
+	ID uint64 // of this member
+	// Cluster returns the current membership. Installing a snapshot replaces it.
+	Cluster func() *membership.Cluster
+	// ActiveSince returns since when a peer has been connected, or zero if it is not.
+	ActiveSince func(id uint64) time.Time
+}
+
+// Members lists the members by id.
+func (v View) Members() []membership.Member { return v.Cluster().Members() }
+
+// Voters lists the ids of the members that are not learners.
+func (v View) Voters() []uint64 {
+	var ids []uint64
+	for _, member := range v.Members() {
+		if !member.IsLearner {
+			ids = append(ids, member.ID)
+		}
+	}
+	return ids
+}
+
+// Others lists the ids of all members except this one.
+func (v View) Others() (ids []uint64) {
+	for _, member := range v.Members() {
+		if member.ID != v.ID {
+			ids = append(ids, member.ID)
+		}
+	}
+	return ids
+}
+
+// PeerURLs returns the peer URLs of a member, or nil if it is unknown.
+func (v View) PeerURLs(id uint64) []string {
+	for _, member := range v.Members() {
+		if member.ID == id {
+			return member.PeerURLs
+		}
+	}
+	return nil
+}
+
+// ConnectedSince reports whether a peer has been connected without interruption since the given time.
+func (v View) ConnectedSince(id uint64, since time.Time) bool {
+	active := v.ActiveSince(id)
+	return !active.IsZero() && active.Before(since)
+}
+
+// QuorumConnected reports whether this member and the peers connected since the given time are a majority of the voters.
+func (v View) QuorumConnected(since time.Time) bool {
+	voters, connected := v.Voters(), 0
+	for _, id := range voters {
+		if id == v.ID || v.ConnectedSince(id, since) {
+			connected++
+		}
+	}
+	return connected > len(voters)/2
+}
+
+// Electable reports whether this member is one of several voters and is connected to enough of them to win an election.
+func (v View) Electable() bool {
+	voters := v.Voters()
+	connected, mine := 0, false
+	for _, id := range voters {
+		switch {
+		case id == v.ID:
+			mine = true
+			connected++
+		case !v.ActiveSince(id).IsZero():
+			connected++
+		}
+	}
+	return mine && len(voters) > 1 && connected > len(voters)/2
+}

@@ -1,0 +1,78 @@
+package member
+
+import (
+	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/clustercheck"
+	"quoin.dev/server/internal/clusterversion"
+	"quoin.dev/server/internal/errs"
+	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/leadership"
+	"quoin.dev/server/internal/proposal"
+	"quoin.dev/server/internal/reconfig"
+	"quoin.dev/server/internal/snapshotter"
+	"quoin.dev/storage/backend"
+)
+
+// Errors of a request that was rejected before it entered the log.
+var (
+	ErrRequestTooLarge = proposal.ErrRequestTooLarge
+	ErrTooManyRequests = proposal.ErrTooManyRequests
+)
+
+// Errors after which the outcome of a request is unknown.
+var (
+	ErrTimeout               = errs.ErrTimeout
+	ErrTimeoutLeaderFail     = errs.ErrTimeoutLeaderFail
+	ErrTimeoutConnectionLost = errs.ErrTimeoutConnectionLost
+	ErrStopped               = errs.ErrStopped
+)
+
+// Reasons why clients should use another member.
+var (
+	// ErrDiskStalled means that a disk write took longer than an election timeout. It clears when the disk has recovered.
+	ErrDiskStalled = health.ErrDiskStalled
+	// ErrDiffers means that this member's data differs from its peers'. Disarming the alarm or installing a snapshot clears it.
+	ErrDiffers = corrupt.ErrDiffers
+	// ErrOtherCluster means that there is no leader because voters belong to another cluster. An election clears it.
+	ErrOtherCluster = clustercheck.ErrOtherCluster
+)
+
+// Errors of membership changes.
+var (
+	// ErrNotEnoughStarted means that the members that have ever started would not be a quorum. Start or remove the others first.
+	ErrNotEnoughStarted = errs.ErrNotEnoughStarted
+	// ErrUnhealthy means that the members connected for at least five seconds would not be a quorum.
+	ErrUnhealthy = reconfig.ErrUnhealthy
+	// ErrLearnerNotReady means that the learner is disconnected or has less than 90% of the leader's log.
+	ErrLearnerNotReady = errs.ErrLearnerNotReady
+)
+
+// Errors of MoveLeader.
+var (
+	// ErrNotLeader means that the request must be sent to the leader.
+	ErrNotLeader = errs.ErrNotLeader
+	// ErrBadTransferee means that the target is unknown or a learner.
+	ErrBadTransferee = leadership.ErrBadTransferee
+	// ErrTransferTimeout means that the target did not take over in time. It may be down or behind.
+	ErrTransferTimeout = leadership.ErrTransferTimeout
+)
+
+// Errors of a downgrade.
+var (
+	// ErrDowngradeFormat means that the target is not a version such as "3.6" or "3.6.1".
+	ErrDowngradeFormat = clusterversion.ErrDowngradeFormat
+	// ErrDowngradeTarget means that the target is not the minor version just before the cluster version.
+	ErrDowngradeTarget = clusterversion.ErrDowngradeTarget
+	// ErrDowngradeRuns means that a downgrade is already in progress. Finish or cancel it.
+	ErrDowngradeRuns = clusterversion.ErrDowngradeRuns
+	// ErrNoClusterVersion means that the leader has not set the cluster version yet. Retry in a few seconds.
+	ErrNoClusterVersion = clusterversion.ErrNoClusterVersion
+)
+
+// Errors of maintenance.
+var (
+	// ErrDefragmenting means that a defragmentation is already running.
+	ErrDefragmenting = backend.ErrDefragmenting
+	// ErrTooManySnapshots means that too many clients are reading snapshots.
+	ErrTooManySnapshots = snapshotter.ErrTooManySnapshots
+)

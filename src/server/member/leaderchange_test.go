@@ -1,0 +1,57 @@
+package member
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/mvccpb"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/storage/mvcc"
+)
+
+// proposed is the end of a put that goes on by itself.
+func (m *Member) proposed(t *testing.T, key string) <-chan error {
+	end := make(chan error, 1)
+	ctx := soonCtx(t)
+	go func() {
+		_, err := m.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte("x")}})
+		end <- err
+	}()
+	return end
+}
+
+// version is how often a key was put since it is there.
+func (m *Member) version(t *testing.T, key string) int64 {
+	t.Helper()
+	var kv mvccpb.KeyValue
+	err := m.View(func(s *apply.State) error {
+		_, err := s.KV.Range(context.Background(), []byte(key), nil, mvcc.RangeOptions{}, kv.UnmarshalVT)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return kv.Version
+}
+
+// A leader that is cut off puts requests into its log. They are not committed by the next one, and must not wait for their
+// timeout: this member proposes them again.
+func TestRequestsOfADeposedLeaderAreProposedAgain(t *testing.T) {
+	w := NewWithT(t)
+	c := newTrio(t, nil)
+	c.start(t, 0, 1, 2)
+	old := c.awaitLeader(t)
+	c.isolate(old)
+	end := c.members[old].proposed(t, "a")
+	other := c.members[(old+1)%3]
+	w.Eventually(func() int64 { return other.tryPut(t, "b", time.Second) }, soon).ShouldNot(BeZero())
+	c.heal()
+	w.Eventually(end, soon).Should(Receive(BeNil()), "after its timeout it would be an error")
+	w.Expect(other.ReadIndex(t.Context())).To(Succeed())
+	w.Expect(other.version(t, "a")).To(Equal(int64(1)), "it was applied once")
+}

@@ -1,0 +1,41 @@
+package member
+
+import (
+	"context"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/internal/snapshotter"
+	"quoin.dev/storage/mvcc"
+)
+
+// Database is a copy of the database for a client, with its storage Version. It must be closed.
+type Database = snapshotter.Database
+
+// OpenDatabase returns a copy of everything that is applied. Errors: ErrTooManySnapshots, ErrDiffers, ErrStopped.
+func (m *Member) OpenDatabase() (*Database, error) { return m.snapshots.OpenDatabase() }
+
+// Defragment returns free pages to the file system while the member serves. The work continues after ctx ends, because operators
+// often call it with a short deadline. Errors: ErrDefragmenting, ErrStopped, and those of ctx and of the disk.
+func (m *Member) Defragment(ctx context.Context) error {
+	done := make(chan error, 1)
+	go func() { done <- m.store.Defragment() }() // closing the database ends it
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Hash returns the checksum of the whole database, and its revision.
+func (m *Member) Hash() (hash uint32, revision int64, err error) { return m.store.Hash() }
+
+// HashKV hashes the keys up to a revision; 0 means the current one. Errors: mvcc.ErrCompacted, mvcc.ErrFutureRevision, ErrStopped.
+func (m *Member) HashKV(revision int64) (mvcc.HashKV, error) { return m.store.HashKV(revision) }
+
+// Alarms lists the active alarms.
+func (m *Member) Alarms() []*pb.AlarmMember {
+	state, _ := m.store.Current()
+	return state.Alarms.List(pb.AlarmType_NONE)
+}

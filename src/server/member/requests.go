@@ -1,0 +1,80 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/proposal"
+	"quoin.dev/server/watch"
+)
+
+// Propose sends an internal request through the log and returns the result of applying it here. It takes ownership of r.
+func (m *Member) Propose(ctx context.Context, r *pb.InternalRaftRequest) (apply.Result, error) {
+	return m.proposer.Propose(ctx, r)
+}
+
+// ProposeFor is like Propose, on behalf of a user whose permissions are checked.
+func (m *Member) ProposeFor(ctx context.Context, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
+	return m.access.ProposeFor(ctx, who, r)
+}
+
+// ReadIndex returns when a read of the local state is linearizable.
+func (m *Member) ReadIndex(ctx context.Context) error {
+	if t := proposal.Tracer(ctx, m.cfg); t != nil {
+		_, span := t.Start(ctx, "read index")
+		defer span.End()
+	}
+	return m.reads.Wait(ctx)
+}
+
+// View runs f on the current state. f must not retain it, because a snapshot may replace it. Errors: ErrStopped and those of f.
+func (m *Member) View(f func(*apply.State) error) error { return m.store.View(f) }
+
+// Read is like View, for data that goes to clients. It returns ErrDiffers if the member is found corrupt before or while f runs.
+func (m *Member) Read(f func(*apply.State) error) error {
+	if err := m.Trusted(); err != nil {
+		return err
+	}
+	if err := m.View(f); err != nil {
+		return err
+	}
+	return m.Trusted()
+}
+
+// WaitPhysical waits until a compaction has removed its revisions from the database.
+func (m *Member) WaitPhysical(ctx context.Context, removed <-chan struct{}) error {
+	return m.stopper.Await(ctx, removed)
+}
+
+// NewWatchStream returns an empty watch stream, which must be closed. It continues across the installation of a snapshot.
+func (m *Member) NewWatchStream() *watch.Stream { return m.store.Watches.NewStream() }
+
+// Header returns a response header with the given revision, which may be 0.
+func (m *Member) Header(revision int64) *pb.ResponseHeader {
+	h := &pb.ResponseHeader{Revision: revision}
+	m.FillHeader(h)
+	return h
+}
+
+// FillHeader sets the cluster id, member id and term of a response header.
+func (m *Member) FillHeader(h *pb.ResponseHeader) {
+	h.ClusterId, h.MemberId, h.RaftTerm = m.clusterID, m.id, m.node.Term()
+}
+
+// MaxTxnOps bounds the operations of a transaction.
+func (m *Member) MaxTxnOps() int { return int(m.cfg.Limits.MaxTxnOps) }
+
+// MaxRequestBytes bounds an encoded request.
+func (m *Member) MaxRequestBytes() int { return int(m.cfg.Limits.MaxRequestBytes) }
+
+const defaultProgressInterval = 10 * time.Minute
+
+// WatchProgressInterval is how often an idle watch gets a progress notification, if it asked for them.
+func (m *Member) WatchProgressInterval() time.Duration {
+	return cmp.Or(m.cfg.WatchProgressNotifyInterval, defaultProgressInterval)
+}

@@ -1,0 +1,186 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/server/auth"
+	authtoken "quoin.dev/server/auth/token"
+	"quoin.dev/server/compactor"
+	"quoin.dev/server/internal/access"
+	"quoin.dev/server/internal/applied"
+	"quoin.dev/server/internal/applier"
+	"quoin.dev/server/internal/clusterversion"
+	"quoin.dev/server/internal/datadir"
+	"quoin.dev/server/internal/join"
+	"quoin.dev/server/internal/leadership"
+	"quoin.dev/server/internal/leasekeeper"
+	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/internal/proposal"
+	"quoin.dev/server/internal/quota"
+	"quoin.dev/server/internal/readindex"
+	"quoin.dev/server/internal/reconfig"
+	"quoin.dev/server/internal/snapshotter"
+	"quoin.dev/server/internal/store"
+	"quoin.dev/server/internal/topology"
+	"quoin.dev/server/lease"
+	"quoin.dev/server/peer"
+	"quoin.dev/server/watch"
+	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/wal"
+)
+
+// wire creates the components, each after those that it depends on. Nothing runs yet.
+func (m *Member) wire(o Options) error {
+	network := peer.Config{TLS: o.PeerTLS, Dialer: peerhttp.NewDialer(m.cfg, m.logger), DialTimeout: m.cfg.PeerDialTimeout()}
+	m.peers.HTTP = &http.Client{Transport: peer.NewRoundTripper(network)}
+	if err := m.wireStore(); err != nil {
+		return err
+	}
+	if err := m.openDirectory(o); err != nil {
+		return err
+	}
+	m.wireTransport(network)
+	if err := m.wireRaft(); err != nil {
+		m.transport.Stop()
+		return err
+	}
+	m.wireRequests()
+	m.wireApplier()
+	m.wireServices()
+	m.wireChecks()
+	return nil
+}
+
+func (m *Member) wireStore() error {
+	options, err := authtoken.Parse(m.cfg.Security.AuthToken)
+	if err != nil {
+		return err
+	}
+	m.tokens, err = authtoken.New(options, authtoken.Env{Logger: m.logger, SimpleTTL: m.cfg.Security.AuthTokenTTL, Applied: m.awaitApplied})
+	if err != nil {
+		return err
+	}
+	m.store = store.New(store.Deps{
+		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal,
+		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger),
+	})
+	m.meter.Leases, m.meter.Watches = m.store.Clock.Meter(), m.store.Watches.Meter()
+	return nil
+}
+
+// awaitApplied waits until the entry at index is applied. Errors: ErrStopped and that of ctx.
+func (m *Member) awaitApplied(ctx context.Context, index uint64) error {
+	done := make(chan struct{})
+	cancel := m.store.Applied.After(index, func() { close(done) })
+	defer cancel() // the index comes from a client's token and may never be reached
+	return m.stopper.Await(ctx, done)
+}
+
+func (m *Member) openDirectory(o Options) (err error) {
+	files := o.FS
+	if files == nil {
+		files = vfs.OS()
+	}
+	if m.cfg.Storage.UnsafeNoFsync {
+		files = vfs.NoSync(files)
+	}
+	m.dir, err = datadir.Open(datadir.Deps{
+		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store,
+		WALOptions:   wal.Options{FS: files, Logger: m.logger, Meter: m.meter.WAL},
+		FindIdentity: join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}.Find,
+		CheckCluster: func(id, clusterID uint64) error {
+			disconnected := topology.View{ID: id, Cluster: m.store.Cluster, ActiveSince: func(uint64) time.Time { return time.Time{} }}
+			return m.newClusterCheck(clusterID, disconnected).CheckDirectory()
+		},
+	})
+	if err != nil {
+		return err
+	}
+	m.id, m.clusterID = m.dir.ID, m.dir.ClusterID
+	m.store.DefragmentAtStart()
+	return nil
+}
+
+func (m *Member) wireRequests() {
+	ids := proposal.NewIDs(m.id, time.Now())
+	m.leadership = &leadership.Controller{
+		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Node: m.node, Topology: m.topology, Tracker: m.tracker,
+	}
+	m.reads = readindex.New(readindex.Deps{
+		Node: m.node, NextID: ids.Next, Applied: m.store.Applied, Meter: m.meter, LeaderChanged: m.tracker.Subscribe(),
+	})
+	m.quota = quota.New(m.cfg.Storage.Quota(), m.store.SizeAhead)
+	m.proposer = proposal.New(proposal.Deps{
+		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Meter: m.meter, Node: m.node, IDs: ids, Applied: m.store.Applied,
+		Reads: m.reads, Health: m.health, CheckQuota: m.quota.Check, TimeoutError: m.leadership.TimeoutError,
+	})
+}
+
+func (m *Member) wireApplier() {
+	m.links = reconfig.NewLinks(reconfig.LinkDeps{
+		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper,
+		Transport: m.transport, Topology: m.topology, Reads: m.reads, Leadership: m.leadership, Peers: m.peers,
+	})
+	m.snapshots = &snapshotter.Snapshotter{
+		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, OnFatal: m.fatal, Node: m.node, Store: m.store, Health: m.health,
+		Log: m.dir.Log, WAL: m.dir.WAL, Snaps: m.dir.Snaps, Transmit: m.transport.SendSnapshot,
+	}
+	m.publisher = &join.Publisher{
+		ID: m.id, ClusterID: m.clusterID, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Proposer: m.proposer,
+	}
+	m.applier = applier.New(applier.Deps{
+		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, Node: m.node,
+		Store: m.store, Snaps: m.dir.Snaps, WAL: m.dir.WAL, Quota: m.quota, Health: m.health,
+		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.publisher.SnapshotInstalled,
+	}, m.dir.Snapshot)
+}
+
+func (m *Member) wireServices() {
+	m.access = &access.Guard{
+		Config: m.cfg, Users: m.store.Auth, Tokens: m.tokens, Passwords: auth.NewPasswords(int(m.cfg.Security.BcryptCost)),
+		Store: m.store, Reads: m.reads, Proposer: m.proposer,
+	}
+	m.leases = &leasekeeper.Keeper{
+		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Node: m.node, Clock: m.store.Clock, Store: m.store,
+		Health: m.health, Reads: m.reads, Proposer: m.proposer, Topology: m.topology, Peers: m.peers,
+		AtLeader: m.leadership.AtLeader, LeaderChanged: m.tracker.Subscribe(), Root: m.access.Root, Software: m.transport.Software,
+	}
+	m.reconfig = &reconfig.Changer{
+		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Meter: m.meter, Node: m.node, Topology: m.topology,
+		Reads: m.reads, Leadership: m.leadership, Peers: m.peers, Propose: m.proposer.ChangeMembers, Leaving: m.links.Leaving(),
+	}
+	m.versions = &clusterversion.Manager{
+		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Node: m.node, Topology: m.topology,
+		Reads: m.reads, Proposer: m.proposer, Peers: m.peers, LeaderChanged: m.tracker.Subscribe(),
+		RemoveStale: func(ctx context.Context) error { return m.reconfig.RemoveStale(ctx, m.store.StaleMembers()) },
+	}
+}
+
+// runCompactor implements --auto-compaction-retention.
+func (m *Member) runCompactor() {
+	ctx := m.stopper.Context()
+	s := compactor.Store{
+		Leads:    func() bool { return m.node.Leader() == m.id },
+		Revision: m.Revision,
+		Compact: func(ctx context.Context, revision int64) error {
+			_, err := m.Propose(ctx, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}})
+			if errors.Is(err, mvcc.ErrCompacted) {
+				return nil // a client has compacted further
+			}
+			return err
+		},
+		Logger: m.logger,
+	}
+	switch c := m.cfg.Compaction; {
+	case c.Period > 0:
+		compactor.Periodic(ctx, s, c.Period)
+	case c.Revisions > 0:
+		compactor.Revisions(ctx, s, c.Revisions)
+	}
+}

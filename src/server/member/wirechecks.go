@@ -1,0 +1,98 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/config"
+	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/clustercheck"
+	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/topology"
+	"quoin.dev/storage/mvcc"
+)
+
+// idleCompareInterval is the default interval of the full corruption check in a cluster that never compacts.
+const idleCompareInterval = 12 * time.Hour
+
+func (m *Member) wireChecks() {
+	m.monitor = &health.Monitor{
+		Config: m.cfg, Stopper: m.stopper, Stalls: &m.meter.Stalls, Health: m.health, Node: m.node,
+		Applying: &m.applier.Applying, Committing: &m.applier.Committing,
+	}
+	m.clusterCheck = m.newClusterCheck(m.clusterID, m.topology)
+	m.checker = m.newCorruptionCheck()
+}
+
+func (m *Member) newClusterCheck(clusterID uint64, view topology.View) *clustercheck.Checker {
+	return &clustercheck.Checker{
+		ID: view.ID, ClusterID: clusterID, Config: m.cfg, Logger: m.logger,
+		Topology: view, Tracker: m.tracker, Health: m.health, Peers: m.peers,
+	}
+}
+
+func (m *Member) newCorruptionCheck() *corrupt.Checker {
+	o := corrupt.Options{Patience: m.cfg.RequestTimeout(), FullInterval: m.cfg.Storage.CorruptCheckTime}
+	if m.cfg.Features.Enabled(config.FeatureCompactHashCheck) {
+		o.CompactionInterval = m.cfg.Storage.CompactHashCheckTime
+	}
+	if !m.cfg.Explicit("corrupt-check-time") && o.FullInterval == 0 {
+		o.FullInterval, o.FullWhenIdle = idleCompareInterval, true
+	}
+	return corrupt.New(corrupt.Host{
+		ID:          m.id,
+		Others:      m.topology.Others,
+		Revision:    m.Revision,
+		Hash:        m.HashKV,
+		Compactions: m.store.CompactionHashes,
+		Ask:         m.peerHash,
+		ReadIndex:   m.ReadIndex,
+		Leads:       func() bool { return m.node.Leader() == m.id },
+		Differs:     func() { m.health.SetCorrupt(true) },
+		Alarm: func(ctx context.Context, member uint64) error {
+			return m.raise(ctx, member, pb.AlarmType_CORRUPT)
+		},
+		Logger: m.logger,
+	}, o)
+}
+
+// peerHash gets the hash at a revision from the first peer URL of a member that responds.
+func (m *Member) peerHash(ctx context.Context, member uint64, revision int64) (h mvcc.HashKV, err error) {
+	err = fmt.Errorf("member: %x has no peer URL", member)
+	for _, url := range m.topology.PeerURLs(member) {
+		if h, err = m.peers.HashKV(ctx, url, m.clusterID, revision); err == nil {
+			break
+		}
+	}
+	return h, err
+}
+
+// raise activates an alarm for a member, unless it is already active.
+func (m *Member) raise(ctx context.Context, member uint64, alarm pb.AlarmType) error {
+	active := false
+	err := m.View(func(s *apply.State) error {
+		active = s.Alarms.Raised(member, alarm)
+		return nil
+	})
+	if err != nil || active {
+		return err
+	}
+	m.logger.Warn("raising an alarm", zap.Stringer("alarm", alarm), zap.String("member-id", fmt.Sprintf("%x", member)),
+		zap.Int64("quota-bytes", m.cfg.Storage.Quota()), zap.String("next-step", nextStep[alarm]))
+	_, err = m.Propose(ctx, &pb.InternalRaftRequest{
+		Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: member, Alarm: alarm},
+	})
+	return err
+}
+
+// nextStep tells the operator what to do about an alarm.
+var nextStep = map[pb.AlarmType]string{
+	pb.AlarmType_NOSPACE: "compact, defragment every member, then `alarm disarm`; or raise --quota-backend-bytes of every member first",
+	pb.AlarmType_CORRUPT: "remove the member and add it again with an empty data directory, then `alarm disarm`",
+}

@@ -1,0 +1,93 @@
+package member
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"quoin.dev/api/version"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/leasekeeper"
+	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/internal/topology"
+	"quoin.dev/server/peer"
+	"quoin.dev/server/raftnode"
+)
+
+func (m *Member) wireTransport(c peer.Config) {
+	c.LocalID, c.ClusterID = m.id, m.clusterID
+	c.PeerURLs = config.Strings(m.cfg.Cluster.InitialAdvertisePeerURLs)
+	c.Version, c.MinVersion, c.Software = version.API, version.MinCluster, leasekeeper.SoftwarePrefix+version.Product
+	c.ReadTimeout, c.WriteTimeout = m.cfg.Raft.ReadTimeout, m.cfg.Raft.WriteTimeout
+	c.Logger, c.Observer = m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), m.meter.Peers
+	c.Raft, c.SnapshotDir = events{m}, m.dir.Snaps
+	c.OnRemoved = func(by uint64) { m.links.ReportRemoved(by) }
+	m.transport = peer.New(c)
+	m.topology = topology.View{ID: m.id, Cluster: m.store.Cluster, ActiveSince: m.transport.ActiveSince}
+}
+
+// twentyEachMinute logs each message at most twenty times per minute. A member of another cluster is rejected every 100 ms.
+func twentyEachMinute(core zapcore.Core) zapcore.Core {
+	return zapcore.NewSamplerWithOptions(core, time.Minute, 20, 0)
+}
+
+func (m *Member) wireRaft() (err error) {
+	m.node, err = raftnode.New(raftnode.Config{
+		ID:            m.id,
+		TickInterval:  m.cfg.Raft.HeartbeatInterval,
+		ElectionTicks: m.cfg.Raft.ElectionTicks(),
+		PreVote:       m.cfg.Raft.PreVote,
+		Storage:       m.dir.Log,
+		Applied:       m.dir.Snapshot.GetMetadata().GetIndex(),
+		Bootstrap:     m.dir.Founders,
+		WAL:           m.dir.WAL,
+		Machine:       events{m},
+		SaveSnapshot:  func(s *raftpb.Snapshot) error { return m.snapshots.SaveReceived(s) },
+		Send:          m.transport.Send,
+		SendSnapshot:  func(message *raftpb.Message) { m.snapshots.Send(message) },
+		LeaderChanged: m.tracker.Update,
+		ReadReady:     func(r raft.ReadState) { m.reads.Respond(r) },
+		Fatal:         m.fatal,
+		Logger:        m.logger,
+	})
+	if err != nil {
+		return err
+	}
+	m.meter.Node = m.node.Meter()
+	return nil
+}
+
+// events implements peer.Raft and raftnode.Machine. It routes what the transport and raft report to components that are created
+// after them.
+type events struct{ m *Member }
+
+func (e events) Process(_ context.Context, message *raftpb.Message) error {
+	if e.m.dir.Accepts(message.GetFrom()) {
+		e.m.node.Step(message)
+	}
+	return nil
+}
+
+func (e events) IsRemoved(id uint64) bool             { return e.m.store.Cluster().IsRemoved(id) }
+func (e events) ReportUnreachable(id uint64)          { e.m.node.ReportUnreachable(id) }
+func (e events) ReportUnsent(message *raftpb.Message) { e.m.proposer.RetryUnsent(message) }
+func (e events) ReportSnapshot(id uint64, ok bool)    { e.m.node.ReportSnapshot(id, ok) }
+func (e events) ReportGone(id uint64)                 { e.m.node.ReportGone(id) }
+func (e events) Apply(entries []*raftpb.Entry)        { e.m.applier.Apply(entries) }
+func (e events) Install(snapshot *raftpb.Snapshot)    { e.m.applier.Install(snapshot) }
+
+// PeerHandler serves the peer port: raft traffic, the member list, versions, hashes and forwarded requests.
+func (m *Member) PeerHandler() http.Handler {
+	server := &peerhttp.Server{
+		ClusterID: m.clusterID, RequestTimeout: m.cfg.RequestTimeout(), Raft: m.transport.Handler(),
+		Cluster: m.store.Cluster, Versions: m.Versions, HashKV: m.store.HashKV, Downgrading: m.versions.Downgrading,
+		Promote: m.reconfig.PromoteLocal, Renew: m.leases.RenewLocal, TimeToLive: m.leases.TimeToLiveLocal,
+	}
+	return server.Handler()
+}
