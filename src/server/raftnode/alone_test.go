@@ -49,3 +49,23 @@ func TestOneOfManyHasToAsk(t *testing.T) {
 		}
 	})
 }
+
+// After a crash the stored commit index may be behind what was acknowledged. A sole voter must not serve it as a read index before it
+// has committed an entry of its new term.
+func TestSoleVoterServesNoReadBeforeItsFirstCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		g := newGroup(t, 1, func(d *disk) { d.gate = make(chan struct{}) })
+		n, allowSync := g.nodes[1], g.disks[1].gate
+		for n.Leader() == 0 {
+			allowSync <- struct{}{}
+			synctest.Wait()
+		}
+		n.ReadIndex([]byte("read"))
+		synctest.Wait()
+		w.Expect(g.reads(1)).To(BeZero())
+		allowSync <- struct{}{}
+		synctest.Wait()
+		w.Expect(g.reads(1)).To(Equal(1))
+	})
+}

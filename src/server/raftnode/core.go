@@ -45,6 +45,10 @@ func (n *Node) handle(b *batch) {
 		if n.logIsLost(m) {
 			continue
 		}
+		if m.GetType() == raftpb.MsgReadIndex {
+			n.reads = append(n.reads, m)
+			continue
+		}
 		if proposesConfChange(m) {
 			n.holdForwarded(m)
 			continue
@@ -59,12 +63,35 @@ func (n *Node) handle(b *batch) {
 	}
 	n.propose(b.proposals)
 	for _, token := range b.reads {
-		n.raw.ReadIndex(token)
+		n.reads = append(n.reads, &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), Entries: []*raftpb.Entry{{Data: token}}})
 	}
+	n.stepReads()
 	for _, f := range b.calls {
 		f(n.raw)
 	}
 	n.inbox.release(b)
+}
+
+// maxHeldReads bounds the read index requests that wait for a sole voter's first commit. Their senders retry.
+const maxHeldReads = 64
+
+// stepReads passes read index requests to raft, unless this node is a sole voter that has not committed in its term yet. Raft
+// postpones them only if there are several voters. A sole voter would respond with the commit index that it loaded from disk, which
+// is not synced and may be behind acknowledged writes.
+func (n *Node) stepReads() {
+	if len(n.reads) == 0 {
+		return
+	}
+	n.publishStatus() // the election or the commit may have been in this very batch
+	if n.awaitingTermCommit {
+		n.reads = n.reads[max(0, len(n.reads)-maxHeldReads):]
+		return
+	}
+	for _, m := range n.reads {
+		_ = n.raw.Step(m) // without a leader it is dropped, and retried by its sender
+	}
+	clear(n.reads)
+	n.reads = n.reads[:0]
 }
 
 // propose steps the held proposals and then the fresh ones, in as few messages as maxMessageBytes allows. It holds, in order,
