@@ -21,7 +21,7 @@ func (r *rangeReader) sort() error {
 	// With a sort target but no sort order, etcd takes the first keys up to the limit and sorts only those.
 	enough := int64(math.MaxInt64)
 	if r.o.Order == None && r.o.Limit > 0 && !r.filtered() {
-		enough = r.o.Limit + 1
+		enough = min(r.o.Limit, math.MaxInt64-1) + 1
 	}
 	err := r.scan(func(key []byte, m index.Meta) bool {
 		r.info.Count++

@@ -365,3 +365,17 @@ func TestPutBehindADeleteOfItsOwnTransaction(t *testing.T) {
 	s, _ = newStore(t, path, Options{})
 	holds()
 }
+
+func TestSortedRangeWithTheLargestLimit(t *testing.T) {
+	s, _ := newStore(t, "", Options{})
+	put(s, "a", "1")
+	put(s, "b", "2")
+	for _, order := range []SortOrder{None, Ascend, Descend} {
+		for target := ByKey; target <= ByValue; target++ {
+			o := RangeOptions{Limit: 1<<63 - 1, Order: order, Target: target}
+			if info, err := s.Range(t.Context(), []byte{0}, []byte{0}, o, func([]byte) error { return nil }); err != nil || info.Kvs != 2 {
+				t.Errorf("order %d, target %d: %d keys, %v", order, target, info.Kvs, err)
+			}
+		}
+	}
+}
