@@ -56,3 +56,21 @@ func TestDiskThatBreaksDuringDefragmentation(t *testing.T) {
 		})
 	}
 }
+
+// A copy of the data directory by `cp -al` shares the file that a defragmentation replaces.
+func TestHardLinkedFileIsNotShrunk(t *testing.T) {
+	b := open(t, Options{})
+	path := t.TempDir() + "/db"
+	f, err := os.Create(path)
+	check(t, err)
+	defer f.Close()
+	check(t, f.Truncate(3*shrinkStepBytes))
+	check(t, os.Link(path, path+".copy"))
+	check(t, os.Remove(path))
+	b.shrinkGradually(f)
+	info, err := os.Stat(path + ".copy")
+	check(t, err)
+	if info.Size() != 3*shrinkStepBytes {
+		t.Errorf("the copy was cut to %d bytes", info.Size())
+	}
+}

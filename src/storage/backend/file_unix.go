@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -38,3 +39,6 @@ func freeBytes(dir string) (int64, error) {
 	}
 	return int64(st.Bavail) * blockBytes(&st), nil
 }
+
+// hasName reports whether any directory still links to an open file.
+func hasName(info os.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Nlink > 0 }

@@ -80,10 +80,11 @@ func openForShrink(path string) *os.File {
 	return f
 }
 
-// shrinkGradually truncates a file in steps. It stops early when the backend is closed.
+// shrinkGradually truncates an unlinked file in steps. It stops early when the backend is closed. A file that still has a name is
+// someone's hard-linked copy, and is left alone.
 func (b *Backend) shrinkGradually(f *os.File) {
 	info, err := f.Stat()
-	if err != nil {
+	if err != nil || hasName(info) {
 		return
 	}
 	timer := time.NewTimer(0)
