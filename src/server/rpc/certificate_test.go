@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -102,4 +103,36 @@ func TestAuthenticationIsEnabledMeanwhile(t *testing.T) {
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(stop()).To(Succeed())
 	}
+}
+
+// hookedStream calls sent instead of sending a response.
+type hookedStream struct {
+	grpc.ServerStreamingServer[pb.RangeStreamResponse]
+	ctx  context.Context
+	sent func()
+}
+
+func (s hookedStream) Context() context.Context { return s.ctx }
+
+func (s hookedStream) SendMsg(any) error {
+	s.sent()
+	return nil
+}
+
+func TestRangeStreamOfACertificateUserSurvivesAuthChanges(t *testing.T) {
+	w := NewWithT(t)
+	g := guard(t)
+	kv, ctx := &kvServer{identity: identity{m: g.m, certificates: true}}, shown(t.Context(), "root")
+	for i := range firstChunkKeys + 1 {
+		_, err := kv.Put(ctx, &pb.PutRequest{Key: fmt.Append(nil, "k", i)})
+		w.Expect(err).NotTo(HaveOccurred())
+	}
+	asRoot, parts := metadata.AppendToOutgoingContext(t.Context(), "token", g.tokens[root]), 0
+	stream := hookedStream{ctx: ctx, sent: func() {
+		parts++
+		_, err := pb.NewAuthClient(g.conn).RoleAdd(asRoot, &pb.AuthRoleAddRequest{Name: fmt.Sprint("new", parts)})
+		w.Expect(err).NotTo(HaveOccurred())
+	}}
+	w.Expect(kv.RangeStream(&pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}, stream)).To(Succeed())
+	w.Expect(parts).To(BeNumerically(">", 1))
 }

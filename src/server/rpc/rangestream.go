@@ -37,7 +37,7 @@ func (s *kvServer) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingSe
 	for {
 		reply, last, err := c.next(ctx)
 		if err == nil {
-			if err = s.m.Auth().Seen(who); err != nil {
+			if err = s.recheckRead(who, r.Key, r.RangeEnd); err != nil {
 				reply.free()
 			}
 		}
