@@ -73,3 +73,22 @@ func TestTheLogOfSeveralWatches(t *testing.T) {
 		t.Errorf("revision 5 was made by %v, %v: somebody had heard of a later one at 40", latest, ok)
 	}
 }
+
+// A key disappears after its lease was due, and a delete of unknown outcome could explain that too. The lease is revoked at a later
+// revision, so it had not expired.
+func TestLeaseThatIsRevokedLaterDidNotExpire(t *testing.T) {
+	leased, late := event("a", 2), int(time.Minute)
+	leased.Kv.Lease = 7
+	deleted := &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte("a"), ModRevision: 3}}
+	r := &history.Record{
+		Watches: []history.Watch{everything(heard(1, false, leased), heard(late, false, deleted, event("b", 4)))},
+		Operations: []history.Operation{
+			{Call: 2, Outcome: history.Unknown, Request: &pb.DeleteRangeRequest{Key: []byte("a")}},
+			{Call: 3, Return: time.Minute, Outcome: history.OK, Request: &pb.LeaseRevokeRequest{ID: 7},
+				Response: &pb.LeaseRevokeResponse{Header: &pb.ResponseHeader{Revision: 4}}},
+		},
+	}
+	if owner := eventlog.Own(r, eventlog.Build(r)).Of(3); owner != (eventlog.Owner{Operation: 0}) {
+		t.Errorf("revision 3 was made by %+v", owner)
+	}
+}

@@ -59,6 +59,8 @@ type sighting struct {
 	renewals []*history.Operation
 	// alive is until when it was seen to be there.
 	alive time.Duration
+	// revision is the last one at which a write found it.
+	revision int64
 }
 
 // Own finds out who made the changes of a log.
@@ -192,7 +194,11 @@ func (o *Owners) seeLease(op *history.Operation) {
 	if l.ttl = max(l.ttl, time.Duration(ttl)*time.Second); ttl > 0 {
 		l.renewals = append(l.renewals, op)
 	}
-	if _, renewed := op.Request.(*pb.LeaseKeepAliveRequest); !renewed || ttl > 0 {
+	_, renewed := op.Request.(*pb.LeaseKeepAliveRequest)
+	if !renewed {
+		l.revision = max(l.revision, RevisionOf(op.Response))
+	}
+	if !renewed || ttl > 0 {
 		l.alive = max(l.alive, op.Call)
 	}
 }
@@ -208,7 +214,7 @@ func (o *Owners) mayHaveEnded(id int64, c *Change) bool {
 			return false
 		}
 	}
-	return l.alive <= latest
+	return l.alive <= latest && l.revision < c.Revision
 }
 
 func valueKey(key, value []byte) string { return string(key) + "\x00=" + string(value) }
