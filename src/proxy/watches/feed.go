@@ -24,6 +24,7 @@ type feed struct {
 
 	cluster uint64 // id of the one that is followed; 0 until it is known
 	floor   int64  // revisions below this one are compacted
+	skips   int    // members in a row that were rejected for being behind
 
 	// mu guards what follows. The goroutine of the feed alone changes seen.
 	mu      sync.Mutex

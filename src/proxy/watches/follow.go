@@ -90,7 +90,7 @@ func (f *feed) follow() error {
 		_, err = stream.Recv() // which has the reason
 		return err
 	}
-	f.connected(&upstream{stream, cancel})
+	f.connected(&upstream{Watch_WatchClient: stream, cancel: cancel, feed: f})
 	defer f.connected(nil)
 	var p parts
 	for {
@@ -121,6 +121,11 @@ func (f *feed) take(p *parts, r *pb.WatchResponse) error {
 	if r.Header != nil {
 		f.last = r.Header
 	}
+	u := f.progress.upstream
+	u.hadEvents = u.hadEvents || len(r.Events) > 0
+	if r.Header.GetRevision() >= u.header.GetRevision() {
+		u.header = r.Header
+	}
 	f.mu.Unlock()
 	switch {
 	case r.CompactRevision > 0 && r.CompactRevision <= f.seen+1:
@@ -130,7 +135,10 @@ func (f *feed) take(p *parts, r *pb.WatchResponse) error {
 	case r.Canceled:
 		return &canceled{reply: r, survivors: r.CompactRevision}
 	case r.Created:
-		return f.recognise(r.Header)
+		if err := f.recognise(r.Header); err != nil {
+			return err
+		}
+		return f.skipIfBehind(r.Header)
 	case len(r.Events) > 0 || r.Fragment:
 		batches, err := p.add(r, f.seen)
 		if err != nil {

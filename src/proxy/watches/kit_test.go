@@ -19,6 +19,7 @@ import (
 var impatient = timing{
 	check: time.Second, answer: 5 * time.Millisecond, silence: 200 * time.Millisecond, look: 50 * time.Millisecond,
 	leaderless: 300 * time.Millisecond, first: time.Millisecond, last: 10 * time.Millisecond,
+	round: time.Hour, // tests count streams, and a probe would be one
 }
 
 // setup is a member, a server in front of it, and the line between them.

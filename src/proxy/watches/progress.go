@@ -25,6 +25,12 @@ type progress struct {
 type upstream struct {
 	pb.Watch_WatchClient
 	cancel context.CancelFunc
+	feed   *feed
+
+	// feed.mu guards what follows.
+	header     *pb.ResponseHeader // the one with the highest revision; nil until the member has answered
+	hadEvents  bool               // since the last failover round
+	unanswered int                // failover rounds without a header
 }
 
 // ask requests progress of the cluster, and returns the number of the answer that will be newer than the call. One that is on its way

@@ -10,6 +10,8 @@
 //	        ─▶ attach: a place in the shared feed, or a feed of its own   (feeds.go)
 //	        ─▶ read: events go out as the feed has encoded them           (stream.go, message.go), sent by a few workers (workers.go)
 //
+// Feeds leave a member that has stalled while the cluster goes on (failover.go).
+//
 // Locks are taken in this order: Server.mu, feed.mu, stream.mu, workers.mu. None is held while something is sent or received.
 package watches
 
@@ -58,6 +60,8 @@ type Server struct {
 	// newest is the header with the highest revision that the cluster has sent, for replies that the proxy makes by itself.
 	newest atomic.Pointer[pb.ResponseHeader]
 	open   atomic.Int64 // feeds
+	// minRevision is a revision that every healthy member has reached (failover.go).
+	minRevision atomic.Int64
 
 	mu      sync.Mutex
 	sources map[source]*feeds // a feed that has ended is not among them
@@ -69,6 +73,7 @@ type timing struct {
 	answer      time.Duration // between requests for progress while there is no answer
 	silence     time.Duration // how long a member may say nothing, though it was asked, before another one is
 	look        time.Duration // between questions to feeds that were silent
+	round       time.Duration // between checks for stalled members
 	leaderless  time.Duration // how long streams that want a leader last without the cluster
 	first, last time.Duration // pauses between attempts to resume
 }
@@ -78,6 +83,7 @@ var patient = timing{
 	answer:     100 * time.Millisecond,
 	silence:    10 * time.Second,
 	look:       time.Minute,
+	round:      time.Second,
 	leaderless: 5 * time.Second,
 	first:      20 * time.Millisecond,
 	last:       time.Second,
@@ -100,6 +106,7 @@ func newServer(o Options, t timing) *Server {
 	s.workers.init()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.loops.Go(s.look)
+	s.loops.Go(s.runFailover)
 	return s
 }
 
