@@ -31,7 +31,7 @@ var farewells = []string{"the member can not go on", "failed to start"}
 func logs(ctx context.Context, e *evidence, v *sheet) {
 	lines := 0
 	var said []farewell
-	for _, m := range e.Members {
+	for _, m := range slices.Concat(e.Members, e.Proxies) {
 		if m.LogFile == "" || e.options.Dir == "" {
 			continue
 		}

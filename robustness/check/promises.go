@@ -14,6 +14,7 @@ var promises = []promise{
 	{"watch-progress", "A progress notification tells the truth: nothing up to its revision comes later.", watchProgress},
 	{"watch-cancel", "A watch that is ended by the member says why, and one that is behind a compaction says which.", watchCancel},
 	{"watch-delivery", "What was changed reaches every watch of everything within a bound.", watchDelivery},
+	{"watch-liveness", "A watch through a proxy gets its events within a bound, even while a member is cut off or hangs.", watchLiveness},
 	{"durable", "What was acknowledged is in the logs on the disks of most voters, and was not taken back.", durable},
 	{"hashes", "All members hold the same when all is quiet.", hashes},
 	{"members", "All members list the members of the cluster, each with its vote, when all is quiet.", members},

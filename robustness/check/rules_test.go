@@ -239,6 +239,10 @@ var watchRules = []rule{
 		w.Heard = append(w.Heard, history.Heard{At: w.Closed, Response: &pb.WatchResponse{Canceled: true, CompactRevision: 5}})
 	})},
 	{"an event that never arrives", "watch-delivery", "of revision 5", spoiled(func(r *history.Record) { leaveOut(r, 1, 5) })},
+	{"a silent watch through a proxy", "watch-liveness", "expected revision 5", spoiled(func(r *history.Record) {
+		r.Proxies, r.Watches[1].Member = []history.Member{{Name: "proxy"}}, "proxy"
+		leaveOut(r, 1, 5)
+	})},
 }
 
 // Each rule is broken once, and the check that is meant for it finds that, and says so in its own words.

@@ -29,6 +29,8 @@ type Member struct {
 	cluster *Cluster
 	node    node.Node
 	initial []string // the flags that say which cluster it founds or joins
+	// proxyArgs, if set, make the process a gRPC proxy with this command line.
+	proxyArgs []string
 
 	starting sync.Mutex     // held while a process is started or the data are changed; taken before mu
 	ending   sync.WaitGroup // done when it is written down how the present process has ended
@@ -142,6 +144,9 @@ func (m *Member) Wipe() error {
 
 // args are its flags.
 func (m *Member) args() []string {
+	if m.proxyArgs != nil {
+		return m.proxyArgs
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	args := []string{

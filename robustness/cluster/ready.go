@@ -25,8 +25,12 @@ func (m *Member) WaitReady(ctx context.Context) error {
 	m.mu.Lock()
 	from := m.logStart()
 	m.mu.Unlock()
+	line := readyLine
+	if m.proxyArgs != nil {
+		line = proxyReadyLine
+	}
 	for {
-		found, next, err := search(m.LogFile, from, readyLine)
+		found, next, err := search(m.LogFile, from, line)
 		switch {
 		case err != nil:
 			return fmt.Errorf("wait until %s is ready: %w", m.Name, err)

@@ -31,6 +31,8 @@ type Record struct {
 	Ends       []End
 	// Verdicts are those of the checks; empty before they have judged.
 	Verdicts []Verdict
+	// Proxies are the gRPC proxies that the load went through. Operations, watches and processes name them as they name members.
+	Proxies []Member `json:",omitempty"`
 }
 
 // Member is one that took part, at the start or later.

@@ -39,6 +39,9 @@ type run struct {
 	record   *history.Record
 	recorder *workload.Recorder
 	keep     bool
+
+	proxies []*cluster.Member
+	direct  *workload.Workload // watches the members while the load goes through proxies; nil otherwise
 }
 
 // now is the clock of the run.
@@ -74,6 +77,10 @@ func prepare(ctx context.Context, o Options, p *progress) (*run, error) {
 	for _, m := range r.world.Cluster.Members() {
 		r.joined(m, false)
 	}
+	if o.Scenario.Proxy {
+		p.status("starting the proxy")
+		return r, r.startProxy(building)
+	}
 	return r, nil
 }
 
@@ -107,6 +114,9 @@ func (r *run) play(ctx context.Context) error {
 		r.progress.line("%v", err) // what is wrong is for the checks to say
 	}
 	load.Stop()
+	if r.direct != nil {
+		r.direct.Stop()
+	}
 	r.record.Loaded = load.Loaded()
 	r.record.Ends = r.ends(ctx)
 	r.record.States = monitor.stop()
@@ -148,6 +158,9 @@ func (r *run) startLoad(ctx context.Context) (*workload.Workload, error) {
 		r.world.Access = root
 		r.world.Cluster.Speak(root)
 	}
+	if r.o.Scenario.Proxy {
+		o = r.throughProxies(ctx, o)
+	}
 	load := workload.Start(ctx, o, kinds...)
 	r.world.Joined = func(m *cluster.Member) {
 		r.joined(m, true)
@@ -166,7 +179,7 @@ func target(m *cluster.Member) workload.Target {
 func (r *run) stopMembers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, calmTimeout)
 	defer cancel()
-	for _, m := range r.world.Cluster.Members() {
+	for _, m := range slices.Concat(r.proxies, r.world.Cluster.Members()) {
 		if _, err := m.Stop(ctx); err != nil {
 			r.progress.line("%s: %v", m.Name, err)
 		}
@@ -175,7 +188,7 @@ func (r *run) stopMembers(ctx context.Context) {
 
 // processes are all that the members have had.
 func (r *run) processes() (all []history.Process) {
-	for _, m := range slices.Concat(r.world.Cluster.Members(), r.world.Cluster.Former()) {
+	for _, m := range slices.Concat(r.world.Cluster.Members(), r.world.Cluster.Former(), r.proxies) {
 		for _, life := range m.Lives() {
 			p := history.Process{
 				Member: m.Name, Started: life.Started.Sub(r.begin), Stopped: life.Stopped, Killed: life.Killed, ExitCode: life.ExitCode, LogFrom: life.LogFrom,

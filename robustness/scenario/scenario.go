@@ -32,6 +32,8 @@ type Scenario struct {
 	Flags []string
 	// TLS secures both ports of all members. Auth turns authentication on. Disk and Clock make disks and clocks that can fail.
 	TLS, Auth, Disk, Clock bool
+	// Proxy sends the load through a gRPC proxy. It cannot be combined with TLS or with changes of membership.
+	Proxy bool
 
 	// Load names the kinds of workload.
 	Load []string
@@ -52,7 +54,7 @@ type Scenario struct {
 
 // All are all scenarios, in the order of the catalogue.
 func All() []Scenario {
-	all := slices.Concat(processes(), networks(), disks(), services(), kinds())
+	all := slices.Concat(processes(), networks(), disks(), services(), kinds(), proxies())
 	for i := range all {
 		if all[i].Members == nil {
 			all[i].Members = []string{Quoin, Quoin, Quoin}

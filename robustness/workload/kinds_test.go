@@ -56,7 +56,7 @@ func TestEveryKind(t *testing.T) {
 				}
 				consistent(t, setUp.Recorder)
 				o.User = rootName
-			case "watches":
+			case "watches", "subscribers":
 				load = append(load, Mixed{})
 			case "compactor":
 				load = []Kind{Mixed{Clients: 2}, Compactor{Rate: 20, Behind: 20}}

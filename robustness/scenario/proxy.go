@@ -1,0 +1,54 @@
+package scenario
+
+import "time"
+
+// proxies are the scenarios whose clients reach the cluster through the gRPC proxy.
+func proxies() []Scenario {
+	load := []string{"mixed", "watches", "subscribers"}
+	const (
+		// outage is longer than the check watch-liveness lets a watch be silent.
+		outage = 22 * time.Second
+		// gap allows for the proxy's round robin: every client may have a request at the failed member and wait for its deadline.
+		gap = 15 * time.Second
+	)
+	return []Scenario{
+		{
+			Name: "proxy-isolate", What: "a member behind the gRPC proxy is cut off from its peers for long, and still answers the proxy",
+			Proxy: true, Load: load, Duration: outage, Gap: gap, Quick: true,
+			Faults: func(d *Draw) { d.throughout("isolate", d.one("leader", "follower"), 0) },
+		},
+		{
+			Name: "proxy-pause", What: "a member behind the gRPC proxy hangs for long, with its connections open",
+			Proxy: true, Load: load, Duration: outage, Gap: gap,
+			Faults: func(d *Draw) { d.throughout("pause", d.one("leader", "follower"), 0) },
+		},
+		{
+			Name: "proxy-kill", What: "the leader, a majority or all members behind the gRPC proxy are killed, with leases and locks in use",
+			Proxy: true, Load: append([]string{"leases", "locks"}, load...), Duration: 30 * time.Second,
+			Faults: func(d *Draw) {
+				d.series(series{least: short, most: 2 * brief, rest: beyond, fault: func() (string, string, int) {
+					return "kill", d.one("leader", "leader", "majority", "all"), 0
+				}})
+			},
+		},
+		{
+			Name: "proxy-compact", What: "history is compacted while members behind the gRPC proxy are killed, paused and cut off",
+			Proxy: true, Load: load, Flags: frequentSnapshots, Duration: 30 * time.Second, Gap: gap,
+			Faults: func(d *Draw) {
+				d.throughout("compact", "all", 0)
+				d.series(series{least: brief, most: beyond, rest: long, fault: func() (string, string, int) {
+					return d.one("kill", "pause", "isolate"), d.anybody(), 0
+				}})
+			},
+		},
+		{
+			Name: "proxy-kubernetes", What: "a control plane lists, watches and compacts through the gRPC proxy while members fail",
+			Proxy: true, Load: []string{"kubernetes"}, Duration: 30 * time.Second, Gap: gap,
+			Faults: func(d *Draw) {
+				d.series(series{least: brief, most: beyond, rest: long, fault: func() (string, string, int) {
+					return d.one("kill", "pause", "isolate"), d.one("leader", "follower"), 0
+				}})
+			},
+		},
+	}
+}
