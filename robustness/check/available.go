@@ -53,7 +53,7 @@ func available(_ context.Context, e *evidence, v *sheet) {
 	}
 	longest, by := time.Duration(0), map[string]time.Duration{}
 	last := times[0]
-	for _, t := range append(times[1:], max(e.Loaded, times[len(times)-1])) {
+	for _, t := range append(times[1:], max(cmp.Or(e.Stopping, e.Loaded), times[len(times)-1])) {
 		longest = max(longest, t-last)
 		e.notePause(by, last, t)
 		for _, s := range e.stretches(last, t) {

@@ -21,6 +21,8 @@ type Record struct {
 	Started time.Time
 	// Duration is that of the whole run, Loaded the time at which the last client had ended.
 	Duration, Loaded time.Duration
+	// Stopping is when clients were told to make no more calls; 0 in older records.
+	Stopping time.Duration `json:",omitempty"`
 
 	Members    []Member
 	Operations []Operation // in the order of their calls

@@ -113,6 +113,7 @@ func (r *run) play(ctx context.Context) error {
 	if err := r.calm(ctx); err != nil {
 		r.progress.line("%v", err) // what is wrong is for the checks to say
 	}
+	r.record.Stopping = r.now()
 	load.Stop()
 	if r.direct != nil {
 		r.direct.Stop()
