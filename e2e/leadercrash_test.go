@@ -22,7 +22,7 @@ import (
 // etcd's clients take the answer that there is no leader for the end of a watch, and Kubernetes' API server then lists
 // everything again.
 var _ = Describe("clients that require a leader", func() {
-	It("go on when it crashes, also those that come before there is another one", func() {
+	itAlsoProxied("go on when it crashes, also those that come before there is another one", proxyNightly, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(2 * time.Minute)
 		watched := connect(c).Watch(client.WithRequireLeader(ctx), "key")
@@ -68,7 +68,7 @@ var _ = Describe("clients that require a leader", func() {
 		}
 	})
 
-	It("get the locks and elections that they have asked for while it hung", func() {
+	itAlsoProxied("get the locks and elections that they have asked for while it hung", proxyNightly, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(2 * time.Minute)
 		leader := leaderOf(ctx, c)

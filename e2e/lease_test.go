@@ -63,7 +63,7 @@ func leasesOf(ctx context.Context, c *client.Client) ([]client.LeaseID, error) {
 
 var _ = Describe("leases", func() {
 	// etcd#10686, etcd#10693, etcd#14087
-	It("that end while leaders change leave nothing behind on any member", func() {
+	itAlsoProxied("that end while leaders change leave nothing behind on any member", proxyNightly, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(3 * time.Minute)
 		cl := connect(c)
@@ -98,7 +98,7 @@ var _ = Describe("leases", func() {
 	})
 
 	// etcd#12651
-	It("are the same after all members were killed, and keep their keys", essential, func() {
+	itAlsoProxied("are the same after all members were killed, and keep their keys", proxyEssential, essential, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(2 * time.Minute)
 		cl := connect(c)
@@ -128,7 +128,7 @@ var _ = Describe("leases", func() {
 	})
 
 	// etcd#15247, etcd#12528
-	It("that are renewed elsewhere outlive a leader that was suspended for longer than they last", func() {
+	itAlsoProxied("that are renewed elsewhere outlive a leader that was suspended for longer than they last", proxyNightly, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(2 * time.Minute)
 		asleep := leaderOf(ctx, c)
@@ -175,7 +175,7 @@ var _ = Describe("leases", func() {
 	})
 
 	// etcd#20615
-	It("are not renewed by any member once their revoke was answered", func() {
+	itAlsoProxied("are not renewed by any member once their revoke was answered", proxyNightly, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(2 * time.Minute)
 		cl := connect(c)

@@ -33,7 +33,7 @@ func persist(ctx context.Context, do func(context.Context) error) error {
 }
 
 var _ = Describe("when the leader is killed", func() {
-	It("a mutex is held by one at a time", essential, func() {
+	itAlsoProxied("a mutex is held by one at a time", proxyEssential, essential, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(2 * time.Minute)
 		var (
@@ -82,7 +82,7 @@ var _ = Describe("when the leader is killed", func() {
 		}
 	})
 
-	It("an election keeps its leader, and observers see each one", func() {
+	itAlsoProxied("an election keeps its leader, and observers see each one", proxyNightly, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(2 * time.Minute)
 		a, b := concurrency.NewElection(newSession(c), "office"), concurrency.NewElection(newSession(c), "office")

@@ -96,7 +96,7 @@ func (p *process) holds() (revision int64) {
 var _ = DescribeTableSubtree("a holder of a lock that is suspended for longer than its lease", func(members int) {
 	var c *cluster.Cluster
 	BeforeEach(func() { c = start(cluster.Options{Members: members}) })
-	endpoint := func() string { return c.Members[members-1].ClientURL }
+	endpoint := func() string { return frontend(c, c.Members[members-1]).ClientURL }
 
 	It("learns that it has lost it, and can not write under it", func() {
 		hold := func(ttl string) *process { return launch("quoin.dev/quoin/e2e/holder", endpoint(), "ledger", ttl) }
@@ -161,6 +161,6 @@ var _ = DescribeTableSubtree("a holder of a lock that is suspended for longer th
 		Expect(second.cmd.ProcessState.ExitCode()).To(BeZero())
 	})
 },
-	Entry("of one member", 1),
-	Entry("of three members", 3),
+	entryAlsoProxied("of one member", proxyNightly, 1),
+	entryAlsoProxied("of three members", proxyNightly, 3),
 )

@@ -16,7 +16,7 @@ import (
 )
 
 var _ = Describe("bad input", func() {
-	It("is refused by request, and the connection goes on", func() {
+	itAlsoProxied("is refused by request, and the connection goes on", proxyNightly, func() {
 		c := start(cluster.Options{Members: 1})
 		cl := connect(c)
 		ctx := within(time.Minute)

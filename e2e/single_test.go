@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("one member", func() {
-	It("serves keys and still has them after it was stopped", essential, func() {
+	itAlsoProxied("serves keys and still has them after it was stopped", proxyEssential, essential, func() {
 		c := start(cluster.Options{Members: 1})
 		cl := connect(c)
 		ctx := within(time.Minute)
@@ -36,7 +36,7 @@ var _ = Describe("one member", func() {
 	})
 
 	// etcd#14370: a single member acknowledged before its log was on disk.
-	It("keeps every acknowledged write through kill -9", essential, func() {
+	itAlsoProxied("keeps every acknowledged write through kill -9", proxyNightly, essential, func() {
 		c := start(cluster.Options{Members: 1})
 		cl := connect(c)
 		l := startLoad(cl, 8)
@@ -74,7 +74,7 @@ var _ = Describe("one member", func() {
 		Expect(err).NotTo(HaveOccurred())
 	})
 
-	It("finishes a compaction that a kill interrupted", func() {
+	itAlsoProxied("finishes a compaction that a kill interrupted", proxyNightly, func() {
 		c := start(cluster.Options{Members: 1})
 		cl := connect(c)
 		ctx := within(time.Minute)

@@ -40,16 +40,20 @@ func start(o cluster.Options) *cluster.Cluster {
 // prepare makes a cluster that the test starts itself.
 func prepare(o cluster.Options) *cluster.Cluster {
 	GinkgoHelper()
+	o.Proxy = proxied()
 	c, err := cluster.New(o)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(func() {
 		if CurrentSpecReport().Failed() {
-			for _, m := range c.Members {
+			for _, m := range append(c.Proxies(), c.Members...) {
 				AddReportEntry(m.Name, m.Log())
 			}
 		}
 		c.Close()
 	})
+	if o.Proxy {
+		DeferCleanup(expectProxiesSurvived, c)
+	}
 	return c
 }
 

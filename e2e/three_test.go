@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("three members", func() {
-	It("serve the same keys through every member", essential, func() {
+	itAlsoProxied("serve the same keys through every member", proxyNightly, essential, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(time.Minute)
 		for i, m := range c.Members {
@@ -29,7 +29,9 @@ var _ = Describe("three members", func() {
 		expectEqualHashes(ctx, c)
 		members, err := connect(c).MemberList(ctx)
 		Expect(err).NotTo(HaveOccurred())
-		Expect(members.Members).To(HaveLen(3))
+		frontends, err := c.Frontends() // a proxy lists itself instead of the members
+		Expect(err).NotTo(HaveOccurred())
+		Expect(members.Members).To(HaveLen(len(frontends)))
 	})
 
 	DescribeTable("keep every acknowledged write, once, through kill -9", func(victims func(context.Context, *cluster.Cluster) []*cluster.Member) {
@@ -60,7 +62,7 @@ var _ = Describe("three members", func() {
 		}
 		expectEqualHashes(ctx, c)
 	},
-		Entry("of a follower", func(ctx context.Context, c *cluster.Cluster) []*cluster.Member {
+		entryAlsoProxied("of a follower", proxyNightly, func(ctx context.Context, c *cluster.Cluster) []*cluster.Member {
 			leader := leaderOf(ctx, c)
 			for _, m := range c.Members {
 				if m != leader {
@@ -69,13 +71,13 @@ var _ = Describe("three members", func() {
 			}
 			return nil
 		}),
-		Entry("of the leader", essential, func(ctx context.Context, c *cluster.Cluster) []*cluster.Member {
+		entryAlsoProxied("of the leader", proxyNightly, essential, func(ctx context.Context, c *cluster.Cluster) []*cluster.Member {
 			return []*cluster.Member{leaderOf(ctx, c)}
 		}),
-		Entry("of all three", func(_ context.Context, c *cluster.Cluster) []*cluster.Member { return c.Members }),
+		entryAlsoProxied("of all three", proxyNightly, func(_ context.Context, c *cluster.Cluster) []*cluster.Member { return c.Members }),
 	)
 
-	It("bring back a member that was away too long for the log by a snapshot", essential, func() {
+	itAlsoProxied("bring back a member that was away too long for the log by a snapshot", proxyNightly, essential, func() {
 		c := start(cluster.Options{Members: 3, Flags: []string{"--snapshot-count=100", "--snapshot-catchup-entries=20"}})
 		ctx := within(2 * time.Minute)
 		leader := leaderOf(ctx, c)
@@ -116,7 +118,7 @@ var _ = Describe("three members", func() {
 		Expect(after.RaftTerm).To(Equal(before.RaftTerm + 1))
 	})
 
-	It("answer status but no linearizable read without a quorum", func() {
+	itAlsoProxied("answer status but no linearizable read without a quorum", proxyNightly, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(time.Minute)
 		Expect(c.Members[1].Kill()).To(Succeed())

@@ -26,15 +26,20 @@ type mutual struct {
 	client *tlsfiles.Store
 }
 
+// noCommonName names the certificate that a proxy shows to members.
+const noCommonName = ""
+
 func startMutual(ca *certtest.Authority) *mutual {
 	GinkgoHelper()
 	alice := ca.Issue("alice")
 	store, err := tlsfiles.Open(tlsfiles.Options{Files: tlsfiles.Files{Cert: alice.Cert, Key: alice.Key, CA: ca.CA()}})
 	Expect(err).NotTo(HaveOccurred())
-	c, err := cluster.New(cluster.Options{Members: 3, Flags: patientFlags, Secure: store.Client})
-	Expect(err).NotTo(HaveOccurred())
-	DeferCleanup(c.Close)
 	revoked := ca.Revoke()
+	toClients, toMembers := ca.Issue("proxy"), ca.Issue(noCommonName)
+	c := prepare(cluster.Options{Members: 3, Flags: patientFlags, Secure: store.Client, ProxyFlags: []string{
+		"--cert-file=" + toClients.Cert, "--key-file=" + toClients.Key, "--trusted-ca-file=" + ca.CA(), "--client-crl-file=" + revoked,
+		"--cert=" + toMembers.Cert, "--key=" + toMembers.Key, "--cacert=" + ca.CA(),
+	}})
 	for _, m := range c.Members {
 		leaf := ca.Issue(m.Name)
 		for _, port := range []string{"", "peer-"} {
@@ -115,12 +120,14 @@ func (n *newcomers) stop() {
 
 var _ = Describe("a cluster with TLS everywhere", func() {
 	// GHSA-3wh4-j44w-pg92: so does who is revoked afterwards, without a restart.
-	It("changes its authority under load, without a failed request", func() {
+	itAlsoProxied("changes its authority under load, without a failed request", proxyNightly, func() {
 		ca, next := certtest.New(GinkgoTB(), "old"), certtest.New(GinkgoTB(), "new")
 		c := startMutual(ca)
 		leader := leaderOf(within(time.Minute), c.Cluster)
 		follower := others(c.Cluster, leader)[0]
 		rest := others(c.Cluster, follower)
+		frontend(c.Cluster, follower) // a proxy starts with the old certificates
+		server := frontend(c.Cluster, leader)
 		oldAlice := c.client.Client()
 		bob := filesOf(ca.Issue("bob"), ca)
 
@@ -131,7 +138,7 @@ var _ = Describe("a cluster with TLS everywhere", func() {
 		fresh.reached(5)
 		certtest.Bundle(GinkgoTB(), ca.CA(), ca, next)
 		fresh.reached(10)
-		for _, name := range []string{"m0", "m1", "m2", "alice"} {
+		for _, name := range []string{"m0", "m1", "m2", "proxy", noCommonName, "alice"} {
 			c.reissue(next, name)
 			fresh.reached(5)
 		}
@@ -144,6 +151,9 @@ var _ = Describe("a cluster with TLS everywhere", func() {
 		By("letting members connect to each other anew")
 		Expect(follower.Kill()).To(Succeed())
 		Expect(follower.Start()).To(Succeed())
+		Expect(persist(within(time.Minute), func(context.Context) error {
+			return writeOnce(c.Cluster, []*cluster.Member{follower})
+		})).To(Succeed())
 		for _, line := range []string{"rejected connection", "can not be used"} {
 			Expect(follower.Log()).NotTo(ContainSubstring(line))
 		}
@@ -151,36 +161,37 @@ var _ = Describe("a cluster with TLS everywhere", func() {
 
 		By("refusing who shows what the old authority signed, and who is revoked")
 		refused := func(settings *tls.Config) error {
-			return writeWith(settings, leader.ClientURL, time.Second)
+			return writeWith(settings, server.ClientURL, time.Second)
 		}
 		for _, former := range []*tls.Config{oldAlice, bob} {
 			former.InsecureSkipVerify = true // it is the member that refuses
 			Expect(refused(former)).NotTo(Succeed())
 		}
 		carol := filesOf(next.Issue("carol"), next)
-		Expect(writeWith(carol.Clone(), leader.ClientURL, 20*time.Second)).To(Succeed())
+		Expect(writeWith(carol.Clone(), server.ClientURL, 20*time.Second)).To(Succeed())
 		content, err := os.ReadFile(next.Revoke(next.Issue("dave"), leafOf(carol)))
 		Expect(err).NotTo(HaveOccurred())
 		certtest.Replace(GinkgoTB(), filepath.Join(c.dir, "crl.pem"), content)
 		Expect(refused(carol.Clone())).NotTo(Succeed())
 		Eventually(func() string { // within a second a handshake may not come to its end
 			Expect(refused(carol.Clone())).NotTo(Succeed())
-			return leader.Log()
+			return server.Log()
 		}, "60s").Should(And(ContainSubstring("rejected connection on client endpoint"), ContainSubstring("revoked")))
 		fresh.reached(5)
 	})
 
-	It("makes its certificates itself, and shows the same ones after a restart", essential, func() {
-		c, err := cluster.New(cluster.Options{
-			Members: 3, Flags: []string{"--auto-tls", "--peer-auto-tls"},
+	itAlsoProxied("makes its certificates itself, and shows the same ones after a restart", proxyEssential, essential, func() {
+		c := start(cluster.Options{
+			Members: 3, Flags: []string{"--auto-tls", "--peer-auto-tls"}, ProxyFlags: []string{"--auto-tls", "--insecure-skip-tls-verify"},
 			Secure: func() *tls.Config { return &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true} },
 		})
-		Expect(err).NotTo(HaveOccurred())
-		DeferCleanup(c.Close)
-		Expect(c.Start()).To(Succeed())
 		Expect(writeOnce(c, nil)).To(Succeed())
-		m := c.Members[0]
-		trust, err := tlsfiles.Open(tlsfiles.Options{Files: tlsfiles.Files{CA: filepath.Join(m.Dir, "fixtures", "client", "cert.pem")}})
+		m := frontend(c, c.Members[0])
+		use := "client"
+		if proxied() {
+			use = "proxy"
+		}
+		trust, err := tlsfiles.Open(tlsfiles.Options{Files: tlsfiles.Files{CA: filepath.Join(m.Dir, "fixtures", use, "cert.pem")}})
 		Expect(err).NotTo(HaveOccurred())
 		Expect(m.Stop()).To(Succeed())
 		Expect(m.Start()).To(Succeed())

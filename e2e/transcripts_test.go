@@ -25,19 +25,19 @@ var _ = Describe("the command line", func() {
 		Expect(err).NotTo(HaveOccurred())
 		c := prepareCluster(prepare, "--bcrypt-cost=4")
 		for _, file := range files {
-			differences, err := transcript.Replay(within(2*time.Minute), file, quoinctl, strings.TrimPrefix(c.Members[0].ClientURL, "http://"))
+			differences, err := transcript.Replay(within(2*time.Minute), file, quoinctl, address(frontend(c, c.Members[0]).ClientURL))
 			Expect(err).NotTo(HaveOccurred())
 			Expect(differences).To(BeEmpty(), file)
 		}
 	}
 
-	It("answers as recorded: keys, transactions, watches, leases, locks and elections", essential, func() {
+	itAlsoProxied("answers as recorded: keys, transactions, watches, leases, locks and elections", proxyNightly, essential, func() {
 		replay(func(string) {}, transcript.KV, transcript.Txn, transcript.Watch, transcript.Lease, transcript.LockElect)
 	})
 	It("answers as recorded: endpoints, members and everything around", func() {
 		replay(func(string) {}, transcript.Misc)
 	})
-	It("answers as recorded: users, roles and permissions, and what they refuse", essential, func() {
+	itAlsoProxied("answers as recorded: users, roles and permissions, and what they refuse", proxyEssential, essential, func() {
 		replay(func(string) {}, transcript.Auth)
 	})
 	It("answers as recorded: a cluster, its members and its leader, its version, and no quorum", func() {
@@ -81,7 +81,7 @@ var _ = Describe("the command line", func() {
 		c := start(cluster.Options{Members: 1, Flags: []string{transcript.NoSpaceFlag}})
 		Expect(replayCluster(transcript.NoSpace, c, nil)).To(BeEmpty())
 	})
-	It("answers as recorded on a directory that etcd wrote", func() {
+	itAlsoProxied("answers as recorded on a directory that etcd wrote", proxyNightly, func() {
 		replay(func(dir string) { unpack("testdata/single37.tar.gz", dir) }, transcript.KVExtra)
 	})
 })

@@ -53,7 +53,7 @@ func (w *watcher) state() ([]int64, error) {
 }
 
 var _ = Describe("watchers", func() {
-	It("see every revision once and in order through kills, restarts and compaction", func() {
+	itAlsoProxied("see every revision once and in order through kills, restarts and compaction", proxyNightly, func() {
 		c := start(cluster.Options{Members: 3})
 		ctx := within(3 * time.Minute)
 		cl := connect(c)

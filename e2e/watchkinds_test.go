@@ -129,7 +129,7 @@ func (a *audience) verify() {
 // etcd#8411, etcd#9281, etcd#9086, etcd#9297, etcd#15271, etcd#15274, etcd#17247, etcd#18089: what each of these lost, repeated or
 // mixed up is an event here.
 var _ = Describe("watches of every kind, from the past and from now on,", func() {
-	It("tell all of one member's changes through its kills and compactions", func() {
+	itAlsoProxied("tell all of one member's changes through its kills and compactions", proxyNightly, func() {
 		a := gather(start(cluster.Options{Members: 1}))
 		for range 2 {
 			a.hear(50)
@@ -142,7 +142,7 @@ var _ = Describe("watches of every kind, from the past and from now on,", func()
 		a.verify()
 	})
 
-	It("tell all changes of three members through kills of the leader, restarts, compactions and snapshots", func() {
+	itAlsoProxied("tell all changes of three members through kills of the leader, restarts, compactions and snapshots", proxyNightly, func() {
 		a := gather(start(cluster.Options{Members: 3, Flags: []string{"--snapshot-count=50", "--snapshot-catchup-entries=10"}}))
 		a.hear(50)
 		// One that sleeps for longer than the log reaches back is brought up to date by a snapshot, under its watches. This

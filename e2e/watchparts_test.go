@@ -21,7 +21,7 @@ const mostBytes = 1572864 + 512<<10
 var _ = DescribeTable("the changes of one revision that are more than a request may be", func(past bool) {
 	c := start(cluster.Options{Members: 1})
 	ctx := within(time.Minute)
-	conn, err := grpc.NewClient(strings.TrimPrefix(c.Members[0].ClientURL, "http://"),
+	conn, err := grpc.NewClient(strings.TrimPrefix(frontend(c, c.Members[0]).ClientURL, "http://"),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(16<<20)))
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(conn.Close)
@@ -83,6 +83,6 @@ var _ = DescribeTable("the changes of one revision that are more than a request 
 	}
 	Expect(whole[len(whole)-1].SizeVT()).To(BeNumerically(">", mostBytes))
 },
-	Entry("come in parts as they happen", false),
-	Entry("come in parts from the past", true),
+	entryAlsoProxied("come in parts as they happen", proxyEssential, false),
+	entryAlsoProxied("come in parts from the past", proxyNightly, true),
 )

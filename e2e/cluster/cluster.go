@@ -30,6 +30,9 @@ type Options struct {
 	// Secure, if set, makes all URLs https, and returns the settings with which clients connect, for each connection anew. The
 	// flags of the members have to say which certificates they show.
 	Secure func() *tls.Config
+	// Proxy makes clients connect through gRPC proxies, which get ProxyFlags.
+	Proxy      bool
+	ProxyFlags []string
 }
 
 // Cluster is a set of members that know each other.
@@ -42,6 +45,7 @@ type Cluster struct {
 	secure  func() *tls.Config
 	made    int         // members so far, for their names
 	held    []io.Closer // the ports of members, until the end
+	proxies proxies
 }
 
 // New makes a cluster of members that are not started yet.
@@ -50,11 +54,18 @@ func New(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	var proxy string
+	if o.Proxy {
+		if proxy, err = Build("quoin.dev/proxy/cmd/quoin-proxy"); err != nil {
+			return nil, err
+		}
+	}
 	dir, err := os.MkdirTemp("", "quoin-e2e-")
 	if err != nil {
 		return nil, err
 	}
 	c := &Cluster{dir: dir, binary: binary, flags: o.Flags, secure: o.Secure}
+	c.proxies = proxies{binary: proxy, flags: o.ProxyFlags, started: map[string]*Member{}}
 	ports, err := c.reserve(2 * o.Members)
 	if err != nil {
 		return nil, err
@@ -89,7 +100,7 @@ func (c *Cluster) Start() error {
 
 // Close kills what still runs and removes all files.
 func (c *Cluster) Close() {
-	for _, m := range c.Members {
+	for _, m := range append(c.Proxies(), c.Members...) {
 		_ = m.Kill()
 	}
 	for _, port := range c.held {
@@ -99,25 +110,31 @@ func (c *Cluster) Close() {
 }
 
 // Endpoints are the client URLs of all members.
-func (c *Cluster) Endpoints() []string {
+func (c *Cluster) Endpoints() []string { return clientURLs(c.Members) }
+
+func (c *Cluster) scheme() string {
+	if c.secure != nil {
+		return "https"
+	}
+	return "http"
+}
+
+func clientURLs(members []*Member) []string {
 	var all []string
-	for _, m := range c.Members {
+	for _, m := range members {
 		all = append(all, m.ClientURL)
 	}
 	return all
 }
 
-// Client connects to all members, or to the given ones only.
+// Client connects to all members, or to the given ones only; with Options.Proxy, through a proxy.
 func (c *Cluster) Client(members ...*Member) (*client.Client, error) {
-	endpoints := c.Endpoints()
-	if len(members) > 0 {
-		endpoints = nil
-		for _, m := range members {
-			endpoints = append(endpoints, m.ClientURL)
-		}
+	frontends, err := c.Frontends(members...)
+	if err != nil {
+		return nil, err
 	}
 	// Calls fail on purpose in these suites; their errors are looked at, not logged.
-	return client.New(client.Config{Endpoints: endpoints, DialTimeout: readyTimeout, GetTLS: c.secure, Logger: zap.NewNop()})
+	return client.New(client.Config{Endpoints: clientURLs(frontends), DialTimeout: readyTimeout, GetTLS: c.secure, Logger: zap.NewNop()})
 }
 
 // Leader returns the member that leads, as the members themselves say.

@@ -15,7 +15,7 @@ import (
 	"quoin.dev/client"
 )
 
-// Member is one process.
+// Member is one process: a member, or a proxy that Frontends has started.
 type Member struct {
 	Name, Dir, ClientURL, PeerURL, LogFile string
 	// Env, if set, replaces all flags: the member is configured by variables alone.
@@ -39,6 +39,7 @@ type Member struct {
 
 	binary, initial string
 	flags           []string
+	proxyArgs       []string // the command line of a proxy; nil for a member
 	secure          func() *tls.Config
 	cmd             *exec.Cmd
 	exited          chan struct{}
@@ -47,6 +48,9 @@ type Member struct {
 
 // Args are the flags that the member is started with.
 func (m *Member) Args() []string {
+	if m.proxyArgs != nil {
+		return m.proxyArgs
+	}
 	args := []string{
 		"--name=" + m.Name, "--data-dir=" + m.Dir,
 		"--listen-client-urls=" + m.ClientURL, "--advertise-client-urls=" + m.ClientURL,
@@ -127,7 +131,11 @@ func (m *Member) Running() bool {
 // WaitReady waits for the line that scripts wait for, too.
 func (m *Member) WaitReady(timeout time.Duration) error {
 	deadline := time.Now().Add(timeout)
-	for !strings.Contains(m.Log(), "ready to serve client requests") {
+	line := "ready to serve client requests"
+	if m.proxyArgs != nil {
+		line = "connected to the cluster"
+	}
+	for !strings.Contains(m.Log(), line) {
 		if !m.Running() {
 			return fmt.Errorf("%s ended before it was ready:\n%s", m.Name, tail(m.Log()))
 		}

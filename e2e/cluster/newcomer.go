@@ -45,10 +45,7 @@ func Initial(members []*client.Member, name, peerURL string) string {
 func (c *Cluster) newMember(clientPort, peerPort int) *Member {
 	name := fmt.Sprintf("m%d", c.made)
 	c.made++
-	scheme := "http"
-	if c.secure != nil {
-		scheme = "https"
-	}
+	scheme := c.scheme()
 	return &Member{
 		Name:      name,
 		ClientURL: fmt.Sprintf("%s://127.0.0.1:%d", scheme, clientPort),

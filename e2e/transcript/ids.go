@@ -74,10 +74,13 @@ func serverIDs(ctx context.Context, members pb.ClusterClient, endpoint string) (
 	if err != nil {
 		return ids{}, fmt.Errorf("ask %s for its ids: %w", endpoint, err)
 	}
-	only := list.GetMembers()[0]
+	only, peer := list.GetMembers()[0], ""
+	if urls := only.GetPeerURLs(); len(urls) > 0 { // a proxy has none
+		peer = strings.TrimPrefix(urls[0], "http://")
+	}
 	return ids{
 		cluster: list.GetHeader().GetClusterId(), member: list.GetHeader().GetMemberId(), endpoint: endpoint,
-		name: only.GetName(), peer: strings.TrimPrefix(only.GetPeerURLs()[0], "http://"),
+		name: only.GetName(), peer: peer,
 	}, nil
 }
 
@@ -85,6 +88,9 @@ func serverIDs(ctx context.Context, members pb.ClusterClient, endpoint string) (
 func (from ids) translate(text string, to ids) string {
 	decimal := func(n uint64) string { return strconv.FormatUint(n, 10) }
 	hexadecimal := func(n uint64) string { return strconv.FormatUint(n, 16) }
+	if to.peer == "" { // a proxy lists itself, without an id and a peer URL
+		text = strings.ReplaceAll(text, hexadecimal(from.member)+", started, "+from.name+", http://"+from.peer, "0, started, "+to.name+", ")
+	}
 	pairs := []string{
 		decimal(from.cluster), decimal(to.cluster), decimal(from.member), decimal(to.member),
 		hexadecimal(from.cluster), hexadecimal(to.cluster), hexadecimal(from.member), hexadecimal(to.member),
