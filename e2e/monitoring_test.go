@@ -46,13 +46,19 @@ func expressions() (all []string) {
 			all = append(all, r.Expr)
 		}
 	}
+	return append(all, panelExpressions("dashboard.json")...)
+}
+
+// panelExpressions are those of one dashboard.
+func panelExpressions(file string) (all []string) {
+	GinkgoHelper()
 	var dashboard struct {
 		Panels []struct {
 			Title   string
 			Targets []struct{ Expr string }
 		}
 	}
-	data, err = os.ReadFile(filepath.Join(monitoring, "dashboard.json"))
+	data, err := os.ReadFile(filepath.Join(monitoring, file))
 	Expect(err).NotTo(HaveOccurred())
 	Expect(json.Unmarshal(data, &dashboard)).To(Succeed())
 	for _, p := range dashboard.Panels {
@@ -61,6 +67,40 @@ func expressions() (all []string) {
 		}
 	}
 	return all
+}
+
+// metricsIn returns the metrics that expressions use.
+func metricsIn(expressions []string) map[string]bool {
+	labels := []string{"grpc_service", "grpc_method", "grpc_code", "grpc_type"}
+	names := map[string]bool{}
+	for _, name := range metricName.FindAllString(strings.Join(expressions, " "), -1) {
+		if !slices.Contains(labels, name) {
+			names[name] = true
+		}
+	}
+	return names
+}
+
+// expectMetrics waits until each metric is exported by one of the servers.
+func expectMetrics(wanted map[string]bool, servers []*cluster.Member, path string) {
+	GinkgoHelper()
+	Eventually(func() (missing []string) {
+		var shown strings.Builder
+		for _, m := range servers {
+			r, err := http.Get(m.ClientURL + path)
+			if err != nil {
+				return []string{err.Error()}
+			}
+			_, _ = io.Copy(&shown, r.Body)
+			_ = r.Body.Close()
+		}
+		for name := range wanted {
+			if !strings.Contains(shown.String(), "\n"+name+" ") && !strings.Contains(shown.String(), "\n"+name+"{") {
+				missing = append(missing, name)
+			}
+		}
+		return missing
+	}, "30s", "100ms").Should(BeEmpty())
 }
 
 var _ = Describe("monitoring", func() {
@@ -77,36 +117,19 @@ var _ = Describe("monitoring", func() {
 			return err
 		}, time.Minute, time.Millisecond).Should(MatchError(ContainSubstring("space exceeded")))
 
-		wanted := map[string]bool{}
-		for _, e := range expressions() {
-			for _, name := range metricName.FindAllString(e, -1) {
-				wanted[name] = true
-			}
-		}
+		wanted := metricsIn(expressions())
 		Expect(len(wanted)).To(BeNumerically(">", 50))
 		delete(wanted, "quoin_tls_expiry_timestamp_seconds") // these ports are without TLS
-		for name := range wanted {
-			if i := slices.Index([]string{"grpc_service", "grpc_method", "grpc_code", "grpc_type"}, name); i >= 0 {
-				delete(wanted, name) // is a label
-			}
-		}
-		Eventually(func() (missing []string) {
-			var shown strings.Builder
-			for _, m := range c.Members {
-				r, err := http.Get(m.ClientURL + "/metrics")
-				if err != nil {
-					return []string{err.Error()}
-				}
-				_, _ = io.Copy(&shown, r.Body)
-				_ = r.Body.Close()
-			}
-			for name := range wanted {
-				if !strings.Contains(shown.String(), "\n"+name+" ") && !strings.Contains(shown.String(), "\n"+name+"{") {
-					missing = append(missing, name)
-				}
-			}
-			return missing
-		}, "30s", "100ms").Should(BeEmpty())
+		expectMetrics(wanted, c.Members, "/metrics")
+	})
+
+	It("asks for nothing that the gRPC proxy does not show", proxyEssential, func() {
+		c := start(cluster.Options{Members: 1})
+		proxies, err := c.Frontends()
+		Expect(err).NotTo(HaveOccurred())
+		wanted := metricsIn(panelExpressions("proxy-dashboard.json"))
+		Expect(len(wanted)).To(BeNumerically(">", 10))
+		expectMetrics(wanted, proxies, "/proxy/metrics")
 	})
 
 	It("raises alarms when it should", func() {

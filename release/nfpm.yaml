@@ -48,6 +48,7 @@ contents:
   - {src: "${STAGE}/man/man1/quoinutl.1", dst: /usr/share/man/man1/quoinutl.1, expand: true}
   - {src: "${TOP}/release/monitoring/alerts.yaml", dst: /usr/share/quoin/monitoring/alerts.yaml, expand: true}
   - {src: "${TOP}/release/monitoring/dashboard.json", dst: /usr/share/quoin/monitoring/dashboard.json, expand: true}
+  - {src: "${TOP}/release/monitoring/proxy-dashboard.json", dst: /usr/share/quoin/monitoring/proxy-dashboard.json, expand: true}
   - {src: "${TOP}/docs/*.md", dst: /usr/share/doc/quoin, expand: true}
   - {src: "${TOP}/LICENSE", dst: /usr/share/doc/quoin/copyright, expand: true}
 scripts:
