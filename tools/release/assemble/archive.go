@@ -114,7 +114,7 @@ func (m *run) archive(p spec.Platform, name string, binaries map[string]string) 
 	for _, page := range manpage.Files {
 		add("man/"+page, filepath.Join(m.stage, "man", filepath.FromSlash(page)))
 	}
-	for _, file := range []string{"alerts.yaml", "dashboard.json"} {
+	for _, file := range []string{"alerts.yaml", "dashboard.json", "proxy-dashboard.json"} {
 		add("monitoring/"+file, filepath.Join(m.Root, "release", "monitoring", file))
 	}
 	suffix := ".tar.gz"
