@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,10 +9,6 @@ import (
 
 	"quoin.dev/proxy/grpcproxy"
 )
-
-// minHeapBytes keeps the garbage collector from running all the time: a proxy holds next to nothing, and makes garbage with each call. That
-// would cost a quarter of its time.
-const minHeapBytes = 32 << 20
 
 // stopTimeout is how long calls may go on after the first signal.
 const stopTimeout = 10 * time.Second
@@ -87,14 +82,13 @@ func (a *app) grpcProxyStartCommand() *cobra.Command {
 }
 
 func (a *app) runGRPCProxy(o grpcproxy.Options) error {
-	ballast := make([]byte, minHeapBytes) // never touched, so it takes no memory
-	defer runtime.KeepAlive(ballast)
 	ctx, release := a.untilSignal()
 	defer release()
 	proxy, err := grpcproxy.Start(o)
 	if err != nil {
 		return err
 	}
+	go tuneGC(ctx)
 	notifyReady(o.Logger)
 	select {
 	case <-ctx.Done():
