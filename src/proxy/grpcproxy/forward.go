@@ -44,6 +44,7 @@ func (f *forwarder) service(generated *grpc.ServiceDesc, own map[string]any) *gr
 		if implementation, ok := own[m.MethodName]; ok {
 			serve := m.Handler
 			m.Handler = func(_ any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+				growStack()
 				return serve(implementation, ctx, decode, interceptor)
 			}
 		} else {
@@ -83,6 +84,7 @@ func (f *forwarder) unary(method string) grpc.MethodHandler {
 	}
 	info := &grpc.UnaryServerInfo{FullMethod: method}
 	return func(server any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+		growStack()
 		request := &message{kept: true}
 		if err := decode(request); err != nil {
 			return nil, err
