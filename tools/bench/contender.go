@@ -18,6 +18,14 @@ type contender struct {
 	Version string `json:"version"` // first lines of --version
 }
 
+// proxyPath returns the program that has the grpc-proxy command: quoin-proxy for quoin, the server itself for etcd.
+func (c contender) proxyPath() string {
+	if strings.Contains(c.Version, "quoin") {
+		return filepath.Join(filepath.Dir(c.Path), "quoin-proxy")
+	}
+	return c.Path
+}
+
 // echoContender is the name of the empty gRPC server in the report.
 const echoContender = "echo"
 
@@ -25,6 +33,11 @@ const echoContender = "echo"
 func prepareContenders(ctx context.Context, o *options, dir string, scenes []scene) ([]contender, error) {
 	if !slices.ContainsFunc(scenes, func(s scene) bool { return !s.echo }) {
 		return nil, nil
+	}
+	if (o.a == "quoin" || o.b == "quoin") && slices.ContainsFunc(scenes, func(s scene) bool { return s.proxied }) {
+		if _, err := build(ctx, dir, "quoin-proxy", ".", "./src/proxy/cmd/quoin-proxy"); err != nil {
+			return nil, err
+		}
 	}
 	var out []contender
 	for _, which := range []string{o.a, o.b} {

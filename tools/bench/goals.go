@@ -53,6 +53,12 @@ var goals = []goal{
 	{row: "client-get", metric: metricCaller, bound: 0.8},
 	{row: "client-get", metric: metricAllocs, bound: 0.5},
 	{row: "client-watch", metric: metricCaller, bound: 0.8},
+	{row: "proxy-put", metric: metricOps, least: true, bound: 1.5},
+	{row: "proxy-get", metric: metricOps, least: true, bound: 1.5},
+	{row: "proxy-get-hot", metric: metricOps, least: true, bound: 1.5},
+	{row: "proxy-watch-fan", metric: metricOps, least: true, bound: 2},
+	{row: "proxy-watch-rss", metric: metricEach, bound: 0.5},
+	{row: "proxy-watch-rss", metric: metricUpstream, of: ofValue, bound: 1},
 }
 
 type goalReport struct {

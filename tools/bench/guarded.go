@@ -12,7 +12,6 @@ import (
 	"io"
 	"math/big"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -133,7 +132,7 @@ func (r *runner) scrape(ctx context.Context, m *member) (values, error) {
 	for n := range firstScrape + scrapes {
 		began := time.Now()
 		var err error
-		if size, err = get(ctx, "http://"+m.address+"/metrics"); err != nil {
+		if size, err = get(ctx, "http://"+m.address+"/metrics", io.Discard); err != nil {
 			return nil, err
 		}
 		if n >= firstScrape {
@@ -141,20 +140,4 @@ func (r *runner) scrape(ctx context.Context, m *member) (values, error) {
 		}
 	}
 	return values{metricScrape: median(times), metricScraped: float64(size) / (1 << 10)}, nil
-}
-
-func get(ctx context.Context, url string) (bytes int64, err error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return 0, err
-	}
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return 0, err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("%s: %s", url, answer.Status)
-	}
-	return io.Copy(io.Discard, answer.Body)
 }

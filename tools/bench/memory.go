@@ -11,8 +11,22 @@ import (
 // holdTimeout bounds how long watchers are kept for a reading of memory.
 const holdTimeout = 10 * time.Minute
 
-// memory is that of the server some time after what came before, and what came since its start for each of so many things.
+// memory is residentMemory plus the size of the database.
 func (r *runner) memory(ctx context.Context, m *member, each int64) (values, error) {
+	v, err := r.residentMemory(ctx, m, each)
+	if err != nil {
+		return nil, err
+	}
+	size, err := m.databaseBytes()
+	if err != nil {
+		return nil, err
+	}
+	v[metricDatabase] = mebi(size)
+	return v, nil
+}
+
+// residentMemory is that of the server some time after what came before, and what came since its start for each of so many things.
+func (r *runner) residentMemory(ctx context.Context, m *member, each int64) (values, error) {
 	settle := settleTime
 	if r.options.quick {
 		settle = settleQuick
@@ -24,11 +38,7 @@ func (r *runner) memory(ctx context.Context, m *member, each int64) (values, err
 	if err != nil {
 		return nil, err
 	}
-	size, err := m.databaseBytes()
-	if err != nil {
-		return nil, err
-	}
-	v := values{metricRSS: mebi(memory.RSS), metricAnon: mebi(memory.Anon), metricDatabase: mebi(size)}
+	v := values{metricRSS: mebi(memory.RSS), metricAnon: mebi(memory.Anon)}
 	if each > 0 {
 		v[metricGrown] = mebi(memory.RSS - m.began.RSS)
 		v[metricEach] = float64(memory.RSS-m.began.RSS) / float64(each)

@@ -40,6 +40,7 @@ Examples:
   go run ./tools/bench -rows put-1000,range-10k     only these rows
   go run ./tools/bench -rows 'get-*' -json out.json rows by pattern, the result also as JSON
   go run ./tools/bench -rows 'leader-*,rolling-*'    outages of clusters of three members
+  go run ./tools/bench -rows 'proxy-*'              quoin-proxy against etcd's grpc-proxy
   go run ./tools/bench -a ./old/quoin -b quoin      a binary against the working tree
   go run ./tools/bench -a etcd -b etcd -quick       how much noise there is: all ratios should be near 1
   go run ./tools/bench -rows put-1000 -rounds 1 -cpuprofile prof
@@ -53,6 +54,9 @@ server under the put load: the ceiling for this machine.
 In the rows about outages some clients put to all members of a cluster, a few hundred times a second each. Each waits for an
 answer for at most half a second, and goes on with the next member when it is not a good one. gap_ms is the longest time in
 which no put at all was answered well.
+
+The proxy rows run the gRPC proxy of A, then that of B, both in front of a member of A. CPU, memory and profiles are those of
+the proxy process. A quoin that is given by its path needs quoin-proxy in the same folder.
 
 Flags:
 `

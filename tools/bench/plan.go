@@ -56,6 +56,7 @@ type scene struct {
 	// clients: the clients are compared, on the first server.
 	clients bool
 	trio    bool // a cluster of three members instead of one
+	proxied bool // the gRPC proxies are compared, each in front of a member of the first server
 	// guarded: users have to show who they are; secured: both sides show a certificate.
 	guarded, secured bool
 }
@@ -132,7 +133,7 @@ func allScenes(keys int64) []scene {
 			loadRow("echo-1000", "the put-1000 load on an empty gRPC server", 1000, put),
 		}},
 	}
-	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), maintenanceScenes(keys), outageScenes(keys), clientScenes())
+	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), maintenanceScenes(keys), outageScenes(keys), clientScenes(), proxyScenes())
 }
 
 // selectRows drops what -rows does not name. A fill stays where a row needs it, reported or not.

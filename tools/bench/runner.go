@@ -133,6 +133,9 @@ func (r *runner) cast(ctx context.Context, s *scene, c contender, dir string) (p
 	if s.clients {
 		c.Path = r.contenders[0].Path
 	}
+	if s.proxied {
+		return startProxied(ctx, r.options, r.contenders[0], c, dir)
+	}
 	if s.trio {
 		return startGroup(ctx, r.options, c, dir)
 	}

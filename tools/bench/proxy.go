@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"quoin.dev/quoin/tools/bench/load"
+)
+
+// watchersGauge is the number of watchers at a member.
+const watchersGauge = "etcd_debugging_mvcc_watcher_total"
+
+// proxyScenes compares the gRPC proxies of A and B. Both run in front of a member of A, so only the proxy differs.
+func proxyScenes() []scene {
+	put := load.Request{Kind: load.Put, Keys: 10_000, KeyBytes: 32, ValueBytes: 256}
+	get := put
+	get.Kind = load.Get
+	hot, event := get, put
+	hot.Keys = 1
+	event.Keys, event.Timed = 1, true
+	fill := fillRow("", "", put.Keys, put.KeyBytes, put.ValueBytes)
+	watchers := load.Watch{Watchers: 10_000, Streams: 100, Conns: 20, Shape: load.OneKey, Lockstep: true}
+	return []scene{
+		{name: "proxy-kv", proxied: true, fill: &fill, rows: []row{
+			loadRow("proxy-get", "linearizable get of one of 10k keys through the gRPC proxy, 1000 clients", 1000, get),
+			loadRow("proxy-get-hot", "linearizable get of the same key through the gRPC proxy, 1000 clients", 1000, hot),
+			loadRow("proxy-put", "put 256 B values through the gRPC proxy, 1000 clients", 1000, put),
+		}},
+		{name: "proxy-watch-fan", proxied: true, rows: []row{
+			watchRow("proxy-watch-fan", "events of one key at 10k watchers on 100 streams of the gRPC proxy, puts in lockstep", 1, event, watchers),
+		}},
+		{name: "proxy-watch-rss", proxied: true, rows: []row{{
+			name: "proxy-watch-rss", help: "memory of the gRPC proxy with 10k watchers of one key on 100 streams, and watchers at the member",
+			kind: kindWatchMemory, request: event, watch: &watchers, each: int64(watchers.Watchers),
+		}}},
+	}
+}
+
+// proxied is a gRPC proxy in front of one member. The load goes to the proxy, and CPU time and memory are the proxy's.
+type proxied struct{ proxy, backend *member }
+
+// startProxied starts a member of backend and the proxy of c, and waits until a read through the proxy succeeds.
+func startProxied(ctx context.Context, o *options, backend, c contender, dir string) (_ *proxied, err error) {
+	m, err := startMember(ctx, o, backend, filepath.Join(dir, "member"), false, false)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, m.stop())
+		}
+	}()
+	ports, err := freePorts(1)
+	if err != nil {
+		return nil, err
+	}
+	proxy := &member{name: c.Name, dir: filepath.Join(dir, "proxy"), address: ports[0]}
+	if err := os.MkdirAll(proxy.dir, 0o700); err != nil {
+		return nil, err
+	}
+	proxy.args = []string{
+		c.proxyPath(), "grpc-proxy", "start", "--endpoints=" + m.address, "--listen-addr=" + proxy.address,
+		"--advertise-client-url=" + proxy.address, "--data-dir=" + filepath.Join(proxy.dir, "data"),
+	}
+	if o.cpuProfile != "" {
+		proxy.args = append(proxy.args, "--enable-pprof")
+	}
+	if _, err := proxy.start(ctx); err != nil {
+		return nil, err
+	}
+	return &proxied{proxy: proxy, backend: m}, nil
+}
+
+func (p *proxied) stop() error { return errors.Join(p.proxy.stop(), p.backend.stop()) }
+
+func (p *proxied) ended() bool { return p.proxy.ended() || p.backend.ended() }
+
+func (p *proxied) logTail() []byte {
+	return slices.Concat([]byte("proxy:\n"), p.proxy.logTail(), []byte("member:\n"), p.backend.logTail())
+}
+
+func (p *proxied) measure(ctx context.Context, r *runner, row *row, round int) (values, error) {
+	if row.kind == kindWatchMemory {
+		return p.watchMemory(ctx, r, row)
+	}
+	return r.load(ctx, p.proxy, row, round)
+}
+
+// watchMemory measures what idle watchers add to the proxy's memory and to the watchers of the member.
+func (p *proxied) watchMemory(ctx context.Context, r *runner, row *row) (v values, err error) {
+	spec := load.Spec{Address: p.proxy.address, Request: row.request, Watch: row.watch, Duration: holdTimeout}
+	before, err := readMetrics(ctx, "http://"+p.backend.address+"/metrics", watchersGauge)
+	if err != nil {
+		return nil, err
+	}
+	err = load.Hold(spec, func() error {
+		if v, err = r.residentMemory(ctx, p.proxy, row.each); err != nil {
+			return err
+		}
+		after, err := readMetrics(ctx, "http://"+p.backend.address+"/metrics", watchersGauge)
+		if err != nil {
+			return err
+		}
+		if v[metricUpstream] = after[watchersGauge] - before[watchersGauge]; v[metricUpstream] < 1 {
+			return errors.New("no watch has reached the member")
+		}
+		return nil
+	})
+	return v, err
+}
