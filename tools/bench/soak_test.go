@@ -1,0 +1,235 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"quoin.dev/quoin/tools/bench/proc"
+)
+
+const (
+	// soakVariable enables TestProxySoak and holds its duration.
+	soakVariable = "QUOIN_PROXY_SOAK"
+	// minSoak lets the heap reach its steady size, which takes a few collections, by the middle of the early window.
+	minSoak     = 8 * time.Minute
+	soakSamples = 60
+	// drainTimeout bounds the wait for the proxy to release what its clients held.
+	drainTimeout = 3 * time.Minute
+)
+
+// soakGauge is a metric that must stay flat.
+type soakGauge struct {
+	name   string
+	member bool    // read from the member instead of the proxy
+	growth float64 // largest allowed ratio of the late window to the early one
+	drains bool    // must return to its initial value plus slack once the clients have left
+	slack  float64
+}
+
+var soakGauges = []soakGauge{
+	{name: "process_resident_memory_bytes", growth: 1.10},
+	// The heap goal is twice the live heap. Unlike the heap in use, it does not depend on the time since the last collection.
+	{name: "go_memstats_next_gc_bytes", growth: 1.10},
+	{name: "go_goroutines", growth: 1.03, drains: true, slack: 10},
+	{name: "process_open_fds", growth: 1.03, drains: true, slack: 2},
+	{name: watchersGauge, member: true, growth: 1.03, drains: true},
+}
+
+// soakSample has the value of each of soakGauges by name.
+type soakSample map[string]float64
+
+// TestProxySoak runs 1000 clients that connect, watch, renew a lease and leave against a quoin-proxy process. It fails if a client sees an
+// error, if a gauge grows from the second quarter of the run to the last, or if the proxy keeps resources after all clients have left.
+//
+//	QUOIN_PROXY_SOAK=1h go test ./tools/bench -run 'TestProxySoak$' -v -count 1 -timeout 0
+func TestProxySoak(t *testing.T) {
+	duration := soakDuration(t)
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	o, dir := &options{a: "quoin", b: "quoin"}, t.TempDir()
+	built, err := prepareContenders(ctx, o, dir, proxyScenes())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := startProxied(ctx, o, built[0], built[0], dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := p.stop(); err != nil {
+			t.Error(err)
+		}
+	}()
+	if err := p.soak(ctx, duration, t.Output()); err != nil {
+		t.Errorf("%v\nlast log lines of the %s", err, p.logTail())
+	}
+}
+
+func soakDuration(t *testing.T) time.Duration {
+	text := os.Getenv(soakVariable)
+	if text == "" {
+		t.Skipf("set %s to a duration, such as 1h", soakVariable)
+	}
+	duration, err := time.ParseDuration(text)
+	if err != nil || duration < minSoak {
+		t.Fatalf("%s=%s: want a duration of at least %v", soakVariable, text, minSoak)
+	}
+	// A test that times out would leave the member and the proxy running.
+	if deadline, ok := t.Deadline(); ok && time.Until(deadline) < duration+2*drainTimeout {
+		t.Fatal("the test could time out before the soak ends; add -timeout 0")
+	}
+	return duration
+}
+
+func (p *proxied) soak(ctx context.Context, duration time.Duration, out io.Writer) error {
+	initial, err := p.sample(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "before:", initial)
+	clients := startChurn(ctx, p.proxy.address)
+	samples, err := p.record(clients.ctx, duration, out)
+	if err := errors.Join(clients.stop(), err); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%d connections, %d renewals, %d events\n", clients.connections.Load(), clients.renewals.Load(), clients.events.Load())
+	for name, pid := range map[string]int{"proxy": p.proxy.pid(), "member": p.backend.pid(), "clients": os.Getpid()} {
+		used, err := proc.CPU(pid)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "CPU of the %s: %.1f%% of a core\n", name, 100*used.Seconds()/duration.Seconds())
+	}
+	return errors.Join(checkFlat(samples, out), p.awaitDrained(ctx, initial, out))
+}
+
+// record takes soakSamples samples, evenly spread over duration.
+func (p *proxied) record(ctx context.Context, duration time.Duration, out io.Writer) ([]soakSample, error) {
+	var samples []soakSample
+	began := time.Now()
+	for range soakSamples {
+		if err := pause(ctx, duration/soakSamples); err != nil {
+			return nil, err
+		}
+		s, err := p.sample(ctx)
+		if err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(out, "%v: %v\n", time.Since(began).Round(time.Second), s)
+		samples = append(samples, s)
+	}
+	return samples, nil
+}
+
+func (p *proxied) sample(ctx context.Context) (soakSample, error) {
+	pages := map[string][]string{}
+	for _, g := range soakGauges {
+		url := "http://" + p.proxy.address + "/proxy/metrics"
+		if g.member {
+			url = "http://" + p.backend.address + "/metrics"
+		}
+		pages[url] = append(pages[url], g.name)
+	}
+	s := soakSample{}
+	for url, names := range pages {
+		read, err := readMetrics(ctx, url, names...)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(s, read)
+	}
+	return s, nil
+}
+
+func (s soakSample) String() string {
+	var fields []string
+	for _, g := range soakGauges {
+		fields = append(fields, g.name+"="+number(s[g.name]))
+	}
+	return strings.Join(fields, " ")
+}
+
+func (p *proxied) awaitDrained(ctx context.Context, initial soakSample, out io.Writer) error {
+	for deadline := time.Now().Add(drainTimeout); ; {
+		s, err := p.sample(ctx)
+		if err != nil {
+			return err
+		}
+		if err := checkDrained(initial, s); err == nil || time.Now().After(deadline) {
+			fmt.Fprintln(out, "after:", s)
+			return err
+		}
+		if err := pause(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+}
+
+// checkFlat compares the median of the last quarter of the samples with that of the second. The first quarter is warmup.
+func checkFlat(samples []soakSample, out io.Writer) error {
+	var errs []error
+	quarter := len(samples) / 4
+	for _, g := range soakGauges {
+		var series []float64
+		for _, s := range samples {
+			series = append(series, s[g.name])
+		}
+		early, late := median(series[quarter:2*quarter]), median(series[3*quarter:])
+		line := fmt.Sprintf("%s: early %s, late %s, ratio %.3f, limit %.2f", g.name, number(early), number(late), late/early, g.growth)
+		fmt.Fprintln(out, line)
+		if early == 0 || late > early*g.growth { // a gauge at zero under this load measures nothing
+			errs = append(errs, errors.New(line))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func checkDrained(initial, now soakSample) error {
+	var errs []error
+	for _, g := range soakGauges {
+		if g.drains && now[g.name] > initial[g.name]+g.slack {
+			errs = append(errs, fmt.Errorf("%s: %v before the first client, %v after the last has left", g.name, initial[g.name], now[g.name]))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func TestSoakVerdict(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		value         func(sample int) int
+		flat, drained bool
+	}{
+		{"constant", func(int) int { return 1000 }, true, true},
+		{"sawtooth", func(i int) int { return 1000 - 200*(i%3) }, true, true},
+		{"growth during warmup", func(i int) int { return min(100*i, 1000) }, true, false},
+		{"leak", func(i int) int { return 1000 + 5*i }, false, false},
+		{"always zero", func(int) int { return 0 }, false, true},
+	} {
+		for _, g := range soakGauges {
+			samples := make([]soakSample, soakSamples)
+			for i := range samples {
+				samples[i] = soakSample{}
+				for _, other := range soakGauges {
+					samples[i][other.name] = 1000
+				}
+				samples[i][g.name] = float64(c.value(i))
+			}
+			if err := checkFlat(samples, io.Discard); (err == nil) != c.flat {
+				t.Errorf("%s, %s: checkFlat = %v", c.name, g.name, err)
+			}
+			if err := checkDrained(samples[0], samples[soakSamples-1]); (err == nil) != (c.drained || !g.drains) {
+				t.Errorf("%s, %s: checkDrained = %v", c.name, g.name, err)
+			}
+		}
+	}
+}
