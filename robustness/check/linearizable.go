@@ -138,10 +138,12 @@ func (e *evidence) fill(s *step, op *history.Operation, complete bool, granted m
 func (e *evidence) fillAnswer(s *step, op *history.Operation) {
 	revision := eventlog.RevisionOf(op.Response)
 	made, changed := e.owners.Made[s.operation]
-	if _, unlocked := op.Response.(*v3lockpb.UnlockResponse); unlocked {
+	if r, unlocked := op.Response.(*v3lockpb.UnlockResponse); unlocked {
 		s.answer.Revision = revision
 		if changed {
 			s.place = 2 * revision
+		} else if revision <= e.log.Known() { // the key was gone already, for example with its lease
+			s.place, s.answer = 2*revision+1, model.Answer{Response: &pb.DeleteRangeResponse{Header: r.Header}}
 		}
 		return
 	}

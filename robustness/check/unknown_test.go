@@ -149,3 +149,27 @@ func TestAViolationHasAPicture(t *testing.T) {
 		t.Errorf("%v, %v", info, err)
 	}
 }
+
+func TestUnlockOfAKeyThatIsGoneChangesNothing(t *testing.T) {
+	s := mixed(3, 10)
+	i := s.do(0, &pb.DeleteRangeRequest{Key: []byte("lock/7")})
+	op := &s.Operations[i]
+	op.Request = &v3lockpb.UnlockRequest{Key: []byte("lock/7")}
+	op.Response = &v3lockpb.UnlockResponse{Header: op.Response.(*pb.DeleteRangeResponse).Header}
+	decided(t, s.end())
+}
+
+// A lock request that times out deletes its key. A concurrent revocation that was answered at a later revision did not.
+func TestAbandonedLockIsNotBlamedOnALaterRevocation(t *testing.T) {
+	s := mixed(3, 10)
+	s.do(0, &pb.LeaseGrantRequest{ID: 7, TTL: 1000})
+	lock := s.do(0, &pb.PutRequest{Key: []byte("lock/7"), Lease: 7})
+	s.Operations[lock].Request = &v3lockpb.LockRequest{Name: []byte("lock"), Lease: 7}
+	forget(s.Record, lock)
+	s.do(0, &pb.DeleteRangeRequest{Key: []byte("lock/7")})
+	s.Operations = s.Operations[:lock+1] // the member deleted it
+	s.do(1, put("other", "x"))
+	revoke := s.do(2, &pb.LeaseRevokeRequest{ID: 7})
+	s.Operations[revoke].Call = s.Operations[lock].Call
+	decided(t, s.end())
+}

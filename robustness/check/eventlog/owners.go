@@ -319,7 +319,8 @@ func (o *Owners) byLock(c *Change) bool {
 func (o *Owners) otherwise(c *Change) bool {
 	return slices.ContainsFunc(o.deletes, func(i int) bool {
 		_, made := o.Made[i]
-		return !made && o.couldExactly(i, c)
+		answered := RevisionOf(o.record.Operations[i].Response)
+		return !made && (answered == 0 || answered == c.Revision) && o.couldExactly(i, c)
 	})
 }
 
