@@ -40,6 +40,7 @@ type Rule struct {
 	ShortBytes int           // number of bytes that a write completes before it fails with Err
 	Delay      time.Duration // sleep before the operation
 	Do         func()        // called before the operation
+	Fail       func() error  // if set, decides Err for each operation
 }
 
 // Fault wraps another file system and injects faults according to its rules.
@@ -88,6 +89,9 @@ func (f *Fault) check(op Op, name string) (shortBytes int, err error) {
 		}
 		if r.Delay > 0 {
 			time.Sleep(r.Delay)
+		}
+		if r.Fail != nil {
+			r.Err = r.Fail()
 		}
 		if r.Err != nil {
 			return r.ShortBytes, &fs.PathError{Op: string(op), Path: name, Err: r.Err}

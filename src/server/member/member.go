@@ -54,6 +54,10 @@ type Options struct {
 	FS vfs.FS
 	// Resolver is used for DNS lookups. nil uses the system's.
 	Resolver *net.Resolver
+	// Dialer opens the connections to other members. nil uses the operating system's network.
+	Dialer peer.Dialer
+	// WALSegmentBytes and PendingBytes let tests lower the size of a WAL segment and of the database's write buffer. 0 is the default.
+	WALSegmentBytes, PendingBytes int64
 }
 
 // Member is a running member.

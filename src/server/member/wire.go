@@ -37,9 +37,12 @@ import (
 
 // wire creates the components, each after those that it depends on. Nothing runs yet.
 func (m *Member) wire(o Options) error {
-	network := peer.Config{TLS: o.PeerTLS, Dialer: peerhttp.NewDialer(m.cfg, m.logger), DialTimeout: m.cfg.PeerDialTimeout()}
+	if o.Dialer == nil {
+		o.Dialer = peerhttp.NewDialer(m.cfg, m.logger)
+	}
+	network := peer.Config{TLS: o.PeerTLS, Dialer: o.Dialer, DialTimeout: m.cfg.PeerDialTimeout()}
 	m.peers.HTTP = &http.Client{Transport: peer.NewRoundTripper(network)}
-	if err := m.wireStore(); err != nil {
+	if err := m.wireStore(o); err != nil {
 		return err
 	}
 	if err := m.openDirectory(o); err != nil {
@@ -57,7 +60,7 @@ func (m *Member) wire(o Options) error {
 	return nil
 }
 
-func (m *Member) wireStore() error {
+func (m *Member) wireStore(o Options) error {
 	options, err := authtoken.Parse(m.cfg.Security.AuthToken)
 	if err != nil {
 		return err
@@ -67,7 +70,7 @@ func (m *Member) wireStore() error {
 		return err
 	}
 	m.store = store.New(store.Deps{
-		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal,
+		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, PendingBytes: o.PendingBytes,
 		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger),
 	})
 	m.meter.Leases, m.meter.Watches = m.store.Clock.Meter(), m.store.Watches.Meter()
@@ -92,7 +95,7 @@ func (m *Member) openDirectory(o Options) (err error) {
 	}
 	m.dir, err = datadir.Open(datadir.Deps{
 		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store,
-		WALOptions:   wal.Options{FS: files, Logger: m.logger, Meter: m.meter.WAL},
+		WALOptions:   wal.Options{FS: files, SegmentBytes: o.WALSegmentBytes, Logger: m.logger, Meter: m.meter.WAL},
 		FindIdentity: join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}.Find,
 		CheckCluster: func(id, clusterID uint64) error {
 			disconnected := topology.View{ID: id, Cluster: m.store.Cluster, ActiveSince: func(uint64) time.Time { return time.Time{} }}

@@ -200,6 +200,7 @@ func (h *Hub) handleReadError(err error, compacted int64) bool {
 		}
 	})
 	for _, w := range gone {
+		rareCompactedWhileBehind.Reach()
 		h.remove(w)
 		w.stream.queueControl(Reply{ID: w.id, Canceled: true, CompactRevision: compacted})
 	}

@@ -56,6 +56,7 @@ func replay(s *scanner, from Mark, o Options) (c *Contents, t tail, err error) {
 		}
 	}
 	if t.torn != nil {
+		rareTornRecord.Reach()
 		o.Logger.Warn("the write-ahead log ends in a record that was not written whole; it was never acknowledged",
 			zap.String("path", t.torn.path), zap.Int64("offset", t.torn.offset), zap.String("reason", t.torn.reason))
 	}

@@ -33,6 +33,7 @@ func (a *Applier) applyConfChange(e *raftpb.Entry) *raftpb.ConfState {
 	}
 	effect, err := a.state.Members.Apply(change)
 	if err != nil {
+		rareRejectedChange.Reach()
 		a.Meter.RefusedWrites.Inc(rejectedLabels[change.GetType()])
 		a.Logger.Warn("refused a membership change", zap.Uint64("index", e.GetIndex()), zap.Error(err))
 		change.NodeId = new(uint64(0))

@@ -22,6 +22,7 @@ func (d *Dir) completeFounding(from wal.Mark, contents *wal.Contents) {
 	if from.Index != 0 || !raft.IsEmptyHardState(contents.HardState) || len(contents.Entries) == 0 {
 		return
 	}
+	rareTornFounding.Reach()
 	founders := foundersIn(contents.Entries)
 	last := contents.Entries[len(contents.Entries)-1]
 	switch {

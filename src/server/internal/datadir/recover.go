@@ -29,6 +29,7 @@ func (d *Dir) recover() error {
 		return nil
 	}
 	// The member stopped after creating its WAL but before writing to it.
+	rareEmptyLog.Reach()
 	identity, founders, err := d.FindIdentity(d.ID)
 	if err != nil {
 		return err

@@ -119,6 +119,7 @@ func (k *Keeper) RenewLocal(ctx context.Context, id lease.ID) (int64, error) {
 	case err != nil:
 		return 0, err
 	case over != nil:
+		rareLateRenewal.Reach()
 		if err := k.Stopper.Await(ctx, over); err != nil {
 			return 0, err
 		}

@@ -62,6 +62,7 @@ func (w *Waiter) forwardedBefore(current *appliedTerm, before time.Time) bool {
 // proposeAgain retries proposals that are in no log. If raft rejects one, it times out.
 func (p *Proposer) proposeAgain(lost []*Waiter) {
 	for _, w := range lost {
+		rareLost.Reach()
 		if err := p.Node.Propose(w.proposal); err != nil {
 			p.Logger.Debug("a lost proposal could not be repeated", zap.Error(err))
 		}
@@ -78,6 +79,7 @@ func (p *Proposer) RetryUnsent(message *raftpb.Message) {
 		}
 	}
 	if len(again) > 0 {
+		rareUnsent.Reach()
 		p.Node.TakeBack(again)
 	}
 }
@@ -86,6 +88,7 @@ func (p *Proposer) RetryUnsent(message *raftpb.Message) {
 // requests of this member, whose results will never be known here.
 func (p *Proposer) SnapshotInstalled(term uint64) {
 	if sent := p.waits.skipped(); len(sent) > 0 {
+		rareSkipped.Reach()
 		p.Stopper.Go(func() { p.failSkipped(sent) })
 	}
 	p.waits.reached(term)

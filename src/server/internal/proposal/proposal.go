@@ -145,6 +145,7 @@ func (p *Proposer) Begin(term uint64, who auth.Identity, r *pb.InternalRaftReque
 
 func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftRequest) (Pending, error) {
 	if p.applyLags(urgent(r)) {
+		rareApplyLag.Reach()
 		return Pending{}, errLag
 	}
 	if err := p.CheckQuota(r); err != nil {

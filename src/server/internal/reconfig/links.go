@@ -114,6 +114,7 @@ func (l *Links) ReportRemoved(by uint64) {
 				"this cluster any more: stop it, remove its data directory, and add it again", zap.String("remote-peer-id", membership.FormatID(by)))
 			return
 		}
+		rareToldRemoved.Reach()
 		l.Leave()
 	})
 }

@@ -35,6 +35,7 @@ func (s *Snapshotter) Send(message *raftpb.Message) {
 		}
 		if message.GetSnapshot().GetMetadata().GetTerm() > message.GetTerm() {
 			// Another member leads by now. Entries of its term must not be sent under an earlier term.
+			rareDeposedSender.Reach()
 			_ = db.Close()
 			s.Node.ReportSnapshot(message.GetTo(), false)
 			return

@@ -70,6 +70,7 @@ func (s *Snapshotter) Status() Status {
 
 // Reset records the snapshot that the state was just loaded from, at startup or after an installation.
 func (s *Snapshotter) Reset(index uint64, members *membership.Cluster) {
+	rareInstallWhileTaking.ReachIf(s.taking.Load())
 	s.last.Store(index)
 	if members.Downgrade().Enabled && clusterversion.Lowers(version.API, members.Version()) {
 		// The process may have exited between the downgrade entry and the snapshot that it forced.
@@ -146,6 +147,8 @@ func (s *Snapshotter) Take() error {
 // SaveReceived persists the metadata of a snapshot from the leader; the transport has already stored its database. It runs on the
 // appender. It releases no segments: startup trusts the mark only once the hard state that commits it is durable.
 func (s *Snapshotter) SaveReceived(snapshot *raftpb.Snapshot) error {
+	first, _ := s.Log.FirstIndex() // in memory: it cannot fail
+	rareSecondSnapshot.ReachIf(first > s.Store.Applied.Load()+1)
 	if err := s.Snaps.Save(snapshot); err != nil {
 		return err
 	}

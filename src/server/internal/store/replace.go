@@ -29,6 +29,8 @@ func (s *Store) Replace(snaps *snap.Dir, meta *raftpb.SnapshotMetadata, prepare 
 	s.stateMu.Lock()
 	defer s.stateMu.Unlock()
 
+	rareInstallDuringDefrag.ReachIf(s.backend.Defragmenting())
+	rareInstallDuringCompaction.ReachIf(s.state.KV.Compacting())
 	s.Watches.Detach()
 	s.state.KV.Close()
 	// The unflushed writes of the old database are obsolete.
@@ -63,6 +65,7 @@ func (s *Store) CompleteReplace(snaps *snap.Dir, index uint64) error {
 	if err != nil {
 		return err
 	}
+	rareInterruptedInstall.Reach()
 	s.Logger.Info("Recovering from snapshot backend", zap.Uint64("snapshot-index", index), zap.Uint64("consistent-index", consistent))
 	return renameDB(received, s.Path())
 }

@@ -34,6 +34,8 @@ type Deps struct {
 	Clock   *lease.Clock
 	Auth    *auth.Store
 	Watches *watch.Hub
+	// PendingBytes is passed to the backend.
+	PendingBytes int64
 	// OnFatal is called when the database cannot be written.
 	OnFatal func(error)
 }
@@ -66,6 +68,7 @@ func (s *Store) Open() error {
 		Path:          s.Path(),
 		BatchInterval: s.Config.Storage.BatchInterval,
 		BatchLimit:    s.Config.Storage.BatchLimit,
+		PendingBytes:  s.PendingBytes,
 		FreelistArray: s.Config.Storage.FreelistType == "array",
 		NoSync:        s.Config.Storage.UnsafeNoFsync,
 		Mlock:         s.Config.MemoryMlock,

@@ -66,7 +66,8 @@ func (c *conn) SetWriteDeadline(t time.Time) error { return c.out.setDeadline(&c
 
 // half is one direction of a connection.
 type half struct {
-	network *Network
+	network  *Network
+	from, to string // hosts
 
 	mu      sync.Mutex // guards the rest
 	changed *sync.Cond
@@ -85,8 +86,8 @@ type part struct {
 	at   time.Time
 }
 
-func newHalf(n *Network) *half {
-	h := &half{network: n}
+func newHalf(n *Network, from, to string) *half {
+	h := &half{network: n, from: from, to: to}
 	h.changed = sync.NewCond(&h.mu)
 	return h
 }
@@ -123,7 +124,7 @@ func (h *half) take(p []byte) int {
 
 func (h *half) write(p []byte) (int, error) {
 	h.network.mu.Lock()
-	delay := h.network.delay
+	delay := h.network.delay(h.from, h.to)
 	h.network.mu.Unlock()
 	h.mu.Lock()
 	defer h.mu.Unlock()

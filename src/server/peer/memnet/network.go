@@ -22,7 +22,7 @@ type Network struct {
 	listeners map[string]*listener
 	cuts      map[link]bool
 	conns     map[*conn]link
-	delay     time.Duration
+	delay     func(from, to string) time.Duration
 	healed    chan struct{} // closed and replaced whenever a link is healed
 }
 
@@ -40,6 +40,7 @@ func linkOf(a, b string) link {
 func New() *Network {
 	return &Network{
 		listeners: map[string]*listener{}, cuts: map[link]bool{}, conns: map[*conn]link{}, healed: make(chan struct{}),
+		delay: func(string, string) time.Duration { return 0 },
 	}
 }
 
@@ -48,9 +49,14 @@ func (n *Network) Host(name string) *Host { return &Host{network: n, name: name}
 
 // Delay sets how long bytes travel one way, for everything written from now on.
 func (n *Network) Delay(d time.Duration) {
+	n.DelayFunc(func(string, string) time.Duration { return d })
+}
+
+// DelayFunc is like Delay, but calls delay for each write. The bytes of one connection still arrive in order.
+func (n *Network) DelayFunc(delay func(from, to string) time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.delay = d
+	n.delay = delay
 }
 
 // Cut makes the link between two hosts silent: what is written stays on its way, and dialling waits. Nobody sees an error
@@ -137,7 +143,7 @@ func (n *Network) connect(from *Host, address string) (net.Conn, <-chan struct{}
 	if n.cuts[between] {
 		return nil, n.healed, nil
 	}
-	there, back := newHalf(n), newHalf(n)
+	there, back := newHalf(n, from.name, l.host.name), newHalf(n, l.host.name, from.name)
 	client := &conn{network: n, in: back, out: there, local: addr(from.name + ":0"), remote: addr(address)}
 	server := &conn{network: n, in: there, out: back, local: addr(address), remote: addr(from.name + ":0")}
 	select {

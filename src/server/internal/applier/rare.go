@@ -1,0 +1,5 @@
+package applier
+
+import "quoin.dev/pkg/rare"
+
+var rareRejectedChange = rare.New("applier: a committed membership change was rejected")

@@ -1,0 +1,8 @@
+package datadir
+
+import "quoin.dev/pkg/rare"
+
+var (
+	rareTornFounding = rare.New("datadir: the first write to the log was torn")
+	rareEmptyLog     = rare.New("datadir: a member restarted with an empty log")
+)

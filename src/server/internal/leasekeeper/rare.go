@@ -1,0 +1,5 @@
+package leasekeeper
+
+import "quoin.dev/pkg/rare"
+
+var rareLateRenewal = rare.New("leasekeeper: a renewal arrived between expiry and revocation")

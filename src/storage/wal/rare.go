@@ -1,0 +1,5 @@
+package wal
+
+import "quoin.dev/pkg/rare"
+
+var rareTornRecord = rare.New("wal: the log ended in a torn record")
