@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	_ "embed"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"quoin.dev/quoin/robustness/build"
 )
 
 //go:embed shift.go.txt
@@ -49,12 +50,7 @@ func overlay(dir string, base map[string]string) (string, error) {
 			return "", err
 		}
 	}
-	list, err := json.MarshalIndent(map[string]any{"Replace": replace}, "", "  ")
-	if err != nil {
-		return "", err
-	}
-	file := filepath.Join(dir, "overlay.json")
-	return file, os.WriteFile(file, append(list, '\n'), 0o644)
+	return build.WriteOverlay(dir, replace)
 }
 
 // edit makes Now ask for the shifted time. It is the only place that turns the clock of the runtime into a Time.

@@ -2,7 +2,6 @@ package mutants
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
@@ -63,8 +62,7 @@ func (m Mutant) Overlay(dir string, base map[string]string) (file string, err er
 	if err := m.apply(ctx, tree); err != nil {
 		return "", err
 	}
-	file = filepath.Join(dir, "overlay.json")
-	return file, writeOverlay(file, replace)
+	return build.WriteOverlay(dir, replace)
 }
 
 // patched matches the line of a diff that names the file as it will be. Mutants change files, they do not add or remove any.
@@ -101,13 +99,4 @@ func copyFile(from, to string) error {
 		return err
 	}
 	return os.WriteFile(to, data, 0o644)
-}
-
-// writeOverlay writes what `go help build` describes.
-func writeOverlay(file string, replace map[string]string) error {
-	data, err := json.MarshalIndent(struct{ Replace map[string]string }{replace}, "", "\t")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(file, append(data, '\n'), 0o644)
 }

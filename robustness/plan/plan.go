@@ -21,6 +21,8 @@ type Plan struct {
 	Scenario string
 	// Seed is what the faults and the requests of the clients are drawn from.
 	Seed uint64
+	// Schedule selects another order of events for the same seed. Only the simulator uses it.
+	Schedule uint64 `json:",omitempty"`
 	// Duration is that of the load. Faults begin and end within it.
 	Duration Duration
 	// OneJournal makes all names on disks that can fail durable with any sync, as ext4 does. Without it a name is durable after a

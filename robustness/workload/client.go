@@ -124,7 +124,7 @@ func (c *client) connection() *grpc.ClientConn {
 		c.target = c.w.another(c.random, "")
 	}
 	if c.conn == nil {
-		c.conn = connect(c.target.Endpoint, c.w.opts.TLS)
+		c.conn = connect(c.target.Endpoint, c.w.opts)
 	}
 	return c.conn
 }

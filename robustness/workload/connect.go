@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -22,13 +21,14 @@ const (
 )
 
 // connect makes a connection, which is opened by the first call.
-func connect(endpoint string, settings func() *tls.Config) *grpc.ClientConn {
+func connect(endpoint string, o Options) *grpc.ClientConn {
 	secure := insecure.NewCredentials()
-	if settings != nil {
-		secure = credentials.NewTLS(settings())
+	if o.TLS != nil {
+		secure = credentials.NewTLS(o.TLS())
 	}
 	conn, err := grpc.NewClient("passthrough:///"+endpoint,
 		grpc.WithTransportCredentials(secure),
+		grpc.WithContextDialer(o.Dial),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithStatsHandler(sentHandler{}),

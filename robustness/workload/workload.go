@@ -9,6 +9,7 @@ import (
 	"context"
 	"crypto/tls"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -38,6 +39,8 @@ type Options struct {
 	Targets []Target
 	// TLS, if set, is asked for the settings of each new connection.
 	TLS func() *tls.Config
+	// Dial, if set, opens connections instead of the operating system.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Clock tells the time since the start of the run; nil: since Start.
 	Clock    func() time.Duration
 	Recorder *Recorder

@@ -41,6 +41,7 @@ var parts = []part{
 	{"vulnerabilities", "govulncheck, where its database can be reached", all, vulnerabilities},
 	{"fuzz", "every fuzz target of the workspace, for a few seconds", all, fuzz},
 	{"robustness", "the lab: clusters in containers and namespaces, harmed and judged", all, robustness},
+	{"simulation", "clusters on a simulated clock, network and disk, with fresh seeds", all, simulation},
 	{"distribution", "the same bytes from the go command, Bazel and Nix, where these can be had", all, distribution},
 }
 

@@ -61,11 +61,12 @@ asked and were told, the logs of the members, and a report to open in a browser.
   go run ./robustness/cmd/lab run --profile nightly --for 6h
   go run ./robustness/cmd/lab replay DIR                  the same faults and requests again
   go run ./robustness/cmd/lab run locks --shrink          when it fails, look for the faults that matter
+  go run ./robustness/cmd/lab sim --seeds 1000            simulated clusters, several a second
 
 Exit codes: 0 all checks passed, 1 a check has found something, 2 wrong usage, 3 a run could not
 be done or shows nothing (a fault that did not bite, a cluster that did not start).`,
 		SilenceErrors: true, SilenceUsage: true,
 	}
-	root.AddCommand(listCommand(), runCommand(), replayCommand(), reportCommand(), faultsCommand(), cleanCommand())
+	root.AddCommand(listCommand(), runCommand(), simCommand(), replayCommand(), reportCommand(), faultsCommand(), cleanCommand())
 	return root
 }

@@ -1,0 +1,113 @@
+package campaign
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"quoin.dev/quoin/robustness/mutants"
+	"quoin.dev/quoin/robustness/plan"
+	"quoin.dev/quoin/robustness/sim"
+)
+
+func buildWorker(t testing.TB, mutant string) Worker {
+	t.Helper()
+	w, err := Build(t.Context(), mutant)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+func run(t testing.TB, w Worker, p *plan.Plan, keep string) sim.Result {
+	t.Helper()
+	r, err := w.Run(t.Context(), p, keep)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestSeedDeterminesTheHistory(t *testing.T) {
+	w := buildWorker(t, "")
+	for seed := range uint64(8) {
+		p := sim.NewPlan(seed)
+		first, again := run(t, w, p, ""), run(t, w, p, t.TempDir())
+		p.Schedule++
+		other := run(t, w, p, "")
+		if first.Operations == 0 || first.Digest != again.Digest || first.Digest == other.Digest {
+			t.Errorf("seed %d: %d operations, digest %x, again %x, with another schedule %x",
+				seed, first.Operations, first.Digest, again.Digest, other.Digest)
+		}
+	}
+}
+
+func TestShrinkKeepsTheFaultThatMatters(t *testing.T) {
+	w := buildWorker(t, "no-entry-sync")
+	const second = plan.Duration(time.Second)
+	p := &plan.Plan{Scenario: sim.Loaded, Duration: 4 * second, Steps: []plan.Step{
+		{At: second / 2, For: second, Fault: "clock-step", Victims: "leader"},
+		{At: 2 * second, For: second / 10, Fault: "power-cut", Victims: "all"},
+		{At: 3 * second, Fault: "defragment", Victims: "all"},
+	}}
+	r := run(t, w, p, "")
+	for ; !r.Failed() && p.Schedule < 10; r = run(t, w, p, "") { // a power cut may lose nothing
+		p.Schedule++
+	}
+	if !r.Failed() {
+		t.Fatal("unsynced entries survived every power cut")
+	}
+	small, err := w.Shrink(t.Context(), p, r.Violations[0].Check)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(small.Steps) != 1 || small.Steps[0].Fault != "power-cut" || !run(t, w, small, "").Failed() {
+		t.Errorf("shrunk to %v", small)
+	}
+}
+
+// mutantSeeds is how many seeds the simulator may need to find a planted bug.
+const mutantSeeds = 2000
+
+// TestMutants prints the rows of the table in ../README.md.
+func TestMutants(t *testing.T) {
+	all, err := mutants.All()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range all {
+		if m.Name != "no-entry-sync" && os.Getenv("QUOIN_LAB_MUTANTS") != "all" {
+			continue // each needs a build of its own
+		}
+		t.Run(m.Name, func(t *testing.T) {
+			results := map[uint64]sim.Result{}
+			totals, err := buildWorker(t, m.Name).Search(t.Context(), 1, mutantSeeds, func(seed uint64, r sim.Result, _ *Totals) bool {
+				results[seed] = r
+				return !r.Failed()
+			})
+			if err != nil || len(totals.Failed) == 0 {
+				t.Fatalf("not found in %d seeds: %v", totals.Seeds, err)
+			}
+			seed := totals.Failed[0]
+			if r := run(t, buildWorker(t, ""), sim.NewPlan(seed), ""); r.Failed() {
+				t.Fatalf("seed %d fails without the mutant too: %v", seed, r.Violations)
+			}
+			t.Logf("| `%s` | %d | `%s` |", m.Name, seed, results[seed].Violations[0].Check)
+		})
+	}
+}
+
+// BenchmarkSpeed reports simulated time over real time for three members, process start and checks included.
+func BenchmarkSpeed(b *testing.B) {
+	w := buildWorker(b, "")
+	for scenario, duration := range map[string]time.Duration{sim.Idle: 10 * time.Minute, sim.Loaded: time.Minute} {
+		b.Run(scenario, func(b *testing.B) {
+			var r sim.Result
+			for b.Loop() {
+				r = run(b, w, &plan.Plan{Scenario: scenario, Duration: plan.Duration(duration)}, "")
+			}
+			b.ReportMetric(float64(b.N)*r.Simulated.Seconds()/b.Elapsed().Seconds(), "x-real-time")
+			b.ReportMetric(float64(r.Operations)/r.Simulated.Seconds(), "requests/simulated-s")
+		})
+	}
+}

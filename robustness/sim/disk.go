@@ -1,0 +1,205 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/storage/wal"
+)
+
+const (
+	walDir      = "/wal"
+	sectorBytes = 512
+)
+
+// disk is the storage of one machine.
+//
+// The WAL is on a vfs.Mem, which knows what a power loss leaves. bbolt maps its file into memory, so the database and the snapshots
+// are real files. Their system calls are intercepted instead: each pwrite saves the old sectors until the next sync, and a power loss
+// restores some of them. Creating, appending to and renaming those files is durable at once.
+type disk struct {
+	dir      string
+	wal      *vfs.Mem
+	unsynced map[uint64]*undoLog // by inode
+
+	syncTime            time.Duration
+	databaseFrozenUntil time.Time
+	frozenUntil         time.Time
+	full, failing       int // faults that are active
+	// syncing, if not nil, is closed at the next sync. Faults wait for it to hit while there are unsynced writes.
+	syncing chan struct{}
+}
+
+// undoLog holds the synced contents of the sectors of one file that were overwritten since.
+type undoLog struct {
+	file    *os.File
+	sectors map[int64][]byte // by offset
+}
+
+func newDisk(dir string, syncTime time.Duration) *disk {
+	return &disk{dir: dir, wal: vfs.NewMem(), unsynced: map[uint64]*undoLog{}, syncTime: syncTime}
+}
+
+// mount returns the file system of the WAL for a process.
+func (d *disk) mount(p *process) vfs.FS {
+	beforeSync := func() error {
+		err := p.awaitSync()
+		if err != nil {
+			d.wal.LoseWrites()
+		}
+		return err
+	}
+	return vfs.NewFault(d.wal,
+		vfs.Rule{Op: vfs.OpSync, Fail: beforeSync}, vfs.Rule{Op: vfs.OpSyncDir, Fail: p.awaitSync},
+		vfs.Rule{Op: vfs.OpWrite, Fail: p.checkSpace}, vfs.Rule{Op: vfs.OpPreallocate, Fail: p.checkSpace})
+}
+
+func (p *process) checkSpace() error {
+	if p.machine.disk.full == 0 {
+		return nil
+	}
+	p.diskFailed = true
+	return syscall.ENOSPC
+}
+
+// awaitSync takes as long as a sync, and returns its result.
+func (p *process) awaitSync() error {
+	d := p.machine.disk
+	if d.syncing != nil {
+		close(d.syncing)
+		d.syncing = nil
+	}
+	time.Sleep(around(d.syncTime))
+	for time.Until(d.frozenUntil) > 0 {
+		time.Sleep(time.Until(d.frozenUntil))
+	}
+	if d.failing == 0 || rand.IntN(3) > 0 {
+		return nil
+	}
+	p.diskFailed = true
+	return syscall.EIO
+}
+
+// awaitUnsynced waits a moment for a sync to begin.
+func (d *disk) awaitUnsynced() {
+	if d.syncing == nil {
+		d.syncing = make(chan struct{})
+	}
+	select {
+	case <-d.syncing:
+	case <-time.After(200 * time.Millisecond):
+	}
+}
+
+func inodeOf(fd int) uint64 {
+	var stat syscall.Stat_t
+	must(syscall.Fstat(fd, &stat))
+	return stat.Ino
+}
+
+// BeforePwrite saves the sectors that are about to be overwritten.
+func (p *process) BeforePwrite(fd, bytes int, offset int64) error {
+	if err := p.checkSpace(); err != nil {
+		return err
+	}
+	d, inode := p.machine.disk, inodeOf(fd)
+	undo := d.unsynced[inode]
+	if undo == nil {
+		file, err := os.OpenFile(fmt.Sprint("/proc/self/fd/", fd), os.O_RDWR, 0)
+		must(err)
+		undo = &undoLog{file: file, sectors: map[int64][]byte{}}
+		d.unsynced[inode] = undo
+	}
+	old := make([]byte, bytes)
+	if _, err := undo.file.ReadAt(old, offset); !errors.Is(err, io.EOF) {
+		must(err)
+	}
+	for sector := range slices.Chunk(old, sectorBytes) { // bbolt writes whole pages
+		if undo.sectors[offset] == nil {
+			undo.sectors[offset] = sector
+		}
+		offset += sectorBytes
+	}
+	return nil
+}
+
+// BeforeSync makes the writes to a file durable.
+func (p *process) BeforeSync(fd int) error {
+	d := p.machine.disk
+	undo := d.unsynced[inodeOf(fd)]
+	if undo == nil {
+		return p.awaitSync()
+	}
+	time.Sleep(time.Until(d.databaseFrozenUntil))
+	err := p.awaitSync()
+	if err == nil {
+		clear(undo.sectors)
+	}
+	return err
+}
+
+// losePower drops a random share of the unsynced writes. The process must be dead.
+func (d *disk) losePower() {
+	share := rand.IntN(4)
+	keep := func() bool { return rand.IntN(3) < share }
+	d.wal = d.wal.PowerCut(keep)
+	for _, inode := range slices.Sorted(maps.Keys(d.unsynced)) {
+		undo := d.unsynced[inode]
+		for _, offset := range slices.Sorted(maps.Keys(undo.sectors)) {
+			if !keep() {
+				_, err := undo.file.WriteAt(undo.sectors[offset], offset)
+				must(err)
+			}
+		}
+		clear(undo.sectors)
+	}
+}
+
+// releaseLocks does what the kernel does when a process exits. The descriptors of a killed process are still open in ours.
+func (d *disk) releaseLocks() {
+	d.wal.Kill()
+	descriptors, err := os.ReadDir("/proc/self/fd")
+	must(err)
+	for _, entry := range descriptors {
+		if path, err := os.Readlink("/proc/self/fd/" + entry.Name()); err == nil && strings.Contains(path, "/"+filepath.Base(d.dir)+"/") {
+			fd, err := strconv.Atoi(entry.Name())
+			must(err)
+			must(syscall.Flock(fd, syscall.LOCK_UN))
+		}
+	}
+}
+
+// hasEntries reports whether the member has ever received a log entry or a snapshot.
+func (d *disk) hasEntries() (found bool) {
+	_, _ = wal.Records(walDir, wal.Options{FS: d.wal}, func(r wal.Record) error { // a missing log has none
+		found = found || r.Entry != nil || r.HardState.GetCommit() > 0
+		return nil
+	})
+	return found
+}
+
+// exportWAL copies the WAL into the data directory, which the checks and quoinutl can then read.
+func (d *disk) exportWAL() {
+	segments, _ := d.wal.ReadDir(walDir) // a member that never started has none
+	to := filepath.Join(d.dir, "member", "wal")
+	must(os.MkdirAll(to, 0o700))
+	for _, segment := range segments {
+		if filepath.Ext(segment.Name()) == ".wal" {
+			data, err := vfs.ReadFile(d.wal, filepath.Join(walDir, segment.Name()))
+			must(err)
+			must(os.WriteFile(filepath.Join(to, segment.Name()), data, 0o600))
+		}
+	}
+}

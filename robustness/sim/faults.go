@@ -1,0 +1,257 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"quoin.dev/quoin/robustness/history"
+	"quoin.dev/quoin/robustness/plan"
+)
+
+// fault is a kind of fault.
+type fault struct {
+	// run applies the fault to one victim, and returns when it is over.
+	run func(m *machine, s strike)
+	// single faults have one victim, whatever the plan says.
+	single bool
+	// global faults may make the whole cluster unavailable, even if they hit only a minority.
+	global bool
+	// duringSync faults wait until the first victim has unsynced writes.
+	duringSync bool
+}
+
+// strike is one occurrence of a fault.
+type strike struct {
+	duration time.Duration
+	others   []*machine // the members that are not victims
+}
+
+// hold increments a counter while the fault lasts. Faults may overlap, so none of them just sets a flag.
+func (s strike) hold(counter *int) {
+	*counter++
+	time.Sleep(s.duration)
+	*counter--
+}
+
+var faults = map[string]fault{
+	"kill":       {run: func(m *machine, s strike) { takeDown(m, s, m.kill) }},
+	"restart":    {run: func(m *machine, s strike) { takeDown(m, s, m.stop) }},
+	"power-cut":  {run: powerCut},
+	"torn-write": {run: powerCut, duringSync: true},
+	"pause":      {run: pause},
+	"clock-step": {run: stepClock},
+
+	"isolate":   {run: isolate},
+	"bridge":    {run: bridge, global: true},
+	"one-way":   {run: oneWay, global: true},
+	"slow-link": {run: slowLink, global: true},
+	"loss":      {run: loss, global: true},
+	"reset":     {run: reset, global: true},
+
+	"slow-disk":       {run: slowDisk, global: true},
+	"freeze-disk":     {run: freezeDisk},
+	"freeze-database": {run: freezeDatabase, global: true},
+	"full-disk":       {run: func(m *machine, s strike) { s.hold(&m.disk.full) }},
+	"failing-fsync":   {run: func(m *machine, s strike) { s.hold(&m.disk.failing) }},
+
+	"catch-up": {run: catchUp, single: true, global: true},
+
+	"defragment":    {run: defragment},
+	"backup":        {run: backup},
+	"move-leader":   {run: moveLeader, single: true},
+	"add-member":    {run: addMember, single: true, global: true},
+	"remove-member": {run: removeMember, single: true, global: true},
+}
+
+// inject waits for the time of a step, plays it and records it.
+func (w *world) inject(step plan.Step) {
+	time.Sleep(time.Duration(step.At))
+	f := faults[step.Fault]
+	victims, others := w.choose(step.Victims, f.single)
+	if f.duringSync {
+		victims[0].disk.awaitUnsynced()
+	}
+	record := history.Fault{Kind: step.Fault, Injected: w.now(), Proof: "simulated"}
+	var running sync.WaitGroup
+	for _, m := range victims {
+		record.Members = append(record.Members, m.name)
+		running.Go(func() { f.run(m, strike{time.Duration(step.For), others}) })
+	}
+	i := len(w.record.Faults)
+	w.record.Faults = append(w.record.Faults, record)
+	running.Wait()
+	w.record.Faults[i].Healed = w.now()
+}
+
+// choose splits the members into at least one victim and the others. A minority or a majority includes the leader.
+func (w *world) choose(role string, single bool) (victims, others []*machine) {
+	all := w.members()
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	if i := slices.IndexFunc(all, func(m *machine) bool { return m.process != nil && m.process.leads }); i >= 0 {
+		all[0], all[i] = all[i], all[0]
+	}
+	n := 1
+	switch {
+	case role == "follower":
+		slices.Reverse(all)
+	case single:
+	case role == "minority":
+		n = max(1, (len(all)-1)/2)
+	case role == "majority":
+		n = len(all)/2 + 1
+	case role == "all":
+		n = len(all)
+	}
+	return all[:n], all[n:]
+}
+
+func takeDown(m *machine, s strike, end func()) {
+	m.holds++
+	end()
+	time.Sleep(s.duration)
+	m.holds--
+}
+
+// powerCut differs from a kill in two ways: unsynced writes are lost, and peers see silence instead of closed connections.
+func powerCut(m *machine, s strike) {
+	defer m.world.network.cut(m.host, clientHost)()
+	for _, other := range m.world.machines {
+		defer m.world.network.cut(m.host, other.host)()
+	}
+	takeDown(m, s, func() {
+		m.kill()
+		m.disk.losePower()
+	})
+}
+
+// powerCutWithin cuts the power for a moment, during one of the next few syncs.
+func powerCutWithin(syncs int, m *machine) {
+	for range 1 + rand.IntN(syncs) {
+		m.disk.awaitUnsynced()
+	}
+	powerCut(m, strike{duration: restartDelay})
+}
+
+// catchUp makes a member fall behind, which often costs it a snapshot, and disturbs it while it catches up.
+func catchUp(m *machine, s strike) {
+	s.duration += time.Second
+	if rand.IntN(2) == 0 { // whatever the disk is busy with is still unfinished when the snapshot arrives
+		go defragment(m, s)
+		go freezeDatabase(m, strike{duration: s.duration + rand.N(2*time.Second)})
+	}
+	isolate(m, s)
+	for _, other := range s.others {
+		m.world.network.Break(m.host, other.host) // otherwise the entries in flight would still arrive
+	}
+	if rand.IntN(2) == 0 {
+		powerCutWithin(12, m)
+		return
+	}
+	time.AfterFunc(rand.N(time.Second), func() { moveLeader(m, s) })
+	slowDisk(m, strike{duration: 2 * time.Second})
+}
+
+func pause(m *machine, s strike) {
+	m.world.settle()
+	p := m.process
+	if p == nil {
+		return
+	}
+	p.Freeze()
+	p.leads = false
+	s.hold(&p.pauses)
+	if p.pauses == 0 && m.process == p {
+		p.Resume()
+	}
+}
+
+func stepClock(m *machine, s strike) {
+	step := func(by time.Duration) {
+		m.clockOffset += by
+		if m.process != nil {
+			m.process.SetClock(m.clockOffset)
+		}
+	}
+	limit := []time.Duration{5 * time.Second, time.Hour}[rand.IntN(2)]
+	by := rand.N(2*limit) - limit
+	step(by)
+	time.Sleep(s.duration)
+	step(-by)
+}
+
+// isolate separates the victims from the other members. Clients still reach both sides.
+func isolate(m *machine, s strike) {
+	for _, other := range s.others {
+		defer m.world.network.cut(m.host, other.host)()
+	}
+	time.Sleep(s.duration)
+}
+
+// bridge is a partition in which one member reaches both sides.
+func bridge(m *machine, s strike) {
+	s.others = s.others[min(1, len(s.others)):]
+	isolate(m, s)
+}
+
+// oneWay holds back either what the victim sends or what it receives.
+func oneWay(m *machine, s strike) {
+	n, incoming := m.world.network, rand.IntN(2) == 0
+	for _, other := range s.others {
+		r := route{m.host, other.host}
+		if incoming {
+			r = route{other.host, m.host}
+		}
+		n.blocked[r] = extend(n.blocked[r], s.duration)
+	}
+	time.Sleep(s.duration)
+}
+
+// extend returns a deadline that is at least d from now.
+func extend(deadline time.Time, d time.Duration) time.Time {
+	return time.Now().Add(max(d, time.Until(deadline)))
+}
+
+func slowLink(m *machine, s strike) {
+	extra := rand.N(400 * time.Millisecond)
+	m.world.network.extra[m.host] += extra
+	time.Sleep(s.duration)
+	m.world.network.extra[m.host] -= extra
+}
+
+func loss(m *machine, s strike) {
+	m.world.network.lossy[m.host]++
+	time.Sleep(s.duration)
+	m.world.network.lossy[m.host]--
+}
+
+// reset keeps breaking connections, which loses the messages in flight.
+func reset(m *machine, s strike) {
+	w := m.world
+	for end := w.now() + s.duration; w.now() < end; time.Sleep(rand.N(500 * time.Millisecond)) {
+		other := w.machines[rand.IntN(len(w.machines))].host
+		if other == m.host {
+			other = clientHost
+		}
+		w.network.Break(m.host, other)
+	}
+}
+
+func slowDisk(m *machine, s strike) {
+	extra := rand.N(300 * time.Millisecond)
+	m.disk.syncTime += extra
+	time.Sleep(s.duration)
+	m.disk.syncTime -= extra
+}
+
+func freezeDisk(m *machine, s strike) {
+	m.disk.frozenUntil = extend(m.disk.frozenUntil, s.duration)
+	time.Sleep(s.duration)
+}
+
+// freezeDatabase stalls only the syncs of bbolt, as if the WAL were on a disk of its own.
+func freezeDatabase(m *machine, s strike) {
+	m.disk.databaseFrozenUntil = extend(m.disk.databaseFrozenUntil, s.duration)
+	time.Sleep(s.duration)
+}

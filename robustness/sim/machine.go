@@ -1,0 +1,150 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"quoin.dev/quoin/robustness/history"
+	"quoin.dev/quoin/robustness/workload"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/member"
+)
+
+const (
+	clientPort, peerPort = ":2379", ":2380"
+	// restartDelay is how long the service manager waits before it restarts a process.
+	restartDelay = 100 * time.Millisecond
+	// callTimeout bounds an operator's request.
+	callTimeout = 3 * time.Second
+	// stopTimeout is how long a graceful stop may take before the process is killed.
+	stopTimeout = 2 * time.Second
+)
+
+// machine is the host of one member. It outlives the member's processes.
+type machine struct {
+	world       *world
+	name        string
+	host        string // an IP address, so that nothing asks DNS
+	disk        *disk
+	log         *os.File
+	clockOffset time.Duration
+
+	inCluster bool
+	joined    bool   // added later, not a founder
+	retiring  bool   // its removal has been requested
+	peers     string // --initial-cluster
+
+	process *process // nil while it is down
+	holds   int      // faults that keep it down
+	exited  []history.Process
+}
+
+func (w *world) addMachine(joined bool) *machine {
+	n := len(w.machines)
+	m := &machine{world: w, name: fmt.Sprint("m", n), host: fmt.Sprint("127.0.1.", n+1), joined: joined, inCluster: !joined}
+	m.disk = newDisk(filepath.Join(w.dir, m.name+".data"), w.setup.Sync)
+	var err error
+	m.log, err = os.Create(filepath.Join(w.dir, m.name+".log"))
+	must(err)
+	w.machines = append(w.machines, m)
+	w.record.Members = append(w.record.Members, history.Member{
+		Name: m.name, Program: "quoin", Learner: joined, Address: m.host, LogFile: m.name + ".log",
+	})
+	return m
+}
+
+func (m *machine) peerURL() string { return "http://" + m.host + peerPort }
+
+func (m *machine) target() workload.Target {
+	return workload.Target{Name: m.name, Endpoint: m.host + clientPort}
+}
+
+// boot starts the member for the first time, and from then on restarts it whenever it is down and no fault holds it.
+func (m *machine) boot() {
+	var peers []string
+	for _, other := range m.world.members() {
+		peers = append(peers, other.name+"="+other.peerURL())
+	}
+	m.peers = strings.Join(peers, ",")
+	go func() {
+		for ; m.inCluster; time.Sleep(around(restartDelay)) {
+			if m.holds > 0 {
+				continue
+			}
+			p := startProcess(m)
+			m.process = p
+			<-p.exiting
+			if m.process == p {
+				m.kill()
+			}
+		}
+	}()
+}
+
+func (m *machine) config() *config.Config {
+	flags := append([]string{
+		"--name=" + m.name, "--data-dir=" + m.disk.dir, "--wal-dir=" + walDir, "--initial-cluster=" + m.peers,
+		"--initial-advertise-peer-urls=" + m.peerURL(), "--advertise-client-urls=http://" + m.host + clientPort,
+	}, m.world.setup.Flags...)
+	if m.joined {
+		flags = append(flags, "--initial-cluster-state=existing")
+	}
+	cfg, err := config.Parse(flags, func(string) (string, bool) { return "", false })
+	must(err)
+	cfg.ListenPeerURLs, cfg.ListenClientURLs = nil, nil // otherwise the member would probe its addresses on the real network
+	return cfg
+}
+
+// kill ends the process immediately, if there is one. Everything that it has written stays in the page cache.
+func (m *machine) kill() {
+	m.world.settle()
+	p := m.process
+	if p == nil {
+		return
+	}
+	m.process = nil
+	p.Freeze()
+	p.exit()
+	for _, socket := range p.sockets {
+		_ = socket.Close()
+	}
+	m.disk.releaseLocks()
+	ended := max(m.world.now(), 1) // 0 would mean that it still runs
+	m.exited = append(m.exited, history.Process{Member: m.name, Started: p.started, Ended: ended, Killed: true, ExitCode: -1})
+}
+
+// stop shuts the process down gracefully.
+func (m *machine) stop() {
+	if p := m.process; p != nil && p.member != nil {
+		p.Go(p.shutDown)
+		select {
+		case <-p.exiting:
+		case <-time.After(stopTimeout):
+		}
+	}
+	m.kill()
+}
+
+// call runs f inside the member's process, as a request of an operator would.
+func (m *machine) call(f func(context.Context, *member.Member) error) error {
+	p := m.process
+	if p == nil || p.member == nil {
+		return errors.New("it is not running")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	defer cancel()
+	result := make(chan error, 1)
+	p.Go(func() { result <- f(ctx, p.member) })
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(callTimeout + time.Millisecond):
+		return errors.New("it does not respond")
+	}
+}

@@ -1,0 +1,81 @@
+package sim
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"time"
+
+	"quoin.dev/server/peer/memnet"
+)
+
+// clientHost is where all clients run.
+const clientHost = "clients"
+
+// retransmitTimeout is what a lost packet costs a TCP connection.
+const retransmitTimeout = 200 * time.Millisecond
+
+// route is one direction between two hosts.
+type route struct{ from, to string }
+
+// network adds overlapping faults to memnet. Members talk over TCP, so a lost packet is a delay, messages are lost only with their
+// connection, and they are reordered only between connections.
+type network struct {
+	*memnet.Network
+	latency time.Duration
+	cuts    map[route]int
+	extra   map[string]time.Duration // added to everything that a host sends or receives
+	lossy   map[string]int
+	blocked map[route]time.Time // nothing arrives before then
+}
+
+func newNetwork(latency time.Duration) *network {
+	n := &network{
+		Network: memnet.New(), latency: latency,
+		cuts: map[route]int{}, extra: map[string]time.Duration{}, lossy: map[string]int{}, blocked: map[route]time.Time{},
+	}
+	n.DelayFunc(n.delay)
+	return n
+}
+
+func (n *network) delay(from, to string) time.Duration {
+	if from == clientHost || to == clientHost {
+		return around(n.latency)
+	}
+	d := around(n.latency + n.extra[from] + n.extra[to])
+	if n.lossy[from]+n.lossy[to] > 0 {
+		for wait := retransmitTimeout; wait < 2*time.Second && rand.IntN(6) == 0; wait *= 2 {
+			d += wait
+		}
+	}
+	return max(d, time.Until(n.blocked[route{from, to}]))
+}
+
+// dial takes a round trip. Across a cut it hangs, even if nothing listens on the other side.
+func (n *network) dial(ctx context.Context, from, address string) (net.Conn, error) {
+	to, _, _ := strings.Cut(address, ":")
+	for wait := n.delay(from, to) + n.delay(to, from); ; wait = retransmitTimeout {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		if n.cuts[route{from, to}] == 0 {
+			return n.Host(from).DialContext(ctx, "tcp", address)
+		}
+	}
+}
+
+// cut separates two hosts until heal is called.
+func (n *network) cut(a, b string) (heal func()) {
+	n.cuts[route{a, b}]++
+	n.cuts[route{b, a}]++
+	n.Cut(a, b)
+	return func() {
+		n.cuts[route{a, b}]--
+		if n.cuts[route{b, a}]--; n.cuts[route{b, a}] == 0 {
+			n.Heal(a, b)
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"quoin.dev/quoin/robustness/check"
+	"quoin.dev/quoin/robustness/history"
+
+	"quoin.dev/server/member"
+)
+
+// sampleInterval is how often the state of each member is recorded.
+const sampleInterval = 500 * time.Millisecond
+
+// observe records the state of the member, and whether it serves linearizable reads. It runs inside the process.
+func (p *process) observe() {
+	w := p.machine.world
+	for range time.Tick(sampleInterval) {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*sampleInterval)
+		answered := p.member.ReadIndex(ctx) == nil
+		cancel()
+		s := p.member.Status()
+		state := history.State{
+			At: w.now(), Member: p.machine.name, Alive: true, Answered: answered, Role: "follower",
+			Leader: s.Leader, Term: s.Term, Revision: s.Revision, Committed: s.Commit, Applied: s.Applied, SizeBytes: s.DBSize,
+		}
+		p.leads = s.Leader == p.member.ID()
+		switch {
+		case s.Learner:
+			state.Role = "learner"
+		case p.leads:
+			state.Role = "leader"
+		}
+		for _, alarm := range s.Alarms {
+			state.Alarms = append(state.Alarms, alarm.Alarm.String())
+		}
+		for _, reason := range s.Unwell {
+			state.Alarms = append(state.Alarms, reason.Error())
+		}
+		w.record.States = append(w.record.States, state)
+	}
+}
+
+// recordEnds records what each member holds, stops all of them, and saves their logs for the durability check.
+func (w *world) recordEnds() {
+	// Leases may still expire, so try until all members are seen at the same revision.
+	w.retry("all members to reach the same revision", recoveryTimeout, func() error {
+		w.record.Ends = nil
+		for _, m := range w.members() {
+			end, err := m.end()
+			if err != nil {
+				return fmt.Errorf("%s: %w", m.name, err)
+			}
+			w.record.Ends = append(w.record.Ends, end)
+			if first := w.record.Ends[0]; end.Revision != first.Revision || end.CompactRevision != first.CompactRevision {
+				return fmt.Errorf("%+v and %+v", first, end)
+			}
+		}
+		return nil
+	})
+	for _, m := range w.machines {
+		m.holds++
+		m.kill()
+		m.disk.exportWAL()
+	}
+	for _, m := range w.machines {
+		w.record.Processes = append(w.record.Processes, m.exited...)
+	}
+}
+
+func (m *machine) end() (history.End, error) {
+	end := history.End{Member: m.name, DataDir: filepath.Base(m.disk.dir)}
+	err := m.call(func(ctx context.Context, running *member.Member) error {
+		if err := running.ReadIndex(ctx); err != nil {
+			return err
+		}
+		for _, listed := range running.Members() {
+			if listed.IsLearner {
+				listed.Name += " (learner)"
+			}
+			end.Members = append(end.Members, listed.Name)
+		}
+		h, err := running.HashKV(0)
+		end.Revision, end.HashRevision, end.CompactRevision, end.Hash = h.Revision, h.HashRevision, h.CompactRevision, h.Hash
+		return err
+	})
+	return end, err
+}
+
+// checkOptions tells the checks during which faults the cluster need not be available.
+func (w *world) checkOptions() check.Options {
+	// The checks count a quorum among the founders, which is wrong once the membership has changed.
+	changed := slices.ContainsFunc(w.machines, func(m *machine) bool { return m.joined || !m.inCluster })
+	o := check.Options{Dir: w.dir, Bounds: map[string]check.Bound{}}
+	for name, f := range faults {
+		o.Bounds[name] = check.Bound{NoQuorum: f.global || changed}
+	}
+	return o
+}

@@ -1,0 +1,116 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"quoin.dev/server/member"
+	"quoin.dev/server/membership"
+)
+
+// This file holds what operators do to a cluster. Other faults may make these requests fail; the checks judge what they leave behind.
+
+const (
+	maxMembers = 7
+	// reconfigTimeout outlasts the faults of any plan.
+	reconfigTimeout = 2 * time.Minute
+)
+
+func defragment(m *machine, _ strike) {
+	_ = m.call(func(ctx context.Context, running *member.Member) error { return running.Defragment(ctx) })
+}
+
+// backup reads a snapshot like a slow client.
+func backup(m *machine, s strike) {
+	_ = m.call(func(_ context.Context, running *member.Member) error {
+		db, err := running.OpenDatabase()
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		time.Sleep(s.duration)
+		_, err = io.Copy(io.Discard, db)
+		return err
+	})
+}
+
+func moveLeader(m *machine, _ strike) {
+	leader, _ := m.world.choose("leader", true)
+	_ = leader[0].call(func(ctx context.Context, running *member.Member) error {
+		all := running.Members()
+		if len(all) == 0 {
+			return nil
+		}
+		return running.MoveLeader(ctx, all[rand.IntN(len(all))].ID)
+	})
+}
+
+// addMember adds a learner, starts it and promotes it.
+func addMember(victim *machine, _ strike) {
+	w := victim.world
+	if len(w.members()) == maxMembers || !w.reconfiguring.TryLock() {
+		return
+	}
+	defer w.reconfiguring.Unlock()
+	m := w.addMachine(true)
+	m.inCluster = w.reconfigure("added", m, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
+		if listed == nil {
+			_, _, err = at.AddMember(ctx, []string{m.peerURL()}, true)
+		}
+		return err
+	})
+	if !m.inCluster {
+		return
+	}
+	m.boot()
+	w.reconfigure("promoted", m, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
+		if listed == nil {
+			return errors.New("it is not in the member list")
+		}
+		if listed.IsLearner {
+			_, err = at.PromoteMember(ctx, listed.ID)
+		}
+		return err
+	})
+	w.load.AddTarget(m.target())
+}
+
+// removeMember removes a founder. For a member that joined, a delayed retry of its addition could otherwise arrive after the removal.
+func removeMember(m *machine, _ strike) {
+	w := m.world
+	if m.joined || len(w.members()) == 1 || !w.reconfiguring.TryLock() {
+		return
+	}
+	defer w.reconfiguring.Unlock()
+	m.retiring = true
+	m.inCluster = !w.reconfigure("removed", m, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
+		if listed != nil {
+			_, err = at.RemoveMember(ctx, listed.ID)
+		}
+		return err
+	})
+	w.load.RemoveTarget(m.name)
+}
+
+// reconfigure retries a change at random members. An earlier attempt may have succeeded, so change gets the current entry of m in the
+// member list, or nil.
+func (w *world) reconfigure(goal string, m *machine, change func(context.Context, *member.Member, *membership.Member) error) bool {
+	return w.retry(m.name+" to be "+goal, reconfigTimeout, func() error {
+		all := w.members()
+		return all[rand.IntN(len(all))].call(func(ctx context.Context, at *member.Member) error {
+			if err := at.ReadIndex(ctx); err != nil {
+				return err
+			}
+			for _, listed := range at.Members() {
+				if slices.Contains(listed.PeerURLs, m.peerURL()) {
+					return change(ctx, at, &listed)
+				}
+			}
+			return change(ctx, at, nil)
+		})
+	})
+}

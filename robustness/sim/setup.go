@@ -1,0 +1,160 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"quoin.dev/quoin/robustness/plan"
+	"quoin.dev/quoin/robustness/workload"
+)
+
+// Setup is the cluster and the load of a run. Limits are often tiny, so that rare paths become common.
+type Setup struct {
+	Members         int
+	Flags           []string
+	WALSegmentBytes int64
+	PendingBytes    int64
+	// Latency is the mean one-way delay of the network, and Sync the mean duration of an fsync.
+	Latency, Sync time.Duration
+	// YieldOneIn is how rarely a goroutine is preempted before it takes a lock.
+	YieldOneIn int
+	// FoundingPowerCut cuts the power of each member during one of its first syncs.
+	FoundingPowerCut bool
+	Load             []workload.Kind
+}
+
+func (s Setup) String() string {
+	var load []string
+	for _, kind := range s.Load {
+		load = append(load, kind.Name())
+	}
+	return fmt.Sprintf("%d members, latency %v, fsync %v, WAL segments of %d bytes, load %v\n%s",
+		s.Members, s.Latency, s.Sync, s.WALSegmentBytes, load, strings.Join(s.Flags, " "))
+}
+
+// Scenarios of a plan.
+const (
+	// Random draws the setup from the seed.
+	Random = "sim"
+	// Idle and Loaded are three members with default settings, without clients and with the lab's usual ones. They measure speed.
+	Idle   = "sim-idle"
+	Loaded = "sim-loaded"
+)
+
+func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+
+// SetupOf returns the setup of a plan. It does not depend on the steps, so shrinking leaves it alone.
+func SetupOf(p *plan.Plan) Setup {
+	s := Setup{Members: 3, Latency: time.Millisecond, Sync: time.Millisecond, WALSegmentBytes: 1 << 20, YieldOneIn: 1000}
+	switch p.Scenario {
+	case Idle:
+		return s
+	case Loaded:
+		s.Load = []workload.Kind{workload.Mixed{}, workload.Watches{}}
+		return s
+	}
+	r := rand.New(rand.NewPCG(p.Seed, 1))
+	s.Members = pick(r, 1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 6, 7)
+	s.WALSegmentBytes = pick[int64](r, 4<<10, 32<<10, 256<<10)
+	s.PendingBytes = pick[int64](r, 2<<10, 64<<10, 0)
+	s.Latency = pick(r, 100*time.Microsecond, time.Millisecond, 5*time.Millisecond)
+	s.Sync = pick(r, 100*time.Microsecond, 2*time.Millisecond, 10*time.Millisecond)
+	s.YieldOneIn = pick(r, 10, 50, 1000)
+	s.FoundingPowerCut = r.IntN(10) == 0
+	s.Load = drawLoad(r)
+	s.Flags = drawFlags(r, s.Load)
+	return s
+}
+
+func drawFlags(r *rand.Rand, load []workload.Kind) []string {
+	timing := pick(r, [2]int{100, 1000}, [2]int{100, 500}, [2]int{50, 300}, [2]int{170, 900})
+	if slices.ContainsFunc(load, func(k workload.Kind) bool { return k.Name() == "leases" || k.Name() == "locks" }) {
+		timing[1] = max(timing[1], 800) // the model assumes a minimum lease TTL of 2 s, which follows from the election timeout
+	}
+	return []string{
+		fmt.Sprint("--heartbeat-interval=", timing[0]),
+		fmt.Sprint("--election-timeout=", timing[1]),
+		fmt.Sprint("--pre-vote=", r.IntN(8) > 0),
+		fmt.Sprint("--snapshot-count=", pick(r, 7, 30, 100, 10_000)),
+		fmt.Sprint("--snapshot-catchup-entries=", pick(r, 1, 5, 50)),
+		fmt.Sprint("--backend-batch-limit=", pick(r, 5, 50, 10_000)),
+		fmt.Sprint("--backend-batch-interval=", pick(r, "50ms", "300ms", "2s")),
+		fmt.Sprint("--compaction-batch-limit=", pick(r, 3, 1000)),
+		fmt.Sprint("--compaction-sleep-interval=", pick(r, "10ms", "300ms")),
+		fmt.Sprint("--max-apply-lag=", pick(r, 8, 5000)),
+		fmt.Sprint("--max-wals=", pick(r, 1, 5)),
+		fmt.Sprint("--max-snapshots=", pick(r, 1, 5)),
+		fmt.Sprint("--watch-progress-notify-interval=", pick(r, "500ms", "10m")),
+		fmt.Sprint("--strict-reconfig-check=", r.IntN(2) == 0),
+		"--bcrypt-cost=4",
+	}
+}
+
+// drawLoad picks a few kinds of clients. Many short runs with little load find more than few long ones.
+func drawLoad(r *rand.Rand) []workload.Kind {
+	load := []workload.Kind{workload.Mixed{Clients: 4, Rate: pick(r, 5.0, 12)}}
+	if r.IntN(8) == 0 {
+		return append(load, workload.Auth{Users: 3, Rate: 8})
+	}
+	for _, kind := range []workload.Kind{
+		workload.Watches{Clients: 2, Rate: 4},
+		workload.Leases{Clients: 3, Rate: 6},
+		workload.Locks{Clients: 4, Rate: 5},
+		workload.Counters{Clients: 3, Rate: 8, Plain: true},
+		workload.Kubernetes{Writers: 2, Informers: 1, Rate: 8},
+		workload.Large{Clients: 1, Rate: 3, MostBytes: 16 << 10},
+		workload.Compactor{Rate: 1, Behind: pick[int64](r, 1, 60)},
+	} {
+		if r.IntN(4) == 0 {
+			load = append(load, kind)
+		}
+	}
+	return load
+}
+
+// roles are the victims that a step can name. Those listed twice are drawn more often.
+var roles = []string{"leader", "leader", "follower", "follower", "minority", "majority", "all"}
+
+// ReadPlan reads a plan, and checks that the simulator can play it.
+func ReadPlan(path string) (*plan.Plan, error) {
+	p, err := plan.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, step := range p.Steps {
+		if _, known := faults[step.Fault]; !known || !slices.Contains(roles, step.Victims) {
+			return nil, fmt.Errorf("%s: cannot simulate %q: the faults are %v, the victims %v",
+				path, step, slices.Sorted(maps.Keys(faults)), slices.Compact(slices.Clone(roles)))
+		}
+	}
+	return p, nil
+}
+
+// NewPlan draws the faults of a seed. Each seed uses only a few kinds, so that these repeat and overlap.
+func NewPlan(seed uint64) *plan.Plan {
+	r := rand.New(rand.NewPCG(seed, 2))
+	span := 6 * time.Second
+	if r.IntN(25) == 0 {
+		span = 40 * time.Second // files are purged every 30 s
+	}
+	names := slices.Sorted(maps.Keys(faults))
+	var kinds []string
+	for range 1 + r.IntN(5) {
+		kinds = append(kinds, pick(r, names...))
+	}
+	p := &plan.Plan{Scenario: Random, Seed: seed}
+	for range 1 + r.IntN(int(2*span/time.Second)) {
+		longest := pick(r, 100*time.Millisecond, time.Second, 3*time.Second, 7*time.Second)
+		p.Steps = append(p.Steps, plan.Step{
+			At: plan.Duration(r.Int64N(int64(span))), For: plan.Duration(1 + r.Int64N(int64(longest))),
+			Fault: pick(r, kinds...), Victims: pick(r, roles...),
+		})
+	}
+	p.Sort()
+	p.Duration = plan.Duration(p.End() + time.Second)
+	return p
+}

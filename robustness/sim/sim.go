@@ -1,0 +1,189 @@
+// Package sim runs a cluster of real members, from the gRPC server down to bbolt, on a simulated clock, network and disk.
+//
+// A seed determines the configuration, the clients, the faults and the order in which goroutines run, so a failure can be replayed.
+// Each run needs its own operating system process, built with package simruntime; package campaign starts those.
+//
+// Only one goroutine runs at a time, and this package's own are never preempted. Its state therefore needs no locks.
+package sim
+
+import (
+	"context"
+	cryptorand "crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"quoin.dev/quoin/robustness/check"
+	"quoin.dev/quoin/robustness/history"
+	"quoin.dev/quoin/robustness/plan"
+	"quoin.dev/quoin/robustness/sim/simruntime"
+	"quoin.dev/quoin/robustness/workload"
+
+	"quoin.dev/server/member"
+)
+
+// recoveryTimeout is how long a cluster without faults may take until every member serves.
+const recoveryTimeout = time.Minute
+
+// world is one run.
+type world struct {
+	setup    Setup
+	dir      string
+	began    time.Time
+	network  *network
+	machines []*machine // removed ones included
+	load     *workload.Workload
+	record   *history.Record
+	// problems are violations that the record does not show, such as a cluster that never recovers.
+	problems []history.Finding
+
+	settling      sync.Mutex // synctest.Wait allows only one caller
+	reconfiguring sync.Mutex // one membership change at a time
+}
+
+// Run plays a plan and returns the checked record. It keeps the members' files in dir. A process can call it only once.
+func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
+	w := &world{setup: SetupOf(p), dir: dir, record: &history.Record{Scenario: p.Scenario, Seed: p.Seed, Host: "the simulator"}}
+	var key [32]byte
+	binary.BigEndian.PutUint64(key[:], p.Seed)
+	cryptorand.Reader = rand.NewChaCha8(key) // raft draws its election timeouts from it
+
+	// Killed processes never exit, so the bubble cannot end. Blocking on a channel from outside stops its clock instead.
+	played, never := make(chan struct{}), make(chan struct{})
+	simruntime.Patched.Start(p.Seed ^ p.Schedule<<48)
+	go synctest.Test(t, func(*testing.T) {
+		w.play(p)
+		w.settle()
+		close(played)
+		<-never
+	})
+	<-played
+	simruntime.Patched.Stop()
+	debug.SetMemoryLimit(2 << 30) // a hard search for a linearization needs the garbage collector
+
+	check.Run(t.Context(), w.record, w.checkOptions())
+	w.record.Verdicts = append(w.record.Verdicts, history.Verdict{
+		Check: "recovery", What: "Without faults every member serves, and maintenance completes.",
+		Judged: fmt.Sprintf("%d members", len(w.members())), Findings: w.problems,
+	})
+	return w.record
+}
+
+func (w *world) play(p *plan.Plan) {
+	w.began, w.network = time.Now(), newNetwork(w.setup.Latency)
+	w.record.Started = w.began
+	for range w.setup.Members {
+		w.addMachine(false)
+	}
+	var steps sync.WaitGroup
+	for _, m := range w.machines {
+		m.boot()
+		if w.setup.FoundingPowerCut {
+			steps.Go(func() { powerCutWithin(20, m) })
+		}
+	}
+	steps.Wait()
+	recorder := workload.NewRecorder()
+	if !w.awaitServing() || !w.startLoad(recorder) {
+		return
+	}
+	for _, step := range p.Steps {
+		steps.Go(func() { w.inject(step) })
+	}
+	time.Sleep(time.Duration(p.Duration))
+	steps.Wait()
+	w.awaitServing()
+	w.record.Stopping = w.now()
+	w.load.Stop()
+	w.record.Loaded = w.load.Loaded()
+	w.record.Operations, w.record.Watches = recorder.Operations(), recorder.Watches()
+	w.recordEnds()
+	w.record.Duration = w.now()
+}
+
+func (w *world) startLoad(recorder *workload.Recorder) bool {
+	o := workload.Options{Seed: w.record.Seed, Clock: w.now, Recorder: recorder, WithoutLog: len(w.setup.Load) == 0}
+	o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		return w.network.dial(ctx, clientHost, address)
+	}
+	for _, m := range w.machines {
+		o.Targets = append(o.Targets, m.target())
+	}
+	for _, kind := range w.setup.Load {
+		if users, ok := kind.(workload.Auth); ok {
+			o.User, o.Password = "root", "secret"
+			if err := workload.SetupAuth(context.Background(), o, users); err != nil {
+				w.problem("expected to enable authentication, found: %v", err)
+				return false
+			}
+		}
+	}
+	w.load = workload.Start(context.Background(), o, w.setup.Load...)
+	return true
+}
+
+func (w *world) now() time.Duration { return time.Since(w.began) }
+
+// settle waits until all other goroutines are blocked. None of them holds a lock that processes share then.
+func (w *world) settle() {
+	w.settling.Lock()
+	defer w.settling.Unlock()
+	synctest.Wait()
+}
+
+func (w *world) problem(format string, args ...any) {
+	w.problems = append(w.problems, history.Finding{At: w.now(), Text: fmt.Sprintf(format, args...)})
+}
+
+// members returns the machines that belong to the cluster.
+func (w *world) members() []*machine {
+	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !m.inCluster })
+}
+
+// retry calls f until it succeeds. It reports a problem if that takes longer than timeout.
+func (w *world) retry(what string, timeout time.Duration, f func() error) bool {
+	for deadline := w.now() + timeout; ; time.Sleep(200 * time.Millisecond) {
+		err := f()
+		if err == nil {
+			return true
+		}
+		if w.now() > deadline {
+			w.problem("expected %s within %v, found: %v", what, timeout, err)
+			return false
+		}
+	}
+}
+
+// awaitServing waits until every member has published itself and serves a linearizable read.
+func (w *world) awaitServing() bool {
+	return !slices.ContainsFunc(w.members(), func(m *machine) bool {
+		return !w.retry(m.name+" to serve", recoveryTimeout, func() error {
+			return m.call(func(ctx context.Context, running *member.Member) error {
+				select {
+				case <-running.Ready():
+					return running.ReadLatest(ctx)
+				case <-ctx.Done():
+					return errors.New("it is not ready")
+				}
+			})
+		})
+	})
+}
+
+// must ends the run if the simulator itself fails.
+func must(err error) {
+	if err != nil {
+		panic(fmt.Errorf("sim: %w", err))
+	}
+}
+
+// around returns a random duration with the given mean.
+func around(mean time.Duration) time.Duration { return mean/2 + rand.N(mean+1) }

@@ -1,0 +1,48 @@
+//go:build simruntime
+
+package simruntime
+
+import (
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+)
+
+func init() { Patched = patched{} }
+
+type patched struct{}
+
+func (patched) Start(seed uint64) {
+	sync.SimBeforeLock = func() { hooks().BeforeLock() }
+	syscall.SimBeforePwrite = func(fd, bytes int, offset int64) error { return hooks().BeforePwrite(fd, bytes, offset) }
+	syscall.SimBeforeSync = func(fd int) error { return hooks().BeforeSync(fd) }
+	runtime.SimStart(seed)
+}
+
+func (patched) Stop() { runtime.SimStop() }
+
+func (patched) NewProcess(h Hooks) Process { return process{&runtime.SimProcess{Owner: h}} }
+
+func hooks() Hooks {
+	if p := runtime.SimCurrent(); p != nil {
+		return p.Owner.(Hooks)
+	}
+	return noHooks{}
+}
+
+type noHooks struct{}
+
+func (noHooks) BeforeLock()                        {}
+func (noHooks) BeforePwrite(int, int, int64) error { return nil }
+func (noHooks) BeforeSync(int) error               { return nil }
+
+type process struct{ *runtime.SimProcess }
+
+func (p process) Go(f func()) {
+	defer runtime.SimCurrent().Enter()
+	p.Enter()
+	go f()
+}
+
+func (p process) SetClock(offset time.Duration) { p.WallOffset = int64(offset) }

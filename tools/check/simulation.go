@@ -1,0 +1,37 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"os/exec"
+	"regexp"
+	"runtime"
+)
+
+// simulation runs seeds of the simulator. They follow from the committed source: every change gets fresh ones, and checking a commit
+// again gives the same verdict. The nightly run draws them at random.
+func simulation(c *counts, to level) error {
+	if runtime.GOOS != "linux" {
+		c.skip("simulation", "the simulator needs Linux")
+		return nil
+	}
+	args := []string{"--for=1h"}
+	if to < nightly {
+		trees, err := exec.Command("git", "rev-parse", "HEAD:src", "HEAD:robustness").Output()
+		if err != nil {
+			return fmt.Errorf("git rev-parse: %w", err)
+		}
+		hash := fnv.New32a()
+		hash.Write(trees)
+		args = []string{"--for=3m", fmt.Sprint("--first=", hash.Sum32())}
+	}
+	out, err := exec.Command("go", append([]string{"run", "./robustness/cmd/lab", "sim"}, args...)...).CombinedOutput()
+	c.printf("%s", out)
+	if err != nil {
+		c.fail("simulation", cmp.Or(string(regexp.MustCompile(`(?m)^seed .*`).Find(out)), err.Error()))
+	} else {
+		c.pass()
+	}
+	return nil
+}
