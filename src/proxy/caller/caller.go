@@ -1,4 +1,4 @@
-// Package caller passes on who a request comes from: the cluster decides what somebody may do, not the proxy.
+// Package caller forwards the identity of a request's caller to the cluster. The cluster authorizes requests; the proxy does not.
 package caller
 
 import (
@@ -10,11 +10,11 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// forwarded are the metadata of a request that mean something to a member. The version of the client is not among them: the connection of the
-// proxy says its own.
+// forwarded lists the request metadata that members use. It omits the client version, because the proxy's connection sends its
+// own.
 var forwarded = []string{rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger, rpctypes.MetadataRequireLeaderKey}
 
-// Forward returns the context of a request that came to the proxy, for the request that it makes of it.
+// Forward turns the context of an incoming request into the context for the proxy's request to the cluster.
 func Forward(ctx context.Context) context.Context {
 	var out metadata.MD
 	for _, name := range forwarded {
@@ -31,7 +31,8 @@ func Forward(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, out)
 }
 
-// Token returns the authentication token of a request, "" if it has none. Two requests with the same token may see the same.
+// Token returns the authentication token of a request, or "" if it has none. Requests with the same token have the same
+// permissions.
 func Token(ctx context.Context) string {
 	for _, name := range forwarded[:2] {
 		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {

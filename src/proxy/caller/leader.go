@@ -9,7 +9,7 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// WantsLeader reports whether a request is only for members that have a leader.
+// WantsLeader reports whether a request requires a member that has a leader.
 func WantsLeader(ctx context.Context) bool {
 	return slices.Contains(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
 }
