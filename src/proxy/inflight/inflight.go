@@ -1,7 +1,7 @@
-// Package inflight merges equal calls to the cluster without making any answer older than its question.
+// Package inflight coalesces identical calls to the cluster without returning stale results.
 //
-// A call that is under way may have been answered already, before a write was acknowledged that the next caller knows of. So who comes
-// meanwhile does not share that call but the next one, together with all others who wait for it.
+// The cluster may have served an in-flight call before it acknowledged a write that a new caller knows of. New callers therefore
+// do not join the call in flight. They all share the next one.
 package inflight
 
 import (
@@ -10,40 +10,42 @@ import (
 	"time"
 )
 
-// patience is how long the next call waits for the one before it, which may hang.
-const patience = 100 * time.Millisecond
+// maxQueueDelay is how long the next call waits for the previous one, which may hang.
+const maxQueueDelay = 100 * time.Millisecond
 
-// Group merges calls of one kind. The zero value is ready. All callers of a key must be entitled to the same answer.
+// Group coalesces calls of one kind. The zero value is ready to use. All callers of a key must be authorized to see the same
+// result.
 type Group[K comparable, V any] struct {
-	mu      sync.Mutex
-	flights map[K]*flight[V]
+	mu   sync.Mutex
+	keys map[K]*keyState[V]
 }
 
-// flight is what goes on for one key.
-type flight[V any] struct {
-	active int      // calls under way
+// keyState tracks the calls for one key.
+type keyState[V any] struct {
+	active int      // calls in flight
 	next   *Call[V] // not sent yet; nil if nobody waits
 }
 
-// Call is one call to the cluster, for everybody who came before it was sent.
+// Call is one call to the cluster, shared by all callers that arrived before it was sent.
 type Call[V any] struct {
-	run    func(context.Context) (V, error)
-	ctx    context.Context // ends when nobody waits any more
-	cancel context.CancelFunc
-	early  *time.Timer
+	run         func(context.Context) (V, error)
+	ctx         context.Context // canceled when the last waiter leaves
+	cancel      context.CancelFunc
+	launchTimer *time.Timer
 
-	waiting int // guarded by the group
+	waiting int // guarded by Group.mu
 
-	done  chan struct{} // closed when what follows is set
+	done  chan struct{} // closed once value and err are set
 	value V
 	err   error
 }
 
-// Do returns the result of run, which must not depend on who calls. The first caller of a key runs it with its own context; those who come
-// meanwhile share a call, whose context has the values of the first of them and ends when all have left.
+// Do returns the result of run, which must not depend on the caller. The first caller of a key runs it with its own context.
+// Callers that arrive meanwhile share one call. Its context has the values of the first of them and is canceled when all have
+// left.
 func (g *Group[K, V]) Do(ctx context.Context, key K, run func(context.Context) (V, error)) (V, error) {
 	g.mu.Lock()
-	f := g.flights[key]
+	f := g.keys[key]
 	if f == nil {
 		g.add(key)
 		g.mu.Unlock()
@@ -62,11 +64,11 @@ func (g *Group[K, V]) Do(ctx context.Context, key K, run func(context.Context) (
 	}
 }
 
-// Start is Do for callers who do not wait: they look at Done, and call Leave if they lose interest before.
+// Start is the non-blocking form of Do. The caller waits on Done, or calls Leave to abandon the call.
 func (g *Group[K, V]) Start(ctx context.Context, key K, run func(context.Context) (V, error)) *Call[V] {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if f := g.flights[key]; f != nil {
+	if f := g.keys[key]; f != nil {
 		return g.join(ctx, key, f, run)
 	}
 	c := newCall(ctx, run)
@@ -78,13 +80,13 @@ func (g *Group[K, V]) Start(ctx context.Context, key K, run func(context.Context
 // Done is closed when there is a result.
 func (c *Call[V]) Done() <-chan struct{} { return c.done }
 
-// After calls f in a goroutine of its own when there is a result, or everybody has left.
+// After calls f in its own goroutine once the result is ready or all waiters have left.
 func (c *Call[V]) After(f func()) { context.AfterFunc(c.ctx, f) }
 
-// Result is to be called after Done is closed.
+// Result returns the result. Call it only after Done is closed.
 func (c *Call[V]) Result() (V, error) { return c.value, c.err }
 
-// Leave gives up waiting for a call. One for which nobody waits is canceled.
+// Leave stops waiting for a call. It cancels the call if no waiter remains.
 func (g *Group[K, V]) Leave(c *Call[V]) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -99,23 +101,23 @@ func newCall[V any](ctx context.Context, run func(context.Context) (V, error)) *
 	return c
 }
 
-func (g *Group[K, V]) add(key K) *flight[V] {
-	if g.flights == nil {
-		g.flights = map[K]*flight[V]{}
+func (g *Group[K, V]) add(key K) *keyState[V] {
+	if g.keys == nil {
+		g.keys = map[K]*keyState[V]{}
 	}
-	f := &flight[V]{active: 1}
-	g.flights[key] = f
+	f := &keyState[V]{active: 1}
+	g.keys[key] = f
 	return f
 }
 
-// join returns the next call of a key; g.mu is held. One that everybody has left is replaced, since its context is over.
-func (g *Group[K, V]) join(ctx context.Context, key K, f *flight[V], run func(context.Context) (V, error)) *Call[V] {
+// join returns the next call of a key; g.mu is held. It replaces a call that all waiters have left, since that call is canceled.
+func (g *Group[K, V]) join(ctx context.Context, key K, f *keyState[V], run func(context.Context) (V, error)) *Call[V] {
 	if f.next == nil || f.next.waiting == 0 {
 		if f.next != nil {
-			f.next.early.Stop()
+			f.next.launchTimer.Stop()
 		}
 		c := newCall(ctx, run)
-		c.early = time.AfterFunc(patience, func() {
+		c.launchTimer = time.AfterFunc(maxQueueDelay, func() {
 			g.mu.Lock()
 			defer g.mu.Unlock()
 			if f.next == c {
@@ -130,7 +132,7 @@ func (g *Group[K, V]) join(ctx context.Context, key K, f *flight[V], run func(co
 }
 
 // launch sends a call that f.active counts already; g.mu is held.
-func (g *Group[K, V]) launch(key K, f *flight[V], c *Call[V]) {
+func (g *Group[K, V]) launch(key K, f *keyState[V], c *Call[V]) {
 	f.next = nil
 	go func() {
 		defer g.finish(key)
@@ -144,9 +146,9 @@ func (g *Group[K, V]) launch(key K, f *flight[V], c *Call[V]) {
 func (g *Group[K, V]) finish(key K) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	f := g.flights[key]
+	f := g.keys[key]
 	if c := f.next; c != nil {
-		c.early.Stop()
+		c.launchTimer.Stop()
 		if c.waiting > 0 {
 			g.launch(key, f, c)
 			return
@@ -154,6 +156,6 @@ func (g *Group[K, V]) finish(key K) {
 		f.next = nil
 	}
 	if f.active--; f.active == 0 {
-		delete(g.flights, key)
+		delete(g.keys, key)
 	}
 }
