@@ -16,68 +16,68 @@ import (
 )
 
 const (
-	// copyAfter is how many reads of a range make it worth a copy.
+	// copyAfter is the number of reads after which a range is cached.
 	copyAfter = 16
-	// knownRanges is how many ranges are counted, or have a copy.
-	knownRanges = 4096
-	// worthBytes is from which size on a linearizable read is served from a copy. For a small one, the question whether the copy is new
-	// enough costs as much as the read.
-	worthBytes = 64 << 10
-	// tooLargeReads is how many reads of a range that did not fit make it worth another attempt.
+	// maxTrackedRanges bounds the ranges that have a read counter or a copy.
+	maxTrackedRanges = 4096
+	// minLinearizableBytes is the size of the smallest copy that serves linearizable reads. For a smaller range, checking that
+	// the copy is current costs as much as the read.
+	minLinearizableBytes = 64 << 10
+	// tooLargeReads is the number of reads before the next attempt to cache a range that did not fit.
 	tooLargeReads = 10_000
 )
 
-// copies are the ranges that are read most, in the order of their last reads.
+// copies is an LRU cache of frequently read ranges.
 type copies struct {
-	kv       pb.KVClient
-	watch    pb.WatchClient // nil: there are no copies
-	logger   *zap.Logger
-	maxBytes int
-	maxAge   time.Duration
-	worth    int // worthBytes
+	kv                   pb.KVClient
+	watch                pb.WatchClient // nil disables caching
+	logger               *zap.Logger
+	maxBytes             int
+	maxAge               time.Duration
+	minLinearizableBytes int // the constant, except in tests
 
-	ctx       context.Context
-	cancel    context.CancelFunc
-	questions inflight.Group[rangeKey, int64]
+	ctx            context.Context
+	cancel         context.CancelFunc
+	revisionChecks inflight.Group[rangeKey, int64]
 
 	mu     sync.Mutex
-	ranges map[rangeKey]*list.Element // of *known
-	recent *list.List                 // the last read one is first
+	ranges map[rangeKey]*list.Element // of *trackedRange
+	recent *list.List                 // most recently read first
 	bytes  int                        // of all copies
 }
 
-// known is a range that was read lately.
-type known struct {
+// trackedRange is a recently read range.
+type trackedRange struct {
 	key   rangeKey
 	reads int
-	copy  *copied // nil if there is none
+	copy  *rangeCopy // nil if there is none
 	bytes int
 }
 
-// find counts a read, and returns the copy of the range if there is one. One that is read often gets a copy.
-func (cs *copies) find(ctx context.Context, k rangeKey) *copied {
+// find counts a read and returns the copy of the range, if any. It starts a copy once the range has been read often enough.
+func (cs *copies) find(ctx context.Context, k rangeKey) *rangeCopy {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	e := cs.ranges[k]
 	if e == nil {
-		e = cs.recent.PushFront(&known{key: k})
+		e = cs.recent.PushFront(&trackedRange{key: k})
 		cs.ranges[k] = e
-		if len(cs.ranges) > knownRanges {
-			cs.forget(cs.recent.Back())
+		if len(cs.ranges) > maxTrackedRanges {
+			cs.evict(cs.recent.Back())
 		}
 	}
 	cs.recent.MoveToFront(e)
-	r := e.Value.(*known)
+	r := e.Value.(*trackedRange)
 	if r.reads++; r.copy == nil && r.reads >= copyAfter && cs.ctx.Err() == nil {
 		md, _ := metadata.FromOutgoingContext(caller.Forward(ctx))
-		r.copy = newCopied(cs.ctx, md)
+		r.copy = newRangeCopy(cs.ctx, md)
 		go cs.follow(r, r.copy)
 	}
 	return r.copy
 }
 
-// follow runs a copy until it ends. The range has to be read as often again before it gets another one.
-func (cs *copies) follow(r *known, c *copied) {
+// follow runs a copy until it ends. It then resets the read count, so the next copy takes another copyAfter reads.
+func (cs *copies) follow(r *trackedRange, c *rangeCopy) {
 	err := c.follow(cs.kv, cs.watch, r.key, func(bytes int) { cs.resize(r, c, bytes) })
 	cs.logger.Debug("The copy of a range has ended", zap.String("key", r.key.key), zap.String("range-end", r.key.end), zap.Error(err))
 	cs.mu.Lock()
@@ -88,8 +88,8 @@ func (cs *copies) follow(r *known, c *copied) {
 	}
 }
 
-// resize notes the size of a copy. The ranges that were not read for longest go until all fit.
-func (cs *copies) resize(r *known, c *copied, bytes int) {
+// resize records the size of a copy, and evicts the least recently read ranges until the rest fit.
+func (cs *copies) resize(r *trackedRange, c *rangeCopy, bytes int) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if r.copy != c {
@@ -105,16 +105,16 @@ func (cs *copies) resize(r *known, c *copied, bytes int) {
 	r.bytes = bytes
 	for e := cs.recent.Back(); e != nil && cs.bytes > cs.maxBytes; {
 		before := e.Prev()
-		if e.Value.(*known).copy != nil {
-			cs.forget(e)
+		if e.Value.(*trackedRange).copy != nil {
+			cs.evict(e)
 		}
 		e = before
 	}
 }
 
-// forget ends the copy of a range; cs.mu is held.
-func (cs *copies) forget(e *list.Element) {
-	r := cs.recent.Remove(e).(*known)
+// evict stops tracking a range and cancels its copy; cs.mu is held.
+func (cs *copies) evict(e *list.Element) {
+	r := cs.recent.Remove(e).(*trackedRange)
 	delete(cs.ranges, r.key)
 	if r.copy != nil {
 		r.copy.cancel()
@@ -123,40 +123,40 @@ func (cs *copies) forget(e *list.Element) {
 	}
 }
 
-// answer returns what a copy says to a request, nil if the cluster has to answer. The answer is no older than the revision shown.
+// serve returns a response from a copy, or nil if the request must go to the cluster. The response's revision is at least shown.
 //
-// The cluster is asked each time whether the caller may read, and for its revision, which those who come together share. Only serializable
-// reads do without, if that was asked less than maxAge ago.
-func (cs *copies) answer(ctx context.Context, r *pb.RangeRequest, k rangeKey, shown int64) *pb.RangeResponse {
+// Each read checks the caller's permission and the current revision with the cluster. Concurrent reads share that check. A
+// serializable read skips it if the last check is less than maxAge old.
+func (cs *copies) serve(ctx context.Context, r *pb.RangeRequest, k rangeKey, shown int64) *pb.RangeResponse {
 	c := cs.find(ctx, k)
 	if c == nil {
 		return nil
 	}
-	s := c.now.Load()
-	if s == nil || !r.Serializable && s.bytes < cs.worth {
+	s := c.current.Load()
+	if s == nil || !r.Serializable && s.bytes < cs.minLinearizableBytes {
 		return nil
 	}
 	c.read.Store(true)
 	if begun := time.Now(); !r.Serializable || begun.UnixNano()-c.confirmed.Load() > int64(cs.maxAge) {
-		revision, err := cs.questions.Do(caller.Forward(ctx), k, func(ctx context.Context) (int64, error) {
+		revision, err := cs.revisionChecks.Do(caller.Forward(ctx), k, func(ctx context.Context) (int64, error) {
 			a, err := cs.kv.Range(ctx, &pb.RangeRequest{Key: []byte(k.key), RangeEnd: []byte(k.end), CountOnly: true})
 			return a.GetHeader().GetRevision(), err
 		})
 		if err != nil {
-			return nil // which the cluster will explain
+			return nil // the fallback read reports the error
 		}
 		if revision < s.header.Revision {
-			c.cancel() // the cluster was restored from a backup, or is another one
+			c.cancel() // the cluster was restored from a backup, or replaced
 			return nil
 		}
-		if s = c.reach(ctx, max(revision, shown)); s == nil {
+		if s = c.waitForRevision(ctx, max(revision, shown)); s == nil {
 			return nil
 		}
 		c.confirmed.Store(max(c.confirmed.Load(), begun.UnixNano()))
-		return s.answer(r)
+		return s.response(r)
 	}
-	if s = c.reach(ctx, shown); s == nil {
+	if s = c.waitForRevision(ctx, shown); s == nil {
 		return nil
 	}
-	return s.answer(r)
+	return s.response(r)
 }

@@ -34,20 +34,20 @@ func newCopies(t *testing.T, o Options) *copiesSetup {
 	s.direct = pb.NewKVClient(s.member)
 	o.KV, o.Watch = s.direct, pb.NewWatchClient(s.member)
 	s.server = New(o)
-	s.server.copies.worth = 0
+	s.server.copies.minLinearizableBytes = 0
 	t.Cleanup(s.server.Close)
 	s.through = pb.NewKVClient(kit.Serve(t, func(g *grpc.Server) { pb.RegisterKVServer(g, s.server) }))
 	return s
 }
 
 // warm reads a range until there is a copy.
-func (s *copiesSetup) warm(ctx context.Context, r *pb.RangeRequest) *copied {
+func (s *copiesSetup) warm(ctx context.Context, r *pb.RangeRequest) *rangeCopy {
 	s.t.Helper()
 	for end := time.Now().Add(kit.Patience); time.Now().Before(end); {
 		if _, err := s.through.Range(ctx, r); err != nil {
 			s.t.Fatal(err)
 		}
-		if c := s.copyOf(string(r.Key)); c != nil && c.now.Load() != nil {
+		if c := s.copyOf(string(r.Key)); c != nil && c.current.Load() != nil {
 			return c
 		}
 	}
@@ -55,12 +55,12 @@ func (s *copiesSetup) warm(ctx context.Context, r *pb.RangeRequest) *copied {
 	return nil
 }
 
-func (s *copiesSetup) copyOf(key string) *copied {
+func (s *copiesSetup) copyOf(key string) *rangeCopy {
 	s.server.copies.mu.Lock()
 	defer s.server.copies.mu.Unlock()
 	for k, e := range s.server.copies.ranges {
 		if k.key == key {
-			return e.Value.(*known).copy
+			return e.Value.(*trackedRange).copy
 		}
 	}
 	return nil

@@ -14,47 +14,49 @@ import (
 )
 
 const (
-	// reachTimeout is how long a reader waits for a copy. The cluster answers him then.
-	reachTimeout = 100 * time.Millisecond
-	// askInterval is between requests for progress while readers wait: a member does not answer while it has events to send.
-	askInterval = 10 * time.Millisecond
+	// catchUpTimeout is how long a read waits for a copy before it falls back to the cluster.
+	catchUpTimeout = 100 * time.Millisecond
+	// progressInterval is the time between progress requests while readers wait. A member ignores them while it has events to
+	// send.
+	progressInterval = 10 * time.Millisecond
 	// idleTimeout ends a copy that nobody reads.
 	idleTimeout = time.Minute
 )
 
-// rangeKey is a range as one caller may see it.
+// rangeKey identifies a range and the caller that reads it.
 type rangeKey struct {
 	token    string
 	leader   bool
 	key, end string
 }
 
-// copied is the copy of a range, fed by a watch in the name of its readers. It ends with the first trouble: readers go to the cluster, and
-// make another one if they are many.
-type copied struct {
-	ctx    context.Context
-	cancel context.CancelFunc
-	asked  chan struct{} // has a token when progress shall be requested
+// rangeCopy is a cached range. A watch with its readers' credentials keeps it up to date. It ends on the first error: reads then
+// go to the cluster, and start a new copy if they are frequent.
+type rangeCopy struct {
+	ctx          context.Context
+	cancel       context.CancelFunc
+	wantProgress chan struct{} // signaled to trigger a progress request
 
-	// confirmed is when the cluster was last asked whether the caller may read this, in Unix nanoseconds. The copy had reached the
-	// revision of that moment when this was set.
+	// confirmed is the time of the last permission check with the cluster, in Unix nanoseconds. It is set only once the copy has
+	// reached the cluster's revision of that time.
 	confirmed atomic.Int64
-	read      atomic.Bool // since the last look
+	read      atomic.Bool // since the last idle check
 
-	now atomic.Pointer[state] // nil until it is loaded
+	current atomic.Pointer[state] // nil until it is loaded
 
 	mu      sync.Mutex
-	changed chan struct{} // closed when there is another state
+	changed chan struct{} // closed when the state is replaced
 }
 
-func newCopied(ctx context.Context, md metadata.MD) *copied {
-	c := &copied{asked: make(chan struct{}, 1), changed: make(chan struct{})}
+func newRangeCopy(ctx context.Context, md metadata.MD) *rangeCopy {
+	c := &rangeCopy{wantProgress: make(chan struct{}, 1), changed: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancel(metadata.NewOutgoingContext(ctx, md))
 	return c
 }
 
-// follow loads the range and keeps it up to date until the copy ends. resized is told the new size, and ends the copy if it is too large.
-func (c *copied) follow(kv pb.KVClient, watch pb.WatchClient, k rangeKey, resized func(bytes int)) error {
+// follow loads the range and keeps it up to date until the copy ends. It reports each new size to resized, which cancels the copy
+// if it is too large.
+func (c *rangeCopy) follow(kv pb.KVClient, watch pb.WatchClient, k rangeKey, resized func(bytes int)) error {
 	defer c.cancel()
 	begun := time.Now()
 	all, err := kv.Range(c.ctx, &pb.RangeRequest{Key: []byte(k.key), RangeEnd: []byte(k.end)})
@@ -65,7 +67,7 @@ func (c *copied) follow(kv pb.KVClient, watch pb.WatchClient, k rangeKey, resize
 	if err != nil {
 		return err
 	}
-	// A member does not tell the progress of a watch that has yet to begin, so this one begins with the revision that was read.
+	// A member reports no progress for a watch of a future revision, so start at the revision that was read.
 	create := &pb.WatchCreateRequest{Key: []byte(k.key), RangeEnd: []byte(k.end), StartRevision: max(all.Header.Revision, 1)}
 	if err := stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
 		return err
@@ -77,7 +79,7 @@ func (c *copied) follow(kv pb.KVClient, watch pb.WatchClient, k rangeKey, resize
 	resized(s.bytes)
 	c.set(s)
 	c.confirmed.Store(begun.UnixNano())
-	go c.ask(stream)
+	go c.requestProgress(stream)
 	for {
 		r, err := stream.Recv()
 		switch {
@@ -86,25 +88,25 @@ func (c *copied) follow(kv pb.KVClient, watch pb.WatchClient, k rangeKey, resize
 		case r.Canceled:
 			return fmt.Errorf("the watch was canceled: %s", r.CancelReason)
 		case len(r.Events) > 0:
-			s = s.after(r.Header, r.Events)
+			s = s.apply(r.Header, r.Events)
 			resized(s.bytes)
 		case r.Header.Revision > s.header.Revision:
-			s = s.at(r.Header)
+			s = s.withHeader(r.Header)
 		}
 		c.set(s)
 	}
 }
 
-// ask requests progress for those who wait, and ends the copy when nobody reads it.
-func (c *copied) ask(stream pb.Watch_WatchClient) {
+// requestProgress sends progress requests for waiting readers, and cancels the copy when it is idle.
+func (c *rangeCopy) requestProgress(stream pb.Watch_WatchClient) {
 	idle := time.NewTicker(idleTimeout)
 	defer idle.Stop()
 	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
 	for {
 		select {
-		case <-c.asked:
+		case <-c.wantProgress:
 			if stream.Send(request) != nil {
-				return // the receiver knows why
+				return // Recv reports the error
 			}
 		case <-idle.C:
 			if !c.read.Swap(false) {
@@ -116,32 +118,32 @@ func (c *copied) ask(stream pb.Watch_WatchClient) {
 	}
 }
 
-func (c *copied) set(s *state) {
-	c.now.Store(s)
+func (c *rangeCopy) set(s *state) {
+	c.current.Store(s)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
-// reach returns the range at a revision or a later one, nil if that takes too long.
-func (c *copied) reach(ctx context.Context, revision int64) *state {
-	if s := c.now.Load(); s != nil && s.header.Revision >= revision {
+// waitForRevision returns the range at the given revision or later, or nil on timeout.
+func (c *rangeCopy) waitForRevision(ctx context.Context, revision int64) *state {
+	if s := c.current.Load(); s != nil && s.header.Revision >= revision {
 		return s
 	}
-	timeout := time.NewTimer(reachTimeout)
+	timeout := time.NewTimer(catchUpTimeout)
 	defer timeout.Stop()
-	again := time.NewTicker(askInterval)
+	again := time.NewTicker(progressInterval)
 	defer again.Stop()
 	for {
 		c.mu.Lock()
 		changed := c.changed
 		c.mu.Unlock()
-		if s := c.now.Load(); s != nil && s.header.Revision >= revision {
+		if s := c.current.Load(); s != nil && s.header.Revision >= revision {
 			return s
 		}
 		select {
-		case c.asked <- struct{}{}:
+		case c.wantProgress <- struct{}{}:
 		default:
 		}
 		select {

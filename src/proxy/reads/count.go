@@ -6,7 +6,7 @@ func (s *KV) Copies() int {
 	defer s.copies.mu.Unlock()
 	n := 0
 	for e := s.copies.recent.Front(); e != nil; e = e.Next() {
-		if e.Value.(*known).copy != nil {
+		if e.Value.(*trackedRange).copy != nil {
 			n++
 		}
 	}

@@ -1,9 +1,9 @@
-// Package reads serves the keys of a cluster. Writes pass through in the name of the caller. Equal reads at one time share a question, and
-// ranges that are read often are answered from copies that watches keep up to date.
+// Package reads serves the KV API with fewer reads of the cluster. It forwards writes with the caller's credentials and coalesces
+// identical concurrent reads. It serves frequently read ranges from cached copies that watches keep up to date.
 //
-// A linearizable read sees every write that was acknowledged before it. A serializable one may miss those of the last second that went
-// another way than through this proxy, but is never older than an answer that the proxy has given before. Nobody gets one from a copy before
-// the cluster has allowed it to the same token.
+// A linearizable read sees every write that was acknowledged before it. A serializable read may miss writes of the last second
+// that bypassed this proxy, but is never older than an earlier response of the proxy. A copy serves a caller only after the
+// cluster has authorized the read for the same token.
 package reads
 
 import (
@@ -27,11 +27,11 @@ import (
 // Options of a KV.
 type Options struct {
 	KV pb.KVClient // of the cluster
-	// Watch is of the cluster, too. Without it there are no copies.
+	// Watch is the cluster's Watch service. Nil disables caching.
 	Watch pb.WatchClient
-	// CopyBytes is how much memory copies may take, 256 MiB by default. The ranges that were not read for longest go first.
+	// CopyBytes bounds the memory of all copies, 256 MiB by default. The least recently read ranges are evicted first.
 	CopyBytes int
-	// MaxAge is how old the answer to a serializable read may be, 1 s by default.
+	// MaxAge bounds the staleness of a serializable read, 1 s by default.
 	MaxAge time.Duration
 	Logger *zap.Logger // nil: none
 }
@@ -41,13 +41,13 @@ const (
 	defaultMaxAge    = time.Second
 )
 
-// KV implements pb.KVServer. Every answer is one of the cluster, given to somebody who may have it.
+// KV implements pb.KVServer. It serves only data from the cluster, and only to callers that may read it.
 type KV struct {
 	pb.UnimplementedKVServer
-	cluster pb.KVClient
-	ranges  inflight.Group[question, *pb.RangeResponse]
-	copies  copies
-	shown   atomic.Int64 // the highest revision in an answer
+	cluster           pb.KVClient
+	ranges            inflight.Group[requestKey, *pb.RangeResponse]
+	copies            copies
+	maxServedRevision atomic.Int64 // the highest revision in any response
 }
 
 // New returns a KV, which has to be closed.
@@ -62,31 +62,30 @@ func New(o Options) *KV {
 		o.MaxAge = defaultMaxAge
 	}
 	s := &KV{cluster: o.KV, copies: copies{
-		kv: o.KV, watch: o.Watch, logger: o.Logger, maxBytes: o.CopyBytes, maxAge: o.MaxAge, worth: worthBytes,
+		kv: o.KV, watch: o.Watch, logger: o.Logger, maxBytes: o.CopyBytes, maxAge: o.MaxAge, minLinearizableBytes: minLinearizableBytes,
 		ranges: map[rangeKey]*list.Element{}, recent: list.New(),
 	}}
 	s.copies.ctx, s.copies.cancel = context.WithCancel(context.Background())
 	return s
 }
 
-// Close ends the copies. Calls still work, and the cluster answers them.
+// Close drops the copies. Later calls still work and go to the cluster.
 func (s *KV) Close() { s.copies.cancel() }
 
-// question is all that the answer to a range depends on: who asks, and for what.
-type question struct {
+// requestKey holds everything that a range response depends on: the caller and the request.
+type requestKey struct {
 	token   string
-	leader  bool // only a member that has a leader may answer
+	leader  bool // the request requires a leader
 	request string
 }
 
-// Range answers from a copy, or shares one question to the cluster among equal ones that wait at the same time, by callers with the same
-// token.
+// Range serves a read from a copy, or coalesces it with identical concurrent reads that have the same token.
 func (s *KV) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	token, leader, shown := caller.Token(ctx), caller.WantsLeader(ctx), s.shown.Load()
-	if s.copies.watch != nil && plain(r) && len(r.Key) > 0 {
+	token, leader, shown := caller.Token(ctx), caller.WantsLeader(ctx), s.maxServedRevision.Load()
+	if s.copies.watch != nil && cacheable(r) && len(r.Key) > 0 {
 		k := rangeKey{token: token, leader: leader, key: string(r.Key), end: string(r.RangeEnd)}
-		if a := s.copies.answer(ctx, r, k, shown); a != nil {
-			s.show(a.Header)
+		if a := s.copies.serve(ctx, r, k, shown); a != nil {
+			s.recordRevision(a.Header)
 			return a, nil
 		}
 	}
@@ -94,27 +93,27 @@ func (s *KV) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, 
 	if err != nil {
 		return nil, err
 	}
-	q := question{token: token, leader: leader, request: string(encoded)}
+	q := requestKey{token: token, leader: leader, request: string(encoded)}
 	answer, err := s.ranges.Do(caller.Forward(ctx), q, func(ctx context.Context) (*pb.RangeResponse, error) {
 		return s.cluster.Range(ctx, r)
 	})
 	switch {
 	case err == nil && !r.Serializable && answer.Header.Revision < shown:
-		s.shown.CompareAndSwap(shown, answer.Header.Revision) // the cluster was restored from a backup
+		s.maxServedRevision.CompareAndSwap(shown, answer.Header.Revision) // the cluster was restored from a backup
 	case err == nil:
-		s.show(answer.Header)
+		s.recordRevision(answer.Header)
 	case ctx.Err() != nil:
 		err = status.FromContextError(ctx.Err()).Err()
 	}
 	return answer, err
 }
 
-// show notes a revision that somebody has seen. Copies answer nothing older from then on, so that nobody goes back in time between two
-// calls, nor misses what he has written.
-func (s *KV) show(h *pb.ResponseHeader) {
+// recordRevision records a revision that a client has seen. From then on, copies serve no older revision. Reads are thus
+// monotonic, and clients read their own writes.
+func (s *KV) recordRevision(h *pb.ResponseHeader) {
 	for {
-		old := s.shown.Load()
-		if h.GetRevision() <= old || s.shown.CompareAndSwap(old, h.GetRevision()) {
+		old := s.maxServedRevision.Load()
+		if h.GetRevision() <= old || s.maxServedRevision.CompareAndSwap(old, h.GetRevision()) {
 			return
 		}
 	}
@@ -123,21 +122,21 @@ func (s *KV) show(h *pb.ResponseHeader) {
 // Put passes through.
 func (s *KV) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
 	answer, err := s.cluster.Put(caller.Forward(ctx), r)
-	s.show(answer.GetHeader())
+	s.recordRevision(answer.GetHeader())
 	return answer, err
 }
 
 // DeleteRange passes through.
 func (s *KV) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
 	answer, err := s.cluster.DeleteRange(caller.Forward(ctx), r)
-	s.show(answer.GetHeader())
+	s.recordRevision(answer.GetHeader())
 	return answer, err
 }
 
 // Txn passes through.
 func (s *KV) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	answer, err := s.cluster.Txn(caller.Forward(ctx), r)
-	s.show(answer.GetHeader())
+	s.recordRevision(answer.GetHeader())
 	return answer, err
 }
 
@@ -146,7 +145,7 @@ func (s *KV) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.Compacti
 	return s.cluster.Compact(caller.Forward(ctx), r)
 }
 
-// RangeStream passes each part on as it comes, so that the proxy never holds more than one.
+// RangeStream forwards each chunk as it arrives, so the proxy never holds more than one.
 func (s *KV) RangeStream(r *pb.RangeRequest, to grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
 	from, err := s.cluster.RangeStream(caller.Forward(to.Context()), r)
 	if err != nil {

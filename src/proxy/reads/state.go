@@ -9,13 +9,13 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// keyOverheadBytes is about what a key takes in memory besides its bytes.
+// keyOverheadBytes is the approximate memory overhead per key.
 const keyOverheadBytes = 200
 
-// state is the keys of a range at one revision. It does not change: readers may still be encoding it when the next one is made.
+// state holds the keys of a range at one revision. It is immutable, because readers may still be encoding it when it is replaced.
 type state struct {
 	header *pb.ResponseHeader // with the revision
-	kvs    []*mvccpb.KeyValue // in the order of their keys
+	kvs    []*mvccpb.KeyValue // sorted by key
 	bytes  int
 }
 
@@ -29,19 +29,19 @@ func newState(r *pb.RangeResponse) *state {
 
 func size(kv *mvccpb.KeyValue) int { return len(kv.Key) + len(kv.Value) + keyOverheadBytes }
 
-// at returns the same keys at a later revision, at which none of them had changed.
-func (s *state) at(h *pb.ResponseHeader) *state {
+// withHeader returns the same keys at a later revision, at which none of them had changed.
+func (s *state) withHeader(h *pb.ResponseHeader) *state {
 	next := *s
 	next.header = h
 	return &next
 }
 
-// after returns what whole revisions make of the keys.
-func (s *state) after(h *pb.ResponseHeader, events []*mvccpb.Event) *state {
+// apply returns the state after the events, which must cover whole revisions.
+func (s *state) apply(h *pb.ResponseHeader, events []*mvccpb.Event) *state {
 	next := &state{kvs: slices.Clone(s.kvs), bytes: s.bytes}
 	for _, e := range events {
 		if e.Kv.ModRevision <= s.header.Revision {
-			continue // it was read already
+			continue // already part of the state
 		}
 		i, found := slices.BinarySearchFunc(next.kvs, e.Kv.Key, func(kv *mvccpb.KeyValue, key []byte) int { return bytes.Compare(kv.Key, key) })
 		if found {
@@ -67,14 +67,14 @@ func (s *state) after(h *pb.ResponseHeader, events []*mvccpb.Event) *state {
 	return next
 }
 
-// plain reports whether a request wants the range as it is now, or its beginning. Everything else is for the cluster.
-func plain(r *pb.RangeRequest) bool {
+// cacheable reports whether a request reads the current range with no option but a limit. All other requests go to the cluster.
+func cacheable(r *pb.RangeRequest) bool {
 	return r.Revision <= 0 && r.Limit >= 0 && r.SortOrder == pb.RangeRequest_NONE && r.SortTarget == pb.RangeRequest_KEY && !r.KeysOnly && !r.CountOnly &&
 		r.MinModRevision == 0 && r.MaxModRevision == 0 && r.MinCreateRevision == 0 && r.MaxCreateRevision == 0
 }
 
-// answer is what a member says to a plain request.
-func (s *state) answer(r *pb.RangeRequest) *pb.RangeResponse {
+// response returns the response that a member would give to a cacheable request.
+func (s *state) response(r *pb.RangeRequest) *pb.RangeResponse {
 	a := &pb.RangeResponse{Header: s.header, Kvs: s.kvs, Count: int64(len(s.kvs))}
 	if r.Limit > 0 && r.Limit < a.Count {
 		a.Kvs, a.More = s.kvs[:r.Limit], true
