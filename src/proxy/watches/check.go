@@ -14,58 +14,59 @@ import (
 	"quoin.dev/proxy/inflight"
 )
 
-// checkKey is what a check depends on. Only an invalid request has a start.
+// checkKey holds the inputs of a check. start is nonzero only for an invalid request.
 type checkKey struct {
 	source
 	start int64
 }
 
-// checked is what the cluster says about a new watcher.
-type checked struct {
+// checkResult is the cluster's decision on a new watcher.
+type checkResult struct {
 	header *pb.ResponseHeader // with the revision of the cluster
-	// refusal is the reply of a member that does not want the watcher, nil if it does.
+	// refusal is the member's response if it rejects the watcher, and nil otherwise.
 	refusal *pb.WatchResponse
 }
 
-// startCheck asks the cluster about a new watcher. Equal ones that come while a check is under way share the next.
-func (s *Server) startCheck(md metadata.MD, k checkKey) *inflight.Call[checked] {
-	return s.checks.Start(metadata.NewOutgoingContext(s.ctx, md), k, func(ctx context.Context) (checked, error) { return s.check(ctx, k) })
+// startCheck starts the check of a new watcher. Identical watchers that arrive while a check is in flight share the next one.
+func (s *Server) startCheck(md metadata.MD, k checkKey) *inflight.Call[checkResult] {
+	return s.checks.Start(metadata.NewOutgoingContext(s.ctx, md), k, func(ctx context.Context) (checkResult, error) { return s.check(ctx, k) })
 }
 
-// check asks the cluster whether the caller may watch a source, and for its revision: a watcher without a start must hear of everything
-// that comes after the reply, and of nothing that was acknowledged before it asked. It tries until ctx ends. The error is for the stream.
-func (s *Server) check(ctx context.Context, k checkKey) (checked, error) {
+// check asks the cluster whether the caller may watch a source, and for the current revision. A watcher without a start revision
+// must receive every event after the create response, and none that was acknowledged before its request. check retries until ctx
+// ends. An error fails the whole stream.
+func (s *Server) check(ctx context.Context, k checkKey) (checkResult, error) {
 	begun := time.Now()
-	for pause := s.timing.first; ; pause = min(2*pause, s.timing.last) {
+	for pause := s.timing.minBackoff; ; pause = min(2*pause, s.timing.maxBackoff) {
 		c, err := s.checkOnce(ctx, k)
 		switch {
 		case err == nil:
 			return c, nil
 		case k.leader && (isNoLeader(err) || time.Since(begun) > s.timing.leaderless):
-			return checked{}, rpctypes.ErrGRPCNoLeader
+			return checkResult{}, rpctypes.ErrGRPCNoLeader
 		}
 		if err := sleep(ctx, pause, nil); err != nil {
-			return checked{}, err
+			return checkResult{}, err
 		}
 	}
 }
 
-func (s *Server) checkOnce(ctx context.Context, k checkKey) (checked, error) {
+func (s *Server) checkOnce(ctx context.Context, k checkKey) (checkResult, error) {
 	if k.start < 0 || k.empty() {
 		return s.probe(ctx, k)
 	}
 	r := &pb.RangeRequest{Key: []byte(k.key), RangeEnd: []byte(k.end), CountOnly: true}
 	header, err := s.revision(ctx, r)
 	if err != nil && !isRefusal(err) {
-		// A watch needs no quorum, so its check does not insist on one.
+		// A watch needs no quorum, so fall back to a serializable read.
 		r.Serializable = true
 		header, err = s.revision(ctx, r)
 	}
 	if err != nil && isRefusal(err) {
 		return s.probe(ctx, k)
 	}
-	s.learn(header)
-	return checked{header: header}, err
+	s.recordHeader(header)
+	return checkResult{header: header}, err
 }
 
 func (s *Server) revision(ctx context.Context, r *pb.RangeRequest) (*pb.ResponseHeader, error) {
@@ -75,30 +76,30 @@ func (s *Server) revision(ctx context.Context, r *pb.RangeRequest) (*pb.Response
 	return answer.GetHeader(), err
 }
 
-// probe lets a member answer a request that it will probably refuse, in its own words.
-func (s *Server) probe(ctx context.Context, k checkKey) (checked, error) {
+// probe sends a member a create request that it will probably reject, to get the member's own response.
+func (s *Server) probe(ctx context.Context, k checkKey) (checkResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timing.silence)
 	defer cancel()
 	stream, err := s.Options.Watch.Watch(ctx)
 	if err != nil {
-		return checked{}, err
+		return checkResult{}, err
 	}
 	if err := stream.Send(k.request(k.start)); err != nil {
-		_, err = stream.Recv() // which has the reason
-		return checked{}, err
+		_, err = stream.Recv() // Recv reports the cause
+		return checkResult{}, err
 	}
 	r, err := stream.Recv()
 	if err != nil {
-		return checked{}, err
+		return checkResult{}, err
 	}
-	s.learn(r.Header)
+	s.recordHeader(r.Header)
 	if !r.Canceled {
-		return checked{header: r.Header}, nil
+		return checkResult{header: r.Header}, nil
 	}
-	return checked{header: r.Header, refusal: r}, nil
+	return checkResult{header: r.Header, refusal: r}, nil
 }
 
-// isRefusal reports whether the cluster has understood the request and will not grant it.
+// isRefusal reports whether the cluster understood the request and rejected it.
 func isRefusal(err error) bool {
 	switch status.Code(err) {
 	case codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument, codes.FailedPrecondition, codes.Unimplemented:
@@ -109,7 +110,7 @@ func isRefusal(err error) bool {
 
 func isNoLeader(err error) bool { return rpctypes.Error(err) == rpctypes.ErrNoLeader }
 
-// sleep waits until the time is over, or something comes from early. It returns the error of a context that ends before.
+// sleep waits for d or for a signal on early. It returns the context's error if ctx ends first.
 func sleep(ctx context.Context, d time.Duration, early <-chan struct{}) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

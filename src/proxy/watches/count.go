@@ -14,7 +14,7 @@ func (s *Server) Count() (watchers, feeds int) {
 		if of.shared != nil {
 			count(of.shared)
 		}
-		for _, f := range of.late {
+		for _, f := range of.catchUp {
 			count(f)
 		}
 	}

@@ -84,7 +84,7 @@ func (s *Server) runFailover() {
 			switch streams := idle[member]; {
 			case len(streams) == 0:
 			case l.rounds < stallRounds:
-				streams[rand.N(len(streams))].feed.ask(nil)
+				streams[rand.N(len(streams))].feed.requestProgress(nil)
 			default:
 				s.Logger.Warn("A member has stalled behind the cluster, and its watches move to another one",
 					zap.String("member-id", strconv.FormatUint(member, 16)), zap.Int64("revision", l.revision),
@@ -116,7 +116,7 @@ func (s *Server) survey() (revisions map[uint64]int64, idle map[uint64][]*upstre
 			member := u.header.MemberId
 			revisions[member] = max(revisions[member], u.header.Revision)
 			// A member that reads history for a watch does not answer its progress requests.
-			if catchingUp := f.late && !f.present && f.seen < u.header.Revision; !catchingUp && !u.hadEvents {
+			if catchingUp := f.catchUp && !f.caughtUp && f.seen < u.header.Revision; !catchingUp && !u.hadEvents {
 				idle[member] = append(idle[member], u)
 			}
 			u.hadEvents = false

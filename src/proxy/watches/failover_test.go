@@ -54,7 +54,7 @@ func TestFeedsLeaveAStalledMember(t *testing.T) {
 	for name, paused := range map[string]bool{"partitioned": false, "paused": true} {
 		t.Run(name, func(t *testing.T) {
 			p := &pair{members: [2]*setup{newSetup(t, nil, nil), newSetup(t, nil, nil)}}
-			times := patient
+			times := defaultTiming
 			times.round, times.check, times.silence = 20*time.Millisecond, 250*time.Millisecond, time.Hour
 			server := newServer(Options{Watch: p, KV: p.members[1].kv}, times)
 			t.Cleanup(server.Close)

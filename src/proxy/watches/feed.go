@@ -10,76 +10,78 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// feed is one watch of the cluster, with the newest of its events for those who read them. Its goroutine (follow.go) owns the watch: it
-// alone receives, resumes, and decides that there will be nothing more.
+// feed is one upstream watch and a buffer of its recent events. Its goroutine (follow.go) owns the watch: only that goroutine
+// receives from it, resumes it, and terminates the feed.
 type feed struct {
 	server *Server
 	source source
-	ctx    context.Context // ends when nobody reads the feed any more; has the identity of the callers
+	ctx    context.Context // carries the callers' credentials; canceled when the last reader leaves
 	cancel context.CancelFunc
 
-	retry chan struct{} // has a token when it is worth trying to resume at once
-	room  chan struct{} // has a token when a reader has got on
-	heard chan struct{} // has a token when the member has answered a request for progress
+	retry       chan struct{} // signaled to skip the backoff
+	room        chan struct{} // signaled when a reader has advanced
+	gotProgress chan struct{} // signaled by a progress response
 
-	cluster uint64 // id of the one that is followed; 0 until it is known
-	floor   int64  // revisions below this one are compacted
-	skips   int    // members in a row that were rejected for being behind
+	cluster         uint64 // cluster id; 0 until it is known
+	compactRevision int64  // revisions below this one are compacted
+	skips           int    // members in a row that were rejected for being behind
 
-	// mu guards what follows. The goroutine of the feed alone changes seen.
+	// mu guards the fields below. Only the feed's goroutine writes seen.
 	mu      sync.Mutex
 	readers []*watcher
-	streams []*stream // room for a list of them
+	streams []*stream // scratch space for mark
 	history history
-	seen    int64              // the cluster has told everything up to this revision
-	last    *pb.ResponseHeader // of the member that feeds it
-	ended   *end               // nil while there may be more
+	seen    int64              // all events up to this revision have been received
+	last    *pb.ResponseHeader // latest header from the upstream member
+	ended   *termination       // nil until the feed terminates
 
-	// late: the feed began in the past, and does not run ahead of its fastest reader, which is at front. Others may have it once it is
-	// in the present.
-	late    bool
-	present bool
-	front   uint64
+	// catchUp is set if the feed started at a past revision. Such a feed is paced by its fastest reader, whose cursor is front.
+	// It can become the shared feed once it has caught up.
+	catchUp  bool
+	caughtUp bool
+	front    uint64
 
-	notices uint32 // how often the member has said by itself that there was nothing new
+	notices uint32 // number of periodic progress notifications from the member
 
 	progress progress
 }
 
-// end is why a feed has ended: readers that have read everything get the reply, or the error for their whole stream.
-type end struct {
+// termination describes why a feed ended. Once a reader has read all events, it receives reply, or its whole stream fails with
+// err.
+type termination struct {
 	reply *pb.WatchResponse
 	err   error
-	// survivors is the first revision that can still be watched: readers that have not been told more go on with another feed. 0: none.
-	survivors int64
+	// resumeRevision is the first revision that can still be watched, or 0 if there is none. Readers that need no earlier
+	// revision move to another feed.
+	resumeRevision int64
 }
 
 func (s *Server) newFeed(src source, md metadata.MD, next int64, late bool) *feed {
 	f := &feed{
-		server: s, source: src, late: late, seen: next - 1, history: history{from: next},
-		retry: make(chan struct{}, 1), room: make(chan struct{}, 1), heard: make(chan struct{}, 1),
+		server: s, source: src, catchUp: late, seen: next - 1, history: history{from: next},
+		retry: make(chan struct{}, 1), room: make(chan struct{}, 1), gotProgress: make(chan struct{}, 1),
 	}
 	f.ctx, f.cancel = context.WithCancel(metadata.NewOutgoingContext(s.ctx, md))
 	return f
 }
 
-// join gives a watcher its place. It returns false if the feed has ended, or does not have all that the watcher needs.
+// join adds a watcher and sets its cursor. It returns false if the feed has ended or lacks events that the watcher needs.
 func (f *feed) join(w *watcher) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.ended != nil || w.next < f.history.from || f.late && w.next > f.seen+lateSpan {
+	if f.ended != nil || w.next < f.history.from || f.catchUp && w.next > f.seen+maxCatchUpGap {
 		return false
 	}
-	w.feed, w.place, w.notices, w.slot = f, f.history.find(w.next), f.notices, int32(len(f.readers))
+	w.feed, w.cursor, w.notices, w.slot = f, f.history.find(w.next), f.notices, int32(len(f.readers))
 	f.readers = append(f.readers, w)
-	f.advance(w.place)
-	if w.place < f.history.end() && w.stream.mark(w) {
+	f.advance(w.cursor)
+	if w.cursor < f.history.end() && w.stream.mark(w) {
 		f.server.workers.add(w.stream)
 	}
 	return true
 }
 
-// leave returns true if the watcher was the last one.
+// leave removes a watcher and reports whether it was the last one.
 func (f *feed) leave(w *watcher) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,22 +99,22 @@ func (f *feed) unused() bool {
 	return len(f.readers) == 0
 }
 
-// share ends that the feed waits for its readers.
+// share turns a catch-up feed into a shared feed, which does not wait for its readers.
 func (f *feed) share() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.late = false
+	f.catchUp = false
 	signal(f.room)
 }
 
-// has reports whether a watcher can go on here without missing anything.
+// has reports whether a watcher can continue on this feed from revision next without missing events.
 func (f *feed) has(next int64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.ended == nil && next >= f.history.from
 }
 
-// advance notes how far the fastest reader is; f.mu is held.
+// advance records the cursor of the fastest reader; f.mu is held.
 func (f *feed) advance(place uint64) {
 	if f.front < place {
 		f.front = place
@@ -120,31 +122,31 @@ func (f *feed) advance(place uint64) {
 	}
 }
 
-// news is what a feed has for a watcher.
-type news struct {
-	batches []*batch
-	more    bool // there are others
-	lost    bool // what the watcher needs next is forgotten
-	ended   *end
-	notice  *pb.ResponseHeader // there was nothing new up to its revision; nil: no notice
-	present bool               // the feed has come from the past to the present
+// readResult is the result of a watcher's read from its feed.
+type readResult struct {
+	batches  []*batch
+	more     bool // more batches follow
+	evicted  bool // the watcher's next events have left the history
+	ended    *termination
+	notice   *pb.ResponseHeader // header of a progress notification, or nil
+	caughtUp bool               // the catch-up feed has reached the current revision
 }
 
-// read moves a watcher on and returns what it has not seen.
-func (f *feed) read(w *watcher) news {
+// read returns a watcher's unread events and advances its cursor.
+func (f *feed) read(w *watcher) readResult {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if w.place < f.history.first {
+	if w.cursor < f.history.first {
 		if w.next < f.history.from {
-			return news{lost: true}
+			return readResult{evicted: true}
 		}
-		w.place = f.history.find(w.next)
+		w.cursor = f.history.find(w.next)
 	}
-	var n news
-	if w.place < f.history.end() {
-		b := f.history.read(w.place)
-		w.place += uint64(len(b))
-		for len(b) > 0 && b[0].revision < w.next { // it has begun later, or seen them elsewhere
+	var n readResult
+	if w.cursor < f.history.end() {
+		b := f.history.read(w.cursor)
+		w.cursor += uint64(len(b))
+		for len(b) > 0 && b[0].revision < w.next { // the watcher starts later, or got them from another feed
 			b = b[1:]
 		}
 		n.batches = b
@@ -152,8 +154,8 @@ func (f *feed) read(w *watcher) news {
 			w.next = b[len(b)-1].revision + 1
 		}
 	}
-	f.advance(w.place)
-	if w.place < f.history.end() {
+	f.advance(w.cursor)
+	if w.cursor < f.history.end() {
 		n.more = true
 		return n
 	}
@@ -164,11 +166,11 @@ func (f *feed) read(w *watcher) news {
 		}
 	}
 	w.next = max(w.next, f.seen+1)
-	n.ended, n.present = f.ended, f.late && f.present
+	n.ended, n.caughtUp = f.ended, f.catchUp && f.caughtUp
 	return n
 }
 
-// publish adds whole revisions. Progress without events comes with none.
+// publish appends whole revisions to the history and wakes the readers. batches may be empty.
 func (f *feed) publish(batches []*batch) {
 	if len(batches) == 0 {
 		return
@@ -178,8 +180,8 @@ func (f *feed) publish(batches []*batch) {
 	most := f.server.historyBytes()
 	for _, b := range batches {
 		keep := f.history.end()
-		if f.late {
-			keep = f.front // somebody gets on, whatever the sizes are
+		if f.catchUp {
+			keep = f.front // guarantees that one reader advances, however large the batches are
 		}
 		f.history.add(b, most, keep)
 		f.seen = b.revision
@@ -187,13 +189,13 @@ func (f *feed) publish(batches []*batch) {
 	f.markAll()
 }
 
-// markAll lets all readers look at the feed; f.mu is held.
+// markAll marks all readers as ready; f.mu is held.
 func (f *feed) markAll() {
 	f.mark(func(*watcher) bool { return true })
 }
 
-// mark lets some readers look at the feed; f.mu is held. The workers get their streams in the end, so that each has all of its watchers in one
-// step.
+// mark marks the selected readers as ready; f.mu is held. It queues their streams last, so that each stream serves all its
+// watchers in one step.
 func (f *feed) mark(which func(*watcher) bool) {
 	for _, w := range f.readers {
 		if which(w) && w.stream.mark(w) {
@@ -205,8 +207,8 @@ func (f *feed) mark(which func(*watcher) bool) {
 	f.streams = f.streams[:0]
 }
 
-// finish says that there will be nothing more. From then on nobody can join.
-func (f *feed) finish(e *end) {
+// finish terminates the feed. No watcher can join it afterwards.
+func (f *feed) finish(e *termination) {
 	f.server.mu.Lock()
 	f.server.remove(f)
 	f.server.mu.Unlock()
@@ -216,7 +218,7 @@ func (f *feed) finish(e *end) {
 	f.markAll()
 }
 
-// notice passes on that the member has had nothing new for a while.
+// notice forwards a periodic progress notification from the member.
 func (f *feed) notice(revision int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -225,7 +227,7 @@ func (f *feed) notice(revision int64) {
 	f.mark(func(w *watcher) bool { return w.progress })
 }
 
-// header is that of a reply about progress; f.mu is held.
+// header returns the header for a progress response; f.mu is held.
 func (f *feed) header() *pb.ResponseHeader {
 	h := f.last
 	return &pb.ResponseHeader{ClusterId: h.GetClusterId(), MemberId: h.GetMemberId(), RaftTerm: h.GetRaftTerm(), Revision: f.seen}
@@ -234,7 +236,7 @@ func (f *feed) header() *pb.ResponseHeader {
 // field names the feed in the log.
 func (f *feed) field() zap.Field { return zap.String("key", f.source.key) }
 
-// signal leaves a token for who waits.
+// signal sends on c without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -7,24 +7,24 @@ import (
 )
 
 const (
-	// lateSpan is how many revisions a watcher may be ahead of a feed that comes from the past, to wait for it.
-	lateSpan = 10_000
-	// leastHistoryBytes and mostHistoryBytes are the bounds of what one feed remembers; within them each has an equal part.
-	leastHistoryBytes = 64 << 10
-	mostHistoryBytes  = 8 << 20
+	// maxCatchUpGap is how many revisions a watcher may be ahead of a catch-up feed and still join it.
+	maxCatchUpGap = 10_000
+	// minFeedHistoryBytes and maxFeedHistoryBytes bound the history of one feed. Within these bounds, feeds get equal shares.
+	minFeedHistoryBytes = 64 << 10
+	maxFeedHistoryBytes = 8 << 20
 )
 
-// feeds are those of one source. New watchers join the shared one, if that has what they need.
+// feeds holds the feeds of one source. A new watcher joins the shared feed if that has all the events it needs.
 type feeds struct {
-	shared *feed // nil if there is none
-	late   []*feed
+	shared  *feed // nil if there is none
+	catchUp []*feed
 }
 
 func (s *Server) historyBytes() int {
-	return min(max(s.HistoryBytes/int(max(s.open.Load(), 1)), leastHistoryBytes), mostHistoryBytes)
+	return min(max(s.HistoryBytes/int(max(s.open.Load(), 1)), minFeedHistoryBytes), maxFeedHistoryBytes)
 }
 
-// attach gives a watcher a feed. now is a revision that the cluster has reached; 0 says that the watcher is behind.
+// attach assigns a watcher to a feed. now is a revision that the cluster has reached, or 0 if the watcher is behind.
 func (s *Server) attach(w *watcher, src source, md metadata.MD, now int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -34,27 +34,27 @@ func (s *Server) attach(w *watcher, src source, md metadata.MD, now int64) {
 		s.sources[src] = of
 	}
 	if of.shared != nil && of.shared.join(w) {
-		// Somebody new needs this feed: it must not wait for its next attempt, nor rely on a member that has fallen silent.
+		// A new watcher depends on this feed, so skip any backoff and check that the member still responds.
 		signal(of.shared.retry)
-		of.shared.ask(nil)
+		of.shared.requestProgress(nil)
 		return
 	}
 	if of.shared == nil && now > 0 && w.next > now {
-		of.shared = s.begin(w, src, md, now+1, false)
+		of.shared = s.startFeed(w, src, md, now+1, false)
 		return
 	}
-	for _, f := range of.late {
+	for _, f := range of.catchUp {
 		if f.join(w) {
 			return
 		}
 	}
-	f := s.begin(w, src, md, w.next, true)
-	of.late = append(of.late, f)
-	f.ask(nil) // the answer comes when it has reached the present
+	f := s.startFeed(w, src, md, w.next, true)
+	of.catchUp = append(of.catchUp, f)
+	f.requestProgress(nil) // the response arrives once the feed has caught up
 }
 
-// begin starts a feed with its first watcher; s.mu is held.
-func (s *Server) begin(w *watcher, src source, md metadata.MD, next int64, late bool) *feed {
+// startFeed starts a feed with its first watcher; s.mu is held.
+func (s *Server) startFeed(w *watcher, src source, md metadata.MD, next int64, late bool) *feed {
 	f := s.newFeed(src, md, next, late)
 	f.join(w)
 	if s.ctx.Err() == nil { // else the streams are about to end
@@ -64,7 +64,7 @@ func (s *Server) begin(w *watcher, src source, md metadata.MD, next int64, late 
 	return f
 }
 
-// detach takes a watcher from its feed, which ends if it was the last one.
+// detach removes a watcher from its feed, and stops the feed if no watcher remains.
 func (s *Server) detach(w *watcher) {
 	f := w.feed
 	w.feed = nil
@@ -73,20 +73,20 @@ func (s *Server) detach(w *watcher) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f.unused() { // nobody joins without s.mu
+	if f.unused() { // joining requires s.mu
 		s.remove(f)
 		f.cancel()
 	}
 }
 
-// move gives a watcher another feed: its own has forgotten what it needs, has ended for others only, or has arrived in the present.
+// move reattaches a watcher whose feed has evicted events it needs, has ended only for other watchers, or has caught up.
 func (s *Server) move(w *watcher) {
 	f := w.feed
 	s.detach(w)
 	s.attach(w, f.source, w.stream.md, 0)
 }
 
-// remove takes a feed out, so that nobody joins it any more; s.mu is held.
+// remove unregisters a feed so that no watcher can join it; s.mu is held.
 func (s *Server) remove(f *feed) {
 	of := s.sources[f.source]
 	if of == nil {
@@ -95,30 +95,30 @@ func (s *Server) remove(f *feed) {
 	if of.shared == f {
 		of.shared = nil
 	}
-	of.late = slices.DeleteFunc(of.late, func(l *feed) bool { return l == f })
-	if of.shared == nil && len(of.late) == 0 {
+	of.catchUp = slices.DeleteFunc(of.catchUp, func(l *feed) bool { return l == f })
+	if of.shared == nil && len(of.catchUp) == 0 {
 		delete(s.sources, f.source)
 	}
 }
 
-// arrive makes a late feed that has reached the present the shared one, or returns that, if there is one already.
-func (s *Server) arrive(f *feed) *feed {
+// promote makes a feed that has caught up the shared feed. If there already is a shared feed, it returns that one instead.
+func (s *Server) promote(f *feed) *feed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	of := s.sources[f.source]
-	if of == nil || of.shared == f || !slices.Contains(of.late, f) {
+	if of == nil || of.shared == f || !slices.Contains(of.catchUp, f) {
 		return f
 	}
 	if of.shared != nil {
 		return of.shared
 	}
-	of.late = slices.DeleteFunc(of.late, func(l *feed) bool { return l == f })
+	of.catchUp = slices.DeleteFunc(of.catchUp, func(l *feed) bool { return l == f })
 	of.shared = f
 	f.share()
 	return f
 }
 
-// all returns the feeds that there are.
+// all returns all registered feeds.
 func (s *Server) all() []*feed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,7 +127,7 @@ func (s *Server) all() []*feed {
 		if of.shared != nil {
 			all = append(all, of.shared)
 		}
-		all = append(all, of.late...)
+		all = append(all, of.catchUp...)
 	}
 	return all
 }

@@ -15,17 +15,18 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// errAgain asks for another stream, errTokenEnded ends those of clients that have to log in again.
+// errRestartWatch makes the feed open a new upstream stream. errTokenExpired ends the streams of clients that must authenticate
+// again.
 var (
-	errAgain      = errors.New("the watch has to begin one revision later")
-	errTokenEnded = status.Error(codes.Unavailable, "the authentication token has ended: log in and watch again")
+	errRestartWatch = errors.New("the watch has to begin one revision later")
+	errTokenExpired = status.Error(codes.Unavailable, "the authentication token has ended: log in and watch again")
 )
 
-// run follows the cluster until nobody reads the feed, or there can be nothing more.
+// run keeps the upstream watch open until the feed has no readers or fails permanently.
 func (f *feed) run() {
 	defer f.server.open.Add(-1)
 	defer f.cancel()
-	pause, since := f.server.timing.first, time.Now()
+	pause, since := f.server.timing.minBackoff, time.Now()
 	for {
 		received := f.progress.received
 		err := f.follow()
@@ -33,9 +34,9 @@ func (f *feed) run() {
 			return
 		}
 		if f.progress.received != received {
-			pause, since = f.server.timing.first, time.Now()
+			pause, since = f.server.timing.minBackoff, time.Now()
 		}
-		if e := f.endOf(err, time.Since(since)); e != nil {
+		if e := f.terminationFor(err, time.Since(since)); e != nil {
 			f.finish(e)
 			return
 		}
@@ -43,39 +44,39 @@ func (f *feed) run() {
 		if sleep(f.ctx, pause, f.retry) != nil {
 			return
 		}
-		pause = min(2*pause, f.server.timing.last)
+		pause = min(2*pause, f.server.timing.maxBackoff)
 	}
 }
 
-// canceled is the reply by which a member ends a watch.
+// canceled wraps the response with which a member canceled a watch.
 type canceled struct {
-	reply     *pb.WatchResponse
-	survivors int64 // see end
+	reply          *pb.WatchResponse
+	resumeRevision int64 // see termination
 }
 
 func (c *canceled) Error() string { return "the member canceled the watch: " + c.reply.CancelReason }
 
-// endOf decides whether an error is the end of the feed; nil says that it may be resumed.
-func (f *feed) endOf(err error, unreachable time.Duration) *end {
+// terminationFor decides whether an error terminates the feed. It returns nil if the feed can resume.
+func (f *feed) terminationFor(err error, unreachable time.Duration) *termination {
 	var c *canceled
 	switch {
 	case errors.As(err, &c):
-		// Who has to log in again is told so by the end of his stream, as when a member restarts: the watches themselves go on.
+		// Fail the whole stream, as a member restart does. The client then authenticates again and resumes its watches.
 		if reason := c.reply.CancelReason; reason == rpctypes.ErrGRPCInvalidAuthToken.Error() || reason == rpctypes.ErrGRPCAuthOldRevision.Error() {
-			return &end{err: errTokenEnded}
+			return &termination{err: errTokenExpired}
 		}
-		return &end{reply: c.reply, survivors: c.survivors}
+		return &termination{reply: c.reply, resumeRevision: c.resumeRevision}
 	case f.source.leader && (isNoLeader(err) || unreachable > f.server.timing.leaderless):
-		return &end{err: rpctypes.ErrGRPCNoLeader}
+		return &termination{err: rpctypes.ErrGRPCNoLeader}
 	case status.Code(err) == codes.Unauthenticated:
-		return &end{err: errTokenEnded}
+		return &termination{err: errTokenExpired}
 	case isRefusal(err):
-		return &end{reply: &pb.WatchResponse{Header: f.server.newest.Load(), Canceled: true, CancelReason: status.Convert(err).Err().Error()}}
+		return &termination{reply: &pb.WatchResponse{Header: f.server.newest.Load(), Canceled: true, CancelReason: status.Convert(err).Err().Error()}}
 	}
 	return nil
 }
 
-// follow opens a stream to a member and takes what it says. It always returns an error.
+// follow opens a stream to a member and handles its responses. It always returns an error.
 func (f *feed) follow() error {
 	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
@@ -83,16 +84,16 @@ func (f *feed) follow() error {
 	if err != nil {
 		return err
 	}
-	// The last revision that was seen is asked for again: a member that is at that revision takes a watch of the next one for one that
-	// has not begun, and says nothing about its progress.
-	start := max(f.seen, f.floor, 1)
+	// Start at the last revision seen, not the next. A member at that revision would treat a watch of the next one as a future
+	// watch, and report no progress for it.
+	start := max(f.seen, f.compactRevision, 1)
 	if err := stream.Send(f.source.request(start)); err != nil {
-		_, err = stream.Recv() // which has the reason
+		_, err = stream.Recv() // Recv reports the cause
 		return err
 	}
 	f.connected(&upstream{Watch_WatchClient: stream, cancel: cancel, feed: f})
 	defer f.connected(nil)
-	var p parts
+	var p reassembler
 	for {
 		if err := f.waitForRoom(); err != nil {
 			return err
@@ -101,7 +102,7 @@ func (f *feed) follow() error {
 		if err != nil {
 			return err
 		}
-		if err := f.take(&p, r); err != nil {
+		if err := f.handleResponse(&p, r); err != nil {
 			return err
 		}
 	}
@@ -113,9 +114,9 @@ func (f *feed) connected(u *upstream) {
 	f.progress.upstream = u
 }
 
-// take handles a message of the cluster.
-func (f *feed) take(p *parts, r *pb.WatchResponse) error {
-	f.server.learn(r.Header)
+// handleResponse handles one upstream response.
+func (f *feed) handleResponse(p *reassembler, r *pb.WatchResponse) error {
+	f.server.recordHeader(r.Header)
 	f.mu.Lock()
 	f.progress.received++
 	if r.Header != nil {
@@ -129,13 +130,13 @@ func (f *feed) take(p *parts, r *pb.WatchResponse) error {
 	f.mu.Unlock()
 	switch {
 	case r.CompactRevision > 0 && r.CompactRevision <= f.seen+1:
-		// Nothing is lost: only what was asked for again is gone.
-		f.floor = r.CompactRevision
-		return errAgain
+		// No event is lost: only revisions that the feed has already seen were compacted.
+		f.compactRevision = r.CompactRevision
+		return errRestartWatch
 	case r.Canceled:
-		return &canceled{reply: r, survivors: r.CompactRevision}
+		return &canceled{reply: r, resumeRevision: r.CompactRevision}
 	case r.Created:
-		if err := f.recognise(r.Header); err != nil {
+		if err := f.checkClusterID(r.Header); err != nil {
 			return err
 		}
 		return f.skipIfBehind(r.Header)
@@ -146,16 +147,16 @@ func (f *feed) take(p *parts, r *pb.WatchResponse) error {
 		}
 		f.publish(batches)
 	case r.WatchId == -1:
-		f.answered(r.Header.GetRevision())
+		f.handleProgress(r.Header.GetRevision())
 	default:
 		f.notice(r.Header.GetRevision())
 	}
 	return nil
 }
 
-// recognise ends the feed when another cluster answers: the revisions there mean something else. Clients read everything again then, as
-// after a compaction.
-func (f *feed) recognise(h *pb.ResponseHeader) error {
+// checkClusterID ends the feed if a different cluster responds, because its revisions are unrelated. Clients then read everything
+// again, as after a compaction.
+func (f *feed) checkClusterID(h *pb.ResponseHeader) error {
 	switch {
 	case f.cluster == 0:
 		f.cluster = h.GetClusterId()
@@ -165,11 +166,11 @@ func (f *feed) recognise(h *pb.ResponseHeader) error {
 	return nil
 }
 
-// parts puts revisions together that come in several fragments.
-type parts struct{ events []*mvccpb.Event }
+// reassembler joins revisions that arrive in several fragments.
+type reassembler struct{ events []*mvccpb.Event }
 
 // add returns the revisions above seen that are complete.
-func (p *parts) add(r *pb.WatchResponse, seen int64) (batches []*batch, err error) {
+func (p *reassembler) add(r *pb.WatchResponse, seen int64) (batches []*batch, err error) {
 	header := encodeHeader(r.Header)
 	complete := func() {
 		if len(p.events) > 0 && err == nil {
@@ -197,10 +198,10 @@ func (p *parts) add(r *pb.WatchResponse, seen int64) (batches []*batch, err erro
 
 // full reports whether the feed is so far ahead of its readers that it waits; f.mu is held.
 func (f *feed) full() bool {
-	return f.late && f.front < f.history.end() && f.history.bytes >= f.server.historyBytes()
+	return f.catchUp && f.front < f.history.end() && f.history.bytes >= f.server.historyBytes()
 }
 
-// waitForRoom waits for the fastest reader of a late feed. The cluster keeps what comes next until then.
+// waitForRoom blocks a full catch-up feed until its fastest reader advances. The cluster holds later events meanwhile.
 func (f *feed) waitForRoom() error {
 	for {
 		f.mu.Lock()

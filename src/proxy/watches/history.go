@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	// batchOverheadBytes is about what a batch takes in memory besides its events.
+	// batchOverheadBytes is the approximate memory overhead per batch.
 	batchOverheadBytes = 128
-	// replyRevisions and replyBytes bound what is joined into one reply.
+	// replyRevisions and replyBytes bound the batches that are merged into one response.
 	replyRevisions = 1000
 	replyBytes     = 1 << 20
-	// maxHistoryRevisions is how many a feed remembers at most, however small they are.
+	// maxHistoryRevisions bounds the revisions that a feed keeps, however small they are.
 	maxHistoryRevisions = 1 << 16
 )
 
-// batch is the events of one revision, encoded once for all who watch them.
+// batch holds the events of one revision, encoded once for all watchers.
 type batch struct {
 	revision int64
-	header   []byte  // of the response that brought it, as field of a WatchResponse
-	events   []byte  // as fields of a WatchResponse
+	header   []byte  // of the upstream response, encoded as a WatchResponse field
+	events   []byte  // encoded as WatchResponse fields
 	ends     []int32 // where each event ends; nil if there is only one
 	last     atomic.Pointer[message]
 }
@@ -57,7 +57,7 @@ func newBatch(header []byte, events []*mvccpb.Event) (*batch, error) {
 	return b, nil
 }
 
-// encodeHeader returns a header as field of a WatchResponse.
+// encodeHeader encodes a header as a WatchResponse field.
 func encodeHeader(h *pb.ResponseHeader) []byte {
 	encoded, err := h.MarshalVT()
 	if err != nil {
@@ -67,18 +67,18 @@ func encodeHeader(h *pb.ResponseHeader) []byte {
 	return protowire.AppendBytes(b, encoded)
 }
 
-// history is the newest batches of a feed, in the order of revisions. Each has a number, which is its place for readers.
+// history holds a feed's most recent batches in revision order. Each batch has a sequence number, which readers use as a cursor.
 type history struct {
 	batches []*batch
-	first   uint64 // number of batches[0]
-	from    int64  // all events of this revision and later ones are there
+	first   uint64 // sequence number of batches[0]
+	from    int64  // the history is complete from this revision on
 	bytes   int
 }
 
 func (h *history) end() uint64 { return h.first + uint64(len(h.batches)) }
 
-// add appends a batch and forgets the oldest ones beyond most bytes, except those from the number keep on. Readers may hold on to a slice of
-// batches, so none is overwritten.
+// add appends a batch and evicts the oldest ones while the size exceeds most bytes. It never evicts sequence number keep or
+// later. Readers may retain a slice of batches, so add overwrites no element.
 func (h *history) add(b *batch, most int, keep uint64) {
 	h.batches = append(h.batches, b)
 	h.bytes += b.size()
@@ -92,13 +92,13 @@ func (h *history) add(b *batch, most int, keep uint64) {
 	h.first += uint64(drop)
 }
 
-// find returns the number of the first batch of a revision or later ones.
+// find returns the sequence number of the first batch at or after a revision.
 func (h *history) find(revision int64) uint64 {
 	i, _ := slices.BinarySearchFunc(h.batches, revision, func(b *batch, revision int64) int { return int(b.revision - revision) })
 	return h.first + uint64(i)
 }
 
-// read returns the batches from a number on, as many as fit into one reply. There is one at least, unless the number is that of the end.
+// read returns as many batches as fit into one response, starting at from. It returns at least one unless from is h.end().
 func (h *history) read(from uint64) []*batch {
 	b := h.batches[from-h.first:]
 	bytes := 0

@@ -17,8 +17,8 @@ import (
 
 // impatient makes tests short; what has to happen is waited for.
 var impatient = timing{
-	check: time.Second, answer: 5 * time.Millisecond, silence: 200 * time.Millisecond, look: 50 * time.Millisecond,
-	leaderless: 300 * time.Millisecond, first: time.Millisecond, last: 10 * time.Millisecond,
+	check: time.Second, progressRetry: 5 * time.Millisecond, silence: 200 * time.Millisecond, idleCheck: 50 * time.Millisecond,
+	leaderless: 300 * time.Millisecond, minBackoff: time.Millisecond, maxBackoff: 10 * time.Millisecond,
 	round: time.Hour, // tests count streams, and a probe would be one
 }
 

@@ -19,12 +19,12 @@ const (
 	eventsField   = 11
 )
 
-// copiedBytes is up to which size events are copied into the message: one small buffer is cheaper than two.
+// copiedBytes is the size below which events are copied into the message: one small buffer is cheaper than two.
 const copiedBytes = 1 << 10
 
-// message is an encoded WatchResponse with events. Those of a batch are shared by all messages that have them.
+// message is an encoded WatchResponse with events. All messages that contain a batch share its encoded events.
 //
-// It implements vtcodec.BufferMarshaler. For any other codec it is a protobuf message.
+// It implements vtcodec.BufferMarshaler. Other codecs treat it as a protobuf message.
 type message struct {
 	watchID int64
 	buffers mem.BufferSlice
@@ -42,7 +42,7 @@ func (m *message) ProtoReflect() protoreflect.Message {
 	return r.ProtoReflect()
 }
 
-// newMessage makes a message of pieces of encoded events.
+// newMessage builds a message from slices of encoded events.
 func newMessage(header []byte, id int64, fragment bool, events ...[]byte) *message {
 	size := len(header) + 2*(1+protowire.SizeVarint(uint64(id)))
 	for _, e := range events {
@@ -74,8 +74,8 @@ func newMessage(header []byte, id int64, fragment bool, events ...[]byte) *messa
 	return m
 }
 
-// message returns the events of a revision for a watch. Most clients have few watches, so that the last message often is the right one for
-// the next client, too.
+// message returns the batch as a response for watch id. It caches the last message: most clients have few watches, so the next
+// client often uses the same id.
 func (b *batch) message(id int64) *message {
 	if m := b.last.Load(); m != nil && m.watchID == id {
 		return m
@@ -85,7 +85,7 @@ func (b *batch) message(id int64) *message {
 	return m
 }
 
-// sendEvents sends batches in one message, or in several where the watcher takes fragments and they are too large.
+// sendEvents sends batches in one message, or in fragments if they are too large and the watcher accepts fragments.
 func sendEvents(to grpc.ServerStream, batches []*batch, id int64, fragment bool, most int) error {
 	size := 0
 	for _, b := range batches {

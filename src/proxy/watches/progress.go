@@ -9,16 +9,17 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// progress is what a feed knows about requests for progress. feed.mu guards it.
+// progress tracks a feed's progress requests. feed.mu guards it.
 type progress struct {
-	upstream *upstream // nil while there is none
-	received uint64    // messages of the cluster
-	looked   uint64    // how many there were at the last look
+	upstream     *upstream // nil while there is none
+	received     uint64    // number of upstream responses
+	lastReceived uint64    // received, as of the last idle check
 
-	// answers counts those of the cluster, wanted is up to which of them somebody waits; then asking says that a goroutine asks.
+	// answers counts the cluster's progress responses. wanted is the highest count that a caller waits for. polling is set while
+	// pollProgress runs.
 	answers, wanted uint64
-	asking          bool
-	askers          []*stream // to be woken by an answer
+	polling         bool
+	waiters         []*stream // woken by each progress response
 }
 
 // upstream is one stream to a member.
@@ -27,37 +28,38 @@ type upstream struct {
 	cancel context.CancelFunc
 	feed   *feed
 
-	// feed.mu guards what follows.
+	// feed.mu guards the fields below.
 	header     *pb.ResponseHeader // the one with the highest revision; nil until the member has answered
 	hadEvents  bool               // since the last failover round
 	unanswered int                // failover rounds without a header
 }
 
-// ask requests progress of the cluster, and returns the number of the answer that will be newer than the call. One that is on its way
-// may be older. The stream is woken by each answer until that one has come.
-func (f *feed) ask(s *stream) uint64 {
+// requestProgress asks the cluster for progress. It returns the sequence number of the first response that is sure to be newer
+// than this call; a response in flight may be older. Every response up to that one wakes s.
+func (f *feed) requestProgress(s *stream) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := &f.progress
 	ticket := p.answers + 1
-	if p.asking {
+	if p.polling {
 		ticket++
 	}
 	p.wanted = max(p.wanted, ticket)
-	if n := len(p.askers); s != nil && (n == 0 || p.askers[n-1] != s) {
-		p.askers = append(p.askers, s)
+	if n := len(p.waiters); s != nil && (n == 0 || p.waiters[n-1] != s) {
+		p.waiters = append(p.waiters, s)
 	}
-	if !p.asking && f.ended == nil && f.server.ctx.Err() == nil {
-		p.asking = true
-		go f.question()
+	if !p.polling && f.ended == nil && f.server.ctx.Err() == nil {
+		p.polling = true
+		go f.pollProgress()
 	}
 	return ticket
 }
 
-// question requests progress until nobody waits for an answer. A member does not answer while it has events to send, so it is asked again
-// and again. One that says nothing at all for too long is left: its connection may be dead, or its watch.
-func (f *feed) question() {
-	tick := time.NewTicker(f.server.timing.answer)
+// pollProgress sends progress requests while any caller waits for a response. It repeats them because a member ignores them while
+// it has events to send. If the member sends nothing for too long, pollProgress cancels the stream: the connection or the watch
+// may be dead.
+func (f *feed) pollProgress() {
+	tick := time.NewTicker(f.server.timing.progressRetry)
 	defer tick.Stop()
 	var (
 		silent   time.Time
@@ -69,12 +71,12 @@ func (f *feed) question() {
 		f.mu.Lock()
 		p := &f.progress
 		if p.wanted <= p.answers || f.ended != nil || f.ctx.Err() != nil {
-			p.asking = false
+			p.polling = false
 			f.mu.Unlock()
 			return
 		}
 		if f.full() {
-			to = nil // the member is not silent: nobody listens to it
+			to = nil // the feed is not receiving, so the member does not count as silent
 		} else if to != p.upstream || received != p.received {
 			to, received, silent = p.upstream, p.received, time.Now()
 		}
@@ -82,57 +84,57 @@ func (f *feed) question() {
 		if to != nil {
 			if time.Since(silent) > patience {
 				f.server.Logger.Warn("A member does not answer on a watch, which goes on with a new stream", f.field(), zap.Duration("after", patience))
-				patience *= 2 // it may just have a long way through its history
+				patience *= 2 // the member may just be scanning a long history
 				to.cancel()
 			} else {
-				_ = to.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}) // the receiver learns why it fails
+				_ = to.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}) // Recv reports the error
 			}
 		}
 		select {
-		case <-f.heard:
+		case <-f.gotProgress:
 		case <-tick.C:
 		case <-f.ctx.Done():
 		}
 	}
 }
 
-// answered takes the answer to a request for progress: everything up to a revision has been told.
-func (f *feed) answered(revision int64) {
+// handleProgress handles a progress response: the member has sent all events up to revision.
+func (f *feed) handleProgress(revision int64) {
 	f.mu.Lock()
 	f.seen = max(f.seen, revision)
 	p := &f.progress
 	p.answers++
-	for _, s := range p.askers {
+	for _, s := range p.waiters {
 		s.schedule()
 	}
 	if p.wanted <= p.answers {
-		p.askers = nil
+		p.waiters = nil
 	}
-	arrived := f.late && !f.present
-	f.present = true
+	arrived := f.catchUp && !f.caughtUp
+	f.caughtUp = true
 	f.mu.Unlock()
-	signal(f.heard)
-	if arrived && f.server.arrive(f) != f {
+	signal(f.gotProgress)
+	if arrived && f.server.promote(f) != f {
 		f.mu.Lock()
-		f.markAll() // each moves to the shared feed by itself
+		f.markAll() // each reader then moves to the shared feed
 		f.mu.Unlock()
 	}
 }
 
-// told returns a header with the revision up to which a watcher has been told everything; nil if the answer to its question has not come,
-// or it has not begun or not read what there is.
-func (f *feed) told(w *watcher) *pb.ResponseHeader {
+// syncedHeader returns a header with the revision up to which a watcher has received all events. It returns nil if the progress
+// response is outstanding, or if the watcher starts at a future revision or has unread events.
+func (f *feed) syncedHeader(w *watcher) *pb.ResponseHeader {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.ended != nil || f.progress.answers < w.ticket || w.place != f.history.end() || w.next > f.seen+1 {
+	if f.ended != nil || f.progress.answers < w.ticket || w.cursor != f.history.end() || w.next > f.seen+1 {
 		return nil
 	}
 	return f.header()
 }
 
-// look asks feeds that have been silent since the last look whether the cluster is still there.
-func (s *Server) look() {
-	t := time.NewTicker(s.timing.look)
+// checkIdleFeeds periodically requests progress on feeds that received nothing since the last check, to detect dead streams.
+func (s *Server) checkIdleFeeds() {
+	t := time.NewTicker(s.timing.idleCheck)
 	defer t.Stop()
 	for {
 		select {
@@ -142,11 +144,11 @@ func (s *Server) look() {
 		}
 		for _, f := range s.all() {
 			f.mu.Lock()
-			silent := f.progress.looked == f.progress.received
-			f.progress.looked = f.progress.received
+			silent := f.progress.lastReceived == f.progress.received
+			f.progress.lastReceived = f.progress.received
 			f.mu.Unlock()
 			if silent {
-				f.ask(nil)
+				f.requestProgress(nil)
 			}
 		}
 	}

@@ -10,24 +10,24 @@ import (
 	"quoin.dev/proxy/inflight"
 )
 
-// waitingRequests is how many requests of a stream may wait for their turn. The cluster is asked about them at the same time.
-const waitingRequests = 16
+// maxQueuedRequests bounds the queued requests of a stream. Their checks run concurrently.
+const maxQueuedRequests = 16
 
-// request is one of a client. A new watcher is checked before its turn comes.
+// request is a client request. The check of a create request starts while the request is still queued.
 type request struct {
 	*pb.WatchRequest
 	source source
-	check  *inflight.Call[checked]
+	check  *inflight.Call[checkResult]
 }
 
 // receive reads requests until the stream ends.
 func (s *stream) receive(ctx context.Context) {
-	defer s.giveUp()
-	var last *inflight.Call[checked]
+	defer s.abandonChecks()
+	var last *inflight.Call[checkResult]
 	for {
 		r, err := s.client.Recv()
 		if err != nil {
-			if !errors.Is(err, io.EOF) { // who has nothing more to ask may still listen
+			if !errors.Is(err, io.EOF) { // a client that has half-closed may still receive
 				s.fail(err)
 			}
 			<-ctx.Done()
@@ -52,8 +52,8 @@ func (s *stream) receive(ctx context.Context) {
 	}
 }
 
-// giveUp ends checks that nobody will look at.
-func (s *stream) giveUp() {
+// abandonChecks drains the request queue and leaves the checks of those requests.
+func (s *stream) abandonChecks() {
 	for {
 		select {
 		case r := <-s.requests:
@@ -70,7 +70,7 @@ func (s *stream) leave(r *request) {
 	}
 }
 
-// answerRequests handles requests in their order, up to one whose check is under way.
+// answerRequests handles requests in order, and stops at the first whose check is in flight.
 func (s *stream) answerRequests() error {
 	for {
 		if s.head == nil {
@@ -126,7 +126,7 @@ func (s *stream) create(r *request) error {
 		return err
 	}
 	s.server.attach(w, r.source, s.md, c.header.Revision)
-	s.asked.add(w)
+	s.pendingProgress.add(w)
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (s *stream) answer(r *request) error {
 	case r.check != nil:
 		return s.create(r)
 	case r.GetProgressRequest() != nil:
-		s.asked.begin(s.watchers)
+		s.pendingProgress.begin(s.watchers)
 	case r.GetCancelRequest() != nil:
 		if w := s.watchers[r.GetCancelRequest().WatchId]; w != nil {
 			return s.cancel(w, &pb.WatchResponse{Header: s.server.newest.Load()})
@@ -144,7 +144,7 @@ func (s *stream) answer(r *request) error {
 	return nil
 }
 
-// cancel removes a watcher and says so. The cluster is not waited for.
+// cancel removes a watcher and notifies the client. It does not wait for the cluster.
 func (s *stream) cancel(w *watcher, why *pb.WatchResponse) error {
 	delete(s.watchers, w.id)
 	s.server.detach(w)

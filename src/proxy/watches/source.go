@@ -4,12 +4,13 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// source is all that decides what a member tells a watcher, and whether it does. Watchers of one source may share.
+// source holds everything that determines whether a member accepts a watch and which events it sends. Watchers with the same
+// source can share a feed.
 type source struct {
 	key, end                string
 	prevKV, noPut, noDelete bool
 
-	token  string // of the caller: nobody hears what was allowed to somebody else
+	token  string // the caller's token, so that no caller receives events authorized for another
 	leader bool   // ends when its member has no leader
 }
 
@@ -25,10 +26,10 @@ func newSource(r *pb.WatchCreateRequest, token string, leader bool) source {
 	return s
 }
 
-// empty reports whether there can be no key in the range, which a member refuses.
+// empty reports whether the range can contain no key. Members reject such a watch.
 func (s source) empty() bool { return s.end != "" && s.end != "\x00" && s.end <= s.key }
 
-// request is for a watch of the cluster that begins at a revision.
+// request returns the create request for an upstream watch from revision start.
 func (s source) request(start int64) *pb.WatchRequest {
 	r := &pb.WatchCreateRequest{
 		Key: []byte(s.key), RangeEnd: []byte(s.end), StartRevision: start,

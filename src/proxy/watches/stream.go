@@ -12,8 +12,8 @@ import (
 	"quoin.dev/proxy/caller"
 )
 
-// stream is one client stream with its watchers. One goroutine reads requests, and the one of the handler waits for the end. Everything else
-// is done in steps by workers, one at a time: only they touch what is not guarded by mu.
+// stream is one client stream with its watchers. One goroutine reads requests, and the handler's goroutine waits for the stream
+// to end. Workers do everything else in steps, one worker at a time. Only they touch the state that mu does not guard.
 type stream struct {
 	server *Server
 	client grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
@@ -22,20 +22,20 @@ type stream struct {
 	leader bool
 
 	requests chan *request
-	failed   chan error // has the error that ends the stream
+	failed   chan error // receives the error that ends the stream
 
-	head     *request // waits for its check; those in requests come after it
-	watchers map[int64]*watcher
-	nextID   int64
-	asked    asked
+	head            *request // the oldest request, waiting for its check
+	watchers        map[int64]*watcher
+	nextID          int64
+	pendingProgress pendingProgress
 
 	mu        sync.Mutex
 	ready     []*watcher    // have something to read
-	spare     []*watcher    // the last list of them, empty, to be used again
-	scheduled bool          // is in the queue of the workers, or with one of them
-	again     bool          // there was something new since the last step began
-	over      bool          // there are no more steps
-	idle      chan struct{} // closed when no worker has the stream any more; nil if nobody waits for that
+	spare     []*watcher    // the previous ready slice, emptied for reuse
+	scheduled bool          // queued for a worker, or running
+	again     bool          // new work arrived since the last step began
+	closed    bool          // no more steps run
+	idle      chan struct{} // closed when no worker holds the stream; nil unless close is waiting
 }
 
 // Watch serves one client stream.
@@ -44,7 +44,7 @@ func (s *Server) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 	md, _ := metadata.FromOutgoingContext(caller.Forward(ctx))
 	st := &stream{
 		server: s, client: client, md: md, token: caller.Token(ctx), leader: caller.WantsLeader(ctx),
-		requests: make(chan *request, waitingRequests), failed: make(chan error, 1), watchers: map[int64]*watcher{},
+		requests: make(chan *request, maxQueuedRequests), failed: make(chan error, 1), watchers: map[int64]*watcher{},
 	}
 	defer st.close()
 	go st.receive(ctx)
@@ -58,7 +58,7 @@ func (s *Server) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 	}
 }
 
-// fail ends the stream, unless it is ending.
+// fail ends the stream with err, unless it has already failed.
 func (s *stream) fail(err error) {
 	select {
 	case s.failed <- err:
@@ -66,31 +66,31 @@ func (s *stream) fail(err error) {
 	}
 }
 
-// schedule asks for a step.
+// schedule makes a worker run a step.
 func (s *stream) schedule() {
 	s.mu.Lock()
-	add := s.need()
+	add := s.markPending()
 	s.mu.Unlock()
 	if add {
 		s.server.workers.add(s)
 	}
 }
 
-// need notes that there is something to do; mu is held. It returns true if the caller has to hand the stream to the workers.
-func (s *stream) need() bool {
+// markPending records that the stream has work; mu is held. It returns true if the caller must queue the stream for the workers.
+func (s *stream) markPending() bool {
 	s.again = true
-	if s.scheduled || s.over {
+	if s.scheduled || s.closed {
 		return false
 	}
 	s.scheduled = true
 	return true
 }
 
-// run takes a step, on behalf of a worker. If there is more to do then, the others have their turn before.
+// run executes one step on a worker. If work remains, the stream goes to the back of the queue.
 func (s *stream) run() {
 	s.mu.Lock()
 	s.again = false
-	over := s.over
+	over := s.closed
 	s.mu.Unlock()
 	var err error
 	if !over {
@@ -100,8 +100,8 @@ func (s *stream) run() {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.over = s.over || err != nil
-	if s.again && !s.over {
+	s.closed = s.closed || err != nil
+	if s.again && !s.closed {
 		s.server.workers.add(s)
 		return
 	}
@@ -111,7 +111,7 @@ func (s *stream) run() {
 	}
 }
 
-// step sends what there is for the watchers, and answers requests.
+// step delivers pending events and responds to requests.
 func (s *stream) step() error {
 	if err := s.deliver(); err != nil {
 		return err
@@ -122,10 +122,10 @@ func (s *stream) step() error {
 	return s.answerProgress()
 }
 
-// close removes the watchers, once no worker is with them.
+// close waits until no worker holds the stream, then removes its watchers.
 func (s *stream) close() {
 	s.mu.Lock()
-	s.over = true
+	s.closed = true
 	if s.scheduled {
 		s.idle = make(chan struct{})
 	}
@@ -139,7 +139,7 @@ func (s *stream) close() {
 	}
 }
 
-// mark says that a watcher has something to read. It returns true if the caller has to hand the stream to the workers.
+// mark flags a watcher as ready to read. It returns true if the caller must queue the stream for the workers.
 func (s *stream) mark(w *watcher) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,10 +148,10 @@ func (s *stream) mark(w *watcher) bool {
 	}
 	w.queued = true
 	s.ready = append(s.ready, w)
-	return s.need()
+	return s.markPending()
 }
 
-// deliver sends one reply to each watcher that has something to read.
+// deliver sends one response to each ready watcher.
 func (s *stream) deliver() error {
 	s.mu.Lock()
 	ready := s.ready
@@ -164,7 +164,7 @@ func (s *stream) deliver() error {
 		if w.feed == nil {
 			continue
 		}
-		if err := s.tell(w); err != nil {
+		if err := s.deliverTo(w); err != nil {
 			return err
 		}
 	}
@@ -175,8 +175,8 @@ func (s *stream) deliver() error {
 	return nil
 }
 
-// tell sends a watcher what its feed has.
-func (s *stream) tell(w *watcher) error {
+// deliverTo sends a watcher the next response from its feed.
+func (s *stream) deliverTo(w *watcher) error {
 	n := w.feed.read(w)
 	if len(n.batches) > 0 {
 		if err := sendEvents(s.client, n.batches, w.id, w.fragment, s.server.MessageBytes); err != nil {
@@ -185,13 +185,13 @@ func (s *stream) tell(w *watcher) error {
 	}
 	switch {
 	case n.more:
-		s.mark(w) // there is another step after this one
-	case n.lost:
+		s.mark(w) // schedules another step
+	case n.evicted:
 		s.move(w)
 	case n.ended != nil:
 		return s.end(w, n.ended)
-	case n.present:
-		if shared := s.server.arrive(w.feed); shared != w.feed && shared.has(w.next) {
+	case n.caughtUp:
+		if shared := s.server.promote(w.feed); shared != w.feed && shared.has(w.next) {
 			s.move(w)
 		}
 	case n.notice != nil:
@@ -200,12 +200,12 @@ func (s *stream) tell(w *watcher) error {
 	return nil
 }
 
-// end is told to a watcher that has read everything.
-func (s *stream) end(w *watcher, e *end) error {
+// end handles the termination of a feed for a watcher that has read all its events.
+func (s *stream) end(w *watcher, e *termination) error {
 	switch {
 	case e.err != nil:
 		return e.err
-	case e.survivors > 0 && w.next >= e.survivors:
+	case e.resumeRevision > 0 && w.next >= e.resumeRevision:
 		s.move(w)
 		return nil
 	}
@@ -214,5 +214,5 @@ func (s *stream) end(w *watcher, e *end) error {
 
 func (s *stream) move(w *watcher) {
 	s.server.move(w)
-	s.asked.moved(w)
+	s.pendingProgress.moved(w)
 }

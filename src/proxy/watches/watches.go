@@ -1,18 +1,18 @@
-// Package watches serves any number of watches with few watches of the cluster.
+// Package watches multiplexes any number of client watches onto a few watches of the cluster.
 //
-// Watchers that a member would tell the same share a feed: one watch of the cluster with the newest of its events. Each watcher reads the
-// feed at its own pace and keeps no more than its place in it. One that begins in the past, or has fallen out of the feed because its client
-// reads slowly, gets a feed of its own, which waits for it, and joins the shared one when it has reached the present.
+// Watchers that would receive the same events share a feed: one upstream watch and a buffer of its recent events. Each watcher
+// reads the feed at its own pace and keeps only a cursor into it. A watcher that starts at a past revision, or whose slow client
+// has fallen behind the buffer, gets a catch-up feed that advances at its pace. It joins the shared feed once it has caught up.
 //
-// The way of a watcher:
+// A watcher passes these stages:
 //
-//	request ─▶ check: may the caller read this, and which revision is now? (check.go, merged among equal ones)
-//	        ─▶ attach: a place in the shared feed, or a feed of its own   (feeds.go)
-//	        ─▶ read: events go out as the feed has encoded them           (stream.go, message.go), sent by a few workers (workers.go)
+//	request ─▶ check: authorize the caller and get the current revision (check.go; identical checks are coalesced)
+//	        ─▶ attach: join the shared feed or a catch-up feed (feeds.go)
+//	        ─▶ read: a few workers (workers.go) send the events as the feed encoded them (stream.go, message.go)
 //
-// Feeds leave a member that has stalled while the cluster goes on (failover.go).
+// Feeds fail over from a member that has stalled while the cluster advances (failover.go).
 //
-// Locks are taken in this order: Server.mu, feed.mu, stream.mu, workers.mu. None is held while something is sent or received.
+// Lock order: Server.mu, feed.mu, stream.mu, workers.mu. No lock is held during a send or receive.
 package watches
 
 import (
@@ -38,10 +38,11 @@ const (
 type Options struct {
 	Watch pb.WatchClient // of the cluster
 	KV    pb.KVClient    // of the cluster
-	// HistoryBytes is about how much all feeds together remember, 256 MiB by default. Watchers that need older events get them from the
-	// cluster.
+	// HistoryBytes is the approximate total size of the feeds' event buffers, 256 MiB by default. Watchers that need older events
+	// get them from the cluster.
 	HistoryBytes int
-	// MessageBytes is from which size on events are sent in fragments, to those who take that. The default is that of a member, 2 MiB.
+	// MessageBytes is the size at which responses are fragmented for watchers that accept fragments. The default is 2 MiB, as on
+	// a member.
 	MessageBytes int
 	Logger       *zap.Logger // nil: none
 }
@@ -55,42 +56,42 @@ type Server struct {
 	cancel  context.CancelFunc
 	loops   sync.WaitGroup
 	workers workers
-	checks  inflight.Group[checkKey, checked]
+	checks  inflight.Group[checkKey, checkResult]
 
-	// newest is the header with the highest revision that the cluster has sent, for replies that the proxy makes by itself.
+	// newest is the header with the highest revision that the cluster has sent. The proxy uses it in its own responses.
 	newest atomic.Pointer[pb.ResponseHeader]
-	open   atomic.Int64 // feeds
+	open   atomic.Int64 // number of running feeds
 	// minRevision is a revision that every healthy member has reached (failover.go).
 	minRevision atomic.Int64
 
 	mu      sync.Mutex
-	sources map[source]*feeds // a feed that has ended is not among them
+	sources map[source]*feeds // excludes feeds that have ended
 }
 
-// timing is when the server loses its patience. Tests have less of it.
+// timing holds the server's timeouts and intervals. Tests shorten them.
 type timing struct {
-	check       time.Duration // for a linearizable answer, before one that needs no leader is asked for
-	answer      time.Duration // between requests for progress while there is no answer
-	silence     time.Duration // how long a member may say nothing, though it was asked, before another one is
-	look        time.Duration // between questions to feeds that were silent
-	round       time.Duration // between checks for stalled members
-	leaderless  time.Duration // how long streams that want a leader last without the cluster
-	first, last time.Duration // pauses between attempts to resume
+	check                  time.Duration // timeout of a linearizable check, before falling back to a serializable one
+	progressRetry          time.Duration // between retries of an unanswered progress request
+	silence                time.Duration // how long a member may stay silent after a request before another one is tried
+	idleCheck              time.Duration // between liveness checks of idle feeds
+	round                  time.Duration // between checks for stalled members
+	leaderless             time.Duration // how long streams that require a leader survive while the cluster is unreachable
+	minBackoff, maxBackoff time.Duration // between attempts to resume
 }
 
-var patient = timing{
-	check:      time.Second,
-	answer:     100 * time.Millisecond,
-	silence:    10 * time.Second,
-	look:       time.Minute,
-	round:      time.Second,
-	leaderless: 5 * time.Second,
-	first:      20 * time.Millisecond,
-	last:       time.Second,
+var defaultTiming = timing{
+	check:         time.Second,
+	progressRetry: 100 * time.Millisecond,
+	silence:       10 * time.Second,
+	idleCheck:     time.Minute,
+	round:         time.Second,
+	leaderless:    5 * time.Second,
+	minBackoff:    20 * time.Millisecond,
+	maxBackoff:    time.Second,
 }
 
 // New returns a Server, which has to be closed.
-func New(o Options) *Server { return newServer(o, patient) }
+func New(o Options) *Server { return newServer(o, defaultTiming) }
 
 func newServer(o Options, t timing) *Server {
 	if o.HistoryBytes == 0 {
@@ -105,12 +106,12 @@ func newServer(o Options, t timing) *Server {
 	s := &Server{Options: o, timing: t, sources: map[source]*feeds{}}
 	s.workers.init()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.loops.Go(s.look)
+	s.loops.Go(s.checkIdleFeeds)
 	s.loops.Go(s.runFailover)
 	return s
 }
 
-// Close ends all watches. Streams that are open end with the error of a member that stops.
+// Close ends all watches. Open streams fail with the error that a stopping member returns.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.cancel()
@@ -119,8 +120,8 @@ func (s *Server) Close() {
 	s.workers.close()
 }
 
-// learn keeps a header if it is the newest.
-func (s *Server) learn(h *pb.ResponseHeader) {
+// recordHeader keeps a header if it is the newest.
+func (s *Server) recordHeader(h *pb.ResponseHeader) {
 	for {
 		old := s.newest.Load()
 		if h == nil || old != nil && old.Revision >= h.Revision && old.ClusterId == h.ClusterId {

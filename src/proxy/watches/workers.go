@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// stuckAfter is how long streams may wait while every worker is busy with the same one as before. Then there is another worker.
+// stuckAfter is how long streams may be queued without any worker taking one before another worker starts.
 const stuckAfter = 2 * time.Millisecond
 
-// workers run the streams that have something to do. A few of them serve any number of clients, so that an event for ten thousand streams does
-// not wake ten thousand goroutines, each with a stack that has room for gRPC. A worker whose client does not read is stuck until it does;
-// another one takes its place meanwhile.
+// workers is a pool that runs the streams with pending work. A few workers serve any number of clients, so an event for ten
+// thousand streams does not wake ten thousand goroutines, each with a stack large enough for gRPC. A worker blocks while its
+// client does not read, and another worker replaces it meanwhile.
 type workers struct {
-	mu     sync.Mutex
-	work   sync.Cond // there is a stream for an idle worker
-	queue  []*stream
-	head   int // queue[head:] waits
-	all    int // workers
-	idle   int
-	taken  uint64 // streams that left the queue
-	guard  bool   // somebody looks whether all workers are stuck
-	usual  int    // as many may be idle
-	closed bool
+	mu         sync.Mutex
+	work       sync.Cond // signaled when a stream is queued for an idle worker
+	queue      []*stream
+	head       int // queue[head:] is pending
+	total      int // workers
+	idle       int
+	taken      uint64 // streams that left the queue
+	monitoring bool   // a timer checks whether all workers are blocked
+	maxIdle    int    // bounds idle
+	closed     bool
 }
 
 func (p *workers) init() {
 	p.work.L = &p.mu
-	p.usual = runtime.GOMAXPROCS(0)
+	p.maxIdle = runtime.GOMAXPROCS(0)
 }
 
-// add lets workers run streams.
+// add queues streams for the workers.
 func (p *workers) add(streams ...*stream) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,36 +48,36 @@ func (p *workers) push(s *stream) {
 	p.queue = append(p.queue, s)
 	switch {
 	case p.idle > 0:
-		p.idle-- // it is on its way, and can not be called for the next one
+		p.idle-- // claim the worker now, so that the next push does not count on it
 		p.work.Signal()
-	case p.all < p.usual:
+	case p.total < p.maxIdle:
 		p.start()
-	case !p.guard:
-		p.guard = true
-		p.watch()
+	case !p.monitoring:
+		p.monitoring = true
+		p.monitor()
 	}
 }
 
-// start begins another worker; p.mu is held.
+// start starts another worker; p.mu is held.
 func (p *workers) start() {
-	p.all++
+	p.total++
 	go p.run()
 }
 
-// watch looks after a while whether a stream was taken from the queue; p.mu is held.
-func (p *workers) watch() {
+// monitor starts another worker whenever the queue has not moved for stuckAfter, until the queue is empty; p.mu is held.
+func (p *workers) monitor() {
 	before := p.taken
 	time.AfterFunc(stuckAfter, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.head == len(p.queue) {
-			p.guard = false
+			p.monitoring = false
 			return
 		}
 		if p.taken == before {
 			p.start()
 		}
-		p.watch()
+		p.monitor()
 	})
 }
 
@@ -86,8 +86,8 @@ func (p *workers) run() {
 	defer p.mu.Unlock()
 	for {
 		for p.head == len(p.queue) {
-			if p.closed || p.idle >= p.usual {
-				p.all--
+			if p.closed || p.idle >= p.maxIdle {
+				p.total--
 				return
 			}
 			p.idle++
@@ -105,7 +105,7 @@ func (p *workers) run() {
 	}
 }
 
-// close ends the workers once nothing waits.
+// close stops the workers once the queue is empty.
 func (p *workers) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
