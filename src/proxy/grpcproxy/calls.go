@@ -13,15 +13,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// calls counts calls, and logs them if they are to be.
+// calls records call metrics and optionally logs each call.
 type calls struct {
 	started, handled, received, sent *prometheus.CounterVec
-	log                              *zap.Logger // nil: nobody reads it
+	log                              *zap.Logger // nil disables logging
 
-	methods map[string]*callCounters // does not change while there are calls
+	methods map[string]*callCounters // read-only while serving
 }
 
-// callCounters are those of one method, found once.
+// callCounters caches the counters of one method.
 type callCounters struct {
 	service, name, kind     string
 	started, received, sent prometheus.Counter
@@ -51,8 +51,8 @@ func newCalls(registry prometheus.Registerer, log *zap.Logger) *calls {
 	}
 }
 
-// know makes the methods of a server known, before it serves.
-func (c *calls) know(services map[string]grpc.ServiceInfo) {
+// initMethods creates the counters for a server's methods. Call it before serving.
+func (c *calls) initMethods(services map[string]grpc.ServiceInfo) {
 	c.methods = map[string]*callCounters{}
 	for service, info := range services {
 		for _, m := range info.Methods {

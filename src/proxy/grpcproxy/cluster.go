@@ -21,21 +21,21 @@ import (
 )
 
 const (
-	// connectTimeout is how long a call waits for a member to be reached. It is longer than a restart of a member takes, and shorter than
-	// clients wait that could ask another proxy.
+	// connectTimeout is how long a call waits for a connection to a member. It is longer than a member restart, and shorter than
+	// the timeout of clients that could try another proxy.
 	connectTimeout = 5 * time.Second
-	// maxReadRetries bounds how often the proxy repeats a read at other members before its client hears of it.
+	// maxReadRetries bounds how often the proxy retries a read on other members before it returns the error.
 	maxReadRetries = 5
-	// srvInterval is how often DNS is asked for the members again.
+	// srvInterval is the time between SRV lookups of the members.
 	srvInterval = 30 * time.Second
 )
 
-// cluster is the connection to the members, which all clients share. It implements grpc.ClientConnInterface for calls that are made in the
-// name of a client.
+// cluster is the connection to the members, which all clients share. It implements grpc.ClientConnInterface for calls made on
+// behalf of a client.
 type cluster struct {
 	*client.Client
 	conn  *grpc.ClientConn
-	files *tlsfiles.Store // nil: no TLS but for endpoints that ask for it
+	files *tlsfiles.Store // if nil, only endpoints that require TLS use it
 	log   *zap.Logger
 
 	connectTimeout time.Duration
@@ -57,7 +57,7 @@ func openCluster(o ClusterOptions, log *zap.Logger) (*cluster, error) {
 		MaxCallSendMsgSize:   o.MaxSendBytes + overheadBytes,
 		MaxCallRecvMsgSize:   max(o.MaxRecvBytes, o.MaxSendBytes+overheadBytes),
 		MaxUnaryRetries:      maxReadRetries,
-		Logger:               log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core { return withoutCalls{core} })),
+		Logger:               log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core { return retryLogFilter{core} })),
 	}
 	if o.Cert != "" || o.CA != "" || o.InsecureSkipVerify || o.SRV != "" {
 		if c.files, err = openClusterTLS(o, log); err != nil {
@@ -75,7 +75,8 @@ func openCluster(o ClusterOptions, log *zap.Logger) (*cluster, error) {
 func openClusterTLS(o ClusterOptions, log *zap.Logger) (*tlsfiles.Store, error) {
 	files, err := tlsfiles.Open(tlsfiles.Options{
 		Files: tlsfiles.Files{Cert: o.Cert, Key: o.Key, CA: o.CA},
-		// Who answers for DNS could list hosts with certificates of their own, so members that were found there prove the domain.
+		// Whoever controls DNS could list hosts with their own valid certificates, so verify discovered members against the
+		// domain.
 		Base: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.InsecureSkipVerify, ServerName: o.SRV},
 		Trouble: func(err error) {
 			log.Warn("the new TLS files can not be used, the former ones stay in force", zap.String("use", "calls to members"), zap.Error(err))
@@ -84,11 +85,11 @@ func openClusterTLS(o ClusterOptions, log *zap.Logger) (*tlsfiles.Store, error) 
 	if err != nil {
 		return nil, err
 	}
-	return files, checkNameless(files, o.Cert)
+	return files, checkNoCommonName(files, o.Cert)
 }
 
-// checkNameless refuses a certificate that a member would take for a user (etcd#9521, etcd#12865).
-func checkNameless(files *tlsfiles.Store, file string) error {
+// checkNoCommonName rejects a certificate that a member would authenticate as a user (etcd#9521, etcd#12865).
+func checkNoCommonName(files *tlsfiles.Store, file string) error {
 	leaf := files.Certificate()
 	if leaf == nil || leaf.Subject.CommonName == "" {
 		return nil
@@ -98,10 +99,10 @@ func checkNameless(files *tlsfiles.Store, file string) error {
 		"alternative names", file, leaf.Subject.CommonName)
 }
 
-// tls returns the settings of the next connection to a member. A certificate that has got a common name since the start is not shown.
+// tls returns the config for the next connection to a member. It withholds a reloaded certificate that has a common name.
 func (c *cluster) tls() *tls.Config {
 	settings := c.files.Client()
-	if err := checkNameless(c.files, "of --cert"); err != nil {
+	if err := checkNoCommonName(c.files, "of --cert"); err != nil {
 		c.log.Error("the certificate of --cert has got a common name, and is not shown to members", zap.Error(err))
 		settings.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return nil, err }
 	}
@@ -124,8 +125,8 @@ func (c *cluster) NewStream(ctx context.Context, desc *grpc.StreamDesc, method s
 	return c.conn.NewStream(ctx, desc, method, opts...)
 }
 
-// waitConnected waits until a member is connected. Its error has the code Unavailable and says why none is: the request was not sent, so a client
-// may send it to another proxy.
+// waitConnected waits for a connection to a member. On timeout it returns Unavailable with the cause. The request was not sent,
+// so the client can retry it on another proxy.
 func (c *cluster) waitConnected(ctx context.Context) error {
 	if c.conn.GetState() == connectivity.Ready {
 		return nil
@@ -160,23 +161,23 @@ func (c *cluster) whyUnreachable() error {
 	return errConnectTimeout
 }
 
-// withoutCalls drops the lines about single requests that fail: they are for the client that made them.
-type withoutCalls struct{ zapcore.Core }
+// retryLogFilter drops log entries about individual failed requests. The client receives those errors.
+type retryLogFilter struct{ zapcore.Core }
 
 // With implements zapcore.Core.
-func (w withoutCalls) With(fields []zapcore.Field) zapcore.Core {
-	return withoutCalls{w.Core.With(fields)}
+func (w retryLogFilter) With(fields []zapcore.Field) zapcore.Core {
+	return retryLogFilter{w.Core.With(fields)}
 }
 
 // Check implements zapcore.Core.
-func (w withoutCalls) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+func (w retryLogFilter) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if e.Message == "retrying of unary invoker failed" {
 		return to
 	}
 	return w.Core.Check(e, to)
 }
 
-// watchState calls changed whenever the first member is reached or the last one is lost. It ends with ctx.
+// watchState calls changed whenever the first member connects or the last one disconnects, until ctx ends.
 func (c *cluster) watchState(ctx context.Context, changed func(reached bool)) {
 	reached := false
 	c.conn.Connect()
@@ -196,7 +197,7 @@ func (c *cluster) watchState(ctx context.Context, changed func(reached bool)) {
 	}
 }
 
-// followSRV asks DNS for the members from time to time (etcd#8132, etcd#14354).
+// followSRV periodically refreshes the endpoints from DNS (etcd#8132, etcd#14354).
 func (c *cluster) followSRV(ctx context.Context, o ClusterOptions) {
 	known := slices.Sorted(slices.Values(c.Endpoints()))
 	ticker := time.NewTicker(srvInterval)

@@ -10,11 +10,11 @@ import (
 	"quoin.dev/api/v3electionpb"
 )
 
-// drain ends the streams that would last for ever when the proxy stops. Their clients go on elsewhere: it is the answer of a member that
-// stops. Calls, and streams that come to an end by themselves, are left alone.
+// drain ends long-lived streams when the proxy stops. It returns the error of a stopping member, so clients resume elsewhere. It
+// does not affect unary calls or finite streams.
 type drain struct{ stopping context.Context }
 
-func endless(info *grpc.StreamServerInfo) bool {
+func longLived(info *grpc.StreamServerInfo) bool {
 	switch info.FullMethod {
 	case v3electionpb.Election_Observe_FullMethodName, healthpb.Health_Watch_FullMethodName:
 		return true
@@ -24,7 +24,7 @@ func endless(info *grpc.StreamServerInfo) bool {
 
 // stream is a grpc.StreamServerInterceptor.
 func (d drain) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if !endless(info) {
+	if !longLived(info) {
 		return handler(server, stream)
 	}
 	ctx, cancel := context.WithCancel(stream.Context())

@@ -12,21 +12,21 @@ import (
 	"quoin.dev/proxy/caller"
 )
 
-// rawCodec makes a call of the connection to the cluster take and return a *message.
+// rawCodec makes a call to the cluster send and receive a *message.
 var rawCodec = grpc.ForceCodecV2(codec{})
 
-// forwarder passes calls on to the cluster.
+// forwarder forwards calls to the cluster.
 type forwarder struct {
 	cluster *cluster
 	// maxRequestBytes bounds a request, as the same limit does at a member.
 	maxRequestBytes int
-	// saw is told the revision of each answer.
-	saw func(revision int64)
+	// onRevision is called with the revision of each unary response.
+	onRevision func(revision int64)
 	// rewrites change the messages of methods whose keys are in a namespace.
 	rewrites map[string]rewrite
 }
 
-// rewrite changes messages on their way. Either function may be nil.
+// rewrite modifies forwarded messages. Either function may be nil.
 type rewrite struct{ request, response func(*message) error }
 
 func apply(change func(*message) error, m *message) error {
@@ -36,8 +36,8 @@ func apply(change func(*message) error, m *message) error {
 	return change(m)
 }
 
-// service returns a generated description with handlers that pass each call on, except that the methods in own are served by the
-// implementation there.
+// service returns a copy of a generated service description whose handlers forward each call. The methods listed in own use the
+// implementation given there instead.
 func (f *forwarder) service(generated *grpc.ServiceDesc, own map[string]any) *grpc.ServiceDesc {
 	desc := &grpc.ServiceDesc{ServiceName: generated.ServiceName, HandlerType: (*any)(nil), Metadata: generated.Metadata}
 	for _, m := range generated.Methods {
@@ -79,13 +79,13 @@ func (f *forwarder) unary(method string) grpc.MethodHandler {
 		if err := f.cluster.Invoke(caller.Forward(ctx), method, request, response, rawCodec); err != nil {
 			return nil, err
 		}
-		f.saw(revisionOf(response.data))
+		f.onRevision(revisionOf(response.data))
 		return response, apply(change.response, response)
 	}
 	info := &grpc.UnaryServerInfo{FullMethod: method}
 	return func(server any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
 		growStack()
-		request := &message{kept: true}
+		request := &message{retained: true}
 		if err := decode(request); err != nil {
 			return nil, err
 		}
@@ -97,8 +97,8 @@ func (f *forwarder) unary(method string) grpc.MethodHandler {
 	}
 }
 
-// stream returns the handler of a method with streams. A stream of a client is one to the cluster, which ends when the client leaves:
-// nobody renews a lease in its name (etcd#13031).
+// stream returns the handler of a streaming method. Each client stream gets its own upstream stream, which ends when the client
+// disconnects. The proxy therefore never renews the lease of a client that is gone (etcd#13031).
 func (f *forwarder) stream(method string, desc *grpc.StreamDesc) grpc.StreamHandler {
 	change := f.rewrites[method]
 	return func(_ any, down grpc.ServerStream) error {
@@ -129,7 +129,7 @@ func (f *forwarder) stream(method string, desc *grpc.StreamDesc) grpc.StreamHand
 	}
 }
 
-// copyRequests returns the reason if a request is refused by the proxy itself.
+// copyRequests forwards a client's requests. It returns an error if the proxy fails to receive one or rejects one.
 func (f *forwarder) copyRequests(up grpc.ClientStream, down grpc.ServerStream, change func(*message) error) error {
 	for {
 		m := new(message)
@@ -148,7 +148,7 @@ func (f *forwarder) copyRequests(up grpc.ClientStream, down grpc.ServerStream, c
 			return err
 		}
 		if up.SendMsg(m) != nil {
-			return nil // the reason is what the other direction receives
+			return nil // copyResponses receives the error
 		}
 	}
 }

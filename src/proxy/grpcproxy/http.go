@@ -23,13 +23,13 @@ import (
 )
 
 const (
-	// fetchTimeout bounds a question to one member over HTTP.
+	// fetchTimeout bounds an HTTP request to one member.
 	fetchTimeout = 5 * time.Second
-	// fetchMaxBytes bounds an answer; the metrics of a member have a quarter of a megabyte.
+	// fetchMaxBytes bounds a response. A member's metrics take about a quarter of a megabyte.
 	fetchMaxBytes = 64 << 20
 )
 
-// handler answers HTTP on the port for clients.
+// handler returns the HTTP handler of the client port.
 func (p *Proxy) handler() (http.Handler, error) {
 	mux := p.metricsHandler()
 	mux.Handle(gateway.Path, p.gateway)
@@ -44,22 +44,22 @@ func (p *Proxy) handler() (http.Handler, error) {
 	return webguard.New(webguard.Options{}, mux)
 }
 
-// metricsHandler answers what both ports do. /metrics are those of a member, and /proxy/metrics those of the proxy.
+// metricsHandler serves the paths common to both ports. /metrics returns a member's metrics, and /proxy/metrics the proxy's.
 func (p *Proxy) metricsHandler() *http.ServeMux {
 	mux := http.NewServeMux()
-	probe.Register(mux, clusterHealth{p}, unobserved{})
+	probe.Register(mux, clusterHealth{p}, nopObserver{})
 	mux.HandleFunc("/proxy/health", func(w http.ResponseWriter, r *http.Request) {
 		r = r.Clone(r.Context())
 		r.URL.Path = "/health"
 		mux.ServeHTTP(w, r)
 	})
 	mux.Handle("/proxy/metrics", promhttp.HandlerFor(p.metrics, promhttp.HandlerOpts{}))
-	mux.HandleFunc("/metrics", p.serveOfMember)
+	mux.HandleFunc("/metrics", p.serveFromMember)
 	mux.HandleFunc("/version", p.serveVersion)
 	return mux
 }
 
-// orGRPC serves requests of gRPC that come over a connection whose first request was none; a proxy may mix them.
+// orGRPC serves gRPC requests on a connection whose first request was plain HTTP. A reverse proxy may mix the two.
 func orGRPC(server *grpc.Server, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
@@ -70,13 +70,14 @@ func orGRPC(server *grpc.Server, next http.Handler) http.Handler {
 	})
 }
 
-// clusterHealth answers the probes. The proxy is alive as long as it answers, and ready when the cluster does: a restart would not bring it back.
+// clusterHealth backs the health probes. The proxy is live as long as it responds, and ready when the cluster responds. Liveness
+// ignores the cluster, because restarting the proxy would not bring the cluster back.
 type clusterHealth struct{ p *Proxy }
 
 func (clusterHealth) ReadLocal(context.Context) error { return nil }
 
-// ReadLatest reads a key, which needs a quorum. With authentication the proxy is nobody, and is refused: members refuse a read only after they
-// have heard of everything that was committed, so that is an answer as good as any.
+// ReadLatest reads a key, which needs a quorum. With authentication on, members reject the read because the proxy has no user.
+// They do so only after catching up with everything committed, so a rejection also counts as healthy.
 func (h clusterHealth) ReadLatest(ctx context.Context) error {
 	_, err := pb.NewKVClient(h.p.cluster).Range(ctx, &pb.RangeRequest{Key: []byte("health"), CountOnly: true})
 	switch rpctypes.Error(err) {
@@ -92,14 +93,14 @@ func (clusterHealth) IsLearner() bool                    { return false }
 func (clusterHealth) Health() ([]error, <-chan struct{}) { return nil, nil }
 func (clusterHealth) Trusted() error                     { return nil }
 
-// unobserved drops what probes tell.
-type unobserved struct{}
+// nopObserver discards probe results.
+type nopObserver struct{}
 
-func (unobserved) Health(bool)                {}
-func (unobserved) Check(string, string, bool) {}
+func (nopObserver) Health(bool)                {}
+func (nopObserver) Check(string, string, bool) {}
 
-// serveOfMember passes on what a member answers under the same path.
-func (p *Proxy) serveOfMember(w http.ResponseWriter, r *http.Request) {
+// serveFromMember relays a member's response for the same path.
+func (p *Proxy) serveFromMember(w http.ResponseWriter, r *http.Request) {
 	kind, body, err := p.cluster.fetch(r.Context(), r.URL.Path)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -109,7 +110,7 @@ func (p *Proxy) serveOfMember(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body)
 }
 
-// serveVersion answers as a member does. One that serves no HTTP where it serves gRPC is asked for its status.
+// serveVersion responds like a member. It falls back to the Status RPC if members serve no HTTP on their gRPC port.
 func (p *Proxy) serveVersion(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet {
 		w.Header().Set("Allow", http.MethodGet)
@@ -129,7 +130,7 @@ func (p *Proxy) serveVersion(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body)
 }
 
-// versions puts together what /version tells.
+// versions builds the body of /version from a member's status.
 func (c *cluster) versions(ctx context.Context) ([]byte, error) {
 	status, err := pb.NewMaintenanceClient(c).Status(ctx, &pb.StatusRequest{})
 	if err != nil {
@@ -146,7 +147,7 @@ func (c *cluster) versions(ctx context.Context) ([]byte, error) {
 	}{status.Version, minor + ".0", status.StorageVersion})
 }
 
-// fetch asks one endpoint after the other over HTTP.
+// fetch sends an HTTP GET to each endpoint in turn until one succeeds.
 func (c *cluster) fetch(ctx context.Context, path string) (kind string, body []byte, err error) {
 	transport := &http.Transport{DisableKeepAlives: true}
 	if c.files != nil {

@@ -17,11 +17,11 @@ import (
 	"quoin.dev/server/oneport"
 )
 
-// clientConn is what is known of a connection of a client.
+// clientConn holds the identity of a client connection.
 type clientConn struct {
 	credentials.AuthInfo
 	user     string      // the common name of its certificate, "" if it has none
-	loggedIn atomic.Bool // it has asked for a token
+	loggedIn atomic.Bool // the client has called Authenticate
 }
 
 // GetCommonAuthInfo is how gRPC learns that a connection is secure.
@@ -34,7 +34,7 @@ func (i *clientConn) GetCommonAuthInfo() credentials.CommonAuthInfo {
 	return credentials.CommonAuthInfo{}
 }
 
-// clientCredentials are the credentials of the port, which remember what the certificate says.
+// clientCredentials wraps the port's transport credentials and records the common name of the client certificate.
 type clientCredentials struct {
 	credentials.TransportCredentials
 }
@@ -87,8 +87,8 @@ func identifyStream(server any, stream grpc.ServerStream, _ *grpc.StreamServerIn
 	return explainIdentity(stream.Context(), handler(server, stream))
 }
 
-// explainIdentity tells a client that is nobody to the cluster, and has shown a certificate with the name of a user, why that did not
-// count. Clients with a password get the answer as it is, since they compare it to know that they need a token.
+// explainIdentity extends the error for an unauthenticated client whose certificate names a user, to explain why the name was
+// ignored. Clients with a password get the error unchanged, because they match on it to detect that they need a token.
 func explainIdentity(ctx context.Context, err error) error {
 	if err == nil || rpctypes.ErrorDesc(err) != rpctypes.ErrorDesc(rpctypes.ErrGRPCUserEmpty) || caller.Token(ctx) != "" {
 		return err

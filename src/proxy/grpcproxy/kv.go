@@ -19,13 +19,13 @@ import (
 	"quoin.dev/proxy/caller"
 )
 
-// changesKV reports whether something stands between clients and the keys of the cluster.
+// changesKV reports whether any option wraps the cluster's KV.
 func (o *Options) changesKV() bool {
 	return o.Namespace != "" || o.LeasingPrefix != "" || o.Ordering
 }
 
-// wrap puts what the options ask for around the KV, the Watcher and the Lease of the client, which the proxy itself uses as well. It returns
-// the function that ends it.
+// wrap installs the configured wrappers around the client's KV, Watcher and Lease, which the proxy itself also uses. It returns a
+// cleanup function.
 func (c *cluster) wrap(o *Options) (func(), error) {
 	c.KV = client.NewKVFromKVClient(pb.NewKVClient(c), c.Client)
 	if o.Ordering {
@@ -45,7 +45,7 @@ func (c *cluster) wrap(o *Options) (func(), error) {
 	return end, err
 }
 
-// kvClient is the keys of the cluster as the clients of this proxy see them.
+// kvClient returns the cluster's KV service as this proxy's clients see it.
 func (c *cluster) kvClient(o *Options) pb.KVClient {
 	if !o.changesKV() {
 		return pb.NewKVClient(c)
@@ -57,7 +57,7 @@ func (c *cluster) kvClient(o *Options) pb.KVClient {
 	return leasedKV{KVClient: statusErrors{clientv3util.NewKVClient(c.leased)}, direct: kv}
 }
 
-// leasedKV answers reads from memory, but not those with a token: what one user may read, another may not.
+// leasedKV serves reads from the leasing cache. Reads with a token bypass it, because permissions differ between users.
 type leasedKV struct {
 	pb.KVClient
 	direct pb.KVClient
@@ -71,7 +71,7 @@ func (l leasedKV) Range(ctx context.Context, r *pb.RangeRequest, opts ...grpc.Ca
 	return l.KVClient.Range(ctx, r, opts...)
 }
 
-// statusErrors gives the errors of package client the form that they have between client and server.
+// statusErrors converts the errors of package client to gRPC status errors.
 type statusErrors struct{ pb.KVClient }
 
 func wireError(err error) error {

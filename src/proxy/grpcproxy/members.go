@@ -23,14 +23,14 @@ import (
 // errLeaseLost ends a registration whose lease was not renewed in time.
 var errLeaseLost = errors.New("its lease has ended")
 
-// unregisterTimeout bounds how long a proxy that stops tries to take itself out of the list.
+// unregisterTimeout bounds how long a stopping proxy tries to unregister.
 const unregisterTimeout = time.Second
 
-// registerPause is the time before a registration or a watch of the others is tried again.
+// registerPause is the delay before retrying a registration or the watch of the other proxies.
 const registerPause = time.Second
 
-// memberServer answers MemberList with the proxies, so that clients that follow the members of their cluster stay with the proxies. What
-// changes the members is passed on.
+// memberServer returns the proxies from MemberList, so that clients that auto-sync their endpoints keep using the proxies.
+// Membership changes are forwarded to the cluster.
 type memberServer struct {
 	pb.UnimplementedClusterServer
 	cluster pb.ClusterClient
@@ -41,13 +41,13 @@ type memberServer struct {
 }
 
 func newMemberServer(c *cluster, advertised string) *memberServer {
-	name, _ := os.Hostname() // a member without a name counts as not started, which is all that is lost
+	name, _ := os.Hostname() // the name only keeps the member from looking unstarted
 	self := &pb.Member{Name: cmp.Or(name, "proxy"), ClientURLs: []string{advertised}}
 	return &memberServer{cluster: pb.NewClusterClient(c), self: self, known: endpoints.Key2EndpointMap{}}
 }
 
-// MemberList implements pb.ClusterServer. The cluster is asked for the header, by which clients know it again, and since a list must not
-// look good while there is no cluster.
+// MemberList implements pb.ClusterServer. It calls the cluster for the header, by which clients identify the cluster. The call
+// also makes MemberList fail while the cluster is unreachable.
 func (s *memberServer) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	resp, err := s.cluster.MemberList(caller.Forward(ctx), r)
 	if err != nil {
@@ -56,7 +56,7 @@ func (s *memberServer) MemberList(ctx context.Context, r *pb.MemberListRequest) 
 	return &pb.MemberListResponse{Header: resp.Header, Members: s.proxies()}, nil
 }
 
-// registered are the proxies that have registered, in the order of their keys.
+// registered returns the registered proxies, sorted by key.
 func (s *memberServer) registered() []endpoints.Endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,7 @@ func (s *memberServer) registered() []endpoints.Endpoint {
 	return list
 }
 
-// proxies are those that have registered, in the order of their addresses, and this one.
+// proxies returns the registered proxies and this one, sorted by address.
 func (s *memberServer) proxies() []*pb.Member {
 	list := []*pb.Member{s.self}
 	for _, e := range s.registered() {
@@ -80,7 +80,7 @@ func (s *memberServer) proxies() []*pb.Member {
 	return list
 }
 
-// proxyInfo is what a proxy registers beside its address: a text that holds JSON.
+// proxyInfo is the metadata that a proxy registers with its address. It is stored as JSON in a string.
 type proxyInfo struct {
 	Name string `json:"name"`
 }
@@ -88,12 +88,12 @@ type proxyInfo struct {
 func registeredName(e endpoints.Endpoint) string {
 	var info proxyInfo
 	if text, ok := e.Metadata.(string); ok {
-		_ = json.Unmarshal([]byte(text), &info) // without a name it is the address
+		_ = json.Unmarshal([]byte(text), &info) // on error, the address serves as the name
 	}
 	return cmp.Or(info.Name, e.Addr)
 }
 
-// follow keeps the list of the proxies below a prefix until ctx ends.
+// follow keeps the list of registered proxies up to date until ctx ends.
 func (s *memberServer) follow(ctx context.Context, manager endpoints.Manager, log *zap.Logger) {
 	for {
 		changes, err := manager.NewWatchChannel(ctx)
@@ -123,7 +123,7 @@ func (s *memberServer) update(updates []*endpoints.Update) {
 	}
 }
 
-// register keeps this proxy in the list of the others until ctx ends, and then takes it out.
+// register keeps this proxy registered until ctx ends, and then unregisters it.
 func (s *memberServer) register(ctx context.Context, c *client.Client, manager endpoints.Manager, prefix string, ttl int, log *zap.Logger) {
 	for {
 		err := s.registerOnce(ctx, c, manager, prefix, ttl)
@@ -137,16 +137,16 @@ func (s *memberServer) register(ctx context.Context, c *client.Client, manager e
 	}
 }
 
-// registerOnce returns when the registration is over.
+// registerOnce registers this proxy and blocks until the registration ends.
 func (s *memberServer) registerOnce(ctx context.Context, c *client.Client, manager endpoints.Manager, prefix string, ttl int) error {
 	lease, err := c.Grant(ctx, int64(ttl))
 	if err != nil {
 		return err
 	}
-	defer func() { // which ends the registration
+	defer func() { // revoking the lease unregisters the proxy
 		ctx, cancel := context.WithTimeout(c.Ctx(), unregisterTimeout)
 		defer cancel()
-		_, _ = c.Revoke(ctx, lease.ID) // else it ends by itself
+		_, _ = c.Revoke(ctx, lease.ID) // on error, the lease expires
 	}()
 	renewals, err := c.KeepAlive(ctx, lease.ID)
 	if err != nil {
@@ -161,12 +161,12 @@ func (s *memberServer) registerOnce(ctx context.Context, c *client.Client, manag
 	if err := manager.AddEndpoint(ctx, prefix+"/"+address, e, client.WithLease(lease.ID)); err != nil {
 		return err
 	}
-	for range renewals { // until ctx ends, or the lease
+	for range renewals { // until ctx ends or the lease expires
 	}
 	return errLeaseLost
 }
 
-// pause returns false when ctx ends first.
+// pause sleeps for d. It returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -6,17 +6,17 @@ import (
 	"quoin.dev/pkg/vtcodec"
 )
 
-// message is a message in its encoding. What the proxy has no reason to look into goes on as the bytes that came.
+// message is an encoded message. The proxy forwards the raw bytes of messages that it need not inspect.
 type message struct {
 	data mem.BufferSlice
-	// kept messages can be sent more than once, as a read that is retried at another member. Whoever received one frees it. Any other
-	// message is gone when it has been sent.
-	kept bool
+	// retained is set if the message can be sent more than once, such as a read that is retried on another member. Its receiver
+	// must free it. Sending frees any other message.
+	retained bool
 }
 
 // MarshalBuffers implements vtcodec.BufferMarshaler. gRPC frees what it returns.
 func (m *message) MarshalBuffers() (mem.BufferSlice, error) {
-	if m.kept {
+	if m.retained {
 		m.data.Ref()
 	}
 	return m.data, nil
@@ -24,7 +24,7 @@ func (m *message) MarshalBuffers() (mem.BufferSlice, error) {
 
 func (m *message) free() { m.data.Free() }
 
-// codec is vtcodec.Codec that also receives a *message.
+// codec extends vtcodec.Codec to unmarshal into a *message.
 type codec struct{ vtcodec.Codec }
 
 // Unmarshal implements encoding.CodecV2.

@@ -14,7 +14,7 @@ import (
 	"quoin.dev/client/clientv3util"
 )
 
-// encodable is what generated messages have.
+// encodable is the constraint for generated messages.
 type encodable[T any] interface {
 	*T
 	UnmarshalVT([]byte) error
@@ -40,7 +40,7 @@ func decoded[T any, M encodable[T]](change func(M) error) func(*message) error {
 	}
 }
 
-// namespaceRewrites are the methods beside those of KV and Watch that name keys.
+// namespaceRewrites returns the rewrites for methods outside KV and Watch whose messages contain keys.
 func namespaceRewrites(prefix string) map[string]rewrite {
 	if prefix == "" {
 		return nil
@@ -87,7 +87,7 @@ func namespaceRewrites(prefix string) map[string]rewrite {
 	}
 }
 
-// watchClient is the Watch service of the cluster, for the keys in the namespace.
+// watchClient returns the cluster's Watch service, restricted to the namespace.
 func (c *cluster) watchClient(prefix string) pb.WatchClient {
 	if prefix == "" {
 		return pb.NewWatchClient(c)
@@ -114,7 +114,7 @@ type namespacedWatchStream struct {
 	prefix string
 }
 
-// Send implements grpc.BidiStreamingClient. The request stays as it is, since it may be sent again.
+// Send implements grpc.BidiStreamingClient. It does not modify the request, which may be sent again.
 func (s namespacedWatchStream) Send(r *pb.WatchRequest) error {
 	create := r.GetCreateRequest()
 	if create == nil {
@@ -122,7 +122,7 @@ func (s namespacedWatchStream) Send(r *pb.WatchRequest) error {
 	}
 	create = proto.CloneOf(create)
 	if len(create.Key) == 0 {
-		create.Key = []byte{0} // the first of all keys, as a member takes it
+		create.Key = []byte{0} // members treat an empty key as the smallest key
 	}
 	create.Key, create.RangeEnd = clientv3util.PrefixInterval(s.prefix, create.Key, create.RangeEnd)
 	return s.BidiStreamingClient.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})

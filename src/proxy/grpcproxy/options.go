@@ -12,55 +12,55 @@ import (
 	"quoin.dev/pkg/clientsrv"
 )
 
-// Options are the settings of a proxy. The flag that a field stands for is named where the meaning does not say it.
+// Options are the settings of a proxy. A field's comment names its flag only where that is not obvious.
 type Options struct {
-	// ListenAddr is the host:port of the proxy. Port 0: any that is free.
+	// ListenAddr is the host:port of the proxy. Port 0 picks a free port.
 	ListenAddr string
-	// MetricsAddr is the URL of a further port with metrics and health only; "" = none.
+	// MetricsAddr is the URL of an additional port that serves only metrics and health; "" = none.
 	MetricsAddr string
 	EnablePprof bool
 
 	Cluster ClusterOptions
 	TLS     TLSOptions
 
-	// AdvertiseURL is where clients reach this proxy, "" for the address that it listens on. They find it in the list of members.
+	// AdvertiseURL is this proxy's client URL in the member list; "" = the listen address.
 	AdvertiseURL string
-	// ResolverPrefix is where the proxies of a cluster register, each for as long as it renews its lease of ResolverTTL seconds.
+	// ResolverPrefix is the key prefix under which the proxies of a cluster register, each with a lease of ResolverTTL seconds.
 	ResolverPrefix string
 	ResolverTTL    int
 
-	// Namespace is put in front of every key.
+	// Namespace is prepended to every key.
 	Namespace string
-	// LeasingPrefix, if set, has reads of single keys answered from memory, see package leasing.
+	// LeasingPrefix, if set, serves single-key reads from memory; see package leasing.
 	LeasingPrefix string
 	// Ordering keeps serializable reads from going back in time, see package ordering.
 	Ordering bool
 
 	MaxConcurrentStreams uint32
-	// KeepAliveMinTime is how often a client may ping. The proxy does it every KeepAliveInterval of silence, and waits for KeepAliveTimeout;
-	// never, if one of the two is 0.
+	// KeepAliveMinTime is the minimum time between a client's pings. The proxy pings a client that is idle for KeepAliveInterval,
+	// and waits KeepAliveTimeout for the ack. It never pings if either of these two is 0.
 	KeepAliveMinTime, KeepAliveInterval, KeepAliveTimeout time.Duration
 
 	// LogCalls writes a line for each call.
 	LogCalls bool
-	Logger   *zap.Logger // nil: nobody is told
+	Logger   *zap.Logger // nil disables logging
 }
 
-// ClusterOptions say how the proxy reaches the members.
+// ClusterOptions configure the connection to the members.
 type ClusterOptions struct {
 	Endpoints []string
-	// SRV, if set, replaces Endpoints by those that DNS lists for the domain, with SRVName behind the names of the services. Without
-	// SRVInsecure, members without TLS do not count.
+	// SRV, if set, is a domain whose SRV records replace Endpoints. SRVName is a suffix of the service names. Members without TLS
+	// are ignored unless SRVInsecure is set.
 	SRV, SRVName string
 	SRVInsecure  bool
 	// AutoSyncInterval is how often the endpoints are replaced by those that the members advertise; 0 = never.
 	AutoSyncInterval time.Duration
 
-	// Cert, Key and CA are files. InsecureSkipVerify takes any certificate of a member.
+	// Cert, Key and CA are file paths. InsecureSkipVerify accepts any member certificate.
 	Cert, Key, CA      string
 	InsecureSkipVerify bool
 
-	// KeepAliveTime is the silence after which a member is asked for a sign of life; 0 = 30 s, negative = never.
+	// KeepAliveTime is the idle time after which the proxy pings a member; 0 = 30 s, negative = never.
 	KeepAliveTime, KeepAliveTimeout time.Duration
 	PermitWithoutStream             bool
 	// MaxSendBytes and MaxRecvBytes bound a request and a response.
@@ -70,11 +70,11 @@ type ClusterOptions struct {
 	lookupSRV      clientsrv.LookupSRV // instead of DNS, in tests
 }
 
-// TLSOptions say how the port of the proxy is secured. Without Cert and Auto it is not.
+// TLSOptions configure TLS on the proxy's port. TLS is off unless Cert or Auto is set.
 type TLSOptions struct {
-	// Cert and Key are files; CA has the authorities that must vouch for every client, and CRL those certificates that they took back.
+	// Cert, Key, CA and CRL are file paths. Every client certificate must chain to CA and must not be listed in CRL.
 	Cert, Key, CA, CRL string
-	// Auto makes a certificate in DataDir, valid for SelfSignedYears, if there is no Cert.
+	// Auto generates a self-signed certificate in DataDir, valid for SelfSignedYears, if Cert is empty.
 	Auto            bool
 	DataDir         string
 	SelfSignedYears uint
@@ -82,7 +82,7 @@ type TLSOptions struct {
 	Min, Max        string // versions, such as TLS1.2
 }
 
-// Default returns what the flags say if none is given.
+// Default returns the default values of the flags.
 func Default() Options {
 	return Options{
 		ListenAddr:           "127.0.0.1:23790",
@@ -101,8 +101,8 @@ func Default() Options {
 	}
 }
 
-// pings is how clients are pinged. gRPC takes 0 for its own defaults, and the flags for never.
-func (o *Options) pings() keepalive.ServerParameters {
+// keepaliveParams returns the settings for pinging clients. In the flags 0 means never, whereas gRPC would use its defaults.
+func (o *Options) keepaliveParams() keepalive.ServerParameters {
 	if o.KeepAliveInterval <= 0 || o.KeepAliveTimeout <= 0 {
 		return keepalive.ServerParameters{Time: math.MaxInt64}
 	}

@@ -21,7 +21,7 @@ import (
 	"quoin.dev/server/oneport"
 )
 
-// port is an address that is served.
+// port is a listening port of the proxy.
 type port struct {
 	*oneport.Port
 	http   *http.Server // nil until it is served
@@ -54,7 +54,7 @@ func listenURL(text string, secure *tls.Config, log *zap.Logger) (*port, error) 
 	return listen(u.Host, secure, oneport.Options{NoGRPC: true, Logger: log})
 }
 
-// openTLS returns the settings of the ports; nil if they have no certificate.
+// openTLS returns the TLS config of the ports, or nil if they have no certificate.
 func openTLS(o TLSOptions, address string, log *zap.Logger) (*tls.Config, error) {
 	if o.Auto && o.Cert != "" {
 		log.Warn("ignoring client auto TLS since certs given")
@@ -96,7 +96,7 @@ func openTLS(o TLSOptions, address string, log *zap.Logger) (*tls.Config, error)
 	return files.Server(), nil
 }
 
-// hostsFor are the names in a certificate for a port.
+// hostsFor returns the names for a port's self-signed certificate.
 func hostsFor(host string) []string {
 	if ip := net.ParseIP(host); host == "" || ip != nil && (ip.IsUnspecified() || ip.IsLoopback()) {
 		return []string{"localhost", "127.0.0.1", "::1"}
@@ -104,7 +104,7 @@ func hostsFor(host string) []string {
 	return []string{host}
 }
 
-// base has what the options say about versions and cipher suites. Insecure suites are left out, as by a member.
+// base returns a config with the configured TLS versions and cipher suites. Like a member, it omits insecure suites.
 func (o TLSOptions) base(log *zap.Logger) (*tls.Config, error) {
 	base := &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
 	var err error

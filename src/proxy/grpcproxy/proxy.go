@@ -1,8 +1,8 @@
 // Package grpcproxy serves the gRPC API of a cluster at one address, for any number of clients over few connections.
 //
-// Calls go on as the bytes that came, over the connections of one client of the cluster, which spreads them over the members. Only what
-// the proxy has to understand is decoded: reads and watches, which packages reads and watches share among clients, the list of members, and,
-// with a namespace, whatever names a key. Who a call comes from is for the cluster to judge; the proxy passes the token on (identity.go).
+// The proxy forwards calls as raw bytes through one cluster client, which balances them across the members. It decodes only what
+// it must: reads and watches, which packages reads and watches share among clients; the member list; and, with a namespace, every
+// message that contains a key. The cluster authenticates callers; the proxy only forwards their tokens (identity.go).
 package grpcproxy
 
 import (
@@ -33,18 +33,18 @@ import (
 	"quoin.dev/server/oneport"
 )
 
-// Limits and sizes, as a member has them.
+// Limits and sizes, following those of a member.
 const (
-	// overheadBytes is how much larger than the largest request a message may be: room for the envelope.
+	// overheadBytes is the allowance for the envelope on top of the largest request.
 	overheadBytes = 512 << 10
-	// jsonRoom is how many times larger than a message of gRPC one in JSON may be.
-	jsonRoom         = 2
+	// jsonSizeFactor is how many times larger a JSON message may be than a gRPC message.
+	jsonSizeFactor   = 2
 	writeBufferBytes = 64 << 10
 	readBufferBytes  = 16 << 10
 	headerListBytes  = 64 << 10
-	greetingTimeout  = 10 * time.Second
-	// streamWorkers serve requests on goroutines that are kept, whose stacks have grown already. They wait for the cluster, so there are more
-	// than a member has.
+	handshakeTimeout = 10 * time.Second
+	// streamWorkers is the number of long-lived goroutines that serve requests; their stacks have already grown. They block on
+	// the cluster, so the proxy has more of them than a member.
 	streamWorkers = 512
 )
 
@@ -65,20 +65,20 @@ type Proxy struct {
 	calls   *calls
 	metrics *prometheus.Registry
 
-	grpc    *grpc.Server
-	gateway *gateway.Gateway
-	client  *port
-	extra   *port // nil without Options.MetricsAddr
+	grpc        *grpc.Server
+	gateway     *gateway.Gateway
+	client      *port
+	metricsPort *port // nil without Options.MetricsAddr
 
 	stopping context.Context
 	stop     context.CancelFunc
 	loops    sync.WaitGroup
-	closers  []func() // in the order of their opening
+	closers  []func() // in opening order
 	failed   chan error
 }
 
-// Start opens the ports and serves. It does not wait for the cluster: until a member is reached, calls wait for a moment and then fail with
-// the reason. After an error nothing is left running.
+// Start opens the ports and serves. It does not wait for the cluster: until a member is connected, calls wait briefly and then
+// fail with the cause. On error, Start leaves nothing running.
 func Start(o Options) (*Proxy, error) {
 	if err := o.check(); err != nil {
 		return nil, err
@@ -105,10 +105,10 @@ func (p *Proxy) start() error {
 	}
 	p.closers = append(p.closers, p.client.close)
 	if p.o.MetricsAddr != "" {
-		if p.extra, err = listenURL(p.o.MetricsAddr, secure, p.log); err != nil {
+		if p.metricsPort, err = listenURL(p.o.MetricsAddr, secure, p.log); err != nil {
 			return err
 		}
-		p.closers = append(p.closers, p.extra.close)
+		p.closers = append(p.closers, p.metricsPort.close)
 	}
 	if p.cluster, err = openCluster(p.o.Cluster, p.log); err != nil {
 		return err
@@ -121,13 +121,13 @@ func (p *Proxy) start() error {
 	p.closers = append(p.closers, end)
 	p.members = newMemberServer(p.cluster, cmp.Or(p.o.AdvertiseURL, p.client.Addr().String()))
 	p.serveGRPC()
-	if p.gateway, err = gateway.New(p.grpc, gateway.Options{MaxMessageBytes: jsonRoom * (p.o.Cluster.MaxSendBytes + overheadBytes)}); err != nil {
+	if p.gateway, err = gateway.New(p.grpc, gateway.Options{MaxMessageBytes: jsonSizeFactor * (p.o.Cluster.MaxSendBytes + overheadBytes)}); err != nil {
 		return err
 	}
 	return p.run()
 }
 
-// serveGRPC makes the server with all services.
+// serveGRPC creates the gRPC server and registers all services.
 func (p *Proxy) serveGRPC() {
 	var log *zap.Logger
 	if p.o.LogCalls {
@@ -139,7 +139,7 @@ func (p *Proxy) serveGRPC() {
 		grpc.ForceServerCodecV2(codec{}),
 		grpc.ChainUnaryInterceptor(p.calls.unary, identifyUnary),
 		grpc.ChainStreamInterceptor(p.calls.stream, identifyStream, drain{p.stopping}.stream),
-		grpc.ConnectionTimeout(greetingTimeout),
+		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxRecvMsgSize(p.o.Cluster.MaxSendBytes+overheadBytes),
 		grpc.MaxSendMsgSize(1<<31-1),
 		grpc.MaxHeaderListSize(headerListBytes),
@@ -150,25 +150,25 @@ func (p *Proxy) serveGRPC() {
 		grpc.StaticConnWindowSize(connWindowBytes),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: p.o.KeepAliveMinTime}),
-		grpc.KeepaliveParams(p.o.pings()),
+		grpc.KeepaliveParams(p.o.keepaliveParams()),
 	)
 	p.registerServices()
 	healthpb.RegisterHealthServer(p.grpc, p.health)
 	p.setHealth(false)
-	p.calls.know(p.grpc.GetServiceInfo())
+	p.calls.initMethods(p.grpc.GetServiceInfo())
 }
 
 // registerServices registers the API of the cluster.
 func (p *Proxy) registerServices() {
 	keys, watch := p.cluster.kvClient(&p.o), p.cluster.watchClient(p.o.Namespace)
-	var shared sharing
+	var shared cacheMetrics
 	sharedReads := reads.New(reads.Options{KV: countedKV{keys, &shared}, Watch: watch, Logger: p.log})
 	sharedWatches := watches.New(watches.Options{KV: keys, Watch: watch, Logger: p.log})
 	p.closers = append(p.closers, sharedReads.Close, sharedWatches.Close)
 	shared.register(p.metrics, sharedReads, sharedWatches)
 	own := p.ownMethods(countedReads{sharedReads, &shared}, sharedWatches)
 	f := &forwarder{
-		cluster: p.cluster, maxRequestBytes: p.o.Cluster.MaxSendBytes, saw: sharedReads.Saw, rewrites: namespaceRewrites(p.o.Namespace),
+		cluster: p.cluster, maxRequestBytes: p.o.Cluster.MaxSendBytes, onRevision: sharedReads.Saw, rewrites: namespaceRewrites(p.o.Namespace),
 	}
 	for _, desc := range []*grpc.ServiceDesc{
 		&pb.KV_ServiceDesc, &pb.Watch_ServiceDesc, &pb.Lease_ServiceDesc, &pb.Cluster_ServiceDesc, &pb.Maintenance_ServiceDesc,
@@ -178,7 +178,7 @@ func (p *Proxy) registerServices() {
 	}
 }
 
-// setHealth tells clients with several proxies whether to ask this one.
+// setHealth sets the gRPC health status, which clients use to choose among proxies.
 func (p *Proxy) setHealth(reached bool) {
 	status := healthpb.HealthCheckResponse_NOT_SERVING
 	if reached {
@@ -187,7 +187,7 @@ func (p *Proxy) setHealth(reached bool) {
 	p.health.SetServingStatus("", status)
 }
 
-// run starts what goes on beside the calls.
+// run starts the background loops and serves the ports.
 func (p *Proxy) run() error {
 	if p.o.ResolverPrefix != "" {
 		manager, err := endpoints.NewManager(p.cluster.Client, p.o.ResolverPrefix)
@@ -209,9 +209,9 @@ func (p *Proxy) run() error {
 	}
 	p.serve(p.client, orGRPC(p.grpc, handler))
 	p.log.Info("serving clients", zap.Stringer("address", p.client.Addr()), zap.Bool("tls", p.client.secure))
-	if p.extra != nil {
-		p.serve(p.extra, p.metricsHandler())
-		p.log.Info("serving metrics", zap.Stringer("address", p.extra.Addr()))
+	if p.metricsPort != nil {
+		p.serve(p.metricsPort, p.metricsHandler())
+		p.log.Info("serving metrics", zap.Stringer("address", p.metricsPort.Addr()))
 	}
 	return nil
 }
@@ -231,28 +231,28 @@ func (p *Proxy) serve(at *port, handler http.Handler) {
 	}
 }
 
-// Addr is where clients are served.
+// Addr returns the address of the client port.
 func (p *Proxy) Addr() net.Addr { return p.client.Addr() }
 
-// MetricsAddr is the address of the further port; nil without one.
+// MetricsAddr returns the address of the metrics port, or nil if there is none.
 func (p *Proxy) MetricsAddr() net.Addr {
-	if p.extra == nil {
+	if p.metricsPort == nil {
 		return nil
 	}
-	return p.extra.Addr()
+	return p.metricsPort.Addr()
 }
 
-// Failed yields the reason, once, when the proxy can not go on.
+// Failed returns a channel that receives one error if the proxy can no longer serve.
 func (p *Proxy) Failed() <-chan error { return p.failed }
 
-// Stop ends the proxy in order: no new connections, watches and renewals go to other proxies, calls finish until ctx ends. It returns when
-// nothing runs any more.
+// Stop shuts the proxy down gracefully. It stops accepting connections, ends watch and keepalive streams so that they move to
+// other proxies, and lets calls finish until ctx ends. It returns once everything has stopped.
 func (p *Proxy) Stop(ctx context.Context) {
 	p.health.Shutdown()
 	p.stop()
 	ports := []*port{p.client}
-	if p.extra != nil {
-		ports = append(ports, p.extra)
+	if p.metricsPort != nil {
+		ports = append(ports, p.metricsPort)
 	}
 	for _, at := range ports {
 		at.close()
@@ -279,13 +279,13 @@ func (p *Proxy) stopGRPC(ctx context.Context) {
 	select {
 	case <-stopped:
 	case <-ctx.Done():
-		p.client.GRPC.Cut() // a client in the middle of its greeting would hold up gRPC
+		p.client.GRPC.Cut() // a client in mid-handshake would block Stop
 		p.grpc.Stop()
 		<-stopped
 	}
 }
 
-// release gives back what was opened, the last first.
+// release closes all resources in reverse order of opening.
 func (p *Proxy) release() {
 	p.stop()
 	if p.gateway != nil {

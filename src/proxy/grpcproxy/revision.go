@@ -5,7 +5,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Numbers of fields: all responses have their header at the same place.
+// Protobuf field numbers. The header has the same number in every response.
 const (
 	headerField   = 1
 	revisionField = 3 // of the header
@@ -38,7 +38,7 @@ func revisionOf(response mem.BufferSlice) int64 {
 	return 0
 }
 
-// varint returns a field of a message whose fields are all numbers.
+// varint returns a field of a message that has only varint fields.
 func varint(message []byte, wanted protowire.Number) uint64 {
 	for len(message) > 0 {
 		number, kind, n := protowire.ConsumeTag(message)

@@ -2,8 +2,8 @@ package grpcproxy
 
 import pb "quoin.dev/api/etcdserverpb"
 
-// ownMethods are those that the proxy does not just pass on, by service and method. What changes keys is passed on as it is, unless a key
-// has to be changed for it.
+// ownMethods returns the methods that the proxy implements itself, by service and method. Writes are forwarded unchanged unless
+// an option wraps the KV.
 func (p *Proxy) ownMethods(kv pb.KVServer, watch pb.WatchServer) map[string]map[string]any {
 	ownKV := map[string]any{"Range": kv}
 	if p.o.changesKV() {

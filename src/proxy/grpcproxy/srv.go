@@ -9,10 +9,10 @@ import (
 	"quoin.dev/pkg/clientsrv"
 )
 
-// srvTimeout bounds the questions to DNS.
+// srvTimeout bounds the DNS lookups.
 const srvTimeout = 10 * time.Second
 
-// endpoints are those that were given, or those that DNS lists: members with TLS first.
+// endpoints returns the configured endpoints, or those from DNS with the TLS members first.
 func (o ClusterOptions) endpoints(ctx context.Context) ([]string, error) {
 	if o.SRV == "" {
 		return o.Endpoints, nil

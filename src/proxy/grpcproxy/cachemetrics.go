@@ -13,22 +13,22 @@ import (
 	"quoin.dev/proxy/watches"
 )
 
-// sharing counts what the cluster is spared, for metrics with the names that etcd's proxy has.
-type sharing struct {
-	ranges    atomic.Int64 // of clients
-	questions atomic.Int64 // ranges that the cluster was asked for
+// cacheMetrics counts the requests saved by caching and coalescing. The metrics have the same names as in etcd's proxy.
+type cacheMetrics struct {
+	ranges         atomic.Int64 // Range requests from clients
+	upstreamRanges atomic.Int64 // Range requests to the cluster
 }
 
 // register adds the metrics.
-func (s *sharing) register(registry prometheus.Registerer, kv *reads.KV, watch *watches.Server) {
+func (s *cacheMetrics) register(registry prometheus.Registerer, kv *reads.KV, watch *watches.Server) {
 	for _, m := range []struct {
 		name, help string
 		value      func() float64
 	}{
 		{"etcd_grpc_proxy_cache_hits_total", "Reads that needed no question to the cluster.", func() float64 {
-			return float64(max(s.ranges.Load()-s.questions.Load(), 0))
+			return float64(max(s.ranges.Load()-s.upstreamRanges.Load(), 0))
 		}},
-		{"etcd_grpc_proxy_cache_misses_total", "Questions to the cluster for reads.", func() float64 { return float64(s.questions.Load()) }},
+		{"etcd_grpc_proxy_cache_misses_total", "Questions to the cluster for reads.", func() float64 { return float64(s.upstreamRanges.Load()) }},
 		{"etcd_grpc_proxy_cache_keys_total", "Ranges of which the proxy has a copy.", func() float64 { return float64(kv.Copies()) }},
 		{"etcd_grpc_proxy_watchers_coalescing_total", "Watchers that share the watch of another one.", func() float64 {
 			watchers, feeds := watch.Count()
@@ -39,22 +39,22 @@ func (s *sharing) register(registry prometheus.Registerer, kv *reads.KV, watch *
 	}
 }
 
-// countedKV counts the questions to the cluster.
+// countedKV counts Range requests to the cluster.
 type countedKV struct {
 	pb.KVClient
-	s *sharing
+	s *cacheMetrics
 }
 
 // Range implements pb.KVClient.
 func (c countedKV) Range(ctx context.Context, r *pb.RangeRequest, opts ...grpc.CallOption) (*pb.RangeResponse, error) {
-	c.s.questions.Add(1)
+	c.s.upstreamRanges.Add(1)
 	return c.KVClient.Range(ctx, r, opts...)
 }
 
 // countedReads counts the reads of clients.
 type countedReads struct {
 	*reads.KV
-	s *sharing
+	s *cacheMetrics
 }
 
 // Range implements pb.KVServer.
