@@ -13,8 +13,8 @@ import (
 
 var errNoMember = errors.New("no member is known")
 
-// connect returns a connection to the member whose turn it is, or to the next one if that can not be reached. When all have failed it
-// asks DNS: the whole cluster may have moved.
+// connect tries members in the pool's order and returns the first connection. If all fail, it resolves the endpoints again,
+// because the whole cluster may have moved.
 func (g *Gateway) connect(ctx context.Context) (*net.TCPConn, *member, error) {
 	var failures []error
 	tried := map[*member]bool{}
@@ -32,7 +32,7 @@ func (g *Gateway) connect(ctx context.Context) (*net.TCPConn, *member, error) {
 			return nil, nil, errors.Join(failures...)
 		}
 		tried[m] = true
-		conn, err := g.reach(ctx, m)
+		conn, err := g.verifyAndDial(ctx, m)
 		if err == nil {
 			return conn, m, nil
 		}
@@ -42,8 +42,8 @@ func (g *Gateway) connect(ctx context.Context) (*net.TCPConn, *member, error) {
 	return nil, nil, context.Cause(ctx)
 }
 
-// reach connects to a member, after its certificate was verified where that is asked for.
-func (g *Gateway) reach(ctx context.Context, m *member) (*net.TCPConn, error) {
+// verifyAndDial connects to a member. If Options.TLS is set, it first makes sure that the member's certificate is verified.
+func (g *Gateway) verifyAndDial(ctx context.Context, m *member) (*net.TCPConn, error) {
 	if g.o.TLS != nil && !g.pool.isVerified(m, g.o.RetryDelay) {
 		if err := g.check(ctx, m); err != nil {
 			return nil, err
@@ -51,11 +51,11 @@ func (g *Gateway) reach(ctx context.Context, m *member) (*net.TCPConn, error) {
 	}
 	conn, err := g.dial(ctx, m)
 	switch {
-	case ctx.Err() != nil: // says nothing about the member
+	case ctx.Err() != nil: // cancellation is not the member's fault
 	case err != nil:
-		g.saw(m, err, time.Time{})
+		g.recordResult(m, err, time.Time{})
 	case g.o.TLS == nil:
-		g.saw(m, nil, time.Time{})
+		g.recordResult(m, nil, time.Time{})
 	}
 	return conn, err
 }
@@ -72,7 +72,7 @@ func (g *Gateway) dial(ctx context.Context, m *member) (*net.TCPConn, error) {
 	return conn.(*net.TCPConn), nil
 }
 
-// check finds out whether a member accepts connections and, where that is asked for, has a certificate of a trusted authority.
+// check tests whether a member accepts connections and, if Options.TLS is set, has a certificate from a trusted CA.
 func (g *Gateway) check(ctx context.Context, m *member) error {
 	var verified time.Time
 	conn, err := g.dial(ctx, m)
@@ -85,12 +85,12 @@ func (g *Gateway) check(ctx context.Context, m *member) error {
 		_ = conn.Close()
 	}
 	if ctx.Err() == nil {
-		g.saw(m, err, verified)
+		g.recordResult(m, err, verified)
 	}
 	return err
 }
 
-// verify makes a handshake to see the certificate of a member, and its proof that it has the key.
+// verify performs a TLS handshake to check a member's certificate and its possession of the key.
 func (g *Gateway) verify(ctx context.Context, m *member, conn net.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -99,8 +99,8 @@ func (g *Gateway) verify(ctx context.Context, m *member, conn net.Conn) error {
 	settings.NextProtos = []string{"h2"}
 	proven := false
 	settings.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		// A member may want a certificate from its clients, and the gateway has none. It is asked for when the member has shown all that
-		// matters here: the certificate was verified, and what was signed with its key.
+		// A member may require a client certificate, and the gateway has none. This callback runs only after the member's
+		// certificate and signature have been verified, which is all that matters here.
 		proven = true
 		return new(tls.Certificate), nil
 	}
@@ -113,9 +113,9 @@ func (g *Gateway) verify(ctx context.Context, m *member, conn net.Conn) error {
 	return nil
 }
 
-// saw tells the pool what was seen of a member, and the log if that changes something.
-func (g *Gateway) saw(m *member, err error, verified time.Time) {
-	if !g.pool.saw(m, err, verified) {
+// recordResult reports the result of a connection attempt to the pool, and logs a change in the member's health.
+func (g *Gateway) recordResult(m *member, err error, verified time.Time) {
+	if !g.pool.recordResult(m, err, verified) {
 		return
 	}
 	fields := []zap.Field{zap.Stringer("endpoint", m), zap.Stringer("address", m.addr)}

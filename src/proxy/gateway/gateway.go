@@ -1,8 +1,9 @@
-// Package gateway passes TCP connections on to the members of a cluster. It does not look into them: TLS is between clients and members.
+// Package gateway forwards TCP connections to the members of a cluster. It does not inspect them: TLS runs end to end between
+// clients and members.
 //
-// Three things run beside each other. The accept loop of Run starts a goroutine for each client, which picks a member, connects to it and
-// copies until both sides have ended. The keeper resolves the endpoints again and again, and checks whether members that failed are back. Both tell
-// the pool what they have seen of a member, and the pool says which member is next.
+// It has three concurrent parts. The accept loop in Run starts a goroutine per client, which picks a member, connects to it and
+// copies until both sides have closed. The refresh loop periodically resolves the endpoints and checks whether failed members
+// have recovered. Both report member health to the pool, which picks the member for each connection.
 package gateway
 
 import (
@@ -21,23 +22,22 @@ import (
 )
 
 const (
-	// defaultRetryDelay is that of etcd's gateway.
+	// defaultRetryDelay matches etcd's gateway.
 	defaultRetryDelay = time.Minute
-	// defaultMaxConnections fits into 65536 file descriptors: each connection has two sockets, and a pipe in each direction while the
-	// kernel moves its bytes.
+	// defaultMaxConnections fits into 65536 file descriptors: each connection has two sockets, and a splice pipe per direction.
 	defaultMaxConnections = 10_000
-	// defaultDrainTimeout leaves time for requests, and ends long before a service manager loses patience.
+	// defaultDrainTimeout lets requests finish, and is well below a service manager's stop timeout.
 	defaultDrainTimeout = 5 * time.Second
-	// dialTimeout is how long one member may take to accept a connection. The kernel repeats a lost SYN after one second.
+	// dialTimeout is how long one member may take to accept a connection. The kernel retransmits a lost SYN after one second.
 	dialTimeout = 3 * time.Second
-	// acceptRetryMin and acceptRetryMax bound the pause after a connection could not be accepted, such as for lack of a file descriptor.
+	// acceptRetryMin and acceptRetryMax bound the backoff after a failed accept, such as when file descriptors run out.
 	acceptRetryMin = 5 * time.Millisecond
 	acceptRetryMax = time.Second
-	// Of the lines of one kind in a second the first logFirst are written, then one of logThereafter.
+	// Log sampling: each second, the first logFirst entries of a kind are written, then one in every logThereafter.
 	logFirst, logThereafter = 10, 1000
 )
 
-// Resolver asks DNS, as net.Resolver does.
+// Resolver performs DNS lookups, like net.Resolver.
 type Resolver interface {
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
@@ -45,19 +45,19 @@ type Resolver interface {
 
 // Options of a Gateway.
 type Options struct {
-	// Endpoints are the members as host:port. A scheme in front of it has no meaning.
+	// Endpoints are the members as host:port. A scheme is ignored.
 	Endpoints []string
-	// Discovery, if set, finds the members in DNS. Endpoints then serve while DNS lists none.
+	// Discovery, if set, finds the members in DNS. Endpoints is then the fallback while DNS lists none.
 	Discovery *Discovery
-	// TLS, if set, has the authorities that must vouch for every member before it is used. Connections of clients do not use it.
+	// TLS, if set, holds the CAs against which each member is verified before use. Client connections do not use it.
 	TLS *tlsfiles.Store
-	// RetryDelay is how long a member that failed is left out, and how long its certificate counts as verified; 0 = 1 minute.
+	// RetryDelay is how long a failed member is skipped, and how long a certificate counts as verified; 0 = 1 minute.
 	RetryDelay time.Duration
 	// MaxConnections is how many clients may be connected; 0 = 10000. More are refused.
 	MaxConnections int
-	// DrainTimeout is when a stop closes connections that are still busy; 0 = 5 s.
+	// DrainTimeout is how long shutdown waits before it closes busy connections; 0 = 5 s.
 	DrainTimeout time.Duration
-	// Resolver is nil for that of the system.
+	// Resolver defaults to the system resolver.
 	Resolver Resolver
 	// Logger may be nil.
 	Logger *zap.Logger
@@ -65,18 +65,18 @@ type Options struct {
 
 // Gateway is a listener and the members behind it.
 type Gateway struct {
-	o        Options
-	listener *net.TCPListener
-	self     self
-	pool     pool
-	log      *zap.Logger
-	events   *zap.Logger // for lines that clients can cause; there are only so many in a second
-	room     chan struct{}
-	lookups  chan chan struct{}
-	skipped  map[netip.AddrPort]bool // endpoints that have become the gateway itself; belongs to the keeper
+	o          Options
+	listener   *net.TCPListener
+	self       self
+	pool       pool
+	log        *zap.Logger
+	sampledLog *zap.Logger // rate-limited, for entries that clients can trigger
+	connSlots  chan struct{}
+	lookups    chan chan struct{}
+	skipped    map[netip.AddrPort]bool // endpoints that now resolve to the gateway itself; owned by refreshLoop
 }
 
-// New resolves the endpoints. It returns an error if one of them is the gateway itself, or if none is known; the caller closes l then.
+// New resolves the endpoints. It fails if there are none or if one is the gateway itself. On error, the caller must close l.
 func New(ctx context.Context, l *net.TCPListener, o Options) (*Gateway, error) {
 	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
 	o.MaxConnections = cmp.Or(o.MaxConnections, defaultMaxConnections)
@@ -87,8 +87,8 @@ func New(ctx context.Context, l *net.TCPListener, o Options) (*Gateway, error) {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	g := &Gateway{o: o, listener: l, log: o.Logger, room: make(chan struct{}, o.MaxConnections), lookups: make(chan chan struct{})}
-	g.events = o.Logger.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
+	g := &Gateway{o: o, listener: l, log: o.Logger, connSlots: make(chan struct{}, o.MaxConnections), lookups: make(chan chan struct{})}
+	g.sampledLog = o.Logger.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
 		return zapcore.NewSamplerWithOptions(core, time.Second, logFirst, logThereafter)
 	}))
 	var err error
@@ -108,13 +108,14 @@ func New(ctx context.Context, l *net.TCPListener, o Options) (*Gateway, error) {
 	return g, nil
 }
 
-// Run serves until ctx ends. Then it accepts nothing new, and closes connections as soon as they are quiet, all within Options.DrainTimeout.
+// Run serves until ctx ends. It then stops accepting and closes each connection once it is idle, at the latest after
+// Options.DrainTimeout.
 func (g *Gateway) Run(ctx context.Context) {
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	g.log.Info("ready to proxy client requests", zap.Stringer("address", g.listener.Addr()), zap.Strings("endpoints", g.pool.names()))
 	var running sync.WaitGroup
-	running.Go(func() { g.keep(work) })
+	running.Go(func() { g.refreshLoop(work) })
 	closed := context.AfterFunc(ctx, func() { _ = g.listener.Close() })
 	defer closed()
 
@@ -125,14 +126,14 @@ func (g *Gateway) Run(ctx context.Context) {
 			break
 		}
 		select {
-		case g.room <- struct{}{}:
+		case g.connSlots <- struct{}{}:
 		default:
-			g.events.Warn("refused a connection: there are too many", zap.Int("limit", g.o.MaxConnections))
+			g.sampledLog.Warn("refused a connection: there are too many", zap.Int("limit", g.o.MaxConnections))
 			_ = conn.Close()
 			continue
 		}
 		clients.Go(func() {
-			defer func() { <-g.room }()
+			defer func() { <-g.connSlots }()
 			g.serve(ctx, conn)
 		})
 	}
@@ -141,7 +142,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// accept takes the next connection. Its only error is that the listener was closed.
+// accept returns the next connection. It fails only if the listener is closed.
 func (g *Gateway) accept() (*net.TCPConn, error) {
 	for pause := acceptRetryMin; ; pause = min(2*pause, acceptRetryMax) {
 		conn, err := g.listener.AcceptTCP()
@@ -151,7 +152,7 @@ func (g *Gateway) accept() (*net.TCPConn, error) {
 		if errors.Is(err, net.ErrClosed) {
 			return nil, err
 		}
-		g.events.Warn("failed to accept a connection, trying again", zap.Error(err))
+		g.sampledLog.Warn("failed to accept a connection, trying again", zap.Error(err))
 		time.Sleep(pause)
 	}
 }
@@ -162,7 +163,7 @@ func (g *Gateway) serve(ctx context.Context, client *net.TCPConn) {
 	conn, m, err := g.connect(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
-			g.events.Warn("no member accepts connections", zap.Stringer("remote-addr", client.RemoteAddr()), zap.Error(err))
+			g.sampledLog.Warn("no member accepts connections", zap.Stringer("remote-addr", client.RemoteAddr()), zap.Error(err))
 		}
 		return
 	}

@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-// member is one address of the cluster, and what is known of it. Its fields below address belong to the pool.
+// member is one address of the cluster and its health. pool.mu guards the fields after address.
 type member struct {
 	address
 	failed   bool      // it could not be reached, or its certificate was refused
-	heard    time.Time // when that was found out, or the contrary
+	updated  time.Time // when failed was last updated
 	verified time.Time // when its certificate was accepted; zero after it has failed
 	checking bool
 	open     int    // connections
 	used     uint64 // turn in which it was picked last
 }
 
-// pool holds the members and decides who is next.
+// pool holds the members and picks one for each connection.
 type pool struct {
-	mu      sync.Mutex // guards what follows, and the members; never held across I/O
+	mu      sync.Mutex // guards the fields below and the members; never held across I/O
 	members []*member
 	turn    uint64
 }
 
-// replace takes a new list of addresses. What is known of those that stay is kept; connections to those that go stay open.
+// replace sets a new list of addresses. Remaining members keep their state. Connections to removed members stay open.
 func (p *pool) replace(found []address) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,7 +46,7 @@ func (p *pool) replace(found []address) (changed bool) {
 	return changed
 }
 
-// addresses returns those that an endpoint has in the pool.
+// addresses returns the pool's addresses for an endpoint.
 func (p *pool) addresses(e endpoint) (all []address) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -67,8 +67,8 @@ func (p *pool) names() (all []string) {
 	return all
 }
 
-// pick returns the member that the next connection goes to, none of those that were tried for it already, and counts the connection until
-// closed is called. Members that failed are the last resort: a gateway that refuses clients for the whole retry delay would be worse.
+// pick returns the best member that is not in tried, and counts a connection to it until closed is called. It picks failed
+// members as a last resort, which is better than refusing clients for the whole retry delay.
 func (p *pool) pick(tried map[*member]bool) *member {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,8 +87,8 @@ func (p *pool) pick(tried map[*member]bool) *member {
 	return best
 }
 
-// before tells which of two members is picked: one that works, the lower priority, the fewer connections for its weight, the one that
-// was picked longer ago.
+// before reports whether m is preferred over other. The criteria, in order: healthy, lower priority value, fewer connections per
+// weight, least recently picked.
 func (m *member) before(other *member) bool {
 	if m.failed != other.failed {
 		return other.failed
@@ -96,7 +96,8 @@ func (m *member) before(other *member) bool {
 	return cmp.Or(cmp.Compare(m.priority, other.priority), cmp.Compare(m.load(), other.load()), cmp.Compare(m.used, other.used)) < 0
 }
 
-// load is what one more connection makes of a member. Weight 0 is for next to no connections, unless all members have it.
+// load returns a member's connections per weight, counting one more connection. A member with weight 0 gets almost no
+// connections, unless all members have weight 0.
 func (m *member) load() float64 { return float64(m.open+1) / max(float64(m.weight), 0.01) }
 
 func (p *pool) closed(m *member) {
@@ -112,13 +113,13 @@ func (p *pool) isVerified(m *member, within time.Duration) bool {
 	return time.Since(m.verified) < within
 }
 
-// saw takes what a connection to a member has shown, and reports whether that changes if the member is used. verified is when its
+// recordResult records the result of a connection attempt, and reports whether the member's health changed. verified is when its
 // certificate was accepted.
-func (p *pool) saw(m *member, err error, verified time.Time) (changed bool) {
+func (p *pool) recordResult(m *member, err error, verified time.Time) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	changed = m.failed != (err != nil)
-	m.failed, m.verified, m.heard = err != nil, verified, time.Now()
+	m.failed, m.verified, m.updated = err != nil, verified, time.Now()
 	return changed
 }
 
@@ -129,15 +130,16 @@ func (p *pool) hasOther(m *member) bool {
 	return slices.ContainsFunc(p.members, func(other *member) bool { return other != m && other.endpoint == m.endpoint && !other.failed })
 }
 
-// due returns the members that are to be checked: new ones, and those that failed some time ago. They are not due again until checked.
+// due returns the members that need a health check: new ones, and those that failed some time ago. They are not due again until
+// checked is called.
 //
-// Members that work are not checked, since a member with TLS logs a warning about each connection without a handshake. That one has died
-// is found out by the next client, who gets another.
+// Healthy members are not checked, because a member with TLS logs a warning for each connection without a handshake. The next
+// client connection detects a dead member and fails over.
 func (p *pool) due(after time.Duration) (all []*member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, m := range p.members {
-		if !m.checking && (m.heard.IsZero() || m.failed && time.Since(m.heard) >= after) {
+		if !m.checking && (m.updated.IsZero() || m.failed && time.Since(m.updated) >= after) {
 			m.checking = true
 			all = append(all, m)
 		}

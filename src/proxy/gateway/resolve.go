@@ -15,36 +15,36 @@ import (
 	"quoin.dev/pkg/clientsrv"
 )
 
-// lookupTimeout bounds all questions to DNS of one round.
+// lookupTimeout bounds all DNS lookups of one round.
 const lookupTimeout = 10 * time.Second
 
-// Discovery says where DNS lists the members.
+// Discovery configures DNS SRV discovery of the members.
 type Discovery struct {
 	Domain string
 	// Name, if set, is appended to the names of the services, so that a domain can have several clusters.
 	Name string
-	// Insecure also takes members that DNS lists without TLS.
+	// Insecure also accepts members that DNS lists without TLS.
 	Insecure bool
 }
 
-// endpoint is a member, or several that share a name, as a flag or DNS gives it.
+// endpoint is a host and port from a flag or from DNS. Several members may share its name.
 type endpoint struct {
 	host       string
 	port       uint16
-	serverName string // that its certificate has to carry
-	// priority and weight are those of RFC 2782: lower priorities come first, and among equals the weight says how many connections.
+	serverName string // the name that its certificate must match
+	// priority and weight follow RFC 2782: lower priorities come first, and equal priorities share connections by weight.
 	priority, weight uint16
 }
 
 func (e endpoint) String() string { return net.JoinHostPort(e.host, strconv.Itoa(int(e.port))) }
 
-// address is one that an endpoint has at the moment.
+// address is one resolved address of an endpoint.
 type address struct {
 	endpoint
 	addr netip.AddrPort
 }
 
-// CheckEndpoint returns an error for a text that is no host:port, with or without a scheme in front of it.
+// CheckEndpoint returns an error unless text is host:port with an optional scheme.
 func CheckEndpoint(text string) error {
 	_, err := parseEndpoint(text)
 	return err
@@ -69,8 +69,8 @@ func parseEndpoint(text string) (endpoint, error) {
 	return endpoint{host: host, port: uint16(port), serverName: host}, nil
 }
 
-// resolve returns the present addresses of all members. Names without an address are logged, since the others may do; the error is
-// that the list of members is not to be had.
+// resolve returns the current addresses of all members. It only logs names that fail to resolve, since the others may suffice. It
+// returns an error if it cannot get the list of members.
 func (g *Gateway) resolve(ctx context.Context) ([]address, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -82,8 +82,8 @@ func (g *Gateway) resolve(ctx context.Context) ([]address, error) {
 	for _, e := range endpoints {
 		addrs, err := g.o.Resolver.LookupNetIP(ctx, "ip", e.host)
 		if err != nil {
-			g.events.Warn("failed to resolve an endpoint", zap.Stringer("endpoint", e), zap.Error(err))
-			found = append(found, g.pool.addresses(e)...) // those it had before may still be right
+			g.sampledLog.Warn("failed to resolve an endpoint", zap.Stringer("endpoint", e), zap.Error(err))
+			found = append(found, g.pool.addresses(e)...) // its previous addresses may still be valid
 			continue
 		}
 		for _, a := range addrs {
@@ -93,14 +93,14 @@ func (g *Gateway) resolve(ctx context.Context) ([]address, error) {
 	return found, nil
 }
 
-// endpoints returns the members that DNS lists, or those that were given if it lists none.
+// endpoints returns the members that DNS lists, or the configured ones if it lists none.
 func (g *Gateway) endpoints(ctx context.Context) ([]endpoint, error) {
 	var all []endpoint
 	var failed error
 	if d := g.o.Discovery; d != nil {
 		records, err := clientsrv.Find(ctx, g.o.Resolver.LookupSRV, d.Domain, d.Name, d.Insecure)
 		for _, r := range records {
-			// A certificate has to carry the name of the domain: who answers for DNS could list hosts with certificates of their own.
+			// Verify certificates against the domain: whoever controls DNS could list hosts with their own valid certificates.
 			all = append(all, endpoint{r.Host, r.Port, d.Domain, r.Priority, r.Weight})
 		}
 		if len(all) > 0 {

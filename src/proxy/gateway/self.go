@@ -6,8 +6,7 @@ import (
 	"net/netip"
 )
 
-// SelfError refuses an endpoint that is the address of the gateway: each connection would lead to the next, until there are no file
-// descriptors left.
+// SelfError reports an endpoint that is the gateway's own address. Connections to it would loop until file descriptors run out.
 type SelfError struct{ Endpoint, Listen string }
 
 func (e *SelfError) Error() string {
@@ -28,8 +27,8 @@ func selfOf(listener net.Addr) (self, error) {
 	return self{netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()), net.InterfaceAddrs}, nil
 }
 
-// is reports whether a connection to an address would arrive here. It asks for the addresses of this machine each time, since a virtual
-// address may move to it at any moment.
+// is reports whether a connection to an address would reach this gateway. It lists the local addresses on every call, since a
+// virtual IP may move to this machine at any time.
 func (s self) is(to netip.AddrPort) bool {
 	if to.Port() != s.addr.Port() {
 		return false
@@ -53,7 +52,7 @@ func (s self) is(to netip.AddrPort) bool {
 func (s self) onThisMachine(ip netip.Addr) bool {
 	addrs, err := s.interfaces()
 	if err != nil {
-		return false // as far as anybody can tell
+		return false // unknown, so assume it is remote
 	}
 	for _, a := range addrs {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Unmap() == ip {

@@ -12,44 +12,46 @@ import (
 )
 
 const (
-	// halfClosedTimeout is how long a connection may be quiet after one side has ended. Until then it may be quiet for ever, as a watch
-	// without changes is; keep-alive probes find out whether the other side is there.
+	// halfClosedTimeout is the idle timeout of a half-closed connection. A fully open one may idle forever, as a watch without
+	// events does; keep-alive probes detect a dead peer.
 	halfClosedTimeout = time.Minute
-	// drainQuiet is how long a connection has to be quiet to be closed when the gateway stops: no request is under way then.
-	drainQuiet = 500 * time.Millisecond
-	// looks is how many times both directions look within a limit, so that one notices what has gone the other way.
-	looks = 4
+	// drainIdleTimeout is the idle timeout during shutdown. A connection that idles this long is taken to have no request in
+	// flight.
+	drainIdleTimeout = 500 * time.Millisecond
+	// wakeups is how often each direction wakes per idle timeout, so that it notices traffic in the other direction.
+	wakeups = 4
 )
 
-// errTime ends a direction because the tunnel was quiet for too long, or because the gateway has no more time.
-var errTime = errors.New("the connection has reached its limit")
+// errTunnelTimeout ends a direction when the idle timeout or the drain deadline has passed.
+var errTunnelTimeout = errors.New("the connection has reached its limit")
 
-// limit is how long a tunnel may go on.
+// limit holds the timeouts of a tunnel.
 type limit struct {
-	quiet time.Duration // without a byte in either direction
-	end   time.Time     // in any case; zero: never
+	idle time.Duration // longest time without a byte in either direction
+	end  time.Time     // hard deadline; zero means none
 }
 
 // tunnel copies between a client and a member.
 //
-// io.Copy between two TCP connections of Linux moves the bytes within the kernel, and returns only at the end. So limits are deadlines of
-// reads: when there is one, both directions wake up, say whether something came, and go on unless the whole tunnel was quiet.
+// On Linux, io.Copy between TCP connections splices in the kernel and returns only when the stream ends. Limits are therefore
+// read deadlines. While a limit is set, both directions wake periodically, record any traffic, and continue unless the whole
+// tunnel was idle.
 type tunnel struct {
 	client, member *net.TCPConn
 	drainTimeout   time.Duration
 
-	mu    sync.Mutex   // guards limit
-	limit *limit       // nil: none
-	moved atomic.Int64 // when a direction has last seen that bytes came, in Unix nanoseconds; counts only where there is a limit
+	mu         sync.Mutex   // guards limit
+	limit      *limit       // nil: none
+	lastActive atomic.Int64 // when either direction last noticed traffic, in Unix nanoseconds; valid only under a limit
 }
 
-// run returns when both directions have ended. When ctx ends it closes the tunnel as soon as no request is under way.
+// run returns when both directions have ended. After ctx ends, it closes the tunnel as soon as no request is in flight.
 func (t *tunnel) run(ctx context.Context) {
 	stop := context.AfterFunc(ctx, func() {
 		end := time.Now().Add(t.drainTimeout)
-		// A client that does not read would hold up the copy, which looks at limits only between two reads.
+		// A client that does not read would block the copy, which checks limits only between reads.
 		_, _ = t.client.SetWriteDeadline(end), t.member.SetWriteDeadline(end)
-		t.restrict(&limit{drainQuiet, end})
+		t.restrict(&limit{drainIdleTimeout, end})
 	})
 	defer stop()
 	var back sync.WaitGroup
@@ -61,32 +63,33 @@ func (t *tunnel) run(ctx context.Context) {
 // restrict sets a limit, unless a shorter one is in force.
 func (t *tunnel) restrict(l *limit) {
 	t.mu.Lock()
-	if t.limit != nil && t.limit.quiet <= l.quiet {
+	if t.limit != nil && t.limit.idle <= l.idle {
 		t.mu.Unlock()
 		return
 	}
 	t.limit = l
 	t.mu.Unlock()
-	t.moved.Store(time.Now().UnixNano())
+	t.lastActive.Store(time.Now().UnixNano())
 	l.wake(t.client)
 	l.wake(t.member)
 }
 
-// wake lets a read end when it is time to look.
-func (l *limit) wake(conn *net.TCPConn) { _ = conn.SetReadDeadline(time.Now().Add(l.quiet / looks)) }
+// wake sets the read deadline to the next idle check.
+func (l *limit) wake(conn *net.TCPConn) { _ = conn.SetReadDeadline(time.Now().Add(l.idle / wakeups)) }
 
-// copy passes on what one side sends, and its end. After an error both sides are reset: neither may take what it got for complete.
+// copy forwards one side's data and its EOF. After an error it resets both sides, so that neither mistakes truncated data for
+// complete.
 func (t *tunnel) copy(to, from *net.TCPConn) {
 	err := t.pass(to, from)
 	if err == nil {
 		err = to.CloseWrite()
 	}
 	if err == nil {
-		t.restrict(&limit{quiet: halfClosedTimeout})
+		t.restrict(&limit{idle: halfClosedTimeout})
 		return
 	}
 	for _, conn := range []*net.TCPConn{t.client, t.member} {
-		if !errors.Is(err, errTime) {
+		if !errors.Is(err, errTunnelTimeout) {
 			_ = conn.SetLinger(0)
 		}
 		_ = conn.Close()
@@ -104,11 +107,11 @@ func (t *tunnel) pass(to, from *net.TCPConn) error {
 		}
 		now := time.Now()
 		if n > 0 {
-			t.moved.Store(now.UnixNano())
+			t.lastActive.Store(now.UnixNano())
 		}
-		quiet := now.Sub(time.Unix(0, t.moved.Load()))
-		if quiet >= l.quiet || !l.end.IsZero() && now.After(l.end) {
-			return errTime
+		quiet := now.Sub(time.Unix(0, t.lastActive.Load()))
+		if quiet >= l.idle || !l.end.IsZero() && now.After(l.end) {
+			return errTunnelTimeout
 		}
 		l.wake(from)
 	}

@@ -10,24 +10,24 @@ import (
 )
 
 const (
-	// resolveEvery is how often DNS is asked although nothing has failed.
+	// resolveEvery is the time between DNS lookups while nothing fails.
 	resolveEvery = 10 * time.Second
-	// resolvePause is between two questions to DNS however many connections fail.
+	// resolvePause is the minimum time between DNS lookups, however many connections fail.
 	resolvePause = time.Second
-	// tick is how late a check may be.
+	// tick bounds the delay of a due health check.
 	tick = time.Second
 )
 
-// keep is the goroutine that keeps the pool up to date until ctx ends.
-func (g *Gateway) keep(ctx context.Context) {
+// refreshLoop keeps the pool up to date until ctx ends.
+func (g *Gateway) refreshLoop(ctx context.Context) {
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	clock := time.NewTicker(min(tick, g.o.RetryDelay))
 	defer clock.Stop()
 	var (
 		resolved = time.Now()
-		waiting  []chan struct{}  // connections for which no member was left
-		soon     <-chan time.Time // when DNS is asked for them
+		waiting  []chan struct{}  // connections that have tried every member
+		soon     <-chan time.Time // fires when their DNS lookup is due
 	)
 	update := func() {
 		g.update(ctx)
@@ -41,7 +41,7 @@ func (g *Gateway) keep(ctx context.Context) {
 		for _, m := range g.pool.due(g.o.RetryDelay) {
 			checks.Go(func() {
 				defer g.pool.checked(m)
-				_ = g.check(ctx, m) // the pool and the log know
+				_ = g.check(ctx, m) // check records and logs the result
 			})
 		}
 		select {
@@ -61,14 +61,14 @@ func (g *Gateway) keep(ctx context.Context) {
 	}
 }
 
-// update brings the members to what DNS says. When it says nothing they stay.
+// update refreshes the members from DNS. It keeps them if the lookup fails.
 func (g *Gateway) update(ctx context.Context) {
 	found, err := g.resolve(ctx)
 	if ctx.Err() != nil {
 		return
 	}
 	if err != nil {
-		g.events.Warn("failed to look up the members, keeping those that are known", zap.Error(err))
+		g.sampledLog.Warn("failed to look up the members, keeping those that are known", zap.Error(err))
 		return
 	}
 	var others []address
@@ -89,7 +89,7 @@ func (g *Gateway) update(ctx context.Context) {
 	}
 }
 
-// lookUp returns when the keeper has asked DNS again.
+// lookUp asks refreshLoop for a DNS lookup and waits for it.
 func (g *Gateway) lookUp(ctx context.Context) {
 	done := make(chan struct{})
 	select {
