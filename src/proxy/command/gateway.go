@@ -17,7 +17,7 @@ func (a *app) gatewayCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gateway <subcommand>",
 		Short: "A TCP gateway to the members of a cluster",
-		Args:  group,
+		Args:  requireSubcommand,
 		RunE:  func(*cobra.Command, []string) error { return nil },
 	}
 	cmd.AddCommand(a.gatewayStartCommand())
@@ -58,7 +58,7 @@ func (a *app) gatewayStartCommand() *cobra.Command {
 	fs.StringVar(&f.trustedCA, "trusted-ca-file", "", "`file` with the authorities that must vouch for a member before it is used, however it was found")
 	fs.DurationVar(&f.retryDelay, "retry-delay", time.Minute, "time until a member that failed is tried again")
 	for _, name := range []string{"endpoints", "listen-addr", "discovery-srv", "discovery-srv-name", "retry-delay"} {
-		_ = cmd.RegisterFlagCompletionFunc(name, cobra.NoFileCompletions) // fails for a flag that is not there only
+		_ = cmd.RegisterFlagCompletionFunc(name, cobra.NoFileCompletions) // fails only for an unknown flag
 	}
 	return cmd
 }
@@ -86,7 +86,7 @@ func (a *app) runGateway(f gatewayFlags) error {
 	defer l.Close()
 	g, err := gateway.New(ctx, l.(*net.TCPListener), o)
 	if ctx.Err() != nil {
-		return nil // told to stop before it was up
+		return nil // stopped during startup
 	}
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (f gatewayFlags) options() (gateway.Options, error) {
 	if f.discovery.Domain != "" {
 		o.Discovery = &f.discovery
 		if !f.endpointsAreGiven {
-			o.Endpoints = nil // the default is no member of the cluster that was asked for
+			o.Endpoints = nil // the default endpoint is not part of the discovered cluster
 		}
 	}
 	if f.retryDelay < 0 {

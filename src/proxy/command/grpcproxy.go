@@ -10,11 +10,11 @@ import (
 	"quoin.dev/proxy/grpcproxy"
 )
 
-// stopTimeout is how long calls may go on after the first signal.
+// stopTimeout is how long in-flight calls may continue after the first signal.
 const stopTimeout = 10 * time.Second
 
 func (a *app) grpcProxyCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "grpc-proxy <subcommand>", Short: "A proxy of the gRPC API", Args: group, RunE: func(*cobra.Command, []string) error { return nil }}
+	cmd := &cobra.Command{Use: "grpc-proxy <subcommand>", Short: "A proxy of the gRPC API", Args: requireSubcommand, RunE: func(*cobra.Command, []string) error { return nil }}
 	cmd.AddCommand(a.grpcProxyStartCommand())
 	return cmd
 }

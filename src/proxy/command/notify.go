@@ -5,7 +5,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// notifyReady tells a service manager that clients are served, if there is one that waits for it: units for etcd's proxies have Type=notify.
+// notifyReady sends the readiness notification to systemd, if it expects one. Units for etcd's proxies have Type=notify.
 func notifyReady(log *zap.Logger) {
 	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
 		log.Warn("the service manager could not be told", zap.String("state", daemon.SdNotifyReady), zap.Error(err))

@@ -18,9 +18,9 @@ import (
 	"quoin.dev/pkg/errwriter"
 )
 
-// Process is what a command line sees of the world around it, so that tests can be that world.
+// Process holds the arguments and output streams of a run, so that tests can supply their own.
 type Process struct {
-	// Name is how the program calls itself in usage texts.
+	// Name is the program name in usage texts.
 	Name string
 	// Args are the arguments without the program name.
 	Args []string
@@ -34,7 +34,7 @@ type app struct {
 	ctx context.Context
 }
 
-// Run executes one command line and returns the exit code of the process. A proxy runs until the context ends or a signal comes.
+// Run executes one command line and returns the exit code. A proxy runs until the context ends or a signal arrives.
 func Run(ctx context.Context, p Process) int {
 	out := &errwriter.Writer{To: p.Stdout}
 	p.Stdout = out
@@ -73,7 +73,7 @@ func (a *app) rootCommand() *cobra.Command {
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: true},
-		Args:              group,
+		Args:              requireSubcommand,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetVersionTemplate(version.Text())
@@ -82,8 +82,8 @@ func (a *app) rootCommand() *cobra.Command {
 	return root
 }
 
-// group refuses a word that is no subcommand. Help alone would tell a script that something had been started.
-func group(cmd *cobra.Command, args []string) error {
+// requireSubcommand rejects an unknown or missing subcommand. Only printing help would look like a successful start to a script.
+func requireSubcommand(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return &usageError{fmt.Errorf("%s has no command %q", cmd.CommandPath(), args[0])}
 	}
@@ -93,7 +93,7 @@ func group(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// noArgs refuses arguments of a command that takes flags only: one that was ignored may have been meant.
+// noArgs rejects positional arguments for a command that takes only flags. Ignoring them could hide a mistake.
 func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return &usageError{fmt.Errorf("%s takes no arguments, got %q", cmd.CommandPath(), args)}

@@ -22,7 +22,7 @@ func (a *app) v2Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "v2 <subcommand>",
 		Short: "The HTTP API of etcd 2 on the keys of a cluster",
-		Args:  group,
+		Args:  requireSubcommand,
 		RunE:  func(*cobra.Command, []string) error { return nil },
 	}
 	cmd.AddCommand(a.v2StartCommand(), a.v2LoadCommand())
@@ -33,8 +33,8 @@ func (a *app) v2Command() *cobra.Command {
 type v2Settings struct {
 	v2.Config
 	listen         string
-	cluster        transport.TLSInfo // what is shown to the cluster, and asked of it
-	clients        transport.TLSInfo // what is shown to clients, and asked of them
+	cluster        transport.TLSInfo // TLS for connections to the cluster
+	clients        transport.TLSInfo // TLS for connections from clients
 	minTLS, maxTLS string
 	passwordFile   string
 	maxConnections int
@@ -86,7 +86,7 @@ anything. Those that other machines reach need TLS wherever somebody could liste
 	return cmd
 }
 
-// clusterFlags are how the cluster is reached; user says what the flag of that name is for.
+// clusterFlags adds the flags for connecting to the cluster. user is the help text of --user.
 func (s *v2Settings) clusterFlags(f *pflag.FlagSet, user string) {
 	f.StringSliceVar(&s.Cluster.Endpoints, "endpoints", []string{"127.0.0.1:2379"}, "members of the cluster")
 	f.StringVar(&s.Prefix, "prefix", v2layout.DefaultPrefix, "where the keys are in the cluster")
@@ -98,7 +98,7 @@ func (s *v2Settings) clusterFlags(f *pflag.FlagSet, user string) {
 	f.StringVar(&s.passwordFile, "password-file", "", "file with the password of that user")
 }
 
-// serveV2 serves clients until a signal comes.
+// serveV2 serves clients until a signal arrives.
 func (a *app) serveV2(s v2Settings) error {
 	ctx, stop := a.untilSignal()
 	defer stop()
@@ -133,7 +133,7 @@ func (a *app) serveV2(s v2Settings) error {
 	return errors.Join(err, server.Close())
 }
 
-// complete checks what the flags say together, and reads the files that they name.
+// complete validates the flags and reads the files that they name.
 func (s *v2Settings) complete() (err error) {
 	if s.RequestTimeout <= 0 || s.WaitTimeout < 0 || s.MaxRequestBytes <= 0 || s.MaxWaits <= 0 || s.maxConnections <= 0 {
 		return errors.New("timeouts and limits have to be more than 0")
@@ -153,7 +153,7 @@ func (s *v2Settings) complete() (err error) {
 	return s.completeCluster()
 }
 
-// completeCluster does so for the flags about the cluster.
+// completeCluster is the part of complete that handles the cluster flags.
 func (s *v2Settings) completeCluster() error {
 	if (s.User == "") != (s.passwordFile == "") {
 		return errors.New("--user and --password-file belong together")
