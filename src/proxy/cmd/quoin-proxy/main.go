@@ -1,4 +1,4 @@
-// Command quoin-proxy stands between clients and a cluster: as a TCP gateway, as a proxy of the gRPC API, or as the HTTP API of etcd 2.
+// Command quoin-proxy proxies clients to a cluster: as a TCP gateway, as a gRPC proxy, or through the HTTP API of etcd 2.
 package main
 
 import (
