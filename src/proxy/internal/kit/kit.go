@@ -1,4 +1,4 @@
-// Package kit has what the tests of the proxy need around it: a member of a cluster, and connections without a network.
+// Package kit provides fixtures for the proxy's tests: a cluster member and in-memory connections.
 package kit
 
 import (
@@ -17,10 +17,10 @@ import (
 	"quoin.dev/server/embed"
 )
 
-// Patience is how long a test waits for what has to come.
+// Patience is how long a test waits for an expected event.
 const Patience = 30 * time.Second
 
-// StartMember starts a cluster of one on a free port of this machine. It stops with the test.
+// StartMember starts a single-member cluster on a free local port. It stops when the test ends.
 func StartMember(t testing.TB, change func(*config.Config)) *embed.Server {
 	t.Helper()
 	cfg := embed.Private(t.TempDir())
@@ -49,7 +49,7 @@ func Connect(t testing.TB, a net.Addr) *grpc.ClientConn {
 	return connect(t, a.String())
 }
 
-// Serve returns a connection to a gRPC server with some services, through memory.
+// Serve starts a gRPC server with the registered services and returns an in-memory connection to it.
 func Serve(t testing.TB, register func(*grpc.Server), opts ...grpc.ServerOption) *grpc.ClientConn {
 	t.Helper()
 	l := bufconn.Listen(1 << 20)

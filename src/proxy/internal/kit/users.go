@@ -12,13 +12,13 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// Users are those of a member with authentication. Each has his name as password.
+// Users manages the users of a member with authentication enabled. Each user's password is the user name.
 type Users struct {
 	t    testing.TB
 	auth pb.AuthClient
 }
 
-// EnableAuth makes root and the users who may read and write one key each, and enables authentication.
+// EnableAuth creates root and the given users, who may each read and write one key, and enables authentication.
 func EnableAuth(t testing.TB, member grpc.ClientConnInterface, keys map[string]string) *Users {
 	t.Helper()
 	u := &Users{t, pb.NewAuthClient(member)}
@@ -50,7 +50,7 @@ func (u *Users) must(err error) {
 	}
 }
 
-// As returns the context of requests by a user, who logs in.
+// As logs in as a user and returns a context with the token.
 func (u *Users) As(name string) context.Context {
 	u.t.Helper()
 	r, err := u.auth.Authenticate(u.t.Context(), &pb.AuthenticateRequest{Name: name, Password: name})
@@ -58,7 +58,7 @@ func (u *Users) As(name string) context.Context {
 	return metadata.AppendToOutgoingContext(u.t.Context(), rpctypes.TokenFieldNameGRPC, r.Token)
 }
 
-// Delete removes a user, whose tokens are of no use any more.
+// Delete removes a user, which invalidates the user's tokens.
 func (u *Users) Delete(name string) {
 	u.t.Helper()
 	_, err := u.auth.UserDelete(u.As("root"), &pb.AuthUserDeleteRequest{Name: name})
