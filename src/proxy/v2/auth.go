@@ -13,10 +13,10 @@ import (
 	"quoin.dev/storage/v2layout"
 )
 
-// root is the name of the user who may do everything, and of his role.
+// root is the name of the superuser and of its role.
 const root = "root"
 
-// auth serves /v2/auth: the users and roles are those of the cluster. There is no role for requests without credentials.
+// auth serves /v2/auth with the cluster's users and roles. There is no guest role for requests without credentials.
 func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	kind, name, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v2/auth/"), "/")
 	handle := map[string]func(*authRequest) error{"enable": s.authEnable, "users": s.authUsers, "roles": s.authRoles}[kind]
@@ -57,8 +57,8 @@ func (a *authRequest) read(into any) error {
 	return nil
 }
 
-// either returns an error of the cluster, or in place of one that the API has its own words for, those.
-func either(err, known error, status int, format string, a ...any) error {
+// mapAuthError returns the given v2 status and message if err is the error known, and err otherwise.
+func mapAuthError(err, known error, status int, format string, a ...any) error {
 	if err != nil && rpctypes.Error(err) == known {
 		return &httpError{status, "auth: " + fmt.Sprintf(format, a...)}
 	}
@@ -73,13 +73,13 @@ func (s *Server) authEnable(a *authRequest) error {
 	switch a.r.Method {
 	case http.MethodPut:
 		if at.Enabled {
-			if _, err := a.client.UserList(a.ctx); err != nil { // nobody learns more without credentials
+			if _, err := a.client.UserList(a.ctx); err != nil { // require credentials before revealing more
 				return err
 			}
 			return &httpError{http.StatusConflict, "auth: already enabled"}
 		}
 		_, err = a.client.AuthEnable(a.ctx)
-		return either(err, rpctypes.ErrRootUserNotExist, http.StatusConflict, "No root user available, please create one")
+		return mapAuthError(err, rpctypes.ErrRootUserNotExist, http.StatusConflict, "No root user available, please create one")
 	case http.MethodDelete:
 		if !at.Enabled {
 			return &httpError{http.StatusConflict, "auth: already disabled"}
@@ -91,7 +91,7 @@ func (s *Server) authEnable(a *authRequest) error {
 	return nil
 }
 
-// userRequest is the body of a request that changes a user, and userNames the answer.
+// userRequest is the body of a request that changes a user. userNames is the response.
 type userRequest struct {
 	User     string   `json:"user"`
 	Password string   `json:"password"`
@@ -130,7 +130,7 @@ func (s *Server) authUsers(a *authRequest) error {
 func (a *authRequest) user(name string) (user, error) {
 	resp, err := a.client.UserGet(a.ctx, name)
 	if err != nil {
-		return user{}, either(err, rpctypes.ErrUserNotFound, http.StatusNotFound, "User %s does not exist.", name)
+		return user{}, mapAuthError(err, rpctypes.ErrUserNotFound, http.StatusNotFound, "User %s does not exist.", name)
 	}
 	u := user{User: name}
 	for _, name := range resp.Roles {
@@ -155,7 +155,7 @@ func (s *Server) authUser(a *authRequest) error {
 		if err == nil {
 			_, err = a.client.UserDelete(a.ctx, a.name)
 		}
-		return either(err, rpctypes.ErrUserNotFound, http.StatusNotFound, "User %s does not exist", a.name)
+		return mapAuthError(err, rpctypes.ErrUserNotFound, http.StatusNotFound, "User %s does not exist", a.name)
 	}
 	u, err := a.user(a.name)
 	if err != nil {
@@ -183,7 +183,7 @@ func (a *authRequest) changeUser() error {
 		status = http.StatusCreated
 	}
 	if err != nil {
-		return either(err, rpctypes.ErrUserNotFound, http.StatusNotFound, "User %s does not exist.", a.name)
+		return mapAuthError(err, rpctypes.ErrUserNotFound, http.StatusNotFound, "User %s does not exist.", a.name)
 	}
 	if now, err = a.client.UserGet(a.ctx, a.name); err != nil {
 		return err
@@ -199,7 +199,7 @@ func (a *authRequest) createUser(want *userRequest) error {
 	if _, err := a.client.UserAdd(a.ctx, a.name, want.Password); err != nil {
 		return err
 	}
-	if a.name == root && !slices.Contains(want.Roles, root) { // in the v2 API he has the role by his name
+	if a.name == root && !slices.Contains(want.Roles, root) { // in the v2 API, the root user implicitly has the root role
 		if _, err := a.client.RoleAdd(a.ctx, root); err != nil && rpctypes.Error(err) != rpctypes.ErrRoleAlreadyExist {
 			return err
 		}
@@ -224,7 +224,7 @@ func (a *authRequest) updateUser(want *userRequest, roles []string) error {
 	}
 	for _, name := range want.Revoke {
 		if _, err := a.client.UserRevokeRole(a.ctx, a.name, name); err != nil {
-			return either(err, rpctypes.ErrRoleNotGranted, http.StatusConflict, "Revoking non-granted role %s for user %s", name, a.name)
+			return mapAuthError(err, rpctypes.ErrRoleNotGranted, http.StatusConflict, "Revoking non-granted role %s for user %s", name, a.name)
 		}
 	}
 	return nil
@@ -233,7 +233,7 @@ func (a *authRequest) updateUser(want *userRequest, roles []string) error {
 func (a *authRequest) grantRoles(names []string) error {
 	for _, name := range names {
 		if _, err := a.client.UserGrantRole(a.ctx, a.name, name); err != nil {
-			return either(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", name)
+			return mapAuthError(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", name)
 		}
 	}
 	return nil

@@ -17,8 +17,8 @@ type query struct {
 	store.Request
 	wait, stream bool
 	waitIndex    int64
-	// bare leaves the node out of the answer to a change.
-	bare bool
+	// noValueOnSuccess omits the node from the response to a write.
+	noValueOnSuccess bool
 }
 
 // parse reads the parameters of a request, which are in the URL, in the body, or in both.
@@ -27,7 +27,7 @@ func (s *Server) parse(w http.ResponseWriter, r *http.Request) (*query, *store.E
 	body := http.NewResponseController(w)
 	_ = body.SetReadDeadline(time.Now().Add(s.RequestTimeout)) // a test's recorder has none
 	err := r.ParseForm()
-	_ = body.SetReadDeadline(time.Time{}) // or those who wait would be cut off
+	_ = body.SetReadDeadline(time.Time{}) // otherwise it would cut off long polls
 	if err != nil {
 		return nil, store.NewError(store.InvalidForm, err.Error())
 	}
@@ -41,13 +41,13 @@ func (s *Server) parse(w http.ResponseWriter, r *http.Request) (*query, *store.E
 			Dir:       f.flag("dir"),
 			PrevValue: r.FormValue("prevValue"),
 		},
-		waitIndex: f.index("waitIndex"),
-		wait:      f.flag("wait"),
-		stream:    f.flag("stream"),
-		bare:      f.flag("noValueOnSuccess"),
+		waitIndex:        f.index("waitIndex"),
+		wait:             f.flag("wait"),
+		stream:           f.flag("stream"),
+		noValueOnSuccess: f.flag("noValueOnSuccess"),
 	}
-	f.flag("sorted") // all answers are
-	f.flag("quorum") // all answers are from a quorum
+	f.flag("sorted") // responses are always sorted
+	f.flag("quorum") // reads are always linearizable
 	if f.has("prevValue") && q.PrevValue == "" {
 		f.refuse(store.PrevValueRequired, `"prevValue" cannot be empty`)
 	}
@@ -65,7 +65,7 @@ func (s *Server) parse(w http.ResponseWriter, r *http.Request) (*query, *store.E
 	return q, nil
 }
 
-// form reads parameters, and keeps the first mistake.
+// form parses parameters and keeps the first error.
 type form struct {
 	r   *http.Request
 	err *store.Error
@@ -101,7 +101,7 @@ func (f *form) index(name string) int64 {
 	return n
 }
 
-// ttl returns nil without one, which an empty value stands for as well.
+// ttl returns the ttl parameter, or nil if it is missing or empty.
 func (f *form) ttl() *int64 {
 	text := f.r.FormValue("ttl")
 	if text == "" {
@@ -115,7 +115,7 @@ func (f *form) ttl() *int64 {
 	return &ttl
 }
 
-// action returns what the method and the conditions of a request make of it.
+// action derives the store action from a request's method and conditions.
 func (f *form) action(q *query) string {
 	compares := q.PrevValue != "" || q.PrevIndex != 0
 	switch f.r.Method {
@@ -162,7 +162,7 @@ func (f *form) put(q *query, compares bool) string {
 	return store.Set
 }
 
-// asError returns an error in the terms of the API.
+// asError converts an error to a v2 API error.
 func asError(err error) *store.Error {
 	if e := (*store.Error)(nil); errors.As(err, &e) {
 		return e

@@ -11,10 +11,11 @@ import (
 	"quoin.dev/server/webguard"
 )
 
-// guarded keeps web pages that are not allowed away from a handler (etcd#9353).
+// guarded protects a handler from web pages of disallowed origins (etcd#9353).
 //
-// A page of another origin can not change anything, since browsers say where it is from. To read, it would have to pass this server off as
-// its own origin, under a name that its author gives to our address (DNS rebinding). So names have to be ours; an address is nobody's to give.
+// A cross-origin page cannot write, because browsers send its origin. To read, it must appear same-origin by pointing its own
+// host name at this server (DNS rebinding). Host names must therefore be on the allowlist. IP addresses cannot be rebound, so
+// they always pass.
 func (s *Server) guarded(next http.Handler) (http.Handler, error) {
 	byAddress, err := webguard.New(webguard.Options{Origins: s.Origins}, next)
 	if err != nil {
@@ -42,7 +43,7 @@ func (s *Server) guarded(next http.Handler) (http.Handler, error) {
 	}), nil
 }
 
-// isAddress reports whether a Host header has an IP address, or nothing, which no browser sends.
+// isAddress reports whether a Host header is an IP address or empty. Browsers never send an empty one.
 func isAddress(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name

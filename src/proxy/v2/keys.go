@@ -10,7 +10,7 @@ import (
 	"quoin.dev/proxy/v2/store"
 )
 
-// statuses are those of errors with other codes than 400 and 500.
+// statuses maps v2 error codes to HTTP statuses. All other codes map to 400.
 var statuses = map[int]int{
 	store.KeyNotFound:       http.StatusNotFound,
 	store.CompareFailed:     http.StatusPreconditionFailed,
@@ -28,7 +28,7 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 	}
 	q, no := s.parse(w, r)
 	if no != nil {
-		s.refuse(w, no)
+		s.writeError(w, no)
 		return
 	}
 	no = s.users.do(r, func(a *account) *store.Error {
@@ -38,7 +38,7 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 		return s.answer(w, r, a, q)
 	})
 	if no != nil {
-		s.refuse(w, no)
+		s.writeError(w, no)
 	}
 }
 
@@ -61,43 +61,44 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, a *account, q *q
 	if e.Prev == nil && (e.Action == store.Set || e.Action == store.Create) {
 		status = http.StatusCreated
 	}
-	if q.bare && r.Method != http.MethodGet && e.Action != store.Delete && e.Action != store.CompareAndDelete {
+	if q.noValueOnSuccess && r.Method != http.MethodGet && e.Action != store.Delete && e.Action != store.CompareAndDelete {
 		e.Node, e.Prev = nil, nil
 	}
-	s.begin(w, e.Meta, status)
+	s.writeHeader(w, e.Meta, status)
 	_ = json.NewEncoder(w).Encode(e) // the client is gone if it fails
 	return nil
 }
 
-// begin sends what is before the body.
-func (s *Server) begin(w http.ResponseWriter, at store.Meta, status int) {
+// writeHeader sends the status and the response headers.
+func (s *Server) writeHeader(w http.ResponseWriter, at store.Meta, status int) {
 	h := w.Header()
 	h.Set("Content-Type", "application/json")
 	h.Set("X-Etcd-Index", strconv.FormatInt(at.Index, 10))
-	h.Set("X-Raft-Index", strconv.FormatInt(at.Index, 10)) // v3 does not tell the other one with its answers
+	h.Set("X-Raft-Index", strconv.FormatInt(at.Index, 10)) // v3 responses do not carry the raft index
 	h.Set("X-Raft-Term", strconv.FormatUint(at.Term, 10))
-	if at.Cluster != 0 { // or else the header has what earlier answers told
+	if at.Cluster != 0 { // otherwise keep the id from earlier responses
 		s.setCluster(h, at.Cluster)
 	}
-	s.allowWrite(w)
+	s.extendWriteDeadline(w)
 	w.WriteHeader(status)
 }
 
-// allowWrite gives a client time to take what is written next: that of the request, which may have to pass first, and as much again.
-func (s *Server) allowWrite(w http.ResponseWriter) {
+// extendWriteDeadline allows two request timeouts for the next write: one to serve the request, and one for the client to read.
+func (s *Server) extendWriteDeadline(w http.ResponseWriter) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(2 * s.RequestTimeout)) // a test's recorder has none
 }
 
-func (s *Server) refuse(w http.ResponseWriter, e *store.Error) {
+func (s *Server) writeError(w http.ResponseWriter, e *store.Error) {
 	status := statuses[e.Code]
 	if status == 0 {
 		status = http.StatusBadRequest
 	}
-	s.begin(w, e.Meta, status)
+	s.writeHeader(w, e.Meta, status)
 	_ = json.NewEncoder(w).Encode(e)
 }
 
-// wait serves a request with wait=true: the headers at once, and the event when there is one. Under stream=true, more follow.
+// wait serves a request with wait=true. It sends the headers at once and the event when it occurs. With stream=true, it keeps
+// sending events.
 func (s *Server) wait(w http.ResponseWriter, r *http.Request, a *account, q *query) *store.Error {
 	select {
 	case s.waits <- struct{}{}:
@@ -120,13 +121,13 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, a *account, q *que
 	if s.WaitTimeout > 0 {
 		defer time.AfterFunc(s.WaitTimeout, cancel).Stop()
 	}
-	s.begin(w, begun.Meta, http.StatusOK)
+	s.writeHeader(w, begun.Meta, http.StatusOK)
 	out := http.NewResponseController(w)
 	for {
 		_ = out.Flush() // the client is gone if it fails, which ends the context
 		e, err := begun.Next(ctx)
-		s.allowWrite(w)
-		if err != nil { // it is too late for an error: an answer without an event lets the client wait again
+		s.extendWriteDeadline(w)
+		if err != nil { // the status is already sent; an empty body makes the client retry
 			return nil
 		}
 		if json.NewEncoder(w).Encode(e) != nil || !q.stream {

@@ -19,7 +19,7 @@ import (
 	"quoin.dev/proxy/v2/store"
 )
 
-// member is one of the cluster as programs see it: its client URLs are those of this server, since a member does not speak this API.
+// member is a cluster member as v2 clients see it. Its client URLs are this server's, since members do not serve the v2 API.
 type member struct {
 	ID         string   `json:"id"`
 	Name       string   `json:"name"`
@@ -27,7 +27,7 @@ type member struct {
 	ClientURLs []string `json:"clientURLs"`
 }
 
-// urls returns where clients find this server and others like it.
+// urls returns the client URLs of this server and its replicas.
 func (s *Server) urls(r *http.Request) []string {
 	if len(s.Advertise) > 0 {
 		return s.Advertise
@@ -155,7 +155,7 @@ type httpError struct {
 
 func (e *httpError) Error() string { return e.message }
 
-// withClient runs a request about the cluster in the name of its user, and answers with the error if there is one.
+// withClient runs a cluster-level request as its user, and writes the error response if it fails.
 func (s *Server) withClient(w http.ResponseWriter, r *http.Request, do func(context.Context, *client.Client) error) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.RequestTimeout)
 	defer cancel()
@@ -181,7 +181,7 @@ func (s *Server) withClient(w http.ResponseWriter, r *http.Request, do func(cont
 	}
 }
 
-// statusOf puts an error of the cluster into the terms of HTTP.
+// statusOf converts a cluster error to an HTTP error.
 func statusOf(err error) *httpError {
 	if asError(store.Refusal(err)).Code == store.Unauthorized {
 		return &httpError{http.StatusUnauthorized, "Insufficient credentials"}
@@ -194,14 +194,15 @@ func statusOf(err error) *httpError {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return &httpError{http.StatusServiceUnavailable, err.Error()}
 	}
-	switch status.Code(err) { // what the client refuses by itself is of code Unknown
+	switch status.Code(err) { // client-side validation errors have the code Unknown
 	case codes.InvalidArgument, codes.FailedPrecondition, codes.NotFound, codes.Unknown:
 		return &httpError{http.StatusBadRequest, known.Error()}
 	}
 	return &httpError{http.StatusServiceUnavailable, err.Error()}
 }
 
-// readJSON reads a body, which has to say that it is JSON: a web page can send other types without asking.
+// readJSON decodes a request body. It requires the JSON content type, because a web page can send other types without a CORS
+// preflight.
 func (s *Server) readJSON(w http.ResponseWriter, r *http.Request, into any) error {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
 		return &httpError{http.StatusUnsupportedMediaType, fmt.Sprintf("Bad Content-Type %s, accept application/json", r.Header.Get("Content-Type"))}
@@ -218,7 +219,7 @@ func reply(w http.ResponseWriter, status int, body any) {
 	_ = json.NewEncoder(w).Encode(body) // the client is gone if it fails
 }
 
-// setCluster tells which cluster an answer is from, and remembers it for answers that do not know.
+// setCluster sets the cluster id header, and remembers the id for responses that lack one.
 func (s *Server) setCluster(h http.Header, id uint64) {
 	if id != 0 {
 		s.cluster.Store(id)

@@ -9,27 +9,27 @@ import (
 	"quoin.dev/storage/v2layout"
 )
 
-// patterns are what a role allows in the terms of the v2 API: paths, or with a * at the end all that begins so.
+// patterns are a role's permissions in v2 form: exact paths, or prefixes that end in *.
 type patterns struct {
 	Read  []string `json:"read"`
 	Write []string `json:"write"`
 }
 
-// everything is what the role root allows, with all rights beside.
-var everything = patterns{Read: []string{"/*"}, Write: []string{"/*"}}
+// rootPatterns are the key permissions of the root role, which also has every other privilege.
+var rootPatterns = patterns{Read: []string{"/*"}, Write: []string{"/*"}}
 
-// interval is what a permission of v3 is about, and what a role has one of.
+// interval is the key range of a v3 permission. A role has at most one permission per interval.
 type interval struct{ from, to string }
 
-// permissions are what a role of v3 needs to allow the patterns.
+// permissions returns the v3 permissions that a role needs for the patterns.
 //
-// A change compares and returns what was there, so who may write may read as well. It looks at the directories above, makes them if they are
-// missing, and writes the keys beside the tree. The keys of the directories are granted one by one, the file of a pattern as an interval, so
-// that the patterns can be read back.
+// A write compares and returns the previous value, so write access implies read access. A write also reads the ancestor
+// directories, creates missing ones, and writes the internal keys outside the tree. Directory keys are granted as single keys and
+// a pattern's file as an interval, so that granted can recover the patterns.
 func permissions(l v2layout.Layout, p patterns) map[interval]client.PermissionType {
 	all := map[interval]client.PermissionType{}
 	grant := func(from, to string, t client.PermissionType) {
-		if at := (interval{from, to}); all[at] == client.PermRead { // which is 0, and less than the others
+		if at := (interval{from, to}); all[at] == client.PermRead { // PermRead is the zero value and the weakest type
 			all[at] = t
 		}
 	}
@@ -39,7 +39,7 @@ func permissions(l v2layout.Layout, p patterns) map[interval]client.PermissionTy
 	}
 	for _, path := range p.Write {
 		grantPattern(l, path, client.PermReadWrite, grant)
-		grant(l.Internal(), after(l.Internal()), client.PermReadWrite)
+		grant(l.Internal(), prefixEnd(l.Internal()), client.PermReadWrite)
 	}
 	return all
 }
@@ -47,7 +47,7 @@ func permissions(l v2layout.Layout, p patterns) map[interval]client.PermissionTy
 func grantPattern(l v2layout.Layout, pattern string, t client.PermissionType, grant func(from, to string, t client.PermissionType)) {
 	path, all := strings.CutSuffix("/"+strings.TrimLeft(pattern, "/"), "*")
 	if all {
-		grant(l.File(path), after(l.File(path)), t)
+		grant(l.File(path), prefixEnd(l.File(path)), t)
 	} else {
 		grant(l.File(path), l.File(path)+"\x00", t)
 		grant(l.Dir(path), "", t)
@@ -60,12 +60,12 @@ func grantPattern(l v2layout.Layout, pattern string, t client.PermissionType, gr
 	}
 }
 
-// after returns the end of the keys that begin with a prefix, whose last byte is below 255.
-func after(prefix string) string {
+// prefixEnd returns the range end for a prefix. The last byte of the prefix must be below 255.
+func prefixEnd(prefix string) string {
 	return prefix[:len(prefix)-1] + string(prefix[len(prefix)-1]+1)
 }
 
-// granted returns the patterns that permissions stand for, and those permissions that are about keys of this API.
+// granted converts permissions back to patterns. It also returns the permissions that cover keys of the v2 API.
 func granted(l v2layout.Layout, all []*client.Permission) (patterns, map[interval]client.PermissionType) {
 	p := patterns{Read: []string{}, Write: []string{}}
 	ours := map[interval]client.PermissionType{}

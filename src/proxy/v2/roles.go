@@ -45,11 +45,11 @@ func (s *Server) authRoles(a *authRequest) error {
 
 func (a *authRequest) role(name string) (role, error) {
 	if name == root {
-		return role{name, kv{everything}}, nil
+		return role{name, kv{rootPatterns}}, nil
 	}
 	resp, err := a.client.RoleGet(a.ctx, name)
 	if err != nil {
-		return role{}, either(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", name)
+		return role{}, mapAuthError(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", name)
 	}
 	p, _ := granted(a.layout, resp.Perm)
 	return role{name, kv{p}}, nil
@@ -63,7 +63,7 @@ func (s *Server) authRole(a *authRequest) error {
 	switch a.r.Method {
 	case http.MethodDelete:
 		_, err := a.client.RoleDelete(a.ctx, a.name)
-		return either(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", a.name)
+		return mapAuthError(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", a.name)
 	case http.MethodPut:
 		var want roleRequest
 		if err := a.read(&want); err != nil {
@@ -74,7 +74,7 @@ func (s *Server) authRole(a *authRequest) error {
 		}
 		if want.Grant == nil && want.Revoke == nil {
 			if _, err := a.client.RoleAdd(a.ctx, a.name); err != nil {
-				return either(err, rpctypes.ErrRoleAlreadyExist, http.StatusConflict, "Role %s already exists.", a.name)
+				return mapAuthError(err, rpctypes.ErrRoleAlreadyExist, http.StatusConflict, "Role %s already exists.", a.name)
 			}
 			want.Grant, status = &want.Permissions, http.StatusCreated
 		}
@@ -90,11 +90,11 @@ func (s *Server) authRole(a *authRequest) error {
 	return nil
 }
 
-// changeRole grants and revokes patterns. The permissions that a role has for other keys of the cluster stay.
+// changeRole grants and revokes patterns. It keeps the role's permissions for keys outside the v2 API.
 func (a *authRequest) changeRole(want *roleRequest) error {
 	now, err := a.client.RoleGet(a.ctx, a.name)
 	if err != nil {
-		return either(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", a.name)
+		return mapAuthError(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", a.name)
 	}
 	p, old := granted(a.layout, now.Perm)
 	if want.Revoke != nil {
@@ -106,7 +106,7 @@ func (a *authRequest) changeRole(want *roleRequest) error {
 		}
 	}
 	if want.Grant != nil {
-		written := func(pattern string) bool { return slices.Contains(p.Write, pattern) } // and so read as well
+		written := func(pattern string) bool { return slices.Contains(p.Write, pattern) } // write implies read
 		if err := grant(&p.Read, slices.DeleteFunc(want.Grant.KV.Read, written), "read"); err != nil {
 			return err
 		}

@@ -1,8 +1,8 @@
 // Package v2 serves the HTTP API of etcd 2 on the keys of a v3 cluster.
 //
-// A request passes the guard against web pages (guard.go), gets the client of its user (users.go), and then the path decides: keys.go is the
-// store, the other files are what programs ask about the cluster. Nothing is kept here but connections, so any number of servers can
-// stand in front of a cluster, and each can end at any time.
+// A request passes the origin and host checks (guard.go), gets its user's client (users.go), and is routed by path. keys.go
+// serves the store, and the other files serve the cluster-level endpoints. A server holds no state but connections, so a cluster
+// can have any number of servers, and each can stop at any time.
 package v2
 
 import (
@@ -22,24 +22,25 @@ import (
 	"quoin.dev/storage/v2layout"
 )
 
-// Config says how a Server works. Cluster is required.
+// Config configures a Server. Cluster is required.
 type Config struct {
-	// Cluster is how the cluster is reached, without a user: each request brings its own.
+	// Cluster configures the connection to the cluster. It has no credentials, because each request brings its own.
 	Cluster client.Config
-	// User and Password are for what the server does by itself, which is to delete what is in expired directories. Needed only if
-	// authentication is on.
+	// User and Password are the server's own credentials, with which it deletes the contents of expired directories. They are
+	// needed only if authentication is on.
 	User, Password string
-	// Prefix is where the keys are, v2layout.DefaultPrefix by default.
+	// Prefix is the v3 key prefix of the store, v2layout.DefaultPrefix by default.
 	Prefix string
 
-	// Advertise are the URLs under which clients find this server and others like it. Empty: the one that a client has used.
+	// Advertise lists the client URLs of this server and its replicas. The default is the URL that the client used.
 	Advertise []string
-	// Origins are those whose web pages may call, and Hosts are names that this server has beside its addresses, see webguard.Options.
+	// Origins lists the allowed CORS origins. Hosts lists the allowed host names, in addition to IP addresses. See
+	// webguard.Options.
 	Origins, Hosts []string
 
-	// RequestTimeout bounds each request, but for waiting. 0 = 5 s.
+	// RequestTimeout bounds each request, except for the time spent waiting for events. 0 = 5 s.
 	RequestTimeout time.Duration
-	// WaitTimeout ends a wait without an answer, after which clients wait again. 0 = never.
+	// WaitTimeout ends a wait with an empty response, after which clients retry. 0 = never.
 	WaitTimeout time.Duration
 	// MaxRequestBytes bounds the body of a request. 0 = 1.5 MiB.
 	MaxRequestBytes int64
@@ -49,7 +50,7 @@ type Config struct {
 	Logger *zap.Logger
 }
 
-// headerTimeout is how long a connection may take to send a request up to its body.
+// headerTimeout bounds reading the headers of a request.
 const headerTimeout = 10 * time.Second
 
 // Server is the HTTP API of etcd 2.
@@ -58,17 +59,17 @@ type Server struct {
 	layout  v2layout.Layout
 	users   *users
 	http    *http.Server
-	waits   chan struct{} // has an element for each client that waits
+	waits   chan struct{} // semaphore with one element per waiting client
 	stats   stats
 	started time.Time
 	cluster atomic.Uint64 // the id of the cluster, 0 until it is known
 
-	ctx  context.Context // ends the waits, and what runs in the background
+	ctx  context.Context // canceling it ends waits and background work
 	stop context.CancelFunc
 	work sync.WaitGroup
 }
 
-// New returns a server, which must be closed. Error: a setting can not be used.
+// New returns a server, which must be closed. It fails if a setting is invalid.
 func New(c Config) (*Server, error) {
 	setDefault(&c.RequestTimeout, 5*time.Second)
 	setDefault(&c.MaxRequestBytes, 3<<19)
@@ -78,7 +79,7 @@ func New(c Config) (*Server, error) {
 	if c.Logger == nil {
 		c.Logger = zap.NewNop()
 	}
-	if c.Cluster.Logger == nil { // requests that the cluster refuses are nothing to warn of here
+	if c.Cluster.Logger == nil { // do not warn about requests that the cluster rejects
 		c.Cluster.Logger = c.Logger.WithOptions(zap.IncreaseLevel(zap.ErrorLevel))
 	}
 	layout, err := v2layout.At(c.Prefix)
@@ -90,7 +91,7 @@ func New(c Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	anonymous, err := s.users.acquire(context.Background(), credentials{}) // connects to nobody, but reads the settings
+	anonymous, err := s.users.acquire(context.Background(), credentials{}) // validates the settings without connecting
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +109,7 @@ func setDefault[T comparable](v *T, value T) {
 	}
 }
 
-// errorLog takes what net/http has to tell about connections.
+// errorLog sends net/http's connection errors to the debug log.
 type errorLog struct{ to *zap.Logger }
 
 func (l *errorLog) Write(line []byte) (int, error) {
@@ -127,7 +128,7 @@ func (s *Server) Serve(l net.Listener) error {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.http.Handler.ServeHTTP(w, r) }
 
-// Close ends the server: those who wait get an answer without an event, as they do from etcd, and other requests are finished.
+// Close shuts the server down. Waiting clients get an empty response, as they do from etcd. Other requests run to completion.
 func (s *Server) Close() error {
 	s.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.RequestTimeout)
@@ -141,7 +142,7 @@ func (s *Server) Close() error {
 	return err
 }
 
-// sweep deletes what is in expired directories.
+// sweep deletes the contents of expired directories.
 func (s *Server) sweep() {
 	for s.ctx.Err() == nil {
 		a, err := s.users.acquire(s.ctx, credentials{s.User, s.Password})
@@ -158,7 +159,7 @@ func (s *Server) sweep() {
 	}
 }
 
-// routes are the paths of the API. A path is not redirected to a shorter form of it: a client would repeat a PUT as a GET.
+// routes returns the API's router. It never redirects to a cleaned path, because a client would repeat a PUT as a GET.
 func (s *Server) routes() http.Handler {
 	exact := map[string]http.HandlerFunc{
 		"/v2/keys":        s.keys,
@@ -181,7 +182,7 @@ func (s *Server) routes() http.Handler {
 				h = below[name]
 			}
 		}
-		s.allowWrite(w)
+		s.extendWriteDeadline(w)
 		if h == nil {
 			http.NotFound(w, r)
 			return
@@ -191,7 +192,7 @@ func (s *Server) routes() http.Handler {
 	})
 }
 
-// allow refuses a method that is not among those of a resource.
+// allow reports whether the request uses one of the methods, and responds with 405 if not.
 func allow(w http.ResponseWriter, r *http.Request, methods ...string) bool {
 	for _, m := range methods {
 		if r.Method == m {

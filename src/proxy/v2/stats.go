@@ -18,7 +18,7 @@ type stats struct {
 	done, failed [len(counted)]atomic.Int64
 }
 
-// counted are the actions, with the names that /v2/stats/store has for them.
+// counted maps each action to its counter names in /v2/stats/store.
 var counted = [...]struct{ action, done, failed string }{
 	{store.Get, "getsSuccess", "getsFail"},
 	{store.Set, "setsSuccess", "setsFail"},
@@ -56,7 +56,7 @@ type leaderInfo struct {
 	StartTime time.Time `json:"startTime"`
 }
 
-// statsSelf tells of the member that answers. The times are those of this server.
+// statsSelf describes the member that responds. The start time and uptime are this server's.
 func (s *Server) statsSelf(w http.ResponseWriter, r *http.Request) {
 	if !allow(w, r, "GET") {
 		return
@@ -84,7 +84,7 @@ func (s *Server) statsSelf(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// follower has the fields that programs read, all 0: v3 measures them for Prometheus.
+// follower has the fields that clients expect. They are always 0, because v3 reports them through Prometheus.
 type follower struct {
 	Latency struct {
 		Current   float64 `json:"current"`
@@ -114,7 +114,7 @@ func (s *Server) statsLeader(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// withStatus asks a member how it is, and for the list of members.
+// withStatus fetches a member's status and the member list, and passes them to then.
 func (s *Server) withStatus(w http.ResponseWriter, r *http.Request, then func(*pb.StatusResponse, []*pb.Member)) {
 	s.withClient(w, r, func(ctx context.Context, c *client.Client) error {
 		at, err := memberStatus(ctx, c)
@@ -130,7 +130,7 @@ func (s *Server) withStatus(w http.ResponseWriter, r *http.Request, then func(*p
 	})
 }
 
-// memberStatus is the answer of the first member that gives one.
+// memberStatus returns the status of the first member that responds.
 func memberStatus(ctx context.Context, c *client.Client) (resp *pb.StatusResponse, err error) {
 	for _, endpoint := range c.Endpoints() {
 		if resp, err = c.Status(ctx, endpoint); err == nil {
@@ -142,7 +142,7 @@ func memberStatus(ctx context.Context, c *client.Client) (resp *pb.StatusRespons
 
 func hex(id uint64) string { return fmt.Sprintf("%x", id) }
 
-// version tells which version the cluster has. Everybody may know, so the server asks in its own name for those without one.
+// version reports the cluster's version. It is public, so the server uses its own credentials for anonymous requests.
 func (s *Server) version(w http.ResponseWriter, r *http.Request) {
 	if !allow(w, r, "GET", "HEAD") {
 		return
@@ -161,7 +161,7 @@ func (s *Server) version(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// health reports whether the cluster answers a read, which a refusal is as well.
+// health reports whether the cluster responds to a read. An authorization error counts as a response.
 func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	if !allow(w, r, "GET", "HEAD") {
 		return

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// maxAccounts is how many users are logged in at a time, beside those without credentials.
+	// maxAccounts bounds the logged-in users, not counting the anonymous account.
 	maxAccounts = 1000
-	// accountIdle is how long a user stays logged in after his last request.
+	// accountIdle is how long a user stays logged in after the last request.
 	accountIdle = 5 * time.Minute
 )
 
@@ -24,7 +24,7 @@ var errTooManyUsers = errors.New("too many users at a time")
 
 type credentials struct{ name, password string }
 
-// account is a user who is logged in: a client with a token, which it renews. What he may do, the cluster decides with each request.
+// account is a logged-in user: a client that holds and renews a token. The cluster authorizes each request.
 type account struct {
 	key    [sha256.Size]byte
 	client *client.Client
@@ -33,28 +33,28 @@ type account struct {
 	ready chan struct{} // closed when the fields above or err are set
 	err   error
 
-	inUse int       // requests
+	inUse int       // requests in flight
 	last  time.Time // when the last of them ended
-	stale bool      // the cluster has refused it, so the next request logs in anew
+	stale bool      // the cluster rejected it, so the next request logs in again
 }
 
-// users logs users in, and out when they were not seen for a while. The mutex guards the map, and inUse, last and stale of the accounts;
-// nobody holds it while he waits for the cluster.
+// users caches logged-in accounts and closes idle ones. mu guards the map and each account's inUse, last and stale. It is never
+// held across a call to the cluster.
 type users struct {
 	cluster client.Config
 	layout  v2layout.Layout
 
-	mu       sync.Mutex
-	accounts map[[sha256.Size]byte]*account
-	looked   time.Time // when idle looked at them
+	mu           sync.Mutex
+	accounts     map[[sha256.Size]byte]*account
+	lastEviction time.Time // when evictIdle last scanned the accounts
 }
 
 func newUsers(cluster client.Config, layout v2layout.Layout) *users {
 	return &users{cluster: cluster, layout: layout, accounts: map[[sha256.Size]byte]*account{}}
 }
 
-// do serves a request in the name of its user. If the cluster does not know him any more, since his token is from before authentication was
-// switched on or his password has changed, he is logged in anew, once.
+// do serves a request as its user. If the cluster no longer accepts the login, do logs in again and retries once. That happens
+// when the token predates enabling authentication, or the password has changed.
 func (u *users) do(r *http.Request, serve func(*account) *store.Error) (no *store.Error) {
 	var c credentials
 	c.name, c.password, _ = r.BasicAuth()
@@ -66,7 +66,7 @@ func (u *users) do(r *http.Request, serve func(*account) *store.Error) (no *stor
 		no = serve(a)
 		again := no != nil && no.LoggedOut && c != credentials{}
 		if again {
-			u.refused(a)
+			u.invalidate(a)
 		}
 		u.release(a)
 		if !again {
@@ -76,7 +76,7 @@ func (u *users) do(r *http.Request, serve func(*account) *store.Error) (no *stor
 	return no
 }
 
-// acquire returns the account of a user, which must be released. Error: he can not log in.
+// acquire returns a user's account, which the caller must release. It fails if the user cannot log in.
 func (u *users) acquire(ctx context.Context, c credentials) (*account, error) {
 	key := c.key()
 	u.mu.Lock()
@@ -90,7 +90,7 @@ func (u *users) acquire(ctx context.Context, c credentials) (*account, error) {
 		u.accounts[key] = a
 	}
 	a.inUse++
-	idle := u.idle()
+	idle := u.evictIdle()
 	u.mu.Unlock()
 	for _, old := range idle {
 		old.close()
@@ -105,14 +105,14 @@ func (u *users) acquire(ctx context.Context, c credentials) (*account, error) {
 		return nil, ctx.Err()
 	}
 	if a.err != nil {
-		u.refused(a)
+		u.invalidate(a)
 		u.release(a)
 		return nil, a.err
 	}
 	return a, nil
 }
 
-// key names credentials in memory.
+// key returns the map key for the credentials.
 func (c credentials) key() [sha256.Size]byte {
 	return sha256.Sum256([]byte(c.name + "\x00" + c.password))
 }
@@ -136,8 +136,8 @@ func (u *users) release(a *account) {
 	}
 }
 
-// refused lets the next request of a user log in anew.
-func (u *users) refused(a *account) {
+// invalidate makes the user's next request log in again.
+func (u *users) invalidate(a *account) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	a.stale = true
@@ -146,12 +146,12 @@ func (u *users) refused(a *account) {
 	}
 }
 
-// idle takes out those who were not seen for a while. The caller holds the mutex, and closes them without it.
-func (u *users) idle() (all []*account) {
-	if time.Since(u.looked) < accountIdle/10 {
+// evictIdle removes and returns idle accounts. The caller holds u.mu, and closes them after unlocking.
+func (u *users) evictIdle() (all []*account) {
+	if time.Since(u.lastEviction) < accountIdle/10 {
 		return nil
 	}
-	u.looked = time.Now()
+	u.lastEviction = time.Now()
 	for key, a := range u.accounts {
 		if a.inUse == 0 && time.Since(a.last) > accountIdle {
 			delete(u.accounts, key)
@@ -161,7 +161,7 @@ func (u *users) idle() (all []*account) {
 	return all
 }
 
-// close ends all accounts. There must be no requests any more.
+// close closes all accounts. No request may be in flight.
 func (u *users) close() {
 	u.mu.Lock()
 	all := u.accounts
