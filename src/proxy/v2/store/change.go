@@ -11,10 +11,10 @@ import (
 	"quoin.dev/storage/v2layout"
 )
 
-// Change makes a change, in one transaction. Its error is an *Error.
+// Change applies a write in one transaction. Any error is an *Error.
 //
-// When another client is faster, the request is decided again from what the transaction has read in place of changing something. Each such
-// round means that another change was made, so some client always gets on.
+// On a conflict with another client, the transaction reads the current state instead, and Change retries from that state. Each
+// retry means that another write succeeded, so some client always makes progress.
 func (s *Store) Change(ctx context.Context, r Request) (*Event, error) {
 	if r.InOrder {
 		return s.createInOrder(ctx, r)
@@ -22,10 +22,10 @@ func (s *Store) Change(ctx context.Context, r Request) (*Event, error) {
 	if r.Path == "/" {
 		return nil, s.rootReadOnly(ctx)
 	}
-	if len(above(r.Path)) > MaxDepth {
+	if len(ancestors(r.Path)) > MaxDepth {
 		return nil, NewError(InvalidField, fmt.Sprintf("more than %d directories above a key", MaxDepth))
 	}
-	st := assumed(r.Path)
+	st := assumedState(r.Path)
 	if r.Action == Delete {
 		st.at.file = &mvccpb.KeyValue{}
 	}
@@ -60,30 +60,30 @@ func (s *Store) rootReadOnly(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return at.refuse(NewError(RootReadOnly, "/"))
+	return at.annotate(NewError(RootReadOnly, "/"))
 }
 
-// refuse adds the index at which something is refused.
-func (m Meta) refuse(e *Error) *Error {
+// annotate adds the index at which a request failed to its error.
+func (m Meta) annotate(e *Error) *Error {
 	e.Index, e.Meta = m.Index, m
 	return e
 }
 
 func (s *Store) read(ctx context.Context, r *Request) (*state, error) {
-	resp, err := s.client.Txn(ctx).Then(s.look(r)...).Commit()
+	resp, err := s.client.Txn(ctx).Then(s.stateReads(r)...).Commit()
 	if err != nil {
 		return nil, Refusal(err)
 	}
-	return s.seen(r, resp.Header, resp.Responses), nil
+	return s.parseState(r, resp.Header, resp.Responses), nil
 }
 
-// attempt decides a request and runs the transaction. It returns the event, or the state to decide from again. also, if set, adds to the
-// transaction.
+// attempt plans a request and runs the transaction. It returns the event, or the state to retry from. also, if set, extends the
+// plan.
 func (s *Store) attempt(ctx context.Context, r *Request, st *state, l *lease, also func(*plan)) (*Event, *state, error) {
 	p, no := s.decide(r, st, *l)
 	if no != nil {
-		s.forget(l.id)
-		return nil, nil, st.meta.refuse(no)
+		s.revokeLater(l.id)
+		return nil, nil, st.meta.annotate(no)
 	}
 	if r.TTL != nil && l.id == client.NoLease {
 		if err := s.grant(ctx, *r.TTL, l); err != nil {
@@ -94,12 +94,12 @@ func (s *Store) attempt(ctx context.Context, r *Request, st *state, l *lease, al
 	if also != nil {
 		also(p)
 	}
-	resp, err := s.client.Txn(ctx).If(p.ifs...).Then(p.then...).Else(s.look(r)...).Commit()
+	resp, err := s.client.Txn(ctx).If(p.ifs...).Then(p.then...).Else(s.stateReads(r)...).Commit()
 	switch {
 	case err != nil: // the key may have been written, so its lease is left alone
 		return nil, nil, Refusal(err)
 	case !resp.Succeeded:
-		return nil, s.seen(r, resp.Header, resp.Responses), nil
+		return nil, s.parseState(r, resp.Header, resp.Responses), nil
 	}
 	return s.outcome(r, p, resp), nil, nil
 }
@@ -114,19 +114,19 @@ func (s *Store) grant(ctx context.Context, ttl int64, l *lease) error {
 	return nil
 }
 
-// outcome makes the answer of what a transaction has done.
+// outcome builds the event for a successful transaction.
 func (s *Store) outcome(r *Request, p *plan, resp *client.TxnResponse) *Event {
 	e := &Event{Action: r.Action, Meta: meta(resp.Header)}
 	if p.prev >= 0 {
 		if kv := previous(resp.Responses[p.prev]); kv != nil {
 			e.Prev = s.node(kv)
 			if e.Prev.Expiration != nil { // the lease is one of ours, so no other key has it
-				s.forget(client.LeaseID(kv.Lease))
+				s.revokeLater(client.LeaseID(kv.Lease))
 			}
 		}
 	}
 	if p.key == "" {
-		e.Node = e.Prev.gone(e.Meta.Index)
+		e.Node = e.Prev.asDeleted(e.Meta.Index)
 	} else {
 		e.Node = s.node(&mvccpb.KeyValue{Key: []byte(p.key), Value: []byte(p.record), ModRevision: e.Meta.Index})
 	}
@@ -146,11 +146,11 @@ func previous(answer *pb.ResponseOp) *mvccpb.KeyValue {
 // createInOrder creates a node with the next name in a directory.
 func (s *Store) createInOrder(ctx context.Context, r Request) (*Event, error) {
 	dir := r.Path
-	r.Path = v2layout.Join(dir, "next") // until the name is known; nothing is read there that counts
-	if len(above(r.Path)) > MaxDepth {
+	r.Path = v2layout.Join(dir, "next") // a placeholder; what is read at this path is ignored
+	if len(ancestors(r.Path)) > MaxDepth {
 		return nil, NewError(InvalidField, fmt.Sprintf("more than %d directories above a key", MaxDepth))
 	}
-	turn := s.turns[v2layout.OrderOf(dir)]
+	turn := s.orderLocks[v2layout.OrderOf(dir)]
 	select {
 	case turn <- struct{}{}:
 		defer func() { <-turn }()
@@ -162,8 +162,8 @@ func (s *Store) createInOrder(ctx context.Context, r Request) (*Event, error) {
 		return nil, err
 	}
 	var l lease
-	taken := int64(0) // names that somebody has given to a key by himself
-	for st.at = (place{}); ; {
+	taken := int64(0) // names to skip because clients created such keys explicitly
+	for st.at = (pathEntry{}); ; {
 		number := nextNumber(st, taken)
 		r.Path = v2layout.Join(dir, fmt.Sprintf("%020d", number))
 		event, next, err := s.attempt(ctx, &r, st, &l, func(p *plan) { s.takeNumber(p, dir, st, number) })
@@ -173,6 +173,6 @@ func (s *Store) createInOrder(ctx context.Context, r Request) (*Event, error) {
 		if taken = 0; next.at.file != nil || next.at.dir != nil {
 			taken = max(0, number+1-nextNumber(next, 0))
 		}
-		st, next.at = next, place{}
+		st, next.at = next, pathEntry{}
 	}
 }

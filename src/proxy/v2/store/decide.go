@@ -11,41 +11,41 @@ import (
 	"quoin.dev/storage/v2layout"
 )
 
-// Request is a change.
+// Request describes a write.
 type Request struct {
-	// Path begins with a slash and has none at its end.
+	// Path has a leading slash and no trailing slash.
 	Path string
-	// Action is one of those that change something.
+	// Action is one of the write actions.
 	Action string
-	// InOrder creates a node in the directory Path, with a name that is greater than all that it has given before.
+	// InOrder creates a node in the directory Path, with a name greater than all names generated there before.
 	InOrder bool
 
 	Value string
-	// Dir makes a directory, or allows deleting an empty one. Recursive allows deleting one with all that is in it.
+	// Dir creates a directory, or allows deleting an empty one. Recursive allows deleting one with its contents.
 	Dir, Recursive bool
-	// TTL is in seconds. nil: no end.
+	// TTL is in seconds. If it is nil, the node never expires.
 	TTL *int64
-	// Refresh keeps the value, and is not told to those who wait.
+	// Refresh keeps the value and does not notify waiters.
 	Refresh bool
 
-	// PrevValue and PrevIndex are what CompareAndSwap and CompareAndDelete want to find. "" and 0: anything.
+	// PrevValue and PrevIndex are the conditions of CompareAndSwap and CompareAndDelete. "" and 0 match anything.
 	PrevValue string
 	PrevIndex int64
 }
 
-// lease is what keeps a node with a TTL.
+// lease is the v3 lease of a node with a TTL.
 type lease struct {
 	id  client.LeaseID
 	end *time.Time
 }
 
-// plan is a transaction that does what was decided, provided that what the decision rests on still holds.
+// plan is a transaction that carries out a decision if its preconditions still hold.
 type plan struct {
 	ifs  []client.Cmp
 	then []client.Op
-	// key and record are what is put; key is empty when something is deleted.
+	// key and record are the key and value to put. key is empty for a delete.
 	key, record string
-	// prev is the place in then of the operation whose previous key is the previous node. -1: there is none.
+	// prev is the index in then of the operation whose PrevKV is the previous node, or -1.
 	prev int
 }
 
@@ -55,19 +55,19 @@ func (p *plan) do(ops ...client.Op)  { p.then = append(p.then, ops...) }
 // replaces marks the operation that is added next as the one that replaces the node.
 func (p *plan) replaces() { p.prev = len(p.then) }
 
-func there(key string) client.Cmp  { return client.Compare(client.CreateRevision(key), ">", 0) }
-func absent(key string) client.Cmp { return client.Compare(client.CreateRevision(key), "=", 0) }
+func keyExists(key string) client.Cmp { return client.Compare(client.CreateRevision(key), ">", 0) }
+func absent(key string) client.Cmp    { return client.Compare(client.CreateRevision(key), "=", 0) }
 
 func unchanged(kv *mvccpb.KeyValue) client.Cmp {
 	return client.Compare(client.ModRevision(string(kv.Key)), "=", kv.ModRevision)
 }
 
-// needsState reports whether a request can not be decided by what is assumed.
+// needsState reports whether a request needs a read first, instead of starting from assumedState.
 func (r *Request) needsState() bool {
 	switch r.Action {
 	case Set:
 		return r.Refresh
-	case Create: // with a TTL it would cost a lease to find out that the node is there
+	case Create: // with a TTL, finding that the node exists would waste a lease
 		return r.InOrder || r.TTL != nil
 	case Delete:
 		return r.Dir || r.Recursive
@@ -75,7 +75,7 @@ func (r *Request) needsState() bool {
 	return true
 }
 
-// decide returns the transaction for a request, or why it is refused, in this state. It depends on nothing else.
+// decide returns the transaction for a request in the given state, or the error that rejects it. It is a pure function.
 func (s *Store) decide(r *Request, st *state, l lease) (*plan, *Error) {
 	switch r.Action {
 	case Set:
@@ -98,17 +98,17 @@ func (s *Store) decide(r *Request, st *state, l lease) (*plan, *Error) {
 		return nil, NewError(CompareFailed, differ)
 	}
 	if r.Action == CompareAndDelete {
-		p := s.under(st, len(st.above))
+		p := s.newPlan(st, len(st.ancestors))
 		p.when(unchanged(kv))
 		p.replaces()
-		p.do(client.OpDelete(string(kv.Key), client.WithPrevKV()), s.tellDeletion(r.Action, r.Path))
+		p.do(client.OpDelete(string(kv.Key), client.WithPrevKV()), s.recordDeletion(r.Action, r.Path))
 		return p, nil
 	}
 	record := v2layout.Record{Value: r.Value, Action: r.Action, Created: created(kv, old)}
 	return s.rewrite(r, st, kv, record, l), nil
 }
 
-// differences tells what a comparison finds in place of what it wants, as the API does.
+// differences describes failed comparisons in the format of the v2 API.
 func differences(r *Request, value string, index int64) string {
 	var all []string
 	if r.PrevValue != "" && r.PrevValue != value {
@@ -120,12 +120,12 @@ func differences(r *Request, value string, index int64) string {
 	return strings.Join(all, " ")
 }
 
-// rewrite puts a record in place of one that was read.
+// rewrite replaces a record that was read.
 func (s *Store) rewrite(r *Request, st *state, kv *mvccpb.KeyValue, record v2layout.Record, l lease) *plan {
 	if r.Refresh {
 		record.Value, record.Silent = v2layout.Decode(kv.Value).Value, true
 	}
-	p := s.under(st, len(st.above))
+	p := s.newPlan(st, len(st.ancestors))
 	p.when(unchanged(kv))
 	_, dir := s.layout.Path(kv.Key)
 	s.put(p, r.Path, dir, record, l)
@@ -147,8 +147,8 @@ func (s *Store) set(r *Request, st *state, l lease) (*plan, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	p := s.under(st, depth)
-	if depth == len(st.above) {
+	p := s.newPlan(st, depth)
+	if depth == len(st.ancestors) {
 		if st.at.dir != nil {
 			return nil, NewError(NotFile, r.Path)
 		}
@@ -167,11 +167,11 @@ func (s *Store) create(r *Request, st *state, l lease) (*plan, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	if depth == len(st.above) && (st.at.dir != nil || st.at.file != nil) {
+	if depth == len(st.ancestors) && (st.at.dir != nil || st.at.file != nil) {
 		return nil, NewError(KeyExists, r.Path)
 	}
-	p := s.under(st, depth)
-	if depth == len(st.above) {
+	p := s.newPlan(st, depth)
+	if depth == len(st.ancestors) {
 		p.when(absent(s.layout.File(r.Path)), absent(s.layout.Dir(r.Path)))
 	}
 	s.add(p, r, st, depth, v2layout.Record{Value: r.Value, Action: Create}, l)
@@ -185,48 +185,48 @@ func (s *Store) remove(r *Request, st *state) (*plan, *Error) {
 	}
 	file, dir := s.layout.File(r.Path), s.layout.Dir(r.Path)
 	inside, end := dir+"\x00", s.layout.End(r.Path)
-	p := s.under(st, len(st.above))
+	p := s.newPlan(st, len(st.ancestors))
 	p.replaces()
 	switch {
 	case st.at.dir == nil:
-		p.when(there(file), absent(dir))
+		p.when(keyExists(file), absent(dir))
 		p.do(client.OpDelete(file, client.WithPrevKV()))
 	case r.Recursive:
-		p.when(there(dir))
+		p.when(keyExists(dir))
 		p.do(client.OpDelete(dir, client.WithPrevKV()), client.OpDelete(inside, client.WithRange(end)))
 	case !r.Dir:
 		return nil, NewError(NotFile, r.Path)
 	case st.inside != "":
 		return nil, NewError(DirectoryNotEmpty, r.Path)
 	default:
-		p.when(there(dir), absent(inside).WithRange(end))
+		p.when(keyExists(dir), absent(inside).WithRange(end))
 		p.do(client.OpDelete(dir, client.WithPrevKV()))
 	}
-	p.do(s.tellDeletion(Delete, r.Path))
+	p.do(s.recordDeletion(Delete, r.Path))
 	return p, nil
 }
 
-func (s *Store) tellDeletion(action, path string) client.Op {
+func (s *Store) recordDeletion(action, path string) client.Op {
 	return client.OpPut(s.layout.Deletion(), v2layout.Encode(v2layout.Deletion{Action: action, Path: path}))
 }
 
-// under begins a plan that rests on the directories above: the first of them are there, and the next one, if any, is not.
-func (s *Store) under(st *state, depth int) *plan {
+// newPlan starts a plan with conditions on the ancestors: the first depth of them exist, and the next one, if any, does not.
+func (s *Store) newPlan(st *state, depth int) *plan {
 	p := &plan{prev: -1}
-	for _, dir := range st.above[:depth] {
-		p.when(there(s.layout.Dir(dir.path)))
+	for _, dir := range st.ancestors[:depth] {
+		p.when(keyExists(s.layout.Dir(dir.path)))
 	}
-	if depth < len(st.above) {
-		missing := st.above[depth].path
+	if depth < len(st.ancestors) {
+		missing := st.ancestors[depth].path
 		p.when(absent(s.layout.Dir(missing)), absent(s.layout.File(missing)))
 	}
 	return p
 }
 
-// add puts a new node, and the directories above it that are missing.
+// add puts a new node and its missing ancestors.
 func (s *Store) add(p *plan, r *Request, st *state, depth int, record v2layout.Record, l lease) {
-	var dirs []string // that are made, from the top
-	for _, dir := range st.above[depth:] {
+	var dirs []string // to create, top down
+	for _, dir := range st.ancestors[depth:] {
 		dirs = append(dirs, dir.path)
 		p.do(client.OpPut(s.layout.Dir(dir.path), v2layout.Encode(v2layout.Record{Silent: true})))
 	}
@@ -237,15 +237,15 @@ func (s *Store) add(p *plan, r *Request, st *state, depth int, record v2layout.R
 		s.clear(p, dirs, r)
 	}
 	known := p.prev
-	record.New = depth < len(st.above) && record.Action != Create
+	record.New = depth < len(st.ancestors) && record.Action != Create
 	s.put(p, r.Path, r.Dir, record, l)
-	if known >= 0 || depth < len(st.above) {
+	if known >= 0 || depth < len(st.ancestors) {
 		p.prev = known
 	}
 }
 
-// clear deletes what is still below new directories: a directory of the same name has expired, and nobody has cleared it away yet. A
-// transaction can not delete a range in which it puts a key, so the ranges lie between those keys.
+// clear deletes leftover keys below new directories. They exist if a directory of the same name expired and was not yet swept. A
+// transaction cannot delete a range in which it puts a key, so clear deletes the ranges between those keys.
 func (s *Store) clear(p *plan, dirs []string, r *Request) {
 	var keys []string
 	for _, dir := range dirs {
@@ -262,10 +262,10 @@ func (s *Store) clear(p *plan, dirs []string, r *Request) {
 		}
 		p.do(client.OpDelete(key+"\x00", client.WithRange(next)))
 	}
-	p.do(s.tellDeletion(Expire, dirs[0]))
+	p.do(s.recordDeletion(Expire, dirs[0]))
 }
 
-// put writes the record of the node that the request is about.
+// put writes the record of the request's node.
 func (s *Store) put(p *plan, path string, dir bool, record v2layout.Record, l lease) {
 	p.key = s.layout.File(path)
 	if dir {
@@ -280,14 +280,14 @@ func (s *Store) put(p *plan, path string, dir bool, record v2layout.Record, l le
 	}
 }
 
-// nextNumber returns the name of the next in-order key. It is the next index, as long as no other change of the cluster comes in between. It
-// is always greater than the last one, which the Order key holds.
+// nextNumber returns the name of the next in-order key. It equals the next index unless another write intervenes. It is always
+// greater than the previous name, which the Order key holds.
 func nextNumber(st *state, taken int64) int64 {
 	last, _ := strconv.ParseInt(string(st.order.GetValue()), 10, 64) // 0 without one
 	return max(st.meta.Index, last) + 1 + taken
 }
 
-// takeNumber lets a transaction depend on that nobody has taken a number since the state was read, and takes this one.
+// takeNumber makes the transaction allocate number, on condition that no number was allocated since the state was read.
 func (s *Store) takeNumber(p *plan, dir string, st *state, number int64) {
 	order := s.layout.Order(dir)
 	p.when(client.Compare(client.ModRevision(order), "=", st.order.GetModRevision()))

@@ -2,14 +2,14 @@ package store
 
 import "fmt"
 
-// Error is a refusal in the terms of the v2 API.
+// Error is an error of the v2 API.
 type Error struct {
 	Code    int    `json:"errorCode"`
 	Message string `json:"message"`
 	Cause   string `json:"cause,omitempty"`
 	Index   int64  `json:"index"`
 	Meta    Meta   `json:"-"`
-	// LoggedOut is set when the cluster does not know the user of a request, or not any more. Nothing was done.
+	// LoggedOut is set if the cluster could not authenticate the request's user. The request had no effect.
 	LoggedOut bool `json:"-"`
 }
 

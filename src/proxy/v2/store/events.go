@@ -9,7 +9,7 @@ import (
 	"quoin.dev/storage/v2layout"
 )
 
-// read turns changes of keys into those of the API. A transaction changes several keys, and is one change.
+// read converts v3 events to v2 events. One transaction changes several keys but is a single v2 change.
 func (w *Waiter) read(ctx context.Context, changes []*client.Event) (all []*Event, err error) {
 	for len(changes) > 0 {
 		n := 1
@@ -26,7 +26,7 @@ func (w *Waiter) read(ctx context.Context, changes []*client.Event) (all []*Even
 }
 
 func (w *Waiter) transaction(ctx context.Context, changes []*client.Event) (all []*Event, err error) {
-	deleted := map[string]*mvccpb.KeyValue{} // what was there, by its key
+	deleted := map[string]*mvccpb.KeyValue{} // previous values, by key
 	var order []string
 	puts := false
 	for _, c := range changes {
@@ -40,7 +40,7 @@ func (w *Waiter) transaction(ctx context.Context, changes []*client.Event) (all 
 			all = append(all, e)
 		}
 	}
-	if puts || len(deleted) == 0 { // what a write deletes is what it replaces, or was gone before
+	if puts || len(deleted) == 0 { // a write deletes only keys that it replaces or that had expired
 		return all, nil
 	}
 	index := changes[0].Kv.ModRevision
@@ -55,27 +55,27 @@ func (w *Waiter) transaction(ctx context.Context, changes []*client.Event) (all 
 		}
 		return all, err
 	}
-	for _, key := range order { // the end of a lease
+	for _, key := range order { // a lease expired
 		path, _ := w.store.layout.Path([]byte(key))
-		if !w.concerns(path) {
+		if !w.matches(path) {
 			continue
 		}
-		there, err := w.wasThere(ctx, path, index)
+		there, err := w.ancestorsExisted(ctx, path, index)
 		if err != nil {
 			return nil, err
 		}
 		if there {
-			all = append(all, w.gone(Expire, key, deleted[key], index))
+			all = append(all, w.deleteEvent(Expire, key, deleted[key], index))
 		}
 	}
 	return all, nil
 }
 
-// wasThere reports whether the directories above a key were there when its lease ended. If they had expired before, so had the key. What is
-// compacted by now counts as there.
-func (w *Waiter) wasThere(ctx context.Context, path string, index int64) (bool, error) {
+// ancestorsExisted reports whether a key's ancestors existed when its lease expired. If one expired earlier, so did the key. It
+// returns true if the revision is compacted.
+func (w *Waiter) ancestorsExisted(ctx context.Context, path string, index int64) (bool, error) {
 	var ops []client.Op
-	for _, dir := range above(path) {
+	for _, dir := range ancestors(path) {
 		ops = append(ops, client.OpGet(w.store.layout.Dir(dir), client.WithRev(index), client.WithKeysOnly()))
 	}
 	if len(ops) == 0 {
@@ -96,11 +96,11 @@ func (w *Waiter) wasThere(ctx context.Context, path string, index int64) (bool, 
 	return true, nil
 }
 
-// put returns the event of a node that was written; nil if nobody is to learn of it here.
+// put returns the event for a written node, or nil if this waiter must not see it.
 func (w *Waiter) put(c *client.Event, changes []*client.Event) *Event {
 	path, dir := w.store.layout.Path(c.Kv.Key)
 	r := v2layout.Decode(c.Kv.Value)
-	if r.Silent || !w.concerns(path) {
+	if r.Silent || !w.matches(path) {
 		return nil
 	}
 	e := &Event{Action: r.Action, Node: w.store.node(c.Kv)}
@@ -121,8 +121,8 @@ func (w *Waiter) put(c *client.Event, changes []*client.Event) *Event {
 	return e
 }
 
-// deletion returns what a transaction tells of its deletions, nothing if a lease has ended. If that is compacted by now, it counts as the
-// end of a lease.
+// deletion returns the deletion record written at index, or the zero value if a lease expired instead. A compacted revision
+// counts as a lease expiry.
 func (w *Waiter) deletion(ctx context.Context, index int64) (v2layout.Deletion, error) {
 	resp, err := w.store.client.Get(ctx, w.store.layout.Deletion(), client.WithRev(index))
 	if rpctypes.Error(err) == rpctypes.ErrCompacted {
@@ -134,13 +134,13 @@ func (w *Waiter) deletion(ctx context.Context, index int64) (v2layout.Deletion, 
 	return v2layout.DecodeDeletion(resp.Kvs[0].Value), nil
 }
 
-// deleted returns the event of a node that was deleted with all that is in it.
+// deleted returns the event for a node that was deleted with its contents.
 func (w *Waiter) deleted(ctx context.Context, told v2layout.Deletion, index int64, prev map[string]*mvccpb.KeyValue) (*Event, error) {
 	l := w.store.layout
 	dir := l.Dir(told.Path)
-	if below(w.path, told.Path) { // a directory above; only its own key tells what it was
+	if below(w.path, told.Path) { // an ancestor was deleted; only its own key has its previous state
 		before := &mvccpb.KeyValue{Key: []byte(dir)}
-		if told.Action == Expire { // its own key was gone before
+		if told.Action == Expire { // its own key expired earlier
 			return &Event{Action: Expire, Node: &Node{Key: told.Path, Dir: true, Modified: index}}, nil
 		}
 		resp, err := w.store.client.Get(ctx, dir, client.WithRev(index-1))
@@ -150,24 +150,24 @@ func (w *Waiter) deleted(ctx context.Context, told v2layout.Deletion, index int6
 		if err == nil && len(resp.Kvs) > 0 {
 			before = resp.Kvs[0]
 		}
-		return w.gone(told.Action, dir, before, index), nil
+		return w.deleteEvent(told.Action, dir, before, index), nil
 	}
-	if told.Action == Expire || !w.concerns(told.Path) { // told when its lease ended
+	if told.Action == Expire || !w.matches(told.Path) { // an expiry was already reported when the lease expired
 		return nil, nil
 	}
 	for _, key := range []string{dir, l.File(told.Path)} {
 		if kv, ok := prev[key]; ok {
-			return w.gone(told.Action, key, kv, index), nil
+			return w.deleteEvent(told.Action, key, kv, index), nil
 		}
 	}
 	return nil, nil
 }
 
-// gone is the event of a key that is not there any more. prev is nil if what was there is compacted.
-func (w *Waiter) gone(action, key string, prev *mvccpb.KeyValue, index int64) *Event {
+// deleteEvent returns the event for a deleted key. prev is nil if the previous value is compacted.
+func (w *Waiter) deleteEvent(action, key string, prev *mvccpb.KeyValue, index int64) *Event {
 	if prev == nil {
 		prev = &mvccpb.KeyValue{Key: []byte(key)}
 	}
 	before := w.store.node(prev)
-	return &Event{Action: action, Node: before.gone(index), Prev: before}
+	return &Event{Action: action, Node: before.asDeleted(index), Prev: before}
 }

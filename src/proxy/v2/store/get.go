@@ -15,29 +15,29 @@ import (
 const (
 	// pageKeys is how many keys are read at a time.
 	pageKeys = 1000
-	// maxAnswerBytes bounds the keys and values of one answer.
+	// maxAnswerBytes bounds the keys and values in one response.
 	maxAnswerBytes = 256 << 20
 )
 
-// Get returns a file, or a directory with what is in it; recursive means also what is in the directories below. The answer is linearizable,
-// and all of one index. Nodes are in the order of their keys. Its error is an *Error.
+// Get returns a file, or a directory with its children. With recursive, it includes all descendants. The read is linearizable and
+// reflects a single index. Nodes are sorted by key. Any error is an *Error.
 func (s *Store) Get(ctx context.Context, path string, recursive bool) (*Event, error) {
 	for {
 		e, err := s.get(ctx, path, recursive)
-		if rpctypes.Error(err) != rpctypes.ErrCompacted { // or else it took longer than the history is kept, and begins again
+		if rpctypes.Error(err) != rpctypes.ErrCompacted { // retry if the revision was compacted during the read
 			return e, Refusal(err)
 		}
 	}
 }
 
 func (s *Store) get(ctx context.Context, path string, recursive bool) (*Event, error) {
-	if path != "/" && len(above(path)) > MaxDepth {
-		return nil, NewError(KeyNotFound, path) // none can be created
+	if path != "/" && len(ancestors(path)) > MaxDepth {
+		return nil, NewError(KeyNotFound, path) // no key this deep can exist
 	}
 	from, end := s.layout.Dir(path), s.layout.End(path)
-	ops := append(s.lookAbove(path), client.OpGet(s.layout.File(path)))
+	ops := append(s.ancestorReads(path), client.OpGet(s.layout.File(path)))
 	resp, err := s.client.Txn(ctx).Then(append(ops, client.OpGet(from, client.WithRange(end), client.WithLimit(pageKeys)))...).Commit()
-	if rpctypes.Error(err) == rpctypes.ErrPermissionDenied { // the user may read this file, and not what would be in a directory
+	if rpctypes.Error(err) == rpctypes.ErrPermissionDenied { // the user may have access to the file but not to the directory range
 		resp, err = s.client.Txn(ctx).Then(append(ops, client.OpGet(from, client.WithLimit(1)))...).Commit()
 		if err == nil && first(resp.Responses[len(resp.Responses)-1]) != nil {
 			return nil, rpctypes.ErrPermissionDenied
@@ -46,9 +46,9 @@ func (s *Store) get(ctx context.Context, path string, recursive bool) (*Event, e
 	if err != nil {
 		return nil, err
 	}
-	st := &state{meta: meta(resp.Header), at: place{path: path}}
+	st := &state{meta: meta(resp.Header), at: pathEntry{path: path}}
 	answers := resp.Responses
-	st.above, answers = seenAbove(path, answers)
+	st.ancestors, answers = parseAncestors(path, answers)
 	page := answers[1].GetResponseRange()
 	st.at.file = first(answers[0])
 	if len(page.Kvs) > 0 && string(page.Kvs[0].Key) == from {
@@ -60,7 +60,7 @@ func (s *Store) get(ctx context.Context, path string, recursive bool) (*Event, e
 	} else {
 		kv, no := st.present()
 		if no != nil {
-			return nil, st.meta.refuse(no)
+			return nil, st.meta.annotate(no)
 		}
 		l.root = s.node(kv)
 	}
@@ -72,7 +72,7 @@ func (s *Store) get(ctx context.Context, path string, recursive bool) (*Event, e
 	more := page.More
 	for kvs := page.Kvs; ; {
 		if err := l.add(kvs); err != nil {
-			return nil, st.meta.refuse(err)
+			return nil, st.meta.annotate(err)
 		}
 		if !more {
 			break
@@ -87,17 +87,16 @@ func (s *Store) get(ctx context.Context, path string, recursive bool) (*Event, e
 	return e, nil
 }
 
-// listing puts keys together to a tree.
+// listing assembles keys into a tree.
 type listing struct {
 	store     *Store
 	recursive bool
 	root      *Node
-	nodes     map[string]*Node // directories whose content is shown, by their paths
+	nodes     map[string]*Node // directories whose children are listed, by path
 	bytes     int
 }
 
-// add takes the keys of a page. A key whose directory is not there is what is left of one that has expired, or in a hidden one, or too far
-// down.
+// add adds the keys of a page. It skips a key whose parent is not in l.nodes: that directory is expired, hidden or too deep.
 func (l *listing) add(kvs []*mvccpb.KeyValue) *Error {
 	for _, kv := range kvs {
 		path, dir := l.store.layout.Path(kv.Key)
@@ -117,7 +116,7 @@ func (l *listing) add(kvs []*mvccpb.KeyValue) *Error {
 	return nil
 }
 
-// after returns the key at which the next page begins. It passes over the rest of a directory whose content is not shown.
+// after returns the start key of the next page. It skips the rest of a directory whose children are not listed.
 func (l *listing) after(path string, last *mvccpb.KeyValue) string {
 	key, _ := l.store.layout.Path(last.Key)
 	below := strings.TrimPrefix(key, strings.TrimSuffix(path, "/")+"/")
@@ -127,7 +126,7 @@ func (l *listing) after(path string, last *mvccpb.KeyValue) string {
 	return string(last.Key) + "\x00"
 }
 
-// hidden reports whether a node is left out where its directory is listed or waited for.
+// hidden reports whether listings and watches of a node's directory omit the node.
 func hidden(path string) bool {
 	return strings.HasPrefix(path[strings.LastIndexByte(path, '/')+1:], "_")
 }

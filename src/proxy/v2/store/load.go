@@ -16,12 +16,12 @@ import (
 
 // Loaded counts what Load has done with the files and directories it was given.
 type Loaded struct {
-	// Created are new, Existing were there and are as before, Expired had a TTL that is over.
+	// Created counts new nodes, Existing counts nodes that were left unchanged, and Expired counts nodes whose TTL had run out.
 	Created, Existing, Expired int
 }
 
-// Load creates the files and directories of an old store, which quoinutl has written as lines of JSON. What is there stays, so that it can be
-// repeated after a failure, and while programs use the new store.
+// Load creates the files and directories of an old store from the JSON lines that quoinutl exports. It leaves existing nodes
+// unchanged, so it is safe to rerun after a failure and while clients use the new store.
 func (s *Store) Load(ctx context.Context, in io.Reader) (Loaded, error) {
 	var l Loaded
 	over := "" // a directory that has expired
@@ -53,7 +53,7 @@ func (s *Store) Load(ctx context.Context, in io.Reader) (Loaded, error) {
 	}
 }
 
-// loadTimeout bounds one key.
+// loadTimeout bounds loading one key.
 const loadTimeout = 30 * time.Second
 
 func (s *Store) load(ctx context.Context, r Request, inOrder int64) error {
@@ -68,7 +68,7 @@ func (s *Store) load(ctx context.Context, r Request, inOrder int64) error {
 	return err
 }
 
-// raiseOrder lets the names of in-order keys in a directory begin behind a number.
+// raiseOrder makes the names of a directory's future in-order keys greater than number.
 func (s *Store) raiseOrder(ctx context.Context, dir string, number int64) error {
 	key := s.layout.Order(dir)
 	for {

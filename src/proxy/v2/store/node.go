@@ -1,11 +1,11 @@
-// Package store is the store of the v2 API on the keys of a v3 cluster: files and directories with TTLs, compared and changed by one
-// transaction each, and their history. Package v2layout says which keys they are.
+// Package store implements the v2 store on the keys of a v3 cluster. It provides files and directories with TTLs, and their
+// history. Each conditional or plain write is one transaction. Package v2layout defines the keys.
 //
-// An index of the v2 API is a revision of v3: nothing counts but the cluster, so that any number of servers can stand in front of it.
+// A v2 index is a v3 revision. All state is in the cluster, so any number of servers can share it.
 //
-// A change is decided by a function without I/O (decide.go) from what the cluster holds. Its transaction has the conditions under which the
-// decision stands, and reads again when they are not met (change.go). Most changes need no read before: what they assume, such as that
-// the directory is there, is a condition of the transaction.
+// A function without I/O (decide.go) plans each write from the cluster's state. The transaction checks the plan's preconditions,
+// and reads the state again if they fail (change.go). Most writes need no prior read: their assumptions, such as that the
+// directory exists, become conditions of the transaction.
 package store
 
 import (
@@ -27,16 +27,16 @@ type Node struct {
 	Created    int64      `json:"createdIndex,omitempty"`
 }
 
-// Event is the answer to a request, and what those who wait are told.
+// Event is the response to a request, and the notification that waiters receive.
 type Event struct {
 	Action string `json:"action"`
 	Node   *Node  `json:"node,omitempty"`
 	Prev   *Node  `json:"prevNode,omitempty"`
-	// Meta is the state of the cluster that the answer is from.
+	// Meta is the state of the cluster at the time of the response.
 	Meta Meta `json:"-"`
 }
 
-// Meta goes into the headers of an answer.
+// Meta holds the values for the response headers.
 type Meta struct {
 	Index   int64
 	Term    uint64
@@ -55,7 +55,7 @@ const (
 	Expire           = "expire"
 )
 
-// node shows a key.
+// node converts a v3 key to a Node.
 func (s *Store) node(kv *mvccpb.KeyValue) *Node {
 	path, dir := s.layout.Path(kv.Key)
 	r := v2layout.Decode(kv.Value)
@@ -67,8 +67,7 @@ func (s *Store) node(kv *mvccpb.KeyValue) *Node {
 	return n
 }
 
-// created is the index at which a node was created. For v2 it is a new one after each set, so the revision at which the key was created
-// does not say it.
+// created returns a node's created index. In v2 every set creates a new node, so this differs from the key's create revision.
 func created(kv *mvccpb.KeyValue, r v2layout.Record) int64 {
 	if r.Created != 0 {
 		return r.Created
@@ -86,7 +85,7 @@ func (n *Node) expires(at *time.Time, now time.Time) {
 	}
 }
 
-// gone is the node of an event that has deleted it.
-func (n *Node) gone(index int64) *Node {
+// asDeleted returns the node as it appears in its delete event.
+func (n *Node) asDeleted(index int64) *Node {
 	return &Node{Key: n.Key, Dir: n.Dir, Modified: index, Created: n.Created}
 }

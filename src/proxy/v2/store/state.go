@@ -8,29 +8,29 @@ import (
 	"quoin.dev/client"
 )
 
-// MaxDepth is how many directories may be above a file or directory. A transaction has conditions and operations for each of them, and
-// members take 128 of either by default.
+// MaxDepth bounds the ancestors of a node. Each ancestor adds conditions and operations to a transaction, and members accept 128
+// of either by default.
 const MaxDepth = 40
 
-// place is what the cluster holds at one path. At most one of the two is there, unless a directory has expired.
-type place struct {
+// pathEntry holds the file key and the directory key of a path. At most one exists, unless a directory has expired.
+type pathEntry struct {
 	path      string
 	file, dir *mvccpb.KeyValue
 }
 
-// state is what a change depends on, as it was at one revision.
+// state is a snapshot, at one revision, of the keys that a write depends on.
 type state struct {
-	meta  Meta
-	above []place // the directories above, from the top, without the root
-	at    place
+	meta      Meta
+	ancestors []pathEntry // top down, without the root
+	at        pathEntry
 	// inside is the path of the first key below the path, if it was asked for; empty if there is none.
 	inside string
-	// order is the Order key of the directory that the path is in.
+	// order is the Order key of the parent directory.
 	order *mvccpb.KeyValue
 }
 
-// above returns the paths of the directories above a path, from the top, without the root.
-func above(path string) (all []string) {
+// ancestors returns the paths of the directories above a path, from the top, without the root.
+func ancestors(path string) (all []string) {
 	for i := 1; i < len(path); i++ {
 		if path[i] == '/' {
 			all = append(all, path[:i])
@@ -39,27 +39,28 @@ func above(path string) (all []string) {
 	return all
 }
 
-// assumed is the state in which most changes find the cluster: the directories are there. What it says of the path itself is no condition
-// where the decision does not depend on it.
-func assumed(path string) *state {
-	s := &state{at: place{path: path}}
-	for _, dir := range above(path) {
-		s.above = append(s.above, place{path: dir, dir: &mvccpb.KeyValue{}})
+// assumedState returns the state that most writes find: all ancestors exist. Its entry for the path itself becomes a condition
+// only if the decision depends on it.
+func assumedState(path string) *state {
+	s := &state{at: pathEntry{path: path}}
+	for _, dir := range ancestors(path) {
+		s.ancestors = append(s.ancestors, pathEntry{path: dir, dir: &mvccpb.KeyValue{}})
 	}
 	return s
 }
 
-// lookAbove returns the reads of the directories above a path.
-func (s *Store) lookAbove(path string) (ops []client.Op) {
-	for _, dir := range above(path) {
+// ancestorReads returns the reads of the directories above a path.
+func (s *Store) ancestorReads(path string) (ops []client.Op) {
+	for _, dir := range ancestors(path) {
 		ops = append(ops, client.OpGet(s.layout.File(dir), client.WithKeysOnly()), client.OpGet(s.layout.Dir(dir)))
 	}
 	return ops
 }
 
-// look returns the reads that the state for a request is made of. They are no more than it needs, since its user may not read all.
-func (s *Store) look(r *Request) []client.Op {
-	ops := append(s.lookAbove(r.Path), client.OpGet(s.layout.File(r.Path)), client.OpGet(s.layout.Dir(r.Path)))
+// stateReads returns the reads that load the state for a request. It reads only what is needed, since the user's permissions may
+// be limited.
+func (s *Store) stateReads(r *Request) []client.Op {
+	ops := append(s.ancestorReads(r.Path), client.OpGet(s.layout.File(r.Path)), client.OpGet(s.layout.Dir(r.Path)))
 	switch {
 	case r.Action == Delete && r.Dir && !r.Recursive:
 		ops = append(ops, client.OpGet(s.layout.Dir(r.Path)+"\x00", client.WithRange(s.layout.End(r.Path)), client.WithKeysOnly(), client.WithLimit(1)))
@@ -72,11 +73,11 @@ func (s *Store) look(r *Request) []client.Op {
 // parent returns the path of the directory that a path is in.
 func parent(path string) string { return path[:max(1, strings.LastIndexByte(path, '/'))] }
 
-// seen makes a state of the answers to look.
-func (s *Store) seen(r *Request, header *pb.ResponseHeader, answers []*pb.ResponseOp) *state {
+// parseState builds a state from the responses to stateReads.
+func (s *Store) parseState(r *Request, header *pb.ResponseHeader, answers []*pb.ResponseOp) *state {
 	st := &state{meta: meta(header)}
-	st.above, answers = seenAbove(r.Path, answers)
-	st.at = place{path: r.Path, file: first(answers[0]), dir: first(answers[1])}
+	st.ancestors, answers = parseAncestors(r.Path, answers)
+	st.at = pathEntry{path: r.Path, file: first(answers[0]), dir: first(answers[1])}
 	if rest := answers[2:]; len(rest) > 0 && r.InOrder {
 		st.order = first(rest[0])
 	} else if len(rest) > 0 && first(rest[0]) != nil {
@@ -85,8 +86,8 @@ func (s *Store) seen(r *Request, header *pb.ResponseHeader, answers []*pb.Respon
 	return st
 }
 
-// leftover returns the path of a directory in this one that has expired, and has not been cleared away yet; empty if there is none in front of
-// what counts. The first key in a directory that is there is its own.
+// leftover returns the path of a subdirectory that has expired but was not yet swept, or "" if none precedes the first live
+// child. It relies on a live directory's own key sorting before its contents.
 func (s *state) leftover() string {
 	if s.inside == "" || parent(s.inside) == s.at.path {
 		return ""
@@ -95,16 +96,16 @@ func (s *state) leftover() string {
 	return s.at.path + "/" + name
 }
 
-// seenAbove reads the answers to lookAbove, and returns those that follow.
-func seenAbove(path string, answers []*pb.ResponseOp) (all []place, rest []*pb.ResponseOp) {
-	for _, dir := range above(path) {
-		all = append(all, place{path: dir, file: first(answers[0]), dir: first(answers[1])})
+// parseAncestors consumes the responses to ancestorReads and also returns the remaining ones.
+func parseAncestors(path string, answers []*pb.ResponseOp) (all []pathEntry, rest []*pb.ResponseOp) {
+	for _, dir := range ancestors(path) {
+		all = append(all, pathEntry{path: dir, file: first(answers[0]), dir: first(answers[1])})
 		answers = answers[2:]
 	}
 	return all, answers
 }
 
-// first returns the first key of an answer, nil if there is none.
+// first returns the first key of a range response, or nil.
 func first(answer *pb.ResponseOp) *mvccpb.KeyValue {
 	if kvs := answer.GetResponseRange().GetKvs(); len(kvs) > 0 {
 		return kvs[0]
@@ -116,9 +117,9 @@ func meta(h *pb.ResponseHeader) Meta {
 	return Meta{Index: h.GetRevision(), Term: h.GetRaftTerm(), Cluster: h.GetClusterId()}
 }
 
-// depth returns how many of the directories above are there. Error: one of them is a file.
+// depth returns how many of the ancestors exist. It fails if one of them is a file.
 func (s *state) depth() (int, *Error) {
-	for i, p := range s.above {
+	for i, p := range s.ancestors {
 		if p.dir == nil && p.file != nil {
 			return i, NewError(NotDirectory, p.path)
 		}
@@ -126,17 +127,17 @@ func (s *state) depth() (int, *Error) {
 			return i, nil
 		}
 	}
-	return len(s.above), nil
+	return len(s.ancestors), nil
 }
 
-// present returns the node at the path, nil if there is none. Error: a file or nothing is where a directory should be.
+// present returns the node at the path. It fails if the node or an ancestor is missing, or if an ancestor is a file.
 func (s *state) present() (*mvccpb.KeyValue, *Error) {
 	depth, err := s.depth()
 	switch {
 	case err != nil:
 		return nil, err
-	case depth < len(s.above):
-		return nil, NewError(KeyNotFound, s.above[depth].path)
+	case depth < len(s.ancestors):
+		return nil, NewError(KeyNotFound, s.ancestors[depth].path)
 	case s.at.dir != nil:
 		return s.at.dir, nil
 	case s.at.file != nil:

@@ -10,35 +10,37 @@ import (
 	"quoin.dev/storage/v2layout"
 )
 
-// Store reads and changes files and directories in the name of one user. All methods may be called from many goroutines.
+// Store reads and changes files and directories on behalf of one user. It is safe for concurrent use.
 type Store struct {
 	client *client.Client
 	layout v2layout.Layout
 	now    func() time.Time
 
-	// turns lets one request at a time create in-order keys in a directory: of several, all but one would fail, and begin again.
-	turns [v2layout.Orders]chan struct{}
-	// unused are leases that no key has any more. They end by themselves, but a key that is refreshed all the time would leave many.
+	// orderLocks serialize the creation of in-order keys in a directory. Otherwise all concurrent requests but one would fail and
+	// retry.
+	orderLocks [v2layout.Orders]chan struct{}
+	// unused queues leases without a key for revocation. They would expire anyway, but a frequently refreshed key would leave
+	// many.
 	unused chan client.LeaseID
 	stop   context.CancelFunc
 	done   chan struct{}
 }
 
-// maxUnused is how many leases wait to be revoked. Others are left alone.
+// maxUnused bounds the revocation queue. Leases that do not fit are left to expire.
 const maxUnused = 1024
 
-// New returns a store over a client, which remains the caller's. It must be closed.
+// New returns a store, which must be closed. The caller keeps ownership of the client.
 func New(c *client.Client, layout v2layout.Layout) *Store {
 	ctx, stop := context.WithCancel(c.Ctx())
 	s := &Store{client: c, layout: layout, now: time.Now, unused: make(chan client.LeaseID, maxUnused), stop: stop, done: make(chan struct{})}
-	for i := range s.turns {
-		s.turns[i] = make(chan struct{}, 1)
+	for i := range s.orderLocks {
+		s.orderLocks[i] = make(chan struct{}, 1)
 	}
 	go s.revokeUnused(ctx)
 	return s
 }
 
-// Close ends what the store does in the background.
+// Close stops the store's background work.
 func (s *Store) Close() {
 	s.stop()
 	<-s.done
@@ -51,13 +53,13 @@ func (s *Store) revokeUnused(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case id := <-s.unused:
-			_, _ = s.client.Revoke(ctx, id) // it ends by itself otherwise
+			_, _ = s.client.Revoke(ctx, id) // on error, the lease expires
 		}
 	}
 }
 
-// forget lets a lease be revoked.
-func (s *Store) forget(id client.LeaseID) {
+// revokeLater queues a lease for revocation.
+func (s *Store) revokeLater(id client.LeaseID) {
 	if id == client.NoLease {
 		return
 	}
@@ -67,7 +69,7 @@ func (s *Store) forget(id client.LeaseID) {
 	}
 }
 
-// Where returns the state of the cluster.
+// Where returns the cluster's current index, term and id.
 func (s *Store) Where(ctx context.Context) (Meta, error) {
 	resp, err := s.client.Get(ctx, s.layout.Deletion(), client.WithCountOnly())
 	if err != nil {
@@ -76,7 +78,7 @@ func (s *Store) Where(ctx context.Context) (Meta, error) {
 	return meta(resp.Header), nil
 }
 
-// Refusal puts an error of the cluster into the terms of the API.
+// Refusal converts a cluster error to a v2 API error.
 func Refusal(err error) error {
 	if err == nil {
 		return nil

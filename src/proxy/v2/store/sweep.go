@@ -12,11 +12,11 @@ import (
 	"quoin.dev/storage/v2layout"
 )
 
-// sweepAgain is the pause after a sweep that has failed, for instance since the cluster is not there.
-const sweepAgain = 10 * time.Second
+// sweepRetryDelay is the delay after a failed sweep, for instance while the cluster is unreachable.
+const sweepRetryDelay = 10 * time.Second
 
-// Sweep deletes what directories leave behind whose leases have ended, until the context ends. Nobody sees it any more, but it takes up
-// space, and those who wait for a key in such a directory are told when it is deleted. Each server sweeps: the first one does the work.
+// Sweep deletes the contents of expired directories until ctx ends. These keys are already invisible, but they take up space, and
+// their waiters are notified only when they are deleted. Every server sweeps, and the fastest does the work.
 func (s *Store) Sweep(ctx context.Context, log *zap.Logger) {
 	for known := ""; ctx.Err() == nil; {
 		err := s.sweep(ctx)
@@ -29,17 +29,17 @@ func (s *Store) Sweep(ctx context.Context, log *zap.Logger) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(sweepAgain):
+		case <-time.After(sweepRetryDelay):
 		}
 	}
 }
 
-// sweep looks after the directories whose leases ended while nobody watched, and then after each that ends.
+// sweep clears the directories that expired while no server was watching, and then each directory as it expires.
 func (s *Store) sweep(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(client.WithRequireLeader(ctx))
 	defer cancel()
-	at, err := func() (Meta, error) { // without a deadline, nobody would learn that no member is reached
-		ctx, cancel := context.WithTimeout(ctx, sweepAgain)
+	at, err := func() (Meta, error) { // without a deadline, an unreachable cluster would go unreported
+		ctx, cancel := context.WithTimeout(ctx, sweepRetryDelay)
 		defer cancel()
 		return s.Where(ctx)
 	}()
@@ -67,7 +67,7 @@ func (s *Store) sweep(ctx context.Context) error {
 
 var errWatchEnded = errors.New("the watch has ended")
 
-// sweepOne looks after a directory that is gone, if it had a TTL. Others were deleted with all that was in them.
+// sweepOne clears a deleted directory if it had a TTL. Other directories were deleted together with their contents.
 func (s *Store) sweepOne(ctx context.Context, path string) error {
 	known, err := s.client.Get(ctx, s.layout.Expiring(path), client.WithCountOnly())
 	if err != nil || known.Count == 0 {
@@ -95,7 +95,7 @@ func (s *Store) sweepKnown(ctx context.Context) error {
 	return nil
 }
 
-// clearExpired deletes what is in a directory unless the directory is there. A deletion is told only if there is something to delete.
+// clearExpired deletes a directory's contents unless the directory exists. It records a deletion only if there are contents.
 func (s *Store) clearExpired(ctx context.Context, path string) error {
 	dir, end := s.layout.Dir(path), client.WithRange(s.layout.End(path))
 	left, err := s.client.Get(ctx, dir, end, client.WithKeysOnly(), client.WithLimit(1))

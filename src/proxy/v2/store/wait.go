@@ -10,7 +10,7 @@ import (
 	"quoin.dev/client"
 )
 
-// Waiter tells of changes, in order.
+// Waiter delivers changes in order.
 type Waiter struct {
 	// Meta is the state of the cluster when the wait began.
 	Meta Meta
@@ -19,14 +19,14 @@ type Waiter struct {
 	path      string
 	recursive bool
 	from, end string // the range of keys that is watched
-	next      int64  // the first revision that was not looked at
+	next      int64  // the first unprocessed revision
 	changes   client.WatchChan
 	stop      context.CancelFunc
 	ready     []*Event
 }
 
-// Wait begins to wait for changes of a node; recursive means also of what is below it. It begins with the change of an index, and with the
-// next one if that is 0. The waiter must be closed. The error is an *Error, with the code HistoryCleared if the history is gone.
+// Wait starts watching a node and, with recursive, its descendants. It starts at index, or at the next change if index is 0. The
+// caller must close the waiter. Any error is an *Error, with the code HistoryCleared if the history was compacted.
 func (s *Store) Wait(ctx context.Context, path string, recursive bool, index int64) (*Waiter, error) {
 	at, err := s.Where(ctx)
 	if err != nil {
@@ -36,19 +36,19 @@ func (s *Store) Wait(ctx context.Context, path string, recursive bool, index int
 	if index == 0 {
 		w.next = at.Index + 1
 	}
-	if err := s.remembers(ctx, at, w.next); err != nil {
+	if err := s.checkHistory(ctx, at, w.next); err != nil {
 		return nil, err
 	}
-	if err := w.choose(ctx); err != nil {
+	if err := w.chooseRange(ctx); err != nil {
 		return nil, err
 	}
 	return w, nil
 }
 
-// choose chooses the smallest range that has the file and the directory of the path, and what is below if that counts. Some names that only
-// begin in the same way are in it as well, so a user who may read nothing but the file watches its key alone. Who may read neither learns it
-// here: once he waits, he could only be told to wait again.
-func (w *Waiter) choose(ctx context.Context) error {
+// chooseRange picks the smallest range that covers the path's file key and directory key and, if recursive, its descendants. That
+// range also covers some siblings with the same prefix, so a user who may read only the file watches just its key. A user who may
+// read neither gets the error here, because a wait that has started can only tell the client to retry.
+func (w *Waiter) chooseRange(ctx context.Context) error {
 	l := w.store.layout
 	w.from, w.end = l.File(w.path), l.Dir(w.path)+"\x00"
 	if w.recursive {
@@ -57,7 +57,7 @@ func (w *Waiter) choose(ctx context.Context) error {
 	if w.path == "/" {
 		w.from = l.Dir(w.path)
 	}
-	if w.store.client.Username == "" { // whoever may ask where the cluster is may read everything
+	if w.store.client.Username == "" { // an anonymous client for which Where succeeded may read everything
 		return nil
 	}
 	err := w.mayRead(ctx)
@@ -73,9 +73,9 @@ func (w *Waiter) mayRead(ctx context.Context) error {
 	return err
 }
 
-// remembers reports an error unless the changes from an index on are there, with what they replaced, for which the revision before is
-// needed as well.
-func (s *Store) remembers(ctx context.Context, at Meta, index int64) error {
+// checkHistory returns an error unless the changes from index on are still available. Their previous values require the preceding
+// revision too.
+func (s *Store) checkHistory(ctx context.Context, at Meta, index int64) error {
 	if index > at.Index {
 		return nil
 	}
@@ -86,15 +86,16 @@ func (s *Store) remembers(ctx context.Context, at Meta, index int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	oldest := int64(0)
-	for resp := range s.client.Watch(ctx, s.layout.Deletion(), client.WithRev(1)) { // it is canceled, and says where the history begins
+	for resp := range s.client.Watch(ctx, s.layout.Deletion(), client.WithRev(1)) { // the cancel response has the compact revision
 		if oldest = resp.CompactRevision; oldest != 0 {
 			break
 		}
 	}
-	return at.refuse(NewError(HistoryCleared, fmt.Sprintf("the requested history has been cleared [%d/%d]", oldest+1, index)))
+	return at.annotate(NewError(HistoryCleared, fmt.Sprintf("the requested history has been cleared [%d/%d]", oldest+1, index)))
 }
 
-// Next returns the next change. ctx is that of the whole wait. The error is that of the context, or an *Error: after it, the waiter is of no more use.
+// Next returns the next change. ctx must span the whole wait. It fails with the context's error or an *Error, after which the
+// waiter is unusable.
 func (w *Waiter) Next(ctx context.Context) (*Event, error) {
 	for len(w.ready) == 0 {
 		if w.changes == nil {
@@ -104,7 +105,7 @@ func (w *Waiter) Next(ctx context.Context) (*Event, error) {
 		switch err := resp.Err(); {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case !open || rpctypes.Error(err) == rpctypes.ErrNoLeader: // the next watch asks another member
+		case !open || rpctypes.Error(err) == rpctypes.ErrNoLeader: // retry on another member
 			w.Close()
 			if err := pause(ctx); err != nil {
 				return nil, err
@@ -127,7 +128,7 @@ func (w *Waiter) Next(ctx context.Context) (*Event, error) {
 	return e, nil
 }
 
-// pause keeps a member without a leader from being asked again at once.
+// pause backs off so that a member without a leader is not retried at once.
 func pause(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -150,8 +151,8 @@ func (w *Waiter) watch(ctx context.Context) {
 	w.changes = w.store.client.Watch(ctx, w.from, client.WithRange(w.end), client.WithRev(w.next), client.WithPrevKV())
 }
 
-// concerns reports whether a change of a path is one that is waited for.
-func (w *Waiter) concerns(path string) bool {
+// matches reports whether the waiter wants changes of a path.
+func (w *Waiter) matches(path string) bool {
 	if path == w.path {
 		return true
 	}
@@ -166,7 +167,7 @@ func (w *Waiter) concerns(path string) bool {
 	return true
 }
 
-// below reports whether a path is in a directory, or further down.
+// below reports whether path is a descendant of dir.
 func below(path, dir string) bool {
 	return path != dir && strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
