@@ -138,3 +138,11 @@ func TestSecretsAreKnown(t *testing.T) {
 		t.Errorf("it shows %s", got)
 	}
 }
+
+func TestDamagedUserRowHidesTheHash(t *testing.T) {
+	user := encode(t, &authpb.User{Name: []byte("bob"), Password: []byte("$2a$hash"), Roles: []string{"r1"}})
+	got := Style{}.Row("authUsers", []byte("bob"), user[:len(user)-1]).String()
+	if want := `bucket=authUsers key=bob value="(not shown)" problem="unexpected EOF"`; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}

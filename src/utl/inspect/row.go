@@ -13,7 +13,8 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// Row renders a database row. A row that fails to decode is shown raw, with the error.
+// Row renders a database row. A row that fails to decode is shown raw, with the error. The raw value of a user is
+// never shown, since it holds the password hash.
 func (s Style) Row(bucket string, key, value []byte) Pairs {
 	decode, known := decoders[bucket]
 	if known {
@@ -27,6 +28,9 @@ func (s Style) Row(bucket string, key, value []byte) Pairs {
 }
 
 func (s Style) raw(bucket string, key, value []byte) Pairs {
+	if bucket == backend.AuthUsers.Name() {
+		return Pairs{{"bucket", bucket}, {"key", s.bytes(key)}, {"value", redacted}}
+	}
 	return Pairs{{"bucket", bucket}, {"key", s.bytes(key)}, {"value", s.bytes(value)}}
 }
 

@@ -100,6 +100,9 @@ func (s Style) bytes(b []byte) string {
 	return out
 }
 
+// redacted replaces a value that must not be shown.
+const redacted = "(not shown)"
+
 // redactedFields lists the fields whose values must not be shown.
 var redactedFields = map[protoreflect.Name]bool{"password": true, "hashedPassword": true, "simple_token": true}
 
@@ -115,7 +118,7 @@ func (s Style) message(m proto.Message) Pairs {
 		}
 		name := string(field.Name())
 		if redactedFields[field.Name()] {
-			out = append(out, Pair{name, "(not shown)"})
+			out = append(out, Pair{name, redacted})
 			continue
 		}
 		if value := r.Get(field); field.IsList() {
