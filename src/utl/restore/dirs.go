@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"quoin.dev/pkg/vfs"
 	"quoin.dev/pkg/volumeroot"
 )
 
@@ -43,6 +44,25 @@ func missingDirs(path string) (dirs []string) {
 		dirs = append(dirs, path)
 	}
 	return dirs
+}
+
+// mkdirsExclusive durably creates dirs and their missing parents. It fails if one of dirs exists, since that one belongs to another
+// restore. It returns those of dirs that it created, also on failure.
+func mkdirsExclusive(dirs ...string) (created []string, err error) {
+	for _, dir := range dirs {
+		parent := filepath.Dir(dir)
+		if err := vfs.MkdirAll(vfs.OS(), parent, dirPerm); err != nil {
+			return created, err
+		}
+		if err := os.Mkdir(dir, dirPerm); err != nil {
+			return created, err
+		}
+		created = append(created, dir)
+		if err := vfs.OS().SyncDir(parent); err != nil {
+			return created, err
+		}
+	}
+	return created, nil
 }
 
 // moveInto moves the entries of from into the existing directory to. That directory may be a volume root, which a rename cannot

@@ -205,22 +205,29 @@ func containsURL(urls []url.URL, wanted url.URL) bool {
 	return slices.ContainsFunc(urls, func(u url.URL) bool { return clusterurl.Equal(u, wanted) })
 }
 
-// build fills the staging directories and renames them into place. It removes them on failure.
+// build fills the staging directories and renames them into place. On failure it removes those that it created.
 func (m *member) build(ctx context.Context, snapshot *os.File) (err error) {
 	made := append(missingDirs(m.DataDir), missingDirs(filepath.Dir(m.stagingWAL))...)
+	var owned []string
 	defer func() {
 		if err == nil {
 			return
 		}
-		err = errors.Join(err, os.RemoveAll(m.stagingDir), os.RemoveAll(m.stagingWAL))
+		for _, dir := range owned {
+			err = errors.Join(err, os.RemoveAll(dir))
+		}
 		for _, dir := range made {
 			_ = os.Remove(dir) // succeeds only if the directory is still empty
 		}
 	}()
 	snap := filepath.Join(m.stagingDir, "snap")
-	for _, dir := range []string{snap, filepath.Dir(m.stagingWAL)} {
-		if err := vfs.MkdirAll(vfs.OS(), dir, dirPerm); err != nil {
-			return fmt.Errorf("make the directories: %w", err)
+	if owned, err = mkdirsExclusive(m.stagingDir, snap, m.stagingWAL); err != nil {
+		return fmt.Errorf("make the directories: %w", err)
+	}
+	// Another restore may have finished since plan. Renaming a directory would then fail, but renaming a segment would replace one.
+	if m.walDirExists {
+		if err := checkEmpty("wal-dir", m.WALDir, "", m.stagingWAL, m.stagingDir); err != nil {
+			return err
 		}
 	}
 	db := filepath.Join(snap, "db")

@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
@@ -334,5 +335,48 @@ func TestLogElsewhere(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(o.DataDir, "member", "wal")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("there is a log in the data directory: %v", err)
+	}
+}
+
+// afterPlan makes a restore call f after it has found its directories empty and before it writes to them.
+func afterPlan(o *restore.Options, f func()) {
+	core := zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.InfoLevel)
+	o.Logger = zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
+		if e.Message == "restoring snapshot" {
+			f()
+		}
+		return nil
+	}))
+}
+
+func TestConcurrentRestoreKeepsItsStagingDirectory(t *testing.T) {
+	for _, staged := range []string{"data/member.restoring/snap/db", "log.restoring/segment"} {
+		o := options(t, golden(t))
+		root := filepath.Dir(o.DataDir)
+		o.WALDir = filepath.Join(root, "log")
+		var before []string
+		afterPlan(&o, func() {
+			file := filepath.Join(root, staged)
+			must(t, os.MkdirAll(filepath.Dir(file), 0o700))
+			must(t, os.WriteFile(file, nil, 0o600))
+			before = names(t, root)
+		})
+		err := restore.Run(t.Context(), o)
+		if after := names(t, root); err == nil || !reflect.DeepEqual(before, after) {
+			t.Errorf("%s: got error %v and %v, want an error and %v", staged, err, after, before)
+		}
+	}
+}
+
+func TestConcurrentRestoreKeepsItsInstalledWAL(t *testing.T) {
+	winner := options(t, golden(t))
+	winner.WALDir = t.TempDir()
+	loser := winner
+	afterPlan(&loser, func() { must(t, restore.Run(t.Context(), winner)) })
+	if err := restore.Run(t.Context(), loser); err == nil {
+		t.Error("both restores succeeded")
+	}
+	if marks, err := wal.Marks(winner.WALDir, wal.Options{}); err != nil || len(marks) != 2 {
+		t.Errorf("got the marks %+v, %v", marks, err)
 	}
 }
