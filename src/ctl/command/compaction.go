@@ -48,7 +48,8 @@ func (a *app) compact(revision string, physical bool) error {
 	defer c.Close()
 	rev, err := strconv.ParseInt(revision, 10, 64)
 	if err != nil {
-		if rev, err = a.resolveRevision(c, revision, keyRange{key: "\x00"}); err != nil {
+		head := func() (int64, error) { return a.newestRevision(c, keyRange{key: "\x00"}) }
+		if rev, err = resolveRevision(revision, head); err != nil {
 			return exit(failure, err)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -80,10 +81,14 @@ func (a *app) diff(cmd *cobra.Command, args []string, values bool) (different bo
 	defer c.Close()
 	var sides [2]*pages.Reader
 	var compared atomic.Int64
+	// Both sides must count from the same head, even if the store changes in between.
+	head := sync.OnceValues(func() (int64, error) { return a.newestRevision(c, prefixRange(prefix)) })
 	for i := range sides {
-		if sides[i], err = a.readRevision(c, args[i], prefix, values, &compared); err != nil {
+		revision, err := resolveRevision(args[i], head)
+		if err != nil {
 			return false, err
 		}
+		sides[i] = a.readRevision(c, revision, prefix, values, &compared)
 	}
 	line := a.progress(func(time.Duration) string { return fmt.Sprintf("%d keys read", compared.Load()) })
 	err = keydiff.Find(a.ctx, sides[0], sides[1], func(ch keydiff.Change) error {
@@ -94,12 +99,8 @@ func (a *app) diff(cmd *cobra.Command, args []string, values bool) (different bo
 	return different, errors.Join(err, flush())
 }
 
-// readRevision returns a reader for the keys under prefix at the revision that text names. See parseRevision for the syntax.
-func (a *app) readRevision(c *client.Client, text, prefix string, values bool, read *atomic.Int64) (*pages.Reader, error) {
-	revision, err := a.resolveRevision(c, text, prefixRange(prefix))
-	if err != nil {
-		return nil, err
-	}
+// readRevision returns a reader for the keys under prefix at revision.
+func (a *app) readRevision(c *client.Client, revision int64, prefix string, values bool, read *atomic.Int64) *pages.Reader {
 	var opts []client.OpOption
 	if !values {
 		opts = append(opts, client.WithKeysOnly())
@@ -114,5 +115,5 @@ func (a *app) readRevision(c *client.Client, text, prefix string, values bool, r
 		read.Add(int64(len(page.Kvs)))
 		return page, nil
 	}
-	return pages.New(get, prefix, revision, opts...), nil
+	return pages.New(get, prefix, revision, opts...)
 }

@@ -3,6 +3,7 @@ package command_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -77,6 +78,21 @@ func TestDiff(t *testing.T) {
 		if r, ok := m.(*pb.RangeRequest); !ok || r.GetLimit() == 0 {
 			t.Errorf("asked for everything at once: %v", m)
 		}
+	}
+}
+
+func TestDiffResolvesHeadOnce(t *testing.T) {
+	s := startServer(t)
+	var requests atomic.Int64
+	s.ranges = func(r *pb.RangeRequest) (*pb.RangeResponse, error) {
+		resp, err := history(r)
+		if requests.Add(1) == 1 {
+			resp.Header.Revision = 5 // revisions 6 to 9 are written after the first request
+		}
+		return resp, err
+	}
+	if r := s.run("", "diff", "head", "head"); r.code != 0 || r.stdout != "" {
+		t.Errorf("head differs from itself: %+v", r)
 	}
 }
 

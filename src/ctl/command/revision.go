@@ -54,13 +54,14 @@ func (a *app) newestRevision(c *client.Client, keys keyRange) (int64, error) {
 	return resp.GetHeader().GetRevision(), err
 }
 
-// resolveRevision converts text, in the syntax of parseRevision, to a revision number. The revision must exist.
-func (a *app) resolveRevision(c *client.Client, text string, keys keyRange) (int64, error) {
+// resolveRevision converts text, in the syntax of parseRevision, to a revision number. The revision must exist. head returns
+// the current revision.
+func resolveRevision(text string, head func() (int64, error)) (int64, error) {
 	revision, relative, err := parseRevision(text)
 	if err != nil {
 		return 0, err
 	}
-	newest, err := a.newestRevision(c, keys)
+	newest, err := head()
 	switch {
 	case err != nil:
 		return 0, requestError(err)
