@@ -104,6 +104,17 @@ func TestErrorsOfArguments(t *testing.T) {
 	checkAsked(t, s) // nothing of this may reach a member
 }
 
+func TestCommentsAfterTxn(t *testing.T) {
+	s := startServer(t)
+	const input = "\nget a\n\nget b\n\n# one\n\n  # two"
+	if r := s.run(input, "txn"); r.code != 0 {
+		t.Errorf("only comments follow: %+v", r)
+	}
+	if r := s.run(input+"\nget c\n", "txn"); r.code != 3 || !strings.Contains(r.stderr, "end of the transaction: get c;") {
+		t.Errorf("a request follows the comments: %+v", r)
+	}
+}
+
 func TestErrorsOfTxnInput(t *testing.T) {
 	s := startServer(t)
 	for _, c := range []struct {

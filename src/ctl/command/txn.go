@@ -123,15 +123,16 @@ func readPart[T any](r *txnReader, prompt string, last bool, parse func(line str
 }
 
 // checkTrailingInput returns an error if text follows the transaction. That means an extra empty line moved lines from one part
-// into the next. It checks only buffered input and does not block.
+// into the next. Comments are allowed. It checks only buffered input and does not block.
 func (r *txnReader) checkTrailingInput() error {
 	rest, _ := r.in.Peek(r.in.Buffered())
-	line, _, _ := strings.Cut(strings.TrimSpace(string(rest)), "\n")
-	if line == "" {
-		return nil
+	for line := range strings.Lines(string(rest)) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			return exit(invalidInput, fmt.Errorf("text after the end of the transaction: %s; an empty line ends each of its three parts, "+
+				"and there are none within them", line))
+		}
 	}
-	return exit(invalidInput, fmt.Errorf("text after the end of the transaction: %s; an empty line ends each of its three parts, "+
-		"and there are none within them", strings.TrimSpace(line)))
+	return nil
 }
 
 func (r *txnReader) condition(line string) (client.Cmp, error) {
