@@ -163,6 +163,16 @@ func TestStaleSocketIsReplaced(t *testing.T) {
 	w.Expect(conn.Close()).To(Succeed())
 }
 
+func TestFileAtSocketPathIsKept(t *testing.T) {
+	w := NewWithT(t)
+	address, path := socket(t)
+	w.Expect(os.WriteFile(path, []byte("data"), 0o600)).To(Succeed())
+	listeners, err := listen(urls(address), listenOptions{})
+	closeAll(listeners)
+	w.Expect(err).To(MatchError(ContainSubstring(path)))
+	w.Expect(os.ReadFile(path)).To(BeEquivalentTo("data"))
+}
+
 func TestListenIsAllOrNothing(t *testing.T) {
 	w := NewWithT(t)
 	taken := listenLoopback(t)

@@ -103,8 +103,8 @@ func listenOne(p *listenAddr, how listenOptions) (net.Listener, error) {
 }
 
 func open(u url.URL, network, address string, how sockets) (net.Listener, error) {
-	if network == "unix" {
-		// Remove a stale socket file that a killed process left behind.
+	if network == "unix" && isSocket(address) {
+		// Remove a stale socket file that a killed process left behind. Any other kind of file stays and makes Listen fail.
 		if err := os.Remove(address); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, fmt.Errorf("embed: remove the stale socket of %s: %w", u.String(), err)
 		}
@@ -118,6 +118,11 @@ func open(u url.URL, network, address string, how sockets) (net.Listener, error)
 		return nil, fmt.Errorf("embed: listen on %s: %w", u.String(), err)
 	}
 	return l, nil
+}
+
+func isSocket(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode()&os.ModeSocket != 0
 }
 
 func closeAll(listeners []net.Listener) {
