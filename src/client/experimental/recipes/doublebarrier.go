@@ -15,8 +15,8 @@ var ErrTooManyClients = errors.New("too many clients")
 // DoubleBarrier lets a number of participants start and finish together. Each calls Enter, does its work and calls Leave. A
 // participant whose session ends no longer counts.
 //
-// Each participant has a key under "waiters". The last to enter writes the key "ready" in the same transaction. A DoubleBarrier
-// represents one participant and is not safe for concurrent use.
+// Each participant has a key under "waiters". The last to enter then writes the key "ready". A DoubleBarrier represents one
+// participant and is not safe for concurrent use.
 type DoubleBarrier struct {
 	s     *concurrency.Session
 	key   string
@@ -63,9 +63,9 @@ func (b *DoubleBarrier) enter(ctx context.Context) error {
 		}
 		key := timeKey(b.waiters())
 		ops := []client.Op{client.OpPut(key, "", client.WithLease(b.s.Lease()))}
-		if others.Count+1 == int64(b.count) {
-			ops = append(ops, client.OpPut(b.ready(), ""))
-		}
+		// Count again, since the comparison detects new waiters but not deleted ones. A comparison per waiter would limit the
+		// size of a barrier to --max-txn-ops.
+		ops = append(ops, client.OpGet(b.waiters(), client.WithPrefix(), client.WithCountOnly()))
 		b.own = &EphemeralKV{RemoteKV{c: c, key: key}} // set first, in case only the response is lost
 		r, err := c.Txn(ctx).
 			If(client.Compare(client.CreateRevision(b.waiters()).WithPrefix(), "<", others.Header.Revision+1)).
@@ -76,10 +76,24 @@ func (b *DoubleBarrier) enter(ctx context.Context) error {
 		}
 		if r.Succeeded { // otherwise another participant has entered since the count
 			b.own.revision = r.Header.Revision
-			return nil
+			if r.Responses[1].GetResponseRange().GetCount() < int64(b.count) {
+				return nil
+			}
+			return b.writeReady(ctx)
 		}
 		b.own = nil
 	}
+}
+
+// writeReady writes the key "ready", unless this participant's key is gone or another participant has written "ready" since this
+// one entered. A delayed write therefore cannot start the next round.
+func (b *DoubleBarrier) writeReady(ctx context.Context) error {
+	_, err := b.s.Client().Txn(ctx).
+		If(client.Compare(client.CreateRevision(b.own.key), "=", b.own.revision),
+			client.Compare(client.ModRevision(b.ready()), "<", b.own.revision)).
+		Then(client.OpPut(b.ready(), "")).
+		Commit()
+	return err
 }
 
 // awaitReady waits for the key "ready". It may be left over from the previous round, so it must not be older than this

@@ -1,6 +1,7 @@
 package recipe_test
 
 import (
+	"context"
 	"fmt"
 	"log"
 	"testing"
@@ -254,6 +255,41 @@ func TestWaitEvents(t *testing.T) {
 	}
 	if _, err := recipe.WaitEvents(c, "w", from, nil); err != recipe.ErrWaitMismatch {
 		t.Errorf("there is nothing to wait for: %v", err)
+	}
+}
+
+// afterGet is a KV that calls hook after each Get.
+type afterGet struct {
+	client.KV
+	hook func(key string)
+}
+
+func (a afterGet) Get(ctx context.Context, key string, opts ...client.OpOption) (*client.GetResponse, error) {
+	defer a.hook(key)
+	return a.KV.Get(ctx, key, opts...)
+}
+
+func TestDoubleBarrierDoesNotCountDeletedWaiter(t *testing.T) {
+	_, c := connect(t)
+	s, kv := session(t, c), c.KV
+	if _, err := kv.Put(t.Context(), "db/waiters/other", ""); err != nil {
+		t.Fatal(err)
+	}
+	c.KV = afterGet{kv, func(key string) {
+		switch key {
+		case "db/waiters/": // Enter has counted the other waiter
+			if _, err := kv.Delete(t.Context(), "db/waiters/other"); err != nil {
+				t.Error(err)
+			}
+		case "db/ready": // Enter has begun to wait
+			s.Orphan()
+		}
+	}}
+	if err := recipe.NewDoubleBarrier(s, "db", 2).Enter(); err != concurrency.ErrSessionExpired {
+		t.Errorf("Enter returned %v, want it to wait until the session ends", err)
+	}
+	if r, err := kv.Get(t.Context(), "db/ready"); err != nil || len(r.Kvs) != 0 {
+		t.Errorf("ready with one of two participants: %v, %v", r, err)
 	}
 }
 
