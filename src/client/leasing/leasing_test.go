@@ -10,12 +10,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/mvccpb"
 	"quoin.dev/client"
 	"quoin.dev/client/concurrency"
 	"quoin.dev/client/internal/standin"
@@ -367,5 +369,43 @@ func TestRestoredCluster(t *testing.T) {
 func TestEmptyPrefix(t *testing.T) {
 	if _, _, err := NewKV(start(t).Client, ""); err == nil {
 		t.Error("the leasing keys would be the keys themselves")
+	}
+}
+
+// compacted cancels watches that start before revision. Other watches see a deletion after a second.
+type compacted struct {
+	client.Watcher
+	revision int64
+}
+
+func (c compacted) Watch(_ context.Context, key string, opts ...client.OpOption) client.WatchChan {
+	out := make(chan client.WatchResponse, 1)
+	defer close(out)
+	if client.OpGet(key, opts...).Rev() < c.revision {
+		out <- client.WatchResponse{Canceled: true, CompactRevision: c.revision}
+		return out
+	}
+	<-time.After(time.Second)
+	out <- client.WatchResponse{Events: []*client.Event{{Type: client.EventTypeDelete}}}
+	return out
+}
+
+func TestWaitForOwnerAfterCompaction(t *testing.T) {
+	owners := &pb.RangeResponse{Kvs: []*mvccpb.KeyValue{{Key: []byte("L/k"), Value: []byte(revoked), ModRevision: 2, Lease: 1}}}
+	failed := &pb.TxnResponse{
+		Header:    &pb.ResponseHeader{Revision: 10},
+		Responses: []*pb.ResponseOp{{Response: &pb.ResponseOp_ResponseRange{ResponseRange: owners}}},
+	}
+	for revision, want := range map[int64]time.Duration{
+		10: time.Second, // compacted before the write failed: wait for the deletion, do not spin
+		12: 0,           // compacted since: the deletion may be lost, so retry at once
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &leasing{prefix: "L/", watcher: compacted{revision: revision}}
+			began := time.Now()
+			if err := l.revokeOwners(t.Context(), nil, nil, failed); err != nil || time.Since(began) != want {
+				t.Errorf("compacted at %d: got %v after %v, want nil after %v", revision, err, time.Since(began), want)
+			}
+		})
 	}
 }

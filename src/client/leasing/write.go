@@ -129,7 +129,7 @@ func (l *leasing) revokeOwners(ctx context.Context, s *session, own []write, fai
 		}
 	}
 	for _, kv := range asked {
-		if err := l.waitForRelease(ctx, kv); err != nil {
+		if err := l.waitForRelease(ctx, kv, failed.Header.Revision); err != nil {
 			return err
 		}
 	}
@@ -162,11 +162,15 @@ func (l *leasing) revoke(ctx context.Context, s *session, kv *mvccpb.KeyValue) e
 	return err
 }
 
-// waitForRelease returns when a leasing key is deleted, or after recheckInterval.
-func (l *leasing) waitForRelease(ctx context.Context, kv *mvccpb.KeyValue) error {
+// waitForRelease returns when a leasing key that existed at revision is deleted, when a compaction may have hidden its deletion, or
+// after recheckInterval.
+func (l *leasing) waitForRelease(ctx context.Context, kv *mvccpb.KeyValue, revision int64) error {
 	short, cancel := context.WithTimeout(ctx, recheckInterval)
 	defer cancel()
-	for resp := range l.watcher.Watch(short, string(kv.Key), client.WithRev(kv.ModRevision+1), client.WithFilterPut()) {
+	for resp := range l.watcher.Watch(short, string(kv.Key), client.WithRev(revision+1), client.WithFilterPut()) {
+		if resp.CompactRevision != 0 {
+			return nil
+		}
 		for _, e := range resp.Events {
 			if e.Type == client.EventTypeDelete {
 				return nil
