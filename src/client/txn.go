@@ -9,7 +9,7 @@ import (
 // Txn is a transaction: if all conditions hold, the operations of Then run, else those of Else, as one change.
 //
 //	resp, err := cli.Txn(ctx).
-//		If(client.Version("lock").… compared …).
+//		If(client.Compare(client.Version("lock"), "=", 0)).
 //		Then(client.OpPut("lock", "mine")).
 //		Else(client.OpGet("lock")).
 //		Commit()

@@ -60,7 +60,8 @@ func WithPrefetch(keys ...string) STMOption {
 	return func(o *stmOptions) { o.prefetch = append(o.prefetch, keys...) }
 }
 
-// NewSTM runs apply until its writes commit. If apply or a request fails, NewSTM returns the error and writes nothing.
+// NewSTM runs apply until its writes commit. If apply or a request fails, NewSTM returns the error. If the commit itself
+// fails, the writes may still have been applied, since only the response may be lost. After any other error nothing is written.
 func NewSTM(c *client.Client, apply func(STM) error, so ...STMOption) (*client.TxnResponse, error) {
 	o := stmOptions{ctx: c.Ctx()}
 	for _, opt := range so {

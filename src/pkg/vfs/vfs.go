@@ -101,7 +101,8 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 }
 
 // WriteFile writes name atomically and durably. fill writes to temp, which must be in the same directory. WriteFile then syncs
-// temp, renames it to name and syncs the directory. On failure temp is removed and name is unchanged.
+// temp, renames it to name and syncs the directory. If only that last sync fails, name has the new content, but a crash may undo
+// the rename. On any earlier failure temp is removed and name is unchanged.
 func WriteFile(fsys FS, name, temp string, perm fs.FileMode, fill func(io.Writer) error) (err error) {
 	f, err := Create(fsys, temp, perm)
 	if err != nil {

@@ -17,7 +17,9 @@
 // written are returned to it. Other reports go through the reporter goroutine, because raft's own loop calls Send and so Send
 // must not wait for that loop.
 //
-// Every goroutine is started by Transport.spawn and ends with the context of its owner (a peer, or the transport); Stop
-// waits for all of them. The raft side is the interface Raft, the network is the interface Dialer, and time is the
+// Transport.work tracks the transport's goroutines, whether Transport.spawn or work.Go starts them. Each ends with the context
+// of its owner (a peer, or the transport), and Stop waits for all of them.
+//
+// The raft side is the interface Raft, the network is the interface Dialer, and time is the
 // package time, so whole clusters can run in a testing/synctest bubble with package memnet below.
 package peer

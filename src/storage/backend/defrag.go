@@ -45,7 +45,8 @@ fatal: a crash could leave either file, and the next batch can go to only one of
 */
 
 // Defragment returns the free pages of the file to the file system while reads and writes continue. It returns the file size before
-// and after. Errors: ErrDefragmenting, ErrClosed, ErrReadOnly, context errors and I/O errors. On error the file is unchanged.
+// and after. Errors: ErrDefragmenting, ErrClosed, ErrReadOnly, context errors and I/O errors. On error the file is unchanged,
+// unless the directory sync after the rename failed. In that case the file has been replaced and the backend has failed.
 func (b *Backend) Defragment(ctx context.Context) (before, after FileSize, err error) {
 	began := time.Now()
 	ended, err := b.beginDefragmentation()

@@ -19,8 +19,10 @@ type FileSize struct{ Bytes, InUseBytes int64 }
 
 // DefragmentFile rewrites the file of a stopped member without its free pages. It writes the copy to temp, in the same
 // directory, and renames it over the file once it is durable. A crash therefore leaves either the old file or the new one. It
-// holds the lock of the old file throughout. On failure the file is unchanged and temp is removed. If begin is not nil, it is
-// called with the original size before copying starts.
+// holds the lock of the old file throughout. On a failure up to the rename, the file is unchanged and temp is removed. On a later
+// failure the file has been replaced, but a crash may undo the rename.
+//
+// If begin is not nil, it is called with the original size before copying starts.
 func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after FileSize, err error) {
 	o = o.withFileDefaults()
 	if _, err := os.Stat(o.Path); err != nil {

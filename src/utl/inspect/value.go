@@ -106,7 +106,7 @@ const redacted = "(not shown)"
 // redactedFields lists the fields whose values must not be shown.
 var redactedFields = map[protoreflect.Name]bool{"password": true, "hashedPassword": true, "simple_token": true}
 
-// message renders the fields of a message that are set, in the order of their numbers.
+// message renders the fields of a message that are set, in the order in which the .proto file declares them.
 func (s Style) message(m proto.Message) Pairs {
 	var out Pairs
 	r := m.ProtoReflect()
