@@ -121,10 +121,10 @@ func (s *stream) create(r *request) error {
 	if w.next == 0 {
 		w.next = c.header.Revision + 1
 	}
-	s.watchers[id] = w
 	if err := s.client.Send(&pb.WatchResponse{Header: c.header, WatchId: id, Created: true}); err != nil {
 		return err
 	}
+	s.watchers[id] = w // only together with its feed, from which close detaches it
 	s.server.attach(w, r.source, s.md, c.header.Revision)
 	s.pendingProgress.add(w)
 	return nil
