@@ -39,7 +39,7 @@ func permissions(l v2layout.Layout, p patterns) map[interval]client.PermissionTy
 	}
 	for _, path := range p.Write {
 		grantPattern(l, path, client.PermReadWrite, grant)
-		grant(l.Internal(), prefixEnd(l.Internal()), client.PermReadWrite)
+		grant(l.Internal(), client.GetPrefixRangeEnd(l.Internal()), client.PermReadWrite)
 	}
 	return all
 }
@@ -47,7 +47,7 @@ func permissions(l v2layout.Layout, p patterns) map[interval]client.PermissionTy
 func grantPattern(l v2layout.Layout, pattern string, t client.PermissionType, grant func(from, to string, t client.PermissionType)) {
 	path, all := strings.CutSuffix("/"+strings.TrimLeft(pattern, "/"), "*")
 	if all {
-		grant(l.File(path), prefixEnd(l.File(path)), t)
+		grant(l.File(path), client.GetPrefixRangeEnd(l.File(path)), t)
 	} else {
 		grant(l.File(path), l.File(path)+"\x00", t)
 		grant(l.Dir(path), "", t)
@@ -58,11 +58,6 @@ func grantPattern(l v2layout.Layout, pattern string, t client.PermissionType, gr
 			grant(l.Dir(path[:i]), "", t)
 		}
 	}
-}
-
-// prefixEnd returns the range end for a prefix. The last byte of the prefix must be below 255.
-func prefixEnd(prefix string) string {
-	return prefix[:len(prefix)-1] + string(prefix[len(prefix)-1]+1)
 }
 
 // granted converts permissions back to patterns. It also returns the permissions that cover keys of the v2 API.
