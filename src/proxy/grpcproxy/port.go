@@ -134,7 +134,7 @@ func (o TLSOptions) base(log *zap.Logger) (*tls.Config, error) {
 		return nil, fmt.Errorf("--listen-cipher-suites: all of them are insecure: %s", strings.Join(insecure, ", "))
 	}
 	if len(insecure) > 0 {
-		log.Warn("some of --cipher-suites are not offered", zap.Strings("insecure", insecure))
+		log.Warn("some of --listen-cipher-suites are not offered", zap.Strings("insecure", insecure))
 	}
 	return base, nil
 }
