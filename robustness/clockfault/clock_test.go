@@ -61,7 +61,7 @@ var binary = sync.OnceValues(func() (string, error) {
 	return binary, nil
 })
 
-func build(t *testing.T) string {
+func compile(t *testing.T) string {
 	t.Helper()
 	path, err := binary()
 	if err != nil {
@@ -111,7 +111,7 @@ func run(t *testing.T, cmd *exec.Cmd) (ask func() (wall time.Time, ran time.Dura
 }
 
 func TestClockJumpsAndSpansDoNot(t *testing.T) {
-	program := build(t)
+	program := compile(t)
 	for name, prepare := range map[string]func(t *testing.T, c *exec.Cmd, clock string){
 		"as it is": func(*testing.T, *exec.Cmd, string) {},
 		"in a root directory of its own": func(t *testing.T, c *exec.Cmd, clock string) {
@@ -159,7 +159,7 @@ func TestClockJumpsAndSpansDoNot(t *testing.T) {
 }
 
 func TestClockIsTheUsualOneWithoutTheVariable(t *testing.T) {
-	ask := run(t, exec.Command(build(t)))
+	ask := run(t, exec.Command(compile(t)))
 	from := time.Now()
 	if wall, _ := ask(); wall.Before(from.Round(0)) || wall.After(time.Now().Round(0)) {
 		t.Errorf("its clock is off by %s", wall.Sub(from))
@@ -167,7 +167,7 @@ func TestClockIsTheUsualOneWithoutTheVariable(t *testing.T) {
 }
 
 func TestProgramEndsWithoutItsClock(t *testing.T) {
-	cmd := exec.Command(build(t))
+	cmd := exec.Command(compile(t))
 	cmd.Env = append(os.Environ(), Variable+"=/does/not/exist")
 	out, err := cmd.CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "the lab's clock /does/not/exist can not be opened") {
