@@ -64,7 +64,7 @@ type warning struct {
 func (c *Checker) warnWhile(ctx context.Context, grace time.Duration, check func(context.Context) *warning) {
 	poll := time.NewTicker(checkInterval)
 	defer poll.Stop()
-	var last *warning // that was logged
+	var last *warning // the last one that was logged
 	for due := time.Now().Add(grace); ; {
 		w := check(ctx)
 		switch {

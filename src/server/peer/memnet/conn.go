@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// socketBytes is how much may be on its way in one direction before a writer has to wait.
+// socketBytes bounds the bytes in flight in one direction. A writer blocks beyond it.
 const socketBytes = 256 << 10
 
 // conn is one end of a connection: it reads from one half and writes to the other.
@@ -73,7 +73,7 @@ type half struct {
 	changed *sync.Cond
 	parts   []part
 	bytes   int
-	held    bool // the link is cut: nothing arrives, the end of the stream neither
+	held    bool // the link is cut: neither data nor EOF arrives
 	broken  bool
 
 	writeClosed, readClosed bool
@@ -163,7 +163,7 @@ func (h *half) put(p []byte, delay time.Duration) {
 	h.changed.Broadcast()
 }
 
-// wake lets everyone look again. It takes the lock, so that nobody can be between looking and waiting.
+// wake wakes all waiters. It takes the lock, so that no wake-up is lost.
 func (h *half) wake() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

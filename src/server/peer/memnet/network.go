@@ -59,11 +59,11 @@ func (n *Network) DelayFunc(delay func(from, to string) time.Duration) {
 	n.delay = delay
 }
 
-// Cut makes the link between two hosts silent: what is written stays on its way, and dialling waits. Nobody sees an error
+// Cut makes the link between two hosts silent: written data stays in flight, and dials block. Nobody sees an error
 // until a deadline passes.
 func (n *Network) Cut(a, b string) { n.setCut(a, b, true) }
 
-// Heal ends a cut: what was on its way arrives.
+// Heal ends a cut: the data in flight arrives.
 func (n *Network) Heal(a, b string) { n.setCut(a, b, false) }
 
 func (n *Network) setCut(a, b string, cut bool) {
