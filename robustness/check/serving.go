@@ -178,7 +178,7 @@ func (e *evidence) hangs(v *sheet) (looks int) {
 func (e *evidence) hang(member string, f *history.Fault, v *sheet) (looks int) {
 	leads, silent := false, false
 	for _, s := range e.States {
-		if s.Member != member || s.Role == "" || s.At < f.Injected+hangBound || s.At >= e.end(f.Healed) || !e.quorumAt(s.At) {
+		if s.Member != member || s.Role == "" || s.At < f.Injected+hangBound || s.At >= e.end(f.Healed) || !e.gotWrites(member, f.Injected, s.At) {
 			continue
 		}
 		looks++
@@ -192,4 +192,12 @@ func (e *evidence) hang(member string, f *history.Fault, v *sheet) (looks int) {
 		}
 	}
 	return looks
+}
+
+// gotWrites reports whether no fault kept writes from reaching a member in a period. An idle member cannot notice that its disk hangs.
+func (e *evidence) gotWrites(member string, from, to time.Duration) bool {
+	return !slices.ContainsFunc(e.Faults, func(f history.Fault) bool {
+		cutOff := slices.Contains(f.Members, member) && !isMild(f.Kind) && !slices.Contains(hanging, f.Kind)
+		return f.Injected <= to && e.end(f.Healed) > from && (cutOff || !e.quorumAt(max(from, f.Injected)))
+	})
 }

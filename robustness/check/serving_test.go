@@ -133,3 +133,13 @@ func TestAScenarioCanGiveMembersMoreTime(t *testing.T) {
 		t.Errorf("found %q", texts(v))
 	}
 }
+
+func TestIsolatedMemberNeedNotNoticeThatItsDiskHangs(t *testing.T) {
+	frozen := fault("freeze-disk", 2*time.Second, 12*time.Second, "m1")
+	if v := judge(t, "serving", attended(nil, frozen), check.Options{}); v.Passed() {
+		t.Error("a member that gets writes must notice")
+	}
+	if v := judge(t, "serving", attended(nil, frozen, fault("isolate", time.Second, 12*time.Second, "m1")), check.Options{}); !v.Passed() {
+		t.Error(texts(v))
+	}
+}
