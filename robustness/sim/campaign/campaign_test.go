@@ -1,6 +1,7 @@
 package campaign
 
 import (
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -100,11 +101,15 @@ func TestMutants(t *testing.T) {
 // BenchmarkSpeed reports simulated time over real time for three members, process start and checks included.
 func BenchmarkSpeed(b *testing.B) {
 	w := buildWorker(b, "")
-	for scenario, duration := range map[string]time.Duration{sim.Idle: 10 * time.Minute, sim.Loaded: time.Minute} {
-		b.Run(scenario, func(b *testing.B) {
+	for _, p := range []*plan.Plan{
+		{Scenario: sim.Idle, Duration: plan.Duration(10 * time.Minute)},
+		{Scenario: sim.Loaded, Duration: plan.Duration(10 * time.Second)}, // as long as most seeds
+		{Scenario: sim.Loaded, Duration: plan.Duration(time.Minute)},
+	} {
+		b.Run(fmt.Sprint(p.Scenario, "-", p.Duration), func(b *testing.B) {
 			var r sim.Result
 			for b.Loop() {
-				r = run(b, w, &plan.Plan{Scenario: scenario, Duration: plan.Duration(duration)}, "")
+				r = run(b, w, p, "")
 			}
 			b.ReportMetric(float64(b.N)*r.Simulated.Seconds()/b.Elapsed().Seconds(), "x-real-time")
 			b.ReportMetric(float64(r.Operations)/r.Simulated.Seconds(), "requests/simulated-s")
