@@ -1,7 +1,7 @@
 // Command check runs what has to hold before a change lands, and ends with one line of counts.
 //
 //	go run ./tools/check                  # what every change is tried with; 10 minutes on 2 processors
-//	go run ./tools/check --all            # every spec, interoperability, the lab, other builders, fuzzing; 30 minutes more
+//	go run ./tools/check --all            # every spec, interoperability, the lab, other builders, fuzzing; 45 minutes more
 //	go run ./tools/check --nightly        # and what is slow and rarely finds anything
 //	go run ./tools/check unit lint        # some parts, as --all runs them
 //	go run ./tools/check --list           # the names of the parts
