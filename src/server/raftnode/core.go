@@ -25,8 +25,9 @@ func (n *Node) runCore() {
 				n.meter.LateTicks.Inc()
 			}
 			ticked = now
-			n.tick()
 			n.campaignInTurn()
+			n.countSilence()
+			n.tick()
 			n.blocked = false
 			n.propose(nil) // retry held proposals and drop those whose owners have stopped waiting
 			n.transferIfUnfit(now)
@@ -60,6 +61,7 @@ func (n *Node) handle(b *batch) {
 			n.cfg.Logger.Debug("raft ignored a message", zap.String("type", m.GetType().String()), zap.Error(err))
 		}
 		n.noteApplied(m)
+		n.noteLeaderMessage(m)
 	}
 	n.propose(b.proposals)
 	for _, token := range b.reads {
@@ -103,7 +105,7 @@ func (n *Node) propose(fresh []Proposal) {
 		return
 	}
 	pending := n.takeLive(fresh)
-	if n.leader.Load() == raft.None {
+	if n.leader.Load() == raft.None || n.suspectsLeader() {
 		n.hold(pending)
 		return
 	}
@@ -283,7 +285,7 @@ func (n *Node) publishStatus() {
 		n.meter.LeaderChanges.Inc()
 	}
 	if termChanged || leadChanged {
-		n.blocked, n.refusedAt = false, nil
+		n.blocked, n.refusedAt, n.silentTicks = false, nil, 0
 		n.cfg.LeaderChanged(lead, term)
 	}
 	if termChanged || leadChanged || n.awaitingTermCommit {

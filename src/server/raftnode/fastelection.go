@@ -8,13 +8,14 @@ import (
 	"go.uber.org/zap"
 )
 
-// fastElection starts an election as soon as the leader is known to have exited or been removed, instead of waiting for the
-// election timeout. The followers forget the leader, which lets them grant each other pre-votes, and campaign in turn.
+// fastElection starts an election as soon as the leader has exited, been removed, or been silent for an election timeout, instead of
+// waiting for raft's random timer. The followers forget the leader, which lets them grant each other pre-votes, and campaign in turn.
 //
 // This changes only who campaigns and when, not the voting rules. A member that is wrong about the leader gets no pre-vote from
 // members that still hear from the leader. It follows the leader again at the next heartbeat.
 type fastElection struct {
 	oldLeader uint64 // the former leader; 0 = no fast election is under way
+	term      uint64 // its term
 	ticks     int    // since it began
 }
 
@@ -34,7 +35,7 @@ func (n *Node) electWithout(leader uint64) {
 		n.cfg.Logger.Debug("raft does not forget the leader", zap.Error(err))
 		return
 	}
-	n.fastElection = fastElection{oldLeader: leader}
+	n.fastElection = fastElection{oldLeader: leader, term: s.HardState.GetTerm()}
 }
 
 // campaignInTurn runs at every tick. In a fast election the voters take turns in ID order, one tick each, to avoid split votes.
@@ -45,7 +46,8 @@ func (n *Node) campaignInTurn() {
 		return
 	}
 	s := n.raw.Status()
-	if s.Lead != raft.None || n.fastElection.ticks >= n.cfg.ElectionTicks {
+	// A higher term means that somebody has won the pre-vote. Do not disturb that candidate: its voters may be waiting for an fsync.
+	if s.Lead != raft.None || s.HardState.GetTerm() > n.fastElection.term || n.fastElection.ticks >= n.cfg.ElectionTicks {
 		n.fastElection.oldLeader = raft.None
 		return
 	}
@@ -56,8 +58,7 @@ func (n *Node) campaignInTurn() {
 	}
 	turn := order[n.fastElection.ticks%len(order)]
 	n.fastElection.ticks++
-	// Do not campaign again while votes are outstanding: voters may be waiting for an fsync.
-	if turn == n.cfg.ID && s.RaftState != raft.StateCandidate {
+	if turn == n.cfg.ID {
 		n.campaign()
 	}
 }

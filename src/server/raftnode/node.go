@@ -127,6 +127,7 @@ type Node struct {
 
 	// Only the core accesses the fields below.
 	fastElection fastElection
+	silentTicks  int               // since the leader's last message
 	reads        []*raftpb.Message // see stepReads
 	confChanges  confChangeIndexes
 	starting     bool // the first election timeout has not passed yet

@@ -321,7 +321,7 @@ func TestProposalsWithoutALeaderWaitOrAreWithdrawn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWithT(t)
 		g := newGroup(t, 3, nil)
-		w.Eventually(g.leader, "10s").ShouldNot(BeZero())
+		g.settled(t, 0)
 		g.mu.Lock()
 		g.cut[1] = true
 		g.mu.Unlock()
