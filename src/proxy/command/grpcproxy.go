@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/gctune"
+
 	"quoin.dev/proxy/grpcproxy"
 )
 
@@ -88,7 +90,7 @@ func (a *app) runGRPCProxy(o grpcproxy.Options) error {
 	if err != nil {
 		return err
 	}
-	go tuneGC(ctx)
+	go gctune.Run(ctx)
 	notifyReady(o.Logger)
 	select {
 	case <-ctx.Done():

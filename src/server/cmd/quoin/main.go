@@ -17,6 +17,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/grpclog"
 
+	"quoin.dev/pkg/gctune"
+
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
 	"quoin.dev/server/logging"
@@ -78,6 +80,7 @@ func runMember(cfg *config.Config, log *logging.Log, signals <-chan os.Signal) i
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	go gctune.Run(ctx)
 	starting, started := context.WithCancel(ctx)
 	go manager.Starting(starting)
 	server, err := start(cfg, embed.Options{Logger: log.Logger, Sockets: sockets}, signals)
