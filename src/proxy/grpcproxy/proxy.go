@@ -48,13 +48,6 @@ const (
 	streamWorkers = 512
 )
 
-// Flow control windows for clients. Fixed windows turn off gRPC's bandwidth estimation, which answers most requests of a lightly used
-// connection with a ping and a window update. Both are within the 16 MiB to which the estimation may raise them.
-const (
-	streamWindowBytes = 2 << 20 // holds the largest request with default limits
-	connWindowBytes   = 16 << 20
-)
-
 // Proxy is a running proxy.
 type Proxy struct {
 	o       Options
@@ -146,8 +139,8 @@ func (p *Proxy) serveGRPC() {
 		grpc.MaxConcurrentStreams(p.o.MaxConcurrentStreams),
 		grpc.WriteBufferSize(writeBufferBytes),
 		grpc.ReadBufferSize(readBufferBytes),
-		grpc.StaticStreamWindowSize(streamWindowBytes),
-		grpc.StaticConnWindowSize(connWindowBytes),
+		grpc.StaticStreamWindowSize(oneport.StreamWindowBytes),
+		grpc.StaticConnWindowSize(oneport.ConnWindowBytes),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: p.o.KeepAliveMinTime}),
 		grpc.KeepaliveParams(p.o.keepaliveParams()),

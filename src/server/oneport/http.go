@@ -18,6 +18,13 @@ const (
 	headerMaxBytes = 64 << 10
 )
 
+// HTTP/2 flow-control windows. The gRPC server announces its windows before a connection is handed off, so it must use either these
+// or its defaults. Fixed windows also turn off gRPC's bandwidth estimation, which answers most requests with a ping and a window update.
+const (
+	StreamWindowBytes = 2 << 20 // holds the largest request with default limits
+	ConnWindowBytes   = 3 << 20 // net/http allows less than 4 MiB
+)
+
 // NewHTTPServer returns a server for Port.HTTP. maxStreams limits the concurrent requests on one HTTP/2 connection; additional
 // ones wait. There is no overall request or response timeout, since watches are long-lived. Handlers set their own.
 func NewHTTPServer(handler http.Handler, maxStreams uint32) *http.Server {
@@ -25,9 +32,13 @@ func NewHTTPServer(handler http.Handler, maxStreams uint32) *http.Server {
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true) // TLS is terminated before connections reach this server
 	server := &http.Server{
-		Handler:           withTLSState(handler),
-		Protocols:         &protocols,
-		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: int(min(maxStreams, math.MaxInt32))},
+		Handler:   withTLSState(handler),
+		Protocols: &protocols,
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams:          int(min(maxStreams, math.MaxInt32)),
+			MaxReceiveBufferPerStream:     StreamWindowBytes,
+			MaxReceiveBufferPerConnection: ConnWindowBytes,
+		},
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    headerMaxBytes,

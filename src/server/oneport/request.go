@@ -179,6 +179,7 @@ func (c *undecidedConn) handOff() error {
 	}
 	taken := &handoffConn{Conn: c.Conn, in: c.in, ready: append(c.replay, c.frame...)}
 	taken.read.drop, taken.write.drop = c.sent.settings-c.acks, c.sent.acks
+	taken.write.dropWindowUpdate = c.sent.windowOpened
 	c.mu.Unlock()
 	if inFrame { // gRPC writes whole frames; after a partial one the connection is unusable
 		_ = c.Conn.Close()

@@ -46,7 +46,7 @@ func certificate(t *testing.T) (server, client *tls.Config) {
 func serveBoth(t *testing.T, l net.Listener) *served {
 	t.Helper()
 	s := &served{Port: New(l, Options{Logger: zap.NewNop()}), secured: make(chan bool, 100)}
-	g := grpc.NewServer(grpc.Creds(Credentials()), grpc.UnaryInterceptor(
+	g := grpc.NewServer(grpc.StaticStreamWindowSize(StreamWindowBytes), grpc.StaticConnWindowSize(ConnWindowBytes), grpc.Creds(Credentials()), grpc.UnaryInterceptor(
 		func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 			from, _ := peer.FromContext(ctx)
 			_, secured := from.AuthInfo.(credentials.TLSInfo)
@@ -125,6 +125,7 @@ type speaker struct {
 	frames *http2.Framer
 	// What the server has sent so far.
 	settings, acks, pongs int
+	granted               int    // bytes added to the connection's window
 	priorities            uint32 // SETTINGS_NO_RFC7540_PRIORITIES
 }
 
@@ -182,6 +183,9 @@ func (s *speaker) next() http2.Frame {
 		case *http2.PingFrame:
 			s.pongs++
 		case *http2.WindowUpdateFrame:
+			if f.StreamID == 0 {
+				s.granted += int(f.Increment)
+			}
 		default:
 			return frame
 		}
@@ -205,6 +209,7 @@ func (s *speaker) expectAnswers(first uint32) {
 	}
 	w.Expect(s.acks).To(Equal(1), "the client has sent SETTINGS once")
 	w.Expect(s.settings).To(BeNumerically("<=", 2))
+	w.Expect(1<<16-1+s.granted).To(Equal(ConnWindowBytes), "the client may send as much as the HTTP server accepts")
 }
 
 func TestHTTP2TakesOverAtAnyMoment(t *testing.T) {
@@ -227,6 +232,9 @@ func TestHTTP2TakesOverAtAnyMoment(t *testing.T) {
 		for c.settings == 0 || c.acks == 0 {
 			frame, err := c.frames.ReadFrame()
 			w.Expect(err).NotTo(HaveOccurred())
+			if f, ok := frame.(*http2.WindowUpdateFrame); ok {
+				c.granted += int(f.Increment)
+			}
 			if f, ok := frame.(*http2.SettingsFrame); ok && f.IsAck() {
 				c.acks++
 			} else if ok {
