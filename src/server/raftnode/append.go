@@ -15,7 +15,12 @@ type appendWork struct {
 
 // InWAL runs f on the appender goroutine, after all appends queued so far. f has exclusive access to the WAL. An error from f is
 // fatal to the member.
-func (n *Node) InWAL(f func() error) { n.appends.push(appendWork{job: f}) }
+func (n *Node) InWAL(f func() error) { n.queueAppend(appendWork{job: f}) }
+
+func (n *Node) queueAppend(w appendWork) {
+	n.unsynced.Add(1)
+	n.appends.push(w)
+}
 
 // runAppender makes log entries durable. It writes all queued work, fsyncs once, and then sends the responses.
 func (n *Node) runAppender() {
@@ -31,6 +36,7 @@ func (n *Node) runAppender() {
 			return
 		}
 		n.logSlowWrite(n.writing.End())
+		n.unsynced.Add(-int64(len(work)))
 		n.sendResponses(work)
 	}
 }

@@ -252,7 +252,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
 			n.confChanges.track(m.GetEntries())
-			n.appends.push(appendWork{message: m})
+			n.queueAppend(appendWork{message: m})
 		case raft.LocalApplyThread:
 			n.applies.push(applyWork{message: m})
 		default:

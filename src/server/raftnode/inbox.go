@@ -44,19 +44,18 @@ func (in *inbox) signal() {
 	}
 }
 
-func (in *inbox) addProposal(p Proposal) error {
+// addProposal does not wake the core. The caller must do so if p is the first proposal of its batch.
+func (in *inbox) addProposal(p Proposal) (first bool, err error) {
 	in.mu.Lock()
+	defer in.mu.Unlock()
 	if !in.reserveLocked(p) {
-		in.mu.Unlock()
-		return ErrTooManyProposals
+		return false, ErrTooManyProposals
 	}
 	if in.current == nil {
 		in.current = new(batch)
 	}
 	in.current.proposals = append(in.current.proposals, p)
-	in.mu.Unlock()
-	in.signal()
-	return nil
+	return len(in.current.proposals) == 1, nil
 }
 
 // reserve counts a proposal that the core is about to hold as pending. It returns false if that would exceed the limits.

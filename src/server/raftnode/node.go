@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -122,6 +123,7 @@ type Node struct {
 	soleVoter            atomic.Bool       // see CommitAlone
 	lastState            *raftpb.HardState // appender only
 	writing              stall.Watch       // times each batch of the appender, up to the end of its fsync
+	unsynced             atomic.Int64      // appends that are queued or being written
 	unfit                atomic.Bool       // this member should not lead
 	logLost              bool              // core only: acknowledged entries are missing from the log
 
@@ -234,7 +236,19 @@ type Owner interface {
 }
 
 // Propose queues p and returns. The caller learns the outcome from the applied entries.
-func (n *Node) Propose(p Proposal) error { return n.inbox.addProposal(p) }
+func (n *Node) Propose(p Proposal) error {
+	first, err := n.inbox.addProposal(p)
+	if !first {
+		return err
+	}
+	// The scheduler runs a woken goroutine next, so the core would see the proposals one by one: a WAL write and a message to each
+	// follower for every request. While the disk is busy anyway, let the other runnable requests join the batch first.
+	if n.unsynced.Load() > 0 {
+		runtime.Gosched()
+	}
+	n.inbox.signal()
+	return nil
+}
 
 // TakeBack requeues forwarded proposals that are known never to have left this member. They are retried at the next tick or
 // leader change. Proposals over the pending limits are dropped.

@@ -11,18 +11,18 @@ func TestUrgentProposals(t *testing.T) {
 	w := NewWithT(t)
 	in := &inbox{wake: make(chan struct{}, 1)}
 	large := Proposal{Data: make([]byte, maxPendingProposalBytes)}
-	w.Expect(in.addProposal(large)).To(Succeed())
-	w.Expect(in.addProposal(Proposal{Data: []byte("x")})).To(MatchError(ErrTooManyProposals))
-	w.Expect(in.addProposal(Proposal{Data: []byte("x"), Urgent: true})).To(Succeed())
+	w.Expect(in.addProposal(large)).Error().NotTo(HaveOccurred())
+	w.Expect(in.addProposal(Proposal{Data: []byte("x")})).Error().To(MatchError(ErrTooManyProposals))
+	w.Expect(in.addProposal(Proposal{Data: []byte("x"), Urgent: true})).Error().NotTo(HaveOccurred())
 	in.unreserve([]Proposal{large})
 	for range maxPendingProposals - 1 {
-		w.Expect(in.addProposal(Proposal{})).To(Succeed())
+		w.Expect(in.addProposal(Proposal{})).Error().NotTo(HaveOccurred())
 	}
-	w.Expect(in.addProposal(Proposal{})).To(MatchError(ErrTooManyProposals))
+	w.Expect(in.addProposal(Proposal{})).Error().To(MatchError(ErrTooManyProposals))
 	for range maxPendingProposals {
-		w.Expect(in.addProposal(Proposal{Urgent: true})).To(Succeed())
+		w.Expect(in.addProposal(Proposal{Urgent: true})).Error().NotTo(HaveOccurred())
 	}
-	w.Expect(in.addProposal(Proposal{Urgent: true})).To(MatchError(ErrTooManyProposals))
+	w.Expect(in.addProposal(Proposal{Urgent: true})).Error().To(MatchError(ErrTooManyProposals))
 
 	var order []string
 	for _, p := range urgentFirst([]Proposal{{Data: []byte("a")}, {Data: []byte("b"), Urgent: true}, {Data: []byte("c")}, {Data: []byte("d"), Urgent: true}}) {

@@ -87,10 +87,11 @@ type Applier struct {
 	backend *backend.Backend
 	// consistent is the consistent index of the database when it was opened. Entries up to it only rebuild raft's configuration.
 	consistent  uint64
-	history     *membership.Cluster // the membership at the entry being replayed; nil if unknown
-	completions []completion        // of the open batch
-	began       time.Time           // when the current entry started
-	halted      bool                // the member is stopping or has failed, and nothing more may be applied
+	history     *membership.Cluster    // the membership at the entry being replayed; nil if unknown
+	request     pb.InternalRaftRequest // reused for each entry
+	completions []completion           // of the open batch
+	began       time.Time              // when the current entry started
+	halted      bool                   // the member is stopping or has failed, and nothing more may be applied
 }
 
 // completion is an outcome that is delivered once its batch is committed.
@@ -199,9 +200,10 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 	}
 }
 
-// requestOf decodes an entry. It returns nil if there is nothing to apply.
+// requestOf decodes an entry. It returns nil if there is nothing to apply. The result is valid until the next call.
 func (a *Applier) requestOf(e *raftpb.Entry) *pb.InternalRaftRequest {
-	r := new(pb.InternalRaftRequest)
+	a.request.Reset()
+	r := &a.request
 	// The request may alias the entry: the entry outlives it, and the state copies what it keeps.
 	undecodable := r.UnmarshalVTUnsafe(e.GetData())
 	if undecodable == nil && stats.KindOf(r) != stats.KindUnknown {
