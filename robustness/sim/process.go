@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"google.golang.org/grpc"
 
 	"quoin.dev/quoin/robustness/sim/simruntime"
 
@@ -73,7 +74,8 @@ func (p *process) main() {
 		p.fail(err)
 		return
 	}
-	go rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second}).Serve(p.listen(clientPort))
+	fewWorkers := []grpc.ServerOption{grpc.NumStreamWorkers(64)} // a seed starts many servers, and has few clients
+	go rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, Additional: fewWorkers}).Serve(p.listen(clientPort))
 	go p.observe()
 	<-running.Removed()
 	if !m.retiring {

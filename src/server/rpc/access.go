@@ -104,14 +104,6 @@ func ruleOf(method string, request any) rule {
 // access checks requests against the rules table.
 type access struct{ identity }
 
-// unary is a grpc.UnaryServerInterceptor.
-func (a access) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if err := a.check(ctx, info.FullMethod, request); err != nil {
-		return nil, toWire(err)
-	}
-	return handler(ctx, request)
-}
-
 // stream is a grpc.StreamServerInterceptor.
 func (a access) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	if err := a.check(stream.Context(), info.FullMethod, nil); err != nil {

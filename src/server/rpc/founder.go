@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -29,19 +28,14 @@ var memberServices = []string{
 // check rejects every method outside memberServices while notFounded returns an error.
 func (g founderGuard) check(method string) error {
 	reason := g.notFounded()
+	if reason == nil {
+		return nil
+	}
 	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
-	if reason == nil || slices.Contains(memberServices, service) {
+	if slices.Contains(memberServices, service) {
 		return nil
 	}
 	return status.Error(codes.Unavailable, reason.Error())
-}
-
-// unary is a grpc.UnaryServerInterceptor.
-func (g founderGuard) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if err := g.check(info.FullMethod); err != nil {
-		return nil, err
-	}
-	return handler(ctx, request)
 }
 
 // stream is a grpc.StreamServerInterceptor.

@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"context"
 	"errors"
 	"testing"
 
@@ -19,8 +18,7 @@ func TestClientsOfAnotherClusterAreSentBack(t *testing.T) {
 	var reason error
 	g := founderGuard{func() error { return reason }}
 	call := func(method string) codes.Code {
-		_, err := g.unary(t.Context(), nil, &grpc.UnaryServerInfo{FullMethod: method}, func(context.Context, any) (any, error) { return nil, nil })
-		return status.Code(err)
+		return status.Code(g.check(method))
 	}
 	open := func(method string) codes.Code {
 		return status.Code(g.stream(nil, nil, &grpc.StreamServerInfo{FullMethod: method}, func(any, grpc.ServerStream) error { return nil }))

@@ -1,8 +1,6 @@
 package rpc
 
 import (
-	"context"
-
 	"google.golang.org/grpc"
 
 	pb "quoin.dev/api/etcdserverpb"
@@ -24,12 +22,12 @@ func learnerServes(request any) bool {
 // learnerGuard rejects requests that a learner does not serve. It runs before any other check.
 type learnerGuard struct{ IsLearner func() bool }
 
-// unary is a grpc.UnaryServerInterceptor.
-func (g learnerGuard) unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+// check admits a unary request.
+func (g learnerGuard) check(request any) error {
 	if g.IsLearner() && !learnerServes(request) {
-		return nil, rpctypes.ErrGRPCNotSupportedForLearner
+		return rpctypes.ErrGRPCNotSupportedForLearner
 	}
-	return handler(ctx, request)
+	return nil
 }
 
 // stream is a grpc.StreamServerInterceptor. Snapshot is the only stream that a learner serves.

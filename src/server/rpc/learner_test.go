@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"context"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -14,7 +13,6 @@ import (
 
 func TestWhatALearnerServes(t *testing.T) {
 	w := NewWithT(t)
-	answered := func(ctx context.Context, r any) (any, error) { return r, nil }
 	for _, c := range []struct {
 		request any
 		served  bool
@@ -36,10 +34,9 @@ func TestWhatALearnerServes(t *testing.T) {
 	} {
 		for _, learner := range []bool{true, false} {
 			guard := learnerGuard{func() bool { return learner }}
-			response, err := guard.unary(t.Context(), c.request, nil, answered)
+			err := guard.check(c.request)
 			if c.served || !learner {
 				w.Expect(err).NotTo(HaveOccurred(), "%T", c.request)
-				w.Expect(response).To(BeIdenticalTo(c.request))
 			} else {
 				w.Expect(err).To(BeIdenticalTo(rpctypes.ErrGRPCNotSupportedForLearner), "%T", c.request)
 			}

@@ -3,17 +3,11 @@ package rpc
 import (
 	"context"
 	"errors"
-	"io"
-
-	"google.golang.org/grpc"
 
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/lease"
 )
-
-// maxKeepAliveBatch bounds the renewals in flight for one stream. They share one request to the leader.
-const maxKeepAliveBatch = 128
 
 // leaseServer serves etcdserverpb.Lease.
 type leaseServer struct {
@@ -94,75 +88,4 @@ func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest)
 func (s *leaseServer) header() (*pb.ResponseHeader, error) {
 	now, err := s.m.Revision()
 	return s.m.Header(now), toWire(err)
-}
-
-// LeaseKeepAlive renews leases and responds in request order. It batches the requests that have arrived, since a renewal may have
-// to wait for the leader.
-func (s *leaseServer) LeaseKeepAlive(client grpc.BidiStreamingServer[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]) error {
-	ctx, cancel := context.WithCancel(client.Context())
-	defer cancel()
-	asked := make(chan lease.ID, maxKeepAliveBatch)
-	var ended error // why asked is closed
-	go func() {
-		defer close(asked)
-		for {
-			r, err := client.Recv()
-			if err != nil {
-				ended = err
-				return
-			}
-			select {
-			case asked <- lease.ID(r.ID):
-			case <-ctx.Done():
-				ended = context.Cause(ctx)
-				return
-			}
-		}
-	}()
-	var ids []lease.ID
-	for id := range asked {
-		ids = append(ids[:0], id)
-		for range len(asked) {
-			ids = append(ids, <-asked)
-		}
-		if err := s.renew(ctx, client, ids); err != nil {
-			return err
-		}
-	}
-	if errors.Is(ended, io.EOF) {
-		return nil
-	}
-	return toWire(ended)
-}
-
-// renew renews leases and sends a response for each. It renews none unless the caller may write all of their keys.
-func (s *leaseServer) renew(ctx context.Context, client grpc.BidiStreamingServer[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse], ids []lease.ID) error {
-	who, err := s.caller(ctx)
-	if err != nil {
-		return toWire(err)
-	}
-	if err := s.m.Auth().Anyone(who); err != nil {
-		return toWire(err)
-	}
-	for _, id := range ids {
-		if err := s.m.Auth().WriteLease(who, id, s.m.Attached()); err != nil {
-			return toWire(err)
-		}
-	}
-	for i, r := range s.m.LeasesRenew(ctx, ids) {
-		switch {
-		case errors.Is(r.Err, lease.ErrNotFound):
-			r.TTL = 0
-		case r.Err != nil:
-			return toWire(r.Err)
-		}
-		header, err := s.header()
-		if err != nil {
-			return err
-		}
-		if err := client.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: int64(ids[i]), TTL: r.TTL}); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -68,14 +68,12 @@ func (g *leaderGuard) await(ctx context.Context) error {
 	}
 }
 
-// unary is a grpc.UnaryServerInterceptor.
-func (g *leaderGuard) unary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if requiresLeader(ctx) {
-		if err := g.await(ctx); err != nil {
-			return nil, err
-		}
+// check admits a unary request. It reads the metadata only while there is no leader.
+func (g *leaderGuard) check(ctx context.Context) error {
+	if since, _ := g.leaderless(); since.IsZero() || !requiresLeader(ctx) {
+		return nil
 	}
-	return handler(ctx, request)
+	return g.await(ctx)
 }
 
 // stream is a grpc.StreamServerInterceptor.

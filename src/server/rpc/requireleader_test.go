@@ -68,11 +68,6 @@ func needsLeader(ctx context.Context) context.Context {
 	return metadata.NewIncomingContext(ctx, metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader))
 }
 
-func (g *guardedMember) call(ctx context.Context) error {
-	_, err := g.unary(ctx, nil, nil, func(context.Context, any) (any, error) { return nil, nil })
-	return err
-}
-
 func (g *guardedMember) open(ctx context.Context) {
 	go func() {
 		g.ended <- g.stream(nil, bareStream{ctx: ctx}, nil, func(_ any, s grpc.ServerStream) error {
@@ -87,13 +82,13 @@ func TestClientsThatNeedALeader(t *testing.T) {
 		w := NewWithT(t)
 		g, needs := newGuarded(), needsLeader(t.Context())
 		time.Sleep(time.Second)
-		w.Expect(g.call(t.Context())).To(Succeed())
-		w.Expect(g.call(needs)).To(MatchError(rpctypes.ErrGRPCNoLeader))
+		w.Expect(g.check(t.Context())).To(Succeed())
+		w.Expect(g.check(needs)).To(MatchError(rpctypes.ErrGRPCNoLeader))
 		g.open(needs)
 		w.Expect(<-g.ended).To(MatchError(rpctypes.ErrGRPCNoLeader))
 
 		g.elect()
-		w.Expect(g.call(needs)).To(Succeed())
+		w.Expect(g.check(needs)).To(Succeed())
 		g.open(needs)
 		time.Sleep(time.Minute)
 		w.Expect(g.ended).To(BeEmpty())
@@ -129,7 +124,7 @@ func TestRequestsWaitForTheNextLeader(t *testing.T) {
 		ctx, cancel := context.WithCancel(needsLeader(t.Context()))
 		called := make(chan error, 1)
 		g.open(ctx)
-		go func() { called <- g.call(ctx) }()
+		go func() { called <- g.check(ctx) }()
 		time.Sleep(900 * time.Millisecond)
 		w.Expect(called).To(BeEmpty())
 		g.elect()
@@ -139,7 +134,7 @@ func TestRequestsWaitForTheNextLeader(t *testing.T) {
 
 		// Who leaves meanwhile is not kept.
 		g.lose()
-		go func() { called <- g.call(ctx) }()
+		go func() { called <- g.check(ctx) }()
 		time.Sleep(100 * time.Millisecond)
 		cancel()
 		w.Expect(status.Code(<-called)).To(Equal(codes.Canceled))
@@ -147,7 +142,7 @@ func TestRequestsWaitForTheNextLeader(t *testing.T) {
 
 		// The time counts from when the leader was lost, not from the request.
 		begun := time.Now()
-		w.Expect(g.call(needsLeader(t.Context()))).To(MatchError(rpctypes.ErrGRPCNoLeader))
+		w.Expect(g.check(needsLeader(t.Context()))).To(MatchError(rpctypes.ErrGRPCNoLeader))
 		w.Expect(time.Since(begun)).To(Equal(900 * time.Millisecond))
 	})
 }

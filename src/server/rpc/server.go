@@ -19,6 +19,7 @@ import (
 
 	"quoin.dev/server/audit"
 	"quoin.dev/server/member"
+	"quoin.dev/server/oneport"
 )
 
 // Limits and sizes of a server.
@@ -33,8 +34,9 @@ const (
 	handshakeTimeout = 10 * time.Second
 	// headerListBytes bounds the metadata of a request: a token of a few kilobytes, and what proxies add.
 	headerListBytes = 64 << 10
-	// streamWorkers is the number of long-lived goroutines that serve requests. Reusing them avoids stack growth.
-	streamWorkers = 64
+	// streamWorkers is the number of long-lived goroutines that serve requests. Reusing them avoids stack growth, a
+	// tenth of the cost of a put. A worker is occupied while its write waits for the disk, and for the whole life of a watch stream.
+	streamWorkers = 1024
 )
 
 // Options are the limits of the client port.
@@ -71,7 +73,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout()}
 	who := identity{m: m, certificates: o.CertificatesName, audited: o.Audit != nil}
 	access := access{who}
-	unary := []grpc.UnaryServerInterceptor{o.Meter.unary, learner.unary, founder.unary, leader.unary, access.unary}
+	unary := []grpc.UnaryServerInterceptor{o.Meter.unary, (&guards{learner, founder, leader, access}).unary}
 	if o.SlowAfter > 0 && o.Logger != nil {
 		unary = slices.Insert(unary, 1, slowLog{o.SlowAfter, o.Logger}.unary)
 	}
@@ -92,6 +94,8 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		grpc.MaxConcurrentStreams(o.MaxConcurrentStreams),
 		grpc.WriteBufferSize(writeBufferBytes),
 		grpc.ReadBufferSize(readBufferBytes),
+		grpc.StaticStreamWindowSize(oneport.StreamWindowBytes),
+		grpc.StaticConnWindowSize(oneport.ConnWindowBytes),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: o.KeepAliveMinTime}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: o.KeepAliveInterval, Timeout: o.KeepAliveTimeout}),
