@@ -16,8 +16,8 @@ func registerMember(r *registrar, c *Config) {
 	c.Raft.ElectionTimeout = time.Second
 	r.value((*millis)(&c.Raft.ElectionTimeout), "election-timeout", "Milliseconds without a heartbeat until a follower starts an election. At least 5 heartbeats, at most 50000.")
 	r.bool(&c.Raft.InitialElectionTickAdvance, "initial-election-tick-advance", true, "Skip most of the first election timeout after a start, once connected to a quorum.")
-	r.uint64(&c.Raft.SnapshotCount, "snapshot-count", DefaultSnapshotCount, "Applied entries between two snapshots on disk. 0: the default.")
-	r.uint64(&c.Raft.SnapshotCatchupEntries, "snapshot-catchup-entries", DefaultSnapshotCatchupEntries, "Entries kept in memory behind a snapshot for slow followers. 0: the default.")
+	r.uint64(&c.Raft.SnapshotCount, "snapshot-count", DefaultSnapshotCount, "Applied entries between two snapshots on disk; fewer if they reach 256 MiB. 0: the default.")
+	r.uint64(&c.Raft.SnapshotCatchupEntries, "snapshot-catchup-entries", DefaultSnapshotCatchupEntries, "Entries kept in memory behind a snapshot for slow followers; fewer if they exceed 256 MB and average over 50 KiB. 0: the default.")
 	r.uint(&c.Storage.MaxSnapshots, "max-snapshots", 5, "Snapshot files to keep; 0 keeps all. Deprecated.")
 	r.uint(&c.Storage.MaxWALs, "max-wals", 5, "WAL files to keep; 0 keeps all.")
 	r.int64(&c.Storage.QuotaBytes, "quota-backend-bytes", 0, "Size of the database in bytes above which writes are refused. 0: 2 GiB, negative: no limit.")

@@ -41,6 +41,7 @@ type Proposer interface {
 
 // Snapshots is the part of snapshotter.Snapshotter that an Applier uses.
 type Snapshots interface {
+	Count([]*raftpb.Entry)
 	MaybeTake()
 	Force()
 	Reset(index uint64, members *membership.Cluster)
@@ -114,6 +115,7 @@ func (a *Applier) continueFrom(snapshot *raftpb.Snapshot) {
 
 // Apply implements raftnode.Machine.
 func (a *Applier) Apply(entries []*raftpb.Entry) {
+	a.Snapshots.Count(entries)
 	for len(entries) > 0 && !a.halted {
 		n := min(len(entries), commitEvery)
 		a.applyBatch(entries[:n])

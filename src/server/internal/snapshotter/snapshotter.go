@@ -54,6 +54,8 @@ type Snapshotter struct {
 	sending  atomic.Int32  // to followers
 	lastSent atomic.Int64  // when the last transfer ended, in Unix nanoseconds
 	reading  atomic.Int32  // by clients
+
+	appliedBytes atomic.Int64 // since the last snapshot began
 }
 
 // Status describes the snapshots of a member.
@@ -81,12 +83,16 @@ func (s *Snapshotter) Reset(index uint64, members *membership.Cluster) {
 // Force makes the next MaybeTake take a snapshot. A downgrade needs that.
 func (s *Snapshotter) Force() { s.forced.Store(true) }
 
-// MaybeTake starts a snapshot in the background if --snapshot-count entries were applied since the last one, or after Force.
+func (s *Snapshotter) due() bool {
+	return s.Store.Applied.Load()-s.last.Load() > s.Config.Raft.SnapshotCount || s.appliedBytes.Load() >= snapshotAfterBytes || s.forced.Load()
+}
+
+// MaybeTake starts a snapshot in the background if enough was applied since the last one, or after Force.
 func (s *Snapshotter) MaybeTake() {
-	due := s.Store.Applied.Load()-s.last.Load() > s.Config.Raft.SnapshotCount || s.forced.Load()
-	if !due || !s.taking.CompareAndSwap(false, true) {
+	if !s.due() || !s.taking.CompareAndSwap(false, true) {
 		return
 	}
+	s.appliedBytes.Store(0)
 	forced := s.forced.Swap(false) // the entry that forced it is applied, so this snapshot covers it
 	s.Stopper.Go(func() {
 		err := s.Take()
@@ -168,10 +174,10 @@ func (s *Snapshotter) compactLog(snapshot *raftpb.Snapshot) error {
 	if _, err := s.Log.CreateSnapshot(index, snapshot.GetMetadata().GetConfState(), snapshot.GetData()); err != nil && !errors.Is(err, raft.ErrSnapOutOfDate) {
 		return err
 	}
-	if index <= s.Config.Raft.SnapshotCatchupEntries || !s.mayCompactLog(time.Now()) {
+	if !s.mayCompactLog(time.Now()) {
 		return nil
 	}
-	last := min(index-s.Config.Raft.SnapshotCatchupEntries, s.Node.Applied())
+	last := min(s.lastToDrop(index), s.Node.Applied())
 	if err := s.Log.Compact(last); err != nil && !errors.Is(err, raft.ErrCompacted) {
 		return err
 	}

@@ -57,3 +57,21 @@ func TestLogIsNotCompactedBeyondRaftsAppliedIndex(t *testing.T) {
 		w.Expect(s.Log.FirstIndex()).To(Equal(c.first))
 	}
 }
+
+func TestLogOfLargeEntriesIsLimitedBySize(t *testing.T) {
+	w := NewWithT(t)
+	const entries = 1000
+	s := &Snapshotter{Config: config.Default(), Log: raft.NewMemoryStorage(), Node: laggingRaft{applied: entries}, Store: storetest.Open(t)}
+	value := make([]byte, 1<<20)
+	for i := range uint64(entries) {
+		w.Expect(s.due()).To(Equal(i >= 256), "after %d MiB", i)
+		batch := []*raftpb.Entry{{Index: new(i + 1), Term: new(uint64(1)), Data: value}}
+		w.Expect(s.Log.Append(batch)).To(Succeed())
+		s.Count(batch)
+	}
+	for _, c := range []struct{ catchup, kept uint64 }{{100_000, entries}, {5000, 244}, {100, 100}} {
+		s.Config.Raft.SnapshotCatchupEntries = c.catchup
+		w.Expect(s.compactLog(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(entries))}})).To(Succeed())
+		w.Expect(s.Log.FirstIndex()).To(Equal(entries - c.kept + 1))
+	}
+}
