@@ -1,7 +1,9 @@
 package watch
 
 import (
+	"cmp"
 	"errors"
+	"math"
 	"time"
 
 	"go.uber.org/zap"
@@ -10,15 +12,34 @@ import (
 )
 
 const (
-	// historyBytes is the approximate limit on the bytes that one pass reads from the store.
-	historyBytes = 256 << 10
-	// maxThrottleDelay bounds the pause after a pass, in case the pass itself was slow.
-	maxThrottleDelay = 20 * time.Millisecond
-	// recentPerPass bounds the in-memory batches of one pass, since the dispatcher is blocked meanwhile.
-	recentPerPass = 256
+	// recentPerStep and visitsPerStep bound the batches and the watchers of a step from memory, which blocks the dispatcher.
+	recentPerStep = 256
+	visitsPerStep = 16 << 10
+	// watchersPerStep is the number of watchers for which a pass gets one more step.
+	watchersPerStep = 1024
 )
 
-// catchUp runs catch-up passes whenever an unsynced watcher can make progress.
+// syncer catches up unsynced watchers. One goroutine owns it.
+//
+// It works in passes. A pass picks a start revision and activates the watchers at or after it, so that they share its reads. Each
+// step of the pass offers them the next changes. Only the start and the end of a pass visit every watcher, and the number of steps
+// grows with the number of watchers. The cost is therefore the sum of watchers and revisions, not their product.
+//
+// An active watcher has seen every change before max(Watcher.next, syncer.next).
+type syncer struct {
+	hub *Hub
+
+	next     int64      // first revision of the next step
+	watchers []*Watcher // includes all active watchers
+
+	passes  int
+	groups  int64 // how many groups of watchers take turns to read from the store
+	pacer   pacer
+	pacedAt int64         // the store's revision at the last step that read from it
+	changes []mvcc.Change // reused between steps
+}
+
+// catchUp runs passes whenever an unsynced watcher can make progress.
 func (h *Hub) catchUp() {
 	for {
 		select {
@@ -26,183 +47,227 @@ func (h *Hub) catchUp() {
 		case <-h.ctx.Done():
 			return
 		}
-		for h.ctx.Err() == nil && h.pass() {
-			h.throttle()
+		s := syncer{hub: h}
+		for more := true; more && h.ctx.Err() == nil; {
+			more = s.pass()
 		}
 	}
 }
 
-// throttle pauses between passes to leave time for writes, if there were any since the last call.
-func (h *Hub) throttle() {
-	h.mu.Lock()
-	took, gained, written := h.passDuration, h.passRevisions, h.dispatched-h.dispatchedAtPass
-	h.passDuration, h.dispatchedAtPass = 0, h.dispatched
-	h.mu.Unlock()
-	pause := throttleDelay(took, gained, written)
-	if pause == 0 {
-		return
+// pass runs one pass. It returns false if no watcher can make progress.
+func (s *syncer) pass() bool {
+	steps := s.plan()
+	if steps == 0 {
+		return false
 	}
-	select {
-	case <-time.After(pause):
-	case <-h.ctx.Done():
+	var err error
+	for ; steps > 0 && len(s.watchers) > 0 && err == nil; steps-- {
+		var counts matchCounts
+		if !s.stepFromMemory(&counts) {
+			err = s.stepFromStore(&counts)
+		}
+		if counts.refused > counts.taken {
+			break // most of what further steps read would have to be read again
+		}
 	}
+	s.finish()
+	return err == nil || s.hub.handleReadError(err)
 }
 
-// throttleDelay returns the pause after a pass. Writes normally get four fifths of the time. They get only half if the watchers
-// barely gain on them and would otherwise never catch up. gained counts the revisions that the pass covered, written the new
-// ones.
-func throttleDelay(took time.Duration, gained, written int64) time.Duration {
-	if written == 0 {
+// plan starts a pass for watchers whose stream has room, and returns its number of steps: 0 if there are no such watchers.
+func (s *syncer) plan() (steps int) {
+	h := s.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.attached {
 		return 0
 	}
-	pause := 4 * took
-	if gained < 2*written {
-		pause = took
+	candidates := h.listBehind((*Stream).hasRoom)
+	if len(candidates) == 0 {
+		return 0
 	}
-	return min(pause, maxThrottleDelay)
+	s.next, s.watchers = s.pickStart(candidates), candidates[:0]
+	for _, w := range candidates {
+		if w.behind && w.next >= s.next {
+			w.active = true
+			s.watchers = append(s.watchers, w)
+		}
+		h.yield()
+	}
+	return 1 + (len(h.lagging)+len(candidates))/watchersPerStep
 }
 
-// pass advances the unsynced watchers at or after one start revision by one step. It returns false if no watcher can make progress.
-func (h *Hub) pass() bool {
+// pickStart returns the start revision of a pass. Three choices take turns. The oldest revision collects all other watchers on its
+// way, which bounds the total work. The oldest one in memory and the newest one in the store serve watchers that are nearly synced,
+// so that they do not wait for those far behind.
+func (s *syncer) pickStart(candidates []*Watcher) int64 {
+	const none = math.MaxInt64
+	var oldest, oldestInMemory, newestInStore int64 = none, none, 0
+	for _, w := range candidates {
+		oldest = min(oldest, w.next)
+		if s.hub.recent.covers(w.next) {
+			oldestInMemory = min(oldestInMemory, w.next)
+		} else {
+			newestInStore = max(newestInStore, w.next)
+		}
+		s.hub.yield()
+	}
+	if s.groups = 1; newestInStore > oldest {
+		s.groups = 2
+	}
+	s.passes++
+	if s.passes%3 == 2 {
+		if oldestInMemory != none {
+			return oldestInMemory
+		}
+		s.passes++
+	}
+	if s.passes%3 == 0 {
+		return max(oldest, newestInStore)
+	}
+	return oldest
+}
+
+// stepFromMemory runs a step on the recent batches. It returns false if they do not reach back far enough.
+func (s *syncer) stepFromMemory(counts *matchCounts) bool {
+	h := s.hub
 	h.mu.Lock()
-	from, ok := h.planPass()
+	defer h.mu.Unlock()
+	batches, ok := h.recent.from(s.next, recentPerStep+1)
 	if !ok {
-		h.mu.Unlock()
 		return false
 	}
-	if batches, ok := h.recent.from(from, recentPerPass); ok {
-		next := h.dispatched + 1
-		for _, b := range batches {
-			h.match(&h.unsynced, b, b.revision)
-			next = b.revision + 1
+	next := h.dispatched + 1
+	for i, b := range batches {
+		if i == recentPerStep || counts.visited >= visitsPerStep {
+			next = b.revision
+			break
 		}
-		if len(batches) < recentPerPass {
-			next = h.dispatched + 1
-		}
-		h.finishPass(next)
+		h.match(&h.unsynced, b, b.revision, counts)
+	}
+	s.endStep(next)
+	return true
+}
+
+// errDetached ends a pass while the hub has no store.
+var errDetached = errors.New("watch: no store is attached")
+
+// stepFromStore runs a step that reads from the store, and then pauses to leave time for writes.
+func (s *syncer) stepFromStore(counts *matchCounts) error {
+	h := s.hub
+	began, from := time.Now(), s.next
+	next, now, err := s.read()
+	if err != nil {
+		return err
+	}
+	var b batch
+	for rest := s.changes; len(rest) > 0; rest = rest[len(b.changes):] {
+		b.reuse(rest)
+		h.mu.Lock()
+		h.match(&h.unsynced, &b, max(now, b.revision), counts)
 		h.mu.Unlock()
+	}
+	clear(s.changes)
+	h.mu.Lock()
+	s.endStep(next)
+	h.mu.Unlock()
+
+	written := now - cmp.Or(s.pacedAt, now)
+	s.pacedAt = now
+	if pause := s.pacer.pause(time.Since(began), next-from, written, s.groups); pause > 0 {
+		began = time.Now()
+		select {
+		case <-time.After(pause):
+		case <-h.ctx.Done():
+		}
+		s.pacer.slept = time.Since(began)
+	}
+	return nil
+}
+
+// read fills s.changes. It returns the revision that follows them, and the store's revision.
+func (s *syncer) read() (next, now int64, err error) {
+	h := s.hub
+	h.storeMu.RLock()
+	defer h.storeMu.RUnlock()
+	if h.store == nil {
+		return 0, 0, errDetached
+	}
+	now, s.changes = h.store.Revision(), s.changes[:0]
+	next, err = h.store.Changes(h.ctx, s.next, min(s.pacer.stepBytes(), h.streamBytes()), func(c mvcc.Change) {
+		s.changes = append(s.changes, c)
+	})
+	return next, now, err
+}
+
+// endStep lets the streams send what a step has queued. While the pass is level with the dispatcher, it makes the watchers synced.
+// The caller holds Hub.mu.
+func (s *syncer) endStep(next int64) {
+	h := s.hub
+	for _, stream := range h.heldStreams {
+		stream.inStep = false
+		stream.release()
+	}
+	clear(h.heldStreams)
+	h.heldStreams = h.heldStreams[:0]
+	s.next = max(s.next, next)
+	for len(s.watchers) > 0 && s.next > h.dispatched {
+		s.retireOne()
+	}
+}
+
+// finish ends a pass.
+func (s *syncer) finish() {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	for len(s.watchers) > 0 {
+		s.retireOne()
+	}
+}
+
+// retireOne takes one watcher out of the pass, makes it synced if it has reached the dispatcher, and yields.
+func (s *syncer) retireOne() {
+	h, w := s.hub, s.watchers[0]
+	s.watchers = s.watchers[1:]
+	if w.active {
+		w.active, w.next = false, max(w.next, s.next)
+		if h.attached && w.next > h.dispatched {
+			h.clearBehind(w)
+			h.unsynced.move(w, &h.synced)
+		}
+	}
+	h.yield()
+}
+
+// handleReadError reports whether catch-up can go on after err. An unexpected error comes from the database file and is logged.
+// Watchers that need the unreadable data receive no more events.
+func (h *Hub) handleReadError(err error) bool {
+	if errors.Is(err, mvcc.ErrCompacted) {
+		h.cancelCompacted()
 		return true
 	}
-	h.mu.Unlock()
-	return h.passFromStore(from)
+	if !errors.Is(err, errDetached) && h.ctx.Err() == nil {
+		h.logger.Error("failed to read history for watchers that are behind", zap.Error(err))
+	}
+	return false
 }
 
-// planPass picks the start revision of the next pass and its watchers: those at or after that revision whose stream has room.
-// Start revisions rotate, so that a watcher far behind does not delay those that are nearly synced. Watchers at the same revision
-// share one read.
-func (h *Hub) planPass() (from int64, ok bool) {
-	if !h.attached {
-		return 0, false
-	}
-	first, following := int64(-1), int64(-1)
-	h.unsynced.all(func(w *Watcher) {
-		if w.pass = passNone; !w.stream.hasRoom() {
-			return
-		}
-		w.pass = passWaiting
-		if first < 0 || w.next < first {
-			first = w.next
-		}
-		if w.next > h.passStart && (following < 0 || w.next < following) {
-			following = w.next
-		}
-	})
-	if first < 0 {
-		return 0, false
-	}
-	if h.passStart = following; following < 0 {
-		h.passStart = first
-	}
-	h.unsynced.all(func(w *Watcher) {
-		if w.pass == passWaiting && w.next >= h.passStart {
-			w.pass = passActive
-		}
-	})
-	return h.passStart, true
-}
-
-// passFromStore runs a pass that reads the changes from the store.
-func (h *Hub) passFromStore(from int64) bool {
+// cancelCompacted cancels the watchers whose next revision is compacted. No pass may be in progress.
+func (h *Hub) cancelCompacted() {
+	var compacted int64
 	h.storeMu.RLock()
-	store := h.store
-	if store == nil {
-		h.storeMu.RUnlock()
-		return false
+	if h.store != nil {
+		compacted = h.store.CompactRevision()
 	}
-	var batches []*batch
-	began := time.Now()
-	now := store.Revision()
-	next, err := store.Changes(h.ctx, from, min(historyBytes, h.streamBytes()), func(c mvcc.Change) {
-		if n := len(batches); n == 0 || batches[n-1].revision != c.Revision {
-			batches = append(batches, &batch{revision: c.Revision})
-		}
-		b := batches[len(batches)-1]
-		b.changes = append(b.changes, c)
-	})
-	compacted := store.CompactRevision()
 	h.storeMu.RUnlock()
-	if err != nil {
-		return h.handleReadError(err, compacted)
-	}
-	for _, b := range batches {
-		h.mu.Lock()
-		h.match(&h.unsynced, b, max(now, b.revision))
-		h.mu.Unlock()
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.finishPass(next)
-	h.passDuration, h.passRevisions = time.Since(began), next-from
-	return true
-}
-
-// finishPass advances the watchers of the pass to next, except those whose stream filled up. Watchers that have reached the
-// dispatched revision become synced.
-func (h *Hub) finishPass(next int64) {
-	for i, s := range h.heldStreams {
-		s.release()
-		h.heldStreams[i] = nil
-	}
-	h.heldStreams = h.heldStreams[:0]
-	if !h.attached {
-		return
-	}
-	var arrived []*Watcher
-	h.unsynced.all(func(w *Watcher) {
-		if w.pass != passActive {
-			return
+	for _, w := range h.listBehind(func(*Stream) bool { return true }) {
+		if w.behind && w.next < compacted {
+			rareCompactedWhileBehind.Reach()
+			h.remove(w)
+			w.stream.queueControl(Reply{ID: w.id, Canceled: true, CompactRevision: compacted})
 		}
-		if w.next = max(w.next, next); w.next > h.dispatched {
-			arrived = append(arrived, w)
-		}
-	})
-	for _, w := range arrived {
-		w.behind = false
-		h.unsynced.move(w, &h.synced)
+		h.yield()
 	}
-}
-
-// handleReadError cancels the watchers whose next revision is compacted. Any other error comes from the database file and is
-// logged. Watchers that need the unreadable data receive no more events.
-func (h *Hub) handleReadError(err error, compacted int64) bool {
-	if !errors.Is(err, mvcc.ErrCompacted) {
-		if h.ctx.Err() == nil {
-			h.logger.Error("failed to read history for watchers that are behind", zap.Error(err))
-		}
-		return false
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	var gone []*Watcher
-	h.unsynced.all(func(w *Watcher) {
-		if w.next < compacted {
-			gone = append(gone, w)
-		}
-	})
-	for _, w := range gone {
-		rareCompactedWhileBehind.Reach()
-		h.remove(w)
-		w.stream.queueControl(Reply{ID: w.id, Canceled: true, CompactRevision: compacted})
-	}
-	return true
 }

@@ -28,8 +28,9 @@ type Event struct {
 	Revision int64
 	Delete   bool
 
-	created bool   // there was no key before, hence no previous value
-	frame   []byte // encoded as a field of a WatchResponse
+	created bool      // there was no key before, hence no previous value
+	frame   []byte    // encoded as a field of a WatchResponse
+	alone   [1][]byte // holds frame: the Frames of every reply that has only this event
 
 	prev     sync.Once
 	withPrev []byte // the frame with the previous value, built on first use
@@ -37,22 +38,21 @@ type Event struct {
 
 // newEvent encodes a change.
 func newEvent(c *mvcc.Change) *Event {
-	body := make([]byte, 0, len(c.Raw)+32)
-	kv := len(c.Raw)
+	var headSpace, tailSpace [16]byte
+	head, tail := headSpace[:0], tailSpace[:0]
 	if c.Tombstone {
-		body = protowire.AppendTag(body, eventTypeField, protowire.VarintType)
-		body = protowire.AppendVarint(body, eventTypeDelete)
-		kv += protowire.SizeTag(kvModRevisionField) + protowire.SizeVarint(uint64(c.Revision))
-	}
-	body = protowire.AppendTag(body, eventKVField, protowire.BytesType)
-	body = protowire.AppendVarint(body, uint64(kv))
-	body = append(body, c.Raw...)
-	if c.Tombstone {
+		head = protowire.AppendTag(head, eventTypeField, protowire.VarintType)
+		head = protowire.AppendVarint(head, eventTypeDelete)
 		// A stored tombstone holds only the key.
-		body = protowire.AppendTag(body, kvModRevisionField, protowire.VarintType)
-		body = protowire.AppendVarint(body, uint64(c.Revision))
+		tail = protowire.AppendTag(tail, kvModRevisionField, protowire.VarintType)
+		tail = protowire.AppendVarint(tail, uint64(c.Revision))
 	}
-	return &Event{Key: c.Key, Revision: c.Revision, Delete: c.Tombstone, created: !c.Tombstone && c.Version == 1, frame: frameOf(body)}
+	head = protowire.AppendTag(head, eventKVField, protowire.BytesType)
+	head = protowire.AppendVarint(head, uint64(len(c.Raw)+len(tail)))
+	e := &Event{Key: c.Key, Revision: c.Revision, Delete: c.Tombstone, created: !c.Tombstone && c.Version == 1}
+	e.frame = frameOf(head, c.Raw, tail)
+	e.alone[0] = e.frame
+	return e
 }
 
 // frameOf joins the parts of an encoded event into a field of a WatchResponse.

@@ -9,15 +9,18 @@ package watch
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"go.uber.org/zap"
 
 	"quoin.dev/storage/mvcc"
 )
+
+// watchersPerLock is how many watchers a long loop handles before it lets others take Hub.mu.
+const watchersPerLock = 1024
 
 // batch is what one transaction changed.
 type batch struct {
@@ -37,6 +40,16 @@ func (b *batch) event(i int) *Event {
 	return b.events[i]
 }
 
+// reuse makes b the batch of the first revision in changes.
+func (b *batch) reuse(changes []mvcc.Change) {
+	n := 1
+	for n < len(changes) && changes[n].Revision == changes[0].Revision {
+		n++
+	}
+	b.revision, b.changes, b.events = changes[0].Revision, changes[:n], slices.Grow(b.events[:0], n)[:n]
+	clear(b.events)
+}
+
 // Hub connects one store with all watchers.
 type Hub struct {
 	logger *zap.Logger
@@ -53,19 +66,17 @@ type Hub struct {
 	streams          atomic.Int64 // number of open streams
 	totalStreamBytes int64        // approximate limit on the bytes queued in all streams
 
-	mu               sync.Mutex // taken before Stream.mu
-	open             map[*Stream]struct{}
-	attached         bool
-	synced           matcher
-	unsynced         matcher
-	recent           recent
-	dispatched       int64 // every batch up to this revision was matched
-	passStart        int64 // start revision of the last catch-up pass
-	touched          []touch
-	heldStreams      []*Stream     // streams that were offered events in the current pass
-	passDuration     time.Duration // of the last pass, if it read from the store
-	passRevisions    int64         // revisions that this pass covered
-	dispatchedAtPass int64         // value of dispatched when it ended
+	mu          sync.Mutex // taken before Stream.mu
+	open        map[*Stream]struct{}
+	attached    bool
+	synced      matcher
+	unsynced    matcher
+	recent      recent
+	dispatched  int64                // every batch up to this revision was matched
+	lagging     map[*Stream]struct{} // streams with unsynced watchers
+	touched     []touch
+	heldStreams []*Stream // streams that were offered events in the current catch-up step
+	sinceYield  int       // calls of yield since it last released mu
 
 	catchUpWake chan struct{} // signalled when unsynced watchers may be able to make progress
 }
@@ -73,6 +84,7 @@ type Hub struct {
 // New returns a hub without a store.
 func New(logger *zap.Logger) *Hub {
 	h := &Hub{logger: logger, totalStreamBytes: totalStreamBytes, open: map[*Stream]struct{}{}, catchUpWake: make(chan struct{}, 1)}
+	h.lagging = map[*Stream]struct{}{}
 	h.inbox.init()
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	h.loops.Go(h.dispatch)
@@ -110,7 +122,6 @@ func (h *Hub) Detach() {
 	h.inbox.take() // the next store contains these changes
 	h.recent = recent{}
 	h.markAllUnsynced()
-	h.unsynced.all(func(w *Watcher) { w.pass = passNone })
 }
 
 // Publish queues the changes of one transaction without blocking. Calls must be in revision order.
@@ -136,9 +147,26 @@ func (s *Stream) Close() {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	delete(s.hub.open, s)
+	s.closed = true
+	if s.progress.timer != nil {
+		s.progress.timer.Stop()
+	}
 	for _, w := range s.watchers {
 		s.hub.remove(w)
+		s.hub.yield()
 	}
+}
+
+// yield is called with mu held, once per iteration of a long loop. It briefly releases mu now and then, so anything that mu guards
+// may change during the call.
+func (h *Hub) yield() {
+	if h.sinceYield++; h.sinceYield < watchersPerLock {
+		return
+	}
+	h.sinceYield = 0
+	h.mu.Unlock()
+	runtime.Gosched() // a waiter that Unlock woke is queued on this processor
+	h.mu.Lock()
 }
 
 // streamBytes returns the limit on the bytes queued in one stream.
@@ -161,10 +189,12 @@ func (h *Hub) startBuffering() {
 func (h *Hub) remove(w *Watcher) {
 	if w.behind {
 		h.unsynced.remove(w)
+		h.clearBehind(w)
 	} else {
 		h.synced.remove(w)
 	}
 	delete(w.stream.watchers, w.id)
+	delete(w.stream.progress.future, w)
 	if h.unsynced.count+h.synced.count == 0 {
 		h.inbox.watched.Store(false)
 	}
@@ -190,7 +220,7 @@ func (h *Hub) dispatch() {
 		for i := range batches {
 			h.mu.Lock()
 			if b := &batches[i]; h.attached && b.revision > h.dispatched {
-				h.match(&h.synced, b, b.revision)
+				h.match(&h.synced, b, b.revision, new(matchCounts))
 				h.dispatched = b.revision
 				h.recent.add(b)
 			}
@@ -205,12 +235,16 @@ type touch struct {
 	events []*Event
 }
 
+// matchCounts counts the watchers that match has visited, and those that took or refused events.
+type matchCounts struct{ visited, taken, refused int }
+
 // match offers a batch to the matching watchers in m. Watchers whose stream is full become unsynced.
-func (h *Hub) match(m *matcher, b *batch, header int64) {
+func (h *Hub) match(m *matcher, b *batch, header int64, counts *matchCounts) {
 	for i := range b.changes {
 		c := &b.changes[i]
 		m.each(c.Key, func(w *Watcher) {
-			if w.next > b.revision || (w.behind && w.pass != passActive) || (c.Tombstone && w.noDelete) || (!c.Tombstone && w.noPut) {
+			counts.visited++
+			if w.next > b.revision || (w.behind && !w.active) || (c.Tombstone && w.noDelete) || (!c.Tombstone && w.noPut) {
 				return
 			}
 			h.touch(w, b.event(i))
@@ -218,7 +252,11 @@ func (h *Hub) match(m *matcher, b *batch, header int64) {
 	}
 	for i := range h.touched {
 		t := &h.touched[i]
-		h.offer(t.w, b, header, t.events)
+		if h.offer(t.w, b, header, t.events) {
+			counts.taken++
+		} else {
+			counts.refused++
+		}
 		clear(t.events)
 		t.w, t.events = nil, t.events[:0]
 	}
@@ -237,34 +275,28 @@ func (h *Hub) touch(w *Watcher, e *Event) {
 	t.events = append(t.events, e)
 }
 
-// offer gives a watcher its events of a batch.
-func (h *Hub) offer(w *Watcher, b *batch, header int64, events []*Event) {
-	taken := w.stream.offer(w, header, events)
-	if w.behind {
-		h.heldStreams = append(h.heldStreams, w.stream) // released when the pass is over
-	} else {
-		w.stream.signal()
+// offer gives a watcher its events of a batch. It returns false if the stream is full.
+func (h *Hub) offer(w *Watcher, b *batch, header int64, events []*Event) bool {
+	s := w.stream
+	taken := s.offer(w, header, events)
+	if !w.behind {
+		s.signal()
+	} else if !s.inStep {
+		s.inStep = true
+		h.heldStreams = append(h.heldStreams, s)
 	}
 	w.touchedIndex, w.quiet = 0, false
 	switch {
 	case taken:
 		w.next = b.revision + 1
 	case w.behind:
-		w.pass, w.next = passNone, b.revision
+		w.active, w.next = false, b.revision
 	default:
-		w.behind, w.pass, w.next = true, passNone, b.revision
+		w.next = b.revision
+		h.setBehind(w)
 		h.synced.move(w, &h.unsynced)
 	}
-}
-
-// markAllUnsynced makes every synced watcher catch up, starting after the dispatched revision.
-func (h *Hub) markAllUnsynced() {
-	var all []*Watcher
-	h.synced.all(func(w *Watcher) { all = append(all, w) })
-	for _, w := range all {
-		w.behind, w.pass, w.next = true, passNone, max(w.next, h.dispatched+1)
-		h.synced.move(w, &h.unsynced)
-	}
+	return taken
 }
 
 // wakeCatchUp wakes the goroutine that lets watchers catch up.
@@ -273,22 +305,4 @@ func (h *Hub) wakeCatchUp() {
 	case h.catchUpWake <- struct{}{}:
 	default:
 	}
-}
-
-// reply builds the Reply for a dequeued entry.
-func (h *Hub) reply(e *entry) Reply {
-	if e.control != nil {
-		return *e.control
-	}
-	r := Reply{ID: e.w.id, Revision: e.revision, Fragment: e.w.fragment, Frames: make([][]byte, len(e.events))}
-	if e.w.prevKV {
-		h.storeMu.RLock()
-		defer h.storeMu.RUnlock()
-	}
-	for i, ev := range e.events {
-		if r.Frames[i] = ev.frame; e.w.prevKV && h.store != nil {
-			r.Frames[i] = ev.frameWithPrev(h.store)
-		}
-	}
-	return r
 }

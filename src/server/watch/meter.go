@@ -34,6 +34,7 @@ func (h *Hub) Counts() Counts {
 		c.WaitingEvents += s.events
 		c.WaitingBytes += s.bytes
 		s.mu.Unlock()
+		h.yield()
 	}
 	return c
 }

@@ -85,9 +85,14 @@ func (r *recent) add(b *batch) {
 	}
 }
 
+// covers reports whether r holds every dispatched batch from revision on.
+func (r *recent) covers(revision int64) bool {
+	return len(r.batches) > 0 && revision >= r.batches[0].revision
+}
+
 // from returns the batches of revision and later ones, at most n; false if the first of them may have been dropped.
 func (r *recent) from(revision int64, n int) ([]*batch, bool) {
-	if len(r.batches) == 0 || revision < r.batches[0].revision {
+	if !r.covers(revision) {
 		return nil, false
 	}
 	i, _ := slices.BinarySearchFunc(r.batches, revision, func(b *batch, rev int64) int { return int(b.revision - rev) })

@@ -15,7 +15,7 @@ func memory(streams []*Stream) (held, queued int) {
 	seen := map[*Event]bool{}
 	for _, s := range streams {
 		s.mu.Lock()
-		for _, e := range s.queue[s.head:] {
+		for e := s.first; e != nil; e = e.next {
 			for _, ev := range e.events {
 				if queued += len(ev.frame); !seen[ev] {
 					seen[ev] = true

@@ -30,44 +30,33 @@ type Reply struct {
 	Reason            string
 	CompactRevision   int64
 	Fragment          bool // the watcher accepts fragmented responses
-	// Frames are the events, each as field of a WatchResponse. They are shared and must not be changed.
+	// Frames are the events, each as field of a WatchResponse. The slice and its elements are shared and must not be changed.
 	Frames [][]byte
-}
-
-// entry is a queued reply: a control reply, or the events of one watcher. Events can be appended to it until a control reply is
-// queued behind it.
-type entry struct {
-	control *Reply
-
-	w         *Watcher
-	revision  int64 // of the header
-	events    []*Event
-	one       [1]*Event // inline storage for the common case of one event
-	revisions int
-	bytes     int
-	epoch     uint64
 }
 
 // Stream is the queue of replies to the watchers of one client stream. Hub methods fill it, Next empties it.
 type Stream struct {
 	hub *Hub
-	// Hub.mu guards watchers and nextID.
+	// Hub.mu guards this group of fields.
 	watchers map[int64]*Watcher
 	nextID   int64
+	behind   []*Watcher // the unsynced watchers
+	inStep   bool       // it is in Hub.heldStreams
+	closed   bool
+
+	progress progressState
 
 	wake chan struct{} // signalled when there is a reply to send
-	sent chan struct{} // signalled when a reply was dequeued
+	sent chan struct{} // signalled when a control reply was dequeued
 
-	mu sync.Mutex // innermost
-	// queue[head:] holds the unsent entries.
-	queue   []*entry
-	head    int
-	epoch   uint64 // entries of older epochs accept no more events
-	bytes   int
-	events  int
-	control int // number of queued replies without events
-	full    bool
-	held    bool // a pass is adding events, which go out together when it is over
+	mu          sync.Mutex // innermost
+	first, last *entry     // the queue of unsent entries
+	epoch       uint64     // entries of older epochs accept no more events
+	bytes       int
+	events      int
+	control     int // number of queued replies without events
+	full        bool
+	held        bool // a catch-up step is adding events, which go out together when it is over
 }
 
 // Next blocks until there is a reply or ctx is done. On each tick it queues progress notifications for idle watchers. Only one
@@ -76,7 +65,12 @@ func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error)
 	for {
 		if e := s.pop(); e != nil {
 			s.hub.meter.Events.Add(uint64(len(e.events)))
-			return s.hub.reply(e), nil
+			r := s.hub.reply(e)
+			e.free()
+			return r, nil
+		}
+		if s.continueTick() {
+			continue
 		}
 		select {
 		case <-s.wake:
@@ -108,22 +102,21 @@ func (s *Stream) Ready(ctx context.Context) error {
 func (s *Stream) pop() *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.head == len(s.queue) || (s.held && s.queue[s.head].control == nil) {
+	e := s.first
+	if e == nil || (s.held && e.control == nil) {
 		return nil
 	}
-	e := s.queue[s.head]
-	s.queue[s.head] = nil
-	if s.head++; s.head == len(s.queue) {
-		s.queue, s.head = s.queue[:0], 0
+	if s.first = e.next; s.first == nil {
+		s.last = nil
 	}
 	s.bytes -= e.bytes
 	s.events -= len(e.events)
 	if e.control != nil {
 		s.control--
-	}
-	select {
-	case s.sent <- struct{}{}:
-	default:
+		select {
+		case s.sent <- struct{}{}:
+		default:
+		}
 	}
 	if e.w != nil && e.w.open == e {
 		e.w.open = nil
@@ -140,12 +133,12 @@ func (s *Stream) queueControl(r Reply) {
 	s.mu.Lock()
 	s.epoch++
 	s.control++
-	s.push(&entry{control: &r})
+	s.push(newControlEntry(r))
 	s.mu.Unlock()
 	s.signal()
 }
 
-// release lets the stream send the events that a catch-up pass has queued.
+// release lets the stream send the events that a catch-up step has queued.
 func (s *Stream) release() {
 	s.mu.Lock()
 	s.held = false
@@ -163,8 +156,7 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	}
 	e := w.open
 	if e == nil || e.epoch != s.epoch || e.revisions == replyRevisions || e.bytes >= replyBytes {
-		e = &entry{w: w, epoch: s.epoch}
-		e.events = e.one[:0]
+		e = newEventsEntry(w, s.epoch)
 		w.open = e
 		s.push(e)
 	}
@@ -192,12 +184,12 @@ func (s *Stream) hasRoom() bool {
 
 // push appends an entry; the caller holds mu.
 func (s *Stream) push(e *entry) {
-	if s.head > len(s.queue)/2 && len(s.queue) == cap(s.queue) {
-		n := copy(s.queue, s.queue[s.head:])
-		clear(s.queue[n:])
-		s.queue, s.head = s.queue[:n], 0
+	if s.last == nil {
+		s.first = e
+	} else {
+		s.last.next = e
 	}
-	s.queue = append(s.queue, e)
+	s.last = e
 }
 
 // signal wakes the goroutine in Next.

@@ -30,22 +30,14 @@ type Watcher struct {
 	next         int64 // first revision that was not seen
 	open         *entry
 	touchedIndex int32 // 1-based index in Hub.touched while a batch is matched; 0 if absent
+	behindIndex  int32 // index in Stream.behind, if behind
 
 	prevKV, noPut, noDelete, fragment, progress bool
 
 	behind bool
-	pass   pass // role in the current catch-up pass, if behind
+	active bool // it is behind and takes part in the current catch-up pass
 	quiet  bool // no event since the last tick
 }
-
-// pass is the role of an unsynced watcher in a catch-up pass.
-type pass uint8
-
-const (
-	passNone    pass = iota // its stream is full, or it became unsynced after the pass began
-	passWaiting             // its next revision is before the start of the pass
-	passActive
-)
 
 // newInterval converts the range of a watch. An empty key means the smallest key. An end of one zero byte means no upper bound.
 func newInterval(key, end []byte) (interval, error) {
@@ -64,7 +56,7 @@ func newInterval(key, end []byte) (interval, error) {
 }
 
 // Watch adds a watcher and queues its created reply with revision now. If the start revision is compacted, a canceled reply
-// follows immediately.
+// follows immediately. A closed stream ignores the call.
 func (s *Stream) Watch(o Options, now, compacted int64) error {
 	in, err := newInterval(o.Key, o.End)
 	if err != nil {
@@ -73,6 +65,9 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 	h := s.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if s.closed {
+		return nil
+	}
 	id := o.ID
 	if id == 0 {
 		for s.watchers[s.nextID] != nil {
@@ -97,11 +92,12 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 	}
 	s.watchers[id] = w
 	h.startBuffering()
+	s.trackStart(w)
 	if w.next > h.dispatched && h.attached {
 		h.synced.add(in, w)
 		return nil
 	}
-	w.behind = true
+	h.setBehind(w)
 	h.unsynced.add(in, w)
 	h.wakeCatchUp()
 	return nil
@@ -124,40 +120,3 @@ func (s *Stream) Cancel(id, now int64) bool {
 func (s *Stream) Refuse(reason string, now int64) {
 	s.queueControl(Reply{ID: -1, Created: true, Canceled: true, Reason: reason, Revision: now})
 }
-
-// Progress handles a progress request. Behind the pending events, it queues the revision that all of the stream's watchers have
-// reached. It queues nothing if the stream has no watchers, or if one is unsynced or starts at a future revision.
-func (s *Stream) Progress() {
-	s.hub.mu.Lock()
-	defer s.hub.mu.Unlock()
-	for _, w := range s.watchers {
-		if !s.hub.canReportProgress(w) {
-			return
-		}
-	}
-	if len(s.watchers) > 0 {
-		s.queueControl(Reply{ID: -1, Revision: s.hub.dispatched})
-	}
-}
-
-// Tick queues a progress notification for each watcher that requested them and has had no event since the last tick. It does
-// nothing while earlier control replies are still queued.
-func (s *Stream) Tick() {
-	s.mu.Lock()
-	waiting := s.control > 0
-	s.mu.Unlock()
-	if waiting {
-		return
-	}
-	s.hub.mu.Lock()
-	defer s.hub.mu.Unlock()
-	for _, w := range s.watchers {
-		if w.progress && w.quiet && s.hub.canReportProgress(w) {
-			s.queueControl(Reply{ID: w.id, Revision: s.hub.dispatched})
-		}
-		w.quiet = true
-	}
-}
-
-// canReportProgress reports whether w is synced and the dispatcher has reached its start revision.
-func (h *Hub) canReportProgress(w *Watcher) bool { return !w.behind && w.start <= h.dispatched }

@@ -1,0 +1,81 @@
+package watch
+
+import "sync"
+
+// pooledEvents bounds the capacity for events that a recycled entry keeps.
+const pooledEvents = 16
+
+// entry is a queued reply: a control reply, or the events of one watcher. Events can be appended to it until a control reply is
+// queued behind it.
+type entry struct {
+	next    *entry // in the queue
+	control *Reply
+
+	w         *Watcher
+	revision  int64 // of the header
+	events    []*Event
+	one       [1]*Event // inline storage for the common case of one event
+	revisions int
+	bytes     int
+	epoch     uint64
+}
+
+// Entries and control replies are recycled, since there is one for every response.
+var (
+	entryPool   = sync.Pool{New: func() any { return new(entry) }}
+	controlPool = sync.Pool{New: func() any { return new(Reply) }}
+)
+
+// newControlEntry returns an entry for a reply without events.
+func newControlEntry(r Reply) *entry {
+	e := entryPool.Get().(*entry)
+	e.control = controlPool.Get().(*Reply)
+	*e.control = r
+	return e
+}
+
+// newEventsEntry returns an empty entry for the events of w.
+func newEventsEntry(w *Watcher, epoch uint64) *entry {
+	e := entryPool.Get().(*entry)
+	e.w, e.epoch = w, epoch
+	if e.events == nil {
+		e.events = e.one[:0]
+	}
+	return e
+}
+
+// free recycles a dequeued entry.
+func (e *entry) free() {
+	if e.control != nil {
+		controlPool.Put(e.control)
+	}
+	var events []*Event
+	if cap(e.events) <= pooledEvents {
+		clear(e.events)
+		events = e.events[:0]
+	}
+	*e = entry{events: events}
+	entryPool.Put(e)
+}
+
+// reply builds the Reply for a dequeued entry.
+func (h *Hub) reply(e *entry) Reply {
+	if e.control != nil {
+		return *e.control
+	}
+	r := Reply{ID: e.w.id, Revision: e.revision, Fragment: e.w.fragment}
+	if e.w.prevKV {
+		h.storeMu.RLock()
+		defer h.storeMu.RUnlock()
+	} else if len(e.events) == 1 {
+		r.Frames = e.events[0].alone[:]
+		return r
+	}
+	r.Frames = make([][]byte, len(e.events))
+	for i, ev := range e.events {
+		if r.Frames[i] = ev.frame; e.w.prevKV && h.store != nil {
+			r.Frames[i] = ev.frameWithPrev(h.store)
+		}
+	}
+	return r
+}
