@@ -2,36 +2,20 @@ package rpc
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
 	"math/rand/v2"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
-	"quoin.dev/server/member"
 	"quoin.dev/server/watch"
 )
-
-// Field numbers of WatchResponse. Events arrive already encoded with their tag.
-const (
-	watchIDField              = 2
-	watchCreatedField         = 3
-	watchCanceledField        = 4
-	watchCompactRevisionField = 5
-	watchCancelReasonField    = 6
-	watchFragmentField        = 7
-)
-
-// sharedFrameBytes is the minimum size at which an event is shared instead of copied.
-const sharedFrameBytes = 1 << 10
 
 // progressJitter lengthens a stream's progress interval by a random fraction of up to 1/progressJitter. Streams that were opened
 // together then do not send their notifications together.
@@ -44,16 +28,6 @@ type watchServer struct {
 	progress time.Duration // interval of progress notifications for idle watches
 	meter    *Meter
 	audits   *auditor
-}
-
-// watchSender writes the replies of one stream.
-type watchSender struct {
-	client grpc.ServerStream
-	m      *member.Member
-	// header is the encoded header of the last reply; the next ones mostly have the same.
-	header   []byte
-	revision int64
-	term     uint64
 }
 
 // Watch serves one client stream: one goroutine reads requests, this one sends replies.
@@ -70,18 +44,18 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 			stop(err)
 		}
 	}()
-	ticker := time.NewTicker(s.progress + rand.N(s.progress/progressJitter))
-	defer ticker.Stop()
+	stream.TickEvery(s.progress + rand.N(s.progress/progressJitter))
 	sender := watchSender{client: client, m: s.m}
+	opened := time.Now() // time.Since reads one clock, time.Now two
 	for {
-		reply, err := stream.Next(ctx, ticker.C)
+		reply, err := stream.Next(ctx, nil)
 		if err == nil {
 			err = s.m.Trusted()
 		}
 		if err == nil {
-			begun := time.Now()
+			begun := time.Since(opened)
 			err = sender.send(&reply)
-			s.meter.Watch.sent(&reply, time.Since(begun))
+			s.meter.Watch.sent(&reply, time.Since(opened)-begun)
 		} else {
 			err = context.Cause(ctx)
 		}
@@ -97,11 +71,13 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 
 // receive handles requests until the client closes its send side or an error occurs.
 func (s *watchServer) receive(ctx context.Context, client grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse], stream *watch.Stream) error {
+	r := new(pb.WatchRequest)
 	for {
 		if err := stream.Ready(ctx); err != nil {
 			return err
 		}
-		r, err := client.Recv()
+		r.Reset()
+		err := client.RecvMsg(r)
 		if err != nil {
 			return err
 		}
@@ -163,75 +139,4 @@ func create(stream *watch.Stream, r *pb.WatchCreateRequest, now, compacted int64
 	if err := stream.Watch(o, now, compacted); err != nil {
 		stream.Refuse(err.Error(), now)
 	}
-}
-
-// send writes one reply. It fragments a large reply if the watcher allows that.
-func (s *watchSender) send(r *watch.Reply) error {
-	most := s.m.MaxRequestBytes() + OverheadBytes
-	frames := r.Frames
-	for {
-		n, more := len(frames), false
-		if r.Fragment {
-			n = fragmentLen(frames, most)
-			more = n < len(frames)
-		}
-		if err := s.client.SendMsg(s.message(r, frames[:n], more)); err != nil || !more {
-			return err
-		}
-		frames = frames[n:]
-	}
-}
-
-// fragmentLen returns how many frames fit in a message smaller than most bytes, but at least one.
-func fragmentLen(frames [][]byte, most int) int {
-	bytes := 0
-	for i, f := range frames {
-		if bytes += len(f); bytes >= most && i > 0 {
-			return i
-		}
-	}
-	return len(frames)
-}
-
-// message encodes a reply. It shares a single or large frame and copies small frames into one buffer.
-func (s *watchSender) message(r *watch.Reply, frames [][]byte, more bool) *spliced {
-	header := s.encodedHeader(r.Revision)
-	size := len(header) + 2*binary.MaxVarintLen64 + len(r.Reason)
-	shared := func(f []byte) bool { return len(frames) == 1 || len(f) >= sharedFrameBytes }
-	for _, f := range frames {
-		if !shared(f) {
-			size += len(f)
-		}
-	}
-	// Many small replies may be queued at once, so allocate only what each needs. Only large replies use pooled buffers.
-	m := &spliced{piece: make([]byte, 0, min(size, pieceBytes-1))}
-	m.write(header)
-	m.number(watchIDField, r.ID)
-	m.flag(watchCreatedField, r.Created)
-	m.flag(watchCanceledField, r.Canceled)
-	m.number(watchCompactRevisionField, r.CompactRevision)
-	if r.Reason != "" {
-		m.write(protowire.AppendString(protowire.AppendTag(nil, watchCancelReasonField, protowire.BytesType), r.Reason))
-	}
-	m.flag(watchFragmentField, more)
-	for _, f := range frames {
-		if shared(f) {
-			m.share(f)
-		} else {
-			m.write(f)
-		}
-	}
-	return m
-}
-
-// encodedHeader returns the response header, encoded as the first field of a reply.
-func (s *watchSender) encodedHeader(revision int64) []byte {
-	h := pb.ResponseHeader{Revision: revision}
-	s.m.FillHeader(&h)
-	if s.header == nil || s.revision != revision || s.term != h.RaftTerm {
-		var m spliced
-		m.header(&h)
-		s.header, s.revision, s.term = m.piece, revision, h.RaftTerm
-	}
-	return s.header
 }
