@@ -62,13 +62,6 @@ func (r *spliced) write(p []byte) {
 	}
 }
 
-// share appends p without copying it. p must not change afterwards.
-func (r *spliced) share(p []byte) {
-	r.flush()
-	r.full = append(r.full, mem.SliceBuffer(p))
-	r.bytes += len(p)
-}
-
 func (r *spliced) nextPiece(want int) {
 	if r.piece == nil && want <= firstPieceBytes/2 {
 		r.piece = make([]byte, 0, firstPieceBytes)
