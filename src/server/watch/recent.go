@@ -8,11 +8,12 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// Memory limits for changes that are not dispatched yet (inbox) and for dispatched ones (recent).
+// Memory limits for changes that are not dispatched yet (inbox) and for dispatched ones (recent). A recent change takes up to four
+// times its size: it keeps its encoded events, with and without the previous value.
 const (
 	inboxBytes    = 64 << 20
-	recentBytes   = 8 << 20
-	recentBatches = 8 << 10
+	recentBytes   = 1 << 20
+	recentBatches = 2 << 10
 )
 
 // inbox buffers the applier's changes for the dispatcher.
