@@ -91,6 +91,7 @@ type revoker struct {
 	ctx    context.Context // ends with the term
 	term   uint64
 	logger *zap.Logger
+	queue  backlog       // expired, not proposed yet
 	sent   chan revoke   // in flight, in log order
 	free   chan struct{} // signaled when one of them has completed
 	last   time.Time     // when the last group was sent
@@ -114,7 +115,7 @@ func (r *revoker) step(now time.Time) (next time.Time, ok bool) {
 	if since := now.Sub(r.last); since < time.Second {
 		room = min(room, int(since*revokesPerSecond/time.Second))
 	}
-	ids, next := r.k.Clock.Expired(now, room)
+	ids, next := r.queue.take(r.k.Clock, now, room)
 	for _, id := range ids {
 		p, err := r.k.Proposer.Begin(r.term, r.k.Root(), &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: int64(id)}})
 		if err != nil {
