@@ -22,7 +22,8 @@ one, and memory use must stay bounded.
  1. Build. The Key bucket, which is nearly all of the file, is copied in chunks. Its rows are only appended or deleted, so
     fileBuilder builds the new pages directly: each is full and written once. bbolt would rewrite the last page for every
     chunk, which with large values leaves more free space than data. Each chunk uses its own view, so no page of the old file
-    stays pinned. Meanwhile the flusher only records which rows it deletes.
+    stays pinned. rowReader bypasses the mmap, so none stays resident either. Meanwhile the flusher only records which rows it
+    deletes.
  2. Mirror. At the end of the bucket, the flusher blocks for one last chunk: the newly appended rows and the small buckets.
     bbolt then opens the finished file. From then on the flusher writes every batch durably to the old file, and then to the
     new one without fsync. Rows that did not fit into the last chunk are copied in transactions. Each transaction begins
@@ -212,8 +213,9 @@ func (b *Backend) moveTo(t *defragCopy, tx *readTx, file *os.File) {
 	if old == nil {
 		return // closed already
 	}
-	old.release()
 	go func() { // errors do not matter: the old file is already unlinked
+		b.unmapGradually(old)
+		old.release()
 		_ = oldDB.Close() // waits for readers
 		if file != nil {
 			b.shrinkGradually(file)

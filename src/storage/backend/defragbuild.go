@@ -83,7 +83,7 @@ func (t *defragCopy) copyKeys(keys *tree, afterKey []byte) (last []byte, copied 
 	if in == nil {
 		return nil, 0, false, nil
 	}
-	return keys.copyRows(in, afterKey, copyChunkBytes)
+	return keys.copyRows(v.tx.file, in, afterKey, copyChunkBytes)
 }
 
 // lastChunk adds the newly appended rows of the Key bucket, and all other buckets. Any row of those buckets can change, so they
@@ -96,7 +96,7 @@ func (t *defragCopy) lastChunk(file *fileBuilder, keys *tree, afterKey []byte) (
 	defer v.Close()
 	room := copyChunkBytes
 	add := func(name []byte, in *bbolt.Bucket, to *tree, afterKey []byte) error {
-		last, copied, more, err := to.copyRows(in, afterKey, room)
+		last, copied, more, err := to.copyRows(v.tx.file, in, afterKey, room)
 		if err != nil {
 			return fmt.Errorf("copy bucket %s: %w", name, err)
 		}
@@ -151,21 +151,21 @@ func (t *defragCopy) copyRows(r rest, end []byte) (last []byte, copied int, err 
 			return err
 		}
 		defer v.Close()
-		c := v.tx.tx.Bucket(r.bucket).Cursor()
-		for k, value := c.Seek(r.afterKey); k != nil && bytes.Compare(k, end) <= 0 && copied < copyChunkBytes; k, value = c.Next() {
-			if bytes.Equal(k, r.afterKey) {
-				continue
+		var rowErr error
+		err = t.source.scan(v.tx.file, v.tx.tx.Bucket(r.bucket), r.afterKey, func(k, value []byte) bool {
+			if bytes.Compare(k, end) > 0 {
+				return false
 			}
 			if value == nil {
-				return fmt.Errorf("it holds bucket %q, which no store file has", k)
+				rowErr = fmt.Errorf("it holds bucket %q, which no store file has", k)
+				return false
 			}
-			if err := out.Put(k, slices.Clone(value)); err != nil { // cloned: the view closes before the commit
-				return err
-			}
-			copied += rowBytes(k, value)
 			last = slices.Clone(k)
-		}
-		return nil
+			rowErr = out.Put(last, slices.Clone(value)) // cloned: bbolt keeps it until the commit
+			copied += rowBytes(k, value)
+			return rowErr == nil && copied < copyChunkBytes
+		})
+		return errors.Join(err, rowErr)
 	})
 	return last, copied, err
 }

@@ -18,6 +18,7 @@ type fileBuilder struct {
 	first    uint64 // id of the first of them
 	next     uint64 // id of the next page
 	buckets  []builtBucket
+	source   rowReader // reads the rows for copyRows
 }
 
 // builtBucket is a bucket's entry in the root bucket.

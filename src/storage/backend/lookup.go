@@ -21,13 +21,14 @@ func newLookup(tx *bbolt.Tx, in *bbolt.Bucket) (l lookup, ok bool) {
 	if in == nil || in.Root() == 0 {
 		return lookup{}, false
 	}
+	return lookup{data: mappedPages(tx), pageSize: uint64(tx.DB().Info().PageSize), root: uint64(in.Root())}, true
+}
+
+// mappedPages returns the used part of the mmap. It is valid while the transaction is open.
+func mappedPages(tx *bbolt.Tx) []byte {
 	info := tx.DB().Info()
 	base := *(*unsafe.Pointer)(unsafe.Pointer(&info.Data))
-	return lookup{
-		data:     unsafe.Slice((*byte)(base), tx.Size()),
-		pageSize: uint64(info.PageSize),
-		root:     uint64(in.Root()),
-	}, true
+	return unsafe.Slice((*byte)(base), tx.Size())
 }
 
 // leafPosition locates a row in a leaf page.

@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -43,7 +42,7 @@ func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after
 	if begin != nil {
 		begin(before)
 	}
-	if after, err = compactInto(o, old.DB, temp); err == nil && o.closeBeforeRename {
+	if after, err = compactInto(o, old, temp); err == nil && o.closeBeforeRename {
 		err = old.Close()
 		old = nil
 	}
@@ -63,7 +62,7 @@ func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after
 const buildBufferBytes = 1 << 20
 
 // compactInto writes a durable copy.
-func compactInto(o Options, from *bbolt.DB, name string) (size FileSize, err error) {
+func compactInto(o Options, old *database, name string) (size FileSize, err error) {
 	if err := vfs.OS().Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return size, err
 	}
@@ -73,11 +72,11 @@ func compactInto(o Options, from *bbolt.DB, name string) (size FileSize, err err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	file := newFileBuilder(f)
-	err = from.View(func(tx *bbolt.Tx) error {
+	err = old.View(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, in *bbolt.Bucket) error {
 			t := file.tree()
 			for from, more := []byte(nil), true; more; {
-				if from, _, more, err = t.copyRows(in, from, buildBufferBytes); err != nil {
+				if from, _, more, err = t.copyRows(old.file, in, from, buildBufferBytes); err != nil {
 					return fmt.Errorf("copy bucket %s: %w", name, err)
 				}
 				if err := file.flush(); err != nil {
@@ -97,26 +96,25 @@ func compactInto(o Options, from *bbolt.DB, name string) (size FileSize, err err
 	return FileSize{Bytes: file.size(), InUseBytes: file.size()}, err
 }
 
-// copyRows adds the rows of a bucket that follow afterKey (nil = all rows) until it has copied limit bytes. It returns the last
-// key and whether rows remain.
-func (t *tree) copyRows(in *bbolt.Bucket, afterKey []byte, limit int) (last []byte, copied int, more bool, err error) {
-	c := in.Cursor()
-	k, v := c.Seek(afterKey)
-	if k != nil && bytes.Equal(k, afterKey) {
-		k, v = c.Next()
-	}
-	for ; k != nil && copied < limit; k, v = c.Next() {
+// copyRows adds the rows of a bucket of the file old that follow afterKey (nil = all rows) until it has copied limit bytes. It
+// returns the last key and whether rows remain.
+func (t *tree) copyRows(old *os.File, in *bbolt.Bucket, afterKey []byte, limit int) (last []byte, copied int, more bool, err error) {
+	last = slices.Clone(afterKey)
+	var nested error
+	err = t.file.source.scan(old, in, afterKey, func(k, v []byte) bool {
+		if more = copied >= limit; more {
+			return false
+		}
 		if v == nil {
-			return nil, 0, false, fmt.Errorf("it holds bucket %q, which no store file has", k)
+			nested = fmt.Errorf("it holds bucket %q, which no store file has", k)
+			return false
 		}
 		t.add(k, v, 0)
 		copied += rowBytes(k, v)
-		last = k
-	}
-	if last == nil {
-		return afterKey, 0, k != nil, nil
-	}
-	return slices.Clone(last), copied, k != nil, nil
+		last = append(last[:0], k...)
+		return true
+	})
+	return last, copied, more, errors.Join(err, nested)
 }
 
 // rowBytes is how much a row counts toward the size of a chunk.

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package backend
+
+import "errors"
+
+// dropMapped is implemented only for Linux.
+func dropMapped([]byte) error { return errors.ErrUnsupported }
