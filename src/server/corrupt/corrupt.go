@@ -79,6 +79,9 @@ const (
 // Initial compares this member with its peers before it serves requests. It returns ErrDiffers if the member is not in the
 // majority, and nil if it is or if no peer could be compared. It returns as soon as a majority agrees.
 func (c *Checker) Initial(ctx context.Context) error {
+	if len(c.h.Others()) == 0 {
+		return nil // hashing would read the whole store for nothing
+	}
 	for range initialTries {
 		revision, err := c.h.Revision()
 		if err != nil {

@@ -353,3 +353,10 @@ func TestIdleComparison(t *testing.T) {
 		g.Expect(w.asked).To(HaveLen(4))
 	})
 }
+
+func TestSingleMemberHashesNothingAtStartup(t *testing.T) {
+	h := three(1, 1, 1).host()
+	h.Others = func() []uint64 { return nil }
+	h.Hash = func(int64) (mvcc.HashKV, error) { return mvcc.HashKV{}, errors.New("hashed") }
+	NewWithT(t).Expect(New(h, Options{}).Initial(t.Context())).To(Succeed())
+}
