@@ -2,6 +2,7 @@ package join
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,13 @@ import (
 // publishRetryInterval keeps a member from spinning when its proposals fail immediately.
 const publishRetryInterval = 100 * time.Millisecond
 
+// A restarted member rejects proposals until it has replayed most of its log, which usually takes a few milliseconds. So the first
+// rejections are retried sooner, and without a warning.
+const (
+	replayRetries       = 10
+	replayRetryInterval = 10 * time.Millisecond
+)
+
 // Publisher writes the name and client URLs of a member to the log. The exported fields are its dependencies.
 type Publisher struct {
 	ID, ClusterID uint64
@@ -32,7 +40,7 @@ type Publisher struct {
 
 // Run retries until the entry is applied here, and then closes ready. That proves that this member is part of a working quorum.
 func (p *Publisher) Run(ready chan<- struct{}) {
-	for {
+	for try := 0; ; try++ {
 		err := p.publishOnce()
 		if err == nil {
 			p.Logger.Info("published local member to cluster through raft",
@@ -41,10 +49,16 @@ func (p *Publisher) Run(ready chan<- struct{}) {
 			close(ready)
 			return
 		}
+		wait, replaying := publishRetryInterval, try < replayRetries && errors.Is(err, proposal.ErrTooManyRequests)
+		if replaying {
+			wait = replayRetryInterval
+		}
 		select {
 		case <-p.Stopper.Done():
 			return
-		case <-time.After(publishRetryInterval):
+		case <-time.After(wait):
+		}
+		if !replaying {
 			p.Logger.Warn("failed to publish local member to cluster through raft", zap.Error(err))
 		}
 	}
