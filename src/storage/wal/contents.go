@@ -87,6 +87,7 @@ type logBuilder struct {
 
 	entries  []*raftpb.Entry
 	slab     raftwire.EntrySlab
+	skipped  raftpb.Entry // reused for entries up to from
 	arena    arena
 	state    hardState
 	hasState bool
@@ -118,8 +119,18 @@ func (l *logBuilder) addState(data []byte) error {
 	return nil
 }
 
+// decode decodes an entry. Most of the first segment usually precedes the mark, and takes no room in the slab.
+func (l *logBuilder) decode(data []byte) (*raftpb.Entry, error) {
+	if len(l.entries) == 0 {
+		if err := raftwire.UnmarshalEntry(data, &l.skipped); err != nil || l.skipped.GetIndex() <= l.from.Index {
+			return &l.skipped, err
+		}
+	}
+	return l.slab.Decode(data, 1<<10)
+}
+
 func (l *logBuilder) addEntry(data []byte) error {
-	e, err := l.slab.Decode(data, 1<<10)
+	e, err := l.decode(data)
 	if err != nil {
 		return err
 	}
