@@ -161,11 +161,29 @@ func lockAndVerify(f *os.File, name string, o Options) error {
 	if o.isDefragCopy {
 		return nil // this process has just built it
 	}
-	if err := verify(f, info.Size()); err != nil || info.Size() == 0 || o.ReadOnly || o.NoSync {
+	if info.Size() == 0 || o.ReadOnly {
+		return verify(f, info.Size())
+	}
+	return prepareForWriting(f, info.Size(), o.NoSync)
+}
+
+// prepareForWriting verifies a file, makes its latest transaction durable and stores its free pages.
+func prepareForWriting(f *os.File, size int64, noSync bool) error {
+	c, err := checkPages(f, size)
+	if err != nil {
 		return err
 	}
-	if err := resyncMeta(f, info.Size()); err != nil {
+	sync := f.Sync
+	if noSync {
+		sync = func() error { return nil }
+	} else if err := resyncMeta(f, size); err != nil {
 		return fmt.Errorf("make the last transaction durable: %w", err)
+	}
+	if c.freelist != noFreelist || c.high < storeFreelistMinPages {
+		return nil
+	}
+	if err := c.storeFreelist(f, sync); err != nil {
+		return fmt.Errorf("store the list of free pages: %w", err)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,6 +10,9 @@ import (
 	"io"
 	"math/bits"
 	"os"
+	"runtime"
+	"sync"
+	"sync/atomic"
 )
 
 // The parts of the bbolt file format that must be valid for bbolt to read a file without a panic or a memory fault: the meta
@@ -91,23 +95,28 @@ func verify(f io.ReaderAt, size int64) error {
 	if size == 0 {
 		return nil
 	}
+	_, err := checkPages(f, size)
+	return err
+}
+
+// checkPages verifies a file that is not empty. The checker that it returns knows which pages are in use.
+func checkPages(f io.ReaderAt, size int64) (*checker, error) {
 	m, err := findMeta(f, size)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	c := &checker{f: f, size: size, boltMeta: m}
+	c := &checker{f: readAhead{file: f}, boltMeta: m, workers: min(runtime.GOMAXPROCS(0), verifyMaxWorkers)}
 	if int64(m.high) < 0 || m.high > uint64(size)/uint64(m.pageSize) {
-		return corruptf("the file is truncated: %d pages of %d bytes expected, %d bytes found", m.high, m.pageSize, size)
+		return nil, corruptf("the file is truncated: %d pages of %d bytes expected, %d bytes found", m.high, m.pageSize, size)
 	}
-	c.seen = make([]uint64, m.high/64+1)
-	c.seen[0] = 3 // the meta pages
+	c.seen = make([]atomic.Uint64, m.high/64+1)
+	c.seen[0].Store(3) // the meta pages
 	if m.freelist != noFreelist {
 		if err := c.freelistPage(); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	_, err = c.page(m.root, nil, nil, 0)
-	return err
+	return c, c.page(m.root, nil, nil, 0)
 }
 
 func findMeta(f io.ReaderAt, size int64) (boltMeta, error) {
@@ -152,12 +161,23 @@ func otherByteOrder(f io.ReaderAt) bool {
 	return err == nil && order.Uint32(magic[:]) == bits.ReverseBytes32(boltMagic)
 }
 
+const (
+	verifyMaxWorkers = 8
+	// forkMinChildren is the size from which the children of a branch page are worth several goroutines.
+	forkMinChildren = 16
+	// One read covers pages that are at most readAheadGapPages apart, up to readAheadBytes.
+	readAheadGapPages = 8
+	readAheadBytes    = 256 << 10
+)
+
+// A checker checks subtrees on one goroutine.
 type checker struct {
 	boltMeta
-	f    io.ReaderAt
-	size int64
-	seen []uint64 // a bit per page
-	bufs [][]byte // a page buffer per depth
+	f       readAhead
+	workers int                           // how many checkers this one may start
+	seen    []atomic.Uint64               // a bit per page, shared by all checkers; nil if the file is verified already
+	row     func(key, value []byte) error // if set, it gets the elements of leaves, and nested buckets are skipped
+	bufs    [][]byte                      // a page buffer per depth
 }
 
 // load reads a page with its overflow pages and marks them as seen.
@@ -183,11 +203,10 @@ func (c *checker) load(id uint64, depth int) ([]byte, error) {
 	if more >= c.high-id || (more+1)*uint64(c.pageSize) > maxExtentBytes {
 		return nil, corruptf("page %d says %d pages follow, but the file ends at page %d", id, more, c.high)
 	}
-	for p := id; p <= id+more; p++ {
-		if c.seen[p/64]&(1<<(p%64)) != 0 {
+	for p := id; p <= id+more && c.seen != nil; p++ {
+		if bit := uint64(1) << (p % 64); c.seen[p/64].Or(bit)&bit != 0 {
 			return nil, corruptf("page %d is referred to twice", p)
 		}
-		c.seen[p/64] |= 1 << (p % 64)
 	}
 	if n := int((more + 1) * uint64(c.pageSize)); n > len(buf) {
 		if cap(buf) < n {
@@ -208,7 +227,7 @@ func (c *checker) freelistPage() error {
 		return err
 	}
 	first, n := 0, uint64(order.Uint16(buf[10:]))
-	if n == 0xFFFF {
+	if n == freelistLongCount {
 		first, n = 1, order.Uint64(buf[pageHeader:])
 	}
 	if order.Uint16(buf[8:]) != freelistPage || n > uint64(len(buf)-pageHeader)/8-uint64(first) {
@@ -222,11 +241,11 @@ func (c *checker) freelistPage() error {
 	return nil
 }
 
-// page checks the subtree at id, whose keys have to be in [low, high), and returns the last key in it.
-func (c *checker) page(id uint64, low, high []byte, depth int) ([]byte, error) {
+// page checks the subtree at id, whose keys have to be in [low, high).
+func (c *checker) page(id uint64, low, high []byte, depth int) error {
 	buf, err := c.load(id, depth)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	switch order.Uint16(buf[8:]) {
 	case leafPage:
@@ -234,7 +253,7 @@ func (c *checker) page(id uint64, low, high []byte, depth int) ([]byte, error) {
 	case branchPage:
 		return c.branch(id, buf, low, high, depth)
 	}
-	return nil, corruptf("page %d is neither branch nor leaf (flags %#x)", id, order.Uint16(buf[8:]))
+	return corruptf("page %d is neither branch nor leaf (flags %#x)", id, order.Uint16(buf[8:]))
 }
 
 // element returns an element's key and value from a page. pos is relative to the element.
@@ -247,55 +266,102 @@ func element(buf []byte, at int, pos, keyBytes, valueBytes uint32) (key, value [
 	return buf[start:end], buf[end : end+uint64(valueBytes)], true
 }
 
-func (c *checker) branch(id uint64, buf []byte, low, high []byte, depth int) (last []byte, err error) {
+func branchElement(buf []byte, i int) (key []byte, child uint64, ok bool) {
+	e := pageHeader + i*elementBytes
+	key, _, ok = element(buf, e, order.Uint32(buf[e:]), order.Uint32(buf[e+4:]), 0)
+	return key, order.Uint64(buf[e+8:]), ok
+}
+
+func (c *checker) branch(id uint64, buf []byte, low, high []byte, depth int) error {
 	n := int(order.Uint16(buf[10:]))
 	if n == 0 || pageHeader+n*elementBytes > len(buf) {
-		return nil, corruptf("branch page %d has %d elements", id, n)
+		return corruptf("branch page %d has %d elements", id, n)
 	}
-	at := func(i int) (key []byte, child uint64, ok bool) {
-		e := pageHeader + i*elementBytes
-		key, _, ok = element(buf, e, order.Uint32(buf[e:]), order.Uint32(buf[e+4:]), 0)
-		return key, order.Uint64(buf[e+8:]), ok
-	}
+	var last []byte
 	for i := range n {
-		key, child, ok := at(i)
-		if !ok || !inOrder(last, key, i > 0) || (i == 0 && low != nil && bytes.Compare(key, low) < 0) || (high != nil && bytes.Compare(key, high) >= 0) {
-			return nil, corruptf("branch page %d: element %d is malformed or out of order", id, i)
+		key, _, ok := branchElement(buf, i)
+		if !ok || !inOrder(last, key, i > 0) || (i == 0 && low != nil && bytes.Compare(key, low) < 0) || (i == n-1 && high != nil && bytes.Compare(key, high) >= 0) {
+			return corruptf("branch page %d: element %d is malformed or out of order", id, i)
 		}
-		to := high
-		if i+1 < n {
-			if to, _, ok = at(i + 1); !ok {
-				return nil, corruptf("branch page %d: element %d is malformed", id, i+1)
-			}
+		last = key
+	}
+	if c.workers == 1 || n < forkMinChildren {
+		return c.children(buf, 0, n, high, depth)
+	}
+	errs := make([]error, c.workers)
+	var wg sync.WaitGroup
+	for w := range errs {
+		wg.Go(func() {
+			fork := checker{boltMeta: c.boltMeta, f: readAhead{file: c.f.file}, workers: 1, seen: c.seen}
+			errs[w] = fork.children(buf, n*w/len(errs), n*(w+1)/len(errs), high, depth)
+		})
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// children checks the subtrees of the elements [from, to) of a valid branch page.
+func (c *checker) children(buf []byte, from, to int, high []byte, depth int) error {
+	for i := from; i < to; i++ {
+		key, child, _ := branchElement(buf, i)
+		next := high
+		if i+1 < int(order.Uint16(buf[10:])) {
+			next, _, _ = branchElement(buf, i+1)
 		}
-		if last, err = c.page(child, key, to, depth+1); err != nil {
-			return nil, err
+		c.readSiblings(buf, i, to)
+		if err := c.page(child, key, next, depth+1); err != nil {
+			return err
 		}
 	}
-	return last, nil
+	return nil
+}
+
+// readSiblings reads ahead the children [from, to) of a branch page, as far as they follow each other in the file.
+func (c *checker) readSiblings(buf []byte, from, to int) {
+	size := uint64(c.pageSize)
+	_, first, _ := branchElement(buf, from)
+	if first >= c.high || c.f.has(int64(first*size), int(size)) {
+		return
+	}
+	last := first
+	for i := from + 1; i < to; i++ {
+		_, id, _ := branchElement(buf, i)
+		if id <= last || id-last > readAheadGapPages || (id-first)*size >= readAheadBytes {
+			break
+		}
+		last = id
+	}
+	if last > first {
+		c.f.fill(int64(first*size), int((last-first+1)*size))
+	}
 }
 
 func inOrder(last, key []byte, has bool) bool { return !has || bytes.Compare(last, key) < 0 }
 
-func (c *checker) leaf(id uint64, buf []byte, low, high []byte, depth int) (last []byte, err error) {
+func (c *checker) leaf(id uint64, buf []byte, low, high []byte, depth int) error {
 	n := int(order.Uint16(buf[10:]))
 	if pageHeader+n*elementBytes > len(buf) {
-		return nil, corruptf("leaf page %d has %d elements", id, n)
+		return corruptf("leaf page %d has %d elements", id, n)
 	}
+	var last []byte
 	for i := range n {
 		e := pageHeader + i*elementBytes
 		key, value, ok := element(buf, e, order.Uint32(buf[e+4:]), order.Uint32(buf[e+8:]), order.Uint32(buf[e+12:]))
-		if !ok || !inOrder(last, key, i > 0) || (i == 0 && low != nil && bytes.Compare(key, low) < 0) || (high != nil && bytes.Compare(key, high) >= 0) {
-			return nil, corruptf("leaf page %d: element %d is malformed or out of order", id, i)
+		if !ok || !inOrder(last, key, i > 0) || (i == 0 && low != nil && bytes.Compare(key, low) < 0) || (i == n-1 && high != nil && bytes.Compare(key, high) >= 0) {
+			return corruptf("leaf page %d: element %d is malformed or out of order", id, i)
 		}
 		last = key
-		if order.Uint32(buf[e:])&bucketElement != 0 {
+		if c.row != nil {
+			if err := c.row(key, value); err != nil {
+				return err
+			}
+		} else if order.Uint32(buf[e:])&bucketElement != 0 {
 			if err := c.bucket(id, key, value, depth); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	return last, nil
+	return nil
 }
 
 // bucket checks the tree of a bucket, or the inline page of a small bucket.
@@ -304,7 +370,7 @@ func (c *checker) bucket(id uint64, name, value []byte, depth int) error {
 		return corruptf("leaf page %d: bucket %q has no header", id, name)
 	}
 	if root := order.Uint64(value); root != 0 {
-		if _, err := c.page(root, nil, nil, depth+1); err != nil {
+		if err := c.page(root, nil, nil, depth+1); err != nil {
 			return fmt.Errorf("bucket %q: %w", name, err)
 		}
 		return nil
@@ -313,6 +379,5 @@ func (c *checker) bucket(id uint64, name, value []byte, depth int) error {
 	if len(inline) < pageHeader || order.Uint16(inline[8:]) != leafPage {
 		return corruptf("leaf page %d: bucket %q has a malformed inline page", id, name)
 	}
-	_, err := c.leaf(id, inline, nil, nil, depth+1)
-	return err
+	return c.leaf(id, inline, nil, nil, depth+1)
 }

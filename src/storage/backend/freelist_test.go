@@ -1,0 +1,126 @@
+package backend
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"go.etcd.io/bbolt"
+)
+
+// checkWithBolt has bbolt check that each page is either in use or free. It returns a checksum of the rows.
+func checkWithBolt(t *testing.T, path string) uint32 {
+	t.Helper()
+	db, err := bbolt.Open(path, fileMode, &bbolt.Options{ReadOnly: true})
+	check(t, err)
+	defer db.Close()
+	sum := crc32.NewIEEE()
+	check(t, db.View(func(tx *bbolt.Tx) (err error) {
+		for e := range tx.Check() {
+			err = e
+		}
+		return errors.Join(err, tx.Bucket(bucketNames[Key]).ForEach(func(k, v []byte) error {
+			_, err := fmt.Fprintf(sum, "%s%s", k, v)
+			return err
+		}))
+	}))
+	return sum.Sum32()
+}
+
+// fragmentedFile returns a file with small pages, random holes, no freelist, and extra free pages at the end.
+func fragmentedFile(t *testing.T, rng *rand.Rand, rows int64, extra uint64) (*os.File, *checker) {
+	path := filepath.Join(t.TempDir(), "db")
+	db, err := bbolt.Open(path, fileMode, &bbolt.Options{PageSize: minPageBytes, NoFreelistSync: true, NoSync: true, NoGrowSync: true})
+	check(t, err)
+	for round := range 1 + rng.IntN(3) {
+		check(t, db.Update(func(tx *bbolt.Tx) error {
+			in, err := tx.CreateBucketIfNotExists(bucketNames[Key])
+			for rev := int64(1); rev <= rows && err == nil; rev++ {
+				if round == 0 || rev%8 == 0 {
+					err = in.Put(AppendRevisionKey(nil, Revision{Main: rev}, false), bytes.Repeat([]byte{byte(rev)}, rng.IntN(1000)))
+				}
+			}
+			return err
+		}))
+	}
+	check(t, db.Close())
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	check(t, err)
+	t.Cleanup(func() { _ = f.Close() })
+	m, err := findMeta(f, 2*minPageBytes)
+	check(t, err)
+	m.high += extra
+	_, err = f.WriteAt(m.encode(), int64(m.txid%2)*minPageBytes)
+	check(t, errors.Join(err, f.Truncate(int64(m.high)*minPageBytes)))
+	c, err := checkPages(f, int64(m.high)*minPageBytes)
+	check(t, err)
+	return f, c
+}
+
+func TestOpenStoresFreelist(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for _, extra := range []uint64{0, 0, 0, 0, 500, freelistLongCount + 1000} {
+		f, before := fragmentedFile(t, rng, 8000, extra)
+		want := checkWithBolt(t, f.Name())
+		for range 2 { // the second time the list is there already
+			check(t, open(t, Options{Path: f.Name(), NoSync: true}).Close())
+			m, err := findMeta(f, 2*minPageBytes)
+			check(t, err)
+			if m.freelist == noFreelist || m.txid != before.txid+1 || checkWithBolt(t, f.Name()) != want {
+				t.Fatalf("no freelist or other rows: %+v after %+v", m, before.boltMeta)
+			}
+		}
+		b := open(t, Options{Path: f.Name(), NoSync: true})
+		for i := range 500 {
+			b.Put(Lease, fmt.Append(nil, i), make([]byte, 400))
+		}
+		b.Commit(Applied{Index: 1, Term: 1})
+		check(t, b.Close())
+		if checkWithBolt(t, f.Name()) != want {
+			t.Fatal("a flush has overwritten pages in use")
+		}
+	}
+}
+
+// A failingFile fails one write or sync. Part of a failed write arrives.
+type failingFile struct {
+	file   *os.File
+	failAt int
+	calls  string
+}
+
+func (f *failingFile) WriteAt(p []byte, at int64) (int, error) {
+	if f.calls += "w"; len(f.calls) == f.failAt {
+		n, _ := f.file.WriteAt(p[:len(p)*3/4], at)
+		return n, errors.New("disk full")
+	}
+	return f.file.WriteAt(p, at)
+}
+
+func (f *failingFile) sync() error {
+	if f.calls += "s"; len(f.calls) == f.failAt {
+		return errors.New("disk broken")
+	}
+	return nil
+}
+
+func TestStoreFreelistFails(t *testing.T) {
+	const calls = "wsws"
+	rng := rand.New(rand.NewPCG(3, 4))
+	for i := range 3 * len(calls) {
+		file, c := fragmentedFile(t, rng, 2000, 0)
+		want, f := checkWithBolt(t, file.Name()), &failingFile{file: file, failAt: 1 + i%len(calls)}
+		if err := c.storeFreelist(f, f.sync); (err == nil) != (f.failAt == 1) || f.calls != calls[:f.failAt] {
+			t.Fatalf("call %d of %q failed: %v", f.failAt, f.calls, err)
+		}
+		check(t, open(t, Options{Path: file.Name(), NoSync: true}).Close())
+		if checkWithBolt(t, file.Name()) != want {
+			t.Fatalf("call %d failed, and the rows have changed", f.failAt)
+		}
+	}
+}
