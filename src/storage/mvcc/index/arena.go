@@ -43,6 +43,8 @@ type arena struct {
 	sweepAt    int      // byte offset in it
 	sweepOn    bool
 	totalBytes int64
+
+	spare [][]byte // unused chunks that a Batch lends while it is loaded
 }
 
 type arenaChunk struct {
@@ -115,16 +117,25 @@ func (a *arena) newChunk(size int) int {
 	if n := len(a.freeSlots); n > 0 {
 		at := int(a.freeSlots[n-1])
 		a.freeSlots = a.freeSlots[:n-1]
-		a.bytes[at] = make([]byte, size)
+		a.bytes[at] = a.allocate(size)
 		a.chunks[at] = arenaChunk{}
 		return at
 	}
 	if len(a.bytes) == arenaMaxChunks {
 		panic(fmt.Sprintf("index: the keys fill all %d chunks of %d bytes that can be addressed", arenaMaxChunks, arenaChunkBytes))
 	}
-	a.bytes = append(a.bytes, make([]byte, size))
+	a.bytes = append(a.bytes, a.allocate(size))
 	a.chunks = append(a.chunks, arenaChunk{})
 	return len(a.bytes) - 1
+}
+
+func (a *arena) allocate(size int) []byte {
+	if size != arenaChunkBytes || len(a.spare) == 0 {
+		return make([]byte, size)
+	}
+	chunk := a.spare[0]
+	a.spare = a.spare[1:]
+	return chunk
 }
 
 // free makes a block garbage. Its key bytes are left as they are, for readers that still hold them.

@@ -96,8 +96,8 @@ func (x *Index) Restore(key []byte, m Meta) {
 	x.replace(&p, l, pos, x.arena.record(l.entries[pos].ref()), m)
 }
 
-// replace makes m the newest revision of the key at pos of the leaf; the one it supersedes becomes history.
-func (x *Index) replace(p *path, l *leaf, pos int, r record, m Meta) {
+// update makes m the newest revision of a record. It moves the previous one to the history and returns it.
+func (x *Index) update(r record, m Meta) Meta {
 	was := r.meta()
 	if !m.Mod.after(was.Mod) {
 		panic(fmt.Sprintf("index: revision %d.%d of key %q is not newer than its revision %d.%d",
@@ -105,6 +105,12 @@ func (x *Index) replace(p *path, l *leaf, pos int, r record, m Meta) {
 	}
 	r.setHistory(x.supersede(r.history(), was))
 	r.setMeta(m)
+	return was
+}
+
+// replace makes m the newest revision of the key at pos of the leaf; the one it supersedes becomes history.
+func (x *Index) replace(p *path, l *leaf, pos int, r record, m Meta) {
+	was := x.update(r, m)
 	bit := uint64(1) << pos
 	l.compactable |= bit
 	switch {

@@ -40,6 +40,9 @@ func TestRandomAgainstTwin(t *testing.T) {
 						})
 						p.check()
 					}
+					if i == c.steps/2 {
+						p.restore()
+					}
 					if i%500 == 0 {
 						p.check()
 					}

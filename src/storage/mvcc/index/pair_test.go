@@ -261,12 +261,17 @@ func (p *pair) restore() {
 		}
 	}
 	slices.SortFunc(rows, func(a, b row) int { return compareRev(a.m.Mod, b.m.Mod) })
-	x := New()
-	x.leafMaxKeys, x.innerMaxKeys = p.x.leafMaxKeys, p.x.innerMaxKeys
-	for _, r := range rows {
-		x.Restore([]byte(r.key), r.m)
+	l := NewLoader(p.rng.IntN(100), 1+p.rng.IntN(3))
+	l.x.leafMaxKeys, l.x.innerMaxKeys = p.x.leafMaxKeys, p.x.innerMaxKeys
+	b := l.NewBatch()
+	for some := range slices.Chunk(rows, 1+p.rng.IntN(300)) {
+		for _, r := range some {
+			b.Add([]byte(r.key), r.m, 1)
+		}
+		l.Load(b)
+		b.Reset()
 	}
-	p.x = x
+	p.x = l.Finish()
 	p.check()
 	p.compareAll()
 	for range 50 {
