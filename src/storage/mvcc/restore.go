@@ -2,53 +2,123 @@ package mvcc
 
 import (
 	"fmt"
+	"sync"
 
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc/index"
 	"quoin.dev/storage/schema"
 )
 
+const (
+	// restorePartBranches is how much a worker decodes at a time: about 500 pages, whose keys fit in its CPU cache.
+	restorePartBranches = 4
+	// restoreMaxWorkers is enough to keep the sequential step busy.
+	restoreMaxWorkers = 8
+)
+
 // restore rebuilds the index and the revisions from the file. pending says that a compaction has to be resumed.
-func (s *Store) restore() (pending bool, err error) {
+func (s *Store) restore(partBranches, workers int) (pending bool, err error) {
 	v := s.b.View()
 	defer v.Close()
 	marks, err := schema.ReadCompaction(v)
 	if err != nil {
 		return false, err
 	}
-	r := restorer{s: s, leases: map[string]int64{}}
-	if err := v.Scan(backend.Key, nil, nil, r.row); err != nil {
+	parts := v.KeyParts(partBranches)
+	r := restorer{s: s, loader: index.NewLoader(parts.Len(), workers)}
+	if err := r.run(parts, workers); err != nil {
 		return false, err
 	}
 	if s.o.Leases != nil {
-		for key, lease := range r.leases {
-			s.o.Leases.Attach(lease, []byte(key))
-		}
+		r.loader.Leases(s.o.Leases.Attach)
 	}
+	s.index = r.loader.Finish()
 	// Compaction may have removed the newest rows. The compaction markers then supply the revision (etcd#17780).
 	s.compacted.Store(max(marks.Scheduled, marks.Finished))
 	s.current.Store(max(r.last.Main, marks.Scheduled, marks.Finished, 1))
 	return marks.Scheduled > marks.Finished, nil
 }
 
+// A restorer reads the Key bucket in parts. Workers decode parts in parallel, and take turns to load them in revision order. Only
+// the worker whose turn it is may use s, last and err.
 type restorer struct {
 	s      *Store
-	last   backend.Revision // revision of the previous row
-	leases map[string]int64 // lease of each key that currently has one
+	loader *index.Loader
+	last   backend.Revision // of the last row that was loaded
+	err    error            // of the first bad part
 }
 
-func (r *restorer) row(key, value []byte) error {
+func (r *restorer) run(parts *backend.KeyParts, workers int) error {
+	turns := make([]chan struct{}, min(workers, parts.Len())) // one token goes round
+	for w := range turns {
+		turns[w] = make(chan struct{}, 1)
+	}
+	turns[0] <- struct{}{}
+	var wg sync.WaitGroup
+	for w := range turns {
+		wg.Go(func() {
+			reader, batch := parts.NewReader(), r.loader.NewBatch()
+			for i, ok := w, true; i < parts.Len() && ok; i += len(turns) {
+				batch.Reset()
+				p := restorePart{batch: batch}
+				p.err = reader.Scan(i, p.row)
+				<-turns[w]
+				if r.err == nil {
+					r.err = r.load(&p)
+				}
+				ok = r.err == nil
+				turns[(w+1)%len(turns)] <- struct{}{}
+			}
+		})
+	}
+	wg.Wait()
+	return r.err
+}
+
+func (r *restorer) load(p *restorePart) error {
+	if p.err != nil || p.first.Main == 0 {
+		return p.err
+	}
+	if err := checkRowOrder(r.last, p.first); err != nil {
+		return err
+	}
+	r.last = p.last
+	r.s.bumps = append(r.s.bumps, p.bumps...)
+	r.s.anyLease = r.s.anyLease || p.anyLease
+	r.loader.Load(p.batch)
+	return nil
+}
+
+func checkRowOrder(last, rev backend.Revision) error {
+	if rev.Main < 1 || !last.Less(rev) {
+		return fmt.Errorf("bucket key: row %d/%d follows row %d/%d: restore the member from a snapshot", rev.Main, rev.Sub, last.Main, last.Sub)
+	}
+	return nil
+}
+
+// A restorePart is a run of decoded rows.
+type restorePart struct {
+	batch       *index.Batch
+	first, last backend.Revision // zero without rows
+	bumps       []backend.Revision
+	anyLease    bool
+	err         error
+}
+
+func (p *restorePart) row(key, value []byte) error {
 	rev, tombstone, err := backend.ParseRevisionKey(key)
 	if err != nil {
 		return fmt.Errorf("bucket key: %w: restore the member from a snapshot", err)
 	}
-	if rev.Main < 1 || !r.last.Less(rev) {
-		return fmt.Errorf("bucket key: row %d/%d follows row %d/%d: restore the member from a snapshot", rev.Main, rev.Sub, r.last.Main, r.last.Sub)
+	if err := checkRowOrder(p.last, rev); err != nil {
+		return err
 	}
-	r.last = rev
+	if p.last = rev; p.first.Main == 0 {
+		p.first = rev
+	}
 	if len(value) == 0 {
 		// A restore with a revision bump writes an empty row, which only advances the revision.
-		r.s.bumps = append(r.s.bumps, rev)
+		p.bumps = append(p.bumps, rev)
 		return nil
 	}
 	var kv keyValue
@@ -62,12 +132,7 @@ func (r *restorer) row(key, value []byte) error {
 	if !tombstone {
 		m.Create, m.Version, m.Leased = index.Rev{Main: kv.create}, kv.version, kv.lease != 0
 	}
-	r.s.index.Restore(kv.key, m)
-	if m.Leased {
-		r.s.anyLease = true
-		r.leases[string(kv.key)] = kv.lease
-	} else if len(r.leases) > 0 {
-		delete(r.leases, string(kv.key))
-	}
+	p.batch.Add(kv.key, m, kv.lease)
+	p.anyLease = p.anyLease || m.Leased
 	return nil
 }

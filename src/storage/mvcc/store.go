@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -99,9 +100,10 @@ func Open(b *backend.Backend, o Options) (*Store, error) {
 	if o.Meter == nil {
 		o.Meter = NewMeter()
 	}
-	s := &Store{b: b, o: o, index: index.New(), chunkKeys: chunkKeys, rowsPerView: rowsPerView, sortBatchRevisions: sortBatchRevisions}
+	s := &Store{b: b, o: o, chunkKeys: chunkKeys, rowsPerView: rowsPerView, sortBatchRevisions: sortBatchRevisions}
 	s.pins.init()
-	pending, err := s.restore()
+	// Two workers per processor keep it busy while one waits for its turn.
+	pending, err := s.restore(restorePartBranches, min(2*runtime.GOMAXPROCS(0), restoreMaxWorkers))
 	if err != nil {
 		return nil, fmt.Errorf("rebuild the index: %w", err)
 	}
