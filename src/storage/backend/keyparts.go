@@ -1,12 +1,12 @@
 package backend
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // KeyParts divides the Key bucket of a View into consecutive parts that goroutines can read in parallel. It is valid until the
 // View is closed.
-//
-// It reads the file instead of the mmap. For one pass over all rows that is faster, since large reads replace a page fault or a
-// TLB miss per page. It also keeps the file out of the process's resident set.
 type KeyParts struct {
 	parts [][]uint64 // root pages of subtrees
 	file  *readTx
@@ -50,15 +50,15 @@ func (p *KeyParts) Len() int { return len(p.parts) + 1 }
 
 // A PartReader holds the buffers of one goroutine.
 type PartReader struct {
-	p *KeyParts
-	c checker
+	p    *KeyParts
+	rows rowReader
 }
 
 // NewReader returns a reader for any of the parts.
 func (p *KeyParts) NewReader() *PartReader {
-	r := &PartReader{p: p, c: checker{f: readAhead{file: p.file.file}, workers: 1}}
+	r := &PartReader{p: p, rows: rowReader{file: p.file.file}}
 	if l := &p.file.lookup; p.file.direct {
-		r.c.pageSize, r.c.high = uint32(l.pageSize), uint64(len(l.data))/l.pageSize
+		r.rows.pageSize, r.rows.high = l.pageSize, uint64(len(l.data))/l.pageSize
 	}
 	return r
 }
@@ -69,10 +69,14 @@ func (r *PartReader) Scan(part int, fn func(key, value []byte) error) error {
 	if part == len(r.p.parts) {
 		return r.p.rest.scanKeys(nil, nil, fn)
 	}
-	r.c.row = fn
+	var rowErr error
+	row := func(key, value []byte) bool {
+		rowErr = fn(key, value)
+		return rowErr == nil
+	}
 	for _, id := range r.p.parts[part] {
-		if err := r.c.page(id, nil, nil, 0); err != nil {
-			return err
+		if more, err := r.rows.subtree(id, 1, 0, nil, row); !more {
+			return cmp.Or(err, rowErr)
 		}
 	}
 	return nil

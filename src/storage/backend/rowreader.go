@@ -10,7 +10,7 @@ import (
 )
 
 // rowReaderSpanPages is the most pages that a rowReader fetches with one read, unless a single leaf is larger.
-const rowReaderSpanPages = 16
+const rowReaderSpanPages = 32
 
 // rowReader scans a bucket with read calls instead of bbolt's mmap. A scan through the mmap adds the whole file to the resident
 // memory of the process. It also gets no readahead, and the Go scheduler cannot use a processor whose thread waits for a page
@@ -118,8 +118,7 @@ func (p treePage) child(i int) uint64 { return order.Uint64(p[pageHeader+i*eleme
 // childFor returns the index of the child of a branch whose range includes key.
 func (p treePage) childFor(key []byte) (int, error) {
 	for i := 1; i < p.count(); i++ {
-		e := pageHeader + i*elementBytes
-		first, _, ok := element(p, e, order.Uint32(p[e:]), order.Uint32(p[e+4:]), 0)
+		first, _, ok := branchElement(p, i)
 		if !ok {
 			return 0, corruptf("branch page %d: element %d is malformed", p.id(), i)
 		}

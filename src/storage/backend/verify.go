@@ -174,10 +174,9 @@ const (
 type checker struct {
 	boltMeta
 	f       readAhead
-	workers int                           // how many checkers this one may start
-	seen    []atomic.Uint64               // a bit per page, shared by all checkers; nil if the file is verified already
-	row     func(key, value []byte) error // if set, it gets the elements of leaves, and nested buckets are skipped
-	bufs    [][]byte                      // a page buffer per depth
+	workers int             // how many checkers this one may start
+	seen    []atomic.Uint64 // a bit per page, shared by all checkers
+	bufs    [][]byte        // a page buffer per depth
 }
 
 // load reads a page with its overflow pages and marks them as seen.
@@ -203,7 +202,7 @@ func (c *checker) load(id uint64, depth int) ([]byte, error) {
 	if more >= c.high-id || (more+1)*uint64(c.pageSize) > maxExtentBytes {
 		return nil, corruptf("page %d says %d pages follow, but the file ends at page %d", id, more, c.high)
 	}
-	for p := id; p <= id+more && c.seen != nil; p++ {
+	for p := id; p <= id+more; p++ {
 		if bit := uint64(1) << (p % 64); c.seen[p/64].Or(bit)&bit != 0 {
 			return nil, corruptf("page %d is referred to twice", p)
 		}
@@ -351,11 +350,7 @@ func (c *checker) leaf(id uint64, buf []byte, low, high []byte, depth int) error
 			return corruptf("leaf page %d: element %d is malformed or out of order", id, i)
 		}
 		last = key
-		if c.row != nil {
-			if err := c.row(key, value); err != nil {
-				return err
-			}
-		} else if order.Uint32(buf[e:])&bucketElement != 0 {
+		if order.Uint32(buf[e:])&bucketElement != 0 {
 			if err := c.bucket(id, key, value, depth); err != nil {
 				return err
 			}
