@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/tools/bench/load"
 )
 
 const (
@@ -137,7 +138,13 @@ func (g *group) measure(ctx context.Context, r *runner, row *row, round int) (va
 	if row.kind == kindOutage {
 		return row.outage(ctx, r, g)
 	}
-	return r.measure(ctx, leader.member, row, round)
+	shared := *r
+	for _, n := range g.nodes {
+		if row.spread && n != leader {
+			shared.peers = append(shared.peers, load.Server{Address: n.address, PID: n.pid()})
+		}
+	}
+	return shared.measure(ctx, leader.member, row, round)
 }
 
 // until calls done again and again until it says so.

@@ -65,7 +65,8 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 		return err
 	}
 	rep := newReport(o, contenders)
-	for _, warning := range []string{fsyncWarning(dir), busyWarning()} {
+	scenes, skipped := prepareKubernetes(ctx, o, dir, scenes)
+	for _, warning := range []string{fsyncWarning(dir), busyWarning(), skipped} {
 		if warning != "" {
 			rep.Notes = append(rep.Notes, warning)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"quoin.dev/quoin/tools/bench/load"
@@ -44,6 +45,32 @@ func (r *runner) residentMemory(ctx context.Context, m *member, each int64) (val
 		v[metricEach] = float64(memory.RSS-m.began.RSS) / float64(each)
 	}
 	return v, nil
+}
+
+// rangeMemory measures how far one request raises the memory. It restarts the server first, because the response would otherwise
+// reuse heap that the fill has left behind.
+func (r *runner) rangeMemory(ctx context.Context, m *member, row *row) (values, error) {
+	if _, err := r.restart(ctx, m); err != nil {
+		return nil, err
+	}
+	v, err := r.residentMemory(ctx, m, 0)
+	if err != nil {
+		return nil, err
+	}
+	spec := load.Spec{Address: m.address, Conns: 1, Clients: 1, Request: row.request, Ops: 1, Duration: jobTimeout}
+	rise, err := proc.MeasureRise(m.pid(), time.Millisecond, func() error {
+		res, err := generate(ctx, spec, r.progress.part, func() {})
+		if err != nil {
+			return err
+		}
+		if res.Errors > 0 {
+			return errors.New(res.FirstError)
+		}
+		v[metricResponse], v[metricMax] = mebi(res.Bytes), milliseconds(res.Max)
+		return nil
+	})
+	v[metricAnonRise], v[metricRSSRise] = mebi(rise.Anon), mebi(rise.RSS)
+	return v, err
 }
 
 // watchMemory is memory while watchers are open to which nothing happens.

@@ -26,8 +26,11 @@ const (
 	metricRSS       metric = "rss_mib"
 	metricAnon      metric = "rss_anon_mib"
 	metricDatabase  metric = "database_mib"
+	metricResponse  metric = "response_mib"
 	metricGrown     metric = "grown_rss_mib"   // since the start of the server
 	metricEach      metric = "rss_bytes_each"  // the same for each of the things that came
+	metricAnonRise  metric = "anon_rise_mib"   // peak of anonymous memory during an operation, above its level before
+	metricRSSRise   metric = "rss_rise_mib"    // the same for all resident memory, which includes mapped pages of the database
 	metricUpstream  metric = "member_watchers" // watchers that a proxy has opened at the member
 	metricGone      metric = "gone_s"          // from the end of the first lease until the key of the last one was deleted
 	metricP99Before metric = "p99_before_ms"

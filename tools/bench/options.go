@@ -20,6 +20,8 @@ type options struct {
 	ops        int64
 	keys       int64
 	quick      bool
+	full       bool
+	apiServer  string
 	dir        string
 	json       string
 	cpuProfile string
@@ -76,6 +78,8 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	f.Int64Var(&o.ops, "ops", 0, "measure each row for this `number` of requests instead, without warmup")
 	f.Int64Var(&o.keys, "keys", 1_000_000, "`number` of keys in the rows named 1m")
 	f.BoolVar(&o.quick, "quick", false, "one round, 2 s windows, 100,000 keys, unless other flags say otherwise")
+	f.BoolVar(&o.full, "full", false, "also run the rows that take long or need much space")
+	f.StringVar(&o.apiServer, "kube-apiserver", "", "`path` of the Kubernetes API server (default: build "+kubernetesVersion+", which takes minutes the first time)")
 	f.StringVar(&o.dir, "dir", "", "`folder` for data directories and binaries (default: the system's temporary folder)")
 	f.StringVar(&o.json, "json", "", "also write the report to this `file` as JSON")
 	f.StringVar(&o.cpuProfile, "cpuprofile", "", "start the servers with --enable-pprof and save a CPU profile of each measured window in this `folder`")

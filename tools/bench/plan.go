@@ -30,6 +30,8 @@ const (
 	kindScrape                  // /metrics, read by one client
 	kindOutage                  // something happens to a cluster beside puts
 	kindClient                  // what a client costs its caller
+	kindRangeMemory             // memory while one large range is answered
+	kindKubernetes              // memory behind a Kubernetes API server
 )
 
 // row is one line of the table.
@@ -45,6 +47,7 @@ type row struct {
 	total          int64  // how many requests a fill has, if that is not one for each key
 	work           string // of a client
 	each           int64  // number of things by which the memory that came since the start is divided; 0: it is not
+	spread         bool   // the clients use all members of a cluster, not only the leader
 }
 
 // scene is a server's life from an empty data directory: the key space that is put first, then the rows in order.
@@ -59,6 +62,7 @@ type scene struct {
 	proxied bool // the gRPC proxies are compared, each in front of a member of the first server
 	// guarded: users have to show who they are; secured: both sides show a certificate.
 	guarded, secured bool
+	full             bool // runs only with -full, or when -rows has the exact name of a row
 }
 
 // clientsPerConn is how many clients share a connection, as in etcd's own published measurements.
@@ -133,20 +137,21 @@ func allScenes(keys int64) []scene {
 			loadRow("echo-1000", "the put-1000 load on an empty gRPC server", 1000, put),
 		}},
 	}
-	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), maintenanceScenes(keys), outageScenes(keys), clientScenes(), proxyScenes())
+	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), maintenanceScenes(keys), outageScenes(keys), clientScenes(), proxyScenes(),
+		fullScenes(keys))
 }
 
 // selectRows drops what -rows does not name. A fill stays where a row needs it, reported or not.
 func selectRows(o *options) ([]scene, error) {
 	scenes := allScenes(o.keys)
 	if len(o.rows) == 0 {
-		return scenes, nil
+		return slices.DeleteFunc(scenes, func(s scene) bool { return s.full && !o.full }), nil
 	}
 	used := make([]bool, len(o.rows))
-	wanted := func(name string) bool {
+	wanted := func(s *scene, name string) bool {
 		found := false
 		for i, pattern := range o.rows {
-			if ok, err := path.Match(pattern, name); err == nil && ok {
+			if ok, err := path.Match(pattern, name); err == nil && ok && (o.full || !s.full || pattern == name) {
 				used[i], found = true, true
 			}
 		}
@@ -156,11 +161,11 @@ func selectRows(o *options) ([]scene, error) {
 	for _, s := range scenes {
 		var rows []row
 		for _, r := range s.rows {
-			if wanted(r.name) {
+			if wanted(&s, r.name) {
 				rows = append(rows, r)
 			}
 		}
-		fillWanted := s.fill != nil && s.fill.name != "" && wanted(s.fill.name)
+		fillWanted := s.fill != nil && s.fill.name != "" && wanted(&s, s.fill.name)
 		if len(rows) > 0 || fillWanted {
 			s.rows = rows
 			out = append(out, s)
@@ -186,6 +191,9 @@ func listRows(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, s := range allScenes(1_000_000) {
 		for _, r := range s.named() {
+			if s.full {
+				r.help += " (-full)"
+			}
 			fmt.Fprintf(w, "%s\t%s\n", r.name, r.help)
 		}
 	}

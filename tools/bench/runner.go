@@ -32,7 +32,8 @@ type runner struct {
 	scenes     []scene
 	report     *report
 	progress   *progress
-	measuring  func() // called when a window opens; may be nil
+	measuring  func()        // called when a window opens; may be nil
+	peers      []load.Server // share the load with the member that is measured
 }
 
 // run plays every scene for all rounds. A scene that fails is left out of the report; the others go on.
@@ -166,6 +167,10 @@ func (r *runner) measure(ctx context.Context, m *member, row *row, round int) (v
 		return r.scrape(ctx, m)
 	case kindRestart:
 		return r.restart(ctx, m)
+	case kindRangeMemory:
+		return r.rangeMemory(ctx, m, row)
+	case kindKubernetes:
+		return r.configMaps(ctx, m, row)
 	case kindClient:
 		return r.client(ctx, m, row)
 	}
@@ -177,7 +182,7 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 	o := r.options
 	spec := load.Spec{
 		Address: m.address, Access: m.access, PID: m.pid(), Conns: row.conns, Clients: row.clients, Request: row.request, Watch: row.watch,
-		Warmup: o.warmup, Duration: o.duration * max(row.stretch, 1), Seed: uint64(round + 1),
+		Warmup: o.warmup, Duration: o.duration * max(row.stretch, 1), Seed: uint64(round + 1), Peers: r.peers,
 	}
 	switch {
 	case row.kind == kindFill:

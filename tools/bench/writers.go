@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	writerCount = 12
+	writerCount    = 12
+	steadyInterval = 2 * time.Millisecond
 	// writerPause lies between two puts of one writer: the cluster shall be busy, and not out of breath.
 	writerPause = 5 * time.Millisecond
 	// putTimeout is how long a put may take before its writer goes on with another member. What became of it is not known, so
@@ -70,18 +71,36 @@ func startWriters(ctx context.Context, nodes []*node) *writers {
 	return w
 }
 
+// startSteadyWriters sends a put every steadyInterval, to the members in turn, without waiting for earlier ones. A gap then ends when
+// the cluster can write again, not when a writer's timeout happens to expire. putTimeout bounds the puts in flight.
+func startSteadyWriters(ctx context.Context, nodes []*node) *writers {
+	w := &writers{}
+	ctx, w.end = context.WithCancel(ctx)
+	w.group.Go(func() {
+		for n := 0; pause(ctx, steadyInterval) == nil; n++ {
+			w.group.Go(func() { w.put(ctx, nodes[n%len(nodes)], n) })
+		}
+	})
+	return w
+}
+
+// put writes the n-th key and reports whether that succeeded.
+func (w *writers) put(ctx context.Context, to *node, n int) bool {
+	ctx, cancel := context.WithTimeout(ctx, putTimeout)
+	defer cancel()
+	_, err := to.kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Appendf(nil, "outage/%08d", n%writerKeys), Value: make([]byte, writtenBytes)})
+	if err == nil {
+		w.gauge.succeed(time.Now)
+	}
+	return err == nil
+}
+
 // run puts to the i-th member for as long as that goes well, and then to the next one.
 func (w *writers) run(ctx context.Context, nodes []*node, i int) {
-	value := make([]byte, writtenBytes)
 	for at, n := i, i; ctx.Err() == nil; n += writerCount {
-		put, cancel := context.WithTimeout(ctx, putTimeout)
-		key := fmt.Sprintf("outage/%08d", n%writerKeys)
-		if _, err := nodes[at%len(nodes)].kv.Put(put, &etcdserverpb.PutRequest{Key: []byte(key), Value: value}); err != nil {
+		if !w.put(ctx, nodes[at%len(nodes)], n) {
 			at++
-		} else {
-			w.gauge.succeed(time.Now)
 		}
-		cancel()
 		// An end of the context is what the loop looks for.
 		_ = pause(ctx, writerPause)
 	}

@@ -69,14 +69,16 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(100, int64(100*time.Second), 3)
 }
 
-func dial(r *run, clients int, seed uint64) (*conn, error) {
-	nc, err := dialServer(r.spec.Address, r.secure)
+func dial(r *run, clients int, index uint64) (*conn, error) {
+	servers := r.spec.servers()
+	address := servers[index%uint64(len(servers))].Address
+	nc, err := dialServer(address, r.secure)
 	if err != nil {
 		return nil, err
 	}
 	c := &conn{
 		run: r, net: nc, clients: clients, calls: make(map[uint32]call, clients), nextStream: 1, window: 65535,
-		checks: fullChecks, rng: rand.New(rand.NewPCG(r.spec.Seed, seed)), hist: newHistogram(),
+		checks: fullChecks, rng: rand.New(rand.NewPCG(r.spec.Seed, index)), hist: newHistogram(),
 	}
 	readBytes := 4 * maxFrameBytes
 	if r.workload.minBytes >= bigAnswerBytes {
@@ -84,7 +86,7 @@ func dial(r *run, clients int, seed uint64) (*conn, error) {
 	}
 	c.in = frameReader{r: bufio.NewReaderSize(nc, readBytes), beforeWait: c.flush}
 	c.decoder = hpack.NewDecoder(4096, c.header)
-	c.headers = newHeaders(r.spec.Address, r.workload.method, r.spec.Access)
+	c.headers = newHeaders(address, r.workload.method, r.spec.Access)
 	c.out = appendPreface(c.out)
 	return c, nil
 }

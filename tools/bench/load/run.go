@@ -228,10 +228,15 @@ func (s *sampler) report(measuring bool) {
 }
 
 func (s *sampler) sample() (server, client time.Duration, err error) {
-	if s.run.spec.PID != 0 {
-		if server, err = proc.CPU(s.run.spec.PID); err != nil {
+	for _, member := range s.run.spec.servers() {
+		if member.PID == 0 {
+			continue
+		}
+		used, err := proc.CPU(member.PID)
+		if err != nil {
 			return 0, 0, err
 		}
+		server += used
 	}
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

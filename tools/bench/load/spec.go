@@ -15,12 +15,22 @@ type Spec struct {
 	Request Request
 	Watch   *Watch // nil: nobody watches
 	Seed    uint64
+	// Peers are more members of the server's cluster. The clients' connections are spread over all, and CPU times are added up.
+	Peers []Server
 
 	// Warmup is run before anything is measured, then Duration is measured.
 	Warmup, Duration time.Duration
 	// Ops > 0 sends exactly that many requests instead, all of them measured; Duration then only bounds the run.
 	Ops int64
 }
+
+// Server is the client address and the process of one member.
+type Server struct {
+	Address string
+	PID     int
+}
+
+func (s *Spec) servers() []Server { return append([]Server{{s.Address, s.PID}}, s.Peers...) }
 
 // Kind names a shape of request.
 type Kind string
@@ -98,7 +108,7 @@ type Result struct {
 
 	Mean, P50, P99, P999, Max time.Duration
 
-	ServerCPU time.Duration // user and system time of PID in the window; 0 when PID is 0
+	ServerCPU time.Duration // user and system time of PID and Peers in the window; 0 when PID is 0
 	ClientCPU time.Duration // of the generator itself
 }
 

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"quoin.dev/quoin/tools/bench/load"
+)
+
+const (
+	configMapBytes   = 1000
+	configMapClients = 16
+	// apiServerTimeout bounds the whole life of an API server.
+	apiServerTimeout = 5 * time.Minute
+	apiServerPoll    = 100 * time.Millisecond
+)
+
+// apiServer is a kube-apiserver process, with an administrator's client.
+type apiServer struct {
+	process *member
+	client  *http.Client
+	token   string
+}
+
+// configMaps creates config maps through an API server, and measures the member's memory while the API server is still connected.
+func (r *runner) configMaps(ctx context.Context, m *member, row *row) (v values, err error) {
+	ctx, cancel := context.WithTimeout(ctx, apiServerTimeout)
+	defer cancel()
+	api, err := launchAPIServer(r.options.apiServer, m)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%w; last log lines of the API server:\n%s", err, api.process.logTail())
+		}
+		api.process.signal(syscall.SIGKILL)
+		err = errors.Join(err, api.process.stop())
+	}()
+	if err := api.awaitReady(ctx); err != nil {
+		return nil, err
+	}
+	began, data := time.Now(), strings.Repeat("x", configMapBytes)
+	err = r.inParallel(ctx, configMapClients, row.total, func(ctx context.Context, n int64) error {
+		return api.call(ctx, http.MethodPost, "/api/v1/namespaces/default/configmaps",
+			fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"bench-%d"},"data":{"value":%q}}`, n, data))
+	})
+	if err != nil {
+		return nil, err
+	}
+	took := time.Since(began)
+	if v, err = r.memory(ctx, m, 0); err != nil {
+		return nil, err
+	}
+	v[metricJob] = took.Seconds()
+	return v, nil
+}
+
+// launchAPIServer starts an API server on loopback that keeps its data in store.
+func launchAPIServer(path string, store *member) (*apiServer, error) {
+	dir := filepath.Join(store.dir, "apiserver")
+	cert, key, tokens := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"), filepath.Join(dir, "tokens.csv")
+	token := rand.Text()
+	err := errors.Join(os.Mkdir(dir, 0o700), writeCertificate(cert, key), os.WriteFile(tokens, []byte(token+",bench,1,system:masters\n"), 0o600))
+	if err != nil {
+		return nil, err
+	}
+	secure, err := load.Access{Cert: cert, Key: key}.TLS()
+	if err != nil {
+		return nil, err
+	}
+	ports, err := freePorts(1)
+	if err != nil {
+		return nil, err
+	}
+	host, port, _ := strings.Cut(ports[0], ":")
+	process := &member{name: "kube-apiserver", dir: dir, address: ports[0], args: []string{
+		path, "--etcd-servers=http://" + store.address, "--bind-address=" + host, "--advertise-address=" + host, "--secure-port=" + port,
+		"--endpoint-reconciler-type=none", // the others reject a loopback address
+		"--tls-cert-file=" + cert, "--tls-private-key-file=" + key, "--token-auth-file=" + tokens, "--authorization-mode=RBAC",
+		"--service-account-issuer=https://" + ports[0], "--service-account-key-file=" + cert, "--service-account-signing-key-file=" + key,
+	}}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: secure, ForceAttemptHTTP2: true}}
+	return &apiServer{process: process, client: client, token: token}, process.launch()
+}
+
+func (a *apiServer) awaitReady(ctx context.Context) error {
+	for {
+		err := errors.Join(a.call(ctx, http.MethodGet, "/readyz", ""), a.call(ctx, http.MethodGet, "/api/v1/namespaces/default", ""))
+		if err == nil {
+			return nil
+		}
+		if a.process.ended() || pause(ctx, apiServerPoll) != nil {
+			return fmt.Errorf("the API server did not become ready: %w", err)
+		}
+	}
+}
+
+func (a *apiServer) call(ctx context.Context, method, path, body string) error {
+	request, err := http.NewRequestWithContext(ctx, method, "https://"+a.process.address+path, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Authorization", "Bearer "+a.token)
+	request.Header.Set("Content-Type", "application/json")
+	response, err := a.client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
+	if response.StatusCode >= http.StatusMultipleChoices {
+		return fmt.Errorf("%s %s: %s: %s", method, path, response.Status, text)
+	}
+	return err
+}
