@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -32,7 +31,7 @@ type event struct {
 	Error     string       `json:"error,omitempty"`
 }
 
-// generatorMain is the load process: a Spec on standard input, events on standard output.
+// generatorMain is the load process: a Spec on standard input, events on standard output. The end of the input stops the load.
 func generatorMain(in io.Reader, out io.Writer) int {
 	events := json.NewEncoder(out)
 	// A parent that no longer reads has ended; then there is nobody to tell.
@@ -42,6 +41,12 @@ func generatorMain(in io.Reader, out io.Writer) int {
 		tell(event{Error: "reading the spec: " + err.Error()})
 		return 1
 	}
+	stop := make(chan struct{})
+	spec.Stop = stop
+	go func() {
+		_, _ = io.Copy(io.Discard, in) // an error ends the input too
+		close(stop)
+	}()
 	res, err := load.Run(spec, func(part float64, measuring bool) { tell(event{Part: part, Measuring: measuring}) })
 	if err != nil {
 		tell(event{Error: err.Error()})
@@ -77,7 +82,10 @@ func generate(ctx context.Context, spec load.Spec, progress func(float64), measu
 	ctx, cancel := context.WithTimeout(ctx, spec.Warmup+spec.Duration+time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, self, generatorCommand)
-	cmd.Stdin = bytes.NewReader(input)
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	stdout, err := cmd.StdoutPipe()
@@ -87,6 +95,14 @@ func generate(ctx context.Context, spec load.Spec, progress func(float64), measu
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+	go func() {
+		defer stdin.Close()
+		_, _ = stdin.Write(input) // if this fails, the process has exited, which Wait reports
+		select {
+		case <-spec.Stop:
+		case <-ctx.Done():
+		}
+	}()
 	var last event
 	lines := bufio.NewScanner(stdout)
 	for lines.Scan() {

@@ -18,7 +18,7 @@ import (
 const (
 	groupSize = 3
 	// settleTimeout bounds how long a cluster may take until it has a leader that all know, or until a member has caught up.
-	settleTimeout = 5 * time.Minute
+	settleTimeout = 10 * time.Minute
 	groupPoll     = 5 * time.Millisecond
 	statusTimeout = time.Second
 )
@@ -39,14 +39,14 @@ type group struct {
 }
 
 // startGroup starts a new cluster and waits until every member of it answers.
-func startGroup(ctx context.Context, o *options, c contender, dir string) (_ *group, err error) {
+func startGroup(ctx context.Context, o *options, c contender, dir string, size int) (_ *group, err error) {
 	g := &group{options: o, contender: c, dir: dir}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, g.stop())
 		}
 	}()
-	for range groupSize {
+	for range size {
 		if err := g.reserve(); err != nil {
 			return nil, err
 		}

@@ -2,7 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"syscall"
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
@@ -23,6 +26,64 @@ func join(ctx context.Context, r *runner, g *group) (values, error) {
 		return nil, err
 	}
 	return values{metricVoter: took.Seconds(), metricGap: milliseconds(gap)}, nil
+}
+
+// joinAndLeave measures how long a new member takes until it serves. It then removes the member and its data, also after a failure.
+func joinAndLeave(ctx context.Context, r *runner, g *group) (values, error) {
+	leader, err := g.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	size, v := len(g.nodes), values{}
+	gap, err := g.beside(ctx, func(*writers) error {
+		began := time.Now()
+		took, err := g.add(ctx, leader)
+		if err == nil {
+			err = g.nodes[size].awaitReady(ctx, time.Now())
+		}
+		v[metricVoter], v[metricServing] = took.Seconds(), time.Since(began).Seconds()
+		return err
+	})
+	v[metricGap] = milliseconds(gap)
+	if len(g.nodes) == size {
+		return nil, err
+	}
+	if err != nil {
+		err = fmt.Errorf("%w; last log lines of the new member:\n%s", err, g.nodes[size].logTail())
+	}
+	if err := g.removeLast(ctx, leader); err != nil {
+		r.report.Notes = append(r.report.Notes, "later rows may include the added member: "+err.Error())
+	}
+	return v, err
+}
+
+// removeLast asks another member to remove the newest one, and deletes its data.
+func (g *group) removeLast(ctx context.Context, other *node) error {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	n := g.nodes[len(g.nodes)-1]
+	var last error
+	// A cluster refuses a removal until its members have been connected for some seconds.
+	err := until(ctx, "a removal", func() bool {
+		list, err := other.cluster.MemberList(ctx, &etcdserverpb.MemberListRequest{})
+		last = err
+		for _, m := range list.GetMembers() {
+			if m.PeerURLs[0] == n.seat.peer {
+				_, last = other.cluster.MemberRemove(ctx, &etcdserverpb.MemberRemoveRequest{ID: m.ID})
+			}
+		}
+		return last == nil
+	})
+	if err != nil {
+		return fmt.Errorf("removing %s: %w; the last answer: %v", n.seat.name, err, last)
+	}
+	g.nodes = g.nodes[:len(g.nodes)-1]
+	if n.cmd != nil {
+		err = n.member.stop()
+	}
+	err = errors.Join(err, n.conn.Close(), os.RemoveAll(n.seat.dir))
+	syscall.Sync() // or the next row's puts would wait while the space is freed
+	return err
 }
 
 // add makes the group one member larger, and returns how long it takes from the addition until the new one has a vote.

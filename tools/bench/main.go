@@ -5,7 +5,7 @@
 // with the ratio quoin/etcd. Run it from the top of the repository; `go run ./tools/bench -help` tells the rest.
 //
 //	main ──▶ plan (which scenes and rows) ──▶ runner ──▶ member or group (server processes), generator (load process), writers
-//	                                              └────▶ report ──▶ table, JSON, goals
+//	                                              └────▶ report ──▶ table, JSON, goals, targets
 package main
 
 import (
@@ -60,6 +60,9 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if err := checkDisk(dir, scenes...); err != nil {
+		return err
+	}
 	contenders, err := prepareContenders(ctx, o, dir, scenes)
 	if err != nil {
 		return err

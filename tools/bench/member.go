@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	startTimeout = 2 * time.Minute // until the first answer
+	startTimeout = 5 * time.Minute // until the first answer
 	stopTimeout  = time.Minute     // from SIGTERM to the end; then the process is killed
 	probeTimeout = 5 * time.Second
 	probePause   = 2 * time.Millisecond

@@ -13,6 +13,7 @@ type metric string
 
 const (
 	metricOps       metric = "ops_per_s"
+	metricFailed    metric = "failed_requests"
 	metricMean      metric = "mean_ms"
 	metricP50       metric = "p50_ms"
 	metricP99       metric = "p99_ms"
@@ -42,6 +43,7 @@ const (
 	metricGapWorst  metric = "worst_gap_ms"      // and the worst
 	metricCaughtUp  metric = "caught_up_s"       // from the start of a member until it has applied what the leader has
 	metricVoter     metric = "voter_s"           // from the addition of a member until it has a vote
+	metricServing   metric = "serving_s"         // and until it also answers a linearizable get
 	metricIdle      metric = "idle_cpu_ms_per_s" // CPU time in a second in which nothing happens
 	metricScrape    metric = "scrape_ms"
 	metricScraped   metric = "scrape_kib"

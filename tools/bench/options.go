@@ -37,8 +37,10 @@ Usage:
   go run ./tools/bench [flags]
 
 Examples:
-  go run ./tools/bench                              everything; about 45 minutes on two cores
-  go run ./tools/bench -quick                       everything, small and short: does it run, is something far off?
+  go run ./tools/bench                              the usual rows; about 45 minutes on two cores
+  go run ./tools/bench -quick                       the same, small and short: does it run, is something far off?
+  go run ./tools/bench -full                        also the large rows; needs 45 GB of disk, and ends with the table of targets
+  go run ./tools/bench -full -rows targets          only that table; rows that are not relative to B run once, for A alone
   go run ./tools/bench -rows put-1000,range-10k     only these rows
   go run ./tools/bench -rows 'get-*' -json out.json rows by pattern, the result also as JSON
   go run ./tools/bench -rows 'leader-*,rolling-*'    outages of clusters of three members
@@ -57,6 +59,9 @@ In the rows about outages some clients put to all members of a cluster, a few hu
 answer for at most half a second, and goes on with the next member when it is not a good one. gap_ms is the longest time in
 which no put at all was answered well.
 
+Memory is that of the server process. rss is all resident memory, including mapped pages of the database, which the kernel can drop.
+anon is heap and stacks only. A rise is the peak during an operation minus the level just before it.
+
 The proxy rows run the gRPC proxy of A, then that of B, both in front of a member of A. CPU, memory and profiles are those of
 the proxy process. A quoin that is given by its path needs quoin-proxy in the same folder.
 
@@ -70,15 +75,15 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	f.SetOutput(io.Discard)
 	f.StringVar(&o.a, "a", "quoin", "server A: `quoin` or etcd (built), or the path of a binary")
 	f.StringVar(&o.b, "b", "etcd", "server B, likewise: `etcd`, quoin or a path")
-	f.StringVar(&rows, "rows", "", "run only these `rows`, comma-separated names or patterns (see -list)")
+	f.StringVar(&rows, "rows", "", "run only these `rows`, comma-separated names or patterns (see -list); or just "+targetRows)
 	f.BoolVar(&o.list, "list", false, "list the rows and end")
 	f.IntVar(&o.rounds, "rounds", 3, "how many `times` A and B are run in turn")
 	f.DurationVar(&o.warmup, "warmup", 2*time.Second, "load before each measured window, for this `time`")
 	f.DurationVar(&o.duration, "duration", 8*time.Second, "measure each row for this `time`")
 	f.Int64Var(&o.ops, "ops", 0, "measure each row for this `number` of requests instead, without warmup")
-	f.Int64Var(&o.keys, "keys", 1_000_000, "`number` of keys in the rows named 1m")
+	f.Int64Var(&o.keys, "keys", 1_000_000, "`number` of keys in the rows named 1m; the other large rows scale with it")
 	f.BoolVar(&o.quick, "quick", false, "one round, 2 s windows, 100,000 keys, unless other flags say otherwise")
-	f.BoolVar(&o.full, "full", false, "also run the rows that take long or need much space")
+	f.BoolVar(&o.full, "full", false, "also run the rows that take long or need much space, and end with the table of targets; defaults become -rounds 2 -warmup 1s -v")
 	f.StringVar(&o.apiServer, "kube-apiserver", "", "`path` of the Kubernetes API server (default: build "+kubernetesVersion+", which takes minutes the first time)")
 	f.StringVar(&o.dir, "dir", "", "`folder` for data directories and binaries (default: the system's temporary folder)")
 	f.StringVar(&o.json, "json", "", "also write the report to this `file` as JSON")
@@ -100,15 +105,31 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	}
 	o.rows = strings.FieldsFunc(rows, func(r rune) bool { return r == ',' })
 	o.extra = strings.Fields(extra)
+	given := map[string]bool{}
+	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	o.full = o.full || rows == targetRows
+	if o.full {
+		o.applyFull(given)
+	}
 	if o.quick {
-		o.applyQuick(f)
+		o.applyQuick(given)
 	}
 	return o, o.validate()
 }
 
-func (o *options) applyQuick(f *flag.FlagSet) {
-	given := map[string]bool{}
-	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
+func (o *options) applyFull(given map[string]bool) {
+	if !given["rounds"] {
+		o.rounds = 2
+	}
+	if !given["warmup"] {
+		o.warmup = time.Second
+	}
+	if !given["v"] {
+		o.verbose = true
+	}
+}
+
+func (o *options) applyQuick(given map[string]bool) {
 	if !given["rounds"] {
 		o.rounds = 1
 	}

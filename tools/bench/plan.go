@@ -32,6 +32,8 @@ const (
 	kindClient                  // what a client costs its caller
 	kindRangeMemory             // memory while one large range is answered
 	kindKubernetes              // memory behind a Kubernetes API server
+	kindBulkFill                // every key put once, in large transactions
+	kindDefragment              // a defragmentation beside puts that end with it
 )
 
 // row is one line of the table.
@@ -62,7 +64,12 @@ type scene struct {
 	proxied bool // the gRPC proxies are compared, each in front of a member of the first server
 	// guarded: users have to show who they are; secured: both sides show a certificate.
 	guarded, secured bool
-	full             bool // runs only with -full, or when -rows has the exact name of a row
+	full             bool     // runs only with -full, or when -rows has the exact name of a row
+	solo             bool     // only A runs
+	once             bool     // one round, whatever -rounds says
+	growing          bool     // a cluster of one member, to which a row adds another
+	flags            []string // for the servers
+	diskBytes        int64    // free space that it needs; 0 is not checked
 }
 
 // clientsPerConn is how many clients share a connection, as in etcd's own published measurements.
@@ -138,7 +145,7 @@ func allScenes(keys int64) []scene {
 		}},
 	}
 	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), maintenanceScenes(keys), outageScenes(keys), clientScenes(), proxyScenes(),
-		fullScenes(keys))
+		fullScenes(keys), largeScenes(keys))
 }
 
 // selectRows drops what -rows does not name. A fill stays where a row needs it, reported or not.
@@ -146,6 +153,9 @@ func selectRows(o *options) ([]scene, error) {
 	scenes := allScenes(o.keys)
 	if len(o.rows) == 0 {
 		return slices.DeleteFunc(scenes, func(s scene) bool { return s.full && !o.full }), nil
+	}
+	if slices.Equal(o.rows, []string{targetRows}) {
+		return targetScenes(scenes), nil
 	}
 	used := make([]bool, len(o.rows))
 	wanted := func(s *scene, name string) bool {

@@ -2,7 +2,7 @@ package main
 
 import "quoin.dev/quoin/tools/bench/load"
 
-// fullScenes is what -full adds. All sizes are proportional to keys, and match the rows' names at one million.
+// fullScenes is what -full adds, except for largeScenes. All sizes are proportional to keys, and match the rows' names at one million.
 func fullScenes(keys int64) []scene {
 	const small = 10_000 // keys
 	getFill := fillRow("", "", small, 32, 256)
@@ -31,7 +31,7 @@ func fullScenes(keys int64) []scene {
 			name: "leader-silent", kind: kindOutage, outage: leaderSilent,
 			help: "three members, SIGSTOP of the leader while the others get a put every 2 ms: longest time without one, 9 trials",
 		}}},
-		{name: kubernetesRow, rows: []row{{
+		{name: kubernetesRow, once: true, rows: []row{{
 			name: kubernetesRow, kind: kindKubernetes, total: keys / 50,
 			help: "memory some seconds after a Kubernetes API server has created 20,000 config maps of 1 KB",
 		}}},

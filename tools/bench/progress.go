@@ -10,9 +10,14 @@ import (
 	"golang.org/x/term"
 )
 
-const barCells = 30
+const (
+	barCells = 30
+	// partInterval is the time between two lines about a long step, where no bar is drawn.
+	partInterval = 20 * time.Second
+)
 
-// progress draws a bar on a terminal and nothing elsewhere. With -v it also prints a line for every finished row.
+// progress draws a bar on a terminal and nothing elsewhere. With -v it also prints a line for every finished row,
+// and elsewhere than on a terminal for steps that take long.
 type progress struct {
 	out     io.Writer
 	bar     bool
@@ -22,6 +27,7 @@ type progress struct {
 	steps   int // in total
 	done    int // finished
 	current string
+	shown   time.Time // when the current step began or was last printed
 }
 
 func newProgress(o *options, f *os.File) *progress {
@@ -39,12 +45,17 @@ func (p *progress) step(round int, server, name string) {
 	}
 	p.done = min(p.done+1, p.steps-1)
 	p.current = fmt.Sprintf("round %d  %s  %s", round+1, server, name)
+	p.shown = time.Now()
 	p.part(0)
 }
 
 // part draws how much of the present step is done, from 0 to 1.
 func (p *progress) part(part float64) {
 	if !p.bar {
+		if p.verbose && time.Since(p.shown) > partInterval {
+			p.shown = time.Now()
+			fmt.Fprintf(p.out, "%6v  step %d of %d: %s  %.0f%%\n", p.elapsed(), p.done+1, p.steps, p.current, part*100)
+		}
 		return
 	}
 	fmt.Fprintf(p.out, "\r\x1b[K%s", p.render(part, time.Since(p.started)))
@@ -66,19 +77,32 @@ func (p *progress) line(row, server string, round int, v values) {
 		return
 	}
 	p.end()
-	text := fmt.Sprintf("%-14s %-8s round %d", row, server, round+1)
+	text := fmt.Sprintf("%6v  %-14s %-8s round %d", p.elapsed(), row, server, round+1)
 	for _, c := range columns {
 		if x, ok := v[c.metric]; ok {
 			text += fmt.Sprintf("  %s %s", number(x), c.title)
 		}
 	}
-	for _, m := range []metric{metricRSS, metricStop, metricStart, metricGap, metricGapWorst, metricCaughtUp, metricVoter} {
+	for _, m := range []metric{
+		metricRSS, metricStop, metricStart, metricGap, metricGapWorst, metricCaughtUp, metricVoter, metricServing,
+		metricMax, metricP99Growth, metricJob, metricDatabase, metricEach, metricAnonRise, metricRSSRise, metricFailed,
+	} {
 		if x, ok := v[m]; ok {
 			text += fmt.Sprintf("  %s %s", m, number(x))
 		}
 	}
 	fmt.Fprintln(p.out, text)
 }
+
+// failed reports a row's error at once. The end of the run repeats it with the server's log.
+func (p *progress) failed(row, server string, err error) {
+	if p.verbose {
+		p.end()
+		fmt.Fprintf(p.out, "%6v  %-14s %-8s failed: %v\n", p.elapsed(), row, server, err)
+	}
+}
+
+func (p *progress) elapsed() time.Duration { return time.Since(p.started).Round(time.Second) }
 
 // end removes the bar.
 func (p *progress) end() {

@@ -13,15 +13,17 @@ import (
 
 // report is what -json writes; the table shows a part of it.
 type report struct {
-	Started    time.Time    `json:"started"`
-	Machine    machine      `json:"machine"`
-	Settings   settings     `json:"settings"`
-	Contenders []contender  `json:"contenders"`
-	Notes      []string     `json:"notes,omitempty"`
-	Rows       []*rowReport `json:"rows"`
-	Goals      []goalReport `json:"goals,omitempty"`
+	Started    time.Time      `json:"started"`
+	Machine    machine        `json:"machine"`
+	Settings   settings       `json:"settings"`
+	Contenders []contender    `json:"contenders"`
+	Notes      []string       `json:"notes,omitempty"`
+	Rows       []*rowReport   `json:"rows"`
+	Goals      []goalReport   `json:"goals,omitempty"`
+	Targets    []targetReport `json:"targets,omitempty"`
 
 	judged bool // goals apply: quoin against etcd
+	full   bool // it ends with the table of targets
 }
 
 type machine struct {
@@ -67,6 +69,7 @@ func newReport(o *options, contenders []contender) *report {
 			ServerFlags: strings.Join(o.extra, " "),
 		},
 		judged: len(contenders) == 2 && contenders[1].Name == "etcd",
+		full:   o.full && len(contenders) == 2,
 	}
 }
 
@@ -123,6 +126,9 @@ func (r *report) finish() {
 	}
 	if r.judged {
 		r.Goals = judge(r)
+	}
+	if r.full {
+		r.Targets = judgeTargets(r)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"syscall"
 	"time"
 
 	"quoin.dev/quoin/tools/bench/load"
@@ -32,8 +34,9 @@ type runner struct {
 	scenes     []scene
 	report     *report
 	progress   *progress
-	measuring  func()        // called when a window opens; may be nil
-	peers      []load.Server // share the load with the member that is measured
+	measuring  func()          // called when a window opens; may be nil
+	peers      []load.Server   // share the load with the member that is measured
+	stop       <-chan struct{} // ends a load early; may be nil
 }
 
 // run plays every scene for all rounds. A scene that fails is left out of the report; the others go on.
@@ -48,10 +51,13 @@ func (r *runner) run(ctx context.Context) error {
 	for i := range r.scenes {
 		s := &r.scenes[i]
 		players := r.contenders
+		if s.solo {
+			players = players[:1]
+		}
 		if s.echo {
 			players = []contender{{Name: echoContender, Path: self}}
 		}
-		for round := range r.options.rounds {
+		for round := range r.rounds(s) {
 			for _, c := range players {
 				err := r.play(ctx, s, c, round)
 				if ctx.Err() != nil {
@@ -66,6 +72,13 @@ func (r *runner) run(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+func (r *runner) rounds(s *scene) int {
+	if s.once {
+		return 1
+	}
+	return r.options.rounds
+}
+
 // steps is how many steps the progress bar has: one per start, fill and row.
 func (r *runner) steps() int {
 	n := 0
@@ -75,10 +88,10 @@ func (r *runner) steps() int {
 		if s.fill != nil {
 			one++
 		}
-		if !s.echo {
+		if !s.echo && !s.solo {
 			one *= len(r.contenders)
 		}
-		n += one * r.options.rounds
+		n += one * r.rounds(s)
 	}
 	return n
 }
@@ -96,6 +109,12 @@ func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (er
 	dir := filepath.Join(r.dir, fmt.Sprintf("%s-%s-%d", s.name, c.Name, round))
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	r.progress.step(round, c.Name, "start")
+	if r.options.full {
+		syscall.Sync() // or this scene's first fsync would wait for the removal of the previous one's data
+	}
+	if err := checkDisk(r.dir, *s); err != nil {
+		return err
+	}
 	p, err := r.cast(ctx, s, c, dir)
 	if err != nil {
 		return err
@@ -116,7 +135,9 @@ func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (er
 		v, err := p.measure(ctx, r, &row, round)
 		if err != nil {
 			failed = append(failed, fmt.Errorf("row %s: %w", row.name, err))
-			if row.kind != kindLoad || p.ended() || ctx.Err() != nil {
+			r.progress.failed(row.name, c.Name, err)
+			independent := row.kind == kindLoad || s.full && row.kind != kindFill && row.kind != kindBulkFill
+			if !independent || p.ended() || ctx.Err() != nil {
 				break // the later rows have nothing to run on
 			}
 			continue
@@ -131,16 +152,21 @@ func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (er
 
 // cast starts what a scene runs on.
 func (r *runner) cast(ctx context.Context, s *scene, c contender, dir string) (player, error) {
+	o := *r.options
+	o.extra = slices.Concat(s.flags, o.extra)
 	if s.clients {
 		c.Path = r.contenders[0].Path
 	}
 	if s.proxied {
-		return startProxied(ctx, r.options, r.contenders[0], c, dir)
+		return startProxied(ctx, &o, r.contenders[0], c, dir)
 	}
 	if s.trio {
-		return startGroup(ctx, r.options, c, dir)
+		return startGroup(ctx, &o, c, dir, groupSize)
 	}
-	return startMember(ctx, r.options, c, dir, s.guarded, s.secured)
+	if s.growing {
+		return startGroup(ctx, &o, c, dir, 1)
+	}
+	return startMember(ctx, &o, c, dir, s.guarded, s.secured)
 }
 
 func (m *member) measure(ctx context.Context, r *runner, row *row, round int) (values, error) {
@@ -171,6 +197,10 @@ func (r *runner) measure(ctx context.Context, m *member, row *row, round int) (v
 		return r.rangeMemory(ctx, m, row)
 	case kindKubernetes:
 		return r.configMaps(ctx, m, row)
+	case kindBulkFill:
+		return r.bulkFill(ctx, m, row, round)
+	case kindDefragment:
+		return r.defragmentUnderLoad(ctx, m, row, round)
 	case kindClient:
 		return r.client(ctx, m, row)
 	}
@@ -182,7 +212,7 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 	o := r.options
 	spec := load.Spec{
 		Address: m.address, Access: m.access, PID: m.pid(), Conns: row.conns, Clients: row.clients, Request: row.request, Watch: row.watch,
-		Warmup: o.warmup, Duration: o.duration * max(row.stretch, 1), Seed: uint64(round + 1), Peers: r.peers,
+		Warmup: o.warmup, Duration: o.duration * max(row.stretch, 1), Seed: uint64(round + 1), Peers: r.peers, Stop: r.stop,
 	}
 	switch {
 	case row.kind == kindFill:
@@ -213,7 +243,11 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 	if err != nil {
 		return nil, err
 	}
-	return loadValues(res, memory), nil
+	v := loadValues(res, memory)
+	if res.Errors > 0 {
+		v[metricFailed] = float64(res.Errors)
+	}
+	return v, nil
 }
 
 func (r *runner) restart(ctx context.Context, m *member) (values, error) {

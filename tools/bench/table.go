@@ -61,6 +61,7 @@ func (r *report) writeTable(out io.Writer) {
 	r.writeLoads(out)
 	r.writeStates(out)
 	r.writeGoals(out)
+	r.writeTargets(out)
 }
 
 // servers of a row in the order of the contenders, then the echo server.
@@ -124,13 +125,16 @@ func (r *report) writeLoads(out io.Writer) {
 }
 
 func (r *report) writeStates(out io.Writer) {
+	var servers []string
+	for _, c := range r.Contenders {
+		servers = append(servers, c.Name)
+	}
 	w := newTable(out)
 	any := false
 	for _, row := range r.Rows {
 		if row.kind == kindLoad || row.kind == kindFill {
 			continue
 		}
-		servers := r.servers(row)
 		if !any {
 			fmt.Fprintln(out)
 			fmt.Fprintln(w, left("row")+"\t"+left("number")+"\t"+strings.Join(servers, "\t")+"\tratio\t")
@@ -139,7 +143,11 @@ func (r *report) writeStates(out io.Writer) {
 		for _, m := range row.Metrics {
 			cells := []string{left(row.Name), left(string(m.Name))}
 			for _, server := range servers {
-				cells = append(cells, number(m.Median[server]))
+				cell := "-"
+				if v, ok := m.Median[server]; ok {
+					cell = number(v)
+				}
+				cells = append(cells, cell)
 			}
 			fmt.Fprintln(w, strings.Join(append(cells, ratio(m.Ratio)), "\t")+"\t")
 		}

@@ -97,6 +97,9 @@ func (c *conn) finish(stream uint32) error {
 	now := time.Since(c.run.epoch)
 	if err := c.judge(&call); err != nil {
 		c.errs++
+		if c.run.measured(now) {
+			c.longestFailed = max(c.longestFailed, now-call.sent)
+		}
 		if c.err == nil {
 			c.err = err
 		}

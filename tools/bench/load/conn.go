@@ -54,14 +54,15 @@ type conn struct {
 	consumed   int      // bytes received since our last WINDOW_UPDATE
 	checks     int      // full checks still to do
 
-	rng    *rand.Rand
-	hist   *hdrhistogram.Histogram
-	ops    int64
-	bytes  int64
-	errs   int64
-	err    error         // first bad answer
-	last   time.Duration // end of the last measured answer
-	closed bool          // no more requests: the run is over
+	rng           *rand.Rand
+	hist          *hdrhistogram.Histogram
+	ops           int64
+	bytes         int64
+	errs          int64
+	err           error         // first bad answer
+	last          time.Duration // end of the last measured answer
+	longestFailed time.Duration // of the bad answers in the measured window
+	closed        bool          // no more requests: the run is over
 }
 
 // newHistogram holds 0.1 µs to 100 s with three digits.

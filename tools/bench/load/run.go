@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math/bits"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -69,6 +70,20 @@ func strideFor(keys int64) uint64 {
 		s++
 	}
 	return s
+}
+
+// ScatteredKeys returns a function that gives the n-th key in the order of Request.Each.
+func ScatteredKeys(keys int64, keyBytes int) (func(n int64) []byte, error) {
+	marked, err := markedKey(keyPrefix, keyBytes)
+	if err != nil {
+		return nil, err
+	}
+	stride := strideFor(keys)
+	return func(n int64) []byte {
+		key := slices.Clone(marked)
+		putDigits(key[keyBytes-digitsBytes:], scatter(uint64(n), stride, uint64(keys)))
+		return key
+	}, nil
 }
 
 // Run executes the Spec. progress, if not nil, is called about twice a second with the part done (0 to 1) and once with
@@ -142,9 +157,10 @@ func (r *run) result(conns []*conn, s *sampler) *Result {
 		}
 		all.Merge(c.hist)
 		last = max(last, c.last)
+		out.Max = max(out.Max, c.longestFailed)
 	}
-	if r.spec.Ops > 0 {
-		out.Elapsed = last
+	if r.spec.Ops > 0 || r.stopped.Load() {
+		out.Elapsed = max(last-r.from, 0)
 	}
 	if ws := r.watchers; ws != nil {
 		out.Deletes, out.LastDelete = ws.deletes.Load(), r.epoch.Add(time.Duration(ws.last.Load()))
@@ -156,7 +172,7 @@ func (r *run) result(conns []*conn, s *sampler) *Result {
 		}
 	}
 	at := func(q float64) time.Duration { return time.Duration(all.ValueAtQuantile(q)) }
-	out.Mean, out.Max = time.Duration(all.Mean()), time.Duration(all.Max())
+	out.Mean, out.Max = time.Duration(all.Mean()), max(out.Max, time.Duration(all.Max()))
 	out.P50, out.P99, out.P999 = at(50), at(99), at(99.9)
 	return out
 }
@@ -193,6 +209,9 @@ func (s *sampler) loop() error {
 		for {
 			select {
 			case <-s.stop:
+				return
+			case <-r.spec.Stop:
+				r.stopped.Store(true)
 				return
 			case <-timer.C:
 				return

@@ -22,6 +22,8 @@ type Spec struct {
 	Warmup, Duration time.Duration
 	// Ops > 0 sends exactly that many requests instead, all of them measured; Duration then only bounds the run.
 	Ops int64
+	// Stop ends the run early when it is closed. Requests in flight are still awaited and measured. It may be nil.
+	Stop <-chan struct{} `json:"-"`
 }
 
 // Server is the client address and the process of one member.
@@ -106,7 +108,8 @@ type Result struct {
 	Deletes    int64     // events of keys that were deleted, over the whole run
 	LastDelete time.Time // when the last of them came
 
-	Mean, P50, P99, P999, Max time.Duration
+	Mean, P50, P99, P999 time.Duration
+	Max                  time.Duration // includes failed requests, so that a timeout cannot hide a pause
 
 	ServerCPU time.Duration // user and system time of PID and Peers in the window; 0 when PID is 0
 	ClientCPU time.Duration // of the generator itself
