@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
@@ -22,6 +24,10 @@ const (
 	// A transaction is retried, so that one stall of a saturated disk does not end a fill that takes minutes.
 	bulkAttempts   = 10
 	bulkRetryPause = time.Second
+	// keptSegments is the default of --max-wals. Members delete the others every 30 s.
+	keptSegments = 5
+	purgeTimeout = 40 * time.Second
+	purgePoll    = 200 * time.Millisecond
 )
 
 // bulkFill puts every key once, in scattered order and in large transactions.
@@ -42,11 +48,35 @@ func (r *runner) bulkFill(ctx context.Context, m *member, row *row, round int) (
 	if _, err := r.load(ctx, m, &tail, round); err != nil {
 		return nil, err
 	}
+	if !r.options.quick {
+		if err := m.awaitPurge(ctx); err != nil {
+			return nil, err
+		}
+	}
 	size, err := m.databaseBytes()
 	return values{
 		metricJob: took.Seconds(), metricOps: float64(row.request.Keys) / took.Seconds(), metricFailed: float64(failed),
 		metricDatabase: mebi(size), metricAnon: mebi(memory.Anon),
 	}, err
+}
+
+// awaitPurge waits until the member has deleted its obsolete log segments. A restart would otherwise read gigabytes of them, or
+// none, depending on when the fill ended. Giving up is no error, since -server-flags may ask to keep more.
+func (m *member) awaitPurge(ctx context.Context) error {
+	for began := time.Now(); time.Since(began) < purgeTimeout; {
+		segments, err := filepath.Glob(filepath.Join(m.dir, "data", "member", "wal", "*.wal"))
+		if err != nil {
+			return err
+		}
+		if len(segments) <= keptSegments {
+			break
+		}
+		if err := pause(ctx, purgePoll); err != nil {
+			return err
+		}
+	}
+	syscall.Sync() // or the next row's first fsync would wait while their space is freed
+	return nil
 }
 
 // putInTxns writes a key space and returns the number of failed attempts.

@@ -45,9 +45,10 @@ func largeScenes(keys int64) []scene {
 			flags: []string{fmt.Sprint("--quota-backend-bytes=", 2*storeBytes+8<<30)},
 			fill:  bulk("fill-16g", "put 8M keys of 64 B with values of 1900 B in transactions: 16 GB", 8*keys, 64, 1900),
 			rows: []row{
+				// The second copy pushes the first out of the page cache. The restart and the snapshot read it back in.
+				{name: "join-16g", kind: kindOutage, outage: joinAndLeave, help: "a second member for 16 GB beside puts, until it votes and serves"},
 				{name: "restart-16g", kind: kindRestart, help: "SIGTERM with 16 GB, then start until the first linearizable get"},
 				{name: "snapshot-16g", kind: kindSnapshot, help: "a snapshot of 16 GB, read by one client"},
-				{name: "join-16g", kind: kindOutage, outage: joinAndLeave, help: "a second member for 16 GB beside puts, until it votes and serves"},
 				defrag("defrag-16g", "16 GB", 10),
 			},
 		},
