@@ -61,8 +61,10 @@ func buildAPIServer(ctx context.Context, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	// Without a go line, the go command would load the unpruned module graph, which takes many minutes.
+	goLine := regexp.MustCompile(`(?m)^go \S+`).Find(upstream)
+	mod := fmt.Appendf(nil, "module apiserver\n%s\nrequire %s %s\n", goLine, kubernetesModule, kubernetesVersion)
 	// Kubernetes takes its libraries from folders that its module omits. Those of v1.x.y are published as v0.x.y.
-	mod := fmt.Appendf(nil, "module apiserver\nrequire %s %s\n", kubernetesModule, kubernetesVersion)
 	for _, match := range regexp.MustCompile(`(\S+) => \./staging/`).FindAllSubmatch(upstream, -1) {
 		mod = fmt.Appendf(mod, "replace %s => %[1]s v0%s\n", match[1], strings.TrimPrefix(kubernetesVersion, "v1"))
 	}
