@@ -31,6 +31,7 @@ const (
 	loadMaxGrowth = 16
 	spareMaxBytes = 4 << 20
 	prefetchRows  = 64
+	hugeMinKeys   = 100_000 // a smaller index would waste much of its huge pages
 )
 
 // NewLoader returns a Loader that runs on up to workers goroutines. batches estimates how many batches it will get.
@@ -46,6 +47,7 @@ type Batch struct {
 	rows  []loadRow
 	keys  []byte   // backs the keys of rows
 	spare [][]byte // chunks for the arena
+	huge  bool     // the index is large enough for huge pages
 }
 
 type loadRow struct {
@@ -71,7 +73,7 @@ func (b *Batch) Add(key []byte, m Meta, lease int64) {
 func (b *Batch) Reset() {
 	for want := min(len(b.keys)+len(b.rows)*recordHeadBytes, spareMaxBytes); len(b.spare)*arenaChunkBytes < want; {
 		chunk := make([]byte, arenaChunkBytes)
-		prefault(chunk)
+		prefault(chunk, b.huge)
 		b.spare = append(b.spare, chunk)
 	}
 	b.rows, b.keys = b.rows[:0], b.keys[:0]
@@ -80,6 +82,7 @@ func (b *Batch) Reset() {
 // Load adds the revisions of a batch. Calls must not overlap. It panics if a revision is not newer than all others of its key.
 func (l *Loader) Load(b *Batch) {
 	l.batches++
+	b.huge = l.keys >= hugeMinKeys
 	l.x.arena.spare = b.spare
 	for rest := b.rows; len(rest) > 0; {
 		rows := rest[:min(len(rest), prefetchRows)]
@@ -125,7 +128,7 @@ func (l *Loader) grow() {
 	pieces := slices.Collect(slices.Chunk(l.table, arenaChunkBytes/8))
 	inParallel(len(pieces), l.workers, func(from, to int) {
 		for _, piece := range pieces[from:to] {
-			prefault(piece)
+			prefault(piece, l.keys >= hugeMinKeys)
 		}
 	})
 	for _, slot := range old {
