@@ -40,7 +40,7 @@ Examples:
   go run ./tools/bench                              the usual rows; about 45 minutes on two cores
   go run ./tools/bench -quick                       the same, small and short: does it run, is something far off?
   go run ./tools/bench -full                        also the large rows; needs 45 GB of disk, and ends with the table of targets
-  go run ./tools/bench -full -rows targets          only that table; rows that are not relative to B run once, for A alone
+  go run ./tools/bench -full -rows targets          only that table; rows that are not relative to B run for A alone
   go run ./tools/bench -rows put-1000,range-10k     only these rows
   go run ./tools/bench -rows 'get-*' -json out.json rows by pattern, the result also as JSON
   go run ./tools/bench -rows 'leader-*,rolling-*'    outages of clusters of three members

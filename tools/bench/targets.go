@@ -77,7 +77,7 @@ var targets = []target{
 	{what: "16 GB: longest put while it is defragmented", row: "defrag-16g", metric: metricMax, unit: unitMS},
 }
 
-// targetScenes keeps the rows that the targets name. A scene that no target compares with B runs once, for A alone.
+// targetScenes keeps the rows that the targets name. A scene that no target compares with B runs for A alone.
 func targetScenes(scenes []scene) []scene {
 	var out []scene
 	for _, s := range scenes {
@@ -96,7 +96,7 @@ func targetScenes(scenes []scene) []scene {
 			rows = append(rows, r)
 		}
 		if len(rows) > 0 {
-			s.rows, s.once = rows, s.once || s.solo
+			s.rows = rows
 			out = append(out, s)
 		}
 	}
