@@ -47,8 +47,10 @@ type Options struct {
 	// would exceed the limit on locked memory.
 	Mlock bool
 	// ReadOnly is for tools: nothing is written, a shared lock is taken.
-	ReadOnly     bool
-	isDefragCopy bool // the file is an unfinished copy: it is synced once at the end, not in every transaction
+	ReadOnly bool
+	// SkipFreePages spares a ReadOnly open three passes over the file. All pages then count as in use.
+	SkipFreePages bool
+	isDefragCopy  bool // the file is an unfinished copy: it is synced once at the end, not in every transaction
 	// closeBeforeRename means that a file must be closed before a rename can replace it. It is always true on Windows.
 	closeBeforeRename bool
 	// LockWait is how long to wait for another process that has the file open. 0 = 1 s.

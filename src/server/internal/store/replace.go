@@ -98,7 +98,7 @@ func ReadConsistentIndex(path string) (uint64, error) {
 	if info, err := os.Stat(path); os.IsNotExist(err) || err == nil && info.Mode().IsRegular() && info.Size() == 0 {
 		return 0, nil
 	}
-	b, err := backend.Open(backend.Options{Path: path, ReadOnly: true})
+	b, err := backend.Open(backend.Options{Path: path, ReadOnly: true, SkipFreePages: true})
 	if err != nil {
 		return 0, err
 	}
