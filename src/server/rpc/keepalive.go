@@ -22,18 +22,19 @@ const (
 // and serves itself. Only a stream with a backlog gets a second goroutine.
 func (s *leaseServer) LeaseKeepAlive(client pb.Lease_LeaseKeepAliveServer) error {
 	var r pb.LeaseKeepAliveRequest
-	served := time.Now()
+	opened := time.Now() // time.Since reads one clock, time.Now two
+	var served time.Duration
 	for backlog := 0; backlog < backlogRequests; {
 		if err := client.RecvMsg(&r); err != nil {
 			return keepAliveEnd(err)
 		}
-		received := time.Now()
-		waited := received.Sub(served)
+		received := time.Since(opened)
+		waited := received - served
 		if err := s.renew(client.Context(), client, []lease.ID{lease.ID(r.ID)}); err != nil {
 			return err
 		}
-		served = time.Now()
-		if backlog++; waited >= served.Sub(received) {
+		served = time.Since(opened)
+		if backlog++; waited >= served-received {
 			backlog = 0
 		}
 	}

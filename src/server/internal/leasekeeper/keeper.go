@@ -81,7 +81,7 @@ type Renewal struct {
 func (k *Keeper) RenewAll(ctx context.Context, ids []lease.ID) []Renewal {
 	renewals := make([]Renewal, len(ids))
 	leading := k.Node.Leader() == k.ID && k.Reads.Wait(ctx) == nil
-	var rest sync.WaitGroup
+	var rest []int
 	for i, id := range ids {
 		if leading {
 			l, over, err := k.Clock.Renew(id, time.Now())
@@ -90,9 +90,16 @@ func (k *Keeper) RenewAll(ctx context.Context, ids []lease.ID) []Renewal {
 				continue
 			}
 		}
-		rest.Go(func() { renewals[i].TTL, renewals[i].Err = k.Renew(ctx, id) })
+		rest = append(rest, i)
 	}
-	rest.Wait()
+	if len(rest) > 0 {
+		var wg sync.WaitGroup
+		for _, i := range rest {
+			id := ids[i]
+			wg.Go(func() { renewals[i].TTL, renewals[i].Err = k.Renew(ctx, id) })
+		}
+		wg.Wait()
+	}
 	return renewals
 }
 
