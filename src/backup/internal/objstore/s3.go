@@ -1,0 +1,127 @@
+package objstore
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+const (
+	// maxParts is the protocol's limit for one object.
+	maxParts     = 10000
+	abortTimeout = 5 * time.Second
+)
+
+// s3Bucket speaks the S3 protocol. It uses the library's single requests, because the library's uploader takes a reader's
+// io.ErrUnexpectedEOF for the end, and cannot abort an upload whose context is canceled.
+type s3Bucket struct {
+	client *minio.Core
+	name   string
+}
+
+func newS3Bucket(endpoint, name string, options minio.Options) (backend, error) {
+	u, err := parseEndpoint(endpoint)
+	if err != nil || u.Path != "" {
+		return nil, errEndpoint
+	}
+	if err := s3utils.CheckValidBucketName(name); err != nil {
+		return nil, err
+	}
+	options.Secure, options.MaxRetries = u.Scheme == "https", attempts
+	client, err := minio.NewCore(u.Host, &options)
+	if err != nil {
+		return nil, err
+	}
+	client.SetS3EnableDualstack(false) // use the same host names as Amazon's tools, which firewalls and VPC endpoints expect
+	return &s3Bucket{client, name}, nil
+}
+
+// contentMD5 returns the one checksum that all stores accept. Buckets with object lock refuse uploads without a checksum.
+func contentMD5(data []byte) string {
+	sum := md5.Sum(data)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+func (b *s3Bucket) put(ctx context.Context, key string, r io.Reader) error {
+	first, last, err := firstPart(ctx, r, partBytes)
+	if err != nil {
+		return err
+	}
+	if last {
+		options := minio.PutObjectOptions{DisableContentSha256: true} // turns off aws-chunked encoding
+		_, err := b.client.PutObject(ctx, b.name, key, bytes.NewReader(first), int64(len(first)), contentMD5(first), "", options)
+		return err
+	}
+	upload, err := b.client.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{})
+	if err != nil {
+		return err
+	}
+	if err = b.putParts(ctx, key, upload, first, r); err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+		defer cancel()
+		_ = b.client.AbortMultipartUpload(ctx, b.name, key, upload) // if this fails too, the parts are left to a lifecycle rule
+	}
+	return err
+}
+
+func (b *s3Bucket) putParts(ctx context.Context, key, upload string, first []byte, r io.Reader) error {
+	parts := make([]minio.CompletePart, maxParts)
+	count, err := sendParts(ctx, first, r, parallelParts, func(ctx context.Context, index int, data []byte) error {
+		if index >= maxParts {
+			return fmt.Errorf("the object is larger than %d parts of %d bytes; use a directory", maxParts, partBytes)
+		}
+		options := minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true}
+		part, err := b.client.PutObjectPart(ctx, b.name, key, upload, index+1, bytes.NewReader(data), int64(len(data)), options)
+		parts[index] = minio.CompletePart{PartNumber: index + 1, ETag: part.ETag}
+		return err
+	})
+	if err == nil {
+		_, err = b.client.CompleteMultipartUpload(ctx, b.name, key, upload, parts[:count], minio.PutObjectOptions{})
+	}
+	return err
+}
+
+func (b *s3Bucket) get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	body, info, _, err := b.client.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
+	if err == nil && info.Size < 0 { // a proxy has dropped the length
+		if info, err = b.client.StatObject(ctx, b.name, key, minio.StatObjectOptions{}); err != nil {
+			body.Close()
+		}
+	}
+	return body, info.Size, err
+}
+
+func (b *s3Bucket) list(ctx context.Context, prefix string, fn func(string, int64)) error {
+	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		if object.Err != nil {
+			return object.Err
+		}
+		fn(object.Key, object.Size)
+	}
+	return ctx.Err() // the iterator ends silently when it is canceled
+}
+
+func (b *s3Bucket) delete(ctx context.Context, key string) error {
+	return b.client.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{})
+}
+
+func (b *s3Bucket) explain(err error) error {
+	response, ok := errors.AsType[minio.ErrorResponse](err)
+	switch {
+	case !ok:
+		return explainTransport(err)
+	case response.StatusCode == 0: // the library has rejected the response
+		return err
+	case response.XMLName.Local == "": // the library has guessed the code, but a proxy's 404 does not mean that a backup is lost
+		return explainResponse(response.StatusCode, "", "")
+	}
+	return explainResponse(response.StatusCode, response.Code, response.Message)
+}

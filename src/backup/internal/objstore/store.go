@@ -1,0 +1,112 @@
+package objstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+)
+
+// A backend is a bucket or a directory. Its keys include the prefix.
+type backend interface {
+	put(ctx context.Context, key string, r io.Reader) error
+	get(ctx context.Context, key string) (body io.ReadCloser, sizeBytes int64, err error)
+	list(ctx context.Context, prefix string, fn func(key string, sizeBytes int64)) error
+	delete(ctx context.Context, key string) error
+	// explain translates an error of the other methods: it adds the sentinel, if one applies, and the next step.
+	explain(err error) error
+}
+
+// store adds to a backend what all have in common: the prefix, checks of names and lengths, and the form of errors.
+type store struct {
+	backend  backend
+	location string
+	prefix   string // empty, or ends in a slash
+}
+
+func (s *store) String() string { return s.location }
+
+func (s *store) Put(ctx context.Context, name string, r io.Reader) error {
+	return s.do(ctx, "write", name, func(key string) error { return s.backend.put(ctx, key, r) })
+}
+
+func (s *store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	d := &download{ctx: ctx, store: s, name: name}
+	err := s.do(ctx, "read", name, func(key string) (err error) {
+		d.ReadCloser, d.remainingBytes, err = s.backend.get(ctx, key)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+func (s *store) List(ctx context.Context, dir string, fn func(Object)) error {
+	return s.do(ctx, "list", strings.TrimSuffix(dir, "/"), func(key string) error {
+		return s.backend.list(ctx, key+"/", func(key string, sizeBytes int64) {
+			if !strings.HasSuffix(key, "/") { // web consoles create such objects to show folders
+				fn(Object{strings.TrimPrefix(key, s.prefix), sizeBytes})
+			}
+		})
+	})
+}
+
+func (s *store) Delete(ctx context.Context, name string) error {
+	err := s.do(ctx, "delete", name, func(key string) error { return s.backend.delete(ctx, key) })
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// do calls fn with the key of name, which must stay below the prefix.
+func (s *store) do(ctx context.Context, verb, name string, fn func(key string) error) error {
+	if !fs.ValidPath(name) || name == "." || strings.Contains(name, `\`) {
+		return fmt.Errorf("%s %s: invalid object name %q", verb, s, name)
+	}
+	err := ctx.Err()
+	if err == nil {
+		err = fn(s.prefix + name)
+	}
+	if err != nil {
+		return s.wrap(ctx, verb, name, err)
+	}
+	return nil
+}
+
+func (s *store) wrap(ctx context.Context, verb, name string, err error) error {
+	if source, ok := errors.AsType[sourceError](err); ok {
+		err = source.error
+	} else if ctx.Err() != nil {
+		err = ctx.Err()
+	} else {
+		err = s.backend.explain(err)
+	}
+	return fmt.Errorf("%s %s/%s: %w", verb, s, name, oneLine{err})
+}
+
+// download yields io.EOF only after the whole object.
+type download struct {
+	io.ReadCloser
+	ctx            context.Context
+	store          *store
+	name           string
+	remainingBytes int64
+}
+
+func (d *download) Read(p []byte) (n int, err error) {
+	if err = d.ctx.Err(); err == nil {
+		n, err = d.ReadCloser.Read(p)
+		d.remainingBytes -= int64(n)
+	}
+	switch {
+	case err == nil, err == io.EOF && d.remainingBytes <= 0:
+		return n, err
+	case err == io.EOF, err == io.ErrUnexpectedEOF:
+		err = fmt.Errorf("the download ended %d bytes early; try again", d.remainingBytes)
+	}
+	return n, d.store.wrap(d.ctx, "read", d.name, err)
+}
