@@ -1,26 +1,19 @@
-// Package restore creates the data directory for an initial member of a new cluster from a snapshot.
-//
-// It builds everything in staging directories next to the destination, syncs it, and then renames it into place. The contents of
-// the data directory are renamed last. Until then, a starting server finds no member there.
+// Package restore creates the data directory for an initial member of a new cluster from a snapshot file.
 package restore
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"net/url"
+	"io"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
-	"quoin.dev/pkg/clusterurl"
-	"quoin.dev/pkg/vfs"
-	"quoin.dev/storage/roster"
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/restore"
 	"quoin.dev/utl/storefile"
 )
 
@@ -49,254 +42,102 @@ type Options struct {
 // ErrBump is returned if only one of BumpRevision and MarkCompacted is set. The message matches etcdutl's.
 var ErrBump = errors.New("--mark-compacted required if --revision-bump > 0")
 
-const (
-	stagingSuffix             = ".restoring" // marks a directory that is still being built
-	dirPerm       os.FileMode = 0o700
-)
-
-// member describes the member to restore and its directories.
-type member struct {
-	Options
-	initialMembers  []roster.Member
-	self            roster.Member
-	cluster         uint64
-	memberDir       string // DATADIR/member
-	memberDirExists bool   // memberDir exists (emptied, or a volume root), or will because WALDir is inside it
-	stagingDir      string // where the contents of memberDir are built
-	stagingWAL      string // where the WAL is built
-	walDirExists    bool   // WALDir exists, most likely as a volume root
-}
-
 // Run restores the snapshot. If it fails or ctx is canceled, it leaves nothing behind.
 func Run(ctx context.Context, o Options) error {
 	if (o.BumpRevision > 0) != o.MarkCompacted {
 		return ErrBump
 	}
-	m, err := plan(o)
+	m, err := restore.Plan(restore.Options{
+		Name: o.Name, DataDir: o.DataDir, WALDir: o.WALDir, PeerURLs: o.PeerURLs, InitialCluster: o.InitialCluster, Token: o.Token,
+		BumpRevision: o.BumpRevision, Logger: o.Logger,
+	})
 	if err != nil {
 		return err
 	}
 	logFields := []zap.Field{
-		zap.String("path", m.Snapshot), zap.String("wal-dir", m.WALDir), zap.String("data-dir", m.DataDir),
-		zap.String("snap-dir", filepath.Join(m.memberDir, "snap")), zap.Uint64("initial-memory-map-size", m.MmapBytes),
+		zap.String("path", o.Snapshot), zap.String("wal-dir", m.WALDir), zap.String("data-dir", m.DataDir),
+		zap.String("snap-dir", filepath.Join(m.DataDir, "member", "snap")), zap.Uint64("initial-memory-map-size", o.MmapBytes),
 	}
-	m.Logger.Info("restoring snapshot", logFields...)
-	snapshot, err := os.Open(m.Snapshot)
+	o.Logger.Info("restoring snapshot", logFields...)
+	snapshot, err := os.Open(o.Snapshot)
 	if err != nil {
 		return err
 	}
 	defer snapshot.Close()
-	if err := m.checkSnapshot(snapshot); err != nil {
+	if err := o.checkSnapshot(snapshot); err != nil {
 		return err
 	}
-	if err := m.build(ctx, snapshot); err != nil {
+	err = m.Build(ctx, func(path string) (*backend.Backend, int64, error) {
+		if err := o.copyDB(ctx, snapshot, path); err != nil {
+			return nil, 0, err
+		}
+		return o.openDB(path)
+	})
+	if err != nil {
 		return err
 	}
-	m.Logger.Info("restored snapshot", logFields...)
+	o.Logger.Info("restored snapshot", logFields...)
 	return nil
 }
 
-// plan chooses the directories and validates the options before anything is written.
-func plan(o Options) (*member, error) {
-	if o.DataDir == "" {
-		o.DataDir = o.Name + ".etcd"
-	}
-	m := &member{Options: o, memberDir: filepath.Join(o.DataDir, "member")}
-	m.stagingDir = m.memberDir + stagingSuffix
-	holdsLog := strings.HasPrefix(filepath.Clean(o.WALDir), m.memberDir+string(filepath.Separator))
-	if m.memberDirExists = holdsLog || statError(m.memberDir) == nil; m.memberDirExists {
-		m.stagingDir = filepath.Join(m.memberDir, "member"+stagingSuffix)
-	}
-	m.stagingWAL = filepath.Join(m.stagingDir, "wal")
-	if o.WALDir == "" {
-		m.WALDir = filepath.Join(m.memberDir, "wal")
-	} else {
-		m.stagingWAL = filepath.Clean(o.WALDir) + stagingSuffix
-	}
-	if err := m.parseInitialCluster(); err != nil {
-		return nil, err
-	}
-	for _, subdir := range []string{"", "member"} {
-		if err := checkEmpty("data-dir", o.DataDir, subdir, m.memberDir, o.WALDir); err != nil {
-			return nil, err
-		}
-	}
-	if o.WALDir == "" {
-		return m, nil
-	}
-	if filepath.Clean(o.WALDir) == filepath.Clean(o.DataDir) {
-		return nil, fmt.Errorf("wal-dir %q must be a directory of its own", o.WALDir)
-	}
-	if m.walDirExists = statError(o.WALDir) == nil; m.walDirExists {
-		m.stagingWAL = filepath.Join(o.WALDir, "wal"+stagingSuffix)
-		if err := checkEmpty("wal-dir", o.WALDir, ""); err != nil {
-			return nil, fmt.Errorf("wal-dir %q exists: %w", o.WALDir, err)
-		}
-	} else if statError(m.stagingWAL) == nil {
-		return nil, fmt.Errorf("wal-dir %q exists: it is of a restore that runs, or was killed: remove it if none runs", m.stagingWAL)
-	}
-	return m, nil
-}
-
 // checkSnapshot rejects a file that is not a snapshot, before anything is created.
-func (m *member) checkSnapshot(snapshot *os.File) error {
-	if err := storefile.CheckFormat(m.Snapshot); err != nil {
+func (o *Options) checkSnapshot(snapshot *os.File) error {
+	if err := storefile.CheckFormat(o.Snapshot); err != nil {
 		return err
 	}
 	info, err := snapshot.Stat()
-	if err != nil || storefile.HasChecksum(info.Size()) || m.SkipHashCheck {
+	if err != nil || storefile.HasChecksum(info.Size()) || o.SkipHashCheck {
 		return err
 	}
 	const missing = "snapshot missing hash but --skip-hash-check=false"
-	b, err := storefile.Read(m.Snapshot, storefile.Options{LockWait: time.Second, Logger: m.Logger})
+	b, err := storefile.Read(o.Snapshot, storefile.Options{LockWait: time.Second, Logger: o.Logger})
 	if err != nil {
 		return fmt.Errorf("%s: %w", missing, err)
 	}
 	_ = b.Close() // nothing was written
-	return fmt.Errorf("%s: %s is a whole database, as in a data directory; give --skip-hash-check to restore it", missing, m.Snapshot)
+	return fmt.Errorf("%s: %s is a whole database, as in a data directory; give --skip-hash-check to restore it", missing, o.Snapshot)
 }
 
-// parseInitialCluster parses the initial members and finds this member among them.
-func (m *member) parseInitialCluster() (err error) {
-	if m.initialMembers, err = roster.ParseFounders(m.InitialCluster, m.Token); err != nil {
-		return fmt.Errorf("--initial-cluster: %w; want NAME=http://HOST:PORT,NAME=http://HOST:PORT", err)
-	}
-	advertised, err := clusterurl.ParseList(m.PeerURLs)
-	if err != nil {
-		return fmt.Errorf("--initial-advertise-peer-urls: %w; want http://HOST:PORT", err)
-	}
-	i := slices.IndexFunc(m.initialMembers, func(f roster.Member) bool { return f.Name == m.Name })
-	if i < 0 {
-		return fmt.Errorf("couldn't find local name %q in the initial cluster configuration: it is %s", m.Name, m.InitialCluster)
-	}
-	m.self, m.cluster = m.initialMembers[i], roster.ClusterID(roster.IDs(m.initialMembers))
-	return m.compareURLs(advertised)
-}
-
-// compareURLs checks that --initial-cluster and --initial-advertise-peer-urls list the same URLs for this member. It does not
-// resolve host names, since the restore may run on a different network than the member.
-func (m *member) compareURLs(advertised []url.URL) error {
-	listed, err := clusterurl.ParseList(m.self.PeerURLs)
+// copyDB copies the database from the snapshot to the file name, without the checksum.
+func (o *Options) copyDB(ctx context.Context, snapshot *os.File, name string) (err error) {
+	to, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	var missing, extra, all []string
-	for _, u := range listed {
-		if !containsURL(advertised, u) {
-			missing = append(missing, m.Name+"="+u.String())
-		}
-	}
-	for _, u := range advertised {
-		if all = append(all, u.String()); !containsURL(listed, u) {
-			extra = append(extra, u.String())
-		}
-	}
-	switch {
-	case len(missing) > 0:
-		return fmt.Errorf("--initial-cluster has %s but missing from --initial-advertise-peer-urls=%s",
-			strings.Join(missing, ","), strings.Join(all, ","))
-	case len(extra) > 0:
-		return fmt.Errorf("--initial-advertise-peer-urls has %s but missing from --initial-cluster=%s", strings.Join(extra, ","), m.InitialCluster)
-	}
-	return nil
-}
-
-func containsURL(urls []url.URL, wanted url.URL) bool {
-	return slices.ContainsFunc(urls, func(u url.URL) bool { return clusterurl.Equal(u, wanted) })
-}
-
-// build fills the staging directories and renames them into place. On failure it removes those that it created.
-func (m *member) build(ctx context.Context, snapshot *os.File) (err error) {
-	made := append(missingDirs(m.DataDir), missingDirs(filepath.Dir(m.stagingWAL))...)
-	var owned []string
-	defer func() {
-		if err == nil {
-			return
-		}
-		for _, dir := range owned {
-			err = errors.Join(err, os.RemoveAll(dir))
-		}
-		for _, dir := range made {
-			_ = os.Remove(dir) // succeeds only if the directory is still empty
-		}
-	}()
-	snap := filepath.Join(m.stagingDir, "snap")
-	if owned, err = mkdirsExclusive(m.stagingDir, snap, m.stagingWAL); err != nil {
-		return fmt.Errorf("make the directories: %w", err)
-	}
-	// Another restore may have finished since plan. Renaming a directory would then fail, but renaming a segment would replace one.
-	if m.walDirExists {
-		if err := checkEmpty("wal-dir", m.WALDir, "", m.stagingWAL, m.stagingDir); err != nil {
-			return err
-		}
-	}
-	db := filepath.Join(snap, "db")
-	if err := m.copyDB(ctx, snapshot, db); err != nil {
+	defer func() { err = errors.Join(err, to.Close()) }()
+	info, err := snapshot.Stat()
+	if err != nil {
 		return err
 	}
-	if err := m.rewriteDB(db); err != nil {
-		return err
+	err = storefile.CopyChecked(&contextWriter{to, ctx}, snapshot, !o.SkipHashCheck, o.Progress("copying", info.Size()))
+	var sum *storefile.ChecksumError
+	if errors.As(err, &sum) {
+		return storefile.ExplainChecksum(o.Snapshot, err)
 	}
-	if err := m.writeWAL(snap); err != nil {
-		return err
-	}
-	if err := ctx.Err(); err != nil {
-		return errInterrupted
-	}
-	return m.install()
-}
-
-var errInterrupted = errors.New("interrupted: nothing was restored")
-
-func statError(path string) error {
-	_, err := os.Stat(path)
 	return err
 }
 
-// install renames the staging directories into place. The member directory comes last, since a starting server looks there.
-func (m *member) install() error {
-	fsys := vfs.OS()
-	undo := func() error { return nil }
-	if m.stagingWAL != filepath.Join(m.stagingDir, "wal") {
-		var err error
-		if undo, err = m.installWAL(); err != nil {
-			return errors.Join(err, undo())
-		}
-	}
-	if m.memberDirExists {
-		undoMember, err := moveInto(m.stagingDir, m.memberDir, slices.All)
-		if err != nil {
-			return errors.Join(err, undoMember(), undo())
-		}
-		return fsys.SyncDir(m.memberDir)
-	}
-	if err := os.Rename(m.stagingDir, m.memberDir); err != nil {
-		return errors.Join(err, undo())
-	}
-	return fsys.SyncDir(m.DataDir)
+// contextWriter fails writes once ctx is done, which aborts a copy.
+type contextWriter struct {
+	io.Writer
+	ctx context.Context
 }
 
-// installWAL renames a WAL outside the data directory into place.
-func (m *member) installWAL() (undo func() error, err error) {
-	if m.walDirExists {
-		undo, err = moveInto(m.stagingWAL, m.WALDir, slices.Backward)
-	} else {
-		undo = func() error { return os.RemoveAll(m.WALDir) }
-		if err := os.Rename(m.stagingWAL, m.WALDir); err != nil {
-			return func() error { return nil }, err
-		}
+func (w *contextWriter) Write(p []byte) (int, error) {
+	if w.ctx.Err() != nil {
+		return 0, restore.ErrInterrupted
 	}
+	return w.Writer.Write(p)
+}
+
+// openDB opens the copied database and checks its rows.
+func (o *Options) openDB(name string) (b *backend.Backend, revision int64, err error) {
+	if b, err = backend.Open(backend.Options{Path: name, MmapBytes: o.MmapBytes}); err != nil {
+		return nil, 0, storefile.Explain(o.Snapshot, err, o.Logger)
+	}
+	summary, err := storefile.Check(b)
 	if err != nil {
-		return undo, err
+		return nil, 0, errors.Join(fmt.Errorf("%s: %w", o.Snapshot, err), b.Close())
 	}
-	return undo, errors.Join(vfs.OS().SyncDir(m.WALDir), vfs.OS().SyncDir(filepath.Dir(m.WALDir)))
-}
-
-// bumpedRevision returns revision plus BumpRevision, or an error on overflow.
-func (m *member) bumpedRevision(revision int64) (int64, error) {
-	if m.BumpRevision > uint64(math.MaxInt64-revision) {
-		return 0, fmt.Errorf("--bump-revision=%d leads from revision %d beyond the largest one, %d: choose a smaller one",
-			m.BumpRevision, revision, int64(math.MaxInt64))
-	}
-	return revision + int64(m.BumpRevision), nil
+	return b, summary.Revision, nil
 }

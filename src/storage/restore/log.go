@@ -14,7 +14,7 @@ import (
 
 // writeWAL creates a WAL with one ConfChange entry per initial member, and a raft snapshot at the last entry. The database holds
 // the state of that snapshot.
-func (m *member) writeWAL(snapDir string) (err error) {
+func (m *Member) writeWAL(snapDir string) (err error) {
 	metadata, err := (&pb.Metadata{NodeID: new(m.self.ID), ClusterID: new(m.cluster)}).MarshalVT()
 	if err != nil {
 		return err

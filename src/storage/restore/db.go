@@ -1,11 +1,7 @@
 package restore
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"io"
-	"os"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -13,55 +9,18 @@ import (
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
-	"quoin.dev/utl/storefile"
 )
 
 // firstTerm is the term of the entries that add the initial members.
 const firstTerm = 1
 
-// copyDB copies the database from the snapshot to the file name, without the checksum.
-func (m *member) copyDB(ctx context.Context, snapshot *os.File, name string) (err error) {
-	to, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+// writeDB converts the source's database into that of an initial member of the new cluster.
+func (m *Member) writeDB(name string, source Source) (err error) {
+	b, revision, err := source(name)
 	if err != nil {
 		return err
-	}
-	defer func() { err = errors.Join(err, to.Close()) }()
-	info, err := snapshot.Stat()
-	if err != nil {
-		return err
-	}
-	err = storefile.CopyChecked(&contextWriter{to, ctx}, snapshot, !m.SkipHashCheck, m.Progress("copying", info.Size()))
-	var sum *storefile.ChecksumError
-	if errors.As(err, &sum) {
-		return storefile.ExplainChecksum(m.Snapshot, err)
-	}
-	return err
-}
-
-// contextWriter fails writes once ctx is done, which aborts a copy.
-type contextWriter struct {
-	io.Writer
-	ctx context.Context
-}
-
-func (w *contextWriter) Write(p []byte) (int, error) {
-	if w.ctx.Err() != nil {
-		return 0, errInterrupted
-	}
-	return w.Writer.Write(p)
-}
-
-// rewriteDB converts the copied database into that of an initial member of the new cluster.
-func (m *member) rewriteDB(name string) (err error) {
-	b, err := backend.Open(backend.Options{Path: name, MmapBytes: m.MmapBytes})
-	if err != nil {
-		return storefile.Explain(m.Snapshot, err, m.Logger)
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
-	summary, err := storefile.Check(b)
-	if err != nil {
-		return fmt.Errorf("%s: %w", m.Snapshot, err)
-	}
 	m.Logger.Info("Trimming membership information from the backend...")
 	v := b.View()
 	err = errors.Join(schema.ClearMembership(v, b), m.clearAlarms(v, b))
@@ -70,7 +29,7 @@ func (m *member) rewriteDB(name string) (err error) {
 		return err
 	}
 	if m.BumpRevision > 0 {
-		if err := m.bump(b, summary.Revision); err != nil {
+		if err := m.bump(b, revision); err != nil {
 			return err
 		}
 	}
@@ -85,7 +44,7 @@ func (m *member) rewriteDB(name string) (err error) {
 }
 
 // clearAlarms deletes the alarms of the original cluster. A database that is still full raises its alarm again.
-func (m *member) clearAlarms(v schema.Reader, b *backend.Backend) error {
+func (m *Member) clearAlarms(v schema.Reader, b *backend.Backend) error {
 	alarms, err := schema.Alarms(v)
 	for _, a := range alarms {
 		schema.DeleteAlarm(b, a)
@@ -95,7 +54,7 @@ func (m *member) clearAlarms(v schema.Reader, b *backend.Backend) error {
 }
 
 // bump advances the revision by writing an empty row, which changes no key. It marks the new revision as compacted.
-func (m *member) bump(b *backend.Backend, latest int64) error {
+func (m *Member) bump(b *backend.Backend, latest int64) error {
 	next, err := m.bumpedRevision(latest)
 	if err != nil {
 		return err
@@ -108,6 +67,6 @@ func (m *member) bump(b *backend.Backend, latest int64) error {
 	return nil
 }
 
-func (m *member) confState() *raftpb.ConfState {
+func (m *Member) confState() *raftpb.ConfState {
 	return &raftpb.ConfState{Voters: roster.IDs(m.initialMembers)}
 }
