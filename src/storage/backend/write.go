@@ -211,3 +211,10 @@ func signal(c chan struct{}) {
 	default:
 	}
 }
+
+// LastRevision returns the newest row that the Key bucket has held since Open, or the zero Revision.
+func (b *Backend) LastRevision() Revision {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	return b.lastKey
+}

@@ -122,11 +122,8 @@ func (p *restorePart) row(key, value []byte) error {
 		return nil
 	}
 	var kv keyValue
-	if err := kv.parse(value); err != nil {
-		return fmt.Errorf("row %d/%d: %w: restore the member from a snapshot", rev.Main, rev.Sub, err)
-	}
-	if len(kv.key) == 0 || (!tombstone && kv.mod != rev.Main) {
-		return fmt.Errorf("row %d/%d: found key %q of revision %d: restore the member from a snapshot", rev.Main, rev.Sub, kv.key, kv.mod)
+	if err := kv.parseRow(rev, tombstone, value); err != nil {
+		return err
 	}
 	m := index.Meta{Mod: index.Rev(rev), Tombstone: tombstone}
 	if !tombstone {
@@ -134,5 +131,16 @@ func (p *restorePart) row(key, value []byte) error {
 	}
 	p.batch.Add(kv.key, m, kv.lease)
 	p.anyLease = p.anyLease || m.Leased
+	return nil
+}
+
+// parseRow decodes a row that is not empty, and checks that it belongs at rev.
+func (kv *keyValue) parseRow(rev backend.Revision, tombstone bool, value []byte) error {
+	if err := kv.parse(value); err != nil {
+		return fmt.Errorf("row %d/%d: %w: restore the member from a snapshot", rev.Main, rev.Sub, err)
+	}
+	if len(kv.key) == 0 || (!tombstone && kv.mod != rev.Main) {
+		return fmt.Errorf("row %d/%d: found key %q of revision %d: restore the member from a snapshot", rev.Main, rev.Sub, kv.key, kv.mod)
+	}
 	return nil
 }

@@ -29,6 +29,9 @@ func Leases(r Reader) (out []*leasepb.Lease, err error) {
 	return out, err
 }
 
+// HasLease reports whether a lease has a row.
+func HasLease(r Getter, id int64) bool { return r.Get(backend.Lease, leaseKey(id)) != nil }
+
 // PutLease sets a lease's row.
 func PutLease(w Writer, l *leasepb.Lease) {
 	w.Put(backend.Lease, leaseKey(l.GetID()), mustMarshal(l))
