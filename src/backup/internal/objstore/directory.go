@@ -44,7 +44,8 @@ func (d directory) path(key string) string { return filepath.Join(d.root, filepa
 
 func (d directory) put(ctx context.Context, key string, r io.Reader) error {
 	d.removeAbandoned()
-	name, temp := d.path(key), d.path(tempDir+"/"+rand.Text())
+	tempKey := tempDir + "/" + rand.Text()
+	name, temp := d.path(key), d.path(tempKey)
 	for _, file := range []string{name, temp} {
 		if err := vfs.MkdirAll(d.fs, filepath.Dir(file), 0o700); err != nil {
 			return err
@@ -55,6 +56,7 @@ func (d directory) put(ctx context.Context, key string, r io.Reader) error {
 		return err
 	}
 	_ = f.TryLock() // see abandonedAge
+	adoptOwner(d.root, tempKey, key)
 	if err = writeFile(ctx, f, r); err == nil {
 		err = f.Sync()
 	}

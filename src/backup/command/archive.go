@@ -1,0 +1,120 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+	"go.uber.org/zap"
+
+	"quoin.dev/backup/internal/archive"
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/backup/internal/keyring"
+	"quoin.dev/backup/internal/objstore"
+	"quoin.dev/backup/internal/rebuild"
+)
+
+// archiveFlags say where the backups are and how they are encrypted.
+type archiveFlags struct {
+	urlFlag, url           string
+	identities, recipients []string
+}
+
+func (f *archiveFlags) defineURL(fs *pflag.FlagSet, name string, otherVariables ...string) {
+	f.urlFlag = name
+	envFlag(fs, textValue(&f.url, "URL"), name, "a directory, or an s3://, gs:// or azblob:// URL", otherVariables...)
+}
+
+func (f *archiveFlags) defineFrom(fs *pflag.FlagSet) { f.defineURL(fs, "from", envPrefix+"TO") }
+
+func (f *archiveFlags) open(ctx context.Context) (*archive.Archive, error) {
+	if f.url == "" {
+		return nil, usagef("--%s is required: a directory, or a URL such as s3://BUCKET/PREFIX", f.urlFlag)
+	}
+	ring, err := keyring.Load(f.identities, f.recipients)
+	if err != nil {
+		return nil, err
+	}
+	store, err := objstore.Open(ctx, f.url)
+	if err != nil {
+		return nil, err
+	}
+	return &archive.Archive{Store: store, Keyring: ring}, nil
+}
+
+func (f *archiveFlags) load(ctx context.Context) (*archive.Archive, catalog.Catalog, error) {
+	arc, err := f.open(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	cat, err := arc.Load(ctx)
+	return arc, cat, err
+}
+
+func defineTempDir(fs *pflag.FlagSet, to *string) {
+	envFlag(fs, textValue(to, "dir"), "temp-dir", "where the database is kept meanwhile, unencrypted (default $TMPDIR or /var/tmp)")
+}
+
+// selectionFlags choose a state among the backups.
+type selectionFlags struct {
+	archiveFlags
+	catalog.Selection
+}
+
+func (f *selectionFlags) define(fs *pflag.FlagSet) {
+	f.defineFrom(fs)
+	envFlag(fs, listValue(&f.identities), "age-identity", "files with secret keys for decrypting")
+	fs.Var(&value{kind: "time", parse: func(text string) (err error) {
+		f.At, err = parseTime(text)
+		return err
+	}}, "at", "select the state at this time, such as 2026-03-01T14:30:00Z")
+	fs.Var(&value{kind: "int", parse: func(text string) (err error) {
+		if f.Revision, err = strconv.ParseInt(text, 10, 64); err != nil || f.Revision < 1 {
+			return errors.New("a revision is a number from 1 on")
+		}
+		return nil
+	}}, "revision", "select the state at this revision")
+	fs.Var(textValue(&f.Copy, "ID"), "copy", "select this full copy; with --at or --revision, start from it")
+	fs.Var(textValue(&f.Timeline, "ID"), "timeline", "look only at this timeline")
+}
+
+// parseTime insists on a zone: a guess could restore a state that is hours off.
+func parseTime(text string) (time.Time, error) {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05Z0700"} {
+		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil && !t.IsZero() {
+			return t, nil
+		}
+	}
+	return time.Time{}, errors.New("give date, time and zone, such as 2026-03-01T14:30:00Z or 2026-03-01T15:30+01:00")
+}
+
+// job resolves the selection.
+func (a *app) job(ctx context.Context, f *selectionFlags) (*rebuild.Job, catalog.Catalog, error) {
+	if f.Revision != 0 && !f.At.IsZero() {
+		return nil, nil, usagef("give --at or --revision, not both")
+	}
+	arc, cat, err := f.load(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	p, err := rebuild.Resolve(ctx, arc, cat, f.Selection)
+	if err != nil {
+		return nil, nil, err
+	}
+	if t := p.Timeline; !f.At.IsZero() && f.At.After(t.Reach(p.Copy).Time()) {
+		a.log.Warn("no increments cover the requested time, so the state may be older", zap.Int64("revision", p.Revision))
+	}
+	for _, t := range cat { // members that lost their data may have started empty, and been backed up
+		if f.Selection == (catalog.Selection{}) && t.Head().Last > p.Revision {
+			a.log.Warn("an earlier timeline has a higher revision; --timeline selects it", zap.Stringer("timeline", t.ID), zap.Int64("revision", t.Head().Last))
+		}
+	}
+	return a.jobFor(arc, p), cat, nil
+}
+
+func (a *app) jobFor(arc *archive.Archive, p *catalog.Plan) *rebuild.Job {
+	return &rebuild.Job{Archive: arc, Plan: p, Hash: p.RecordedHash(), Log: a.log}
+}

@@ -1,0 +1,143 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.uber.org/zap"
+
+	"quoin.dev/api/version"
+	"quoin.dev/backup/internal/agent"
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/backup/internal/workdir"
+	"quoin.dev/pkg/human"
+)
+
+// backupFlags are the flags that run and once share.
+type backupFlags struct {
+	archive archiveFlags
+	cluster clusterFlags
+	agent   agent.Agent
+}
+
+func (f *backupFlags) define(fs *pflag.FlagSet) {
+	f.archive.defineURL(fs, "to")
+	f.cluster.define(fs, "127.0.0.1:2379")
+	defineTempDir(fs, &f.agent.TempDir)
+	envFlag(fs, listValue(&f.archive.identities), "age-identity", "encrypt to the secret keys in these files")
+	envFlag(fs, listValue(&f.archive.recipients), "age-recipient", "encrypt to these public keys")
+	var rules []string
+	envFlag(fs, &value{kind: listKind, parse: func(text string) (err error) {
+		rules = append(rules, text)
+		f.agent.Keep, err = catalog.ParsePolicy(strings.Join(rules, ","))
+		return err
+	}}, "keep", "retention rules, AGE:INTERVAL; without them nothing is deleted")
+}
+
+const keepHelp = "--keep 7d:1h,90d:1d keeps one full copy per hour for 7 days and one per day for 90. Increments stay for the shortest age.\n" +
+	"The last copy that is known to restore is never deleted."
+
+// setUp completes f.agent.
+func (a *app) setUp(ctx context.Context, f *backupFlags, metrics prometheus.Registerer) (err error) {
+	g := &f.agent
+	g.Log, g.Metrics, g.TempDir = a.log, agent.NewMetrics(metrics), cmp.Or(g.TempDir, workdir.Default())
+	if g.Cluster, err = a.clientConfig(&f.cluster); err != nil {
+		return err
+	}
+	if g.Archive, err = f.archive.open(ctx); err != nil {
+		return err
+	}
+	if err := workdir.With(g.TempDir, func(string) error { return nil }); err != nil {
+		return fmt.Errorf("%w: give --temp-dir a writable directory with room for the database", err)
+	}
+	return nil
+}
+
+func (a *app) runCommand() *cobra.Command {
+	var f backupFlags
+	var metricsAddr string
+	cmd := &cobra.Command{
+		Use:   "run --to URL",
+		Short: "Backs up continuously",
+		Long: "Makes a full copy, and then stores every change in increments. Each full copy, and the increments that lead to it, are read\n" +
+			"back, restored and compared with the cluster's hash. After a restart it continues where the backups end. Several instances\n" +
+			"may run at once.\n\n" + keepHelp,
+		Example: examples("run --to /var/backups/quoin --keep 7d:1h,90d:1d",
+			"run --to s3://backups/prod --age-identity backup.key --metrics-addr 127.0.0.1:2382"),
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			registry := prometheus.NewRegistry()
+			if err := a.setUp(cmd.Context(), &f, registry); err != nil {
+				return err
+			}
+			if metricsAddr != "" {
+				server, err := a.serveMetrics(metricsAddr, registry)
+				if err != nil {
+					return fmt.Errorf("--metrics-addr: %w", err)
+				}
+				defer server.Close()
+			}
+			a.log.Info("starting", zap.String("version", version.Product), zap.Stringer("to", f.agent.Archive.Store),
+				zap.String("keep", cmp.Or(cmd.Flag("keep").Value.String(), "everything")), zap.Strings("encrypted-to", f.agent.Archive.Keyring.Keys().Fingerprints))
+			return f.agent.Run(cmd.Context())
+		},
+	}
+	fs := cmd.Flags()
+	f.define(fs)
+	envFlag(fs, durationValue(&f.agent.Every, "10s"), "every", "time between increments")
+	envFlag(fs, durationValue(&f.agent.FullEvery, "1h"), "full-every", "longest time between full copies")
+	envFlag(fs, durationValue(&f.agent.LeasesEvery, "10m"), "leases-every", "time between comparisons of the leases; a change causes a full copy")
+	envFlag(fs, textValue(&metricsAddr, "host:port"), "metrics-addr", "serve /metrics and /livez here")
+	return cmd
+}
+
+func (a *app) serveMetrics(addr string, registry *prometheus.Registry) (*http.Server, error) {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	server := &http.Server{Handler: mux, ReadTimeout: time.Minute, WriteTimeout: time.Minute}
+	go func() { _ = server.Serve(l) }() // it ends with Close
+	a.log.Info("serving metrics", zap.Stringer("address", l.Addr()))
+	return server, nil
+}
+
+func (a *app) onceCommand() *cobra.Command {
+	var f backupFlags
+	var verify bool
+	cmd := &cobra.Command{
+		Use:     "once --to URL",
+		Short:   "Makes and verifies one full copy",
+		Long:    "Makes one full copy, reads it back, restores it to a temporary directory and compares its hash with the cluster's.\n\n" + keepHelp,
+		Example: examples("once --to /var/backups/quoin", "once --to gs://backups/prod --endpoints https://node1:2379 --cacert ca.crt --keep 30d"),
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.setUp(cmd.Context(), &f, nil); err != nil {
+				return err
+			}
+			c, err := f.agent.Once(cmd.Context(), verify)
+			if c != nil {
+				fmt.Fprintf(a.Stdout, "Stored full copy %s: revision %d, %s, %s.\nVerification: %s.\n",
+					c.ID(), c.Last, count(c.KeyCount, "key"), human.Bytes(uint64(c.Bytes)), lastVerification(c).outcome())
+			}
+			return err
+		},
+	}
+	f.define(cmd.Flags())
+	cmd.Flags().BoolVar(&verify, "verify", true, "verify the copy; without that, --keep deletes nothing")
+	return cmd
+}

@@ -1,0 +1,96 @@
+package command
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// ebr#749, etcd#18340
+func TestCutSnapshotIsNotStored(t *testing.T) {
+	s := newSite(t)
+	s.cutSnapshot.Store(true)
+	s.expect(1, "not whole", "once")
+	if files := s.files("*"); len(files) > 0 {
+		t.Errorf("left %v", files)
+	}
+}
+
+func TestOnlyAVerifiedCopyReplacesTheLastOne(t *testing.T) {
+	s := newSite(t)
+	s.expect(0, "hash matches", "once")
+	foreign := s.files("*.db")[0] + ".db"
+	must(0, os.WriteFile(foreign, nil, 0o600))
+	s.wrongHash.Store(true)
+	s.expect(1, "the cluster's is", "once", "--keep=1ms")
+	s.expect(0, "Verification: none", "once", "--keep=1ms", "--verify=false")
+	s.expect(1, "1 of 3 checks failed", "check", "--all")
+	s.wrongHash.Store(false)
+	s.expect(0, "hash matches", "once", "--keep=1ms")
+	if files := s.files("*"); len(files) != 4 || files[0] != foreign {
+		t.Errorf("want the foreign file, a copy, its manifest and its verification: %v", files)
+	}
+	s.expect(0, "has no manifest", "list")
+}
+
+func TestRunFindsWrongIncrements(t *testing.T) {
+	s := newSite(t)
+	s.run("--full-every=500ms")
+	s.wrongEvents.Store(true)
+	s.put(0, "a")
+	s.await(func(c listed) bool {
+		return c.Verification != nil && strings.Contains(c.Verification.Error, "the history after")
+	})
+}
+
+func TestWatchBreaksWithinARevision(t *testing.T) {
+	s := newSite(t)
+	s.run("--every=1h")
+	s.crashAt.Store(3)
+	s.put(0, "a", "b")
+	s.put(0, "c", "d")
+	s.await(reaches(2))
+	s.expect(0, "(2 keys", "check")
+	s.crashAt.Store(0)
+	s.await(reaches(3))
+	s.expect(0, "hash matches", "check")
+}
+
+// The two members have the same cluster ID, raft index and revision.
+func TestOtherContentBeginsATimeline(t *testing.T) {
+	s, other := newSite(t), startMember(t)
+	s.put(0, "a")
+	other.put(0, "b")
+	s.expect(0, "", "once")
+	s.expect(0, "", "once")
+	s.expect(0, "does not continue", "once", "--endpoints", other.addr)
+	s.expect(0, "does not continue", "once", "--endpoints", startMember(t).addr)
+	s.expect(0, "an earlier timeline has a higher revision", "check")
+	if l := s.list(); l[0].Timeline != l[1].Timeline || l[1].Timeline == l[2].Timeline {
+		t.Errorf("got %+v", l)
+	}
+}
+
+func TestUsageErrors(t *testing.T) {
+	s := newSite(t)
+	for args, want := range map[string]string{
+		"restor":                         "restore",
+		"completion csh":                 "csh",
+		"restore":                        "--data-dir is required",
+		"run --every 10":                 "such as 30s",
+		"run --keep 1h:7d":               "the age comes first",
+		"once --age-recipient=":          "empty",
+		"once --user root:secret":        "QUOIN_BACKUP_PASSWORD",
+		"once --cert a.crt":              "--key",
+		"check --at 2026-03-01T14:30:00": "zone",
+		"check --at=":                    "zone",
+		"check --revision 0":             "from 1 on",
+		"check --all --revision 2":       "excludes",
+
+		"fetch f --revision 2 --at 2026-03-01T14:30Z": "not both",
+	} {
+		s.expect(2, want, strings.Fields(args)...)
+	}
+	s.env["QUOIN_BACKUP_KEEP"] = "7"
+	s.expect(2, "QUOIN_BACKUP_KEEP", "once")
+}

@@ -1,0 +1,92 @@
+package command
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/pkg/settingtext"
+)
+
+const (
+	envPrefix     = "QUOIN_BACKUP_"
+	envAnnotation = "variables"
+)
+
+// value is a flag that ignores the quotes and blanks that manifests and environment files leave around its text.
+type value struct {
+	kind, text string
+	parse      func(string) error
+}
+
+func (v *value) Type() string   { return v.kind }
+func (v *value) String() string { return v.text }
+
+func (v *value) Set(text string) (err error) {
+	if v.text = text; v.kind != listKind { // the items of a list have their own quotes
+		if v.text, err = settingtext.Value(text); err != nil {
+			return err
+		}
+	}
+	return v.parse(v.text)
+}
+
+const listKind = "list"
+
+// textValue refuses an empty text, which usually comes from an unset shell variable.
+func textValue(to *string, kind string) *value {
+	return &value{kind, *to, func(text string) error {
+		if *to = text; text == "" {
+			return errors.New("it is empty")
+		}
+		return nil
+	}}
+}
+
+// listValue takes items separated by commas, and may be repeated. They replace the default.
+func listValue(to *[]string) *value {
+	var all []string
+	return &value{listKind, strings.Join(*to, ","), func(text string) error {
+		items, err := settingtext.List(text)
+		if err == nil && len(items) == 0 {
+			err = errors.New("it is empty")
+		}
+		all = append(all, items...)
+		*to = all
+		return err
+	}}
+}
+
+func durationValue(to *time.Duration, initial string) *value {
+	v := &value{kind: "duration", parse: func(text string) (err error) {
+		*to, err = catalog.ParseDuration(text)
+		return err
+	}}
+	if err := v.Set(initial); err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// envFlag defines a flag that falls back to its variable, and then to the others.
+func envFlag(fs *pflag.FlagSet, v pflag.Value, name, usage string, others ...string) {
+	variables := append([]string{envPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))}, others...)
+	fs.VarPF(v, name, "", usage+" [$"+strings.Join(variables, ", $")+"]").Annotations = map[string][]string{envAnnotation: variables}
+}
+
+func (a *app) loadEnv(fs *pflag.FlagSet) (err error) {
+	fs.VisitAll(func(f *pflag.Flag) {
+		for _, name := range f.Annotations[envAnnotation] {
+			if text := a.Getenv(name); text != "" && !f.Changed {
+				if setErr := f.Value.Set(text); setErr != nil {
+					err = usagef("%s: %w", name, setErr)
+				}
+				return
+			}
+		}
+	})
+	return err
+}

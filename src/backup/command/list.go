@@ -1,0 +1,155 @@
+package command
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/pkg/human"
+)
+
+// listed is a full copy in the output of list. Every revision from Revision to LastRevision can be restored from it.
+type listed struct {
+	ID           string        `json:"id"`
+	Timeline     string        `json:"timeline"`
+	Time         time.Time     `json:"time"`
+	Revision     int64         `json:"revision"`
+	LastRevision int64         `json:"lastRevision"`
+	LastTime     time.Time     `json:"lastTime"`
+	Keys         int           `json:"keys"`
+	Bytes        int64         `json:"bytes"`
+	Object       string        `json:"object"`
+	Fingerprints []string      `json:"fingerprints,omitempty"`
+	Verification *verification `json:"verification,omitempty"`
+}
+
+type verification struct {
+	Time     time.Time `json:"time"`
+	Revision int64     `json:"revision"`
+	Compared bool      `json:"compared"`
+	Error    string    `json:"error,omitempty"`
+}
+
+// lastVerification returns a failure that still stands, or else the last verification, or nil.
+func lastVerification(c *catalog.Copy) *verification {
+	if c.Unreadable != nil {
+		return &verification{Time: time.Now().UTC(), Revision: c.Last, Error: c.Unreadable.Error()}
+	}
+	if len(c.Verifications) == 0 {
+		return nil
+	}
+	v := cmp.Or(c.Failure(), &c.Verifications[len(c.Verifications)-1])
+	return &verification{v.Time(), v.Last, v.Compared, v.Error}
+}
+
+func (v *verification) outcome() string {
+	switch {
+	case v == nil:
+		return "none"
+	case v.Error != "":
+		return "FAILED"
+	case v.Compared:
+		return "restores, hash matches"
+	}
+	return "restores, hash not compared"
+}
+
+func listing(cat catalog.Catalog) []listed {
+	rows := []listed{}
+	for _, t := range cat {
+		for _, c := range t.Copies {
+			end := t.Reach(c)
+			rows = append(rows, listed{
+				ID: c.ID(), Timeline: t.ID.String(), Time: c.Time(), Revision: c.Last, LastRevision: end.Last, LastTime: end.Time(),
+				Keys: c.KeyCount, Bytes: c.Bytes, Object: c.Object, Fingerprints: c.Fingerprints, Verification: lastVerification(c),
+			})
+		}
+	}
+	slices.SortFunc(rows, func(a, b listed) int { return strings.Compare(a.ID, b.ID) })
+	return rows
+}
+
+func (a *app) listCommand() *cobra.Command {
+	var f archiveFlags
+	format := "table"
+	cmd := &cobra.Command{
+		Use:     "list --from URL",
+		Short:   "Shows what can be restored",
+		Long:    "Shows the full copies, oldest first, and how far increments extend them. It reads only manifests, and needs no key.",
+		Example: examples("list --from s3://backups/prod", "list --from /var/backups/quoin -w json"),
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if format = strings.ToLower(format); format != "table" && format != "json" {
+				return usagef("--write-out must be table or json")
+			}
+			arc, cat, err := f.load(cmd.Context())
+			if err != nil {
+				return err
+			}
+			rows := listing(cat)
+			if format == "json" {
+				return json.NewEncoder(a.Stdout).Encode(rows)
+			}
+			if len(rows) == 0 {
+				return fmt.Errorf("%s: %w", arc.Store, catalog.ErrEmpty)
+			}
+			a.printTable(rows)
+			unlisted, err := arc.Unlisted(cmd.Context(), cat)
+			for _, o := range unlisted {
+				fmt.Fprintf(a.Stdout, "%s (%s) has no manifest. Unless it is being made, it is left from an interrupted copy, and --keep will not delete it.\n",
+					o.Name, human.Bytes(uint64(o.Bytes)))
+			}
+			return err
+		},
+	}
+	f.defineFrom(cmd.Flags())
+	cmd.Flags().VarP(textValue(&format, "format"), "write-out", "w", "output format: table or json")
+	return cmd
+}
+
+func (a *app) printTable(rows []listed) {
+	w := tabwriter.NewWriter(a.Stdout, 0, 0, 2, ' ', 0)
+	defer w.Flush() // Run reports errors of Stdout
+	heading := func(r listed) string {
+		if len(r.Fingerprints) == 0 {
+			return "Timeline " + r.Timeline
+		}
+		return "Timeline " + r.Timeline + ", encrypted to " + strings.Join(r.Fingerprints, " and ")
+	}
+	for i, r := range rows {
+		if i == 0 || heading(r) != heading(rows[i-1]) {
+			fmt.Fprintf(w, "%s\nCOPY\tTIME\tREVISION\tKEYS\tSIZE\tLAST VERIFICATION\n", heading(r))
+		}
+		verified := r.Verification.outcome()
+		if r.Verification != nil {
+			verified = r.Verification.Time.Format(time.RFC3339) + " " + verified
+		}
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\n", r.ID, formatTime(r.Time), r.Revision, r.Keys, human.Bytes(uint64(r.Bytes)), verified)
+		if r.LastRevision == r.Revision {
+			continue
+		}
+		if i+1 < len(rows) && rows[i+1].Timeline == r.Timeline && rows[i+1].Revision <= r.LastRevision {
+			r.LastTime, r.LastRevision = rows[i+1].Time, rows[i+1].Revision
+		}
+		fmt.Fprintf(w, "  increments up to\t%s\t%d\t\t\t\n", formatTime(r.LastTime), r.LastRevision)
+	}
+	for _, r := range rows {
+		if r.Verification != nil && r.Verification.Error != "" {
+			fmt.Fprintf(w, "%s: %s\n", r.ID, r.Verification.Error)
+		}
+	}
+}
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}

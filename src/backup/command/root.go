@@ -1,0 +1,132 @@
+// Package command implements the quoin-backup command line.
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"quoin.dev/api/version"
+	"quoin.dev/backup/internal/keyring"
+	"quoin.dev/pkg/errwriter"
+)
+
+const program = "quoin-backup"
+
+// Process holds the arguments, environment and output streams of a run. The object stores read their credentials from the real
+// environment.
+type Process struct {
+	// Args are the arguments without the program name.
+	Args           []string
+	Getenv         func(name string) string
+	Stdout, Stderr io.Writer
+}
+
+// app is one run of the program.
+type app struct {
+	Process
+	log    *zap.Logger
+	parsed bool // cobra has accepted the command line
+}
+
+// Run executes one command line. It returns the exit code: 0, 1 after a failure, or 2 if the command line is wrong.
+func Run(ctx context.Context, p Process) int {
+	out := &errwriter.Writer{To: p.Stdout}
+	p.Stdout = out
+	a := &app{Process: p, log: newLogger(p.Stderr)}
+	root := a.rootCommand(program)
+	root.SetArgs(p.Args)
+	root.SetErr(p.Stderr)
+	cmd, err := root.ExecuteContextC(ctx)
+	if _, usage := errors.AsType[usageError](err); usage || (err != nil && !a.parsed) {
+		fmt.Fprintf(p.Stderr, "Error: %v\nRun '%s --help' for usage.\n", err, cmd.CommandPath())
+		return 2
+	}
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		err = fmt.Errorf("interrupted: %w", err)
+	}
+	if err = errors.Join(err, out.Err()); err != nil {
+		fmt.Fprintf(p.Stderr, "Error: %s\n", strings.ReplaceAll(err.Error(), "\n", "; "))
+		return 1
+	}
+	return 0
+}
+
+// Manual returns the command tree for generating manuals. The caller must not execute it.
+func Manual(name string) *cobra.Command { return new(app).rootCommand(name) }
+
+type usageError struct{ error }
+
+func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
+
+func (a *app) rootCommand(name string) *cobra.Command {
+	root := &cobra.Command{
+		Use:   name,
+		Short: "Backs up a cluster, verifies the backups and restores them",
+		Long: "Backs up a cluster of quoin or etcd, verifies the backups and restores any revision of them.\n\n" +
+			"A destination is a directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azblob://CONTAINER/PREFIX. For other stores that speak\n" +
+			"S3, add ?endpoint=https://HOST:PORT. Credentials come from each provider's usual variables, files and roles.",
+		Example: examples("run --to s3://backups/prod --keep 7d:1h,90d:1d", "list --from s3://backups/prod",
+			"restore --from s3://backups/prod --data-dir /var/lib/etcd"),
+		Version:       version.Product,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			a.parsed = true
+			return a.loadEnv(cmd.Flags())
+		},
+	}
+	root.AddCommand(a.runCommand(), a.onceCommand(), a.listCommand(), a.checkCommand(), a.restoreCommand(), a.fetchCommand(), a.keygenCommand(),
+		&cobra.Command{
+			Use: "version", Short: "Prints the version of this program", Example: examples("version"), Args: cobra.NoArgs,
+			Run: func(*cobra.Command, []string) { fmt.Fprintf(a.Stdout, "%s version: %s\n", program, version.Product) },
+		})
+	root.SetOut(a.Stdout) // the completion command remembers it
+	root.InitDefaultCompletionCmd()
+	completion, _, _ := root.Find([]string{"completion"})
+	completion.RunE = func(*cobra.Command, []string) error { return usagef("name a shell: bash, zsh, fish or powershell") }
+	return root
+}
+
+func (a *app) keygenCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "keygen FILE",
+		Short:   "Creates a key for encrypting backups",
+		Long:    "Writes a new secret key in the format of age to FILE, and prints its public key. Without the file, no backup can be restored.",
+		Example: examples("keygen /etc/quoin/backup.key"),
+		Args:    cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			public, err := keyring.Generate(args[0])
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(a.Stdout, "Public key:  %s\nFingerprint: %s\nKeep a copy of %s outside the cluster and the destination.\n",
+				public, keyring.Fingerprint(public), args[0])
+			return nil
+		},
+	}
+}
+
+func examples(lines ...string) string {
+	const prefix = "  " + program + " "
+	return prefix + strings.Join(lines, "\n"+prefix)
+}
+
+func newLogger(w io.Writer) *zap.Logger {
+	cfg := zap.NewProductionEncoderConfig()
+	cfg.EncodeTime = func(t time.Time, out zapcore.PrimitiveArrayEncoder) { out.AppendString(formatTime(t)) }
+	cfg.EncodeDuration = func(d time.Duration, out zapcore.PrimitiveArrayEncoder) {
+		out.AppendString(d.Round(time.Millisecond).String())
+	}
+	return zap.New(zapcore.NewCore(zapcore.NewConsoleEncoder(cfg), zapcore.Lock(zapcore.AddSync(w)), zapcore.InfoLevel))
+}
+
+// formatTime keeps the milliseconds, so that a printed time selects the same state when it is given to --at.
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -1,0 +1,100 @@
+// Package agent backs up a cluster.
+//
+// Run has two goroutines. The follower connects to a member, finds out where the stored history ends, and turns a watch into
+// increments. Each such connection is a session. The scheduler makes full copies through the current session, verifies them and
+// applies the retention policy, while increments go on. All state is in the archive, so a restart is just another session.
+package agent
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
+	"quoin.dev/backup/internal/archive"
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/backup/internal/objstore"
+	"quoin.dev/backup/internal/source"
+	"quoin.dev/client"
+)
+
+// An Agent backs up one cluster to one archive.
+type Agent struct {
+	Cluster client.Config
+	Archive *archive.Archive
+	Keep    catalog.Policy
+	TempDir string
+	// The intervals of Run: between increments, between full copies, and between comparisons of the leases.
+	Every, FullEvery, LeasesEvery time.Duration
+
+	Log     *zap.Logger
+	Metrics *Metrics
+
+	working atomic.Bool // this process has stored something that can be restored
+}
+
+// Run backs up until ctx ends, and then stores the last increment. It retries after errors. The exceptions are wrong credentials and
+// an unusable bucket before the first success, when somebody is probably watching.
+func (a *Agent) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	sessions := make(chan *session, 1)
+	g.Go(func() error { return a.follow(ctx, sessions) })
+	g.Go(func() error { return (&scheduler{Agent: a}).run(ctx, sessions) })
+	return g.Wait()
+}
+
+// Once makes one full copy and applies the retention policy.
+func (a *Agent) Once(ctx context.Context, verify bool) (*catalog.Copy, error) {
+	s, err := a.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.member.Close()
+	c, err := a.fullCopy(ctx, s, verify)
+	if err != nil || !verify {
+		return c, err
+	}
+	t := s.timeline
+	t.Copies = append(t.Copies, c)
+	if err := a.verify(ctx, &catalog.Plan{Timeline: t, Copy: c, Revision: c.Last}); err != nil {
+		return nil, err
+	}
+	return c, a.prune(ctx, t.ID.Cluster)
+}
+
+func (a *Agent) fatal(err error) bool {
+	return !a.working.Load() && (errors.Is(err, objstore.ErrDenied) || errors.Is(err, objstore.ErrFull) ||
+		errors.Is(err, objstore.ErrNoBucket) || errors.Is(err, source.ErrRefused))
+}
+
+// report logs and counts a failure that will be retried.
+func (a *Agent) report(operation string, err error) {
+	a.Metrics.failures.WithLabelValues(operation).Inc()
+	a.Log.Warn("a backup operation failed and will be retried", zap.String("operation", operation), zap.Error(err))
+}
+
+// backoff is the pause after a failure. It doubles each time.
+type backoff time.Duration
+
+const firstBackoff = 250 * time.Millisecond
+
+func (b *backoff) next(limit time.Duration) time.Duration {
+	*b = backoff(max(firstBackoff, min(2*time.Duration(*b), limit)))
+	return time.Duration(*b)
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// stamp returns the time for something that was just received. It rounds up to the stored precision, so that a restore to a time
+// never includes a later write.
+func stamp() time.Time { return time.Now().Truncate(time.Millisecond).Add(time.Millisecond) }

@@ -1,0 +1,69 @@
+package agent
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"quoin.dev/backup/internal/catalog"
+)
+
+// Values of the labels operation and kind.
+const (
+	opFull      = "full"
+	opIncrement = "increment"
+	opVerify    = "verify"
+	opPrune     = "prune"
+)
+
+// Metrics describe the backups of the cluster's current timeline.
+type Metrics struct {
+	lastFull, lastIncrement, lastVerified, revision, fullBytes prometheus.Gauge
+	uploaded, failures                                         *prometheus.CounterVec
+}
+
+// NewMetrics registers the metrics with r, unless that is nil.
+func NewMetrics(r prometheus.Registerer) *Metrics {
+	const namespace = "quoin_backup"
+	gauge := func(name, help string) prometheus.Gauge {
+		return promauto.With(r).NewGauge(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help})
+	}
+	counter := func(name, help, label string, values ...string) *prometheus.CounterVec {
+		c := promauto.With(r).NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help}, []string{label})
+		for _, v := range values {
+			c.WithLabelValues(v)
+		}
+		return c
+	}
+	return &Metrics{
+		lastFull:      gauge("last_full_timestamp_seconds", "When the last full copy was taken; 0 if there is none."),
+		lastIncrement: gauge("last_increment_timestamp_seconds", "All writes up to this time are stored. It also advances on an idle cluster."),
+		lastVerified:  gauge("last_verified_timestamp_seconds", "When a trial restore last had the cluster's hash; 0 if none had."),
+		revision:      gauge("revision", "The last revision that can be restored."),
+		fullBytes:     gauge("full_size_bytes", "Size of the last full copy."),
+		uploaded:      counter("uploaded_bytes_total", "Bytes that this process has stored.", "kind", opFull, opIncrement),
+		failures:      counter("failures_total", "Operations that failed.", "operation", opFull, opIncrement, opVerify, opPrune),
+	}
+}
+
+// observe also counts the copies and verifications of other processes.
+func (m *Metrics) observe(t *catalog.Timeline) {
+	var full, verified, size int64
+	for _, c := range t.Copies {
+		if c.Damaged() {
+			continue
+		}
+		full, size = c.UnixMilli, c.Bytes
+		for _, v := range c.Verifications {
+			if v.Compared {
+				verified = max(verified, v.UnixMilli)
+			}
+		}
+	}
+	setTime(m.lastFull, time.UnixMilli(full))
+	setTime(m.lastVerified, time.UnixMilli(verified))
+	m.fullBytes.Set(float64(size))
+}
+
+func setTime(g prometheus.Gauge, t time.Time) { g.Set(float64(t.UnixMilli()) / 1000) }

@@ -1,0 +1,75 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/backup/internal/objstore"
+	"quoin.dev/backup/internal/rebuild"
+)
+
+var errVerification = errors.New("verification failed")
+
+// verify restores a plan on trial, and records the outcome in the archive and in the plan's copy.
+func (a *Agent) verify(ctx context.Context, p *catalog.Plan) error {
+	began := time.Now()
+	v, err := (&rebuild.Job{Archive: a.Archive, Plan: p, Hash: p.RecordedHash(), Log: a.Log}).Verify(ctx, a.TempDir)
+	if errors.Is(err, rebuild.ErrExpired) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("verify full copy %s: %w", p.Copy.ID(), err)
+	}
+	if err = a.Archive.Record(ctx, p.Timeline.ID, v); err == nil {
+		p.Copy.Verifications = append(p.Copy.Verifications, v)
+	}
+	if v.Error != "" {
+		return fmt.Errorf("%w: %s", errVerification, v.Error)
+	}
+	a.Log.Info("verified a restore", zap.String("copy", p.Copy.ID()), zap.Int("increments", len(p.Increments)), zap.Int64("revision", p.Revision),
+		zap.Bool("hash-compared", v.Compared), zap.Duration("took", time.Since(began)))
+	return err
+}
+
+// makeRoom applies the retention policy if err says that the destination is full. Otherwise that would wait for a new copy, for which
+// there is no room.
+func (a *Agent) makeRoom(ctx context.Context, s *session, err error) {
+	if !errors.Is(err, objstore.ErrFull) {
+		return
+	}
+	if err := a.prune(ctx, s.timeline.ID.Cluster); err != nil && ctx.Err() == nil {
+		a.report(opPrune, err)
+	}
+}
+
+// prune applies the retention policy to the timelines of one cluster. Another cluster in the same place may have another policy.
+func (a *Agent) prune(ctx context.Context, cluster uint64) error {
+	if len(a.Keep) == 0 {
+		return nil
+	}
+	cat, err := a.Archive.Load(ctx)
+	if err != nil {
+		return err
+	}
+	for _, t := range cat {
+		copies, increments := a.Keep.Expired(t, time.Now())
+		if t.ID.Cluster != cluster || len(copies)+len(increments) == 0 {
+			continue
+		}
+		for _, c := range copies {
+			if err := a.Archive.DeleteCopy(ctx, t.ID, c); err != nil {
+				return fmt.Errorf("delete an expired copy: %w", err)
+			}
+		}
+		if err := a.Archive.DeleteIncrements(ctx, t.ID, increments); err != nil {
+			return fmt.Errorf("delete expired increments: %w", err)
+		}
+		a.Log.Info("deleted expired backups", zap.Stringer("timeline", t.ID), zap.Int("copies", len(copies)), zap.Int("increments", len(increments)))
+	}
+	return nil
+}

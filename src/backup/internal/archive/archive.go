@@ -1,0 +1,133 @@
+// Package archive reads and writes backups in an object store. The layout below the prefix is:
+//
+//	data/TIMELINE/ID.db[.age]                     a full copy: an ordinary snapshot file
+//	data/TIMELINE/ID.inc[.age]                    an increment
+//	manifests/TIMELINE/KIND_ID_FIRST_LAST.json    KIND is full, increment or verification
+//
+// Names are unique and objects never change, so concurrent writers need no lock. A manifest is written after its object and deleted
+// before it. A crash can therefore leave an object without a manifest, which nothing uses, but never the reverse.
+package archive
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/backup/internal/keyring"
+	"quoin.dev/backup/internal/objstore"
+)
+
+// An Archive is safe for concurrent use.
+type Archive struct {
+	Store   objstore.Store
+	Keyring *keyring.Keyring
+
+	loading sync.Mutex                 // serializes Load
+	loaded  map[manifestName]*document // what the last Load has read
+}
+
+// A DamageError means that what is stored cannot be restored, so that trying again will not help.
+type DamageError struct {
+	What string
+	Err  error
+}
+
+func (e *DamageError) Error() string {
+	if errors.Is(e.Err, objstore.ErrNotFound) {
+		return e.What + " is missing"
+	}
+	return fmt.Sprintf("%s is damaged: %v", e.What, e.Err)
+}
+
+func (e *DamageError) Unwrap() error { return e.Err }
+
+// IsDamage reports whether err wraps a DamageError.
+func IsDamage(err error) bool {
+	_, ok := errors.AsType[*DamageError](err)
+	return ok
+}
+
+const (
+	// format is raised by changes that older programs must not ignore.
+	format = 1
+
+	maxManifestBytes = 1 << 20
+	// parallelRequests bounds the concurrent requests for small objects.
+	parallelRequests = 16
+)
+
+// document is the JSON of a manifest. One of its parts is set.
+type document struct {
+	Format int `json:"format"`
+	*catalog.Manifest
+	*catalog.Verification
+}
+
+func (a *Archive) write(ctx context.Context, name manifestName, d document) error {
+	d.Format = format
+	if d.Manifest != nil && d.Encrypted() {
+		d.Digest.Content = 0
+	}
+	text, err := json.MarshalIndent(d, "", "  ")
+	if err != nil {
+		return err
+	}
+	return a.Store.Put(ctx, name.String(), bytes.NewReader(append(text, '\n')))
+}
+
+func (a *Archive) read(ctx context.Context, name manifestName) (*document, error) {
+	what := "manifest " + name.String()
+	r, err := a.open(ctx, what, name.String())
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	text, err := io.ReadAll(io.LimitReader(r, maxManifestBytes))
+	if err != nil {
+		return nil, err
+	}
+	d := new(document)
+	err = json.Unmarshal(text, d)
+	switch {
+	case d.Format > format:
+		return nil, fmt.Errorf("%s has format %d, and this program knows format %d: use a newer quoin-backup", what, d.Format, format)
+	case err != nil:
+		return nil, &DamageError{what, err}
+	case name.kind == kindVerification && d.Verification != nil:
+		d.Entry = name.entry
+	case name.kind == kindVerification || d.Manifest == nil || d.Object != name.object(d.Keys):
+		return nil, &DamageError{what, errors.New("its content does not match its name")}
+	}
+	return d, nil
+}
+
+// open opens an object that ought to exist.
+func (a *Archive) open(ctx context.Context, what, name string) (io.ReadCloser, error) {
+	r, err := a.Store.Get(ctx, name)
+	if errors.Is(err, objstore.ErrNotFound) {
+		return nil, &DamageError{what, err}
+	}
+	return r, err
+}
+
+// Manifest returns the manifest of a copy or an increment of t.
+func (a *Archive) Manifest(ctx context.Context, t *catalog.Timeline, e catalog.Entry) (*catalog.Manifest, error) {
+	if c := t.Newest(func(c *catalog.Copy) bool { return c.Entry == e }); c != nil {
+		return &c.Manifest, c.Unreadable
+	}
+	d, err := a.read(ctx, manifestName{t.ID, kindIncrement, e})
+	if err != nil {
+		return nil, err
+	}
+	return d.Manifest, nil
+}
+
+// Record stores the outcome of a trial restore.
+func (a *Archive) Record(ctx context.Context, t catalog.TimelineID, v catalog.Verification) error {
+	return a.write(ctx, manifestName{t, kindVerification, v.Entry}, document{Verification: &v})
+}

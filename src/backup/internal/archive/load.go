@@ -1,0 +1,109 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/backup/internal/objstore"
+)
+
+// Load lists the manifests, and reads those of full copies and verifications that it has not read before. It ignores foreign files.
+func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
+	a.loading.Lock()
+	defer a.loading.Unlock()
+	var cat catalog.Catalog
+	var names []manifestName
+	err := a.Store.List(ctx, manifestDir, func(o objstore.Object) {
+		name, ok := parseName(o.Name)
+		if !ok {
+			return
+		}
+		t := cat.Timeline(name.timeline)
+		if !slices.Contains(cat, t) {
+			cat = append(cat, t)
+		}
+		switch name.kind {
+		case kindIncrement:
+			t.Increments = append(t.Increments, name.entry)
+		case kindFull, kindVerification:
+			names = append(names, name)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	damage, err := a.readAll(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	verifications := map[string][]catalog.Verification{}
+	for name, d := range a.loaded {
+		if name.kind == kindVerification {
+			verifications[d.Copy] = append(verifications[d.Copy], *d.Verification)
+		}
+	}
+	for i, name := range names {
+		if name.kind != kindFull || errors.Is(damage[i], objstore.ErrNotFound) { // it has expired since the listing
+			continue
+		}
+		t, c := cat.Timeline(name.timeline), &catalog.Copy{Entry: name.entry, Unreadable: damage[i], Verifications: verifications[name.entry.ID()]}
+		if c.Unreadable == nil {
+			c.Manifest = *a.loaded[name].Manifest
+		}
+		t.Copies = append(t.Copies, c)
+	}
+	for _, t := range cat {
+		t.Sort()
+	}
+	slices.SortFunc(cat, func(a, b *catalog.Timeline) int { return strings.Compare(a.ID.String(), b.ID.String()) })
+	return cat, nil
+}
+
+// readAll replaces a.loaded with the named manifests. It returns the damage of each one that is left out.
+func (a *Archive) readAll(ctx context.Context, names []manifestName) (damage []error, err error) {
+	documents, damage := make([]*document, len(names)), make([]error, len(names))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelRequests)
+	for i, name := range names {
+		if documents[i] = a.loaded[name]; documents[i] != nil {
+			continue
+		}
+		g.Go(func() (err error) {
+			if documents[i], err = a.read(ctx, name); IsDamage(err) {
+				damage[i], err = err, nil
+			}
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	a.loaded = map[manifestName]*document{}
+	for i, d := range documents {
+		if d != nil {
+			a.loaded[names[i]] = d
+		}
+	}
+	return damage, nil
+}
+
+// Unlisted returns the objects of full copies that have no manifest: a process is about to write it, or was killed before it did.
+func (a *Archive) Unlisted(ctx context.Context, cat catalog.Catalog) (objects []objstore.Object, err error) {
+	listed := map[string]bool{}
+	for _, t := range cat {
+		for _, c := range t.Copies {
+			listed[c.Object] = true
+		}
+	}
+	err = a.Store.List(ctx, dataDir, func(o objstore.Object) {
+		if !listed[o.Name] && strings.HasSuffix(strings.TrimSuffix(o.Name, ".age"), ".db") {
+			objects = append(objects, o)
+		}
+	})
+	return objects, err
+}

@@ -1,0 +1,112 @@
+// Package catalog decides, from manifests alone, what can be restored and what may be deleted. It does no I/O.
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// A TimelineID names one history, in which each revision has one content. A cluster that is restored or wiped reuses revisions and
+// may keep its ID, so it begins the next generation.
+type TimelineID struct {
+	Cluster    uint64
+	Generation int
+}
+
+func (id TimelineID) String() string { return fmt.Sprintf("%016x-%d", id.Cluster, id.Generation) }
+
+// A Timeline holds what is stored of one history. Increments do not belong to a full copy: they extend any copy that they adjoin.
+// They overlap if several processes wrote them, and leave a gap where a compaction came first.
+type Timeline struct {
+	ID         TimelineID
+	Copies     []*Copy // by revision, then time
+	Increments []Entry // by first revision
+}
+
+// Sort establishes the order of the copies, their verifications and the increments.
+func (t *Timeline) Sort() {
+	byTime := func(a, b Entry) int {
+		return cmp.Or(cmp.Compare(a.UnixMilli, b.UnixMilli), cmp.Compare(a.Nonce, b.Nonce))
+	}
+	byRevision := func(a, b Entry) int { return cmp.Or(cmp.Compare(a.First, b.First), byTime(a, b)) }
+	slices.SortFunc(t.Increments, byRevision)
+	slices.SortFunc(t.Copies, func(a, b *Copy) int { return byRevision(a.Entry, b.Entry) })
+	for _, c := range t.Copies {
+		slices.SortFunc(c.Verifications, func(a, b Verification) int { return byTime(a.Entry, b.Entry) })
+	}
+}
+
+// entries yields the copies and the increments.
+func (t *Timeline) entries(yield func(Entry) bool) {
+	for _, c := range t.Copies {
+		if !yield(c.Entry) {
+			return
+		}
+	}
+	slices.Values(t.Increments)(yield)
+}
+
+// Head returns the copy or increment with the highest revision, or the zero Entry.
+func (t *Timeline) Head() (head Entry) {
+	for e := range t.entries {
+		if e.Last > head.Last || (e.Last == head.Last && e.UnixMilli > head.UnixMilli) {
+			head = e
+		}
+	}
+	return head
+}
+
+// Newest returns the last copy that satisfies ok, or nil.
+func (t *Timeline) Newest(ok func(*Copy) bool) *Copy {
+	for _, c := range slices.Backward(t.Copies) {
+		if ok(c) {
+			return c
+		}
+	}
+	return nil
+}
+
+// Reach returns the last increment that follows c without a gap, or c's own entry.
+func (t *Timeline) Reach(c *Copy) Entry {
+	end := c.Entry
+	for _, e := range t.Increments {
+		if e.First > end.Last+1 {
+			break
+		}
+		if e.Last > end.Last {
+			end = e
+		}
+	}
+	return end
+}
+
+// A Catalog holds the timelines of a destination.
+type Catalog []*Timeline
+
+// Timeline returns a timeline, which is empty if nothing of it is stored.
+func (c Catalog) Timeline(id TimelineID) *Timeline {
+	if i := slices.IndexFunc(c, func(t *Timeline) bool { return t.ID == id }); i >= 0 {
+		return c[i]
+	}
+	return &Timeline{ID: id}
+}
+
+// Current returns the last generation of a cluster.
+func (c Catalog) Current(cluster uint64) *Timeline {
+	id := TimelineID{cluster, 1}
+	for _, t := range c {
+		if t.ID.Cluster == cluster {
+			id.Generation = max(id.Generation, t.ID.Generation)
+		}
+	}
+	return c.Timeline(id)
+}
+
+// HighestRevision returns the highest revision of any timeline.
+func (c Catalog) HighestRevision() (revision int64) {
+	for _, t := range c {
+		revision = max(revision, t.Head().Last)
+	}
+	return revision
+}

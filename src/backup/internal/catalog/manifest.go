@@ -1,0 +1,125 @@
+package catalog
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"quoin.dev/backup/internal/increment"
+	"quoin.dev/backup/internal/keyring"
+)
+
+// An Entry identifies a manifest. All of it is in the manifest's name, so a listing is enough to plan a restore.
+type Entry struct {
+	// UnixMilli is a time at which the cluster had reached Last. For a verification, it is when that ended.
+	UnixMilli int64
+	// Nonce keeps the names of concurrent writers apart.
+	Nonce uint32
+	// First and Last are the revisions of an increment. For a full copy both are its revision. A verification restored the copy at
+	// First up to Last.
+	First, Last int64
+}
+
+// NewEntry returns an entry with a new ID.
+func NewEntry(at time.Time, first, last int64) Entry {
+	var nonce [4]byte
+	_, _ = rand.Read(nonce[:]) // never fails
+	return Entry{at.UnixMilli(), binary.BigEndian.Uint32(nonce[:]), first, last}
+}
+
+// IDTimeLayout is the layout of the time in an ID.
+const IDTimeLayout = "20060102T150405.000Z"
+
+// ID is unique, and sorts by time.
+func (e Entry) ID() string { return fmt.Sprintf("%s-%08x", e.Time().Format(IDTimeLayout), e.Nonce) }
+
+// Time returns UnixMilli in UTC.
+func (e Entry) Time() time.Time { return time.UnixMilli(e.UnixMilli).UTC() }
+
+// A Manifest describes the object of a full copy or an increment.
+type Manifest struct {
+	Object string `json:"object"`
+	Bytes  int64  `json:"bytes"`
+	// SHA256 covers an increment as it is stored. For a full copy it covers the database, and also ends the snapshot.
+	SHA256 string `json:"sha256"`
+	keyring.Keys
+
+	// RaftIndex was committed in the cluster before the manifest was written.
+	RaftIndex uint64 `json:"raftIndex"`
+	// Digest covers the last revision.
+	Digest increment.Digest `json:"digest"`
+
+	// The remaining fields belong to full copies.
+	KeyCount int   `json:"keys,omitempty"`
+	State    State `json:"state,omitzero"`
+	// Hash is nil if the cluster was not asked or could not answer.
+	Hash *Hash `json:"hash,omitempty"`
+}
+
+// State changes when the parts of a cluster change that a watch does not show.
+type State struct {
+	AuthEnabled  bool   `json:"authEnabled"`
+	AuthRevision uint64 `json:"authRevision"`
+	Alarms       uint32 `json:"alarmsDigest"`
+	Leases       uint32 `json:"leasesDigest"`
+}
+
+// Hash is a member's answer to HashKV.
+type Hash struct {
+	Revision        int64  `json:"revision"`
+	CompactRevision int64  `json:"compactRevision"`
+	Value           uint32 `json:"value"`
+}
+
+// A Verification records a trial restore.
+type Verification struct {
+	Entry `json:"-"`
+	// Copy is the ID of the full copy.
+	Copy string `json:"copy"`
+	// Compared means that the result had the cluster's hash at revision Last.
+	Compared bool `json:"compared"`
+	// Error describes the damage that was found: in the full copy if First == Last, and otherwise in the increments.
+	Error string `json:"error,omitempty"`
+}
+
+// A Copy is a full copy.
+type Copy struct {
+	Entry
+	Manifest
+	// Unreadable is set if the manifest is damaged. Manifest is then empty.
+	Unreadable error
+	// Verifications are in order of time.
+	Verifications []Verification
+}
+
+// verdict returns the last verification that says anything about the full copy itself, or nil.
+func (c *Copy) verdict() *Verification {
+	for i := len(c.Verifications) - 1; i >= 0; i-- {
+		if v := &c.Verifications[i]; v.Error == "" || v.First == v.Last {
+			return v
+		}
+	}
+	return nil
+}
+
+// Good reports whether the copy is known to restore.
+func (c *Copy) Good() bool { return c.verdict() != nil && !c.Damaged() }
+
+// Damaged reports whether the copy is known not to restore.
+func (c *Copy) Damaged() bool {
+	v := c.verdict()
+	return c.Unreadable != nil || (v != nil && v.Error != "")
+}
+
+// Failure returns the last failed verification, of the copy or its increments, that no later one has disproved; or nil.
+func (c *Copy) Failure() (failure *Verification) {
+	for i, v := range c.Verifications {
+		if v.Error != "" {
+			failure = &c.Verifications[i]
+		} else if failure != nil && v.Last >= failure.Last {
+			failure = nil
+		}
+	}
+	return failure
+}

@@ -1,0 +1,174 @@
+package catalog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A Selection says which state to restore. The zero value selects the newest one.
+type Selection struct {
+	Timeline string
+	// Copy is the ID of the full copy to start from. Without Revision and At, no increments are applied to it.
+	Copy     string
+	Revision int64
+	At       time.Time
+}
+
+// A Plan lists what a restore reads.
+type Plan struct {
+	Timeline *Timeline
+	Copy     *Copy
+	// Increments lead from the copy to Revision. Each adds at least one revision; the last may go beyond Revision.
+	Increments []Entry
+	Revision   int64
+}
+
+// ErrEmpty means that a destination has no full copy.
+var ErrEmpty = errors.New("no full copy is there: check the URL, or make one with `quoin-backup once`")
+
+const seeList = "`quoin-backup list` shows what can be restored"
+
+// Plan resolves a selection. It never falls back to an older state than the selected one. For At, it stops at the last increment
+// that was complete by then; the caller finds later revisions in the increments that Timeline.Holding returns.
+func (c Catalog) Plan(s Selection) (*Plan, error) {
+	t, err := c.choose(s)
+	if err != nil {
+		return nil, err
+	}
+	base := t.Newest(s.admits)
+	revision := cmp.Or(s.Revision, base.Last)
+	if s.Revision == 0 && (s.Copy == "" || !s.At.IsZero()) {
+		for e := range t.entries {
+			if s.includes(e) {
+				revision = max(revision, e.Last)
+			}
+		}
+	}
+	return t.Plan(base, revision)
+}
+
+func (s Selection) includes(e Entry) bool { return s.At.IsZero() || !e.Time().After(s.At) }
+
+// admits reports whether a restore can start from c.
+func (s Selection) admits(c *Copy) bool {
+	return (s.Copy == "" || s.Copy == c.ID()) && (s.Revision == 0 || c.Last <= s.Revision) && s.includes(c.Entry)
+}
+
+// candidate is a timeline, and the period in which its selected part was written.
+type candidate struct {
+	*Timeline
+	from, to int64
+}
+
+// choose returns the timeline that was written last among those that fit s, unless another one could be meant as well.
+func (c Catalog) choose(s Selection) (*Timeline, error) {
+	var fitting []candidate
+	for _, t := range c {
+		if (s.Timeline != "" && s.Timeline != t.ID.String()) || t.Newest(s.admits) == nil {
+			continue
+		}
+		one := candidate{Timeline: t, from: math.MaxInt64}
+		for e := range t.entries {
+			if s.includes(e) {
+				one.from, one.to = min(one.from, e.UnixMilli), max(one.to, e.UnixMilli)
+			}
+		}
+		fitting = append(fitting, one)
+	}
+	if len(fitting) == 0 {
+		return nil, c.explainNoCopy(s)
+	}
+	slices.SortFunc(fitting, func(a, b candidate) int { return cmp.Compare(b.to, a.to) })
+	newest := fitting[0]
+	fitting = slices.DeleteFunc(fitting, func(other candidate) bool {
+		if s.Revision != 0 {
+			return other.Head().Last < s.Revision
+		}
+		return other.to < newest.from
+	})
+	switch len(fitting) {
+	case 0:
+		return newest.Timeline, nil // Timeline.Plan says how far it goes
+	case 1:
+		return fitting[0].Timeline, nil
+	}
+	var names []string
+	for _, t := range fitting {
+		names = append(names, t.ID.String())
+	}
+	return nil, fmt.Errorf("the timelines %s overlap, because a cluster was restored or several share the destination: choose one with --timeline; %s",
+		strings.Join(names, " and "), seeList)
+}
+
+func (c Catalog) explainNoCopy(s Selection) error {
+	if !slices.ContainsFunc(c, func(t *Timeline) bool { return len(t.Copies) > 0 }) {
+		return ErrEmpty
+	}
+	what := strings.TrimSpace("full copy " + s.Copy)
+	if s.Timeline != "" {
+		what += " in timeline " + s.Timeline
+	}
+	if s.Revision != 0 {
+		what += fmt.Sprintf(" at or before revision %d", s.Revision)
+	}
+	if !s.At.IsZero() {
+		what += " made by " + s.At.UTC().Format(time.RFC3339Nano)
+	}
+	return fmt.Errorf("there is no %s: %s", what, seeList)
+}
+
+// Plan chooses the fewest increments that lead from base to revision.
+func (t *Timeline) Plan(base *Copy, revision int64) (*Plan, error) {
+	p := &Plan{Timeline: t, Copy: base, Revision: revision}
+	for reached, rest := base.Last, t.Increments; reached < revision; {
+		var best Entry
+		for ; len(rest) > 0 && rest[0].First <= reached+1; rest = rest[1:] {
+			if rest[0].Last > best.Last {
+				best = rest[0]
+			}
+		}
+		if best.Last <= reached {
+			return nil, t.explainGap(reached, revision)
+		}
+		p.Increments, reached = append(p.Increments, best), best.Last
+	}
+	return p, nil
+}
+
+func (t *Timeline) explainGap(reached, wanted int64) error {
+	if head := t.Head().Last; wanted > head {
+		return fmt.Errorf("revision %d is not backed up, timeline %s ends at revision %d: %s", wanted, t.ID, head, seeList)
+	}
+	end := wanted
+	if i := slices.IndexFunc(t.Increments, func(e Entry) bool { return e.First > reached }); i >= 0 {
+		end = min(end, t.Increments[i].First-1)
+	}
+	return fmt.Errorf("the increments for revisions %d to %d are missing: they were deleted or never made; --revision %d selects the last state before them",
+		reached+1, end, reached)
+}
+
+// Holding returns the increments that hold a revision.
+func (t *Timeline) Holding(revision int64) (increments []Entry) {
+	for _, e := range t.Increments {
+		if e.First <= revision && revision <= e.Last {
+			increments = append(increments, e)
+		}
+	}
+	return increments
+}
+
+// RecordedHash returns the cluster's hash at the plan's revision, if a full copy has recorded it; or nil.
+func (p *Plan) RecordedHash() *Hash {
+	if p.Copy.Last == p.Revision {
+		return p.Copy.Hash
+	}
+	if c := p.Timeline.Newest(func(c *Copy) bool { return c.Last == p.Revision && c.Hash != nil }); c != nil {
+		return c.Hash
+	}
+	return nil
+}

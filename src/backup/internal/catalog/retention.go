@@ -1,0 +1,133 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"quoin.dev/pkg/settingtext"
+)
+
+// A Rule keeps one full copy per Interval until it is Age old. An Interval of 0 keeps all of them.
+type Rule struct{ Age, Interval time.Duration }
+
+// A Policy is a list of rules, by ascending age. Increments are kept for the first rule's age. An empty policy keeps everything.
+type Policy []Rule
+
+// ParsePolicy parses a list of AGE:INTERVAL or AGE, such as "7d:1h,90d:1d".
+func ParsePolicy(text string) (Policy, error) {
+	items, err := settingtext.List(text)
+	if err != nil {
+		return nil, err
+	}
+	var p Policy
+	for _, item := range items {
+		var r Rule
+		age, interval, thinned := strings.Cut(item, ":")
+		if r.Age, err = ParseDuration(age); err == nil && thinned {
+			r.Interval, err = ParseDuration(interval)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%w; a rule is AGE:INTERVAL, as in 7d:1h,90d:1d", err)
+		}
+		if r.Interval > r.Age {
+			return nil, fmt.Errorf("the interval of %s is longer than its age: the age comes first, and m means minutes", item)
+		}
+		p = append(p, r)
+	}
+	slices.SortFunc(p, func(a, b Rule) int { return cmp.Compare(a.Age, b.Age) })
+	return p, nil
+}
+
+// ParseDuration parses a positive duration in Go's syntax, or a number of days (d), weeks (w) or years (y).
+func ParseDuration(text string) (time.Duration, error) {
+	const day = 24 * time.Hour
+	if d, err := time.ParseDuration(text); err == nil && d > 0 {
+		return d, nil
+	}
+	for suffix, unit := range map[string]time.Duration{"d": day, "w": 7 * day, "y": 365 * day} {
+		number, ok := strings.CutSuffix(text, suffix)
+		if n, err := strconv.ParseInt(number, 10, 64); ok && err == nil && n > 0 && n <= int64(math.MaxInt64/unit) {
+			return time.Duration(n) * unit, nil
+		}
+	}
+	return 0, fmt.Errorf("%q is not a positive duration such as 30s, 15m, 6h or 7d", text)
+}
+
+// Expired returns what the policy no longer keeps of a timeline. The newest copy that is known to restore never expires, nor does
+// anything after it. That also holds between concurrent callers, each of which keeps the newest good copy that it sees.
+func (p Policy) Expired(t *Timeline, now time.Time) (copies []*Copy, increments []Entry) {
+	good := t.Newest((*Copy).Good)
+	if len(p) == 0 || good == nil {
+		return nil, nil
+	}
+	keep := map[*Copy]bool{}
+	for _, r := range p {
+		r.keep(t, now, keep)
+	}
+	floor := t.recoveryBase(good, now.Add(-p[0].Age))
+	t.keepBases(floor, keep)
+	for _, c := range t.Copies[:slices.Index(t.Copies, good)] {
+		if !keep[c] && c.Unreadable == nil {
+			copies = append(copies, c)
+		}
+	}
+	for _, e := range t.Increments {
+		if e.Last <= floor && now.Sub(e.Time()) > p[0].Age {
+			increments = append(increments, e)
+		}
+	}
+	return copies, increments
+}
+
+// keep marks the oldest of the most trustworthy copies in each interval. Intervals do not depend on now, so the choice is stable.
+func (r Rule) keep(t *Timeline, now time.Time, keep map[*Copy]bool) {
+	chosen := map[time.Time]*Copy{}
+	for _, c := range t.Copies {
+		if now.Sub(c.Time()) > r.Age {
+			continue
+		}
+		interval := c.Time().Truncate(r.Interval)
+		if other := chosen[interval]; other == nil || (c.Good() && !other.Good()) || (other.Damaged() && !c.Damaged()) {
+			chosen[interval] = c
+		}
+	}
+	for _, c := range chosen {
+		keep[c] = true
+	}
+}
+
+// recoveryBase returns the revision after which increments are needed to restore every point since a time. It is at most that of good.
+func (t *Timeline) recoveryBase(good *Copy, since time.Time) int64 {
+	i := slices.IndexFunc(t.Increments, func(e Entry) bool { return !e.Time().Before(since) })
+	if i < 0 {
+		return good.Last
+	}
+	floor := t.Increments[i].First - 1
+	if base := t.Newest(func(c *Copy) bool { return c.Last <= floor && !c.Damaged() }); base != nil && t.Reach(base).Last > floor {
+		floor = base.Last
+	}
+	return min(floor, good.Last)
+}
+
+// keepBases marks the copies without which some increments after floor could not be restored: the first one, and the first after a gap
+// or a failed verification. A copy whose increments failed stays too, as the record of that.
+func (t *Timeline) keepBases(floor int64, keep map[*Copy]bool) {
+	reached := int64(0)
+	for _, c := range t.Copies {
+		if c.Last < floor || c.Damaged() {
+			continue
+		}
+		if c.Failure() != nil {
+			keep[c], reached = true, 0
+		} else if reach := t.Reach(c).Last; reach > max(reached, c.Last) {
+			if keep[c] = true; c.Good() {
+				reached = reach
+			}
+		}
+	}
+}

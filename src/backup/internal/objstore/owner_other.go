@@ -1,0 +1,6 @@
+//go:build !unix
+
+package objstore
+
+// adoptOwner does nothing, because files inherit the directory's access list.
+func adoptOwner(string, ...string) {}

@@ -1,0 +1,52 @@
+package rebuild
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"quoin.dev/backup/internal/archive"
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/backup/internal/workdir"
+	"quoin.dev/storage/restore"
+)
+
+// Verify restores into a directory below tempDir and removes it again. It reports damage in the Verification. An error means that
+// it reached no verdict.
+func (j *Job) Verify(ctx context.Context, tempDir string) (catalog.Verification, error) {
+	const peer = "http://localhost:2380"
+	j.trial = true
+	err := workdir.With(tempDir, func(dir string) error {
+		return j.Restore(ctx, restore.Options{Name: "trial", DataDir: dir, PeerURLs: []string{peer}, InitialCluster: "trial=" + peer})
+	})
+	c := j.Plan.Copy
+	v := catalog.Verification{Entry: catalog.NewEntry(time.Now(), c.Last, j.Plan.Revision), Copy: c.ID(), Compared: j.Result.Compared}
+	if !archive.IsDamage(err) {
+		return v, err
+	}
+	if v.Error = err.Error(); j.copyFailed {
+		v.Last = c.Last
+	}
+	return v, j.checkNotExpired(ctx)
+}
+
+// ErrExpired means that another process has deleted part of a plan, as its retention allows.
+var ErrExpired = errors.New("the copy has expired and was deleted meanwhile")
+
+func (j *Job) checkNotExpired(ctx context.Context) error {
+	cat, err := j.Archive.Load(ctx)
+	if err != nil {
+		return err
+	}
+	t := cat.Timeline(j.Plan.Timeline.ID)
+	if t.Newest(func(c *catalog.Copy) bool { return c.Entry == j.Plan.Copy.Entry }) == nil {
+		return ErrExpired
+	}
+	for _, e := range j.Plan.Increments {
+		if !slices.Contains(t.Increments, e) {
+			return ErrExpired
+		}
+	}
+	return nil
+}

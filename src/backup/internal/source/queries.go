@@ -1,0 +1,121 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"hash/crc32"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/client"
+)
+
+// firstKey sorts before all other keys. As the end of a range, it means that there is none.
+const firstKey = "\x00"
+
+// Status says how far the cluster has come.
+type Status struct {
+	// Time is when the member was asked. Revision and RaftIndex cover every write that was acknowledged by then.
+	Time      time.Time
+	Revision  int64
+	RaftIndex uint64
+	Cluster   uint64
+	Bytes     int64
+	leader    bool
+}
+
+func (m *Member) maintenance() pb.MaintenanceClient {
+	return pb.NewMaintenanceClient(m.client.ActiveConnection())
+}
+
+// Status fails if the member has no quorum.
+func (m *Member) Status(ctx context.Context) (Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	asked := time.Now()
+	read, err := m.client.Get(ctx, firstKey, client.WithCountOnly())
+	if err != nil {
+		return Status{}, m.explain(ctx, "read", err)
+	}
+	s, err := m.maintenance().Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		return Status{}, m.explain(ctx, "status", err)
+	}
+	return Status{
+		Time: asked, Revision: read.Header.GetRevision(), RaftIndex: max(s.RaftIndex, s.RaftAppliedIndex),
+		Cluster: s.Header.GetClusterId(), Bytes: s.DbSize, leader: s.Leader == s.Header.GetMemberId(),
+	}, nil
+}
+
+// State summarizes users, roles and alarms. It includes leases only on request, since listing them can be expensive.
+func (m *Member) State(ctx context.Context, withLeases bool) (s catalog.State, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	auth, err := m.client.AuthStatus(ctx)
+	if err != nil {
+		return s, m.explain(ctx, "auth status", err)
+	}
+	s.AuthEnabled, s.AuthRevision = auth.Enabled, auth.AuthRevision
+	alarms, err := m.client.AlarmList(ctx)
+	if err != nil {
+		return s, m.explain(ctx, "list alarms", err)
+	}
+	// A sum does not depend on the order.
+	digest := func(n uint64) uint32 { return crc32.ChecksumIEEE(binary.BigEndian.AppendUint64(nil, n)) }
+	for _, a := range alarms.Alarms {
+		s.Alarms += digest(a.MemberID + uint64(a.Alarm))
+	}
+	if !withLeases {
+		return s, nil
+	}
+	leases, err := m.client.Leases(ctx)
+	if err != nil {
+		return s, m.explain(ctx, "list leases", err)
+	}
+	for _, l := range leases.Leases {
+		s.Leases += digest(uint64(l.ID))
+	}
+	return s, nil
+}
+
+// LeaseTTL returns the TTL in seconds that a lease was granted with, or 0 if it is gone.
+func (m *Member) LeaseTTL(ctx context.Context, id int64) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	r, err := m.client.TimeToLive(ctx, client.LeaseID(id))
+	if err != nil {
+		return 0, m.explain(ctx, "look up a lease", err)
+	}
+	return r.GrantedTTL, nil
+}
+
+// hashTimeout is generous because a member reads its whole database for a hash.
+const hashTimeout = 15 * time.Minute
+
+// Hash returns the member's hash at a revision.
+func (m *Member) Hash(ctx context.Context, revision int64) (*catalog.Hash, error) {
+	status, err := m.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
+	defer cancel()
+	// For the very revision that it compacted at, a member returns the hash from before the compaction. Revision 0 avoids that on a
+	// cluster that has been idle since.
+	requests := []int64{revision}
+	if status.Revision == revision {
+		requests = []int64{0, revision}
+	}
+	var r *pb.HashKVResponse
+	for _, at := range requests {
+		if r, err = m.maintenance().HashKV(ctx, &pb.HashKVRequest{Revision: at}); err != nil {
+			return nil, m.explain(ctx, "hash", err)
+		}
+		if cmp.Or(r.HashRevision, r.Header.GetRevision()) == revision { // etcd 3.5 has no HashRevision
+			break
+		}
+	}
+	return &catalog.Hash{Revision: revision, CompactRevision: r.CompactRevision, Value: r.Hash}, nil
+}

@@ -1,0 +1,109 @@
+// Package source reads from the cluster that is backed up.
+//
+// It talks to one member and never resumes a stream. After any interruption, the caller has to find out again whether the cluster
+// still has the same history.
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"quoin.dev/api/rpctypes"
+	"quoin.dev/client"
+)
+
+const (
+	requestTimeout = 10 * time.Second
+	// followerWait is how long Connect waits for a follower once the leader has answered.
+	followerWait = 300 * time.Millisecond
+)
+
+// ErrRefused means that the cluster does not accept the credentials, or that they lack the role root.
+var ErrRefused = errors.New("backups need a user with the role root: check --user and QUOIN_BACKUP_PASSWORD, or --cert")
+
+// A Member is a connection to one member. It is safe for concurrent use.
+type Member struct {
+	Endpoint string
+	client   *client.Client
+}
+
+type attempt struct {
+	member *Member
+	leader bool
+	err    error
+}
+
+// Connect connects to one of the endpoints that has a quorum. It prefers a follower, to spare the leader the work.
+func Connect(ctx context.Context, cfg client.Config) (*Member, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	attempts := make(chan attempt)
+	for _, endpoint := range cfg.Endpoints {
+		go func() { attempts <- try(ctx, cfg, endpoint) }()
+	}
+	var chosen *Member
+	var reasons []string
+	var refused error
+	for range cfg.Endpoints {
+		switch a := <-attempts; {
+		case errors.Is(a.err, ErrRefused):
+			refused = a.err
+		case a.err != nil:
+			reasons = append(reasons, a.err.Error())
+		case chosen == nil && a.leader:
+			chosen = a.member
+			time.AfterFunc(followerWait, cancel)
+		case a.leader:
+			a.member.Close()
+		default:
+			if chosen != nil {
+				chosen.Close()
+			}
+			chosen = a.member
+			cancel()
+		}
+	}
+	switch {
+	case chosen != nil:
+		return chosen, nil
+	case refused != nil:
+		return nil, refused
+	}
+	return nil, fmt.Errorf("no member with a quorum answers (%s): check --endpoints and `quoinctl status`", strings.Join(reasons, "; "))
+}
+
+func try(ctx context.Context, cfg client.Config, endpoint string) attempt {
+	// ctx may interrupt the login, but must not end the client.
+	lifetime, abort := context.WithCancel(context.Background())
+	detach := context.AfterFunc(ctx, abort)
+	cfg.Endpoints, cfg.Context, cfg.DialTimeout = []string{endpoint}, lifetime, requestTimeout
+	c, err := client.New(cfg)
+	detach()
+	m := &Member{endpoint, c}
+	if err != nil {
+		return attempt{err: m.explain(ctx, "connect", err)}
+	}
+	status, err := m.Status(ctx)
+	if err != nil {
+		m.Close()
+		return attempt{err: err}
+	}
+	return attempt{member: m, leader: status.leader}
+}
+
+// Close closes the connection.
+func (m *Member) Close() { _ = m.client.Close() }
+
+// explain adds the member and the operation to the error of a request.
+func (m *Member) explain(ctx context.Context, operation string, err error) error {
+	err = fmt.Errorf("%s: %s: %w", m.Endpoint, operation, client.ContextError(ctx, err))
+	for _, refusal := range []error{rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound} {
+		if strings.Contains(err.Error(), refusal.Error()) { // a watch gives its reason only as text
+			return fmt.Errorf("%w; %w", err, ErrRefused)
+		}
+	}
+	return err
+}
