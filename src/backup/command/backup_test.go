@@ -24,7 +24,7 @@ func TestOnlyAVerifiedCopyReplacesTheLastOne(t *testing.T) {
 	s.wrongHash.Store(true)
 	s.expect(1, "the cluster's is", "once", "--keep=1ms")
 	s.expect(0, "Verification: none", "once", "--keep=1ms", "--verify=false")
-	s.expect(1, "1 of 3 checks failed", "check", "--all")
+	s.expect(1, "2 of 3 checks failed", "check", "--all")
 	s.wrongHash.Store(false)
 	s.expect(0, "hash matches", "once", "--keep=1ms")
 	if files := s.files("*"); len(files) != 4 || files[0] != foreign {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+	"google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
@@ -42,6 +44,7 @@ func startMember(t *testing.T) *fakeMember {
 	m := &fakeMember{addr: l.Addr().String(), events: map[int64][]*mvccpb.Event{}}
 	m.db = must(backend.Open(backend.Options{Path: filepath.Join(t.TempDir(), "db"), NoSync: true}))
 	m.store = must(mvcc.Open(m.db, mvcc.Options{}))
+	grpc_health_v1.RegisterHealthServer(server, health.NewServer())
 	pb.RegisterKVServer(server, m)
 	pb.RegisterWatchServer(server, m)
 	pb.RegisterLeaseServer(server, m)
