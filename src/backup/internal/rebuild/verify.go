@@ -3,7 +3,9 @@ package rebuild
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"syscall"
 	"time"
 
 	"quoin.dev/backup/internal/archive"
@@ -22,6 +24,9 @@ func (j *Job) Verify(ctx context.Context, tempDir string) (catalog.Verification,
 	})
 	c := j.Plan.Copy
 	v := catalog.Verification{Entry: catalog.NewEntry(time.Now(), c.Last, j.Plan.Revision), Copy: c.ID(), Compared: j.Result.Compared}
+	if errors.Is(err, syscall.ENOSPC) {
+		return v, fmt.Errorf("%w: give --temp-dir a directory with room for the database", err)
+	}
 	if !archive.IsDamage(err) {
 		return v, err
 	}
