@@ -38,7 +38,7 @@ type World struct {
 	Program func(ctx context.Context, name string) (cluster.Program, error)
 
 	mu       sync.Mutex // guards what follows
-	busy     map[string]*sync.Mutex
+	busy     map[string]chan struct{}
 	learners map[string]bool
 }
 
@@ -46,16 +46,16 @@ type World struct {
 func (w *World) claim(m *cluster.Member) (release func()) {
 	w.mu.Lock()
 	if w.busy == nil {
-		w.busy = map[string]*sync.Mutex{}
+		w.busy = map[string]chan struct{}{}
 	}
 	lock, ok := w.busy[m.Name]
 	if !ok {
-		lock = new(sync.Mutex)
+		lock = make(chan struct{}, 1)
 		w.busy[m.Name] = lock
 	}
 	w.mu.Unlock()
-	lock.Lock()
-	return lock.Unlock
+	lock <- struct{}{}
+	return func() { <-lock }
 }
 
 // Needs says what a fault is done with, beside processes.
@@ -100,6 +100,7 @@ type Injection struct {
 	Step    plan.Step
 	Victims []*cluster.Member
 	random  *rand.Rand
+	timeout *time.Timer // cancels the injection
 
 	added   []string // members that the fault itself has added, to be read once it is healed
 	details []string
@@ -111,6 +112,16 @@ type Injection struct {
 	began, done time.Duration
 }
 
+// injectTimeout bounds how long it may take to inject a fault.
+const injectTimeout = 30 * time.Second
+
+// claim restarts the timeout once it has the member. On a busy machine, faults can queue for longer than that.
+func (i *Injection) claim(m *cluster.Member) (release func()) {
+	i.timeout.Stop()
+	defer i.timeout.Reset(injectTimeout)
+	return i.World.claim(m)
+}
+
 // Inject does what a step says. The fault may have been done in part when there is an error, and has to be healed then, too.
 func Inject(ctx context.Context, w *World, s plan.Step, random *rand.Rand) (*Injection, error) {
 	kind, err := Find(s.Fault)
@@ -120,7 +131,9 @@ func Inject(ctx context.Context, w *World, s plan.Step, random *rand.Rand) (*Inj
 	if s.Amount == 0 {
 		s.Amount = kind.Usual
 	}
-	i := &Injection{World: w, Kind: kind, Step: s, random: random, began: w.Now()}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	i := &Injection{World: w, Kind: kind, Step: s, random: random, began: w.Now(), timeout: time.AfterFunc(injectTimeout, cancel)}
 	if i.Victims, err = w.victims(ctx, s.Victims, random); err != nil {
 		return i, fmt.Errorf("%s: %w", s, err)
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/netfault"
@@ -65,4 +67,16 @@ func TestKindsAreDescribed(t *testing.T) {
 	if _, err := Find("no-such"); err == nil || !strings.Contains(err.Error(), "kill, ") {
 		t.Errorf("the error of an unknown kind does not name those that there are: %v", err)
 	}
+}
+
+func TestWaitingForAMemberDoesNotTimeOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		i, m := &Injection{World: new(World), timeout: time.NewTimer(injectTimeout)}, members("m0")[0]
+		time.AfterFunc(2*injectTimeout, i.World.claim(m))
+		i.claim(m)
+		claimed := time.Now()
+		if left := (<-i.timeout.C).Sub(claimed); left != injectTimeout {
+			t.Errorf("%v were left for the injection", left)
+		}
+	})
 }

@@ -14,8 +14,8 @@ import (
 	"quoin.dev/quoin/robustness/plan"
 )
 
-// injectTimeout bounds how long it may take to do something to members, healTimeout to take it back.
-const injectTimeout, healTimeout = 30 * time.Second, 30 * time.Second
+// healTimeout bounds how long it may take to undo a fault.
+const healTimeout = 30 * time.Second
 
 // player does what a plan says.
 type player struct {
@@ -49,9 +49,7 @@ func (p *player) step(ctx context.Context, n int, s plan.Step) {
 	if !p.wait(ctx, p.start+time.Duration(s.At)) {
 		return
 	}
-	injecting, cancel := context.WithTimeout(ctx, injectTimeout)
-	injection, err := fault.Inject(injecting, p.world, s, rand.New(rand.NewPCG(p.plan.Seed, uint64(n)+2)))
-	cancel()
+	injection, err := fault.Inject(ctx, p.world, s, rand.New(rand.NewPCG(p.plan.Seed, uint64(n)+2)))
 	if err != nil {
 		p.failed(err)
 	}
