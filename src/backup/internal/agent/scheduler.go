@@ -28,6 +28,7 @@ type scheduler struct {
 
 	full, verification retry
 	replacement        retry         // of a copy that failed verification: whatever damaged it may damage every copy
+	copied             time.Time     // when this process began its last copy
 	rested             time.Time     // when changes may cause the next copy
 	leasesCompared     time.Time     // when the leases last matched the newest copy
 	settled            catalog.Entry // the last copy whose increments were verified and whose predecessors were pruned
@@ -123,7 +124,7 @@ func (s *scheduler) copyIfDue(ctx context.Context) error {
 	if _, err := s.fullCopy(ctx, s.session, true); err != nil {
 		return err
 	}
-	s.leasesCompared, s.rested = began, time.Now().Add(restFactor*time.Since(began))
+	s.copied, s.leasesCompared, s.rested = began, began, time.Now().Add(restFactor*time.Since(began))
 	return s.reload(ctx)
 }
 
@@ -138,7 +139,7 @@ func (s *scheduler) reason(now catalog.State, withLeases bool) string {
 		return "the last one failed verification"
 	case !s.session.restorable.Load():
 		return "increments are missing after the last one"
-	case time.Since(c.Time()).Abs() >= s.FullEvery: // also if a wrong clock dated it ahead
+	case time.Since(c.Time()).Abs() >= s.FullEvery && time.Since(s.copied) >= s.FullEvery: // a wrong clock may have dated c ahead
 		return "--full-every has passed"
 	case time.Now().Before(s.rested):
 		return ""
