@@ -5,6 +5,7 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -42,7 +43,9 @@ func Subject(t testing.TB) Kind {
 type program struct {
 	dir, pkg string // dir is relative to this module
 	ours     bool
-	version  string // if it is not that of this module's requirements
+	version  string   // if it is not that of this module's requirements
+	module   string   // that has this version, if it is not pkg
+	flags    []string // of go build
 
 	once sync.Once
 	path string
@@ -58,7 +61,13 @@ var programs = map[string]*program{
 	"quoinctl": {dir: "../..", pkg: "./src/ctl/cmd/quoinctl", ours: true},
 	"quoinutl": {dir: "../..", pkg: "./src/utl/cmd/quoinutl", ours: true},
 	// Programs on quoin's client.
-	"coordinate": {dir: "../..", pkg: "./e2e/coordinate", ours: true},
+	"coordinate":   {dir: "../..", pkg: "./e2e/coordinate", ours: true},
+	"quoin-backup": {dir: "../..", pkg: "./src/backup/cmd/quoin-backup", ours: true},
+	// An S3 server. It builds faster without optimization and debug information.
+	"versitygw": {
+		module: "github.com/versity/versitygw", pkg: "github.com/versity/versitygw/cmd/versitygw", version: "v1.8.0",
+		flags: []string{"-gcflags=github.com/...=-N -l -dwarf=false", "-ldflags=-s -w"},
+	},
 }
 
 // Binary returns the path of a program, built once per test run. The file stays in the user's cache folder, so that the
@@ -96,7 +105,7 @@ func (p *program) build(name string) (string, error) {
 	if p.ours { // another checkout has another one
 		path = filepath.Join(cache, "quoin-interop", fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(root))), name)
 	}
-	args := []string{"build", "-o", path}
+	args := append([]string{"build", "-o", path}, p.flags...)
 	if p.ours && os.Getenv("QUOIN_E2E_RACE") != "" {
 		args = append(args, "-race")
 		if err := os.Setenv("GORACE", "halt_on_error=1"); err != nil { // the programs inherit it
@@ -128,7 +137,7 @@ func (p *program) moduleOfItsOwn() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	mod := fmt.Sprintf("module other\n\ngo 1.26\n\nrequire %s %s\n", p.pkg, p.version)
+	mod := fmt.Sprintf("module other\n\ngo 1.26\n\nrequire %s %s\n", cmp.Or(p.module, p.pkg), p.version)
 	return dir, os.WriteFile(filepath.Join(dir, "go.mod"), []byte(mod), 0o600)
 }
 

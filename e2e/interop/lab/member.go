@@ -132,6 +132,12 @@ func (m *Member) Kill(t testing.TB) {
 	}
 }
 
+// Signal sends a signal that does not end the process, such as SIGSTOP.
+func (m *Member) Signal(t testing.TB, sig syscall.Signal) {
+	t.Helper()
+	must(t, m.cmd.Process.Signal(sig))
+}
+
 func (m *Member) end(sig syscall.Signal) error {
 	if m.cmd == nil {
 		return errors.New(m.Name + " is not running")
@@ -254,6 +260,12 @@ func (m *Member) logTail() string {
 // firstPort and lastPort bound the ports of members: below those that systems give to outgoing connections, so that none of
 // these has the port of a member that is down for a moment.
 const firstPort, lastPort = 20_000, 32_000
+
+// FreeAddress reserves a loopback address until the end of the test.
+func FreeAddress(t testing.TB) string {
+	t.Helper()
+	return freeAddresses(t, 1)[0]
+}
 
 // freeAddresses finds addresses on which nobody listens, and keeps them until the end of the test: another test, of this process
 // or of one beside it, must not get that of a member that is down.
