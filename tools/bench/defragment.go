@@ -30,38 +30,45 @@ func (r *runner) defragmentUnderLoad(ctx context.Context, m *member, row *row, r
 		return nil, err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, defragTimeout)
-	defer cancel()
-	var (
-		job    sync.WaitGroup // the next three are read after it has ended
-		took   time.Duration
-		rise   proc.Rise
-		jobErr error
-	)
-	busy, stop := *r, make(chan struct{})
-	busy.stop = stop
-	busy.measuring = func() {
-		job.Go(func() {
-			defer close(stop)
-			began := time.Now()
-			rise, jobErr = proc.MeasureRise(m.pid(), defragSampleInterval, func() error { return defragment(ctx, cl, m) })
-			if took = time.Since(began); jobErr == nil {
-				jobErr = pause(ctx, r.options.duration)
-			}
-		})
-	}
-	// Only stop ends this load, not -duration or -ops.
-	endless := *r.options
-	endless.ops, busy.options = 0, &endless
-	puts.stretch = defragTimeout/endless.duration + 1
-	v, err := busy.load(ctx, m, &puts, round)
-	cancel()
-	job.Wait()
-	if err := errors.Join(err, jobErr); err != nil {
+	var took time.Duration
+	var rise proc.Rise
+	v, err := r.loadDuring(ctx, m, puts, round, defragTimeout, func(ctx context.Context) (err error) {
+		began := time.Now()
+		if rise, err = proc.MeasureRise(m.pid(), defragSampleInterval, func() error { return defragment(ctx, cl, m) }); err != nil {
+			return err
+		}
+		took = time.Since(began)
+		return pause(ctx, r.options.duration)
+	})
+	if err != nil {
 		return nil, err
 	}
 	v[metricJob], v[metricAnonRise], v[metricRSSRise] = took.Seconds(), mebi(rise.Anon), mebi(rise.RSS)
 	v[metricP99Before], v[metricMaxBefore] = before[metricP99], before[metricMax]
 	v[metricP99Growth] = v[metricP99] / before[metricP99]
 	return v, nil
+}
+
+// loadDuring starts a job after the warmup, and measures a load until the job ends.
+func (r *runner) loadDuring(ctx context.Context, m *member, row row, round int, timeout time.Duration, job func(context.Context) error) (values, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var running sync.WaitGroup
+	var jobErr error // read after running.Wait
+	busy, stop := *r, make(chan struct{})
+	busy.stop = stop
+	busy.measuring = func() {
+		running.Go(func() {
+			defer close(stop)
+			jobErr = job(ctx)
+		})
+	}
+	// Only stop ends this load, not -duration or -ops.
+	endless := *r.options
+	endless.ops, busy.options = 0, &endless
+	row.stretch = timeout/endless.duration + 1
+	v, err := busy.load(ctx, m, &row, round)
+	cancel()
+	running.Wait()
+	return v, errors.Join(err, jobErr)
 }

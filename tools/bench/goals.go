@@ -17,6 +17,9 @@ const (
 	ofValue    // quoin's value
 )
 
+// backupMemoryMiB is 200 MB.
+const backupMemoryMiB = 200e6 / (1 << 20)
+
 // goals is what quoin sets out to reach.
 var goals = []goal{
 	{row: "put-1000", metric: metricOps, least: true, bound: 1.5},
@@ -59,6 +62,19 @@ var goals = []goal{
 	{row: "proxy-watch-fan", metric: metricOps, least: true, bound: 2},
 	{row: "proxy-watch-rss", metric: metricEach, bound: 0.5},
 	{row: "proxy-watch-rss", metric: metricUpstream, of: ofValue, bound: 1},
+	{row: "backup-once", metric: metricRelative, of: ofValue, bound: 1},
+	{row: "backup-verify", metric: metricOncePeak, of: ofValue, bound: backupMemoryMiB},
+	{row: "backup-restore", metric: metricRelative, of: ofValue, bound: 2},
+	{row: "backup-restore", metric: metricRunPeak, of: ofValue, bound: backupMemoryMiB},
+	{row: "backup-restore", metric: metricRestorePeak, of: ofValue, bound: backupMemoryMiB},
+	{row: "backup-copy-1", metric: metricP99Growth, of: ofValue, bound: 1.1},
+	{row: "backup-copy-100", metric: metricP99Growth, of: ofValue, bound: 1.1},
+	{row: "backup-run-1", metric: metricP99Growth, of: ofValue, bound: 1.1},
+	{row: "backup-run-100", metric: metricP99Growth, of: ofValue, bound: 1.1},
+	{row: "backup-run-100", metric: metricRunPeak, of: ofValue, bound: backupMemoryMiB},
+	{row: "backup-10g", metric: metricOncePeak, of: ofValue, bound: backupMemoryMiB},
+	{row: "backup-10g", metric: metricRunPeak, of: ofValue, bound: backupMemoryMiB},
+	{row: "backup-10g", metric: metricRestorePeak, of: ofValue, bound: backupMemoryMiB},
 }
 
 type goalReport struct {

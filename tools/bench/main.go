@@ -67,6 +67,9 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := buildBackupTools(ctx, dir, scenes); err != nil {
+		return err
+	}
 	rep := newReport(o, contenders)
 	scenes, skipped := prepareKubernetes(ctx, o, dir, scenes)
 	for _, warning := range []string{fsyncWarning(dir), busyWarning(), skipped} {

@@ -50,6 +50,12 @@ const (
 	metricStop      metric = "stop_s"
 	metricStart     metric = "start_s"
 	metricRestart   metric = "restart_s" // both together
+
+	metricReference   metric = "etcd_tool_s"  // what etcdctl or etcdutl takes for the same job
+	metricRelative    metric = "job_ratio"    // job_s to etcd_tool_s
+	metricOncePeak    metric = "once_rss_mib" // peak resident memory of a command of quoin-backup
+	metricRunPeak     metric = "run_rss_mib"
+	metricRestorePeak metric = "restore_rss_mib"
 )
 
 // values is what one row measured of one server in one round.

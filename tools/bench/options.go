@@ -45,6 +45,7 @@ Examples:
   go run ./tools/bench -rows 'get-*' -json out.json rows by pattern, the result also as JSON
   go run ./tools/bench -rows 'leader-*,rolling-*'    outages of clusters of three members
   go run ./tools/bench -rows 'proxy-*'              quoin-proxy against etcd's grpc-proxy
+  go run ./tools/bench -rows 'backup-*'             quoin-backup against etcdctl and etcdutl, on a member of A
   go run ./tools/bench -a ./old/quoin -b quoin      a binary against the working tree
   go run ./tools/bench -a etcd -b etcd -quick       how much noise there is: all ratios should be near 1
   go run ./tools/bench -rows put-1000 -rounds 1 -cpuprofile prof

@@ -34,6 +34,7 @@ const (
 	kindKubernetes              // memory behind a Kubernetes API server
 	kindBulkFill                // every key put once, in large transactions
 	kindDefragment              // a defragmentation beside puts that end with it
+	kindBackup                  // quoin-backup at work on the member
 )
 
 // row is one line of the table.
@@ -46,6 +47,7 @@ type row struct {
 	watch          *load.Watch                                          // beside the requests
 	job            func(context.Context, *client.Client, *member) error // beside the requests
 	outage         func(context.Context, *runner, *group) (values, error)
+	backup         func(*backupRun, context.Context) (values, error)
 	total          int64  // how many requests a fill has, if that is not one for each key
 	work           string // of a client
 	each           int64  // number of things by which the memory that came since the start is divided; 0: it is not
@@ -145,7 +147,7 @@ func allScenes(keys int64) []scene {
 		}},
 	}
 	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), maintenanceScenes(keys), outageScenes(keys), clientScenes(), proxyScenes(),
-		fullScenes(keys), largeScenes(keys))
+		backupScenes(keys), fullScenes(keys), largeScenes(keys))
 }
 
 // selectRows drops what -rows does not name. A fill stays where a row needs it, reported or not.

@@ -136,7 +136,7 @@ func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (er
 		if err != nil {
 			failed = append(failed, fmt.Errorf("row %s: %w", row.name, err))
 			r.progress.failed(row.name, c.Name, err)
-			independent := row.kind == kindLoad || s.full && row.kind != kindFill && row.kind != kindBulkFill
+			independent := row.kind == kindLoad || row.kind == kindBackup || s.full && row.kind != kindFill && row.kind != kindBulkFill
 			if !independent || p.ended() || ctx.Err() != nil {
 				break // the later rows have nothing to run on
 			}
@@ -201,6 +201,8 @@ func (r *runner) measure(ctx context.Context, m *member, row *row, round int) (v
 		return r.bulkFill(ctx, m, row, round)
 	case kindDefragment:
 		return r.defragmentUnderLoad(ctx, m, row, round)
+	case kindBackup:
+		return r.backup(ctx, m, row, round)
 	case kindClient:
 		return r.client(ctx, m, row)
 	}
