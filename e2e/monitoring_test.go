@@ -3,6 +3,7 @@ package e2e
 import (
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -120,6 +121,8 @@ var _ = Describe("monitoring", func() {
 		wanted := metricsIn(expressions())
 		Expect(len(wanted)).To(BeNumerically(">", 50))
 		delete(wanted, "quoin_tls_expiry_timestamp_seconds") // these ports are without TLS
+		// The commands of docs/continuous-backup.md check the metrics of quoin-backup.
+		maps.DeleteFunc(wanted, func(name string, _ bool) bool { return strings.HasPrefix(name, "quoin_backup_") })
 		expectMetrics(wanted, c.Members, "/metrics")
 	})
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs quoin, quoinctl, quoinutl and quoin-proxy from a release, after checking their sums.
+# Installs quoin, quoinctl, quoinutl, quoin-proxy and quoin-backup from a release, after checking their sums.
 #
 #   sh install.sh --url https://example.com/releases/0.1.0 [--version 0.1.0] [--prefix /usr/local] [--key release.pub] [--etcd-names]
 #
@@ -73,7 +73,8 @@ got=$(sum "$tmp/$name.tar.gz")
 
 tar -xzf "$tmp/$name.tar.gz" -C "$tmp"
 mkdir -p "$prefix/bin"
-for program in quoin quoinctl quoinutl quoin-proxy; do
+for program in quoin quoinctl quoinutl quoin-proxy quoin-backup; do
+	[ -e "$tmp/$name/bin/$program" ] || [ "$program" != quoin-backup ] || continue # older releases do not have it
 	# Renamed into place: a running program can not be written over.
 	cp "$tmp/$name/bin/$program" "$prefix/bin/.$program.new"
 	chmod 755 "$prefix/bin/.$program.new"

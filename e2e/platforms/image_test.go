@@ -55,6 +55,7 @@ func TestImage(t *testing.T) {
 	// The names that scripts for etcd use are there, too.
 	g.Expect(do("exec", container, "etcdctl", "get", "greeting")).To(Equal("greeting\nhello"))
 	g.Expect(do("exec", container, "etcd", "--version")).To(ContainSubstring("quoin Version: 0.0.0-trial"))
+	g.Expect(do("exec", container, "quoin-backup", "version")).To(ContainSubstring("0.0.0-trial"))
 	g.Expect(do("top", container, "-eo", "pid,uid,args")).To(MatchRegexp(`(?m)^\s*\d+\s+65532\s+/usr/local/bin/quoin`))
 
 	out, err := docker("exec", container, "sh", "-c", "true")

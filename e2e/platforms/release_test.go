@@ -27,10 +27,12 @@ func release(t *testing.T) *spec.Release {
 	return &spec.Release{Table: *table, Root: root, Version: "0.0.0-trial", Commit: "0123456789abcdef0123456789abcdef01234567", Time: time.Unix(1_700_000_000, 0).UTC()}
 }
 
-// compiled builds all programs of a platform by the canonical command.
+// compiled builds the programs of a platform by the canonical command. It leaves out quoin-backup, which no test runs under emulation
+// and whose cloud SDKs are slow to compile.
 func compiled(t *testing.T, r *spec.Release, p spec.Platform) map[string]string {
 	t.Helper()
-	return compiledAs(t, r, spec.Build{Platform: p, Programs: r.Programs})
+	programs := slices.DeleteFunc(slices.Clone(r.Programs), func(program spec.Program) bool { return program.Name == "quoin-backup" })
+	return compiledAs(t, r, spec.Build{Platform: p, Programs: programs})
 }
 
 func compiledAs(t *testing.T, r *spec.Release, b spec.Build) map[string]string {

@@ -209,3 +209,47 @@ groups:
           runbook: >-
             Look at the fsync of the log for writes; for ranges, at how much clients ask for at once. Members show this with
             --metrics=extensive only.
+
+  # The instances of `quoin-backup run` for one cluster share a job whose name begins with "quoin-backup". One working instance is
+  # enough. max_over_time bridges restarts, after which the timestamps are 0 for a while. The limits fit the default intervals.
+  - name: quoin-backup
+    rules:
+      - alert: QuoinBackupDown
+        expr: max by (job) (up{job=~"quoin-backup.*"}) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No instance of {{ $labels.job }} answers."
+          runbook: Read the end of its log. It exits at startup if a setting is wrong, or if the cluster or the destination refuses it.
+
+      - alert: QuoinBackupStale
+        expr: time() - max by (job) (max_over_time(quoin_backup_last_increment_timestamp_seconds[1d])) > 300
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} does not back up new writes."
+          runbook: Its log says whether the cluster or the destination fails. Until that is fixed, take snapshots with `quoinctl snapshot save`.
+
+      - alert: QuoinBackupNoFullCopy
+        expr: time() - max by (job) (max_over_time(quoin_backup_last_full_timestamp_seconds[1d])) > 3 * 3600
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has no full copy from the last 3 hours."
+          runbook: Read its log, and check the free space in --temp-dir and in the destination.
+
+      - alert: QuoinBackupUnverified
+        expr: time() - max by (job) (max_over_time(quoin_backup_last_verified_timestamp_seconds[1d])) > 3 * 3600
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has not verified a restore in the last 3 hours."
+          runbook: Run `quoin-backup check`. It restores the newest backup to a temporary directory and says what is wrong.
+
+      # Failed increments and full copies are normal while members restart. The alerts above fire if they persist.
+      - alert: QuoinBackupFailed
+        expr: increase(quoin_backup_failures_total{operation=~"verify|prune"}[2h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} failed to {{ $labels.operation }} backups."
+          runbook: Read its log. `quoin-backup list` marks damaged backups. Pruning needs permission to delete objects.

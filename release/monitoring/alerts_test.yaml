@@ -41,3 +41,39 @@ tests:
           - {labels: '{alertname="QuoinDiskStalled", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinCertificateEnds", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinSlowFsync", instance="a"}', value: 1}
+
+  - name: backups
+    interval: 1m
+    input_series:
+      # Healthy: instance a works, with some retries, while b is stuck and then down.
+      - {series: 'up{job="quoin-backup", instance="a"}', values: '1x300'}
+      - {series: 'up{job="quoin-backup", instance="b"}', values: '1x100 0x200'}
+      - {series: 'quoin_backup_last_increment_timestamp_seconds{job="quoin-backup", instance="a"}', values: '0+60x300'}
+      - {series: 'quoin_backup_last_increment_timestamp_seconds{job="quoin-backup", instance="b"}', values: '0x100'}
+      - {series: 'quoin_backup_last_full_timestamp_seconds{job="quoin-backup", instance="a"}', values: '0+60x300'}
+      - {series: 'quoin_backup_last_verified_timestamp_seconds{job="quoin-backup", instance="a"}', values: '0+60x300'}
+      - {series: 'quoin_backup_failures_total{job="quoin-backup", instance="a", operation="increment"}', values: '0+1x300'}
+      # The process ends after 10 minutes, and its metrics with it.
+      - {series: 'up{job="quoin-backup-dead", instance="c"}', values: '1x10 0x290'}
+      - {series: 'quoin_backup_last_increment_timestamp_seconds{job="quoin-backup-dead", instance="c"}', values: '0+60x10 stale'}
+      - {series: 'quoin_backup_last_full_timestamp_seconds{job="quoin-backup-dead", instance="c"}', values: '60x10 stale'}
+      # One verification fails, and none ever succeeds.
+      - {series: 'quoin_backup_last_verified_timestamp_seconds{job="quoin-backup-bad", instance="d"}', values: '0x300'}
+      - {series: 'quoin_backup_failures_total{job="quoin-backup-bad", instance="d", operation="verify"}', values: '0x20 1x280'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 14m
+        exp_samples: []
+      - expr: sum by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="QuoinBackupDown", job="quoin-backup-dead"}', value: 1}
+          - {labels: '{alertname="QuoinBackupStale", job="quoin-backup-dead"}', value: 1}
+          - {labels: '{alertname="QuoinBackupFailed", job="quoin-backup-bad"}', value: 1}
+      - expr: sum by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 4h
+        exp_samples:
+          - {labels: '{alertname="QuoinBackupDown", job="quoin-backup-dead"}', value: 1}
+          - {labels: '{alertname="QuoinBackupStale", job="quoin-backup-dead"}', value: 1}
+          - {labels: '{alertname="QuoinBackupNoFullCopy", job="quoin-backup-dead"}', value: 1}
+          - {labels: '{alertname="QuoinBackupUnverified", job="quoin-backup-bad"}', value: 1}

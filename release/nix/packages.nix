@@ -99,6 +99,7 @@ programs
     ${completions "quoinctl"}
     ${completions "quoinutl"}
     ${completions "quoin-proxy"}
+    ${completions "quoin-backup"}
     cp -r ${manpages} "$out/share/man"
   '';
 

@@ -11,8 +11,8 @@ fi
 install -d -o quoin -g quoin -m 0700 /var/lib/quoin
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
-	# After an upgrade ($1 is "configure OLD" with dpkg, 2 or more with rpm) running members and proxies take the new programs.
+	# After an upgrade ($1 is "configure OLD" with dpkg, 2 or more with rpm) running services take the new programs.
 	if [ -n "$2" ] || [ "$1" = 2 ]; then
-		systemctl try-restart quoin.service 'quoin-proxy@*.service' || true
+		systemctl try-restart quoin.service 'quoin-proxy@*.service' quoin-backup.service || true
 	fi
 fi

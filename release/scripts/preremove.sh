@@ -1,7 +1,8 @@
 #!/bin/sh
-# Stops the member and the proxies at a removal, not at an upgrade.
+# Stops the services at a removal, not at an upgrade.
 set -e
 if [ -d /run/systemd/system ] && { [ "$1" = remove ] || [ "$1" = 0 ]; }; then
+	systemctl disable --now quoin-backup.service || true
 	systemctl disable --now quoin.service || true
 	systemctl stop 'quoin-proxy@*.service' || true
 	systemctl disable quoin-proxy@.service || true # all instances

@@ -14,7 +14,7 @@ import (
 // shipped is every package of the modules that others use.
 var shipped = []string{
 	"quoin.dev/api/...", "quoin.dev/pkg/...", "quoin.dev/client/...", "quoin.dev/storage/...",
-	"quoin.dev/server/...", "quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...",
+	"quoin.dev/server/...", "quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...", "quoin.dev/backup/...",
 }
 
 // workspace is every package of every module of the workspace.
@@ -66,8 +66,12 @@ func lint(c *counts, to level) error {
 	if to < all {
 		return nil
 	}
+	portable := slices.Clone(shipped)
+	if to < nightly { // the cloud SDKs take minutes to compile for each system
+		portable = slices.DeleteFunc(portable, func(p string) bool { return p == "quoin.dev/backup/..." })
+	}
 	for _, system := range []string{"darwin", "windows"} {
-		if err := command("env", append([]string{"GOOS=" + system, "CGO_ENABLED=0", "go", "build"}, shipped...)...); err != nil {
+		if err := command("env", append([]string{"GOOS=" + system, "CGO_ENABLED=0", "go", "build"}, portable...)...); err != nil {
 			return err
 		}
 		c.pass()

@@ -46,10 +46,11 @@ func runTool(t *testing.T, args ...string) {
 
 // programs are what ships as a binary, each with a list of the modules that are linked into it.
 var programs = map[string]string{
-	"quoin.dev/server/cmd/quoin":      "src/server/cmd/quoin/modules.txt",
-	"quoin.dev/ctl/cmd/quoinctl":      "src/ctl/cmd/quoinctl/modules.txt",
-	"quoin.dev/utl/cmd/quoinutl":      "src/utl/cmd/quoinutl/modules.txt",
-	"quoin.dev/proxy/cmd/quoin-proxy": "src/proxy/cmd/quoin-proxy/modules.txt",
+	"quoin.dev/server/cmd/quoin":        "src/server/cmd/quoin/modules.txt",
+	"quoin.dev/ctl/cmd/quoinctl":        "src/ctl/cmd/quoinctl/modules.txt",
+	"quoin.dev/utl/cmd/quoinutl":        "src/utl/cmd/quoinutl/modules.txt",
+	"quoin.dev/proxy/cmd/quoin-proxy":   "src/proxy/cmd/quoin-proxy/modules.txt",
+	"quoin.dev/backup/cmd/quoin-backup": "src/backup/cmd/quoin-backup/modules.txt",
 }
 
 // TestDependencyLists makes a new dependency of a program visible in review.

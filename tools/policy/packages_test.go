@@ -33,7 +33,7 @@ type pkg struct {
 func listPackages(t *testing.T) []pkg {
 	t.Helper()
 	cmd := exec.Command("go", "list", "-json=Dir,ImportPath,Name,Doc,Imports,Module", "./...", "quoin.dev/api/...",
-		"quoin.dev/pkg/...", "quoin.dev/client/...", "quoin.dev/storage/...", "quoin.dev/server/...", "quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...")
+		"quoin.dev/pkg/...", "quoin.dev/client/...", "quoin.dev/storage/...", "quoin.dev/server/...", "quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...", "quoin.dev/backup/...")
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if err != nil {

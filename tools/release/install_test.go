@@ -28,7 +28,7 @@ func smallRelease(t *testing.T) (dir, public string) {
 	dir = t.TempDir()
 	name := "quoin-0.9.1-" + runtime.GOOS + "-" + runtime.GOARCH
 	var entries []archive.Entry
-	for _, program := range []string{"quoin", "quoinctl", "quoinutl", "quoin-proxy"} {
+	for _, program := range []string{"quoin", "quoinctl", "quoinutl", "quoin-proxy", "quoin-backup"} {
 		entries = append(entries, archive.Entry{Name: name + "/bin/" + program, Mode: 0o755, Data: []byte("#!/bin/sh\necho this is " + program + "\n")})
 	}
 	g.Expect(archive.Create(filepath.Join(dir, name+".tar.gz"), time.Unix(0, 0), entries)).To(Succeed())
@@ -77,6 +77,7 @@ func TestInstallScript(t *testing.T) {
 	}
 
 	g.Expect(filepath.Join(prefix, "bin", "quoin-proxy")).To(BeARegularFile())
+	g.Expect(filepath.Join(prefix, "bin", "quoin-backup")).To(BeARegularFile())
 
 	// Nothing of a release that was changed gets as far as the prefix.
 	_, stranger := smallRelease(t)

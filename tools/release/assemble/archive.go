@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/mod/modfile"
 
+	backup "quoin.dev/backup/command"
 	ctl "quoin.dev/ctl/command"
 	proxy "quoin.dev/proxy/command"
 	"quoin.dev/server/config"
@@ -48,6 +49,9 @@ var commandLines = []struct {
 	}},
 	{[]string{"quoin-proxy"}, func(name string, args []string, stdout, stderr io.Writer) int {
 		return proxy.Run(context.Background(), proxy.Process{Name: name, Args: args, Stdout: stdout, Stderr: stderr})
+	}},
+	{[]string{"quoin-backup"}, func(_ string, args []string, stdout, stderr io.Writer) int {
+		return backup.Run(context.Background(), backup.Process{Args: args, Stdout: stdout, Stderr: stderr})
 	}},
 }
 
@@ -114,13 +118,16 @@ func (m *run) archive(p spec.Platform, name string, binaries map[string]string) 
 	for _, page := range manpage.Files {
 		add("man/"+page, filepath.Join(m.stage, "man", filepath.FromSlash(page)))
 	}
-	for _, file := range []string{"alerts.yaml", "dashboard.json", "proxy-dashboard.json"} {
+	for _, file := range []string{"alerts.yaml", "dashboard.json", "proxy-dashboard.json", "backup-dashboard.json"} {
 		add("monitoring/"+file, filepath.Join(m.Root, "release", "monitoring", file))
+	}
+	for _, file := range []string{"backup-cronjob.yaml", "backup-sidecar.yaml"} {
+		add("kubernetes/"+file, filepath.Join(m.Root, "release", "kubernetes", file))
 	}
 	suffix := ".tar.gz"
 	switch p.OS {
 	case "linux":
-		for _, file := range []string{"quoin.service", "quoin-proxy@.service", "quoin.env", "sysusers.conf"} {
+		for _, file := range []string{"quoin.service", "quoin-proxy@.service", "quoin.env", "quoin-backup.service", "quoin-backup.env", "sysusers.conf"} {
 			add("systemd/"+file, filepath.Join(m.Root, "release", file))
 		}
 	case "windows":

@@ -47,7 +47,7 @@ func smallTree(t *testing.T) string {
 	g.Expect(err).NotTo(HaveOccurred())
 	var kept strings.Builder
 	for line := range strings.Lines(string(description)) {
-		if !strings.Contains(line, `/bin/quoin"`) && !strings.Contains(line, `/bin/quoinutl"`) && !strings.Contains(line, `/bin/quoin-proxy"`) {
+		if !strings.Contains(line, "${STAGE}/bin/") || strings.Contains(line, "${STAGE}/bin/quoinctl") {
 			kept.WriteString(line)
 		}
 	}

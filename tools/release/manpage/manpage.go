@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	backup "quoin.dev/backup/command"
 	ctl "quoin.dev/ctl/command"
 	proxy "quoin.dev/proxy/command"
 	"quoin.dev/server/config"
@@ -20,7 +21,7 @@ import (
 )
 
 // Files are the pages below the directory for them, as man wants them.
-var Files = []string{"man8/quoin.8", "man1/quoinctl.1", "man1/quoinutl.1", "man8/quoin-proxy.8"}
+var Files = []string{"man8/quoin.8", "man1/quoinctl.1", "man1/quoinutl.1", "man8/quoin-proxy.8", "man8/quoin-backup.8"}
 
 // Write makes the pages of a version in dir.
 func Write(dir, version string, date time.Time) error {
@@ -45,6 +46,8 @@ func text(file, version string, date time.Time) string {
 			"Each option is also read from a variable: ETCDCTL_ENDPOINTS is --endpoints.")
 	case "man8/quoin-proxy.8":
 		return client(proxy.Manual("quoin-proxy"), 8, version, date, "quoin(8), quoinctl(1)", "")
+	case "man8/quoin-backup.8":
+		return client(backup.Manual("quoin-backup"), 8, version, date, "quoin(8), quoinctl(1)", "")
 	default:
 		return client(utl.Manual("quoinutl"), 1, version, date, "quoin(8), quoinctl(1)", "")
 	}
@@ -95,7 +98,7 @@ func server(version string, date time.Time) string {
 	p.heading("Exit status")
 	p.rows(sections["Exit codes"])
 	p.heading("See also")
-	p.line("quoinctl(1), quoinutl(1), quoin-proxy(8)")
+	p.line("quoinctl(1), quoinutl(1), quoin-proxy(8), quoin-backup(8)")
 	return p.String()
 }
 

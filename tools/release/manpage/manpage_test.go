@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	backup "quoin.dev/backup/command"
 	ctl "quoin.dev/ctl/command"
 	proxy "quoin.dev/proxy/command"
 	"quoin.dev/server/config"
@@ -27,6 +28,7 @@ func TestPagesHaveEveryCommandAndFlag(t *testing.T) {
 	want[Files[1]] = commands(ctl.Manual("quoinctl"))
 	want[Files[2]] = commands(utl.Manual("quoinutl"))
 	want[Files[3]] = append(commands(proxy.Manual("quoin-proxy")), "--trusted-ca-file")
+	want[Files[4]] = append(commands(backup.Manual("quoin-backup")), "--age-identity")
 	for _, file := range Files {
 		page := text(file, "1.2.3", time.Unix(1_700_000_000, 0))
 		if !strings.HasPrefix(page, ".TH QUOIN") || !strings.Contains(page, `"2023-11-14" "quoin 1.2.3"`) {
