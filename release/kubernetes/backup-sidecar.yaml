@@ -20,6 +20,7 @@ spec:
         - run
         - --endpoints=http://127.0.0.1:2379
         - --keep=7d:1h,90d:1d
+        - --fail-fast=false
         - --metrics-addr=:2382
         - --temp-dir=/work
         envFrom: [{secretRef: {name: quoin-backup}}]

@@ -39,6 +39,9 @@ func (f *archiveFlags) open(ctx context.Context) (*archive.Archive, error) {
 		return nil, err
 	}
 	store, err := objstore.Open(ctx, f.url)
+	if err != nil && !errors.Is(err, objstore.ErrDenied) {
+		return nil, usagef("--%s: %w", f.urlFlag, err)
+	}
 	if err != nil {
 		return nil, err
 	}

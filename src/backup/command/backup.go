@@ -97,6 +97,7 @@ func (a *app) runCommand() *cobra.Command {
 	envFlag(fs, durationValue(&f.agent.Every, "10s"), "every", "time between increments")
 	envFlag(fs, durationValue(&f.agent.FullEvery, "1h"), "full-every", "longest time between full copies")
 	envFlag(fs, durationValue(&f.agent.LeasesEvery, "10m"), "leases-every", "time between comparisons of the leases; a change causes a full copy")
+	fs.BoolVar(&f.agent.FailFast, "fail-fast", true, "exit if the cluster or the destination refuses the first backup, instead of retrying")
 	envFlag(fs, textValue(&metricsAddr, "host:port"), "metrics-addr", "serve /metrics and /livez here")
 	return cmd
 }

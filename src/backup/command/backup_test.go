@@ -1,9 +1,11 @@
 package command
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 // ebr#749, etcd#18340
@@ -71,11 +73,22 @@ func TestOtherContentBeginsATimeline(t *testing.T) {
 	}
 }
 
+func TestFailFast(t *testing.T) {
+	s := newSite(t)
+	file := s.fresh()
+	must(0, os.WriteFile(file, nil, 0o600))
+	s.expect(1, "name a directory", "run", "--to", file)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	s.execute(ctx, 0, "", "run", "--to", file, "--fail-fast=false")
+}
+
 func TestUsageErrors(t *testing.T) {
 	s := newSite(t)
 	for args, want := range map[string]string{
 		"restor":                         "restore",
 		"completion csh":                 "csh",
+		"once --to s3:/bucket":           "invalid location",
 		"restore":                        "--data-dir is required",
 		"run --every 10":                 "such as 30s",
 		"run --keep 1h:7d":               "the age comes first",

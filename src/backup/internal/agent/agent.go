@@ -29,6 +29,8 @@ type Agent struct {
 	TempDir string
 	// The intervals of Run: between increments, between full copies, and between comparisons of the leases.
 	Every, FullEvery, LeasesEvery time.Duration
+	// FailFast ends Run if the credentials or the bucket are unusable before its first success, when somebody is probably watching.
+	FailFast bool
 
 	Log     *zap.Logger
 	Metrics *Metrics
@@ -36,8 +38,7 @@ type Agent struct {
 	working atomic.Bool // this process has stored something that can be restored
 }
 
-// Run backs up until ctx ends, and then stores the last increment. It retries after errors. The exceptions are wrong credentials and
-// an unusable bucket before the first success, when somebody is probably watching.
+// Run backs up until ctx ends, and then stores the last increment. It retries after errors.
 func (a *Agent) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	sessions := make(chan *session, 1)
@@ -66,7 +67,7 @@ func (a *Agent) Once(ctx context.Context, verify bool) (*catalog.Copy, error) {
 }
 
 func (a *Agent) fatal(err error) bool {
-	return !a.working.Load() && (errors.Is(err, objstore.ErrDenied) || errors.Is(err, objstore.ErrFull) ||
+	return a.FailFast && !a.working.Load() && (errors.Is(err, objstore.ErrDenied) || errors.Is(err, objstore.ErrFull) ||
 		errors.Is(err, objstore.ErrNoBucket) || errors.Is(err, source.ErrRefused))
 }
 
