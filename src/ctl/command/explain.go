@@ -10,13 +10,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-)
-
-// errorHints appends advice to known error messages, which it recognizes by their last words.
-var errorHints = strings.NewReplacer(
-	"signed by unknown authority", "signed by unknown authority, --cacert has to name the one that issued it",
-	"certificate required", "certificate required, give --cert and --key",
-	"etcdserver: unhealthy cluster", "etcdserver: unhealthy cluster, most members have to be connected for 5 s before another change; `status` tells who is not",
+	"quoin.dev/ctl/internal/errtext"
 )
 
 // leaderTimeout is the timeout of checkLeader's Status requests, which members serve locally.
@@ -44,7 +38,7 @@ func (a *app) explain(err error, endpoints ...string) string {
 			}
 		}
 	}
-	if text = errorHints.Replace(text); strings.Contains(text, "certificate is valid for ") {
+	if text = errtext.WithHints(text); strings.Contains(text, "certificate is valid for ") {
 		text += " (--tls-server-name takes a certificate for another name)"
 	}
 	if errors.Is(err, rpctypes.ErrUserEmpty) && a.lastConfig.Username == "" {

@@ -11,11 +11,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/probe"
 	"quoin.dev/ctl/printer"
 )
-
-// healthKey is read to see whether a member can reach a quorum; it need not exist.
-const healthKey = "health"
 
 func (a *app) healthCommand(cluster *bool) *cobra.Command {
 	return &cobra.Command{
@@ -70,7 +68,7 @@ func (t *target) probe(ep string) printer.Health {
 	ctx, cancel := t.app.requestContext()
 	defer cancel()
 	start := time.Now()
-	_, err = c.Get(ctx, healthKey)
+	_, err = c.Get(ctx, probe.HealthKey)
 	h.Took = time.Since(start).String()
 	if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
 		h.Error = t.app.explain(requestError(err), ep)

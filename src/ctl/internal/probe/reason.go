@@ -1,4 +1,4 @@
-package command
+package probe
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/ctl/diagnosis"
+	"quoin.dev/ctl/internal/errtext"
 )
 
 // unreachableNonMembers lists the endpoints that do not respond and belong to no member. They are typos in --endpoints or former
@@ -79,10 +80,13 @@ func explainTransport(err error) string {
 	case err == nil:
 		return "unknown"
 	case errors.As(err, &unreachable) && len(unreachable.Endpoints) == 1:
-		return errorHints.Replace(unreachable.Endpoints[0].Reason)
+		return errtext.WithHints(unreachable.Endpoints[0].Reason)
+	case errors.Is(err, context.DeadlineExceeded):
+		return err.Error()
+	case status.Code(err) == codes.DeadlineExceeded:
+		return context.DeadlineExceeded.Error()
 	}
-	err = requestError(err)
-	if s, ok := status.FromError(err); ok && !errors.Is(err, context.DeadlineExceeded) {
+	if s, ok := status.FromError(err); ok {
 		return s.Message()
 	}
 	return err.Error()

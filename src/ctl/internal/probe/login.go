@@ -1,0 +1,80 @@
+package probe
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"quoin.dev/api/rpctypes"
+)
+
+// loginBackoff is the pause after a rejected password. Each attempt costs the member a password hash and a log line.
+const loginBackoff = 10 * time.Second
+
+// authState holds one token for all members, because learners issue no tokens and password checks are slow.
+type authState struct {
+	name, password string
+	token          string // "" if auth is disabled
+	valid          bool   // no member has refused the token since the login
+	rejection      probeResult
+	rejectedAt     time.Time
+}
+
+// check invalidates the token if a new one may fix err.
+func (a *authState) check(err error) {
+	switch rpctypes.Error(err) {
+	case rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision, rpctypes.ErrUserEmpty:
+		a.valid = false
+	}
+}
+
+// requestContext returns a context that carries the token.
+func (p *Prober) requestContext(timeout time.Duration) (context.Context, context.CancelFunc) {
+	ctx := p.cfg.Context
+	if p.auth.token != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, p.auth.token)
+	}
+	return context.WithTimeout(ctx, timeout)
+}
+
+// login fetches a token. If no endpoint issues one, it returns the error of each endpoint that it tried.
+func (p *Prober) login() (refusals []probeResult) {
+	if time.Since(p.auth.rejectedAt) < loginBackoff {
+		return []probeResult{p.auth.rejection}
+	}
+	var responsive, others []*target
+	for _, endpoint := range p.endpoints() {
+		if t := p.target(endpoint); t.last.responded() {
+			responsive = append(responsive, t)
+		} else {
+			others = append(others, t)
+		}
+	}
+	for _, t := range append(responsive, others...) {
+		token, err := p.authenticate(t)
+		if err == nil || rpctypes.Error(err) == rpctypes.ErrAuthNotEnabled {
+			p.auth.token, p.auth.valid = token, true
+			return nil
+		}
+		refusal := probeResult{endpoint: t.endpoint, err: err, login: true}
+		refusals = append(refusals, refusal)
+		if isRejection(err) {
+			p.auth.rejection, p.auth.rejectedAt = refusal, time.Now()
+			break // all members have the same users
+		}
+		p.disconnect(t)
+	}
+	return refusals
+}
+
+func (p *Prober) authenticate(t *target) (string, error) {
+	c, err := p.connect(t)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(p.cfg.Context, p.timeout)
+	defer cancel()
+	resp, err := c.Authenticate(ctx, p.auth.name, p.auth.password)
+	return resp.GetToken(), failureCause(c, err)
+}

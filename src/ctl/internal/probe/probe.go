@@ -1,0 +1,131 @@
+// Package probe queries the members of a cluster for the facts that package diagnosis judges.
+//
+// A round asks all known endpoints for their status and member list, then the newly listed members, and ends with a linearizable
+// read. The first round waits for each request until it times out. A round that closely follows another one is warm: it knows how
+// fast each endpoint responds, and reports one that is much slower as down. The request keeps running, so a member that has only
+// become slow gets more time in the following rounds, and a frozen member does not delay them.
+package probe
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"quoin.dev/client"
+	"quoin.dev/ctl/diagnosis"
+)
+
+// maxWarmPause is the longest pause before a warm round. After a longer one, the connections may have died unnoticed.
+const maxWarmPause = 30 * time.Second
+
+// Prober keeps connections, the auth token and the members' addresses between rounds. It is not safe for concurrent use.
+type Prober struct {
+	cfg     client.Config // without user name and password; Close cancels its Context
+	timeout time.Duration
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	auth       authState
+	targets    map[string]*target // by endpoint
+	discovered []string           // client URLs of the members that the configured endpoints do not cover
+	clusterID  uint64
+	lastRound  time.Time
+	warm       bool
+}
+
+// New returns a prober whose requests end after timeout, or when cfg.Context is done.
+func New(cfg client.Config, timeout time.Duration) *Prober {
+	p := &Prober{timeout: timeout, targets: map[string]*target{}, auth: authState{name: cfg.Username, password: cfg.Password}}
+	cfg.Username, cfg.Password = "", ""
+	cfg.Context, p.cancel = context.WithCancel(cmp.Or(cfg.Context, context.Background()))
+	// Fail fast on unreachable endpoints instead of retrying until the timeout.
+	cfg.MaxUnaryRetries = 1
+	cfg.DialOptions = append(slices.Clip(cfg.DialOptions), grpc.WithDefaultCallOptions(grpc.WaitForReady(false)))
+	p.cfg = cfg
+	return p
+}
+
+// Close cancels pending requests and closes the connections.
+func (p *Prober) Close() {
+	p.cancel()
+	p.keepTargets(nil)
+	p.running.Wait()
+}
+
+// Facts runs one round. An error means that the cluster cannot be judged, for example because it rejects the credentials.
+func (p *Prober) Facts() (f diagnosis.Facts, err error) {
+	if p.warm = time.Since(p.lastRound) < maxWarmPause; !p.warm {
+		p.keepTargets(nil)
+	}
+	// Round(0) selects the wall clock, which also advances while the machine is suspended.
+	defer func() { p.lastRound = time.Now().Round(0) }()
+	if p.auth.name == "" {
+		return p.round()
+	}
+	if p.auth.valid {
+		if f, err = p.round(); p.auth.valid {
+			return f, err
+		}
+	}
+	if refusals := p.login(); len(refusals) > 0 {
+		return explainNoMemberList(refusals)
+	}
+	return p.round()
+}
+
+func (p *Prober) endpoints() []string { return slices.Concat(p.cfg.Endpoints, p.discovered) }
+
+func (p *Prober) round() (f diagnosis.Facts, err error) {
+	answers := p.probeAll(p.endpoints())
+	configured := answers[:len(p.cfg.Endpoints)]
+	sources := p.listSources(configured, answers[len(configured):])
+	list, err := newestList(sources)
+	if err != nil {
+		return f, err
+	}
+	if list == nil {
+		return explainNoMemberList(sources)
+	}
+	answers = append(answers, p.probeAll(uncovered(list.Members, answers))...)
+	f.Members = describe(list.Members, answers)
+	f.Silent = unreachableNonMembers(configured, f.Members)
+	p.probeQuorum(&f)
+	p.discovered = uncovered(list.Members, configured)
+	p.keepTargets(p.endpoints())
+	return f, nil
+}
+
+// listSources selects the results that may supply the member list. The configured endpoints decide which cluster is probed, since
+// another cluster may have taken over a discovered address.
+func (p *Prober) listSources(configured, discovered []probeResult) []probeResult {
+	for _, ans := range configured {
+		if ans.list != nil {
+			p.clusterID = ans.list.GetHeader().GetClusterId()
+		}
+	}
+	sources := slices.Clone(configured)
+	for _, ans := range discovered {
+		if ans.status == nil || ans.list != nil && ans.list.GetHeader().GetClusterId() == p.clusterID {
+			sources = append(sources, ans)
+		}
+	}
+	return sources
+}
+
+// probeAll probes the endpoints concurrently.
+func (p *Prober) probeAll(endpoints []string) []probeResult {
+	calls := make([]*call, len(endpoints))
+	for i, endpoint := range endpoints {
+		calls[i] = p.start(p.target(endpoint))
+	}
+	answers := make([]probeResult, len(calls))
+	for i, c := range calls {
+		answers[i] = c.wait()
+		p.auth.check(answers[i].err)
+	}
+	return answers
+}

@@ -1,0 +1,117 @@
+package probe
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"quoin.dev/api/rpctypes"
+	"quoin.dev/client"
+	"quoin.dev/ctl/diagnosis"
+)
+
+// HealthKey is read to see whether a member can reach a quorum. It need not exist.
+const HealthKey = "health"
+
+const (
+	// hedgeDelay is how long a read may take before the next member is asked too.
+	hedgeDelay = 300 * time.Millisecond
+	// electionWait is how long a warm round waits for a read that is expected to fail, in addition to the members' latency.
+	electionWait = 600 * time.Millisecond
+)
+
+// probeQuorum sends the requests that need a quorum to the reachable members and records the results in f.
+func (p *Prober) probeQuorum(f *diagnosis.Facts) {
+	var voters []*client.Client
+	var latency time.Duration
+	for _, m := range f.Members {
+		if m.Status == nil || m.Listed.IsLearner { // a learner rejects requests that need a quorum
+			continue
+		}
+		if c, err := p.connect(p.target(m.Endpoint)); err == nil {
+			voters, latency = append(voters, c), max(latency, m.Took)
+		}
+	}
+	if len(voters) == 0 {
+		f.Read = "no member with a vote answers"
+		return
+	}
+	timeout := p.timeout
+	if p.warm && !hasLeaderAndQuorum(diagnosis.Judge(*f)) {
+		timeout = min(timeout, electionWait+latency)
+	}
+	read := p.readAny(voters, timeout)
+	if read.err != nil {
+		p.auth.check(read.err)
+		f.Read = explainTransport(read.err)
+		return
+	}
+	if p.warm && !slices.ContainsFunc(f.Members, needsDetails) {
+		return
+	}
+	ctx, cancel := p.requestContext(p.timeout)
+	defer cancel()
+	if before := read.revision - 1; before > 0 {
+		_, err := read.from.Get(ctx, HealthKey, client.WithRev(before), client.WithSerializable())
+		f.Compacted = errors.Is(err, rpctypes.ErrCompacted)
+	}
+	if p.warm && !slices.ContainsFunc(f.Members, hasErrors) {
+		return
+	}
+	if resp, err := read.from.AlarmList(ctx); err == nil {
+		f.Alarms = resp.Alarms
+	}
+}
+
+func hasLeaderAndQuorum(r diagnosis.Report) bool {
+	return r.Working >= r.Quorum && slices.ContainsFunc(r.Members, func(m diagnosis.Line) bool { return m.Listed.ID == r.Leader && m.Status != nil })
+}
+
+// hasErrors reports whether there may be an alarm: members include alarms in the errors of their status. Listing alarms appends to
+// the raft log, so warm rounds do it only then.
+func hasErrors(m diagnosis.Member) bool { return len(m.Status.GetErrors()) > 0 }
+
+// needsDetails reports whether the diagnosis may give advice about alarms or space.
+func needsDetails(m diagnosis.Member) bool {
+	quota := m.Status.GetDbSizeQuota()
+	return hasErrors(m) || quota > 0 && m.Status.DbSize > quota/2
+}
+
+type readResult struct {
+	from     *client.Client
+	revision int64
+	err      error
+}
+
+// readAny returns the first successful linearizable read, or else the last failure. One partitioned or frozen member must not make
+// the cluster look unavailable.
+func (p *Prober) readAny(voters []*client.Client, timeout time.Duration) (read readResult) {
+	ctx, cancel := p.requestContext(timeout)
+	defer cancel()
+	results := make(chan readResult, len(voters))
+	for started, failed := 0, 0; failed < len(voters); {
+		if started < len(voters) {
+			c := voters[started]
+			started++
+			p.running.Go(func() { results <- readFrom(ctx, c) })
+		}
+		select {
+		case read = <-results:
+			if read.err == nil {
+				return read
+			}
+			failed++
+		case <-time.After(hedgeDelay):
+		}
+	}
+	return read
+}
+
+func readFrom(ctx context.Context, c *client.Client) readResult {
+	resp, err := c.Get(ctx, HealthKey)
+	if errors.Is(err, rpctypes.ErrPermissionDenied) {
+		err = nil // the member checks permissions after it has reached a quorum
+	}
+	return readResult{c, resp.GetHeader().GetRevision(), failureCause(c, err)}
+}

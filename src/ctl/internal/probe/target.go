@@ -1,0 +1,156 @@
+package probe
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"quoin.dev/client"
+)
+
+// How long a warm round waits for an endpoint.
+const (
+	// responseWait is added to four times the previous latency. It covers a new TLS connection and both requests at a
+	// round-trip time of 200 ms.
+	responseWait = 1500 * time.Millisecond
+	// recoveryWait applies if the previous call got no response.
+	recoveryWait = 200 * time.Millisecond
+)
+
+// probeResult holds the responses or the error of one endpoint.
+type probeResult struct {
+	endpoint string
+	status   *client.StatusResponse
+	took     time.Duration
+	list     *client.MemberListResponse // nil if the endpoint returned no member list
+	err      error
+	login    bool // err comes from an Authenticate request
+}
+
+// target is the connection to one endpoint. Background goroutines use only endpoint and the atomic fields.
+type target struct {
+	endpoint string
+	client   *client.Client // nil until needed
+	last     *call
+	dialed   time.Time
+	expiry   atomic.Pointer[time.Time] // of the certificate in the latest handshake
+	redial   atomic.Bool               // a second connection failed, so the next call must not rely on the first
+}
+
+// call is one probe of an endpoint. It can outlast the round that started it.
+type call struct {
+	due     time.Time   // when rounds stop waiting; zero means never
+	overdue probeResult // what they report then
+
+	done   chan struct{} // closed when result is set
+	result probeResult
+}
+
+func (p *Prober) target(endpoint string) *target {
+	if p.targets[endpoint] == nil {
+		p.targets[endpoint] = &target{endpoint: endpoint}
+	}
+	return p.targets[endpoint]
+}
+
+// keepTargets closes and forgets all other endpoints.
+func (p *Prober) keepTargets(endpoints []string) {
+	for endpoint, t := range p.targets {
+		if !slices.Contains(endpoints, endpoint) {
+			p.disconnect(t)
+			delete(p.targets, endpoint)
+		}
+	}
+}
+
+func (p *Prober) connect(t *target) (_ *client.Client, err error) {
+	if t.client == nil {
+		t.client, err = p.dial(t)
+	}
+	return t.client, err
+}
+
+// disconnect closes the connection in the background, because closing writes to it and can block.
+func (p *Prober) disconnect(t *target) {
+	if c := t.client; c != nil {
+		t.client = nil
+		p.running.Go(func() { c.Close() })
+	}
+}
+
+// start returns the pending call of t, or else starts one.
+func (p *Prober) start(t *target) *call {
+	next := &call{done: make(chan struct{}), overdue: probeResult{endpoint: t.endpoint, err: context.DeadlineExceeded}}
+	wait := responseWait
+	switch last := t.last; {
+	case last == nil:
+	case !last.finished():
+		return last
+	case last.responded():
+		wait += 4 * last.result.took
+		p.refreshCertificate(t)
+	default:
+		wait, next.overdue = recoveryWait, last.result
+		p.disconnect(t) // a new client has no reconnect backoff and no half-open connection
+	}
+	if p.warm {
+		next.due = time.Now().Add(wait)
+	}
+	t.last = next
+	c, err := p.connect(t)
+	ctx, cancel := p.requestContext(p.timeout)
+	p.running.Go(func() {
+		defer close(next.done)
+		defer cancel()
+		if next.result.err = err; err == nil {
+			next.result = query(ctx, c)
+		}
+		next.result.endpoint = t.endpoint
+	})
+	return next
+}
+
+func query(ctx context.Context, c *client.Client) probeResult {
+	start := time.Now()
+	status, err := c.Status(ctx, "") // use the client's only connection, which records why connecting failed
+	took := time.Since(start)
+	if err != nil {
+		return probeResult{took: took, err: failureCause(c, err)}
+	}
+	// A serializable member list may be stale. newestList picks the most recent one.
+	list, err := c.MemberList(ctx, client.WithSerializable())
+	if err != nil {
+		list = nil
+	}
+	return probeResult{status: status, took: took, list: list, err: err}
+}
+
+func (c *call) finished() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// responded reports whether the member has answered or rejected the call. c may be nil.
+func (c *call) responded() bool {
+	return c != nil && c.finished() && (c.result.status != nil || isRejection(c.result.err))
+}
+
+func (c *call) wait() probeResult {
+	var due <-chan time.Time
+	if !c.due.IsZero() {
+		due = time.After(time.Until(c.due))
+	}
+	select {
+	case <-c.done:
+	case <-due:
+	}
+	if c.finished() {
+		return c.result
+	}
+	return c.overdue
+}
