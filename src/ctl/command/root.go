@@ -58,7 +58,7 @@ func (a *app) rootCommand() *cobra.Command {
 		a.clusterStatusCommand(), a.endpointCommand(), a.memberCommand(), a.moveLeaderCommand(), a.alarmCommand(), a.defragCommand(),
 		a.snapshotCommand(), a.downgradeCommand(),
 		a.authCommand(), a.userCommand(), a.roleCommand(),
-		a.makeMirrorCommand(), a.checkCommand(),
+		a.makeMirrorCommand(), a.checkCommand(), a.consoleCommand(),
 		a.versionCommand(), a.completionCommand(), a.optionsCommand(),
 	)
 	return root

@@ -1,0 +1,129 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"quoin.dev/client"
+	"quoin.dev/ctl/internal/valueview"
+)
+
+// A write puts or deletes a key, provided that its last change is the one that the user saw. An existing key keeps its lease.
+type write struct {
+	key, value string
+	delete     bool
+	seen       int64 // 0 = the key did not exist
+}
+
+func (r *request) commit(conditions []client.Cmp, ops ...client.Op) error {
+	ctx, cancel := r.call()
+	defer cancel()
+	resp, err := r.client.Txn(ctx).If(conditions...).Then(ops...).Commit()
+	if err == nil && !resp.Succeeded {
+		return errConflict
+	}
+	return err
+}
+
+func (r *request) commitWrites(writes ...write) error {
+	var conditions []client.Cmp
+	var ops []client.Op
+	for _, w := range writes {
+		conditions = append(conditions, client.Compare(client.ModRevision(w.key), "=", w.seen))
+		switch {
+		case w.delete:
+			ops = append(ops, client.OpDelete(w.key))
+		case w.seen != 0:
+			ops = append(ops, client.OpPut(w.key, w.value, client.WithIgnoreLease()))
+		default:
+			ops = append(ops, client.OpPut(w.key, w.value))
+		}
+	}
+	return r.commit(conditions, ops...)
+}
+
+// prepareWrite takes the key and the revision that the user saw from the request.
+func (r *request) prepareWrite(w write, notes ...string) (*change, error) {
+	w.key, w.seen = r.keyParam("key"), r.number("seen")
+	now, err := r.lookup(w.key, 0)
+	verb := "Change "
+	switch {
+	case err != nil:
+		return nil, err
+	case now != nil && w.seen == 0:
+		return nil, errors.New("the key exists now: open it to change it")
+	case now.GetModRevision() != w.seen:
+		return nil, errConflict
+	case now == nil && w.delete:
+		return nil, errors.New("the key is already deleted")
+	case w.delete:
+		verb = "Delete "
+	case now == nil:
+		verb = "Create "
+	case string(now.Value) == w.value:
+		return nil, errors.New("the key already has this value")
+	case now.Lease != 0:
+		notes = append(notes, fmt.Sprintf("The key keeps its lease %x.", now.Lease))
+	}
+	if now != nil {
+		notes = append(notes, fmt.Sprintf("This applies only if the key is still as it was at revision %d.", w.seen))
+	}
+	return &change{
+		Title: verb + label(w.key), Notes: notes, Diff: valueview.Diff(now.GetValue(), []byte(w.value)), Command: r.writeCommands([]write{w}),
+		apply: func(_ context.Context, r *request) error { return r.commitWrites(w) }, next: r.link("key", "key", w.key),
+	}, nil
+}
+
+func (r *request) preparePut() (_ *change, err error) {
+	value := strings.ReplaceAll(r.param("value"), "\r\n", "\n") // as browsers send the lines of a form
+	if r.param("quoted") != "" {
+		if value, err = unquote(value); err != nil {
+			return nil, fmt.Errorf("value: %w", err)
+		}
+	}
+	return r.prepareWrite(write{value: value})
+}
+
+func (r *request) prepareDelete() (*change, error) { return r.prepareWrite(write{delete: true}) }
+
+// prepareRestore puts the value that a key had at a revision.
+func (r *request) prepareRestore() (*change, error) {
+	then, err := r.lookup(r.keyParam("key"), r.number("revision"))
+	if err != nil {
+		return nil, err
+	}
+	if then == nil {
+		return nil, errors.New("the key did not exist at that revision")
+	}
+	notes := []string{fmt.Sprintf("This brings back the value of revision %d, as a new version.", then.ModRevision)}
+	if then.Lease != 0 && r.number("seen") == 0 {
+		notes = append(notes, "The key had a lease then. It comes back without one, and will not expire.")
+	}
+	return r.prepareWrite(write{value: string(then.Value)}, notes...)
+}
+
+func (r *request) prepareDeletePrefix() (*change, error) {
+	prefix := r.keyParam("prefix")
+	if prefix == "" {
+		return nil, errors.New("the console does not delete all keys: choose a prefix")
+	}
+	seen, err := r.get(r.ctx, prefix, client.WithPrefix(), client.WithKeysOnly(), client.WithLimit(previewKeys))
+	if err != nil {
+		return nil, err
+	}
+	c := &change{
+		Title:   fmt.Sprintf("Delete %s below %s", count(seen.Count, "key"), label(prefix)),
+		Notes:   []string{fmt.Sprintf("This applies only if none of them was put after revision %d. The command cannot check that.", seen.Header.Revision)},
+		Command: r.txnCommand("", "del --prefix -- "+quote(prefix)+"\n"), next: r.link("keys"),
+		apply: func(_ context.Context, r *request) error {
+			unchanged := client.Compare(client.ModRevision(prefix), "<", seen.Header.Revision+1).WithPrefix()
+			return r.commit([]client.Cmp{unchanged}, client.OpDelete(prefix, client.WithPrefix()))
+		},
+	}
+	for _, kv := range seen.Kvs {
+		c.Keys = append(c.Keys, kv.Key)
+	}
+	return c, nil
+}

@@ -1,0 +1,165 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"quoin.dev/api/rpctypes"
+	"quoin.dev/ctl/internal/valueview"
+)
+
+const (
+	maxFormBytes = 32 << 20
+	// updateInterval is the time between two updates of a page that is being filled.
+	updateInterval = 250 * time.Millisecond
+)
+
+// A request is one call of a view.
+type request struct {
+	*Console
+	// ctx ends when the user leaves, and with the first invalid parameter or failed update. Later calls to the cluster then fail, so
+	// a view need not check each of those.
+	ctx     context.Context
+	fail    context.CancelCauseFunc
+	http    *http.Request
+	w       http.ResponseWriter
+	updated time.Time
+}
+
+// An update is one line of a view's response.
+type update struct {
+	// HTML goes into the element with the ID Target, or else into the one that the request was made for. It replaces the content,
+	// unless Add is set.
+	HTML   *string `json:"html,omitempty"`
+	Target string  `json:"target,omitempty"`
+	Add    bool    `json:"add,omitempty"`
+	Error  string  `json:"error,omitempty"`
+	// Done reports a change, and Next is the page to show after it.
+	Done string `json:"done,omitempty"`
+	Next string `json:"next,omitempty"`
+}
+
+// data is the argument of a template.
+type data map[string]any
+
+// serve calls fn and returns the first error.
+func (c *Console) serve(w http.ResponseWriter, h *http.Request, fn func(*request) error) error {
+	h.Body = http.MaxBytesReader(w, h.Body, maxFormBytes)
+	if err := cmp.Or(h.ParseForm(), h.ParseMultipartForm(maxFormBytes)); err != nil && !errors.Is(err, http.ErrNotMultipart) {
+		return fmt.Errorf("the form cannot be read, or has more than %d MiB: %w", maxFormBytes>>20, err)
+	}
+	r := &request{Console: c, http: h, w: w}
+	r.ctx, r.fail = context.WithCancelCause(h.Context())
+	defer r.fail(nil)
+	err := fn(r)
+	return cmp.Or(context.Cause(r.ctx), err)
+}
+
+func (c *Console) view(fn func(*request) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, h *http.Request) {
+		w.Header().Set("Content-Type", "application/x-ndjson")
+		if err := c.serve(w, h, fn); err != nil {
+			_ = json.NewEncoder(w).Encode(update{Error: explain(err)})
+		}
+	}
+}
+
+// download serves a file. After a late error it breaks the connection, so that the browser does not save half a file.
+func (c *Console) download(fn func(*request, io.Writer) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, h *http.Request) {
+		w.Header().Set("Content-Type", "application/octet-stream")
+		body := &trackedWriter{Writer: w}
+		switch err := c.serve(w, h, func(r *request) error { return fn(r, body) }); {
+		case err != nil && body.written:
+			panic(http.ErrAbortHandler)
+		case err != nil:
+			http.Error(w, explain(err), http.StatusBadGateway)
+		}
+	}
+}
+
+type trackedWriter struct {
+	io.Writer
+	written bool
+}
+
+func (w *trackedWriter) Write(p []byte) (int, error) {
+	w.written = true
+	return w.Writer.Write(p)
+}
+
+// explain turns an error into a sentence with the next step.
+func explain(err error) string {
+	text := valueview.Visible(err.Error())
+	switch {
+	case errors.Is(err, rpctypes.ErrPermissionDenied), errors.Is(err, rpctypes.ErrUserEmpty):
+		text += ". Start the console with a --user or --cert that may do this"
+	case errors.Is(err, rpctypes.ErrCompacted):
+		text += ". The cluster no longer has that part of the history"
+	case errors.Is(err, context.DeadlineExceeded):
+		text += ". The overview shows which members answer; --command-timeout sets how long to wait"
+	}
+	return "Error: " + text + "."
+}
+
+func (r *request) send(u update) {
+	encoder := json.NewEncoder(r.w)
+	encoder.SetEscapeHTML(false)
+	if err := cmp.Or(encoder.Encode(u), http.NewResponseController(r.w).Flush()); err != nil {
+		r.fail(err)
+	}
+	r.updated = time.Now()
+}
+
+func (r *request) render(u update, template string, arg any) {
+	var html strings.Builder
+	if err := r.pages.ExecuteTemplate(&html, template, arg); err != nil {
+		r.fail(err)
+		return
+	}
+	u.HTML = new(html.String())
+	r.send(u)
+}
+
+// show replaces the content of the request's element.
+func (r *request) show(template string, arg any) { r.render(update{}, template, arg) }
+
+// fill replaces the content of the element that is named like the template, and add adds to it.
+func (r *request) fill(name string, arg any) { r.render(update{Target: name}, name, arg) }
+func (r *request) add(name string, arg any)  { r.render(update{Target: name, Add: true}, name, arg) }
+
+// due reports whether a long view should show its progress.
+func (r *request) due() bool { return time.Since(r.updated) > updateInterval }
+
+func (r *request) param(name string) string { return r.http.PostFormValue(name) }
+
+// number returns a parameter that is not negative, or 0 if it is absent.
+func (r *request) number(name string) int64 {
+	n, err := strconv.ParseUint(cmp.Or(strings.TrimSpace(r.param(name)), "0"), 10, 63)
+	if err != nil {
+		r.fail(fmt.Errorf("%s must be a number", name))
+	}
+	return int64(n)
+}
+
+// keyParam returns a key or a prefix, in the form that a user types or that link gives it.
+func (r *request) keyParam(name string) string {
+	key, err := r.longKeys.decode(r.param(name))
+	if err != nil {
+		r.fail(fmt.Errorf("%s: %w", name, err))
+	}
+	return key
+}
+
+// call returns the context for one call to the cluster.
+func (r *request) call() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.ctx, r.Timeout)
+}

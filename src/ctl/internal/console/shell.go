@@ -1,0 +1,66 @@
+package console
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"quoin.dev/ctl/internal/valueview"
+)
+
+// maxCommandBytes is the longest command that a preview shows.
+const maxCommandBytes = 64 << 10
+
+var plainWord = regexp.MustCompile(`^[\w./:,=-]+$`)
+
+// shellWord quotes a word for bash and zsh.
+func shellWord(word string) string {
+	switch {
+	case plainWord.MatchString(word):
+		return word
+	case valueview.Visible(word) == word:
+		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return `$'\x` + strings.ReplaceAll(fmt.Sprintf("% x", word), " ", `\x`) + "'"
+}
+
+// command returns a command line. It sets the endpoints by their variable, because the flag is refused where that is already set.
+func (c *Console) command(endpoints []string, args ...string) string {
+	words := slices.Concat(c.Command, args)
+	for i, word := range words {
+		words[i] = shellWord(word)
+	}
+	return "ETCDCTL_ENDPOINTS=" + shellWord(strings.Join(endpoints, ",")) + " " + strings.Join(words, " ")
+}
+
+// txnCommand returns a transaction as a command. Keys and values are quoted, so no line can end the here-document.
+func (c *Console) txnCommand(conditions, requests string) string {
+	return c.command(c.Cluster.Endpoints, "txn") + " <<'END'\n" + conditions + "\n" + requests + "\nEND\n"
+}
+
+// writeCommands returns the commands for transactions. If they are too long, it returns the pattern of one as a comment.
+func (c *Console) writeCommands(batches ...[]write) (commands string) {
+	for _, batch := range batches {
+		var conditions, requests strings.Builder
+		for _, w := range batch {
+			fmt.Fprintf(&conditions, "mod(%s) = \"%d\"\n", quote(w.key), w.seen)
+			switch {
+			case w.delete:
+				fmt.Fprintf(&requests, "del -- %s\n", quote(w.key))
+			case w.seen != 0:
+				fmt.Fprintf(&requests, "put --ignore-lease -- %s %s\n", quote(w.key), quote(w.value))
+			default:
+				fmt.Fprintf(&requests, "put -- %s %s\n", quote(w.key), quote(w.value))
+			}
+		}
+		if commands += c.txnCommand(conditions.String(), requests.String()); len(commands) > maxCommandBytes {
+			pattern := c.command(c.Cluster.Endpoints, "put", "KEY") + " <FILE"
+			if batch[0].delete {
+				pattern = c.command(c.Cluster.Endpoints, "del", "KEY")
+			}
+			return "# Too long to show. For each key, without comparing its revision:\n# " + pattern
+		}
+	}
+	return commands
+}
