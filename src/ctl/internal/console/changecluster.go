@@ -20,9 +20,30 @@ func (r *request) clusterChange(title, note string, args []string, apply func(co
 	return &change{Title: title, Notes: []string{note}, Command: r.command(r.Cluster.Endpoints, args...), apply: apply, next: r.link("cluster")}, nil
 }
 
+// report waits for a report with the current members. The monitor's last one may be from before a change.
 func (r *request) report() (diagnosis.Report, error) {
-	s, err := r.monitor.Next(r.ctx, time.Time{})
-	return s.Report, errors.Join(err, s.Err)
+	const rounds = 3 // the cached one, the one in progress, and a new one
+	var after time.Time
+	for range rounds {
+		s, err := r.monitor.Next(r.ctx, after)
+		if err != nil || s.Err != nil {
+			return s.Report, cmp.Or(err, s.Err)
+		}
+		ctx, cancel := r.call()
+		now, err := r.client.MemberList(ctx, client.WithSerializable()) // defragmenting needs no quorum
+		if cancel(); err != nil || sameMembers(s.Report, now.Members) {
+			return s.Report, err
+		}
+		after = s.Time
+	}
+	return diagnosis.Report{}, errors.New("the list of members is changing: try again")
+}
+
+func sameMembers(seen diagnosis.Report, now []*client.Member) bool {
+	unseen := func(m *client.Member) bool {
+		return !slices.ContainsFunc(seen.Members, func(l diagnosis.Line) bool { return l.Listed.ID == m.ID && l.Listed.IsLearner == m.IsLearner })
+	}
+	return len(now) == len(seen.Members) && !slices.ContainsFunc(now, unseen)
 }
 
 // member returns the member that the request names.
@@ -46,10 +67,7 @@ func ifSameMembers(seen diagnosis.Report, apply func(context.Context, *request) 
 		if err != nil {
 			return err
 		}
-		unseen := func(m *client.Member) bool {
-			return !slices.ContainsFunc(seen.Members, func(l diagnosis.Line) bool { return l.Listed.ID == m.ID && l.Listed.IsLearner == m.IsLearner })
-		}
-		if len(now.Members) != len(seen.Members) || slices.ContainsFunc(now.Members, unseen) {
+		if !sameMembers(seen, now.Members) {
 			return errConflict
 		}
 		return apply(ctx, r)
