@@ -8,12 +8,15 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/client/pages"
 )
 
 const (
 	// folderEntries is how many entries of a folder are shown at a time.
 	folderEntries = 100
 	maxCrumbs     = 16
+	// largeFolderKeys is the size from which reading through a folder costs more than a request that skips it.
+	largeFolderKeys = 2000
 )
 
 // An entry is a key or a folder below a prefix.
@@ -66,13 +69,17 @@ func (r *request) folder() error {
 			l.done[0].Only = true
 		}
 		r.render(update{Add: !first}, "entries", l.done)
-		if l.done = nil; ended {
+		if ended {
 			r.render(update{Add: true}, "pager", data{"Prefix": prefix, "From": from, "Next": l.next, "Empty": l.shown == 0})
 			return nil
 		}
 		if l.open.Folder {
+			if page.More && len(l.done) == 1 && l.done[0].Keys >= largeFolderKeys {
+				reader = pages.New(r.get, prefix, reader.Revision(), client.WithKeysOnly()) // back to short pages
+			}
 			reader.Skip(client.GetPrefixRangeEnd(l.open.Path))
 		}
+		l.done = nil
 	}
 }
 
