@@ -154,10 +154,10 @@ function navigate() {
   if (!$('#banner span')) load($('#banner'), '#/banner');
   if (page.hash === '#/keys' && (tree.hidden || location.hash === page.hash)) loadFolder(tree.firstChild);
   tree.hidden = page.hash !== '#/keys';
-  tree.querySelectorAll('a').forEach(link => link.ariaCurrent = link.hash === location.hash ? 'true' : null);
   load(main, location.hash, {shown() {
     document.title = main.querySelector('h1').textContent + ' · quoin console';
     main.focus();
+    reveal(tree);
   }});
 }
 
@@ -166,7 +166,16 @@ function go(address) {
   navigate();
 }
 
-const loadFolder = list => load(list, list.dataset.source);
+const loadFolder = list => load(list, list.dataset.source).then(() => reveal(list));
+
+// reveal opens the folders above the page's key, and marks the key.
+function reveal(part) {
+  const above = [...main.querySelectorAll('.crumbs a')].map(link => link.hash), key = split(location.hash)[1].get('key');
+  for (const link of part.querySelectorAll('a')) {
+    if (above.includes(link.hash)) link.parentNode.open = true;
+    link.ariaCurrent = key && split(link.hash)[1].get('key') === key ? 'true' : null;
+  }
+}
 
 function change(address, body) {
   dialog.firstChild.replaceChildren();
