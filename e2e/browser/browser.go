@@ -58,7 +58,7 @@ func Start(t *testing.T, limit time.Duration) *Browser {
 	cmd := exec.CommandContext(ctx, path, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
 		// Chromium contacts its vendor on its own, and tests stay on loopback.
 		"--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-		"--remote-debugging-pipe", "--user-data-dir="+t.TempDir(), "about:blank")
+		"--disable-ipc-flooding-protection", "--hide-scrollbars", "--remote-debugging-pipe", "--user-data-dir="+t.TempDir(), "about:blank")
 	// What other processes of the browser still write would hold up Wait.
 	cmd.WaitDelay = time.Second
 	toBrowser, out := pipe(t)

@@ -56,16 +56,16 @@ func (b *Browser) evaluate(expression string) (string, error) {
 	return r.Result.Value, err
 }
 
-// Press presses and releases a key: a character, "Tab" or "Enter".
+// Press presses and releases a key: a character, or a name such as "Tab".
 func (b *Browser) Press(key string) {
 	b.T.Helper()
 	down := map[string]any{"type": "keyDown", "key": key}
-	switch key {
-	case "Tab":
+	switch {
+	case key == "Tab":
 		down["windowsVirtualKeyCode"] = '\t'
-	case "Enter":
+	case key == "Enter":
 		down["windowsVirtualKeyCode"], down["text"] = '\r', "\r"
-	default:
+	case len(key) == 1:
 		down["text"] = key
 	}
 	b.Call("Input.dispatchKeyEvent", down, nil)

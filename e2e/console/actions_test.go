@@ -1,0 +1,96 @@
+package console_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+)
+
+// literal returns a JavaScript string.
+func literal(text string) string {
+	quoted, _ := json.Marshal(text) // a string always encodes
+	return string(quoted)
+}
+
+// element returns an expression for the first visible element that matches selector and contains text.
+func element(selector, text string) string {
+	return fmt.Sprintf(`[...document.querySelectorAll(%s)].find(e => e.textContent.includes(%s) && e.checkVisibility())`, literal(selector), literal(text))
+}
+
+func (f *fixture) see(selector, text string) {
+	f.T.Helper()
+	f.Wait(element(selector, text), patience)
+}
+
+func (f *fixture) number(expression string) int { return must(strconv.Atoi(f.Text(expression)))(f.T) }
+
+func (f *fixture) count(selector string) int {
+	return f.number("document.querySelectorAll(" + literal(selector) + ").length")
+}
+
+func (f *fixture) wantCount(selector string, want int) {
+	f.T.Helper()
+	if got := f.count(selector); got != want {
+		f.T.Errorf("%d elements match %s, want %d", got, selector, want)
+	}
+}
+
+// visit goes to an address like key?key=a. It first empties the page, so that no later step can act on the previous one.
+func (f *fixture) visit(address string) {
+	f.T.Helper()
+	f.Text(`(history.pushState(null, "", ` + literal("#/"+address) + `), document.querySelector("main").replaceChildren(),
+		dispatchEvent(new HashChangeEvent("hashchange")))`)
+	f.see("main > *", "")
+}
+
+// click finds and clicks in one step, because a live page may replace the element at any time.
+func (f *fixture) click(selector, text string) {
+	f.T.Helper()
+	f.Wait("(e => !e.disabled && !e.closest('[data-state=loading]') && (e.click(), true))("+element(selector, text)+")", patience)
+}
+
+func (f *fixture) fill(name, value string) {
+	f.T.Helper()
+	f.Wait("("+element("main [name="+name+"]", "")+".value = "+literal(value)+", true)", patience)
+}
+
+func (f *fixture) confirm() {
+	f.T.Helper()
+	f.click("dialog button", "Confirm")
+	f.see("#notice", "Done")
+	f.see("main:not([data-state=loading])", "")
+}
+
+// download clicks a button and returns the file that the browser saves.
+func (f *fixture) download(button, name string) string {
+	dir := f.T.TempDir()
+	done := false
+	f.OnEvent = func(method string, params json.RawMessage) {
+		var p struct{ State string }
+		done = done || method == "Browser.downloadProgress" && json.Unmarshal(params, &p) == nil && p.State == "completed"
+	}
+	f.Call("Browser.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": dir, "eventsEnabled": true}, nil)
+	f.click("main button", button)
+	f.eventually("the download", func() bool { return f.count("main .error") > 0 || done })
+	return string(must(os.ReadFile(filepath.Join(dir, name)))(f.T))
+}
+
+// previewImport submits a file on the page of all keys.
+func (f *fixture) previewImport(content string) {
+	path := filepath.Join(f.T.TempDir(), "keys.jsonl")
+	f.check(os.WriteFile(path, []byte(content), 0o600))
+	f.visit("keys")
+	var input struct{ Result struct{ ObjectID string } }
+	f.Call("Runtime.evaluate", map[string]any{"expression": element("[type=file]", "")}, &input)
+	f.Call("DOM.setFileInputFiles", map[string]any{"objectId": input.Result.ObjectID, "files": []string{path}}, nil)
+	f.click("main button", "Import")
+}
+
+// previewEdit submits a new value for the key that the page shows.
+func (f *fixture) previewEdit(value string) {
+	f.click("main .button", "Edit")
+	f.fill("value", value)
+	f.click("main button", "Review")
+}
