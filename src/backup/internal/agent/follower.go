@@ -95,16 +95,21 @@ func (f *follower) run(ctx context.Context, stop <-chan struct{}, sessions chan 
 	batches := make(chan source.Batch, queuedBatches)
 	go func() {
 		defer close(batches)
-		end(f.member.Watch(f.ctx, f.from+1, func(b source.Batch) bool {
-			select {
-			case batches <- b:
-			case <-f.ctx.Done():
-			}
-			return true
-		}))
+		end(f.member.Watch(f.ctx, f.from+1, func(b source.Batch) bool { return enqueue(f.ctx, batches, b) }))
 	}()
 	defer end(nil)
 	return f.loop(ctx, stop, batches, end)
+}
+
+// enqueue reports whether the watch may go on. It must not after a dropped batch: a canceled stream still yields what it has buffered,
+// and the last increment would have a hole.
+func enqueue(ctx context.Context, batches chan<- source.Batch, b source.Batch) bool {
+	select {
+	case batches <- b:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // loop ends the session when the member fails. It still stores what has arrived, since the cluster may be gone for good.
