@@ -106,6 +106,7 @@ func (a *app) console(f consoleFlags) error {
 }
 
 func (a *app) enterPressed(ctx context.Context) <-chan struct{} {
+	ignoreBackgroundReads()
 	pressed := make(chan struct{})
 	go func() {
 		for lines := bufio.NewScanner(a.stdin); lines.Scan(); {

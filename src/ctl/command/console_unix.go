@@ -1,0 +1,11 @@
+//go:build unix
+
+package command
+
+import (
+	"os/signal"
+	"syscall"
+)
+
+// ignoreBackgroundReads makes reading the terminal fail in a background job. By default it stops the process.
+func ignoreBackgroundReads() { signal.Ignore(syscall.SIGTTIN) }
