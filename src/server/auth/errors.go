@@ -26,6 +26,8 @@ var (
 	ErrInvalidAuthToken = errors.New("auth: invalid auth token")
 	// ErrInvalidAuthMgmt: the request would delete or demote root while authentication is enabled, or grant an empty range.
 	ErrInvalidAuthMgmt = errors.New("auth: invalid auth management")
+	// ErrNameTooLong: the name of a new user or role exceeds MaxNameBytes.
+	ErrNameTooLong = errors.New("auth: name is longer than 32768 bytes")
 	// ErrAuthOldRevision: users or roles have changed since the credentials were made.
 	ErrAuthOldRevision = errors.New("auth: revision in header is old")
 	// ErrTooManyPasswords: too many requests wait for a password to be checked.

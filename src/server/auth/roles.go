@@ -11,12 +11,14 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// AddRole creates a role without permissions. Errors: ErrRoleEmpty, ErrRoleAlreadyExist.
+// AddRole creates a role without permissions. Errors: ErrRoleEmpty, ErrNameTooLong, ErrRoleAlreadyExist.
 func (s *Store) AddRole(name string) error {
 	v := s.View()
 	switch {
 	case name == "":
 		return ErrRoleEmpty
+	case len(name) > MaxNameBytes:
+		return ErrNameTooLong
 	case v.roles[name] != nil:
 		return ErrRoleAlreadyExist
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -215,4 +216,15 @@ func TestLoginAssignsWhatTheEntryBrings(t *testing.T) {
 	w.Expect(err).To(MatchError(ErrNoPasswordUser))
 	_, err = s.Login("none", "secret", 7)
 	w.Expect(err).To(MatchError(ErrAuthFailed))
+}
+
+// A longer name used to fail the flush on every member, and again after each restart.
+func TestNamesFitTheDatabase(t *testing.T) {
+	g, s, longest := NewWithT(t), fresh(t), strings.Repeat("n", MaxNameBytes)
+	g.Expect(s.AddUser(newUserRequest(longest))).To(Succeed())
+	g.Expect(s.AddRole(longest)).To(Succeed())
+	g.Expect(s.AddUser(newUserRequest(longest + "n"))).To(MatchError(ErrNameTooLong))
+	g.Expect(s.AddRole(longest + "n")).To(MatchError(ErrNameTooLong))
+	s.commit()
+	g.Expect(s.b.Flush()).To(Succeed())
 }

@@ -11,12 +11,17 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// AddUser creates a user without roles. Errors: ErrUserEmpty, ErrUserAlreadyExist, and a hash that is not valid base64.
+// MaxNameBytes bounds the name of a user or role. It is a row's key, and bbolt fails the whole flush for a longer one.
+const MaxNameBytes = 32768
+
+// AddUser creates a user without roles. Errors: ErrUserEmpty, ErrNameTooLong, ErrUserAlreadyExist, and a hash that is not valid base64.
 func (s *Store) AddUser(r *pb.AuthUserAddRequest) error {
 	v := s.View()
 	switch {
 	case r.Name == "":
 		return ErrUserEmpty
+	case len(r.Name) > MaxNameBytes:
+		return ErrNameTooLong
 	case v.users[r.Name] != nil:
 		return ErrUserAlreadyExist
 	}

@@ -73,6 +73,9 @@ func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest
 
 // UserAdd makes a user without roles.
 func (s *authServer) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
+	if len(r.Name) > auth.MaxNameBytes { // in the log, it would stop members that do not check it
+		return nil, toWire(auth.ErrNameTooLong)
+	}
 	who, err := s.caller(ctx)
 	if err == nil {
 		err = s.m.AddUser(ctx, who, r)
@@ -132,6 +135,9 @@ func (s *authServer) UserRevokeRole(ctx context.Context, r *pb.AuthUserRevokeRol
 
 // RoleAdd creates a role without permissions.
 func (s *authServer) RoleAdd(ctx context.Context, r *pb.AuthRoleAddRequest) (*pb.AuthRoleAddResponse, error) {
+	if len(r.Name) > auth.MaxNameBytes { // see UserAdd
+		return nil, toWire(auth.ErrNameTooLong)
+	}
 	header, err := s.change(ctx, &pb.InternalRaftRequest{AuthRoleAdd: r})
 	return reply(&pb.AuthRoleAddResponse{Header: header}, err)
 }

@@ -60,6 +60,7 @@ var wireErrors = []struct{ from, to error }{
 	{auth.ErrInvalidAuthToken, rpctypes.ErrGRPCInvalidAuthToken},
 	{auth.ErrInvalidAuthMgmt, rpctypes.ErrGRPCInvalidAuthMgmt},
 	{auth.ErrAuthOldRevision, rpctypes.ErrGRPCAuthOldRevision},
+	{auth.ErrNameTooLong, status.Error(codes.InvalidArgument, auth.ErrNameTooLong.Error())},
 	{auth.ErrTooManyPasswords, status.Error(codes.ResourceExhausted, auth.ErrTooManyPasswords.Error())},
 	{member.ErrRequestTooLarge, rpctypes.ErrGRPCRequestTooLarge},
 	{member.ErrTimeout, rpctypes.ErrGRPCTimeout},
