@@ -66,7 +66,7 @@ func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	if !ok {
 		return fmt.Errorf("vtcodec: can not decode into %T: it is no protobuf message", v)
 	}
-	buf := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	buf := data.MaterializeToBuffer(poolFor(data.Len()))
 	defer buf.Free()
 	if u, ok := v.(unmarshaler); ok && canUseGenerated(u.ProtoReflect().Descriptor(), buf.Len()) {
 		proto.Reset(u)
@@ -75,7 +75,17 @@ func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return proto.Unmarshal(buf.ReadOnlyData(), m)
 }
 
-// encode calls write to fill a buffer of size bytes. It takes the buffer from gRPC's pool if gRPC recycles buffers of that size.
+// gRPC's pool has no size between 32 KiB and 1 MiB, and clears a whole buffer before reuse. Each message of a snapshot is just over 32 KiB.
+var mediumPool = mem.NewTieredBufferPool(64<<10, 128<<10, 256<<10, 512<<10)
+
+func poolFor(size int) mem.BufferPool {
+	if 32<<10 < size && size <= 512<<10 {
+		return mediumPool
+	}
+	return mem.DefaultBufferPool()
+}
+
+// encode calls write to fill a buffer of size bytes. It takes the buffer from a pool if gRPC recycles buffers of that size.
 func encode(size int, write func([]byte) error) (mem.BufferSlice, error) {
 	if mem.IsBelowBufferPoolingThreshold(size) {
 		b := make([]byte, size)
@@ -84,7 +94,7 @@ func encode(size int, write func([]byte) error) (mem.BufferSlice, error) {
 		}
 		return mem.BufferSlice{mem.SliceBuffer(b)}, nil
 	}
-	pool := mem.DefaultBufferPool()
+	pool := poolFor(size)
 	b := pool.Get(size)
 	if err := write((*b)[:size]); err != nil {
 		pool.Put(b)
