@@ -122,6 +122,11 @@ func (i *Injection) claim(m *cluster.Member) (release func()) {
 	return i.World.claim(m)
 }
 
+// inClaimOrder returns the victims sorted by name. Two faults that claim members in different orders can deadlock.
+func (i *Injection) inClaimOrder() []*cluster.Member {
+	return slices.SortedFunc(slices.Values(i.Victims), func(a, b *cluster.Member) int { return strings.Compare(a.Name, b.Name) })
+}
+
 // Inject does what a step says. The fault may have been done in part when there is an error, and has to be healed then, too.
 func Inject(ctx context.Context, w *World, s plan.Step, random *rand.Rand) (*Injection, error) {
 	kind, err := Find(s.Fault)

@@ -80,3 +80,24 @@ func TestWaitingForAMemberDoesNotTimeOut(t *testing.T) {
 		}
 	})
 }
+
+// synctest fails the test on a deadlock.
+func TestFaultsWithTheSameVictimsDoNotDeadlock(t *testing.T) {
+	synctest.Test(t, func(*testing.T) {
+		w := new(World)
+		for _, victims := range [][]*cluster.Member{members("m0", "m1"), members("m1", "m0")} {
+			go func() {
+				var releases []func()
+				_ = (&Injection{Victims: victims}).each(func(m *cluster.Member) error {
+					releases = append(releases, w.claim(m))
+					time.Sleep(time.Second)
+					return nil
+				})
+				for _, release := range releases {
+					release()
+				}
+			}()
+		}
+		time.Sleep(time.Minute)
+	})
+}

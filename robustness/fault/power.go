@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"quoin.dev/quoin/robustness/cluster"
@@ -38,8 +36,7 @@ func tornPowerCut(ctx context.Context, i *Injection) error {
 			release()
 		}
 	}()
-	inOrder := func(a, b *cluster.Member) int { return strings.Compare(a.Name, b.Name) } // so that two faults do not wait for each other
-	for _, m := range slices.SortedFunc(slices.Values(i.Victims), inOrder) {
+	for _, m := range i.inClaimOrder() {
 		releases[m] = i.claim(m)
 	}
 	waiting, cancel := context.WithTimeout(ctx, tearableTimeout)

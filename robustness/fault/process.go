@@ -95,7 +95,7 @@ func processState(pid int) (string, error) {
 }
 
 func restartStorm(ctx context.Context, i *Injection) error {
-	for _, m := range i.Victims {
+	for _, m := range i.inClaimOrder() {
 		release := i.claim(m)
 		var starts atomic.Int64
 		random := i.draws()
@@ -126,7 +126,7 @@ func restartStorm(ctx context.Context, i *Injection) error {
 
 // each does something to every victim, and stops at the first that fails.
 func (i *Injection) each(f func(*cluster.Member) error) error {
-	for _, m := range i.Victims {
+	for _, m := range i.inClaimOrder() {
 		if err := f(m); err != nil {
 			return fmt.Errorf("%s: %w", m.Name, err)
 		}
