@@ -34,7 +34,7 @@ func (a *app) consoleCommand() *cobra.Command {
 		Long: "Serves a web page with the cluster's health, keys, leases, users and members on a loopback port, until it is interrupted.\n" +
 			"It uses the same credentials as any other command, and never passes them to the browser. A one-time code opens the page.\n\n" +
 			"It only reads, unless --write is given. Each change is then shown first, and made when you confirm it.",
-		Example: examples(a.Name, "console", "console --write --user root", "console --open=false --port 8379   # for ssh -L 8379:127.0.0.1:8379"),
+		Example: examples(a.Name, "console", "console --write --user root", "console --open=false --port 8379"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) > 0 || f.Separator == "" {
 				return badArgs("console takes no arguments, and --separator must not be empty")
