@@ -18,7 +18,7 @@ import (
 var names = []string{"node1", "node2", "node3", "node4"}
 
 const (
-	installTimeout = time.Minute
+	installTimeout = 3 * time.Minute
 	blockTimeout   = 2 * time.Minute
 )
 
