@@ -73,7 +73,7 @@ func (r *request) preview(prepare func(*request) (*change, error)) error {
 func (r *request) confirm() error {
 	c := r.pending.take(r.param("id"))
 	if c == nil {
-		return errors.New("this preview was already confirmed, or has expired: begin the change again")
+		return errors.New("this preview was already confirmed, or has expired: look at the current state before you begin again")
 	}
 	r.show("applying", c)
 	ctx, cancel := r.call()

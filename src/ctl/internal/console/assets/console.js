@@ -28,7 +28,9 @@ async function login(code) {
 }
 
 async function post(path, body, signal) {
-  const response = await fetch(path, {method: 'POST', body, signal, headers: {'Quoin-Session': sessionStorage.token ?? ''}});
+  const send = () => fetch(path, {method: 'POST', body, signal, headers: {'Quoin-Session': sessionStorage.token ?? ''}});
+  // A connection can close just as it is used. One retry is safe, since a change applies only once.
+  const response = await send().catch(send);
   if (response.ok) return response;
   if (response.status === 401 && path !== '/session') {
     delete sessionStorage.token;
