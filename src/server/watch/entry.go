@@ -58,24 +58,28 @@ func (e *entry) free() {
 	entryPool.Put(e)
 }
 
-// reply builds the Reply for a dequeued entry.
-func (h *Hub) reply(e *entry) Reply {
+// reply builds the Reply for a dequeued entry. Previous values come from the store. While that is being replaced, reply returns a
+// channel to wait for instead.
+func (h *Hub) reply(e *entry) (_ Reply, wait <-chan struct{}) {
 	if e.control != nil {
-		return *e.control
+		return *e.control, nil
 	}
 	r := Reply{ID: e.w.id, Revision: e.revision, Fragment: e.w.fragment}
 	if e.w.prevKV {
 		h.storeMu.RLock()
 		defer h.storeMu.RUnlock()
+		if h.reattached != nil {
+			return Reply{}, h.reattached
+		}
 	} else if len(e.events) == 1 {
 		r.Frames = e.events[0].alone[:]
-		return r
+		return r, nil
 	}
 	r.Frames = make([][]byte, len(e.events))
 	for i, ev := range e.events {
-		if r.Frames[i] = ev.frame; e.w.prevKV && h.store != nil {
+		if r.Frames[i] = ev.frame; e.w.prevKV {
 			r.Frames[i] = ev.frameWithPrev(h.store)
 		}
 	}
-	return r
+	return r, nil
 }

@@ -59,8 +59,9 @@ type Hub struct {
 	meter  Meter
 
 	// storeMu makes Detach wait for reads of the store that are in progress.
-	storeMu sync.RWMutex
-	store   *mvcc.Store // nil between Detach and Attach
+	storeMu    sync.RWMutex
+	store      *mvcc.Store   // nil between Detach and Attach
+	reattached chan struct{} // made by Detach, closed by Attach; storeMu guards it
 
 	inbox            inbox
 	streams          atomic.Int64 // number of open streams
@@ -101,7 +102,10 @@ func (h *Hub) Close() {
 // Attach connects the hub to a store, at startup and after a snapshot has replaced the store. All watchers resume where they were.
 func (h *Hub) Attach(store *mvcc.Store) {
 	h.storeMu.Lock()
-	h.store = store
+	if h.store = store; h.reattached != nil {
+		close(h.reattached)
+		h.reattached = nil
+	}
 	h.storeMu.Unlock()
 	h.mu.Lock()
 	h.attached = true
@@ -114,7 +118,9 @@ func (h *Hub) Attach(store *mvcc.Store) {
 // concurrently.
 func (h *Hub) Detach() {
 	h.storeMu.Lock()
-	h.store = nil
+	if h.store = nil; h.reattached == nil {
+		h.reattached = make(chan struct{})
+	}
 	h.storeMu.Unlock()
 	h.mu.Lock()
 	defer h.mu.Unlock()

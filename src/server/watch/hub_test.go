@@ -112,7 +112,8 @@ func (s *bench) silent(stream *Stream) {
 	s.t.Helper()
 	s.settle()
 	if e := stream.pop(); e != nil {
-		s.t.Fatalf("expected nothing, got %+v", s.hub.reply(e))
+		r, _ := s.hub.reply(e)
+		s.t.Fatalf("expected nothing, got %+v", r)
 	}
 }
 

@@ -65,7 +65,14 @@ func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error)
 	for {
 		if e := s.pop(); e != nil {
 			s.hub.meter.Events.Add(uint64(len(e.events)))
-			r := s.hub.reply(e)
+			r, wait := s.hub.reply(e)
+			for ; wait != nil; r, wait = s.hub.reply(e) {
+				select {
+				case <-wait:
+				case <-ctx.Done():
+					return Reply{}, ctx.Err()
+				}
+			}
 			e.free()
 			return r, nil
 		}
