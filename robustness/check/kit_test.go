@@ -25,6 +25,7 @@ type scribe struct {
 	*history.Record
 	state  *model.State
 	now    time.Duration
+	user   string // sends the next requests
 	random *rand.Rand
 	free   []time.Duration // when a client has its last answer
 	// watches are of everything, one for each member.
@@ -55,12 +56,12 @@ func (s *scribe) hear(i int, r *pb.WatchResponse) {
 // do lets a client ask for something, and returns the index of the operation.
 func (s *scribe) do(client int, m proto.Message) int {
 	s.now += ms
-	op := history.Operation{Client: client, Member: fmt.Sprintf("m%d", client%3), Request: m, Outcome: history.OK,
+	op := history.Operation{Client: client, Member: fmt.Sprintf("m%d", client%3), User: s.user, Request: m, Outcome: history.OK,
 		Call: max(s.free[client]+1, s.now-time.Duration(s.random.IntN(8_000_000))), Return: s.now + time.Duration(s.random.IntN(8_000_000))}
 	s.now = max(s.now, op.Call)
 	op.Return = max(op.Return, s.now)
 	s.free[client] = op.Return
-	request := model.Request{Message: m, Call: op.Call, Return: op.Return}
+	request := model.Request{User: s.user, Message: m, Call: op.Call, Return: op.Return}
 	next, response, refusal := s.state.Do(request)
 	if op.Response = response; refusal != "" {
 		op.Response, op.Outcome, op.Error = nil, history.Refused, refusal

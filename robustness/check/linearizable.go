@@ -25,6 +25,8 @@ type step struct {
 	client    int
 	request   model.Request
 	answer    model.Answer
+	// alternatives are unanswered requests of other users that make the same change. Permissions decide which one it was.
+	alternatives []model.Request
 	// place is where it must stand among the revisions: twice the one that it made, or one more than twice the one that it saw. 0: it does
 	// not say.
 	place int64
@@ -169,6 +171,7 @@ func (e *evidence) fillUnknown(s *step, op *history.Operation, complete bool, gr
 		if latest, ok := e.owners.Latest(revision); ok {
 			s.request.Return = max(latest, op.Call)
 		}
+		s.alternatives = e.alternatives(s)
 		return ""
 	}
 	switch r := op.Request.(type) {
@@ -194,6 +197,19 @@ func (e *evidence) fillUnknown(s *step, op *history.Operation, complete bool, gr
 	}
 	s.optional = true
 	return ""
+}
+
+func (e *evidence) alternatives(s *step) []model.Request {
+	if s.request.User == "" {
+		return nil
+	}
+	var requests []model.Request
+	for _, i := range e.owners.Candidates(s.answer.Revision) {
+		if op := &e.Operations[i]; op.User != s.request.User {
+			requests = append(requests, model.Request{User: op.User, Message: op.Request, Call: op.Call, Return: s.request.Return})
+		}
+	}
+	return requests
 }
 
 // grantsSeen says until when at the latest leases were granted, by when others have seen them.

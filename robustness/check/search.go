@@ -86,6 +86,14 @@ func (s *search) try(state *model.State, step *step) (*model.State, error) {
 		return nil, nil
 	}
 	next, err := state.Step(step.request, step.answer)
+	for _, request := range step.alternatives {
+		if err == nil {
+			break
+		}
+		if other, failed := state.Step(request, step.answer); failed == nil {
+			return other, nil
+		}
+	}
 	if err != nil && s.auto && strings.Contains(step.answer.Error, "required revision has been compacted") {
 		return state, nil
 	}

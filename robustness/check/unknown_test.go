@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/v3lockpb"
 	"quoin.dev/quoin/robustness/check"
@@ -171,5 +172,40 @@ func TestAbandonedLockIsNotBlamedOnALaterRevocation(t *testing.T) {
 	s.do(1, put("other", "x"))
 	revoke := s.do(2, &pb.LeaseRevokeRequest{ID: 7})
 	s.Operations[revoke].Call = s.Operations[lock].Call
+	decided(t, s.end())
+}
+
+// Simulator seed 3338110544: two deletes of one key timed out, and only the user of the later one had the permission.
+func TestUnknownDeleteIsAttributedToAUserWithPermission(t *testing.T) {
+	s := newScribe(3)
+	for _, name := range []string{"root", "guest"} {
+		s.do(0, &pb.AuthUserAddRequest{Name: name, Options: &authpb.UserAddOptions{NoPassword: true}})
+	}
+	s.do(0, &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"})
+	s.do(0, &pb.AuthEnableRequest{})
+	s.user = "root"
+	s.do(0, put("k", "v"))
+	for _, s.user = range []string{"guest", "root"} {
+		forget(s.Record, s.do(0, &pb.DeleteRangeRequest{Key: []byte("k")}))
+	}
+	r := s.end()
+	decided(t, r)
+
+	r.Operations[len(r.Operations)-1].User, r.Verdicts = "guest", nil
+	if v := judge(t, "linearizable", r, check.Options{}); !strings.Contains(texts(v), "permission denied") {
+		t.Errorf("a delete that nobody was allowed: found %q", texts(v))
+	}
+}
+
+// Either request explains the first change, but only the one that was sent first explains the second.
+func TestUnknownDeletesTakeEffectInAnyOrder(t *testing.T) {
+	s := newScribe(3)
+	s.do(0, put("k1", "v"))
+	single := s.do(0, &pb.DeleteRangeRequest{Key: []byte("k1")})
+	s.do(0, put("k2", "v"))
+	ranged := s.do(1, &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")})
+	s.Operations[ranged].Call = s.Operations[single].Call - 1
+	forget(s.Record, single)
+	forget(s.Record, ranged)
 	decided(t, s.end())
 }

@@ -221,7 +221,7 @@ func valueKey(key, value []byte) string { return string(key) + "\x00=" + string(
 
 // find looks for who has made a change that nobody was told of.
 func (o *Owners) find(c *Change) {
-	if o.byPut(c) || o.byLock(c) || o.byDelete(c) {
+	if o.byPut(c) || o.byLock(c) || o.byDelete(c) || o.reassign(c, map[int]bool{}) {
 		return
 	}
 	o.Unasked = append(o.Unasked, c.Revision)
