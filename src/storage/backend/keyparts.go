@@ -11,6 +11,7 @@ type KeyParts struct {
 	parts [][]uint64 // root pages of subtrees
 	file  *readTx
 	rest  *View // the last part: rows without pages of their own
+	err   error // from reading the branch pages; Scan returns it
 }
 
 // KeyParts returns parts that each hold the leaves of up to the given number of branch pages. A part may be empty.
@@ -18,31 +19,35 @@ func (v *View) KeyParts(branches int) *KeyParts {
 	if !v.tx.direct {
 		return &KeyParts{file: v.tx, rest: v}
 	}
-	return &KeyParts{
-		parts: slices.Collect(slices.Chunk(v.tx.lookup.lowestBranches(), branches)),
-		file:  v.tx,
-		rest:  &View{tx: new(readTx), flushing: v.flushing, active: v.active},
-	}
+	p := &KeyParts{file: v.tx, rest: &View{tx: new(readTx), flushing: v.flushing, active: v.active}}
+	var lowest []uint64
+	lowest, p.err = p.NewReader().rows.lowestBranches(v.tx.lookup.root)
+	p.parts = slices.Collect(slices.Chunk(lowest, branches))
+	return p
 }
 
 // lowestBranches returns the parents of the leaves in key order, or the root if it is a leaf. It reads only the first of them.
-func (l *lookup) lowestBranches() []uint64 {
-	isLeaf := func(id uint64) bool { return order.Uint16(l.data[id*l.pageSize+8:]) == leafPage }
-	child := func(id uint64, i int) uint64 {
-		_, id, _ = branchElement(l.data[id*l.pageSize:], i)
-		return id
-	}
-	level := []uint64{l.root}
-	for !isLeaf(level[0]) && !isLeaf(child(level[0], 0)) && !slices.ContainsFunc(level, isLeaf) {
+func (r *rowReader) lowestBranches(root uint64) ([]uint64, error) {
+	level := []uint64{root}
+	for range maxDepth {
 		var below []uint64
 		for _, id := range level {
-			for i := range l.count(id * l.pageSize) {
-				below = append(below, child(id, i))
+			p, err := r.load(&r.spans[0], id, 1)
+			if err != nil || p.kind() == leafPage {
+				return level, err
+			}
+			if below == nil {
+				if child, err := r.load(&r.spans[1], p.child(0), 1); err != nil || child.kind() == leafPage {
+					return level, err
+				}
+			}
+			for i := range p.count() {
+				below = append(below, p.child(i))
 			}
 		}
 		level = below
 	}
-	return level
+	return level, nil // Scan reports a tree that is too deep
 }
 
 // Len returns the number of parts, which is at least 1.
@@ -66,6 +71,9 @@ func (p *KeyParts) NewReader() *PartReader {
 // Scan calls fn for the rows of a part in ascending order. It returns the first error of fn or of a read. key and value are valid
 // during the call.
 func (r *PartReader) Scan(part int, fn func(key, value []byte) error) error {
+	if r.p.err != nil {
+		return r.p.err
+	}
 	if part == len(r.p.parts) {
 		return r.p.rest.scanKeys(nil, nil, fn)
 	}

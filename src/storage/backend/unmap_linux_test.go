@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+	"golang.org/x/sys/unix"
 )
 
 // residentBytes returns how much of the mmap of a view's file counts as memory of this process.
@@ -45,4 +46,20 @@ func TestDefragmentationKeepsTheOldFileOutOfMemory(t *testing.T) {
 	check(t, b.requestSwap(fresh))
 	w.Eventually(resident, "60s").Should(gomega.BeNumerically("<", half), "the mmap is emptied before the file is closed")
 	w.Expect(viewRows(v, Key, nil, nil)).To(gomega.HaveLen(rows), "an open view still works")
+}
+
+// A page fault can map megabytes, so even the branch pages would make the memory of a restore grow with the file.
+func TestKeyPartsKeepTheFileOutOfMemory(t *testing.T) {
+	b := open(t, Options{NoSync: true})
+	putRows(b, 1, 20_000)
+	check(t, b.Flush())
+	v := b.View()
+	defer v.Close()
+	check(t, unix.Madvise(v.tx.lookup.data, unix.MADV_DONTNEED))
+	parts := v.KeyParts(1)
+	reader := parts.NewReader()
+	for i := range parts.Len() {
+		check(t, reader.Scan(i, func(_, _ []byte) error { return nil }))
+	}
+	gomega.NewWithT(t).Expect(residentBytes(t, v)).To(gomega.BeZero())
 }
