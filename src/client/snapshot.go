@@ -82,6 +82,11 @@ type snapshotReader struct {
 // addChunk makes blob available to Read and adds it to the checksum.
 func (r *snapshotReader) addChunk(blob []byte) {
 	r.blob = blob
+	if n := len(blob) - sha256.Size; n > 0 { // most of a blob need not be copied
+		_, _ = r.sum.Write(r.last)
+		_, _ = r.sum.Write(blob[:n])
+		r.last, blob = r.last[:0], blob[n:]
+	}
 	r.last = append(r.last, blob...)
 	if n := len(r.last) - sha256.Size; n > 0 {
 		_, _ = r.sum.Write(r.last[:n]) // writing to a hash never fails
