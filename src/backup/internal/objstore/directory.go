@@ -80,9 +80,10 @@ func writeFile(ctx context.Context, f vfs.File, r io.Reader) error {
 		return err
 	}
 	_, err = sendParts(ctx, first, r, 1, func(_ context.Context, index int, data []byte) error {
-		_, err := f.Write(data)
-		startWriteback(f, int64(index)*writeBytes, int64(len(data)))
-		return err
+		if _, err := f.Write(data); err != nil {
+			return err
+		}
+		return writeBack(f, int64(index)*writeBytes, int64(len(data)))
 	})
 	return err
 }

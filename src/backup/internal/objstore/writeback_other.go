@@ -4,5 +4,5 @@ package objstore
 
 import "quoin.dev/pkg/vfs"
 
-// startWriteback does nothing, because only Linux has sync_file_range.
-func startWriteback(vfs.File, int64, int64) {}
+// writeBack does nothing, because only Linux has sync_file_range.
+func writeBack(vfs.File, int64, int64) error { return nil }
