@@ -135,13 +135,21 @@ func (b *backupRun) memory(ctx context.Context) (values, error) {
 }
 
 func (b *backupRun) putsDuringCopy(ctx context.Context) (values, error) {
+	return b.putsDuring(ctx, "once")
+}
+
+func (b *backupRun) putsDuringSlowCopy(ctx context.Context) (values, error) {
+	return b.putsDuring(ctx, "once", "--max-rate=50MB/s")
+}
+
+func (b *backupRun) putsDuring(ctx context.Context, args ...string) (values, error) {
 	before, err := b.runner.load(ctx, b.member, b.row, b.round)
 	if err != nil {
 		return nil, err
 	}
 	var once toolCost
 	during, err := b.runner.loadDuring(ctx, b.member, *b.row, b.round, backupTimeout, func(ctx context.Context) (err error) {
-		once, err = b.tool(ctx, "quoin-backup", "once")
+		once, err = b.tool(ctx, "quoin-backup", args...)
 		return err
 	})
 	v := latencyGrowth(before, during)

@@ -69,6 +69,8 @@ var goals = []goal{
 	{row: "backup-restore", metric: metricRestorePeak, of: ofValue, bound: backupMemoryMiB},
 	{row: "backup-copy-1", metric: metricP99Growth, of: ofValue, bound: 1.1},
 	{row: "backup-copy-100", metric: metricP99Growth, of: ofValue, bound: 1.1},
+	{row: "backup-slow-1", metric: metricP99Growth, of: ofValue, bound: 1.1},
+	{row: "backup-slow-100", metric: metricP99Growth, of: ofValue, bound: 1.1},
 	{row: "backup-run-1", metric: metricP99Growth, of: ofValue, bound: 1.1},
 	{row: "backup-run-100", metric: metricP99Growth, of: ofValue, bound: 1.1},
 	{row: "backup-run-100", metric: metricRunPeak, of: ofValue, bound: backupMemoryMiB},

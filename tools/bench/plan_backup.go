@@ -23,9 +23,11 @@ func backupScenes(keys int64) []scene {
 			backup("backup-verify", "quoin-backup once of 1 GB with its trial restore, and etcdctl snapshot save", 0, (*backupRun).verified),
 			backup("backup-restore", "quoin-backup restore of 1 GB and 100k revisions, and etcdutl snapshot restore", 0, (*backupRun).restore),
 			backup("backup-copy-1", "puts by 1 client, alone and while quoin-backup makes and verifies a full copy", 1, (*backupRun).putsDuringCopy),
+			backup("backup-slow-1", "backup-copy-1 with --max-rate=50MB/s", 1, (*backupRun).putsDuringSlowCopy),
 			backup("backup-run-1", "puts by 1 client, alone and while quoin-backup run stores increments", 1, (*backupRun).putsDuringRun),
 			backup("backup-copy-100", "backup-copy-1 with 100 clients", 100, (*backupRun).putsDuringCopy),
 			backup("backup-run-100", "backup-run-1 with 100 clients", 100, (*backupRun).putsDuringRun),
+			backup("backup-slow-100", "backup-slow-1 with 100 clients", 100, (*backupRun).putsDuringSlowCopy),
 		}},
 		{
 			// The disk holds the store, its log, the copy and one restored directory.

@@ -36,6 +36,7 @@ func (f *backupFlags) define(fs *pflag.FlagSet) {
 	defineTempDir(fs, &f.agent.TempDir)
 	envFlag(fs, listValue(&f.archive.identities), "age-identity", "encrypt to the secret keys in these files")
 	envFlag(fs, listValue(&f.archive.recipients), "age-recipient", "encrypt to these public keys")
+	envFlag(fs, rateValue(&f.agent.MaxBytesPerSecond), "max-rate", "how fast full copies are made and read back, such as 50MB/s (default: no limit)")
 	var rules []string
 	envFlag(fs, &value{kind: listKind, parse: func(text string) (err error) {
 		rules = append(rules, text)

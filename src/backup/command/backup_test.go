@@ -92,6 +92,8 @@ func TestUsageErrors(t *testing.T) {
 		"restore":                        "--data-dir is required",
 		"run --every 10":                 "such as 30s",
 		"run --keep 1h:7d":               "the age comes first",
+		"run --max-rate 50":              "such as 50MB/s",
+		"run --max-rate 0MB/s":           "such as 50MB/s",
 		"once --age-recipient=":          "empty",
 		"once --user root:secret":        "QUOIN_BACKUP_PASSWORD",
 		"once --cert a.crt":              "--key",
@@ -106,4 +108,15 @@ func TestUsageErrors(t *testing.T) {
 	}
 	s.env["QUOIN_BACKUP_KEEP"] = "7"
 	s.expect(2, "QUOIN_BACKUP_KEEP", "once")
+}
+
+// A slow machine cannot fail this: the limit gives a lower bound for the time.
+func TestMaxRateLimitsCopyAndVerification(t *testing.T) {
+	s := newSite(t)
+	s.put(0, strings.Repeat("k", 500_000))
+	began := time.Now()
+	s.expect(0, "hash matches", "once", "--max-rate=1MB/s")
+	if took := time.Since(began); took < 900*time.Millisecond {
+		t.Errorf("copying half a megabyte and reading it back took only %v", took)
+	}
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"time"
 
@@ -69,6 +70,19 @@ func durationValue(to *time.Duration, initial string) *value {
 		panic(err)
 	}
 	return v
+}
+
+// rateValue takes whole megabytes a second.
+func rateValue(bytesPerSecond *int64) *value {
+	return &value{kind: "rate", parse: func(text string) error {
+		number, hasUnit := strings.CutSuffix(strings.TrimSuffix(text, "/s"), "MB")
+		megabytes, err := strconv.ParseInt(strings.TrimSpace(number), 10, 32)
+		if err != nil || !hasUnit || megabytes < 1 {
+			return errors.New("give whole megabytes a second, such as 50MB/s")
+		}
+		*bytesPerSecond = megabytes * 1e6
+		return nil
+	}}
 }
 
 // envFlag defines a flag that falls back to its variable, and then to the others.

@@ -27,6 +27,8 @@ type Agent struct {
 	Archive *archive.Archive
 	Keep    catalog.Policy
 	TempDir string
+	// MaxBytesPerSecond limits how fast full copies are made and read back; 0 means no limit.
+	MaxBytesPerSecond int64
 	// The intervals of Run: between increments, between full copies, and between comparisons of the leases.
 	Every, FullEvery, LeasesEvery time.Duration
 	// FailFast ends Run if the credentials or the bucket are unusable before its first success, when somebody is probably watching.

@@ -17,6 +17,7 @@ import (
 
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/progress"
+	"quoin.dev/backup/internal/throttle"
 	"quoin.dev/backup/internal/workdir"
 	"quoin.dev/pkg/human"
 	"quoin.dev/storage/backend"
@@ -96,7 +97,7 @@ func (j *fullJob) transfer(ctx context.Context, path string) error {
 		return err
 	})
 	g.Go(func() error {
-		if err := j.receive(pipe, snapshot); err != nil {
+		if err := j.receive(pipe, io.TeeReader(snapshot, throttle.New(ctx, j.MaxBytesPerSecond))); err != nil {
 			return fmt.Errorf("receive the snapshot of %s into --temp-dir: %w", j.session.member.Endpoint, err)
 		}
 		if err := j.inspect(ctx, path); err != nil {

@@ -18,7 +18,8 @@ var errVerification = errors.New("verification failed")
 // verify restores a plan on trial, and records the outcome in the archive and in the plan's copy.
 func (a *Agent) verify(ctx context.Context, p *catalog.Plan) error {
 	began := time.Now()
-	v, err := (&rebuild.Job{Archive: a.Archive, Plan: p, Hash: p.RecordedHash(), Log: a.Log}).Verify(ctx, a.TempDir)
+	job := rebuild.Job{Archive: a.Archive, Plan: p, Hash: p.RecordedHash(), MaxBytesPerSecond: a.MaxBytesPerSecond, Log: a.Log}
+	v, err := job.Verify(ctx, a.TempDir)
 	if errors.Is(err, rebuild.ErrExpired) {
 		return nil
 	}

@@ -19,6 +19,7 @@ import (
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/increment"
 	"quoin.dev/backup/internal/progress"
+	"quoin.dev/backup/internal/throttle"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/restore"
@@ -31,7 +32,9 @@ type Job struct {
 	Plan    *catalog.Plan
 	// Hash is the cluster's hash at the plan's revision, or nil.
 	Hash *catalog.Hash
-	Log  *zap.Logger
+	// MaxBytesPerSecond limits the download of the full copy; 0 means no limit.
+	MaxBytesPerSecond int64
+	Log               *zap.Logger
 
 	Result Result
 
@@ -117,7 +120,7 @@ func (j *Job) download(ctx context.Context, path string) error {
 	}
 	step := progress.Start(j.Log, "downloading the full copy", j.Plan.Copy.Bytes)
 	defer step.Stop()
-	return errors.Join(j.Archive.Download(ctx, j.Plan.Copy, io.MultiWriter(f, step)), f.Close())
+	return errors.Join(j.Archive.Download(ctx, j.Plan.Copy, io.MultiWriter(f, step, throttle.New(ctx, j.MaxBytesPerSecond))), f.Close())
 }
 
 // checkCopy checks the revision, and what a member reads at startup besides keys.
