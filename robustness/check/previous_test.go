@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 
 	"quoin.dev/quoin/robustness/check"
@@ -21,6 +22,35 @@ func TestPreviousValueOfANewKeyIsFound(t *testing.T) {
 	e.PrevKv = &mvccpb.KeyValue{Key: e.Kv.Key, Value: []byte("never there"), ModRevision: 1}
 	if v := judge(t, "watch-reliable", r, check.Options{}); len(v.Findings) == 0 {
 		t.Error("it was not found")
+	}
+}
+
+// Scenario mixed-versions, seed 841854.
+func TestPreviousValueMissingBeforeACancel(t *testing.T) {
+	canceled := &pb.WatchResponse{Canceled: true}
+	for name, c := range map[string]struct {
+		program string
+		missing int // which of two overwrites
+		last    *pb.WatchResponse
+		excused bool
+	}{
+		"etcd":                  {"etcd 3.7.4", 2, canceled, true},
+		"quoin":                 {"quoin", 2, canceled, false},
+		"a later event has one": {"etcd 3.7.4", 1, canceled, false},
+		"no cancel":             {"etcd 3.7.4", 2, &pb.WatchResponse{}, false},
+		"the member cancels":    {"etcd 3.7.4", 2, &pb.WatchResponse{Canceled: true, CancelReason: "no leader"}, false},
+	} {
+		s := newScribe(1)
+		s.Members[1].Program = c.program
+		w := s.watch("m1", &pb.WatchCreateRequest{Key: []byte("k"), PrevKv: true})
+		for _, value := range []string{"a", "b", "c"} {
+			s.do(0, put("k", value))
+		}
+		s.hear(w, c.last)
+		s.Watches[w].Heard[1+c.missing].Response.Events[0].PrevKv = nil
+		if v := judge(t, "watch-reliable", s.end(), check.Options{}); c.excused != (len(v.Findings) == 0) {
+			t.Errorf("%s: found %q", name, texts(v))
+		}
 	}
 }
 

@@ -3,6 +3,8 @@ package check
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -175,12 +177,29 @@ func (e *evidence) holdPiece(i int, w *history.Watch, p eventlog.Piece) *history
 		case event.PrevKv != nil && known && !proto.Equal(event.PrevKv, last):
 			f := e.heard(i, p.At, "expected the previous value of %q at revision %d to be %s, found %s", event.Kv.Key, p.Revision, words.KeyValue(last), words.KeyValue(event.PrevKv))
 			return &f
-		case event.PrevKv == nil && w.Request.GetPrevKv() && known && last != nil && !e.compactedBy(p.Revision-1, p.At):
+		case event.PrevKv == nil && w.Request.GetPrevKv() && known && last != nil && !e.compactedBy(p.Revision-1, p.At) && !e.cancelingAtEtcd(w, p):
 			f := e.heard(i, p.At, "expected the previous value of %q at revision %d, %s, found none", event.Kv.Key, p.Revision, words.KeyValue(last))
 			return &f
 		}
 	}
 	return nil
+}
+
+// cancelingAtEtcd reports whether p may have left an etcd member after the client's cancel request arrived. etcd sends the events that
+// are still queued then without previous values.
+func (e *evidence) cancelingAtEtcd(w *history.Watch, p eventlog.Piece) bool {
+	if !slices.ContainsFunc(e.Members, func(m history.Member) bool { return m.Name == w.Member && strings.HasPrefix(m.Program, "etcd") }) {
+		return false
+	}
+	for _, h := range w.Heard[p.Response:] {
+		switch r := h.Response; {
+		case r.Canceled:
+			return r.CancelReason == "" && r.CompactRevision == 0
+		case slices.ContainsFunc(r.Events, func(event *mvccpb.Event) bool { return event.PrevKv != nil }):
+			return false
+		}
+	}
+	return false
 }
 
 // compactedBy tells whether a revision may have been compacted away by a time.
