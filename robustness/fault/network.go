@@ -92,18 +92,28 @@ func links(c func(amount int) netfault.Condition) func(context.Context, *Injecti
 	}
 }
 
-// condition makes links bad until the fault is healed, and proves that packets felt it.
+// condition makes links bad until the fault is healed, and proves that packets felt it. That is not required if another fault had
+// the victims down.
 func (i *Injection) condition(links []netfault.Link, c netfault.Condition) error {
 	links = dedupe(links)
+	began := time.Now()
 	i.onHeal(func(context.Context) error { return i.Net.Clear(links...) })
 	i.proof(func(context.Context) (string, error) {
 		felt, err := i.felt(links)
 		if err == nil && felt.None() {
+			if !slices.ContainsFunc(i.Victims, func(m *cluster.Member) bool { return runningSince(m.Lives(), began) }) {
+				return fmt.Sprintf("nothing crossed %d links, since the victims were down", len(links)), nil
+			}
 			err = fmt.Errorf("nothing on %d links was touched", len(links))
 		}
 		return fmt.Sprintf("%s on %d links felt it", felt, len(links)), err
 	})
 	return i.Net.Set(c, links...)
+}
+
+// runningSince reports whether one process has been running from t until now.
+func runningSince(lives []cluster.Life, t time.Time) bool {
+	return slices.ContainsFunc(lives, func(l cluster.Life) bool { return l.Ended.IsZero() && l.Started.Before(t) })
 }
 
 func dedupe(links []netfault.Link) []netfault.Link {

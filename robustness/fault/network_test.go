@@ -101,3 +101,19 @@ func TestFaultsWithTheSameVictimsDoNotDeadlock(t *testing.T) {
 		time.Sleep(time.Minute)
 	})
 }
+
+func TestRunningSince(t *testing.T) {
+	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
+	for name, c := range map[string]struct {
+		lives []cluster.Life
+		want  bool
+	}{
+		"restarted before":    {[]cluster.Life{{Started: at(1), Ended: at(2)}, {Started: at(3)}}, true},
+		"restarted meanwhile": {[]cluster.Life{{Started: at(1), Ended: at(2)}, {Started: at(6)}}, false},
+		"ended meanwhile":     {[]cluster.Life{{Started: at(1), Ended: at(6)}}, false},
+	} {
+		if got := runningSince(c.lives, at(5)); got != c.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
