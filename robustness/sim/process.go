@@ -70,10 +70,11 @@ func (p *process) main() {
 	}
 	p.member = running
 	go (&http.Server{Handler: running.PeerHandler(), ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
-	if err := running.CompareFirst(context.Background()); err != nil {
-		p.fail(err)
-		return
-	}
+	go func() {
+		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, member.ErrStopped) {
+			p.fail(err)
+		}
+	}()
 	fewWorkers := []grpc.ServerOption{grpc.NumStreamWorkers(64)} // a seed starts many servers, and has few clients
 	go rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, Additional: fewWorkers}).Serve(p.listen(clientPort))
 	go p.observe()

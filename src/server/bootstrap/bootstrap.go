@@ -55,7 +55,9 @@ type Options struct {
 	// OwnID is the member's ID if its data directory exists but its log is empty, and 0 if there is no directory. Such a member
 	// has lost nothing, so it may rejoin even if it has served: it can publish its client URLs through the leader before it has
 	// stored any entry.
-	OwnID             uint64
+	OwnID uint64
+	// Rejoin accepts the identity of a member that has served before, if its cluster can bring it back without a vote.
+	Rejoin            bool
 	Version           string // etcd API version of this member, "3.7.3"
 	MinClusterVersion string // oldest cluster version that it can join
 
@@ -73,13 +75,15 @@ type Identity struct {
 	MemberID  uint64
 	ClusterID uint64
 	Members   []membership.Member // by id, this one included
+	// Joins means that the cluster is running and sends its log. Otherwise this member writes the entries that add the founders.
+	Joins bool
 }
 
 // Found makes this member a founder of a new cluster. Every founder computes the same identity from the same flags.
 //
 // Peers that still run as another cluster do not prevent this. Operators rebuild a cluster in place by restarting one member at a
-// time with an empty directory and a new token. Found fails if a running member reports that this member has served before, or if
-// another cluster is waiting for this member.
+// time with an empty directory and a new token. If its own cluster is running and knows this member as one that has served, or
+// under a new ID, it joins instead. Found fails if it was removed, if it cannot rejoin, or if another cluster is waiting for it.
 func Found(ctx context.Context, o Options) (Identity, error) {
 	founders, err := o.founders(ctx)
 	if err != nil {
@@ -91,24 +95,36 @@ func Found(ctx context.Context, o Options) (Identity, error) {
 	}
 	own := members[slices.IndexFunc(members, func(m membership.Member) bool { return m.Name == o.Name })]
 	found := Identity{MemberID: own.ID, ClusterID: membership.ClusterID(membership.IDs(members)), Members: members}
+	identity, running := found, false // running: a peer belongs to the cluster that the flags describe
 	var refusal error
 	_, _ = o.fetchMembers(ctx, others(founders, o.Name), func(r remoteCluster) error {
 		switch {
+		case r.clusterID == found.ClusterID:
+			placed, final, err := o.placeIn(ctx, r, found)
+			if final || !running || placed.MemberID != found.MemberID {
+				identity, refusal, running = placed, err, true
+			}
+			if final {
+				return nil
+			}
+		case running:
 		case own.ID != o.OwnID && slices.ContainsFunc(r.members, func(m membership.Member) bool { return m.ID == own.ID && hasServed(m) }):
 			refusal = &AlreadyBootstrappedError{own.ID}
-		case r.clusterID == found.ClusterID:
-			refusal = nil
+			return nil
 		default:
 			refusal = cmp.Or(refusal, o.checkNotExpected(ctx, found, own, r))
-			return ErrOtherCluster // keep looking: another peer may already belong to the new cluster
 		}
-		return nil
+		return errKeepLooking
 	})
 	if refusal != nil {
 		return Identity{}, refusal
 	}
-	return found, nil
+	return identity, nil
 }
+
+// errKeepLooking rejects a response because another peer may know better: it may belong to the new cluster already, or have applied
+// a later membership change.
+var errKeepLooking = errors.New("another member may know better")
 
 // hasServed reports whether a member has ever published its client URLs.
 func hasServed(m membership.Member) bool { return len(m.ClientURLs) > 0 }
@@ -136,7 +152,7 @@ func (o Options) checkNotExpected(ctx context.Context, found Identity, own membe
 }
 
 // Join returns the identity that a running cluster assigned to this member when it was added. It fails if this member has served
-// before.
+// before and cannot rejoin.
 func Join(ctx context.Context, o Options) (Identity, error) {
 	founders, err := o.founders(ctx)
 	if err != nil {
@@ -158,7 +174,7 @@ func Join(ctx context.Context, o Options) (Identity, error) {
 	if err := o.checkCompatible(ctx, running.members, own.ID); err != nil {
 		return Identity{}, err
 	}
-	return Identity{MemberID: own.ID, ClusterID: running.clusterID, Members: running.members}, nil
+	return Identity{MemberID: own.ID, ClusterID: running.clusterID, Members: running.members, Joins: true}, nil
 }
 
 // errFounding means that a cluster is waiting for this member and has never served.
@@ -175,10 +191,17 @@ func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) 
 	end := time.Now().Add(joinTimeout)
 	served := map[uint64]bool{}
 	var lost error // the error to return if no cluster accepts this member
+	var rejoin *remoteCluster
 	for {
 		var founding remoteCluster
 		var founder membership.Member // this member's entry in founding
 		found, err = o.fetchMembers(ctx, others(founders, o.Name), func(r remoteCluster) error {
+			if listed, ok := o.listedAs(ctx, r); ok && hasServed(listed) && rejoin == nil {
+				// The flags of a member that joined long ago need not list the present members.
+				if _, err := o.takeOver(r, listed); err == nil {
+					rejoin = &r
+				}
+			}
 			byName, err := o.match(ctx, founders, r.members)
 			own = byName[o.Name]
 			if err != nil {
@@ -192,7 +215,6 @@ func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) 
 			case own.ID == o.OwnID:
 				return nil
 			case served[own.ID]:
-				// The leader relies on what this member has acknowledged, and a vote without that log could undo it (etcd#21178).
 				lost = &AlreadyBootstrappedError{own.ID}
 				return lost
 			case !slices.ContainsFunc(r.members, hasServed):
@@ -209,6 +231,10 @@ func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) 
 		}
 		if errors.Is(err, ErrNoAnswer) {
 			return remoteCluster{}, own, fmt.Errorf("cannot fetch cluster info from peer urls: %w", err)
+		}
+		if err != nil && rejoin != nil && time.Now().After(end) {
+			own, _ = o.listedAs(ctx, *rejoin)
+			return *rejoin, own, nil
 		}
 		if err == nil || ctx.Err() != nil || time.Now().After(end) {
 			return found, own, err

@@ -16,6 +16,7 @@ import (
 type remoteCluster struct {
 	clusterID uint64
 	members   []membership.Member
+	rejoins   bool // the member that reported it lets emptied members rejoin
 }
 
 // fetchMembers queries all URLs concurrently and returns the first response that accept approves. If accept rejects every
@@ -54,7 +55,7 @@ func (o Options) fetchMembersOf(ctx context.Context, peerURL string) (remoteClus
 	if err != nil {
 		return remoteCluster{}, err
 	}
-	var r remoteCluster
+	r := remoteCluster{rejoins: header.Get(membership.ProcessHeader) != ""}
 	if r.clusterID, err = membership.ParseID(header.Get(membership.ClusterIDHeader)); err != nil {
 		return remoteCluster{}, fmt.Errorf("the answer carries no cluster id: %w", err)
 	}

@@ -143,6 +143,7 @@ type Cluster struct {
 	InitialClusterToken      string
 	StrictReconfigCheck      bool
 	AutoPromoteLearners      bool
+	AutoRejoin               bool
 	DowngradeCheckTime       time.Duration
 }
 

@@ -19,7 +19,6 @@ type comparison struct {
 	localHash  mvcc.HashKV
 	peerHashes map[uint64]mvcc.HashKV
 	compared   int      // other members whose hash was comparable
-	agreeing   int      // members whose hash equals the local one, including this member
 	diverged   []uint64 // members that differ from the majority, ascending; unknownMember if there is no majority
 }
 
@@ -28,11 +27,6 @@ func (v *comparison) add(id uint64) {
 		v.diverged = append(v.diverged, id)
 		slices.Sort(v.diverged)
 	}
-}
-
-// inMajority reports whether a member is known to be in the majority.
-func (v *comparison) inMajority(id uint64) bool {
-	return !slices.Contains(v.diverged, id) && !slices.Contains(v.diverged, unknownMember)
 }
 
 // comparable reports whether two hashes cover the same rows, which depends on the compacted revision. Members older than etcd 3.6
@@ -51,7 +45,6 @@ func compareHashes(members int, self uint64, mine mvcc.HashKV, answers map[uint6
 			groups[h.Hash] = append(groups[h.Hash], id)
 		}
 	}
-	v.agreeing = len(groups[mine.Hash])
 	if len(groups) == 1 {
 		return v
 	}
@@ -71,14 +64,14 @@ func compareHashes(members int, self uint64, mine mvcc.HashKV, answers map[uint6
 }
 
 // stopCondition reports whether a comparison can stop waiting for more responses.
-type stopCondition func(members int, v *comparison) bool
+type stopCondition func(*comparison) bool
 
-func untilAllAnswered(int, *comparison) bool { return false }
-
-func untilMajorityAgrees(members int, v *comparison) bool { return v.agreeing > members/2 }
+func untilAllAnswered(*comparison) bool { return false }
 
 // compare requests the hash at revision from all peers while own computes the local hash.
-func (c *Checker) compare(ctx context.Context, revision int64, own func() (mvcc.HashKV, error), done stopCondition) (*comparison, error) {
+func (c *Checker) compare(ctx context.Context, revision int64, own func() (mvcc.HashKV, error), patience time.Duration,
+	done stopCondition,
+) (*comparison, error) {
 	others := c.h.Others()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -88,12 +81,12 @@ func (c *Checker) compare(ctx context.Context, revision int64, own func() (mvcc.
 	if err != nil {
 		return nil, err
 	}
-	late := time.AfterFunc(max(c.o.Patience, time.Since(begun)), cancel)
+	late := time.AfterFunc(max(patience, time.Since(begun)), cancel)
 	defer late.Stop()
 	got := map[uint64]mvcc.HashKV{}
 	v := compareHashes(len(others)+1, c.h.ID, mine, got)
 	for range others {
-		if done(len(others)+1, v) {
+		if done(v) {
 			break
 		}
 		if a := <-answers; a.err == nil {

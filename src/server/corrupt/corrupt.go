@@ -23,6 +23,8 @@ var ErrDiffers = errors.New("etcdserver: this member holds something else than t
 type Host struct {
 	ID     uint64
 	Others func() []uint64
+	// Voters lists the voting members, this one included if it votes. If it is nil, all members vote.
+	Voters func() []uint64
 	// Revision returns the current local revision.
 	Revision func() (int64, error)
 	// Hash returns the hash of the local keys at a revision.
@@ -37,6 +39,9 @@ type Host struct {
 	Leads func() bool
 	// Differs is called when this member's data differs from the majority's.
 	Differs func()
+	// Undecided is called after each round of Initial that shows that a decision may take long. disputed means that a peer has other
+	// data. It may be nil.
+	Undecided func(reason error, disputed bool)
 	// Alarm raises CORRUPT for a member. ID 0 means that the corrupt member is unknown.
 	Alarm  func(ctx context.Context, member uint64) error
 	Logger *zap.Logger
@@ -67,45 +72,12 @@ func New(h Host, o Options) *Checker { return &Checker{h: h, o: o} }
 
 // Limits of comparisons.
 const (
-	// initialTries bounds the attempts of the startup check. A concurrent compaction can leave an attempt with nothing to compare.
-	initialTries = 3
 	// pollInterval is how often the checker polls for a new compaction. It requests the peers' hashes one poll later. By then the
 	// peers have them from their own compaction and need not compute them for the request.
 	pollInterval = time.Second
 	// triesPerMember is how often another member is asked for the hash of one compaction.
 	triesPerMember = 3
 )
-
-// Initial compares this member with its peers before it serves requests. It returns ErrDiffers if the member is not in the
-// majority, and nil if it is or if no peer could be compared. It returns as soon as a majority agrees.
-func (c *Checker) Initial(ctx context.Context) error {
-	if len(c.h.Others()) == 0 {
-		return nil // hashing would read the whole store for nothing
-	}
-	for range initialTries {
-		revision, err := c.h.Revision()
-		if err != nil {
-			return err
-		}
-		v, err := c.compare(ctx, revision, func() (mvcc.HashKV, error) { return c.h.Hash(revision) }, untilMajorityAgrees)
-		switch {
-		case errors.Is(err, mvcc.ErrCompacted):
-			continue
-		case err != nil:
-			return err
-		case len(v.diverged) > 0 && !v.inMajority(c.h.ID):
-			c.log(v, revision)
-			return ErrDiffers
-		case len(v.diverged) > 0:
-			c.log(v, revision) // the leader raises the alarm
-			return nil
-		case v.compared > 0:
-			c.h.Logger.Info("this member holds what the others hold", zap.Int64("revision", revision), zap.Int("members-compared", v.compared))
-			return nil
-		}
-	}
-	return nil
-}
 
 // Run compares until ctx ends.
 func (c *Checker) Run(ctx context.Context) {
@@ -190,7 +162,7 @@ func (c *Checker) checkFull(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	v, err := c.compare(ctx, revision, func() (mvcc.HashKV, error) { return c.h.Hash(revision) }, untilAllAnswered)
+	v, err := c.compare(ctx, revision, func() (mvcc.HashKV, error) { return c.h.Hash(revision) }, c.o.Patience, untilAllAnswered)
 	if err == nil {
 		err = c.h.ReadIndex(ctx)
 	}

@@ -147,64 +147,6 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestInitial(t *testing.T) {
-	for name, c := range map[string]struct {
-		prepare func(*world)
-		world   func() *world
-		want    error
-		took    time.Duration
-	}{
-		"equal":                            {world: func() *world { return three(1, 1, 1) }},
-		"this one differs":                 {world: func() *world { return three(2, 1, 1) }, want: ErrDiffers},
-		"another differs":                  {world: func() *world { return three(1, 1, 2) }},
-		"nobody knows who":                 {world: func() *world { return three(1, 2, 3) }, want: ErrDiffers},
-		"one other is down, and it agrees": {world: func() *world { return three(1, 1, 1) }, prepare: func(w *world) { delete(w.hashes, 2) }},
-		"one other is down, and it differs": {world: func() *world { return three(1, 1, 2) }, want: ErrDiffers,
-			prepare: func(w *world) { delete(w.hashes, 2) }},
-		"all others are down": {world: func() *world { return three(1, 1, 1) }, prepare: func(w *world) {
-			delete(w.hashes, 2)
-			delete(w.hashes, 3)
-		}},
-		"most agree, the last one need not be waited for": {world: func() *world { return three(1, 1, 1) },
-			prepare: func(w *world) { w.slow[3] = time.Hour }},
-		"the last one is waited for as long as patience goes": {world: func() *world { return three(1, 1, 1) }, took: patience,
-			prepare: func(w *world) { delete(w.hashes, 2); w.slow[3] = time.Hour }},
-		"a large store takes longer, and the others may": {world: func() *world { return three(2, 1, 1) }, took: 55 * time.Second, want: ErrDiffers,
-			prepare: func(w *world) { w.slow[1], w.slow[2], w.slow[3] = 30*time.Second, 50*time.Second, 55*time.Second }},
-		"compacted all the time": {world: func() *world { return three(1, 1, 1) }, prepare: func(w *world) { delete(w.hashes, 1) }},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				g, w := NewWithT(t), c.world()
-				if c.prepare != nil {
-					c.prepare(w)
-				}
-				err := New(w.host(), Options{Patience: patience}).Initial(t.Context())
-				if c.want == nil {
-					g.Expect(err).NotTo(HaveOccurred())
-				} else {
-					g.Expect(err).To(MatchError(c.want))
-				}
-				if c.took > 0 || w.slow[3] == 0 {
-					g.Expect(time.Since(w.begun)).To(And(BeNumerically(">=", c.took), BeNumerically("<=", initialTries*c.took)))
-				}
-				g.Expect(w.alarms).To(BeEmpty(), "the start does not change anything")
-			})
-		})
-	}
-}
-
-func TestInitialEndsWithItsContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g, w := NewWithT(t), three(1, 1, 1)
-		w.slow[1] = time.Hour
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		g.Expect(New(w.host(), Options{Patience: patience}).Initial(ctx)).To(MatchError(context.DeadlineExceeded))
-		time.Sleep(2 * time.Hour) // the hash ends by itself
-	})
-}
-
 // play runs a checker beside f.
 func play(t *testing.T, cluster func() *world, o Options, f func(*GomegaWithT, *world)) {
 	t.Helper()

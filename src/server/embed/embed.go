@@ -18,6 +18,7 @@ import (
 	"quoin.dev/server/audit"
 	"quoin.dev/server/certs"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
 	"quoin.dev/server/peer"
@@ -222,7 +223,7 @@ func (s *Server) servePeers() {
 	s.peer = peer.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler := s.peerHandler.Load()
 		if handler == nil {
-			http.Error(w, "this member is starting", http.StatusServiceUnavailable)
+			http.Error(w, peerhttp.StartingText, http.StatusServiceUnavailable)
 			return
 		}
 		(*handler).ServeHTTP(w, r)
@@ -238,13 +239,12 @@ func (s *Server) servePeers() {
 // still serves the requests that it can handle locally.
 func (s *Server) serveClients() {
 	defer close(s.clientLoop)
-	compared := false
 	select {
 	case <-s.Member.Ready():
-		if !s.initialCorruptCheck() {
+		// An undecided comparison must not keep operators from asking for the status.
+		if !s.await(s.Member.Compared()) || s.Member.NotFounded() == nil && !s.initialCorruptCheck() {
 			return
 		}
-		compared = true
 	case <-time.After(readyTimeout):
 		s.logger.Warn("timed out waiting for the cluster, serving what works without a quorum")
 	case <-s.stopping:
@@ -255,25 +255,28 @@ func (s *Server) serveClients() {
 		return
 	}
 	close(s.serving)
-	select {
-	case <-s.Member.Ready():
-		if compared || s.initialCorruptCheck() {
-			s.logger.Info("ready to serve client requests")
-		}
-	case <-s.stopping:
+	if s.await(s.Member.Ready()) && s.initialCorruptCheck() {
+		s.logger.Info("ready to serve client requests")
 	}
 }
 
-// initialCorruptCheck compares a restarted member's data with its peers', and reports whether it may serve.
+// await waits for an event. It returns false if the server stops first.
+func (s *Server) await(event <-chan struct{}) bool {
+	select {
+	case <-event:
+		return true
+	case <-s.stopping:
+		return false
+	}
+}
+
+// initialCorruptCheck waits until the member's data is compared with its peers', and reports whether it may serve.
 func (s *Server) initialCorruptCheck() bool {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
-		select {
-		case <-s.stopping:
-			cancel()
-		case <-ctx.Done():
-		}
+		s.await(ctx.Done())
+		cancel()
 	}()
 	err := s.Member.CompareFirst(ctx)
 	if err != nil && ctx.Err() == nil {

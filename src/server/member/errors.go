@@ -5,6 +5,7 @@ import (
 	"quoin.dev/server/internal/clustercheck"
 	"quoin.dev/server/internal/clusterversion"
 	"quoin.dev/server/internal/errs"
+	"quoin.dev/server/internal/fence"
 	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/leadership"
 	"quoin.dev/server/internal/proposal"
@@ -35,6 +36,12 @@ var (
 	ErrDiffers = corrupt.ErrDiffers
 	// ErrOtherCluster means that there is no leader because voters belong to another cluster. An election clears it.
 	ErrOtherCluster = clustercheck.ErrOtherCluster
+	// ErrRejoining means that the data directory was emptied or rolled back. It clears when the member has caught up and votes again.
+	ErrRejoining = fence.ErrRejoining
+	// ErrDiverged means that this member has data that its peers lack or contradict. An operator has to choose between them.
+	ErrDiverged = fence.ErrDiverged
+	// ErrUnconfirmed means that too few members respond to tell whether this member's data is right. It clears when they do.
+	ErrUnconfirmed = corrupt.ErrUnconfirmed
 )
 
 // Errors of membership changes.

@@ -2,13 +2,9 @@ package member
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	pb "quoin.dev/api/etcdserverpb"
-
 	"quoin.dev/server/apply"
-	"quoin.dev/server/config"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -24,20 +20,17 @@ func (m *Member) WhileTrusted(ctx context.Context) (context.Context, context.Can
 	return m.health.WhileTrusted(ctx)
 }
 
-// CompareFirst compares a restarted member's data with its peers'. After ErrDiffers it must not serve.
-func (m *Member) CompareFirst(ctx context.Context) error {
-	if !m.dir.Existed || !m.cfg.Features.Enabled(config.FeatureInitialCorruptCheck) {
-		return nil
+// NotFounded returns an error while this member must not serve keys, because it is not known to hold its cluster's data:
+// ErrOtherCluster, ErrRejoining, ErrDiverged or ErrUnconfirmed.
+func (m *Member) NotFounded() error {
+	if err := m.fence.Refusal(); err != nil {
+		return err
 	}
-	err := m.checker.Initial(ctx)
-	if err != nil {
-		err = fmt.Errorf("member: %w: its database %s is damaged; %s", err, m.store.Path(), nextStep[pb.AlarmType_CORRUPT])
+	if err := m.confirmation.refused(); err != nil {
+		return err
 	}
-	return err
+	return m.clusterCheck.NotFounded()
 }
-
-// NotFounded returns an error while this member founds a cluster among peers of another one. It must not serve clients then.
-func (m *Member) NotFounded() error { return m.clusterCheck.NotFounded() }
 
 // Probe returns an error if raft does not respond before ctx ends, or if the WAL or the applier has been blocked for longer than
 // bound. It returns nil for a stopped member.

@@ -23,6 +23,7 @@ import (
 	"quoin.dev/server/internal/clustercheck"
 	"quoin.dev/server/internal/clusterversion"
 	"quoin.dev/server/internal/datadir"
+	"quoin.dev/server/internal/fence"
 	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/join"
 	"quoin.dev/server/internal/leadership"
@@ -84,6 +85,7 @@ type Member struct {
 	tracker    *leadership.Tracker
 	leadership *leadership.Controller
 	links      *reconfig.Links
+	fence      *fence.Fence
 
 	// The request path.
 	reads     *readindex.Barrier
@@ -104,6 +106,7 @@ type Member struct {
 	monitor      *health.Monitor
 	checker      *corrupt.Checker
 	clusterCheck *clustercheck.Checker
+	confirmation confirmation
 }
 
 // Start opens or creates the data directory and runs the member. The caller must serve PeerHandler. After an error nothing is
@@ -119,6 +122,8 @@ func Start(o Options) (*Member, error) {
 		ready:   make(chan struct{}),
 		health:  health.New(o.Logger),
 		tracker: leadership.NewTracker(o.Logger, o.Config.Raft.ElectionTimeout),
+
+		confirmation: confirmation{compared: make(chan struct{}), decided: make(chan struct{})},
 	}
 	o.Resolver = cmp.Or(o.Resolver, net.DefaultResolver)
 	if err := m.wire(o); err != nil {
@@ -150,6 +155,7 @@ func (m *Member) run(resolver *net.Resolver) {
 	for _, loop := range []func(){
 		func() { m.reads.Run(ctx.Done(), m.cfg.RequestTimeout()) },
 		m.proposer.Run,
+		m.fence.Run,
 		func() { m.publisher.Run(m.ready) },
 		m.versions.Run,
 		m.reconfig.AutoPromote,
@@ -157,6 +163,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.monitor.Run,
 		func() { m.quota.Run(m.stopper, m.logger, raiseNoSpace) },
 		m.runCompactor,
+		func() { m.confirm(ctx) },
 		func() { m.checker.Run(ctx) },
 		func() { m.dir.Purge(ctx.Done()) },
 		func() { m.leadership.ElectAlone(m.dir.Forcing) },

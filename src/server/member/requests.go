@@ -20,6 +20,14 @@ func (m *Member) Propose(ctx context.Context, r *pb.InternalRaftRequest) (apply.
 
 // ProposeFor is like Propose, on behalf of a user whose permissions are checked.
 func (m *Member) ProposeFor(ctx context.Context, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
+	if proposal.ReturnsKeys(r) {
+		if err := m.awaitCompared(ctx); err != nil {
+			return apply.Result{}, err
+		}
+		if err := m.confirmation.refused(); err != nil {
+			return apply.Result{}, err
+		}
+	}
 	return m.access.ProposeFor(ctx, who, r)
 }
 
@@ -29,15 +37,19 @@ func (m *Member) ReadIndex(ctx context.Context) error {
 		_, span := t.Start(ctx, "read index")
 		defer span.End()
 	}
+	if err := m.awaitCompared(ctx); err != nil {
+		return err
+	}
 	return m.reads.Wait(ctx)
 }
 
 // View runs f on the current state. f must not retain it, because a snapshot may replace it. Errors: ErrStopped and those of f.
 func (m *Member) View(f func(*apply.State) error) error { return m.store.View(f) }
 
-// Read is like View, for data that goes to clients. It returns ErrDiffers if the member is found corrupt before or while f runs.
+// Read is like View, for data that goes to clients. It returns ErrDiffers if the member is found corrupt before or while f runs,
+// and ErrUnconfirmed.
 func (m *Member) Read(f func(*apply.State) error) error {
-	if err := m.Trusted(); err != nil {
+	if err := cmp.Or(m.Trusted(), m.confirmation.refused()); err != nil {
 		return err
 	}
 	if err := m.View(f); err != nil {

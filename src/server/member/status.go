@@ -20,6 +20,7 @@ type Status struct {
 	Downgrade                     membership.Downgrade
 	Alarms                        []*pb.AlarmMember
 	Unwell                        []error // see Member.Health
+	PeerProblems                  []error // peers that are kept out of the cluster and need an operator
 }
 
 // Status returns the current status.
@@ -40,6 +41,7 @@ func (m *Member) Status() Status {
 		Downgrade:      state.Members.Downgrade(),
 		Alarms:         state.Alarms.List(pb.AlarmType_NONE),
 		Unwell:         unwell,
+		PeerProblems:   m.fence.Notes(),
 	}
 }
 

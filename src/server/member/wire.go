@@ -48,6 +48,9 @@ func (m *Member) wire(o Options) error {
 	if err := m.openDirectory(o); err != nil {
 		return err
 	}
+	if err := m.openFence(); err != nil {
+		return err
+	}
 	m.wireTransport(network)
 	if err := m.wireRaft(); err != nil {
 		m.transport.Stop()
@@ -55,6 +58,7 @@ func (m *Member) wire(o Options) error {
 	}
 	m.wireRequests()
 	m.wireApplier()
+	m.wireFence()
 	m.wireServices()
 	m.wireChecks()
 	return nil
@@ -131,11 +135,12 @@ func (m *Member) wireApplier() {
 		Transport: m.transport, Topology: m.topology, Reads: m.reads, Leadership: m.leadership, Peers: m.peers,
 	})
 	m.snapshots = &snapshotter.Snapshotter{
-		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, OnFatal: m.fatal, Node: m.node, Store: m.store, Health: m.health,
-		Log: m.dir.Log, WAL: m.dir.WAL, Snaps: m.dir.Snaps, Transmit: m.transport.SendSnapshot,
+		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, OnFatal: m.fatal, Node: snapshotNode{m.node, m.fence}, Store: m.store,
+		Health: m.health, Log: m.dir.Log, WAL: m.dir.WAL, Snaps: m.dir.Snaps, Transmit: m.transport.SendSnapshot,
 	}
 	m.publisher = &join.Publisher{
 		ID: m.id, ClusterID: m.clusterID, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Proposer: m.proposer,
+		AwaitVote: m.fence.AwaitVote,
 	}
 	m.applier = applier.New(applier.Deps{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, Node: m.node,

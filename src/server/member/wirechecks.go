@@ -48,13 +48,15 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 	return corrupt.New(corrupt.Host{
 		ID:          m.id,
 		Others:      m.topology.Others,
+		Voters:      m.topology.Voters,
 		Revision:    m.Revision,
 		Hash:        m.HashKV,
 		Compactions: m.store.CompactionHashes,
 		Ask:         m.peerHash,
-		ReadIndex:   m.ReadIndex,
+		ReadIndex:   m.reads.Wait,
 		Leads:       func() bool { return m.node.Leader() == m.id },
 		Differs:     func() { m.health.SetCorrupt(true) },
+		Undecided:   m.setUndecided,
 		Alarm: func(ctx context.Context, member uint64) error {
 			return m.raise(ctx, member, pb.AlarmType_CORRUPT)
 		},
@@ -64,6 +66,9 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 
 // peerHash gets the hash at a revision from the first peer URL of a member that responds.
 func (m *Member) peerHash(ctx context.Context, member uint64, revision int64) (h mvcc.HashKV, err error) {
+	if !m.fence.Votes(member) {
+		return h, fmt.Errorf("member: %x does not hold this cluster's data at present", member)
+	}
 	err = fmt.Errorf("member: %x has no peer URL", member)
 	for _, url := range m.topology.PeerURLs(member) {
 		if h, err = m.peers.HashKV(ctx, url, m.clusterID, revision); err == nil {
@@ -94,5 +99,6 @@ func (m *Member) raise(ctx context.Context, member uint64, alarm pb.AlarmType) e
 // nextStep tells the operator what to do about an alarm.
 var nextStep = map[pb.AlarmType]string{
 	pb.AlarmType_NOSPACE: "compact, defragment every member, then `alarm disarm`; or raise --quota-backend-bytes of every member first",
-	pb.AlarmType_CORRUPT: "remove the member and add it again with an empty data directory, then `alarm disarm`",
+	pb.AlarmType_CORRUPT: "stop the member, move its data directory aside and start it again: it gets the others' data. In a cluster with " +
+		"etcd members, remove it and add it again before that start. Then run `alarm disarm`",
 }

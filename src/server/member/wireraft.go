@@ -26,10 +26,10 @@ func (m *Member) wireTransport(c peer.Config) {
 	c.Version, c.MinVersion, c.Software = version.API, version.MinCluster, leasekeeper.SoftwarePrefix+version.Product
 	c.ReadTimeout, c.WriteTimeout = m.cfg.Raft.ReadTimeout, m.cfg.Raft.WriteTimeout
 	c.Logger, c.Observer = m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), m.meter.Peers
-	c.Raft, c.SnapshotDir = events{m}, m.dir.Snaps
+	c.Raft, c.SnapshotDir, c.Gate = events{m}, m.dir.Snaps, m.fence
 	c.OnRemoved = func(by uint64) { m.links.ReportRemoved(by) }
 	m.transport = peer.New(c)
-	m.topology = topology.View{ID: m.id, Cluster: m.store.Cluster, ActiveSince: m.transport.ActiveSince}
+	m.topology = topology.View{ID: m.id, Cluster: m.store.Cluster, ActiveSince: m.activeSince}
 }
 
 // twentyEachMinute logs each message at most twenty times per minute. A member of another cluster is rejected every 100 ms.
@@ -48,6 +48,7 @@ func (m *Member) wireRaft() (err error) {
 		Bootstrap:     m.dir.Founders,
 		WAL:           m.dir.WAL,
 		Machine:       events{m},
+		Guard:         m.fence,
 		SaveSnapshot:  func(s *raftpb.Snapshot) error { return m.snapshots.SaveReceived(s) },
 		Send:          m.transport.Send,
 		SendSnapshot:  func(message *raftpb.Message) { m.snapshots.Send(message) },
@@ -77,7 +78,7 @@ func (e events) Process(_ context.Context, message *raftpb.Message) error {
 func (e events) IsRemoved(id uint64) bool             { return e.m.store.Cluster().IsRemoved(id) }
 func (e events) ReportUnreachable(id uint64)          { e.m.node.ReportUnreachable(id) }
 func (e events) ReportUnsent(message *raftpb.Message) { e.m.proposer.RetryUnsent(message) }
-func (e events) ReportSnapshot(id uint64, ok bool)    { e.m.node.ReportSnapshot(id, ok) }
+func (e events) ReportSnapshot(id uint64, ok bool)    { e.m.snapshots.Node.ReportSnapshot(id, ok) }
 func (e events) ReportGone(id uint64)                 { e.m.node.ReportGone(id) }
 func (e events) Apply(entries []*raftpb.Entry)        { e.m.applier.Apply(entries) }
 func (e events) Install(snapshot *raftpb.Snapshot)    { e.m.applier.Install(snapshot) }
@@ -86,6 +87,7 @@ func (e events) Install(snapshot *raftpb.Snapshot)    { e.m.applier.Install(snap
 func (m *Member) PeerHandler() http.Handler {
 	server := &peerhttp.Server{
 		ClusterID: m.clusterID, RequestTimeout: m.cfg.RequestTimeout(), Raft: m.transport.Handler(),
+		Lineage: m.fence, Process: m.fence.Process(),
 		Cluster: m.store.Cluster, Versions: m.Versions, HashKV: m.store.HashKV, Downgrading: m.versions.Downgrading,
 		Promote: m.reconfig.PromoteLocal, Renew: m.leases.RenewLocal, TimeToLive: m.leases.TimeToLiveLocal,
 	}

@@ -8,6 +8,9 @@ import (
 // ClusterIDHeader carries the cluster id in requests and replies between members.
 const ClusterIDHeader = "X-Etcd-Cluster-ID"
 
+// ProcessHeader names the process that sends a response. etcd does not send it.
+const ProcessHeader = "X-Quoin-Process"
+
 // Handler serves GET /members on the peer port. A joining member fetches the member list from it.
 func Handler(c *Cluster, clusterID uint64) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

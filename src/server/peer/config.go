@@ -40,6 +40,24 @@ type Dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
+// Gate decides which process may exchange raft messages with the local member in the name of another member.
+type Gate interface {
+	// Process identifies the local process.
+	Process() string
+	// Admit checks what another member sent as its Process. It may block until ctx is done. The context that it returns ends when the
+	// permission is revoked.
+	Admit(ctx context.Context, id uint64, process string) (context.Context, error)
+}
+
+// openGate is the default Gate. It admits everybody.
+type openGate struct{}
+
+func (openGate) Process() string { return "" }
+
+func (openGate) Admit(context.Context, uint64, string) (context.Context, error) {
+	return context.Background(), nil
+}
+
 // Config is what a transport needs. Fields without a default are required.
 type Config struct {
 	LocalID   uint64
@@ -56,6 +74,8 @@ type Config struct {
 
 	Raft        Raft
 	SnapshotDir SnapshotDir
+	// Gate may be nil.
+	Gate Gate
 
 	// TLS returns the client configuration for https and unixs URLs. It is called for each connection. nil = Go's defaults.
 	TLS func() *tls.Config
@@ -126,6 +146,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Logger == nil {
 		c.Logger = zap.NewNop()
+	}
+	if c.Gate == nil {
+		c.Gate = openGate{}
 	}
 	if c.Observer == nil {
 		c.Observer = noObserver{}

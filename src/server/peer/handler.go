@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -41,6 +42,22 @@ func (t *Transport) admit(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
+// passGate asks the gate about the sender of a request. If it returns nil, it has written the response. A removed member passes:
+// the caller tells it so.
+func (t *Transport) passGate(w http.ResponseWriter, r *http.Request, from uint64) (admitted context.Context) {
+	if t.cfg.Raft.IsRemoved(from) {
+		return context.Background()
+	}
+	ctx, stop := t.requestContext(r)
+	defer stop()
+	admitted, err := t.cfg.Gate.Admit(ctx, from, r.Header.Get(headerProcess))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return nil
+	}
+	return admitted
+}
+
 // sender is the id in the X-Server-From header, 0 when there is none.
 func sender(h http.Header) uint64 {
 	id, err := parseID(h.Get(headerFrom))
@@ -56,6 +73,7 @@ func (t *Transport) serveStream(w http.ResponseWriter, r *http.Request) {
 	if t.cfg.Software != "" {
 		w.Header().Set(headerSoftware, t.cfg.Software)
 	}
+	t.setProcess(w.Header())
 	if !t.admit(w, r) {
 		return
 	}
@@ -69,6 +87,10 @@ func (t *Transport) serveStream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer t.work.Done()
+	admitted := t.passGate(w, r, p.id)
+	if admitted == nil {
+		return
+	}
 	writer := p.messageWriter
 	if kind == streamApp {
 		writer = p.appWriter
@@ -80,7 +102,7 @@ func (t *Transport) serveStream(w http.ResponseWriter, r *http.Request) {
 	if err := control.Flush(); err != nil {
 		return
 	}
-	writer.serve(w, r)
+	writer.serve(admitted, w, r)
 }
 
 // streamPeer returns the peer that sent a stream request, or the status code and reason to reject it with.
@@ -123,6 +145,9 @@ func (t *Transport) servePost(w http.ResponseWriter, r *http.Request) {
 	}
 	defer t.work.Done()
 	from := sender(r.Header)
+	if t.passGate(w, r, from) == nil {
+		return
+	}
 	t.addSender(r.Header, from)
 	m, err := t.readPosted(w, r)
 	if err != nil {

@@ -28,6 +28,8 @@ const (
 	headerCluster    = "X-Etcd-Cluster-ID"
 	headerPeerURLs   = "X-PeerURLs"
 	headerTo         = "X-Raft-To"
+	// headerProcess carries Gate.Process in requests and stream responses. etcd does not send it.
+	headerProcess = "X-Quoin-Process"
 	// headerSoftware is the standard HTTP header, set on stream responses. etcd does not send it.
 	headerSoftware = "Server"
 )
@@ -56,6 +58,7 @@ type identity struct {
 	local, cluster uint64
 	version, min   semver.Version
 	peerURLs       string
+	process        string
 }
 
 // newIdentity panics if a version does not parse, since the versions are program constants.
@@ -70,7 +73,7 @@ func newIdentity(c Config) identity {
 	return identity{
 		local: c.LocalID, cluster: c.ClusterID,
 		version: parse("Version", c.Version), min: parse("MinVersion", c.MinVersion),
-		peerURLs: strings.Join(c.PeerURLs, ","),
+		peerURLs: strings.Join(c.PeerURLs, ","), process: c.Gate.Process(),
 	}
 }
 
@@ -81,6 +84,13 @@ func (id *identity) setHeaders(h http.Header) {
 	h.Set(headerMinVersion, id.min.String())
 	h.Set(headerCluster, formatID(id.cluster))
 	h.Set(headerPeerURLs, id.peerURLs)
+	id.setProcess(h)
+}
+
+func (id *identity) setProcess(h http.Header) {
+	if id.process != "" {
+		h.Set(headerProcess, id.process)
+	}
 }
 
 // check validates the headers of a request: first the versions, then the cluster ID.

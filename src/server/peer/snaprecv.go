@@ -23,6 +23,9 @@ func (t *Transport) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 	}
 	defer t.work.Done()
 	from := sender(r.Header)
+	if t.passGate(w, r, from) == nil {
+		return
+	}
 	t.addSender(r.Header, from)
 	select {
 	case t.receiving <- struct{}{}:

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -33,7 +34,7 @@ func (r *streamReader) run() {
 	broken := false // the stream was up, and ReportGone has not been called since
 	for {
 		again := time.After(redialInterval)
-		body, err := r.dial()
+		body, admitted, err := r.dial()
 		if broken && errors.Is(err, syscall.ECONNREFUSED) && r.p.status.activeSince().IsZero() {
 			broken = false
 			r.p.t.cfg.Raft.ReportGone(r.p.id)
@@ -42,7 +43,9 @@ func (r *streamReader) run() {
 			broken = true
 			r.lastError = ""
 			r.p.status.streamUp()
+			release := onDone(admitted, func() { body.Close() })
 			err = r.read(body)
+			release()
 			body.Close()
 			r.p.status.streamDown(err)
 			r.p.t.client.closeIdle()
@@ -70,8 +73,8 @@ func (r *streamReader) logError(err error) {
 	}
 }
 
-// dial requests the peer's stream and returns the streaming response body.
-func (r *streamReader) dial() (io.ReadCloser, error) {
+// dial requests the peer's stream and returns the streaming response body, which may be read until admitted ends.
+func (r *streamReader) dial() (body io.ReadCloser, admitted context.Context, err error) {
 	base := r.p.urls.current()
 	path := pathStream + "/" + string(r.kind) + "/" + formatID(r.p.t.local)
 	req := r.p.t.client.request(r.p.ctx, http.MethodGet, base, path, nil)
@@ -79,22 +82,26 @@ func (r *streamReader) dial() (io.ReadCloser, error) {
 	res, err := r.p.t.client.streams.RoundTrip(req)
 	if err != nil {
 		r.p.urls.failed(base)
-		return nil, err
+		return nil, nil, err
 	}
 	switch {
 	case res.StatusCode == http.StatusGone:
 		res.Body.Close()
-		return nil, errRemoved
+		return nil, nil, errRemoved
 	case res.StatusCode != http.StatusOK:
 		r.p.urls.failed(base)
-		return nil, responseError(res)
+		return nil, nil, responseError(res)
 	case !r.p.t.canRead(res.Header):
 		res.Body.Close()
 		r.p.urls.failed(base)
-		return nil, errIncompatibleVersion
+		return nil, nil, errIncompatibleVersion
+	}
+	if admitted, err = r.p.t.cfg.Gate.Admit(r.p.ctx, r.p.id, res.Header.Get(headerProcess)); err != nil {
+		res.Body.Close()
+		return nil, nil, err
 	}
 	r.p.status.setSoftware(res.Header.Get(headerSoftware))
-	return res.Body, nil
+	return res.Body, admitted, nil
 }
 
 // read delivers the messages of a stream until it breaks; it never returns nil.

@@ -29,7 +29,10 @@ const (
 	offerClosed // the stream has no connection
 )
 
-var errReplaced = errors.New("the peer has dialled again")
+var (
+	errReplaced    = errors.New("the peer has dialled again")
+	errNotAdmitted = errors.New("the peer's process is no longer admitted")
+)
 
 // streamWriter writes one stream to a peer, over whichever connection the peer has dialled last.
 type streamWriter struct {
@@ -75,11 +78,12 @@ func (w *streamWriter) offer(m *raftpb.Message) offerResult {
 	}
 }
 
-// serve replaces the writer's connection and blocks until the writer is done with the new one.
-func (w *streamWriter) serve(rw http.ResponseWriter, r *http.Request) {
+// serve replaces the writer's connection and blocks until the writer is done with the new one, at the latest when admitted ends.
+func (w *streamWriter) serve(admitted context.Context, rw http.ResponseWriter, r *http.Request) {
 	ctx, end := context.WithCancelCause(r.Context())
 	defer end(nil)
 	defer onDone(w.p.ctx, func() { end(context.Cause(w.p.ctx)) })()
+	defer onDone(admitted, func() { end(errNotAdmitted) })()
 	out := &outgoing{w: rw, control: http.NewResponseController(rw), ctx: ctx, end: end, done: make(chan struct{})}
 	defer w.newest.CompareAndSwap(out, nil)
 	if old := w.newest.Swap(out); old != nil {

@@ -69,7 +69,7 @@ func (n *Node) Campaign() {
 }
 
 func (n *Node) campaign() {
-	if !n.confChangePending() {
+	if !n.confChangePending() && n.role() == Voter {
 		_ = n.raw.Campaign() // fails only where it would at an election timeout
 	}
 }
@@ -88,15 +88,13 @@ func (n *Node) SkipWait() {
 }
 
 // tick advances raft's clock. At startup it pauses the clock just before the first election timeout until the membership changes
-// in the log are applied, which can take longer on a slow disk.
+// in the log are applied, which can take longer on a slow disk. The guard may pause it at any later time.
 func (n *Node) tick() {
-	if n.starting {
-		if n.startTicks++; n.startTicks >= n.cfg.ElectionTicks {
-			if n.leader.Load() == raft.None && n.confChangePending() {
-				return
-			}
-			n.starting = false
+	if n.startTicks++; n.startTicks >= n.cfg.ElectionTicks {
+		if n.pausesClock() || n.starting && n.leader.Load() == raft.None && n.confChangePending() {
+			return
 		}
+		n.starting = false
 	}
 	n.raw.Tick()
 }

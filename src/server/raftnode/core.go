@@ -43,7 +43,7 @@ func (n *Node) runCore() {
 // handle passes a batch of work to raft. Messages go first, since they may announce the leader that proposals wait for.
 func (n *Node) handle(b *batch) {
 	for _, m := range b.messages {
-		if n.logIsLost(m) {
+		if !n.allows(m) {
 			continue
 		}
 		if m.GetType() == raftpb.MsgReadIndex {
@@ -252,6 +252,9 @@ func (n *Node) dispatch(rd raft.Ready) {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
 			n.confChanges.track(m.GetEntries())
+			if n.cfg.Guard != nil {
+				n.cfg.Guard.Appending(m)
+			}
 			n.queueAppend(appendWork{message: m})
 		case raft.LocalApplyThread:
 			n.applies.push(applyWork{message: m})

@@ -84,6 +84,8 @@ type Config struct {
 
 	WAL     WAL
 	Machine Machine
+	// Guard may be nil. Fatal is then called with ErrLogLost if the leader relies on entries that are missing from the log.
+	Guard Guard
 	// SaveSnapshot makes a received snapshot's metadata durable before the node relies on it.
 	SaveSnapshot func(*raftpb.Snapshot) error
 	// Send hands messages to the network and returns at once.
@@ -133,7 +135,7 @@ type Node struct {
 	reads        []*raftpb.Message // see stepReads
 	confChanges  confChangeIndexes
 	starting     bool // the first election timeout has not passed yet
-	startTicks   int
+	startTicks   int  // since the start
 }
 
 // New returns a node that is idle until Run, so that the caller can store it before any callback runs. It returns an error if the

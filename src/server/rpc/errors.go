@@ -88,6 +88,9 @@ func toWire(err error) error {
 			return w.to
 		}
 	}
+	if errors.Is(err, member.ErrUnconfirmed) { // its text has the next step
+		return status.Error(codes.Unavailable, err.Error())
+	}
 	if _, ok := status.FromError(err); ok {
 		return err
 	}

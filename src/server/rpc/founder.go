@@ -12,9 +12,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// founderGuard rejects requests while this member bootstraps a new cluster but its peers already run as another one. Clients
-// of that cluster would otherwise read an empty store. Code Unavailable makes them retry on another member and does not cancel
-// their watches.
+// founderGuard rejects requests while this member is not known to hold its cluster's data; see Member.NotFounded. Clients would
+// otherwise read an empty or a wrong store. Code Unavailable makes them retry on another member and does not cancel their watches.
 type founderGuard struct {
 	// notFounded returns why this member does not serve clients yet, nil if it does.
 	notFounded func() error
@@ -22,17 +21,18 @@ type founderGuard struct {
 
 // memberServices are the services that describe this member itself.
 var memberServices = []string{
-	pb.Maintenance_ServiceDesc.ServiceName, pb.Cluster_ServiceDesc.ServiceName, healthpb.Health_ServiceDesc.ServiceName,
+	pb.Maintenance_ServiceDesc.ServiceName, healthpb.Health_ServiceDesc.ServiceName,
 }
 
-// check rejects every method outside memberServices while notFounded returns an error.
+// check rejects every method outside memberServices, except MemberList, while notFounded returns an error. The member may lack
+// the users that a membership change has to be checked against.
 func (g founderGuard) check(method string) error {
 	reason := g.notFounded()
 	if reason == nil {
 		return nil
 	}
 	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
-	if slices.Contains(memberServices, service) {
+	if slices.Contains(memberServices, service) || method == pb.Cluster_MemberList_FullMethodName {
 		return nil
 	}
 	return status.Error(codes.Unavailable, reason.Error())

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -41,7 +42,7 @@ func (s *maintenanceServer) Status(context.Context, *pb.StatusRequest) (*pb.Stat
 	if st.Leader == 0 {
 		response.Errors = append(response.Errors, "etcdserver: no leader")
 	}
-	for _, reason := range st.Unwell {
+	for _, reason := range slices.Concat(st.Unwell, st.PeerProblems) {
 		response.Errors = append(response.Errors, reason.Error())
 	}
 	for _, a := range st.Alarms {

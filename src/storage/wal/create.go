@@ -16,6 +16,10 @@ const (
 	filePerm fs.FileMode = 0o600
 )
 
+// LineageFiles names the files in which a member keeps the identity of a log, next to its segments. Create removes those of an
+// earlier log.
+var LineageFiles = [...]string{"lineage.0", "lineage.1"}
+
 // Create creates a new log. Its first segment holds a checksum, the metadata and the mark of the empty state. The segment is
 // renamed into place once it is durable, so a crash leaves a complete log or none. dir may be an existing empty directory, or
 // the root of a fresh volume, which cannot be renamed or removed. Its parent must exist. (etcd#16596)
@@ -38,7 +42,7 @@ func Create(dir string, metadata []byte, o Options) (*WAL, error) {
 	return w, err
 }
 
-// prepareDir creates dir. If dir exists, it may hold only the entries of a fresh volume and leftovers of an interrupted Create.
+// prepareDir creates dir. If dir exists, it may hold only the entries of a fresh volume and leftovers of an earlier log.
 func prepareDir(dir string, fsys vfs.FS) error {
 	entries, err := fsys.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -48,7 +52,12 @@ func prepareDir(dir string, fsys vfs.FS) error {
 		return err
 	}
 	for _, name := range volumeroot.Foreign(entries) {
-		if !slices.Contains(spareNames[:], name) {
+		switch {
+		case slices.Contains(LineageFiles[:], name):
+			if err := errors.Join(fsys.Remove(filepath.Join(dir, name)), fsys.SyncDir(dir)); err != nil {
+				return err
+			}
+		case !slices.Contains(spareNames[:], name):
 			return fmt.Errorf("the directory holds something else than a log: %s", name)
 		}
 	}

@@ -70,6 +70,7 @@ func (w *WAL) open(segments []segment, from Mark) (*Contents, error) {
 	if err := errors.Join(w.rewriteSegment(), w.clearTail(t), w.removeSpares(), w.syncDirs()); err != nil {
 		return nil, fmt.Errorf("wal: prepare %s for writing: %w", w.file.Name(), err)
 	}
+	w.noteSynced()
 	return c, nil
 }
 

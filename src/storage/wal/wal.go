@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -30,6 +31,8 @@ type WAL struct {
 	last    uint64   // index of the last entry, or of a snapshot past it
 	state   hardState
 	err     error // the first failure; nothing is written after it
+
+	synced atomic.Uint64 // see Position
 
 	holding sync.Mutex
 	held    []heldSegment // locked segments, oldest first; the last one is file
@@ -125,7 +128,17 @@ func (w *WAL) sync() error {
 			return w.fail(err)
 		}
 	}
+	w.noteSynced()
 	return nil
+}
+
+// Position identifies the end of what is durable. It grows with every sync of new records, also across restarts, so a log with a
+// lower position than before has lost records. It never waits for the disk.
+func (w *WAL) Position() uint64 { return w.synced.Load() }
+
+func (w *WAL) noteSynced() {
+	const offsetBits = 36 // segments of up to 64 GiB
+	w.synced.Store(w.seq<<offsetBits + uint64(w.offset))
 }
 
 // AppendSnapshot records that the state up to m.Index is durable elsewhere, and syncs. A restart may use the snapshot once the

@@ -35,6 +35,7 @@ func (f Finder) Find(ownID uint64) (identity bootstrap.Identity, founders []raft
 		AdvertisePeerURLs: config.Strings(f.Config.Cluster.InitialAdvertisePeerURLs),
 		MaxLearners:       f.Config.Limits.MaxLearners,
 		OwnID:             ownID,
+		Rejoin:            f.Config.Cluster.AutoRejoin,
 		Version:           version.API,
 		MinClusterVersion: version.MinCluster,
 		Client:            f.Client,
@@ -50,7 +51,7 @@ func (f Finder) Find(ownID uint64) (identity bootstrap.Identity, founders []raft
 		identity, err = bootstrap.Join(context.Background(), o)
 		return identity, nil, err
 	}
-	if identity, err = bootstrap.Found(context.Background(), o); err != nil {
+	if identity, err = bootstrap.Found(context.Background(), o); err != nil || identity.Joins {
 		return identity, nil, err
 	}
 	for _, member := range identity.Members {

@@ -12,6 +12,7 @@ import (
 	"quoin.dev/api/membershippb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/errs"
 	"quoin.dev/server/internal/proposal"
 	"quoin.dev/server/internal/stopper"
 	"quoin.dev/server/membership"
@@ -34,6 +35,8 @@ type Publisher struct {
 	Logger        *zap.Logger
 	Stopper       *stopper.Stopper
 	Proposer      proposal.Sender
+	// AwaitVote returns once the member may publish.
+	AwaitVote func(context.Context) error
 
 	cancelAttempt atomic.Pointer[context.CancelFunc]
 }
@@ -72,7 +75,20 @@ func (p *Publisher) SnapshotInstalled() {
 	}
 }
 
+func (p *Publisher) awaitVote() error {
+	ctx, cancel := context.WithTimeout(context.Background(), p.Config.RequestTimeout())
+	defer cancel()
+	err := p.AwaitVote(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errs.ErrTimeout
+	}
+	return err
+}
+
 func (p *Publisher) publishOnce() error {
+	if err := p.awaitVote(); err != nil {
+		return err
+	}
 	for {
 		ctx, cancel := context.WithCancel(context.Background())
 		p.cancelAttempt.Store(&cancel)

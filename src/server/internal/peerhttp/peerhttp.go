@@ -1,6 +1,6 @@
 // Package peerhttp is the client and the server of the HTTP calls between members, other than raft traffic.
 //
-// Each file holds both sides of one call, so that its wire format is in one place. The formats are etcd's.
+// Each file holds both sides of one call, so that its wire format is in one place. The formats are etcd's, except for LineagePath.
 package peerhttp
 
 import (
@@ -20,11 +20,20 @@ import (
 // smallBodyBytes bounds a request, and a response that has a fixed number of fields.
 const smallBodyBytes = 64 << 10
 
+// LineagePath is where members exchange the reports of package fence. etcd does not serve it.
+const LineagePath = "/quoin/lineage"
+
+// StartingText is the body of status 503 on the peer port of a member that is still opening its data.
+const StartingText = "this member is starting"
+
 // Server serves the peer port.
 type Server struct {
 	ClusterID      uint64
 	RequestTimeout time.Duration
 	Raft           http.Handler
+	// Lineage serves LineagePath. Process is the value of membership.ProcessHeader.
+	Lineage http.Handler
+	Process string
 
 	Cluster  func() *membership.Cluster
 	Versions func() Versions
@@ -44,8 +53,10 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("/raft", s.Raft)
 	mux.Handle("/raft/", s.Raft)
 	mux.HandleFunc("/members", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(membership.ProcessHeader, s.Process)
 		membership.Handler(s.Cluster(), s.ClusterID).ServeHTTP(w, r)
 	})
+	mux.Handle(http.MethodPost+" "+LineagePath, s.Lineage)
 	mux.HandleFunc(hashPath, s.serveHashKV)
 	mux.HandleFunc(promotePath, s.servePromote)
 	mux.HandleFunc("/version", s.ServeVersion)

@@ -95,7 +95,7 @@ func (p *Proposer) ProposeIn(ctx context.Context, term uint64, who auth.Identity
 	}
 	o, err := p.Await(ctx, request)
 	p.traceProposal(ctx, request, &o)
-	if returnsKeys(r) && p.Health.Trusted() != nil {
+	if ReturnsKeys(r) && p.Health.Trusted() != nil {
 		return apply.Result{}, corrupt.ErrDiffers // the outcome is unknown, as after a timeout
 	}
 	return o.Result, err
@@ -151,7 +151,7 @@ func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftReque
 	if err := p.CheckQuota(r); err != nil {
 		return Pending{}, err
 	}
-	if returnsKeys(r) {
+	if ReturnsKeys(r) {
 		if err := p.Health.Trusted(); err != nil {
 			return Pending{}, err
 		}
@@ -219,8 +219,8 @@ func (p *Proposer) countFailed(request Pending) {
 	}
 }
 
-// returnsKeys reports whether the response reveals stored data, which a corrupt member must not do.
-func returnsKeys(r *pb.InternalRaftRequest) bool {
+// ReturnsKeys reports whether the response reveals stored data, which a corrupt member must not do.
+func ReturnsKeys(r *pb.InternalRaftRequest) bool {
 	return r.Put != nil || r.DeleteRange != nil || r.Txn != nil || r.Range != nil
 }
 

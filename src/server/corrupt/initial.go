@@ -1,0 +1,138 @@
+package corrupt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/storage/mvcc"
+)
+
+// ErrUnconfirmed means that the comparison at startup has found no majority for or against this member's data yet.
+var ErrUnconfirmed = errors.New("etcdserver: this member's data is not confirmed by a majority")
+
+// Pauses between two rounds of the comparison at startup. Usually a peer has only not reached the revision yet.
+const (
+	firstPause   = 20 * time.Millisecond
+	longestPause = 5 * time.Second
+)
+
+// Initial compares this member with its peers before it serves requests. It returns nil once a majority of the voters has the same
+// data, and ErrDiffers once a majority agrees on other data. Anything else, such as a tie or a peer that does not respond, decides
+// nothing: Initial then tries again until ctx ends.
+func (c *Checker) Initial(ctx context.Context) error {
+	var revision int64
+	begun, patience, done := time.Now(), c.o.Patience, stopCondition(c.untilVotersAgree)
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		if voters := c.voters(); len(voters) == 1 && voters[0] == c.h.ID {
+			return nil // hashing would read the whole store for nothing
+		}
+		round := time.Now()
+		t, err := c.tally(ctx, &revision, patience, done)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil && !errors.Is(err, mvcc.ErrCompacted):
+			return err
+		case t.agreeing > t.voters/2:
+			if len(t.diverged) > 0 {
+				c.log(t.comparison, revision) // the leader raises the alarm
+			}
+			c.h.Logger.Info("this member holds what the others hold", zap.Int64("revision", revision), zap.Int("members-compared", t.compared))
+			return nil
+		case t.opposing > t.voters/2:
+			c.log(t.comparison, revision)
+			return ErrDiffers
+		case t.opposing > 0:
+			c.undecided(true, "its hash at revision %d differs from that of another member, and too few members respond to tell which is right. "+
+				"Start the members that are down. Do not change any data directory before that", revision)
+		case time.Since(begun) > c.o.Patience:
+			c.undecided(false, "%d of %d voting members could be compared at revision %d. Start the members that are down, and run "+
+				"`quoinctl status`", t.agreeing, t.voters, revision)
+		}
+		took := time.Since(round)
+		if took >= patience {
+			patience *= 2
+		}
+		done = untilAllAnswered
+		select {
+		case <-time.After(max(pause, took)):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (c *Checker) undecided(disputed bool, format string, args ...any) {
+	if c.h.Undecided != nil {
+		c.h.Undecided(fmt.Errorf("%w: %s", ErrUnconfirmed, fmt.Sprintf(format, args...)), disputed)
+	}
+}
+
+func (c *Checker) voters() []uint64 {
+	if c.h.Voters == nil {
+		return append(c.h.Others(), c.h.ID)
+	}
+	return c.h.Voters()
+}
+
+// votes counts a comparison among the voters.
+type votes struct {
+	*comparison
+	// agreeing have this member's data. opposing is the largest group that agrees on other data.
+	voters, agreeing, opposing int
+}
+
+func (c *Checker) untilVotersAgree(v *comparison) bool {
+	t := c.count(v, func(mvcc.HashKV) bool { return false })
+	return t.agreeing > t.voters/2
+}
+
+// count groups the voters by their data. ahead reports whether a peer has revisions that this member will never have.
+func (c *Checker) count(v *comparison, ahead func(mvcc.HashKV) bool) votes {
+	voters := c.voters()
+	t, groups := votes{comparison: v, voters: len(voters)}, map[[2]int64]int{}
+	for _, id := range voters {
+		h, responded := v.peerHashes[id]
+		switch same := comparable(v.localHash, h); {
+		case id == c.h.ID, responded && same && h.Hash == v.localHash.Hash && !ahead(h):
+			t.agreeing++
+		case responded && (same || ahead(h)):
+			group := [2]int64{int64(h.Hash), h.CompactRevision}
+			groups[group]++
+			t.opposing = max(t.opposing, groups[group])
+		}
+	}
+	return t
+}
+
+// tally runs one round. It keeps the revision from round to round, so that slow peers can reach it, unless it is 0 or compacted.
+func (c *Checker) tally(ctx context.Context, revision *int64, patience time.Duration, done stopCondition) (t votes, err error) {
+	if *revision == 0 {
+		if *revision, err = c.h.Revision(); err != nil {
+			return t, err
+		}
+	}
+	at := *revision
+	v, err := c.compare(ctx, at, func() (mvcc.HashKV, error) { return c.h.Hash(at) }, patience, done)
+	if err != nil {
+		*revision = 0
+		return votes{voters: len(c.voters())}, err
+	}
+	// Equal hashes at one revision leave open whether a peer has more revisions for the same log entries. After a read index this
+	// member has applied all that the peers had when they responded, so it must have their revisions too.
+	now, err := c.h.Revision()
+	ahead := func(h mvcc.HashKV) bool { return h.Revision > now }
+	if err == nil && slices.ContainsFunc(slices.Collect(maps.Values(v.peerHashes)), ahead) {
+		if c.h.ReadIndex(ctx) != nil {
+			return votes{voters: len(c.voters())}, nil
+		}
+		now, err = c.h.Revision()
+	}
+	return c.count(v, ahead), err
+}

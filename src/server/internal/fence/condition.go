@@ -1,0 +1,132 @@
+package fence
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/server/membership"
+)
+
+// Reasons why this member serves no keys. quoinctl recognizes them, and the notes below, by their text.
+var (
+	ErrRejoining = errors.New("etcdserver: this member lost its data and does not vote until it has caught up")
+	ErrDiverged  = errors.New("etcdserver: this member's history differs from its peers'")
+)
+
+// Notes about peers. They do not make this member unhealthy.
+var (
+	errPeerDiverged  = errors.New("etcdserver: a peer has a different history")
+	errPeerRejoining = errors.New("etcdserver: a peer lost its data and does not vote")
+)
+
+// warningInterval is how often a lasting condition is logged again.
+const warningInterval = time.Minute
+
+// condition is what operators are told.
+type condition struct {
+	refusal error
+	notes   []error
+	logged  time.Time
+}
+
+// Refusal returns why this member must not serve keys, or nil.
+func (f *Fence) Refusal() error {
+	if refusal := f.refusal.Load(); refusal != nil {
+		return *refusal
+	}
+	return nil
+}
+
+// Notes returns the problems of peers that need an operator.
+func (f *Fence) Notes() []error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.notes
+}
+
+// condition describes the present verdicts. The caller holds mu.
+func (f *Fence) condition(members []membership.Member) (c condition) {
+	var diverged, lost []string
+	outvoted, hasLeader := false, f.Node.Leader() != 0
+	voters := slices.DeleteFunc(slices.Clone(members), func(m membership.Member) bool { return m.IsLearner })
+	left := len(voters)
+	for _, id := range slices.Sorted(maps.Keys(f.peers)) {
+		switch p := f.peers[id]; {
+		case time.Since(p.heard) > staleAfter:
+		case p.diverged != nil:
+			diverged = append(diverged, fmt.Sprintf("%s: %v", describe(members, id), p.diverged))
+			outvoted = outvoted || p.report != nil && p.report.Leads
+			if peerURLs(voters, id) != nil {
+				left--
+			}
+		case p.forgot != nil:
+			lost = append(lost, describe(members, id))
+		}
+	}
+	if f.conflict != nil {
+		diverged = append(diverged, f.conflict.Error())
+	}
+	switch {
+	case f.conflict != nil, len(diverged) > 0 && !hasLeader && (outvoted || left <= len(voters)/2):
+		c.refusal = fmt.Errorf("%w: %s. It keeps its data in %s and serves no keys. If the others lost their data, stop them and restart this "+
+			"member with --force-new-cluster. If a restore is under way, restore all members from the same snapshot. If the others "+
+			"are right, move %[3]s aside and start this member again: it then gets their data", ErrDiverged, strings.Join(diverged, "; "), f.options.DataDir)
+	case f.state.Rejoining:
+		c.refusal = fmt.Errorf("%w: %v. %s", ErrRejoining, f.cause(), f.describeRejoin())
+	case len(diverged) > 0:
+		c.notes = append(c.notes, fmt.Errorf("%w: %s. It stays out of the cluster and may hold the only copy of its data. If its data is the "+
+			"right one, stop the other members and restart it with --force-new-cluster. If not, move its data directory aside and start "+
+			"it again", errPeerDiverged, strings.Join(diverged, "; ")))
+	}
+	if c.refusal == nil && len(lost) > 0 && !hasLeader {
+		c.notes = append(c.notes, fmt.Errorf("%w: %s. %s", errPeerRejoining, strings.Join(lost, ", "), noQuorumAdvice))
+	}
+	f.notes = c.notes
+	return c
+}
+
+const noQuorumAdvice = "Rejoining needs a quorum of members that have their data. Start the members that are down, or give the emptied ones " +
+	"their volumes back. If those are lost for good, restart the member with the most recent data with --force-new-cluster"
+
+// describeRejoin says what a rejoining member is waiting for.
+func (f *Fence) describeRejoin() string {
+	switch {
+	case !f.state.Directory.Lost:
+		return "It is getting a snapshot from the leader; no action is needed"
+	case slices.ContainsFunc(f.recent(), func(r *report) bool { return r.Disputed }):
+		return "The hashes of the other members differ, so it cannot tell whose data to copy. Run `quoinctl status`"
+	}
+	return noQuorumAdvice
+}
+
+// show publishes a condition, logs it if it is new or has lasted long, and returns what is shown now.
+func (f *Fence) show(before, now condition) condition {
+	if fmt.Sprint(before.refusal) == fmt.Sprint(now.refusal) {
+		now.refusal = before.refusal // Health knows it by identity
+	} else {
+		f.refusal.Store(&now.refusal)
+		if now.refusal != nil {
+			f.Health.Set(now.refusal, true)
+		} else {
+			f.Logger.Info("this member takes part in the cluster again")
+		}
+		f.Health.Set(before.refusal, false)
+	}
+	if now.refusal == before.refusal && fmt.Sprint(now.notes) == fmt.Sprint(before.notes) && time.Since(before.logged) < warningInterval {
+		return before
+	}
+	if now.refusal != nil {
+		f.Logger.Warn("this member does not vote and serves no keys", zap.Error(now.refusal))
+	}
+	for _, note := range now.notes {
+		f.Logger.Warn("a peer is kept out of the cluster", zap.Error(note))
+	}
+	now.logged = time.Now()
+	return now
+}

@@ -1,0 +1,159 @@
+package fence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"quoin.dev/server/internal/lineage"
+	"quoin.dev/server/membership"
+)
+
+// errPeerLost is the verdict on a peer that has itself reported that it is lost.
+var errPeerLost = errors.New("its data directory was emptied or rolled back")
+
+// hasServed reports whether a member is listed with client URLs, which it publishes only once it has data.
+func hasServed(members []membership.Member, id uint64) bool {
+	return slices.ContainsFunc(members, func(m membership.Member) bool { return m.ID == id && len(m.ClientURLs) > 0 })
+}
+
+// receive judges a peer and this member by the peer's report.
+func (f *Fence) receive(r *report) {
+	members := f.Members()
+	removed := f.removedAmong(r)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.peer(r.MemberID)
+	if last := p.report; last != nil && last.Directory.Process() == r.Directory.Process() && last.Number > r.Number {
+		return
+	}
+	defer f.announce()
+	p.report, p.heard, p.contacted, p.etcd, p.forgot = r, time.Now(), true, false, nil
+	own := f.current()
+	if p.diverged = lineage.Diverged(own, &r.State); p.diverged != nil {
+		p.dismiss()
+		return
+	}
+	f.judgeSelf(r)
+	if r.Directory.Lost {
+		p.forgot = errPeerLost
+		f.learned(own.LearnLost(&r.State))
+		return
+	}
+	if p.forgot = lineage.Forgot(&r.State, own, hasServed(members, r.MemberID), false); p.forgot != nil || own.Directory.Lost {
+		return
+	}
+	f.learned(own.Learn(&r.State, func(id uint64) bool { return !removed[id] }))
+	if f.conflict == nil && !own.Peers[r.MemberID].Lost {
+		f.admit(p, r.Directory.Process())
+	}
+}
+
+// removedAmong returns the members that this one or a report knows, and that are no peers any more.
+func (f *Fence) removedAmong(r *report) map[uint64]bool {
+	removed := map[uint64]bool{}
+	f.mu.Lock()
+	for id := range f.state.Peers {
+		removed[id] = true
+	}
+	f.mu.Unlock()
+	for id := range r.Peers {
+		removed[id] = true
+	}
+	for id := range removed {
+		removed[id] = !f.IsPeer(id) // it may wait for a snapshot to be installed, so not under mu
+	}
+	return removed
+}
+
+// judgeSelf fences this member if a peer knows that it has forgotten something.
+func (f *Fence) judgeSelf(r *report) {
+	own := &f.state
+	if r.Blank() && !own.Blank() {
+		return // what it has seen may belong to another history
+	}
+	if err := lineage.Forgot(own, &r.State, hasServed(r.Members, f.id), true); err != nil {
+		f.lose(fmt.Errorf("%w, according to %s", err, r.name()))
+		return
+	}
+	// The leader knows exactly what it relies on. Other peers know only what was reported a moment ago.
+	if acked := r.Acked[f.id]; !own.Rejoining && f.term <= r.Term && !own.History.Shares(r.History, acked) {
+		f.lose(fmt.Errorf("%w: the leader, %s, has its acknowledgement up to raft index %d", lineage.ErrRolledBack, r.name(), acked))
+	}
+}
+
+// receiveEtcd judges by the member list of a peer that sends no reports.
+func (f *Fence) receiveEtcd(id uint64, members []membership.Member) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.peer(id)
+	p.report, p.heard, p.contacted, p.etcd, p.forgot, p.diverged = nil, time.Now(), true, true, nil, nil
+	switch served := hasServed(members, f.id); {
+	case served && f.state.Blank():
+		f.lose(fmt.Errorf("%w, according to member %x", lineage.ErrEmptied, id))
+	case served && f.state.JustRestored():
+		p.diverged = fmt.Errorf("member %x was restored from a snapshot, but member %x continues the cluster from before the restore", f.id, id)
+		p.dismiss()
+	case !f.state.Directory.Lost && f.conflict == nil:
+		f.admit(p, 0)
+	}
+}
+
+// learned acts on a change of what this member knows about its peers.
+func (f *Fence) learned(change lineage.Change) {
+	if change == lineage.Advanced {
+		return
+	}
+	f.edits++
+	for id, p := range f.peers {
+		if d, known := f.state.Peers[id]; known && p.admission != nil && p.admission.process != 0 && (d.Lost || d.Process() != p.admission.process) {
+			p.dismiss()
+		}
+	}
+	if change == lineage.Replaced {
+		f.replaced, f.voidUpTo = f.replaced+1, f.term
+		f.pokeAll()
+	}
+}
+
+// lose fences this member until it has rejoined.
+func (f *Fence) lose(why error) {
+	if f.state.Directory.Lost {
+		return
+	}
+	rareLost.Reach()
+	f.state.Directory.Lost, f.state.Rejoining = true, true
+	f.lost, f.rejoin, f.restoring = why, nil, false
+	f.edits++
+	f.revokeAll()
+	f.pokeAll()
+}
+
+func (f *Fence) admit(p *peer, process uint64) {
+	if p.admission != nil && p.admission.process == process {
+		return
+	}
+	p.dismiss()
+	if process != 0 {
+		f.edits++ // how far it has written is evidence too
+	}
+	ctx, revoke := context.WithCancel(context.Background())
+	p.admission = &admission{process: process, edits: f.edits, ctx: ctx, revoke: revoke}
+}
+
+// dismiss closes the connections to the peer's admitted process, if there is one.
+func (p *peer) dismiss() {
+	if p.admission != nil {
+		p.admission.revoke()
+		p.admission = nil
+	}
+}
+
+func (f *Fence) revokeAll() {
+	for _, p := range f.peers {
+		p.dismiss()
+	}
+	f.announce()
+}

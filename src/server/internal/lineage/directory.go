@@ -1,0 +1,94 @@
+// Package lineage describes where a member's data comes from, and decides from two such descriptions whether a member has
+// forgotten something or whether the two have different histories.
+//
+// It is pure, except for File. Package fence exchanges the descriptions and acts on the verdicts.
+package lineage
+
+import (
+	"math/rand/v2"
+	"slices"
+)
+
+// maxRuns bounds the runs that a Directory lists. A rollback to before the oldest one is still detected. What is lost is the
+// evidence of a peer that has missed all of them.
+const maxRuns = 16
+
+// Directory identifies a data directory and the state that it has reached. Values are immutable.
+//
+// Invariants: Runs is not empty, and their numbers are consecutive.
+type Directory struct {
+	// Incarnation counts how often the member has rejoined. A higher one supersedes everything that is known about a lower one.
+	Incarnation uint64 `json:"incarnation"`
+	// ID is random. It distinguishes an emptied directory from the original.
+	ID   uint64 `json:"id"`
+	Runs []Run  `json:"runs"`
+	// Lost means that this incarnation is known to have forgotten something. It never votes again.
+	Lost bool `json:"lost,omitempty"`
+}
+
+// Run is one process that has used a directory. A copy that is put back continues with another ID under a number that was used
+// before, or ends a run earlier than a peer saw it.
+type Run struct {
+	Number uint64 `json:"number"`
+	ID     uint64 `json:"id"`
+	// End is how far the run has synced the WAL; see wal.WAL.Position.
+	End uint64 `json:"end"`
+}
+
+// newID returns a random ID other than 0.
+func newID() uint64 { return rand.Uint64() | 1 }
+
+// NewDirectory returns the identity of a directory that has none yet, in its first run.
+func NewDirectory(position uint64) Directory {
+	return Directory{ID: newID(), Runs: []Run{{Number: 1, ID: newID(), End: position}}}
+}
+
+// Process returns the ID of the latest run.
+func (d Directory) Process() uint64 { return d.latest().ID }
+
+func (d Directory) latest() Run { return d.Runs[len(d.Runs)-1] }
+
+// At returns d with its latest run at a position.
+func (d Directory) At(position uint64) Directory {
+	d.Runs = slices.Clone(d.Runs)
+	d.Runs[len(d.Runs)-1].End = position
+	return d
+}
+
+// Restarted returns d with a new run. The previous one ends where the WAL was found to end.
+func (d Directory) Restarted(position uint64) Directory {
+	runs := append(d.At(position).Runs, Run{Number: d.latest().Number + 1, ID: newID(), End: position})
+	d.Runs = runs[max(0, len(runs)-maxRuns):]
+	return d
+}
+
+// Renewed returns an incarnation after both d's and the given one, in the same process.
+func (d Directory) Renewed(after uint64) Directory {
+	return Directory{Incarnation: max(d.Incarnation, after) + 1, ID: newID(), Runs: []Run{d.latest()}}
+}
+
+// continues reports whether d is what has become of an earlier observation.
+func (d Directory) continues(seen Directory) bool {
+	if d.Incarnation != seen.Incarnation || d.ID != seen.ID {
+		return d.Incarnation > seen.Incarnation
+	}
+	last := seen.latest()
+	return last.Number < d.Runs[0].Number || slices.ContainsFunc(d.Runs, func(r Run) bool {
+		return r.Number == last.Number && r.ID == last.ID && r.End >= last.End
+	})
+}
+
+// forked reports whether two observations cannot both be of a directory that has only moved forward.
+func forked(a, b Directory) bool { return !a.continues(b) && !b.continues(a) }
+
+// merge combines two observations of one member. If they contradict each other, it keeps own and marks it as lost.
+func merge(own, other Directory) Directory {
+	newer := own
+	if other.continues(own) {
+		newer = other
+	}
+	if own.Incarnation == other.Incarnation {
+		newer.Lost = own.Lost || other.Lost || forked(own, other)
+	}
+	return newer
+}

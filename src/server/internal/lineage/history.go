@@ -1,0 +1,178 @@
+package lineage
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+const (
+	// bootstrapTerm is the term of the entries that add the initial members. No leader wrote them.
+	bootstrapTerm = 1
+	// maxSpans bounds the terms that a History lists. The first ones are always kept: they tell two bootstraps apart.
+	maxSpans, keptFirst = 32, 2
+)
+
+// Origin identifies the database that a cluster's log starts from. The zero value means unknown.
+type Origin struct {
+	Revision int64  `json:"revision"`
+	Hash     uint32 `json:"hash"`
+}
+
+// Empty is the Origin of a cluster that was bootstrapped, not restored.
+var Empty = Origin{Revision: 1}
+
+func (o Origin) differs(other Origin) bool { return o != other && o != Origin{} && other != Origin{} }
+
+func (o Origin) String() string {
+	if o == Empty {
+		return "an empty database"
+	}
+	return fmt.Sprintf("a snapshot with revision %d and hash %d", o.Revision, o.Hash)
+}
+
+// History summarizes a raft log, including parts that were compacted long ago.
+//
+// Invariants: Spans ascend by term and by index, and may have gaps. Commit is at most Last().
+type History struct {
+	Origin Origin `json:"origin"`
+	Spans  []Span `json:"spans"`
+	Commit uint64 `json:"commit"`
+}
+
+// Span says that the entries from First to Last have a term. Their neighbors may have it too.
+type Span struct {
+	Term  uint64 `json:"term"`
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+	// Sum is a checksum of entry First+1, or 0 if unknown. A leader's first entry is empty; the second has a request ID. That tells
+	// two leaders apart that got the same term because their voters had forgotten it.
+	Sum uint32 `json:"sum,omitempty"`
+}
+
+// contradicts reports whether no raft log can contain both spans. Terms never decrease along a log.
+func (s Span) contradicts(other Span) bool {
+	switch {
+	case s.Term < other.Term:
+		return s.Last >= other.First
+	case s.Term > other.Term:
+		return other.Last >= s.First
+	}
+	return s.First == other.First && s.Sum != other.Sum && s.Sum != 0 && other.Sum != 0
+}
+
+// upTo returns the part of the span up to an index, which must be at least First.
+func (s Span) upTo(index uint64) Span {
+	if s.Last = min(s.Last, index); s.Last == s.First {
+		s.Sum = 0
+	}
+	return s
+}
+
+// Clone returns a History that shares nothing with h.
+func (h History) Clone() History {
+	h.Spans = slices.Clone(h.Spans)
+	return h
+}
+
+func (h History) end() Span {
+	if len(h.Spans) == 0 {
+		return Span{}
+	}
+	return h.Spans[len(h.Spans)-1]
+}
+
+// Last returns the index of the last entry.
+func (h History) Last() uint64 { return h.end().Last }
+
+// Elected reports whether the log has an entry that a leader wrote.
+func (h History) Elected() bool { return h.end().Term > bootstrapTerm }
+
+// FirstElected returns the index of the first such entry that the history lists. There must be one.
+func (h History) FirstElected() uint64 {
+	return h.Spans[slices.IndexFunc(h.Spans, func(s Span) bool { return s.Term > bootstrapTerm })].First
+}
+
+// upTo returns a copy of the spans up to an index.
+func (h History) upTo(index uint64) (spans []Span) {
+	for _, s := range h.Spans {
+		if s.First <= index {
+			spans = append(spans, s.upTo(index))
+		}
+	}
+	return spans
+}
+
+// Append adds consecutive entries. They overwrite the log from their first index on.
+func (h *History) Append(entries []*raftpb.Entry) {
+	if len(entries) > 0 && entries[0].GetIndex() <= h.Last() {
+		h.Spans = h.upTo(entries[0].GetIndex() - 1)
+	}
+	for _, e := range entries {
+		s := h.extend(e.GetTerm(), e.GetIndex())
+		if s.Last == s.First+1 && s.Term > bootstrapTerm {
+			s.Sum = crc32.ChecksumIEEE(e.GetData()) | 1
+		}
+	}
+}
+
+// Restore continues the history at a snapshot. It drops the entries that were not committed, and any that contradict the snapshot.
+func (h *History) Restore(term, index uint64) {
+	h.Spans = slices.DeleteFunc(h.upTo(min(h.Commit, index)), Span{Term: term, First: index, Last: index}.contradicts)
+	h.extend(term, index)
+	h.Commit = index
+}
+
+func (h *History) extend(term, index uint64) *Span {
+	if h.end().Term != term {
+		h.Spans = trim(append(h.Spans, Span{Term: term, First: index}))
+	}
+	s := &h.Spans[len(h.Spans)-1]
+	s.Last = index
+	return s
+}
+
+func trim(spans []Span) []Span {
+	if len(spans) <= maxSpans {
+		return spans
+	}
+	return slices.Delete(spans, keptFirst, keptFirst+len(spans)-maxSpans)
+}
+
+// Learn fills the gaps in the committed part from another member with the same history. A member that got a snapshot has never
+// seen the entries before it.
+func (h *History) Learn(other History) {
+	h.Origin = cmp.Or(h.Origin, other.Origin)
+	for _, s := range other.upTo(min(h.Commit, other.Commit)) {
+		i, found := slices.BinarySearchFunc(h.Spans, s.Term, func(own Span, term uint64) int { return cmp.Compare(own.Term, term) })
+		if !found {
+			h.Spans = slices.Insert(h.Spans, i, s)
+			continue
+		}
+		own := &h.Spans[i]
+		if s.First < own.First || s.First == own.First && own.Sum == 0 {
+			own.First, own.Sum = s.First, s.Sum
+		}
+		own.Last = max(own.Last, s.Last)
+	}
+	h.Spans = trim(h.Spans)
+}
+
+// Shares reports whether the log has the same entries as another one up to an index, as far as both histories tell.
+func (h History) Shares(other History, index uint64) bool {
+	return h.Last() >= index && !conflict(h.upTo(index), other.upTo(index))
+}
+
+// Contradicts reports whether a log with an entry of the given term and index lacks an entry that is committed here.
+func (h History) Contradicts(term, index uint64) bool {
+	entry := Span{Term: term, First: index, Last: index}
+	return slices.ContainsFunc(h.Spans, func(s Span) bool { return s.First <= h.Commit && s.upTo(h.Commit).contradicts(entry) })
+}
+
+// conflict reports whether two logs are known to differ at some index.
+func conflict(a, b []Span) bool {
+	return slices.ContainsFunc(a, func(s Span) bool { return slices.ContainsFunc(b, s.contradicts) })
+}

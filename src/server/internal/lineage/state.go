@@ -1,0 +1,196 @@
+package lineage
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+)
+
+// maxPeers bounds the members that a State remembers. Removed ones are dropped.
+const maxPeers = 64
+
+// State is what a member knows about its own data and about the directories of its peers. It is stored and sent to peers as JSON.
+type State struct {
+	MemberID  uint64    `json:"member"`
+	ClusterID uint64    `json:"cluster"`
+	Directory Directory `json:"directory"`
+	History   History   `json:"history"`
+	// Restored means that the log starts from a database that was restored into this directory.
+	Restored bool `json:"restored,omitempty"`
+	// Rejoining is set from the moment the member learns that it has forgotten something until it has caught up.
+	Rejoining bool `json:"rejoining,omitempty"`
+	// VotedUpTo is the term in which the member last rejoined. It may have voted in any term up to this one.
+	VotedUpTo uint64               `json:"votedUpTo,omitempty"`
+	Peers     map[uint64]Directory `json:"peers"`
+}
+
+// Validate checks a State that was read from a file or from the network.
+func (s *State) Validate() error {
+	if s.MemberID == 0 || len(s.Peers) > maxPeers || len(s.History.Spans) > maxSpans {
+		return errors.New("no member ID, or too many peers or terms")
+	}
+	for id, d := range s.directories() {
+		if len(d.Runs) == 0 || len(d.Runs) > maxRuns {
+			return fmt.Errorf("member %x has %d runs", id, len(d.Runs))
+		}
+	}
+	return nil
+}
+
+// Clone returns a State that later changes of s do not affect.
+func (s *State) Clone() State {
+	c := *s
+	c.History, c.Peers = s.History.Clone(), maps.Clone(s.Peers)
+	return c
+}
+
+// directories returns all that s knows about directories, its own included.
+func (s *State) directories() map[uint64]Directory {
+	all := map[uint64]Directory{}
+	maps.Copy(all, s.Peers)
+	all[s.MemberID] = s.Directory
+	return all
+}
+
+// Blank reports whether the member holds no data: it was not restored, and it has never received an entry from a leader.
+func (s *State) Blank() bool { return !s.History.Elected() && !s.Restored }
+
+// JustRestored reports whether the member holds restored data and has never received an entry from a leader.
+func (s *State) JustRestored() bool { return !s.History.Elected() && s.Restored }
+
+// Diverged returns why two members must not be in one cluster, or nil. It is symmetric. A blank member has no history to differ.
+func Diverged(a, b *State) error {
+	if a.Blank() || b.Blank() {
+		return nil
+	}
+	x, y := a.History, b.History
+	switch {
+	case x.Origin.differs(y.Origin):
+		return fmt.Errorf("member %x started from %s, member %x from %s", a.MemberID, x.Origin, b.MemberID, y.Origin)
+	case conflict(x.upTo(x.Commit), y.upTo(y.Commit)):
+		return fmt.Errorf("members %x and %x have committed different entries at the same raft index", a.MemberID, b.MemberID)
+	}
+	if err := wouldLose(a, b); err != nil {
+		return err
+	}
+	return wouldLose(b, a)
+}
+
+// wouldLose returns an error if a would lose data by following b, although their committed entries agree.
+func wouldLose(a, b *State) error {
+	if seen, known := b.Peers[a.MemberID]; a.JustRestored() && known && !accepts(seen, a.Directory) {
+		return fmt.Errorf("member %x was restored from a snapshot, but member %x continues the cluster from before the restore", a.MemberID, b.MemberID)
+	}
+	if a.History.end().Term >= b.History.end().Term || !conflict(a.History.Spans, b.History.Spans) {
+		return nil
+	}
+	// Raft drops entries that the leader lacks, because no quorum can have acknowledged them. That does not hold if a voter of that
+	// leader had forgotten them.
+	theirs := b.directories()
+	for id, seen := range a.Peers {
+		if other, known := theirs[id]; known && !seen.Lost && forked(seen, other) {
+			return fmt.Errorf("member %x has entries that member %x lacks, and they may have been acknowledged before member %x lost its data",
+				a.MemberID, b.MemberID, id)
+		}
+	}
+	return nil
+}
+
+// accepts reports whether a member that presents a directory has everything that was seen of it. Reports of one process may arrive
+// out of order, so only that process itself can tell whether it is behind what was seen.
+func accepts(seen, claim Directory) bool {
+	if seen.Lost && seen.Incarnation == claim.Incarnation {
+		return false
+	}
+	return claim.continues(seen) || claim.ID == seen.ID && claim.Process() == seen.Process()
+}
+
+// Forgot returns what a witness knows that a member has forgotten, or nil. served says whether the witness has seen that member
+// publish its client URLs. current says that member is the live state, not a report that may be out of date.
+func Forgot(member, witness *State, served, current bool) error {
+	seen, known := witness.Peers[member.MemberID]
+	claim := member.Directory
+	switch {
+	case known && (!accepts(seen, claim) || current && !claim.continues(seen)):
+		if member.Blank() {
+			return ErrEmptied
+		}
+		return ErrRolledBack
+	case !member.Blank() || member.Rejoining:
+		return nil
+	case served && !known:
+		return ErrEmptied
+	case member.History.Origin.differs(witness.History.Origin) && !witness.Blank():
+		return ErrNotRestored // its first entries match the cluster's, so raft would never send it the restored database
+	}
+	return nil
+}
+
+// What a member can have forgotten.
+var (
+	ErrEmptied     = errors.New("its data directory is empty, but it has been a member before")
+	ErrRolledBack  = errors.New("its data directory is an older copy of the one that it had")
+	ErrNotRestored = errors.New("its data directory is empty, but the cluster was restored from a snapshot")
+)
+
+// Change says how Learn changed a State. Larger values include the smaller ones.
+type Change int
+
+const (
+	// Advanced means that members have at most written more.
+	Advanced Change = iota
+	// Restarted means that there is a new member or process. This must be durable before that process is heard.
+	Restarted
+	// Replaced means that an incarnation is lost or superseded, so its votes no longer count.
+	Replaced
+)
+
+// Learn adds what a peer knows. The caller has checked that it has neither diverged nor forgotten. member filters out the members
+// that were removed.
+//
+// A member without a history of its own may be in contact with two, so it neither takes nor gives anything about third members.
+func (s *State) Learn(peer *State, member func(id uint64) bool) Change {
+	maps.DeleteFunc(s.Peers, func(id uint64, _ Directory) bool { return !member(id) })
+	change := s.observe(peer.MemberID, peer.Directory)
+	if s.Blank() || s.Rejoining || peer.Blank() || peer.Rejoining {
+		return change
+	}
+	s.History.Learn(peer.History)
+	for id, d := range peer.Peers {
+		if id != s.MemberID && member(id) {
+			change = max(change, s.observe(id, d))
+		}
+	}
+	return change
+}
+
+// LearnLost records that a peer has found its own directory lost, if that is the one that s knows. Any other directory was never
+// accepted here, and the known one may still come back.
+func (s *State) LearnLost(peer *State) Change {
+	if seen, known := s.Peers[peer.MemberID]; !known || seen.ID != peer.Directory.ID || seen.Process() != peer.Directory.Process() {
+		return Advanced
+	}
+	return s.observe(peer.MemberID, peer.Directory)
+}
+
+func (s *State) observe(id uint64, d Directory) Change {
+	before, known := s.Peers[id]
+	if !known {
+		if len(s.Peers) < maxPeers {
+			s.Peers[id] = d
+		}
+		if d.Incarnation > 0 || d.Lost {
+			return Replaced
+		}
+		return Restarted
+	}
+	now := merge(before, d)
+	s.Peers[id] = now
+	switch {
+	case now.Incarnation != before.Incarnation || now.Lost != before.Lost:
+		return Replaced
+	case now.Process() != before.Process():
+		return Restarted
+	}
+	return Advanced
+}

@@ -1,0 +1,107 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/config"
+)
+
+// confirmation is the state of the comparison with the peers that follows every start.
+type confirmation struct {
+	// compared is closed once requests need not wait any more: the comparison is decided, or they are refused.
+	compared chan struct{}
+	compare  sync.Once
+	// decided is closed after err is set.
+	decided chan struct{}
+	err     error
+
+	refusal  atomic.Pointer[error] // while it is undecided
+	disputed atomic.Bool
+}
+
+func (c *confirmation) release() { c.compare.Do(func() { close(c.compared) }) }
+
+func (c *confirmation) refused() error {
+	if refusal := c.refusal.Load(); refusal != nil {
+		return *refusal
+	}
+	return nil
+}
+
+// confirm compares the data with the peers' once the member is part of a quorum.
+func (m *Member) confirm(ctx context.Context) {
+	c := &m.confirmation
+	if m.cfg.Features.Enabled(config.FeatureInitialCorruptCheck) {
+		if m.stopper.Await(ctx, m.ready) != nil {
+			return
+		}
+		if c.err = m.checker.Initial(ctx); ctx.Err() != nil {
+			return
+		}
+	}
+	if errors.Is(c.err, ErrDiffers) {
+		m.health.SetCorrupt(true)
+		c.err = fmt.Errorf("member: %w: its database %s is damaged; %s", c.err, m.store.Path(), nextStep[pb.AlarmType_CORRUPT])
+	}
+	if c.err == nil || errors.Is(c.err, ErrDiffers) {
+		m.setUndecided(nil, false)
+	} else {
+		m.setUndecided(fmt.Errorf("%w: %w", ErrUnconfirmed, c.err), false)
+	}
+	close(c.decided)
+}
+
+// setUndecided makes the member refuse requests for keys, or serve them again if reason is nil.
+func (m *Member) setUndecided(reason error, disputed bool) {
+	c := &m.confirmation
+	defer c.release()
+	c.disputed.Store(disputed)
+	last := c.refused()
+	if fmt.Sprint(last) == fmt.Sprint(reason) {
+		return
+	}
+	c.refusal.Store(&reason)
+	if reason != nil {
+		m.health.Set(reason, true)
+		m.logger.Warn("this member votes, but serves no keys", zap.Error(reason))
+	}
+	m.health.Set(last, false)
+}
+
+// awaitCompared holds a request back while the comparison runs. Errors: those of a request that times out, and that of ctx.
+func (m *Member) awaitCompared(ctx context.Context) error {
+	select {
+	case <-m.confirmation.compared:
+		return nil
+	default:
+	}
+	begun := time.Now()
+	limited, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout())
+	defer cancel()
+	err := m.stopper.Await(limited, m.confirmation.compared)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return m.leadership.TimeoutError(begun)
+	}
+	return err
+}
+
+// Compared is closed once the comparison that CompareFirst waits for is decided, or has turned out to need members that are down.
+func (m *Member) Compared() <-chan struct{} { return m.confirmation.compared }
+
+// CompareFirst waits until a majority has confirmed the data that the member started with. After ErrDiffers it must not serve.
+// Other errors: ErrStopped, that of ctx, and those of the disk.
+func (m *Member) CompareFirst(ctx context.Context) error {
+	if err := m.stopper.Await(ctx, m.confirmation.decided); err != nil {
+		return err
+	}
+	return m.confirmation.err
+}

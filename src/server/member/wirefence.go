@@ -1,0 +1,67 @@
+package member
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/server/internal/fence"
+	"quoin.dev/server/internal/lineage"
+	"quoin.dev/server/membership"
+	"quoin.dev/server/raftnode"
+)
+
+// listenFirst is how long an empty member that --initial-cluster lists alone waits to be contacted by a cluster that has grown from
+// it. Peers try every 100 ms.
+const listenFirst = 300 * time.Millisecond
+
+func (m *Member) openFence() (err error) {
+	o := fence.Options{DataDir: m.cfg.DataDir, AutoRejoin: m.cfg.Cluster.AutoRejoin}
+	if len(m.dir.Founders) == 1 && m.cfg.Explicit("initial-cluster") {
+		o.Listen = listenFirst
+	}
+	m.fence, err = fence.Open(o, fence.Data{
+		MemberID: m.id, ClusterID: m.clusterID, FS: m.dir.WALOptions.FS, WALDir: m.cfg.WALPath(), Position: m.dir.WAL.Position,
+		Log: m.dir.Log, Applied: m.store.ConsistentIndex(), Bootstraps: len(m.dir.Founders) > 0, Forced: m.dir.Forced(),
+		Origin: func() (lineage.Origin, error) {
+			revision, hash, err := m.store.Fingerprint()
+			return lineage.Origin{Revision: revision, Hash: hash}, err
+		},
+	})
+	return err
+}
+
+func (m *Member) wireFence() {
+	m.fence.Deps = fence.Deps{
+		Logger: m.logger, Stopper: m.stopper, Health: m.health, Client: m.peers.HTTP, Applied: m.store.Applied, Reads: m.reads, Node: m.node,
+		Members: func() []membership.Member {
+			if m.dir.Forcing() {
+				return nil // the others are about to be removed
+			}
+			return m.topology.Members()
+		},
+		IsPeer:       func(id uint64) bool { return m.dir.Accepts(id) && !m.store.Cluster().IsRemoved(id) },
+		Disputed:     m.confirmation.disputed.Load,
+		SendSnapshot: func(message *raftpb.Message) { m.snapshots.Send(message) },
+		OnFatal:      m.fatal,
+	}
+}
+
+// activeSince returns since when a peer has been connected. A rejoining one counts as down, since no quorum can rely on it.
+func (m *Member) activeSince(id uint64) time.Time {
+	if !m.fence.Votes(id) {
+		return time.Time{}
+	}
+	return m.transport.ActiveSince(id)
+}
+
+// snapshotNode reports the result of a transfer to the fence as well as to raft.
+type snapshotNode struct {
+	*raftnode.Node
+	fence *fence.Fence
+}
+
+func (n snapshotNode) ReportSnapshot(id uint64, ok bool) {
+	n.fence.SnapshotSent(id, ok)
+	n.Node.ReportSnapshot(id, ok)
+}
