@@ -30,8 +30,7 @@ const (
 // are real files. Their system calls are intercepted instead: each pwrite saves the old sectors until the next sync, and a power loss
 // restores some of them. Creating, appending to and renaming those files is durable at once.
 type disk struct {
-	dir      string
-	wal      *vfs.Mem
+	volume
 	unsynced map[uint64]*undoLog // by inode
 
 	syncTime            time.Duration
@@ -49,7 +48,7 @@ type undoLog struct {
 }
 
 func newDisk(dir string, syncTime time.Duration) *disk {
-	return &disk{dir: dir, wal: vfs.NewMem(), unsynced: map[uint64]*undoLog{}, syncTime: syncTime}
+	return &disk{volume: volume{dir, vfs.NewMem()}, unsynced: map[uint64]*undoLog{}, syncTime: syncTime}
 }
 
 // mount returns the file system of the WAL for a process.

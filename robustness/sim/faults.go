@@ -56,6 +56,10 @@ var faults = map[string]fault{
 	"full-disk":       {run: func(m *machine, s strike) { s.hold(&m.disk.full) }},
 	"failing-fsync":   {run: func(m *machine, s strike) { s.hold(&m.disk.failing) }},
 
+	"wipe":     {run: wipe},
+	"rollback": {run: rollback},
+	"restore":  {run: restoreOne},
+
 	"catch-up": {run: catchUp, single: true, global: true},
 
 	"defragment":    {run: defragment},

@@ -40,6 +40,11 @@ type machine struct {
 	retiring  bool   // its removal has been requested
 	peers     string // --initial-cluster
 
+	volumes   int  // made so far
+	swapped   bool // it has had another volume, so it may have forgotten something
+	forgetful bool // a fault that makes it forget is not over
+	forced    bool // --force-new-cluster
+
 	process *process // nil while it is down
 	holds   int      // faults that keep it down
 	exited  []history.Process
@@ -67,11 +72,7 @@ func (m *machine) target() workload.Target {
 
 // boot starts the member for the first time, and from then on restarts it whenever it is down and no fault holds it.
 func (m *machine) boot() {
-	var peers []string
-	for _, other := range m.world.members() {
-		peers = append(peers, other.name+"="+other.peerURL())
-	}
-	m.peers = strings.Join(peers, ",")
+	m.listPeers()
 	go func() {
 		for ; m.inCluster; time.Sleep(around(restartDelay)) {
 			if m.holds > 0 {
@@ -87,6 +88,15 @@ func (m *machine) boot() {
 	}()
 }
 
+// listPeers sets --initial-cluster to the present members.
+func (m *machine) listPeers() {
+	var peers []string
+	for _, other := range m.world.members() {
+		peers = append(peers, other.name+"="+other.peerURL())
+	}
+	m.peers = strings.Join(peers, ",")
+}
+
 func (m *machine) config() *config.Config {
 	flags := append([]string{
 		"--name=" + m.name, "--data-dir=" + m.disk.dir, "--wal-dir=" + walDir, "--initial-cluster=" + m.peers,
@@ -94,6 +104,9 @@ func (m *machine) config() *config.Config {
 	}, m.world.setup.Flags...)
 	if m.joined {
 		flags = append(flags, "--initial-cluster-state=existing")
+	}
+	if m.forced {
+		flags = append(flags, "--force-new-cluster")
 	}
 	cfg, err := config.Parse(flags, func(string) (string, bool) { return "", false })
 	must(err)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -40,8 +41,13 @@ func (p *process) observe() {
 		}
 		for _, reason := range s.Unwell {
 			state.Alarms = append(state.Alarms, reason.Error())
+			if errors.Is(reason, member.ErrRejoining) && !p.machine.swapped || errors.Is(reason, member.ErrDiverged) && !p.machine.forgetful && !w.ended {
+				w.problem("expected %s to stay in the cluster, found: %v", p.machine.name, reason)
+			}
 		}
-		w.record.States = append(w.record.States, state)
+		if !w.ended {
+			w.record.States = append(w.record.States, state)
+		}
 	}
 }
 
@@ -91,10 +97,14 @@ func (m *machine) end() (history.End, error) {
 	return end, err
 }
 
+func (w *world) reconfigured() bool {
+	return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.joined || !m.inCluster })
+}
+
 // checkOptions tells the checks during which faults the cluster need not be available.
 func (w *world) checkOptions() check.Options {
 	// The checks count a quorum among the founders, which is wrong once the membership has changed.
-	changed := slices.ContainsFunc(w.machines, func(m *machine) bool { return m.joined || !m.inCluster })
+	changed := w.reconfigured()
 	o := check.Options{Dir: w.dir, Bounds: map[string]check.Bound{}}
 	for name, f := range faults {
 		o.Bounds[name] = check.Bound{NoQuorum: f.global || changed}

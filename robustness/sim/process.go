@@ -35,9 +35,10 @@ type process struct {
 	logger     *zap.Logger
 	member     *member.Member // nil while it starts
 	sockets    []io.Closer
-	leads      bool // at the last sample
-	pauses     int  // faults that keep it frozen
-	diskFailed bool // it got an injected error, so it may exit
+	leads      bool              // at the last sample
+	pauses     int               // faults that keep it frozen
+	diskFailed bool              // it got an injected error, so it may exit
+	knownTo    map[*machine]bool // the members that have saved its identity
 
 	exit    func() // closes exiting; the machine then kills the process
 	exiting <-chan struct{}
@@ -45,7 +46,7 @@ type process struct {
 
 func startProcess(m *machine) *process {
 	exiting, exit := context.WithCancel(context.Background())
-	p := &process{machine: m, started: m.world.now(), exit: exit, exiting: exiting.Done()}
+	p := &process{machine: m, started: m.world.now(), exit: exit, exiting: exiting.Done(), knownTo: map[*machine]bool{}}
 	format := zap.NewProductionEncoderConfig()
 	format.EncodeTime = func(_ time.Time, out zapcore.PrimitiveArrayEncoder) { // without the clock's offset
 		out.AppendString(m.world.began.Add(m.world.now()).UTC().Format("2006-01-02T15:04:05.000000Z"))
@@ -69,7 +70,7 @@ func (p *process) main() {
 		return
 	}
 	p.member = running
-	go (&http.Server{Handler: running.PeerHandler(), ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
+	go (&http.Server{Handler: p.noteReports(running.PeerHandler()), ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
 	go func() {
 		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, member.ErrStopped) {
 			p.fail(err)

@@ -24,7 +24,9 @@ type Setup struct {
 	YieldOneIn int
 	// FoundingPowerCut cuts the power of each member during one of its first syncs.
 	FoundingPowerCut bool
-	Load             []workload.Kind
+	// Disaster ends the run with an outage in which any number of members lose their volumes.
+	Disaster bool
+	Load     []workload.Kind
 }
 
 func (s Setup) String() string {
@@ -67,12 +69,17 @@ func SetupOf(p *plan.Plan) Setup {
 	s.FoundingPowerCut = r.IntN(10) == 0
 	s.Load = drawLoad(r)
 	s.Flags = drawFlags(r, s.Load)
+	s.Disaster = r.IntN(2) == 0 && s.Members > 1 && !hasKind(s.Load, "auth")
 	return s
+}
+
+func hasKind(load []workload.Kind, names ...string) bool {
+	return slices.ContainsFunc(load, func(k workload.Kind) bool { return slices.Contains(names, k.Name()) })
 }
 
 func drawFlags(r *rand.Rand, load []workload.Kind) []string {
 	timing := pick(r, [2]int{100, 1000}, [2]int{100, 500}, [2]int{50, 300}, [2]int{170, 900})
-	if slices.ContainsFunc(load, func(k workload.Kind) bool { return k.Name() == "leases" || k.Name() == "locks" }) {
+	if hasKind(load, "leases", "locks") {
 		timing[1] = max(timing[1], 800) // the model assumes a minimum lease TTL of 2 s, which follows from the election timeout
 	}
 	return []string{

@@ -10,7 +10,6 @@ import (
 	"context"
 	cryptorand "crypto/rand"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -26,8 +25,6 @@ import (
 	"quoin.dev/quoin/robustness/plan"
 	"quoin.dev/quoin/robustness/sim/simruntime"
 	"quoin.dev/quoin/robustness/workload"
-
-	"quoin.dev/server/member"
 )
 
 // recoveryTimeout is how long a cluster without faults may take until every member serves.
@@ -42,16 +39,18 @@ type world struct {
 	machines []*machine // removed ones included
 	load     *workload.Workload
 	record   *history.Record
-	// problems are violations that the record does not show, such as a cluster that never recovers.
-	problems []history.Finding
+	// violations are those that the record does not show, such as a cluster that never recovers, by check.
+	violations map[string][]history.Finding
+	ended      bool // the record is complete
 
-	settling      sync.Mutex // synctest.Wait allows only one caller
-	reconfiguring sync.Mutex // one membership change at a time
+	settling      sync.Mutex   // synctest.Wait allows only one caller
+	reconfiguring sync.RWMutex // one membership change at a time, and none while a member forgets
 }
 
 // Run plays a plan and returns the checked record. It keeps the members' files in dir. A process can call it only once.
 func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 	w := &world{setup: SetupOf(p), dir: dir, record: &history.Record{Scenario: p.Scenario, Seed: p.Seed, Host: "the simulator"}}
+	w.violations = map[string][]history.Finding{}
 	var key [32]byte
 	binary.BigEndian.PutUint64(key[:], p.Seed)
 	cryptorand.Reader = rand.NewChaCha8(key) // raft draws its election timeouts from it
@@ -72,8 +71,17 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 	check.Run(t.Context(), w.record, w.checkOptions())
 	w.record.Verdicts = append(w.record.Verdicts, history.Verdict{
 		Check: "recovery", What: "Without faults every member serves, and maintenance completes.",
-		Judged: fmt.Sprintf("%d members", len(w.members())), Findings: w.problems,
+		Judged: fmt.Sprintf("%d members", len(w.members())),
 	})
+	for i, v := range w.record.Verdicts {
+		if found := w.violations[v.Check]; found != nil {
+			w.record.Verdicts[i].Findings, w.record.Verdicts[i].Skipped = append(v.Findings, found...), ""
+			delete(w.violations, v.Check)
+		}
+	}
+	for name, found := range w.violations { // TEMP
+		w.record.Verdicts = append(w.record.Verdicts, history.Verdict{Check: name, Findings: found})
+	}
 	return w.record
 }
 
@@ -92,7 +100,7 @@ func (w *world) play(p *plan.Plan) {
 	}
 	steps.Wait()
 	recorder := workload.NewRecorder()
-	if !w.awaitServing() || !w.startLoad(recorder) {
+	if !w.awaitServing(w.members()) || !w.startLoad(recorder) {
 		return
 	}
 	for _, step := range p.Steps {
@@ -100,13 +108,16 @@ func (w *world) play(p *plan.Plan) {
 	}
 	time.Sleep(time.Duration(p.Duration))
 	steps.Wait()
-	w.awaitServing()
+	w.awaitServing(w.members())
 	w.record.Stopping = w.now()
 	w.load.Stop()
 	w.record.Loaded = w.load.Loaded()
 	w.record.Operations, w.record.Watches = recorder.Operations(), recorder.Watches()
 	w.recordEnds()
-	w.record.Duration = w.now()
+	w.record.Duration, w.ended = w.now(), true
+	if w.setup.Disaster && !w.reconfigured() && len(w.violations) == 0 {
+		w.playDisaster()
+	}
 }
 
 func (w *world) startLoad(recorder *workload.Recorder) bool {
@@ -139,8 +150,10 @@ func (w *world) settle() {
 	synctest.Wait()
 }
 
-func (w *world) problem(format string, args ...any) {
-	w.problems = append(w.problems, history.Finding{At: w.now(), Text: fmt.Sprintf(format, args...)})
+func (w *world) problem(format string, args ...any) { w.violation("recovery", format, args...) }
+
+func (w *world) violation(check, format string, args ...any) {
+	w.violations[check] = append(w.violations[check], history.Finding{At: w.now(), Text: fmt.Sprintf(format, args...)})
 }
 
 // members returns the machines that belong to the cluster.
@@ -162,19 +175,10 @@ func (w *world) retry(what string, timeout time.Duration, f func() error) bool {
 	}
 }
 
-// awaitServing waits until every member has published itself and serves a linearizable read.
-func (w *world) awaitServing() bool {
-	return !slices.ContainsFunc(w.members(), func(m *machine) bool {
-		return !w.retry(m.name+" to serve", recoveryTimeout, func() error {
-			return m.call(func(ctx context.Context, running *member.Member) error {
-				select {
-				case <-running.Ready():
-					return running.ReadLatest(ctx)
-				case <-ctx.Done():
-					return errors.New("it is not ready")
-				}
-			})
-		})
+// awaitServing waits until each of the members serves.
+func (w *world) awaitServing(members []*machine) bool {
+	return !slices.ContainsFunc(members, func(m *machine) bool {
+		return !w.retry(m.name+" to serve", recoveryTimeout, func() error { return m.call(serves) })
 	})
 }
 

@@ -46,7 +46,7 @@ func TestInitial(t *testing.T) {
 			later: func(w *world) { w.hashes[2] = same(2) }, want: ErrDiffers},
 		"no comparison succeeds":                {hashes: [3]uint32{1, 1, 1}, prepare: down(2, 3), want: undecided},
 		"compacted all the time":                {hashes: [3]uint32{1, 1, 1}, prepare: down(1), want: undecided},
-		"the others have more revisions":        {hashes: [3]uint32{1, 1, 1}, prepare: ahead, want: ErrDiffers},
+		"the others have more revisions":        {hashes: [3]uint32{1, 1, 1}, prepare: ahead, want: ErrDiffers, disputed: true},
 		"learners do not outvote a voter":       {hashes: [3]uint32{1, 2, 2}, voters: []uint64{1}},
 		"a learner needs the voters":            {hashes: [3]uint32{1, 2, 1}, voters: []uint64{2}, want: ErrDiffers},
 		"a majority need not wait for the rest": {hashes: [3]uint32{1, 1, 1}, prepare: func(w *world) { w.slow[3] = 2 * time.Hour }},

@@ -24,6 +24,7 @@ type Network struct {
 	conns     map[*conn]link
 	delay     func(from, to string) time.Duration
 	healed    chan struct{} // closed and replaced whenever a link is healed
+	dialed    int           // connections so far; each gets its number as its source port
 }
 
 // link is an unordered pair of hosts.
@@ -144,8 +145,10 @@ func (n *Network) connect(from *Host, address string) (net.Conn, <-chan struct{}
 		return nil, n.healed, nil
 	}
 	there, back := newHalf(n, from.name, l.host.name), newHalf(n, l.host.name, from.name)
-	client := &conn{network: n, in: back, out: there, local: addr(from.name + ":0"), remote: addr(address)}
-	server := &conn{network: n, in: there, out: back, local: addr(address), remote: addr(from.name + ":0")}
+	n.dialed++
+	source := addr(fmt.Sprint(from.name, ":", n.dialed))
+	client := &conn{network: n, in: back, out: there, local: source, remote: addr(address)}
+	server := &conn{network: n, in: there, out: back, local: addr(address), remote: source}
 	select {
 	case l.queue <- server:
 	default:

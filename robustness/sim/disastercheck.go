@@ -1,0 +1,171 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The checks of a disaster. The lab has the same for real processes.
+const (
+	checkVotes    = "forgetful-vote"
+	checkHistory  = "one-history"
+	checkOnlyCopy = "only-copy"
+)
+
+func (d *disaster) find(check, format string, args ...any) {
+	var fates []string
+	for _, m := range d.machines {
+		f := d.fates[m]
+		fates = append(fates, fmt.Sprintf("%s %s (epoch %d, bump %d)", m.name, f.kind, f.epoch, f.bump))
+	}
+	d.violation(check, "%s; %s", fmt.Sprintf(format, args...), strings.Join(fates, ", "))
+}
+
+// check judges the state that the members have reached.
+func (d *disaster) check() {
+	served, serving := d.readAll()
+	missing := lacks(served, d.written)
+	switch {
+	case len(serving) == 0:
+		rareStuck.Reach()
+	case len(missing) == 0:
+		rareHealed.Reach()
+	case !d.unsuspectingQuorum():
+		d.find(checkVotes, "expected every quorum to have a member that knows what another has forgotten, found %s serving without %v", serving[0].name, missing)
+	default:
+		rareForked.Reach()
+	}
+	if d.mustHeal() {
+		for _, m := range d.machines {
+			if !slices.Contains(serving, m) && d.fates[m].kind != restored {
+				_, _, err := m.read()
+				d.find("recovery", "expected a cluster with an intact majority to heal, found at %s: %v", m.name, err)
+			}
+		}
+	}
+	// Only the members that do not serve can have more.
+	if missing := lacks(served, d.survivors()); len(missing) > 0 {
+		d.rescue(serving, missing)
+	}
+}
+
+// readAll returns the keys that the cluster serves, and the members that serve them.
+func (d *disaster) readAll() (served keys, serving []*machine) {
+	var revision int64
+	for _, m := range d.machines {
+		found, at, err := m.read()
+		if err != nil {
+			continue
+		}
+		if len(serving) > 0 && (at != revision || !maps.Equal(found, served)) {
+			d.find(checkHistory, "expected linearizable reads to agree, found %d keys up to revision %d at %s, and %d up to %d at %s",
+				len(served), revision, serving[0].name, len(found), at, m.name)
+		}
+		served, revision, serving = found, at, append(serving, m)
+	}
+	return served, serving
+}
+
+// lacks returns the wanted keys that are missing.
+func lacks(found, wanted keys) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(wanted)), func(key string) bool { return found[key] })
+}
+
+// survivors returns the acknowledged writes that are certain to be on some volume after the outage.
+func (d *disaster) survivors() keys {
+	newest, holders := -1, 0
+	last := len(d.epochs) - 1
+	for _, f := range d.fates {
+		if f.epoch == last {
+			holders++
+		} else {
+			newest = max(newest, f.epoch)
+		}
+	}
+	// A write just before the outage is only known to be on a quorum of the members that were up.
+	if quorum := len(d.machines)/2 + 1; holders+quorum > len(d.epochs[last].up) {
+		newest = last
+	} else if holders > 0 {
+		newest = last - 1
+	}
+	if newest < 0 {
+		return nil
+	}
+	return d.epochs[newest].written
+}
+
+// rescue does what the manual says, for each member that does not serve: it forces a new cluster. Some member must have each key.
+func (d *disaster) rescue(serving []*machine, missing []string) {
+	for _, m := range d.machines {
+		m.holds = 1
+		m.kill()
+	}
+	for _, m := range d.machines {
+		if slices.Contains(serving, m) || d.fates[m].kind == wiped || len(missing) == 0 {
+			continue
+		}
+		m.holds, m.forced = 0, true
+		d.retry(m.name+" to serve as a new cluster", recoveryTimeout, func() error {
+			found, _, err := m.read()
+			if err == nil {
+				missing = slices.DeleteFunc(missing, func(key string) bool { return found[key] })
+			}
+			return err
+		})
+		m.holds = 1
+		m.kill()
+		time.Sleep(restartDelay)
+	}
+	if len(missing) > 0 {
+		d.find(checkOnlyCopy, "expected acknowledged writes that a member still had to survive, found that nobody has %v", missing)
+	}
+}
+
+// unsuspectingQuorum reports whether a quorum exists that includes a member that has forgotten something, and in which nobody can
+// know that. Such a quorum may continue from what it has.
+func (d *disaster) unsuspectingQuorum() bool {
+	for set := 1; set < 1<<len(d.machines); set++ {
+		var group []*machine
+		for i, m := range d.machines {
+			if set&(1<<i) != 0 {
+				group = append(group, m)
+			}
+		}
+		forgot := slices.ContainsFunc(group, func(m *machine) bool { return d.fates[m].kind != kept })
+		suspects := slices.ContainsFunc(group, func(a *machine) bool {
+			return slices.ContainsFunc(group, func(b *machine) bool { return d.canTell(a, b) })
+		})
+		if len(group) > len(d.machines)/2 && forgot && !suspects {
+			return true
+		}
+	}
+	return false
+}
+
+// canTell reports whether a witness can tell that it must not form a cluster with a member.
+func (d *disaster) canTell(witness, m *machine) bool {
+	own, other := d.fates[witness], d.fates[m]
+	if own.kind == restored || other.kind == restored {
+		return own != other
+	}
+	for i := other.epoch + 1; i <= own.epoch; i++ {
+		if up := d.epochs[i].up; slices.Contains(up, witness) && slices.Contains(up, m) {
+			return true
+		}
+	}
+	return false
+}
+
+// mustHeal reports whether a majority has kept its volumes, and nothing can have happened behind its back.
+func (d *disaster) mustHeal() bool {
+	intact := 0
+	for _, f := range d.fates {
+		if f.kind == kept {
+			intact++
+		}
+	}
+	return intact > len(d.machines)/2 && !d.unsuspectingQuorum()
+}

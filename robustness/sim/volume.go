@@ -1,0 +1,95 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/member"
+	"quoin.dev/utl/restore"
+)
+
+// volume is the contents of a disk: a data directory and its WAL.
+type volume struct {
+	dir string
+	wal *vfs.Mem
+}
+
+// newVolume returns an empty volume. Each has its own directory, because killed processes still have their files open.
+func (m *machine) newVolume() volume {
+	m.volumes++
+	return volume{dir: filepath.Join(m.world.dir, fmt.Sprint(m.name, ".data.", m.volumes)), wal: vfs.NewMem()}
+}
+
+// copyVolume takes a snapshot of the disk at one instant, as a hypervisor does.
+func (m *machine) copyVolume() volume {
+	m.world.settle()
+	v := m.newVolume()
+	v.wal = m.disk.wal.PowerCut(func() bool { return true })
+	must(os.CopyFS(v.dir, os.DirFS(filepath.Clean(m.disk.dir))))
+	must(os.RemoveAll(filepath.Join(v.dir, "member", "wal"))) // what exportWAL has left
+	return v
+}
+
+// swapVolume kills the member and gives it another volume.
+func (m *machine) swapVolume(v volume) {
+	m.kill()
+	m.disk.volume = v
+	clear(m.disk.unsynced)
+	m.swapped = true
+}
+
+// saveSnapshot saves the member's database to a file, and returns its name.
+func (m *machine) saveSnapshot() (path string, err error) {
+	var data []byte
+	err = m.call(func(_ context.Context, running *member.Member) error {
+		db, err := running.OpenDatabase()
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		data, err = io.ReadAll(db)
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	path = m.newVolume().dir + ".db"
+	return path, os.WriteFile(path, data, 0o600)
+}
+
+// restoredVolume restores a snapshot for this member of the original cluster, so that all IDs stay the same.
+func (m *machine) restoredVolume(snapshot string, bump uint64) volume {
+	v := m.newVolume()
+	must(restore.Run(context.Background(), restore.Options{
+		Snapshot: snapshot, SkipHashCheck: true, Name: m.name, DataDir: v.dir, PeerURLs: []string{m.peerURL()}, InitialCluster: m.peers,
+		Token: config.DefaultClusterToken, BumpRevision: bump, MarkCompacted: bump > 0, Logger: zap.NewNop(),
+		Progress: func(string, int64) func(int64) { return func(int64) {} },
+	}))
+	from := filepath.Join(v.dir, "member", "wal")
+	segments, err := filepath.Glob(filepath.Join(from, "*.wal"))
+	must(err)
+	must(vfs.MkdirAll(v.wal, walDir, 0o700))
+	for _, segment := range segments {
+		file, err := os.Open(segment)
+		must(err)
+		name := filepath.Join(walDir, filepath.Base(segment))
+		must(vfs.WriteFile(v.wal, name, name+".tmp", 0o600, func(w io.Writer) error {
+			_, err := io.CopyN(w, file, restoredWALBytes)
+			return err
+		}))
+		must(file.Close())
+	}
+	must(os.RemoveAll(from))
+	return v
+}
+
+// restoredWALBytes is more than a restore writes to its segment. The rest is preallocated.
+const restoredWALBytes = 16 << 10

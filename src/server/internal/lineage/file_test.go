@@ -1,0 +1,45 @@
+package lineage
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"quoin.dev/pkg/vfs"
+)
+
+// A power cut during a save leaves that state or the one before it.
+func TestFileSurvivesPowerCuts(t *testing.T) {
+	w := NewWithT(t)
+	r := rand.New(rand.NewPCG(1, 2))
+	disk := vfs.NewMem()
+	w.Expect(vfs.MkdirAll(disk, "/wal", 0o700)).To(Succeed())
+	var cuts []*vfs.Mem
+	cutting := vfs.NewFault(disk, vfs.Rule{Op: vfs.OpSync, Fail: func() error {
+		cuts = append(cuts, disk.PowerCut(func() bool { return r.IntN(4) > 0 }))
+		return nil
+	}})
+	file, stored, err := OpenFile(cutting, "/wal")
+	w.Expect(err).NotTo(HaveOccurred())
+	w.Expect(stored).To(BeNil())
+
+	s := member(1, 2, logOf("", 1, 2))
+	w.Expect(file.Save(*s)).To(Succeed())
+	for round := range uint64(100) {
+		before := s.Clone()
+		s.Directory = s.Directory.Restarted(round)
+		s.Peers[2+round%20] = s.Directory // it outgrows a block
+		cuts = nil
+		w.Expect(file.Save(*s)).To(Succeed())
+		w.Expect(cuts).NotTo(BeEmpty())
+		for _, cut := range cuts {
+			_, stored, err := OpenFile(cut, "/wal")
+			w.Expect(err).NotTo(HaveOccurred())
+			w.Expect(stored).To(Or(Equal(s), Equal(&before)))
+		}
+		_, stored, err := OpenFile(disk.PowerCut(nil), "/wal")
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(stored).To(Equal(s))
+	}
+}

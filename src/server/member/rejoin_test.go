@@ -1,0 +1,279 @@
+package member
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+
+	. "github.com/onsi/gomega"
+	"go.uber.org/zap"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/wal"
+)
+
+// wipe stops a member and takes its data directory away. It returns a function that puts the directory back.
+func (c *trio) wipe(t *testing.T, i int) (putBack func()) {
+	t.Helper()
+	c.stop(i)
+	aside := filepath.Join(t.TempDir(), "aside")
+	NewWithT(t).Expect(os.Rename(c.cfgs[i].DataDir, aside)).To(Succeed())
+	return func() {
+		c.stop(i)
+		NewWithT(t).Expect(os.RemoveAll(c.cfgs[i].DataDir)).To(Succeed())
+		NewWithT(t).Expect(os.Rename(aside, c.cfgs[i].DataDir)).To(Succeed())
+	}
+}
+
+// backUp restarts a member, and copies its directory in between. It returns a function that stops it and puts the copy back.
+func (c *trio) backUp(t *testing.T, i int) (rollBack func()) {
+	t.Helper()
+	original := c.cfgs[i].DataDir
+	c.stop(i)
+	c.cfgs[i].DataDir = filepath.Join(t.TempDir(), "continued")
+	NewWithT(t).Expect(os.CopyFS(c.cfgs[i].DataDir, os.DirFS(original))).To(Succeed())
+	c.start(t, i)
+	return func() {
+		c.stop(i)
+		c.cfgs[i].DataDir = original
+	}
+}
+
+// expectServes waits until a member votes and has a key.
+func expectServes(t *testing.T, m *Member, key, value string) {
+	t.Helper()
+	w := NewWithT(t)
+	w.Eventually(m.Ready(), soon).Should(BeClosed())
+	w.Eventually(m.reasons, soon).Should(BeEmpty())
+	w.Expect(m.ReadIndex(t.Context())).To(Succeed())
+	w.Expect(m.get(t, key)).To(Equal(value))
+}
+
+// expectExit starts a member that must give up, and returns why.
+func expectExit(t *testing.T, cfg *config.Config) error {
+	t.Helper()
+	fatal := make(chan error, 1)
+	m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { fatal <- err }})
+	if err != nil {
+		return err
+	}
+	defer m.Stop()
+	NewWithT(t).Eventually(fatal, soon).Should(Receive(&err))
+	return err
+}
+
+func quickElections(cfg *config.Config) { cfg.Raft.ElectionTimeout = 10 * cfg.Raft.HeartbeatInterval }
+
+// etcd#10166, bitnami/charts#15783
+func TestForgetfulMemberRejoins(t *testing.T) {
+	for _, how := range []string{"emptied", "rolled back", "without its lineage"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			w := NewWithT(t)
+			c := newTrio(t, nil)
+			c.start(t, 0, 1, 2)
+			id, rollBack := c.members[1].id, c.backUp(t, 1)
+			c.members[1].put(t, "a", "1")
+			switch how {
+			case "emptied":
+				c.wipe(t, 1)
+			case "rolled back":
+				rollBack()
+			default:
+				c.stop(1)
+				for _, name := range wal.LineageFiles {
+					w.Expect(os.Remove(filepath.Join(c.cfgs[1].WALPath(), name))).To(Succeed())
+				}
+			}
+			c.launch(t, 1)
+			expectServes(t, c.members[1], "a", "1")
+			w.Expect(c.members[1].id).To(Equal(id))
+
+			c.stop(0)
+			c.members[1].put(t, "needs", "its vote")
+			c.stop(1)
+			c.start(t, 1)
+			expectServes(t, c.members[1], "needs", "its vote")
+		})
+	}
+}
+
+// dragonboat#256, KAFKA-14077: the write is on member 0 alone, and the other two come up first.
+func TestForgetfulMemberDoesNotElectAStaleOne(t *testing.T) {
+	for _, how := range []string{"emptied", "rolled back"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			w := NewWithT(t)
+			c := newTrio(t, quickElections)
+			c.start(t, 0, 1, 2)
+			forget := c.backUp(t, 1)
+			w.Eventually(c.members[2].activeSince, soon).WithArguments(c.members[1].id).ShouldNot(BeZero(), "it has met the new process")
+			c.stop(2)
+			c.members[0].put(t, "acknowledged", "yes")
+			if forget(); how == "emptied" {
+				c.wipe(t, 1)
+			}
+			c.stop(0)
+
+			c.launch(t, 1)
+			c.launch(t, 2)
+			w.Eventually(c.members[1].NotFounded, soon).Should(MatchError(And(HavePrefix(ErrRejoining.Error()), ContainSubstring("--force-new-cluster"))))
+			w.Eventually(func() []error { return c.members[2].Status().PeerProblems }, soon).Should(HaveLen(1))
+			w.Consistently(c.members[2].node.Leader, 3*c.cfgs[2].Raft.ElectionTimeout).Should(BeZero())
+
+			c.launch(t, 0)
+			for _, m := range c.members {
+				expectServes(t, m, "acknowledged", "yes")
+			}
+		})
+	}
+}
+
+// Volumes that failed to mount come back.
+func TestOriginalDirectoriesAreAcceptedUntilAMemberHasRejoined(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := newTrio(t, quickElections)
+	c.start(t, 0, 1, 2)
+	c.members[0].put(t, "a", "1")
+	putBack := []func(){c.wipe(t, 1), c.wipe(t, 2)}
+	for i := range putBack {
+		c.launch(t, i+1)
+		w.Eventually(c.members[i+1].NotFounded, soon).Should(MatchError(ErrRejoining))
+	}
+	putBack[0]()
+	c.launch(t, 1)
+	expectServes(t, c.members[2], "a", "1")
+
+	// Now the original is the old copy.
+	c.members[2].put(t, "a", "2")
+	putBack[1]()
+	c.launch(t, 2)
+	expectServes(t, c.members[2], "a", "2")
+}
+
+// camunda#30290
+func TestIntactMemberKeepsItsDataFromAForgetfulMajority(t *testing.T) {
+	for _, how := range []string{"emptied", "rolled back"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			w := NewWithT(t)
+			c := newTrio(t, func(cfg *config.Config) {
+				quickElections(cfg)
+				cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 5, 1
+			})
+			c.start(t, 0, 1, 2)
+			older := [3]string{t.TempDir(), t.TempDir(), t.TempDir()}
+			if how == "rolled back" {
+				for i := range c.members {
+					c.stop(i)
+					w.Expect(os.CopyFS(older[i], os.DirFS(c.cfgs[i].DataDir))).To(Succeed())
+				}
+				c.start(t, 0, 1, 2)
+			}
+			c.members[0].put(t, "only", "copy")
+			for i := range c.members {
+				c.stop(i)
+			}
+			c.cfgs[1].DataDir, c.cfgs[2].DataDir = older[1], older[2]
+			c.start(t, 1, 2)
+			for range 30 {
+				c.members[1].put(t, "new", "history")
+			}
+
+			c.launch(t, 0)
+			w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(And(HavePrefix(ErrDiverged.Error()), ContainSubstring("--force-new-cluster"))))
+			w.Eventually(func() []error { return c.members[1].Status().PeerProblems }, soon).Should(HaveLen(1))
+			c.members[1].put(t, "new", "history")
+			w.Expect(c.members[0].get(t, "new")).To(BeEmpty())
+
+			for i := range c.members {
+				c.stop(i)
+			}
+			c.cfgs[0].Storage.ForceNewCluster = true
+			c.launch(t, 0)
+			expectServes(t, c.members[0], "only", "copy")
+		})
+	}
+}
+
+func TestSecondProcessDoesNotDisplaceAMember(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := newTrio(t, nil)
+	c.start(t, 0, 1, 2)
+	old := c.cfgs[1].DataDir
+	c.backUp(t, 1)
+	for _, dir := range []string{t.TempDir(), old} {
+		second := *c.cfgs[1]
+		second.DataDir = dir
+		w.Expect(expectExit(t, &second)).To(MatchError(ContainSubstring("another process is running as this member")))
+	}
+	c.stop(0)
+	c.members[1].put(t, "needs", "its vote")
+	w.Expect(c.members[1].reasons()).To(BeEmpty())
+}
+
+// asEtcd makes a member look like one that does not know package fence.
+func (c *trio) asEtcd(i int) {
+	handler := c.members[i].PeerHandler()
+	var front http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case peerhttp.LineagePath:
+			http.NotFound(w, r)
+		case "/members":
+			membership.Handler(c.members[i].store.Cluster(), c.members[i].clusterID).ServeHTTP(w, r)
+		default:
+			handler.ServeHTTP(w, r)
+		}
+	})
+	c.handlers[i].Store(&front)
+}
+
+func TestForgetfulMemberExitsIfItMayNotRejoin(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := newTrio(t, nil)
+	c.start(t, 0, 1, 2)
+	rollBack := c.backUp(t, 1)
+	c.members[1].put(t, "a", "1")
+	rollBack()
+	c.cfgs[1].Cluster.AutoRejoin = false
+	w.Expect(expectExit(t, c.cfgs[1])).To(MatchError(And(ContainSubstring("shorter than what it has acknowledged"), ContainSubstring("--auto-rejoin"))))
+	c.wipe(t, 1)
+	w.Expect(expectExit(t, c.cfgs[1])).To(MatchError(ContainSubstring("has already been bootstrapped")))
+
+	c.cfgs[1].Cluster.AutoRejoin = true
+	c.stop(2)
+	c.asEtcd(0)
+	w.Expect(expectExit(t, c.cfgs[1])).To(MatchError(ContainSubstring("has already been bootstrapped")))
+	w.Expect(c.cfgs[1].DataDir).NotTo(BeADirectory())
+}
+
+// The flags of a founder still say "new" after it was replaced.
+func TestReplacedFounderTakesItsNewID(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := newTrio(t, lenient)
+	c.start(t, 0, 1, 2)
+	c.members[0].put(t, "a", "1")
+	removed := c.members[1].id
+	c.wipe(t, 1)
+	leader := c.members[c.awaitLeader(t)]
+	_, err := leader.RemoveMember(soonCtx(t), removed)
+	w.Expect(err).NotTo(HaveOccurred())
+	w.Expect(refused(t, c.cfgs[1])).To(MatchError(ContainSubstring("was removed from cluster")))
+	w.Expect(c.cfgs[1].DataDir).NotTo(BeADirectory())
+
+	added, _, err := leader.AddMember(soonCtx(t), []string{c.servers[1].URL}, false)
+	w.Expect(err).NotTo(HaveOccurred())
+	for range 2 { // at first it joins, then it rejoins
+		c.launch(t, 1)
+		w.Expect(c.members[1].id).To(Equal(added.ID))
+		expectServes(t, c.members[1], "a", "1")
+		c.wipe(t, 1)
+	}
+}
