@@ -60,7 +60,7 @@ var _ = Describe("members that find each other", func() {
 		lost := first
 		Expect(lost.Kill()).To(Succeed())
 		Expect(os.RemoveAll(lost.Dir)).To(Succeed())
-		refusedAtOnce(lost, "has already been bootstrapped")
+		Expect(lost.Start()).To(Succeed(), "it finds its cluster through the registry, and rejoins")
 	})
 
 	It("by DNS", func() {

@@ -13,21 +13,6 @@ import (
 
 // etcd#21178, etcd#20269, etcd#10817: a voter that has forgotten what it acknowledged may help to undo it.
 var _ = Describe("a member of three whose data", func() {
-	// comeback lets a follower come back after the given change to its directory, and expects it to end with guidance while
-	// the others go on.
-	comeback := func(c *cluster.Cluster, away *cluster.Member, change func(), wanted string) {
-		GinkgoHelper()
-		ctx := within(time.Minute)
-		Expect(away.Kill()).To(Succeed())
-		change()
-		Expect(away.Launch()).To(Succeed())
-		Eventually(away.Running, "20s").Should(BeFalse())
-		Expect(away.ExitCode()).To(Equal(1))
-		Expect(away.Log()).To(And(ContainSubstring(wanted), ContainSubstring("remove")))
-		Expect(away.Log()).NotTo(ContainSubstring("goroutine "))
-		_, err := connect(c, others(c, away)...).Put(ctx, "still", "there")
-		Expect(err).NotTo(HaveOccurred())
-	}
 	write := func(c *cluster.Cluster, away *cluster.Member, n int) {
 		GinkgoHelper()
 		cl, ctx := connect(c, away), within(time.Minute)
@@ -37,33 +22,59 @@ var _ = Describe("a member of three whose data", func() {
 		}
 	}
 
-	DescribeTable("is gone ends with guidance", func(state string) {
-		c := start(cluster.Options{Members: 3})
+	// lose starts a cluster, and restarts a follower after a change to its directory.
+	lose := func(change func(c *cluster.Cluster, away *cluster.Member), flags ...string) (*cluster.Cluster, *cluster.Member) {
+		GinkgoHelper()
+		c := start(cluster.Options{Members: 3, Flags: flags})
 		away := others(c, leaderOf(within(time.Minute), c))[0]
 		write(c, away, 20)
-		comeback(c, away, func() {
+		change(c, away)
+		Expect(away.Launch()).To(Succeed())
+		return c, away
+	}
+	gone := func(state string) func(*cluster.Cluster, *cluster.Member) {
+		return func(_ *cluster.Cluster, away *cluster.Member) {
+			Expect(away.Kill()).To(Succeed())
 			Expect(os.RemoveAll(away.Dir)).To(Succeed())
 			away.State = state
-		}, "has already been bootstrapped")
-	},
-		Entry("when it founds again", "new"),
-		Entry("when it joins again", "existing"),
-	)
-
-	It("is an older copy ends with guidance", func() {
-		c := start(cluster.Options{Members: 3})
-		away := others(c, leaderOf(within(time.Minute), c))[0]
-		write(c, away, 20)
-		older := away.Dir + ".older"
+		}
+	}
+	older := func(c *cluster.Cluster, away *cluster.Member) {
+		copied := away.Dir + ".older"
 		Expect(away.Stop()).To(Succeed())
-		Expect(os.CopyFS(older, os.DirFS(away.Dir))).To(Succeed())
+		Expect(os.CopyFS(copied, os.DirFS(away.Dir))).To(Succeed())
 		Expect(away.Start()).To(Succeed())
 		write(c, away, 200)
-		comeback(c, away, func() {
-			Expect(os.RemoveAll(away.Dir)).To(Succeed())
-			Expect(os.Rename(older, away.Dir)).To(Succeed())
-		}, "the log of this member is shorter than what it has acknowledged")
-	})
+		Expect(away.Kill()).To(Succeed())
+		Expect(os.RemoveAll(away.Dir)).To(Succeed())
+		Expect(os.Rename(copied, away.Dir)).To(Succeed())
+	}
+
+	DescribeTable("is lost rejoins, and votes once it is ready", func(change func(*cluster.Cluster, *cluster.Member)) {
+		c, away := lose(change)
+		Expect(away.WaitReady(time.Minute)).To(Succeed())
+		Expect(others(c, away)[0].Stop()).To(Succeed())
+		write(c, away, 1)
+		got, err := connect(c, away).Get(within(time.Minute), "k19")
+		Expect(err).NotTo(HaveOccurred())
+		Expect(got.Kvs).To(HaveLen(1))
+	},
+		Entry("when it is gone and the state is new", gone("new")),
+		Entry("when it is gone and the state is existing", gone("existing")),
+		Entry("when it is an older copy", older),
+	)
+
+	DescribeTable("is lost ends with guidance if it may not rejoin", func(change func(*cluster.Cluster, *cluster.Member), wanted string) {
+		c, away := lose(change, "--auto-rejoin=false")
+		Eventually(away.Running, "20s").Should(BeFalse())
+		Expect(away.ExitCode()).To(Equal(1))
+		Expect(away.Log()).To(And(ContainSubstring(wanted), ContainSubstring("remove")))
+		Expect(away.Log()).NotTo(ContainSubstring("goroutine "))
+		write(c, others(c, away)[0], 1)
+	},
+		Entry("when it is gone", gone("existing"), "has already been bootstrapped"),
+		Entry("when it is an older copy", older, "the log of this member is shorter than what it has acknowledged"),
+	)
 })
 
 // others are all members but one.

@@ -10,8 +10,8 @@ groups:
         annotations:
           summary: "Member {{ $labels.instance }} does not answer."
           runbook: >-
-            Look at its log and whether the process runs. If its machine or disk is gone, remove the member with `quoinctl member
-            remove` and add it again with an empty data directory: a cluster that waits for it tolerates one failure less.
+            Look at its log and whether the process runs. If its machine or disk is gone, start it with the same settings and an
+            empty data directory, and it rejoins: a cluster that waits for it tolerates one failure less.
 
       - alert: QuoinQuorumAtRisk
         expr: count by (job) (up{job=~"quoin|etcd"} == 1) <= floor(count by (job) (up{job=~"quoin|etcd"}) / 2) + 1
@@ -77,8 +77,8 @@ groups:
         annotations:
           summary: "Member {{ $labels.instance }} sends its clients away ({{ $labels.reason }})."
           runbook: >-
-            disk_stalled: the disk does not answer, see above. differs: the member holds something else than the others; remove it, and
-            add it again with an empty data directory.
+            disk_stalled: the disk does not answer, see above. differs: the member holds something else than the others; move its data
+            directory aside and restart it. rejoining, diverged, unconfirmed: `quoinctl status` says what the member is waiting for.
 
       - alert: QuoinDatabaseAlmostFull
         expr: etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8
@@ -105,8 +105,8 @@ groups:
         annotations:
           summary: "Member {{ $labels.server_id }} holds something else than the others."
           runbook: >-
-            Compare `quoinctl endpoint hashkv --cluster`. Keep a copy of the data directory of that member for an inquiry, remove the
-            member and add it again with an empty one, then `quoinctl alarm disarm`. Check the memory and the disk of the machine.
+            Compare `quoinctl endpoint hashkv --cluster`. Stop the member that differs, move its data directory aside and start
+            it again, then `quoinctl alarm disarm`. Check the memory and the disk of the machine.
 
       - alert: QuoinProposalsFail
         expr: increase(etcd_server_proposals_failed_total[15m]) > 5

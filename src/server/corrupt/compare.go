@@ -124,6 +124,9 @@ func (c *Checker) requestHashes(ctx context.Context, members []uint64, revision 
 			if err != nil {
 				c.h.Logger.Info("a member can not be compared", zap.String("member-id", fmt.Sprintf("%x", id)), zap.Error(err))
 			}
+			if revision == latestRevision && h.HashRevision == 0 {
+				h.HashRevision = h.Revision // see comparable
+			}
 			answers <- hashResponse{id, h, err}
 		}()
 	}

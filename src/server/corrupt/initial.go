@@ -22,42 +22,51 @@ const (
 	longestPause = 5 * time.Second
 )
 
+// latestRevision asks each member for the hash of its current revision.
+const latestRevision = 0
+
 // Initial compares this member with its peers before it serves requests. It returns nil once a majority of the voters has the same
 // data, and ErrDiffers once a majority agrees on other data. Anything else, such as a tie or a peer that does not respond, decides
 // nothing: Initial then tries again until ctx ends.
 func (c *Checker) Initial(ctx context.Context) error {
-	var revision int64
+	revision, err := c.h.Revision()
+	if err != nil {
+		return err
+	}
 	begun, patience, done := time.Now(), c.o.Patience, stopCondition(c.untilVotersAgree)
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		if voters := c.voters(); len(voters) == 1 && voters[0] == c.h.ID {
 			return nil // hashing would read the whole store for nothing
 		}
 		round := time.Now()
-		t, err := c.tally(ctx, &revision, patience, done)
+		t, err := c.tally(ctx, revision, patience, done)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case err != nil && !errors.Is(err, mvcc.ErrCompacted):
+		case err != nil:
 			return err
 		case t.agreeing > t.voters/2:
 			if len(t.diverged) > 0 {
-				c.log(t.comparison, revision) // the leader raises the alarm
+				c.log(t.comparison, t.revision) // the leader raises the alarm
 			}
-			c.h.Logger.Info("this member holds what the others hold", zap.Int64("revision", revision), zap.Int("members-compared", t.compared))
+			c.h.Logger.Info("this member holds what the others hold", zap.Int64("revision", t.revision), zap.Int("members-compared", t.compared))
 			return nil
 		case t.opposing > t.voters/2:
-			c.log(t.comparison, revision)
+			c.log(t.comparison, t.revision)
 			return ErrDiffers
 		case t.opposing > 0:
 			c.undecided(true, "its hash at revision %d differs from that of another member, and too few members respond to tell which is right. "+
-				"Start the members that are down. Do not change any data directory before that", revision)
+				"Start the members that are down. Do not change any data directory before that", t.revision)
 		case time.Since(begun) > c.o.Patience:
-			c.undecided(false, "%d of %d voting members could be compared at revision %d. Start the members that are down, and run "+
-				"`quoinctl status`", t.agreeing, t.voters, revision)
+			c.undecided(false, "%d of %d voting members could be compared. Start the members that are down, and run "+
+				"`quoinctl status`", t.agreeing, t.voters)
 		}
 		took := time.Since(round)
 		if took >= patience {
 			patience *= 2
+		}
+		if revision, err = c.nextRevision(revision, t); err != nil {
+			return err
 		}
 		done = untilAllAnswered
 		select {
@@ -66,6 +75,19 @@ func (c *Checker) Initial(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// nextRevision returns the revision of the next round. It stays the same if possible, so that slow peers can reach it.
+func (c *Checker) nextRevision(last int64, t votes) (int64, error) {
+	switch {
+	case last == latestRevision, t.comparison == nil:
+		return c.h.Revision()
+	case t.compared < len(t.peerHashes), last <= t.localHash.CompactRevision:
+		// For the revision of a compaction, members that ran it return the hash from before it, and etcd 3.5 none. If nothing has been
+		// written since, only the hash of the latest revision is the same everywhere.
+		return latestRevision, nil
+	}
+	return last, nil
 }
 
 func (c *Checker) undecided(disputed bool, format string, args ...any) {
@@ -83,7 +105,8 @@ func (c *Checker) voters() []uint64 {
 
 // votes counts a comparison among the voters.
 type votes struct {
-	*comparison
+	*comparison // nil if the round failed
+	revision    int64
 	// agreeing have this member's data. opposing is the largest group that agrees on other data.
 	voters, agreeing, opposing int
 }
@@ -96,7 +119,7 @@ func (c *Checker) untilVotersAgree(v *comparison) bool {
 // count groups the voters by their data. ahead reports whether a peer has revisions that this member will never have.
 func (c *Checker) count(v *comparison, ahead func(mvcc.HashKV) bool) votes {
 	voters := c.voters()
-	t, groups := votes{comparison: v, voters: len(voters)}, map[[2]int64]int{}
+	t, groups := votes{comparison: v, revision: v.localHash.HashRevision, voters: len(voters)}, map[[2]int64]int{}
 	for _, id := range voters {
 		h, responded := v.peerHashes[id]
 		switch same := comparable(v.localHash, h); {
@@ -111,18 +134,14 @@ func (c *Checker) count(v *comparison, ahead func(mvcc.HashKV) bool) votes {
 	return t
 }
 
-// tally runs one round. It keeps the revision from round to round, so that slow peers can reach it, unless it is 0 or compacted.
-func (c *Checker) tally(ctx context.Context, revision *int64, patience time.Duration, done stopCondition) (t votes, err error) {
-	if *revision == 0 {
-		if *revision, err = c.h.Revision(); err != nil {
-			return t, err
-		}
-	}
-	at := *revision
-	v, err := c.compare(ctx, at, func() (mvcc.HashKV, error) { return c.h.Hash(at) }, patience, done)
-	if err != nil {
-		*revision = 0
-		return votes{voters: len(c.voters())}, err
+// tally runs one round.
+func (c *Checker) tally(ctx context.Context, revision int64, patience time.Duration, done stopCondition) (votes, error) {
+	failed := votes{voters: len(c.voters())}
+	v, err := c.compare(ctx, revision, func() (mvcc.HashKV, error) { return c.h.Hash(revision) }, patience, done)
+	if errors.Is(err, mvcc.ErrCompacted) {
+		return failed, nil
+	} else if err != nil {
+		return failed, err
 	}
 	// Equal hashes at one revision leave open whether a peer has more revisions for the same log entries. After a read index this
 	// member has applied all that the peers had when they responded, so it must have their revisions too.
@@ -130,7 +149,7 @@ func (c *Checker) tally(ctx context.Context, revision *int64, patience time.Dura
 	ahead := func(h mvcc.HashKV) bool { return h.Revision > now }
 	if err == nil && slices.ContainsFunc(slices.Collect(maps.Values(v.peerHashes)), ahead) {
 		if c.h.ReadIndex(ctx) != nil {
-			return votes{voters: len(c.voters())}, nil
+			return failed, nil
 		}
 		now, err = c.h.Revision()
 	}

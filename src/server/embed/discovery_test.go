@@ -100,9 +100,9 @@ func TestThreeMembersFindEachOther(t *testing.T) {
 	w.Expect(err).To(MatchError(discovery.ErrFull))
 	w.Expect(err).To(MatchError(HavePrefix("failed to join discovery cluster (discovery: cluster is full")))
 	w.Expect(os.ReadDir(late.DataDir)).To(BeEmpty())
-	// So is one of the three that has lost its data, since it must not found what runs already.
+	// So is one of the three that has lost its data and may not rejoin, since it must not found what runs already.
 	servers[0].Stop()
-	cfgs[0].DataDir = t.TempDir()
+	cfgs[0].DataDir, cfgs[0].Cluster.AutoRejoin = t.TempDir(), false
 	_, err = Start(cfgs[0], zap.NewNop())
 	w.Expect(err).To(MatchError(ContainSubstring("has already been bootstrapped")))
 	w.Expect(os.ReadDir(cfgs[0].DataDir)).To(BeEmpty())

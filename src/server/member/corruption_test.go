@@ -77,6 +77,46 @@ func TestDamageAtRestIsFoundBeforeServing(t *testing.T) {
 	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "nobody wants to know")
 }
 
+// With one hash against one, neither member is told that it is damaged, and the one that has just started serves no keys.
+func TestTieAtStartupAccusesNobody(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := newTrio(t, nil)
+	c.start(t, 0, 1, 2)
+	c.members[0].put(t, "k", "value-is-right")
+	for _, m := range c.members {
+		w.Expect(m.ReadIndex(t.Context())).To(Succeed())
+	}
+	for i := range c.members {
+		c.stop(i)
+	}
+	damage(t, c.cfgs[0], "value-is-right", "value-is-wrong")
+	c.start(t, 0, 1)
+	for _, m := range c.members[:2] {
+		w.Eventually(m.NotFounded, soon).Should(MatchError(ErrUnconfirmed))
+		w.Expect(m.Read(func(*apply.State) error { return nil })).To(MatchError(ErrUnconfirmed))
+		w.Expect(m.Trusted()).To(Succeed())
+	}
+	c.start(t, 2)
+	w.Expect(c.members[0].CompareFirst(t.Context())).To(MatchError(ErrDiffers))
+	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
+	expectServes(t, c.members[1], "k", "value-is-right")
+}
+
+// The members that ran a compaction return its hash for that revision. One that was restarted has to compute another.
+func TestStartAfterACompactionOfTheLatestRevisionIsConfirmed(t *testing.T) {
+	t.Parallel()
+	c := newTrio(t, nil)
+	c.start(t, 0, 1, 2)
+	c.members[1].put(t, "k", "1")
+	c.members[1].put(t, "k", "2")
+	c.members[1].compact(t, 3)
+	NewWithT(t).Eventually(c.members[1].store.CompactionHashes, soon).ShouldNot(BeEmpty())
+	c.stop(1)
+	c.start(t, 1)
+	NewWithT(t).Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
+}
+
 // A member that is damaged while it runs finds out at its next compaction, by itself.
 func TestDamageIsFoundByACompaction(t *testing.T) {
 	w := NewWithT(t)

@@ -32,6 +32,9 @@ func (m *Member) NotFounded() error {
 	return m.clusterCheck.NotFounded()
 }
 
+// CatchingUp reports whether the member has lost its data and is getting it from the leader. It votes again when that is over.
+func (m *Member) CatchingUp() bool { return m.fence.CatchingUp() }
+
 // Probe returns an error if raft does not respond before ctx ends, or if the WAL or the applier has been blocked for longer than
 // bound. It returns nil for a stopped member.
 func (m *Member) Probe(ctx context.Context, bound time.Duration) error {

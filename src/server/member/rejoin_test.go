@@ -1,6 +1,7 @@
 package member
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -144,6 +145,11 @@ func TestOriginalDirectoriesAreAcceptedUntilAMemberHasRejoined(t *testing.T) {
 		c.launch(t, i+1)
 		w.Eventually(c.members[i+1].NotFounded, soon).Should(MatchError(ErrRejoining))
 	}
+	c.stop(1)
+	forced := *c.cfgs[1]
+	forced.Storage.ForceNewCluster = true
+	w.Expect(refused(t, &forced)).To(MatchError(ContainSubstring("this member lost its data")))
+
 	putBack[0]()
 	c.launch(t, 1)
 	expectServes(t, c.members[2], "a", "1")
@@ -275,5 +281,59 @@ func TestReplacedFounderTakesItsNewID(t *testing.T) {
 		w.Expect(c.members[1].id).To(Equal(added.ID))
 		expectServes(t, c.members[1], "a", "1")
 		c.wipe(t, 1)
+	}
+}
+
+// A founder that reaches no peer cannot know that it was removed.
+func TestRemovedIDDoesNotStayOnAFreshVolume(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := newTrio(t, lenient)
+	c.start(t, 0, 1, 2)
+	removed := c.members[1].id
+	c.wipe(t, 1)
+	leader := c.members[c.awaitLeader(t)]
+	_, err := leader.RemoveMember(soonCtx(t), removed)
+	w.Expect(err).NotTo(HaveOccurred())
+	added, _, err := leader.AddMember(soonCtx(t), []string{c.servers[1].URL}, true)
+	w.Expect(err).NotTo(HaveOccurred())
+	leader.put(t, "a", "1")
+	c.stop(0)
+	c.stop(2)
+
+	c.launch(t, 1)
+	w.Expect(c.members[1].id).To(Equal(removed))
+	c.start(t, 0, 2)
+	w.Eventually(c.members[1].Removed(), soon).Should(BeClosed())
+	c.stop(1)
+	c.launch(t, 1)
+	w.Expect(c.members[1].id).To(Equal(added.ID))
+	expectServes(t, c.members[1], "a", "1")
+}
+
+// kubeadm starts the first member as a cluster of one, and its flags never list the others.
+func TestEmptiedFirstMemberOfAGrownClusterRejoins(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := newTrio(t, nil)
+	first, err := config.Parse([]string{
+		"--name=m0", "--data-dir=" + t.TempDir(), "--initial-cluster=m0=" + c.servers[0].URL, "--initial-advertise-peer-urls=" + c.servers[0].URL,
+		"--strict-reconfig-check=false",
+	}, func(string) (string, bool) { return "", false })
+	w.Expect(err).NotTo(HaveOccurred())
+	c.cfgs[0] = first
+	c.start(t, 0)
+	for i := 1; i < 3; i++ {
+		_, _, err := c.members[0].AddMember(soonCtx(t), []string{c.servers[i].URL}, false)
+		w.Expect(err).NotTo(HaveOccurred())
+		c.cfgs[i].Cluster.InitialClusterState = config.ClusterStateExisting
+		c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("%s,m%d=%s", c.cfgs[i-1].Cluster.InitialCluster, i, c.servers[i].URL)
+		c.start(t, i)
+	}
+	c.members[0].put(t, "a", "1")
+	for i := range 2 { // the flags of the second one lack the third
+		c.wipe(t, i)
+		c.launch(t, i)
+		expectServes(t, c.members[i], "a", "1")
 	}
 }

@@ -97,6 +97,9 @@ func (m *Member) openDirectory(o Options) (err error) {
 	if m.cfg.Storage.UnsafeNoFsync {
 		files = vfs.NoSync(files)
 	}
+	if err := m.checkForce(files); err != nil {
+		return err
+	}
 	m.dir, err = datadir.Open(datadir.Deps{
 		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store,
 		WALOptions:   wal.Options{FS: files, SegmentBytes: o.WALSegmentBytes, Logger: m.logger, Meter: m.meter.WAL},

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"errors"
 	"slices"
 
 	"quoin.dev/server/member"
@@ -44,7 +45,10 @@ var (
 )
 
 // reasons are the labels for why a member is not ready.
-var reasons = map[string]error{"disk_stalled": member.ErrDiskStalled, "differs": member.ErrDiffers}
+var reasons = map[string]error{
+	"disk_stalled": member.ErrDiskStalled, "differs": member.ErrDiffers,
+	"rejoining": member.ErrRejoining, "diverged": member.ErrDiverged, "unconfirmed": member.ErrUnconfirmed,
+}
 
 // quoin emits the quoin-specific metrics for queues and limits.
 func (o emitter) quoin(f *member.Figures, m *member.Meter) {
@@ -59,7 +63,7 @@ func (o emitter) quoin(f *member.Figures, m *member.Meter) {
 	o.put(stalledFor, f.DiskStalledFor.Seconds())
 	o.count(stalls, m.Stalls.Load())
 	for label, reason := range reasons {
-		o.boolean(unready, slices.Contains(f.Unwell, reason), label)
+		o.boolean(unready, slices.ContainsFunc(f.Unwell, func(err error) bool { return errors.Is(err, reason) }), label)
 	}
 	o.put(inFlight, float64(f.InFlight))
 	o.put(inFlightBytes, float64(f.InFlightBytes))

@@ -90,7 +90,12 @@ func (r *streamReader) dial() (body io.ReadCloser, admitted context.Context, err
 		return nil, nil, errRemoved
 	case res.StatusCode != http.StatusOK:
 		r.p.urls.failed(base)
-		return nil, nil, responseError(res)
+		err = responseError(res)
+		if process := res.Header.Get(headerProcess); process != "" && res.StatusCode == http.StatusNotFound {
+			// It does not know this member, perhaps because it has lost its data. Only this side can start to find out.
+			_, _ = r.p.t.cfg.Gate.Admit(r.p.ctx, r.p.id, process)
+		}
+		return nil, nil, err
 	case !r.p.t.canRead(res.Header):
 		res.Body.Close()
 		r.p.urls.failed(base)

@@ -96,6 +96,7 @@ func runMember(cfg *config.Config, log *logging.Log, signals <-chan os.Signal) i
 	go manager.Report(ctx, server.Member.Condition)
 	go func() {
 		if server.Wait(ctx) == nil {
+			awaitVote(ctx, server, manager)
 			manager.Ready()
 		}
 	}()
@@ -111,6 +112,19 @@ func runMember(cfg *config.Config, log *logging.Log, signals <-chan os.Signal) i
 	cancel()
 	manager.Stopping()
 	return stop(server, log, signals)
+}
+
+// awaitVote holds back the readiness of a member that is rejoining, so that a rolling restart does not take down the next one.
+func awaitVote(ctx context.Context, server *embed.Server, manager *systemd.Manager) {
+	if !server.Member.CatchingUp() {
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go manager.Starting(ctx)
+	for ctx.Err() == nil && server.Member.CatchingUp() {
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 // start starts the server, or returns nil if a signal arrives first. Startup may wait a long time for peers or for a large

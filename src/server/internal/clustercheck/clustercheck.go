@@ -179,13 +179,13 @@ func (c *Checker) replaceReason(last, next error) {
 func (c *Checker) advice() []zap.Field {
 	if c.clusterHasServed() {
 		return []zap.Field{
-			zap.String("if-their-cluster-replaces-this-one", "start this member anew as well, with an empty data directory, and their --initial-cluster and --initial-cluster-token"),
+			zap.String("if-their-cluster-replaces-this-one", "move this member's data directory aside, and start it with their --initial-cluster and --initial-cluster-token"),
 			zap.String("if-not", "start those members with the data directories that they had in this cluster"),
 		}
 	}
 	return []zap.Field{
 		zap.String("if-this-cluster-replaces-theirs", "start those members anew as well, with the same --initial-cluster and --initial-cluster-token as this one; it serves once a majority has been"),
-		zap.String("if-not", "stop this member and remove its data directory; then start it with the one that it had among them, or if it had none, "+
+		zap.String("if-not", "stop this member and move its data directory aside; then start it with the one that it had among them, or if it had none, "+
 			"with their --initial-cluster and --initial-cluster-token, or let it join them: etcdctl member add, and --initial-cluster-state=existing"),
 	}
 }

@@ -96,8 +96,10 @@ const noQuorumAdvice = "Rejoining needs a quorum of members that have their data
 
 // describeRejoin says what a rejoining member is waiting for.
 func (f *Fence) describeRejoin() string {
-	switch {
-	case !f.state.Directory.Lost:
+	switch leader := f.leader(); {
+	case leader != nil && leader.Reached != f.process:
+		return fmt.Sprintf("It waits until the leader reaches it at %s", strings.Join(peerURLs(leader.Members, f.id), ","))
+	case leader != nil && !f.state.Directory.Lost, f.restoring:
 		return "It is getting a snapshot from the leader; no action is needed"
 	case slices.ContainsFunc(f.recent(), func(r *report) bool { return r.Disputed }):
 		return "The hashes of the other members differ, so it cannot tell whose data to copy. Run `quoinctl status`"

@@ -54,6 +54,8 @@ type report struct {
 		Process  uint64 `json:"process"`
 		Replaced uint64 `json:"replaced"`
 	} `json:"seen"`
+	// Reached is the receiver's process that last responded at its peer URL.
+	Reached uint64 `json:"reached,omitempty"`
 	// Disputed is Deps.Disputed.
 	Disputed bool `json:"disputed,omitempty"`
 	// Rejoin asks the leader for a snapshot.
@@ -81,8 +83,10 @@ func (f *Fence) reportFor(ctx context.Context, id uint64) ([]byte, error) {
 	if !f.restoring {
 		r.Rejoin = f.rejoin
 	}
-	if p := f.peers[id]; p != nil && p.report != nil && p.admission != nil {
-		r.Seen.Process, r.Seen.Replaced = p.report.Directory.Process(), p.report.Replaced
+	if p := f.peers[id]; p != nil {
+		if r.Reached = p.reached; p.report != nil && p.admission != nil {
+			r.Seen.Process, r.Seen.Replaced = p.report.Directory.Process(), p.report.Replaced
+		}
 	}
 	f.mu.Unlock()
 
@@ -226,6 +230,9 @@ func (f *Fence) exchange(ctx context.Context, id uint64, url string) error {
 		return fmt.Errorf("%s responds at %s", r.name(), url)
 	}
 	f.receive(r)
+	f.mu.Lock()
+	f.peer(id).reached = r.Directory.Process()
+	f.mu.Unlock()
 	return f.flush(ctx, false)
 }
 

@@ -26,6 +26,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/internal/applied"
+	"quoin.dev/server/internal/errs"
 	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/lineage"
 	"quoin.dev/server/internal/readindex"
@@ -83,7 +84,7 @@ type Fence struct {
 	refusal atomic.Pointer[error] // see Refusal
 
 	saving chan struct{} // capacity 1: the right to use file. It is taken before mu.
-	file   *lineage.File
+	file   *lineage.File // nil after Close
 
 	mu      sync.Mutex // guards the fields below; the raft core takes it for every message
 	state   lineage.State
@@ -116,6 +117,8 @@ type peer struct {
 	// etcd means that it responds, but not to reports. unreachable means that the last attempt failed, and starting that it
 	// failed because the peer is opening its data.
 	etcd, unreachable, starting bool
+	// reached is the process that last responded at its peer URL.
+	reached uint64
 	// diverged and forgot are the verdicts that keep it out.
 	diverged, forgot error
 	// admission lets a process exchange raft messages with this member. It is nil if none may.
@@ -189,6 +192,9 @@ func (f *Fence) flush(ctx context.Context, always bool) error {
 	if done && !always {
 		return nil
 	}
+	if f.file == nil {
+		return errs.ErrStopped
+	}
 	if err := f.file.Save(state); err != nil {
 		err = fmt.Errorf("member: save the identity of the data directory: %w", err)
 		f.OnFatal(err)
@@ -236,6 +242,13 @@ func (f *Fence) Blank() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.state.Blank()
+}
+
+// CatchingUp reports whether this member is rejoining and has found a quorum to do so.
+func (f *Fence) CatchingUp() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.state.Rejoining && !f.state.Directory.Lost && (f.restoring || f.leader() != nil)
 }
 
 // Votes reports whether a member takes part in elections and holds the data of this cluster, as far as this one knows.

@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -37,11 +38,11 @@ func Open(o Options, data Data) (*Fence, error) {
 		return nil, fmt.Errorf("member: read the identity of the data directory: %w", err)
 	}
 	state, err := data.state(stored)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = file.Save(*state)
 	}
-	if err := file.Save(*state); err != nil {
-		return nil, fmt.Errorf("member: save the identity of the data directory: %w", err)
+	if err != nil {
+		return nil, fmt.Errorf("member: save the identity of the data directory: %w", errors.Join(err, file.Close()))
 	}
 	hardState, _, _ := data.Log.InitialState() // in memory: it cannot fail
 	f := &Fence{
@@ -53,6 +54,14 @@ func Open(o Options, data Data) (*Fence, error) {
 		close(f.elected)
 	}
 	return f, nil
+}
+
+// Close closes the files. Run must have returned.
+func (f *Fence) Close() {
+	f.saving <- struct{}{} // wait for a request that is still being served
+	defer func() { <-f.saving }()
+	_ = f.file.Close() // everything that matters is synced
+	f.file = nil
 }
 
 // state continues the stored state if it describes this log. Otherwise the directory is new, or etcd or a restore has written it.

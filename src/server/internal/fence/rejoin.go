@@ -51,7 +51,8 @@ func (f *Fence) advanceRejoin(members []membership.Member) error {
 	switch {
 	case leader == nil:
 	case f.state.Directory.Lost:
-		if f.hasQuorum(leader, func(r *report) bool { return !r.Disputed }) {
+		// A process at another address could not receive the snapshot. It must not supersede the one that may only be cut off.
+		if leader.Reached == f.process && f.hasQuorum(leader, func(r *report) bool { return !r.Disputed }) {
 			f.renew()
 		}
 	case f.rejoin != nil && f.rejoin.Term == leader.Term:

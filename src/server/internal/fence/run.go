@@ -100,7 +100,7 @@ func (f *Fence) poll(id uint64, p *peer) {
 	for turn := 0; ; {
 		members, isPeer := f.Members(), f.IsPeer(id)
 		f.mu.Lock()
-		urls := peerURLs(slices.Concat(members, f.listedByPeers()), id)
+		urls, lost := peerURLs(slices.Concat(members, f.listedByPeers()), id), f.state.Directory.Lost
 		if len(urls) == 0 {
 			// It was removed. Its connections stay until the transport closes them, so that it learns of the removal.
 			delete(f.peers, id)
@@ -114,7 +114,10 @@ func (f *Fence) poll(id uint64, p *peer) {
 			err = f.exchange(f.Stopper.Context(), id, urls[turn%len(urls)])
 		}
 		if err != nil {
-			turn, wait = turn+1, retryInterval
+			turn++
+		}
+		if err != nil || lost {
+			wait = retryInterval
 		}
 		f.attempted(id, p, err, turn >= len(urls))
 		select {

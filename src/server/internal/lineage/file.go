@@ -21,11 +21,10 @@ const blockBytes = 16 << 10
 // File stores a State in the WAL directory, so that it is lost, copied and moved together with the log that it describes.
 //
 // There are two files, which are overwritten in turn. Each holds one line of JSON, a line with its CRC-32, and padding. A torn write
-// leaves the other one intact.
+// leaves the other one intact. They stay open, so that a member that has run out of descriptors can still save.
 type File struct {
-	fs       vfs.FS
-	dir      string
-	sequence uint64 // of the newest record; its parity selects the file
+	slots    []vfs.File
+	sequence uint64 // of the newest record; its parity selects the slot
 }
 
 type record struct {
@@ -33,29 +32,63 @@ type record struct {
 	State
 }
 
-// OpenFile returns the newest intact State in a WAL directory, or nil if there is none.
-func OpenFile(fsys vfs.FS, dir string) (*File, *State, error) {
-	f := &File{fs: fsys, dir: dir}
-	var newest *record
-	for slot := range wal.LineageFiles {
-		data, err := vfs.ReadFile(fsys, f.path(uint64(slot)))
+// Read returns the newest intact State in a WAL directory, or nil if there is none.
+func Read(fsys vfs.FS, dir string) (*State, error) {
+	newest, err := readNewest(fsys, dir)
+	if newest == nil {
+		return nil, err
+	}
+	return &newest.State, nil
+}
+
+func readNewest(fsys vfs.FS, dir string) (newest *record, err error) {
+	for _, name := range wal.LineageFiles {
+		data, err := vfs.ReadFile(fsys, filepath.Join(dir, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, nil, err
+			return nil, err
 		}
 		if r := decode(data); r != nil && (newest == nil || r.Sequence > newest.Sequence) {
 			newest = r
 		}
 	}
-	if newest == nil {
-		return f, nil, nil
-	}
-	// The last process may not have synced this record. It must be durable before the other file is overwritten.
-	f.sequence = newest.Sequence
-	return f, &newest.State, f.write(newest)
+	return newest, nil
 }
 
-func (f *File) path(sequence uint64) string {
-	return filepath.Join(f.dir, wal.LineageFiles[sequence%2])
+// OpenFile is like Read, and opens or creates the files for saving. The caller must close the File unless there is an error.
+func OpenFile(fsys vfs.FS, dir string) (_ *File, stored *State, err error) {
+	newest, err := readNewest(fsys, dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	f := new(File)
+	defer func() {
+		if err != nil {
+			_ = f.Close()
+		}
+	}()
+	for _, name := range wal.LineageFiles {
+		slot, err := fsys.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE, 0o600)
+		if err != nil {
+			return nil, nil, err
+		}
+		f.slots = append(f.slots, slot)
+	}
+	if newest != nil {
+		// The last process may not have synced this record. It must be durable before the other file is overwritten.
+		f.sequence, stored = newest.Sequence, &newest.State
+		if err := f.write(newest); err != nil {
+			return nil, nil, err
+		}
+	}
+	return f, stored, fsys.SyncDir(dir)
+}
+
+// Close closes the files.
+func (f *File) Close() (err error) {
+	for _, slot := range f.slots {
+		err = errors.Join(err, slot.Close())
+	}
+	return err
 }
 
 // decode returns nil unless data is an intact record.
@@ -89,15 +122,9 @@ func (f *File) write(r *record) error {
 	}
 	data := bytes.Join([][]byte{body, checksum(body)}, []byte("\n"))
 	data = append(data, bytes.Repeat([]byte(" "), blockBytes-len(data)%blockBytes)...)
-	file, err := f.fs.OpenFile(f.path(r.Sequence), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
+	slot := f.slots[r.Sequence%2]
+	if _, err := slot.WriteAt(data, 0); err != nil {
 		return err
 	}
-	if _, err = file.WriteAt(data, 0); err == nil {
-		err = file.Datasync()
-	}
-	if err = errors.Join(err, file.Close()); err != nil || r.Sequence > uint64(len(wal.LineageFiles)) {
-		return err
-	}
-	return f.fs.SyncDir(f.dir) // the first two records create the files
+	return slot.Datasync()
 }

@@ -34,11 +34,11 @@ func TestFileSurvivesPowerCuts(t *testing.T) {
 		w.Expect(file.Save(*s)).To(Succeed())
 		w.Expect(cuts).NotTo(BeEmpty())
 		for _, cut := range cuts {
-			_, stored, err := OpenFile(cut, "/wal")
+			stored, err := Read(cut, "/wal")
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(stored).To(Or(Equal(s), Equal(&before)))
 		}
-		_, stored, err := OpenFile(disk.PowerCut(nil), "/wal")
+		stored, err := Read(disk.PowerCut(nil), "/wal")
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(stored).To(Equal(s))
 	}

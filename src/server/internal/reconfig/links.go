@@ -111,7 +111,7 @@ func (l *Links) ReportRemoved(by uint64) {
 		defer cancel()
 		if err := l.Reads.Wait(ctx); err == nil && !l.Topology.Cluster().IsRemoved(l.ID) {
 			l.Logger.Warn("a quorum does not know that this member was removed, so it stays; the member that says so does not belong to "+
-				"this cluster any more: stop it, remove its data directory, and add it again", zap.String("remote-peer-id", membership.FormatID(by)))
+				"this cluster any more: stop it, move its data directory aside, and add it again", zap.String("remote-peer-id", membership.FormatID(by)))
 			return
 		}
 		rareToldRemoved.Reach()
@@ -124,7 +124,10 @@ func (l *Links) Leave() {
 	l.removing.Do(func() {
 		close(l.leaving)
 		l.Logger.Warn("the member has been permanently removed from the cluster; the data-dir used by this member must be removed "+
-			"before it can be added again, and the start after that needs --initial-cluster-state=existing", zap.String("local-member-id", membership.FormatID(l.ID)), zap.String("data-dir", l.Config.DataDir))
+			"before it can be added again, and the start after that needs --initial-cluster-state=existing",
+			zap.String("local-member-id", membership.FormatID(l.ID)), zap.String("data-dir", l.Config.DataDir),
+			zap.String("next-step", "move the data directory aside, and keep it until the cluster is known to have all data; "+
+				"then run `quoinctl member add`, and start this member with the settings that it prints"))
 		l.Stopper.Go(func() {
 			defer close(l.removed)
 			grace := time.NewTimer(removedGrace)

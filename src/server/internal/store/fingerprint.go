@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 
@@ -40,6 +39,6 @@ func (s *Store) Fingerprint() (revision int64, hash uint32, err error) {
 		return revision, sum.Sum32(), nil
 	}
 	keys, err := state.KV.HashKV(0)
-	_, _ = sum.Write(binary.BigEndian.AppendUint32(nil, keys.Hash))
+	_, _ = fmt.Fprintln(sum, keys.Hash, keys.CompactRevision)
 	return revision, sum.Sum32(), err
 }
