@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -21,11 +22,11 @@ type Contents struct {
 // Read returns the contents from a mark on and changes nothing. A torn tail is left out.
 func Read(dir string, from Mark, o Options) (*Contents, error) {
 	o = o.withDefaults()
-	segments, err := segmentsFrom(dir, o.FS, from.Index)
-	if err != nil {
-		return nil, err
-	}
-	c, _, err := replay(newScanner(o.FS, segments), from, o)
+	var c *Contents
+	err := withSegments(dir, o.FS, from, func(segments []segment) (err error) {
+		c, _, err = replay(newScanner(o.FS, segments), from, o)
+		return err
+	})
 	return c, err
 }
 
@@ -83,7 +84,9 @@ type logBuilder struct {
 	from     Mark
 	found    bool   // the record of from was read
 	fromTerm uint64 // term of the log at from.Index, or 0 if it has nothing there
-	replaced uint64 // index of a snapshot record later than from whose entry the log does not have
+	// received holds the records of snapshots from the leader that are later than from, and whose entry the log does not have.
+	// Such a snapshot replaces the log only if a hard state commits it. After a crash before that, the old log continues.
+	received []Mark
 
 	entries  []*raftpb.Entry
 	slab     raftwire.EntrySlab
@@ -148,9 +151,12 @@ func (l *logBuilder) addEntry(data []byte) error {
 		l.entries = l.entries[:0]
 		return nil
 	}
-	if l.replaced > 0 {
+	if replaced := l.replacedAt(); replaced > 0 && index > replaced {
 		return fmt.Errorf("entry %d follows a snapshot from the leader at index %d, which replaced the log; it cannot be read from index %d",
-			index, l.replaced, l.from.Index)
+			index, replaced, l.from.Index)
+	}
+	if l.isOrphan(index, term) {
+		return nil
 	}
 	if index > l.lastIndex()+1 {
 		return fmt.Errorf("entry %d follows entry %d", index, l.lastIndex())
@@ -166,7 +172,24 @@ func (l *logBuilder) addEntry(data []byte) error {
 	clear(l.entries[keep:])
 	e.Data = l.arena.clone(e.Data)
 	l.entries = append(l.entries[:keep], e)
+	l.received = slices.DeleteFunc(l.received, func(m Mark) bool { return m.Index == index && m.Term == term })
 	return nil
+}
+
+// replacedAt returns the index of a committed snapshot that the entries do not lead to, or 0.
+func (l *logBuilder) replacedAt() uint64 {
+	for _, m := range l.received {
+		if m.Index <= l.state.commit {
+			return m.Index
+		}
+	}
+	return 0
+}
+
+// isOrphan reports whether an entry continues a received snapshot that is not committed. Such entries are written before the hard
+// state and synced with it, so they were never acknowledged.
+func (l *logBuilder) isOrphan(index, term uint64) bool {
+	return slices.ContainsFunc(l.received, func(m Mark) bool { return index > m.Index && term >= m.Term })
 }
 
 // checkEntry rejects entries that raft never writes. This is needed because the checksum does not cover the record type.
@@ -203,7 +226,7 @@ func (l *logBuilder) addMark(data []byte) error {
 			l.entries = l.entries[:0]
 		}
 	case m.Index > l.lastIndex() || l.entries[m.Index-l.from.Index-1].GetTerm() != m.Term:
-		l.replaced = m.Index
+		l.received = append(l.received, m)
 	}
 	return nil
 }
@@ -215,8 +238,8 @@ func (l *logBuilder) finish(s *scanner) error {
 		return fmt.Errorf("%w: index %d, term %d, in %s and after", ErrMarkNotFound, l.from.Index, l.from.Term, s.segments[0].path)
 	case l.state.commit < l.from.Index:
 		return fmt.Errorf("%w: index %d is not committed, the log knows %d to be", ErrMarkNotFound, l.from.Index, l.state.commit)
-	case l.replaced > 0 && l.replaced <= l.state.commit:
-		return s.damage("a snapshot from the leader at index %d replaced the log; it cannot be read from index %d", l.replaced, l.from.Index)
+	case l.replacedAt() > 0:
+		return s.damage("a snapshot from the leader at index %d replaced the log; it cannot be read from index %d", l.replacedAt(), l.from.Index)
 	case l.state.commit > l.lastIndex():
 		return s.damage("entries up to index %d are committed, but the log ends with entry %d", l.state.commit, l.lastIndex())
 	}

@@ -20,14 +20,17 @@ const brokenSuffix = ".broken"
 // error and leaves the directory unmodified.
 func Open(dir string, from Mark, o Options) (*WAL, *Contents, error) {
 	o = o.withDefaults()
-	segments, err := segmentsFrom(dir, o.FS, from.Index)
+	var w *WAL
+	var c *Contents
+	err := withSegments(dir, o.FS, from, func(segments []segment) (err error) {
+		w = &WAL{dir: dir, options: o}
+		if c, err = w.open(segments, from); err != nil {
+			return errors.Join(err, closeAll(w.held))
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, nil, err
-	}
-	w := &WAL{dir: dir, options: o}
-	c, err := w.open(segments, from)
-	if err != nil {
-		return nil, nil, errors.Join(err, closeAll(w.held))
 	}
 	w.spare = newPreallocator(dir, o)
 	return w, c, nil

@@ -54,6 +54,28 @@ func listSegments(dir string, fsys vfs.FS) ([]segment, error) {
 	return out, nil
 }
 
+// withSegments calls read with the segments that hold a mark and the entries after it.
+//
+// A mark usually follows the entry at its index. But if a crash interrupted the installation of a received snapshot, the log may
+// reach that index segments later. So if read does not find the mark, it is called again with all segments.
+func withSegments(dir string, fsys vfs.FS, from Mark, read func([]segment) error) error {
+	segments, err := segmentsFrom(dir, fsys, from.Index)
+	if err != nil {
+		return err
+	}
+	if err = read(segments); !errors.Is(err, ErrMarkNotFound) {
+		return err
+	}
+	all, listErr := listSegments(dir, fsys)
+	if listErr != nil || len(all) <= len(segments) {
+		return err
+	}
+	if all, err = contiguous(all); err != nil {
+		return err
+	}
+	return read(all)
+}
+
 // segmentsFrom returns the segments to read for entries after index: the last one that starts at or before it, and all
 // that follow without a hole.
 func segmentsFrom(dir string, fsys vfs.FS, index uint64) ([]segment, error) {
