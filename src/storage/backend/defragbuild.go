@@ -38,6 +38,10 @@ func (t *defragCopy) build(ctx context.Context, p *progress) ([]rest, error) {
 	if err != nil {
 		return nil, err
 	}
+	t.b.mu.RLock()
+	old := t.b.db.file
+	t.b.mu.RUnlock()
+	_ = inheritAccess(f, old) // the member can open the copy in any case
 	file := newFileBuilder(f)
 	keys := file.tree()
 	var afterKey []byte

@@ -21,7 +21,7 @@ type FileSize struct{ Bytes, InUseBytes int64 }
 // holds the lock of the old file throughout. On a failure up to the rename, the file is unchanged and temp is removed. On a later
 // failure the file has been replaced, but a crash may undo the rename.
 //
-// If begin is not nil, it is called with the original size before copying starts.
+// The new file has the owner, group and mode of the old one. If begin is not nil, it is called with the original size before copying starts.
 func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after FileSize, err error) {
 	o = o.withFileDefaults()
 	if _, err := os.Stat(o.Path); err != nil {
@@ -71,6 +71,9 @@ func compactInto(o Options, old *database, name string) (size FileSize, err erro
 		return size, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	if err := inheritAccess(f, old.file); err != nil {
+		return size, err
+	}
 	file := newFileBuilder(f)
 	err = old.View(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, in *bbolt.Bucket) error {

@@ -182,6 +182,7 @@ func (m *Member) Build(ctx context.Context, source Source) (err error) {
 	if err := ctx.Err(); err != nil {
 		return ErrInterrupted
 	}
+	m.inheritOwners()
 	return m.install()
 }
 

@@ -1,0 +1,35 @@
+package backend
+
+import (
+	"fmt"
+	"os"
+
+	"quoin.dev/pkg/vfs"
+)
+
+// inheritAccess gives a new file the owner, group and mode of the file that it will replace. It fails only if it cannot set the
+// owner, who would be locked out. An ordinary user cannot set every group, and some file systems have no modes.
+func inheritAccess(f, old *os.File) error {
+	want, err := old.Stat()
+	if err != nil {
+		return err
+	}
+	have, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	uid, gid, ok := vfs.Owner(want)
+	if !ok {
+		return nil
+	}
+	mode := want.Mode().Perm()
+	if haveUID, haveGID, _ := vfs.Owner(have); haveUID != uid || haveGID != gid {
+		if err := f.Chown(uid, gid); err != nil && haveUID != uid {
+			return fmt.Errorf("keep user %d as the owner: %w", uid, err)
+		} else if err != nil {
+			mode &^= 0o070 // these permissions were meant for another group
+		}
+	}
+	_ = f.Chmod(mode)
+	return nil
+}
