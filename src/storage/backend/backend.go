@@ -51,6 +51,7 @@ type Options struct {
 	// SkipFreePages spares a ReadOnly open three passes over the file. All pages then count as in use.
 	SkipFreePages bool
 	isDefragCopy  bool // the file is an unfinished copy: it is synced once at the end, not in every transaction
+	peek          bool // of the Key bucket, only the pages on the way to its last row are verified
 	// closeBeforeRename means that a file must be closed before a rename can replace it. It is always true on Windows.
 	closeBeforeRename bool
 	// LockWait is how long to wait for another process that has the file open. 0 = 1 s.
@@ -77,7 +78,8 @@ type Backend struct {
 	db *database // only the flusher changes it, under mu; the flusher reads it without mu
 
 	size, sizeInUse atomic.Int64
-	sizeAhead       atomic.Int64 // the value of SizeAhead; written under mu
+	sizeAhead       atomic.Int64  // the value of SizeAhead; written under mu
+	swaps           atomic.Uint64 // odd while the flusher replaces the file
 
 	// mu guards everything below. It is held for table operations only, never across I/O. It is the innermost lock
 	// of the storage packages.

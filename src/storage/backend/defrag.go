@@ -159,6 +159,8 @@ func (b *Backend) swapIfAsked() bool {
 	if t == nil {
 		return true
 	}
+	b.swaps.Add(1)
+	defer b.swaps.Add(1)
 	tx, err := t.ready()
 	var old *os.File
 	if err == nil && b.o.closeBeforeRename {

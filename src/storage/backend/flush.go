@@ -86,7 +86,11 @@ func (b *Backend) flush() bool {
 		b.beforeWrite()
 	}
 	begun := time.Now()
-	stats, err := write(b.db, j, b.flushedApplied)
+	var stats bbolt.TxStats
+	err := b.db.checkTransaction(b.o.Path, 0)
+	if err == nil {
+		stats, err = write(b.db, j, b.flushedApplied)
+	}
 	var tx *readTx
 	if err == nil {
 		b.o.Meter.committed(begun, stats)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -53,7 +54,8 @@ func (o Options) withFileDefaults() Options {
 // database is an open file.
 type database struct {
 	*bbolt.DB
-	file *os.File // bbolt's handle; it stays open as long as any transaction is open
+	file *os.File      // bbolt's handle; it stays open as long as any transaction is open
+	txid atomic.Uint64 // of the newest readTx
 }
 
 // openFile opens the database and returns a lower bound of the mmap size.
@@ -160,6 +162,10 @@ func lockAndVerify(f *os.File, name string, o Options) error {
 	}
 	if o.isDefragCopy {
 		return nil // this process has just built it
+	}
+	if info.Size() > 0 && o.peek {
+		_, err := checkTrees(f, info.Size(), Key.Name())
+		return err
 	}
 	if info.Size() == 0 || o.ReadOnly {
 		return verify(f, info.Size())

@@ -100,12 +100,15 @@ func verify(f io.ReaderAt, size int64) error {
 }
 
 // checkPages verifies a file that is not empty. The checker that it returns knows which pages are in use.
-func checkPages(f io.ReaderAt, size int64) (*checker, error) {
+func checkPages(f io.ReaderAt, size int64) (*checker, error) { return checkTrees(f, size, "") }
+
+// checkTrees is like checkPages, but follows only the last child of each branch page in the bucket named sparse.
+func checkTrees(f io.ReaderAt, size int64, sparse string) (*checker, error) {
 	m, err := findMeta(f, size)
 	if err != nil {
 		return nil, err
 	}
-	c := &checker{f: readAhead{file: f}, boltMeta: m, workers: min(runtime.GOMAXPROCS(0), verifyMaxWorkers)}
+	c := &checker{f: readAhead{file: f}, boltMeta: m, sparse: sparse, workers: min(runtime.GOMAXPROCS(0), verifyMaxWorkers)}
 	if int64(m.high) < 0 || m.high > uint64(size)/uint64(m.pageSize) {
 		return nil, corruptf("the file is truncated: %d pages of %d bytes expected, %d bytes found", m.high, m.pageSize, size)
 	}
@@ -177,6 +180,9 @@ type checker struct {
 	workers int             // how many checkers this one may start
 	seen    []atomic.Uint64 // a bit per page, shared by all checkers
 	bufs    [][]byte        // a page buffer per depth
+
+	sparse   string // see checkTrees
+	inSparse bool
 }
 
 // load reads a page with its overflow pages and marks them as seen.
@@ -284,6 +290,9 @@ func (c *checker) branch(id uint64, buf []byte, low, high []byte, depth int) err
 		}
 		last = key
 	}
+	if c.inSparse {
+		return c.children(buf, n-1, n, high, depth)
+	}
 	if c.workers == 1 || n < forkMinChildren {
 		return c.children(buf, 0, n, high, depth)
 	}
@@ -365,6 +374,8 @@ func (c *checker) bucket(id uint64, name, value []byte, depth int) error {
 		return corruptf("leaf page %d: bucket %q has no header", id, name)
 	}
 	if root := order.Uint64(value); root != 0 {
+		c.inSparse = string(name) == c.sparse
+		defer func() { c.inSparse = false }()
 		if err := c.page(root, nil, nil, depth+1); err != nil {
 			return fmt.Errorf("bucket %q: %w", name, err)
 		}

@@ -28,6 +28,7 @@ func newReadTx(db *database) (*readTx, error) {
 	if err != nil {
 		return nil, err
 	}
+	db.txid.Store(uint64(tx.ID()))
 	t := &readTx{tx: tx, file: db.file}
 	for i, name := range bucketNames {
 		t.buckets[i] = tx.Bucket(name)

@@ -2,7 +2,10 @@ package snap
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
+
+	"quoin.dev/storage/wal"
 )
 
 const (
@@ -19,6 +22,12 @@ func snapName(term, index uint64) string {
 }
 
 func dbName(index uint64) string { return fmt.Sprintf("%016x%s", index, dbSuffix) }
+
+// FilePath returns the path in dir of the .snap file for a mark.
+func FilePath(dir string, m wal.Mark) string { return filepath.Join(dir, snapName(m.Term, m.Index)) }
+
+// ReceivedPath returns the path in dir of the database that was received with the snapshot at index.
+func ReceivedPath(dir string, index uint64) string { return filepath.Join(dir, dbName(index)) }
 
 func parseSnapName(name string) bool {
 	var term, index uint64

@@ -115,7 +115,7 @@ func (w *WAL) cut() error {
 		return errors.Join(err, f.Close())
 	}
 	w.enc.crc = enc.crc
-	w.hold(w.last+1, f)
+	w.hold(segment{segmentPath(w.dir, w.seq+1, w.last+1), w.seq + 1, w.last + 1}, f)
 	w.file, w.offset = f, int64(len(enc.buf))
 	w.seq++
 	return nil

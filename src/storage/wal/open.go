@@ -55,7 +55,7 @@ func (w *WAL) open(segments []segment, from Mark) (*Contents, error) {
 		if err != nil {
 			return nil, fmt.Errorf("wal: open segment: %w", err)
 		}
-		w.hold(s.first, f)
+		w.hold(s, f)
 		w.file, w.seq = f, s.seq
 	}
 	c, t, err := replay(newScanner(w.options.FS, segments), from, w.options)

@@ -33,6 +33,12 @@ func parseSegment(dir, name string) (segment, bool) {
 	return s, filepath.Base(s.path) == name
 }
 
+// IsSegment reports whether name, without a directory, is that of a segment.
+func IsSegment(name string) bool {
+	_, ok := parseSegment("", name)
+	return ok
+}
+
 // Exists reports whether dir holds a log. An interrupted Create does not count.
 func Exists(dir string, fsys vfs.FS) bool {
 	segments, err := listSegments(dir, fsys)

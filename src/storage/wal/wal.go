@@ -39,8 +39,9 @@ type WAL struct {
 }
 
 type heldSegment struct {
-	first uint64
-	file  vfs.File
+	segment
+	file     vfs.File
+	minBytes int64 // the log never makes the file shorter than this
 }
 
 // Append writes entries and then the hard state, unless that is nil or empty. Call Sync to make them durable. Entries must be
@@ -186,10 +187,14 @@ func (w *WAL) Release(index uint64) error {
 	return closeAll(released)
 }
 
-func (w *WAL) hold(first uint64, f vfs.File) {
+func (w *WAL) hold(s segment, f vfs.File) {
+	h := heldSegment{segment: s, file: f}
+	if info, err := f.Stat(); err == nil {
+		h.minBytes = min(info.Size(), w.options.SegmentBytes)
+	}
 	w.holding.Lock()
 	defer w.holding.Unlock()
-	w.held = append(w.held, heldSegment{first, f})
+	w.held = append(w.held, h)
 }
 
 func closeAll(held []heldSegment) error {

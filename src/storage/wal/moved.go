@@ -1,0 +1,37 @@
+package wal
+
+import (
+	"fmt"
+	"slices"
+
+	"quoin.dev/pkg/vfs"
+)
+
+// CheckFiles returns an error if another process has deleted, moved, replaced or truncated a segment that a restart needs. Writes to
+// such a log still succeed, but are lost. It blocks no writer.
+func (w *WAL) CheckFiles() error {
+	for _, h := range w.heldNow() {
+		// A segment that was released meanwhile may have been purged.
+		if err := h.check(w.options.FS); err != nil && slices.ContainsFunc(w.heldNow(), func(now heldSegment) bool { return now.seq == h.seq }) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *WAL) heldNow() []heldSegment {
+	w.holding.Lock()
+	defer w.holding.Unlock()
+	return slices.Clone(w.held)
+}
+
+func (h heldSegment) check(fsys vfs.FS) error {
+	info, err := h.file.Stat()
+	if err != nil {
+		return nil // closed meanwhile
+	}
+	if info.Size() < h.minBytes {
+		return fmt.Errorf("%s was truncated", h.path)
+	}
+	return vfs.CheckPath(fsys, h.path, info)
+}
