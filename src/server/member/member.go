@@ -138,6 +138,9 @@ func Start(o Options) (*Member, error) {
 func (m *Member) run(resolver *net.Resolver) {
 	state, _ := m.store.Current()
 	m.snapshots.Reset(m.dir.Snapshot.GetMetadata().GetIndex(), state.Members)
+	if m.dir.Restored() {
+		m.snapshots.Force()
+	}
 	m.health.SetCorrupt(state.Alarms.Raised(m.id, pb.AlarmType_CORRUPT))
 	if !m.dir.Forced() {
 		m.links.Sync(state.Members.Members())
@@ -166,6 +169,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		func() { m.confirm(ctx) },
 		func() { m.checker.Run(ctx) },
 		func() { m.dir.Purge(ctx.Done()) },
+		func() { m.dir.Watch(ctx.Done(), m.fatal) },
 		func() { m.leadership.ElectAlone(m.dir.Forcing) },
 		m.leadership.ElectSoon,
 		func() { m.clusterCheck.Run(ctx) },

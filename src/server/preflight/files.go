@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/server/audit"
 	"quoin.dev/server/auth/token"
+	"quoin.dev/server/internal/datadir"
 	"quoin.dev/server/logging"
 )
 
@@ -22,20 +23,43 @@ func (r *report) directories() {
 	if r.cfg.WALDir != "" {
 		r.directory("wal-dir", r.cfg.WALDir)
 	}
-	entries, err := os.ReadDir(r.cfg.WALPath())
-	isSegment := func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".wal") } // the root of a volume has other entries
-	switch {
-	case errors.Is(err, fs.ErrNotExist) || err == nil && !slices.ContainsFunc(entries, isSegment):
-		if r.cfg.Cluster.InitialClusterState == "existing" {
-			r.add(OK, "data-dir", "", "empty: the member joins a running cluster, which has to have been told by member add")
-		} else {
-			r.add(OK, "data-dir", "", "empty: the member founds its cluster with those of --initial-cluster")
+	if slices.ContainsFunc(r.findings, func(f Finding) bool { return f.Level == Problem && strings.HasSuffix(f.Subject, "-dir") }) {
+		r.hasData = true // unknown, so the initial members may not matter
+		return
+	}
+	r.contents()
+}
+
+// contents checks the member's files as a start does.
+func (r *report) contents() {
+	const flag = "data-dir"
+	status, err := datadir.Check(r.cfg)
+	r.hasData = status.HasLog
+	if err != nil {
+		r.add(Problem, flag, "", "%v", err)
+		return
+	}
+	for _, dir := range []string{r.cfg.MemberDir(), r.cfg.SnapDir(), r.cfg.WALPath()} {
+		if err := writable(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			r.add(Problem, flag, "run quoin as the user who owns it, or change its owner", "%s can not be written: %v", dir, err)
 		}
-	case err != nil:
-		r.add(Problem, "data-dir", "run quoin as the user who owns it", "the log can not be read: %v", err)
+	}
+	switch {
+	case status.HasLog:
+		r.add(OK, flag, "", "holds the data of a member: --initial-cluster and what goes with it do not matter any more")
+	case r.cfg.Cluster.InitialClusterState == "existing":
+		r.add(OK, flag, "", "empty: the member joins a running cluster, which has to have been told by member add")
 	default:
-		r.hasData = true
-		r.add(OK, "data-dir", "", "holds the data of a member: --initial-cluster and what goes with it do not matter any more")
+		r.add(OK, flag, "", "empty: the member founds its cluster with those of --initial-cluster")
+	}
+	switch {
+	case status.InUse:
+		r.add(OK, flag, "", "a running process holds the database, so the files were not checked")
+	case status.SnapshotLost:
+		r.add(Warning, flag, "the next start recreates it; check the disk", "the snapshot file in %s is missing or damaged", r.cfg.SnapDir())
+	case len(status.Nearby) > 0:
+		r.add(Warning, flag, "if it is this member's, correct --data-dir or move the data to "+r.cfg.MemberDir(),
+			"the member would start without data, but there is data nearby: %s", strings.Join(status.Nearby, ", "))
 	}
 }
 

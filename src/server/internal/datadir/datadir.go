@@ -1,8 +1,11 @@
-// Package datadir manages the data directory of a member: it creates it, recovers it at startup, and purges old files.
+// Package datadir manages the data directory of a member: it creates it, checks and recovers it at startup, watches it, and purges
+// old files.
 package datadir
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -50,11 +53,17 @@ type Dir struct {
 	Founders      []raft.Peer      // of a new cluster
 	Existed       bool             // the member has run before
 	forcedTo      uint64           // last entry that --force-new-cluster appended; 0 without it
+	found         *survey          // during Open
 }
 
-// Open recovers the data directory, or creates it.
+// Open recovers the data directory, or creates it. It rejects files that do not belong together before it writes anything.
 func Open(deps Deps) (*Dir, error) {
-	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage(), Existed: wal.Exists(deps.Config.WALPath(), deps.WALOptions.FS)}
+	found := &survey{cfg: deps.Config, walFS: deps.WALOptions.FS}
+	if err := found.run(); err != nil {
+		return nil, err
+	}
+	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage(), Existed: found.hasLog, found: found}
+	defer func() { d.found = nil }() // it holds a second copy of the log
 	open := d.create
 	if d.Existed {
 		open = d.recover
@@ -65,6 +74,10 @@ func Open(deps Deps) (*Dir, error) {
 	}
 	return d, nil
 }
+
+// Restored reports whether the log still starts at the snapshot of a restore. The member should then take a snapshot soon. Until it
+// does, the database of another restore with the same flags looks like its own after an early crash.
+func (d *Dir) Restored() bool { return d.Snapshot.GetMetadata().GetTerm() == foundingTerm }
 
 // Close closes the WAL.
 func (d *Dir) Close() {
@@ -82,6 +95,10 @@ func (d *Dir) create() error {
 		d.Logger.Warn("--force-new-cluster has no effect, since there is no data to go on from: if the cluster had any, give its --data-dir",
 			zap.String("data-dir", d.Config.DataDir), zap.String("wal-dir", d.Config.WALPath()))
 	}
+	if found := dataNearby(d.Config); len(found) > 0 {
+		d.Logger.Warn("starting without data, but found a member's data nearby; if it is this member's, stop and correct --data-dir or move the data",
+			zap.String("data-dir", d.Config.DataDir), zap.Strings("found", found), zap.String("expected", dbPath(d.Config)))
+	}
 	// Find the identity first, so that wrong flags leave no directory behind.
 	identity, founders, err := d.FindIdentity(d.ID)
 	if err != nil {
@@ -91,17 +108,10 @@ func (d *Dir) create() error {
 		return err
 	}
 	d.Founders = founders
-	return d.createFiles(identity)
+	return d.found.advise(d.createFiles(identity))
 }
 
 func (d *Dir) createFiles(identity bootstrap.Identity) error {
-	if consistent, err := store.ReadConsistentIndex(d.Store.Path()); err != nil || consistent > 0 {
-		if err == nil {
-			err = fmt.Errorf("member: there is a database %s, up to log index %d, but no write-ahead log in %s: "+
-				"give the --wal-dir that belongs to it, or restore this member from a snapshot", d.Store.Path(), consistent, d.Config.WALPath())
-		}
-		return err
-	}
 	if err := d.openStore(); err != nil {
 		return err
 	}
@@ -144,8 +154,10 @@ func (d *Dir) openDirectory() error {
 	if err := vfs.MkdirAll(vfs.OS(), d.Config.SnapDir(), dirMode); err != nil {
 		return fmt.Errorf("member: make the data directory: %w", err)
 	}
-	if err := checkWritable(d.Config.MemberDir()); err != nil {
-		return err
+	for _, dir := range []string{d.Config.MemberDir(), d.Config.SnapDir(), d.Config.WALPath()} {
+		if err := checkWritable(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{Logger: d.Logger, Meter: d.SnapMeter})
 	d.Snaps = snaps

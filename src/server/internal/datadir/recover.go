@@ -17,9 +17,9 @@ func (d *Dir) recover() error {
 	if err := d.openDirectory(); err != nil {
 		return err
 	}
-	from, err := d.recoverStore()
-	if err != nil {
-		return err
+	from := d.found.from
+	if err := d.recoverStore(from); err != nil {
+		return d.found.advise(err)
 	}
 	contents, err := d.recoverLog(from)
 	if err != nil {
@@ -38,45 +38,35 @@ func (d *Dir) recover() error {
 	return d.adopt(identity)
 }
 
-// recoverStore picks the newest snapshot that the WAL vouches for, and opens a database that is at least as recent.
-func (d *Dir) recoverStore() (from wal.Mark, err error) {
-	marks, err := wal.Marks(d.Config.WALPath(), d.WALOptions)
-	if err != nil {
-		return from, err
+// recoverStore loads the snapshot at from, if its file is readable, and opens the database.
+func (d *Dir) recoverStore(from wal.Mark) (err error) {
+	if d.Snapshot, err = d.Snaps.Load([]wal.Mark{from}); err != nil && !errors.Is(err, snap.ErrNone) {
+		return err
 	}
-	snapshot, err := d.Snaps.Load(marks)
-	if err != nil && !errors.Is(err, snap.ErrNone) {
-		return from, err
-	}
-	meta := snapshot.GetMetadata()
-	d.Snapshot, from = snapshot, wal.Mark{Index: meta.GetIndex(), Term: meta.GetTerm(), ConfState: meta.GetConfState()}
 	if err := d.Store.CompleteReplace(d.Snaps, from.Index); err != nil {
-		return from, err
+		return err
 	}
-	if err := d.openStore(); err != nil {
-		return from, err
-	}
-	if consistent := d.Store.ConsistentIndex(); consistent < from.Index {
-		return from, fmt.Errorf("member: the database %s goes to log index %d, the log begins behind it with the snapshot at %d, "+
-			"and the database of that snapshot is not there: restore this member from a snapshot, or remove it from the cluster "+
-			"and add it again with an empty data directory", d.Store.Path(), consistent, from.Index)
-	}
-	return from, nil
+	return d.openStore()
 }
 
 // recoverLog reads the WAL from a snapshot mark, checks it against the database and the cluster, and fills Log.
 func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 	log, contents, err := wal.Open(d.Config.WALPath(), from, d.WALOptions)
 	if err != nil {
-		return nil, err
+		return nil, d.found.advise(err)
 	}
 	d.WAL = log
 	if err := d.identify(contents.Metadata); err != nil {
 		return nil, err
 	}
 	d.completeFounding(from, contents)
-	if err := d.checkLog(from.Index + uint64(len(contents.Entries))); err != nil {
+	if err := d.checkUnchanged(from, contents); err != nil {
 		return nil, err
+	}
+	if d.Snapshot == nil && from.Index > 0 {
+		if err := d.replaceSnapshot(from, d.found.db.Applied, contents); err != nil {
+			return nil, err
+		}
 	}
 	forces, err := d.forcesNow()
 	if err != nil {
@@ -103,12 +93,11 @@ func (d *Dir) identify(metadata []byte) error {
 	return nil
 }
 
-// checkLog rejects a database that is ahead of the log.
-func (d *Dir) checkLog(last uint64) error {
-	if consistent := d.Store.ConsistentIndex(); consistent > last {
-		return fmt.Errorf("member: the database %s goes to log index %d, the write-ahead log %s only to %d: "+
-			"the two do not belong together, or the log lost its end; restore this member from a snapshot, or remove it from "+
-			"the cluster and add it again with an empty data directory", d.Store.Path(), consistent, d.Config.WALPath(), last)
+// checkUnchanged repeats the survey's comparison of positions, now that the files are locked.
+func (d *Dir) checkUnchanged(from wal.Mark, contents *wal.Contents) error {
+	if index := d.Store.ConsistentIndex(); index != d.found.db.Index || index > from.Index+uint64(len(contents.Entries)) {
+		return fmt.Errorf("member: the database %s or the write-ahead log %s changed during the start: stop any other process that "+
+			"uses them", d.Store.Path(), d.Config.WALPath())
 	}
 	return nil
 }

@@ -62,6 +62,16 @@ func (s *Store) WithBackend(f func(*backend.Backend) error) error {
 	}
 }
 
+// CheckFile returns an error if another process has deleted, moved or replaced the database file. It returns nil during Replace.
+func (s *Store) CheckFile() error {
+	var current *backend.Backend
+	s.TryView(func(_ *apply.State, b *backend.Backend) { current = b })
+	if current == nil {
+		return nil
+	}
+	return current.CheckFile() // Replace closes the backend before it renames the file
+}
+
 // Hash returns the checksum of the whole database, and its revision.
 func (s *Store) Hash() (hash uint32, revision int64, err error) {
 	err = s.WithBackend(func(b *backend.Backend) (err error) {

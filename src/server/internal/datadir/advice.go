@@ -1,0 +1,171 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/pkg/clusterurl"
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/server/config"
+	"quoin.dev/storage/wal"
+)
+
+// damaged marks an error about lost or mismatched files, to which advise adds the way to recover.
+type damaged struct{ error }
+
+func (d damaged) Unwrap() error { return d.error }
+
+// advised is an error with a new text.
+type advised struct {
+	error
+	text string
+}
+
+func (a advised) Error() string { return a.text }
+func (a advised) Unwrap() error { return a.error }
+
+// genericAdvice matches how the storage packages end an error about damage. They know nothing about the cluster or the other files.
+var genericAdvice = regexp.MustCompile(`[:;,] (check the disk, then |or )?restore (this|the) member.*`)
+
+// advise adds the next step to an error about the directory's files. No advice deletes anything: this may be the only copy.
+func (s *survey) advise(err error) error {
+	if err == nil {
+		return nil
+	}
+	if denied, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(denied, fs.ErrPermission) {
+		return s.explainPermission(denied)
+	}
+	_, mismatch := errors.AsType[damaged](err)
+	_, logDamaged := errors.AsType[*wal.DamageError](err)
+	logDamaged = logDamaged || errors.Is(err, wal.ErrMissingSegment) || errors.Is(err, wal.ErrMarkNotFound)
+	if !mismatch && !logDamaged && !genericAdvice.MatchString(err.Error()) {
+		return err
+	}
+	return advised{err, genericAdvice.ReplaceAllString(err.Error(), "") + ". " + s.recovery(!mismatch && !logDamaged)}
+}
+
+func (s *survey) explainPermission(denied *fs.PathError) error {
+	owner := ""
+	// A file in a directory that is not searchable cannot be examined, but that directory can.
+	for path := denied.Path; ; path = filepath.Dir(path) {
+		info, err := os.Stat(path)
+		if err == nil {
+			if uid, _, ok := vfs.Owner(info); ok {
+				owner = fmt.Sprintf(" (%s has owner %d and mode %04o; quoin runs as user %d)", path, uid, info.Mode().Perm(), os.Geteuid())
+			}
+		}
+		if err == nil || path == filepath.Dir(path) {
+			break
+		}
+	}
+	return fmt.Errorf("member: cannot access the data directory: %w%s. Run quoin as the owner of the files, or give its user access to %s "+
+		"with chown -R and chmod -R u+rwX", denied, owner, s.directories())
+}
+
+// recovery says how to get a member with damaged files back.
+func (s *survey) recovery(dbDamaged bool) string {
+	dbUsable := s.db.Index > 0 && !dbDamaged
+	if !s.alone() {
+		text := fmt.Sprintf("If the other members have a quorum, move %s aside and start this member with the same flags: it rejoins by "+
+			"itself (with etcd members or --auto-rejoin=false, run `quoinctl member remove` and `quoinctl member add` first). "+
+			"Without a quorum, keep the files: they may be the only copy", s.directories())
+		if dbUsable {
+			text += ", and `quoinutl snapshot restore --skip-hash-check` creates a new cluster from the database"
+		}
+		return text
+	}
+	text := "This is the only voting member, so keep its files: they may be the only copy."
+	rebuilds := s.logIsComplete()
+	if rebuilds {
+		text += fmt.Sprintf(" To rebuild the database from the log, move %s aside and start again.", s.cfg.SnapDir())
+	}
+	if dbUsable {
+		return text + " To continue with the keys in the database, without any later writes, " + s.restoreSteps()
+	}
+	if rebuilds {
+		return strings.TrimSuffix(text, ".")
+	}
+	return text + fmt.Sprintf(" Move %s aside and restore the latest backup with `quoinutl snapshot restore`", s.directories())
+}
+
+// logIsComplete reports whether the log holds the whole history, as far as the database can tell.
+func (s *survey) logIsComplete() bool {
+	if s.log == nil || len(s.marks) == 0 || s.marks[0].Index > 0 {
+		return false
+	}
+	all, err := wal.Read(s.cfg.WALPath(), wal.Mark{}, s.walOptions())
+	return err == nil && uint64(len(all.Entries)) >= max(s.db.Index, 1)
+}
+
+// restoreSteps says how to create a new data directory from the database.
+func (s *survey) restoreSteps() string {
+	c := s.cfg
+	db, _ := filepath.Rel(c.DataDir, s.db.path) // it is below that directory
+	command := fmt.Sprintf("quoinutl snapshot restore %s --skip-hash-check --data-dir %s", filepath.Join(filepath.Clean(c.DataDir)+".old", db), c.DataDir)
+	move := fmt.Sprintf("move %s to %s.old", c.DataDir, filepath.Clean(c.DataDir))
+	if c.WALDir != "" {
+		command += " --wal-dir " + c.WALDir
+		move += fmt.Sprintf(", move %s aside", c.WALDir)
+	}
+	urls := config.Strings(c.Cluster.InitialAdvertisePeerURLs)
+	cluster := c.Cluster.InitialCluster
+	if s.alone() || cluster == "" {
+		cluster = c.Name + "=" + strings.Join(urls, ","+c.Name+"=")
+	}
+	return fmt.Sprintf("%s and run `%s --name %s --initial-cluster %s --initial-advertise-peer-urls %s --bump-revision 1000000000 --mark-compacted`",
+		move, command, c.Name, cluster, strings.Join(urls, ","))
+}
+
+// directories names the directories that hold the member's files.
+func (s *survey) directories() string {
+	if s.cfg.WALDir != "" {
+		return s.cfg.DataDir + " and " + s.cfg.WALDir
+	}
+	return s.cfg.DataDir
+}
+
+// alone reports whether the cluster has a single voting member, according to the first of the log, the database and the flags that
+// lists any.
+func (s *survey) alone() bool {
+	if voters := s.votersInLog(); len(voters) > 0 {
+		return len(voters) == 1
+	}
+	voters := 0
+	for _, m := range s.db.members {
+		if !m.IsLearner {
+			voters++
+		}
+	}
+	if voters > 0 {
+		return voters == 1
+	}
+	founders, _ := clusterurl.ParseFounders(s.cfg.Cluster.InitialCluster)
+	return len(founders) == 1
+}
+
+// votersInLog estimates the voting members at the end of the log. It also counts changes that were rejected.
+func (s *survey) votersInLog() []uint64 {
+	if s.log == nil {
+		return nil
+	}
+	voters := slices.Clone(s.from.ConfState.GetVoters())
+	for _, e := range s.log.Entries {
+		switch change := confChangeIn(e); {
+		case change == nil:
+		case change.GetType() == raftpb.ConfChangeRemoveNode:
+			voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == change.GetNodeId() })
+		case change.GetType() == raftpb.ConfChangeAddNode && !slices.Contains(voters, change.GetNodeId()):
+			voters = append(voters, change.GetNodeId())
+		}
+	}
+	return voters
+}

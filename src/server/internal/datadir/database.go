@@ -1,0 +1,117 @@
+package datadir
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/api/mvccpb"
+
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/schema"
+)
+
+// database is what a database file tells about the log that produced it. A missing or empty file has index 0.
+type database struct {
+	path string
+	backend.Applied
+	members []schema.Member
+	removed []uint64
+	// served means that the data went through a cluster with a leader.
+	served bool
+	// refusesPuts means that authentication or an alarm may make a put fail.
+	refusesPuts bool
+	// revision is that of the newest key row, and newest is that row, or nil for a tombstone.
+	revision, compacted int64
+	newest              *mvccpb.KeyValue
+}
+
+// readDatabase reads the small buckets and the newest key row. After an error only the path is set.
+func readDatabase(path string, lockWait time.Duration) (database, error) {
+	db := database{path: path}
+	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+		return db, nil // etcd creates it empty
+	}
+	if err := backend.Peek(path, lockWait, db.read); err != nil {
+		return database{path: path}, err
+	}
+	return db, nil
+}
+
+func (db *database) read(v *backend.View, at backend.Revision, newest []byte) (err error) {
+	if err := schema.CheckStorageVersion(v); err != nil {
+		return err
+	}
+	if db.Applied, err = v.Applied(); err != nil {
+		return err
+	}
+	if db.members, err = schema.Members(v); err != nil {
+		return err
+	}
+	if db.removed, err = schema.RemovedMembers(v); err != nil {
+		return err
+	}
+	alarms, err := schema.Alarms(v)
+	if err != nil {
+		return err
+	}
+	compaction, err := schema.ReadCompaction(v)
+	if err != nil {
+		return err
+	}
+	db.served = newest != nil || schema.ClusterVersion(v) != ""
+	db.refusesPuts = len(alarms) > 0 || schema.AuthEnabled(v)
+	db.revision, db.compacted = at.Main, max(compaction.Scheduled, compaction.Finished)
+	if len(newest) == 0 {
+		return nil
+	}
+	db.newest = new(mvccpb.KeyValue)
+	if err := db.newest.UnmarshalVT(newest); err != nil {
+		return damaged{fmt.Errorf("member: the newest row of the database %s does not decode: %w", db.path, err)}
+	}
+	return nil
+}
+
+// restored reports whether the database comes from a restore and has not applied an entry of any leader since. Otherwise it would
+// have no data in the term before the first election.
+func (db *database) restored() bool { return db.Term == foundingTerm && db.served }
+
+// ids returns every member ID that the database has seen.
+func (db *database) ids() []uint64 {
+	ids := slices.Concat(db.removed, idsOf(db.ConfState))
+	for _, m := range db.members {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
+func idsOf(c *raftpb.ConfState) []uint64 { return slices.Concat(c.GetVoters(), c.GetLearners()) }
+
+// isBackup reports whether a file is the unchanged output of `snapshot save`, which ends in the SHA-256 of the rest. The size alone
+// does not tell: a member that has run on such a file keeps the trailer until the file grows.
+func isBackup(path string) (bool, error) {
+	const sectorBytes = 512
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil || info.Size()%sectorBytes != sha256.Size {
+		return false, err
+	}
+	hash := sha256.New()
+	if _, err := io.CopyN(hash, f, info.Size()-sha256.Size); err != nil {
+		return false, err
+	}
+	trailer, err := io.ReadAll(f)
+	return bytes.Equal(trailer, hash.Sum(nil)), err
+}

@@ -1,0 +1,49 @@
+package datadir
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"quoin.dev/server/config"
+)
+
+// maxNearbyEntries bounds the search in each directory.
+const maxNearbyEntries = 256
+
+// dataNearby returns the databases and logs that are one level above or below where a new member looked for them. A wrong volume
+// mount or a restore without --data-dir leaves them there. It skips siblings of the data directory, which belong to other members.
+func dataNearby(cfg *config.Config) (found []string) {
+	parent := filepath.Join(cfg.DataDir, "..")
+	places := []string{cfg.DataDir, parent, filepath.Join(parent, "member")}
+	for _, dir := range slices.Concat(subdirectories(cfg.DataDir), subdirectories(cfg.MemberDir())) {
+		places = append(places, dir, filepath.Join(dir, "member"))
+	}
+	for _, dir := range places {
+		db, log := filepath.Join(dir, "snap", "db"), filepath.Join(dir, "wal")
+		if info, err := os.Stat(db); err == nil && info.Size() > 0 && db != dbPath(cfg) {
+			found = append(found, db)
+		}
+		if !lastWritten(log).IsZero() {
+			found = append(found, log)
+		}
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
+func subdirectories(dir string) (paths []string) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	entries, _ := f.ReadDir(maxNearbyEntries)
+	for _, e := range entries {
+		if e.IsDir() || e.Type() == fs.ModeSymlink {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths
+}

@@ -1,0 +1,35 @@
+package datadir
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// watchInterval bounds how long a member acknowledges writes to files that a restart would not find.
+const watchInterval = 500 * time.Millisecond
+
+// Watch calls fatal if the database or the WAL is deleted, moved or replaced. It returns then, or when stop is closed.
+func (d *Dir) Watch(stop <-chan struct{}, fatal func(error)) {
+	ticker := time.NewTicker(watchInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-stop:
+			return
+		case <-ticker.C:
+		}
+		if err := d.checkFiles(); err != nil {
+			fatal(err)
+			return
+		}
+	}
+}
+
+func (d *Dir) checkFiles() error {
+	if err := cmp.Or(d.WAL.CheckFiles(), d.Store.CheckFile()); err != nil {
+		return fmt.Errorf("member: the data directory changed under the running member: %w. A restart would lose further writes. "+
+			"If the files were moved, move them back; always stop a member before you move or restore its data", err)
+	}
+	return nil
+}
