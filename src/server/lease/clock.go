@@ -196,7 +196,8 @@ func (c *Clock) Retry(id ID, at time.Time) {
 }
 
 // Checkpoints lists the leases whose remaining TTL has dropped by at least step since it was last recorded, each with its current
-// remaining TTL. most limits their number.
+// remaining TTL. most limits their number. A later renewal makes an entry stale, so the caller must clear the checkpoint before it
+// acknowledges one, even if the checkpoint has not been applied yet.
 func (c *Clock) Checkpoints(now time.Time, step time.Duration, most int) []Lease {
 	c.mu.Lock()
 	defer c.mu.Unlock()

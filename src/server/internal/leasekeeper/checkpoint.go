@@ -1,15 +1,11 @@
 package leasekeeper
 
 import (
-	"context"
 	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
-	pb "quoin.dev/api/etcdserverpb"
-
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
 	"quoin.dev/server/lease"
 )
@@ -58,7 +54,7 @@ func (k *Keeper) peerKind() peerKind {
 //
 // This is only safe if all members are quoin. Without its LeaseCheckpoint gate, an etcd leader renews a lease for the checkpointed
 // time but reports the full TTL, so the lease would expire early. All checkpoints are cleared as soon as such a member appears.
-func (k *Keeper) runCheckpoints(ctx context.Context, term uint64) {
+func (k *Keeper) runCheckpoints(t *leaderTerm) {
 	if !k.Config.Features.Enabled(config.FeatureLeaseCheckpoint) {
 		return
 	}
@@ -71,50 +67,51 @@ func (k *Keeper) runCheckpoints(ctx context.Context, term uint64) {
 			cleared = false
 			if time.Since(last) >= checkpointInterval {
 				last = time.Now()
-				k.checkpoint(ctx, term, func() []lease.Lease {
+				k.checkpoint(t, func() []lease.Lease {
 					return k.Clock.Checkpoints(time.Now(), checkpointInterval, checkpointsAtOnce)
 				})
 			}
 		case mixed:
-			if !cleared && k.checkpoint(ctx, term, k.resets) {
+			// The first call settles checkpoints that have timed out, so that resets sees them.
+			if !cleared && k.checkpoint(t, func() []lease.Lease { return nil }) && k.checkpoint(t, k.resets()) {
 				cleared = true
 				k.Logger.Info("stopped recording what is left of leases, since a member is not quoin")
 			}
 		}
 		select {
 		case <-ticker.C:
-		case <-ctx.Done():
+		case <-t.ctx.Done():
 			return
 		}
 	}
 }
 
-// resets returns the next group of checkpointed leases, with their checkpoints cleared.
-func (k *Keeper) resets() (list []lease.Lease) {
+// resets returns a function that yields the checkpointed leases in groups, with their checkpoints cleared. The leases are listed
+// up front, because renewals wait while that function runs.
+func (k *Keeper) resets() (next func() []lease.Lease) {
+	var list []lease.Lease
 	all, _, _ := k.List() // a stopped member has none
 	for _, l := range all {
-		if l.RemainingTTL > 0 && len(list) < checkpointsAtOnce {
+		if l.RemainingTTL > 0 {
 			list = append(list, lease.Lease{ID: l.ID, TTL: l.TTL})
 		}
 	}
-	return list
+	return func() []lease.Lease {
+		group := list[:min(len(list), checkpointsAtOnce)]
+		list = list[len(group):]
+		return group
+	}
 }
 
 // checkpoint proposes the groups that next returns, until one is empty. It returns false on failure.
-func (k *Keeper) checkpoint(ctx context.Context, term uint64, next func() []lease.Lease) bool {
+func (k *Keeper) checkpoint(t *leaderTerm, next func() []lease.Lease) bool {
 	for {
-		var r pb.LeaseCheckpointRequest
-		for _, l := range next() {
-			r.Checkpoints = append(r.Checkpoints, &pb.LeaseCheckpoint{ID: int64(l.ID), Remaining_TTL: l.RemainingTTL})
+		done, err := t.checkpoint(next)
+		if err != nil && t.ctx.Err() == nil {
+			k.Logger.Warn("failed to record what is left of leases", zap.Error(err))
 		}
-		if len(r.Checkpoints) == 0 {
-			return true
-		}
-		if _, err := k.Proposer.ProposeIn(ctx, term, auth.Identity{}, &pb.InternalRaftRequest{LeaseCheckpoint: &r}); err != nil {
-			if ctx.Err() == nil {
-				k.Logger.Warn("failed to record what is left of leases", zap.Error(err))
-			}
-			return false
+		if done || err != nil {
+			return done
 		}
 	}
 }

@@ -55,7 +55,10 @@ func (k *Keeper) lead(term uint64) bool {
 		return list
 	}, time.Now(), k.Config.Raft.ElectionTimeout)
 	defer k.Clock.Stop()
-	k.Stopper.Go(func() { k.runCheckpoints(ctx, term) })
+	t := &leaderTerm{k: k, ctx: ctx, number: term, inFlight: map[lease.ID]bool{}}
+	k.term.Store(t)
+	defer k.term.Store(nil)
+	k.Stopper.Go(func() { k.runCheckpoints(t) })
 	due := time.NewTimer(0)
 	defer due.Stop()
 	r := revoker{

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -56,6 +57,8 @@ type Keeper struct {
 	Root func() auth.Identity
 	// Software returns the program that a peer has announced, if it has been connected.
 	Software func(id uint64) (name string, known bool)
+
+	term atomic.Pointer[leaderTerm] // nil unless the clock runs
 }
 
 // List returns the applied leases. On the leader they are sorted by deadline.
@@ -81,12 +84,13 @@ type Renewal struct {
 func (k *Keeper) RenewAll(ctx context.Context, ids []lease.ID) []Renewal {
 	renewals := make([]Renewal, len(ids))
 	leading := k.Node.Leader() == k.ID && k.Reads.Wait(ctx) == nil
+	t := k.term.Load()
 	var rest []int
 	for i, id := range ids {
 		if leading {
-			l, over, err := k.Clock.Renew(id, time.Now())
-			if errors.Is(err, lease.ErrNotFound) || (err == nil && over == nil && l.RemainingTTL == 0) {
-				renewals[i] = Renewal{TTL: l.TTL, Err: err}
+			r, err := t.renew(id)
+			if errors.Is(err, lease.ErrNotFound) || (err == nil && r.expired == nil && !r.checkpointed) {
+				renewals[i] = Renewal{TTL: r.ttl, Err: err}
 				continue
 			}
 		}
@@ -121,26 +125,23 @@ func (k *Keeper) RenewLocal(ctx context.Context, id lease.ID) (int64, error) {
 	if err := k.Reads.Wait(ctx); err != nil {
 		return 0, err
 	}
-	l, over, err := k.Clock.Renew(id, time.Now())
+	t := k.term.Load()
+	r, err := t.renew(id)
 	switch {
 	case err != nil:
 		return 0, err
-	case over != nil:
+	case r.expired != nil:
 		rareLateRenewal.Reach()
-		if err := k.Stopper.Await(ctx, over); err != nil {
+		if err := k.Stopper.Await(ctx, r.expired); err != nil {
 			return 0, err
 		}
 		return 0, lease.ErrStands // the caller retries, possibly at a new leader
-	case l.RemainingTTL > 0:
-		// Clear the checkpoint, or the next leader would start from the time that was left before this renewal.
-		_, err := k.Proposer.Propose(ctx, &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
-			Checkpoints: []*pb.LeaseCheckpoint{{ID: int64(id)}},
-		}})
-		if err != nil {
+	case r.checkpointed:
+		if err := t.clearCheckpoint(ctx, id); err != nil {
 			return 0, err
 		}
 	}
-	return l.TTL, nil
+	return r.ttl, nil
 }
 
 // TimeToLive returns the remaining time of a lease from the leader, and optionally its keys. Error: lease.ErrNotFound.
