@@ -109,7 +109,7 @@ func (c *Clock) Renew(id ID, now time.Time) (l Lease, over <-chan struct{}, err 
 	switch {
 	case err != nil:
 		return Lease{}, nil, err
-	case !d.deadline.After(now):
+	case !d.deadline.After(now) || d.heapIndex < 0: // Expired may have been called with a later time than now
 		if d.removed == nil {
 			d.removed = make(chan struct{})
 		}

@@ -162,3 +162,13 @@ func TestClockAndItsTwin(t *testing.T) {
 		}
 	}
 }
+
+// A renewal reads the time before it takes the lock. The lease may be handed out for revocation in between.
+func TestLeaseThatIsBeingRevokedIsNotRenewed(t *testing.T) {
+	w := NewWithT(t)
+	c := started(lease.Lease{ID: 1, TTL: 10})
+	w.Expect(first(c.Expired(at(11), 10))).To(ConsistOf(lease.ID(1)))
+	_, over, err := c.Renew(1, at(10.999))
+	w.Expect(err).NotTo(HaveOccurred())
+	w.Expect(over).NotTo(BeNil())
+}
