@@ -82,4 +82,6 @@ var (
 	ErrDefragmenting = backend.ErrDefragmenting
 	// ErrTooManySnapshots means that too many clients are reading snapshots.
 	ErrTooManySnapshots = snapshotter.ErrTooManySnapshots
+	// ErrNoData means that a snapshot was refused because the member has never had a leader and is empty.
+	ErrNoData = snapshotter.ErrNoData
 )

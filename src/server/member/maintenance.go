@@ -12,7 +12,7 @@ import (
 // Database is a copy of the database for a client, with its storage Version. It must be closed.
 type Database = snapshotter.Database
 
-// OpenDatabase returns a copy of everything that is applied. Errors: ErrTooManySnapshots, ErrDiffers, ErrStopped.
+// OpenDatabase returns a copy of everything that is applied. Errors: ErrTooManySnapshots, ErrNoData, ErrDiffers, ErrStopped.
 func (m *Member) OpenDatabase() (*Database, error) { return m.snapshots.OpenDatabase() }
 
 // Defragment returns free pages to the file system while the member serves. The work continues after ctx ends, because operators

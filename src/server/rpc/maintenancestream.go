@@ -29,6 +29,9 @@ func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 	if errors.Is(err, member.ErrTooManySnapshots) {
 		return status.Error(codes.ResourceExhausted, err.Error())
 	}
+	if errors.Is(err, member.ErrNoData) {
+		return status.Error(codes.Unavailable, err.Error()) // clients retry, on another member if they know one
+	}
 	if err != nil {
 		return toWire(err)
 	}
