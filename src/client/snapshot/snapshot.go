@@ -22,6 +22,9 @@ import (
 // It writes to a temporary .part file next to dbPath. That file replaces dbPath only when it is complete, verified
 // and fsynced. An existing dbPath must be a regular file. SaveWithVersion waits for an unreachable member until the
 // context is done. lg may be nil.
+//
+// It fails if the member has never had a leader and holds no data. It logs a warning if the member has no leader or reports
+// errors, since the snapshot may then be stale.
 func SaveWithVersion(ctx context.Context, lg *zap.Logger, cfg client.Config, dbPath string) (string, error) {
 	if lg == nil {
 		lg = zap.NewNop()
@@ -41,6 +44,11 @@ func SaveWithVersion(ctx context.Context, lg *zap.Logger, cfg client.Config, dbP
 	}
 	defer c.Close()
 	begin := time.Now()
+	// The status is optional: a proxy or a permission may withhold it. If the member is unreachable, the next request fails too.
+	status, statusErr := c.Status(ctx, "")
+	if statusErr == nil && neverHadData(status) {
+		return "", fmt.Errorf("member %x has never had a leader and holds no data: take the snapshot from another member", status.Header.MemberId)
+	}
 	resp, err := c.SnapshotWithVersion(ctx)
 	if err != nil {
 		return "", err
@@ -50,9 +58,23 @@ func SaveWithVersion(ctx context.Context, lg *zap.Logger, cfg client.Config, dbP
 	if err != nil {
 		return "", fmt.Errorf("could not save the snapshot: %w", err)
 	}
+	if h := status.GetHeader(); h != nil {
+		lg = lg.With(zap.String("member-id", fmt.Sprintf("%x", h.MemberId)), zap.String("cluster-id", fmt.Sprintf("%x", h.ClusterId)),
+			zap.Int64("min-revision", h.Revision))
+	}
+	if statusErr != nil || status.Leader == 0 || len(status.Errors) > 0 {
+		lg.Warn("the snapshot may be stale", zap.Bool("has-leader", status.GetLeader() != 0), zap.Strings("member-errors", status.GetErrors()),
+			zap.Error(statusErr))
+	}
 	lg.Info("saved a snapshot", zap.String("endpoint", cfg.Endpoints[0]), zap.String("path", dbPath), zap.Int64("size-bytes", size),
 		zap.Duration("took", time.Since(begin)), zap.String("storage-version", resp.Version))
 	return resp.Version, nil
+}
+
+// neverHadData recognizes an empty member that has never had a leader. etcd does not refuse its snapshot. The first leader has term
+// 2 and sets the storage version; without pre-vote the term also grows while there is none.
+func neverHadData(s *client.StatusResponse) bool {
+	return s.Header != nil && s.Header.Revision <= 1 && s.Leader == 0 && (s.RaftTerm <= 1 || s.StorageVersion == "")
 }
 
 // save atomically writes the contents of r to path.

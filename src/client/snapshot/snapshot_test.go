@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/grpc"
 
 	pb "quoin.dev/api/etcdserverpb"
@@ -25,6 +26,14 @@ import (
 type member struct {
 	pb.UnimplementedMaintenanceServer
 	database, sum string
+	status        *pb.StatusResponse // nil: Status is not implemented
+}
+
+func (m member) Status(ctx context.Context, r *pb.StatusRequest) (*pb.StatusResponse, error) {
+	if m.status == nil {
+		return m.UnimplementedMaintenanceServer.Status(ctx, r)
+	}
+	return m.status, nil
 }
 
 func (m member) Snapshot(_ *pb.SnapshotRequest, s pb.Maintenance_SnapshotServer) error {
@@ -36,6 +45,10 @@ func (m member) Snapshot(_ *pb.SnapshotRequest, s pb.Maintenance_SnapshotServer)
 
 // serve returns the address of a member, and what ends it.
 func serve(database string, damaged bool) (address string, stop func()) {
+	return serveWithStatus(database, damaged, nil)
+}
+
+func serveWithStatus(database string, damaged bool, status *pb.StatusResponse) (address string, stop func()) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		log.Fatal(err)
@@ -45,7 +58,7 @@ func serve(database string, damaged bool) (address string, stop func()) {
 		sum[0]++
 	}
 	s := grpc.NewServer(grpc.ForceServerCodecV2(vtcodec.Codec{}))
-	pb.RegisterMaintenanceServer(s, member{database: database, sum: string(sum[:])})
+	pb.RegisterMaintenanceServer(s, member{database: database, sum: string(sum[:]), status: status})
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
@@ -120,5 +133,29 @@ func TestSave(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(dir, "none")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestSaveChecksTheMember(t *testing.T) {
+	empty, filled := &pb.ResponseHeader{Revision: 1}, &pb.ResponseHeader{Revision: 9}
+	for name, c := range map[string]struct {
+		status   *pb.StatusResponse
+		refused  bool
+		warnings int
+	}{
+		"never had a leader":         {status: &pb.StatusResponse{Header: empty, RaftTerm: 1}, refused: true},
+		"campaigns without pre-vote": {status: &pb.StatusResponse{Header: empty, RaftTerm: 7}, refused: true},
+		"empty cluster":              {status: &pb.StatusResponse{Header: empty, RaftTerm: 2, Leader: 1}},
+		"restored":                   {status: &pb.StatusResponse{Header: filled, RaftTerm: 1}, warnings: 1},
+		"reports an error":           {status: &pb.StatusResponse{Header: filled, Leader: 1, Errors: []string{"x"}}, warnings: 1},
+	} {
+		address, stop := serveWithStatus("new", false, c.status)
+		path := filepath.Join(t.TempDir(), "backup.db")
+		core, logs := observer.New(zap.WarnLevel)
+		_, err := snapshot.SaveWithVersion(t.Context(), zap.New(core), client.Config{Endpoints: []string{address}}, path)
+		stop()
+		if _, missing := os.Stat(path); (err != nil) != c.refused || (missing != nil) != c.refused || logs.Len() != c.warnings {
+			t.Errorf("%s: error %v, file %v, warnings %v", name, err, missing, logs.All())
+		}
 	}
 }
