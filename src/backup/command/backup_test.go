@@ -18,6 +18,18 @@ func TestCutSnapshotIsNotStored(t *testing.T) {
 	}
 }
 
+func TestEmptyOrCutOffMemberIsNotStored(t *testing.T) {
+	s := newSite(t)
+	s.leaderless.Store(true)
+	s.expect(1, "no member with a quorum", "once")
+	s.leaderless.Store(false)
+	s.lostRevisions.Store(5) // the member is emptied between the read and the snapshot
+	s.expect(1, "it is at revision 1, but the cluster has reached 6", "once", "--verify=false")
+	if files := s.files("*"); len(files) > 0 {
+		t.Errorf("left %v", files)
+	}
+}
+
 func TestOnlyAVerifiedCopyReplacesTheLastOne(t *testing.T) {
 	s := newSite(t)
 	s.expect(0, "hash matches", "once")

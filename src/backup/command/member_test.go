@@ -17,6 +17,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 )
@@ -32,6 +33,8 @@ type fakeMember struct {
 
 	cutSnapshot, wrongHash, wrongEvents atomic.Bool
 	crashAt                             atomic.Int64 // watches break within this revision
+	leaderless                          atomic.Bool  // linearizable reads fail
+	lostRevisions                       atomic.Int64 // reads are this far ahead of the snapshot
 
 	mu     sync.Mutex // guards writes and events
 	db     *backend.Backend
@@ -111,10 +114,13 @@ func (m *fakeMember) HashKV(_ context.Context, r *pb.HashKVRequest) (*pb.HashKVR
 	return &pb.HashKVResponse{Hash: h.Hash, HashRevision: h.HashRevision, CompactRevision: h.CompactRevision}, err
 }
 
-func (m *fakeMember) Range(context.Context, *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (m *fakeMember) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	if m.leaderless.Load() && !r.Serializable {
+		return nil, rpctypes.ErrGRPCNoLeader
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: m.store.Revision()}}, nil
+	return &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: m.store.Revision() + m.lostRevisions.Load()}}, nil
 }
 
 // LeaseTimeToLive takes a lease's ID as its TTL.

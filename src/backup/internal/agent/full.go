@@ -41,7 +41,7 @@ func (a *Agent) fullCopy(ctx context.Context, s *session, withHash bool) (_ *cat
 	if err != nil {
 		return nil, err
 	}
-	j := &fullJob{Agent: a, session: s, live: live, abort: cancel, withHash: withHash, expectedBytes: status.Bytes}
+	j := &fullJob{Agent: a, session: s, live: live, abort: cancel, withHash: withHash, expectedBytes: status.Bytes, minRevision: status.Revision}
 	c := &j.copy
 	c.State, c.RaftIndex = state, status.RaftIndex
 	if err := workdir.With(a.TempDir, func(dir string) error { return j.transfer(ctx, filepath.Join(dir, "snapshot")) }); err != nil {
@@ -68,6 +68,7 @@ type fullJob struct {
 	abort         context.CancelFunc
 	withHash      bool
 	expectedBytes int64
+	minRevision   int64 // of a linearizable read before the snapshot
 	copy          catalog.Copy
 }
 
@@ -134,6 +135,10 @@ func (j *fullJob) inspect(ctx context.Context, path string) error {
 	revision, _, err := mvcc.Revisions(b)
 	if err != nil {
 		return err
+	}
+	if revision < j.minRevision {
+		// The connection was reestablished after the read: to a member that lost its data, or to another one behind a load balancer.
+		return fmt.Errorf("it is at revision %d, but the cluster has reached %d: check the member with `quoinctl status`", revision, j.minRevision)
 	}
 	j.copy.First, j.copy.Last = revision, revision
 	var hashing sync.WaitGroup
