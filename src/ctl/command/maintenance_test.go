@@ -168,7 +168,7 @@ func TestSnapshotSave(t *testing.T) {
 	path := filepath.Join(dir, "x.db")
 	for range 2 { // the second replaces the first
 		r := s.run("", "snapshot", "save", path, "-w", "json")
-		if r.code != 0 || r.stdout != "Snapshot saved at "+path+"\nServer version 3.7.0\n" || r.stderr != "" {
+		if r.code != 0 || r.stdout != "Snapshot saved at "+path+"\nServer version 3.7.0\n" || r.stderr != "Snapshot of member 2 of cluster 1 at revision 3\n" {
 			t.Errorf("%+v", r)
 		}
 		checkFiles(t, dir, database+string(sum[:]))

@@ -55,6 +55,7 @@ type server struct {
 	id         uint64              // in Status, instead of 2
 	open       bool                // auth is not enabled
 	leaderless bool                // no leader is known, and what takes one is not answered
+	status     *pb.StatusResponse  // instead of the usual one
 
 	enableErr error // of AuthEnable, under mu once requests are made
 }
@@ -237,6 +238,9 @@ func (s *server) Status(ctx context.Context, r *pb.StatusRequest) (*pb.StatusRes
 	s.record(ctx, r)
 	if md, _ := metadata.FromIncomingContext(ctx); s.guarded && len(md.Get("token")) == 0 {
 		return nil, rpctypes.ErrGRPCUserEmpty
+	}
+	if s.status != nil {
+		return s.status, nil
 	}
 	h := proto.CloneOf(header)
 	h.MemberId = cmp.Or(s.id, h.MemberId)

@@ -36,7 +36,9 @@ func (a *app) snapshotSaveCommand() *cobra.Command {
 			"and only when all has come, matches its checksum and is on the disk; till then it grows beside it, as\n" +
 			"<filename>.part.\n\n" +
 			"The member is the only one of --endpoints. Any will do that is not behind. It is given up when it can not be\n" +
-			"reached for ten times --dial-timeout; the download has no limit of time unless --command-timeout is given.",
+			"reached for ten times --dial-timeout; the download has no limit of time unless --command-timeout is given.\n\n" +
+			"The member, cluster and revision are printed to stderr, with a warning if the member has no leader or reports\n" +
+			"errors. A member that has never had a leader and holds no data is refused.",
 		Example: examples(a.Name,
 			"snapshot save /backup/$(date +%F).db",
 			"snapshot save --endpoints=10.0.0.1:2379 backup.db",
@@ -88,6 +90,7 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 	case err != nil:
 		return exit(interrupted, requestError(err))
 	}
+	d.origin.print(a.Stderr) // scripts compare stdout with etcdctl's
 	fmt.Fprintf(a.Stdout, "Snapshot saved at %s\n", path)
 	if d.version != "" {
 		fmt.Fprintf(a.Stdout, "Server version %s\n", d.version)
@@ -105,6 +108,7 @@ type download struct {
 	c              *client.Client
 	connectTimeout time.Duration // how long to wait for an unreachable member
 	version        string
+	origin         snapshotOrigin
 	body           io.ReadCloser
 
 	bytes atomic.Int64 // received so far
@@ -118,7 +122,7 @@ func (d *download) Read(p []byte) (int, error) {
 				giveUp(err)
 			}
 		})
-		resp, err := d.c.SnapshotWithVersion(ctx)
+		resp, err := d.open(ctx)
 		timer.Stop()
 		if err != nil {
 			if why := context.Cause(ctx); why != nil && d.ctx.Err() == nil {
@@ -132,6 +136,20 @@ func (d *download) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
 	d.bytes.Add(int64(n))
 	return n, err
+}
+
+func (d *download) open(ctx context.Context) (*client.SnapshotResponse, error) {
+	if err := d.origin.check(ctx, d.c); err != nil {
+		return nil, err
+	}
+	if d.origin.err != nil && ctx.Err() != nil {
+		return nil, d.origin.err // it says why the member is unreachable
+	}
+	resp, err := d.c.SnapshotWithVersion(ctx)
+	if err == nil {
+		d.origin.opened(ctx, d.c)
+	}
+	return resp, err
 }
 
 func (d *download) Close() error {
