@@ -16,6 +16,11 @@ import (
 const longTimeoutFlag = "--command-timeout=10m"
 
 func (an *analyzer) reportUnstarted(m *Member) {
+	if len(an.facts.reporters(peerDiffersText)) > 0 {
+		// A member that is kept out cannot publish its name, so it may well be running.
+		an.addReason(Degraded, "%s has not joined the cluster and may be the peer with a different history: check its server log, and keep its data", m.name())
+		return
+	}
 	step := fmt.Sprintf("start it, or remove it with `member remove %x`", m.Listed.GetID())
 	if an.facts.Read != "" {
 		step = "start it; without a quorum, it can not be removed"
@@ -29,8 +34,14 @@ func (an *analyzer) quorumAdvice() string {
 	if r.Working >= r.Quorum {
 		return ""
 	}
-	step := fmt.Sprintf(": %d of %d members with a vote work, and %d are needed; start what is down, and look at the network between the members",
-		r.Working, r.Voters, r.Quorum)
+	if an.facts.lacksAddresses() {
+		return ": the members that responded do not know the client URLs of the others; list all members in --endpoints"
+	}
+	step := fmt.Sprintf(": %d of %d members with a vote work, and %d are needed; ", r.Working, r.Voters, r.Quorum)
+	if advice := an.lostDataAdvice(); advice != "" {
+		return step + advice
+	}
+	step += "start what is down, and look at the network between the members"
 	if an.unreachable > 0 && !an.hasClusterMismatch() {
 		step += "; if what is down is lost for good, restart one member that has the data with --force-new-cluster, and add new ones to it"
 	}
@@ -119,8 +130,11 @@ func (an *analyzer) reportCorrupt(id uint64, name string, m *Line) {
 		an.addReason(Unavailable, "%s holds other data than it should, and there is no other member to copy from: %s", name, restore)
 	case !m.Listed.GetIsLearner() && others < (r.Voters-1)/2+1:
 		an.addReason(Unavailable, "%s holds other data than the others, and can not be replaced before more of them work: start what is down", name)
+	case m.Role == "diverged":
+		an.addReason(Unavailable, "%s has a CORRUPT alarm and may hold the only copy of some data: keep its data directory, and follow the advice "+
+			"that it reports; after that, `alarm disarm`", name)
 	default:
-		an.addReason(Unavailable, "%s holds other data than the others: replace it, with `member remove %x`, `member add`, and a start with an "+
-			"empty data directory; after that, `alarm disarm`", name, id)
+		an.addReason(Unavailable, "%s holds other data than the others: stop it, move its data directory aside, and start it again. It rejoins by "+
+			"itself if all members run quoin; otherwise run `member remove %x` and `member add` before the start; after that, `alarm disarm`", name, id)
 	}
 }

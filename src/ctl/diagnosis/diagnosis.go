@@ -20,7 +20,7 @@ const (
 	Degraded
 	// AtRisk: all requests are served, but a member is not working and one more failure loses quorum.
 	AtRisk
-	// Unavailable: the cluster rejects writes or serves no requests at all.
+	// Unavailable: the cluster rejects writes, serves no requests at all, or its members hold different data.
 	Unavailable
 )
 
@@ -47,6 +47,10 @@ type Facts struct {
 	Silent []string
 	// Compacted is true if all revisions before the current one are compacted.
 	Compacted bool
+	// Misdirected describes each endpoint at which an unexpected member responds, unless a member's Trouble says so.
+	Misdirected []string
+	// Conflict is not nil if members have different revisions at the same applied index.
+	Conflict *RevisionConflict
 }
 
 // Member holds the observations about one member.
@@ -60,6 +64,8 @@ type Member struct {
 	Trouble string
 	// Took is the latency of the request.
 	Took time.Duration
+	// Hash is nil if the member took no part in the comparison of hashes.
+	Hash *Hash
 }
 
 // name returns the member's name for messages, or its ID if it has no name.
@@ -84,6 +90,10 @@ type Report struct {
 	Leader uint64
 	// Reasons describes each problem, with advice if there is any. The most severe problem comes first.
 	Reasons []string
+	// Comparison says whether the members hold the same data.
+	Comparison Comparison
+	// Notes says what could not be checked. Notes do not affect the verdict.
+	Notes []string
 	// Members has one entry for each member in Facts.
 	Members []Line
 }
@@ -91,7 +101,7 @@ type Report struct {
 // Line is one member in a report.
 type Line struct {
 	Member
-	Role   string // leader, follower, learner, down, unstarted, or without leader
+	Role   string // leader, follower, learner, down, unstarted, rejoining, diverged, or without leader
 	Lag    uint64 // applied log entries behind the leader
 	Alarms []string
 }
@@ -120,7 +130,7 @@ func Judge(f Facts) Report {
 func (f Facts) leader() (leader uint64) {
 	var term uint64
 	for _, m := range f.Members {
-		if s := m.Status; s.GetLeader() != 0 && s.GetRaftTerm() >= term {
+		if s := m.Status; s.GetLeader() != 0 && s.GetRaftTerm() >= term && !m.reports(divergedText) {
 			leader, term = s.Leader, s.RaftTerm
 		}
 	}
@@ -171,7 +181,7 @@ func (an *analyzer) addReason(v Verdict, format string, args ...any) {
 
 func (an *analyzer) checkMember(m *Member) {
 	line := Line{Member: *m, Role: an.role(m), Alarms: an.alarms(m)}
-	if ahead := an.facts.applied(an.report.Leader); m.Status != nil && ahead > m.Status.RaftAppliedIndex {
+	if ahead := an.facts.applied(an.report.Leader); m.Status != nil && line.Role != "diverged" && ahead > m.Status.RaftAppliedIndex {
 		line.Lag = ahead - m.Status.RaftAppliedIndex
 	}
 	an.report.Members = append(an.report.Members, line)
@@ -192,6 +202,8 @@ func (an *analyzer) checkMember(m *Member) {
 	case m.Status == nil:
 		an.broken = true
 		an.addReason(Degraded, "%s does not answer: %s", m.name(), m.Trouble)
+	case m.Excluded():
+		an.broken = true // checkStatus prints the member's own explanation
 	case !works && (an.report.Leader == 0 || m.Status.Leader == 0 && an.facts.Read != ""):
 		an.broken = true
 		an.addReason(Degraded, "%s answers, and knows no leader", m.name())
@@ -210,6 +222,10 @@ func (an *analyzer) role(m *Member) string {
 		return "unstarted"
 	case s == nil:
 		return "down"
+	case m.reports(divergedText):
+		return "diverged"
+	case m.reports(rejoiningText):
+		return "rejoining"
 	case s.Leader == 0 || s.Leader != an.report.Leader:
 		return "without leader"
 	case m.Listed.GetIsLearner():
@@ -231,14 +247,14 @@ func (an *analyzer) alarms(m *Member) (names []string) {
 
 // checkStatus checks the lag, database size and errors of a member that responded.
 func (an *analyzer) checkStatus(m *Line) {
-	if m.Lag > maxLag {
+	if m.Lag > maxLag && !m.Excluded() {
 		an.addReason(Degraded, "%s is %d entries of the log behind the leader: it is slow, or has just come back", m.name(), m.Lag)
 	}
 	s := m.Status
 	an.checkQuota(m)
 	for _, text := range s.GetErrors() {
 		// Alarms and a missing leader are reported separately.
-		if !strings.Contains(text, "alarm:") && text != "etcdserver: no leader" {
+		if !an.checkHistoryError(m, text) && !strings.Contains(text, "alarm:") && text != "etcdserver: no leader" {
 			an.addReason(Degraded, "%s reports: %s", m.name(), text)
 		}
 	}
@@ -247,6 +263,7 @@ func (an *analyzer) checkStatus(m *Line) {
 // checkCluster checks for cluster-wide problems.
 func (an *analyzer) checkCluster() {
 	r := an.report
+	an.checkData()
 	switch {
 	case r.Voters == 0:
 		an.addReason(Unavailable, "%s", an.facts.Read)
@@ -255,6 +272,9 @@ func (an *analyzer) checkCluster() {
 	}
 	for _, endpoint := range an.facts.Silent {
 		an.addReason(Degraded, "an endpoint that no member has told does not answer: %s", endpoint)
+	}
+	for _, text := range an.facts.Misdirected {
+		an.addReason(Degraded, "%s", text)
 	}
 	for _, a := range an.facts.Alarms {
 		an.checkAlarm(a)

@@ -42,6 +42,22 @@ func facts(text string) (f diagnosis.Facts) {
 				s.Errors = append(s.Errors, "etcdserver: this member has no leader, and waits for members that run as another cluster: 2")
 			case "sick":
 				s.Errors = []string{"the disk does not answer"}
+			case "rejoining":
+				s.Errors = append(s.Errors, "etcdserver: this member lost its data and does not vote until it has caught up: wait")
+			case "diverged":
+				s.Errors = append(s.Errors, "etcdserver: this member's history differs from its peers': keep it")
+			case "peerdiffers":
+				s.Errors = append(s.Errors, fmt.Sprint("etcdserver: a peer has a different history: seen by ", i))
+			case "unconfirmed":
+				s.Errors = append(s.Errors, "etcdserver: this member's data is not confirmed by a majority: wait")
+			case "peerlost":
+				s.Errors = append(s.Errors, fmt.Sprint("etcdserver: a peer lost its data and does not vote: seen by ", i))
+			case "longer":
+				s.RaftIndex++
+			case "later":
+				s.RaftTerm++
+			case "unlisted":
+				m.Endpoint = ""
 			case "noquota":
 				s.DbSizeQuota = 0
 			}

@@ -2,6 +2,7 @@ package printer
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -37,12 +38,19 @@ func reportErrors(m diagnosis.Line) []string {
 	return m.Status.GetErrors()
 }
 
+func printVerdict(w io.Writer, r diagnosis.Report) {
+	fmt.Fprintln(w, r.Summary())
+	for _, reason := range r.Reasons {
+		fmt.Fprintf(w, "  %s\n", reason)
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintf(w, "  note: %s\n", note)
+	}
+}
+
 // Report begins with the verdict in one line.
 func (s *simple) Report(r diagnosis.Report) error {
-	fmt.Fprintln(s.out, r.Summary())
-	for _, reason := range r.Reasons {
-		fmt.Fprintf(s.out, "  %s\n", reason)
-	}
+	printVerdict(s.out, r)
 	if len(r.Members) == 0 {
 		return s.out.Flush()
 	}
@@ -63,10 +71,7 @@ func (s *simple) Report(r diagnosis.Report) error {
 }
 
 func (t *table) Report(r diagnosis.Report) error {
-	fmt.Fprintln(t.out, r.Summary())
-	for _, reason := range r.Reasons {
-		fmt.Fprintf(t.out, "  %s\n", reason)
-	}
+	printVerdict(t.out, r)
 	if len(r.Members) == 0 {
 		return t.out.Flush()
 	}
@@ -83,6 +88,9 @@ type reportDocument struct {
 	Leader  string           `json:"leader"`
 	Reasons []string         `json:"reasons"`
 	Members []memberDocument `json:"members"`
+
+	Comparison string   `json:"comparison"`
+	Notes      []string `json:"notes"`
 }
 
 type memberDocument struct {
@@ -107,7 +115,7 @@ type memberDocument struct {
 func (j *jsonFormat) Report(r diagnosis.Report) error {
 	d := reportDocument{
 		Verdict: r.Verdict.String(), Voters: r.Voters, Working: r.Working, Quorum: r.Quorum, MayFail: r.MayFail, Leader: id(r.Leader),
-		Reasons: orEmpty(r.Reasons), Members: []memberDocument{},
+		Reasons: orEmpty(r.Reasons), Members: []memberDocument{}, Comparison: string(r.Comparison), Notes: orEmpty(r.Notes),
 	}
 	for _, m := range r.Members {
 		s := m.Status // may be nil; the getters then return zero values

@@ -51,8 +51,13 @@ func (p *Prober) login() (refusals []probeResult) {
 			others = append(others, t)
 		}
 	}
+	anonymous := false
 	for _, t := range append(responsive, others...) {
 		token, err := p.authenticate(t)
+		if rpctypes.Error(err) == rpctypes.ErrAuthNotEnabled && p.isExcluded(t) {
+			anonymous = true // a member that lost its data has also lost the users, so ask the others first
+			continue
+		}
 		if err == nil || rpctypes.Error(err) == rpctypes.ErrAuthNotEnabled {
 			p.auth.token, p.auth.valid = token, true
 			return nil
@@ -61,11 +66,23 @@ func (p *Prober) login() (refusals []probeResult) {
 		refusals = append(refusals, refusal)
 		if isRejection(err) {
 			p.auth.rejection, p.auth.rejectedAt = refusal, time.Now()
-			break // all members have the same users
+			return refusals // all members have the same users
 		}
 		p.disconnect(t)
 	}
+	if anonymous {
+		p.auth.token, p.auth.valid = "", true
+		return nil
+	}
 	return refusals
+}
+
+// isExcluded reports whether the member at a connected endpoint is rejoining or has diverged.
+func (p *Prober) isExcluded(t *target) bool {
+	ctx, cancel := context.WithTimeout(p.cfg.Context, p.timeout)
+	defer cancel()
+	status, err := t.client.Status(ctx, "")
+	return err == nil && probeResult{status: status}.excluded()
 }
 
 func (p *Prober) authenticate(t *target) (string, error) {

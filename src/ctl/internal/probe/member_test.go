@@ -21,10 +21,10 @@ import (
 
 // cluster has three fake members. The last one is the leader.
 type cluster struct {
-	members                   []*member
-	listed                    []*pb.Member
-	token, logins, alarmLists atomic.Int32
-	alarm                     atomic.Bool
+	members                           []*member
+	listed                            []*pb.Member
+	token, logins, alarmLists, hashes atomic.Int32
+	alarm                             atomic.Bool
 }
 
 type member struct {
@@ -37,6 +37,12 @@ type member struct {
 	server            *grpc.Server
 	clusterID         atomic.Uint64
 	frozen, readsHang atomic.Bool
+
+	// Set before the first round.
+	onStatus func(*pb.StatusResponse)
+	onHash   func(context.Context, *pb.HashKVRequest, *pb.HashKVResponse) error
+	ownList  []*pb.Member // instead of the cluster's
+	noAuth   bool
 }
 
 func startCluster(t *testing.T, opts ...grpc.ServerOption) (*cluster, client.Config) {
@@ -80,6 +86,9 @@ func expect(t *testing.T, p *Prober, want diagnosis.Verdict) diagnosis.Facts {
 }
 
 func (m *member) Authenticate(_ context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	if m.noAuth {
+		return nil, rpctypes.ErrGRPCAuthNotEnabled
+	}
 	m.logins.Add(1)
 	if r.Password != "p" {
 		return nil, rpctypes.ErrGRPCAuthFailed
@@ -91,10 +100,13 @@ func (m *member) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	if m.frozen.Load() {
 		<-ctx.Done()
 	}
-	if !slices.Equal(metadata.ValueFromIncomingContext(ctx, "token"), []string{fmt.Sprint(m.token.Load())}) {
+	if !m.noAuth && !slices.Equal(metadata.ValueFromIncomingContext(ctx, "token"), []string{fmt.Sprint(m.token.Load())}) {
 		return nil, rpctypes.ErrGRPCInvalidAuthToken
 	}
-	s := &pb.StatusResponse{Header: &pb.ResponseHeader{MemberId: m.id + 10*m.clusterID.Load()}, Leader: 3}
+	s := &pb.StatusResponse{Header: m.header(), Leader: 3, RaftIndex: 20, RaftAppliedIndex: 20}
+	if m.onStatus != nil {
+		m.onStatus(s)
+	}
 	if m.alarm.Load() {
 		s.Errors = []string{"memberID:1 alarm:NOSPACE"}
 	}
@@ -102,7 +114,23 @@ func (m *member) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 }
 
 func (m *member) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	return &pb.MemberListResponse{Header: &pb.ResponseHeader{ClusterId: m.clusterID.Load()}, Members: m.listed}, nil
+	if m.ownList != nil {
+		return &pb.MemberListResponse{Header: m.header(), Members: m.ownList}, nil
+	}
+	return &pb.MemberListResponse{Header: m.header(), Members: m.listed}, nil
+}
+
+func (m *member) header() *pb.ResponseHeader {
+	return &pb.ResponseHeader{ClusterId: m.clusterID.Load(), MemberId: m.id, Revision: 10}
+}
+
+func (m *member) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
+	m.hashes.Add(1)
+	response := &pb.HashKVResponse{Header: m.header(), HashRevision: r.Revision, Hash: 1}
+	if m.onHash != nil {
+		return response, m.onHash(ctx, r, response)
+	}
+	return response, nil
 }
 
 func (m *member) Range(ctx context.Context, _ *pb.RangeRequest) (*pb.RangeResponse, error) {

@@ -15,9 +15,15 @@ func describe(listed []*client.Member, answers []probeResult) (members []diagnos
 	for _, m := range listed {
 		found := diagnosis.Member{Listed: m, Endpoint: strings.Join(m.ClientURLs, ","), Trouble: "it has told no address"}
 		if ans := resultFor(answers, m); ans != nil {
-			found.Endpoint, found.Status, found.Took = ans.endpoint, ans.status, ans.took
-			if ans.status == nil {
+			found.Endpoint, found.Took = ans.endpoint, ans.took
+			switch {
+			case ans.isFrom(m):
+				found.Status = ans.status
+			case ans.status == nil:
 				found.Trouble = explainTransport(ans.err)
+			default:
+				found.Trouble = fmt.Sprintf("%s responds at its address %s: check DNS, and the data directory and flags of the process there",
+					ans.responder(listed), ans.endpoint)
 			}
 		}
 		members = append(members, found)
@@ -36,30 +42,30 @@ func uncovered(listed []*client.Member, answers []probeResult) (urls []string) {
 	return urls
 }
 
-// newestList returns the member list from the member with the highest applied index. It fails if the cluster IDs differ.
-func newestList(answers []probeResult) (newest *client.MemberListResponse, err error) {
-	var applied uint64
-	for _, ans := range answers {
-		if ans.list == nil {
-			continue
-		}
-		if newest != nil && newest.Header.ClusterId != ans.list.Header.ClusterId {
-			return nil, fmt.Errorf("the endpoints are of different clusters, %x and %x: give those of one", newest.Header.ClusterId, ans.list.Header.ClusterId)
-		}
-		if newest == nil || ans.status.RaftAppliedIndex > applied {
-			newest, applied = ans.list, ans.status.RaftAppliedIndex
+// bestList returns the response with the most reliable member list, or nil. That is the one with the highest applied index, but an
+// excluded member comes last: its list may be the initial one, without client URLs.
+func bestList(answers []probeResult) (best *probeResult) {
+	for i, ans := range answers {
+		switch {
+		case ans.list == nil || ans.foreign:
+		case best == nil, best.excluded() && !ans.excluded():
+			best = &answers[i]
+		case best.excluded() == ans.excluded() && ans.status.RaftAppliedIndex > best.status.RaftAppliedIndex:
+			best = &answers[i]
 		}
 	}
-	return newest, nil
+	return best
 }
 
-// resultFor returns the response of m, or else a failed probe of one of its client URLs. It returns nil if m was not probed.
+// resultFor returns the response of m, preferably from its own address, or else another result from one of its client URLs. It
+// returns nil if m was not probed.
 func resultFor(answers []probeResult, m *client.Member) (found *probeResult) {
 	for i, ans := range answers {
 		switch {
-		case ans.status.GetHeader().GetMemberId() == m.ID:
+		case ans.isFrom(m) && ans.isAt(m):
 			return &answers[i]
-		case ans.status == nil && slices.ContainsFunc(m.ClientURLs, func(u string) bool { return sameHost(u, ans.endpoint) }):
+		case found != nil && found.isFrom(m):
+		case ans.isFrom(m), ans.isAt(m):
 			found = &answers[i]
 		}
 	}

@@ -4,6 +4,8 @@
 // read. The first round waits for each request until it times out. A round that closely follows another one is warm: it knows how
 // fast each endpoint responds, and reports one that is much slower as down. The request keeps running, so a member that has only
 // become slow gets more time in the following rounds, and a frozen member does not delay them.
+//
+// After the read, a round compares the members' revisions (revisions.go) and hashes (hashes.go).
 package probe
 
 import (
@@ -24,6 +26,9 @@ const maxWarmPause = 30 * time.Second
 
 // Prober keeps connections, the auth token and the members' addresses between rounds. It is not safe for concurrent use.
 type Prober struct {
+	// ForceHash lifts the limits of size and time from the comparison of hashes. Only the timeout of requests applies then.
+	ForceHash bool
+
 	cfg     client.Config // without user name and password; Close cancels its Context
 	timeout time.Duration
 	cancel  context.CancelFunc
@@ -33,6 +38,7 @@ type Prober struct {
 	targets    map[string]*target // by endpoint
 	discovered []string           // client URLs of the members that the configured endpoints do not cover
 	clusterID  uint64
+	hashes     hashState
 	lastRound  time.Time
 	warm       bool
 }
@@ -82,38 +88,31 @@ func (p *Prober) endpoints() []string { return slices.Concat(p.cfg.Endpoints, p.
 func (p *Prober) round() (f diagnosis.Facts, err error) {
 	answers := p.probeAll(p.endpoints())
 	configured := answers[:len(p.cfg.Endpoints)]
-	sources := p.listSources(configured, answers[len(configured):])
-	list, err := newestList(sources)
-	if err != nil {
+	// The configured endpoints decide which cluster is probed, since another cluster may have taken over a discovered address.
+	if err := p.chooseCluster(configured); err != nil {
 		return f, err
 	}
-	if list == nil {
-		return explainNoMemberList(sources)
+	source := bestList(p.markForeign(answers))
+	if source == nil {
+		silent := slices.DeleteFunc(slices.Clone(answers[len(configured):]), func(ans probeResult) bool { return ans.status != nil })
+		return explainNoMemberList(slices.Concat(configured, silent))
 	}
-	answers = append(answers, p.probeAll(uncovered(list.Members, answers))...)
-	f.Members = describe(list.Members, answers)
+	listed := source.list.Members
+	answers = append(answers, p.markForeign(p.probeAll(uncovered(listed, answers)))...)
+	if source.excluded() { // it may have led to a member with a better list
+		listed = bestList(answers).list.Members
+		answers = append(answers, p.markForeign(p.probeAll(uncovered(listed, answers)))...)
+	}
+	f.Members = describe(listed, answers)
 	f.Silent = unreachableNonMembers(configured, f.Members)
-	p.probeQuorum(&f)
-	p.discovered = uncovered(list.Members, configured)
+	f.Misdirected = misdirected(answers, listed)
+	reader, latency := p.probeQuorum(&f)
+	replicas := p.replicas(&f)
+	f.Conflict = p.compareRevisions(replicas, reader, latency)
+	p.compareHashes(&f, replicas)
+	p.discovered = uncovered(listed, configured)
 	p.keepTargets(p.endpoints())
 	return f, nil
-}
-
-// listSources selects the results that may supply the member list. The configured endpoints decide which cluster is probed, since
-// another cluster may have taken over a discovered address.
-func (p *Prober) listSources(configured, discovered []probeResult) []probeResult {
-	for _, ans := range configured {
-		if ans.list != nil {
-			p.clusterID = ans.list.GetHeader().GetClusterId()
-		}
-	}
-	sources := slices.Clone(configured)
-	for _, ans := range discovered {
-		if ans.status == nil || ans.list != nil && ans.list.GetHeader().GetClusterId() == p.clusterID {
-			sources = append(sources, ans)
-		}
-	}
-	return sources
 }
 
 // probeAll probes the endpoints concurrently.

@@ -21,12 +21,12 @@ const (
 	electionWait = 600 * time.Millisecond
 )
 
-// probeQuorum sends the requests that need a quorum to the reachable members and records the results in f.
-func (p *Prober) probeQuorum(f *diagnosis.Facts) {
+// probeQuorum sends the requests that need a quorum to the reachable members and records the results in f. It returns the
+// client that served the linearizable read, or nil, and the latency of the slowest voter.
+func (p *Prober) probeQuorum(f *diagnosis.Facts) (reader *client.Client, latency time.Duration) {
 	var voters []*client.Client
-	var latency time.Duration
 	for _, m := range f.Members {
-		if m.Status == nil || m.Listed.IsLearner { // a learner rejects requests that need a quorum
+		if m.Status == nil || m.Listed.IsLearner || m.Excluded() { // these reject requests that need a quorum
 			continue
 		}
 		if c, err := p.connect(p.target(m.Endpoint)); err == nil {
@@ -35,7 +35,7 @@ func (p *Prober) probeQuorum(f *diagnosis.Facts) {
 	}
 	if len(voters) == 0 {
 		f.Read = "no member with a vote answers"
-		return
+		return nil, 0
 	}
 	timeout := p.timeout
 	if p.warm && !hasLeaderAndQuorum(diagnosis.Judge(*f)) {
@@ -45,8 +45,14 @@ func (p *Prober) probeQuorum(f *diagnosis.Facts) {
 	if read.err != nil {
 		p.auth.check(read.err)
 		f.Read = explainTransport(read.err)
-		return
+		return nil, latency
 	}
+	p.probeDetails(f, read)
+	return read.from, latency
+}
+
+// probeDetails finds the alarms, and whether a compaction would free space.
+func (p *Prober) probeDetails(f *diagnosis.Facts, read readResult) {
 	if p.warm && !slices.ContainsFunc(f.Members, needsDetails) {
 		return
 	}

@@ -26,6 +26,7 @@ type probeResult struct {
 	list     *client.MemberListResponse // nil if the endpoint returned no member list
 	err      error
 	login    bool // err comes from an Authenticate request
+	foreign  bool // the response comes from another cluster than the probed one
 }
 
 // target is the connection to one endpoint. Background goroutines use only endpoint and the atomic fields.
@@ -118,7 +119,7 @@ func query(ctx context.Context, c *client.Client) probeResult {
 	if err != nil {
 		return probeResult{took: took, err: failureCause(c, err)}
 	}
-	// A serializable member list may be stale. newestList picks the most recent one.
+	// A serializable member list may be stale. bestList picks the most recent one.
 	list, err := c.MemberList(ctx, client.WithSerializable())
 	if err != nil {
 		list = nil

@@ -1,0 +1,101 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// How the errors begin that members report about lost data and different histories. Details and the next step follow.
+const (
+	rejoiningText   = "etcdserver: this member lost its data and does not vote until it has caught up"
+	divergedText    = "etcdserver: this member's history differs from its peers'"
+	peerDiffersText = "etcdserver: a peer has a different history"
+	peerLostText    = "etcdserver: a peer lost its data and does not vote"
+)
+
+func (m *Member) reports(prefix string) bool {
+	return slices.ContainsFunc(m.Status.GetErrors(), func(text string) bool { return strings.HasPrefix(text, prefix) })
+}
+
+// Excluded reports whether the member says that it is rejoining or has diverged. It then does not vote, and neither its data nor
+// its member list represents the cluster.
+func (m *Member) Excluded() bool { return m.reports(rejoiningText) || m.reports(divergedText) }
+
+// reporters returns the members that report an error.
+func (f Facts) reporters(prefix string) (members []*Member) {
+	for i := range f.Members {
+		if m := &f.Members[i]; m.reports(prefix) {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
+// checkHistoryError handles the errors above, and reports whether text is one of them. An error about a peer is printed once.
+func (an *analyzer) checkHistoryError(m *Line, text string) bool {
+	is := func(prefix string) bool { return strings.HasPrefix(text, prefix) }
+	switch {
+	case is(divergedText):
+		an.addReason(AtRisk, "%s reports: %s", m.name(), text)
+	case is(rejoiningText):
+		an.addReason(Degraded, "%s reports: %s", m.name(), text)
+	case is(peerDiffersText) || is(peerLostText):
+		prefix := peerDiffersText
+		if is(peerLostText) {
+			prefix = peerLostText
+		}
+		if an.facts.reporters(prefix)[0].Listed == m.Listed {
+			an.addReason(Degraded, "%s reports: %s", m.name(), text)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+// lostDataAdvice says how to regain a quorum that is missing because members lost their data. It returns "" in other cases.
+func (an *analyzer) lostDataAdvice() string {
+	if len(an.facts.reporters(rejoiningText))+len(an.facts.reporters(peerLostText)) == 0 {
+		return ""
+	}
+	var intact, diverged []Line
+	for _, m := range an.report.Members {
+		switch {
+		case m.Status == nil || m.Listed.GetIsLearner() || m.Role == "rejoining":
+		case m.Role == "diverged":
+			diverged = append(diverged, m)
+		default:
+			intact = append(intact, m)
+		}
+	}
+	if len(intact) >= an.report.Quorum {
+		return ""
+	}
+	const step = "start the members that are down, or give the emptied members their volumes back; if these are lost for good, "
+	if len(intact) == 0 {
+		intact = diverged // positions in different histories are not comparable, so these come last
+	}
+	if len(intact) == 0 {
+		return step + "restore the cluster from a backup into new data directories"
+	}
+	best := slices.MaxFunc(intact, func(a, b Line) int {
+		return cmp.Or(cmp.Compare(a.Status.RaftTerm, b.Status.RaftTerm), cmp.Compare(a.Status.RaftIndex, b.Status.RaftIndex))
+	})
+	return fmt.Sprintf("%srestart %s, which has the most data, with --force-new-cluster", step, best.name())
+}
+
+// lacksAddresses reports whether the member list is the initial one of a member that lost its data. The other members could not
+// be queried then, so nothing is known about them.
+func (f Facts) lacksAddresses() bool {
+	var excluded, unknown bool
+	for _, m := range f.Members {
+		if m.Status != nil && !m.Excluded() {
+			return false
+		}
+		excluded = excluded || m.Excluded()
+		unknown = unknown || m.Status == nil && m.Endpoint == ""
+	}
+	return excluded && unknown
+}

@@ -1,0 +1,103 @@
+package probe
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"quoin.dev/client"
+	"quoin.dev/ctl/diagnosis"
+)
+
+func (r probeResult) memberID() uint64 { return r.status.GetHeader().GetMemberId() }
+
+func (r probeResult) clusterID() uint64 {
+	return cmp.Or(r.list.GetHeader().GetClusterId(), r.status.GetHeader().GetClusterId())
+}
+
+// excluded reports whether the member is rejoining or has diverged.
+func (r probeResult) excluded() bool { return (&diagnosis.Member{Status: r.status}).Excluded() }
+
+// isAt reports whether the endpoint is a client URL of m.
+func (r probeResult) isAt(m *client.Member) bool {
+	return slices.ContainsFunc(m.ClientURLs, func(u string) bool { return sameHost(u, r.endpoint) })
+}
+
+// chooseCluster decides which cluster is probed. If the configured endpoints belong to several, it picks one that lists the others'
+// endpoints as addresses of its own members: the cluster of the previous round, or else the one with the most endpoints. Without
+// such a cluster, --endpoints is a mistake.
+func (p *Prober) chooseCluster(configured []probeResult) error {
+	listing := slices.DeleteFunc(slices.Clone(configured), func(ans probeResult) bool { return ans.list == nil })
+	if len(listing) == 0 {
+		return nil
+	}
+	votes := map[uint64]int{}
+	for _, ans := range listing {
+		if !slices.ContainsFunc(listing, func(other probeResult) bool {
+			return other.clusterID() != ans.clusterID() && !slices.ContainsFunc(ans.list.Members, other.isAt)
+		}) {
+			votes[ans.clusterID()]++
+		}
+	}
+	if votes[p.clusterID] > 0 {
+		return nil
+	}
+	best := slices.MaxFunc(listing, func(a, b probeResult) int { return cmp.Compare(votes[a.clusterID()], votes[b.clusterID()]) }).clusterID()
+	for _, ans := range listing {
+		if id := ans.clusterID(); id != best && votes[id] == votes[best] {
+			return fmt.Errorf("the endpoints are of different clusters, %x and %x: give those of one", best, id)
+		}
+	}
+	p.clusterID = best
+	return nil
+}
+
+// markForeign flags the responses from other clusters. Member IDs alone do not tell, since two clusters can share them.
+func (p *Prober) markForeign(answers []probeResult) []probeResult {
+	for i, ans := range answers {
+		answers[i].foreign = ans.status != nil && ans.clusterID() != p.clusterID
+	}
+	return answers
+}
+
+// responder names who has responded, for an endpoint at which another member was expected.
+func (r probeResult) responder(listed []*client.Member) string {
+	if r.foreign {
+		return fmt.Sprintf("another cluster (ID %x, member %x)", r.clusterID(), r.memberID())
+	}
+	for _, m := range listed {
+		if m.ID == r.memberID() && m.Name != "" {
+			return fmt.Sprintf("another member (%s, ID %x)", m.Name, m.ID)
+		}
+	}
+	return fmt.Sprintf("another member (ID %x)", r.memberID())
+}
+
+// misdirected describes the unexpected responses that describe has not given as the reason why a member is down.
+func misdirected(answers []probeResult, listed []*client.Member) (texts []string) {
+	for _, ans := range answers {
+		if ans.status == nil {
+			continue
+		}
+		explained := slices.ContainsFunc(listed, func(m *client.Member) bool {
+			found := resultFor(answers, m)
+			return found != nil && found.endpoint == ans.endpoint && !found.isFrom(m)
+		})
+		self, owner := slices.IndexFunc(listed, ans.isFrom), slices.IndexFunc(listed, ans.isAt)
+		switch {
+		case explained:
+		case self < 0:
+			texts = append(texts, fmt.Sprintf("%s responds at %s and is not in the member list: check --endpoints and that process's data directory",
+				ans.responder(listed), ans.endpoint))
+		case owner >= 0 && !ans.isAt(listed[self]):
+			texts = append(texts, fmt.Sprintf("%s responds at %s, the address of %s: check DNS and --advertise-client-urls",
+				ans.responder(listed), ans.endpoint, listed[owner].Name))
+		}
+	}
+	return texts
+}
+
+// isFrom reports whether m has responded.
+func (r probeResult) isFrom(m *client.Member) bool {
+	return r.status != nil && !r.foreign && r.memberID() == m.ID
+}
