@@ -26,9 +26,23 @@ func reportRows(r diagnosis.Report) [][]string {
 		} else {
 			row = append(row, "", "", "", "", "", "")
 		}
-		rows = append(rows, append(row, strings.Join(m.Alarms, ","), strings.Join(reportErrors(m), "; ")))
+		var errors []string
+		for _, text := range reportErrors(m) {
+			errors = append(errors, headline(text))
+		}
+		rows = append(rows, append(row, strings.Join(m.Alarms, ","), strings.Join(errors, "; ")))
 	}
 	return rows
+}
+
+// headline drops the details of a member's error from the table. The reasons above it have the whole text.
+func headline(text string) string {
+	const prefix = "etcdserver: "
+	if rest, ok := strings.CutPrefix(text, prefix); ok {
+		rest, _, _ = strings.Cut(rest, ": ")
+		return prefix + rest
+	}
+	return text
 }
 
 func reportErrors(m diagnosis.Line) []string {

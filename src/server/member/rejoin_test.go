@@ -123,6 +123,7 @@ func TestForgetfulMemberDoesNotElectAStaleOne(t *testing.T) {
 			c.launch(t, 2)
 			w.Eventually(c.members[1].NotFounded, soon).Should(MatchError(And(HavePrefix(ErrRejoining.Error()), ContainSubstring("--force-new-cluster"))))
 			w.Eventually(func() []error { return c.members[2].Status().PeerProblems }, soon).Should(HaveLen(1))
+			w.Expect(c.members[1].OpenDatabase()).Error().To(MatchError(ErrRejoining))
 			w.Consistently(c.members[2].node.Leader, 3*c.cfgs[2].Raft.ElectionTimeout).Should(BeZero())
 
 			c.launch(t, 0)

@@ -29,7 +29,7 @@ func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 	if errors.Is(err, member.ErrTooManySnapshots) {
 		return status.Error(codes.ResourceExhausted, err.Error())
 	}
-	if errors.Is(err, member.ErrNoData) {
+	if errors.Is(err, member.ErrNoData) || errors.Is(err, member.ErrRejoining) {
 		return status.Error(codes.Unavailable, err.Error()) // clients retry, on another member if they know one
 	}
 	if err != nil {

@@ -52,7 +52,8 @@ func (f *Fence) Notes() []error {
 
 // condition describes the present verdicts. The caller holds mu.
 func (f *Fence) condition(members []membership.Member) (c condition) {
-	var diverged, lost []string
+	var lost []string
+	byReason := map[string][]string{}
 	outvoted, hasLeader := false, f.Node.Leader() != 0
 	voters := slices.DeleteFunc(slices.Clone(members), func(m membership.Member) bool { return m.IsLearner })
 	left := len(voters)
@@ -60,7 +61,7 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 		switch p := f.peers[id]; {
 		case time.Since(p.heard) > staleAfter:
 		case p.diverged != nil:
-			diverged = append(diverged, fmt.Sprintf("%s: %v", describe(members, id), p.diverged))
+			byReason[p.diverged.Error()] = append(byReason[p.diverged.Error()], describe(members, id))
 			outvoted = outvoted || p.report != nil && p.report.Leads
 			if peerURLs(voters, id) != nil {
 				left--
@@ -69,20 +70,24 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 			lost = append(lost, describe(members, id))
 		}
 	}
+	var diverged []string
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		diverged = append(diverged, strings.Join(byReason[reason], ", ")+": "+reason)
+	}
 	if f.conflict != nil {
 		diverged = append(diverged, f.conflict.Error())
 	}
 	switch {
 	case f.conflict != nil, len(diverged) > 0 && !hasLeader && (outvoted || left <= len(voters)/2):
-		c.refusal = fmt.Errorf("%w: %s. It keeps its data in %s and serves no keys. If the others lost their data, stop them and restart this "+
-			"member with --force-new-cluster. If a restore is under way, restore all members from the same snapshot. If the others "+
-			"are right, move %[3]s aside and start this member again: it then gets their data", ErrDiverged, strings.Join(diverged, "; "), f.options.DataDir)
+		c.refusal = fmt.Errorf("%w: %s. This member keeps its data and serves no keys. If the others lost their data, stop them and restart "+
+			"this member with --force-new-cluster. If a restore is under way, restore all members from the same snapshot. If the others "+
+			"are right, move the directory %q aside and start this member again", ErrDiverged, strings.Join(diverged, "; "), f.options.DataDir)
 	case f.state.Rejoining:
 		c.refusal = fmt.Errorf("%w: %v. %s", ErrRejoining, f.cause(), f.describeRejoin())
 	case len(diverged) > 0:
-		c.notes = append(c.notes, fmt.Errorf("%w: %s. It stays out of the cluster and may hold the only copy of its data. If its data is the "+
-			"right one, stop the other members and restart it with --force-new-cluster. If not, move its data directory aside and start "+
-			"it again", errPeerDiverged, strings.Join(diverged, "; ")))
+		c.notes = append(c.notes, fmt.Errorf("%w: %s. That peer stays out of the cluster and may hold the only copy of its data. To keep "+
+			"that data, stop the other members and restart it with --force-new-cluster. To give it up, move its data directory aside and "+
+			"start it again", errPeerDiverged, strings.Join(diverged, "; ")))
 	}
 	if c.refusal == nil && len(lost) > 0 && !hasLeader {
 		c.notes = append(c.notes, fmt.Errorf("%w: %s. %s", errPeerRejoining, strings.Join(lost, ", "), noQuorumAdvice))

@@ -94,7 +94,7 @@ func (f *Fence) receiveEtcd(id uint64, members []membership.Member) {
 	case served && f.state.Blank():
 		f.lose(fmt.Errorf("%w, according to member %x", lineage.ErrEmptied, id))
 	case served && f.state.JustRestored():
-		p.diverged = fmt.Errorf("member %x was restored from a snapshot, but member %x continues the cluster from before the restore", f.id, id)
+		p.diverged = fmt.Errorf("the data here %w", lineage.ErrRestoredAlone)
 		p.dismiss()
 	case !f.state.Directory.Lost && f.conflict == nil:
 		f.admit(p, 0)

@@ -58,7 +58,8 @@ func (s *State) Blank() bool { return !s.History.Elected() && !s.Restored }
 // JustRestored reports whether the member holds restored data and has never received an entry from a leader.
 func (s *State) JustRestored() bool { return !s.History.Elected() && s.Restored }
 
-// Diverged returns why two members must not be in one cluster, or nil. It is symmetric. A blank member has no history to differ.
+// Diverged returns why two members must not be in one cluster, or nil. The verdict is symmetric; the text is a's view. A blank
+// member has no history that could differ.
 func Diverged(a, b *State) error {
 	if a.Blank() || b.Blank() {
 		return nil
@@ -66,20 +67,26 @@ func Diverged(a, b *State) error {
 	x, y := a.History, b.History
 	switch {
 	case x.Origin.differs(y.Origin):
-		return fmt.Errorf("member %x started from %s, member %x from %s", a.MemberID, x.Origin, b.MemberID, y.Origin)
+		return fmt.Errorf("the log there starts from %s, the log here from %s", y.Origin, x.Origin)
 	case conflict(x.upTo(x.Commit), y.upTo(y.Commit)):
-		return fmt.Errorf("members %x and %x have committed different entries at the same raft index", a.MemberID, b.MemberID)
+		return errors.New("different entries were committed there and here at the same raft index")
 	}
 	if err := wouldLose(a, b); err != nil {
-		return err
+		return fmt.Errorf("the data here %w", err)
 	}
-	return wouldLose(b, a)
+	if err := wouldLose(b, a); err != nil {
+		return fmt.Errorf("the data there %w", err)
+	}
+	return nil
 }
+
+// ErrRestoredAlone completes a sentence about the data of a member that was restored while its peers were not.
+var ErrRestoredAlone = errors.New("was restored from a snapshot, while the other side continues from before the restore")
 
 // wouldLose returns an error if a would lose data by following b, although their committed entries agree.
 func wouldLose(a, b *State) error {
 	if seen, known := b.Peers[a.MemberID]; a.JustRestored() && known && !accepts(seen, a.Directory) {
-		return fmt.Errorf("member %x was restored from a snapshot, but member %x continues the cluster from before the restore", a.MemberID, b.MemberID)
+		return ErrRestoredAlone
 	}
 	if a.History.end().Term >= b.History.end().Term || !conflict(a.History.Spans, b.History.Spans) {
 		return nil
@@ -89,8 +96,7 @@ func wouldLose(a, b *State) error {
 	theirs := b.directories()
 	for id, seen := range a.Peers {
 		if other, known := theirs[id]; known && !seen.Lost && forked(seen, other) {
-			return fmt.Errorf("member %x has entries that member %x lacks, and they may have been acknowledged before member %x lost its data",
-				a.MemberID, b.MemberID, id)
+			return fmt.Errorf("has entries that the other side lacks, and that may have been acknowledged before member %x lost its data", id)
 		}
 	}
 	return nil
