@@ -83,6 +83,7 @@ func (o Options) get(ctx context.Context, base, path string) ([]byte, http.Heade
 	if err != nil {
 		return nil, nil, err
 	}
+	request.Header.Set(membership.ProcessHeader, "starting")
 	response, err := o.Client.Do(request)
 	if err != nil {
 		return nil, nil, err

@@ -56,7 +56,7 @@ func TestNoFlagIsOneMemberOnLocalhost(t *testing.T) {
 }
 
 // quoinFlags are what etcd does not have. Each leaves everything as in etcd by its default.
-var quoinFlags = []string{"auto-promote-learners", "max-apply-lag", "audit-log", "audit-log-level", "audit-log-rotation-config-json"}
+var quoinFlags = []string{"auto-promote-learners", "auto-rejoin", "max-apply-lag", "audit-log", "audit-log-level", "audit-log-rotation-config-json"}
 
 // A drop-in must know every flag, with its variable and default.
 func TestEveryServerFlagIsKnown(t *testing.T) {

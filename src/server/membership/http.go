@@ -8,7 +8,7 @@ import (
 // ClusterIDHeader carries the cluster id in requests and replies between members.
 const ClusterIDHeader = "X-Etcd-Cluster-ID"
 
-// ProcessHeader names the process that sends a response. etcd does not send it.
+// ProcessHeader names the process that sends a response, if the request has this header too. etcd does not send it.
 const ProcessHeader = "X-Quoin-Process"
 
 // Handler serves GET /members on the peer port. A joining member fetches the member list from it.

@@ -73,7 +73,9 @@ func (t *Transport) serveStream(w http.ResponseWriter, r *http.Request) {
 	if t.cfg.Software != "" {
 		w.Header().Set(headerSoftware, t.cfg.Software)
 	}
-	t.setProcess(w.Header())
+	if r.Header.Get(headerProcess) != "" { // etcd gets the response that it would give
+		t.setProcess(w.Header())
+	}
 	if !t.admit(w, r) {
 		return
 	}

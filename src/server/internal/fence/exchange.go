@@ -270,5 +270,6 @@ func (f *Fence) call(ctx context.Context, method, url, path string, body []byte)
 		return nil, err
 	}
 	request.Header.Set("X-Server-From", membership.FormatID(f.id))
+	request.Header.Set(membership.ProcessHeader, f.Process())
 	return f.Client.Do(request)
 }

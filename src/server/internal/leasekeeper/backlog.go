@@ -41,17 +41,10 @@ func (b *backlog) take(clock *lease.Clock, now time.Time, most int) (ids []lease
 }
 
 // stillExpired drops the ids that must not be revoked any more. While a lease waited, a client may have revoked it and granted a
-// new one with the same id. Or a renewal that began before the deadline may have reached the clock late.
+// new one with the same id.
 func stillExpired(clock *lease.Clock, now time.Time, ids []lease.ID) []lease.ID {
-	expired := ids[:0]
-	for _, id := range ids {
-		switch left, err := clock.Remaining(id, now); {
-		case err != nil: // revoked already
-		case left > 0:
-			clock.Retry(id, now.Add(left)) // or a renewed lease would never expire
-		default:
-			expired = append(expired, id)
-		}
-	}
-	return expired
+	return slices.DeleteFunc(ids, func(id lease.ID) bool {
+		left, err := clock.Remaining(id, now)
+		return err != nil || left > 0
+	})
 }

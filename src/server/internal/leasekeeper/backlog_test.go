@@ -71,7 +71,8 @@ func TestBacklogSkipsALeaseThatWasGrantedAgain(t *testing.T) {
 	NewWithT(t).Expect(drain(r, &b, clock)).To(Equal(ids[3:]))
 }
 
-func TestLeaseRenewedInTheBacklogExpiresLater(t *testing.T) {
+// A renewal that read the time before the deadline may reach the clock after the lease was handed out for revocation.
+func TestLeaseInTheBacklogIsNotRenewed(t *testing.T) {
 	w, clock, start := NewWithT(t), lease.NewClock(), time.Now()
 	clock.Start(func() []lease.Lease { return []lease.Lease{{ID: 1, TTL: 9}, {ID: 2, TTL: 10}} }, start, 0)
 	var b backlog
@@ -80,8 +81,8 @@ func TestLeaseRenewedInTheBacklogExpiresLater(t *testing.T) {
 		return ids
 	}
 	w.Expect(takeAt(10 * time.Second)).To(Equal([]lease.ID{1}))
-	_, _, err := clock.Renew(2, start.Add(9*time.Second))
+	_, expired, err := clock.Renew(2, start.Add(9*time.Second))
 	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(takeAt(11 * time.Second)).To(BeEmpty())
-	w.Expect(takeAt(19 * time.Second)).To(Equal([]lease.ID{2}))
+	w.Expect(expired).NotTo(BeNil())
+	w.Expect(takeAt(11 * time.Second)).To(Equal([]lease.ID{2}))
 }

@@ -53,7 +53,9 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("/raft", s.Raft)
 	mux.Handle("/raft/", s.Raft)
 	mux.HandleFunc("/members", func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(membership.ProcessHeader, s.Process)
+		if r.Header.Get(membership.ProcessHeader) != "" {
+			w.Header().Set(membership.ProcessHeader, s.Process)
+		}
 		membership.Handler(s.Cluster(), s.ClusterID).ServeHTTP(w, r)
 	})
 	mux.Handle(http.MethodPost+" "+LineagePath, s.Lineage)

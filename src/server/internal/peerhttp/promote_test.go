@@ -16,7 +16,7 @@ import (
 func TestPromotionErrorsSurviveTheWire(t *testing.T) {
 	for _, want := range []error{membership.ErrIDNotFound, membership.ErrNotLearner, errs.ErrLearnerNotReady} {
 		s := &Server{
-			Raft: http.NotFoundHandler(), RequestTimeout: time.Minute,
+			Raft: http.NotFoundHandler(), Lineage: http.NotFoundHandler(), RequestTimeout: time.Minute,
 			Promote: func(context.Context, uint64) ([]membership.Member, error) { return nil, want },
 		}
 		server := httptest.NewServer(s.Handler())
