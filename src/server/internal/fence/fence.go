@@ -90,6 +90,7 @@ type Fence struct {
 	state   lineage.State
 	term    uint64 // raft's
 	peers   map[uint64]*peer
+	etcd    *admission    // of all peers that send no reports
 	changed chan struct{} // closed and replaced when a verdict may have changed
 	// settled is set once every peer has had the chance to object to this member. It does not vote before.
 	settled bool
@@ -127,7 +128,7 @@ type peer struct {
 	served uint64
 }
 
-// admission is the permission of one process. process is 0 for etcd.
+// admission is the permission of one process.
 type admission struct {
 	process uint64
 	edits   uint64 // must be saved before it counts

@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
+
+	"quoin.dev/server/internal/errs"
 )
 
 // admitTimeout is how long a connection waits for the exchange of reports that decides about it.
@@ -36,8 +37,9 @@ func (f *Fence) Admit(ctx context.Context, id uint64, text string) (context.Cont
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
 	for poked := false; ; poked = true {
+		waited := ctx.Err() != nil
 		f.mu.Lock()
-		admitted, err := f.decide(id, process)
+		admitted, err := f.decide(id, process, waited)
 		if p := f.peers[id]; !poked && errors.Is(err, errNotJudged) {
 			signal(f.wake)
 			if p != nil {
@@ -46,44 +48,45 @@ func (f *Fence) Admit(ctx context.Context, id uint64, text string) (context.Cont
 		}
 		changed := f.changed
 		f.mu.Unlock()
-		if !errors.Is(err, errNotJudged) || f.Stopper.Await(ctx, changed) != nil {
+		if !errors.Is(err, errNotJudged) || waited || errors.Is(f.Stopper.Await(ctx, changed), errs.ErrStopped) {
 			return admitted, err
 		}
 	}
 }
 
 // decide returns the verdict on a process, or errNotJudged. The caller holds mu.
-func (f *Fence) decide(id, process uint64) (context.Context, error) {
-	if f.state.Directory.Lost || f.conflict != nil {
-		return nil, errFenced
-	}
+func (f *Fence) decide(id, process uint64, waited bool) (context.Context, error) {
 	p := f.peers[id]
-	if process == 0 && f.trustsUnasked(p) {
-		if len(f.peers) >= maxPeers && p == nil {
-			return nil, errNotJudged
-		}
-		p = f.peer(id)
-		f.admit(p, 0)
-	}
 	switch {
+	case f.state.Directory.Lost || f.conflict != nil:
+		return nil, errFenced
+	case process == 0:
+		return f.decideEtcd(p, waited)
 	case p == nil:
 		return nil, errNotJudged
 	case p.admission != nil && p.admission.process == process:
-		if process != 0 && f.saved < p.admission.edits {
+		if f.saved < p.admission.edits {
 			return nil, errNotJudged
 		}
 		return p.admission.ctx, nil
-	case p.report != nil && p.report.Directory.Process() == process, p.etcd && process == 0:
+	case p.report != nil && p.report.Directory.Process() == process:
 		return nil, cmp.Or(p.diverged, p.forgot, errNotJudged)
 	}
 	return nil, errNotJudged
 }
 
-// trustsUnasked reports whether an etcd member is admitted although it could not be asked for its member list, because it is not
-// listed here yet or its peer URL is wrong. Only a member that has never had a leader needs that list.
-func (f *Fence) trustsUnasked(p *peer) bool {
-	if p == nil || p.poke == nil {
-		return f.state.History.Elected() && (p == nil || p.admission == nil)
+// decideEtcd admits a peer that sends no reports. A member that has never had a leader first tries to get that peer's member list,
+// which shows whether it has served before. It gives up if the peer can call but cannot be called.
+func (f *Fence) decideEtcd(p *peer, waited bool) (context.Context, error) {
+	switch {
+	case f.state.History.Elected():
+	case p == nil, !p.etcd && !(p.unreachable && waited):
+		return nil, errNotJudged
+	case p.diverged != nil:
+		return nil, p.diverged
 	}
-	return p.unreachable && p.diverged == nil && (p.report == nil || time.Since(p.heard) > staleAfter)
+	if f.etcd == nil {
+		f.etcd = newAdmission(0, 0)
+	}
+	return f.etcd.ctx, nil
 }

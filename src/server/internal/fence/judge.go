@@ -89,15 +89,13 @@ func (f *Fence) receiveEtcd(id uint64, members []membership.Member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.peer(id)
+	p.dismiss()
 	p.report, p.heard, p.contacted, p.etcd, p.forgot, p.diverged = nil, time.Now(), true, true, nil, nil
 	switch served := hasServed(members, f.id); {
 	case served && f.state.Blank():
 		f.lose(fmt.Errorf("%w, according to member %x", lineage.ErrEmptied, id))
 	case served && f.state.JustRestored():
 		p.diverged = fmt.Errorf("the data here %w", lineage.ErrRestoredAlone)
-		p.dismiss()
-	case !f.state.Directory.Lost && f.conflict == nil:
-		f.admit(p, 0)
 	}
 }
 
@@ -108,7 +106,7 @@ func (f *Fence) learned(change lineage.Change) {
 	}
 	f.edits++
 	for id, p := range f.peers {
-		if d, known := f.state.Peers[id]; known && p.admission != nil && p.admission.process != 0 && (d.Lost || d.Process() != p.admission.process) {
+		if d, known := f.state.Peers[id]; known && p.admission != nil && (d.Lost || d.Process() != p.admission.process) {
 			p.dismiss()
 		}
 	}
@@ -136,11 +134,13 @@ func (f *Fence) admit(p *peer, process uint64) {
 		return
 	}
 	p.dismiss()
-	if process != 0 {
-		f.edits++ // how far it has written is evidence too
-	}
+	f.edits++ // how far it has written is evidence too
+	p.admission = newAdmission(process, f.edits)
+}
+
+func newAdmission(process, edits uint64) *admission {
 	ctx, revoke := context.WithCancel(context.Background())
-	p.admission = &admission{process: process, edits: f.edits, ctx: ctx, revoke: revoke}
+	return &admission{process: process, edits: edits, ctx: ctx, revoke: revoke}
 }
 
 // dismiss closes the connections to the peer's admitted process, if there is one.
@@ -154,6 +154,10 @@ func (p *peer) dismiss() {
 func (f *Fence) revokeAll() {
 	for _, p := range f.peers {
 		p.dismiss()
+	}
+	if f.etcd != nil {
+		f.etcd.revoke()
+		f.etcd = nil
 	}
 	f.announce()
 }
