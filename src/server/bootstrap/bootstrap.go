@@ -205,6 +205,9 @@ func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) 
 			byName, err := o.match(ctx, founders, r.members)
 			own = byName[o.Name]
 			if err != nil {
+				if _, listed := o.listedAs(ctx, r); !listed {
+					err = fmt.Errorf("%w; the cluster has no member at this one's peer URLs: run `quoinctl member add` first", err)
+				}
 				return fmt.Errorf("error validating peerURLs of the running cluster %s against --initial-cluster %s: %w",
 					membership.FormatID(r.clusterID), founders, err)
 			}

@@ -188,24 +188,7 @@ func (m *Member) Stop() {
 		m.node.Stop()
 		m.stopper.Wait()
 		m.close()
-		m.discardIfRemoved()
 	})
-}
-
-// discardIfRemoved keeps the ID of a removed member from sticking to a fresh volume. An empty founder writes that ID if it reaches no
-// peer at its start.
-func (m *Member) discardIfRemoved() {
-	select {
-	case <-m.Leaving():
-	default:
-		return
-	}
-	if !m.fence.Blank() {
-		return
-	}
-	if err := m.dir.Discard(); err != nil {
-		m.logger.Warn("failed to clear the data directory of a removed member that has no data", zap.Error(err))
-	}
 }
 
 // close releases connections and files. After a failed start only some of them are open.

@@ -64,6 +64,9 @@ func Open(deps Deps) (*Dir, error) {
 	}
 	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage(), Existed: found.hasLog, found: found}
 	defer func() { d.found = nil }() // it holds a second copy of the log
+	if err := d.discardIfReplaced(); err != nil {
+		return nil, err
+	}
 	open := d.create
 	if d.Existed {
 		open = d.recover

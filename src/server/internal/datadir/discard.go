@@ -2,20 +2,57 @@ package datadir
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/wal"
 )
 
-// Discard deletes the closed log and database of a member that has never received any data. The next start then gets its
-// identity from the cluster.
-func (d *Dir) Discard() error {
-	if err := os.Remove(d.Store.Path()); err != nil {
+// isBlank reports whether the log and the database hold nothing but the entries that add the founders.
+func (s *survey) isBlank() bool {
+	return s.hasLog && s.from.Index == 0 && !s.db.served && s.db.Term <= foundingTerm &&
+		!slices.ContainsFunc(s.log.Entries, func(e *raftpb.Entry) bool { return e.GetTerm() > foundingTerm })
+}
+
+// discardIfReplaced deletes a blank log and database if the cluster has since added this member under another ID. An empty founder
+// that reaches no peer writes its founding ID, which may have been removed. That must not stick to the volume.
+func (d *Dir) discardIfReplaced() error {
+	var own pb.Metadata
+	discovers := len(d.Config.Discovery.Endpoints) > 0 // the registry may be gone, and a restart does not need it
+	if !d.found.isBlank() || discovers || own.UnmarshalVT(d.found.log.Metadata) != nil {
+		return nil
+	}
+	identity, _, err := d.FindIdentity(own.GetNodeID())
+	if err != nil || !identity.Joins || identity.ClusterID != own.GetClusterID() || identity.MemberID == own.GetNodeID() {
+		return nil // it starts as the member that it was
+	}
+	d.Logger.Info("the data directory has no data and was made for a member that has been replaced; creating it again",
+		zap.String("old-member-id", membership.FormatID(own.GetNodeID())), zap.String("member-id", membership.FormatID(identity.MemberID)))
+	if err := d.discard(); err != nil {
+		return fmt.Errorf("member: clear the data directory: %w", err)
+	}
+	d.Existed = false
+	return nil
+}
+
+// discard deletes the database and then the log, so that a crash leaves a directory that is still blank.
+func (d *Dir) discard() error {
+	if err := os.Remove(d.found.db.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	entries, err := d.WALOptions.FS.ReadDir(d.Config.WALPath())
-	for _, e := range entries {
-		if filepath.Ext(e.Name()) == ".wal" {
-			err = errors.Join(err, d.WALOptions.FS.Remove(filepath.Join(d.Config.WALPath(), e.Name())))
+	for _, e := range slices.Backward(entries) {
+		if err == nil && wal.IsSegment(e.Name()) {
+			err = d.WALOptions.FS.Remove(filepath.Join(d.Config.WALPath(), e.Name()))
 		}
 	}
 	return err

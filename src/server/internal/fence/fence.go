@@ -238,13 +238,6 @@ func (f *Fence) awaitApplied(ctx context.Context, index uint64) error {
 	return f.Stopper.Await(ctx, done)
 }
 
-// Blank reports whether the member holds no data.
-func (f *Fence) Blank() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.state.Blank()
-}
-
 // CatchingUp reports whether this member is rejoining and has found a quorum to do so.
 func (f *Fence) CatchingUp() bool {
 	f.mu.Lock()

@@ -123,11 +123,9 @@ func (l *Links) ReportRemoved(by uint64) {
 func (l *Links) Leave() {
 	l.removing.Do(func() {
 		close(l.leaving)
-		l.Logger.Warn("the member has been permanently removed from the cluster; the data-dir used by this member must be removed "+
-			"before it can be added again, and the start after that needs --initial-cluster-state=existing",
-			zap.String("local-member-id", membership.FormatID(l.ID)), zap.String("data-dir", l.Config.DataDir),
-			zap.String("next-step", "move the data directory aside, and keep it until the cluster is known to have all data; "+
-				"then run `quoinctl member add`, and start this member with the settings that it prints"))
+		l.Logger.Warn("the member has been permanently removed from the cluster; to add it again, move its data-dir aside, "+
+			"run member add, and start it with --initial-cluster-state=existing",
+			zap.String("local-member-id", membership.FormatID(l.ID)), zap.String("data-dir", l.Config.DataDir))
 		l.Stopper.Go(func() {
 			defer close(l.removed)
 			grace := time.NewTimer(removedGrace)
