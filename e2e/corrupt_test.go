@@ -68,10 +68,13 @@ var _ = Describe("a member of three whose database is damaged", func() {
 		Expect(m.Launch()).To(Succeed())
 		Eventually(m.Running, "30s").Should(BeFalse())
 		Expect(m.ExitCode()).To(Equal(1))
-		Expect(m.Log()).To(And(ContainSubstring("found data inconsistency with peers"), ContainSubstring("remove the member and add it again")))
+		Expect(m.Log()).To(And(ContainSubstring("found data inconsistency with peers"), ContainSubstring("move its data directory aside")))
 		Expect(m.Log()).NotTo(ContainSubstring("ready to serve client requests"))
 		_, err := connect(c, others(c, m)...).Put(ctx, "still", "there")
 		Expect(err).NotTo(HaveOccurred(), "the others go on")
+
+		Expect(os.Rename(m.Dir, m.Dir+".damaged")).To(Succeed())
+		Expect(m.Start()).To(Succeed(), "the advice works")
 	})
 
 	DescribeTable("while it runs leaves at its next compaction, before it shows another key", func(leads bool) {

@@ -79,8 +79,8 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 			delete(w.violations, v.Check)
 		}
 	}
-	for name, found := range w.violations { // TEMP
-		w.record.Verdicts = append(w.record.Verdicts, history.Verdict{Check: name, Findings: found})
+	if len(w.violations) > 0 {
+		panic(fmt.Sprint("sim: violations of unknown checks: ", w.violations))
 	}
 	return w.record
 }

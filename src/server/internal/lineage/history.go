@@ -127,7 +127,7 @@ func (h *History) Restore(term, index uint64) {
 }
 
 func (h *History) extend(term, index uint64) *Span {
-	if h.end().Term != term {
+	if len(h.Spans) == 0 || h.end().Term != term {
 		h.Spans = trim(append(h.Spans, Span{Term: term, First: index}))
 	}
 	s := &h.Spans[len(h.Spans)-1]
@@ -147,6 +147,9 @@ func trim(spans []Span) []Span {
 func (h *History) Learn(other History) {
 	h.Origin = cmp.Or(h.Origin, other.Origin)
 	for _, s := range other.upTo(min(h.Commit, other.Commit)) {
+		if slices.ContainsFunc(h.Spans, s.contradicts) {
+			continue // the spans must stay ordered, whatever a peer says
+		}
 		i, found := slices.BinarySearchFunc(h.Spans, s.Term, func(own Span, term uint64) int { return cmp.Compare(own.Term, term) })
 		if !found {
 			h.Spans = slices.Insert(h.Spans, i, s)

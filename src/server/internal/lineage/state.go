@@ -29,6 +29,13 @@ func (s *State) Validate() error {
 	if s.MemberID == 0 || len(s.Peers) > maxPeers || len(s.History.Spans) > maxSpans {
 		return errors.New("no member ID, or too many peers or terms")
 	}
+	var before Span
+	for _, span := range s.History.Spans {
+		if span.Term <= before.Term || span.First <= before.Last || span.Last < span.First {
+			return fmt.Errorf("term %d is out of order", span.Term)
+		}
+		before = span
+	}
 	for id, d := range s.directories() {
 		if len(d.Runs) == 0 || len(d.Runs) > maxRuns {
 			return fmt.Errorf("member %x has %d runs", id, len(d.Runs))
