@@ -66,20 +66,32 @@ func (c *Cluster) Add(ctx context.Context, p Program, learner bool) (*Member, er
 	if err != nil {
 		return nil, err
 	}
-	var list []*client.Member
-	err = c.retry(ctx, func(ctx context.Context, one *client.Client) error {
-		list, err = add(ctx, one, m.PeerURL, learner)
-		return err
-	})
+	err = c.Register(ctx, m, learner)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
 		c.former = append(c.former, m)
-		return nil, fmt.Errorf("add %s: %w", m.Name, err)
+		return nil, err
 	}
-	m.initial = []string{"--initial-cluster-state=existing", "--initial-cluster=" + processes.Initial(list, m.Name, m.PeerURL)}
 	c.members = append(c.members, m)
 	return m, nil
+}
+
+// Register adds a stopped member to the member list, and sets its flags so that it joins at its next start. It retries until the
+// context ends.
+func (c *Cluster) Register(ctx context.Context, m *Member, learner bool) error {
+	var list []*client.Member
+	err := c.retry(ctx, func(ctx context.Context, one *client.Client) (err error) {
+		list, err = add(ctx, one, m.PeerURL, learner)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("add %s: %w", m.Name, err)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.initial = []string{"--initial-cluster-state=existing", "--initial-cluster=" + processes.Initial(list, m.Name, m.PeerURL)}
+	return nil
 }
 
 // add returns the members once the new one is among them. It may be already, when an earlier attempt was not answered.

@@ -77,11 +77,11 @@ func (c *Cluster) newMember(ctx context.Context, p Program) (*Member, error) {
 		LogFile:   filepath.Join(c.options.Dir, name+".log"),
 		cluster:   c, node: n, program: p,
 	}
-	return m, m.newDisk()
+	return m, m.newDisk(nil)
 }
 
-// newDisk gives the member an empty data directory.
-func (m *Member) newDisk() error {
+// newDisk gives the member a new data directory. It is empty unless fill is set.
+func (m *Member) newDisk(fill func(dir string) error) error {
 	m.mu.Lock()
 	backing := filepath.Join(m.cluster.options.Dir, m.Name+".data")
 	if m.disks > 0 {
@@ -90,6 +90,11 @@ func (m *Member) newDisk() error {
 	m.mu.Unlock()
 	if err := os.MkdirAll(backing, 0o700); err != nil {
 		return fmt.Errorf("data directory of %s: %w", m.Name, err)
+	}
+	if fill != nil {
+		if err := fill(backing); err != nil {
+			return fmt.Errorf("data directory of %s: %w", m.Name, err)
+		}
 	}
 	seen := backing
 	if m.cluster.options.Disk != nil {
@@ -121,7 +126,7 @@ func (m *Member) Replace(p Program) {
 	m.program = p
 }
 
-// DataDir is where its files are on the lab's machine, behind any Disk. Wipe changes it.
+// DataDir is where its files are on the lab's machine, behind any Disk. Wipe and ReplaceData change it.
 func (m *Member) DataDir() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -130,16 +135,21 @@ func (m *Member) DataDir() string {
 
 // Wipe takes all data from a member that does not run, as if its disk had been replaced.
 func (m *Member) Wipe() error {
-	m.starting.Lock()
-	defer m.starting.Unlock()
-	if m.Running() {
-		return fmt.Errorf("wipe %s: it runs", m.Name)
-	}
 	old := m.DataDir()
-	if err := m.newDisk(); err != nil {
+	if err := m.ReplaceData(nil); err != nil {
 		return err
 	}
 	return removeContent(old)
+}
+
+// ReplaceData gives a stopped member a new data directory and keeps the old one. The new one is empty unless fill is set.
+func (m *Member) ReplaceData(fill func(dir string) error) error {
+	m.starting.Lock()
+	defer m.starting.Unlock()
+	if m.Running() {
+		return fmt.Errorf("replace the data directory of %s: it is running", m.Name)
+	}
+	return m.newDisk(fill)
 }
 
 // args are its flags.
@@ -160,8 +170,8 @@ func (m *Member) args() []string {
 	return slices.Concat(args, m.initial, defaultFlags, m.cluster.options.Flags)
 }
 
-// Launch starts the process and returns once it has a PID.
-func (m *Member) Launch(ctx context.Context) error {
+// Launch starts the process and returns once it has a PID. The flags apply to this start only.
+func (m *Member) Launch(ctx context.Context, flags ...string) error {
 	m.starting.Lock()
 	defer m.starting.Unlock()
 	if m.Running() {
@@ -174,7 +184,7 @@ func (m *Member) Launch(ctx context.Context) error {
 	life := &Life{Started: time.Now(), LogFrom: size(m.LogFile)}
 	c := node.Command{Binary: m.program.Binary, Env: o.Env, LogFile: m.LogFile, Dirs: slices.Concat([]string{m.seenDir}, o.Dirs)}
 	m.mu.Unlock()
-	c.Args = m.args()
+	c.Args = slices.Concat(m.args(), flags)
 	if m.cluster.certs != nil {
 		c.Dirs = append(c.Dirs, m.cluster.certs.dir)
 	}
