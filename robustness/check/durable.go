@@ -82,6 +82,10 @@ func (e *evidence) onDisks(ctx context.Context, v *sheet) {
 		if op.Outcome != history.OK || !inLog(op) {
 			continue
 		}
+		if slices.ContainsFunc(e.Faults, func(f history.Fault) bool { return f.Loss != nil && f.Loss.FromBackup && op.Call < f.Loss.At }) {
+			covered++
+			continue
+		}
 		on, behind := count.Take(op.Request)
 		if 2*len(on) > len(voters) {
 			continue

@@ -2,6 +2,7 @@ package check
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -48,36 +49,68 @@ func logs(ctx context.Context, e *evidence, v *sheet) {
 }
 
 func (e *evidence) readLog(ctx context.Context, m history.Member, v *sheet) (lines int, said []farewell, err error) {
+	reportedLoss := false // members repeat it, and one finding is enough
+	err = e.scanLog(ctx, m, func(line []byte, number int, offset int64) {
+		lines = number
+		what, when, last := alarmingLine(line, e.Started)
+		if !reportedLoss && e.unexplainedLoss(m.Name, line, when) && !e.allowed(string(line)) {
+			reportedLoss = true
+			v.find(history.Finding{At: when, Text: fmt.Sprintf("expected no report of lost data or of a different history, since no fault explains one; "+
+				"found in line %d of %s: %s", number, m.LogFile, shorten(string(line)))})
+		}
+		switch {
+		case what == "" || e.allowed(string(line)):
+		case last:
+			said = append(said, farewell{member: m.Name, text: what, line: number, offset: offset, when: when})
+		default:
+			v.find(history.Finding{At: when, Text: fmt.Sprintf("expected no crash of %s, found in line %d of %s: %s", m.Name, number, m.LogFile, what)})
+		}
+	})
+	return lines, said, err
+}
+
+// scanLog calls visit for each line of a member's server log. Numbers start at 1.
+func (e *evidence) scanLog(ctx context.Context, m history.Member, visit func(line []byte, number int, offset int64)) (err error) {
 	f, err := os.Open(filepath.Join(e.options.Dir, m.LogFile))
 	if err != nil {
-		return 0, nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	r := bufio.NewReaderSize(f, maxLineBytes)
-	offset := int64(0)
-	for {
+	for number, offset := 1, int64(0); ; number++ {
 		line, err := r.ReadSlice('\n')
 		if len(line) > 0 {
-			lines++
-			what, when, last := alarmingLine(line, e.Started)
-			switch {
-			case what == "" || e.allowed(string(line)):
-			case last:
-				said = append(said, farewell{member: m.Name, text: what, line: lines, offset: offset, when: when})
-			default:
-				v.find(history.Finding{At: when, Text: fmt.Sprintf("expected no crash of %s, found in line %d of %s: %s", m.Name, lines, m.LogFile, what)})
-			}
+			visit(line, number, offset)
 		}
 		offset += int64(len(line))
 		switch {
 		case errors.Is(err, io.EOF):
-			return lines, said, nil
+			return nil
 		case err != nil && !errors.Is(err, bufio.ErrBufferFull):
-			return lines, said, err
+			return err
 		case ctx.Err() != nil:
-			return lines, said, ctx.Err()
+			return ctx.Err()
 		}
 	}
+}
+
+// ownLoss is how a member reports that it has lost data itself. lossReports adds the reports that may be about a peer.
+const ownLoss = "this member lost its data"
+
+var lossReports = []string{"lost its data", "history differs", "has a different history"}
+
+// lossy are the prefixes of the kinds of faults that can take acknowledged entries from a member. A flipped bit in the last WAL record
+// looks like a torn write, so the member drops that record.
+var lossy = []string{"wipe", "rollback", "restore", "flip-wal"}
+
+// unexplainedLoss reports whether a line of a member's log reports lost data or a different history that no earlier fault explains.
+// Such a member rejoins by itself, which would hide a durability bug. when is 0 if the line has no timestamp.
+func (e *evidence) unexplainedLoss(member string, line []byte, when time.Duration) bool {
+	has := func(text string) bool { return bytes.Contains(line, []byte(text)) }
+	return slices.ContainsFunc(lossReports, has) && !slices.ContainsFunc(e.Faults, func(f history.Fault) bool {
+		return slices.ContainsFunc(lossy, func(prefix string) bool { return strings.HasPrefix(f.Kind, prefix) }) &&
+			(when == 0 || begun(&f) <= when) && (!has(ownLoss) || slices.Contains(f.Members, member))
+	})
 }
 
 // alarmingLine is what is wrong with a line, which may be one of zap's JSON; when it was written, if it says so; and whether it says

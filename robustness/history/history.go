@@ -118,6 +118,8 @@ type Fault struct {
 	Proof string
 	// HalfRecords is how many logs a loss of power has left with a part of a record at their ends.
 	HalfRecords int `json:",omitempty"`
+	// Loss is set by the lab's faults that replace data directories. The simulator leaves it nil.
+	Loss *Loss `json:",omitempty"`
 }
 
 // Process is one process of a member.
