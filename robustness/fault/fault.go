@@ -3,6 +3,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,10 @@ type World struct {
 	Joined, Left func(*cluster.Member)
 	// Program finds the program with a name, for faults that replace that of a member.
 	Program func(ctx context.Context, name string) (cluster.Program, error)
+	// HoldLoad disconnects the clients of the load and keeps them out until resume is called. Faults with Needs.Data use it.
+	HoldLoad func() (resume func())
+	// Utl is the path of quoinutl. Faults with Needs.Data use it if they restore a snapshot.
+	Utl string
 
 	mu       sync.Mutex // guards what follows
 	busy     map[string]chan struct{}
@@ -58,8 +63,9 @@ func (w *World) claim(m *cluster.Member) (release func()) {
 	return func() { <-lock }
 }
 
-// Needs says what a fault is done with, beside processes.
-type Needs struct{ Disk, Clock bool }
+// Needs says what a fault is done with, beside processes. Data means that it replaces data directories, which only a cluster of
+// quoin members survives.
+type Needs struct{ Disk, Clock, Data bool }
 
 // Kind is a kind of fault.
 type Kind struct {
@@ -75,7 +81,7 @@ type Kind struct {
 
 // Kinds are all kinds, by name.
 func Kinds() []Kind {
-	all := slices.Concat(processKinds, networkKinds, diskKinds, clockKinds, serviceKinds)
+	all := slices.Concat(processKinds, networkKinds, diskKinds, dataKinds, clockKinds, serviceKinds)
 	slices.SortFunc(all, func(a, b Kind) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
@@ -108,8 +114,11 @@ type Injection struct {
 	proofs  []func(context.Context) (string, error)
 	// halfRecords is how many logs a power cut has left with a part of a record at their ends.
 	halfRecords int
-	// began and done are the begin and the end of the injection.
+	// began and done are the begin and the end of the injection. A fault that goes on working after it has taken effect sets done itself.
 	began, done time.Duration
+	// healed is set by a fault that keeps observing the cluster after its last action.
+	healed time.Duration
+	loss   *history.Loss
 }
 
 // injectTimeout bounds how long it may take to inject a fault.
@@ -123,8 +132,10 @@ func (i *Injection) claim(m *cluster.Member) (release func()) {
 }
 
 // inClaimOrder returns the victims sorted by name. Two faults that claim members in different orders can deadlock.
-func (i *Injection) inClaimOrder() []*cluster.Member {
-	return slices.SortedFunc(slices.Values(i.Victims), func(a, b *cluster.Member) int { return strings.Compare(a.Name, b.Name) })
+func (i *Injection) inClaimOrder() []*cluster.Member { return sortedByName(i.Victims) }
+
+func sortedByName(members []*cluster.Member) []*cluster.Member {
+	return slices.SortedFunc(slices.Values(members), func(a, b *cluster.Member) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // Inject does what a step says. The fault may have been done in part when there is an error, and has to be healed then, too.
@@ -145,13 +156,13 @@ func Inject(ctx context.Context, w *World, s plan.Step, random *rand.Rand) (*Inj
 	if err := kind.inject(ctx, i); err != nil {
 		return i, fmt.Errorf("%s: %w", s, err)
 	}
-	i.done = w.Now()
+	i.done = cmp.Or(i.done, w.Now())
 	return i, nil
 }
 
 // Heal takes the fault back and returns what is known of it. The proof is asked for first, while the fault is there.
 func (i *Injection) Heal(ctx context.Context) (history.Fault, error) {
-	record := history.Fault{Kind: i.Kind.Name, Began: i.began, Injected: i.done}
+	record := history.Fault{Kind: i.Kind.Name, Began: i.began, Injected: i.done, Loss: i.loss}
 	var errs []error
 	var proofs []string
 	for _, prove := range i.proofs {
@@ -168,7 +179,7 @@ func (i *Injection) Heal(ctx context.Context) (history.Fault, error) {
 			errs = append(errs, err)
 		}
 	}
-	record.Healed, record.HalfRecords, record.Detail = i.Now(), i.halfRecords, strings.Join(i.details, "; ")
+	record.Healed, record.HalfRecords, record.Detail = cmp.Or(i.healed, i.Now()), i.halfRecords, strings.Join(i.details, "; ")
 	for _, m := range i.Victims {
 		record.Members = append(record.Members, m.Name)
 	}
@@ -215,7 +226,12 @@ func (i *Injection) draws() *rand.Rand { return rand.New(rand.NewPCG(i.random.Ui
 
 // between waits a while, drawn from random, unless ctx ends.
 func between(ctx context.Context, random *rand.Rand, least, most time.Duration) bool {
-	timer := time.NewTimer(least + time.Duration(random.Int64N(int64(most-least)+1)))
+	return sleep(ctx, least+time.Duration(random.Int64N(int64(most-least)+1)))
+}
+
+// sleep waits for d, and returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

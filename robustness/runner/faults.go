@@ -14,8 +14,8 @@ import (
 	"quoin.dev/quoin/robustness/plan"
 )
 
-// healTimeout bounds how long it may take to undo a fault.
-const healTimeout = 30 * time.Second
+// healTimeout bounds how long it may take to undo a fault. Rebuilding a cluster from one member takes longest.
+const healTimeout = 2 * time.Minute
 
 // player does what a plan says.
 type player struct {

@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,6 +38,7 @@ type run struct {
 	record   *history.Record
 	recorder *workload.Recorder
 	keep     bool
+	gate     *gate // nil unless a fault replaces data directories
 
 	proxies []*cluster.Member
 	direct  *workload.Workload // watches the members while the load goes through proxies; nil otherwise
@@ -58,6 +58,9 @@ func prepare(ctx context.Context, o Options, p *progress) (*run, error) {
 	defer cancel()
 	programs, err := r.programs(building)
 	if err != nil {
+		return r, err
+	}
+	if err := r.prepareDataFaults(building); err != nil {
 		return r, err
 	}
 	ctx, cancel = context.WithTimeout(ctx, startTimeout)
@@ -106,6 +109,9 @@ func (r *run) play(ctx context.Context) error {
 	stopTelling := r.tell(load, monitor, p)
 	faults, spoiled := p.play(ctx)
 	r.record.Faults = faults
+	if r.gate != nil {
+		p.wait(ctx, r.now()+afterRecovery)
+	}
 	p.wait(ctx, p.start+time.Duration(r.o.Plan.Duration))
 	stopTelling()
 
@@ -145,6 +151,9 @@ func (r *run) startLoad(ctx context.Context) (*workload.Workload, error) {
 	o := workload.Options{Seed: r.o.Plan.Seed, Clock: r.now, Recorder: r.recorder}
 	r.begin = time.Now()
 	r.record.Started = r.begin
+	if r.gate != nil {
+		o.Dial = r.gate.dial
+	}
 	if r.o.Scenario.TLS {
 		o.TLS = r.world.Cluster.TLSConfig
 	}
@@ -281,8 +290,6 @@ func (r *run) close() {
 		}
 	}
 	if !r.keep && r.world.Cluster != nil {
-		for _, m := range slices.Concat(r.world.Cluster.Members(), r.world.Cluster.Former()) {
-			_ = os.RemoveAll(m.DataDir())
-		}
+		_ = forget(r.o.Dir)
 	}
 }

@@ -102,7 +102,7 @@ func Judge(ctx context.Context, s scenario.Scenario, dir string, record *history
 	check.Run(ctx, record, o)
 }
 
-// forget removes what members of an earlier run have left in a directory: those of the next one would go on from it.
+// forget removes the data directories of a run, with their copies and snapshots. The members of the next run would start from them.
 func forget(dir string) error {
 	left, err := filepath.Glob(filepath.Join(dir, "*.data*"))
 	for _, path := range left {

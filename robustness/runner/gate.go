@@ -1,0 +1,71 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/robustness/fault"
+	"quoin.dev/quoin/robustness/plan"
+)
+
+// afterRecovery is how long the load continues at least after data was lost. The plan cannot tell how long the recovery takes.
+const afterRecovery = 2 * time.Second
+
+// prepareDataFaults provides what faults need that replace data directories, if the plan has any.
+func (r *run) prepareDataFaults(ctx context.Context) (err error) {
+	if !slices.ContainsFunc(r.o.Plan.Steps, func(s plan.Step) bool {
+		kind, _ := fault.Find(s.Fault) // an unknown kind fails when it is injected
+		return kind.Needs.Data
+	}) {
+		return nil
+	}
+	r.gate = new(gate)
+	r.world.HoldLoad = r.gate.hold
+	r.world.Utl, err = build.Quoin(ctx, build.Spec{Package: "quoin.dev/utl/cmd/quoinutl"})
+	return err
+}
+
+var errHeld = errors.New("the lab holds the load")
+
+// gate opens the connections of the load, so that a fault can keep all clients away from the cluster. It does not cover the
+// library clients of the load "counters", which dial by themselves.
+type gate struct {
+	mu    sync.Mutex // guards the fields below
+	held  bool
+	conns []net.Conn // opened since the last hold; some may be closed
+}
+
+func (g *gate) dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.held {
+		return nil, errors.Join(errHeld, conn.Close())
+	}
+	g.conns = append(g.conns, conn)
+	return conn, nil
+}
+
+// hold closes all connections and refuses new ones until resume is called.
+func (g *gate) hold() (resume func()) {
+	g.mu.Lock()
+	conns := g.conns
+	g.held, g.conns = true, nil
+	g.mu.Unlock()
+	for _, conn := range conns {
+		_ = conn.Close() // its client may have closed it
+	}
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.held = false
+	}
+}
