@@ -2,6 +2,7 @@ package scenario_test
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -31,6 +32,10 @@ func TestTheCatalogueIsSound(t *testing.T) {
 				}
 				if kind.Needs.Disk && !s.Disk || kind.Needs.Clock && !s.Clock {
 					t.Errorf("%s: %s needs what the scenario does not have", s.Name, step.Fault)
+				}
+				mixed := slices.ContainsFunc(s.Members, func(program string) bool { return program != scenario.Quoin })
+				if kind.Needs.Data && (mixed || slices.Contains(s.Load, "counters")) {
+					t.Errorf("%s: %s needs quoin members only, and a load that can be held", s.Name, step.Fault)
 				}
 			}
 		}
