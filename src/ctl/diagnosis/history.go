@@ -60,10 +60,14 @@ func (an *analyzer) lostDataAdvice() string {
 	if len(an.facts.reporters(rejoiningText))+len(an.facts.reporters(peerLostText)) == 0 {
 		return ""
 	}
-	var intact, diverged []Line
+	var intact, diverged, rolledBack []Line
 	for _, m := range an.report.Members {
 		switch {
-		case m.Status == nil || m.Listed.GetIsLearner() || m.Role == "rejoining":
+		case m.Status == nil || m.Listed.GetIsLearner():
+		case m.Role == "rejoining":
+			if m.Status.GetHeader().GetRevision() > 1 {
+				rolledBack = append(rolledBack, m)
+			}
 		case m.Role == "diverged":
 			diverged = append(diverged, m)
 		default:
@@ -77,13 +81,21 @@ func (an *analyzer) lostDataAdvice() string {
 	if len(intact) == 0 {
 		intact = diverged // positions in different histories are not comparable, so these come last
 	}
-	if len(intact) == 0 {
-		return step + "restore the cluster from a backup into new data directories"
+	const restore = "restore the cluster from a backup into new data directories"
+	switch {
+	case len(intact) > 0:
+		return fmt.Sprintf("%srestart %s, which has the most data, with --force-new-cluster", step, furthest(intact).name())
+	case len(rolledBack) > 0:
+		return fmt.Sprintf("%s%s, or, if the older copy on %s is more recent than that, force a new cluster from it", step, restore, furthest(rolledBack).name())
 	}
-	best := slices.MaxFunc(intact, func(a, b Line) int {
+	return step + restore
+}
+
+// furthest returns the member with the most recent raft log.
+func furthest(members []Line) *Line {
+	return new(slices.MaxFunc(members, func(a, b Line) int {
 		return cmp.Or(cmp.Compare(a.Status.RaftTerm, b.Status.RaftTerm), cmp.Compare(a.Status.RaftIndex, b.Status.RaftIndex))
-	})
-	return fmt.Sprintf("%srestart %s, which has the most data, with --force-new-cluster", step, best.name())
+	}))
 }
 
 // lacksAddresses reports whether the member list is the initial one of a member that lost its data. The other members could not

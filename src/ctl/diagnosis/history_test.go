@@ -37,7 +37,7 @@ func TestLostDataAndDifferentHistories(t *testing.T) {
 		},
 		{members: "lost,longer lost,later lost,rejoining down down", read: "deadline", summary: "unavailable", role: "down", once: []string{"restart m2,"}},
 		{members: "lost lost lost,rejoining", read: "deadline", summary: "unavailable", role: "rejoining", once: []string{"network"}, never: []string{force}},
-		{members: "lost,rejoining down down", read: "none", summary: "unavailable", role: "down", once: []string{"from a backup"}, never: []string{force}},
+		{members: "lost,rejoining down down", read: "none", summary: "unavailable", role: "down", once: []string{"from a backup", "older copy on m1"}, never: []string{force}},
 		{
 			members: "lost,rejoining down,unlisted down,unlisted", read: "none", summary: "unavailable", role: "down",
 			once: []string{"list all members in --endpoints"}, never: []string{force, "backup"},

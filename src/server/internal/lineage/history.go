@@ -25,7 +25,9 @@ type Origin struct {
 // Empty is the Origin of a cluster that was bootstrapped, not restored.
 var Empty = Origin{Revision: 1}
 
-func (o Origin) differs(other Origin) bool { return o != other && o != Origin{} && other != Origin{} }
+func (o Origin) known() bool { return o != Origin{} }
+
+func (o Origin) differs(other Origin) bool { return o != other && o.known() && other.known() }
 
 func (o Origin) String() string {
 	if o == Empty {

@@ -92,8 +92,14 @@ var ErrRestoredAlone = errors.New("was restored from a snapshot, while the other
 
 // wouldLose returns an error if a would lose data by following b, although their committed entries agree.
 func wouldLose(a, b *State) error {
-	if seen, known := b.Peers[a.MemberID]; a.JustRestored() && known && !accepts(seen, a.Directory) {
-		return ErrRestoredAlone
+	if seen, known := b.Peers[a.MemberID]; known && !accepts(seen, a.Directory) {
+		if a.JustRestored() {
+			return ErrRestoredAlone
+		}
+		// A cluster that predates these records knows neither its origin nor its first terms, so a young history fits in before them.
+		if seen.ID != a.Directory.ID && a.History.Origin.known() && !b.History.Origin.known() {
+			return errors.New("was bootstrapped or restored again, while the other side continues an older cluster")
+		}
 	}
 	if a.History.end().Term >= b.History.end().Term || !conflict(a.History.Spans, b.History.Spans) {
 		return nil

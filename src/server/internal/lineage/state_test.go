@@ -90,6 +90,12 @@ func TestDiverged(t *testing.T) {
 		s.Peers[id] = d
 		return s
 	}
+	upgraded := func(id uint64) *State {
+		s := member(id, 0, nil)
+		s.History = History{}
+		s.History.Restore(9, 1000)
+		return s
+	}
 	snapshot := Origin{Revision: 7, Hash: 1}
 	for name, c := range map[string]struct {
 		a, b *State
@@ -105,6 +111,8 @@ func TestDiverged(t *testing.T) {
 		"only one is restored": {restored(member(1, 1, logOf("", 1)), snapshot), member(2, 2, logOf("", 1, 2)), "starts from"},
 		"restored again": {restored(member(1, 1, logOf("", 1)), snapshot),
 			knowing(restored(member(2, 2, logOf("", 1, 2)), snapshot), 1, seen), "from before the restore"},
+		"bootstrapped again beside an upgraded member": {member(1, 3, logOf("", 1, 2, 2)), knowing(upgraded(2), 1, seen), "older cluster"},
+		"upgraded from etcd in a younger cluster":      {member(1, 3, logOf("", 1, 2, 2)), upgraded(2), ""},
 		"a tail that a forgetful voter may have acknowledged": {knowing(member(1, 3, logOf("", 1, 2, 2, 2)), 3, seen.At(200)),
 			knowing(member(2, 5, logOf("", 1, 2, 2, 3, 3)), 3, seen.Restarted(100)), "may have been acknowledged"},
 		"a forgetful voter, but nothing to lose": {knowing(member(1, 3, logOf("", 1, 2, 2)), 3, seen.At(200)),
