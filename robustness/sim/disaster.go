@@ -76,7 +76,9 @@ type disaster struct {
 func (w *world) playDisaster() {
 	d := &disaster{world: w, written: keys{}, fates: map[*machine]fate{}}
 	for _, m := range w.machines {
-		m.swapVolume(m.copyVolume()) // the checks of the run read the original
+		// The checks of the run read the original volume and log.
+		m.swapVolume(m.copyVolume())
+		m.createLog(m.name + ".disaster.log")
 	}
 	for last := 1 + rand.IntN(3); len(d.epochs) <= last; {
 		if !d.liveEpoch(len(d.epochs) == last) {

@@ -54,14 +54,18 @@ func (w *world) addMachine(joined bool) *machine {
 	n := len(w.machines)
 	m := &machine{world: w, name: fmt.Sprint("m", n), host: fmt.Sprint("127.0.1.", n+1), joined: joined, inCluster: !joined}
 	m.disk = newDisk(filepath.Join(w.dir, m.name+".data"), w.setup.Sync)
-	var err error
-	m.log, err = os.Create(filepath.Join(w.dir, m.name+".log"))
-	must(err)
+	m.createLog(m.name + ".log")
 	w.machines = append(w.machines, m)
 	w.record.Members = append(w.record.Members, history.Member{
 		Name: m.name, Program: "quoin", Learner: joined, Address: m.host, LogFile: m.name + ".log",
 	})
 	return m
+}
+
+func (m *machine) createLog(name string) {
+	var err error
+	m.log, err = os.Create(filepath.Join(m.world.dir, name))
+	must(err)
 }
 
 func (m *machine) peerURL() string { return "http://" + m.host + peerPort }
