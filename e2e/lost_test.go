@@ -3,11 +3,13 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/client"
 	"quoin.dev/quoin/e2e/cluster"
 )
 
@@ -63,6 +65,39 @@ var _ = Describe("a member of three whose data", func() {
 		Entry("when it is gone and the state is existing", gone("existing")),
 		Entry("when it is an older copy", older),
 	)
+
+	It("is 1 GB and lost rejoins while no write fails", Label("nightly"), func() {
+		c := start(cluster.Options{Members: 3})
+		away := others(c, leaderOf(within(time.Minute), c))[0]
+		cl, ctx := connect(c, others(c, away)...), within(10*time.Minute)
+		value := strings.Repeat("v", 7<<10) // with its row, two pages
+		for batch := range 1000 {
+			var puts []client.Op
+			for i := range 128 {
+				puts = append(puts, client.OpPut(fmt.Sprint(batch, "/", i), value))
+			}
+			Expect(cl.Txn(ctx).Then(puts...).Commit()).Error().NotTo(HaveOccurred())
+		}
+		gone("new")(c, away)
+
+		began, ready := time.Now(), make(chan error, 1)
+		Expect(away.Launch()).To(Succeed())
+		go func() { ready <- away.WaitReady(5 * time.Minute) }()
+		writes, longest := 0, time.Duration(0)
+		for ; len(ready) == 0; writes++ {
+			sent := time.Now()
+			Expect(cl.Put(ctx, "meanwhile", "v")).Error().NotTo(HaveOccurred())
+			longest = max(longest, time.Since(sent))
+		}
+		took := time.Since(began)
+		Expect(<-ready).To(Succeed())
+		status, err := connect(c, away).Status(ctx, "")
+		Expect(err).NotTo(HaveOccurred())
+		Expect(status.DbSizeInUse).To(BeNumerically(">=", 1e9))
+		AddReportEntry("rejoined", fmt.Sprintf("%d MB in %v; %d writes meanwhile, the longest took %v", status.DbSizeInUse/1e6, took, writes, longest))
+		Expect(others(c, away)[0].Stop()).To(Succeed())
+		write(c, away, 1)
+	})
 
 	DescribeTable("is lost ends with guidance if it may not rejoin", func(change func(*cluster.Cluster, *cluster.Member), wanted string) {
 		c, away := lose(change, "--auto-rejoin=false")

@@ -6,7 +6,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3"
@@ -230,6 +233,30 @@ func TestCommittedEntriesAreNeverOverwritten(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBlankMemberWaitsForAPeerThatIsOpeningItsData(t *testing.T) {
+	synctest.Test(t, testBlankMemberWaits)
+}
+
+func testBlankMemberWaits(t *testing.T) {
+	w := NewWithT(t)
+	m := start(t, 1, nil, 1)
+	attempted := func(id uint64, err error) raftnode.Role {
+		m.attempted(id, m.peer(id), err, true)
+		m.settle(five)
+		return m.Role()
+	}
+	for _, one := range five[1:] {
+		m.peer(one.ID)
+	}
+	for _, one := range five[1:4] {
+		w.Expect(attempted(one.ID, syscall.ECONNREFUSED)).To(Equal(raftnode.Follower))
+	}
+	w.Expect(attempted(5, syscall.ECONNREFUSED)).To(Equal(raftnode.Voter))
+	w.Expect(attempted(5, errStarting)).To(Equal(raftnode.Follower))
+	time.Sleep(startingTimeout)
+	w.Expect(attempted(5, errStarting)).To(Equal(raftnode.Voter))
 }
 
 func TestMalformedReportsAreRejected(t *testing.T) {

@@ -30,7 +30,7 @@ func (f *Fence) receive(r *report) {
 		return
 	}
 	defer f.announce()
-	p.report, p.heard, p.contacted, p.etcd, p.forgot = r, time.Now(), true, false, nil
+	p.report, p.heard, p.contacted, p.etcd, p.starting, p.forgot = r, time.Now(), true, false, false, nil
 	own := f.current()
 	if p.diverged = lineage.Diverged(own, &r.State); p.diverged != nil {
 		p.dismiss()

@@ -53,20 +53,22 @@ func (f *Fence) Run() {
 	}
 }
 
-// settle lets this member vote once every peer has responded or is down.
+// settle lets this member vote once every peer has responded or is down. A blank member waits again if a peer that was down starts.
 func (f *Fence) settle(members []membership.Member) {
 	waited, timeout := time.Since(f.started), exchangeTimeout
-	if f.settled || f.state.Blank() && waited < f.options.Listen {
+	blank := f.state.Blank()
+	if f.settled && !blank || blank && waited < f.options.Listen {
 		return
 	}
 	// The list is complete once the log is replayed up to the entry that added this member.
 	pending := !slices.ContainsFunc(members, func(m membership.Member) bool { return m.ID == f.id })
 	for _, m := range members {
-		if p := f.peers[m.ID]; p != nil && !p.contacted {
+		switch p := f.peers[m.ID]; {
+		case p == nil:
+		case p.starting && blank:
+			pending, timeout = true, startingTimeout
+		case !p.contacted:
 			pending = true
-			if p.starting && f.state.Blank() {
-				timeout = startingTimeout
-			}
 		}
 	}
 	f.settled = !pending || waited >= timeout
@@ -136,10 +138,11 @@ func (f *Fence) attempted(id uint64, p *peer, err error, triedAll bool) {
 	if err != nil && !p.unreachable {
 		f.Logger.Debug("could not exchange reports with a peer", zap.String("remote-peer-id", membership.FormatID(id)), zap.Error(err))
 	}
-	if err == nil || !p.unreachable || !p.contacted {
+	starting := errors.Is(err, errStarting)
+	if err == nil || !p.unreachable || !p.contacted || starting != p.starting {
 		defer f.announce()
 	}
-	p.unreachable, p.starting = err != nil, errors.Is(err, errStarting)
+	p.unreachable, p.starting = err != nil, starting
 	if p.unreachable && triedAll && !p.starting {
 		p.contacted = true
 	}
