@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -29,7 +30,8 @@ func (s *survey) checkParts() error {
 	}
 	if last := s.from.Index + uint64(len(s.log.Entries)); s.db.Index > last {
 		return damaged{fmt.Errorf("member: the database %s goes to log index %d, the write-ahead log %s only to %d%s: "+
-			"the two do not belong together, or the log lost its end", s.db.path, s.db.Index, s.cfg.WALPath(), last, s.mentionOtherLog())}
+			"the two do not belong together, or the log lost its end", s.db.path, s.db.Index,
+			cmp.Or(newestSegment(s.cfg.WALPath()), s.cfg.WALPath()), last, s.mentionOtherLog())}
 	}
 	if reason := s.contradiction(s.log.Entries[:s.db.Index-s.from.Index]); reason != "" {
 		return damaged{fmt.Errorf("member: the database %s and the write-ahead log %s do not belong together: %s%s",
@@ -127,13 +129,22 @@ func (s *survey) mentionOtherLog() string {
 	return ""
 }
 
-// lastWritten returns the modification time of the newest segment in dir, or zero if there is none.
-func lastWritten(dir string) time.Time {
+// newestSegment returns the path of the newest segment in dir, or "" if there is none.
+func newestSegment(dir string) string {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range slices.Backward(entries) {
-		if info, err := e.Info(); err == nil && wal.IsSegment(e.Name()) {
-			return info.ModTime()
+		if wal.IsSegment(e.Name()) {
+			return filepath.Join(dir, e.Name())
 		}
 	}
-	return time.Time{}
+	return ""
+}
+
+// lastWritten returns the modification time of the newest segment in dir, or zero if there is none.
+func lastWritten(dir string) time.Time {
+	info, err := os.Stat(newestSegment(dir))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
 }
