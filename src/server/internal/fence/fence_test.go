@@ -235,6 +235,19 @@ func TestCommittedEntriesAreNeverOverwritten(t *testing.T) {
 	}
 }
 
+// A partition holds a report back while its sender restarts, and a third member tells of the restart first.
+func TestDelayedReportAccusesNobody(t *testing.T) {
+	w := NewWithT(t)
+	m, third, before := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2), start(t, 3, nil, 1, 2)
+	before.meet(t, m, third)
+	after := start(t, 3, before.disk.PowerCut(nil), 1, 2)
+	after.meet(t, third)
+	third.meet(t, m)
+	before.tell(t, m)
+	w.Expect(m.condition(five).notes).To(BeEmpty())
+	w.Expect(m.decide(3, before.process, true)).Error().To(HaveOccurred())
+}
+
 func TestBlankMemberWaitsForAPeerThatIsOpeningItsData(t *testing.T) {
 	synctest.Test(t, testBlankMemberWaits)
 }

@@ -42,6 +42,9 @@ func (f *Fence) receive(r *report) {
 		f.learned(own.LearnLost(&r.State))
 		return
 	}
+	if own.Outdates(&r.State) {
+		return
+	}
 	if p.forgot = lineage.Forgot(&r.State, own, hasServed(members, r.MemberID), false); p.forgot != nil || own.Directory.Lost {
 		return
 	}

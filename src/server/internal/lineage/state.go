@@ -124,6 +124,13 @@ func accepts(seen, claim Directory) bool {
 	return claim.continues(seen) || claim.ID == seen.ID && claim.Process() == seen.Process()
 }
 
+// Outdates reports whether s knows of a later process than the one that made a report. Either the report was delayed, or its sender
+// will find from the response that it has forgotten something.
+func (s *State) Outdates(report *State) bool {
+	seen, known := s.Peers[report.MemberID]
+	return known && seen.continues(report.Directory) && seen.Process() != report.Directory.Process()
+}
+
 // Forgot returns what a witness knows that a member has forgotten, or nil. served says whether the witness has seen that member
 // publish its client URLs. current says that member is the live state, not a report that may be out of date.
 func Forgot(member, witness *State, served, current bool) error {
