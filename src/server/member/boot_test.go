@@ -145,6 +145,34 @@ func receive(t *testing.T, m *Member, index uint64) {
 	w.Expect(log.Close()).To(Succeed())
 }
 
+// A power cut can lose the last commit index while the database keeps the entry. The leader could then send no snapshot until it had
+// committed that entry again, and the follower that it needed to do so was waiting for the snapshot.
+func TestLeaderThatLostItsCommitIndexSendsASnapshot(t *testing.T) {
+	w := NewWithT(t)
+	c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
+	c.start(t, 0, 1, 2)
+	leader := c.awaitLeader(t)
+	m, late, down := c.members[leader], (leader+1)%3, (leader+2)%3
+	c.stop(late)
+	for range 50 {
+		m.put(t, "k", "old")
+	}
+	w.Eventually(m.takingSnapshot, "30s").Should(BeFalse())
+	m.put(t, "k", "new")
+	c.stop(down)
+	c.stop(leader)
+	mark := wal.Mark{Index: m.lastSnapshot()}
+	mark.Term, _ = m.dir.Log.Term(mark.Index)
+	log, contents, err := wal.Open(m.cfg.WALPath(), mark, wal.Options{FS: vfs.OS()})
+	w.Expect(err).NotTo(HaveOccurred())
+	contents.HardState.Commit = new(mark.Index)
+	w.Expect(log.Append(contents.HardState, nil)).To(Succeed())
+	w.Expect(log.Close()).To(Succeed())
+
+	c.start(t, leader, late)
+	w.Expect(c.members[late].get(t, "k")).To(Equal("new"))
+}
+
 func TestInterruptedInstallIsCompleted(t *testing.T) {
 	w := NewWithT(t)
 	m, last := stopped(t)

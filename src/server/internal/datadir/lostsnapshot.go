@@ -28,13 +28,9 @@ func (d *Dir) replaceSnapshot(from wal.Mark, db backend.Applied, contents *wal.C
 		Metadata: &raftpb.SnapshotMetadata{Index: new(mark.Index), Term: new(mark.Term), ConfState: mark.ConfState},
 	}
 	contents.Entries = contents.Entries[len(covered):]
-	// Applied entries are committed, even if the hard state that says so was not synced.
-	contents.HardState.Commit = new(max(contents.HardState.GetCommit(), mark.Index))
 	err := d.Snaps.Save(d.Snapshot)
 	if err == nil && len(covered) > 0 {
-		if err = d.WAL.Append(contents.HardState, nil); err == nil {
-			err = d.WAL.AppendSnapshot(mark)
-		}
+		err = d.WAL.AppendSnapshot(mark)
 	}
 	if err != nil {
 		return fmt.Errorf("member: recreate the snapshot file: %w", err)

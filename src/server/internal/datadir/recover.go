@@ -63,6 +63,9 @@ func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 	if err := d.checkUnchanged(from, contents); err != nil {
 		return nil, err
 	}
+	if err := d.commitApplied(contents.HardState); err != nil {
+		return nil, err
+	}
 	if d.Snapshot == nil && from.Index > 0 {
 		if err := d.replaceSnapshot(from, d.found.db.Applied, contents); err != nil {
 			return nil, err
@@ -98,6 +101,22 @@ func (d *Dir) checkUnchanged(from wal.Mark, contents *wal.Contents) error {
 	if index := d.Store.ConsistentIndex(); index != d.found.db.Index || index > from.Index+uint64(len(contents.Entries)) {
 		return fmt.Errorf("member: the database %s or the write-ahead log %s changed during the start: stop any other process that "+
 			"uses them", d.Store.Path(), d.Config.WALPath())
+	}
+	return nil
+}
+
+// commitApplied raises the commit index to the consistent index. A new commit index is not synced, so a crash can leave it behind
+// the database. A leader could then send no snapshot until a quorum, which may need that snapshot, had committed the entries again.
+func (d *Dir) commitApplied(state *raftpb.HardState) error {
+	applied := d.Store.ConsistentIndex()
+	if state == nil || state.GetCommit() >= applied {
+		return nil
+	}
+	rareCommitBehind.Reach()
+	state.Commit = new(applied)
+	// Raft saves only changes, and a snapshot record counts only up to the commit index in the WAL.
+	if err := d.WAL.Append(state, nil); err != nil {
+		return fmt.Errorf("member: save the commit index: %w", err)
 	}
 	return nil
 }
