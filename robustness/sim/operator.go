@@ -32,7 +32,11 @@ func backup(m *machine, s strike) {
 			return err
 		}
 		defer db.Close()
-		time.Sleep(s.duration)
+		select {
+		case <-time.After(s.duration):
+		case <-running.Removed(): // a server ends its streams before it stops the member, which waits for this reader
+			return member.ErrStopped
+		}
 		_, err = io.Copy(io.Discard, db)
 		return err
 	})
