@@ -1,0 +1,236 @@
+// Package budget bounds the memory that clients make a member use, and shares it fairly between them.
+//
+// A Client is one connection. Each of its calls has a Hold, which is charged before memory is allocated and released when the
+// transport has freed it. Small work never waits: it is granted at once or refused, and a client that holds little is never refused
+// because of another. Large requests and responses wait in fair queues. A call whose client stops sending or reading is reset.
+//
+// The limit is divided as follows; the rest is headroom for the garbage collector.
+//
+//	15%  the member's own buffers, such as the raft log; their owners size them
+//	60%  what clients hold, and what grows with the data (Options.Resident). Large work waits at this level.
+//
+// Small work, and a large response that runs alone, may go on up to 75%.
+package budget
+
+import (
+	"net"
+	"runtime"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// Use is what memory is held for.
+type Use uint8
+
+// The uses.
+const (
+	Connections    Use = iota // connections, open streams and watchers
+	SmallRequests             // calls in progress, with their requests and responses if those are small
+	QueuedRequests            // calls that had to wait, with the part of their requests that arrived meanwhile
+	LargeRequests
+	LargeResponses // including the memory to sort them
+	WatchEvents    // queued or being sent. An event counts once for each watcher, although they may share it.
+
+	// Uses is the number of uses.
+	Uses = iota
+)
+
+// uses has the name of each use, and the most that it may take as a percentage of the limit.
+var uses = [Uses]struct {
+	name    string
+	percent int64
+}{
+	Connections:    {"connections", 30},
+	SmallRequests:  {"small_requests", 12},
+	QueuedRequests: {"queued_requests", 25},
+	LargeRequests:  {"large_requests", 12},
+	LargeResponses: {"large_responses", 45},
+	WatchEvents:    {"watch_events", 12},
+}
+
+// String returns a name for metric labels.
+func (u Use) String() string { return uses[u].name }
+
+// Levels of the sum of all uses, as percentages of the limit. Resident memory lowers them, but not below the minimum: a limit that is
+// too small for the data should slow a member down, not stop it.
+const (
+	waitPercent, minWaitPercent     = 60, 20
+	refusePercent, minRefusePercent = 75, 30
+	// otherPercent is what the largest response leaves to other uses.
+	otherPercent = 5
+)
+
+// Estimates of what is not measured.
+const (
+	// ConnectionBytes covers the buffers and goroutines of a connection.
+	ConnectionBytes = 64 << 10
+	// processBytes covers an empty member.
+	processBytes = 16 << 20
+	// requestCopies is how often a request is in memory at its peak: as frames, decoded, as a log entry and as a row.
+	requestCopies = 4
+)
+
+const (
+	// floorBytes of each use are always granted to a client: enough for a stream, or for three small calls.
+	floorBytes = 24 << 10
+	// smallRequestBytes is the size up to which a request is small.
+	smallRequestBytes = 256 << 10
+	// maxLargeRequestBytes bounds LargeRequests on any machine. More would only delay the small writes behind them in the log.
+	maxLargeRequestBytes = 256 << 20
+)
+
+// Options of a Budget.
+type Options struct {
+	// LimitBytes is the memory that the whole process may use.
+	LimitBytes int64
+	// MaxRequestBytes bounds one request.
+	MaxRequestBytes int
+	// Resident returns the memory that grows with the data, such as the key index. It is called once a second and must not block.
+	// It may be nil.
+	Resident func() int64
+	Logger   *zap.Logger // may be nil
+}
+
+// Budget is the memory of one member.
+type Budget struct {
+	o      Options
+	max    [Uses]int64
+	relays sync.Map // *Relay by ticket
+
+	// mu guards what follows, and the accounts of all clients. It is taken after Hold.mu.
+	//
+	//	total = Σ used
+	//	used[u] = Σ Client.used[u], plus ConnectionBytes per connection if u is Connections
+	mu                  sync.Mutex
+	used                [Uses]int64
+	total               int64
+	resident            int64
+	waitAt, refuseAt    int64     // levels of total
+	clients             []*Client // those with open calls
+	requests, responses queue
+	turns               queue
+	freeTurns           int
+	short               [Uses]bool // since the last sweep, somebody did not get memory because of this use
+	shortAt             time.Time  // the last sweep that found a shortage
+	counts              Counts
+	lastReset           net.Addr // the client of the call that was reset last
+}
+
+// New returns a budget with nothing in use. The caller must call Run.
+func New(o Options) *Budget {
+	if o.Logger == nil {
+		o.Logger = zap.NewNop()
+	}
+	b := &Budget{o: o, freeTurns: max(runtime.GOMAXPROCS(0)/2, 1)}
+	for u := range b.max {
+		b.max[u] = b.percent(uses[u].percent)
+	}
+	b.max[LargeRequests] = min(b.max[LargeRequests], maxLargeRequestBytes)
+	b.setResident(0)
+	return b
+}
+
+func (b *Budget) percent(p int64) int64 { return b.o.LimitBytes / 100 * p }
+
+// WindowBytes returns the flow-control window for the requests of a stream. A client can send that much before it is admitted, so
+// the window grows with the limit: from the smallest that gRPC supports, up to 1 GiB, to one that holds any request, from 32 GiB.
+func (b *Budget) WindowBytes() int32 { return int32(min(max(b.o.LimitBytes>>14, 64<<10), 2<<20)) }
+
+// smallResponseBytes returns the size up to which a response is small.
+func (b *Budget) smallResponseBytes() int64 { return min(max(b.o.LimitBytes>>12, 256<<10), 4<<20) }
+
+// AddConnections counts client connections that were opened, or closed if n is negative. The listeners bound their number.
+func (b *Budget) AddConnections(n int) {
+	b.mu.Lock()
+	defer b.unlock()
+	b.used[Connections] += int64(n) * ConnectionBytes
+	b.total += int64(n) * ConnectionBytes
+}
+
+// The remaining methods require mu.
+
+func (b *Budget) setResident(bytes int64) {
+	b.resident = bytes
+	b.waitAt = max(b.percent(waitPercent)-processBytes-bytes, b.percent(minWaitPercent))
+	b.refuseAt = max(b.percent(refusePercent)-processBytes-bytes, b.percent(minRefusePercent))
+}
+
+func (b *Budget) maxResponseBytes() int64 {
+	return min(b.max[LargeResponses], b.refuseAt-b.percent(otherPercent))
+}
+
+// add changes what c holds for a use.
+func (b *Budget) add(c *Client, u Use, bytes int64) {
+	c.used[u] += bytes
+	b.used[u] += bytes
+	b.total += bytes
+}
+
+// within reports whether a use stays at or below most, and the total at or below level, with bytes more. If not, it records which
+// uses are short.
+func (b *Budget) within(u Use, bytes, most, level int64) bool {
+	switch {
+	case b.used[u]+bytes > most:
+		b.short[u] = true
+		return false
+	case b.total+bytes > level:
+		for u := range b.short {
+			b.short[u] = true
+		}
+		return false
+	}
+	return true
+}
+
+// allowsSmall reports whether c may have bytes more without waiting. The last quarter of a use is kept for clients that hold less
+// than half of an equal share.
+func (b *Budget) allowsSmall(c *Client, u Use, bytes int64) bool {
+	held, most := c.used[u]+bytes, b.max[u]
+	if held <= floorBytes {
+		return true
+	}
+	if held*2*int64(len(b.clients)) > most {
+		most -= most / 4
+	}
+	return b.within(u, bytes, most, b.refuseAt)
+}
+
+// allowsLarge reports whether a large request or response may have bytes now.
+func (b *Budget) allowsLarge(u Use, bytes int64) bool {
+	switch {
+	case b.used[u] > 0:
+		return b.within(u, bytes, b.max[u], b.waitAt)
+	case u == LargeRequests:
+		return true // --max-request-bytes has bounded it
+	}
+	return b.within(u, bytes, b.max[u], b.refuseAt)
+}
+
+// unlock passes free memory to those that wait for it, and releases mu.
+func (b *Budget) unlock() {
+	b.grant(&b.requests, LargeRequests)
+	b.grant(&b.responses, LargeResponses)
+	b.mu.Unlock()
+}
+
+// grant serves a queue in order, so that smaller waiters cannot starve a large one.
+func (b *Budget) grant(q *queue, u Use) {
+	for w := q.first(); w != nil; w = q.first() {
+		switch {
+		case b.allowsLarge(u, w.bytes):
+			b.add(w.flow.client, u, w.bytes)
+			q.serve(nil)
+		case b.used[u] == 0: // nothing that it could wait for is certain to end
+			q.serve(b.refuse())
+		default:
+			return
+		}
+	}
+}
+
+func (b *Budget) refuse() error {
+	b.counts.Refused++
+	return ErrBusy
+}

@@ -1,0 +1,33 @@
+package budget
+
+import (
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"quoin.dev/api/rpctypes"
+	"quoin.dev/pkg/human"
+)
+
+// ErrBusy refuses a call that may be repeated later. It is etcd's error, because clients know to back off from it.
+var ErrBusy = rpctypes.ErrGRPCRequestTooManyRequests
+
+// errReleased ends the work of a call whose connection is closed, or that was reset.
+var errReleased = errors.New("etcdserver: the call was reset")
+
+// TooLargeError refuses a response that could not be built even if the member had nothing else to do.
+type TooLargeError struct{ Bytes, MaxBytes int64 }
+
+// Error implements error.
+func (e *TooLargeError) Error() string {
+	return fmt.Sprintf("etcdserver: the response exceeds the memory limit: it needs %s, and this member allows %s; "+
+		"read in pages (set a limit) or with RangeStream, or give the member more memory",
+		human.Bytes(uint64(e.Bytes)), human.Bytes(uint64(e.MaxBytes)))
+}
+
+// GRPCStatus gives the error its code.
+func (e *TooLargeError) GRPCStatus() *status.Status {
+	return status.New(codes.ResourceExhausted, e.Error())
+}

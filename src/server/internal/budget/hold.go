@@ -1,0 +1,240 @@
+package budget
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Kind is the kind of a call.
+type Kind uint8
+
+// The kinds.
+const (
+	Unary Kind = iota
+	Stream
+	Watch
+)
+
+// kinds says how each kind of call is charged.
+var kinds = [...]struct {
+	call, responses Use
+	// bytes covers the goroutines and the transport's state. It includes freeBytes for requests and for responses, so that most
+	// calls take Budget.mu only to begin and to end.
+	bytes, freeBytes int64
+}{
+	Unary:  {SmallRequests, SmallRequests, 8 << 10, 4 << 10},
+	Stream: {Connections, SmallRequests, 24 << 10, 4 << 10},
+	Watch:  {Connections, WatchEvents, 24 << 10, 8 << 10},
+}
+
+// Resetter aborts a call, so that the transport frees what it holds for it. Reset must not block.
+type Resetter interface{ Reset() }
+
+// charge is memory that a hold has for one purpose.
+type charge struct {
+	use   Use
+	bytes int64
+}
+
+// Hold is the memory of one call. Client.Begin initializes it. The methods that handlers use accept a nil Hold, which has no limits.
+type Hold struct {
+	client   *Client
+	resetter Resetter
+	kind     Kind
+	copies   int64 // how often a response is in memory
+	index    int   // in Client.holds; Budget.mu guards it
+
+	// mu guards what follows. Changing a charge requires Budget.mu as well. Until the hold is released:
+	//
+	//	max(built, reserved) + queued + unsent ≤ freeBytes + small.bytes + large.bytes
+	mu                  sync.Mutex
+	call, request, kept charge
+	small, large        charge // for responses
+	built, reserved     int64  // of the response in the making
+	queued              int64  // watch events
+	unsent              int64  // handed to the transport
+	ended, released     bool
+	peakBytes           int64
+	waited              time.Duration
+	stall               stall
+
+	pausedAt time.Time // belongs to the goroutine that scans
+	wasReset bool      // belongs to Budget.Run
+}
+
+// Begin starts a call, which the caller must End. Error: ErrBusy.
+func (c *Client) Begin(h *Hold, kind Kind, r Resetter) error {
+	h.client, h.kind, h.resetter, h.copies = c, kind, r, max(h.copies, 1)
+	k, b := &kinds[kind], c.b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if c.closed {
+		return errReleased
+	}
+	if !b.allowsSmall(c, k.call, k.bytes) {
+		return b.refuse()
+	}
+	c.link(h)
+	h.set(&h.call, k.call, k.bytes)
+	return nil
+}
+
+// End ends the call. What the transport has not sent yet stays charged until it has.
+func (h *Hold) End() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.ended, h.built, h.reserved, h.queued = true, 0, 0, 0
+	if h.request.bytes > 0 {
+		h.change(&h.request, h.request.use, 0)
+	}
+	h.trim()
+}
+
+// Release ends the call and returns all of its memory at once. Later calls of other methods charge nothing.
+func (h *Hold) Release() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.release()
+}
+
+// Cost returns the most memory that the call has held, and how long it has waited in queues.
+func (h *Hold) Cost() (peakBytes int64, waited time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.peakBytes, h.waited
+}
+
+// Admit returns when a request of the given size may be read. It replaces the previous request of a stream. Errors: ErrBusy and the
+// context's.
+func (h *Hold) Admit(ctx context.Context, sizeBytes int64) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.request.bytes > 0 {
+		h.change(&h.request, h.request.use, 0)
+	}
+	b, bytes := h.client.b, sizeBytes*requestCopies
+	if bytes <= kinds[h.kind].freeBytes || sizeBytes <= smallRequestBytes && h.takeSmall(&h.request, SmallRequests, bytes) {
+		return nil
+	}
+	return h.takeLarge(ctx, &h.request, &b.requests, LargeRequests, bytes, min(sizeBytes, int64(b.WindowBytes())))
+}
+
+// Keep charges memory that lasts until the end of the call, such as a watcher, and reports whether it is granted. A negative size
+// returns it earlier.
+func (h *Hold) Keep(bytes int64) bool {
+	if h == nil {
+		return true
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if bytes < 0 {
+		h.change(&h.kept, Connections, h.kept.bytes+bytes)
+		return true
+	}
+	return h.takeSmall(&h.kept, Connections, bytes)
+}
+
+// The remaining methods require mu.
+
+// set requires Budget.mu as well.
+func (h *Hold) set(c *charge, u Use, bytes int64) {
+	if c.bytes != 0 {
+		h.client.b.add(h.client, c.use, -c.bytes)
+	}
+	if *c = (charge{u, bytes}); bytes != 0 {
+		h.client.b.add(h.client, u, bytes)
+		h.peakBytes = max(h.peakBytes, h.call.bytes+h.request.bytes+h.kept.bytes+h.small.bytes+h.large.bytes)
+	}
+}
+
+// change sets a charge regardless of the limits.
+func (h *Hold) change(c *charge, u Use, bytes int64) {
+	if !h.released {
+		h.client.b.mu.Lock()
+		h.set(c, u, bytes)
+		h.client.b.unlock()
+	}
+}
+
+// takeSmall adds to a charge if the client's share allows it.
+func (h *Hold) takeSmall(c *charge, u Use, bytes int64) bool {
+	b := h.client.b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if h.released || !b.allowsSmall(h.client, u, bytes) {
+		return false
+	}
+	h.set(c, u, c.bytes+bytes)
+	return true
+}
+
+// takeLarge adds to a charge when q grants it. arrivedBytes is what the call holds while it waits.
+func (h *Hold) takeLarge(ctx context.Context, c *charge, q *queue, u Use, bytes, arrivedBytes int64) error {
+	b := h.client.b
+	b.mu.Lock()
+	defer b.unlock()
+	if q.first() != nil || !b.allowsLarge(u, bytes) {
+		if err := h.wait(ctx, q, bytes, arrivedBytes); err != nil {
+			return err
+		}
+		b.add(h.client, u, -bytes) // the grant becomes part of the charge
+	}
+	if h.released {
+		return errReleased
+	}
+	h.set(c, u, c.bytes+bytes)
+	return nil
+}
+
+// wait returns nil when q has served the call. It requires Budget.mu as well, and releases both locks while it waits.
+func (h *Hold) wait(ctx context.Context, q *queue, bytes, arrivedBytes int64) error {
+	b, k := h.client.b, &kinds[h.kind]
+	switch {
+	case h.released:
+		return errReleased
+	case h.call.use != QueuedRequests && !b.allowsSmall(h.client, QueuedRequests, k.bytes+arrivedBytes):
+		return b.refuse()
+	}
+	// The call no longer counts against the small requests of its client.
+	h.set(&h.call, QueuedRequests, k.bytes+arrivedBytes)
+	w := q.add(h.client, bytes)
+	b.counts.Queued++
+	b.unlock()
+	h.mu.Unlock()
+
+	begun := time.Now()
+	select {
+	case <-w.served:
+	case <-ctx.Done():
+	}
+
+	h.mu.Lock()
+	b.mu.Lock()
+	h.waited += time.Since(begun)
+	switch {
+	case h.released:
+	case h.kind == Unary:
+		h.set(&h.call, QueuedRequests, k.bytes)
+	default:
+		h.set(&h.call, k.call, k.bytes)
+	}
+	if q.remove(w) {
+		return ctx.Err()
+	}
+	return w.outcome
+}
+
+func (h *Hold) release() {
+	if h.released {
+		return
+	}
+	h.released = true
+	b := h.client.b
+	b.mu.Lock()
+	defer b.unlock()
+	for _, c := range [...]*charge{&h.call, &h.request, &h.kept, &h.small, &h.large} {
+		h.set(c, c.use, 0)
+	}
+	h.client.unlink(h)
+}

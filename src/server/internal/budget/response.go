@@ -1,0 +1,195 @@
+package budget
+
+import "context"
+
+// trimBytes is the surplus at which a hold that still has responses returns memory. Smaller steps would contend for Budget.mu.
+const trimBytes = 64 << 10
+
+// SmallBytes returns the size up to which a response is small.
+func (h *Hold) SmallBytes() int64 {
+	if h == nil {
+		return 1<<63 - 1
+	}
+	return h.client.b.smallResponseBytes()
+}
+
+// Extend charges the response in the making with more bytes, and reports whether they are granted. It never waits. Without a
+// reservation the response must stay small; with one it may outgrow it while memory is free.
+func (h *Hold) Extend(bytes int64) bool {
+	if h == nil {
+		return true
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.built += bytes * h.copies
+	if h.grow() {
+		return true
+	}
+	h.built -= bytes * h.copies
+	return false
+}
+
+// grow charges what the response in the making lacks.
+func (h *Hold) grow() bool {
+	b, lacking := h.client.b, h.lacking()
+	isSmall := h.built <= b.smallResponseBytes()*h.copies
+	switch {
+	case !isSmall && h.reserved == 0:
+		return false
+	case lacking <= 0:
+		return true
+	case isSmall:
+		return h.takeSmall(&h.small, SmallRequests, max(lacking, h.small.bytes/2))
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if h.released || b.responses.first() != nil || !b.allowsLarge(LargeResponses, lacking) {
+		return false
+	}
+	h.set(&h.large, LargeResponses, h.large.bytes+lacking)
+	return true
+}
+
+// Fits returns a *TooLargeError if a response of the given size can never be built.
+func (h *Hold) Fits(bytes int64) error {
+	if h == nil {
+		return nil
+	}
+	b := h.client.b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if most := b.maxResponseBytes() / h.copies; bytes > most {
+		b.counts.TooLarge++
+		return &TooLargeError{Bytes: bytes, MaxBytes: most}
+	}
+	return nil
+}
+
+// Reserve discards the response in the making, and returns when one of the given size may be built. Errors: those of Fits, ErrBusy
+// and the context's.
+func (h *Hold) Reserve(ctx context.Context, bytes int64) error {
+	if h == nil {
+		return nil
+	}
+	if err := h.Fits(bytes); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.built, h.reserved = 0, 0
+	h.trim()
+	b, reserved := h.client.b, bytes*h.copies
+	if bytes > b.smallResponseBytes() || !h.takeSmall(&h.small, SmallRequests, reserved) {
+		if err := h.takeLarge(ctx, &h.large, &b.responses, LargeResponses, reserved, 0); err != nil {
+			return err
+		}
+	}
+	h.reserved = reserved
+	return nil
+}
+
+// HasRoom reports whether Queue would accept events of the given size for a watcher that is catching up.
+func (h *Hold) HasRoom(bytes int64) bool { return h.queue(bytes, false, false) }
+
+// Queue charges watch events until Dequeue, and reports whether they are granted. live means that the watcher is not catching up.
+func (h *Hold) Queue(bytes int64, live bool) bool { return h.queue(bytes, live, true) }
+
+func (h *Hold) queue(bytes int64, live, take bool) bool {
+	if h == nil {
+		return true
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	bytes *= h.copies
+	if lacking := h.lacking() + bytes; lacking > 0 {
+		b := h.client.b
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if h.released || !h.allowsEvents(lacking, live) {
+			return false
+		}
+		if take {
+			h.set(&h.small, WatchEvents, h.small.bytes+lacking)
+		}
+	}
+	if take {
+		h.queued += bytes
+	}
+	return true
+}
+
+// allowsEvents requires Budget.mu.
+func (h *Hold) allowsEvents(bytes int64, live bool) bool {
+	b, keepsUp := h.client.b, h.queued+h.unsent == 0
+	most := b.max[WatchEvents]
+	switch {
+	case keepsUp && bytes > most/4: // a revision cannot be split, so one of any size must get through
+		return b.within(WatchEvents, 0, most/2, b.waitAt)
+	case keepsUp && live: // those that catch up or do not read cannot take the last quarter
+		return b.within(WatchEvents, bytes, most, b.refuseAt)
+	case h.client.used[WatchEvents]+bytes > most/2/int64(len(b.clients)):
+		return b.within(WatchEvents, bytes, most/2, b.waitAt)
+	}
+	return b.within(WatchEvents, bytes, most-most/4, b.refuseAt)
+}
+
+// Dequeue ends the charge of events. They stay covered until the next Sending or Sent.
+func (h *Hold) Dequeue(bytes int64) {
+	if h == nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.queued -= bytes * h.copies
+}
+
+// Sending replaces the response in the making with the message that is handed to the transport, which reports it with Sent. The
+// message exists already, so it is charged regardless of the limits. pieceBytes is the most that one Sent will report.
+func (h *Hold) Sending(bytes, pieceBytes int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.unsent == 0 {
+		h.stall.restart(pieceBytes)
+	}
+	h.built, h.reserved, h.unsent = 0, 0, h.unsent+bytes*h.copies
+	switch lacking := h.lacking(); {
+	case lacking <= 0:
+		h.trim()
+	case h.kind != Watch && bytes > h.SmallBytes():
+		h.change(&h.large, LargeResponses, h.large.bytes+lacking)
+	default:
+		h.change(&h.small, kinds[h.kind].responses, h.small.bytes+lacking)
+	}
+}
+
+// Sent reports that the transport has freed part of a message.
+func (h *Hold) Sent(bytes int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.unsent -= bytes * h.copies
+	h.stall.movedBytes += bytes
+	h.trim()
+}
+
+// lacking returns by how much the responses exceed what is charged for them. It requires mu.
+func (h *Hold) lacking() int64 {
+	return max(h.built, h.reserved) + h.queued + h.unsent - kinds[h.kind].freeBytes - h.small.bytes - h.large.bytes
+}
+
+// trim returns the memory that the responses no longer need. It requires mu.
+func (h *Hold) trim() {
+	if h.ended && h.unsent == 0 {
+		h.release()
+		return
+	}
+	charged := h.small.bytes + h.large.bytes
+	surplus := min(-h.lacking(), charged)
+	if h.released || surplus <= 0 || surplus < min(trimBytes, charged) {
+		return
+	}
+	b, fromLarge := h.client.b, min(surplus, h.large.bytes)
+	b.mu.Lock()
+	defer b.unlock()
+	h.set(&h.large, LargeResponses, h.large.bytes-fromLarge)
+	h.set(&h.small, h.small.use, h.small.bytes-(surplus-fromLarge))
+}

@@ -1,0 +1,148 @@
+package budget
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// A call is stalled while its client has moved less than progressBytes of a request or response.
+const (
+	progressBytes = 256 << 10
+	sweepInterval = time.Second
+	// shortSweeps is how long a stalled call may keep memory that others lack.
+	shortSweeps = 5
+	// longSweeps is how long it may keep a large request or response anyway.
+	longSweeps = 60
+
+	// warnInterval is the least time between two warnings.
+	warnInterval = 10 * time.Second
+)
+
+// stall tracks how long a call has waited for its client.
+type stall struct {
+	blocked    bool // between Hold.Block and Hold.Unblock
+	relayed    bool // unsent responses wait for the relay, not for the client
+	movedBytes int64
+	sweeps     int64
+}
+
+// restart allows more time if progress only shows after pieceBytes.
+func (s *stall) restart(pieceBytes int64) { s.movedBytes, s.sweeps = 0, -pieceBytes/progressBytes }
+
+// Block reports that the call waits for its client to send or read the given number of bytes, until Unblock.
+func (h *Hold) Block(bytes int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stall.blocked = true
+	h.stall.restart(bytes)
+}
+
+// Unblock ends Block.
+func (h *Hold) Unblock() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stall.blocked = false
+}
+
+// Run samples the resident memory and resets stalled calls, until ctx is done.
+func (b *Budget) Run(ctx context.Context) {
+	ticker := time.NewTicker(sweepInterval)
+	defer ticker.Stop()
+	var reported Counts
+	var reportedAt time.Time
+	for now := time.Now(); ; {
+		b.sweep(now)
+		if now.Sub(reportedAt) >= warnInterval && b.warn(&reported) {
+			reportedAt = now
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case now = <-ticker.C:
+		}
+	}
+}
+
+func (b *Budget) sweep(now time.Time) {
+	var resident int64
+	if b.o.Resident != nil {
+		resident = b.o.Resident()
+	}
+	b.mu.Lock()
+	b.setResident(resident)
+	short := b.short
+	if b.short = [Uses]bool{}; short != b.short {
+		b.shortAt = now
+	}
+	var holds []*Hold
+	for _, c := range b.clients {
+		holds = append(holds, c.holds...)
+	}
+	b.unlock() // those that still wait record their shortage again
+
+	for _, h := range holds {
+		if h.overdue(short) {
+			b.reset(h)
+		}
+	}
+}
+
+// reset aborts a stalled call. If that was tried before, the transport cannot even tell the client, so it closes the connection.
+func (b *Budget) reset(h *Hold) {
+	if h.wasReset {
+		if conn := h.client.conn; conn != nil {
+			go conn.Close() // TLS may block while it says goodbye
+		}
+		h.Release()
+		return
+	}
+	h.wasReset = true
+	h.resetter.Reset()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.counts.Reset++
+	b.lastReset = h.client.Addr()
+}
+
+// overdue counts one sweep, and reports whether the call is to be reset.
+func (h *Hold) overdue(short [Uses]bool) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s := &h.stall
+	if h.released || !s.blocked && (h.unsent == 0 || s.relayed) {
+		return false
+	}
+	if s.movedBytes >= progressBytes {
+		s.movedBytes, s.sweeps = 0, min(s.sweeps, 0)
+		return false
+	}
+	s.sweeps++
+	for _, c := range [...]charge{h.request, h.small, h.large, h.call} {
+		large := c.use == LargeRequests || c.use == LargeResponses
+		if c.bytes > 0 && (short[c.use] && s.sweeps > shortSweeps || large && s.sweeps > longSweeps) {
+			s.restart(0)
+			return true
+		}
+	}
+	return false
+}
+
+// warn logs what happened since the counts that were reported last, and reports whether there was anything.
+func (b *Budget) warn(reported *Counts) bool {
+	b.mu.Lock()
+	now, lastReset := b.counts, b.lastReset
+	b.mu.Unlock()
+	refused, tooLarge, reset := now.Refused-reported.Refused, now.TooLarge-reported.TooLarge, now.Reset-reported.Reset
+	*reported = now
+	if refused+tooLarge > 0 {
+		b.o.Logger.Warn("refused requests for lack of memory; run `quoinctl top` to find the heaviest clients",
+			zap.Uint64("count", refused+tooLarge), zap.Uint64("too-large", tooLarge), zap.Int64("memory-budget-bytes", b.o.LimitBytes))
+	}
+	if reset > 0 {
+		b.o.Logger.Warn("reset calls that held memory while their clients did not read or send",
+			zap.Uint64("count", reset), zap.Stringer("last-remote", lastReset))
+	}
+	return refused+tooLarge+reset > 0
+}
