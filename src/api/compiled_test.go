@@ -40,6 +40,9 @@ var linked = []protoreflect.FileDescriptor{
 	walpb.File_walpb_record_proto,
 }
 
+// notInEtcd are the .proto files that have no reference to be compared with.
+var notInEtcd = []string{"usagepb/usage.proto"}
+
 // ownNames is in front of every name in Go's registry of types, which a program shares with the client of etcd. The options for versions
 // have numbers of their own there, too: 1000 above those of etcd.
 const ownNames = "quoin."
@@ -52,8 +55,8 @@ func published(d protoreflect.Descriptor) string {
 func protoFiles(t *testing.T) []string {
 	t.Helper()
 	files, err := filepath.Glob("*/*.proto")
-	if err != nil || len(files)+1 != len(linked) {
-		t.Fatalf("%d .proto files (error %v), while the test compares %d and that of raft", len(files), err, len(linked)-1)
+	if err != nil || len(files)+1 != len(linked)+len(notInEtcd) {
+		t.Fatalf("%d .proto files (error %v), while the test compares %d and that of raft, and skips %v", len(files), err, len(linked)-1, notInEtcd)
 	}
 	return files
 }
