@@ -7,6 +7,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/usagepb"
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
@@ -60,6 +61,9 @@ var rules = map[string]rule{
 	pb.Maintenance_Snapshot_FullMethodName:   onlyRoot,
 	pb.Maintenance_MoveLeader_FullMethodName: onlyRoot,
 	pb.Maintenance_Downgrade_FullMethodName:  onlyRoot,
+
+	usagepb.Usage_Top_FullMethodName:   onlyRoot,
+	usagepb.Usage_Space_FullMethodName: onlyRoot,
 
 	pb.Auth_AuthStatus_FullMethodName:           optionalAuth,
 	pb.Auth_Authenticate_FullMethodName:         skipAuth,

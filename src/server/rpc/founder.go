@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/usagepb"
 )
 
 // founderGuard rejects requests while this member is not known to hold its cluster's data; see Member.NotFounded. Clients would
@@ -21,7 +22,7 @@ type founderGuard struct {
 
 // memberServices are the services that describe this member itself.
 var memberServices = []string{
-	pb.Maintenance_ServiceDesc.ServiceName, healthpb.Health_ServiceDesc.ServiceName,
+	pb.Maintenance_ServiceDesc.ServiceName, healthpb.Health_ServiceDesc.ServiceName, usagepb.Usage_ServiceDesc.ServiceName,
 }
 
 // check rejects every method outside memberServices, except MemberList, while notFounded returns an error. The member may lack

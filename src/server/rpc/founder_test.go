@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/usagepb"
 	"quoin.dev/api/v3lockpb"
 )
 
@@ -30,5 +31,6 @@ func TestClientsOfAnotherClusterAreSentBack(t *testing.T) {
 	w.Expect(call(v3lockpb.Lock_Lock_FullMethodName)).To(Equal(codes.Unavailable))
 	w.Expect(open(pb.Watch_Watch_FullMethodName)).To(Equal(codes.Unavailable))
 	w.Expect(call(pb.Maintenance_Status_FullMethodName)).To(Equal(codes.OK))
+	w.Expect(call(usagepb.Usage_Top_FullMethodName)).To(Equal(codes.OK))
 	w.Expect(call(pb.Cluster_MemberList_FullMethodName)).To(Equal(codes.OK))
 }

@@ -5,15 +5,16 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/api/usagepb"
 )
 
-// learnerServes reports whether a learner serves a request. It serves only Status and serializable ranges. Clients must use
-// another member for everything else.
+// learnerServes reports whether a learner serves a request. It serves only Status, Usage and serializable ranges. Clients must
+// use another member for everything else.
 func learnerServes(request any) bool {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
 		return r.Serializable
-	case *pb.StatusRequest:
+	case *pb.StatusRequest, *usagepb.TopRequest, *usagepb.SpaceRequest:
 		return true
 	}
 	return false

@@ -9,6 +9,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/api/usagepb"
 )
 
 func TestWhatALearnerServes(t *testing.T) {
@@ -21,6 +22,8 @@ func TestWhatALearnerServes(t *testing.T) {
 		{&pb.RangeRequest{Serializable: true}, true}, // what is wrong with it is for the handler to say
 		{&pb.RangeRequest{Key: key}, false},
 		{&pb.StatusRequest{}, true},
+		{&usagepb.TopRequest{}, true},
+		{&usagepb.SpaceRequest{}, true},
 		{&pb.PutRequest{Key: key}, false},
 		{&pb.PutRequest{}, false},
 		{&pb.DeleteRangeRequest{Key: key}, false},
