@@ -129,6 +129,7 @@ func (p *restorePart) row(key, value []byte) error {
 	m := index.Meta{Mod: index.Rev(rev), Tombstone: tombstone}
 	if !tombstone {
 		m.Create, m.Version, m.Leased = index.Rev{Main: kv.create}, kv.version, kv.lease != 0
+		m.RowBytes = uint32(len(value))
 	}
 	p.batch.Add(kv.key, m, kv.lease)
 	p.anyLease = p.anyLease || m.Leased
@@ -142,6 +143,9 @@ func (kv *keyValue) parseRow(rev backend.Revision, tombstone bool, value []byte)
 	}
 	if len(kv.key) == 0 || (!tombstone && kv.mod != rev.Main) {
 		return fmt.Errorf("row %d/%d: unexpected key %q with revision %d; "+backend.RestoreAdvice, rev.Main, rev.Sub, kv.key, kv.mod)
+	}
+	if kv.version > index.MaxVersion {
+		return fmt.Errorf("row %d/%d: key %q has the impossible version %d; "+backend.RestoreAdvice, rev.Main, rev.Sub, kv.key, kv.version)
 	}
 	return nil
 }

@@ -375,6 +375,32 @@ func (w *twin) await() {
 	if len(rows) > 0 {
 		w.t.Fatalf("compaction removed %+v", rows[0])
 	}
+	w.space()
+}
+
+// space requires that no compaction is running.
+func (w *twin) space() {
+	type usage struct{ live, history, revisions int64 }
+	want, got, newest := map[string]usage{}, map[string]usage{}, w.m.newest(w.m.current)
+	for _, r := range w.m.rows {
+		u := want[r.key]
+		if u.revisions++; newest[r.key] == r && !r.tombstone {
+			u.live = int64(len(r.encoded()))
+		} else {
+			u.history += int64(len(r.encoded()))
+		}
+		want[r.key] = u
+	}
+	last := ""
+	check(w.t, w.s.Space(context.Background(), func(key []byte, live, history, revisions int64) {
+		if string(key) <= last {
+			w.t.Fatalf("space of %q after %q", key, last)
+		}
+		last, got[string(key)] = string(key), usage{live, history, revisions}
+	}))
+	if !maps.Equal(got, want) {
+		w.t.Fatalf("space %v, want %v", got, want)
+	}
 }
 
 func (w *twin) hash() {

@@ -173,8 +173,11 @@ func (t *Txn) Put(key, value []byte, lease int64) {
 	t.lock()
 	old := t.leaseOf(key)
 	rev := t.next()
-	m := t.s.index.Put(key, rev, lease != 0)
-	kv := keyValue{key: key, create: m.Create.Main, mod: rev.Main, version: m.Version, value: value, lease: lease}
+	kv := keyValue{key: key, mod: rev.Main, value: value, lease: lease}
+	t.s.index.PutRow(key, rev, lease != 0, func(m index.Meta) int {
+		kv.create, kv.version = m.Create.Main, m.Version
+		return kv.size()
+	})
 	t.record(rev, &kv, false)
 	t.s.anyLease = t.s.anyLease || lease != 0
 	t.moveLease(old, lease, key)

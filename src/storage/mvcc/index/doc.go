@@ -9,11 +9,12 @@
 //     inner nodes. Blocks of removed keys are garbage; sweep empties and releases chunks that are more than half garbage.
 //   - The superseded revisions of a key form a linked list in a slab, newest first. The create revision and the base
 //     version, which they mostly share, are stored once per generation.
+//   - Every revision has the size of its row in 16 bits, so that the cost of a read is known before any row is read.
 //   - A leaf has two bits per key. live means that the newest revision is not a tombstone; inner nodes hold the sums, so
 //     counting is logarithmic. compactable means that compaction might remove something; it skips the other keys without
 //     reading them.
 //
-// The caller does the locking. Get, Latest, Scan, CountLatest, Len and Bytes may run concurrently; all other methods need
-// exclusive access. Returned key bytes are never overwritten and stay valid after the lock is released. Retaining them keeps
+// The caller does the locking. Get, Latest, Scan, Usage, CountLatest, Len and Bytes may run concurrently; all other methods
+// need exclusive access. Returned key bytes are never overwritten and stay valid after the lock is released. Retaining them keeps
 // their whole chunk in memory.
 package index

@@ -8,7 +8,8 @@ type oldRev struct {
 	sub        int32
 	next       uint32
 	generation uint32 // generationNone for a tombstone, generationFirst for the revision that created the key, else an id
-	step       uint32 // version minus generation.firstVersion, plus the flag oldRevLeased
+	step       uint16 // version minus generation.firstVersion, plus the flag oldRevLeased
+	size       size
 }
 
 // A generation holds what consecutive oldRevs of one key share between two deletions.
@@ -21,7 +22,7 @@ type generation struct {
 const (
 	generationNone  = 0
 	generationFirst = math.MaxUint32
-	oldRevLeased    = 1 << 31
+	oldRevLeased    = 1 << 15
 	oldRevMaxStep   = oldRevLeased - 1
 )
 
@@ -29,7 +30,7 @@ const (
 func (x *Index) supersede(front uint32, m Meta) uint32 {
 	id := x.oldRevs.alloc()
 	p := x.oldRevs.at(id)
-	*p = oldRev{main: m.Mod.Main, sub: m.Mod.Sub, next: front}
+	*p = oldRev{main: m.Mod.Main, sub: m.Mod.Sub, next: front, size: packSize(m.RowBytes)}
 	switch {
 	case m.Tombstone:
 		p.generation = generationNone
@@ -45,7 +46,7 @@ func (x *Index) supersede(front uint32, m Meta) uint32 {
 }
 
 // generationFor returns the generation of front if m continues it, and otherwise a new one.
-func (x *Index) generationFor(front uint32, m Meta) (id, step uint32) {
+func (x *Index) generationFor(front uint32, m Meta) (id uint32, step uint16) {
 	if front != 0 {
 		id = x.oldRevs.at(front).generation
 	}
@@ -53,7 +54,7 @@ func (x *Index) generationFor(front uint32, m Meta) (id, step uint32) {
 		l := x.generations.at(id)
 		d := m.Version - l.firstVersion
 		if l.createMain == m.Create.Main && l.createSub == m.Create.Sub && d >= 0 && d <= oldRevMaxStep {
-			return id, uint32(d)
+			return id, uint16(d)
 		}
 	}
 	id = x.generations.alloc()
@@ -62,7 +63,7 @@ func (x *Index) generationFor(front uint32, m Meta) (id, step uint32) {
 }
 
 func (x *Index) oldRevMeta(p *oldRev) Meta {
-	m := Meta{Mod: Rev{Main: p.main, Sub: p.sub}, Leased: p.step&oldRevLeased != 0}
+	m := Meta{Mod: Rev{Main: p.main, Sub: p.sub}, Leased: p.step&oldRevLeased != 0, RowBytes: p.size.bytes()}
 	switch p.generation {
 	case generationNone:
 		m.Tombstone = true

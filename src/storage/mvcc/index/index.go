@@ -11,13 +11,16 @@ type Rev struct {
 func (r Rev) after(o Rev) bool { return r.Main > o.Main || r.Main == o.Main && r.Sub > o.Sub }
 
 // Meta describes one key at one revision.
-// A tombstone carries Mod only: Create, Version and Leased are zero.
+// A tombstone carries Mod only: the other fields are zero.
 type Meta struct {
 	Mod       Rev
 	Create    Rev
-	Version   int64
+	Version   int64 // at most MaxVersion
 	Tombstone bool
 	Leased    bool
+	// RowBytes is the size of the stored row, below 2 GiB. The index keeps it exactly up to 4 KiB, and rounds larger sizes up by
+	// less than 0.05%.
+	RowBytes uint32
 }
 
 // Index holds the revisions of all keys. New makes one.
@@ -54,10 +57,16 @@ func New() *Index {
 // Put records a change of key at mod and returns the key's new Meta. An absent or deleted key starts a new generation at
 // version 1. Put panics if mod is not newer than every revision of the key.
 func (x *Index) Put(key []byte, mod Rev, leased bool) Meta {
+	return x.PutRow(key, mod, leased, func(Meta) int { return 0 })
+}
+
+// PutRow is like Put, and records the size of the row. rowBytes computes it from the key's new create revision and version.
+func (x *Index) PutRow(key []byte, mod Rev, leased bool, rowBytes func(Meta) int) Meta {
 	var p path
 	l, pos, found := x.locate(key, &p)
 	m := Meta{Mod: mod, Create: mod, Version: 1, Leased: leased}
 	if !found {
+		m.RowBytes = packSize(uint32(rowBytes(m))).bytes()
 		x.insert(&p, pos, key, m)
 		return m
 	}
@@ -65,6 +74,7 @@ func (x *Index) Put(key []byte, mod Rev, leased bool) Meta {
 	if !r.tombstone() {
 		m.Create, m.Version = r.create(), r.version()+1
 	}
+	m.RowBytes = packSize(uint32(rowBytes(m))).bytes()
 	x.replace(&p, l, pos, r, m)
 	return m
 }

@@ -34,6 +34,14 @@ func (s *slab[T]) at(id uint32) *T {
 	return &s.chunks[id/slabChunkItems][id%slabChunkItems]
 }
 
+// find is like at for an id that may have been freed since. It returns nil, a zeroed item, or the item that reuses the id.
+func (s *slab[T]) find(id uint32) *T {
+	if s.chunks[id/slabChunkItems] == nil {
+		return nil
+	}
+	return s.at(id)
+}
+
 // alloc returns the id of a zeroed item.
 func (s *slab[T]) alloc() uint32 {
 	if len(s.open) == 0 {
