@@ -20,10 +20,12 @@ const (
 	// interval is how often the allocation rate is sampled.
 	interval = time.Second
 	// The headroom is the garbage that may accumulate between two collections. A busy process gets enough for
-	// collectionsPerInterval, up to busyHeadroomBytes.
+	// collectionsPerInterval, up to busyHeadroomBytes. Under a soft memory limit it gets at most one part in limitParts: the runtime
+	// would let garbage fill the whole limit, and leave a small container no page cache.
 	collectionsPerInterval = 3
 	busyHeadroomBytes      = 64 << 20
 	minHeadroomBytes       = 4 << 20
+	limitParts             = 4
 	// The percentage changes in steps, because each change stops the world briefly.
 	stepPercent, maxPercent = 25, 400
 	defaultPercent          = 100
@@ -36,7 +38,7 @@ const (
 	releaseIntervals = 30
 )
 
-// Run tunes the collector until ctx ends. It does nothing if GOGC is set. GOMEMLIMIT applies either way.
+// Run tunes the collector until ctx ends. It does nothing if GOGC is set. The soft memory limit (GOMEMLIMIT) applies either way.
 func Run(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -78,16 +80,20 @@ type heap struct {
 	live      uint64 // heap and stacks at the last collection; the percentage applies to this
 	scannable uint64 // memory with pointers, which determines the cost of a collection
 	spare     uint64 // free, or allocated since the last collection
+	limit     uint64 // the soft memory limit
 }
 
 func readHeap() heap {
 	s := []metrics.Sample{
 		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/total:bytes"},
-		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/gc/gomemlimit:bytes"},
 	}
 	metrics.Read(s)
 	live, held := s[1].Value.Uint64(), s[4].Value.Uint64()+s[5].Value.Uint64()
-	return heap{allocated: s[0].Value.Uint64(), live: live + s[2].Value.Uint64(), scannable: s[3].Value.Uint64(), spare: held - min(live, held)}
+	return heap{
+		allocated: s[0].Value.Uint64(), live: live + s[2].Value.Uint64(), scannable: s[3].Value.Uint64(), spare: held - min(live, held),
+		limit: s[6].Value.Uint64(),
+	}
 }
 
 // load is the recent allocation history of the process.
@@ -119,7 +125,7 @@ func (l *load) percent(h heap) int {
 	if h.live == 0 { // before the first collection
 		return defaultPercent
 	}
-	headroom := max(minHeadroomBytes, min(h.scannable, h.live), min(l.rate/collectionsPerInterval, busyHeadroomBytes))
+	headroom := max(minHeadroomBytes, min(h.scannable, h.live), min(l.rate/collectionsPerInterval, busyHeadroomBytes, h.limit/limitParts))
 	steps := (100*headroom/h.live + stepPercent - 1) / stepPercent
 	return int(min(max(steps, 1)*stepPercent, maxPercent))
 }

@@ -2,6 +2,7 @@ package gctune
 
 import (
 	"context"
+	"math"
 	"runtime"
 	"runtime/metrics"
 	"slices"
@@ -27,9 +28,16 @@ func TestPercent(t *testing.T) {
 		{"large heap without pointers", 1000, 1000, 20, 25},
 	} {
 		l := load{rate: c.rate * mib}
-		if got := l.percent(heap{live: c.live * mib, scannable: c.scannable * mib}); got != c.want {
+		if got := l.percent(heap{live: c.live * mib, scannable: c.scannable * mib, limit: math.MaxInt64}); got != c.want {
 			t.Errorf("%s: %d%%, want %d%%", c.name, got, c.want)
 		}
+	}
+}
+
+func TestSoftLimitBoundsTheHeadroom(t *testing.T) {
+	busy := load{rate: 1000 * mib}
+	if got := busy.percent(heap{live: 32 * mib, scannable: 4 * mib, limit: 96 * mib}); got != 75 {
+		t.Errorf("%d%%, want 75%%", got)
 	}
 }
 
