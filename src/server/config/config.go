@@ -131,6 +131,8 @@ type Limits struct {
 	// MaxApplyLag is how many committed entries may wait to be applied before requests are rejected. The limit for lease
 	// revocations is twice as high.
 	MaxApplyLag uint
+	// MemoryBudgetBytes is the memory that the member may use in all. 0 detects it from the cgroup, GOMEMLIMIT and the machine.
+	MemoryBudgetBytes int64
 }
 
 // Cluster is how the member finds and joins its cluster. It only matters for a member without a WAL, except

@@ -56,7 +56,9 @@ func TestNoFlagIsOneMemberOnLocalhost(t *testing.T) {
 }
 
 // quoinFlags are what etcd does not have. Each leaves everything as in etcd by its default.
-var quoinFlags = []string{"auto-promote-learners", "auto-rejoin", "max-apply-lag", "audit-log", "audit-log-level", "audit-log-rotation-config-json"}
+var quoinFlags = []string{
+	"auto-promote-learners", "auto-rejoin", "max-apply-lag", "memory-budget-bytes", "audit-log", "audit-log-level", "audit-log-rotation-config-json",
+}
 
 // A drop-in must know every flag, with its variable and default.
 func TestEveryServerFlagIsKnown(t *testing.T) {
@@ -356,5 +358,17 @@ func readJSON(t *testing.T, path string, v any) {
 	}
 	if err := json.Unmarshal(raw, v); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestMemoryBudget(t *testing.T) {
+	for value, valid := range map[string]bool{"0": true, "67108864": true, "67108863": false, "-1": false} {
+		c, err := Parse(nil, func(name string) (string, bool) {
+			set, ok := map[string]string{"ETCD_MEMORY_BUDGET_BYTES": value}[name]
+			return set, ok
+		})
+		if (err == nil) != valid || valid && (c.Limits.MemoryBudgetBytes == 0) != (value == "0") {
+			t.Errorf("a budget of %s: error %v", value, err)
+		}
 	}
 }

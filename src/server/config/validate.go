@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/server/auth/token"
+	"quoin.dev/server/internal/memlimit"
 )
 
 // Validate refuses settings that contradict each other, or that no member could run with. Whether --initial-cluster fits
@@ -208,6 +209,8 @@ func (c *Config) validateLimits() error {
 	case c.Limits.MaxRequestBytes == 0 || c.Limits.MaxRequestBytes > 1<<30:
 		// One request is one raft entry, and peers refuse frames of 512 MiB; above 1 GiB sizes overflow on the wire.
 		return fmt.Errorf("--max-request-bytes must be between 1 and %d (set to %d)", 1<<30, c.Limits.MaxRequestBytes)
+	case c.Limits.MemoryBudgetBytes != 0 && c.Limits.MemoryBudgetBytes < memlimit.MinBytes:
+		return fmt.Errorf("--memory-budget-bytes must be 0 or at least %d (set to %d)", memlimit.MinBytes, c.Limits.MemoryBudgetBytes)
 	case c.Storage.BatchLimit < 0:
 		return fmt.Errorf("--backend-batch-limit must not be negative (set to %d)", c.Storage.BatchLimit)
 	case c.Compaction.BatchLimit < 0:

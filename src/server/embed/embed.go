@@ -18,6 +18,7 @@ import (
 	"quoin.dev/server/audit"
 	"quoin.dev/server/certs"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/memlimit"
 	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
@@ -146,6 +147,8 @@ func (s *Server) start(handlers map[string]http.Handler) error {
 	if s.userMux, err = newUserMux(handlers); err != nil {
 		return err
 	}
+	memory := memlimit.Detect(s.cfg.Limits.MemoryBudgetBytes)
+	memory.Log(s.logger)
 	if s.certs, err = certs.Open(s.cfg, s.logger); err != nil {
 		return fmt.Errorf("embed: %w", err)
 	}
@@ -169,7 +172,9 @@ func (s *Server) start(handlers map[string]http.Handler) error {
 		}
 	}
 	s.servePeers()
-	s.Member, err = member.Start(member.Options{Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs})
+	s.Member, err = member.Start(member.Options{
+		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs, MemoryBytes: memory.Bytes,
+	})
 	if err != nil {
 		return err
 	}

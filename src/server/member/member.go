@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 
@@ -20,6 +21,7 @@ import (
 	"quoin.dev/server/internal/access"
 	"quoin.dev/server/internal/addrcheck"
 	"quoin.dev/server/internal/applier"
+	"quoin.dev/server/internal/budget"
 	"quoin.dev/server/internal/clustercheck"
 	"quoin.dev/server/internal/clusterversion"
 	"quoin.dev/server/internal/datadir"
@@ -57,6 +59,9 @@ type Options struct {
 	Resolver *net.Resolver
 	// Dialer opens the connections to other members. nil uses the operating system's network.
 	Dialer peer.Dialer
+	// MemoryBytes is the memory budget if the configuration sets none. With 0 it is so large that every buffer has its full size.
+	// The member does not detect it, so that its behavior does not depend on the machine.
+	MemoryBytes int64
 	// WALSegmentBytes and PendingBytes let tests lower the size of a WAL segment and of the database's write buffer. 0 is the default.
 	WALSegmentBytes, PendingBytes int64
 }
@@ -71,6 +76,9 @@ type Member struct {
 	stopper       *stopper.Stopper
 	stopOnce      sync.Once
 	ready         chan struct{}
+	memoryBytes   int64
+	budget        *budget.Budget
+	residentBytes atomic.Int64 // the last result of resident
 
 	// Storage.
 	dir    *datadir.Dir
@@ -158,6 +166,7 @@ func (m *Member) run(resolver *net.Resolver) {
 	for _, loop := range []func(){
 		func() { m.reads.Run(ctx.Done(), m.cfg.RequestTimeout()) },
 		m.proposer.Run,
+		func() { m.budget.Run(ctx) },
 		m.fence.Run,
 		func() { m.publisher.Run(m.ready) },
 		m.versions.Run,

@@ -42,6 +42,7 @@ func (m *Member) wire(o Options) error {
 	}
 	network := peer.Config{TLS: o.PeerTLS, Dialer: o.Dialer, DialTimeout: m.cfg.PeerDialTimeout()}
 	m.peers.HTTP = &http.Client{Transport: peer.NewRoundTripper(network)}
+	m.wireMemory(o)
 	if err := m.wireStore(o); err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
+	"quoin.dev/server/internal/memlimit"
 	"quoin.dev/server/logging"
 	"quoin.dev/server/preflight"
 	"quoin.dev/server/proxycmd"
@@ -80,6 +81,7 @@ func runMember(cfg *config.Config, log *logging.Log, signals <-chan os.Signal) i
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	memlimit.Detect(cfg.Limits.MemoryBudgetBytes).SetSoftLimit()
 	go gctune.Run(ctx)
 	starting, started := context.WithCancel(ctx)
 	go manager.Starting(starting)

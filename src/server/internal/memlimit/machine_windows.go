@@ -1,0 +1,22 @@
+package memlimit
+
+import (
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+)
+
+// machineBytes returns the size of the physical memory, or 0 if it is unknown.
+func machineBytes() int64 {
+	var status struct { // MEMORYSTATUSEX
+		length, _ uint32
+		totalPhys uint64
+		_         [6]uint64
+	}
+	status.length = uint32(unsafe.Sizeof(status))
+	query := windows.NewLazySystemDLL("kernel32.dll").NewProc("GlobalMemoryStatusEx")
+	if ok, _, _ := query.Call(uintptr(unsafe.Pointer(&status))); ok == 0 {
+		return 0
+	}
+	return int64(status.totalPhys)
+}

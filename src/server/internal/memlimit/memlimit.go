@@ -1,0 +1,90 @@
+// Package memlimit determines how much memory a member may use, and divides it among the member's own buffers.
+package memlimit
+
+import (
+	"io/fs"
+	"math"
+	"os"
+	"runtime/debug"
+
+	"go.uber.org/zap"
+)
+
+const (
+	// MinBytes is the smallest budget. An idle member uses a third of it.
+	MinBytes = 64 << 20
+	// AmpleBytes is the budget if no limit is known. With it, every buffer has its full size.
+	AmpleBytes = 64 << 30
+	// softLimitPercent leaves room for what the Go runtime does not count: the binary, socket buffers and the page cache.
+	softLimitPercent = 85
+)
+
+// Source names where a limit comes from.
+type Source string
+
+// The sources of a limit.
+const (
+	Flag       Source = "--memory-budget-bytes"
+	Cgroup     Source = "cgroup"
+	GoMemLimit Source = "GOMEMLIMIT"
+	Machine    Source = "machine"
+	Unknown    Source = "default"
+)
+
+// Limit is the memory budget of a member.
+type Limit struct {
+	Bytes  int64 // at least MinBytes
+	Source Source
+	// CgroupBytes is the limit that the kernel enforces, or 0 if there is none.
+	CgroupBytes int64
+}
+
+// Detect returns the smallest of the cgroup's limit, GOMEMLIMIT and the machine's memory. overrideBytes, unless 0, replaces them.
+func Detect(overrideBytes int64) Limit {
+	return detect(overrideBytes, os.DirFS("/"), goMemLimitBytes(), machineBytes())
+}
+
+// detect is Detect for a given root file system. A size of 0 is unknown.
+func detect(overrideBytes int64, root fs.FS, goBytes, machineBytes int64) Limit {
+	l := Limit{Bytes: AmpleBytes, Source: Unknown, CgroupBytes: cgroupBytes(root)}
+	if overrideBytes > 0 {
+		l.Bytes, l.Source = overrideBytes, Flag
+		return l
+	}
+	for _, found := range []Limit{{Bytes: l.CgroupBytes, Source: Cgroup}, {Bytes: goBytes, Source: GoMemLimit}, {Bytes: machineBytes, Source: Machine}} {
+		if found.Bytes > 0 && (l.Source == Unknown || found.Bytes < l.Bytes) {
+			l.Bytes, l.Source = found.Bytes, found.Source
+		}
+	}
+	l.Bytes = max(l.Bytes, MinBytes)
+	return l
+}
+
+// goMemLimitBytes returns GOMEMLIMIT as the runtime has parsed it. It ignores a limit that SetSoftLimit derived from the budget.
+func goMemLimitBytes() int64 {
+	if bytes := debug.SetMemoryLimit(-1); os.Getenv("GOMEMLIMIT") != "" && bytes < math.MaxInt64 {
+		return bytes
+	}
+	return 0
+}
+
+// SetSoftLimit makes the garbage collector keep the process within the budget, unless GOMEMLIMIT is set. The setting belongs to the
+// whole process, so only programs call it, not libraries.
+func (l Limit) SetSoftLimit() {
+	if os.Getenv("GOMEMLIMIT") == "" && l.Source != Unknown {
+		debug.SetMemoryLimit(l.Bytes / 100 * softLimitPercent)
+	}
+}
+
+// ExceedsCgroup reports whether the kernel may kill a member that stays within the budget.
+func (l Limit) ExceedsCgroup() bool { return l.CgroupBytes > 0 && l.Bytes > l.CgroupBytes }
+
+// Log logs the budget and its source.
+func (l Limit) Log(logger *zap.Logger) {
+	budget := zap.Int64("memory-budget-bytes", l.Bytes)
+	logger.Info("set the memory budget", budget, zap.String("source", string(l.Source)))
+	if l.ExceedsCgroup() {
+		logger.Warn("the memory budget exceeds the cgroup memory limit, so the kernel may kill this member; raise the limit or lower the budget",
+			budget, zap.Int64("cgroup-limit-bytes", l.CgroupBytes))
+	}
+}

@@ -1,0 +1,31 @@
+package member
+
+import (
+	"cmp"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/storage/backend"
+)
+
+// leaseBytes estimates the memory of one lease with its countdown and one attached key.
+const leaseBytes = 512
+
+func (m *Member) wireMemory(o Options) {
+	m.memoryBytes = cmp.Or(m.cfg.Limits.MemoryBudgetBytes, o.MemoryBytes, memlimit.AmpleBytes)
+	m.budget = budget.New(budget.Options{
+		LimitBytes: m.memoryBytes, MaxRequestBytes: m.MaxRequestBytes(), Resident: m.resident, Logger: m.logger,
+	})
+}
+
+// Budget returns the part of the memory budget that clients draw from.
+func (m *Member) Budget() *budget.Budget { return m.budget }
+
+// resident returns the memory that grows with the data. While a snapshot replaces the state, it returns the previous value.
+func (m *Member) resident() int64 {
+	m.store.TryView(func(s *apply.State, _ *backend.Backend) {
+		m.residentBytes.Store(s.KV.IndexBytes() + int64(s.Leases.Len())*leaseBytes)
+	})
+	return m.residentBytes.Load()
+}
