@@ -2,6 +2,7 @@ package audit
 
 import (
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/usagepb"
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 )
@@ -107,6 +108,8 @@ func (c *collector) other(request any) {
 // reads are the read-only methods that reveal only keys, names and sizes. Snapshot and Authenticate count as changes, because an
 // audit needs to see both.
 var reads = map[string]bool{
+	usagepb.Usage_Top_FullMethodName:        true,
+	usagepb.Usage_Space_FullMethodName:      true,
 	pb.KV_Range_FullMethodName:              true,
 	pb.KV_RangeStream_FullMethodName:        true,
 	pb.Watch_Watch_FullMethodName:           true,
