@@ -17,6 +17,8 @@ const (
 	visitsPerStep = 16 << 10
 	// watchersPerStep is the number of watchers for which a pass gets one more step.
 	watchersPerStep = 1024
+	// starvedRetry is how often streams that were denied memory ask again.
+	starvedRetry = 50 * time.Millisecond
 )
 
 // syncer catches up unsynced watchers. One goroutine owns it.
@@ -42,8 +44,13 @@ type syncer struct {
 // catchUp runs passes whenever an unsynced watcher can make progress.
 func (h *Hub) catchUp() {
 	for {
+		var retry <-chan time.Time
+		if h.starved.Swap(false) {
+			retry = time.After(starvedRetry)
+		}
 		select {
 		case <-h.catchUpWake:
+		case <-retry:
 		case <-h.ctx.Done():
 			return
 		}

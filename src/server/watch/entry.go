@@ -15,6 +15,7 @@ type entry struct {
 	revision  int64 // of the header
 	events    []*Event
 	one       [1]*Event // inline storage for the common case of one event
+	replied   int       // events that were returned in earlier replies
 	revisions int
 	bytes     int
 	epoch     uint64
@@ -59,7 +60,7 @@ func (e *entry) free() {
 }
 
 // reply builds the Reply for a dequeued entry. Previous values come from the store. While that is being replaced, reply returns a
-// channel to wait for instead.
+// channel to wait for instead. Their size is not known in advance, so a reply with them may hold only the next few revisions.
 func (h *Hub) reply(e *entry) (_ Reply, wait <-chan struct{}) {
 	if e.control != nil {
 		return *e.control, nil
@@ -75,11 +76,19 @@ func (h *Hub) reply(e *entry) (_ Reply, wait <-chan struct{}) {
 		r.Frames = e.events[0].alone[:]
 		return r, nil
 	}
-	r.Frames = make([][]byte, len(e.events))
-	for i, ev := range e.events {
-		if r.Frames[i] = ev.frame; e.w.prevKV {
-			r.Frames[i] = ev.frameWithPrev(h.store)
+	events, prevBytes := e.events[e.replied:], 0
+	r.Frames = make([][]byte, 0, len(events))
+	for i, ev := range events {
+		frame := ev.frame
+		if e.w.prevKV {
+			if prevBytes > 0 && ev.Revision != events[i-1].Revision &&
+				(prevBytes >= 2*replyBytes || !e.w.stream.hold.HasRoom(int64(e.bytes+prevBytes))) {
+				break
+			}
+			frame = ev.frameWithPrev(h.store)
+			prevBytes += len(frame) - len(ev.frame)
 		}
+		r.Frames = append(r.Frames, frame)
 	}
 	return r, nil
 }

@@ -65,6 +65,7 @@ type Hub struct {
 
 	inbox            inbox
 	streams          atomic.Int64 // number of open streams
+	starved          atomic.Bool  // a stream waits for memory of the budget
 	totalStreamBytes int64        // approximate limit on the bytes queued in all streams
 
 	mu          sync.Mutex // taken before Stream.mu
@@ -91,6 +92,13 @@ func New(logger *zap.Logger) *Hub {
 	h.loops.Go(h.dispatch)
 	h.loops.Go(h.catchUp)
 	return h
+}
+
+// LimitBuffer lowers the memory for changes that are published but not dispatched yet. Beyond it, watchers read them from the store.
+func (h *Hub) LimitBuffer(bytes int64) {
+	h.inbox.mu.Lock()
+	defer h.inbox.mu.Unlock()
+	h.inbox.maxBytes = int(min(bytes, inboxBytes))
 }
 
 // Close stops the hub's goroutines. Streams receive no more events.
@@ -193,6 +201,7 @@ func (h *Hub) startBuffering() {
 
 // remove removes a watcher from its matcher and its stream.
 func (h *Hub) remove(w *Watcher) {
+	w.stream.hold.Keep(-w.interval().bytes())
 	if w.behind {
 		h.unsynced.remove(w)
 		h.clearBehind(w)

@@ -11,6 +11,9 @@ type interval struct {
 	single, open bool
 }
 
+// bytes returns the memory that a watcher of the interval takes.
+func (in interval) bytes() int64 { return int64(watcherBytes + len(in.from) + len(in.to)) }
+
 // matcher finds the watchers of a key. Watchers with equal intervals form a linked list. Lists for single keys are in a map.
 // Lists for ranges are in an interval tree: a treap ordered by start, in which each node stores the furthest end in its subtree.
 type matcher struct {

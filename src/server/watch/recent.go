@@ -21,15 +21,16 @@ type inbox struct {
 	wake    chan struct{} // signalled when there is work for the dispatcher
 	watched atomic.Bool   // there is a watcher; otherwise changes are discarded
 
-	mu      sync.Mutex
-	batches []batch
-	bytes   int
+	mu       sync.Mutex
+	batches  []batch
+	bytes    int
+	maxBytes int
 	// overflow: the dispatcher is so far behind that batches up to upTo were dropped.
 	overflow bool
 	upTo     int64
 }
 
-func (in *inbox) init() { in.wake = make(chan struct{}, 1) }
+func (in *inbox) init() { in.wake, in.maxBytes = make(chan struct{}, 1), inboxBytes }
 
 // put queues a shallow copy of changes. The bytes that they refer to stay valid.
 func (in *inbox) put(changes []mvcc.Change) {
@@ -41,7 +42,7 @@ func (in *inbox) put(changes []mvcc.Change) {
 		b.bytes += len(changes[i].Raw)
 	}
 	in.mu.Lock()
-	if in.bytes > inboxBytes {
+	if in.bytes > in.maxBytes {
 		in.batches, in.bytes, in.overflow = nil, 0, true
 	}
 	in.batches = append(in.batches, b)

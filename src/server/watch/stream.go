@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"quoin.dev/server/internal/budget"
 )
 
 // Limits of a stream's queue. A full stream accepts no events until it is half empty; its watchers then catch up. Each stream
@@ -19,6 +21,9 @@ const (
 	// replyRevisions and replyBytes bound what is joined into one reply.
 	replyRevisions = 1000
 	replyBytes     = 1 << 20
+	// eventBytes and watcherBytes are what an event and a watcher take besides their keys and values.
+	eventBytes   = 64
+	watcherBytes = 256
 )
 
 // Reply is one watch response.
@@ -36,7 +41,9 @@ type Reply struct {
 
 // Stream is the queue of replies to the watchers of one client stream. Hub methods fill it, Next empties it.
 type Stream struct {
-	hub *Hub
+	hub  *Hub
+	hold *budget.Hold // nil: only the limits above apply
+	rest *entry       // dequeued, but only partly returned by Next
 	// Hub.mu guards this group of fields.
 	watchers map[int64]*Watcher
 	nextID   int64
@@ -56,15 +63,22 @@ type Stream struct {
 	events      int
 	control     int // number of queued replies without events
 	full        bool
+	denied      int  // the size of the last events that the budget did not grant; 0 once it grants any
 	held        bool // a catch-up step is adding events, which go out together when it is over
 }
+
+// ChargeTo makes the stream's watchers and queued events count against a memory budget. Events that it does not grant are delayed.
+// Call it before Watch.
+func (s *Stream) ChargeTo(h *budget.Hold) { s.hold = h }
 
 // Next blocks until there is a reply or ctx is done. On each tick it queues progress notifications for idle watchers. Only one
 // goroutine may call it.
 func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error) {
 	for {
-		if e := s.pop(); e != nil {
-			s.hub.meter.Events.Add(uint64(len(e.events)))
+		if s.rest == nil {
+			s.rest = s.pop()
+		}
+		if e := s.rest; e != nil {
 			r, wait := s.hub.reply(e)
 			for ; wait != nil; r, wait = s.hub.reply(e) {
 				select {
@@ -73,7 +87,11 @@ func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error)
 					return Reply{}, ctx.Err()
 				}
 			}
-			e.free()
+			s.hub.meter.Events.Add(uint64(len(r.Frames)))
+			if e.replied += len(r.Frames); e.replied == len(e.events) {
+				s.rest = nil
+				e.free()
+			}
 			return r, nil
 		}
 		if s.continueTick() {
@@ -118,6 +136,7 @@ func (s *Stream) pop() *entry {
 	}
 	s.bytes -= e.bytes
 	s.events -= len(e.events)
+	s.hold.Dequeue(chargeOf(e.bytes, len(e.events)))
 	if e.control != nil {
 		s.control--
 		select {
@@ -130,6 +149,8 @@ func (s *Stream) pop() *entry {
 	}
 	if s.full && s.bytes <= s.hub.streamBytes()/2 && s.events <= streamEvents/2 {
 		s.full = false
+		s.hub.wakeCatchUp()
+	} else if s.denied > 0 && s.first == nil {
 		s.hub.wakeCatchUp()
 	}
 	return e
@@ -161,6 +182,16 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	if s.full {
 		return false
 	}
+	bytes := 0
+	for _, ev := range events {
+		bytes += len(ev.frame)
+	}
+	if !s.hold.Queue(chargeOf(bytes, len(events)), !w.behind) {
+		s.denied = int(chargeOf(bytes, len(events)))
+		s.hub.wakeCatchUp()
+		return false
+	}
+	s.denied = 0
 	e := w.open
 	if e == nil || e.epoch != s.epoch || e.revisions == replyRevisions || e.bytes >= replyBytes {
 		e = newEventsEntry(w, s.epoch)
@@ -171,10 +202,6 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	e.revision = max(e.revision, revision)
 	e.events = append(e.events, events...)
 	e.revisions++
-	bytes := 0
-	for _, ev := range events {
-		bytes += len(ev.frame)
-	}
 	e.bytes += bytes
 	s.bytes += bytes
 	s.events += len(events)
@@ -182,10 +209,17 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	return true
 }
 
-// hasRoom reports whether the stream accepts events.
+// chargeOf returns the memory that queued events take, given the size of their frames.
+func chargeOf(frameBytes, events int) int64 { return int64(frameBytes + events*eventBytes) }
+
+// hasRoom reports whether the stream accepts events. The caller holds Hub.mu.
 func (s *Stream) hasRoom() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !s.full && s.denied > 0 && !s.hold.HasRoom(int64(s.denied)) {
+		s.hub.starved.Store(true)
+		return false
+	}
 	return !s.full
 }
 

@@ -8,6 +8,8 @@ var (
 	ErrDuplicateID = errors.New("mvcc: duplicate watch ID provided on the WatchStream")
 )
 
+var errNoMemory = errors.New("etcdserver: too many watchers for the memory of this member")
+
 // Options of a watcher.
 type Options struct {
 	Key, End []byte // as in a range
@@ -78,6 +80,9 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 	} else if s.watchers[id] != nil {
 		return ErrDuplicateID
 	}
+	if !s.hold.Keep(in.bytes()) {
+		return errNoMemory
+	}
 	w := &Watcher{
 		stream: s, id: id, start: o.Start, next: o.Start, quiet: true,
 		prevKV: o.PrevKV, noPut: o.NoPut, noDelete: o.NoDelete, fragment: o.Fragment, progress: o.Progress,
@@ -87,6 +92,7 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 	}
 	s.queueControl(Reply{ID: id, Created: true, Revision: now})
 	if w.next < compacted {
+		s.hold.Keep(-in.bytes())
 		s.queueControl(Reply{ID: id, Canceled: true, CompactRevision: compacted})
 		return nil
 	}
