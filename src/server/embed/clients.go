@@ -109,6 +109,7 @@ func (s *Server) openClients() (err error) {
 // servePorts serves a group of listeners with the same protocols.
 func (s *Server) servePorts(listeners []net.Listener, speak oneport.Options, handler http.Handler) {
 	server := oneport.NewHTTPServer(handler, s.cfg.Limits.MaxConcurrentStreams)
+	account(server, s.Member.Budget())
 	server.ErrorLog = zap.NewStdLog(s.logger)
 	s.web.servers = append(s.web.servers, server)
 	speak.Logger = s.logger

@@ -11,6 +11,7 @@ import (
 // readAhead buffers a body of at most MaxMessageBytes. The returned reader replays the data, and then any read error.
 func (g *Gateway) readAhead(w http.ResponseWriter, r *http.Request, control *http.ResponseController) io.ReadCloser {
 	_ = control.SetReadDeadline(time.Now().Add(bodyTimeout))
+	defer relayOf(r.Context()).block(g.bodyBytes(r))()
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(g.options.MaxMessageBytes)))
 	if err == nil {
 		err = io.EOF

@@ -35,11 +35,14 @@ const (
 
 	// pipeBytes is the buffer size, per direction, of the in-memory connection to the gRPC server.
 	pipeBytes = 256 << 10
+	// pipeWindowBytes is the flow-control window of that connection.
+	pipeWindowBytes = 4 << 20
 	// bodyTimeout bounds the time to read a single-message request body.
 	bodyTimeout = time.Minute
 	// bodyLinger is how long a finished response waits for a client that is still sending its body.
 	bodyLinger = time.Second
-	// writeTimeout bounds how long a response write may block before the client is dropped.
+	// writeTimeout bounds how long a write of up to writeBytes may block before the client is dropped.
+	writeBytes   = 256 << 10
 	writeTimeout = time.Minute
 	// responseMaxBytes bounds one message of a response: as large as gRPC itself allows.
 	responseMaxBytes = 1<<31 - 1
@@ -87,6 +90,7 @@ func New(server *grpc.Server, o Options) (*Gateway, error) {
 	g.mux = runtime.NewServeMux(
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, newCodec(o.MaxMessageBytes)),
 		runtime.WithIncomingHeaderMatcher(asMetadata),
+		runtime.WithMetadata(relayMetadata),
 	)
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	conn, err := grpc.NewClient("passthrough:///member",
@@ -97,7 +101,9 @@ func New(server *grpc.Server, o Options) (*Gateway, error) {
 			grpc.MaxCallRecvMsgSize(responseMaxBytes),
 			grpc.MaxCallSendMsgSize(responseMaxBytes),
 		),
-		grpc.WithStreamInterceptor(interceptCall),
+		grpc.WithChainStreamInterceptor(interceptCall, interceptRelay),
+		grpc.WithStaticStreamWindowSize(pipeBytes),
+		grpc.WithStaticConnWindowSize(pipeWindowBytes),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 	)
@@ -141,14 +147,21 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if rest, beta := strings.CutPrefix(r.URL.Path, BetaPath); beta {
 		r.URL.Path, r.URL.RawPath = Path+rest, ""
 	}
+	control := http.NewResponseController(w)
+	r, relay, err := g.admit(r, &aborter{cancel: cancel, control: control})
+	defer relay.close()
+	if err != nil {
+		runtime.HTTPError(ctx, g.mux, newCodec(0), w, r, err)
+		return
+	}
 	if wantsSocket(r) {
 		g.serveSocket(w, r)
 		return
 	}
-	control := http.NewResponseController(w)
+	out := &deadlineWriter{ResponseWriter: w, control: control, relay: relay}
 	if !g.streaming[r.URL.Path] {
 		r.Body = g.readAhead(w, r, control)
-		g.mux.ServeHTTP(&deadlineWriter{ResponseWriter: w, control: control}, r)
+		g.mux.ServeHTTP(out, r)
 		return
 	}
 	body := r.Body
@@ -167,11 +180,11 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			body = duplex
 		}
 	}
-	callCtx, call := newCall(ctx)
+	callCtx, call := newCall(r.Context())
 	defer call.cancel()
 	r = r.WithContext(callCtx)
 	r.Body = &streamBody{body, call}
-	g.mux.ServeHTTP(&deadlineWriter{ResponseWriter: w, control: control}, r)
+	g.mux.ServeHTTP(out, r)
 }
 
 // ignoresCertificate reports whether authentication is on and the client certificate has a common name.
@@ -184,17 +197,27 @@ func (g *Gateway) ignoresCertificate(r *http.Request) bool {
 type deadlineWriter struct {
 	http.ResponseWriter
 	control *http.ResponseController
+	relay   *relay
 }
 
 // Write implements io.Writer.
-func (w *deadlineWriter) Write(p []byte) (int, error) {
-	_ = w.control.SetWriteDeadline(time.Now().Add(writeTimeout))
-	return w.ResponseWriter.Write(p)
+func (w *deadlineWriter) Write(p []byte) (written int, err error) {
+	for piece := range slices.Chunk(p, writeBytes) {
+		_ = w.control.SetWriteDeadline(time.Now().Add(writeTimeout))
+		done := w.relay.block(len(piece))
+		n, err := w.ResponseWriter.Write(piece)
+		done()
+		if written += n; err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }
 
 // Flush implements http.Flusher.
 func (w *deadlineWriter) Flush() {
 	_ = w.control.SetWriteDeadline(time.Now().Add(writeTimeout))
+	defer w.relay.block(0)()
 	_ = w.control.Flush()
 }
 

@@ -155,5 +155,6 @@ func (s *socketWriter) finish() {
 func (s *socketWriter) send(line []byte) error {
 	ctx, cancel := context.WithTimeout(s.ctx, writeTimeout)
 	defer cancel()
+	defer relayOf(ctx).block(len(line))()
 	return s.socket.Write(ctx, websocket.MessageText, line)
 }

@@ -18,8 +18,8 @@ const (
 	headerMaxBytes = 64 << 10
 )
 
-// HTTP/2 flow-control windows. The gRPC server announces its windows before a connection is handed off, so it must use either these
-// or its defaults. Fixed windows also turn off gRPC's bandwidth estimation, which answers most requests with a ping and a window update.
+// HTTP/2 flow-control windows. The gRPC server announces its windows before a connection is handed off, so its connection window must
+// be this one or its default, and its stream window must not be larger. Fixed windows also turn off gRPC's bandwidth estimation, which answers most requests with a ping and a window update.
 const (
 	StreamWindowBytes = 2 << 20 // holds the largest request with default limits
 	ConnWindowBytes   = 3 << 20 // net/http allows less than 4 MiB

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/stats"
@@ -18,6 +19,7 @@ import (
 	"quoin.dev/api/v3lockpb"
 
 	"quoin.dev/server/audit"
+	"quoin.dev/server/internal/budget"
 	"quoin.dev/server/member"
 	"quoin.dev/server/oneport"
 )
@@ -77,46 +79,53 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	if o.SlowAfter > 0 && o.Logger != nil {
 		unary = slices.Insert(unary, 1, slowLog{o.SlowAfter, o.Logger}.unary)
 	}
-	stream := []grpc.StreamServerInterceptor{o.Meter.stream, learner.stream, founder.stream, leader.stream, access.stream}
+	admit := &admission{
+		b: m.Budget(), unknown: m.Budget().NewClient(nil), codec: countingCodec{m: o.Meter}, top: newTop(who, o),
+		maxMessageBytes: int64(m.MaxRequestBytes() + OverheadBytes), epoch: time.Now(), streams: map[string]budget.Kind{},
+	}
+	stream := []grpc.StreamServerInterceptor{admit.stream, o.Meter.stream, learner.stream, founder.stream, leader.stream, access.stream}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
 	if o.Audit != nil {
 		unary = slices.Insert(unary, 1, audits.unary)
-		stream = slices.Insert(stream, 1, audits.stream)
+		stream = slices.Insert(stream, 2, audits.stream)
+	}
+	if o.Credentials == nil {
+		o.Credentials = insecure.NewCredentials()
 	}
 	options := []grpc.ServerOption{
+		grpc.Creds(accounted{o.Credentials, admit.b}),
 		grpc.ChainUnaryInterceptor(unary...),
 		grpc.ChainStreamInterceptor(stream...),
-		grpc.ForceServerCodecV2(countingCodec{m: o.Meter}),
+		grpc.ForceServerCodecV2(admit.codec),
 		grpc.ConnectionTimeout(handshakeTimeout),
-		grpc.MaxRecvMsgSize(m.MaxRequestBytes() + OverheadBytes),
+		grpc.MaxRecvMsgSize(int(admit.maxMessageBytes)),
 		grpc.MaxSendMsgSize(1<<31 - 1),
 		grpc.MaxHeaderListSize(headerListBytes),
 		grpc.MaxConcurrentStreams(o.MaxConcurrentStreams),
 		grpc.WriteBufferSize(writeBufferBytes),
 		grpc.ReadBufferSize(readBufferBytes),
-		grpc.StaticStreamWindowSize(oneport.StreamWindowBytes),
+		grpc.StaticStreamWindowSize(admit.b.WindowBytes()),
 		grpc.StaticConnWindowSize(oneport.ConnWindowBytes),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: o.KeepAliveMinTime}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: o.KeepAliveInterval, Timeout: o.KeepAliveTimeout}),
 	}
-	if o.Credentials != nil {
-		options = append(options, grpc.Creds(o.Credentials))
-	}
 	if o.Tracing != nil {
 		options = append(options, grpc.StatsHandler(o.Tracing))
 	}
 	s := grpc.NewServer(append(options, o.Additional...)...)
+	admit.server = s
 	kv := &kvServer{identity: who}
-	s.RegisterService(kvServiceDesc(), kv)
-	v3lockpb.RegisterLockServer(s, &lockServer{kv: kv})
-	v3electionpb.RegisterElectionServer(s, &electionServer{kv: kv})
-	pb.RegisterMaintenanceServer(s, &maintenanceServer{identity: who, stall: snapshotStallTimeout})
-	pb.RegisterClusterServer(s, &clusterServer{m: m})
-	pb.RegisterLeaseServer(s, &leaseServer{identity: who})
-	pb.RegisterWatchServer(s, &watchServer{identity: who, progress: m.WatchProgressInterval(), meter: o.Meter, audits: audits})
-	pb.RegisterAuthServer(s, &authServer{identity: who})
-	healthpb.RegisterHealthServer(s, newHealth(m))
+	admit.RegisterService(kvServiceDesc(), kv)
+	v3lockpb.RegisterLockServer(admit, &lockServer{kv: kv})
+	v3electionpb.RegisterElectionServer(admit, &electionServer{kv: kv})
+	pb.RegisterMaintenanceServer(admit, &maintenanceServer{identity: who, stall: snapshotStallTimeout})
+	pb.RegisterClusterServer(admit, &clusterServer{m: m})
+	pb.RegisterLeaseServer(admit, &leaseServer{identity: who})
+	pb.RegisterWatchServer(admit, &watchServer{identity: who, progress: m.WatchProgressInterval(), meter: o.Meter, audits: audits, top: admit.top})
+	pb.RegisterAuthServer(admit, &authServer{identity: who})
+	healthpb.RegisterHealthServer(admit, newHealth(m))
+	admit.top.register(admit)
 	if o.Register != nil {
 		o.Register(s)
 	}

@@ -28,12 +28,15 @@ type watchServer struct {
 	progress time.Duration // interval of progress notifications for idle watches
 	meter    *Meter
 	audits   *auditor
+	top      *top
 }
 
 // Watch serves one client stream: one goroutine reads requests, this one sends replies.
 func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
 	stream := s.m.NewWatchStream()
 	defer stream.Close()
+	stream.ChargeTo(holdOf(client.Context()))
+	defer s.top.watching(client.Context(), stream)()
 	trusted, untrust := s.m.WhileTrusted(client.Context())
 	defer untrust()
 	ctx, stop := context.WithCancelCause(trusted)

@@ -1,0 +1,25 @@
+package embed
+
+import (
+	"context"
+	"net"
+	"net/http"
+
+	"quoin.dev/server/internal/budget"
+)
+
+// account gives each connection of an HTTP server an account in the memory budget.
+func account(server *http.Server, b *budget.Budget) {
+	base := server.ConnContext
+	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		return budget.WithClient(base(ctx, conn), b.NewClient(conn))
+	}
+	server.ConnState = func(_ net.Conn, state http.ConnState) {
+		switch state {
+		case http.StateNew:
+			b.AddConnections(1)
+		case http.StateClosed, http.StateHijacked:
+			b.AddConnections(-1)
+		}
+	}
+}

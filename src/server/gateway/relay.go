@@ -1,0 +1,134 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"quoin.dev/server/internal/budget"
+)
+
+// relay charges a request to the memory budget of a member until its response is written. The gRPC server alone cannot do that:
+// the gateway reads every response at once, however slow the client is. A nil relay charges nothing.
+type relay struct {
+	*budget.Relay
+	aborter *aborter
+}
+
+type relayKey struct{}
+
+func relayOf(ctx context.Context) *relay {
+	r, _ := ctx.Value(relayKey{}).(*relay)
+	return r
+}
+
+// admit returns when the body of r may be read, with a request that carries the relay. The caller closes the relay, even after an
+// error.
+func (g *Gateway) admit(r *http.Request, a *aborter) (*http.Request, *relay, error) {
+	client := budget.ClientOf(r.Context())
+	if client == nil {
+		return r, nil, nil
+	}
+	kind := budget.Unary
+	if r.URL.Path == Path+"watch" {
+		kind = budget.Watch
+	} else if g.streaming[r.URL.Path] {
+		kind = budget.Stream
+	}
+	held, err := client.NewRelay(kind, a)
+	if err != nil {
+		return r, nil, err
+	}
+	relay := &relay{held, a}
+	if kind == budget.Unary || r.ContentLength >= 0 { // an open-ended stream would hold the charge while it is idle
+		err = held.Admit(r.Context(), int64(g.bodyBytes(r)))
+	}
+	return r.WithContext(context.WithValue(r.Context(), relayKey{}, relay)), relay, err
+}
+
+// bodyBytes returns the most that is read ahead of a body.
+func (g *Gateway) bodyBytes(r *http.Request) int {
+	if r.ContentLength < 0 {
+		return g.options.MaxMessageBytes
+	}
+	return int(min(r.ContentLength, int64(g.options.MaxMessageBytes)))
+}
+
+// block reports that the request waits for its client to send or read, until done.
+func (r *relay) block(bytes int) (done func()) {
+	if r == nil {
+		return func() {}
+	}
+	r.Block(int64(bytes))
+	return r.Unblock
+}
+
+func (r *relay) close() {
+	if r != nil {
+		r.Close()
+		r.aborter.disable()
+	}
+}
+
+// aborter ends a request whose client has stalled. It implements budget.Resetter.
+type aborter struct {
+	cancel context.CancelFunc
+
+	mu      sync.Mutex
+	control *http.ResponseController // nil once the handler returns, after which it must not be used
+}
+
+// Reset implements budget.Resetter.
+func (a *aborter) Reset() {
+	a.cancel()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.control != nil { // a WebSocket has no deadlines, and ends with its context
+		_ = a.control.SetReadDeadline(time.Unix(1, 0))
+		_ = a.control.SetWriteDeadline(time.Unix(1, 0))
+	}
+}
+
+func (a *aborter) disable() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.control = nil
+}
+
+// relayMetadata tells the gRPC server which relay to charge.
+func relayMetadata(ctx context.Context, _ *http.Request) metadata.MD {
+	if r := relayOf(ctx); r != nil {
+		return metadata.Pairs(budget.TicketKey, r.Ticket())
+	}
+	return nil
+}
+
+// interceptRelay is a grpc.StreamClientInterceptor.
+func interceptRelay(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := open(ctx, desc, conn, method, o...)
+	if r := relayOf(ctx); r != nil && err == nil {
+		return &relayStream{ClientStream: stream, relay: r}, nil
+	}
+	return stream, err
+}
+
+// relayStream releases each response when the handler asks for the next, having written it.
+type relayStream struct {
+	grpc.ClientStream
+	relay    *relay
+	received bool
+}
+
+// RecvMsg implements grpc.ClientStream.
+func (s *relayStream) RecvMsg(m any) error {
+	if s.received {
+		s.relay.Written()
+	}
+	err := s.ClientStream.RecvMsg(m)
+	s.received = err == nil
+	return err
+}

@@ -1,0 +1,189 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/status"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/internal/budget"
+)
+
+// admission charges every call of the member's own services to the memory budget, from before its request is read until its
+// response is sent. It registers these services with the server, as a grpc.ServiceRegistrar.
+type admission struct {
+	server          *grpc.Server
+	b               *budget.Budget
+	unknown         *budget.Client // for calls whose connection has no account
+	codec           countingCodec
+	maxMessageBytes int64
+	top             *top
+	epoch           time.Time              // time.Since reads one clock, time.Now two
+	streams         map[string]budget.Kind // by full method name; complete before the first call
+}
+
+// RegisterService implements grpc.ServiceRegistrar. Unary methods are wrapped here, because interceptors run only once the request
+// has been read.
+func (a *admission) RegisterService(service *grpc.ServiceDesc, server any) {
+	wrapped := *service
+	wrapped.Methods = slices.Clone(service.Methods)
+	for i, m := range wrapped.Methods {
+		wrapped.Methods[i].Handler = a.unary("/"+service.ServiceName+"/"+m.MethodName, m.Handler)
+	}
+	for _, s := range service.Streams {
+		name, kind := "/"+service.ServiceName+"/"+s.StreamName, budget.Stream
+		if name == pb.Watch_Watch_FullMethodName {
+			kind = budget.Watch
+		}
+		a.streams[name] = kind
+	}
+	a.server.RegisterService(&wrapped, server)
+}
+
+// unaryCall is everything that a unary call needs, in one allocation.
+type unaryCall struct {
+	callContext
+	decodeByGRPC func(any) error
+	request      any
+	requestBytes int
+	response     outgoing
+}
+
+func (a *admission) unary(method string, handler grpc.MethodHandler) grpc.MethodHandler {
+	return func(server any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+		c := &unaryCall{decodeByGRPC: decode}
+		if err := c.begin(ctx, a, budget.Unary); err != nil {
+			return nil, toWire(err)
+		}
+		defer c.end()
+		begun := time.Since(a.epoch)
+		response, err := handler(server, &c.callContext, c.decode, interceptor)
+		responseBytes := 0
+		if err == nil {
+			responseBytes, err = c.encode(&c.response, response)
+		}
+		peakBytes, waited := c.hold.Cost()
+		a.top.observe(&c.callContext, method, c.request, response, c.requestBytes, responseBytes, time.Since(a.epoch)-begun-waited, peakBytes)
+		c.request = nil // the call lives as long as its response
+		if err != nil {
+			return nil, err
+		}
+		if int64(responseBytes) > c.hold.SmallBytes() && c.compresses() {
+			// gRPC would free our buffers at once, and keep a compressed copy that nothing accounts for.
+			_ = grpc.SetSendCompressor(ctx, encoding.Identity)
+		}
+		return &c.response, nil
+	}
+}
+
+func (c *unaryCall) decode(request any) (err error) {
+	if c.readsItself() {
+		c.requestBytes, err = c.receive(request)
+	} else {
+		c.requestBytes, err = c.receiveUnmeasured(request)
+	}
+	if errors.Is(err, io.EOF) {
+		return status.Error(codes.Internal, "cardinality violation: received no request message from non-client-streaming RPC")
+	}
+	if err == nil {
+		c.request = request
+	}
+	return err
+}
+
+// receiveUnmeasured lets gRPC read the request, which counts as the largest possible one until it is decoded.
+func (c *unaryCall) receiveUnmeasured(request any) (bytes int, err error) {
+	if c.relay != nil {
+		err = c.decodeByGRPC(request)
+		return encodedSize(request), err
+	}
+	if err := c.hold.Admit(c, c.a.maxMessageBytes); err != nil {
+		return 0, toWire(err)
+	}
+	c.hold.Block(c.a.maxMessageBytes)
+	err = c.decodeByGRPC(request)
+	c.hold.Unblock()
+	if err != nil {
+		return 0, err
+	}
+	bytes = encodedSize(request)
+	return bytes, toWire(c.hold.Admit(c, int64(bytes)))
+}
+
+// stream is a grpc.StreamServerInterceptor. It is the first one, so that the others see the messages before they are encoded.
+func (a *admission) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	kind, ours := a.streams[info.FullMethod]
+	if !ours {
+		return handler(server, stream)
+	}
+	s := &admittedStream{ServerStream: stream, method: info.FullMethod, oneRequest: !info.IsClientStream}
+	if err := s.call.begin(stream.Context(), a, kind); err != nil {
+		return toWire(err)
+	}
+	defer s.call.end()
+	defer s.observeSent(struct{}{})
+	return handler(server, s)
+}
+
+// observedBytes is how much a stream sends before it is reported to top.
+const observedBytes = 64 << 10
+
+// admittedStream charges the messages of a stream.
+type admittedStream struct {
+	grpc.ServerStream
+	call       callContext
+	method     string
+	oneRequest bool
+	request    any          // if oneRequest
+	sentBytes  atomic.Int64 // not reported yet
+}
+
+// Context implements grpc.ServerStream.
+func (s *admittedStream) Context() context.Context { return &s.call }
+
+// RecvMsg implements grpc.ServerStream.
+func (s *admittedStream) RecvMsg(request any) (err error) {
+	c, bytes := &s.call, 0
+	if c.readsItself() {
+		_ = c.hold.Admit(c, 0) // releases the previous request, since the next one may never come
+		bytes, err = c.receive(request)
+	} else if err = s.ServerStream.RecvMsg(request); err == nil {
+		bytes = encodedSize(request)
+	}
+	if err != nil {
+		return err
+	}
+	if s.oneRequest {
+		s.request = request
+	}
+	c.a.top.observe(c, s.method, request, nil, bytes, 0, 0, 0)
+	return nil
+}
+
+// SendMsg implements grpc.ServerStream.
+func (s *admittedStream) SendMsg(response any) error {
+	o := new(outgoing)
+	bytes, err := s.call.encode(o, response)
+	if err != nil {
+		return err
+	}
+	if s.sentBytes.Add(int64(bytes)) >= observedBytes {
+		s.observeSent(response)
+	}
+	return s.ServerStream.SendMsg(o)
+}
+
+func (s *admittedStream) observeSent(response any) {
+	if bytes := s.sentBytes.Swap(0); bytes > 0 {
+		s.call.a.top.observe(&s.call, s.method, s.request, response, 0, int(bytes), 0, bytes)
+	}
+}
