@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
 )
@@ -54,5 +55,18 @@ func TestTimeoutNamesTheTestThatHangs(t *testing.T) {
 	}
 	if !strings.Contains(out.String(), "test timed out") {
 		t.Errorf("the goroutine dump is not shown:\n%s", &out)
+	}
+}
+
+func TestBackgroundPartsRunBesideTheOthersAndCount(t *testing.T) {
+	linting := make(chan struct{})
+	var out bytes.Buffer
+	c := &counts{out: &out}
+	c.checkAll([]part{
+		{name: "unit", run: func(c *counts, _ level) error { <-linting; c.pass(); return nil }},
+		{name: "lint", run: func(c *counts, _ level) error { close(linting); c.skip("vet", "none"); return errors.New("bad") }},
+	}, quick)
+	if c.passed != 1 || c.skipped != 1 || c.failed != 1 || c.failures[0] != "lint: bad" || !strings.Contains(out.String(), "FAIL lint: bad") {
+		t.Errorf("%+v\n%s", c, &out)
 	}
 }

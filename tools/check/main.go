@@ -1,14 +1,15 @@
 // Command check runs the repository's linters and tests, and prints one line of totals at the end.
 //
 //	go run ./tools/check                  # before every commit; 10 minutes on 2 cores
-//	go run ./tools/check --all            # adds all specs, interoperability, the lab, Bazel, Nix and fuzzing
-//	go run ./tools/check --nightly        # adds slow tests that rarely fail
+//	go run ./tools/check --all            # adds staticcheck, all specs, interoperability, the lab, the race detector and fuzzing
+//	go run ./tools/check --nightly        # adds Bazel, Nix, and slow tests that rarely fail
 //	go run ./tools/check unit lint        # some parts, as --all runs them
 //	go run ./tools/check --strict e2e     # fail if a test is skipped
 //	go run ./tools/check --list           # list the parts
 package main
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -35,6 +37,9 @@ type part struct {
 	run        func(*counts, level) error
 }
 
+// inBackground are the parts that only compute. They run at the lowest priority, on the CPU time that the tests leave while they wait.
+var inBackground = []string{"lint", "workflows", "vulnerabilities"}
+
 var parts = []part{
 	{"lint", "gofmt, go vet, staticcheck, up-to-date BUILD files, cross-compilation", quick, lint},
 	{"unit", "the tests of every module of the workspace", quick, unit},
@@ -45,8 +50,8 @@ var parts = []part{
 	{"fuzz", "every fuzz target of the workspace, for a few seconds", all, fuzz},
 	{"robustness", "the lab: fault injection into clusters in containers and namespaces", all, robustness},
 	{"simulation", "clusters on a simulated clock, network and disk, with fresh seeds", all, simulation},
-	{"race", "unit tests and end-to-end specs with the race detector", nightly, race},
-	{"distribution", "the same bytes from the go command, Bazel and Nix, if they are available", all, distribution},
+	{"race", "unit tests and end-to-end specs with the race detector", all, race},
+	{"distribution", "the same bytes from the go command, Bazel and Nix, if they are available", nightly, distribution},
 }
 
 func main() {
@@ -101,11 +106,9 @@ func run(to level, names []string, strict bool, allowedSkips *regexp.Regexp) int
 	}
 	total := &counts{out: os.Stdout}
 	begun := time.Now()
-	for _, p := range parts {
-		if len(names) == 0 && p.from <= to || slices.Contains(names, p.name) {
-			total.check(p, to)
-		}
-	}
+	total.checkAll(slices.DeleteFunc(slices.Clone(parts), func(p part) bool {
+		return !slices.Contains(names, p.name) && (len(names) > 0 || p.from > to)
+	}), to)
 	if strict {
 		total.failSkips(allowedSkips)
 	}
@@ -127,6 +130,31 @@ func run(to level, names []string, strict bool, allowedSkips *regexp.Regexp) int
 		return 1
 	}
 	return 0
+}
+
+// checkAll runs parts in order, except those in the background, whose output comes last.
+func (c *counts) checkAll(chosen []part, to level) {
+	var output bytes.Buffer
+	background := &counts{out: &output}
+	var running sync.WaitGroup
+	running.Go(func() {
+		for _, p := range chosen {
+			if slices.Contains(inBackground, p.name) {
+				background.check(p, to)
+			} else if p.name == "race" && len(chosen) > 1 {
+				compileForRace()
+			}
+		}
+	})
+	for _, p := range chosen {
+		if !slices.Contains(inBackground, p.name) {
+			c.check(p, to)
+		}
+	}
+	running.Wait()
+	c.printf("%s", &output)
+	c.passed, c.failed, c.skipped = c.passed+background.passed, c.failed+background.failed, c.skipped+background.skipped
+	c.failures, c.skips = append(c.failures, background.failures...), append(c.skips, background.skips...)
 }
 
 // check runs one part, between two lines that name it.

@@ -30,9 +30,17 @@ func checked(to level) []string {
 	return append([]string{"./tools/policy", "./tools/check"}, shipped...)
 }
 
-// command runs a tool and returns an error with its output.
+// lowPriority returns a command that yields the CPU to tests, on systems that have nice.
+func lowPriority(name string, args ...string) *exec.Cmd {
+	if _, err := exec.LookPath("nice"); err != nil {
+		return exec.Command(name, args...)
+	}
+	return exec.Command("nice", append([]string{"-n", "19", name}, args...)...)
+}
+
+// command runs a tool at low priority and returns an error with its output.
 func command(name string, args ...string) error {
-	cmd := exec.Command(name, args...)
+	cmd := lowPriority(name, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w\n%s", strings.Join(cmd.Args, " "), err, bytes.TrimSpace(out))
 	}
@@ -56,10 +64,6 @@ func lint(c *counts, to level) error {
 		return err
 	}
 	c.pass()
-	if err := command("go", append([]string{"tool", "staticcheck"}, checked(to)...)...); err != nil {
-		return err
-	}
-	c.pass()
 	if err := command("go", "run", "./tools/buildfiles", "-check"); err != nil {
 		return err
 	}
@@ -67,6 +71,10 @@ func lint(c *counts, to level) error {
 	if to < all {
 		return nil
 	}
+	if err := command("go", append([]string{"tool", "staticcheck"}, workspace...)...); err != nil {
+		return err
+	}
+	c.pass()
 	if err := lintInterop(); err != nil {
 		return err
 	}
@@ -91,7 +99,7 @@ func lintInterop() error {
 		return fmt.Errorf("go tool -n staticcheck: %w", err)
 	}
 	for _, linter := range [][]string{{"go", "vet"}, {strings.TrimSpace(string(staticcheck))}} {
-		cmd := exec.Command(linter[0], append(linter[1:], "./...")...)
+		cmd := lowPriority(linter[0], append(linter[1:], "./...")...)
 		cmd.Dir, cmd.Env = "e2e/interop", append(os.Environ(), "GOWORK=off")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%s in %s: %w\n%s", cmd, cmd.Dir, err, bytes.TrimSpace(out))
@@ -113,13 +121,13 @@ func workflows(c *counts, _ level) error {
 
 // vulnerabilities fails on a known vulnerability that our code reaches. Without the database nothing can be said.
 func vulnerabilities(c *counts, _ level) error {
-	out, err := exec.Command("go", append([]string{"tool", "govulncheck"}, workspace...)...).CombinedOutput()
+	out, err := lowPriority("go", append([]string{"tool", "govulncheck"}, workspace...)...).CombinedOutput()
 	switch {
 	case err == nil:
 		c.pass()
 		return nil
 	case bytes.Contains(out, []byte("fetching vulnerabilities")):
-		c.skip("govulncheck", "the vulnerability database can not be reached from here")
+		c.skip("govulncheck", "the vulnerability database cannot be reached from here")
 		return nil
 	}
 	return fmt.Errorf("govulncheck: %w\n%s", err, bytes.TrimSpace(out))
