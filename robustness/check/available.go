@@ -29,7 +29,7 @@ const (
 )
 
 // mild are kinds of faults at which a member can still do its part in a majority.
-var mild = []string{"move-leader", "defragment", "compact", "backup", "membership", "clock", "delay", "slow-fsync"}
+var mild = []string{"move-leader", "defragment", "compact", "backup", "membership", "clock", "delay", "slow-fsync", "greedy"}
 
 func isMild(kind string) bool {
 	return slices.ContainsFunc(mild, func(part string) bool { return strings.Contains(kind, part) })

@@ -25,6 +25,7 @@ var promises = []promise{
 	{"locks", "A lock has one holder at a time.", locks},
 	{"available", "Writes succeed while a quorum is available, and resume soon after it is restored.", available},
 	{"serving", "A healthy member responds while the others make progress. A member with a hung disk reports it and gives up leadership.", serving},
+	{"overload", "No member is killed for exceeding its memory limit, and polite clients have no errors while greedy clients run.", overload},
 	{"logs", "No member crashed, had a data race, exited, or reported lost data without a fault that explains it.", logs},
 	{"faults", "Every fault took effect.", faults},
 }

@@ -176,6 +176,9 @@ func asked(_ context.Context, e *evidence, v *sheet) {
 	}
 	for _, revision := range e.owners.Unasked {
 		c := e.log.Change(revision)
+		if byGreedyClients(c) {
+			continue
+		}
 		v.find(history.Finding{Text: fmt.Sprintf("expected a request for revision %d, found none: %s, received at %s by %s",
 			revision, words.Events(c.Events), at(c.Heard), e.whichWatch(c.Watch)), At: c.Heard, Watches: []int{c.Watch}})
 	}

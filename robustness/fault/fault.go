@@ -17,6 +17,7 @@ import (
 	"quoin.dev/quoin/robustness/clockfault"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/diskfault"
+	"quoin.dev/quoin/robustness/greedy"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/netfault"
 	"quoin.dev/quoin/robustness/plan"
@@ -41,6 +42,8 @@ type World struct {
 	HoldLoad func() (resume func())
 	// Utl is the path of quoinutl. Faults with Needs.Data use it if they restore a snapshot.
 	Utl string
+	// Overloaded receives the results of faults with Needs.Memory.
+	Overloaded func(fault string, m *cluster.Member, result greedy.Result)
 
 	mu       sync.Mutex // guards what follows
 	busy     map[string]chan struct{}
@@ -64,8 +67,8 @@ func (w *World) claim(m *cluster.Member) (release func()) {
 }
 
 // Needs says what a fault is done with, beside processes. Data means that it replaces data directories, which only a cluster of
-// quoin members survives.
-type Needs struct{ Disk, Clock, Data bool }
+// quoin members survives. Memory means that the members must have a memory limit, or the fault could exhaust the machine.
+type Needs struct{ Disk, Clock, Data, Memory bool }
 
 // Kind is a kind of fault.
 type Kind struct {
@@ -81,7 +84,7 @@ type Kind struct {
 
 // Kinds are all kinds, by name.
 func Kinds() []Kind {
-	all := slices.Concat(processKinds, networkKinds, diskKinds, dataKinds, clockKinds, serviceKinds)
+	all := slices.Concat(processKinds, networkKinds, diskKinds, dataKinds, clockKinds, serviceKinds, greedyKinds())
 	slices.SortFunc(all, func(a, b Kind) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
@@ -143,6 +146,9 @@ func Inject(ctx context.Context, w *World, s plan.Step, random *rand.Rand) (*Inj
 	kind, err := Find(s.Fault)
 	if err != nil {
 		return nil, err
+	}
+	if kind.Needs.Memory && w.Overloaded == nil {
+		return nil, fmt.Errorf("%s: the scenario has no memory limit", s)
 	}
 	if s.Amount == 0 {
 		s.Amount = kind.Usual

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -39,7 +40,8 @@ type run struct {
 	record   *history.Record
 	recorder *workload.Recorder
 	keep     bool
-	gate     *gate // nil unless a fault replaces data directories
+	gate     *gate        // nil unless a fault replaces data directories
+	limited  *limitedHost // the host, if the members have a memory limit
 
 	recording sync.Mutex // guards record.Binaries, to which concurrent faults add
 
@@ -69,7 +71,7 @@ func prepare(ctx context.Context, o Options, record *history.Record, p *progress
 	}
 	ctx, cancel = context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if r.host, err = openHost(ctx, o.Host); err != nil {
+	if err := r.openHost(ctx); err != nil {
 		return r, err
 	}
 	r.record.Host = r.host.Name()
@@ -108,6 +110,12 @@ func (r *run) play(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.limited != nil {
+		if err := fault.GreedyStore.Fill(ctx, target(r.world.Cluster.Members()[0]).Endpoint); err != nil {
+			load.Stop()
+			return errors.Join(err, r.limited.writeEvidence(r.o.Dir))
+		}
+	}
 	monitor := startMonitor(r.world.Cluster, r.world.Access, r.now)
 	p := &player{world: r.world, plan: r.o.Plan, start: r.now(), say: r.progress.line}
 	stopTelling := r.tell(load, monitor, p)
@@ -136,6 +144,9 @@ func (r *run) play(ctx context.Context) error {
 	r.record.Processes = r.processes()
 	r.record.Duration = r.now()
 	r.progress.line("%d operations, %d watches, %d faults in %s", len(r.record.Operations), len(r.record.Watches), len(faults), r.record.Duration.Round(time.Second))
+	if r.limited != nil {
+		return errors.Join(spoiled, r.limited.writeEvidence(r.o.Dir))
+	}
 	return spoiled
 }
 

@@ -3,6 +3,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,7 +62,7 @@ func Run(ctx context.Context, o Options) (*history.Record, error) {
 	}
 	err := errors.Join(forget(o.Dir), os.MkdirAll(o.Dir, 0o755), o.Plan.Write(o.Dir))
 	if err == nil {
-		if record.Skipped = o.skipReason(ctx); record.Skipped == "" {
+		if record.Skipped = cmp.Or(o.skipReason(ctx), o.machineSkipReason(ctx)); record.Skipped == "" {
 			err = execute(ctx, o, record)
 		}
 	}

@@ -36,8 +36,13 @@ func (o Options) skipReason(ctx context.Context) string {
 	if missing != "" {
 		return "needs a --server that is " + missing
 	}
-	if o.needsData() && slices.ContainsFunc(members, func(b history.Binary) bool { return b.Name != binaries.Quoin }) {
-		return "tests recovery from data loss, which needs quoin on every member"
+	if slices.ContainsFunc(members, func(b history.Binary) bool { return b.Name != binaries.Quoin }) {
+		switch {
+		case o.needsData():
+			return "tests recovery from data loss, which needs quoin on every member"
+		case o.Scenario.MemoryBytes > 0:
+			return "tests the memory budget, which needs quoin on every member"
+		}
 	}
 	for _, name := range o.companions() {
 		if binaries.Find(name, o.Servers) == "" {

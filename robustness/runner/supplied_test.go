@@ -49,6 +49,8 @@ func TestSuppliedServers(t *testing.T) {
 		{"upgrade", servers{etcd}, "", "that is quoin"},
 		{"mixed-36", servers{quoin, etcd}, "", "that is etcd 3.6"},
 		{"wipe-one", servers{quoin, etcd}, "", "quoin on every member"},
+		{"overload-reads", servers{alone}, "quoin quoin quoin", ""},
+		{"overload-reads", servers{etcd}, "", "quoin on every member"},
 		{"wipe-one", servers{alone}, "", "needs quoinutl"},
 		{"proxy-kill", servers{alone}, "", "needs quoin-proxy"},
 		{"clock-jumps", servers{quoin}, "", "quoin's source"},

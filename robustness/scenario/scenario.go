@@ -34,6 +34,10 @@ type Scenario struct {
 	TLS, Auth, Disk, Clock bool
 	// Proxy sends the load through a gRPC proxy. It cannot be combined with TLS or with changes of membership.
 	Proxy bool
+	// MemoryBytes limits the memory of each member, which greedy faults require; 0 is no limit. It cannot be combined with TLS, Auth or
+	// Proxy. With it, MaxFiles limits the open files of each member; 0 keeps the lab's limit.
+	MemoryBytes int64
+	MaxFiles    int
 
 	// Load names the kinds of workload.
 	Load []string
@@ -54,7 +58,7 @@ type Scenario struct {
 
 // All are all scenarios, in the order of the catalogue.
 func All() []Scenario {
-	all := slices.Concat(processes(), networks(), disks(), losses(), services(), kinds(), proxies())
+	all := slices.Concat(processes(), networks(), disks(), losses(), services(), kinds(), proxies(), overloads())
 	for i := range all {
 		if all[i].Members == nil {
 			all[i].Members = []string{Quoin, Quoin, Quoin}

@@ -30,7 +30,7 @@ func TestTheCatalogueIsSound(t *testing.T) {
 				if err != nil {
 					t.Errorf("%s: %v", s.Name, err)
 				}
-				if kind.Needs.Disk && !s.Disk || kind.Needs.Clock && !s.Clock {
+				if kind.Needs.Disk && !s.Disk || kind.Needs.Clock && !s.Clock || kind.Needs.Memory && s.MemoryBytes == 0 {
 					t.Errorf("%s: %s needs what the scenario does not have", s.Name, step.Fault)
 				}
 				mixed := slices.ContainsFunc(s.Members, func(program string) bool { return program != scenario.Quoin })

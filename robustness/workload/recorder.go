@@ -1,12 +1,15 @@
 package workload
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"sync"
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/mvccpb"
+	"quoin.dev/quoin/robustness/greedy"
 	"quoin.dev/quoin/robustness/history"
 )
 
@@ -82,10 +85,22 @@ func (r *Recorder) watch(w history.Watch) int {
 func (r *Recorder) hear(watch int, at time.Duration, response *pb.WatchResponse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	dropGreedyValues(response.Events)
 	r.share.events(response.Events)
 	w := r.watches[watch]
 	w.Heard = append(w.Heard, history.Heard{At: at, Response: response})
 	r.heard++
+}
+
+// dropGreedyValues keeps the values of greedy clients out of the record. They are large, and no recorded request reads them.
+func dropGreedyValues(events []*mvccpb.Event) {
+	for _, e := range events {
+		for _, kv := range []*mvccpb.KeyValue{e.Kv, e.PrevKv} {
+			if bytes.HasPrefix(kv.GetKey(), []byte(greedy.Prefix)) {
+				kv.Value = nil
+			}
+		}
+	}
 }
 
 // end records why a watch has ended.

@@ -1,0 +1,44 @@
+package scenario
+
+import "time"
+
+// inTurn injects greedy faults one at a time, each into the leader or a follower, and divides the run among them.
+func inTurn(faults ...string) func(*Draw) {
+	return func(d *Draw) {
+		slot := max(d.End-2*quiet, time.Second) / time.Duration(len(faults))
+		for n, i := range d.Perm(len(faults)) {
+			d.add(quiet+time.Duration(n)*slot, slot*9/10, faults[i], d.one("leader", "follower"), 0)
+		}
+	}
+}
+
+// overloads are the scenarios in which greedy clients compete with the workload for members with little memory. Only quoin passes them.
+func overloads() []Scenario {
+	const limit = 128 << 20
+	return []Scenario{
+		{
+			Name: "overload-reads", What: "greedy clients list, sort and never read their responses; members have 128 MiB",
+			MemoryBytes: limit, Duration: 12 * time.Second, Faults: inTurn("greedy-list", "greedy-unread", "greedy-sort-value"),
+		},
+		{
+			Name: "overload-txns", What: "greedy clients send transactions with huge responses; members have 128 MiB",
+			MemoryBytes: limit, Faults: inTurn("greedy-txn", "greedy-txn-put", "greedy-txn-flood", "greedy-txn-put-flood"),
+		},
+		{
+			Name: "overload-writes", What: "greedy clients put large values, all at once and repeatedly; members have 128 MiB",
+			MemoryBytes: limit, Duration: 30 * time.Second, Faults: inTurn("greedy-big-put", "greedy-rewrite"),
+		},
+		{
+			Name: "overload-watches", What: "thousands of watchers never read their events; members have 128 MiB",
+			MemoryBytes: limit, Faults: inTurn("greedy-watch", "greedy-watch-live"),
+		},
+		{
+			Name: "overload-floods", What: "greedy clients flood members with ranges, over gRPC and JSON; members have 128 MiB",
+			MemoryBytes: limit, Faults: inTurn("greedy-range-flood", "greedy-sort-revision", "greedy-gateway"),
+		},
+		{
+			Name: "overload-connections", What: "a client leaks connections up to the file limit while members write snapshots",
+			MemoryBytes: limit, MaxFiles: 512, Flags: frequentSnapshots, Faults: repeated("greedy-leak", "leader", long, 4*brief, 2*brief),
+		},
+	}
+}
