@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
@@ -140,6 +141,19 @@ func (a *Authority) Issue(name string, options ...Option) Leaf {
 	a.write(name+".crt", block("CERTIFICATE", cert.Raw))
 	a.write(name+".key", block("PRIVATE KEY", der))
 	return leaf
+}
+
+// ClientConfig returns the configuration of a client that trusts only this CA, and presents one of the given certificates, if any.
+func (a *Authority) ClientConfig(leaves ...Leaf) *tls.Config {
+	a.t.Helper()
+	c := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	c.RootCAs.AddCert(a.Cert)
+	for _, leaf := range leaves {
+		pair, err := tls.LoadX509KeyPair(leaf.Cert, leaf.Key)
+		must(a.t, err)
+		c.Certificates = append(c.Certificates, pair)
+	}
+	return c
 }
 
 // Revoke writes DIR/crl.pem, a CRL that revokes the given certificates. Its NextUpdate is an hour from now.
