@@ -1,0 +1,38 @@
+package launch
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+)
+
+// firstPort and lastPort lie below the ephemeral ports, so that no outgoing connection takes the port of a member that is down.
+const firstPort, lastPort = 20_000, 32_000
+
+// Address returns an unused loopback address as host:port, and reserves it until ctx is done. No caller in any process gets it meanwhile,
+// even while nothing listens on it. The reservation is the UDP port with the same number, which members do not use.
+func Address(ctx context.Context) (address string, err error) {
+	const attempts = 100
+	for range attempts {
+		address = fmt.Sprint("127.0.0.1:", firstPort+rand.IntN(lastPort-firstPort))
+		if err = reserve(ctx, address); err == nil {
+			return address, nil
+		}
+	}
+	return "", fmt.Errorf("no free port in %d attempts: %w", attempts, err)
+}
+
+func reserve(ctx context.Context, address string) error {
+	held, err := net.ListenPacket("udp", address)
+	if err != nil {
+		return err
+	}
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		held.Close()
+		return err
+	}
+	context.AfterFunc(ctx, func() { held.Close() })
+	return l.Close()
+}
