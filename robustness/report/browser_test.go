@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/quoin/e2e/browser"
+	"quoin.dev/quoin/internal/browser"
 	"quoin.dev/quoin/robustness/report"
 )
 
