@@ -8,7 +8,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/mutants"
 	"quoin.dev/quoin/robustness/report"
 	"quoin.dev/quoin/robustness/runner"

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 )
 
 // watch prints the wall clock, and how long it has been running, whenever it reads a byte.

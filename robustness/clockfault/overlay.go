@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 )
 
 //go:embed shift.go.txt

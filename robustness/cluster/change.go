@@ -8,7 +8,7 @@ import (
 
 	"quoin.dev/client"
 
-	processes "quoin.dev/quoin/e2e/cluster"
+	"quoin.dev/quoin/internal/launch"
 )
 
 // askTimeout bounds one question to members.
@@ -23,7 +23,7 @@ func (c *Cluster) Leader(ctx context.Context) (*Member, error) {
 		select {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("no member reports being the leader: %w", ctx.Err())
-		case <-time.After(pollInterval):
+		case <-time.After(launch.PollInterval):
 		}
 	}
 }
@@ -88,9 +88,9 @@ func (c *Cluster) Register(ctx context.Context, m *Member, learner bool) error {
 	if err != nil {
 		return fmt.Errorf("add %s: %w", m.Name, err)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.initial = []string{"--initial-cluster-state=existing", "--initial-cluster=" + processes.Initial(list, m.Name, m.PeerURL)}
+	m.starting.Lock()
+	defer m.starting.Unlock()
+	launch.Join(m.Member, list)
 	return nil
 }
 

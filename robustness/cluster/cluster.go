@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,7 +18,8 @@ import (
 
 	"quoin.dev/client"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/robustness/node"
 )
 
@@ -100,18 +100,14 @@ func New(ctx context.Context, o Options) (*Cluster, error) {
 			return nil, err
 		}
 	}
-	var initial []string
 	for _, p := range o.Programs {
 		m, err := c.newMember(ctx, p)
 		if err != nil {
 			return nil, err
 		}
 		c.members = append(c.members, m)
-		initial = append(initial, m.Name+"="+m.PeerURL)
 	}
-	for _, m := range c.members {
-		m.initial = []string{"--initial-cluster-state=new", "--initial-cluster=" + strings.Join(initial, ",")}
-	}
+	launch.Bootstrap(c.members...)
 	return c, nil
 }
 
@@ -153,15 +149,7 @@ func (c *Cluster) Former() []*Member {
 }
 
 // Endpoints are the client URLs of all members.
-func (c *Cluster) Endpoints() []string { return urls(c.Members()) }
-
-func urls(members []*Member) []string {
-	var all []string
-	for _, m := range members {
-		all = append(all, m.ClientURL)
-	}
-	return all
-}
+func (c *Cluster) Endpoints() []string { return launch.ClientURLs(c.Members()) }
 
 // Speak says as whom the cluster asks its members, as it must once authentication is on: as root.
 func (c *Cluster) Speak(a Access) {
@@ -188,7 +176,7 @@ func (c *Cluster) Client(a Access, members ...*Member) (*client.Client, error) {
 	}
 	// Calls fail on purpose here; their errors are looked at, not logged.
 	return client.New(client.Config{
-		Endpoints: urls(members), TLS: c.TLSConfig(), Username: a.User, Password: a.Password, DialTimeout: dialTimeout, Logger: zap.NewNop(),
+		Endpoints: launch.ClientURLs(members), TLS: c.TLSConfig(), Username: a.User, Password: a.Password, DialTimeout: dialTimeout, Logger: zap.NewNop(),
 	})
 }
 

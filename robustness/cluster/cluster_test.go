@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/client"
 
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/robustness/node"
 	"quoin.dev/quoin/robustness/node/containers"
 	"quoin.dev/quoin/robustness/node/namespaces"
@@ -101,7 +102,7 @@ func put(ctx context.Context, t *testing.T, c *Cluster, value string, members ..
 		select {
 		case <-ctx.Done():
 			t.Fatalf("put %s: %v", value, err)
-		case <-time.After(pollInterval):
+		case <-time.After(launch.PollInterval):
 		}
 	}
 }
@@ -122,7 +123,7 @@ func expect(ctx context.Context, t *testing.T, c *Cluster, value string, m *Memb
 		select {
 		case <-ctx.Done():
 			t.Fatalf("%s (%s) does not have the value %s: %v, %v", m.Name, m.Program().Name, value, resp, err)
-		case <-time.After(pollInterval):
+		case <-time.After(launch.PollInterval):
 		}
 	}
 }
@@ -316,16 +317,13 @@ func TestLivesTellHowProcessesEnded(t *testing.T) {
 	if err := m.Kill(ctx); err != nil {
 		t.Fatal(err)
 	}
-	right := m.initial
-	m.initial = append(m.initial, "--no-such-flag")
-	if err := m.Launch(ctx); err != nil {
+	if err := m.Launch(ctx, "--no-such-flag"); err != nil {
 		t.Fatal(err)
 	}
 	<-m.Node().Ended()
 	if err := m.Kill(ctx); err != nil {
 		t.Fatal(err)
 	}
-	m.initial = right
 	if err := m.Start(ctx); err != nil {
 		t.Fatal(err)
 	}

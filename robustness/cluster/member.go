@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/robustness/node"
 )
 
@@ -23,14 +23,11 @@ const (
 // Member is one member, and the node that it is on. Its methods may be called from many goroutines; starts, stops and the like wait for
 // each other, except that Kill interrupts a Stop.
 type Member struct {
-	// Name, ClientURL, PeerURL and LogFile stay. LogFile holds what all its processes said.
-	Name, ClientURL, PeerURL, LogFile string
+	// Name, ClientURL, PeerURL and LogFile never change. The lock of starts guards the other fields.
+	*launch.Member
 
 	cluster *Cluster
 	node    node.Node
-	initial []string // the flags that say which cluster it founds or joins
-	// proxyArgs, if set, make the process a gRPC proxy with this command line.
-	proxyArgs []string
 
 	starting sync.Mutex     // held while a process is started or the data are changed; taken before mu
 	ending   sync.WaitGroup // done when it is written down how the present process has ended
@@ -38,8 +35,7 @@ type Member struct {
 	mu      sync.Mutex // guards what follows
 	program Program
 	dataDir string
-	seenDir string // where the program sees dataDir
-	disks   int    // how many data directories it has had
+	disks   int // how many data directories it has had
 	paused  bool
 	lives   []*Life // the last one is that of the present process
 }
@@ -59,6 +55,23 @@ func (c *Cluster) newMember(ctx context.Context, p Program) (*Member, error) {
 	name := fmt.Sprint("m", c.made)
 	c.made++
 	c.mu.Unlock()
+	m, err := c.place(ctx, name, p)
+	if err != nil {
+		return nil, err
+	}
+	m.Flags = slices.Concat(defaultFlags, c.options.Flags)
+	if c.certs != nil {
+		flags, err := c.certs.issue(name, m.node.Addr())
+		if err != nil {
+			return nil, err
+		}
+		m.Flags, m.Mounts = append(flags, m.Flags...), append(m.Mounts, c.certs.Dir)
+	}
+	return m, m.newDisk(nil)
+}
+
+// place creates the node of a member or a proxy.
+func (c *Cluster) place(ctx context.Context, name string, p Program) (*Member, error) {
 	n, err := c.options.Host.New(ctx, name)
 	if err != nil {
 		return nil, err
@@ -66,18 +79,14 @@ func (c *Cluster) newMember(ctx context.Context, p Program) (*Member, error) {
 	scheme := "http"
 	if c.certs != nil {
 		scheme = "https"
-		if err := c.certs.issue(name, n.Addr()); err != nil {
-			return nil, err
-		}
 	}
-	m := &Member{
+	return &Member{cluster: c, node: n, program: p, Member: &launch.Member{
 		Name:      name,
 		ClientURL: fmt.Sprintf("%s://%s:%d", scheme, n.Addr(), clientPort),
 		PeerURL:   fmt.Sprintf("%s://%s:%d", scheme, n.Addr(), peerPort),
 		LogFile:   filepath.Join(c.options.Dir, name+".log"),
-		cluster:   c, node: n, program: p,
-	}
-	return m, m.newDisk(nil)
+		Node:      n, Env: c.options.Env, Mounts: slices.Clone(c.options.Dirs),
+	}}, nil
 }
 
 // newDisk gives the member a new data directory. It is empty unless fill is set.
@@ -105,7 +114,7 @@ func (m *Member) newDisk(fill func(dir string) error) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.dataDir, m.seenDir, m.disks = backing, seen, m.disks+1
+	m.dataDir, m.Dir, m.disks = backing, seen, m.disks+1
 	return nil
 }
 
@@ -152,24 +161,6 @@ func (m *Member) ReplaceData(fill func(dir string) error) error {
 	return m.newDisk(fill)
 }
 
-// args are its flags.
-func (m *Member) args() []string {
-	if m.proxyArgs != nil {
-		return m.proxyArgs
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	args := []string{
-		"--name=" + m.Name, "--data-dir=" + m.seenDir,
-		"--listen-client-urls=" + m.ClientURL, "--advertise-client-urls=" + m.ClientURL,
-		"--listen-peer-urls=" + m.PeerURL, "--initial-advertise-peer-urls=" + m.PeerURL,
-	}
-	if m.cluster.certs != nil {
-		args = append(args, m.cluster.certs.flags(m.Name)...)
-	}
-	return slices.Concat(args, m.initial, defaultFlags, m.cluster.options.Flags)
-}
-
 // Launch starts the process and returns once it has a PID. The flags apply to this start only.
 func (m *Member) Launch(ctx context.Context, flags ...string) error {
 	m.starting.Lock()
@@ -178,20 +169,14 @@ func (m *Member) Launch(ctx context.Context, flags ...string) error {
 		return fmt.Errorf("start %s: it is already running", m.Name)
 	}
 	m.ending.Wait() // the node knows the exit code of one process only
-	o := m.cluster.options
 	m.mu.Lock()
-	m.paused = false
-	life := &Life{Started: time.Now(), LogFrom: size(m.LogFile)}
-	c := node.Command{Binary: m.program.Binary, Env: o.Env, LogFile: m.LogFile, Dirs: slices.Concat([]string{m.seenDir}, o.Dirs)}
+	m.Binary, m.paused = m.program.Binary, false
 	m.mu.Unlock()
-	c.Args = slices.Concat(m.args(), flags)
-	if m.cluster.certs != nil {
-		c.Dirs = append(c.Dirs, m.cluster.certs.dir)
-	}
-	if err := m.node.Start(ctx, c); err != nil {
+	started := time.Now()
+	if err := m.Member.Launch(ctx, flags...); err != nil {
 		return err
 	}
-	m.follow(life)
+	m.follow(&Life{Started: started, LogFrom: m.LogStart()})
 	return nil
 }
 
@@ -225,22 +210,6 @@ func (m *Member) Lives() []Life {
 	return all
 }
 
-// logStart is where the log of the present process begins, or of the last one. The lock is held.
-func (m *Member) logStart() int64 {
-	if len(m.lives) == 0 {
-		return 0
-	}
-	return m.lives[len(m.lives)-1].LogFrom
-}
-
-func size(file string) int64 {
-	info, err := os.Stat(file)
-	if err != nil {
-		return 0
-	}
-	return info.Size()
-}
-
 // Start starts the process and waits until the member is ready.
 func (m *Member) Start(ctx context.Context) error {
 	if err := m.Launch(ctx); err != nil {
@@ -248,9 +217,6 @@ func (m *Member) Start(ctx context.Context) error {
 	}
 	return m.WaitReady(ctx)
 }
-
-// Running tells whether its process is there.
-func (m *Member) Running() bool { return m.node.PID() != 0 }
 
 // Paused tells whether it is held by Pause.
 func (m *Member) Paused() bool {
@@ -270,38 +236,24 @@ func (m *Member) Kill(ctx context.Context) error {
 
 func (m *Member) end(ctx context.Context, s syscall.Signal) (time.Duration, error) {
 	begin := time.Now()
-	ended := m.told(s)
-	if err := m.node.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return 0, err
-	}
-	select {
-	case <-ended:
-		return time.Since(begin), nil
-	case <-ctx.Done():
-		return time.Since(begin), fmt.Errorf("%s did not exit within %s of signal %q: %w", m.Name, time.Since(begin).Round(time.Millisecond), s, ctx.Err())
-	}
+	m.told(s)
+	err := m.End(ctx, s)
+	return time.Since(begin), err
 }
 
-// told writes down that the present process is to end, unless it has ended already, and returns what is closed then.
-func (m *Member) told(s syscall.Signal) (ended <-chan struct{}) {
+// told records that the current process is being sent a signal to exit.
+func (m *Member) told(s syscall.Signal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	ended = m.node.Ended()
-	select {
-	case <-ended:
-		return ended
-	default:
-	}
-	if len(m.lives) > 0 {
+	if m.Running() && len(m.lives) > 0 {
 		life := m.lives[len(m.lives)-1]
 		life.Stopped, life.Killed = life.Stopped || s == syscall.SIGTERM, life.Killed || s == syscall.SIGKILL
 	}
-	return ended
 }
 
 // Pause stops the process where it is (SIGSTOP), and returns once it stands: to the others it looks like one that hangs.
 func (m *Member) Pause(ctx context.Context) error {
-	if err := m.node.Signal(syscall.SIGSTOP); err != nil {
+	if err := m.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
 	m.mu.Lock()
@@ -312,11 +264,29 @@ func (m *Member) Pause(ctx context.Context) error {
 
 // Resume ends a Pause, and returns once the process runs on.
 func (m *Member) Resume(ctx context.Context) error {
-	if err := m.node.Signal(syscall.SIGCONT); err != nil {
+	if err := m.Signal(syscall.SIGCONT); err != nil {
 		return err
 	}
 	m.mu.Lock()
 	m.paused = false
 	m.mu.Unlock()
 	return m.waitState(ctx, false)
+}
+
+// waitState waits until the kernel says that the process stands, or that it does not.
+func (m *Member) waitState(ctx context.Context, stands bool) error {
+	for {
+		pid := m.node.PID()
+		if pid == 0 {
+			return fmt.Errorf("%s has exited", m.Name)
+		}
+		if node.Stands(pid) == stands {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%s: the process did not pause or resume: %w", m.Name, ctx.Err())
+		case <-time.After(time.Millisecond):
+		}
+	}
 }

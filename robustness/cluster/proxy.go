@@ -3,19 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
-	"path/filepath"
-	"strings"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 )
-
-// proxyReadyLine is what the gRPC proxy logs once it has reached a member.
-var proxyReadyLine = []byte("connected to the cluster")
 
 // QuoinProxy builds the proxy of this repository.
 func QuoinProxy(ctx context.Context, b Build) (Program, error) {
-	binary, err := build.Quoin(ctx, build.Spec{Package: "quoin.dev/proxy/cmd/quoin-proxy", Race: b.Race, Tags: b.Tags, Overlay: b.Overlay})
+	binary, err := build.Quoin(ctx, build.Spec{Package: build.Proxy, Race: b.Race, Tags: b.Tags, Overlay: b.Overlay})
 	return Program{Name: "quoin-proxy", Binary: binary}, err
 }
 
@@ -25,14 +19,11 @@ func (c *Cluster) NewProxy(ctx context.Context, name string, p Program) (*Member
 	if c.certs != nil {
 		return nil, errors.New("the lab has no certificates for a proxy")
 	}
-	n, err := c.options.Host.New(ctx, name)
+	m, err := c.place(ctx, name, p)
 	if err != nil {
 		return nil, err
 	}
-	address := fmt.Sprintf("%s:%d", n.Addr(), clientPort)
-	return &Member{
-		Name: name, ClientURL: "http://" + address, LogFile: filepath.Join(c.options.Dir, name+".log"),
-		cluster: c, node: n, program: p, seenDir: c.options.Dir,
-		proxyArgs: []string{"grpc-proxy", "start", "--listen-addr=" + address, "--endpoints=" + strings.Join(c.Endpoints(), ",")},
-	}, nil
+	m.Dir = c.options.Dir
+	m.AsProxy(c.Endpoints())
+	return m, nil
 }

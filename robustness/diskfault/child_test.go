@@ -22,8 +22,6 @@ import (
 
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/wal"
-
-	"quoin.dev/quoin/e2e/cluster"
 )
 
 // What uses a disk in these tests is a process of its own: this test binary, with the name of one of the children in a variable.
@@ -42,9 +40,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	code := m.Run()
-	cluster.RemoveBuilds()
-	os.Exit(code)
+	m.Run()
 }
 
 // patience is how long a test waits for what has to come.

@@ -14,9 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+
 	"quoin.dev/client"
 
-	"quoin.dev/quoin/e2e/cluster"
+	"quoin.dev/quoin/internal/build"
+	"quoin.dev/quoin/internal/launch"
 )
 
 // repeats is how often a test does what it does at random: more often by QUOIN_LAB_REPEATS.
@@ -27,26 +30,26 @@ func repeats(usual int) int {
 	return usual
 }
 
-// newMember makes a cluster of one whose data is in a directory. It is not started.
-func newMember(t *testing.T, dir string, flags ...string) (*cluster.Cluster, *cluster.Member) {
+// newMember prepares a cluster of one member with the given data directory, and does not start it.
+func newMember(t *testing.T, dir string, flags ...string) *launch.Member {
 	t.Helper()
-	c, err := cluster.New(cluster.Options{Members: 1, Flags: flags})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	c.Members[0].Dir = dir
-	return c, c.Members[0]
+	binary, err := build.UnderTest(t.Context(), build.Server)
+	must(t, err)
+	m, err := launch.New(t.Context(), "m0", binary, t.TempDir(), "http")
+	must(t, err)
+	t.Cleanup(func() { must(t, m.Kill()) })
+	m.Dir, m.Flags = dir, flags
+	launch.Bootstrap(m)
+	return m
 }
 
 // startTimeout is generous: a member that comes back on a busy machine may have a segment of its log to look through and copy.
 const startTimeout = 2 * time.Minute
 
-func startMember(m *cluster.Member) error {
-	if err := m.Launch(); err != nil {
-		return err
-	}
-	return m.WaitReady(startTimeout)
+func startMember(m *launch.Member) error {
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	return launch.Start(ctx, m)
 }
 
 func must(t *testing.T, err error) {
@@ -58,17 +61,23 @@ func must(t *testing.T, err error) {
 
 // load puts keys from several clients, and remembers what was acknowledged. The mutex guards the map.
 type load struct {
-	cluster *cluster.Cluster
-	mu      sync.Mutex
-	next    [8]int // of each client; used by it alone
-	acked   map[string]bool
+	member *launch.Member
+	mu     sync.Mutex
+	next   [8]int // of each client; used by it alone
+	acked  map[string]bool
+}
+
+func (l *load) connect(t *testing.T) *client.Client {
+	t.Helper()
+	c, err := client.New(client.Config{Endpoints: []string{l.member.ClientURL}, DialTimeout: time.Minute, Logger: zap.NewNop()})
+	must(t, err)
+	return c
 }
 
 // start begins to put, until the returned function is called.
 func (l *load) start(t *testing.T) (stop func()) {
 	t.Helper()
-	c, err := l.cluster.Client()
-	must(t, err)
+	c := l.connect(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	for i := range l.next {
@@ -100,8 +109,7 @@ func (l *load) count() int {
 // missing are the keys that were acknowledged and are not there.
 func (l *load) missing(t *testing.T) (keys []string) {
 	t.Helper()
-	c, err := l.cluster.Client()
-	must(t, err)
+	c := l.connect(t)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -127,8 +135,8 @@ func TestMemberKeepsWhatItAcknowledgedThroughPowerCuts(t *testing.T) {
 			t.Parallel()
 			d, seen, _ := mount(t, Options{})
 			rng := rand.New(rand.NewPCG(1, uint64(loss.Keep)))
-			c, m := newMember(t, filepath.Join(seen, "m"), "--snapshot-count=100")
-			l := &load{cluster: c, acked: map[string]bool{}}
+			m := newMember(t, filepath.Join(seen, "m"), "--snapshot-count=100")
+			l := &load{member: m, acked: map[string]bool{}}
 			var all Cut
 			must(t, startMember(m))
 			for range repeats(2) {
@@ -166,11 +174,11 @@ func TestMemberStartsAfterAPowerCutOnItsFirstStart(t *testing.T) {
 	bitten := 0
 	for i := range repeats(3) {
 		loss, op, after := losses[i%3], ops[rng.IntN(len(ops))], rng.IntN(6)
-		_, m := newMember(t, filepath.Join(seen, fmt.Sprint("m", i)))
+		m := newMember(t, filepath.Join(seen, fmt.Sprint("m", i)))
 		id := d.Set(Rule{Op: op, Freeze: true, After: after})
-		must(t, m.Launch())
+		must(t, m.Launch(t.Context()))
 		eventually(t, "a call that waits, or a member that is ready", func() bool {
-			return d.Bit(id) > 0 || strings.Contains(m.Log(), "ready to serve client requests")
+			return d.Bit(id) > 0 || strings.Contains(m.Log(), launch.ReadyLine)
 		})
 		must(t, m.Kill())
 		bitten += d.Bit(id)
@@ -191,8 +199,8 @@ func TestMemberStartsAfterAPowerCutOnItsFirstStart(t *testing.T) {
 func TestMemberFindsDamage(t *testing.T) {
 	_, seen, backing := mount(t, Options{})
 	rng := rand.New(rand.NewPCG(1, 1))
-	c, m := newMember(t, filepath.Join(seen, "whole"), "--snapshot-count=50")
-	l := &load{cluster: c, acked: map[string]bool{}}
+	m := newMember(t, filepath.Join(seen, "whole"), "--snapshot-count=50")
+	l := &load{member: m, acked: map[string]bool{}}
 	must(t, startMember(m))
 	stop := l.start(t)
 	eventually(t, "puts", func() bool { return l.count() > 200 })
@@ -240,8 +248,8 @@ func TestMemberKeepsWhatItAcknowledgedAfterAFailedSync(t *testing.T) {
 			t.Parallel()
 			d, seen, _ := mount(t, Options{})
 			rng := rand.New(rand.NewPCG(1, 1))
-			c, m := newMember(t, filepath.Join(seen, "m"), "--snapshot-count=100")
-			l := &load{cluster: c, acked: map[string]bool{}}
+			m := newMember(t, filepath.Join(seen, "m"), "--snapshot-count=100")
+			l := &load{member: m, acked: map[string]bool{}}
 			must(t, startMember(m))
 			for range repeats(1) {
 				before := l.count()
@@ -252,7 +260,7 @@ func TestMemberKeepsWhatItAcknowledgedAfterAFailedSync(t *testing.T) {
 				stop()
 				d.Clear(id)
 				id = d.Set(Rule{Op: Fsync, Path: file, Freeze: true, After: rng.IntN(20)})
-				must(t, m.Launch())
+				must(t, m.Launch(t.Context()))
 				stop = l.start(t)
 				eventually(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
 				must(t, m.Kill())

@@ -7,13 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/netfault"
 )
 
 func members(names ...string) (all []*cluster.Member) {
 	for _, name := range names {
-		all = append(all, &cluster.Member{Name: name})
+		all = append(all, &cluster.Member{Member: &launch.Member{Name: name}})
 	}
 	return all
 }

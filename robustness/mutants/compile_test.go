@@ -17,7 +17,7 @@ import (
 	"strings"
 	"testing"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 )
 
 // listed is what `go list` says of a package.
@@ -30,7 +30,7 @@ type listed struct {
 // types are checked, which is most of what a compiler refuses, against what is compiled of the other packages already.
 func TestEveryMutantCompiles(t *testing.T) {
 	mutants := all(t)
-	root, err := build.Root(t.Context())
+	root, err := build.Root()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 )
 
 // plantTimeout bounds two short commands.
@@ -30,7 +30,7 @@ func (m Mutant) Overlay(dir string, base map[string]string) (file string, err er
 	}()
 	ctx, cancel := context.WithTimeout(context.Background(), plantTimeout)
 	defer cancel()
-	root, err := build.Root(ctx)
+	root, err := build.Root()
 	if err != nil {
 		return "", err
 	}

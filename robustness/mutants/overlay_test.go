@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 )
 
 // replacements plants a mutant and reads the file that tells the go command.
@@ -53,7 +53,7 @@ func TestOverlayInsideOfTheRepository(t *testing.T) {
 
 func TestOverlayOnTopOfAnother(t *testing.T) {
 	m, dir := all(t)[0], t.TempDir()
-	root, err := build.Root(t.Context())
+	root, err := build.Root()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,8 @@ import (
 	"context"
 	"net/netip"
 	"os"
-	"syscall"
+
+	"quoin.dev/quoin/internal/launch"
 )
 
 // Host makes nodes that reach each other. Close ends and removes them all, and whatever else the host has made.
@@ -18,32 +19,14 @@ type Host interface {
 	Close() error
 }
 
-// Command is what a node runs.
-type Command struct {
-	// Binary is the path of a static binary for Linux on the lab's machine.
-	Binary string
-	Args   []string
-	Env    []string
-	// Dirs are directories of the lab's machine that the program sees under the same path.
-	Dirs []string
-	// LogFile is a file of the lab's machine that everything the program says is appended to.
-	LogFile string
-}
+// Command is what a node runs. Its binary must be static.
+type Command = launch.Command
 
 // Node runs at most one process at a time. Its methods may be called from many goroutines.
 type Node interface {
+	launch.Runner
 	Name() string
 	Addr() netip.Addr
-	// Start starts a process and returns once it has a PID.
-	Start(ctx context.Context, c Command) error
-	// Signal sends a signal to the process and does not wait.
-	Signal(s syscall.Signal) error
-	// PID is that of the process in the lab's PID namespace, 0 without one.
-	PID() int
-	// Ended is closed when the present process has ended; it is closed before the first one.
-	Ended() <-chan struct{}
-	// ExitCode is that of the last process, -1 after a signal. One above 128 can not be told from a signal in a container.
-	ExitCode() int
 	// NetNS opens the network namespace. That of a container is a new one with each process; the caller closes it.
 	NetNS() (*os.File, error)
 	// OnStart calls f for each start, when the network namespace is there and the program does not run yet. The file is not f's to

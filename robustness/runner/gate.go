@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 )
 
 // afterRecovery is how long the load continues at least after data was lost. The plan cannot tell how long the recovery takes.
@@ -21,7 +21,7 @@ func (r *run) prepareDataFaults(ctx context.Context) (err error) {
 	r.gate = new(gate)
 	r.world.HoldLoad = r.gate.hold
 	r.world.Utl, err = r.companion(ctx, utlName, func() (string, error) {
-		return build.Quoin(ctx, build.Spec{Package: "quoin.dev/utl/cmd/quoinutl"})
+		return build.Quoin(ctx, build.Spec{Package: build.Utl})
 	})
 	return err
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/internal/binaries"
 	"quoin.dev/quoin/robustness/plan"
@@ -97,11 +97,11 @@ func (s *settings) preflight(ctx context.Context) error {
 	}
 	switch {
 	case len(s.servers) == 0:
-		if _, err := build.Root(ctx); err != nil {
+		if _, err := build.Root(); err != nil {
 			errs = append(errs, fmt.Errorf("name the binary to test with --server; building one %w", err))
 		}
 	case s.host == runner.HostContainers:
-		if _, err := build.Root(ctx); err != nil {
+		if _, err := build.Root(); err != nil {
 			errs = append(errs, fmt.Errorf("use --host namespaces; --host containers %w", err))
 		}
 	default:

@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/plan"
 	"quoin.dev/quoin/robustness/sim"
 	"quoin.dev/quoin/robustness/sim/campaign"
@@ -85,7 +85,7 @@ func (s *simulation) run(cmd *cobra.Command) (err error) {
 	case !cmd.Flags().Changed("first"):
 		s.first = rand.Uint64N(1e12)
 	}
-	if _, err := build.Root(cmd.Context()); err != nil {
+	if _, err := build.Root(); err != nil {
 		return inconclusive(cmd, fmt.Errorf("the simulator %w", err))
 	}
 	s.out = cmd.OutOrStdout()

@@ -4,11 +4,9 @@ package binaries
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"debug/elf"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/history"
 )
 
@@ -66,7 +65,7 @@ func identify(ctx context.Context, path, arg string) (history.Binary, error) {
 	if b.Path, err = filepath.Abs(found); err != nil {
 		return b, err
 	}
-	if b.SHA256, err = checksum(b.Path); err != nil {
+	if b.SHA256, err = build.SHA256(b.Path); err != nil {
 		return b, err
 	}
 	out, err := query(ctx, b.Path, arg)
@@ -122,19 +121,6 @@ func Env() []string {
 		}
 	}
 	return env
-}
-
-func checksum(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	hash := sha256.New()
-	if _, err := io.Copy(hash, f); err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%x", hash.Sum(nil)), nil
 }
 
 // Static reports whether a file is an ELF executable that needs no dynamic loader, and so runs in an empty container.

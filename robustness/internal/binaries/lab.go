@@ -9,7 +9,7 @@ import (
 
 	"quoin.dev/api/version"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/history"
 )
 
@@ -30,7 +30,7 @@ func commit() string {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 	defer cancel()
-	if root, err := build.Root(ctx); err == nil {
+	if root, err := build.Root(); err == nil {
 		if out, err := exec.CommandContext(ctx, "git", "-C", root, "rev-parse", "HEAD").Output(); err == nil {
 			return strings.TrimSpace(string(out))
 		}

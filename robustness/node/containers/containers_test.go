@@ -15,7 +15,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/moby/moby/client"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/node"
 	"quoin.dev/quoin/robustness/node/nodetest"
 )
@@ -40,11 +40,7 @@ func newHost(t *testing.T) *Host {
 // start runs the probe of nodetest on a new node.
 func start(t *testing.T, h *Host, dirs ...string) (node.Node, func(context.Context) error) {
 	t.Helper()
-	root, err := build.Root(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	binary, err := build.Static(t.Context(), build.Spec{Package: nodetest.Probe, Dir: root})
+	binary, err := build.Static(t.Context(), build.Spec{Package: nodetest.Probe})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 	networks "github.com/testcontainers/testcontainers-go/network"
 	"golang.org/x/sync/errgroup"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/node"
 	"quoin.dev/quoin/robustness/node/subnet"
 )
@@ -47,11 +47,7 @@ func New(ctx context.Context) (*Host, error) {
 	if err := Clean(ctx); err != nil {
 		return nil, err
 	}
-	root, err := build.Root(ctx)
-	if err != nil {
-		return nil, err
-	}
-	gate, err := build.Static(ctx, build.Spec{Package: "quoin.dev/quoin/robustness/node/containers/gate", Dir: root})
+	gate, err := build.Static(ctx, build.Spec{Package: "quoin.dev/quoin/robustness/node/containers/gate"})
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/node"
 )
 
@@ -46,11 +46,7 @@ type lab struct {
 func Test(t *testing.T, newHost func() node.Host) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*timeout)
 	defer cancel()
-	root, err := build.Root(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	binary, err := build.Static(ctx, build.Spec{Package: Probe, Dir: root})
+	binary, err := build.Static(ctx, build.Spec{Package: Probe})
 	if err != nil {
 		t.Fatal(err)
 	}

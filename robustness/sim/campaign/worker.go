@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/mutants"
 	"quoin.dev/quoin/robustness/plan"
 	"quoin.dev/quoin/robustness/sim"
@@ -29,7 +29,7 @@ type Worker string
 
 // Build builds the simulator from the working tree, with a planted bug unless mutant is empty.
 func Build(ctx context.Context, mutant string) (Worker, error) {
-	root, err := build.Root(ctx)
+	root, err := build.Root()
 	if err != nil {
 		return "", err
 	}

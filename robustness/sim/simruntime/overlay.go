@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"strings"
 
-	"quoin.dev/quoin/robustness/build"
+	"quoin.dev/quoin/internal/build"
 )
 
 //go:embed runtime.go.txt

@@ -32,20 +32,13 @@ func useCache(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 }
 
-// forgetBuilds makes Static ask the go command again.
-func forgetBuilds() {
-	done.Lock()
-	defer done.Unlock()
-	done.paths = nil
-}
-
 func TestAProgramIsNamedByItsContent(t *testing.T) {
 	useCache(t)
 	dir, file := program(t, "package main\n\nfunc main() {}\n")
 	s := Spec{Package: "tiny", Dir: dir, Env: []string{"GOWORK=off"}}
 	build := func() string {
 		t.Helper()
-		forgetBuilds()
+		done.Clear() // so that Static asks the go command again
 		path, err := Static(t.Context(), s)
 		if err != nil {
 			t.Fatal(err)
@@ -115,7 +108,6 @@ func TestTheKeyHasTheContentOfAnOverlay(t *testing.T) {
 func TestWhatDoesNotBuildSaysWhy(t *testing.T) {
 	useCache(t)
 	dir, _ := program(t, "package main\n\nfunc main() { nonsense() }\n")
-	forgetBuilds()
 	if path, err := Static(t.Context(), Spec{Package: "tiny", Dir: dir, Env: []string{"GOWORK=off"}}); err == nil {
 		t.Errorf("nonsense was built as %s", path)
 	}

@@ -22,8 +22,11 @@ type Toolchain struct {
 // FindToolchain returns the toolchain that the go command selects in the working directory.
 //
 // A downloaded toolchain lives in the module cache, where the go command refuses overlays. Such a toolchain is used through a
-// symbolic link in the lab's cache. Its files are never modified.
+// symbolic link in the cache. Its files are never modified.
 func FindToolchain(ctx context.Context) (Toolchain, error) {
+	if prebuilt() {
+		return Toolchain{}, fmt.Errorf("patching the standard library %w", ErrPrebuilt)
+	}
 	out, err := exec.CommandContext(ctx, "go", "env", "GOROOT", "GOMODCACHE").Output()
 	if err != nil {
 		return Toolchain{}, fmt.Errorf("go env GOROOT: %w", err)

@@ -1,5 +1,5 @@
-// Package build builds the static binaries that the lab runs. It caches them by content hash, so a binary never changes while a run
-// uses it, and repeated builds are cheap.
+// Package build provides the binaries that the test suites, the lab and the benchmark run. It builds them with the go command, unless
+// Bazel already has. It caches them by content hash, so a binary never changes while a run uses it, and repeated builds are cheap.
 package build
 
 import (
@@ -13,20 +13,21 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Spec says what to build.
 type Spec struct {
-	// Package is the import path of a main package, Dir the directory in whose module or workspace it is found.
+	// Package is the import path of a main package. Dir is the directory in whose module or workspace it is found; the default is the
+	// workspace of this repository.
 	Package, Dir string
-	// Race makes the program look for data races. That needs a C compiler and a static C library.
+	// Race enables the race detector. That needs a C compiler, and for Static a static C library.
 	Race bool
 	// Tags are build tags, with commas between them.
 	Tags string
@@ -34,40 +35,56 @@ type Spec struct {
 	Overlay string
 	// Env are more variables for the go command, such as GOWORK=off.
 	Env []string
+	// Flags are more flags for `go build`.
+	Flags []string
+
+	static bool
 }
 
-// done are the builds of this process.
-var done struct {
-	sync.Mutex
-	paths map[string]string
-}
+// name returns the file name of the binary: the last element of the package that is not a major version.
+func (s Spec) name() string { return path.Base(strings.TrimSuffix(s.Package, "/v3")) }
 
-// Static builds the program and returns the path of the binary. It builds one program at a time, and each only once in a process.
+// done maps the key of each spec that this process has built to the path of its binary.
+var done sync.Map
+
+// Static is Native for a statically linked binary, which runs in an empty container.
 func Static(ctx context.Context, s Spec) (string, error) {
-	done.Lock()
-	defer done.Unlock()
+	s.static = true
+	return Native(ctx, s)
+}
+
+// Native returns the path of a binary that is built with the go command's defaults, and so shares compiled packages with `go test`.
+// A process always gets the same binary for the same spec. See ErrPrebuilt for runs under Bazel.
+func Native(ctx context.Context, s Spec) (string, error) {
+	if prebuilt() {
+		return s.findPrebuilt()
+	}
+	if s.Dir == "" {
+		root, err := Root()
+		if err != nil {
+			return "", fmt.Errorf("building %s %w", s.Package, err)
+		}
+		s.Dir, s.Env = root, append([]string{"GOWORK=" + filepath.Join(root, "go.work")}, s.Env...)
+	}
 	key, err := s.key()
 	if err != nil {
 		return "", err
 	}
-	if p, ok := done.paths[key]; ok {
-		return p, nil
+	if binary, ok := done.Load(key); ok {
+		return binary.(string), nil
 	}
-	p, err := s.build(ctx, key)
+	built, err := s.build(ctx, key)
 	if err != nil {
 		return "", fmt.Errorf("build %s: %w", s.Package, err)
 	}
-	if done.paths == nil {
-		done.paths = map[string]string{}
-	}
-	done.paths[key] = p
-	return p, nil
+	binary, _ := done.LoadOrStore(key, built)
+	return binary.(string), nil
 }
 
 // key stands for the spec and the content of its overlay; not for the source, which the go command looks at.
 func (s Spec) key() (string, error) {
 	hash := sha256.New()
-	fmt.Fprintf(hash, "%q %q %t %q %q", s.Package, s.Dir, s.Race, s.Tags, s.Env)
+	fmt.Fprintf(hash, "%q %q %t %q %q %q %t", s.Package, s.Dir, s.Race, s.Tags, s.Env, s.Flags, s.static)
 	if s.Overlay != "" {
 		if err := hashOverlay(hash, s.Overlay); err != nil {
 			return "", fmt.Errorf("build %s: overlay: %w", s.Package, err)
@@ -98,14 +115,14 @@ func hashOverlay(hash io.Writer, file string) error {
 	return nil
 }
 
-// build has the go command bring a file of this spec up to date, which is quick if it is already, and gives its content a name. Labs
+// build has the go command bring a file of this spec up to date, which is quick if it is already, and gives its content a name. Processes
 // that build the same at the same time do so one after the other.
 func (s Spec) build(ctx context.Context, key string) (string, error) {
 	cache, err := Cache()
 	if err != nil {
 		return "", err
 	}
-	draft := filepath.Join(cache, "drafts", key, filepath.Base(s.Package))
+	draft := filepath.Join(cache, "drafts", key, s.name())
 	if err := os.MkdirAll(filepath.Dir(draft), 0o755); err != nil {
 		return "", err
 	}
@@ -126,14 +143,18 @@ func (s Spec) build(ctx context.Context, key string) (string, error) {
 }
 
 func (s Spec) command(ctx context.Context, toolchain Toolchain, output string) *exec.Cmd {
-	args := []string{"build", "-buildvcs=false", "-o", output}
+	args := append([]string{"build", "-buildvcs=false", "-o", output}, s.Flags...)
 	env := slices.Clone(s.Env)
 	if s.Race {
+		args = append(args, "-race")
+	}
+	switch {
+	case s.static && s.Race:
 		// Without these tags the C library would look up names and users, which it cannot do when it is linked statically.
 		s.Tags = strings.Trim(s.Tags+",netgo,osusergo", ",")
-		args = append(args, "-race", "-ldflags=-linkmode=external -extldflags=-static")
+		args = append(args, "-ldflags=-linkmode=external -extldflags=-static")
 		env = append(env, "CGO_ENABLED=1")
-	} else {
+	case s.static:
 		env = append(env, "CGO_ENABLED=0")
 	}
 	if s.Tags != "" {
@@ -185,8 +206,17 @@ func forget(dir string) error {
 	return nil
 }
 
-// Hash is that of the content of a file: 16 hexadecimal digits.
+// Hash returns the first 16 digits of SHA256.
 func Hash(file string) (string, error) {
+	sum, err := SHA256(file)
+	if err != nil {
+		return "", err
+	}
+	return sum[:16], nil
+}
+
+// SHA256 returns the checksum of a file in hexadecimal.
+func SHA256(file string) (string, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return "", err
@@ -196,32 +226,16 @@ func Hash(file string) (string, error) {
 	if _, err := io.Copy(hash, f); err != nil {
 		return "", err
 	}
-	return hex.EncodeToString(hash.Sum(nil))[:16], nil
+	return hex.EncodeToString(hash.Sum(nil)), nil
 }
 
-// Cache is the directory that the lab keeps things in between runs.
+// Cache returns the directory that keeps binaries between runs.
 func Cache() (string, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
 	return filepath.Join(dir, "quoin-lab"), nil
-}
-
-// Root returns the top directory of the checkout that contains the working directory. Its errors complete a sentence whose subject
-// is what needs the checkout.
-func Root(ctx context.Context) (string, error) {
-	const needs = "needs Go and a checkout of quoin as the working directory"
-	out, err := exec.CommandContext(ctx, "go", "env", "GOWORK").Output()
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", needs, err)
-	}
-	file := strings.TrimSpace(string(out))
-	root := filepath.Dir(file)
-	if _, err := os.Stat(filepath.Join(root, "robustness", "cmd", "quoin-lab")); err != nil || !filepath.IsAbs(file) {
-		return "", errors.New(needs)
-	}
-	return root, nil
 }
 
 // lock waits until this process alone has the directory.
@@ -231,18 +245,18 @@ func lock(ctx context.Context, dir string) (unlock func(), err error) {
 		return nil, err
 	}
 	for {
-		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if err == nil {
 			return func() { _ = f.Close() }, nil
 		}
-		if !errors.Is(err, unix.EWOULDBLOCK) {
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
 			_ = f.Close()
 			return nil, fmt.Errorf("lock %s: %w", dir, err)
 		}
 		select {
 		case <-ctx.Done():
 			_ = f.Close()
-			return nil, fmt.Errorf("lock %s, held by another lab process: %w", dir, ctx.Err())
+			return nil, fmt.Errorf("lock %s, held by another process: %w", dir, ctx.Err())
 		case <-time.After(lockInterval):
 		}
 	}
