@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"quoin.dev/quoin/internal/build"
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/tools/bench/proc"
 )
 
@@ -25,11 +27,11 @@ func buildBackupTools(ctx context.Context, dir string, scenes []scene) error {
 		return nil
 	}
 	for _, name := range []string{"etcdctl", "etcdutl"} {
-		if _, err := build(ctx, dir, name, "e2e/interop", "go.etcd.io/etcd/"+name+"/v3", "GOWORK=off"); err != nil {
+		if _, err := installPinned(ctx, dir, name, "go.etcd.io/etcd/"+name+"/v3"); err != nil {
 			return err
 		}
 	}
-	_, err := build(ctx, dir, "quoin-backup", ".", "./src/backup/cmd/quoin-backup")
+	_, err := install(ctx, dir, "quoin-backup", build.Spec{Package: build.Backup})
 	return err
 }
 
@@ -69,7 +71,7 @@ func (b *backupRun) tool(ctx context.Context, name string, args ...string) (cost
 // following starts quoin-backup run and calls fn once there is a verified copy. It ends the program when that has stored all of
 // fn's writes in increments.
 func (b *backupRun) following(ctx context.Context, fn func(context.Context) error) (cost toolCost, err error) {
-	ports, err := freePorts(1)
+	address, err := launch.Address(ctx)
 	if err != nil {
 		return cost, err
 	}
@@ -79,7 +81,7 @@ func (b *backupRun) following(ctx context.Context, fn func(context.Context) erro
 	go func() {
 		defer cancel()
 		var err error
-		running, err = b.tool(ctx, "quoin-backup", "run", "--metrics-addr="+ports[0])
+		running, err = b.tool(ctx, "quoin-backup", "run", "--metrics-addr="+address)
 		exited <- err
 	}()
 	defer func() {
@@ -87,7 +89,7 @@ func (b *backupRun) following(ctx context.Context, fn func(context.Context) erro
 		err = errors.Join(err, <-exited)
 		cost = running
 	}()
-	if err := awaitMetric(ctx, ports[0], "quoin_backup_last_verified_timestamp_seconds", 1); err != nil {
+	if err := awaitMetric(ctx, address, "quoin_backup_last_verified_timestamp_seconds", 1); err != nil {
 		return cost, err
 	}
 	syscall.Sync()
@@ -98,7 +100,7 @@ func (b *backupRun) following(ctx context.Context, fn func(context.Context) erro
 	if err != nil {
 		return cost, err
 	}
-	return cost, awaitMetric(ctx, ports[0], "quoin_backup_revision", float64(status.Header.Revision))
+	return cost, awaitMetric(ctx, address, "quoin_backup_revision", float64(status.Header.Revision))
 }
 
 func awaitMetric(ctx context.Context, address, name string, least float64) error {

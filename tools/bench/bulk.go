@@ -41,7 +41,7 @@ func (r *runner) bulkFill(ctx context.Context, m *member, row *row, round int) (
 	// Small puts push the transactions out of the log's tail, where they would add to the memory and restart time of later rows.
 	tail := fillRow("", "", 1, 32, 32)
 	tail.request.Other, tail.total = true, 2*logTailEntries
-	memory, err := proc.ReadMemory(m.pid())
+	memory, err := proc.ReadMemory(m.PID())
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (r *runner) bulkFill(ctx context.Context, m *member, row *row, round int) (
 // none, depending on when the fill ended. Giving up is no error, since -server-flags may ask to keep more.
 func (m *member) awaitPurge(ctx context.Context) error {
 	for began := time.Now(); time.Since(began) < purgeTimeout; {
-		segments, err := filepath.Glob(filepath.Join(m.dir, "data", "member", "wal", "*.wal"))
+		segments, err := filepath.Glob(filepath.Join(m.Dir, "member", "wal", "*.wal"))
 		if err != nil {
 			return err
 		}

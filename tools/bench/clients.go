@@ -20,7 +20,7 @@ func clientScenes() []scene {
 
 // client runs the program that has both clients.
 func (r *runner) client(ctx context.Context, m *member, row *row) (values, error) {
-	program, err := build(ctx, r.dir, "clientcost", "e2e/interop", "./clientcost", "GOWORK=off")
+	program, err := installPinned(ctx, r.dir, "clientcost", "./clientcost")
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"quoin.dev/quoin/internal/build"
 )
 
 // contender is one of the servers that are compared.
@@ -35,7 +37,7 @@ func prepareContenders(ctx context.Context, o *options, dir string, scenes []sce
 		return nil, nil
 	}
 	if (o.a == "quoin" || o.b == "quoin") && slices.ContainsFunc(scenes, func(s scene) bool { return s.proxied }) {
-		if _, err := build(ctx, dir, "quoin-proxy", ".", "./src/proxy/cmd/quoin-proxy"); err != nil {
+		if _, err := install(ctx, dir, "quoin-proxy", build.Spec{Package: build.Proxy}); err != nil {
 			return nil, err
 		}
 	}
@@ -63,10 +65,9 @@ func prepareContenders(ctx context.Context, o *options, dir string, scenes []sce
 func binary(ctx context.Context, which, dir string) (string, error) {
 	switch which {
 	case "quoin":
-		return build(ctx, dir, which, ".", "./src/server/cmd/quoin")
+		return install(ctx, dir, which, build.Spec{Package: build.Server})
 	case "etcd":
-		// Only this module may require etcd's.
-		return build(ctx, dir, which, "e2e/interop", "go.etcd.io/etcd/server/v3", "GOWORK=off")
+		return installPinned(ctx, dir, which, build.EtcdServer)
 	}
 	path, err := filepath.Abs(which)
 	if err != nil {
@@ -78,35 +79,27 @@ func binary(ctx context.Context, which, dir string) (string, error) {
 	return path, nil
 }
 
-func build(ctx context.Context, dir, name, from, pkg string, env ...string) (string, error) {
-	root, err := repositoryRoot()
+// install builds a program, and links it as dir/bin/name.
+func install(ctx context.Context, dir, name string, s build.Spec) (string, error) {
+	built, err := build.Native(ctx, s)
 	if err != nil {
 		return "", err
 	}
 	path := filepath.Join(dir, "bin", name)
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", path, pkg)
-	cmd.Dir = filepath.Join(root, from)
-	cmd.Env = append(os.Environ(), env...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building %s: %w\n%s", name, err, out)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return "", err
+	}
+	if err := os.Symlink(built, path); err != nil && !errors.Is(err, os.ErrExist) {
+		return "", err
 	}
 	return path, nil
 }
 
-// repositoryRoot is the folder above this one, or this one, that holds go.work.
-func repositoryRoot() (string, error) {
-	dir, err := os.Getwd()
+// installPinned is install for a program that depends on etcd.
+func installPinned(ctx context.Context, dir, name, pkg string) (string, error) {
+	s, err := build.Pinned(pkg)
 	if err != nil {
 		return "", err
 	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.work")); err == nil {
-			return dir, nil
-		}
-		parent := filepath.Dir(dir)
-		if parent == dir {
-			return "", errors.New("run this inside the repository, or give binaries with -a and -b")
-		}
-		dir = parent
-	}
+	return install(ctx, dir, name, s)
 }

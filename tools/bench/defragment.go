@@ -34,7 +34,7 @@ func (r *runner) defragmentUnderLoad(ctx context.Context, m *member, row *row, r
 	var rise proc.Rise
 	v, err := r.loadDuring(ctx, m, puts, round, defragTimeout, func(ctx context.Context) (err error) {
 		began := time.Now()
-		if rise, err = proc.MeasureRise(m.pid(), defragSampleInterval, func() error { return defragment(ctx, cl, m) }); err != nil {
+		if rise, err = proc.MeasureRise(m.PID(), defragSampleInterval, func() error { return defragment(ctx, cl, m) }); err != nil {
 			return err
 		}
 		took = time.Since(began)

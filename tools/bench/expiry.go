@@ -24,7 +24,7 @@ func (r *runner) expiry(ctx context.Context, m *member, leases int64) (values, e
 	profile := profiler{options: r.options, member: m, name: fmt.Sprintf("lease-expire-%s.pprof", m.name)}
 	run := func(clients int, request load.Request, change func(*load.Spec)) (*load.Result, error) {
 		row := loadRow("", "", clients, request)
-		spec := load.Spec{Address: m.address, PID: m.pid(), Conns: row.conns, Clients: clients, Request: request, Duration: fillTimeout, Seed: 1}
+		spec := load.Spec{Address: m.address, PID: m.PID(), Conns: row.conns, Clients: clients, Request: request, Duration: fillTimeout, Seed: 1}
 		change(&spec)
 		res, err := generate(ctx, spec, r.progress.part, func() {
 			if spec.Watch != nil {

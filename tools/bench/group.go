@@ -1,17 +1,16 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/tools/bench/load"
 )
 
@@ -27,7 +26,6 @@ const (
 type node struct {
 	*member
 	*remote
-	seat seat
 }
 
 // group is a cluster of real processes. Members may be down for a while; that is what it is for.
@@ -43,22 +41,22 @@ func startGroup(ctx context.Context, o *options, c contender, dir string, size i
 	g := &group{options: o, contender: c, dir: dir}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, g.stop())
+			err = errors.Join(err, g.Stop())
 		}
 	}()
 	for range size {
-		if err := g.reserve(); err != nil {
+		if err := g.reserve(ctx); err != nil {
+			return nil, err
+		}
+	}
+	launch.Bootstrap(g.nodes...)
+	for _, n := range g.nodes {
+		if err := n.Launch(ctx); err != nil {
 			return nil, err
 		}
 	}
 	for _, n := range g.nodes {
-		n.args = serverArgs(o, c, n.seat, "--initial-cluster="+g.initial())
-		if err := n.launch(); err != nil {
-			return nil, err
-		}
-	}
-	for _, n := range g.nodes {
-		if err := n.awaitReady(ctx, time.Now()); err != nil {
+		if err := n.awaitReady(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -66,68 +64,52 @@ func startGroup(ctx context.Context, o *options, c contender, dir string, size i
 	return g, err
 }
 
-// reserve gives one more member a name, a folder and ports.
-func (g *group) reserve() error {
-	ports, err := freePorts(2)
+// reserve prepares one more member.
+func (g *group) reserve(ctx context.Context) error {
+	name := fmt.Sprint("m", len(g.nodes))
+	m, err := newMember(ctx, g.options, g.contender, name, filepath.Join(g.dir, name))
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("m%d", len(g.nodes))
-	s := seat{name: name, dir: filepath.Join(g.dir, name), client: ports[0], peer: "http://" + ports[1]}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return err
-	}
-	r, err := newRemote(s.client)
+	r, err := newRemote(m.address)
 	if err != nil {
 		return err
 	}
-	g.nodes = append(g.nodes, &node{member: &member{name: g.contender.Name, dir: s.dir, address: s.client}, remote: r, seat: s})
+	g.nodes = append(g.nodes, &node{member: m, remote: r})
 	return nil
-}
-
-// initial is the --initial-cluster of all who are in it.
-func (g *group) initial() string {
-	var all []string
-	for _, n := range g.nodes {
-		all = append(all, n.seat.name+"="+n.seat.peer)
-	}
-	return strings.Join(all, ",")
 }
 
 // running are the members whose process is there.
 func (g *group) running() []*node {
 	var out []*node
 	for _, n := range g.nodes {
-		if n.cmd != nil && !n.member.ended() {
+		if n.Running() {
 			out = append(out, n)
 		}
 	}
 	return out
 }
 
-// stop ends all at the same time.
-func (g *group) stop() error {
+// Stop stops all members at the same time.
+func (g *group) Stop() error {
 	for _, n := range g.running() {
 		n.signal(syscall.SIGTERM)
 	}
 	var errs []error
 	for _, n := range g.nodes {
-		if n.cmd != nil {
-			errs = append(errs, n.member.stop())
-		}
-		errs = append(errs, n.conn.Close())
+		errs = append(errs, n.Stop(), n.conn.Close())
 	}
 	return errors.Join(errs...)
 }
 
-func (g *group) ended() bool { return len(g.running()) < len(g.nodes) }
+func (g *group) Running() bool { return len(g.running()) == len(g.nodes) }
 
-func (g *group) logTail() []byte {
-	var out bytes.Buffer
+func (g *group) Tail() string {
+	var out strings.Builder
 	for _, n := range g.nodes {
-		fmt.Fprintf(&out, "%s:\n%s", n.seat.name, n.member.logTail())
+		fmt.Fprintf(&out, "%s:\n%s\n", n.Name, n.Tail())
 	}
-	return out.Bytes()
+	return out.String()
 }
 
 func (g *group) measure(ctx context.Context, r *runner, row *row, round int) (values, error) {
@@ -141,7 +123,7 @@ func (g *group) measure(ctx context.Context, r *runner, row *row, round int) (va
 	shared := *r
 	for _, n := range g.nodes {
 		if row.spread && n != leader {
-			shared.peers = append(shared.peers, load.Server{Address: n.address, PID: n.pid()})
+			shared.peers = append(shared.peers, load.Server{Address: n.address, PID: n.PID()})
 		}
 	}
 	return shared.measure(ctx, leader.member, row, round)
@@ -196,7 +178,7 @@ func agreed(states []*etcdserverpb.StatusResponse) int {
 
 // caughtUp waits until a member has applied what another one had applied just before.
 func (g *group) caughtUp(ctx context.Context, n *node) error {
-	return until(ctx, n.seat.name+" catches up", func() bool {
+	return until(ctx, n.Name+" catches up", func() bool {
 		var most uint64
 		for _, other := range g.running() {
 			if other == n {

@@ -2,22 +2,13 @@ package main
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"io"
-	"math/big"
-	"net"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/tlsfiles/certtest"
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/tools/bench/proc"
 )
 
@@ -27,46 +18,23 @@ const (
 	idleTime    = 10 * time.Second
 )
 
-// secure makes a certificate, and the member show it and ask for it.
+// secure makes the member serve its clients with mutual TLS. Both sides present the same certificate.
 func (m *member) secure() error {
-	m.access.Cert, m.access.Key = filepath.Join(m.dir, "cert.pem"), filepath.Join(m.dir, "key.pem")
-	if err := writeCertificate(m.access.Cert, m.access.Key); err != nil {
-		return fmt.Errorf("making a certificate: %w", err)
+	if err := m.issueCertificate(); err != nil {
+		return err
 	}
-	for i, a := range m.args {
-		if strings.HasPrefix(a, "--listen-client-urls=") || strings.HasPrefix(a, "--advertise-client-urls=") {
-			m.args[i] = strings.Replace(a, "http://", "https://", 1)
-		}
-	}
-	m.args = append(m.args, "--cert-file="+m.access.Cert, "--key-file="+m.access.Key, "--client-cert-auth", "--trusted-ca-file="+m.access.Cert)
+	m.ClientURL = "https://" + m.address
+	m.Extra = append(launch.TLSFlags("", m.access.Cert, m.access.Key, m.access.CA), "--client-cert-auth")
 	return nil
 }
 
-// writeCertificate writes one that vouches for itself, for loopback.
-func writeCertificate(cert, key string) error {
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return err
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{Organization: []string{"quoin bench"}},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		IsCA:        true, BasicConstraintsValid: true, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	if err != nil {
-		return err
-	}
-	pkcs8, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600); err != nil {
-		return err
-	}
-	return os.WriteFile(key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8}), 0o600)
+// issueCertificate writes a CA and a certificate for the loopback interface, and names them in m.access.
+func (m *member) issueCertificate() error {
+	return certtest.Try(func() {
+		ca := certtest.New(certtest.InDir(m.dir), "quoin bench")
+		leaf := ca.Issue("bench")
+		m.access.CA, m.access.Cert, m.access.Key = ca.CA(), leaf.Cert, leaf.Key
+	})
 }
 
 // guard gives the load a user of its own, who may read and write all of its keys and nothing else.
@@ -110,14 +78,14 @@ func (r *runner) idle(ctx context.Context, m *member) (values, error) {
 	if err != nil {
 		return nil, err
 	}
-	before, err := proc.CPU(m.pid())
+	before, err := proc.CPU(m.PID())
 	if err != nil {
 		return nil, err
 	}
 	if err := pause(ctx, idleTime); err != nil {
 		return nil, err
 	}
-	after, err := proc.CPU(m.pid())
+	after, err := proc.CPU(m.PID())
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/launch"
 )
 
 // join adds a learner to a cluster, and promotes it as soon as the leader lets it.
@@ -39,7 +40,7 @@ func joinAndLeave(ctx context.Context, r *runner, g *group) (values, error) {
 		began := time.Now()
 		took, err := g.add(ctx, leader)
 		if err == nil {
-			err = g.nodes[size].awaitReady(ctx, time.Now())
+			err = g.nodes[size].awaitReady(ctx)
 		}
 		v[metricVoter], v[metricServing] = took.Seconds(), time.Since(began).Seconds()
 		return err
@@ -49,7 +50,7 @@ func joinAndLeave(ctx context.Context, r *runner, g *group) (values, error) {
 		return nil, err
 	}
 	if err != nil {
-		err = fmt.Errorf("%w; last log lines of the new member:\n%s", err, g.nodes[size].logTail())
+		err = fmt.Errorf("%w; last log lines of the new member:\n%s", err, g.nodes[size].Tail())
 	}
 	if err := g.removeLast(ctx, leader); err != nil {
 		r.report.Notes = append(r.report.Notes, "later rows may include the added member: "+err.Error())
@@ -68,43 +69,40 @@ func (g *group) removeLast(ctx context.Context, other *node) error {
 		list, err := other.cluster.MemberList(ctx, &etcdserverpb.MemberListRequest{})
 		last = err
 		for _, m := range list.GetMembers() {
-			if m.PeerURLs[0] == n.seat.peer {
+			if m.PeerURLs[0] == n.PeerURL {
 				_, last = other.cluster.MemberRemove(ctx, &etcdserverpb.MemberRemoveRequest{ID: m.ID})
 			}
 		}
 		return last == nil
 	})
 	if err != nil {
-		return fmt.Errorf("removing %s: %w; the last answer: %v", n.seat.name, err, last)
+		return fmt.Errorf("removing %s: %w; the last answer: %v", n.Name, err, last)
 	}
 	g.nodes = g.nodes[:len(g.nodes)-1]
-	if n.cmd != nil {
-		err = n.member.stop()
-	}
-	err = errors.Join(err, n.conn.Close(), os.RemoveAll(n.seat.dir))
+	err = errors.Join(n.Stop(), n.conn.Close(), os.RemoveAll(n.dir))
 	syscall.Sync() // or the next row's puts would wait while the space is freed
 	return err
 }
 
 // add makes the group one member larger, and returns how long it takes from the addition until the new one has a vote.
 func (g *group) add(ctx context.Context, leader *node) (time.Duration, error) {
-	if err := g.reserve(); err != nil {
+	if err := g.reserve(ctx); err != nil {
 		return 0, err
 	}
 	n := g.nodes[len(g.nodes)-1]
 	began := time.Now()
-	added, err := leader.cluster.MemberAdd(ctx, &etcdserverpb.MemberAddRequest{PeerURLs: []string{n.seat.peer}, IsLearner: true})
+	added, err := leader.cluster.MemberAdd(ctx, &etcdserverpb.MemberAddRequest{PeerURLs: []string{n.PeerURL}, IsLearner: true})
 	if err != nil {
 		return 0, fmt.Errorf("adding a learner: %w", err)
 	}
-	n.args = serverArgs(g.options, g.contender, n.seat, "--initial-cluster="+g.initial(), "--initial-cluster-state=existing")
-	if err := n.launch(); err != nil {
+	launch.Join(n.Member, added.Members)
+	if err := n.Launch(ctx); err != nil {
 		return 0, err
 	}
 	var last error
 	err = until(ctx, "a promotion", func() bool {
 		_, last = leader.cluster.MemberPromote(ctx, &etcdserverpb.MemberPromoteRequest{ID: added.Member.ID})
-		return last == nil || n.member.ended()
+		return last == nil || !n.Running()
 	})
 	if err == nil {
 		err = last

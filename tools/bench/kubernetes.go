@@ -10,10 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
-
-	"quoin.dev/quoin/tools/bench/load"
 )
 
 const (
@@ -35,16 +32,15 @@ type apiServer struct {
 func (r *runner) configMaps(ctx context.Context, m *member, row *row) (v values, err error) {
 	ctx, cancel := context.WithTimeout(ctx, apiServerTimeout)
 	defer cancel()
-	api, err := launchAPIServer(r.options.apiServer, m)
+	api, err := launchAPIServer(ctx, r.options, m)
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("%w; last log lines of the API server:\n%s", err, api.process.logTail())
+			err = fmt.Errorf("%w; last log lines of the API server:\n%s", err, api.process.Tail())
 		}
-		api.process.signal(syscall.SIGKILL)
-		err = errors.Join(err, api.process.stop())
+		err = errors.Join(err, api.process.Kill())
 	}()
 	if err := api.awaitReady(ctx); err != nil {
 		return nil, err
@@ -66,43 +62,35 @@ func (r *runner) configMaps(ctx context.Context, m *member, row *row) (v values,
 }
 
 // launchAPIServer starts an API server on loopback that keeps its data in store.
-func launchAPIServer(path string, store *member) (*apiServer, error) {
-	dir := filepath.Join(store.dir, "apiserver")
-	cert, key, tokens := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"), filepath.Join(dir, "tokens.csv")
-	token := rand.Text()
-	err := errors.Join(os.Mkdir(dir, 0o700), writeCertificate(cert, key), os.WriteFile(tokens, []byte(token+",bench,1,system:masters\n"), 0o600))
+func launchAPIServer(ctx context.Context, o *options, store *member) (*apiServer, error) {
+	p, err := newMember(ctx, o, contender{Path: o.apiServer}, "kube-apiserver", filepath.Join(store.dir, "apiserver"))
 	if err != nil {
 		return nil, err
 	}
-	secure, err := load.Access{Cert: cert, Key: key}.TLS()
+	token, tokens := rand.Text(), filepath.Join(p.dir, "tokens.csv")
+	if err := errors.Join(p.issueCertificate(), os.WriteFile(tokens, []byte(token+",bench,1,system:masters\n"), 0o600)); err != nil {
+		return nil, err
+	}
+	secure, err := p.access.TLS()
 	if err != nil {
 		return nil, err
 	}
-	ports, err := freePorts(1)
-	if err != nil {
-		return nil, err
-	}
-	host, port, _ := strings.Cut(ports[0], ":")
-	process := &member{name: "kube-apiserver", dir: dir, address: ports[0], args: []string{
-		path, "--etcd-servers=http://" + store.address, "--bind-address=" + host, "--advertise-address=" + host, "--secure-port=" + port,
+	host, port, _ := strings.Cut(p.address, ":")
+	cert, key := p.access.Cert, p.access.Key
+	p.Command = []string{
+		"--etcd-servers=" + store.ClientURL, "--bind-address=" + host, "--advertise-address=" + host, "--secure-port=" + port,
 		"--endpoint-reconciler-type=none", // the others reject a loopback address
 		"--tls-cert-file=" + cert, "--tls-private-key-file=" + key, "--token-auth-file=" + tokens, "--authorization-mode=RBAC",
-		"--service-account-issuer=https://" + ports[0], "--service-account-key-file=" + cert, "--service-account-signing-key-file=" + key,
-	}}
+		"--service-account-issuer=https://" + p.address, "--service-account-key-file=" + cert, "--service-account-signing-key-file=" + key,
+	}
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: secure, ForceAttemptHTTP2: true}}
-	return &apiServer{process: process, client: client, token: token}, process.launch()
+	return &apiServer{process: p, client: client, token: token}, p.Launch(ctx)
 }
 
 func (a *apiServer) awaitReady(ctx context.Context) error {
-	for {
-		err := errors.Join(a.call(ctx, http.MethodGet, "/readyz", ""), a.call(ctx, http.MethodGet, "/api/v1/namespaces/default", ""))
-		if err == nil {
-			return nil
-		}
-		if a.process.ended() || pause(ctx, apiServerPoll) != nil {
-			return fmt.Errorf("the API server did not become ready: %w", err)
-		}
-	}
+	return a.process.WaitUntil(ctx, apiServerPoll, func() error {
+		return errors.Join(a.call(ctx, http.MethodGet, "/readyz", ""), a.call(ctx, http.MethodGet, "/api/v1/namespaces/default", ""))
+	})
 }
 
 func (a *apiServer) call(ctx context.Context, method, path, body string) error {

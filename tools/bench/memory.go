@@ -35,7 +35,7 @@ func (r *runner) residentMemory(ctx context.Context, m *member, each int64) (val
 	if err := pause(ctx, settle); err != nil {
 		return nil, err
 	}
-	memory, err := proc.ReadMemory(m.pid())
+	memory, err := proc.ReadMemory(m.PID())
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (r *runner) rangeMemory(ctx context.Context, m *member, row *row) (values, 
 		return nil, err
 	}
 	spec := load.Spec{Address: m.address, Conns: 1, Clients: 1, Request: row.request, Ops: 1, Duration: jobTimeout}
-	rise, err := proc.MeasureRise(m.pid(), time.Millisecond, func() error {
+	rise, err := proc.MeasureRise(m.PID(), time.Millisecond, func() error {
 		res, err := generate(ctx, spec, r.progress.part, func() {})
 		if err != nil {
 			return err

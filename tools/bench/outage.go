@@ -110,7 +110,7 @@ func (r *runner) leaderEnds(ctx context.Context, g *group, end func(*node) error
 // restart starts a member that is down, and returns how long it takes to catch up.
 func (g *group) restart(ctx context.Context, n *node) (time.Duration, error) {
 	began := time.Now()
-	err := n.launch()
+	err := n.Launch(ctx)
 	if err == nil {
 		err = g.caughtUp(ctx, n)
 	}
@@ -119,13 +119,12 @@ func (g *group) restart(ctx context.Context, n *node) (time.Duration, error) {
 
 func leaderKill(ctx context.Context, r *runner, g *group) (values, error) {
 	return r.leaderEnds(ctx, g, func(leader *node) error {
-		leader.signal(syscall.SIGKILL)
-		return leader.member.stop()
+		return leader.Kill()
 	})
 }
 
 func leaderStop(ctx context.Context, r *runner, g *group) (values, error) {
-	return r.leaderEnds(ctx, g, func(leader *node) error { return leader.member.stop() })
+	return r.leaderEnds(ctx, g, func(leader *node) error { return leader.Stop() })
 }
 
 func moveLeader(ctx context.Context, r *runner, g *group) (values, error) {
@@ -155,7 +154,7 @@ func rollingRestart(ctx context.Context, r *runner, g *group) (values, error) {
 	gap, err := g.beside(ctx, func(w *writers) error {
 		for i, n := range g.nodes {
 			r.progress.part(float64(i) / float64(len(g.nodes)))
-			if err := n.member.stop(); err != nil {
+			if err := n.Stop(); err != nil {
 				return err
 			}
 			took, err := g.restart(ctx, n)

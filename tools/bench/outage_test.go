@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/build"
 )
 
 func TestGaugeFindsTheLongestGap(t *testing.T) {
@@ -137,7 +138,7 @@ func TestAgreedLeader(t *testing.T) {
 
 // TestOutageOfRealMembers plays the shortest of them, and then interrupts another one.
 func TestOutageOfRealMembers(t *testing.T) {
-	if _, err := repositoryRoot(); err != nil || testing.Short() {
+	if _, err := build.Root(); err != nil || testing.Short() {
 		t.Skip("builds and starts quoin, from a working tree")
 	}
 	server, err := binary(t.Context(), "quoin", t.TempDir())

@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
-	"slices"
 
 	"quoin.dev/quoin/tools/bench/load"
 )
@@ -50,36 +48,27 @@ func startProxied(ctx context.Context, o *options, backend, c contender, dir str
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, m.stop())
+			err = errors.Join(err, m.Stop())
 		}
 	}()
-	ports, err := freePorts(1)
+	proxy, err := newMember(ctx, o, c, "proxy", filepath.Join(dir, "proxy"))
 	if err != nil {
 		return nil, err
 	}
-	proxy := &member{name: c.Name, dir: filepath.Join(dir, "proxy"), address: ports[0]}
-	if err := os.MkdirAll(proxy.dir, 0o700); err != nil {
-		return nil, err
-	}
-	proxy.args = []string{
-		c.proxyPath(), "grpc-proxy", "start", "--endpoints=" + m.address, "--listen-addr=" + proxy.address,
-		"--advertise-client-url=" + proxy.address, "--data-dir=" + filepath.Join(proxy.dir, "data"),
-	}
-	if o.cpuProfile != "" {
-		proxy.args = append(proxy.args, "--enable-pprof")
-	}
+	proxy.Binary = c.proxyPath()
+	proxy.AsProxy([]string{m.ClientURL}, o.profileFlags()...)
 	if _, err := proxy.start(ctx); err != nil {
 		return nil, err
 	}
 	return &proxied{proxy: proxy, backend: m}, nil
 }
 
-func (p *proxied) stop() error { return errors.Join(p.proxy.stop(), p.backend.stop()) }
+func (p *proxied) Stop() error { return errors.Join(p.proxy.Stop(), p.backend.Stop()) }
 
-func (p *proxied) ended() bool { return p.proxy.ended() || p.backend.ended() }
+func (p *proxied) Running() bool { return p.proxy.Running() && p.backend.Running() }
 
-func (p *proxied) logTail() []byte {
-	return slices.Concat([]byte("proxy:\n"), p.proxy.logTail(), []byte("member:\n"), p.backend.logTail())
+func (p *proxied) Tail() string {
+	return "proxy:\n" + p.proxy.Tail() + "\nmember:\n" + p.backend.Tail()
 }
 
 func (p *proxied) measure(ctx context.Context, r *runner, row *row, round int) (values, error) {

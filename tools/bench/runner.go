@@ -98,9 +98,9 @@ func (r *runner) steps() int {
 
 // player is what a scene runs on: a server, or a cluster of them.
 type player interface {
-	stop() error
-	ended() bool // it is gone without having been asked to
-	logTail() []byte
+	Stop() error
+	Running() bool // it is gone without having been asked to
+	Tail() string
 	measure(ctx context.Context, r *runner, row *row, round int) (values, error)
 }
 
@@ -115,15 +115,17 @@ func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (er
 	if err := checkDisk(r.dir, *s); err != nil {
 		return err
 	}
+	ctx, releasePorts := context.WithCancel(ctx)
+	defer releasePorts()
 	p, err := r.cast(ctx, s, c, dir)
 	if err != nil {
 		return err
 	}
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("%w; last log lines of the server:\n%s", err, p.logTail())
+			err = fmt.Errorf("%w; last log lines of the server:\n%s", err, p.Tail())
 		}
-		err = errors.Join(err, p.stop())
+		err = errors.Join(err, p.Stop())
 	}()
 	rows := s.rows
 	if s.fill != nil {
@@ -137,7 +139,7 @@ func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (er
 			failed = append(failed, fmt.Errorf("row %s: %w", row.name, err))
 			r.progress.failed(row.name, c.Name, err)
 			independent := row.kind == kindLoad || row.kind == kindBackup || s.full && row.kind != kindFill && row.kind != kindBulkFill
-			if !independent || p.ended() || ctx.Err() != nil {
+			if !independent || !p.Running() || ctx.Err() != nil {
 				break // the later rows have nothing to run on
 			}
 			continue
@@ -213,7 +215,7 @@ func (r *runner) measure(ctx context.Context, m *member, row *row, round int) (v
 func (r *runner) load(ctx context.Context, m *member, row *row, round int) (values, error) {
 	o := r.options
 	spec := load.Spec{
-		Address: m.address, Access: m.access, PID: m.pid(), Conns: row.conns, Clients: row.clients, Request: row.request, Watch: row.watch,
+		Address: m.address, Access: m.access, PID: m.PID(), Conns: row.conns, Clients: row.clients, Request: row.request, Watch: row.watch,
 		Warmup: o.warmup, Duration: o.duration * max(row.stretch, 1), Seed: uint64(round + 1), Peers: r.peers, Stop: r.stop,
 	}
 	switch {
@@ -222,7 +224,7 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 	case o.ops > 0:
 		spec.Ops, spec.Warmup, spec.Duration = o.ops, 0, fillTimeout
 	}
-	if err := proc.ResetPeak(m.pid()); err != nil {
+	if err := proc.ResetPeak(m.PID()); err != nil {
 		return nil, err
 	}
 	profile := profiler{options: o, member: m, name: fmt.Sprintf("%s-%s-%d.pprof", row.name, m.name, round+1)}
@@ -241,7 +243,7 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 	if float64(res.Errors) > maxErrorPart*float64(res.Ops) {
 		return nil, fmt.Errorf("%d good answers and %d bad ones, the first of these: %s", res.Ops, res.Errors, res.FirstError)
 	}
-	memory, err := proc.ReadMemory(m.pid())
+	memory, err := proc.ReadMemory(m.PID())
 	if err != nil {
 		return nil, err
 	}
@@ -254,7 +256,7 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 
 func (r *runner) restart(ctx context.Context, m *member) (values, error) {
 	began := time.Now()
-	if err := m.stop(); err != nil {
+	if err := m.Stop(); err != nil {
 		return nil, err
 	}
 	stopped := time.Since(began)
@@ -262,7 +264,7 @@ func (r *runner) restart(ctx context.Context, m *member) (values, error) {
 	if err != nil {
 		return nil, err
 	}
-	memory, err := proc.ReadMemory(m.pid())
+	memory, err := proc.ReadMemory(m.PID())
 	if err != nil {
 		return nil, err
 	}

@@ -58,7 +58,7 @@ func TestServerThatDoesNotStart(t *testing.T) {
 	o := benchOptions(t, "put-1")
 	o.a, o.b = script, script
 	err := bench(t.Context(), o, new(strings.Builder))
-	if err == nil || !strings.Contains(err.Error(), "no such flag") || !strings.Contains(err.Error(), "exit status 3") {
+	if err == nil || !strings.Contains(err.Error(), "no such flag") || !strings.Contains(err.Error(), "code 3") {
 		t.Errorf("error = %v", err)
 	}
 	if left, err := os.ReadDir(o.dir); err != nil || len(left) > 0 {

@@ -65,12 +65,12 @@ func TestProxySoak(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() {
-		if err := p.stop(); err != nil {
+		if err := p.Stop(); err != nil {
 			t.Error(err)
 		}
 	}()
 	if err := p.soak(ctx, duration, t.Output()); err != nil {
-		t.Errorf("%v\nlast log lines of the %s", err, p.logTail())
+		t.Errorf("%v\nlast log lines of the %s", err, p.Tail())
 	}
 }
 
@@ -102,7 +102,7 @@ func (p *proxied) soak(ctx context.Context, duration time.Duration, out io.Write
 		return err
 	}
 	fmt.Fprintf(out, "%d connections, %d renewals, %d events\n", clients.connections.Load(), clients.renewals.Load(), clients.events.Load())
-	for name, pid := range map[string]int{"proxy": p.proxy.pid(), "member": p.backend.pid(), "clients": os.Getpid()} {
+	for name, pid := range map[string]int{"proxy": p.proxy.PID(), "member": p.backend.PID(), "clients": os.Getpid()} {
 		used, err := proc.CPU(pid)
 		if err != nil {
 			return err

@@ -10,9 +10,9 @@ import (
 
 // Access is how a server lets clients in. The zero value is without TLS and without a name.
 type Access struct {
-	// Cert and Key are PEM files of a certificate that both sides show; it vouches for itself.
-	Cert, Key string `json:",omitempty"`
-	Token     string `json:",omitempty"` // sent with each request
+	// CA, Cert and Key are PEM files: the trusted CA, and the certificate that both sides present.
+	CA, Cert, Key string `json:",omitempty"`
+	Token         string `json:",omitempty"` // sent with each request
 }
 
 // TLS are the settings of a client, nil without TLS.
@@ -24,13 +24,13 @@ func (a Access) TLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	authority, err := os.ReadFile(a.Cert)
+	authority, err := os.ReadFile(a.CA)
 	if err != nil {
 		return nil, err
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(authority) {
-		return nil, errors.New("no certificate in " + a.Cert)
+		return nil, errors.New("no certificate in " + a.CA)
 	}
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS13}, nil
 }
