@@ -145,8 +145,7 @@ func (s *Store) hash(ctx context.Context, rev, compacted int64) (HashKV, error) 
 
 // aliveAt returns, in ascending order, the rows up to limit that hold a key live at rev. any reports whether any key is live.
 func (s *Store) aliveAt(ctx context.Context, rev, limit int64) (rows []backend.Revision, any bool, err error) {
-	r := rangeReader{s: s, ctx: ctx, rev: rev}
-	r.pinned = true // by the caller
+	r := rangeReader{s: s, ctx: ctx, at: index.EndOf(rev), protected: true}
 	s.mu.RLock()
 	err = r.scan(func(_ []byte, m index.Meta) bool {
 		any = true

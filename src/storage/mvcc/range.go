@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -41,12 +42,36 @@ type RangeOptions struct {
 	CountOnly, KeysOnly bool
 	// NoCount leaves Count undefined for a range with a limit. At an old revision that avoids scanning the whole interval.
 	NoCount bool
+	// MaxBytes is like Limit for the total size of the key-values, except that the first one is always returned. It applies only
+	// to ranges in ascending key order. 0 or less = none.
+	MaxBytes int64
+	// Transient means that emit does not retain its argument, which lets Txn.Range reuse a buffer.
+	Transient bool
+	// Limiter bounds the work of the range. nil = unbounded.
+	Limiter Limiter
 	// The bounds are inclusive; 0 = none.
 	MinModRevision, MaxModRevision, MinCreateRevision, MaxCreateRevision int64
 
 	Order  SortOrder
 	Target SortTarget
 }
+
+// A Limiter bounds the work of ranges. Its methods are called on the goroutine of the range. Outside a transaction the store is not
+// locked during the calls.
+type Limiter interface {
+	// Visit is called after each chunk of the index with the number of keys visited, including deleted ones. If it returns false,
+	// the range fails with ErrLimit.
+	Visit(keys int) bool
+	// Allocate is called before a sort takes working memory, and with a negative size when it is done. If it returns false, the range
+	// fails with ErrLimit.
+	Allocate(bytes int64) bool
+	// Pace is called between the steps of a long range, outside a transaction only. It may sleep briefly.
+	Pace()
+}
+
+// ErrLimit means that a Limiter stopped a range. An emit function may return it too. The caller is expected to try again with
+// higher limits, so the range does not count in the metrics.
+var ErrLimit = errors.New("mvcc: the range exceeds its limits")
 
 // RangeInfo is what a range returns besides the key-values.
 type RangeInfo struct {
@@ -63,12 +88,14 @@ type RangeInfo struct {
 // chunkKeys is how many keys of the index a reader visits per lock acquisition; tests lower Store.chunkKeys.
 const chunkKeys = 1024
 
+// stepBytes is how much a reader emits between two pauses.
+const stepBytes = 256 << 10
+
 // Range reads [key, end): an empty end means key alone, a single zero byte means all keys from key on. emit gets each encoded
 // mvccpb.KeyValue in order; the bytes are valid during the call only. emit should not block on the network, because Range pins
-// old pages of the file. Errors: ErrCompacted, ErrFutureRevision, the context's, and emit's.
+// old pages of the file. Errors: ErrCompacted, ErrFutureRevision, ErrLimit, the context's, and emit's.
 func (s *Store) Range(ctx context.Context, key, end []byte, o RangeOptions, emit func(kv []byte) error) (RangeInfo, error) {
-	s.o.Meter.Ranges.Inc()
-	return (&rangeReader{s: s, ctx: ctx, o: o, emit: emit}).run(key, end)
+	return (&rangeReader{s: s, ctx: ctx, o: o, emit: emit}).metered(key, end)
 }
 
 // interval is [from, to); to nil means to the end.
@@ -92,30 +119,41 @@ type entry struct {
 	key                  []byte // owned by the index; stays valid
 	mod, create, version int64
 	sub                  int32
+	rowBytes             uint32
 	leased               bool
 }
 
 func newEntry(key []byte, m index.Meta) entry {
-	return entry{key: key, mod: m.Mod.Main, sub: m.Mod.Sub, create: m.Create.Main, version: m.Version, leased: m.Leased}
+	return entry{key: key, mod: m.Mod.Main, sub: m.Mod.Sub, create: m.Create.Main, version: m.Version, rowBytes: m.RowBytes, leased: m.Leased}
+}
+
+// keyOnly returns the key-value of a keys-only result.
+func (e *entry) keyOnly(lease int64) keyValue {
+	return keyValue{key: e.key, create: e.create, mod: e.mod, version: e.version, lease: lease}
 }
 
 // rangeReader executes one range request. Outside a transaction it read-locks the store for one small chunk at a time and opens
 // its own views.
 type rangeReader struct {
 	s    *Store
-	txn  *Txn
+	txn  *Txn // nil outside a transaction
+	base *Pin // the current state for this reader; nil means the store's
 	ctx  context.Context
 	o    RangeOptions
 	emit func([]byte) error
+	cost *Cost // if set, the reader measures the rows instead of reading them
 
 	in   interval
-	rev  int64
-	head bool // rev is the newest revision that the index has
+	at   index.Rev // the last change that the reader sees
+	head bool      // the index has no change after at
 	info RangeInfo
 
-	pinned  bool
-	view    *backend.View
-	scratch []byte
+	protected bool // somebody else's pin keeps at readable
+	pinned    bool
+	view      *backend.View
+	scratch   []byte
+	stepBytes int // emitted since the last pause
+	pauses    int
 }
 
 var chunks = sync.Pool{New: func() any { c := make([]entry, 0, chunkKeys); return &c }}
@@ -135,8 +173,8 @@ func (r *rangeReader) unlock() {
 // pin keeps the revision readable after the lock is released; the caller holds the lock. A transaction needs no pin, since
 // compactions come from its own goroutine.
 func (r *rangeReader) pin() {
-	if r.txn == nil && !r.pinned {
-		r.s.pins.add(r.rev)
+	if r.txn == nil && !r.pinned && !r.protected {
+		r.s.pins.add(r.at.Main)
 		r.pinned = true
 	}
 }
@@ -144,17 +182,7 @@ func (r *rangeReader) pin() {
 func (r *rangeReader) close() {
 	r.closeView()
 	if r.pinned {
-		r.s.pins.remove(r.rev)
-	}
-}
-
-// openView requires the revision to be pinned, so that any later view has its rows. Do not call it under the lock: it blocks
-// while the mmap grows, and that waits for other goroutines' views.
-func (r *rangeReader) openView() {
-	if r.txn != nil {
-		r.txn.openView()
-	} else if r.view == nil {
-		r.view = r.s.b.View()
+		r.s.pins.remove(r.at.Main)
 	}
 }
 
@@ -165,9 +193,28 @@ func (r *rangeReader) closeView() {
 	}
 }
 
+// pause ends a step of a long range. It invalidates the rows that were read, except in a transaction.
+func (r *rangeReader) pause() error {
+	r.closeView()
+	r.stepBytes = 0
+	r.pauses++
+	if r.o.Limiter != nil && r.txn == nil {
+		r.o.Limiter.Pace()
+	}
+	if err := r.ctx.Err(); err != nil {
+		return fmt.Errorf("range: %w", err)
+	}
+	return nil
+}
+
+// row requires the revision to be pinned, so that any later view has its rows. Do not call it under the lock: opening a view
+// blocks while the mmap grows, and that waits for other goroutines' views.
 func (r *rangeReader) row(e *entry) []byte {
 	if r.txn != nil {
 		return r.txn.row(e)
+	}
+	if r.view == nil {
+		r.view = r.s.b.View()
 	}
 	return mustRow(r.view, e)
 }
@@ -182,21 +229,22 @@ func mustRow(v *backend.View, e *entry) []byte {
 	return raw
 }
 
+func (r *rangeReader) metered(key, end []byte) (RangeInfo, error) {
+	info, err := r.run(key, end)
+	if !errors.Is(err, ErrLimit) {
+		r.s.o.Meter.Ranges.Inc()
+	}
+	return info, err
+}
+
 func (r *rangeReader) run(key, end []byte) (RangeInfo, error) {
 	defer r.close()
 	r.in = newInterval(key, end)
 	r.lock()
-	r.info.Revision = r.s.current.Load()
-	if r.txn != nil {
-		r.info.Revision = r.txn.Revision()
-	}
-	rev, err := r.s.revision(r.o.Revision, r.info.Revision)
-	if err != nil {
-		r.unlock()
-		return RangeInfo{Revision: r.info.Revision}, err
-	}
-	r.rev, r.head = rev, rev == r.info.Revision
+	err := r.locate()
 	switch {
+	case err != nil:
+		r.unlock()
 	case r.in.single:
 		err = r.single()
 	case r.o.CountOnly:
@@ -209,10 +257,32 @@ func (r *rangeReader) run(key, end []byte) (RangeInfo, error) {
 	return r.info, err
 }
 
+// locate finds the position to read at; the caller holds the lock.
+func (r *rangeReader) locate() error {
+	current := r.s.current.Load()
+	if r.txn != nil {
+		current = r.txn.Revision()
+	}
+	r.info.Revision = current
+	if r.base != nil {
+		r.info.Revision = r.base.Revision()
+		r.at, r.protected = r.base.position(r.o.Revision)
+	}
+	if !r.protected {
+		rev, err := r.s.revision(r.o.Revision, r.info.Revision)
+		if err != nil {
+			return err
+		}
+		r.at = index.EndOf(rev)
+	}
+	r.head = r.at == index.EndOf(current)
+	return nil
+}
+
 // Each of the following is entered with the lock held and returns without it.
 
 func (r *rangeReader) single() error {
-	m, ok := r.s.index.Get(r.in.from, r.rev)
+	m, ok := r.s.index.GetAt(r.in.from, r.at)
 	if !ok {
 		r.unlock()
 		return nil
@@ -226,9 +296,6 @@ func (r *rangeReader) single() error {
 	r.unlock()
 	if !wanted {
 		return nil
-	}
-	if r.needsRow(&e) {
-		r.openView()
 	}
 	return r.put(&e)
 }
@@ -249,11 +316,14 @@ func (r *rangeReader) count() error {
 // called after each chunk without the lock.
 func (r *rangeReader) scan(fn func(key []byte, m index.Meta) bool, between func() error) error {
 	for from := r.in.from; ; {
-		next, done := r.s.index.Scan(from, r.in.to, r.rev, r.s.chunkKeys, fn)
+		next, visited, done := r.s.index.ScanAt(from, r.in.to, r.at, r.s.chunkKeys, fn)
 		if !done {
 			r.pin()
 		}
 		r.unlock()
+		if r.o.Limiter != nil && !r.o.Limiter.Visit(visited) {
+			return ErrLimit
+		}
 		if between != nil {
 			if err := between(); err != nil {
 				return err
@@ -262,29 +332,30 @@ func (r *rangeReader) scan(fn func(key []byte, m index.Meta) bool, between func(
 		if done {
 			return nil
 		}
-		if err := r.ctx.Err(); err != nil {
-			return fmt.Errorf("range: %w", err)
+		if err := r.pause(); err != nil {
+			return err
 		}
 		from = next
 		r.lock()
 	}
 }
 
-// stream emits in key order while it scans.
-func (r *rangeReader) stream() error {
+// each calls fn without the lock for the keys that pass the filters, in key order, and sets Count. It stops after limit keys or at
+// maxBytes, where those are positive, and then sets More if another key follows.
+func (r *rangeReader) each(limit, maxBytes int64, fn func(*entry) error) error {
 	counted := r.head || r.o.NoCount
 	if r.head && !r.o.NoCount {
 		r.info.Count = r.s.index.CountLatest(r.in.from, r.in.to)
 	}
 	pool := chunks.Get().(*[]entry)
-	chunk := (*pool)[:0]
+	chunk, used := (*pool)[:0], 0
 	defer func() {
-		clear(chunk[:cap(chunk)])
+		clear(chunk[:max(used, len(chunk))])
 		*pool = chunk[:0]
 		chunks.Put(pool)
 	}()
 	r.pin()
-	taken, rows := int64(0), false
+	var taken, bytes int64
 	return r.scan(func(key []byte, m index.Meta) bool {
 		if !counted {
 			r.info.Count++
@@ -293,28 +364,29 @@ func (r *rangeReader) stream() error {
 		if r.info.More || !r.wanted(&e) {
 			return true
 		}
-		if r.o.Limit > 0 && taken == r.o.Limit {
+		if maxBytes > 0 {
+			bytes += r.size(&e)
+		}
+		if taken > 0 && (taken == limit || maxBytes > 0 && bytes > maxBytes) {
 			r.info.More = true
 			return !counted
 		}
 		taken++
 		chunk = append(chunk, e)
-		rows = rows || r.needsRow(&e)
 		return true
 	}, func() error {
-		if rows {
-			r.openView()
-		}
 		for i := range chunk {
-			if err := r.put(&chunk[i]); err != nil {
+			if err := fn(&chunk[i]); err != nil {
 				return err
 			}
 		}
-		chunk, rows = chunk[:0], false
-		r.closeView()
+		chunk, used = chunk[:0], max(used, len(chunk))
 		return nil
 	})
 }
+
+// stream emits in key order while it scans.
+func (r *rangeReader) stream() error { return r.each(r.o.Limit, r.o.MaxBytes, r.put) }
 
 func (r *rangeReader) wanted(e *entry) bool {
 	o := &r.o
@@ -322,25 +394,35 @@ func (r *rangeReader) wanted(e *entry) bool {
 		(o.MaxCreateRevision == 0 || e.create <= o.MaxCreateRevision) && (o.MinCreateRevision == 0 || e.create >= o.MinCreateRevision)
 }
 
-// needsRow reports whether the row must be read. The index has everything for a keys-only result except the lease id (etcd#22209).
-func (r *rangeReader) needsRow(e *entry) bool { return !r.o.KeysOnly || e.leased }
-
+// put emits one key-value.
 func (r *rangeReader) put(e *entry) error {
-	var raw []byte
-	switch {
-	case !r.o.KeysOnly:
-		raw = r.row(e)
-	default:
-		kv := keyValue{key: e.key, create: e.create, mod: e.mod, version: e.version}
-		if e.leased {
-			kv.lease = LeaseID(r.row(e))
-		}
-		if r.txn != nil {
-			r.scratch = nil // what a transaction emits stays valid until its end
-		}
-		r.scratch = kv.appendTo(r.scratch[:0])
-		raw = r.scratch
+	if r.cost != nil {
+		r.cost.add(r.size(e))
+		return nil
 	}
+	if r.stepBytes >= stepBytes {
+		if err := r.pause(); err != nil {
+			return err
+		}
+	}
+	raw := r.encoded(e)
+	r.stepBytes += len(raw)
 	r.info.Kvs++
 	return r.emit(raw)
+}
+
+func (r *rangeReader) encoded(e *entry) []byte {
+	if !r.o.KeysOnly {
+		return r.row(e)
+	}
+	// The index has everything for a keys-only result except the lease id (etcd#22209).
+	kv := e.keyOnly(0)
+	if e.leased {
+		kv.lease = LeaseID(r.row(e))
+	}
+	if r.txn != nil && !r.o.Transient {
+		r.scratch = nil // what a transaction emits stays valid until its end
+	}
+	r.scratch = kv.appendTo(r.scratch[:0])
+	return r.scratch
 }

@@ -167,9 +167,15 @@ func (m *model) rangeOf(key, end []byte, current int64, o RangeOptions) (info Ra
 	if o.Limit > 0 && int64(len(rows)) > o.Limit {
 		rows, info.More = rows[:o.Limit], true
 	}
+	total := int64(0)
 	for _, r := range rows {
 		if o.KeysOnly {
 			r.value = ""
+		}
+		total += int64(len(r.encoded()))
+		if o.MaxBytes > 0 && total > o.MaxBytes && len(kvs) > 0 && o.Target == ByKey && o.Order != Descend {
+			info.More = true
+			break
 		}
 		kvs = append(kvs, string(r.encoded()))
 	}
@@ -191,6 +197,7 @@ type twin struct {
 	committed map[uint64]*model // the model after each commit
 	pending   []<-chan struct{} // compactions
 	inTxn     bool
+	pins      []pinned
 }
 
 func (w *twin) open() {
@@ -246,15 +253,26 @@ func (w *twin) options(current int64) RangeOptions {
 	if r.IntN(2) == 0 {
 		o.Order, o.Target = SortOrder(r.IntN(3)), SortTarget(r.IntN(5))
 	}
+	if !o.KeysOnly && r.IntN(4) == 0 {
+		o.MaxBytes = r.Int64N(150)
+	}
 	return o
 }
 
 type ranging func(ctx context.Context, key, end []byte, o RangeOptions, emit func([]byte) error) (RangeInfo, error)
 
-func (w *twin) compare(do ranging, current int64) {
+type measuring func(ctx context.Context, key, end []byte, o RangeOptions) (Cost, error)
+
+// compare checks a random range against m, and its cost unless measure is nil.
+func (w *twin) compare(m *model, do ranging, measure measuring, current int64) {
 	w.t.Helper()
 	key := w.key()
 	end, o := w.end(key), w.options(current)
+	if o.Revision > 0 && o.Revision < m.compacted && o.Revision >= w.m.compacted {
+		o.Revision = 0 // not pinned, but still readable
+	}
+	limiter := new(recorder)
+	o.Limiter = limiter
 	var got []string
 	var raws [][]byte
 	info, err := do(context.Background(), key, end, o, func(kv []byte) error {
@@ -268,10 +286,47 @@ func (w *twin) compare(do ranging, current int64) {
 			}
 		}
 	}
-	wantInfo, want, wantErr := w.m.rangeOf(key, end, current, o)
+	wantInfo, want, wantErr := m.rangeOf(key, end, current, o)
 	if info != wantInfo || !errors.Is(err, wantErr) || !slices.Equal(got, want) {
 		w.t.Fatalf("range [%q,%q) %+v:\n got %+v %v %q\nwant %+v %v %q", key, end, o, info, err, got, wantInfo, wantErr, want)
 	}
+	if measure == nil {
+		return
+	}
+	cost, err := measure(context.Background(), key, end, o)
+	exact := Cost{WorkBytes: limiter.peakBytes}
+	for _, kv := range got {
+		exact.add(int64(len(kv)))
+	}
+	if cost.Bytes > exact.Bytes && (o.KeysOnly || o.Target == ByValue && info.More) {
+		cost.Bytes = exact.Bytes
+	}
+	if !errors.Is(err, wantErr) || cost != exact || limiter.bytes != 0 {
+		w.t.Fatalf("cost of [%q,%q) %+v: %+v %v, want %+v; %d bytes are not released", key, end, o, cost, err, exact, limiter.bytes)
+	}
+}
+
+// pinned is a Pin and the model of its state.
+type pinned struct {
+	*Pin
+	m *model
+}
+
+func (w *twin) keep(p *Pin, oldest int64) {
+	m := w.m.clone()
+	m.compacted = oldest
+	w.pins = append(w.pins, pinned{p, m})
+}
+
+// unpin reads the pinned states and releases them.
+func (w *twin) unpin() {
+	for _, p := range w.pins {
+		for range 4 {
+			w.compare(p.m, p.Range, p.Measure, p.Revision())
+		}
+		p.Release()
+	}
+	w.pins = nil
 }
 
 func (w *twin) txn() {
@@ -283,7 +338,10 @@ func (w *twin) txn() {
 		return main - 1
 	}
 	for range w.r.IntN(5) {
-		switch w.r.IntN(5) {
+		switch w.r.IntN(6) {
+		case 5:
+			oldest := max(main-1-w.r.Int64N(10), w.m.compacted, 1)
+			w.keep(txn.Pin(oldest), oldest)
 		case 0, 1:
 			key, value, lease := w.key(), fmt.Sprint(w.r.IntN(50)), int64(0)
 			if w.r.IntN(4) == 0 {
@@ -302,7 +360,7 @@ func (w *twin) txn() {
 			sub += n
 		case 3:
 			w.inTxn = true
-			w.compare(txn.Range, current())
+			w.compare(w.m, txn.Range, nil, current())
 			w.inTxn = false
 		case 4:
 			key := w.key()
@@ -351,6 +409,7 @@ func (w *twin) compact() {
 }
 
 func (w *twin) await() {
+	w.unpin()
 	for _, done := range w.pending {
 		select {
 		case <-done:
@@ -404,6 +463,7 @@ func (w *twin) space() {
 }
 
 func (w *twin) hash() {
+	w.unpin() // the hash of a compaction waits for older pins
 	rev := w.r.Int64N(w.m.current + 2)
 	got, err := w.s.HashKV(rev)
 	at := rev
@@ -446,6 +506,7 @@ func (w *twin) checkLeases() {
 
 // reopen ends the process in one of three ways; after a crash the model goes back to what the file covers.
 func (w *twin) reopen() {
+	w.unpin()
 	crash := w.r.IntN(2) == 0
 	if !crash {
 		w.commit()
@@ -480,7 +541,10 @@ func TestStoreAgainstModel(t *testing.T) {
 				case n < 8:
 					w.txn()
 				case n < 14:
-					w.compare(w.s.Range, w.m.current)
+					w.compare(w.m, w.s.Range, w.s.Measure, w.m.current)
+					if w.r.IntN(10) == 0 {
+						w.keep(w.s.Pin(), w.m.current)
+					}
 				case n < 16:
 					w.commit()
 				case n < 17:

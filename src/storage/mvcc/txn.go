@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"quoin.dev/storage/backend"
@@ -101,8 +102,17 @@ func (t *Txn) row(e *entry) []byte {
 
 // Range is Store.Range as the transaction sees it: its own changes are at Revision. The emitted bytes stay valid until End.
 func (t *Txn) Range(ctx context.Context, key, end []byte, o RangeOptions, emit func(kv []byte) error) (RangeInfo, error) {
-	t.done.ranges++
-	return (&rangeReader{s: t.s, txn: t, ctx: ctx, o: o, emit: emit}).run(key, end)
+	info, err := (&rangeReader{s: t.s, txn: t, ctx: ctx, o: o, emit: emit}).run(key, end)
+	if !errors.Is(err, ErrLimit) {
+		t.done.ranges++
+	}
+	return info, err
+}
+
+// Count returns the number of keys in [key, end) as of now, in logarithmic time.
+func (t *Txn) Count(key, end []byte) int64 {
+	info, _ := (&rangeReader{s: t.s, txn: t, o: RangeOptions{CountOnly: true}}).run(key, end) // the current revision is always readable
+	return info.Count
 }
 
 // Entry is a key as the transaction sees it.
@@ -149,10 +159,10 @@ func (t *Txn) Each(key, end []byte, fn func(Entry) bool) {
 }
 
 func (t *Txn) collect(key, end []byte) (all []entry) {
-	r := rangeReader{s: t.s, txn: t, ctx: context.Background(), in: newInterval(key, end), rev: t.Revision()}
+	r := rangeReader{s: t.s, txn: t, ctx: context.Background(), in: newInterval(key, end), at: index.EndOf(t.Revision())}
 	r.lock()
 	if r.in.single {
-		m, ok := t.s.index.Get(key, r.rev)
+		m, ok := t.s.index.GetAt(key, r.at)
 		r.unlock()
 		if ok {
 			all = append(all, newEntry(key, m))

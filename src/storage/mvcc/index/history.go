@@ -77,22 +77,22 @@ func (x *Index) oldRevMeta(p *oldRev) Meta {
 	return m
 }
 
-// metaAt returns what the key of r was at atRev; false when it did not exist.
-func (x *Index) metaAt(r record, atRev int64) (Meta, bool) {
-	if r.modMain() <= atRev {
+// metaAt returns what the key of r was at a position; false when it did not exist.
+func (x *Index) metaAt(r record, at Rev) (Meta, bool) {
+	if !r.mod().after(at) {
 		if r.tombstone() {
 			return Meta{}, false
 		}
 		return r.meta(), true
 	}
-	return x.oldRevAt(r.history(), atRev)
+	return x.oldRevAt(r.history(), at)
 }
 
-// oldRevAt returns what a key was at atRev, according to its superseded revisions from front on.
-func (x *Index) oldRevAt(front uint32, atRev int64) (Meta, bool) {
+// oldRevAt returns what a key was at a position, according to its superseded revisions from front on.
+func (x *Index) oldRevAt(front uint32, at Rev) (Meta, bool) {
 	for id := front; id != 0; {
 		p := x.oldRevs.at(id)
-		if p.main <= atRev {
+		if !(Rev{Main: p.main, Sub: p.sub}).after(at) {
 			if p.generation == generationNone {
 				return Meta{}, false
 			}

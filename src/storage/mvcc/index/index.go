@@ -1,6 +1,9 @@
 package index
 
-import "fmt"
+import (
+	"fmt"
+	"math"
+)
 
 // Rev is the revision of one change: the transaction it belongs to, and its place among the changes of that transaction.
 type Rev struct {
@@ -9,6 +12,9 @@ type Rev struct {
 }
 
 func (r Rev) after(o Rev) bool { return r.Main > o.Main || r.Main == o.Main && r.Sub > o.Sub }
+
+// EndOf returns the position after all changes of a main revision.
+func EndOf(main int64) Rev { return Rev{Main: main, Sub: math.MaxInt32} }
 
 // Meta describes one key at one revision.
 // A tombstone carries Mod only: the other fields are zero.
@@ -134,13 +140,16 @@ func (x *Index) replace(p *path, l *leaf, pos int, r record, m Meta) {
 }
 
 // Get returns the key as of main revision atRev; false when it did not exist or was deleted then.
-func (x *Index) Get(key []byte, atRev int64) (Meta, bool) {
+func (x *Index) Get(key []byte, atRev int64) (Meta, bool) { return x.GetAt(key, EndOf(atRev)) }
+
+// GetAt is like Get for a position that may be within a transaction. It sees the changes up to and including at.
+func (x *Index) GetAt(key []byte, at Rev) (Meta, bool) {
 	var p path
 	l, pos, found := x.locate(key, &p)
 	if !found {
 		return Meta{}, false
 	}
-	return x.metaAt(x.arena.record(l.entries[pos].ref()), atRev)
+	return x.metaAt(x.arena.record(l.entries[pos].ref()), at)
 }
 
 // Latest returns the newest revision of key, which may be a tombstone; false when the index has no revision of it.

@@ -43,6 +43,10 @@ func (r record) version() int64           { return int64(binary.LittleEndian.Uin
 func (r record) size() size               { return size(binary.LittleEndian.Uint16(r[24:])) }
 func (r record) setHistory(oldRev uint32) { binary.LittleEndian.PutUint32(r[4:], oldRev) }
 
+func (r record) mod() Rev {
+	return Rev{Main: r.modMain(), Sub: int32(binary.LittleEndian.Uint32(r[32:]))}
+}
+
 func (r record) create() Rev {
 	return Rev{Main: int64(binary.LittleEndian.Uint64(r[16:])), Sub: int32(binary.LittleEndian.Uint32(r[36:]))}
 }
@@ -56,7 +60,7 @@ func (r record) meta() Meta {
 	_ = r[recordHeadBytes-1]
 	word := r.word()
 	return Meta{
-		Mod:       Rev{Main: r.modMain(), Sub: int32(binary.LittleEndian.Uint32(r[32:]))},
+		Mod:       r.mod(),
 		Create:    r.create(),
 		Version:   r.version(),
 		Tombstone: word&blockTombstone != 0,

@@ -10,8 +10,14 @@ import (
 // Scan visits at most max keys, counting those that did not exist at atRev; max <= 0 means no limit. At the limit it returns
 // the key to resume from and false. It returns true when the range is exhausted or fn returned false.
 func (x *Index) Scan(from, to []byte, atRev int64, max int, fn func(key []byte, m Meta) bool) (next []byte, done bool) {
+	next, _, done = x.ScanAt(from, to, EndOf(atRev), max, fn)
+	return next, done
+}
+
+// ScanAt is like Scan for a position as in GetAt. It also returns how many keys it visited.
+func (x *Index) ScanAt(from, to []byte, at Rev, max int, fn func(key []byte, m Meta) bool) (next []byte, visited int, done bool) {
 	if to != nil && bytes.Compare(from, to) >= 0 {
-		return nil, true
+		return nil, 0, true
 	}
 	if max <= 0 {
 		max = math.MaxInt
@@ -25,31 +31,32 @@ func (x *Index) Scan(from, to []byte, atRev int64, max int, fn func(key []byte, 
 			last = true
 		}
 		stop := end
-		if end-pos > max {
-			stop = pos + max
+		if end-pos > max-visited {
+			stop = pos + max - visited
 		}
-		max -= stop - pos
-		if !x.scanLeaf(l, pos, stop, atRev, fn) {
-			return nil, true
-		}
-		if stop < end {
-			return x.arena.key(l.entries[stop].ref()), false
-		}
-		if last {
-			return nil, true
+		reached, more := x.scanLeaf(l, pos, stop, at, fn)
+		visited += reached - pos
+		switch {
+		case !more:
+			return nil, visited, true
+		case stop < end:
+			return x.arena.key(l.entries[stop].ref()), visited, false
+		case last:
+			return nil, visited, true
 		}
 		l = x.leaves.at(l.next)
 		pos = 0
 	}
 }
 
-// scanLeaf calls fn for those of the keys pos to end-1 of a leaf that exist at atRev; false when fn returned false.
-func (x *Index) scanLeaf(l *leaf, pos, end int, atRev int64, fn func(key []byte, m Meta) bool) bool {
-	// Bit i of latestVisible is set if the newest revision of key i is the one visible at atRev. Computing it up front lets the
+// scanLeaf calls fn for those of the keys pos to end-1 of a leaf that exist at the position at. It returns the end
+// of the keys that it visited, and false when fn returned false.
+func (x *Index) scanLeaf(l *leaf, pos, end int, at Rev, fn func(key []byte, m Meta) bool) (reached int, more bool) {
+	// Bit i of latestVisible is set if the newest revision of key i is the visible one. Computing it up front lets the
 	// CPU overlap the loads of all records. Between calls of fn, each load would stall separately.
 	latestVisible := uint64(0)
 	for i := pos; i < end; i++ {
-		if x.arena.record(l.entries[i].ref()).modMain() <= atRev {
+		if !x.arena.record(l.entries[i].ref()).mod().after(at) {
 			latestVisible |= 1 << i
 		}
 	}
@@ -63,13 +70,13 @@ func (x *Index) scanLeaf(l *leaf, pos, end int, atRev int64, fn func(key []byte,
 		if latestVisible&bit != 0 {
 			m = r.meta()
 		} else {
-			m, ok = x.oldRevAt(r.history(), atRev)
+			m, ok = x.oldRevAt(r.history(), at)
 		}
 		if ok && !fn(r.key(), m) {
-			return false
+			return i + 1, false
 		}
 	}
-	return true
+	return end, true
 }
 
 // CountLatest returns how many keys in [from, to) exist at head; to nil means to the end.
