@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
+	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -430,7 +431,7 @@ func outcomes(t *testing.T, conn *grpc.ClientConn) (all []string) {
 // by the common names of their certificates, by passwords, which win over certificates, or not at all.
 func TestAccess(t *testing.T) {
 	t.Parallel()
-	a := lab.NewAuthority(t)
+	a := certtest.New(t, "ca")
 	clusters := map[lab.Kind]*lab.Cluster{}
 	for _, kind := range []lab.Kind{lab.Etcd, lab.Subject(t)} {
 		if clusters[kind] == nil {
@@ -439,9 +440,9 @@ func TestAccess(t *testing.T) {
 			furnishAuth(t, clusters[kind].Members[0])
 		}
 	}
-	certificates := map[string]lab.Certificate{}
+	certificates := map[string]certtest.Leaf{}
 	for _, cn := range []string{"root", "alice", "bob", "carol", "stranger"} {
-		certificates[cn] = a.Issue(t, cn)
+		certificates[cn] = a.Issue(cn)
 	}
 	for _, who := range []struct{ certificate, user, token string }{
 		{certificate: "alice"}, {certificate: "bob"}, {certificate: "carol"}, {certificate: "stranger"}, {certificate: "root"},
@@ -479,7 +480,7 @@ func TestAccess(t *testing.T) {
 }
 
 // gatewayIgnoresCertificates asks over HTTP with the certificate of root: what arrives in JSON is the gateway's own call.
-func gatewayIgnoresCertificates(t *testing.T, a *lab.Authority, m *lab.Member, kind lab.Kind, root lab.Certificate) {
+func gatewayIgnoresCertificates(t *testing.T, a *certtest.Authority, m *lab.Member, kind lab.Kind, root certtest.Leaf) {
 	t.Helper()
 	config := m.TLSAs(lab.Identity{Certificate: &root})
 	said := post(t, config, m.ClientURL+"/v3/kv/range", `{"key":"c2VjcmV0"}`)

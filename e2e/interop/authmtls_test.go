@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -98,10 +99,10 @@ func (m *minutes) useKeys(ctx context.Context, who string, c *clientv3.Client) {
 func authOverTLS(t *testing.T, kind lab.Kind) []string {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	a := lab.NewAuthority(t)
+	a := certtest.New(t, "ca")
 	cluster := lab.PrepareSecureCluster(t, a, 3, append([]string{"--client-cert-auth", "--bcrypt-cost=4"}, patient...)...)
 	cluster.Start(t, kind, kind, kind)
-	certificate := func(cn string) *lab.Certificate { c := a.Issue(t, cn); return &c }
+	certificate := func(cn string) *certtest.Leaf { c := a.Issue(cn); return &c }
 	root := certificate("root")
 	var roots []*clientv3.Client
 	var endpoints []string
@@ -112,7 +113,7 @@ func authOverTLS(t *testing.T, kind lab.Kind) []string {
 	m := &minutes{}
 	for _, line := range []string{"user add root:root-pw", "user grant-role root root", "role add root", "user grant-role root root", "auth enable", "auth status"} {
 		o := lab.Run(t, "etcdctl", "", append([]string{
-			"--endpoints=" + strings.Join(endpoints, ","), "--cacert=" + a.CAFile, "--cert=" + root.CertFile, "--key=" + root.KeyFile,
+			"--endpoints=" + strings.Join(endpoints, ","), "--cacert=" + a.CA(), "--cert=" + root.Cert, "--key=" + root.Key,
 			"--dial-timeout=20s", "--command-timeout=20s",
 		}, strings.Fields(line)...)...)
 		out := strings.ReplaceAll(o.Stdout, "AuthRevision", "revision")

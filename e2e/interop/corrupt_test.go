@@ -84,7 +84,7 @@ func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 					for _, m := range cluster.Members {
 						if m.Kind == lab.Quoin {
 							compared := fmt.Sprintf(`"finished compaction hash check","compact-revision":%d,"number-of-peers-checked":2`, head-int64(round))
-							eventually(t, m.Name+" has compared "+compared, func() bool { return strings.Contains(m.Log(t), compared) })
+							eventually(t, m.Name+" has compared "+compared, func() bool { return strings.Contains(m.Log(), compared) })
 						}
 					}
 				}

@@ -96,6 +96,7 @@ require (
 	quoin.dev/api v0.1.0
 	quoin.dev/client v0.1.0
 	quoin.dev/pkg v0.1.0
+	quoin.dev/quoin v0.1.0
 	quoin.dev/server v0.1.0
 	quoin.dev/storage v0.1.0 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
@@ -106,6 +107,8 @@ replace quoin.dev/api => ../../src/api
 replace quoin.dev/client => ../../src/client
 
 replace quoin.dev/pkg => ../../src/pkg
+
+replace quoin.dev/quoin => ../..
 
 replace quoin.dev/server => ../../src/server
 

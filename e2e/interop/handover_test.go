@@ -59,9 +59,9 @@ func furnish(t *testing.T, m *lab.Member) *estate {
 	t.Helper()
 	e := &estate{w: newWriter(seed(t))}
 	e.w.write(t, m, 250)
-	gone := addMember(t, m, &lab.Member{PeerURL: "http://127.0.0.1:1"}, true)
+	gone := addMember(t, m, lab.Absent("http://127.0.0.1:1"), true)
 	removeMember(t, m, gone)
-	id := addMember(t, m, &lab.Member{PeerURL: "http://127.0.0.1:2"}, true)
+	id := addMember(t, m, lab.Absent("http://127.0.0.1:2"), true)
 	must[*pb.MemberUpdateResponse](t)(pb.NewClusterClient(m.Conn(t)).MemberUpdate(deadline(t), &pb.MemberUpdateRequest{
 		ID: id, PeerURLs: []string{"http://127.0.0.1:3"},
 	}))

@@ -21,7 +21,7 @@ func TestEmptiedMemberAmongEtcdIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	lost.Refuses(t, lab.Quoin)
-	if log := lost.Log(t); !strings.Contains(log, "has already been bootstrapped") || !strings.Contains(log, "remove it from the cluster") {
+	if log := lost.Log(); !strings.Contains(log, "has already been bootstrapped") || !strings.Contains(log, "remove it from the cluster") {
 		t.Errorf("the log does not name the next step:\n%s", log)
 	}
 }

@@ -237,7 +237,7 @@ func memberRules(t *testing.T, c *lab.Cluster) (said []string) {
 		_, err := at(m).MemberUpdate(deadline(t), &pb.MemberUpdateRequest{ID: id, PeerURLs: urls})
 		note(what, err)
 	}
-	id := addMember(t, leader, &lab.Member{PeerURL: "http://127.0.0.1:1"}, true)
+	id := addMember(t, leader, lab.Absent("http://127.0.0.1:1"), true)
 	add("a second learner", leader, true, "http://127.0.0.1:2")
 	add("a taken URL", followers[0], false, leader.PeerURL)
 	add("no URL", leader, false)
@@ -307,7 +307,7 @@ func TestForcedDirectoriesChangeHands(t *testing.T) {
 				c.Start(t, by, by, by)
 				w := newWriter(seed(t))
 				w.write(t, c.Members[0], 500)
-				addMember(t, c.Members[1], &lab.Member{PeerURL: "http://127.0.0.1:1"}, true)
+				addMember(t, c.Members[1], lab.Absent("http://127.0.0.1:1"), true)
 				w.write(t, c.Members[1], 50)
 				leaderOf(t, c.Members...)
 				survivor := c.Members[2]
@@ -321,7 +321,7 @@ func TestForcedDirectoriesChangeHands(t *testing.T) {
 				for _, m := range c.Members[:2] {
 					m.Kill(t)
 				}
-				survivor.StartWith(t, forcing, "--force-new-cluster")
+				survivor.Start(t, forcing, "--force-new-cluster")
 				for _, next := range []lab.Kind{subject, lab.Etcd, subject} {
 					expectState(t, survivor, before)
 					if list := listed(t, survivor); strings.Count(list, "\n") != 0 || !strings.HasPrefix(list, fmt.Sprintf("%x ", id)) {

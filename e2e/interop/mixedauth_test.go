@@ -204,7 +204,7 @@ func leasesRunOut(t *testing.T, members []*lab.Member) {
 // missMuch lets a member be away until the log does not reach back to it any more. Users come and go meanwhile.
 func missMuch(t *testing.T, c *lab.Cluster, m *lab.Member, tag string) {
 	t.Helper()
-	databases := m.LogCount(t, appliedDatabase)
+	databases := m.LogCount(appliedDatabase)
 	m.Kill(t)
 	at := others(c.Members, m)
 	leaderOf(t, at...)
@@ -214,5 +214,5 @@ func missMuch(t *testing.T, c *lab.Cluster, m *lab.Member, tag string) {
 		must[*pb.PutResponse](t)(kv.Put(deadline(t), &pb.PutRequest{Key: fmt.Appendf(nil, "w/%d", i)}))
 	}
 	m.Start(t, m.Kind)
-	eventually(t, "a member goes on with the leader's database", func() bool { return m.LogCount(t, appliedDatabase) > databases })
+	eventually(t, "a member goes on with the leader's database", func() bool { return m.LogCount(appliedDatabase) > databases })
 }

@@ -62,13 +62,13 @@ func (f *fallBehind) fall(t *testing.T, c *lab.Cluster, leads lab.Kind) *lab.Mem
 		if m.Kind == leads {
 			m = others(c.Members, leader)[1]
 		}
-		sent, applied, kind := leader.LogCount(t, sentDatabase), m.LogCount(t, appliedDatabase), m.Kind
+		sent, applied, kind := leader.LogCount(sentDatabase), m.LogCount(appliedDatabase), m.Kind
 		m.Kill(t)
 		f.write(t, others(c.Members, m), 100)
 		m.Start(t, kind)
 		got := false
 		eventually(t, fmt.Sprintf("%s (%s) has the database of %s (%s)", m.Name, m.Kind, leader.Name, leader.Kind), func() bool {
-			got = leader.LogCount(t, sentDatabase) > sent && m.LogCount(t, appliedDatabase) > applied
+			got = leader.LogCount(sentDatabase) > sent && m.LogCount(appliedDatabase) > applied
 			return got || leaderOf(t, c.Members...) != leader
 		})
 		if got {

@@ -3,6 +3,7 @@ package backup
 import (
 	"testing"
 
+	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -11,7 +12,7 @@ func TestUserChangeCausesFullCopy(t *testing.T) {
 	for _, kind := range []lab.Kind{lab.Quoin, lab.Etcd} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			authority := lab.NewAuthority(t)
+			authority := certtest.New(t, "ca")
 			c := lab.PrepareSecureCluster(t, authority, 1, append(fastElection, "--client-cert-auth", "--bcrypt-cost=4")...)
 			c.Start(t, kind)
 			s, ctx := connect(t, c.Members[0]), lab.Context(t)
@@ -21,8 +22,8 @@ func TestUserChangeCausesFullCopy(t *testing.T) {
 			ok(s.client.UserGrantRole(ctx, "root", "root"))
 			ok(s.client.AuthEnable(ctx))
 
-			cert := authority.Issue(t, "no user")
-			flags := []string{s.flag(), "--cacert", authority.CAFile, "--cert", cert.CertFile, "--key", cert.KeyFile, "--user=root"}
+			cert := authority.Issue("no user")
+			flags := []string{s.flag(), "--cacert", authority.CA(), "--cert", cert.Cert, "--key", cert.Key, "--user=root"}
 			d := newDestination(t, inDirectory).withEnv("QUOIN_BACKUP_PASSWORD=secret")
 			d.withEnv("QUOIN_BACKUP_PASSWORD=outdated").fails("authentication failed", append([]string{"run"}, flags...)...)
 			tool := d.run(flags...)

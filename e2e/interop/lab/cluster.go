@@ -1,10 +1,12 @@
 package lab
 
 import (
-	"path/filepath"
+	"fmt"
 	"slices"
-	"strings"
 	"testing"
+
+	"quoin.dev/pkg/tlsfiles/certtest"
+	"quoin.dev/quoin/internal/launch"
 )
 
 // Cluster is members that know each other.
@@ -36,45 +38,48 @@ func PrepareCluster(t testing.TB, members int, flags ...string) *Cluster {
 	return prepareCluster(t, members, nil, Identity{}, flags)
 }
 
-// prepareCluster uses TLS if there is an authority.
-func prepareCluster(t testing.TB, members int, a *Authority, as Identity, flags []string) *Cluster {
+// PrepareSecureCluster is PrepareCluster with TLS for clients and peers. The lab's own requests present the certificate of root.
+func PrepareSecureCluster(t testing.TB, ca *certtest.Authority, members int, flags ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{}
-	scheme := "http://"
-	if a != nil {
-		scheme = "https://"
+	server, root := ca.Issue("server"), ca.Issue("root")
+	return prepareCluster(t, members, ca, Identity{Certificate: &root}, slices.Concat(
+		launch.TLSFlags("", server.Cert, server.Key, ca.CA()), launch.TLSFlags("peer-", server.Cert, server.Key, ca.CA()),
+		[]string{"--peer-client-cert-auth"}, flags))
+}
+
+// prepareCluster uses TLS if there is a CA.
+func prepareCluster(t testing.TB, members int, ca *certtest.Authority, as Identity, flags []string) *Cluster {
+	t.Helper()
+	c, scheme := &Cluster{}, "http"
+	if ca != nil {
+		scheme = "https"
 	}
-	var initial []string
-	free := freeAddresses(t, 2*members)
 	for i := range members {
-		m := &Member{
-			Name: "m" + string(rune('0'+i)), Endpoint: free[2*i], ClientURL: scheme + free[2*i], PeerURL: scheme + free[2*i+1],
-			As: as, authority: a,
-		}
-		dir := t.TempDir()
-		m.Dir, m.log = filepath.Join(dir, "data"), filepath.Join(dir, "log")
-		c.Members = append(c.Members, m)
-		initial = append(initial, m.Name+"="+m.PeerURL)
-	}
-	c.Initial = strings.Join(initial, ",")
-	for _, m := range c.Members {
-		client := m.ClientURL
-		m.flags = append([]string{
-			"--name=" + m.Name, "--data-dir=" + m.Dir,
-			"--listen-client-urls=" + client, "--advertise-client-urls=" + client,
-			"--listen-peer-urls=" + m.PeerURL, "--initial-advertise-peer-urls=" + m.PeerURL,
-			"--initial-cluster=" + c.Initial, "--initial-cluster-token=" + Token,
-		}, flags...)
+		process, err := launch.New(t.Context(), fmt.Sprint("m", i), "", t.TempDir(), scheme)
+		must(t, err)
+		process.Token, process.Flags = Token, flags
+		m := &Member{Member: process, Endpoint: process.Endpoint(), As: as, authority: ca}
 		t.Cleanup(func() { m.cleanUp(t) })
+		c.Members = append(c.Members, m)
 	}
+	launch.Bootstrap(c.Members...)
+	c.Initial = launch.InitialCluster(c.Members)
 	return c
+}
+
+// Newcomer prepares a member that is not part of the cluster, for a test that adds it.
+func (c *Cluster) Newcomer(t testing.TB, flags ...string) *Member {
+	t.Helper()
+	m := PrepareCluster(t, 1, flags...).Members[0]
+	c.made++
+	m.Name = fmt.Sprint("new", c.made)
+	return m
 }
 
 // Discover lets members find each other by these flags instead of --initial-cluster. It has to come before their first start.
 func (c *Cluster) Discover(flags ...string) {
 	for _, m := range c.Members {
-		m.flags = slices.DeleteFunc(m.flags, func(f string) bool { return strings.HasPrefix(f, "--initial-cluster") })
-		m.flags = append(m.flags, flags...)
+		m.Discovery, m.Token = flags, ""
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
+
+	"quoin.dev/pkg/tlsfiles/certtest"
 )
 
 // Identity is who asks a member. The zero value is nobody.
@@ -20,22 +22,21 @@ type Identity struct {
 	// Token is sent as it is, instead.
 	Token string
 	// Certificate is shown to members with TLS.
-	Certificate *Certificate
+	Certificate *certtest.Leaf
 }
 
 // tls is nil for members without TLS.
-func (id Identity) tls(a *Authority) *tls.Config {
+func (id Identity) tls(a *certtest.Authority) *tls.Config {
 	if a == nil {
 		return nil
 	}
-	c := &tls.Config{RootCAs: a.pool, MinVersion: tls.VersionTLS12}
-	if id.Certificate != nil {
-		c.Certificates = []tls.Certificate{id.Certificate.tls}
+	if id.Certificate == nil {
+		return a.ClientConfig()
 	}
-	return c
+	return a.ClientConfig(*id.Certificate)
 }
 
-func (id Identity) dialOptions(a *Authority) []grpc.DialOption {
+func (id Identity) dialOptions(a *certtest.Authority) []grpc.DialOption {
 	creds := insecure.NewCredentials()
 	if c := id.tls(a); c != nil {
 		creds = credentials.NewTLS(c)

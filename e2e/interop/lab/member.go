@@ -1,17 +1,9 @@
 package lab
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
-	"errors"
-	"fmt"
-	"io"
-	"math/rand/v2"
-	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -19,161 +11,129 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+
+	"quoin.dev/pkg/tlsfiles/certtest"
+	"quoin.dev/quoin/internal/launch"
 )
 
 const (
-	startTimeout = time.Minute
-	stopTimeout  = time.Minute
+	// waitTimeout bounds a wait for a member to start, to exit or to log something.
+	waitTimeout  = time.Minute
 	probeTimeout = 3 * time.Second
-	probePause   = 20 * time.Millisecond
-	logTailBytes = 4000
 )
 
-// Member is one server process and its data directory. Its methods fail the test they were given when something is not as
-// it should be.
+// Member is one server and its data directory. Its methods fail the test that they are given instead of returning an error.
 type Member struct {
-	Name      string
-	Kind      Kind   // of the process that runs or ran last
-	Dir       string // data directory
-	Endpoint  string // host:port for clients
-	ClientURL string
-	PeerURL   string
+	*launch.Member
+	Kind      Kind     // of the process that runs or ran last
+	Endpoint  string   // host:port for clients
 	As        Identity // who the lab is to the member
-	authority *Authority
-	flags     []string
-	log       string
-	cmd       *exec.Cmd
-	exited    chan struct{}
-	exitError error
+	authority *certtest.Authority
 }
+
+// Absent returns a member that has only a peer URL. It can be added to a cluster, but never started.
+func Absent(peerURL string) *Member { return &Member{Member: &launch.Member{PeerURL: peerURL}} }
 
 // start runs the process without waiting for it to be ready.
-func (m *Member) start(t testing.TB, kind Kind) {
+func (m *Member) start(t testing.TB, kind Kind, flags ...string) {
 	t.Helper()
-	if m.cmd != nil {
-		t.Fatalf("%s is running already", m.Name)
-	}
-	log, err := os.OpenFile(m.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	cmd := exec.Command(Binary(t, string(kind)), m.flags...)
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	exited := make(chan struct{})
-	m.Kind, m.cmd, m.exited = kind, cmd, exited
-	go func() {
-		m.exitError = cmd.Wait()
-		close(exited)
-	}()
+	m.Kind, m.Binary = kind, Binary(t, string(kind))
+	must(t, m.Launch(t.Context(), flags...))
 }
 
-// awaitReady waits for the answer to a linearizable read, which needs a leader.
+// awaitReady waits for the response to a linearizable read, which needs a leader.
 func (m *Member) awaitReady(t testing.TB) {
 	t.Helper()
 	kv := etcdserverpb.NewKVClient(m.Conn(t))
-	deadline := time.Now().Add(startTimeout)
-	for {
-		ctx, cancel := context.WithTimeout(t.Context(), probeTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
+	must(t, m.WaitUntil(ctx, launch.PollInterval, func() error {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
 		_, err := kv.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("ready?")}, grpc.WaitForReady(true))
-		cancel()
-		if err == nil {
-			return
-		}
-		select {
-		case <-m.exited:
-			t.Fatalf("%s (%s) ended while it started: %v\n%s", m.Name, m.Kind, m.exitError, m.logTail())
-		case <-time.After(probePause):
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s (%s) is not ready after %v: %v\n%s", m.Name, m.Kind, startTimeout, err, m.logTail())
-		}
-	}
+		return err
+	}))
 }
 
-// Start runs the member again, as the given kind, on the directory and the ports that it has, and waits until it answers.
-func (m *Member) Start(t testing.TB, kind Kind) {
+// Start runs the member as the given kind, on its directory and its ports, and waits until it responds. The flags apply to this
+// start only.
+func (m *Member) Start(t testing.TB, kind Kind, flags ...string) {
 	t.Helper()
-	m.start(t, kind)
+	m.start(t, kind, flags...)
 	m.awaitReady(t)
 }
 
-// Refuses runs the member, which must end by itself and not well.
+// StartLearner is Start for a learner, which serves no linearizable reads.
+func (m *Member) StartLearner(t testing.TB, kind Kind) {
+	t.Helper()
+	m.start(t, kind)
+	m.AwaitLog(t, launch.ReadyLine)
+}
+
+// Joins makes the member join the cluster with this member list at its next start.
+func (m *Member) Joins(members []*etcdserverpb.Member) { launch.Join(m.Member, members) }
+
+// Refuses runs the member, and expects it to exit with an error.
 func (m *Member) Refuses(t testing.TB, kind Kind) {
 	t.Helper()
 	m.start(t, kind)
-	select {
-	case <-m.exited:
-		m.cmd = nil
-	case <-time.After(startTimeout):
-		t.Fatalf("%s (%s) did not end", m.Name, m.Kind)
-	}
-	if m.exitError == nil {
-		t.Errorf("%s (%s) ended well", m.Name, m.Kind)
+	if m.awaitExit(t) == 0 {
+		t.Errorf("%s (%s) exited with code 0", m.Name, m.Kind)
 	}
 }
 
-// Stop ends the process as an operator does, and expects that it obeys.
+// AwaitEnd expects the member to exit by itself, with code 0.
+func (m *Member) AwaitEnd(t testing.TB) {
+	t.Helper()
+	if code := m.awaitExit(t); code != 0 {
+		t.Fatalf("%s (%s) exited with code %d", m.Name, m.Kind, code)
+	}
+}
+
+func (m *Member) awaitExit(t testing.TB) (code int) {
+	t.Helper()
+	select {
+	case <-m.Ended():
+	case <-time.After(waitTimeout):
+		t.Fatalf("%s (%s) did not exit within %v", m.Name, m.Kind, waitTimeout)
+	}
+	return m.ExitCode()
+}
+
+// Stop sends SIGTERM and waits for the exit. The member must still be running.
 func (m *Member) Stop(t testing.TB) {
 	t.Helper()
-	if err := m.end(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	m.expectRunning(t)
+	must(t, m.Member.Stop())
 }
 
-// Kill ends the process at once (kill -9).
+// Kill is Stop with SIGKILL.
 func (m *Member) Kill(t testing.TB) {
 	t.Helper()
-	if err := m.end(syscall.SIGKILL); err != nil {
-		t.Fatal(err)
+	m.expectRunning(t)
+	must(t, m.Member.Kill())
+}
+
+func (m *Member) expectRunning(t testing.TB) {
+	t.Helper()
+	if !m.Running() {
+		t.Fatalf("%s (%s) is not running", m.Name, m.Kind)
 	}
 }
 
 // Signal sends a signal that does not end the process, such as SIGSTOP.
 func (m *Member) Signal(t testing.TB, sig syscall.Signal) {
 	t.Helper()
-	must(t, m.cmd.Process.Signal(sig))
-}
-
-func (m *Member) end(sig syscall.Signal) error {
-	if m.cmd == nil {
-		return errors.New(m.Name + " is not running")
-	}
-	select {
-	case <-m.exited:
-		return errors.New(m.Name + " had ended by itself\n" + m.logTail())
-	default:
-	}
-	if err := m.cmd.Process.Signal(sig); err != nil {
-		return err
-	}
-	defer func() { m.cmd = nil }()
-	select {
-	case <-m.exited:
-		return nil
-	case <-time.After(stopTimeout):
-		_ = m.cmd.Process.Kill()
-		<-m.exited
-		return errors.New(m.Name + " did not end in time\n" + m.logTail())
-	}
+	must(t, m.Member.Signal(sig))
 }
 
 // cleanUp kills what still runs and shows the log of a member whose test failed.
 func (m *Member) cleanUp(t testing.TB) {
 	if t.Failed() {
-		t.Logf("last log lines of %s (%s):\n%s", m.Name, m.Kind, m.logTail())
+		t.Logf("last log lines of %s (%s):\n%s", m.Name, m.Kind, m.Tail())
 	}
-	if m.cmd != nil {
-		_ = m.cmd.Process.Kill()
-		<-m.exited
-	}
+	must(t, m.Member.Kill())
 }
-
-// DB is the path of the store's file.
-func (m *Member) DB() string { return filepath.Join(m.Dir, "member", "snap", "db") }
 
 // Conn is a plain gRPC connection to this member, closed when the test ends.
 func (m *Member) Conn(t testing.TB) *grpc.ClientConn {
@@ -219,84 +179,26 @@ func ClientAs(t testing.TB, id Identity, members ...*Member) *clientv3.Client {
 	return c
 }
 
-// AwaitLog waits until the log of the member, from all its runs, has a text.
+// Log returns the output of all processes of the member.
+func (m *Member) Log() string { return m.LogFrom(0) }
+
+// LogCount returns how often Log contains a text.
+func (m *Member) LogCount(text string) int { return strings.Count(m.Log(), text) }
+
+// AwaitLog waits until Log contains a text.
 func (m *Member) AwaitLog(t testing.TB, text string) {
 	t.Helper()
-	for deadline := time.Now().Add(startTimeout); ; time.Sleep(probePause) {
-		data, err := os.ReadFile(m.log)
-		switch {
-		case err != nil:
-			t.Fatal(err)
-		case bytes.Contains(data, []byte(text)):
-			return
-		case time.Now().After(deadline):
-			t.Fatalf("%s (%s) did not log %q within %v", m.Name, m.Kind, text, startTimeout)
+	for deadline := time.Now().Add(waitTimeout); m.LogCount(text) == 0; time.Sleep(launch.PollInterval) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s (%s) did not log %q within %v", m.Name, m.Kind, text, waitTimeout)
 		}
 	}
 }
-
-// Log is what the member has logged so far, in all of its processes.
-func (m *Member) Log(t testing.TB) string {
-	t.Helper()
-	data, err := os.ReadFile(m.log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(data)
-}
-
-func (m *Member) logTail() string {
-	data, err := os.ReadFile(m.log)
-	if err != nil {
-		return err.Error()
-	}
-	if len(data) > logTailBytes {
-		data = data[len(data)-logTailBytes:]
-		data = data[bytes.IndexByte(data, '\n')+1:]
-	}
-	return string(data)
-}
-
-// firstPort and lastPort bound the ports of members: below those that systems give to outgoing connections, so that none of
-// these has the port of a member that is down for a moment.
-const firstPort, lastPort = 20_000, 32_000
 
 // FreeAddress reserves a loopback address until the end of the test.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
-	return freeAddresses(t, 1)[0]
-}
-
-// freeAddresses finds addresses on which nobody listens, and keeps them until the end of the test: another test, of this process
-// or of one beside it, must not get that of a member that is down.
-func freeAddresses(t testing.TB, n int) []string {
-	t.Helper()
-	var out []string
-	for tries := 0; len(out) < n; tries++ {
-		address := fmt.Sprintf("127.0.0.1:%d", firstPort+rand.IntN(lastPort-firstPort))
-		held, err := hold(address)
-		if err != nil && tries > 100 {
-			t.Fatal(err)
-		}
-		if err == nil {
-			t.Cleanup(func() { held.Close() })
-			out = append(out, address)
-		}
-	}
-	return out
-}
-
-// hold takes an address, unless somebody holds it or listens on it. What is held is the UDP port with the same number, which
-// members have no use for.
-func hold(address string) (io.Closer, error) {
-	held, err := net.ListenPacket("udp", address)
-	if err != nil {
-		return nil, err
-	}
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		held.Close()
-		return nil, err
-	}
-	return held, l.Close()
+	address, err := launch.Address(t.Context())
+	must(t, err)
+	return address
 }
