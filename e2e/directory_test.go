@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -88,7 +89,12 @@ var _ = Describe("a directory that can not be used", func() {
 		}
 		m := used()
 		Expect(os.Chmod(filepath.Dir(m.Dir), 0o755)).To(Succeed())
-		m.UserID = 65534 // nobody
+		binary, err := os.ReadFile(m.Binary)
+		Expect(err).NotTo(HaveOccurred())
+		m.Binary = m.Dir + ".copy" // Other users cannot read the build cache.
+		Expect(os.WriteFile(m.Binary, binary, 0o755)).To(Succeed())
+		const nobody = 65534
+		m.Child.Attr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 		refused(m, "permission denied")
 	})
 

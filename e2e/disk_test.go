@@ -130,7 +130,7 @@ var _ = Describe("a log that nobody reads", func() {
 			_, err = writer.Write(make([]byte, 4096))
 		}
 		Expect(errors.Is(err, os.ErrDeadlineExceeded)).To(BeTrue(), "%v", err)
-		m.Output = writer
+		m.Child.Output = writer
 		Expect(m.Launch()).To(Succeed())
 		cl, ctx := connect(c), within(2*time.Minute)
 		Eventually(func() error {

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -77,15 +78,12 @@ var _ = Describe("as scripts for etcd expect, the server", func() {
 			joined, split = append(joined, arg), append(split, name, value)
 			variables = append(variables, "ETCD_"+strings.ToUpper(strings.ReplaceAll(name[len("--"):], "-", "_"))+"="+value)
 		}
-		for _, form := range []struct{ args, env []string }{{args: joined}, {args: split}, {env: variables}} {
-			cmd := program(serverProgram, form.args...)
-			cmd.Env = append(os.Environ(), form.env...)
-			p := launchCommand(cmd)
-			p.says(readyLine)
-			Expect(p.out.String()).To(And(ContainSubstring(`"snapshot-catchup-entries":1000`), ContainSubstring(`"v2-deprecation":"write-only"`),
+		for _, form := range []struct{ args, env []string }{{args: joined}, {args: split}, {args: []string{}, env: variables}} {
+			m.Command, m.Env = form.args, form.env
+			Expect(m.Start()).To(Succeed())
+			Expect(m.Log()).To(And(ContainSubstring(`"snapshot-catchup-entries":1000`), ContainSubstring(`"v2-deprecation":"write-only"`),
 				ContainSubstring(m.ClientURL), Not(ContainSubstring("ETCD_UNSUPPORTED_ARCH"))))
-			p.signal(os.Interrupt)
-			Eventually(p.exited, "30s").Should(BeClosed())
+			Expect(m.End(within(30*time.Second), syscall.SIGINT)).To(Succeed())
 		}
 		for _, group := range config.Reference() {
 			for _, s := range group.Settings {
@@ -96,12 +94,12 @@ var _ = Describe("as scripts for etcd expect, the server", func() {
 
 	DescribeTable("listens for clients and peers on", essential, func(clients, peers string) {
 		leaf := certtest.New(GinkgoT(), "ca").Issue("member")
-		args := []string{"--listen-client-urls=" + clients, "--advertise-client-urls=" + clients, "--listen-peer-urls=" + peers,
-			"--initial-advertise-peer-urls=" + peers, "--initial-cluster=default=" + peers}
+		m := prepare(cluster.Options{Members: 1}).Members[0]
+		m.ClientURL, m.PeerURL, m.Initial, m.Child.WorkDir = clients, peers, m.Name+"="+peers, GinkgoT().TempDir()
 		if strings.HasPrefix(clients, "unixs:") {
-			args = append(args, "--cert-file="+leaf.Cert, "--key-file="+leaf.Key, "--peer-cert-file="+leaf.Cert, "--peer-key-file="+leaf.Key)
+			m.Extra = []string{"--cert-file=" + leaf.Cert, "--key-file=" + leaf.Key, "--peer-cert-file=" + leaf.Cert, "--peer-key-file=" + leaf.Key}
 		}
-		launchCommand(program(serverProgram, args...)).says(readyLine)
+		Expect(m.Start()).To(Succeed())
 	},
 		Entry("any port of localhost", "http://localhost:0", "http://localhost:0"),
 		Entry("any port of all addresses", "http://0.0.0.0:0", "http://0.0.0.0:0"),

@@ -63,7 +63,7 @@ var _ = Describe("a process", func() {
 		file, err := l.(*net.TCPListener).File()
 		Expect(err).NotTo(HaveOccurred())
 		DeferCleanup(file.Close)
-		m.Files = []*os.File{file}
+		m.Child.Files = []*os.File{file}
 		m.Wrapper = []string{"sh", "-c", `LISTEN_PID=$$ LISTEN_FDS=1 exec "$@"`, "sh"}
 		Expect(c.Start()).To(Succeed(), "it does not try to open the port, which is taken")
 		_, err = connect(c).Put(within(time.Minute), "a", "1")
@@ -77,10 +77,10 @@ var _ = Describe("a process", func() {
 		Expect(m.Stop()).To(Succeed())
 		reader, writer, err := os.Pipe()
 		Expect(err).NotTo(HaveOccurred())
-		m.Output = writer
+		m.Child.Output = writer
 		Expect(m.Launch()).To(Succeed())
 		Expect(writer.Close()).To(Succeed())
-		m.Output = nil
+		m.Child.Output = nil
 		Expect(reader.Close()).To(Succeed())
 		_, err = connect(c).Put(within(time.Minute), "a", "1")
 		Expect(err).NotTo(HaveOccurred())
@@ -106,14 +106,13 @@ var _ = Describe("a process", func() {
 	})
 
 	It("looks for mistakes without starting, and starts what it has found to be right", essential, func() {
-		binary, err := cluster.Build("quoin.dev/server/cmd/quoin")
-		Expect(err).NotTo(HaveOccurred())
+		m := prepare(cluster.Options{Members: 1}).Members[0]
 		dir := GinkgoT().TempDir()
 		file := filepath.Join(dir, "quoin.yaml")
 		check := func(text string) (string, int) {
 			GinkgoHelper()
 			Expect(os.WriteFile(file, []byte(text), 0o600)).To(Succeed())
-			cmd := exec.Command(binary, "--check-config", "--config-file="+file)
+			cmd := exec.Command(m.Binary, "--check-config", "--config-file="+file)
 			out, _ := cmd.CombinedOutput()
 			return string(out), cmd.ProcessState.ExitCode()
 		}
@@ -127,16 +126,9 @@ var _ = Describe("a process", func() {
 		Expect(out).To(ContainSubstring(`member "a" is not among the initial members: b; add a=URL`))
 
 		_, _ = check(good)
-		cmd := exec.Command(binary, "--config-file="+file)
-		log := filepath.Join(dir, "log")
-		to, err := os.Create(log)
-		Expect(err).NotTo(HaveOccurred())
-		defer to.Close()
-		cmd.Stderr = to
-		Expect(cmd.Start()).To(Succeed())
-		said := func() string { text, _ := os.ReadFile(log); return string(text) }
-		Eventually(said, "30s").Should(ContainSubstring("ready to serve client requests"))
-		Expect(cmd.Process.Signal(syscall.SIGTERM)).To(Succeed())
-		Expect(cmd.Wait()).To(Succeed())
+		m.Command = []string{"--config-file=" + file}
+		Expect(m.Start()).To(Succeed())
+		Expect(m.Stop()).To(Succeed())
+		Expect(m.ExitCode()).To(Equal(0))
 	})
 })

@@ -69,6 +69,7 @@ var _ = Describe("one member", func() {
 			name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 			m.Env = append(m.Env, "ETCD_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+"="+value)
 		}
+		m.Command = []string{}
 		Expect(c.Start()).To(Succeed())
 		_, err := connect(c).Put(within(time.Minute), "a", "1")
 		Expect(err).NotTo(HaveOccurred())

@@ -1,5 +1,4 @@
-// Package cluster runs members of quoin as real processes for the end-to-end suites: their files in a temporary
-// directory, their ports on the loopback interface.
+// Package cluster adds quoin's client, timeouts and a temporary directory to package launch, for the end-to-end suites.
 package cluster
 
 import (
@@ -7,14 +6,14 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"io"
 	"os"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
 	"quoin.dev/client"
+	"quoin.dev/quoin/internal/build"
+	"quoin.dev/quoin/internal/launch"
 )
 
 // readyTimeout bounds how long a member may take to say that it is ready.
@@ -38,94 +37,80 @@ type Options struct {
 // Cluster is a set of members that know each other.
 type Cluster struct {
 	Members []*Member
+	options Options
 	dir     string
-	initial string
-	binary  string
-	flags   []string
-	secure  func() *tls.Config
-	made    int         // members so far, for their names
-	held    []io.Closer // the ports of members, until the end
 	proxies proxies
+
+	open         context.Context // holds the ports until Close
+	releasePorts context.CancelFunc
 }
 
-// New makes a cluster of members that are not started yet.
+// Build returns the binary of a program of this repository.
+func Build(program string) (string, error) { return build.UnderTest(context.Background(), program) }
+
+// RemoveBuilds does nothing: binaries stay in the cache of package build, which removes unused ones.
+func RemoveBuilds() {}
+
+// New creates a cluster of members that are not started yet.
 func New(o Options) (*Cluster, error) {
-	binary, err := Build(cmp.Or(o.Program, "quoin.dev/server/cmd/quoin"))
-	if err != nil {
-		return nil, err
-	}
-	var proxy string
-	if o.Proxy {
-		if proxy, err = Build("quoin.dev/proxy/cmd/quoin-proxy"); err != nil {
-			return nil, err
-		}
-	}
 	dir, err := os.MkdirTemp("", "quoin-e2e-")
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{dir: dir, binary: binary, flags: o.Flags, secure: o.Secure}
-	c.proxies = proxies{binary: proxy, flags: o.ProxyFlags, started: map[string]*Member{}}
-	ports, err := c.reserve(2 * o.Members)
+	c := &Cluster{options: o, dir: dir, proxies: proxies{started: map[string]*Member{}}}
+	c.open, c.releasePorts = context.WithCancel(context.Background())
+	if o.Proxy {
+		_, err = Build(build.Proxy) // now, so that it does not count against a spec's deadlines
+	}
+	for err == nil && len(c.Members) < o.Members {
+		_, err = c.Newcomer()
+	}
 	if err != nil {
+		c.Close()
 		return nil, err
 	}
-	var initial []string
-	for i := range o.Members {
-		m := c.newMember(ports[2*i], ports[2*i+1])
-		initial = append(initial, m.Name+"="+m.PeerURL)
-		c.Members = append(c.Members, m)
-	}
-	c.initial = strings.Join(initial, ",")
-	for _, m := range c.Members {
-		m.initial = c.initial
-	}
+	launch.Bootstrap(c.Members...)
 	return c, nil
 }
 
-// Start starts all members and waits until each is ready.
-func (c *Cluster) Start() error {
-	for _, m := range c.Members {
-		if err := m.Launch(); err != nil {
-			return err
-		}
+// Newcomer prepares one more member. It is neither started nor added to the member list.
+func (c *Cluster) Newcomer() (*Member, error) {
+	m, err := c.newMember(fmt.Sprint("m", len(c.Members)), cmp.Or(c.options.Program, build.Server))
+	if err != nil {
+		return nil, err
 	}
-	for _, m := range c.Members {
-		if err := m.WaitReady(readyTimeout); err != nil {
-			return err
-		}
-	}
-	return nil
+	m.Flags = c.options.Flags
+	c.Members = append(c.Members, m)
+	return m, nil
 }
+
+func (c *Cluster) newMember(name, program string) (*Member, error) {
+	binary, err := Build(program)
+	if err != nil {
+		return nil, err
+	}
+	scheme := "http"
+	if c.options.Secure != nil {
+		scheme = "https"
+	}
+	m, err := launch.New(c.open, name, binary, c.dir, scheme)
+	return &Member{m}, err
+}
+
+// Start starts all members and waits until each is ready.
+func (c *Cluster) Start() error { return start(c.Members...) }
 
 // Close kills what still runs and removes all files.
 func (c *Cluster) Close() {
 	for _, m := range append(c.Proxies(), c.Members...) {
 		_ = m.Kill()
 	}
-	for _, port := range c.held {
-		_ = port.Close()
-	}
+	c.releasePorts()
 	_ = os.RemoveAll(c.dir)
 }
 
 // Endpoints are the client URLs of all members.
-func (c *Cluster) Endpoints() []string { return clientURLs(c.Members) }
-
-func (c *Cluster) scheme() string {
-	if c.secure != nil {
-		return "https"
-	}
-	return "http"
-}
-
-func clientURLs(members []*Member) []string {
-	var all []string
-	for _, m := range members {
-		all = append(all, m.ClientURL)
-	}
-	return all
-}
+func (c *Cluster) Endpoints() []string { return launch.ClientURLs(c.Members) }
 
 // Client connects to all members, or to the given ones only; with Options.Proxy, through a proxy.
 func (c *Cluster) Client(members ...*Member) (*client.Client, error) {
@@ -134,7 +119,7 @@ func (c *Cluster) Client(members ...*Member) (*client.Client, error) {
 		return nil, err
 	}
 	// Calls fail on purpose in these suites; their errors are looked at, not logged.
-	return client.New(client.Config{Endpoints: clientURLs(frontends), DialTimeout: readyTimeout, GetTLS: c.secure, Logger: zap.NewNop()})
+	return client.New(client.Config{Endpoints: launch.ClientURLs(frontends), DialTimeout: readyTimeout, GetTLS: c.options.Secure, Logger: zap.NewNop()})
 }
 
 // Leader returns the member that leads, as the members themselves say.
@@ -144,7 +129,7 @@ func (c *Cluster) Leader(ctx context.Context) (*Member, error) {
 			if !m.Running() {
 				continue
 			}
-			if leads, err := m.leads(ctx); err == nil && leads {
+			if leads, err := m.leads(ctx, c.options.Secure); err == nil && leads {
 				return m, nil
 			}
 		}

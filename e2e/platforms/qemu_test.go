@@ -3,18 +3,17 @@ package platforms
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/tools/release/spec"
 )
 
@@ -61,62 +60,46 @@ func (m *machine) command(name string, args ...string) *exec.Cmd {
 
 // member is a running server.
 type member struct {
-	t        *testing.T
-	on       *machine
-	endpoint string
-	cmd      *exec.Cmd
-	log      string
+	*launch.Member
+	t  *testing.T
+	on *machine
 }
 
-// serve starts a member with its data in dir and waits until it answers.
+// serve starts a member with its data in dir and waits until it is ready.
 func (m *machine) serve(t *testing.T, dir string) *member {
 	t.Helper()
-	s := m.start(t, dir)
-	t.Cleanup(func() {
-		_ = s.cmd.Process.Kill()
-		_ = s.cmd.Wait()
-	})
-	NewWithT(t).Eventually(s.said, patience, "100ms").Should(ContainSubstring("ready to serve client requests"))
+	s, err := m.start(t, dir)
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	return s
 }
 
-// refuses starts a member that must not come up, and returns what it said.
+// refuses starts a member that must not come up, and returns its log.
 func (m *machine) refuses(t *testing.T, dir string) string {
 	t.Helper()
-	s := m.start(t, dir)
-	deadline := time.AfterFunc(patience, func() { _ = s.cmd.Process.Kill() })
-	defer deadline.Stop()
-	NewWithT(t).Expect(s.cmd.Wait()).To(MatchError(ContainSubstring("exit status 1")), s.said)
-	return s.said()
+	s, err := m.start(t, dir)
+	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("exited with code 1 ")), s.Log)
+	return s.Log()
 }
 
-func (m *machine) start(t *testing.T, dir string) *member {
+func (m *machine) start(t *testing.T, dir string) (*member, error) {
 	t.Helper()
-	g := NewWithT(t)
-	client, peer := freePorts(t)
-	s := &member{t: t, on: m, endpoint: fmt.Sprintf("http://127.0.0.1:%d", client), log: filepath.Join(t.TempDir(), "log")}
-	log, err := os.Create(s.log)
-	g.Expect(err).NotTo(HaveOccurred())
-	defer log.Close()
-	peerURL := fmt.Sprintf("http://127.0.0.1:%d", peer)
-	s.cmd = m.command("quoin", "--data-dir="+dir, "--listen-client-urls="+s.endpoint, "--advertise-client-urls="+s.endpoint,
-		"--listen-peer-urls="+peerURL, "--initial-advertise-peer-urls="+peerURL, "--initial-cluster=default="+peerURL)
-	s.cmd.Stdout, s.cmd.Stderr = log, log
-	g.Expect(s.cmd.Start()).To(Succeed())
-	return s
-}
-
-func (s *member) said() string {
-	data, _ := os.ReadFile(s.log)
-	return string(data)
+	s, err := launch.New(t.Context(), "default", m.binaries["quoin"], t.TempDir(), "http")
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	t.Cleanup(func() { _ = s.Kill() })
+	cmd := m.command("quoin")
+	s.Dir, s.Wrapper, s.Env = dir, cmd.Args[:len(cmd.Args)-1], cmd.Env
+	launch.Bootstrap(s)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	return &member{Member: s, t: t, on: m}, launch.Start(ctx, s)
 }
 
 // ctl runs the command line of the same processor.
 func (s *member) ctl(args ...string) string {
 	s.t.Helper()
-	cmd := s.on.command("quoinctl", append([]string{"--endpoints=" + s.endpoint, "--command-timeout=60s", "--dial-timeout=30s"}, args...)...)
+	cmd := s.on.command("quoinctl", append([]string{"--endpoints=" + s.ClientURL, "--command-timeout=60s", "--dial-timeout=30s"}, args...)...)
 	out, err := cmd.CombinedOutput()
-	NewWithT(s.t).Expect(err).NotTo(HaveOccurred(), "%s\n%s", out, s.said())
+	NewWithT(s.t).Expect(err).NotTo(HaveOccurred(), "%s\n%s", out, s.Log())
 	return strings.TrimRight(string(out), "\n")
 }
 
@@ -124,32 +107,14 @@ func (s *member) ctl(args ...string) string {
 func (s *member) stop() {
 	s.t.Helper()
 	g := NewWithT(s.t)
-	g.Expect(s.cmd.Process.Signal(syscall.SIGTERM)).To(Succeed())
-	ended := make(chan error, 1)
-	go func() { ended <- s.cmd.Wait() }()
-	g.Eventually(ended, patience).Should(Receive(BeNil()), s.said)
+	g.Expect(s.Stop()).To(Succeed())
+	g.Expect(s.ExitCode()).To(BeZero(), s.Log)
 }
 
 // kill ends the member as a crash does.
 func (s *member) kill() {
 	s.t.Helper()
-	NewWithT(s.t).Expect(s.cmd.Process.Kill()).To(Succeed())
-	_ = s.cmd.Wait() // says that it was killed
-}
-
-// freePorts returns two ports, which are not the same one.
-func freePorts(t *testing.T) (client, peer int) {
-	t.Helper()
-	var ports [2]int
-	for i := range ports {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		ports[i] = l.Addr().(*net.TCPAddr).Port
-	}
-	return ports[0], ports[1]
+	NewWithT(s.t).Expect(s.Kill()).To(Succeed())
 }
 
 // TestOtherProcessors: put, get, restart, and a data directory that goes from one processor to another and back.

@@ -57,12 +57,12 @@ func windowsMember(t *testing.T, m *machine) {
 	}
 	for round := range 2 {
 		s := m.serve(t, dir)
-		cl, err := client.New(client.Config{Endpoints: []string{s.endpoint}, Logger: zap.NewNop()})
+		cl, err := client.New(client.Config{Endpoints: []string{s.ClientURL}, Logger: zap.NewNop()})
 		g.Expect(err).NotTo(HaveOccurred())
 		value := strings.Repeat("v", 1<<20)
 		for i := range 65 { // a segment has 64 MB
 			_, err := cl.Put(t.Context(), fmt.Sprint("key", i%3), value)
-			g.Expect(err).NotTo(HaveOccurred(), s.said)
+			g.Expect(err).NotTo(HaveOccurred(), s.Log)
 		}
 		g.Expect(segments()).To(BeNumerically(">=", round+2))
 		now, err := cl.Get(t.Context(), "key0")
@@ -70,9 +70,9 @@ func windowsMember(t *testing.T, m *machine) {
 		g.Expect(now.Kvs[0].Version).To(BeEquivalentTo((round + 1) * 22))
 		_, err = cl.Compact(t.Context(), now.Header.Revision, client.WithCompactPhysical())
 		g.Expect(err).NotTo(HaveOccurred())
-		_, err = cl.Defragment(t.Context(), s.endpoint)
-		g.Expect(err).NotTo(HaveOccurred(), s.said)
-		status, err := cl.Status(t.Context(), s.endpoint)
+		_, err = cl.Defragment(t.Context(), s.ClientURL)
+		g.Expect(err).NotTo(HaveOccurred(), s.Log)
+		status, err := cl.Status(t.Context(), s.ClientURL)
 		g.Expect(err).NotTo(HaveOccurred())
 		g.Expect(status.DbSize).To(BeNumerically("<", 5<<20))
 		g.Expect(s.ctl("put", "greeting", "hello")).To(Equal("OK"))
