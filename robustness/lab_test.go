@@ -3,6 +3,7 @@ package robustness_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/report"
 	"quoin.dev/quoin/robustness/runner"
 	"quoin.dev/quoin/robustness/scenario"
@@ -33,6 +35,10 @@ var _ = Describe("a cluster under faults", func() {
 			record, err := runner.Run(ctx, runner.Options{
 				Scenario: job.Scenario, Plan: job.Scenario.Plan(job.Seed), Host: host, Dir: dir, Progress: GinkgoWriter,
 			})
+			if errors.Is(err, build.ErrPrebuilt) {
+				Expect(os.RemoveAll(dir)).To(Succeed())
+				Skip(err.Error())
+			}
 			if os.Getenv(reportsVariable) == "" && err == nil && !record.Failed() {
 				Expect(os.RemoveAll(dir)).To(Succeed())
 			}
@@ -77,9 +83,9 @@ func hostOf(ctx context.Context, n int) string {
 // reportsVariable names a directory that keeps the reports of all runs. Without it, only runs that did not pass are kept.
 const reportsVariable = "QUOIN_LAB_REPORTS"
 
-// outputs returns the parent of the run directories.
+// outputs returns the parent of the run directories. Under Bazel they are outputs of the test.
 func outputs() string {
-	dir, err := filepath.Abs(cmp.Or(os.Getenv(reportsVariable), filepath.Join(os.TempDir(), "quoin-lab")))
+	dir, err := filepath.Abs(cmp.Or(os.Getenv(reportsVariable), os.Getenv("TEST_UNDECLARED_OUTPUTS_DIR"), filepath.Join(os.TempDir(), "quoin-lab")))
 	Expect(err).NotTo(HaveOccurred())
 	return dir
 }

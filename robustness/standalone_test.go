@@ -1,6 +1,7 @@
 package robustness_test
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -41,6 +42,9 @@ func TestStandalone(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			g := NewWithT(t)
 			server, err := test.build()
+			if errors.Is(err, build.ErrPrebuilt) {
+				t.Skip(err)
+			}
 			g.Expect(err).NotTo(HaveOccurred())
 			dir := t.TempDir()
 			for name, from := range map[string]string{"quoin-lab": lab, "server": server} {

@@ -49,6 +49,20 @@ jobs:
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with: {name: lab, path: reports, overwrite: true}
 
+  bazel-suites:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: {persist-credentials: false}
+      - run: .github/scripts/as-root.sh .github/scripts/install-tools.sh
+      - name: Allow the user namespaces that Bazel's sandbox needs
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .github/scripts/as-root.sh .github/scripts/report.sh bazel-suites bazelisk test //e2e:e2e //robustness:lab
+      - if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with: {name: bazel-suites, path: reports, overwrite: true}
+
   identical:
     runs-on: ubuntu-24.04
     timeout-minutes: 60

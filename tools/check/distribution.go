@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
+	"slices"
 	"strings"
 )
 
@@ -23,7 +25,13 @@ func distribution(c *counts, to level) error {
 	with := "go"
 	if bazel := builder(c, bazelVariable, "bazel", "info", "release"); bazel != nil {
 		if to == nightly {
-			if err := command(bazel[0], append(bazel[1:len(bazel):len(bazel)], "test", "//...")...); err != nil {
+			targets := []string{"//...", "//e2e:e2e"} // The suites are tagged manual, so //... omits them.
+			if os.Geteuid() == 0 && runtime.GOOS == "linux" {
+				targets = append(targets, "//robustness:lab")
+			} else {
+				c.skip("bazel test //robustness:lab", "it needs root on Linux")
+			}
+			if err := command(bazel[0], slices.Concat(bazel[1:], []string{"test"}, targets)...); err != nil {
 				return err
 			}
 			c.pass()
