@@ -273,7 +273,7 @@ func (x *Client) GetCertificate() string {
 type Consumer struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Client *Client                `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	// The gRPC method without its service, such as "Range".
+	// The gRPC method without its service, such as "Range". Those of the health service begin with "Health".
 	Method string `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
 	// A key or a prefix, truncated to 200 bytes.
 	Key []byte `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
@@ -547,13 +547,13 @@ func (x *Watchers) GetKey() []byte {
 // Memory describes the member's memory budget at present.
 type Memory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The limit for the whole process, and its resident memory.
-	LimitBytes    int64 `protobuf:"varint,1,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
-	ResidentBytes int64 `protobuf:"varint,2,opt,name=resident_bytes,json=residentBytes,proto3" json:"resident_bytes,omitempty"`
+	// The limit for the whole process, and its use. That excludes the page cache of the database file.
+	LimitBytes   int64 `protobuf:"varint,1,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
+	ProcessBytes int64 `protobuf:"varint,2,opt,name=process_bytes,json=processBytes,proto3" json:"process_bytes,omitempty"`
 	// The part of the limit for requests, responses and watch events, and its use. Large work waits while it is used up.
 	ClientLimitBytes int64 `protobuf:"varint,3,opt,name=client_limit_bytes,json=clientLimitBytes,proto3" json:"client_limit_bytes,omitempty"`
 	ClientBytes      int64 `protobuf:"varint,4,opt,name=client_bytes,json=clientBytes,proto3" json:"client_bytes,omitempty"`
-	// Within the last few seconds, work was delayed or refused for lack of memory.
+	// Within the last few seconds, work was delayed or refused for lack of memory, or many requests are waiting.
 	Overloaded bool `protobuf:"varint,5,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
 	// Requests that wait for memory or for their turn.
 	WaitingRequests int64 `protobuf:"varint,6,opt,name=waiting_requests,json=waitingRequests,proto3" json:"waiting_requests,omitempty"`
@@ -604,9 +604,9 @@ func (x *Memory) GetLimitBytes() int64 {
 	return 0
 }
 
-func (x *Memory) GetResidentBytes() int64 {
+func (x *Memory) GetProcessBytes() int64 {
 	if x != nil {
-		return x.ResidentBytes
+		return x.ProcessBytes
 	}
 	return 0
 }
@@ -972,11 +972,11 @@ const file_usagepb_usage_proto_rawDesc = "" +
 	"\x10lagging_watchers\x18\x05 \x01(\x03R\x0flaggingWatchers\x12#\n" +
 	"\rlag_revisions\x18\x06 \x01(\x03R\flagRevisions\x12!\n" +
 	"\fqueued_bytes\x18\a \x01(\x03R\vqueuedBytes\x12\x10\n" +
-	"\x03key\x18\b \x01(\fR\x03key\"\xed\x02\n" +
+	"\x03key\x18\b \x01(\fR\x03key\"\xeb\x02\n" +
 	"\x06Memory\x12\x1f\n" +
 	"\vlimit_bytes\x18\x01 \x01(\x03R\n" +
-	"limitBytes\x12%\n" +
-	"\x0eresident_bytes\x18\x02 \x01(\x03R\rresidentBytes\x12,\n" +
+	"limitBytes\x12#\n" +
+	"\rprocess_bytes\x18\x02 \x01(\x03R\fprocessBytes\x12,\n" +
 	"\x12client_limit_bytes\x18\x03 \x01(\x03R\x10clientLimitBytes\x12!\n" +
 	"\fclient_bytes\x18\x04 \x01(\x03R\vclientBytes\x12\x1e\n" +
 	"\n" +

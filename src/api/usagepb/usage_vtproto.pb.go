@@ -557,8 +557,8 @@ func (m *Memory) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x18
 	}
-	if m.ResidentBytes != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ResidentBytes))
+	if m.ProcessBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ProcessBytes))
 		i--
 		dAtA[i] = 0x10
 	}
@@ -995,8 +995,8 @@ func (m *Memory) SizeVT() (n int) {
 	if m.LimitBytes != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LimitBytes))
 	}
-	if m.ResidentBytes != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.ResidentBytes))
+	if m.ProcessBytes != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ProcessBytes))
 	}
 	if m.ClientLimitBytes != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ClientLimitBytes))
@@ -2340,9 +2340,9 @@ func (m *Memory) UnmarshalVT(dAtA []byte) error {
 			}
 		case 2:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field ResidentBytes", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ProcessBytes", wireType)
 			}
-			m.ResidentBytes = 0
+			m.ProcessBytes = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -2352,7 +2352,7 @@ func (m *Memory) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.ResidentBytes |= int64(b&0x7F) << shift
+				m.ProcessBytes |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -4287,9 +4287,9 @@ func (m *Memory) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 		case 2:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field ResidentBytes", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field ProcessBytes", wireType)
 			}
-			m.ResidentBytes = 0
+			m.ProcessBytes = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -4299,7 +4299,7 @@ func (m *Memory) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.ResidentBytes |= int64(b&0x7F) << shift
+				m.ProcessBytes |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -18,6 +18,7 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/api/usagepb"
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
@@ -294,6 +295,8 @@ func clusterCalls() []call {
 		unary[pb.HashKVResponse](pb.Maintenance_HashKV_FullMethodName, "", false, just(&pb.HashKVRequest{})),
 		unary[pb.MoveLeaderResponse](pb.Maintenance_MoveLeader_FullMethodName, "", false, just(&pb.MoveLeaderRequest{TargetID: 404})),
 		unary[pb.DowngradeResponse](pb.Maintenance_Downgrade_FullMethodName, "", false, just(&pb.DowngradeRequest{Version: "3.1.0"})),
+		unary[usagepb.TopResponse](usagepb.Usage_Top_FullMethodName, "", false, just(&usagepb.TopRequest{})),
+		unary[usagepb.SpaceResponse](usagepb.Usage_Space_FullMethodName, "", false, just(&usagepb.SpaceRequest{})),
 		streaming(pb.Maintenance_Snapshot_FullMethodName, "", false, func(*guarded) *pb.SnapshotRequest { return &pb.SnapshotRequest{} }, fine[pb.SnapshotResponse]),
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"path"
+	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -69,18 +71,33 @@ func (t *top) observe(ctx context.Context, method string, request, response any,
 	if weight == 0 {
 		return
 	}
-	r := usage.Request{Method: method[strings.LastIndexByte(method, '/')+1:], Cost: usage.Cost{
+	r := usage.Request{Method: shortName(method), Cost: usage.Cost{
 		ReceivedBytes: float64(bytesIn), SentBytes: float64(bytesOut), Seconds: took.Seconds(), PeakMemoryBytes: float64(memoryBytes),
 	}}
 	if !stream || request != nil && response == nil {
 		r.Cost.Requests = 1
 	}
-	if !stream && response == nil {
+	if !stream && isNil(response) {
 		r.Cost.Errors = 1
 	}
 	r.Key, r.End = keysOf(request)
 	r.Client, r.Port = t.clientOf(ctx, method)
 	t.tracker.Record(&r, weight)
+}
+
+// shortName removes the service from a method, but keeps health checks apart from watches of keys.
+func shortName(method string) string {
+	service, name := path.Split(method)
+	if strings.Trim(service, "/") == healthpb.Health_ServiceDesc.ServiceName {
+		return "Health" + name
+	}
+	return name
+}
+
+// isNil also recognizes the nil pointer that a generated handler returns with an error.
+func isNil(response any) bool {
+	v := reflect.ValueOf(response)
+	return !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil()
 }
 
 // watching lists a watch stream until done is called. ctx is the stream's context.

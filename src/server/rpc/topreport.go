@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"runtime/metrics"
 	"slices"
 	"strings"
 	"time"
 
 	"quoin.dev/api/usagepb"
 
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/budget"
 	"quoin.dev/server/internal/usage"
 )
 
@@ -18,6 +21,13 @@ const (
 	defaultTopSeconds = 10
 	defaultTopRows    = 10
 	maxTopRows        = 100
+)
+
+// A member counts as overloaded for overloadedFor after memory was short, and while overloadedWaiting requests wait. A few large reads
+// that wait for their turn are normal.
+const (
+	overloadedFor     = 5 * time.Second
+	overloadedWaiting = 32
 )
 
 // Top uses only local state, so that it works without a quorum.
@@ -35,7 +45,57 @@ func (t *top) Top(_ context.Context, r *usagepb.TopRequest) (*usagepb.TopRespons
 		Methods:       wireConsumers(report.Rows[usage.Methods]),
 		Activities:    wireConsumers(report.Rows[usage.Activities]),
 		Watchers:      t.watchers(limit),
+		Memory:        wireMemory(t.who.m.Budget().Stats(), t.who.m.Budget().Clients(), limit),
 	}, nil
+}
+
+// Space walks the index, and reads nothing from the database.
+func (t *top) Space(ctx context.Context, _ *usagepb.SpaceRequest) (*usagepb.SpaceResponse, error) {
+	response, err := t.space.Get(ctx, func(ctx context.Context) (response *usagepb.SpaceResponse, err error) {
+		err = t.who.m.Read(func(state *apply.State) error {
+			header := t.who.m.Header(state.KV.Revision())
+			var builder usagepb.SpaceBuilder
+			if err := state.KV.Space(ctx, builder.Add); err != nil {
+				return err
+			}
+			response = builder.Response()
+			response.Header = header
+			return nil
+		})
+		return response, err
+	})
+	return response, toWire(err)
+}
+
+// wireMemory sums the connections of each host, and lists the limit hosts that hold the most.
+func wireMemory(stats budget.Stats, connections []budget.ClientStats, limit int) *usagepb.Memory {
+	m := &usagepb.Memory{
+		LimitBytes: stats.LimitBytes, ProcessBytes: processBytes(), ClientLimitBytes: stats.ClientLimitBytes,
+		Overloaded:      time.Since(stats.ShortAt) < overloadedFor || stats.Waiting >= overloadedWaiting,
+		WaitingRequests: int64(stats.Waiting), RefusedRequests: int64(stats.Refused + stats.TooLarge), ResetStreams: int64(stats.Reset),
+	}
+	for _, bytes := range stats.UsedBytes {
+		m.ClientBytes += bytes
+	}
+	hosts := map[string]*usagepb.Holder{}
+	for _, c := range connections {
+		host, _ := hostOf(c.Addr)
+		if hosts[host] == nil {
+			hosts[host] = &usagepb.Holder{Address: host}
+		}
+		hosts[host].HeldBytes += c.UsedBytes
+		hosts[host].Calls += int64(c.Calls)
+	}
+	m.Holders = slices.SortedFunc(maps.Values(hosts), func(a, b *usagepb.Holder) int { return cmp.Compare(b.HeldBytes, a.HeldBytes) })
+	m.Holders = m.Holders[:min(len(m.Holders), limit)]
+	return m
+}
+
+// processBytes returns the memory that the Go runtime holds, to which the limit applies.
+func processBytes() int64 {
+	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
 }
 
 // watchers sums the watch streams of each client, and returns the limit worst clients.

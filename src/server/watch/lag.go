@@ -24,7 +24,7 @@ func (s *Stream) Lag() Lag {
 	defer h.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	lag := Lag{Watchers: len(s.watchers), Behind: len(s.behind), Full: s.full, QueuedBytes: s.bytes}
+	lag := Lag{Watchers: len(s.watchers), Behind: len(s.behind), Full: s.full || s.denied > 0 && s.first != nil, QueuedBytes: s.bytes}
 	needs := func(w *Watcher, revision int64) {
 		if n := h.dispatched - revision + 1; n > lag.Revisions {
 			lag.Revisions, lag.Key = n, w.interval().from
