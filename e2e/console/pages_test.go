@@ -42,6 +42,7 @@ func (f *fixture) seed() []page {
 	f.addUser("shop", "/shop/")
 	return []page{
 		{"overview", "overview", "#members .badge", "leader"},
+		{"top", "top", "#load", "Members"},
 		{"keys", "keys", "#tree summary", "shop/ 5 keys"},
 		{"json", "key?key=" + configKey, "#value", `"replicas": 5`},
 		{"kubernetes", "key?key=/registry/namespaces/shop", "#value", "phase: Active"},

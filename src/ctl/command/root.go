@@ -56,8 +56,8 @@ func (a *app) rootCommand() *cobra.Command {
 	root.AddCommand(
 		a.putCommand(), a.getCommand(), a.delCommand(), a.txnCommand(), a.compactionCommand(), notInEtcd(a.diffCommand()),
 		a.watchCommand(), a.leaseCommand(), a.lockCommand(), a.electCommand(),
-		notInEtcd(a.clusterStatusCommand()), a.endpointCommand(), a.memberCommand(), a.moveLeaderCommand(), a.alarmCommand(),
-		a.defragCommand(), a.snapshotCommand(), a.downgradeCommand(),
+		notInEtcd(a.clusterStatusCommand()), notInEtcd(a.topCommand()), a.endpointCommand(), a.memberCommand(), a.moveLeaderCommand(),
+		a.alarmCommand(), a.defragCommand(), a.snapshotCommand(), a.downgradeCommand(),
 		a.authCommand(), a.userCommand(), a.roleCommand(),
 		a.makeMirrorCommand(), a.checkCommand(), notInEtcd(a.consoleCommand()),
 		a.versionCommand(), a.completionCommand(), a.optionsCommand(),

@@ -29,6 +29,8 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 			"each has --command-timeout to respond.\n\n" +
 			"If there is a quorum, the members' revisions are compared. Their hashes are compared if the database has at most\n" +
 			human.Bytes(probe.MaxHashBytes) + " in use and, with authentication enabled, the user has the root role. Otherwise a note gives the reason.\n\n" +
+			"If a member is overloaded or close to its quota, a finding names the top consumer. With authentication enabled, this\n" +
+			"also requires the root role.\n\n" +
 			"The exit code is 0 if the cluster is healthy, 1 if it is degraded or at risk, and 2 if it is unavailable or its\n" +
 			"status cannot be determined.",
 		Example: examples(a.Name,

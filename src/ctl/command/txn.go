@@ -17,6 +17,7 @@ func (a *app) txnCommand() *cobra.Command {
 	var interactive bool
 	cmd := &cobra.Command{
 		Use:     "txn [options]",
+		Aliases: []string{"t"}, // an abbreviation in etcdctl, which has no top
 		GroupID: groupKV,
 		Short:   "Run a transaction read from stdin",
 		Long: "Read a transaction from stdin and apply it atomically.\n\n" +

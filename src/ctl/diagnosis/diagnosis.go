@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/usagepb"
 )
 
 // Verdict is the overall health of a cluster. Larger values are worse.
@@ -74,6 +75,10 @@ type Member struct {
 	Took time.Duration
 	// Hash is nil if the member took no part in the comparison of hashes.
 	Hash *Hash
+	// Top is the member's recent load, or nil if that is unknown.
+	Top *usagepb.TopResponse
+	// Space is what fills its database. It is set only for one member that is Full, and may be nil.
+	Space *usagepb.SpaceResponse
 }
 
 // name returns the member's name for messages, or its ID if it has no name.
@@ -276,6 +281,7 @@ func (an *analyzer) checkStatus(m *Line) {
 	}
 	s := m.Status
 	an.checkQuota(m)
+	an.checkUsage(m)
 	for _, text := range s.GetErrors() {
 		// Alarms and a missing leader are reported separately.
 		if !an.checkHistoryError(m, text) && !strings.Contains(text, "alarm:") && text != "etcdserver: no leader" {

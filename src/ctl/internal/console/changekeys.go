@@ -116,7 +116,7 @@ func (r *request) prepareDeletePrefix() (*change, error) {
 	c := &change{
 		Title:   fmt.Sprintf("Delete %s with the prefix %s", count(seen.Count, "key"), label(prefix)),
 		Notes:   []string{fmt.Sprintf("This is applied only if none of these keys was written after revision %d. The command below does not check that.", seen.Header.Revision)},
-		Command: r.txnCommand("", "del --prefix -- "+quote(prefix)+"\n"), next: r.link("keys"),
+		Command: r.txnCommand("", "del --prefix -- "+valueview.Quote(prefix)+"\n"), next: r.link("keys"),
 		apply: func(_ context.Context, r *request) error {
 			unchanged := client.Compare(client.ModRevision(prefix), "<", seen.Header.Revision+1).WithPrefix()
 			return r.commit([]client.Cmp{unchanged}, client.OpDelete(prefix, client.WithPrefix()))

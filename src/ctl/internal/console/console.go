@@ -96,7 +96,7 @@ func (c *Console) route() {
 }
 
 var views = map[string]func(*request) error{
-	"banner": (*request).banner, "overview": (*request).overview, "cluster": (*request).cluster,
+	"banner": (*request).banner, "overview": (*request).overview, "top": (*request).top, "cluster": (*request).cluster,
 	"keys": (*request).keys, "folder": (*request).folder, "search": (*request).search, "sizes": (*request).sizes,
 	"key": (*request).key, "edit": (*request).edit, "history": (*request).history,
 	"watch": (*request).watch, "leases": (*request).leases, "lease": (*request).lease, "users": (*request).users, "can": (*request).can,

@@ -57,7 +57,7 @@ func (r *request) edit() error {
 	text := string(kv.GetValue())
 	quoted := valueview.Visible(text) != text
 	if quoted {
-		text = quote(text)
+		text = valueview.Quote(text)
 	}
 	r.show("edit", data{"Key": key, "KV": kv, "Text": text, "Quoted": quoted})
 	return nil

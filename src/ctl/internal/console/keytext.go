@@ -12,16 +12,6 @@ import (
 	"quoin.dev/ctl/internal/valueview"
 )
 
-// quoteKey returns a key as it is shown and typed: unchanged if every character of it is visible, and otherwise as a Go string literal.
-func quoteKey(key string) string {
-	if valueview.Visible(key) == key && strings.TrimSpace(key) == key && !strings.ContainsAny(key, "\n\t") && !strings.HasPrefix(key, `"`) {
-		return key
-	}
-	return quote(key)
-}
-
-func quote(text string) string { return valueview.Visible(strconv.Quote(text)) }
-
 func unquote(text string) (string, error) {
 	plain, err := strconv.Unquote(strings.TrimSpace(text))
 	if err != nil {
@@ -52,9 +42,9 @@ const (
 // label returns a key or a name for display.
 func label(key string) string {
 	if len(key) > maxKeyTextBytes {
-		return fmt.Sprintf("%s… (%d bytes)", quoteKey(cut(key, maxKeyTextBytes/4)), len(key))
+		return fmt.Sprintf("%s… (%d bytes)", valueview.QuoteKey(cut(key, maxKeyTextBytes/4)), len(key))
 	}
-	return quoteKey(key)
+	return valueview.QuoteKey(key)
 }
 
 // longKeys remembers the most recently shown keys that are too long for a link. A key can have a megabyte.
@@ -68,7 +58,7 @@ type longKeys struct {
 // encode returns the parameter for a key.
 func (l *longKeys) encode(key string) string {
 	if len(key) <= maxKeyTextBytes {
-		return quoteKey(key)
+		return valueview.QuoteKey(key)
 	}
 	handle := fmt.Sprintf("%s%x", handlePrefix, sha256.Sum256([]byte(key)))
 	l.mu.Lock()

@@ -44,14 +44,14 @@ func (c *Console) writeCommands(batches ...[]write) (commands string) {
 	for _, batch := range batches {
 		var conditions, requests strings.Builder
 		for _, w := range batch {
-			fmt.Fprintf(&conditions, "mod(%s) = \"%d\"\n", quote(w.key), w.seen)
+			fmt.Fprintf(&conditions, "mod(%s) = \"%d\"\n", valueview.Quote(w.key), w.seen)
 			switch {
 			case w.delete:
-				fmt.Fprintf(&requests, "del -- %s\n", quote(w.key))
+				fmt.Fprintf(&requests, "del -- %s\n", valueview.Quote(w.key))
 			case w.seen != 0:
-				fmt.Fprintf(&requests, "put --ignore-lease -- %s %s\n", quote(w.key), quote(w.value))
+				fmt.Fprintf(&requests, "put --ignore-lease -- %s %s\n", valueview.Quote(w.key), valueview.Quote(w.value))
 			default:
-				fmt.Fprintf(&requests, "put -- %s %s\n", quote(w.key), quote(w.value))
+				fmt.Fprintf(&requests, "put -- %s %s\n", valueview.Quote(w.key), valueview.Quote(w.value))
 			}
 		}
 		if commands += c.txnCommand(conditions.String(), requests.String()); len(commands) > maxCommandBytes {

@@ -17,6 +17,8 @@ import (
 // maxScrapeGap is the longest time that one point may cover.
 const maxScrapeGap = 3 * scrapeInterval
 
+var errNoMetrics = errors.New("/metrics has none of the expected metrics")
+
 // scraper computes rates for each member before it sums them, so a member that joins or restarts causes no spike.
 type scraper struct {
 	cfg     client.Config
@@ -28,7 +30,8 @@ type source struct {
 	client *http.Client
 	time   time.Time
 	totals counters
-	rates  counters // nil without a comparable earlier scrape
+	rates  counters         // nil without a comparable earlier scrape
+	gauges map[string]int64 // only for Usage
 }
 
 // scrape returns the cluster's rates since the previous call, and a line for each member that failed.
@@ -43,9 +46,7 @@ func (s *scraper) scrape(ctx context.Context, members []diagnosis.Line) (total c
 			continue
 		}
 		sources[i] = s.source(m.Listed.GetID())
-		fetching.Go(func() {
-			errs[i] = sources[i].update(ctx, metrics.URL(m.Endpoint, s.cfg.TLS != nil || s.cfg.GetTLS != nil))
-		})
+		fetching.Go(func() { errs[i] = sources[i].update(ctx, s.url(m.Endpoint)) })
 	}
 	fetching.Wait()
 	total = counters{}
@@ -62,6 +63,10 @@ func (s *scraper) scrape(ctx context.Context, members []diagnosis.Line) (total c
 	}
 	s.keep(working)
 	return total, failures
+}
+
+func (s *scraper) url(endpoint string) string {
+	return metrics.URL(endpoint, s.cfg.TLS != nil || s.cfg.GetTLS != nil)
 }
 
 // source returns a copy of the member's source, or a new one with the current TLS settings.
@@ -95,7 +100,7 @@ func (s *source) update(ctx context.Context, url string) error {
 	samples, err := metrics.Fetch(ctx, s.client, url, handled, requestBuckets, fsyncBuckets, commitBuckets, watchEvents)
 	if err != nil || len(samples) == 0 {
 		s.client.CloseIdleConnections()
-		return cmp.Or(err, errors.New("/metrics has none of the expected metrics"))
+		return cmp.Or(err, errNoMetrics)
 	}
 	totals := count(samples)
 	s.rates = nil

@@ -5,7 +5,8 @@
 // fast each endpoint responds, and reports one that is much slower as down. The request keeps running, so a member that has only
 // become slow gets more time in the following rounds, and a frozen member does not delay them.
 //
-// After the read, a round compares the members' revisions (revisions.go) and hashes (hashes.go).
+// After the read, a round compares the members' revisions (revisions.go) and hashes (hashes.go), and finds the top consumers
+// (usage.go).
 package probe
 
 import (
@@ -63,29 +64,35 @@ func (p *Prober) Close() {
 }
 
 // Facts runs one round. An error means that the cluster cannot be judged, for example because it rejects the credentials.
-func (p *Prober) Facts() (f diagnosis.Facts, err error) {
+func (p *Prober) Facts() (diagnosis.Facts, error) {
+	return p.authenticated(func() (diagnosis.Facts, error) { return p.discover(p.examine) })
+}
+
+// authenticated runs a round. It logs in first if that is needed, and repeats the round if the token is refused.
+func (p *Prober) authenticated(round func() (diagnosis.Facts, error)) (f diagnosis.Facts, err error) {
 	if p.warm = time.Since(p.lastRound) < maxWarmPause; !p.warm {
 		p.keepTargets(nil)
 	}
 	// Round(0) selects the wall clock, which also advances while the machine is suspended.
 	defer func() { p.lastRound = time.Now().Round(0) }()
 	if p.auth.name == "" {
-		return p.round()
+		return round()
 	}
 	if p.auth.valid {
-		if f, err = p.round(); p.auth.valid {
+		if f, err = round(); p.auth.valid {
 			return f, err
 		}
 	}
 	if refusals := p.login(); len(refusals) > 0 {
 		return explainNoMemberList(refusals)
 	}
-	return p.round()
+	return round()
 }
 
 func (p *Prober) endpoints() []string { return slices.Concat(p.cfg.Endpoints, p.discovered) }
 
-func (p *Prober) round() (f diagnosis.Facts, err error) {
+// discover finds the members and their status. If there are any, it calls examine, which may be nil.
+func (p *Prober) discover(examine func(*diagnosis.Facts)) (f diagnosis.Facts, err error) {
 	answers := p.probeAll(p.endpoints())
 	configured := answers[:len(p.cfg.Endpoints)]
 	// The configured endpoints decide which cluster is probed, since another cluster may have taken over a discovered address.
@@ -106,13 +113,21 @@ func (p *Prober) round() (f diagnosis.Facts, err error) {
 	f.Members = describe(listed, answers)
 	f.Silent = unreachableNonMembers(configured, f.Members)
 	f.Misdirected = misdirected(answers, listed)
-	reader, latency := p.probeQuorum(&f)
-	replicas := p.replicas(&f)
-	f.Conflict = p.compareRevisions(replicas, reader, latency)
-	p.compareHashes(&f, replicas)
+	if examine != nil {
+		examine(&f)
+	}
 	p.discovered = uncovered(listed, configured)
 	p.keepTargets(p.endpoints())
 	return f, nil
+}
+
+// examine adds the facts that take further requests.
+func (p *Prober) examine(f *diagnosis.Facts) {
+	reader, latency := p.probeQuorum(f)
+	replicas := p.replicas(f)
+	f.Conflict = p.compareRevisions(replicas, reader, latency)
+	p.compareHashes(f, replicas)
+	p.probeUsage(f)
 }
 
 // probeAll probes the endpoints concurrently.

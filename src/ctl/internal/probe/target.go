@@ -35,6 +35,7 @@ type target struct {
 	client   *client.Client // nil until needed
 	last     *call
 	dialed   time.Time
+	noUsage  error                     // why this connection is not asked for its usage again; a denial would be audited in every round
 	expiry   atomic.Pointer[time.Time] // of the certificate in the latest handshake
 	redial   atomic.Bool               // a second connection failed, so the next call must not rely on the first
 }
@@ -75,7 +76,7 @@ func (p *Prober) connect(t *target) (_ *client.Client, err error) {
 // disconnect closes the connection in the background, because closing writes to it and can block.
 func (p *Prober) disconnect(t *target) {
 	if c := t.client; c != nil {
-		t.client = nil
+		t.client, t.noUsage = nil, nil
 		p.running.Go(func() { c.Close() })
 	}
 }

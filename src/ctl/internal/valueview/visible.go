@@ -37,3 +37,14 @@ func isInvisible(r rune) bool {
 	return !unicode.IsPrint(r) ||
 		r > unicode.MaxLatin1 && unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
 }
+
+// QuoteKey returns a key as it is shown and typed: unchanged if every character of it is visible, and otherwise as a Go string literal.
+func QuoteKey(key string) string {
+	if Visible(key) == key && strings.TrimSpace(key) == key && !strings.ContainsAny(key, "\n\t") && !strings.HasPrefix(key, `"`) {
+		return key
+	}
+	return Quote(key)
+}
+
+// Quote returns a Go string literal in which every character is visible.
+func Quote(text string) string { return Visible(strconv.Quote(text)) }
