@@ -89,6 +89,18 @@ var errForm = errors.New("v2request: not a v2 API request")
 //
 // The request is either the whole entry or field 2 of an InternalRaftRequest, which etcd 3.6 still reads.
 func Parse(data []byte) (Request, error) {
+	r, err := parseFields(data)
+	if err == nil && !methods[r.Method] {
+		r, err = parseFields([]byte(r.Method)) // the method has the field number of the nested request
+	}
+	if err != nil || !methods[r.Method] {
+		return Request{}, errForm
+	}
+	return r, nil
+}
+
+// parseFields decodes one message without checking its method.
+func parseFields(data []byte) (Request, error) {
 	var r Request
 	texts := map[protowire.Number]*string{methodField: &r.Method, pathField: &r.Path, valueField: &r.Value, prevValueField: &r.PrevValue}
 	for len(data) > 0 {
@@ -115,13 +127,7 @@ func Parse(data []byte) (Request, error) {
 		}
 		data = data[n:]
 	}
-	switch {
-	case methods[r.Method]:
-		return r, nil
-	case r.Method == "":
-		return Request{}, errForm
-	}
-	return Parse([]byte(r.Method))
+	return r, nil
 }
 
 // methods lists the request methods that went through the raft log.

@@ -113,3 +113,10 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// Each level of nesting took a stack frame and a copy of the data.
+func TestRequestIsNestedAtMostOnce(t *testing.T) {
+	if r, err := Parse([]byte(nested(nested(version35)))); err == nil {
+		t.Errorf("parsed %q", r)
+	}
+}
