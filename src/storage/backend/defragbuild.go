@@ -188,7 +188,7 @@ func (t *defragCopy) update(bucket []byte, change func(*bbolt.Bucket) error) (er
 	})
 }
 
-// removeChunkRows is how many rows are removed in one transaction: each may be in a page of its own.
+// removeChunkRows bounds the rows that are removed in one transaction: each may be in a page of its own.
 const removeChunkRows = 500
 
 // removeRows deletes from the copy the rows that were deleted from the live file during the build.
@@ -199,13 +199,17 @@ func (t *defragCopy) removeRows(ctx context.Context, p *progress) error {
 		}
 		return 1
 	})
-	for rows := range slices.Chunk(t.removed, removeChunkRows) {
-		keys := make([][]byte, len(rows))
-		for i, r := range rows {
-			keys[i] = AppendRevisionKey(nil, r, false)
+	for rows := t.removed; len(rows) > 0; {
+		keys := make([][]byte, min(len(rows), removeChunkRows))
+		for i := range keys {
+			keys[i] = AppendRevisionKey(nil, rows[i], false)
 		}
 		err := t.chunk(ctx, p, t.db.Sync, func() (int, error) {
-			return 0, t.update(bucketNames[Key], func(in *bbolt.Bucket) error { return deleteRows(in, true, keys) })
+			return 0, t.update(bucketNames[Key], func(in *bbolt.Bucket) error {
+				done, err := deleteRows(in, true, keys, new(t.b.o.PendingBytes))
+				rows = rows[done:]
+				return err
+			})
 		})
 		if err != nil {
 			return fmt.Errorf("remove rows: %w", err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -98,7 +99,7 @@ func (b *Backend) mirror(j job) {
 		t.noteRemoved(j)
 		return
 	}
-	if _, err := write(t.db, j, Applied{}); err != nil {
+	if _, err := write(t.db, &j, Applied{}, math.MaxInt64); err != nil {
 		t.fail(fmt.Errorf("copy concurrent writes: %w", err))
 	}
 }

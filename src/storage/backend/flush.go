@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 	"time"
 
@@ -34,7 +35,9 @@ fsyncs. A change passes four stages, each owned by one party:
 
 Compaction removes rows that no reader can reach, because the index forgot them first. Those deletions skip the table
 (stages 1 and 2): they are queued with the number of the batch that announces the compaction and are written, in order,
-in a transaction that also holds that batch or follows it (etcd#17780: rows gone, announcement lost).
+in a transaction that also holds that batch or follows it (etcd#17780: rows gone, announcement lost). A deletion
+rewrites the other rows of its page, and bbolt holds all rewritten pages in memory. So a transaction takes deletions only
+until it has rewritten about PendingBytes, and leaves the others in the queue.
 
 bbolt can enlarge its map only while no read transaction is open, and the shared one is open always. A flush that might
 outgrow the map therefore gives the shared transaction up first; new views wait until it is done, old ones are waited
@@ -51,7 +54,7 @@ func (b *Backend) run() {
 		select {
 		case <-b.kick:
 		case <-b.stop:
-			b.flush()
+			b.flushAll()
 			return
 		}
 		timer.Reset(b.o.BatchInterval)
@@ -68,18 +71,25 @@ func (b *Backend) run() {
 	}
 }
 
+// flushAll is the last flush, and those for the deletions that it leaves.
+func (b *Backend) flushAll() {
+	for b.flush() && b.unfinished {
+	}
+}
+
 // job is what one flush writes.
 type job struct {
 	gen         *genView
 	applied     Applied
 	commits     uint64
 	deferredOps []deferredOp
+	postponed   []deferredOp // what write has taken off the end of deferredOps
 }
 
 // flush writes the pending work, if any, and reports whether the backend is still healthy.
 func (b *Backend) flush() bool {
 	j, grow, ok := b.seal()
-	if !ok {
+	if b.unfinished = false; !ok {
 		return b.Err() == nil
 	}
 	if b.beforeWrite != nil {
@@ -89,7 +99,7 @@ func (b *Backend) flush() bool {
 	var stats bbolt.TxStats
 	err := b.db.checkTransaction(b.o.Path, 0)
 	if err == nil {
-		stats, err = write(b.db, j, b.flushedApplied)
+		stats, err = write(b.db, &j, b.flushedApplied, b.o.PendingBytes)
 	}
 	var tx *readTx
 	if err == nil {
@@ -149,8 +159,8 @@ func (b *Backend) growthBytes(j job) int64 {
 }
 
 // write writes j in one bbolt transaction. was is the file's current consistent index. bbolt panics on a corrupt page; write
-// returns that as an error.
-func write(db *database, j job, was Applied) (stats bbolt.TxStats, err error) {
+// returns that as an error. It postpones the deletions beyond maxRewrittenBytes.
+func write(db *database, j *job, was Applied, maxRewrittenBytes int64) (stats bbolt.TxStats, err error) {
 	tx, err := db.Begin(true)
 	if err != nil {
 		return stats, err
@@ -163,14 +173,14 @@ func write(db *database, j job, was Applied) (stats bbolt.TxStats, err error) {
 			_ = tx.Rollback() // fails only when Commit has closed the transaction already
 		}
 	}()
-	if err := fill(tx, j, was); err != nil {
+	if err := fill(tx, j, was, maxRewrittenBytes); err != nil {
 		return stats, err
 	}
 	err = tx.Commit()
 	return tx.Stats(), err
 }
 
-func fill(tx *bbolt.Tx, j job, was Applied) error {
+func fill(tx *bbolt.Tx, j *job, was Applied, maxRewrittenBytes int64) error {
 	var in [bucketCount]*bbolt.Bucket
 	for i, name := range bucketNames {
 		var err error
@@ -186,7 +196,7 @@ func fill(tx *bbolt.Tx, j job, was Applied) error {
 			return fmt.Errorf("bucket %s: %w", bucketNames[i], err)
 		}
 	}
-	if err := writeDeferred(in[:], j.deferredOps); err != nil {
+	if err := writeDeferred(in[:], j, maxRewrittenBytes); err != nil {
 		return err
 	}
 	return writeApplied(in[Meta], was, j.applied)
@@ -223,36 +233,58 @@ func writeSmall(in *bbolt.Bucket, rows []overlayRow) error {
 	return nil
 }
 
-func writeDeferred(in []*bbolt.Bucket, deferredOps []deferredOp) error {
-	for _, l := range deferredOps {
+func writeDeferred(in []*bbolt.Bucket, j *job, maxRewrittenBytes int64) error {
+	for i, l := range j.deferredOps {
 		var err error
+		var done int
 		if l.key != nil {
 			err = in[l.bucket].Put(l.key, l.value)
 		} else {
-			err = deleteRows(in[l.bucket], l.bucket == Key, l.deletes)
+			done, err = deleteRows(in[l.bucket], l.bucket == Key, l.deletes, &maxRewrittenBytes)
 		}
 		if err != nil {
 			return fmt.Errorf("bucket %s: %w", bucketNames[l.bucket], err)
+		}
+		if done < len(l.deletes) {
+			j.deferredOps, j.postponed = j.deferredOps[:i+1], slices.Clone(j.deferredOps[i:])
+			j.deferredOps[i].deletes, j.postponed[0].deletes = l.deletes[:done], l.deletes[done:]
+			break
 		}
 	}
 	return nil
 }
 
-// deleteRows removes rows in key order, which touches each page once. A revision's tombstone sorts right after it.
-func deleteRows(in *bbolt.Bucket, revisions bool, keys [][]byte) error {
+// deleteRows removes rows in key order, which touches each page once. A revision's tombstone sorts right after it. It subtracts
+// an estimate of the rewritten pages from budgetBytes, stops when that is used up, and returns the number of keys that it has handled.
+func deleteRows(in *bbolt.Bucket, revisions bool, keys [][]byte, budgetBytes *int64) (done int, err error) {
 	sort.Slice(keys, func(i, j int) bool { return bytes.Compare(keys[i], keys[j]) < 0 })
+	matches := func(row, key []byte) bool {
+		return bytes.Equal(row, key) || revisions && len(row) == TombstoneKeyBytes && bytes.HasPrefix(row, key)
+	}
 	c := in.Cursor()
-	for _, key := range keys {
-		k, _ := c.Seek(key)
-		if !bytes.Equal(k, key) && !(revisions && len(k) == TombstoneKeyBytes && bytes.HasPrefix(k, key)) {
-			continue
+	var row, value []byte // at the cursor
+	for i, key := range keys {
+		if *budgetBytes <= 0 {
+			return i, nil
+		}
+		if !matches(row, key) {
+			if row, _ = c.Seek(key); !matches(row, key) {
+				continue
+			}
 		}
 		if err := c.Delete(); err != nil {
-			return err
+			return i, err
+		}
+		// A row that stays after a run of deletions stands for its page.
+		if row, value = c.Seek(key); i+1 == len(keys) || !matches(row, keys[i+1]) {
+			*budgetBytes -= int64(len(value)) + rewrittenPageBytes
 		}
 	}
-	return nil
+	return len(keys), nil
 }
+
+// rewrittenPageBytes estimates the memory that it takes to rewrite a page of small rows.
+const rewrittenPageBytes = 4 << 10
 
 // writeApplied writes the consistent index rows that changed.
 func writeApplied(in *bbolt.Bucket, was, a Applied) error {
@@ -279,7 +311,10 @@ func (b *Backend) publish(j job, tx *readTx, grow bool) {
 	b.flushing, b.flushingBytes = nil, 0
 	b.setSize(size, inUse) // atomically with dropping the flushed rows, or they would count twice
 	b.flushedApplied, b.flushedCommits = j.applied, j.commits
-	if n := len(j.deferredOps); n > 0 {
+	if b.unfinished = len(j.postponed) > 0; b.unfinished {
+		b.flushedDeferredSeq, b.deferredOps = j.postponed[0].seq-1, append(j.postponed, b.deferredOps...)
+		signal(b.urgent)
+	} else if n := len(j.deferredOps); n > 0 {
 		b.flushedDeferredSeq = j.deferredOps[n-1].seq
 	}
 	b.spillSnapshots(b.size.Load())

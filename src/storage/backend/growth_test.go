@@ -42,3 +42,37 @@ func TestMapGrowsForDeletions(t *testing.T) {
 	}
 	check(t, b.Close())
 }
+
+// bbolt holds every page that a transaction rewrites in memory, and a deletion rewrites the other rows of its page.
+func TestDeletionsAreSpreadOverTransactions(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	b, err := Open(Options{Path: path, PendingBytes: 1 << 20, BatchInterval: time.Hour})
+	check(t, err)
+	const rows = 100
+	var keys [][]byte
+	for i := int64(1); i <= rows; i++ {
+		if b.PutRevision(Revision{Main: i}, false, bytes.Repeat([]byte("v"), 200<<10)); i%2 == 1 {
+			keys = append(keys, AppendRevisionKey(nil, Revision{Main: i}, false))
+		}
+	}
+	b.Commit(Applied{Index: 1, Term: 1})
+	check(t, b.Flush())
+	before := b.o.Meter.Commit.Snapshot().Count
+	b.DeleteLater(Key, keys[:rows/4]...)
+	check(t, b.FlushLater())
+	if n := b.o.Meter.Commit.Snapshot().Count - before; n < 4 || n > 10 {
+		t.Errorf("5 MiB were rewritten in %d transactions", n)
+	}
+	b.DeleteLater(Key, keys[rows/4:]...)
+	b.PutLater(Meta, []byte("finished"), []byte("yes"))
+	check(t, b.Close())
+
+	b, err = Open(Options{Path: path})
+	check(t, err)
+	defer b.Close()
+	v := b.View()
+	defer v.Close()
+	if left, marks := viewRows(v, Key, nil, nil), viewRows(v, Meta, []byte("finished"), []byte("g")); len(left) != rows/2 || len(marks) != 1 {
+		t.Errorf("%d rows are left, and the last write is there %d times", len(left), len(marks))
+	}
+}
