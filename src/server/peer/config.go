@@ -92,6 +92,14 @@ type Config struct {
 	// SnapshotLimitBytes is the largest database accepted from another member; 0 = 128 GiB.
 	SnapshotLimitBytes int64
 
+	// QueueBytes bounds the entries in each queue of messages to or from a peer; 0 = only the number of messages is bounded.
+	QueueBytes int64
+	// AwaitCapacity is called before an append with entries is passed to Raft. While it blocks, no further appends are read from that
+	// peer, but other messages are. It may be nil.
+	AwaitCapacity func(context.Context)
+	// MaxConnsPerHost bounds the connections of NewRoundTripper to one member; further requests wait. 0 = no limit.
+	MaxConnsPerHost int
+
 	// Logger may be nil.
 	Logger *zap.Logger
 	// Observer may be nil.
@@ -100,6 +108,9 @@ type Config struct {
 	// Stop. May be nil.
 	OnRemoved func(by uint64)
 }
+
+// MaxEntryBytes is the size of the largest raft entry that can be sent to a peer. It leaves room for the message around it.
+const MaxEntryBytes = maxFrameBytes - 1<<20
 
 // Limits of the protocol. They are part of etcd's behaviour, except where a comment says otherwise.
 const (

@@ -8,8 +8,18 @@ import (
 	"quoin.dev/pkg/meter"
 )
 
+// Limits of the IDs that have their own metrics. Further ones share those of ID 0. The sender of a request chooses its own ID, so
+// requests alone may add only a few, and cannot crowd out the members.
+const (
+	maxLinks       = 512
+	maxSenderLinks = 64
+)
+
 // Meter is an Observer that keeps metrics per peer. The zero value is ready to use.
-type Meter struct{ links sync.Map } // *Link by id
+type Meter struct {
+	links sync.Map     // *Link by id
+	count atomic.Int64 // of links
+}
 
 // Link holds the metrics of one peer for the lifetime of the process.
 type Link struct {
@@ -40,14 +50,24 @@ func (m *Meter) Each(f func(id uint64, l *Link)) {
 	})
 }
 
-func (m *Meter) link(id uint64) *Link {
+func (m *Meter) link(id uint64) *Link { return m.linkWithin(id, maxLinks) }
+
+func (m *Meter) sender(id uint64) *Link { return m.linkWithin(id, maxSenderLinks) }
+
+func (m *Meter) linkWithin(id uint64, limit int64) *Link {
 	if l, ok := m.links.Load(id); ok {
 		return l.(*Link)
 	}
-	l, _ := m.links.LoadOrStore(id, &Link{
+	if id != 0 && m.count.Load() >= limit {
+		return m.link(0)
+	}
+	l, known := m.links.LoadOrStore(id, &Link{
 		RoundTrip:     meter.New(meter.Seconds(100*time.Microsecond, 16)),
 		SnapshotsSent: newTransfers(), SnapshotsTaken: newTransfers(),
 	})
+	if !known {
+		m.count.Add(1)
+	}
 	return l.(*Link)
 }
 
@@ -55,13 +75,13 @@ func (m *Meter) link(id uint64) *Link {
 func (m *Meter) Sent(to uint64, bytes int) { m.link(to).SentBytes.Add(uint64(bytes)) }
 
 // Received implements Observer.
-func (m *Meter) Received(from uint64, bytes int) { m.link(from).ReceivedBytes.Add(uint64(bytes)) }
+func (m *Meter) Received(from uint64, bytes int) { m.sender(from).ReceivedBytes.Add(uint64(bytes)) }
 
 // SendFailed implements Observer.
 func (m *Meter) SendFailed(to uint64) { m.link(to).SendFailures.Inc() }
 
 // ReceiveFailed implements Observer.
-func (m *Meter) ReceiveFailed(from uint64) { m.link(from).ReceiveFailures.Inc() }
+func (m *Meter) ReceiveFailed(from uint64) { m.sender(from).ReceiveFailures.Inc() }
 
 // RoundTrip implements Observer.
 func (m *Meter) RoundTrip(to uint64, d time.Duration) { m.link(to).RoundTrip.Observe(d) }
@@ -79,7 +99,7 @@ func (m *Meter) SnapshotSend(to uint64) func(ok bool) { return m.link(to).Snapsh
 
 // SnapshotReceive implements Observer.
 func (m *Meter) SnapshotReceive(from uint64) func(ok bool) {
-	return m.link(from).SnapshotsTaken.begin()
+	return m.sender(from).SnapshotsTaken.begin()
 }
 
 func (t *Transfers) begin() func(ok bool) {

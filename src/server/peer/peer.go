@@ -25,16 +25,16 @@ type peer struct {
 	messageWriter *streamWriter
 	pipeline      *pipeline
 
-	received  chan *raftpb.Message
-	proposals chan *raftpb.Message // a separate queue, since a proposal may block until there is a leader
+	received  *queue
+	proposals *queue // a separate queue, since a proposal may block until there is a leader
 }
 
 func newPeer(t *Transport, id uint64, urls []*url.URL) *peer {
 	p := &peer{
 		t: t, id: id, urls: &urlPicker{urls: urls},
 		log:       t.log.With(zap.String("remote-peer-id", formatID(id))),
-		received:  make(chan *raftpb.Message, receiveQueueLen),
-		proposals: make(chan *raftpb.Message, receiveQueueLen),
+		received:  newQueue(receiveQueueLen, t.cfg.QueueBytes),
+		proposals: newQueue(receiveQueueLen, t.cfg.QueueBytes),
 	}
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	p.status = &linkStatus{id: id, log: p.log, observer: t.observer}
@@ -94,19 +94,18 @@ func (p *peer) deliver(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgProp {
 		queue = p.proposals
 	}
-	select {
-	case queue <- m:
-	default:
+	if queue.offer(m) == offerFull {
 		p.t.observer.ReceiveFailed(p.id)
 		p.log.Warn("dropped a raft message because the receive queue is full; this member is overloaded",
 			zap.Stringer("message-type", m.GetType()))
 	}
 }
 
-func (p *peer) process(queue <-chan *raftpb.Message) {
+func (p *peer) process(q *queue) {
 	for {
 		select {
-		case m := <-queue:
+		case m := <-q.messages:
+			q.taken(m)
 			if err := p.t.cfg.Raft.Process(p.ctx, m); err != nil && !errors.Is(err, context.Canceled) {
 				p.log.Warn("raft rejected a message from a peer", zap.Stringer("message-type", m.GetType()), zap.Error(err))
 			}

@@ -22,12 +22,12 @@ type pipeline struct {
 	id    uint64
 	urls  *urlPicker
 	log   *zap.Logger
-	queue chan *raftpb.Message
+	queue *queue
 	start sync.Once
 }
 
 func newPipeline(t *Transport, ctx context.Context, id uint64, urls *urlPicker, log *zap.Logger) *pipeline {
-	return &pipeline{t: t, ctx: ctx, id: id, urls: urls, log: log, queue: make(chan *raftpb.Message, pipelineQueueLen)}
+	return &pipeline{t: t, ctx: ctx, id: id, urls: urls, log: log, queue: newQueue(pipelineQueueLen, t.cfg.QueueBytes)}
 }
 
 func (p *pipeline) offer(m *raftpb.Message) offerResult {
@@ -36,18 +36,14 @@ func (p *pipeline) offer(m *raftpb.Message) offerResult {
 			p.t.spawn(p.run)
 		}
 	})
-	select {
-	case p.queue <- m:
-		return offerTaken
-	default:
-		return offerFull
-	}
+	return p.queue.offer(m)
 }
 
 func (p *pipeline) run() {
 	for {
 		select {
-		case m := <-p.queue:
+		case m := <-p.queue.messages:
+			p.queue.taken(m)
 			if err := p.post(m); err != nil && p.ctx.Err() == nil {
 				p.dropped(m)
 				if unconnected := new(dialError); errors.As(err, &unconnected) {

@@ -18,9 +18,13 @@ type RoundTripper struct {
 	tcp, unix *http.Transport
 }
 
-// NewRoundTripper returns a RoundTripper for small requests and responses. It uses only TLS, Dialer, DialTimeout and WriteTimeout
-// from c.
-func NewRoundTripper(c Config) *RoundTripper { return newRoundTripper(c.withDefaults(), 0) }
+// NewRoundTripper returns a RoundTripper for small requests and responses. It uses only TLS, Dialer, DialTimeout, WriteTimeout
+// and MaxConnsPerHost from c.
+func NewRoundTripper(c Config) *RoundTripper {
+	r := newRoundTripper(c.withDefaults(), 0)
+	r.tcp.MaxConnsPerHost, r.unix.MaxConnsPerHost = c.MaxConnsPerHost, c.MaxConnsPerHost
+	return r
+}
 
 func newRoundTripper(c Config, readTimeout time.Duration) *RoundTripper {
 	over := func(network string) *http.Transport {

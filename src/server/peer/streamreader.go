@@ -123,6 +123,9 @@ func (r *streamReader) read(body io.Reader) error {
 		}
 		r.p.t.observer.Received(r.p.id, frames.consumedBytes)
 		frames.consumedBytes = 0
+		if await := r.p.t.cfg.AwaitCapacity; await != nil && r.kind == streamApp && len(m.GetEntries()) > 0 {
+			await(r.p.ctx)
+		}
 		if !isLinkHeartbeat(m) {
 			r.p.deliver(m)
 		}

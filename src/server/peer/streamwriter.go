@@ -38,7 +38,7 @@ var (
 type streamWriter struct {
 	p        *peer
 	kind     streamKind
-	queue    chan *raftpb.Message
+	queue    *queue
 	dialled  chan *outgoing
 	newest   atomic.Pointer[outgoing]
 	attached atomic.Bool
@@ -59,7 +59,7 @@ type outgoing struct {
 func newStreamWriter(p *peer, kind streamKind) *streamWriter {
 	return &streamWriter{
 		p: p, kind: kind,
-		queue:   make(chan *raftpb.Message, streamQueueLen),
+		queue:   newQueue(streamQueueLen, p.t.cfg.QueueBytes),
 		dialled: make(chan *outgoing),
 	}
 }
@@ -70,12 +70,7 @@ func (w *streamWriter) offer(m *raftpb.Message) offerResult {
 	if !w.attached.Load() {
 		return offerClosed
 	}
-	select {
-	case w.queue <- m:
-		return offerTaken
-	default:
-		return offerFull
-	}
+	return w.queue.offer(m)
 }
 
 // serve replaces the writer's connection and blocks until the writer is done with the new one, at the latest when admitted ends.
@@ -126,7 +121,8 @@ func (w *streamWriter) write(out *outgoing) error {
 	for {
 		var err error
 		select {
-		case m := <-w.queue:
+		case m := <-w.queue.messages:
+			w.queue.taken(m)
 			if out.ctx.Err() != nil { // select may pick this case even after cancellation
 				w.p.t.observer.SendFailed(w.p.id)
 				w.p.t.notSent(m)
@@ -160,7 +156,8 @@ func (w *streamWriter) writeBatch(out *outgoing, enc encoder, m *raftpb.Message)
 	w.buf = enc.encode(w.buf[:0], m)
 	for range maxBatch - 1 {
 		select {
-		case m = <-w.queue:
+		case m = <-w.queue.messages:
+			w.queue.taken(m)
 		default:
 			return w.flush(out)
 		}
@@ -213,7 +210,8 @@ func (out *outgoing) setDeadline(at time.Time) {
 func (w *streamWriter) dropQueued() {
 	for lost := false; ; lost = true {
 		select {
-		case m := <-w.queue:
+		case m := <-w.queue.messages:
+			w.queue.taken(m)
 			w.p.t.observer.SendFailed(w.p.id)
 			w.p.t.notSent(m)
 		default:

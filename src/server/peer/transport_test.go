@@ -191,7 +191,7 @@ func TestMessagesTakeTheirWay(t *testing.T) {
 		p.appWriter.attached.Store(c.app)
 		p.messageWriter.attached.Store(c.message)
 		p.send(c.m)
-		queues := []int{len(p.appWriter.queue), len(p.messageWriter.queue), len(p.pipeline.queue)}
+		queues := []int{len(p.appWriter.queue.messages), len(p.messageWriter.queue.messages), len(p.pipeline.queue.messages)}
 		for way, n := range queues {
 			if (way == c.way) != (n == 1) {
 				t.Errorf("streams up %v %v, message %s: queues %v, want way %d", c.app, c.message, c.m.GetType(), queues, c.way)
