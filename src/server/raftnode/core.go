@@ -28,21 +28,26 @@ func (n *Node) runCore() {
 			n.campaignInTurn()
 			n.countSilence()
 			n.tick()
+			n.windows.ticks++
 			n.blocked = false
 			n.propose(nil) // retry held proposals and drop those whose owners have stopped waiting
 			n.transferIfUnfit(now)
 		case <-n.inbox.wake:
 		}
-		n.handle(n.inbox.take())
+		arrivedBytes := n.handle(n.inbox.take())
 		for n.raw.HasReady() {
 			n.dispatch(n.raw.Ready())
 		}
+		n.backlog.arrivedBytes.Add(-arrivedBytes)
+		n.backlog.advance(n.Applied())
 	}
 }
 
-// handle passes a batch of work to raft. Messages go first, since they may announce the leader that proposals wait for.
-func (n *Node) handle(b *batch) {
+// handle passes a batch of work to raft. Messages go first, since they may announce the leader that proposals wait for. It returns
+// the size of the entries that a leader has sent in them.
+func (n *Node) handle(b *batch) (arrivedBytes int64) {
 	for _, m := range b.messages {
+		arrivedBytes += appendBytes(m)
 		if !n.allows(m) {
 			continue
 		}
@@ -72,6 +77,7 @@ func (n *Node) handle(b *batch) {
 		f(n.raw)
 	}
 	n.inbox.release(b)
+	return arrivedBytes
 }
 
 // maxHeldReads bounds the read index requests that wait for a sole voter's first commit. Their senders retry.
@@ -109,6 +115,7 @@ func (n *Node) propose(fresh []Proposal) {
 		n.hold(pending)
 		return
 	}
+	pending, waiting := n.windows.split(pending)
 	var later []Proposal // membership changes that wait for an earlier one
 	for len(pending) > 0 {
 		if n.mustWait(pending[0]) {
@@ -129,13 +136,14 @@ func (n *Node) propose(fresh []Proposal) {
 		n.inbox.unreserve(pending[:used])
 		pending = pending[used:]
 	}
-	n.held = later
+	n.held = append(later, waiting...)
 }
 
 // notifyTaken tells the owners that raft has just appended or forwarded their proposals.
 func (n *Node) notifyTaken(proposals []Proposal) {
 	s := n.raw.BasicStatus()
 	for _, p := range proposals {
+		n.windows.add(p)
 		if p.Owner != nil {
 			p.Owner.Taken(s.HardState.GetTerm(), s.RaftState == raft.StateLeader)
 		}
@@ -178,6 +186,12 @@ const forwardedElections = 2
 
 // deadlineOwner is an Owner that stops waiting at a fixed time.
 type deadlineOwner time.Time
+
+// forwarded reports whether p comes from another member.
+func (p Proposal) forwarded() bool {
+	_, is := p.Owner.(deadlineOwner)
+	return is
+}
 
 // Gone implements Owner.
 func (e deadlineOwner) Gone() bool { return time.Now().After(time.Time(e)) }
@@ -252,6 +266,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
 			n.confChanges.track(m.GetEntries())
+			n.backlog.append(m.GetEntries())
 			if n.cfg.Guard != nil {
 				n.cfg.Guard.Appending(m)
 			}
@@ -289,6 +304,7 @@ func (n *Node) publishStatus() {
 	}
 	if termChanged || leadChanged {
 		n.blocked, n.refusedAt, n.silentTicks = false, nil, 0
+		n.windows.reset()
 		n.cfg.LeaderChanged(lead, term)
 	}
 	if termChanged || leadChanged || n.awaitingTermCommit {

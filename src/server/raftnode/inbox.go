@@ -17,13 +17,15 @@ type batch struct {
 
 // inbox collects work for the core. Two batches swap places, so a busy node allocates neither channels nor slices.
 type inbox struct {
-	wake chan struct{} // capacity 1: a token means that the current batch is not empty
+	wake              chan struct{} // capacity 1: a token means that the current batch is not empty
+	maxForwardedBytes int64
 
-	mu           sync.Mutex // guards everything below; held for a few instructions only
-	current      *batch
-	spare        *batch
-	pending      int // proposals that raft has not taken yet, held ones included
-	pendingBytes int
+	mu             sync.Mutex // guards everything below; held for a few instructions only
+	current        *batch
+	spare          *batch
+	pending        int // proposals that raft has not taken yet, held ones included
+	pendingBytes   int
+	forwardedBytes int64 // the part of pendingBytes that other members have sent
 }
 
 // add runs f on the current batch and wakes the core.
@@ -70,8 +72,15 @@ func (in *inbox) reserveLocked(p Proposal) bool {
 	if p.Urgent {
 		factor = urgentFactor
 	}
-	if in.pending >= factor*maxPendingProposals || in.pendingBytes+len(p.Data) > factor*maxPendingProposalBytes {
+	// The bytes are checked without p, so that a proposal of any size can pass.
+	if in.pending >= factor*maxPendingProposals || in.pendingBytes >= factor*maxPendingProposalBytes {
 		return false
+	}
+	if p.forwarded() {
+		if in.forwardedBytes >= in.maxForwardedBytes {
+			return false
+		}
+		in.forwardedBytes += int64(len(p.Data))
 	}
 	in.pending++
 	in.pendingBytes += len(p.Data)
@@ -117,12 +126,16 @@ func (in *inbox) release(b *batch) {
 
 // unreserve subtracts proposals from the pending counts, after raft accepted them or they were dropped.
 func (in *inbox) unreserve(proposals []Proposal) {
-	bytes := 0
+	bytes, forwardedBytes := 0, 0
 	for _, p := range proposals {
 		bytes += len(p.Data)
+		if p.forwarded() {
+			forwardedBytes += len(p.Data)
+		}
 	}
 	in.mu.Lock()
 	in.pending -= len(proposals)
 	in.pendingBytes -= bytes
+	in.forwardedBytes -= int64(forwardedBytes)
 	in.mu.Unlock()
 }

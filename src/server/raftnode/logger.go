@@ -19,5 +19,13 @@ func (l raftLogger) Infof(format string, v ...any) {
 	l.SugaredLogger.Infof(format, v...)
 }
 
-func (l raftLogger) Warning(v ...any)                 { l.Warn(v...) }
-func (l raftLogger) Warningf(format string, v ...any) { l.Warnf(format, v...) }
+func (l raftLogger) Warning(v ...any) { l.Warn(v...) }
+
+// Warningf logs at warning level. It demotes raft's claim to drop a proposal over Limits.UncommittedBytes: the node holds and retries it.
+func (l raftLogger) Warningf(format string, v ...any) {
+	if strings.Contains(format, "uncommitted entry size limit") {
+		l.Debugf(format, v...)
+		return
+	}
+	l.Warnf(format, v...)
+}

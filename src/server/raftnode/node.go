@@ -29,15 +29,13 @@ import (
 	"quoin.dev/pkg/stall"
 )
 
-// Limits of one node.
+// Limits of one node, and defaults of Limits.
 const (
 	// maxMessageBytes bounds the entries of one MsgApp, and of one forwarded MsgProp.
 	maxMessageBytes = 1 << 20
 	// maxInflightMessages bounds the MsgApps sent to one follower before it acknowledges any.
 	maxInflightMessages = 512
-	// maxApplyingBytes bounds committed entries handed to the applier and not yet applied.
-	maxApplyingBytes = 32 << 20
-	// maxUncommittedBytes bounds the entries of a leader that are not applied yet; proposals beyond it wait in the inbox.
+	maxApplyingBytes    = 32 << 20
 	maxUncommittedBytes = 64 << 20
 	// maxPendingProposals and maxPendingProposalBytes bound what waits in the inbox for a leader.
 	maxPendingProposals     = 20_000
@@ -77,6 +75,10 @@ type Config struct {
 	PreVote       bool
 	// Storage holds the log in memory. It must contain what the WAL and the last snapshot held at the start.
 	Storage *raft.MemoryStorage
+	// Log, if not nil, is what raft reads instead of Storage. It must have the same entries, and may have older ones.
+	Log raft.Storage
+	// Limits is optional.
+	Limits Limits
 	// Applied is the index of the snapshot the node starts from; entries after it are handed to Machine again.
 	Applied uint64
 	// Bootstrap lists the first members of a new cluster; empty for a member that has a log already.
@@ -115,6 +117,7 @@ type Node struct {
 	refusedAt          *uint64
 	appends            queue[appendWork]
 	applies            queue[applyWork]
+	backlog            backlog
 	meter              Meter
 	stopOnce           sync.Once
 	stop               chan struct{}
@@ -130,6 +133,7 @@ type Node struct {
 	logLost              bool              // core only: acknowledged entries are missing from the log
 
 	// Only the core accesses the fields below.
+	windows      windows
 	fastElection fastElection
 	silentTicks  int               // since the leader's last message
 	reads        []*raftpb.Message // see stepReads
@@ -141,17 +145,22 @@ type Node struct {
 // New returns a node that is idle until Run, so that the caller can store it before any callback runs. It returns an error if the
 // log is not valid for this member.
 func New(cfg Config) (*Node, error) {
+	cfg.Limits = cfg.Limits.withDefaults()
+	if cfg.Log == nil {
+		cfg.Log = cfg.Storage
+	}
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID:                        cfg.ID,
 		ElectionTick:              cfg.ElectionTicks,
 		HeartbeatTick:             1,
-		Storage:                   cfg.Storage,
+		Storage:                   cfg.Log,
 		Applied:                   cfg.Applied,
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             maxMessageBytes,
-		MaxCommittedSizePerReady:  maxApplyingBytes,
-		MaxUncommittedEntriesSize: maxUncommittedBytes,
+		MaxCommittedSizePerReady:  uint64(cfg.Limits.ApplyingBytes),
+		MaxUncommittedEntriesSize: uint64(cfg.Limits.UncommittedBytes),
 		MaxInflightMsgs:           maxInflightMessages,
+		MaxInflightBytes:          uint64(cfg.Limits.InflightBytes),
 		CheckQuorum:               true,
 		PreVote:                   cfg.PreVote,
 		// A removed leader would keep leading with a quorum of the remaining members. If only one remained, it would serve reads
@@ -175,6 +184,9 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.applied.Store(cfg.Applied)
 	n.inbox.wake = make(chan struct{}, 1)
+	n.inbox.maxForwardedBytes = cfg.Limits.ForwardedBytes
+	n.backlog.progress = make(chan struct{}, 1)
+	n.windows = windows{limitBytes: cfg.Limits.WindowBytes, lifeTicks: cfg.ElectionTicks}
 	n.appends.init()
 	n.applies.init()
 	return n, nil
@@ -261,13 +273,30 @@ func (n *Node) TakeBack(proposals []Proposal) {
 				n.held = append(n.held, p)
 			}
 		}
+		n.windows.reset()
 		// An immediate retry would use the same broken connection.
 		n.blocked = n.leader.Load() != n.cfg.ID
 	})
 }
 
-// Step queues a message from another member.
-func (n *Node) Step(m *raftpb.Message) { n.inbox.addMessages(m) }
+// Step queues a message from another member. It drops entries that this node is too far behind to hold; the leader sends them again.
+func (n *Node) Step(m *raftpb.Message) {
+	if bytes := appendBytes(m); bytes > 0 {
+		if n.congested(2 * n.cfg.Limits.BacklogBytes) {
+			return
+		}
+		n.backlog.arrivedBytes.Add(bytes)
+	}
+	n.inbox.addMessages(m)
+}
+
+// appendBytes returns the size of the entries that a leader has sent in m.
+func appendBytes(m *raftpb.Message) int64 {
+	if m.GetType() != raftpb.MsgApp {
+		return 0
+	}
+	return dataBytes(m.GetEntries())
+}
 
 // ReadIndex requests the current commit index, confirmed by a quorum. ReadReady receives the response with the same token. The
 // request may be dropped silently.

@@ -155,6 +155,11 @@ func newGroup(t *testing.T, size int, prepare func(*disk)) *group {
 
 func newLoggedGroup(t *testing.T, size int, prepare func(*disk), logger *zap.Logger) *group {
 	t.Helper()
+	return newAdaptedGroup(t, size, prepare, func(c *Config) { c.Logger = logger })
+}
+
+func newAdaptedGroup(t *testing.T, size int, prepare func(*disk), adapt func(*Config)) *group {
+	t.Helper()
 	g := &group{nodes: map[uint64]*Node{}, logs: map[uint64]*log{}, disks: map[uint64]*disk{}, fatal: make(chan error, size), cut: map[uint64]bool{}, read: map[uint64]int{}}
 	var peers []raft.Peer
 	for id := range size {
@@ -167,7 +172,7 @@ func newLoggedGroup(t *testing.T, size int, prepare func(*disk), logger *zap.Log
 			prepare(d)
 		}
 		g.disks[p.ID], g.logs[p.ID] = d, &log{disk: d}
-		n, err := New(Config{
+		cfg := Config{
 			ID: p.ID, TickInterval: 10 * time.Millisecond, ElectionTicks: 10, PreVote: true,
 			Storage: raft.NewMemoryStorage(), Bootstrap: peers, WAL: d,
 			Machine:       confLog{g.logs[p.ID], func() *Node { <-ready; return g.nodes[p.ID] }},
@@ -177,8 +182,10 @@ func newLoggedGroup(t *testing.T, size int, prepare func(*disk), logger *zap.Log
 			LeaderChanged: func(uint64, uint64) {},
 			ReadReady:     func(raft.ReadState) { g.answered(p.ID) },
 			Fatal:         func(err error) { g.fatal <- err },
-			Logger:        logger,
-		})
+			Logger:        zap.NewNop(),
+		}
+		adapt(&cfg)
+		n, err := New(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,9 +2,8 @@ package raftnode
 
 import "sync"
 
-// queue is an unbounded FIFO queue between the core, which must never block, and one consumer that takes all items at once. Raft
-// bounds its contents: uncommitted entries by maxUncommittedBytes on a leader and by the messages in flight on a follower,
-// committed entries by maxApplyingBytes.
+// queue is an unbounded FIFO queue between the core, which must never block, and one consumer that takes all items at once. Limits
+// bounds its contents.
 type queue[T any] struct {
 	mu     sync.Mutex
 	filled *sync.Cond
