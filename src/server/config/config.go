@@ -25,6 +25,7 @@ const (
 	CompactionModeRevision        = "revision"
 	maxElectionTimeout            = 50 * time.Second
 	recommendedMaxRequestBytes    = 10 << 20
+	maxEntryBytes                 = 511 << 20 // peer.MaxEntryBytes
 	recommendedMaxQuotaBytes      = int64(8 << 30)
 )
 

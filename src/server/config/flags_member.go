@@ -21,16 +21,16 @@ func registerMember(r *registrar, c *Config) {
 	r.bool(&c.Raft.InitialElectionTickAdvance, "initial-election-tick-advance", true,
 		"Skip most of the first election timeout at startup, once a quorum is connected.")
 	r.uint64(&c.Raft.SnapshotCount, "snapshot-count", DefaultSnapshotCount,
-		"Applied raft entries between disk snapshots; fewer if they total 256 MiB. 0 means the default.")
+		"Applied raft entries between disk snapshots; fewer if they total 256 MiB or 1.5% of the memory budget. 0 means the default.")
 	r.uint64(&c.Raft.SnapshotCatchupEntries, "snapshot-catchup-entries", DefaultSnapshotCatchupEntries,
-		"Raft entries kept in memory for slow followers after a snapshot. Their total size is limited to 256 MB, "+
-			"or to 50 KiB times this number if that is more. 0 means the default.")
+		"Raft entries kept for slow followers after a snapshot. Their total size is limited to 256 MB, "+
+			"or to 50 KiB times this number if that is more. What exceeds 1.5% of the memory budget is kept on disk. 0 means the default.")
 	r.uint(&c.Storage.MaxSnapshots, "max-snapshots", 5, "Number of snapshot files to keep; 0 keeps all. Deprecated.")
 	r.uint(&c.Storage.MaxWALs, "max-wals", 5, "Number of WAL files to keep; 0 keeps all.")
 	r.int64(&c.Storage.QuotaBytes, "quota-backend-bytes", 0,
 		"Database size above which writes are rejected. 0 means 2 GiB; a negative value disables the quota.")
 	r.uint(&c.Limits.MaxTxnOps, "max-txn-ops", 128, "Maximum operations per transaction.")
-	r.uint(&c.Limits.MaxRequestBytes, "max-request-bytes", DefaultMaxRequestBytes, "Maximum request size.")
+	r.uint(&c.Limits.MaxRequestBytes, "max-request-bytes", DefaultMaxRequestBytes, "Maximum request size. A value above 511 MiB is lowered to that.")
 	r.uint(&c.Limits.MaxApplyLag, "max-apply-lag", 5000,
 		`Backlog of committed but unapplied entries above which requests fail with "too many requests". Not in etcd.`)
 	r.int64(&c.Limits.MemoryBudgetBytes, "memory-budget-bytes", 0,

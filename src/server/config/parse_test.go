@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quoin.dev/server/peer"
 )
 
 func envOf(kv map[string]string) func(string) (string, bool) {
@@ -370,5 +372,13 @@ func TestMemoryBudget(t *testing.T) {
 		if (err == nil) != valid || valid && (c.Limits.MemoryBudgetBytes == 0) != (value == "0") {
 			t.Errorf("a budget of %s: error %v", value, err)
 		}
+	}
+}
+
+// Such a request would be in the leader's log, and no follower could receive it.
+func TestRequestLimitFitsIntoAPeerFrame(t *testing.T) {
+	c := parse(t, "--max-request-bytes=1073741824")
+	if c.Limits.MaxRequestBytes != peer.MaxEntryBytes {
+		t.Errorf("the limit is %d, and peers accept %d", c.Limits.MaxRequestBytes, peer.MaxEntryBytes)
 	}
 }

@@ -18,6 +18,11 @@ func (c *Config) warnOddSettings() {
 	if c.Name == DefaultName {
 		c.warn("it isn't recommended to use default name, please set a value for --name", "name", c.Name)
 	}
+	if c.Limits.MaxRequestBytes > maxEntryBytes {
+		// One request is one raft entry. If the leader could not send it, nothing after it would commit either.
+		c.warn("lowered --max-request-bytes to the largest raft entry that members can exchange", "max-request-bytes", strconv.Itoa(maxEntryBytes))
+		c.Limits.MaxRequestBytes = maxEntryBytes
+	}
 	if c.Limits.MaxRequestBytes > recommendedMaxRequestBytes {
 		c.warn("exceeded recommended request limit",
 			"max-request-bytes", strconv.FormatUint(uint64(c.Limits.MaxRequestBytes), 10),

@@ -9,10 +9,11 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/corrupt"
+	"quoin.dev/server/peer"
 )
 
 // Limits of the requests in flight on one member. Urgent requests may use urgentFactor times as much, so that they get through
-// under overload.
+// under overload. With little memory, the clients' budget makes requests wait long before they reach these limits.
 const (
 	maxInFlight      = 32_768
 	maxInFlightBytes = 256 << 20
@@ -53,7 +54,9 @@ func (a *admission) enter(bytes int, urgent bool) bool {
 		factor = urgentFactor
 	}
 	requests, all := a.requests.Add(1), a.bytes.Add(int64(bytes))
-	if requests > factor*maxInFlight || all > factor*maxInFlightBytes {
+	// The bytes are checked without this request, so that one of any size can pass. One that no peer could receive must not, whatever
+	// the configuration says.
+	if requests > factor*maxInFlight || all-int64(bytes) >= factor*maxInFlightBytes || bytes > peer.MaxEntryBytes {
 		a.leave(bytes)
 		return false
 	}
