@@ -1,6 +1,7 @@
 package logging
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,23 +26,25 @@ type line struct {
 // queue is full, the line is dropped and counted. The count is logged once the output has caught up. A crash loses only the lines
 // that were not yet written to the output.
 type asyncWriter struct {
-	out     output
-	encoder zapcore.Encoder // for the line about dropped lines
-	queue   chan line
-	pending atomic.Int64  // bytes in the queue or being written
-	dropped atomic.Uint64 // total lines dropped
+	out      output
+	encoder  zapcore.Encoder // for the line about dropped lines
+	queue    chan line
+	maxBytes int64         // of pending
+	pending  atomic.Int64  // bytes in the queue or being written
+	dropped  atomic.Uint64 // total lines dropped
 
 	mu     sync.RWMutex // guards closed against a send on the closed queue; never held across a write to out
 	closed bool
 	done   chan struct{}
 }
 
-func newAsyncWriter(out output, encoder zapcore.Encoder) *asyncWriter {
+func newAsyncWriter(out output, encoder zapcore.Encoder, maxBytes int64) *asyncWriter {
 	a := &asyncWriter{
-		out:     out,
-		encoder: encoder.Clone(),
-		queue:   make(chan line, maxPendingLines),
-		done:    make(chan struct{}),
+		out:      out,
+		encoder:  encoder.Clone(),
+		queue:    make(chan line, maxPendingLines),
+		maxBytes: cmp.Or(maxBytes, maxPendingBytes),
+		done:     make(chan struct{}),
 	}
 	go a.run()
 	return a
@@ -58,7 +61,7 @@ func (a *asyncWriter) write(level zapcore.Level, text []byte) {
 	size := int64(len(text))
 	a.mu.RLock()
 	defer a.mu.RUnlock()
-	if a.closed || a.pending.Add(size) > maxPendingBytes {
+	if a.closed || a.pending.Add(size) > a.maxBytes {
 		a.drop(size)
 		return
 	}

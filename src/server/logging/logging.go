@@ -30,6 +30,8 @@ type Options struct {
 	Outputs        []string // see the Output names; everything else is a file path
 	EnableRotation bool     // rotate the one file among the outputs
 	RotationJSON   string   // see Rotation; empty: its defaults
+	// QueueBytes bounds the lines that wait for one slow output; 0 = 8 MiB.
+	QueueBytes int64
 }
 
 // Log is a logger together with the writers behind it.
@@ -146,7 +148,7 @@ func New(o Options) (*Log, error) {
 			log.Close()
 			return nil, err
 		}
-		a := newAsyncWriter(out, encoder)
+		a := newAsyncWriter(out, encoder, o.QueueBytes)
 		log.async, log.outputs = append(log.async, a), append(log.outputs, out)
 		cores = append(cores, &core{LevelEnabler: log.Level, encoder: encoder, out: a})
 	}

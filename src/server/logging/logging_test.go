@@ -117,10 +117,10 @@ func TestBlockedOutputDropsInsteadOfBlocking(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := &gate{open: make(chan struct{})}
-	a := newAsyncWriter(stream{Writer: g}, encoder)
+	a := newAsyncWriter(stream{Writer: g}, encoder, 1<<20)
 	line := bytes.Repeat([]byte("x"), 1024)
 	line[len(line)-1] = '\n'
-	const written = maxPendingBytes/1024 + 100
+	const written = 1024 + 100
 	for range written {
 		a.Write(line)
 	}
@@ -140,7 +140,7 @@ func TestBlockedOutputDropsInsteadOfBlocking(t *testing.T) {
 
 func TestCloseDoesNotWaitForABlockedOutput(t *testing.T) {
 	encoder, _ := newEncoder("json")
-	a := newAsyncWriter(stream{Writer: &gate{open: make(chan struct{})}}, encoder)
+	a := newAsyncWriter(stream{Writer: &gate{open: make(chan struct{})}}, encoder, 0)
 	a.Write([]byte("x\n"))
 	start := time.Now()
 	a.close(10 * time.Millisecond)
@@ -155,7 +155,7 @@ func (failing) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
 func TestFailingOutputIsCounted(t *testing.T) {
 	encoder, _ := newEncoder("json")
-	a := newAsyncWriter(stream{Writer: failing{}}, encoder)
+	a := newAsyncWriter(stream{Writer: failing{}}, encoder, 0)
 	a.Write([]byte("x\n"))
 	a.Sync()
 	a.close(30 * time.Second)

@@ -107,7 +107,7 @@ func TestJournalGetsLevelsAndLines(t *testing.T) {
 			return errors.New("no identifier")
 		}
 		return nil
-	}}, encoder)
+	}}, encoder, 0)
 	log := zap.New(&core{LevelEnabler: zapcore.DebugLevel, encoder: encoder, out: a})
 	log.Debug("d")
 	log.Info("i")

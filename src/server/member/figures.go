@@ -48,6 +48,7 @@ type Figures struct {
 	ReadingSnapshots              int  // by clients
 	Installing                    bool // a received snapshot
 	DBQuota                       int64
+	LogBytes, LogFileBytes        int64 // of the raft log in memory, and in temporary files for slow followers
 	// State is nil while a received snapshot replaces it, and once the member has stopped.
 	State *StateFigures
 }
@@ -83,6 +84,8 @@ func (m *Member) Figures(ctx context.Context) Figures {
 		ReadingSnapshots: snapshots.Reading,
 		Installing:       m.applier.Installing(),
 		DBQuota:          m.cfg.Storage.Quota(),
+		LogBytes:         m.snapshots.LogBytes() + m.node.BacklogBytes(),
+		LogFileBytes:     m.log.FileBytes(),
 	}
 	f.InFlight, f.InFlightBytes = m.proposer.InFlight()
 	if f.Leader == m.id {

@@ -30,9 +30,11 @@ import (
 	"quoin.dev/server/internal/join"
 	"quoin.dev/server/internal/leadership"
 	"quoin.dev/server/internal/leasekeeper"
+	"quoin.dev/server/internal/memlimit"
 	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/internal/proposal"
 	"quoin.dev/server/internal/quota"
+	"quoin.dev/server/internal/raftlog"
 	"quoin.dev/server/internal/readindex"
 	"quoin.dev/server/internal/reconfig"
 	"quoin.dev/server/internal/snapshotter"
@@ -62,6 +64,8 @@ type Options struct {
 	// MemoryBytes is the memory budget if the configuration sets none. With 0 it is so large that every buffer has its full size.
 	// The member does not detect it, so that its behavior does not depend on the machine.
 	MemoryBytes int64
+	// ForwardConnections bounds the connections over which lease requests are forwarded to the leader. 0 = no limit.
+	ForwardConnections int
 	// WALSegmentBytes and PendingBytes let tests lower the size of a WAL segment and of the database's write buffer. 0 is the default.
 	WALSegmentBytes, PendingBytes int64
 }
@@ -76,12 +80,13 @@ type Member struct {
 	stopper       *stopper.Stopper
 	stopOnce      sync.Once
 	ready         chan struct{}
-	memoryBytes   int64
+	shares        memlimit.Shares
 	budget        *budget.Budget
 	residentBytes atomic.Int64 // the last result of resident
 
 	// Storage.
 	dir    *datadir.Dir
+	log    *raftlog.Log
 	store  *store.Store
 	tokens auth.TokenProvider
 
@@ -89,6 +94,7 @@ type Member struct {
 	node       *raftnode.Node
 	transport  *peer.Transport
 	peers      peerhttp.Client
+	forwarder  peerhttp.Client // for what clients make this member ask the leader
 	topology   topology.View
 	tracker    *leadership.Tracker
 	leadership *leadership.Controller
@@ -203,12 +209,16 @@ func (m *Member) Stop() {
 // close releases connections and files. After a failed start only some of them are open.
 func (m *Member) close() {
 	m.peers.HTTP.CloseIdleConnections()
+	m.forwarder.HTTP.CloseIdleConnections()
 	if m.store != nil {
 		m.store.Close()
 		m.tokens.Close()
 	}
 	if m.fence != nil {
 		m.fence.Close()
+	}
+	if m.log != nil {
+		m.log.Close()
 	}
 	if m.dir != nil {
 		m.dir.Close()

@@ -6,6 +6,7 @@ import (
 	"quoin.dev/server/apply"
 	"quoin.dev/server/internal/budget"
 	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/backend"
 )
 
@@ -13,10 +14,19 @@ import (
 const leaseBytes = 512
 
 func (m *Member) wireMemory(o Options) {
-	m.memoryBytes = cmp.Or(m.cfg.Limits.MemoryBudgetBytes, o.MemoryBytes, memlimit.AmpleBytes)
+	limitBytes := cmp.Or(m.cfg.Limits.MemoryBudgetBytes, o.MemoryBytes, memlimit.AmpleBytes)
+	m.shares = memlimit.Divide(limitBytes, int64(m.MaxRequestBytes()))
 	m.budget = budget.New(budget.Options{
-		LimitBytes: m.memoryBytes, MaxRequestBytes: m.MaxRequestBytes(), Resident: m.resident, Logger: m.logger,
+		LimitBytes: limitBytes, MaxRequestBytes: m.MaxRequestBytes(), Resident: m.resident, Logger: m.logger,
 	})
+}
+
+func (m *Member) raftLimits() raftnode.Limits {
+	s := m.shares
+	return raftnode.Limits{
+		UncommittedBytes: s.UncommittedBytes, BacklogBytes: s.BacklogBytes, ApplyingBytes: s.ApplyingBytes,
+		InflightBytes: s.PeerBytes, WindowBytes: s.WindowBytes, ForwardedBytes: s.ForwardedBytes,
+	}
 }
 
 // Budget returns the part of the memory budget that clients draw from.

@@ -1,10 +1,13 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"time"
+
+	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
@@ -23,6 +26,7 @@ import (
 	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/internal/proposal"
 	"quoin.dev/server/internal/quota"
+	"quoin.dev/server/internal/raftlog"
 	"quoin.dev/server/internal/readindex"
 	"quoin.dev/server/internal/reconfig"
 	"quoin.dev/server/internal/snapshotter"
@@ -42,6 +46,9 @@ func (m *Member) wire(o Options) error {
 	}
 	network := peer.Config{TLS: o.PeerTLS, Dialer: o.Dialer, DialTimeout: m.cfg.PeerDialTimeout()}
 	m.peers.HTTP = &http.Client{Transport: peer.NewRoundTripper(network)}
+	forwarding := network
+	forwarding.MaxConnsPerHost = o.ForwardConnections
+	m.forwarder.HTTP = &http.Client{Transport: peer.NewRoundTripper(forwarding)}
 	m.wireMemory(o)
 	if err := m.wireStore(o); err != nil {
 		return err
@@ -75,9 +82,10 @@ func (m *Member) wireStore(o Options) error {
 		return err
 	}
 	m.store = store.New(store.Deps{
-		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, PendingBytes: o.PendingBytes,
+		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, PendingBytes: cmp.Or(o.PendingBytes, m.shares.WriteBufferBytes),
 		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger),
 	})
+	m.store.Watches.LimitBuffer(m.shares.WatchBytes)
 	m.meter.Leases, m.meter.Watches = m.store.Clock.Meter(), m.store.Watches.Meter()
 	return nil
 }
@@ -114,6 +122,7 @@ func (m *Member) openDirectory(o Options) (err error) {
 		return err
 	}
 	m.id, m.clusterID = m.dir.ID, m.dir.ClusterID
+	m.log = raftlog.New(m.dir.Log, m.cfg.SnapDir(), m.logger.WithOptions(zap.WrapCore(twentyEachMinute)))
 	m.store.DefragmentAtStart()
 	return nil
 }
@@ -140,7 +149,8 @@ func (m *Member) wireApplier() {
 	})
 	m.snapshots = &snapshotter.Snapshotter{
 		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, OnFatal: m.fatal, Node: snapshotNode{m.node, m.fence}, Store: m.store,
-		Health: m.health, Log: m.dir.Log, WAL: m.dir.WAL, Snaps: m.dir.Snaps, Transmit: m.transport.SendSnapshot,
+		Health: m.health, Log: m.log, WAL: m.dir.WAL, Snaps: m.dir.Snaps, Transmit: m.transport.SendSnapshot,
+		AfterBytes: m.shares.SnapshotAfterBytes, CatchupBytes: m.shares.CatchupBytes,
 	}
 	m.publisher = &join.Publisher{
 		ID: m.id, ClusterID: m.clusterID, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Proposer: m.proposer,
@@ -160,7 +170,7 @@ func (m *Member) wireServices() {
 	}
 	m.leases = &leasekeeper.Keeper{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Node: m.node, Clock: m.store.Clock, Store: m.store,
-		Health: m.health, Reads: m.reads, Proposer: m.proposer, Topology: m.topology, Peers: m.peers,
+		Health: m.health, Reads: m.reads, Proposer: m.proposer, Topology: m.topology, Peers: m.forwarder,
 		AtLeader: m.leadership.AtLeader, LeaderChanged: m.tracker.Subscribe(), Root: m.access.Root, Software: m.transport.Software,
 	}
 	m.reconfig = &reconfig.Changer{

@@ -28,6 +28,8 @@ func (m *Member) wireTransport(c peer.Config) {
 	c.Logger, c.Observer = m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), m.meter.Peers
 	c.Raft, c.SnapshotDir, c.Gate = events{m}, m.dir.Snaps, m.fence
 	c.OnRemoved = func(by uint64) { m.links.ReportRemoved(by) }
+	c.QueueBytes = 2 * m.shares.PeerBytes // above what raft keeps in flight, so that a healthy link loses nothing
+	c.AwaitCapacity = func(ctx context.Context) { m.node.AwaitCapacity(ctx) }
 	m.transport = peer.New(c)
 	m.topology = topology.View{ID: m.id, Cluster: m.store.Cluster, ActiveSince: m.activeSince}
 }
@@ -44,6 +46,8 @@ func (m *Member) wireRaft() (err error) {
 		ElectionTicks: m.cfg.Raft.ElectionTicks(),
 		PreVote:       m.cfg.Raft.PreVote,
 		Storage:       m.dir.Log,
+		Log:           m.log,
+		Limits:        m.raftLimits(),
 		Applied:       m.dir.Snapshot.GetMetadata().GetIndex(),
 		Bootstrap:     m.dir.Founders,
 		WAL:           m.dir.WAL,

@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/pkg/errwriter"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/memlimit"
 )
 
 // Level is the severity of a finding.
@@ -65,6 +66,7 @@ func Check(ctx context.Context, cfg *config.Config, err error) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	r.settings()
+	r.memory(memlimit.Detect(cfg.Limits.MemoryBudgetBytes))
 	r.directories()
 	r.sockets(ctx)
 	r.certificates()
@@ -86,6 +88,14 @@ func (r *report) settings() {
 			text += fmt.Sprintf(" [%s: %s]", key, w.Fields[key])
 		}
 		r.add(Warning, "settings", "", "%s", text)
+	}
+}
+
+// memory warns about a budget that the kernel would not grant.
+func (r *report) memory(l memlimit.Limit) {
+	if l.ExceedsCgroup() {
+		r.add(Warning, "memory-budget-bytes", "raise the limit or lower the budget",
+			"the memory budget of %d MiB exceeds the cgroup memory limit of %d MiB", l.Bytes>>20, l.CgroupBytes>>20)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/memlimit"
 )
 
 // check looks at a command line; the data directory is a new one unless a flag names another.
@@ -197,4 +198,11 @@ func TestCheckCertificateWithAnIntermediateAuthority(t *testing.T) {
 	flags := []string{"--peer-key-file=" + leaf.Key, "--peer-trusted-ca-file=" + root.CA()}
 	w.Expect(about(check(t, append(flags, "--peer-cert-file="+chain)...))).NotTo(ContainSubstring("is not signed by"))
 	w.Expect(about(check(t, append(flags, "--peer-cert-file="+leaf.Cert)...))).To(ContainSubstring("is not signed by"))
+}
+
+func TestBudgetAboveTheCgroupLimit(t *testing.T) {
+	var r report
+	r.memory(memlimit.Limit{Bytes: 128 << 20, CgroupBytes: 128 << 20})
+	r.memory(memlimit.Limit{Bytes: 256 << 20, CgroupBytes: 128 << 20})
+	NewWithT(t).Expect(about(r.findings)).To(Equal("warning memory-budget-bytes: the memory budget of 256 MiB exceeds the cgroup memory limit of 128 MiB"))
 }

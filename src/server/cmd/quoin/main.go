@@ -51,6 +51,9 @@ func run() int {
 	if err != nil {
 		return config.Explain(err, os.Stdout, os.Stderr)
 	}
+	memory := memlimit.Detect(cfg.Limits.MemoryBudgetBytes)
+	memory.SetSoftLimit()
+	cfg.Logging.QueueBytes = memory.ServerLogBytes()
 	log, err := logging.New(cfg.Logging)
 	if err != nil {
 		return config.Explain(err, os.Stdout, os.Stderr)
@@ -81,7 +84,6 @@ func runMember(cfg *config.Config, log *logging.Log, signals <-chan os.Signal) i
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	memlimit.Detect(cfg.Limits.MemoryBudgetBytes).SetSoftLimit()
 	go gctune.Run(ctx)
 	starting, started := context.WithCancel(ctx)
 	go manager.Starting(starting)

@@ -63,7 +63,8 @@ func Open(deps Deps) (*Dir, error) {
 		return nil, err
 	}
 	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage(), Existed: found.hasLog, found: found}
-	defer func() { d.found = nil }() // it holds a second copy of the log
+	found.dropRequests()
+	defer func() { d.found = nil }()
 	if err := d.discardIfReplaced(); err != nil {
 		return nil, err
 	}

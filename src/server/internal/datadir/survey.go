@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/pkg/volumeroot"
 
@@ -58,6 +60,18 @@ func (s *survey) inspect() (err error) {
 		return err
 	}
 	return s.checkParts()
+}
+
+// dropRequests frees most of the log that run has read, before it is read again. advise needs only the membership changes.
+func (s *survey) dropRequests() {
+	if s.log == nil {
+		return
+	}
+	for _, e := range s.log.Entries {
+		if e.GetType() == raftpb.EntryNormal {
+			e.Data = nil
+		}
+	}
 }
 
 func dbPath(cfg *config.Config) string { return filepath.Join(cfg.SnapDir(), "db") }

@@ -112,3 +112,17 @@ func TestMachineMemory(t *testing.T) {
 		t.Errorf("the machine has %d bytes", got)
 	}
 }
+
+func TestSharesStayWithinASixthOfTheBudget(t *testing.T) {
+	for _, budget := range []int64{256 * mib, 1024 * mib, AmpleBytes} {
+		s := Divide(budget, 3*mib/2)
+		sum := 2*s.SnapshotAfterBytes + s.CatchupBytes + max(s.UncommittedBytes+s.ForwardedBytes, s.BacklogBytes+s.PeerBytes) +
+			2*s.WriteBufferBytes + s.WatchBytes + Limit{Bytes: budget}.ServerLogBytes()
+		if sum > budget/6 {
+			t.Errorf("%d MiB of %d: %+v", sum/mib, budget/mib, s)
+		}
+	}
+	if s := Divide(MinBytes, 10*mib); min(s.UncommittedBytes, s.BacklogBytes, s.ForwardedBytes, s.PeerBytes) < 10*mib {
+		t.Errorf("the largest request does not fit: %+v", s)
+	}
+}

@@ -2,46 +2,98 @@ package snapshotter
 
 import (
 	"math"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 
 	"quoin.dev/server/config"
 )
 
-// The flags limit the log by entries, which with large values would be 20 GB of memory. So it is limited by size as well.
+// The flags limit the log by entries, which with large values would be 20 GB. So it is limited by size as well.
 const (
-	// snapshotAfterBytes is the size of the applied entries at which a snapshot is due.
-	snapshotAfterBytes = 256 << 20
 	// catchupEntryBytes is the average size up to which all catch-up entries are kept: 256 MB by default.
 	catchupEntryBytes = 50 << 10
+	// minTransferBytes of entries are kept for a follower that is getting a snapshot, or the size of the database if that is more.
+	minTransferBytes = 1 << 30
+	// entryOverheadBytes is the memory of an entry in addition to its data.
+	entryOverheadBytes = 128
 )
 
-// Count adds applied entries to the size of the log since the last snapshot.
+func entryBytes(e *raftpb.Entry) int64 { return int64(len(e.GetData())) + entryOverheadBytes }
+
+// Count adds entries that are about to be applied to the size of the log. If the next snapshot is due by size while the last one is
+// still being saved, it waits for that, because nothing else shortens the log.
 func (s *Snapshotter) Count(entries []*raftpb.Entry) {
+	if saved := s.saved.Load(); saved != nil && s.appliedBytes.Load() >= s.AfterBytes {
+		select {
+		case <-*saved:
+		case <-s.Stopper.Done():
+		}
+	}
 	var bytes int64
 	for _, e := range entries {
-		bytes += int64(len(e.GetData()))
+		bytes += entryBytes(e)
 	}
 	s.appliedBytes.Add(bytes)
 }
 
-// lastToDrop returns the newest entry that is not kept for slow followers after a snapshot at index.
-func (s *Snapshotter) lastToDrop(index uint64) uint64 {
+// LogBytes returns the memory of the applied entries in the log.
+func (s *Snapshotter) LogBytes() int64 { return s.earlierBytes.Load() + s.appliedBytes.Load() }
+
+// trimLog drops the entries that live followers should no longer need after a snapshot at index. Of the others, CatchupBytes stay in
+// memory, and older ones go to disk if a follower has yet to receive them. It keeps those that raft does not yet know to be applied:
+// raft scans them for membership changes before it campaigns, and panics if they are gone.
+func (s *Snapshotter) trimLog(index uint64) error {
 	count := s.Config.Raft.SnapshotCatchupEntries
-	last := index - min(index, count)
-	first, _ := s.Log.FirstIndex() // in memory: it cannot fail
-	if first > index {
-		return last
+	obsolete := index - min(index, count)
+	keepBytes := int64(min(max(count, config.DefaultSnapshotCatchupEntries), math.MaxInt32)) * catchupEntryBytes
+	fileBytes := keepBytes - s.CatchupBytes
+	if !s.mayCompactLog(time.Now()) {
+		obsolete, keepBytes, fileBytes = 0, math.MaxInt64, max(minTransferBytes, s.Store.SizeAhead())
 	}
-	kept, err := s.Log.Entries(max(first, last+1), index+1, math.MaxUint64)
+	last, keptBytes := s.lastToDrop(obsolete, index, min(keepBytes, s.CatchupBytes))
+	last = min(last, s.Node.Applied())
+	s.earlierBytes.Store(keptBytes)
+	keepAfter := last
+	if first, _ := s.Log.FirstIndex(); fileBytes > 0 && max(obsolete, first-1) < last {
+		keepAfter = min(last, s.slowestFollower(max(obsolete, first-1)))
+	}
+	return s.Log.Trim(last, keepAfter, fileBytes)
+}
+
+// lastToDrop returns the newest entry to drop from memory, at least obsolete, so that those up to index fit into maxBytes.
+func (s *Snapshotter) lastToDrop(obsolete, index uint64, maxBytes int64) (last uint64, keptBytes int64) {
+	first, _ := s.Log.MemoryStorage.FirstIndex() // it cannot fail
+	last = max(obsolete, first-1)
+	if last >= index {
+		return last, 0
+	}
+	kept, err := s.Log.MemoryStorage.Entries(last+1, index+1, math.MaxUint64)
 	if err != nil {
-		return last // a received snapshot has just replaced the log
+		return last, 0 // a received snapshot has just replaced the log
 	}
-	var bytes uint64
 	for i := len(kept) - 1; i >= 0; i-- {
-		if bytes += uint64(len(kept[i].GetData())); bytes/catchupEntryBytes > max(count, config.DefaultSnapshotCatchupEntries) {
-			return kept[i].GetIndex()
+		if keptBytes+entryBytes(kept[i]) > maxBytes {
+			return kept[i].GetIndex(), keptBytes
+		}
+		keptBytes += entryBytes(kept[i])
+	}
+	return last, keptBytes
+}
+
+// slowestFollower returns the lowest index from which a follower will continue. It ignores those behind oldest, which need a snapshot
+// anyway. If there is none, as on a member that does not lead, it returns the largest index.
+func (s *Snapshotter) slowestFollower(oldest uint64) uint64 {
+	slowest := uint64(math.MaxUint64)
+	for _, p := range s.Node.Status().Progress {
+		at := p.Next - 1 // what a probe asks for, or the snapshot that is being sent
+		if p.State == tracker.StateReplicate {
+			at = p.Match
+		}
+		if at >= oldest {
+			slowest = min(slowest, at)
 		}
 	}
-	return last
+	return slowest
 }

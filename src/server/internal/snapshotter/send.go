@@ -9,7 +9,7 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// keepLogAfterSend is how long the in-memory log is kept after a transfer. The receiver needs the entries that follow the snapshot,
+// keepLogAfterSend is how long the log is kept after a transfer. The receiver needs the entries that follow the snapshot,
 // or it would need another one.
 const keepLogAfterSend = 30 * time.Second
 

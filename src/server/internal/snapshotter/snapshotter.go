@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -17,6 +16,7 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/clusterversion"
 	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/raftlog"
 	"quoin.dev/server/internal/stopper"
 	"quoin.dev/server/internal/store"
 	"quoin.dev/server/membership"
@@ -29,6 +29,7 @@ import (
 type Node interface {
 	InWAL(func() error)
 	Applied() uint64
+	Status() raft.Status
 	ReportSnapshot(id uint64, ok bool)
 }
 
@@ -40,9 +41,11 @@ type Snapshotter struct {
 	Node    Node
 	Store   *store.Store
 	Health  *health.State
-	Log     *raft.MemoryStorage
+	Log     *raftlog.Log
 	WAL     *wal.WAL
 	Snaps   *snap.Dir
+	// AfterBytes is the size of the applied entries at which a snapshot is due. CatchupBytes of them may stay in memory after it.
+	AfterBytes, CatchupBytes int64
 	// Transmit sends a snapshot to a follower, reports the result to raft and closes db.
 	Transmit func(message *raftpb.Message, db io.ReadCloser, size int64)
 	// OnFatal is called when a snapshot cannot be saved.
@@ -55,7 +58,9 @@ type Snapshotter struct {
 	lastSent atomic.Int64  // when the last transfer ended, in Unix nanoseconds
 	reading  atomic.Int32  // by clients
 
-	appliedBytes atomic.Int64 // since the last snapshot began
+	saved        atomic.Pointer[chan struct{}] // closed when the last snapshot that MaybeTake began has ended
+	appliedBytes atomic.Int64                  // of the entries since that snapshot began
+	earlierBytes atomic.Int64                  // of the earlier entries in memory
 }
 
 // Status describes the snapshots of a member.
@@ -74,6 +79,8 @@ func (s *Snapshotter) Status() Status {
 func (s *Snapshotter) Reset(index uint64, members *membership.Cluster) {
 	rareInstallWhileTaking.ReachIf(s.taking.Load())
 	s.last.Store(index)
+	s.appliedBytes.Store(0)
+	s.earlierBytes.Store(0)
 	if members.Downgrade().Enabled && clusterversion.Lowers(version.API, members.Version()) {
 		// The process may have exited between the downgrade entry and the snapshot that it forced.
 		s.Force()
@@ -84,7 +91,7 @@ func (s *Snapshotter) Reset(index uint64, members *membership.Cluster) {
 func (s *Snapshotter) Force() { s.forced.Store(true) }
 
 func (s *Snapshotter) due() bool {
-	return s.Store.Applied.Load()-s.last.Load() > s.Config.Raft.SnapshotCount || s.appliedBytes.Load() >= snapshotAfterBytes || s.forced.Load()
+	return s.Store.Applied.Load()-s.last.Load() > s.Config.Raft.SnapshotCount || s.appliedBytes.Load() >= s.AfterBytes || s.forced.Load()
 }
 
 // MaybeTake starts a snapshot in the background if enough was applied since the last one, or after Force.
@@ -92,11 +99,14 @@ func (s *Snapshotter) MaybeTake() {
 	if !s.due() || !s.taking.CompareAndSwap(false, true) {
 		return
 	}
-	s.appliedBytes.Store(0)
+	s.earlierBytes.Add(s.appliedBytes.Swap(0))
+	saved := make(chan struct{})
+	s.saved.Store(&saved)
 	forced := s.forced.Swap(false) // the entry that forced it is applied, so this snapshot covers it
 	s.Stopper.Go(func() {
 		err := s.Take()
 		s.taking.Store(false)
+		close(saved)
 		if err != nil {
 			s.OnFatal(fmt.Errorf("member: take a snapshot: %w", err))
 			return
@@ -153,7 +163,7 @@ func (s *Snapshotter) Take() error {
 // SaveReceived persists the metadata of a snapshot from the leader; the transport has already stored its database. It runs on the
 // appender. It releases no segments: startup trusts the mark only once the hard state that commits it is durable.
 func (s *Snapshotter) SaveReceived(snapshot *raftpb.Snapshot) error {
-	first, _ := s.Log.FirstIndex() // in memory: it cannot fail
+	first, _ := s.Log.MemoryStorage.FirstIndex() // in memory: it cannot fail
 	rareSecondSnapshot.ReachIf(first > s.Store.Applied.Load()+1)
 	if err := s.Snaps.Save(snapshot); err != nil {
 		return err
@@ -167,21 +177,13 @@ func (s *Snapshotter) recordMark(snapshot *raftpb.Snapshot) error {
 	return s.WAL.AppendSnapshot(wal.Mark{Index: meta.GetIndex(), Term: meta.GetTerm(), ConfState: meta.GetConfState()})
 }
 
-// compactLog drops the in-memory entries that live followers should no longer need. It keeps those that raft does not yet know to be
-// applied: raft scans them for membership changes before it campaigns, and panics if they are gone.
+// compactLog tells raft about a snapshot, and shortens the log.
 func (s *Snapshotter) compactLog(snapshot *raftpb.Snapshot) error {
 	index := snapshot.GetMetadata().GetIndex()
 	if _, err := s.Log.CreateSnapshot(index, snapshot.GetMetadata().GetConfState(), snapshot.GetData()); err != nil && !errors.Is(err, raft.ErrSnapOutOfDate) {
 		return err
 	}
-	if !s.mayCompactLog(time.Now()) {
-		return nil
-	}
-	last := min(s.lastToDrop(index), s.Node.Applied())
-	if err := s.Log.Compact(last); err != nil && !errors.Is(err, raft.ErrCompacted) {
-		return err
-	}
-	return nil
+	return s.trimLog(index)
 }
 
 // reportDowngradable logs that the target version of a downgrade can now open the data directory.

@@ -3,15 +3,18 @@ package snapshotter
 import (
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/raftlog"
 	"quoin.dev/server/internal/stopper"
 	"quoin.dev/server/internal/store/storetest"
 )
@@ -38,7 +41,18 @@ func TestLogIsKeptDuringAndAfterATransfer(t *testing.T) {
 // laggingRaft knows that entries are applied only up to an index.
 type laggingRaft struct {
 	Node
-	applied uint64
+	applied   uint64
+	followers map[uint64]tracker.Progress
+}
+
+func (r laggingRaft) Status() raft.Status { return raft.Status{Progress: r.followers} }
+
+// withLog returns a Snapshotter with an empty log and ample memory.
+func withLog(t *testing.T) *Snapshotter {
+	return &Snapshotter{
+		Config: config.Default(), Log: raftlog.New(raft.NewMemoryStorage(), t.TempDir(), zap.NewNop()), Store: storetest.Open(t),
+		AfterBytes: 256 << 20, CatchupBytes: 1 << 30,
+	}
 }
 
 func (r laggingRaft) Applied() uint64 { return r.applied }
@@ -46,7 +60,7 @@ func (r laggingRaft) Applied() uint64 { return r.applied }
 // Raft learns late what was applied, and panics in an election if the log was compacted beyond that.
 func TestLogIsNotCompactedBeyondRaftsAppliedIndex(t *testing.T) {
 	w := NewWithT(t)
-	s := &Snapshotter{Config: config.Default(), Log: raft.NewMemoryStorage()}
+	s := withLog(t)
 	s.Config.Raft.SnapshotCatchupEntries = 2
 	for i := range uint64(10) {
 		w.Expect(s.Log.Append([]*raftpb.Entry{{Index: new(i + 1), Term: new(uint64(1))}})).To(Succeed())
@@ -61,7 +75,8 @@ func TestLogIsNotCompactedBeyondRaftsAppliedIndex(t *testing.T) {
 func TestLogOfLargeEntriesIsLimitedBySize(t *testing.T) {
 	w := NewWithT(t)
 	const entries = 1000
-	s := &Snapshotter{Config: config.Default(), Log: raft.NewMemoryStorage(), Node: laggingRaft{applied: entries}, Store: storetest.Open(t)}
+	s := withLog(t)
+	s.Node = laggingRaft{applied: entries}
 	value := make([]byte, 1<<20)
 	for i := range uint64(entries) {
 		w.Expect(s.due()).To(Equal(i >= 256), "after %d MiB", i)
@@ -74,4 +89,51 @@ func TestLogOfLargeEntriesIsLimitedBySize(t *testing.T) {
 		w.Expect(s.compactLog(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(entries))}})).To(Succeed())
 		w.Expect(s.Log.FirstIndex()).To(Equal(entries - c.kept + 1))
 	}
+}
+
+func TestEntriesThatAFollowerNeedsGoToDisk(t *testing.T) {
+	const entries, inMemory = 100, 10
+	value := make([]byte, 1000-entryOverheadBytes)
+	for _, c := range []struct {
+		name     string
+		follower tracker.Progress
+		sending  int32
+		first    uint64
+	}{
+		{"up to date", tracker.Progress{State: tracker.StateReplicate, Match: 95, Next: 101}, 0, 91},
+		{"slow", tracker.Progress{State: tracker.StateReplicate, Match: 70, Next: 101}, 0, 71},
+		{"behind the catch-up entries", tracker.Progress{State: tracker.StateProbe, Match: 20, Next: 21}, 0, 91},
+		{"getting a snapshot", tracker.Progress{State: tracker.StateSnapshot, Match: 1, Next: 21}, 1, 21},
+	} {
+		w := NewWithT(t)
+		s := withLog(t)
+		s.Config.Raft.SnapshotCatchupEntries, s.CatchupBytes = 50, inMemory*1000
+		s.Node = laggingRaft{applied: entries, followers: map[uint64]tracker.Progress{2: c.follower}}
+		s.sending.Store(c.sending)
+		for i := range uint64(entries) {
+			w.Expect(s.Log.Append([]*raftpb.Entry{{Index: new(i + 1), Term: new(uint64(1)), Data: value}})).To(Succeed())
+		}
+		w.Expect(s.trimLog(entries)).To(Succeed())
+		w.Expect(s.Log.FirstIndex()).To(Equal(c.first), c.name)
+		w.Expect(s.Log.MemoryStorage.FirstIndex()).To(BeEquivalentTo(entries-inMemory+1), c.name)
+		w.Expect(s.LogBytes()).To(Equal(s.CatchupBytes), c.name)
+	}
+}
+
+func TestApplyWaitsForASlowSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		s, saved := &Snapshotter{Stopper: stopper.New(), AfterBytes: 2 * entryOverheadBytes}, make(chan struct{})
+		s.saved.Store(&saved)
+		go func() {
+			for range 5 {
+				s.Count([]*raftpb.Entry{{}})
+			}
+		}()
+		synctest.Wait()
+		w.Expect(s.LogBytes()).To(Equal(s.AfterBytes))
+		close(saved)
+		synctest.Wait()
+		w.Expect(s.LogBytes()).To(BeEquivalentTo(5 * entryOverheadBytes))
+	})
 }
