@@ -130,6 +130,18 @@ groups:
             For apply_lag, in_flight and queue, the member is overloaded: check the apply lag and the WAL fsync latency, and reduce the
             client load. For no_space and corrupt, an alarm is active: run `quoinctl status`.
 
+      - alert: QuoinMemoryShort
+        expr: >-
+          sum without (reason) (rate(quoin_memory_refused_requests_total[5m])) > 0
+          or min_over_time(quoin_memory_waiting_requests[2m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.instance }} is rejecting or delaying requests to stay within its memory budget."
+          runbook: >-
+            Run `quoinctl top` to find the client that uses the most memory, and make it paginate its reads or send fewer at a time. If
+            the load is legitimate, raise the member's memory limit.
+
       - alert: QuoinApplyLag
         expr: quoin_raft_apply_lag_entries > 1000
         for: 5m
@@ -138,7 +150,7 @@ groups:
           summary: "Member {{ $labels.instance }} has {{ $value | humanize }} committed entries that are not yet applied."
           runbook: >-
             Reads from this member are delayed, and it rejects requests once the lag reaches --max-apply-lag. If
-            quoin_backend_pending_bytes is near 64 MiB, the disk is too slow; otherwise the member is short of CPU.
+            quoin_backend_pending_bytes is near 64 MiB or 1.5% of the memory budget, the disk is too slow; otherwise the member is short of CPU.
 
       - alert: QuoinFollowerBehind
         expr: quoin_raft_follower_lag_entries > 10000

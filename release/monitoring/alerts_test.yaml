@@ -42,6 +42,22 @@ tests:
           - {labels: '{alertname="QuoinCertificateEnds", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinSlowFsync", instance="a"}', value: 1}
 
+  - name: memory
+    interval: 1m
+    input_series:
+      - {series: 'quoin_memory_refused_requests_total{instance="refusing", reason="busy"}', values: '0+5x30'}
+      - {series: 'quoin_memory_refused_requests_total{instance="refusing", reason="too_large"}', values: '0+1x30'}
+      - {series: 'quoin_memory_waiting_requests{instance="refusing"}', values: '3x30'}
+      - {series: 'quoin_memory_waiting_requests{instance="waiting"}', values: '3x30'}
+      - {series: 'quoin_memory_refused_requests_total{instance="burst", reason="busy"}', values: '0x15 500x15'}
+      - {series: 'quoin_memory_waiting_requests{instance="burst"}', values: '0x15 50 0x14'}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="QuoinMemoryShort", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{instance="refusing"}', value: 1}
+          - {labels: '{instance="waiting"}', value: 1}
+
   - name: backups
     interval: 1m
     input_series:

@@ -48,6 +48,7 @@ type Server struct {
 	grpc      *grpc.Server
 	peers     []net.Listener
 	clients   clientListeners
+	limits    *limiters
 	web       web
 	userMux   http.Handler // serves the paths that the member does not reserve
 	// grpcOptions and services come from the embedding program.
@@ -149,13 +150,11 @@ func (s *Server) start(handlers map[string]http.Handler) error {
 	}
 	memory := memlimit.Detect(s.cfg.Limits.MemoryBudgetBytes)
 	memory.Log(s.logger)
+	s.limits = newLimiters(memory.Bytes, s.logger)
 	if s.certs, err = certs.Open(s.cfg, s.logger); err != nil {
 		return fmt.Errorf("embed: %w", err)
 	}
-	if s.peers, err = listen(s.cfg.ListenPeerURLs, s.listenOptions("peer", s.certs.Peer(), peerGateTimeout)); err != nil {
-		return err
-	}
-	if err := s.clients.listen(s.cfg, s.listenOptions("client", s.certs.Client(), clientGateTimeout)); err != nil {
+	if err := s.listenAll(); err != nil {
 		return err
 	}
 	if err := s.inherited.checkAllUsed(); err != nil {
@@ -173,11 +172,13 @@ func (s *Server) start(handlers map[string]http.Handler) error {
 	}
 	s.servePeers()
 	s.Member, err = member.Start(member.Options{
-		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs, MemoryBytes: memory.Bytes,
+		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs,
+		MemoryBytes: memory.Bytes, ForwardConnections: s.limits.forwards,
 	})
 	if err != nil {
 		return err
 	}
+	s.limits.budget.Store(s.Member.Budget())
 	handler := s.Member.PeerHandler()
 	s.peerHandler.Store(&handler)
 	s.loops.Go(s.serveClients)
@@ -233,7 +234,7 @@ func (s *Server) servePeers() {
 		}
 		(*handler).ServeHTTP(w, r)
 	}))
-	s.peer.ErrorLog = zap.NewStdLog(s.logger)
+	s.peer.ErrorLog, s.peer.ConnState = zap.NewStdLog(s.logger), s.limits.trackPeer
 	for _, l := range s.peers {
 		s.logger.Info("serving peer traffic", zap.Stringer("address", l.Addr()))
 		s.serve(l, s.peer.Serve)

@@ -14,6 +14,7 @@ import (
 	"quoin.dev/pkg/transport"
 
 	"quoin.dev/server/gate"
+	"quoin.dev/server/internal/connlimit"
 )
 
 // Handshake timeouts for new connections, as in etcd.
@@ -62,15 +63,39 @@ func listenAddrs(urls []url.URL) []*listenAddr {
 type listenOptions struct {
 	tls     *tls.Config // nil: TLS URLs are an error
 	gate    gate.Options
+	limiter *connlimit.Limiter // nil: no limit
 	sockets sockets
 }
 
-func (s *Server) listenOptions(endpoint string, secure *tls.Config, timeout time.Duration) listenOptions {
+func (s *Server) listenOptions(endpoint string, secure *tls.Config, timeout time.Duration, limiter *connlimit.Limiter) listenOptions {
 	return listenOptions{
 		tls:     secure,
+		limiter: limiter,
 		gate:    gate.Options{Endpoint: endpoint, Timeout: timeout, Logger: s.logger},
 		sockets: sockets{s.inherited, transport.SocketOpts{ReusePort: s.cfg.SocketReusePort, ReuseAddress: s.cfg.SocketReuseAddress}},
 	}
+}
+
+// listenAll opens all ports. After an error the caller closes those that are open.
+func (s *Server) listenAll() (err error) {
+	clients := s.listenOptions("client", s.certs.Client(), clientGateTimeout, s.limits.client)
+	metrics := clients
+	metrics.limiter = s.limits.metric
+	for _, group := range []struct {
+		urls []url.URL
+		how  listenOptions
+		to   *[]net.Listener
+	}{
+		{s.cfg.ListenPeerURLs, s.listenOptions("peer", s.certs.Peer(), peerGateTimeout, s.limits.peer), &s.peers},
+		{s.cfg.ListenClientURLs, clients, &s.clients.grpc},
+		{s.cfg.ListenClientHTTPURLs, clients, &s.clients.http},
+		{s.cfg.ListenMetricsURLs, metrics, &s.clients.metrics},
+	} {
+		if *group.to, err = listen(group.urls, group.how); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // listen opens a gate for every address. After an error none is open.
@@ -81,6 +106,9 @@ func listen(urls []url.URL, how listenOptions) ([]net.Listener, error) {
 		if err != nil {
 			closeAll(open)
 			return nil, err
+		}
+		if how.limiter != nil {
+			l = how.limiter.Wrap(l)
 		}
 		o := how.gate
 		if p.secure {

@@ -10,6 +10,7 @@ import (
 	"quoin.dev/pkg/meter"
 
 	"quoin.dev/server/audit"
+	"quoin.dev/server/internal/connlimit"
 	"quoin.dev/server/member"
 	"quoin.dev/server/membership"
 )
@@ -57,8 +58,9 @@ var (
 
 // memberCollector collects the counters and sizes of a member and its components.
 type memberCollector struct {
-	m      *member.Member
-	audits *audit.Log
+	m           *member.Member
+	audits      *audit.Log
+	connections func() []connlimit.Stats // may be nil
 }
 
 // Describe implements prometheus.Collector.
@@ -79,6 +81,10 @@ func (c *memberCollector) Collect(ch chan<- prometheus.Metric) {
 	o.watches(&f, m)
 	o.network(c.m.ID(), m)
 	o.quoin(&f, m)
+	o.memory(&f, c.m.Budget().Stats())
+	if c.connections != nil {
+		o.connections(c.connections())
+	}
 	o.count(auditLines, c.audits.Lines())
 	o.count(auditLost, c.audits.Lost())
 	if f.State != nil {

@@ -17,6 +17,7 @@ import (
 
 	"quoin.dev/server/audit"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/connlimit"
 	"quoin.dev/server/member"
 	"quoin.dev/server/rpc"
 )
@@ -33,6 +34,8 @@ type Options struct {
 	// Certificates lists the certificates, CAs and CRLs in use. It is nil if the ports use none.
 	Certificates func() []Certificate
 	Audit        *audit.Log // may be nil
+	// Connections returns the state of the connection limits. It may be nil.
+	Connections func() []connlimit.Stats
 }
 
 // Handler returns the /metrics handler. It serves the Prometheus text or protobuf format, compressed if the client accepts that.
@@ -46,7 +49,7 @@ func Handler(o Options) http.Handler {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		newConstants(o.Config, o.Member.ID()),
 		files{},
-		&memberCollector{m: o.Member, audits: o.Audit},
+		&memberCollector{m: o.Member, audits: o.Audit, connections: o.Connections},
 		newCalls(o.Calls),
 		o.Checks,
 	)

@@ -336,3 +336,18 @@ func TestEndsOfCertificates(t *testing.T) {
 	leaf = ca.Issue("server", certtest.Valid(time.Now(), time.Now().AddDate(0, 0, 7)))
 	eventually(t, s, float64(leaf.NotAfter.Unix()), name, "file", leaf.Cert)
 }
+
+func TestMemoryAndConnections(t *testing.T) {
+	w := NewWithT(t)
+	cfg := settings(t, 1)[0]
+	cfg.Limits.MemoryBudgetBytes = 1 << 30
+	s := start(t, cfg)[0]
+	w.Expect(connect(t, s).Put(t.Context(), "key", strings.Repeat("v", 100_000))).Error().NotTo(HaveOccurred())
+	eventually(t, s, 1<<30, "quoin_memory_budget_bytes")
+	eventually(t, s, BeNumerically("~", 105_000, 5000), "quoin_memory_used_bytes", "use", "raft_log")
+	for _, use := range []string{"data", "connections"} {
+		eventually(t, s, BeNumerically(">", 0), "quoin_memory_used_bytes", "use", use)
+	}
+	eventually(t, s, 0, "quoin_memory_refused_requests_total")
+	eventually(t, s, BeNumerically(">=", 2), "quoin_connections", "endpoint", "client")
+}

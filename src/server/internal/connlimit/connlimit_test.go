@@ -1,0 +1,98 @@
+package connlimit
+
+import (
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+)
+
+// socket is a connection from 10.0.0.host that exists only in memory.
+type socket struct {
+	net.Conn
+	host   byte
+	closed bool
+}
+
+func (s *socket) RemoteAddr() net.Addr        { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, s.host)} }
+func (s *socket) Write(p []byte) (int, error) { return len(p), nil }
+
+func (s *socket) Close() error {
+	s.closed = true
+	return nil
+}
+
+type port struct {
+	*Limiter
+	busy []net.Addr
+	logs *observer.ObservedLogs
+}
+
+func newPort(most int) *port {
+	core, logs := observer.New(zap.WarnLevel)
+	p := &port{logs: logs}
+	p.Limiter = New(Options{Max: most, Busy: func() []net.Addr { return p.busy }, Logger: zap.New(core)})
+	return p
+}
+
+// open connects, and lets a second pass. It returns nil if the connection is refused.
+func (p *port) open(host byte, busy bool) *conn {
+	c := p.admit(&socket{host: host})
+	if c != nil && busy {
+		p.busy = append(p.busy, c.RemoteAddr())
+	}
+	time.Sleep(time.Second)
+	return c
+}
+
+func closed(c *conn) bool { return c.Conn.(*socket).closed }
+
+func TestLeakedConnectionsGiveWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		p := newPort(10)
+		otherHost, watching, active, firstLeaked := p.open(2, false), p.open(1, true), p.open(1, false), p.open(1, false)
+		for range 31 {
+			w.Expect(p.open(1, false)).NotTo(BeNil())
+			_, _ = active.Write(nil)
+		}
+		w.Expect(p.open(3, false)).NotTo(BeNil())
+		w.Expect([]bool{closed(otherHost), closed(watching), closed(active), closed(firstLeaked)}).To(Equal([]bool{false, false, false, true}))
+		w.Expect(firstLeaked.Close()).To(Succeed(), "its server closes it again")
+		w.Expect(p.Stats()).To(Equal(Stats{Open: 10, Max: 10, ClosedIdle: 26}))
+		w.Expect(p.logs.Len()).To(Equal(3))
+		w.Expect(p.logs.All()[0].ContextMap()).To(HaveKeyWithValue("top-host", "10.0.0.1"))
+	})
+}
+
+func TestLeakedStreamsDoNotLockOutOtherHosts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		p := newPort(10)
+		idle := p.open(2, false)
+		for range 20 {
+			p.open(1, true)
+		}
+		w.Expect(closed(idle)).To(BeFalse())
+		w.Expect(idle.Close()).To(Succeed())
+		w.Expect(p.open(1, true)).NotTo(BeNil())
+		for range 10 {
+			p.open(3, true)
+		}
+		w.Expect(p.Stats()).To(Equal(Stats{Open: 10, Max: 10, ClosedBusy: 3, Refused: 18}))
+		w.Expect(p.hosts).To(HaveLen(2))
+	})
+}
+
+func TestNewConnectionsAreNotIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(1)
+		if first := p.admit(&socket{}); p.admit(&socket{}) != nil || closed(first) {
+			t.Error("a connection was replaced before it could send a request")
+		}
+	})
+}
