@@ -55,12 +55,27 @@ type Result struct {
 	Err      error
 	// Physical is closed when a compaction has removed what it compacted; nil for other requests.
 	Physical <-chan struct{}
+	// Reads are the parts of Response that ApplyDeferring has left out, or nil. The caller must release them.
+	Reads *Reads
 }
 
 // Apply applies the request of the entry at index. wanted means that a caller on this member waits for the result. Otherwise
 // reads inside a transaction are skipped, since they change nothing. Apply always authorizes the request, because users and roles
 // may have changed since any earlier check.
 func (s *State) Apply(r *pb.InternalRaftRequest, index uint64, wanted bool) Result {
+	if wanted {
+		return s.apply(r, index, readAll)
+	}
+	return s.apply(r, index, readNothing)
+}
+
+// ApplyDeferring is like Apply for a wanted result, but bounds the time and memory that it spends on the reads of a transaction or
+// a delete. It leaves the larger ones in Result.Reads, for another goroutine to run. It changes the state exactly as Apply does.
+func (s *State) ApplyDeferring(r *pb.InternalRaftRequest, index uint64) Result {
+	return s.apply(r, index, readSmall)
+}
+
+func (s *State) apply(r *pb.InternalRaftRequest, index uint64, mode readMode) Result {
 	if err := s.Auth.View().Decide(senderOf(r), r, s.Leases); err != nil {
 		return Result{Err: err}
 	}
@@ -69,13 +84,15 @@ func (s *State) Apply(r *pb.InternalRaftRequest, index uint64, wanted bool) Resu
 	}
 	switch {
 	case r.Put != nil:
-		return result(s.put(r.Put))
+		return result(s.put(r.Put, mode))
 	case r.Txn != nil:
-		return result(s.txn(r.Txn, wanted))
+		p := newResponder(mode)
+		return p.attach(result(s.txn(r.Txn, p)))
 	case r.DeleteRange != nil:
-		return result(s.deleteRange(r.DeleteRange))
+		p := newResponder(mode)
+		return p.attach(result(s.deleteRange(r.DeleteRange, p)))
 	case r.Range != nil:
-		return result(s.rangeInLog(r.Range, wanted))
+		return result(s.rangeInLog(r.Range, mode != readNothing))
 	case r.Compaction != nil:
 		return s.compact(r.Compaction)
 	case r.LeaseGrant != nil:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
@@ -17,9 +18,9 @@ type Reader interface {
 }
 
 // allHold reports whether every comparison holds. It returns true for an empty list.
-func allHold(reader Reader, comparisons []*pb.Compare) (bool, error) {
+func allHold(ctx context.Context, reader Reader, limiter mvcc.Limiter, comparisons []*pb.Compare) (bool, error) {
 	for _, c := range comparisons {
-		ok, err := holds(reader, c)
+		ok, err := holds(ctx, reader, limiter, c)
 		if err != nil || !ok {
 			return false, err
 		}
@@ -27,28 +28,34 @@ func allHold(reader Reader, comparisons []*pb.Compare) (bool, error) {
 	return true, nil
 }
 
+// errDoesNotHold ends the range of a comparison at the first key that fails it.
+var errDoesNotHold = errors.New("the comparison does not hold")
+
 // holds reports whether c holds for every key of its range. A range without keys counts as one key that does not exist.
-func holds(reader Reader, c *pb.Compare) (bool, error) {
-	all, found := true, false
-	o := mvcc.RangeOptions{KeysOnly: c.Target != pb.Compare_VALUE && c.Target != pb.Compare_LEASE}
-	var kv mvccpb.KeyValue
-	_, err := reader.Range(context.Background(), c.Key, c.RangeEnd, o, func(encoded []byte) error {
-		kv.Reset()
-		if err := kv.UnmarshalVT(encoded); err != nil {
+func holds(ctx context.Context, reader Reader, limiter mvcc.Limiter, c *pb.Compare) (bool, error) {
+	found := false
+	o := mvcc.RangeOptions{KeysOnly: c.Target != pb.Compare_VALUE, NoCount: true, Transient: true, Limiter: limiter}
+	_, err := reader.Range(ctx, c.Key, c.RangeEnd, o, func(encoded []byte) error {
+		var kv mvccpb.KeyValue
+		if err := kv.UnmarshalVTUnsafe(encoded); err != nil {
 			return err
 		}
-		found = true
-		all = all && holdsFor(c, &kv)
+		if found = true; !holdsFor(c, &kv) {
+			return errDoesNotHold
+		}
 		return nil
 	})
-	if err != nil {
+	switch {
+	case errors.Is(err, errDoesNotHold):
+		return false, nil
+	case err != nil:
 		return false, err
 	}
 	if !found {
 		// A key that does not exist has version, revisions and lease zero, and no value at all.
 		return c.Target != pb.Compare_VALUE && holdsFor(c, new(mvccpb.KeyValue)), nil
 	}
-	return all, nil
+	return true, nil
 }
 
 func holdsFor(c *pb.Compare, kv *mvccpb.KeyValue) bool {

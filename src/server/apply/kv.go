@@ -10,19 +10,23 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-func (s *State) put(r *pb.PutRequest) (*pb.PutResponse, error) {
+func (s *State) put(r *pb.PutRequest, mode readMode) (*pb.PutResponse, error) {
 	txn := s.KV.Begin()
 	defer s.end(txn)
 	if err := s.checkPut(txn, r); err != nil {
 		return nil, err
 	}
-	return s.putIn(txn, r)
+	var p *responder // most puts need none
+	if r.PrevKv && mode != readNothing {
+		p = newResponder(readAll) // one row costs no more than the put that wrote it
+	}
+	return putIn(txn, r, p)
 }
 
-func (s *State) deleteRange(r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+func (s *State) deleteRange(r *pb.DeleteRangeRequest, p *responder) (*pb.DeleteRangeResponse, error) {
 	txn := s.KV.Begin()
 	defer s.end(txn)
-	return deleteIn(txn, r)
+	return deleteIn(txn, r, p)
 }
 
 // rangeInLog serves a standalone range from the log. Members of old versions propose these.
@@ -35,7 +39,7 @@ func (s *State) rangeInLog(r *pb.RangeRequest, wanted bool) (*pb.RangeResponse, 
 	if err := checkRevision(r.Revision, txn.Revision(), s.KV.CompactRevision()); err != nil {
 		return nil, err
 	}
-	return rangeIn(txn, r)
+	return rangeIn(txn, r, newResponder(readAll))
 }
 
 // checkPut checks that a put can succeed, before its transaction writes anything.
@@ -63,10 +67,16 @@ func checkRevision(revision, head, compacted int64) error {
 	return nil
 }
 
-func (s *State) putIn(txn *mvcc.Txn, r *pb.PutRequest) (*pb.PutResponse, error) {
+// putIn runs a put. If p is nil, the response has no previous key-value.
+func putIn(txn *mvcc.Txn, r *pb.PutRequest, p *responder) (*pb.PutResponse, error) {
 	response := &pb.PutResponse{Header: &pb.ResponseHeader{}}
+	if r.PrevKv && p != nil {
+		if err := p.read(txn, Read{Response: response, key: r.Key}); err != nil {
+			return nil, err
+		}
+	}
 	value, leaseID := r.Value, r.Lease
-	if r.PrevKv || r.IgnoreValue || r.IgnoreLease {
+	if r.IgnoreValue || r.IgnoreLease {
 		previous, err := current(txn, r.Key)
 		if err != nil {
 			return nil, err
@@ -77,20 +87,16 @@ func (s *State) putIn(txn *mvcc.Txn, r *pb.PutRequest) (*pb.PutResponse, error) 
 		if r.IgnoreLease {
 			leaseID = previous.GetLease()
 		}
-		if r.PrevKv {
-			response.PrevKv = previous
-		}
 	}
 	txn.Put(r.Key, value, leaseID)
 	response.Header.Revision = txn.Revision()
 	return response, nil
 }
 
-func deleteIn(txn *mvcc.Txn, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+func deleteIn(txn *mvcc.Txn, r *pb.DeleteRangeRequest, p *responder) (*pb.DeleteRangeResponse, error) {
 	response := &pb.DeleteRangeResponse{Header: &pb.ResponseHeader{}}
 	if r.PrevKv {
-		_, err := txn.Range(context.Background(), r.Key, r.RangeEnd, mvcc.RangeOptions{}, appendTo(&response.PrevKvs))
-		if err != nil {
+		if err := p.read(txn, Read{Response: response, key: r.Key, end: r.RangeEnd, options: mvcc.RangeOptions{NoCount: true}}); err != nil {
 			return nil, err
 		}
 	}
@@ -99,15 +105,9 @@ func deleteIn(txn *mvcc.Txn, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse,
 	return response, nil
 }
 
-func rangeIn(txn *mvcc.Txn, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	response := &pb.RangeResponse{Header: &pb.ResponseHeader{}}
-	info, err := txn.Range(context.Background(), r.Key, r.RangeEnd, RangeOptions(r), appendTo(&response.Kvs))
-	if err != nil {
-		return nil, err
-	}
-	response.Count, response.More = info.Count, info.More
-	response.Header.Revision = txn.Revision()
-	return response, nil
+func rangeIn(txn *mvcc.Txn, r *pb.RangeRequest, p *responder) (*pb.RangeResponse, error) {
+	response := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: txn.Revision()}}
+	return response, p.read(txn, Read{Response: response, key: r.Key, end: r.RangeEnd, options: RangeOptions(r)})
 }
 
 // current reads a key as the transaction sees it, nil if it does not exist.

@@ -2,15 +2,11 @@ package apply
 
 import (
 	"context"
-	"errors"
 
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/storage/mvcc"
 )
-
-// readAttempts bounds how often a read-only transaction starts again because its revision was compacted meanwhile.
-const readAttempts = 8
 
 // OnlyReads reports whether all operations of a transaction are ranges, so that it can be served without the log. A transaction
 // with a nested transaction always goes through the log.
@@ -39,57 +35,40 @@ func OnlySerializable(r *pb.TxnRequest) bool {
 
 // ReadTxn serves a transaction for which OnlyReads is true. The whole transaction sees one revision.
 func (s *State) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	for attempt := 1; ; attempt++ {
-		pinned := pinnedReader{store: s.KV, revision: s.KV.Revision()}
-		response, err := pinned.run(ctx, r)
-		// The pinned revision may have been compacted before it was read. Retry at the newer revision.
-		if errors.Is(err, errPinCompacted) && attempt < readAttempts {
-			continue
-		}
-		return response, err
-	}
-}
-
-// errPinCompacted is ErrCompacted for a revision that the client did not ask for.
-var errPinCompacted = errors.Join(mvcc.ErrCompacted)
-
-// pinnedReader reads everything at one revision unless it is asked for another.
-type pinnedReader struct {
-	store    *mvcc.Store
-	revision int64
-}
-
-// Range implements Reader.
-func (p pinnedReader) Range(ctx context.Context, key, end []byte, o mvcc.RangeOptions, emit func([]byte) error) (mvcc.RangeInfo, error) {
-	if err := checkRevision(o.Revision, p.revision, p.store.CompactRevision()); err != nil {
-		return mvcc.RangeInfo{}, err
-	}
-	pinned := o.Revision <= 0
-	if pinned {
-		o.Revision = p.revision
-	}
-	info, err := p.store.Range(ctx, key, end, o, emit)
-	if pinned && errors.Is(err, mvcc.ErrCompacted) {
-		err = errPinCompacted
-	}
-	return info, err
-}
-
-func (p pinnedReader) run(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	succeeded, err := allHold(p, r.Compare)
+	response, reads, err := s.ReadTxnDeferring(ctx, r, nil)
 	if err != nil {
 		return nil, err
 	}
-	header := func() *pb.ResponseHeader { return &pb.ResponseHeader{Revision: p.revision} }
-	response := &pb.TxnResponse{Header: header(), Succeeded: succeeded}
-	for _, op := range branch(r, succeeded) {
-		answer := &pb.RangeResponse{Header: header()}
-		info, err := p.Range(ctx, op.GetRequestRange().Key, op.GetRequestRange().RangeEnd, RangeOptions(op.GetRequestRange()), appendTo(&answer.Kvs))
-		if err != nil {
+	defer reads.Release()
+	for i := range reads.List {
+		read := &reads.List[i]
+		if err := read.Run(ctx, s, nil, appendTo(&read.Response.(*pb.RangeResponse).Kvs)); err != nil {
 			return nil, err
 		}
-		answer.Count, answer.More = info.Count, info.More
-		response.Responses = append(response.Responses, &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: answer}})
 	}
 	return response, nil
+}
+
+// ReadTxnDeferring is like ReadTxn, but evaluates only the comparisons, within the bounds of limiter, which may be nil. It defers
+// all ranges. Unless it fails, the caller must release them.
+func (s *State) ReadTxnDeferring(ctx context.Context, r *pb.TxnRequest, limiter mvcc.Limiter) (*pb.TxnResponse, *Reads, error) {
+	pin := s.KV.Pin()
+	reads := &Reads{pins: []*mvcc.Pin{pin}}
+	succeeded, err := allHold(ctx, pin, limiter, r.Compare)
+	if err != nil {
+		reads.Release()
+		return nil, nil, err
+	}
+	response := &pb.TxnResponse{Header: &pb.ResponseHeader{Revision: pin.Revision()}, Succeeded: succeeded}
+	for _, op := range branch(r, succeeded) {
+		request := op.GetRequestRange()
+		if err := checkRevision(request.Revision, pin.Revision(), s.KV.CompactRevision()); err != nil {
+			reads.Release()
+			return nil, nil, err
+		}
+		ranged := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: pin.Revision()}}
+		response.Responses = append(response.Responses, &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: ranged}})
+		reads.List = append(reads.List, Read{Response: ranged, pin: pin, key: request.Key, end: request.RangeEnd, options: RangeOptions(request)})
+	}
+	return response, reads, nil
 }

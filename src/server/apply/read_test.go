@@ -8,8 +8,6 @@ import (
 	. "github.com/onsi/gomega"
 
 	pb "quoin.dev/api/etcdserverpb"
-
-	"quoin.dev/storage/mvcc"
 )
 
 func TestWhichTransactionsNeedTheLog(t *testing.T) {
@@ -138,8 +136,8 @@ func (m meddler) Err() error {
 	return nil
 }
 
-// TestReadTxnStartsAgainWhenItsRevisionIsCompacted: the client asked for the present, and there is one.
-func TestReadTxnStartsAgainWhenItsRevisionIsCompacted(t *testing.T) {
+// TestReadTxnSurvivesTheCompactionOfItsRevision: the client asked for the present, so it must not get ErrCompacted.
+func TestReadTxnSurvivesTheCompactionOfItsRevision(t *testing.T) {
 	w := NewWithT(t)
 	m := newMachine(t)
 	for i := range 2000 { // more than one hold of the index
@@ -147,24 +145,15 @@ func TestReadTxnStartsAgainWhenItsRevisionIsCompacted(t *testing.T) {
 	}
 	m.putAll(t, "z", "1")
 	request := txn(op(&pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), Limit: 1500}), op(get("z", 0)))
-	overtake := func() {
-		m.putAll(t, "z", "2", "z", "3")
-		m.apply(entry(&pb.CompactionRequest{Revision: m.KV.Revision()}))
-	}
-
-	times := 0
+	revision := m.KV.Revision()
+	var compaction Result
 	r, err := m.ReadTxn(meddler{t.Context(), func() {
-		if times++; times == 1 {
-			overtake()
-		}
+		m.putAll(t, "z", "2", "z", "3")
+		compaction = m.apply(entry(&pb.CompactionRequest{Revision: m.KV.Revision()}))
 	}}, request)
 	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(r.Header.Revision).To(Equal(m.KV.Revision()))
+	w.Expect(r.Header.Revision).To(Equal(revision))
 	w.Expect(r.Responses[0].GetResponseRange().Kvs).To(HaveLen(1500))
-	w.Expect(r.Responses[1].GetResponseRange().Kvs[0].Value).To(BeEquivalentTo("3"))
-
-	times = 0
-	_, err = m.ReadTxn(meddler{t.Context(), func() { times++; overtake() }}, request)
-	w.Expect(err).To(MatchError(mvcc.ErrCompacted), "it does not try for ever")
-	w.Expect(times).To(Equal(readAttempts))
+	w.Expect(r.Responses[1].GetResponseRange().Kvs[0].Value).To(BeEquivalentTo("1"))
+	removed(t, compaction)
 }

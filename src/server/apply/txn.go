@@ -1,6 +1,8 @@
 package apply
 
 import (
+	"context"
+
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/storage/mvcc"
@@ -17,7 +19,7 @@ func (b *branches) next() bool {
 }
 
 // txn runs a transaction: it evaluates the comparisons, checks the operations, then writes. A failed check changes nothing.
-func (s *State) txn(r *pb.TxnRequest, wanted bool) (*pb.TxnResponse, error) {
+func (s *State) txn(r *pb.TxnRequest, p *responder) (*pb.TxnResponse, error) {
 	txn := s.KV.Begin()
 	defer s.end(txn)
 	var decided branches
@@ -28,7 +30,7 @@ func (s *State) txn(r *pb.TxnRequest, wanted bool) (*pb.TxnResponse, error) {
 	if err := s.check(txn, r, &toCheck); err != nil {
 		return nil, err
 	}
-	response, err := s.run(txn, r, &decided, wanted)
+	response, err := s.run(txn, r, &decided, p)
 	if err != nil {
 		// The checks cover every error that a client can cause, so this is a failed read. Part of the transaction is already
 		// written, and continuing would make this member diverge from the others.
@@ -47,7 +49,7 @@ func branch(r *pb.TxnRequest, succeeded bool) []*pb.RequestOp {
 }
 
 func decide(reader Reader, r *pb.TxnRequest, decided *branches) error {
-	succeeded, err := allHold(reader, r.Compare)
+	succeeded, err := allHold(context.Background(), reader, nil, r.Compare)
 	if err != nil {
 		return err
 	}
@@ -80,10 +82,10 @@ func (s *State) check(txn *mvcc.Txn, r *pb.TxnRequest, decided *branches) error 
 	return nil
 }
 
-func (s *State) run(txn *mvcc.Txn, r *pb.TxnRequest, decided *branches, wanted bool) (*pb.TxnResponse, error) {
+func (s *State) run(txn *mvcc.Txn, r *pb.TxnRequest, decided *branches, p *responder) (*pb.TxnResponse, error) {
 	response := &pb.TxnResponse{Succeeded: decided.next()}
 	for _, op := range branch(r, response.Succeeded) {
-		answer, err := s.runOp(txn, op, decided, wanted)
+		answer, err := s.runOp(txn, op, decided, p)
 		if err != nil {
 			return nil, err
 		}
@@ -92,22 +94,22 @@ func (s *State) run(txn *mvcc.Txn, r *pb.TxnRequest, decided *branches, wanted b
 	return response, nil
 }
 
-func (s *State) runOp(txn *mvcc.Txn, op *pb.RequestOp, decided *branches, wanted bool) (*pb.ResponseOp, error) {
+func (s *State) runOp(txn *mvcc.Txn, op *pb.RequestOp, decided *branches, p *responder) (*pb.ResponseOp, error) {
 	switch {
 	case op.GetRequestRange() != nil:
-		if !wanted {
+		if p.mode == readNothing {
 			return &pb.ResponseOp{}, nil
 		}
-		r, err := rangeIn(txn, op.GetRequestRange())
+		r, err := rangeIn(txn, op.GetRequestRange(), p)
 		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: r}}, err
 	case op.GetRequestPut() != nil:
-		r, err := s.putIn(txn, op.GetRequestPut())
+		r, err := putIn(txn, op.GetRequestPut(), p)
 		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: r}}, err
 	case op.GetRequestDeleteRange() != nil:
-		r, err := deleteIn(txn, op.GetRequestDeleteRange())
+		r, err := deleteIn(txn, op.GetRequestDeleteRange(), p)
 		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: r}}, err
 	case op.GetRequestTxn() != nil:
-		r, err := s.run(txn, op.GetRequestTxn(), decided, wanted)
+		r, err := s.run(txn, op.GetRequestTxn(), decided, p)
 		if r != nil {
 			r.Header = &pb.ResponseHeader{} // a nested transaction has no revision of its own
 		}

@@ -140,6 +140,9 @@ func (a *Applier) applyBatch(entries []*raftpb.Entry) {
 		if a.halted {
 			// Do not commit an incomplete batch. The next start applies it again.
 			a.Store.UnlockApply()
+			for _, c := range a.completions {
+				c.outcome.Result.Reads.Release()
+			}
 			return
 		}
 		applied.Index, applied.Term = e.GetIndex(), e.GetTerm()
@@ -185,7 +188,12 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 		return
 	}
 	fits := a.Quota.Fits(r, a.backend.SizeAhead())
-	result := a.state.Apply(r, e.GetIndex(), w != nil)
+	var result apply.Result
+	if w != nil && w.DefersReads() {
+		result = a.state.ApplyDeferring(r, e.GetIndex())
+	} else {
+		result = a.state.Apply(r, e.GetIndex(), w != nil)
+	}
 	if r.ClusterMemberAttrSet != nil || r.ClusterVersionSet != nil {
 		a.Meter.MemberWrites.Inc("set")
 	}

@@ -89,9 +89,9 @@ func TestForwardedRequestsFailEarly(t *testing.T) {
 			})
 			defer p.Stopper.Stop()
 			go p.Run()
-			forwarded, err := p.send(7, raftnode.Proposal{})
+			forwarded, err := p.send(7, raftnode.Proposal{}, false)
 			w.Expect(err).NotTo(HaveOccurred())
-			queued, err := p.send(8, raftnode.Proposal{})
+			queued, err := p.send(8, raftnode.Proposal{}, false)
 			w.Expect(err).NotTo(HaveOccurred())
 			forwarded.w.Taken(4, false)
 

@@ -86,16 +86,27 @@ func (p *Proposer) Propose(ctx context.Context, r *pb.InternalRaftRequest) (appl
 	return p.ProposeIn(ctx, AnyTerm, auth.Identity{}, r)
 }
 
+type deferReadsKey struct{}
+
+// DeferReads returns a context whose requests are applied with apply.State.ApplyDeferring. The caller must run and release the
+// Reads of each result.
+func DeferReads(ctx context.Context) context.Context {
+	return context.WithValue(ctx, deferReadsKey{}, true)
+}
+
 // ProposeIn is like Propose, on behalf of a user. Unless term is AnyTerm, the request is appended only while this member leads in
 // that term, and ctx must end with the term.
 func (p *Proposer) ProposeIn(ctx context.Context, term uint64, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
-	request, err := p.Begin(term, who, r)
+	defersReads := (r.Txn != nil || r.DeleteRange != nil) && ctx.Value(deferReadsKey{}) != nil
+	request, err := p.begin(term, who, r, defersReads)
 	if err != nil {
+		p.countRejected(err)
 		return apply.Result{}, err
 	}
 	o, err := p.Await(ctx, request)
 	p.traceProposal(ctx, request, &o)
 	if ReturnsKeys(r) && p.Health.Trusted() != nil {
+		o.Result.Reads.Release()
 		return apply.Result{}, corrupt.ErrDiffers // the outcome is unknown, as after a timeout
 	}
 	return o.Result, err
@@ -110,7 +121,7 @@ func (p *Proposer) ChangeMembers(ctx context.Context, change *raftpb.ConfChange)
 	if err != nil {
 		return nil, err
 	}
-	request, err := p.send(id, raftnode.Proposal{Data: data, Type: raftpb.EntryConfChange})
+	request, err := p.send(id, raftnode.Proposal{Data: data, Type: raftpb.EntryConfChange}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -136,14 +147,14 @@ type Pending struct {
 
 // Begin is the first half of ProposeIn: it returns without waiting. On success the caller must call Await.
 func (p *Proposer) Begin(term uint64, who auth.Identity, r *pb.InternalRaftRequest) (Pending, error) {
-	request, err := p.begin(term, who, r)
+	request, err := p.begin(term, who, r, false)
 	if err != nil {
 		p.countRejected(err)
 	}
 	return request, err
 }
 
-func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftRequest) (Pending, error) {
+func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftRequest, defersReads bool) (Pending, error) {
 	if p.applyLags(urgent(r)) {
 		rareApplyLag.Reach()
 		return Pending{}, errLag
@@ -162,13 +173,13 @@ func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftReque
 	if err != nil {
 		return Pending{}, err
 	}
-	request, err := p.send(id, raftnode.Proposal{Data: data, Term: term, Urgent: urgent(r)})
+	request, err := p.send(id, raftnode.Proposal{Data: data, Term: term, Urgent: urgent(r)}, defersReads)
 	request.kind = stats.KindOf(r)
 	return request, err
 }
 
 // send registers a waiter and hands an encoded request to raft.
-func (p *Proposer) send(id uint64, proposal raftnode.Proposal) (Pending, error) {
+func (p *Proposer) send(id uint64, proposal raftnode.Proposal, defersReads bool) (Pending, error) {
 	if len(proposal.Data) > int(p.Config.Limits.MaxRequestBytes) {
 		return Pending{}, ErrRequestTooLarge
 	}
@@ -178,7 +189,7 @@ func (p *Proposer) send(id uint64, proposal raftnode.Proposal) (Pending, error) 
 		return Pending{}, errInFlight
 	}
 	proposal.Owner = request.w
-	request.w.proposal = proposal
+	request.w.proposal, request.w.defersReads = proposal, defersReads
 	if err := p.Node.Propose(proposal); err != nil {
 		p.waits.abandon(id)
 		return Pending{}, errQueue
@@ -204,9 +215,11 @@ func (p *Proposer) Await(ctx context.Context, request Pending) (Outcome, error) 
 		return o, o.Result.Err
 	case <-ctx.Done():
 		p.waits.abandon(request.id)
+		request.w.leave()
 		p.countFailed(request)
 		return Outcome{}, ctx.Err()
 	case <-p.Stopper.Done():
+		request.w.leave()
 		return Outcome{}, errs.ErrStopped
 	}
 }

@@ -15,19 +15,44 @@ const waitShards = 32
 
 // Waiter receives the outcome of one request.
 type Waiter struct {
-	done     chan Outcome // capacity 1; receives exactly once
-	deadline time.Time
-	bytes    int // of its request
-	gone     atomic.Bool
-	taken    atomic.Uint64     // see inLog
-	proposal raftnode.Proposal // set before it is proposed
+	done        chan Outcome // capacity 1; receives exactly once
+	deadline    time.Time
+	bytes       int  // of its request
+	defersReads bool // set before it is proposed
+	gone        atomic.Bool
+	left        atomic.Bool       // nobody will receive from done
+	taken       atomic.Uint64     // see inLog
+	proposal    raftnode.Proposal // set before it is proposed
 }
 
 // Gone implements raftnode.Owner.
 func (w *Waiter) Gone() bool { return w.gone.Load() }
 
+// DefersReads reports whether the caller accepts a result with deferred reads.
+func (w *Waiter) DefersReads() bool { return w.defersReads }
+
 // Complete delivers the outcome. It does not block.
-func (w *Waiter) Complete(o Outcome) { w.done <- o }
+func (w *Waiter) Complete(o Outcome) {
+	w.gone.Store(true)
+	w.done <- o
+	if w.left.Load() {
+		w.discard()
+	}
+}
+
+// leave is called by a caller that stops waiting. Either it or Complete, whichever comes second, discards the outcome.
+func (w *Waiter) leave() {
+	w.left.Store(true)
+	w.discard()
+}
+
+func (w *Waiter) discard() {
+	select {
+	case o := <-w.done:
+		o.Result.Reads.Release()
+	default:
+	}
+}
 
 // Outcome is how a request ended.
 type Outcome struct {
