@@ -10,6 +10,7 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/budget"
 	"quoin.dev/server/member"
 )
 
@@ -19,47 +20,77 @@ type kvServer struct {
 	identity
 }
 
-// kvServiceDesc returns the generated service description with the Range handler replaced. The new handler responds with
-// pre-encoded bytes instead of a message.
+// kvServiceDesc returns the generated service description with the handlers replaced that return many key-values. The new ones may
+// respond with pre-encoded bytes instead of a message.
 func kvServiceDesc() *grpc.ServiceDesc {
 	desc := pb.KV_ServiceDesc
 	desc.Methods = append([]grpc.MethodDesc(nil), desc.Methods...)
 	for i := range desc.Methods {
-		if desc.Methods[i].MethodName == "Range" {
-			desc.Methods[i].Handler = rangeHandler
+		switch m := &desc.Methods[i]; m.MethodName {
+		case "Range":
+			m.Handler = splicingHandler(pb.KV_Range_FullMethodName, (*kvServer).serveRange)
+		case "Txn":
+			m.Handler = splicingHandler(pb.KV_Txn_FullMethodName, (*kvServer).serveTxn)
+		case "DeleteRange":
+			m.Handler = splicingHandler(pb.KV_DeleteRange_FullMethodName, (*kvServer).serveDelete)
 		}
 	}
 	return &desc
 }
 
-func rangeHandler(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
-	r := new(pb.RangeRequest)
-	if err := decode(r); err != nil {
-		return nil, err
-	}
-	handler := func(ctx context.Context, r any) (any, error) {
-		reply, err := srv.(*kvServer).splicedRange(ctx, r.(*pb.RangeRequest))
-		if err != nil {
+func splicingHandler[Request, Reply any](method string, serve func(*kvServer, context.Context, *budget.Hold, *Request) (Reply, error)) grpc.MethodHandler {
+	return func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+		r := new(Request)
+		if err := decode(r); err != nil {
 			return nil, err
 		}
-		return reply, nil
+		handler := func(ctx context.Context, r any) (any, error) {
+			reply, err := serve(srv.(*kvServer), ctx, holdOf(ctx), r.(*Request))
+			if err != nil {
+				return nil, err
+			}
+			return reply, nil
+		}
+		if interceptor == nil {
+			return handler(ctx, r)
+		}
+		return interceptor(ctx, r, &grpc.UnaryServerInfo{Server: srv, FullMethod: method}, handler)
 	}
-	if interceptor == nil {
-		return handler(ctx, r)
-	}
-	return interceptor(ctx, r, &grpc.UnaryServerInfo{Server: srv, FullMethod: pb.KV_Range_FullMethodName}, handler)
 }
 
-// Range returns a decoded response, for in-process callers.
+// Range returns a decoded response. Like Txn and DeleteRange it serves locks and elections, which read one key at a time and may
+// do so for hours within one call. So it does not charge the memory of that call.
 func (s *kvServer) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	reply, err := s.splicedRange(ctx, r)
+	reply, err := s.serveRange(ctx, nil, r)
 	if err != nil {
 		return nil, err
 	}
 	return reply.decode()
 }
 
-func (s *kvServer) splicedRange(ctx context.Context, r *pb.RangeRequest) (*rangeReply, error) {
+// Txn returns a decoded response.
+func (s *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	reply, err := s.serveTxn(ctx, nil, r)
+	if outlined, ok := reply.(*outlinedReply); ok {
+		decoded := new(pb.TxnResponse)
+		return decoded, outlined.decodeInto(decoded)
+	}
+	decoded, _ := reply.(*pb.TxnResponse)
+	return decoded, err
+}
+
+// DeleteRange returns a decoded response.
+func (s *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+	reply, err := s.serveDelete(ctx, nil, r)
+	if outlined, ok := reply.(*outlinedReply); ok {
+		decoded := new(pb.DeleteRangeResponse)
+		return decoded, outlined.decodeInto(decoded)
+	}
+	decoded, _ := reply.(*pb.DeleteRangeResponse)
+	return decoded, err
+}
+
+func (s *kvServer) serveRange(ctx context.Context, hold *budget.Hold, r *pb.RangeRequest) (*rangeReply, error) {
 	if err := validateRange(r); err != nil {
 		return nil, err
 	}
@@ -78,13 +109,7 @@ func (s *kvServer) splicedRange(ctx context.Context, r *pb.RangeRequest) (*range
 		return nil, toWire(err)
 	}
 	reply := new(rangeReply)
-	err = s.m.Read(func(state *apply.State) error {
-		info, err := state.KV.Range(ctx, r.Key, r.RangeEnd, apply.RangeOptions(r), reply.add)
-		if err == nil {
-			reply.finish(s.m.Header(info.Revision), info.More, info.Count)
-		}
-		return err
-	})
+	info, err := s.newRead(ctx, hold).readRange(reply, r.Key, r.RangeEnd, apply.RangeOptions(r), nil)
 	if refused := s.recheckRead(who, r.Key, r.RangeEnd); refused != nil {
 		err = refused
 	}
@@ -95,6 +120,7 @@ func (s *kvServer) splicedRange(ctx context.Context, r *pb.RangeRequest) (*range
 		reply.free()
 		return nil, toWire(err)
 	}
+	reply.finish(s.m.Header(info.Revision), info.More, info.Count)
 	return reply, nil
 }
 
@@ -130,63 +156,6 @@ func (s *kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, 
 	}
 	s.m.FillHeader(response.Header)
 	return response, nil
-}
-
-func (s *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
-	if err := validateDelete(r); err != nil {
-		return nil, err
-	}
-	response, err := propose[pb.DeleteRangeResponse](ctx, s.identity, &pb.InternalRaftRequest{DeleteRange: r})
-	if err != nil {
-		return nil, err
-	}
-	s.m.FillHeader(response.Header)
-	return response, nil
-}
-
-func (s *kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	if err := validateTxn(r, s.m.MaxTxnOps()); err != nil {
-		return nil, err
-	}
-	response, err := s.txn(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	s.m.FillHeader(response.Header)
-	return response, nil
-}
-
-// txn serves read-only transactions locally and sends all others through the log.
-func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	if !apply.OnlyReads(r) {
-		return propose[pb.TxnResponse](ctx, s.identity, &pb.InternalRaftRequest{Txn: r})
-	}
-	begun := time.Now()
-	response, err := s.readTxn(ctx, r)
-	s.m.Meter().Requests.Observe(member.KindReadonlyTxn, err == nil, time.Since(begun))
-	return response, toWire(err)
-}
-
-func (s *kvServer) readTxn(ctx context.Context, r *pb.TxnRequest) (response *pb.TxnResponse, err error) {
-	if err := s.beforeRead(ctx, apply.OnlySerializable(r)); err != nil {
-		return nil, err
-	}
-	who, err := s.caller(ctx)
-	if err == nil {
-		err = s.m.Auth().Txn(who, r)
-	}
-	if err != nil {
-		return nil, err
-	}
-	err = s.m.Read(func(state *apply.State) (err error) {
-		response, err = state.ReadTxn(ctx, r)
-		return err
-	})
-	refused := s.m.Auth().MayShow(who, func(v *auth.View, who auth.Identity) error { return v.Txn(who, r) })
-	if refused != nil {
-		return nil, refused
-	}
-	return response, err
 }
 
 func (s *kvServer) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {

@@ -1,12 +1,15 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/apply"
 	"quoin.dev/server/lease"
+	"quoin.dev/storage/mvcc"
 )
 
 // leaseServer serves etcdserverpb.Lease.
@@ -42,6 +45,11 @@ func (s *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest)
 // LeaseTimeToLive returns the remaining TTL of a lease, or -1 if it does not exist. Listing its keys requires read permission for
 // all of them (CVE-2023-32082).
 func (s *leaseServer) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
+	if r.Keys {
+		if err := s.prepareKeys(ctx, lease.ID(r.ID)); err != nil {
+			return nil, toWire(err)
+		}
+	}
 	response, err := s.m.LeaseTimeToLive(ctx, r)
 	switch {
 	case errors.Is(err, lease.ErrNotFound):
@@ -56,6 +64,36 @@ func (s *leaseServer) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLive
 	return response, err
 }
 
+// The memory that an item of a response takes while it is built and encoded. A key takes twice its length in addition.
+const (
+	listedKeyBytes   = 64
+	listedLeaseBytes = 128
+)
+
+// prepareKeys waits for the memory to list the keys of a lease. The leader lists them, but this member has about the same.
+func (s *leaseServer) prepareKeys(ctx context.Context, id lease.ID) error {
+	var cost mvcc.Cost
+	err := s.m.View(func(state *apply.State) error {
+		state.Leases.EveryKey(id, func(key string) bool {
+			cost.Bytes += listedKeyBytes + 2*int64(len(key))
+			return true
+		})
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err = s.newRead(ctx, holdOf(ctx)).prepare(cost); err == nil {
+		return nil
+	}
+	// The error may reveal the size of the keys.
+	who, denied := s.caller(ctx)
+	if denied == nil {
+		denied = s.m.Auth().ReadLease(who, id, s.m.Attached())
+	}
+	return cmp.Or(denied, err)
+}
+
 // mayRead checks that the caller may read keys that its request did not name.
 func (s *leaseServer) mayRead(ctx context.Context, keys [][]byte) error {
 	who, err := s.caller(ctx)
@@ -67,6 +105,17 @@ func (s *leaseServer) mayRead(ctx context.Context, keys [][]byte) error {
 
 // LeaseLeases lists the leases that this member knows. It requires read permission for the keys of all leases.
 func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
+	var cost mvcc.Cost
+	err := s.m.View(func(state *apply.State) error {
+		cost.Bytes = listedLeaseBytes * int64(state.Leases.Len())
+		return nil
+	})
+	if err == nil {
+		err = s.newRead(ctx, holdOf(ctx)).prepare(cost)
+	}
+	if err != nil {
+		return nil, toWire(err)
+	}
 	leases, revision, err := s.m.Leases()
 	if err != nil {
 		return nil, toWire(err)

@@ -17,8 +17,9 @@ import (
 // firstChunkKeys is the number of key-value pairs in the first message of a stream. Later messages adapt to the size of the pairs.
 const firstChunkKeys = 10
 
-// RangeStream returns a range in several messages, and holds only one in memory at a time. All messages read at the revision of
-// the first. The last one carries the header, More and Count.
+// RangeStream returns a range in several messages, and builds only one at a time. All messages read at the revision of the first.
+// The last one carries the header, More and Count. Unless the range is sorted, a message holds no more than the maximum request
+// size, or a single key-value.
 func (s *kvServer) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) (err error) {
 	if err := validateStream(r); err != nil {
 		return err
@@ -61,50 +62,44 @@ type chunks struct {
 	key     []byte // where the next chunk begins
 	keys    int64  // how many pairs the next chunk may hold
 	sent    int64
+	large   bool  // the previous chunk was not a small response
 	count   int64 // of the whole range, from the first chunk
 	header  *pb.ResponseHeader
 }
 
 // next reads one chunk; last says that no other follows.
 func (c *chunks) next(ctx context.Context) (reply *rangeReply, last bool, err error) {
+	o := c.options
+	o.Limit, o.MaxBytes = c.keys, int64(c.s.m.MaxRequestBytes())
+	if c.request.Limit > 0 {
+		o.Limit = min(o.Limit, c.request.Limit-c.sent)
+	}
+	whole := o.CountOnly || o.Target != mvcc.ByKey // sorted results and counts cannot be split into chunks
+	if whole {
+		o.Limit = c.request.Limit
+	}
+	read := c.s.newRead(ctx, holdOf(ctx))
+	read.needsMemory = c.large
 	reply = new(rangeReply)
 	var lastKey []byte
-	o := c.options
-	o.Limit = c.keys
-	remaining := c.request.Limit - c.sent
-	if c.request.Limit > 0 {
-		o.Limit = min(o.Limit, remaining)
-	}
-	if o.CountOnly || o.Target != mvcc.ByKey {
-		o.Limit = c.request.Limit // sorted results and counts cannot be split into chunks
-	}
-	err = c.s.m.Read(func(state *apply.State) error {
-		info, err := state.KV.Range(ctx, c.key, c.request.RangeEnd, o, func(kv []byte) error {
-			lastKey = append(lastKey[:0], keyOf(kv)...)
-			return reply.add(kv)
-		})
-		if err != nil {
-			return err
-		}
-		if c.header == nil {
-			c.header, c.count = c.s.m.Header(info.Revision), info.Count
-			if c.options.Revision <= 0 {
-				c.options.Revision = info.Revision
-			}
-			c.options.NoCount = true
-		}
-		c.sent += int64(reply.kvs)
-		last = !info.More || o.Limit == c.request.Limit || c.sent == c.request.Limit
-		if last {
-			reply.finish(c.header, info.More, c.count)
-		}
-		return nil
-	})
+	info, err := read.readRange(reply, c.key, c.request.RangeEnd, o, func(kv []byte) { lastKey = append(lastKey[:0], keyOf(kv)...) })
 	if err != nil {
 		reply.free()
 		return nil, false, err
 	}
-	c.key = append(lastKey, 0)
+	if c.header == nil {
+		c.header, c.count = c.s.m.Header(info.Revision), info.Count
+		if c.options.Revision <= 0 {
+			c.options.Revision = info.Revision
+		}
+		c.options.NoCount = true
+	}
+	c.sent += int64(info.Kvs)
+	if last = whole || !info.More || c.sent == c.request.Limit; last {
+		reply.finish(c.header, info.More, c.count)
+	}
+	c.key, c.large = append(lastKey, 0), int64(reply.bytes) > read.hold.SmallBytes()
+	c.keys = int64(info.Kvs)
 	c.resize(reply.bytes)
 	return reply, last, nil
 }

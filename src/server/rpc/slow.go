@@ -52,8 +52,8 @@ func (s slowLog) logRequest(ctx context.Context, start time.Time, took time.Dura
 // encodedSize returns the size of a message in bytes, or 0 if there is none.
 func encodedSize(message any) int {
 	switch m := message.(type) {
-	case *rangeReply:
-		return m.bytes
+	case interface{ encodedBytes() int }:
+		return m.encodedBytes()
 	case interface{ SizeVT() int }:
 		return m.SizeVT()
 	}
@@ -62,6 +62,9 @@ func encodedSize(message any) int {
 
 // requestCount returns 1 for a put, the number of operations in the branch that a transaction ran, and 0 for other requests.
 func requestCount(request, response any) int64 {
+	if r, ok := response.(*outlinedReply); ok {
+		response = r.response
+	}
 	switch r := request.(type) {
 	case *pb.PutRequest:
 		return 1
@@ -82,6 +85,8 @@ func responseCount(response any) (keys int64) {
 	switch r := response.(type) {
 	case *rangeReply:
 		return r.count
+	case *outlinedReply:
+		return responseCount(r.response)
 	case *pb.RangeResponse:
 		return r.GetCount()
 	case *pb.DeleteRangeResponse:

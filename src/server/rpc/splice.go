@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"google.golang.org/grpc/mem"
@@ -9,10 +10,10 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// Buffer sizes for building a range response. Small responses are common, and large ones should grow without copying.
+// Buffer sizes for building a response. Small responses are common, and large ones should grow without copying.
 const (
 	firstPieceBytes = 512
-	pieceBytes      = 32 << 10 // a size class of gRPC's buffer pool
+	pieceBytes      = 32 << 10 // a size class of gRPC's buffer pool; the next one is 1 MiB
 )
 
 // Field numbers of responses.
@@ -23,6 +24,16 @@ const (
 	rangeMoreField     = 3
 	rangeCountField    = 4
 	streamPayloadField = 1
+
+	putPrevKvField     = 2
+	deletePrevKvsField = 3
+	txnSucceededField  = 2
+	txnResponsesField  = 3
+
+	opRangeField  = 1
+	opPutField    = 2
+	opDeleteField = 3
+	opTxnField    = 4
 )
 
 // spliced is a message that is encoded incrementally, mostly from bytes that are stored in wire format. These are copied once and
@@ -36,19 +47,42 @@ type spliced struct {
 // rangeReply is a RangeResponse.
 type rangeReply struct {
 	spliced
-	kvs   int   // pairs added
 	count int64 // the count field, set by finish
 }
 
 // add appends one encoded KeyValue.
 func (r *rangeReply) add(kv []byte) error {
-	var head [2 * binary.MaxVarintLen64]byte
-	h := protowire.AppendTag(head[:0], rangeKvsField, protowire.BytesType)
-	h = protowire.AppendVarint(h, uint64(len(kv)))
-	r.write(h)
-	r.write(kv)
-	r.kvs++
+	r.field(rangeKvsField, kv)
 	return nil
+}
+
+// fieldBytes returns the size of a field whose content has n bytes. All field numbers above fit in a tag of one byte.
+func fieldBytes(n int) int { return 1 + protowire.SizeBytes(n) }
+
+// field appends an encoded message as a field.
+func (r *spliced) field(field protowire.Number, content []byte) {
+	r.begin(field, len(content))
+	r.write(content)
+}
+
+// begin appends the tag and length of a field. Its content must follow.
+func (r *spliced) begin(field protowire.Number, contentBytes int) {
+	var head [2 * binary.MaxVarintLen64]byte
+	r.write(protowire.AppendVarint(protowire.AppendTag(head[:0], field, protowire.BytesType), uint64(contentBytes)))
+}
+
+// take appends another encoding and frees it. It copies a small one, and moves the finished pieces of a large one.
+func (r *spliced) take(other *spliced) {
+	if other.bytes > pieceBytes {
+		// The current piece may be nearly empty, so keep it for what follows.
+		r.full = append(append(r.full, mem.SliceBuffer(bytes.Clone(r.piece))), other.full...)
+		r.piece, r.bytes, other.full = r.piece[:0], r.bytes+other.full.Len(), nil
+	}
+	for _, piece := range other.full {
+		r.write(piece.ReadOnlyData())
+	}
+	r.write(other.piece)
+	other.free()
 }
 
 func (r *spliced) write(p []byte) {
@@ -69,7 +103,8 @@ func (r *spliced) nextPiece(want int) {
 		return
 	}
 	r.flush()
-	r.piece = (*mem.DefaultBufferPool().Get(pieceBytes))[:0]
+	// The budget charges the size of the encoding, so a small one must not occupy a large piece.
+	r.piece = (*mem.DefaultBufferPool().Get(min(r.bytes, pieceBytes)))[:0]
 }
 
 // flush moves the current piece to the finished ones.
@@ -79,7 +114,7 @@ func (r *spliced) flush() {
 	}
 	piece := r.piece
 	r.piece = nil
-	if cap(piece) < pieceBytes {
+	if cap(piece) <= firstPieceBytes {
 		r.full = append(r.full, mem.SliceBuffer(piece))
 		return
 	}
@@ -92,9 +127,7 @@ func (r *spliced) header(h *pb.ResponseHeader) {
 	if err != nil {
 		panic("rpc: failed to encode a response header: " + err.Error())
 	}
-	head := protowire.AppendTag(make([]byte, 0, binary.MaxVarintLen64), responseHeaderField, protowire.BytesType)
-	r.write(protowire.AppendVarint(head, uint64(len(encoded))))
-	r.write(encoded)
+	r.field(responseHeaderField, encoded)
 }
 
 // number appends an integer field unless it is zero.
@@ -134,16 +167,31 @@ func (r *spliced) free() {
 	r.full.Free()
 }
 
-// decode decodes the reply, for in-process callers.
-func (r *rangeReply) decode() (*pb.RangeResponse, error) {
+// reset frees the buffers and empties the encoding.
+func (r *spliced) reset() {
+	r.free()
+	*r = spliced{}
+}
+
+// encodedBytes returns the size of the message. It stays valid after MarshalBuffers.
+func (r *spliced) encodedBytes() int { return r.bytes }
+
+// decodeInto decodes and frees the reply, for in-process callers.
+func (r *spliced) decodeInto(message interface{ UnmarshalVT([]byte) error }) error {
 	r.flush()
 	defer r.full.Free()
+	return message.UnmarshalVT(r.full.Materialize())
+}
+
+func (r *rangeReply) decode() (*pb.RangeResponse, error) {
 	response := new(pb.RangeResponse)
-	return response, response.UnmarshalVT(r.full.Materialize())
+	return response, r.decodeInto(response)
 }
 
 // streamReply is a RangeStreamResponse around a reply.
 type streamReply struct{ *rangeReply }
+
+func (s streamReply) encodedBytes() int { return fieldBytes(s.bytes) }
 
 // MarshalBuffers prefixes the reply with the tag and length of its enclosing field.
 func (s streamReply) MarshalBuffers() (mem.BufferSlice, error) {

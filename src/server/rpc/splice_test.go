@@ -67,6 +67,7 @@ func checkReply(t *testing.T, kvs []*mvccpb.KeyValue, header *pb.ResponseHeader,
 	reply, _ = build(kvs, header, more, count)
 	streamed := new(pb.RangeStreamResponse)
 	splicedOf(t, streamReply{reply}, streamed)
+	w.Expect(encodedSize(streamReply{reply})).To(Equal(streamed.SizeVT()))
 	w.Expect(proto.Equal(streamed, &pb.RangeStreamResponse{RangeResponse: want})).To(BeTrue())
 }
 

@@ -1,0 +1,354 @@
+package rpc
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/storage/mvcc"
+)
+
+var anySize = grpc.MaxCallRecvMsgSize(math.MaxInt32)
+
+const (
+	largeKeys     = 32 // together they exceed the largest response of the smallest budget
+	largeKeyBytes = 1 << 20
+	smallKeys     = 2 * quickKeys
+)
+
+// serveTight returns a member with the smallest budget, large values under "large/" and many small ones under "small/".
+func serveTight(t *testing.T) *served {
+	t.Helper()
+	s := serve(t, func(cfg *config.Config) {
+		cfg.Limits.MemoryBudgetBytes, cfg.Limits.MaxTxnOps, cfg.Storage.UnsafeNoFsync = memlimit.MinBytes, smallKeys, true
+	})
+	for i := range largeKeys {
+		s.put(t, fmt.Sprintf("large/%02d", i), strings.Repeat(string(rune('z'-i)), largeKeyBytes))
+	}
+	var puts []*pb.RequestOp
+	for i := range smallKeys {
+		puts = append(puts, put(fmt.Sprintf("small/%05d", i)))
+	}
+	NewWithT(t).Expect(s.kv.Txn(t.Context(), txn(puts...))).Error().NotTo(HaveOccurred())
+	return s
+}
+
+func under(prefix string, r *pb.RangeRequest) *pb.RangeRequest {
+	r.Key, r.RangeEnd = []byte(prefix+"/"), []byte(prefix+"0")
+	return r
+}
+
+// ifAbsent returns a transaction that runs one operation if a key does not exist, and another if it does. Both write.
+func ifAbsent(key string, then, otherwise *pb.RequestOp) *pb.TxnRequest {
+	return &pb.TxnRequest{
+		Compare: []*pb.Compare{waiter{key: key}.created(0)},
+		Success: []*pb.RequestOp{put("written"), then},
+		Failure: []*pb.RequestOp{put("written"), otherwise},
+	}
+}
+
+// otherCall returns the hold of another client's call.
+func (s *served) otherCall(t *testing.T) *budget.Hold {
+	h := new(budget.Hold)
+	NewWithT(t).Expect(s.m.Budget().NewClient(nil).Begin(h, budget.Unary, idleCall{})).To(Succeed())
+	t.Cleanup(h.Release)
+	return h
+}
+
+type idleCall struct{}
+
+func (idleCall) Reset() {}
+
+// takeMemory reserves all memory for large responses until the hold is released.
+func (s *served) takeMemory(t *testing.T) *budget.Hold {
+	h := s.otherCall(t)
+	NewWithT(t).Expect(h.Reserve(t.Context(), s.m.Budget().Stats().MaxResponseBytes-largeKeyBytes)).To(Succeed())
+	return h
+}
+
+// takeTurns takes every turn until release is called.
+func (s *served) takeTurns(t *testing.T) (release func()) {
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	var turns []func()
+	for h := s.otherCall(t); ; {
+		done, err := h.Turn(canceled)
+		if err != nil {
+			break
+		}
+		turns = append(turns, done)
+	}
+	return func() {
+		for _, done := range turns {
+			done()
+		}
+	}
+}
+
+// queued starts a call and returns once it waits in a queue of the budget.
+func (s *served) queued(t *testing.T, call func() error) <-chan error {
+	t.Helper()
+	before, ended := s.m.Budget().Stats().Waiting, make(chan error, 1)
+	go func() { ended <- call() }()
+	NewWithT(t).Eventually(func() int { return s.m.Budget().Stats().Waiting }, "20s").Should(Equal(before + 1))
+	return ended
+}
+
+// expectNothingHeld checks that no memory is charged for large responses, and that no pin holds back a compaction.
+func (s *served) expectNothingHeld(t *testing.T) {
+	t.Helper()
+	w := NewWithT(t)
+	w.Eventually(func() int64 { return s.m.Budget().Stats().UsedBytes[budget.LargeResponses] }, "20s").Should(BeZero())
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	w.Expect(s.kv.Compact(ctx, &pb.CompactionRequest{Revision: s.put(t, "last", "").Header.Revision, Physical: true})).Error().NotTo(HaveOccurred())
+}
+
+func TestAResponseThatCanNeverFitIsRefusedBeforeTheWrite(t *testing.T) {
+	w, s, ctx := NewWithT(t), serveTight(t), t.Context()
+	all, one := op(under("large", &pb.RangeRequest{})), op(&pb.RangeRequest{Key: []byte("large/00")})
+	var gets []*pb.RequestOp
+	for range largeKeys {
+		gets = append(gets, one)
+	}
+	refused := func(_ any, err error) {
+		t.Helper()
+		w.Expect(status.Code(err)).To(Equal(codes.ResourceExhausted))
+		w.Expect(status.Convert(err).Message()).To(HavePrefix("etcdserver: the response exceeds the memory limit"))
+	}
+	before, _ := s.m.Revision()
+	refused(s.kv.Range(ctx, all.GetRequestRange()))
+	refused(s.kv.Txn(ctx, txn(all)))
+	refused(s.kv.Txn(ctx, txn(append(gets, put("written"))...)))
+	refused(s.kv.Txn(ctx, txn(op(ifAbsent("none", all, one)))))
+	refused(s.kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("large/"), RangeEnd: []byte("large0"), PrevKv: true}))
+	w.Expect(s.m.Revision()).To(Equal(before))
+
+	skipped, err := s.kv.Txn(ctx, ifAbsent("none", one, all))
+	w.Expect(err).NotTo(HaveOccurred(), "the branch that does not fit does not run")
+	w.Expect(skipped.Responses[1].GetResponseRange().Kvs).To(HaveLen(1))
+	top, err := s.kv.Range(ctx, under("large", &pb.RangeRequest{Limit: 3, SortTarget: pb.RangeRequest_VALUE, SortOrder: pb.RangeRequest_ASCEND}))
+	w.Expect(err).NotTo(HaveOccurred())
+	w.Expect(top.Kvs).To(HaveLen(3))
+	w.Expect(string(top.Kvs[0].Key)).To(Equal(fmt.Sprint("large/", largeKeys-1)))
+	for limit, want := range map[int64]int{0: largeKeys, firstChunkKeys: firstChunkKeys} {
+		chunks := s.collect(t, under("large", &pb.RangeRequest{Limit: limit}))
+		w.Expect(len(chunks)).To(Equal(want), "one value each")
+		w.Expect(chunks[len(chunks)-1].Count).To(BeEquivalentTo(largeKeys))
+	}
+	s.expectNothingHeld(t)
+}
+
+// kubernetes#118601, kubernetes#133061: small reads of the same client continue while its large ones wait.
+func TestOnlyLargeReadsWait(t *testing.T) {
+	w, s := NewWithT(t), serveTight(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	memory, releaseTurns := s.takeMemory(t), s.takeTurns(t)
+	var list *pb.RangeResponse
+	listed := s.queued(t, func() (err error) {
+		list, err = s.kv.Range(ctx, &pb.RangeRequest{Key: []byte("large/00"), RangeEnd: []byte("large/05")}, anySize)
+		return err
+	})
+	sorted := s.queued(t, func() error {
+		_, err := s.kv.Range(ctx, under("small", &pb.RangeRequest{Limit: 1, SortOrder: pb.RangeRequest_DESCEND}))
+		return err
+	})
+
+	small := []*pb.RangeRequest{
+		{Key: []byte("small/00007")},
+		under("small", &pb.RangeRequest{Limit: 1}),
+		under("small", &pb.RangeRequest{Limit: 500}),
+		under("small", &pb.RangeRequest{CountOnly: true}),
+		under("large", &pb.RangeRequest{KeysOnly: true}),
+	}
+	for _, r := range small {
+		w.Expect(s.kv.Range(ctx, r)).Error().NotTo(HaveOccurred())
+		w.Expect(s.kv.Txn(ctx, txn(op(r)))).Error().NotTo(HaveOccurred())
+		w.Expect(s.kv.Txn(ctx, txn(put("written"), op(r)))).Error().NotTo(HaveOccurred())
+	}
+	w.Expect(s.kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("small/"), RangeEnd: []byte("small/08000")})).Error().NotTo(HaveOccurred())
+	w.Expect(s.kv.Range(ctx, under("small", &pb.RangeRequest{Limit: 1}))).Error().NotTo(HaveOccurred(), "after many deleted keys")
+
+	releaseTurns()
+	w.Expect(<-sorted).To(Succeed(), "it needs no memory")
+	w.Expect(listed).NotTo(Receive())
+	s.put(t, "large/00a", strings.Repeat("v", largeKeyBytes)) // outgrows the reservation
+	memory.Release()
+	w.Expect(<-listed).To(Succeed())
+	w.Expect(len(list.Kvs)).To(Equal(6))
+	s.expectNothingHeld(t)
+}
+
+func TestAnErrorAfterTheWriteSaysSo(t *testing.T) {
+	w, s := NewWithT(t), serveTight(t)
+	memory := s.takeMemory(t)
+	request := ifAbsent("flag", op(under("large", &pb.RangeRequest{Limit: 5})), op(under("large", &pb.RangeRequest{})))
+	ended := s.queued(t, func() error {
+		_, err := s.kv.Txn(t.Context(), request)
+		return err
+	})
+	flagged := s.put(t, "flag", "").Header.Revision
+	memory.Release()
+	err := <-ended
+	w.Expect(status.Code(err)).To(Equal(codes.ResourceExhausted))
+	w.Expect(err).To(MatchError(ContainSubstring("the request was applied at revision %d, but", flagged+1)))
+	w.Expect(s.m.Revision()).To(Equal(flagged + 1))
+	s.expectNothingHeld(t)
+}
+
+func TestAWriteThatWaitsForItsReadsSurvivesACompactionOrReleasesIt(t *testing.T) {
+	w, s := NewWithT(t), serveTight(t)
+	releaseTurns := s.takeTurns(t)
+	request := txn(put("written"), op(under("small", &pb.RangeRequest{Limit: 1, SortOrder: pb.RangeRequest_DESCEND})))
+	var got *pb.TxnResponse
+	patient := s.queued(t, func() (err error) {
+		got, err = s.kv.Txn(t.Context(), request)
+		return err
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	impatient := s.queued(t, func() error {
+		_, err := s.kv.Txn(ctx, request)
+		return err
+	})
+	cancel()
+	w.Expect(status.Code(<-impatient)).To(Equal(codes.Canceled))
+	deleted, err := s.kv.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte("small/"), RangeEnd: []byte("small0")})
+	w.Expect(err).NotTo(HaveOccurred())
+	w.Expect(s.kv.Compact(t.Context(), &pb.CompactionRequest{Revision: deleted.Header.Revision})).Error().NotTo(HaveOccurred())
+	releaseTurns()
+	w.Expect(<-patient).To(Succeed())
+	ranged := got.Responses[1].GetResponseRange()
+	w.Expect(ranged.Count).To(BeEquivalentTo(smallKeys))
+	w.Expect(string(ranged.Kvs[0].Key)).To(Equal(fmt.Sprintf("small/%05d", smallKeys-1)))
+	s.expectNothingHeld(t)
+}
+
+func TestAReadGivesUpIfItKeepsOutgrowingItsReservation(t *testing.T) {
+	w, s := NewWithT(t), serve(t, nil)
+	r, measured := identity{m: s.m}.newRead(t.Context(), s.otherCall(t)), 0
+	err := r.do(func(*apply.State) (mvcc.Cost, error) {
+		measured++
+		return mvcc.Cost{Bytes: 1 << 20}, nil
+	}, func(*apply.State) error {
+		w.Expect(r.Allocate(1 << 50)).To(BeFalse())
+		return mvcc.ErrLimit
+	})
+	w.Expect(err).To(MatchError(errKeepsGrowing))
+	w.Expect(measured).To(Equal(maxReservations))
+}
+
+func TestARefusalRevealsNoSizeWithoutPermission(t *testing.T) {
+	w, g := NewWithT(t), guard(t)
+	w.Expect(g.kv.Put(g.as(t, root), &pb.PutRequest{Key: []byte("secret"), Value: make([]byte, largeKeyBytes)})).Error().NotTo(HaveOccurred())
+	ops := []*pb.RequestOp{put("c")}
+	for range 100 {
+		ops = append(ops, op(&pb.RangeRequest{Key: []byte("secret")}))
+	}
+	g.takeMemory(t) // a request that is measured would wait
+	_, err := g.kv.Txn(g.as(t, limited), txn(ops...))
+	w.Expect(err).To(MatchError(rpctypes.ErrGRPCPermissionDenied))
+}
+
+func TestListingTheKeysOfALeaseWaitsForMemory(t *testing.T) {
+	w := NewWithT(t)
+	s := serve(t, func(cfg *config.Config) { cfg.Limits.MemoryBudgetBytes = memlimit.MinBytes })
+	long := strings.Repeat("k", largeKeyBytes/2)
+	id, leases := (&guarded{served: s}).lease(t, long+"1", long+"2"), pb.NewLeaseClient(s.conn)
+	memory := s.takeMemory(t)
+	ended := s.queued(t, func() error {
+		_, err := leases.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
+		return err
+	})
+	w.Expect(leases.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id})).Error().NotTo(HaveOccurred())
+	w.Expect(leases.LeaseLeases(t.Context(), &pb.LeaseLeasesRequest{})).Error().NotTo(HaveOccurred())
+	memory.Release()
+	w.Expect(<-ended).To(Succeed())
+}
+
+// randomTxn returns a transaction with values of all sizes. Unless it writes, it has only ranges.
+func randomTxn(r *rand.Rand, writes bool, depth int) *pb.TxnRequest {
+	key := func() []byte { return fmt.Appendf(nil, "k%02d", r.IntN(20)) }
+	end := func() []byte { return [][]byte{nil, nil, key(), {0}}[r.IntN(4)] }
+	t := &pb.TxnRequest{Compare: []*pb.Compare{waiter{key: string(key())}.created(0)}}
+	for _, ops := range []*[]*pb.RequestOp{&t.Success, &t.Failure} {
+		for range r.IntN(5) {
+			switch n := r.IntN(12); {
+			case !writes || n < 5:
+				*ops = append(*ops, op(&pb.RangeRequest{
+					Key: key(), RangeEnd: end(), Limit: r.Int64N(2) * r.Int64N(5), CountOnly: r.IntN(8) == 0, KeysOnly: r.IntN(8) == 0,
+					SortOrder: pb.RangeRequest_SortOrder(r.IntN(3)), SortTarget: pb.RangeRequest_SortTarget(r.IntN(5)),
+				}))
+			case n < 6:
+				*ops = append(*ops, op(&pb.DeleteRangeRequest{Key: key(), RangeEnd: end(), PrevKv: true}))
+			case n < 8 && depth > 0:
+				*ops = append(*ops, op(randomTxn(r, true, depth-1)))
+			default:
+				*ops = append(*ops, op(&pb.PutRequest{Key: key(), Value: pair(r.IntN(1 << (8 + r.IntN(10)))).Value, PrevKv: r.IntN(2) == 0}))
+			}
+		}
+	}
+	return t
+}
+
+// TestSplicedRepliesEqualCompleteResponses compares with a second member, whose apply loop builds whole messages.
+func TestSplicedRepliesEqualCompleteResponses(t *testing.T) {
+	adapt := func(cfg *config.Config) {
+		cfg.Limits.MemoryBudgetBytes, cfg.Storage.UnsafeNoFsync = 4*memlimit.MinBytes, true
+	}
+	w, s, reference := NewWithT(t), serve(t, adapt), serve(t, adapt)
+	kv, rng, spliced := &kvServer{identity: identity{m: s.m}}, rand.New(rand.NewPCG(1, 2)), map[string]int{}
+	for n := range 600 {
+		var (
+			request = &pb.InternalRaftRequest{Txn: randomTxn(rng, n%4 > 0, 2)}
+			hold    = s.otherCall(t)
+			reply   response
+			err     error
+		)
+		if n%40 == 39 {
+			request = &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), PrevKv: true}}
+			reply, err = kv.serveDelete(t.Context(), hold, request.DeleteRange)
+		} else if validateTxn(request.Txn, s.m.MaxTxnOps()) != nil {
+			continue
+		} else {
+			reply, err = kv.serveTxn(t.Context(), hold, request.Txn)
+		}
+		w.Expect(err).NotTo(HaveOccurred())
+		result, err := reference.m.Propose(t.Context(), request)
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(result.Reads).To(BeNil())
+		want := result.Response.(proto.Message)
+		s.m.FillHeader(want.(response).GetHeader())
+		if _, ok := reply.(*outlinedReply); ok {
+			spliced[fmt.Sprintf("%T %v", want, request.Txn != nil && apply.OnlyReads(request.Txn))]++
+		}
+		got := want.ProtoReflect().New().Interface()
+		splicedOf(t, reply, got)
+		hold.Release()
+		w.Expect(proto.Equal(got, want)).To(BeTrue(), "request %d", n)
+		// What the slow-request log and the audit log report.
+		w.Expect(encodedSize(reply)).To(Equal(proto.Size(want)))
+		w.Expect(responseCount(reply)).To(Equal(responseCount(want)))
+		w.Expect(requestCount(request.Txn, reply)).To(Equal(requestCount(request.Txn, want)))
+		w.Expect(reply.GetHeader().Revision).To(Equal(want.(response).GetHeader().Revision))
+	}
+	w.Expect(spliced).To(HaveLen(3), "deletes, and transactions that write and that do not")
+	s.expectNothingHeld(t)
+}
