@@ -95,13 +95,17 @@ func Run(ctx context.Context, o Options, loads ...Load) (Result, error) {
 	return result, nil
 }
 
-// runClients starts all greedy clients at once, and waits for them. The first clients of each load use the shared connection.
+// runClients starts the greedy clients and waits for them. The first clients of each load use the shared connection.
 func (r *run) runClients(ctx context.Context, loads []Load, shared *channel) {
 	var clients sync.WaitGroup
 	for _, l := range loads {
 		r.tally.clients.Add(int64(l.Clients))
-		for _, try := range r.attempts(ctx, l, shared) {
-			clients.Go(func() { r.client(ctx, l, try) })
+		for n, try := range r.attempts(ctx, l, shared) {
+			clients.Go(func() {
+				if sleep(ctx, l.ramp*time.Duration(n)/time.Duration(l.Clients)) {
+					r.client(ctx, l, try)
+				}
+			})
 		}
 	}
 	clients.Wait()

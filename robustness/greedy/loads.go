@@ -21,6 +21,8 @@ type Load struct {
 
 	// clientsPerConn share a connection; 0 gives each client its own.
 	clientsPerConn int
+	// ramp spreads the starts of the clients over a time. Watchers that start together share their events, and cost far less.
+	ramp time.Duration
 	// rewrites means that the load fills the quota unless the history is compacted.
 	rewrites bool
 	// A load sets one of these: the gRPC requests that its clients divide among them, or a client that does not use gRPC.
@@ -42,7 +44,7 @@ func Loads() []Load {
 		{Name: "txn", What: "reads the whole store 128 times in one transaction", Clients: 1, requests: txns(everything, maxTxnOps, false)},
 		{Name: "txn-put", What: "puts a key and reads the whole store 127 times in one transaction", Clients: 1, requests: txns(everything, maxTxnOps-1, true)},
 		{Name: "big-put", What: "puts 1.4 MB values", Clients: 500, clientsPerConn: 10, rewrites: true, requests: puts(4, 1_400_000)},
-		{Name: "watch", What: "watches all keys from revision 1 and never reads", Clients: 2000, clientsPerConn: 20, requests: watches(1)},
+		{Name: "watch", What: "watches all keys from revision 1 and never reads", Clients: 2000, clientsPerConn: 20, ramp: 5 * time.Second, requests: watches(1)},
 		{Name: "watch-live", What: "watches all keys from the current revision and never reads", Clients: 2000, clientsPerConn: 20, requests: watches(0)},
 		{Name: "sort-value", What: "reads the top 10 keys by value", Clients: 50, requests: ranges(top(pb.RangeRequest_VALUE), discard)},
 		{Name: "sort-revision", What: "reads the top 10 keys by revision", Clients: 50, requests: ranges(top(pb.RangeRequest_MOD), discard)},
