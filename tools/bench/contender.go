@@ -28,6 +28,9 @@ func (c contender) proxyPath() string {
 	return c.Path
 }
 
+// noServer as the value of -b runs only server A.
+const noServer = "none"
+
 // echoContender is the name of the empty gRPC server in the report.
 const echoContender = "echo"
 
@@ -43,6 +46,9 @@ func prepareContenders(ctx context.Context, o *options, dir string, scenes []sce
 	}
 	var out []contender
 	for _, which := range []string{o.a, o.b} {
+		if which == noServer {
+			continue
+		}
 		path, err := binary(ctx, which, dir)
 		if err != nil {
 			return nil, err
@@ -54,7 +60,7 @@ func prepareContenders(ctx context.Context, o *options, dir string, scenes []sce
 		name := strings.TrimSuffix(filepath.Base(path), ".exe")
 		out = append(out, contender{Name: name, Path: path, Version: strings.Join(strings.Split(strings.TrimSpace(string(version)), "\n"), ", ")})
 	}
-	if out[0].Name == out[1].Name {
+	if len(out) == 2 && out[0].Name == out[1].Name {
 		out[0].Name += "-a"
 		out[1].Name += "-b"
 	}

@@ -77,6 +77,7 @@ var goals = []goal{
 	{row: "backup-10g", metric: metricOncePeak, of: ofValue, bound: backupMemoryMiB},
 	{row: "backup-10g", metric: metricRunPeak, of: ofValue, bound: backupMemoryMiB},
 	{row: "backup-10g", metric: metricRestorePeak, of: ofValue, bound: backupMemoryMiB},
+	{row: sustainedReadsRow, metric: metricP99Growth, of: ofValue, bound: 3},
 }
 
 type goalReport struct {
@@ -112,7 +113,7 @@ func judge(r *report) []goalReport {
 }
 
 func (r *report) missedGoals() int {
-	n := 0
+	n := r.failedOverloads()
 	for _, g := range r.Goals {
 		if !g.Met {
 			n++

@@ -55,6 +55,10 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
+	scenes, noCgroup := dropLimitedScenes(scenes)
+	if len(scenes) == 0 {
+		return errors.New(noCgroup)
+	}
 	dir, err := os.MkdirTemp(o.dir, "quoin-bench-")
 	if err != nil {
 		return err
@@ -72,7 +76,7 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 	}
 	rep := newReport(o, contenders)
 	scenes, skipped := prepareKubernetes(ctx, o, dir, scenes)
-	for _, warning := range []string{fsyncWarning(dir), busyWarning(), skipped} {
+	for _, warning := range []string{fsyncWarning(dir), busyWarning(), skipped, noCgroup} {
 		if warning != "" {
 			rep.Notes = append(rep.Notes, warning)
 		}

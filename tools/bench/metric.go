@@ -56,6 +56,24 @@ const (
 	metricOncePeak    metric = "once_rss_mib" // peak resident memory of a command of quoin-backup
 	metricRunPeak     metric = "run_rss_mib"
 	metricRestorePeak metric = "restore_rss_mib"
+
+	// In overload rows, latencies are those of the polite client's puts. The counts of greedy clients are explained at greedy.Counts.
+	metricKilled       metric = "members_killed" // by the kernel, for exceeding the memory limit
+	metricExited       metric = "members_exited" // for any other reason
+	metricUnresponsive metric = "unresponsive"   // 1 if a member did not report its status after the load
+	metricElections    metric = "new_terms"
+	metricPeakAnon     metric = "peak_anon_mib"
+	metricPoliteErrors metric = "polite_errors"
+	metricSharedErrors metric = "shared_errors" // of the polite client that shares a greedy client's connection
+	metricSharedP99    metric = "shared_p99_ms"
+	metricLostLeases   metric = "lost_leases"
+	metricClients      metric = "greedy_clients"
+	metricServed       metric = "greedy_served"
+	metricFinished     metric = "greedy_finished"
+	metricRefused      metric = "greedy_refused"
+	metricRetried      metric = "greedy_retried"
+	metricStalled      metric = "greedy_stalled"
+	metricDropped      metric = "greedy_dropped"
 )
 
 // values is what one row measured of one server in one round.

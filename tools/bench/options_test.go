@@ -22,7 +22,8 @@ func TestQuickGivesWayToOtherFlags(t *testing.T) {
 
 func TestBadOptions(t *testing.T) {
 	for _, args := range [][]string{
-		{"-rounds", "0"}, {"-duration", "1ms"}, {"-ops", "-1"}, {"-keys", "10"}, {"-a", ""}, {"-warmup", "-1s"}, {"-nothing"}, {"extra"},
+		{"-rounds", "0"}, {"-duration", "1ms"}, {"-ops", "-1"}, {"-keys", "10"}, {"-a", ""}, {"-a", "none"}, {"-members", "0"}, {"-long-duration", "0"},
+		{"-warmup", "-1s"}, {"-nothing"}, {"extra"},
 	} {
 		if _, err := parseOptions(args, io.Discard); err == nil {
 			t.Errorf("%v: no error", args)

@@ -35,6 +35,7 @@ const (
 	kindBulkFill                // every key put once, in large transactions
 	kindDefragment              // a defragmentation beside puts that end with it
 	kindBackup                  // quoin-backup at work on the member
+	kindOverload                // greedy clients load members that have a memory limit
 )
 
 // row is one line of the table.
@@ -48,6 +49,7 @@ type row struct {
 	job            func(context.Context, *client.Client, *member) error // beside the requests
 	outage         func(context.Context, *runner, *group) (values, error)
 	backup         func(*backupRun, context.Context) (values, error)
+	overload       *overload
 	total          int64  // how many requests a fill has, if that is not one for each key
 	work           string // of a client
 	each           int64  // number of things by which the memory that came since the start is divided; 0: it is not
@@ -67,6 +69,7 @@ type scene struct {
 	// guarded: users have to show who they are; secured: both sides show a certificate.
 	guarded, secured bool
 	full             bool     // runs only with -full, or when -rows has the exact name of a row
+	limited          bool     // each row starts members with a memory limit; runs only when -rows selects it
 	solo             bool     // only A runs
 	once             bool     // one round, whatever -rounds says
 	growing          bool     // a cluster of one member, to which a row adds another
@@ -147,14 +150,14 @@ func allScenes(keys int64) []scene {
 		}},
 	}
 	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), maintenanceScenes(keys), outageScenes(keys), clientScenes(), proxyScenes(),
-		backupScenes(keys), fullScenes(keys), largeScenes(keys))
+		backupScenes(keys), overloadScenes(keys), fullScenes(keys), largeScenes(keys))
 }
 
 // selectRows drops what -rows does not name. A fill stays where a row needs it, reported or not.
 func selectRows(o *options) ([]scene, error) {
 	scenes := allScenes(o.keys)
 	if len(o.rows) == 0 {
-		return slices.DeleteFunc(scenes, func(s scene) bool { return s.full && !o.full }), nil
+		return slices.DeleteFunc(scenes, func(s scene) bool { return s.limited || s.full && !o.full }), nil
 	}
 	if slices.Equal(o.rows, []string{targetRows}) {
 		return targetScenes(scenes), nil
@@ -205,6 +208,9 @@ func listRows(out io.Writer) error {
 		for _, r := range s.named() {
 			if s.full {
 				r.help += " (-full)"
+			}
+			if s.limited {
+				r.help += " (-rows only)"
 			}
 			fmt.Fprintf(w, "%s\t%s\n", r.name, r.help)
 		}

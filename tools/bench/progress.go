@@ -78,6 +78,10 @@ func (p *progress) line(row, server string, round int, v values) {
 	}
 	p.end()
 	text := fmt.Sprintf("%6v  %-14s %-8s round %d", p.elapsed(), row, server, round+1)
+	if _, isOverload := v[metricKilled]; isOverload {
+		fmt.Fprintln(p.out, text+overloadSummary(v))
+		return
+	}
 	for _, c := range columns {
 		if x, ok := v[c.metric]; ok {
 			text += fmt.Sprintf("  %s %s", number(x), c.title)

@@ -138,7 +138,7 @@ func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (er
 		if err != nil {
 			failed = append(failed, fmt.Errorf("row %s: %w", row.name, err))
 			r.progress.failed(row.name, c.Name, err)
-			independent := row.kind == kindLoad || row.kind == kindBackup || s.full && row.kind != kindFill && row.kind != kindBulkFill
+			independent := row.kind == kindLoad || row.kind == kindBackup || s.limited || s.full && row.kind != kindFill && row.kind != kindBulkFill
 			if !independent || !p.Running() || ctx.Err() != nil {
 				break // the later rows have nothing to run on
 			}
@@ -158,6 +158,9 @@ func (r *runner) cast(ctx context.Context, s *scene, c contender, dir string) (p
 	o.extra = slices.Concat(s.flags, o.extra)
 	if s.clients {
 		c.Path = r.contenders[0].Path
+	}
+	if s.limited {
+		return &limitedPlayer{options: &o, contender: c, dir: dir, stores: cmp.Or(o.stores, r.dir)}, nil
 	}
 	if s.proxied {
 		return startProxied(ctx, &o, r.contenders[0], c, dir)

@@ -60,6 +60,7 @@ func (r *report) writeTable(out io.Writer) {
 	}
 	r.writeLoads(out)
 	r.writeStates(out)
+	r.writeOverloads(out)
 	r.writeGoals(out)
 	r.writeTargets(out)
 }
@@ -132,7 +133,7 @@ func (r *report) writeStates(out io.Writer) {
 	w := newTable(out)
 	any := false
 	for _, row := range r.Rows {
-		if row.kind == kindLoad || row.kind == kindFill {
+		if row.kind == kindLoad || row.kind == kindFill || row.kind == kindOverload {
 			continue
 		}
 		if !any {
