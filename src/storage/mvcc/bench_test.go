@@ -18,6 +18,7 @@ func filled(b *testing.B, keys, valueBytes int) *Store {
 	b.Cleanup(func() { s.Close(); _ = be.Abandon() })
 	value := make([]byte, valueBytes)
 	for i := range keys {
+		copy(value[valueBytes/2:], fmt.Sprint(i*104_729%keys))
 		txn := s.Begin()
 		txn.Put(benchKey(i, keys), value, 0)
 		txn.End()
@@ -70,6 +71,22 @@ func BenchmarkGetParallel(b *testing.B) {
 			}
 		}
 	})
+}
+
+func BenchmarkSort100k(b *testing.B) {
+	s := filled(b, 100_000, 128)
+	for _, target := range []SortTarget{ByKey, ByMod, ByValue} {
+		for _, limit := range []int64{10, 0} {
+			b.Run(fmt.Sprintf("target=%d/limit=%d", target, limit), func(b *testing.B) {
+				b.ReportAllocs()
+				o := RangeOptions{Limit: limit, Order: Descend, Target: target}
+				for b.Loop() {
+					_, err := s.Range(context.Background(), []byte("key-"), []byte("key."), o, func([]byte) error { return nil })
+					check(b, err)
+				}
+			})
+		}
+	}
 }
 
 func BenchmarkRange10k(b *testing.B) {

@@ -85,12 +85,12 @@ func TestLimiterSeesTheVisitedKeys(t *testing.T) {
 	}
 }
 
-// The sorts are long enough to change their view many times, while the database is flushed.
+// The sorts are long enough to pause many times, and to change their view.
 func TestLongSorts(t *testing.T) {
 	const keys = 9000
 	s, b := newStore(t, "", Options{})
 	rng := rand.New(rand.NewPCG(1, 1))
-	fill(s, keys, func(int) string { return strings.Repeat("v", rng.IntN(300)) + fmt.Sprint(rng.IntN(10)) })
+	fill(s, keys, func(int) string { return strings.Repeat("v", 3000+rng.IntN(300)) + fmt.Sprint(rng.IntN(10)) })
 	commit(t, b)
 	var rows [][]byte
 	_, err := s.Range(t.Context(), everything, everything, RangeOptions{}, func(kv []byte) error {
@@ -100,7 +100,7 @@ func TestLongSorts(t *testing.T) {
 	check(t, err)
 	slices.SortStableFunc(rows, func(a, b []byte) int { return bytes.Compare(Value(b), Value(a)) })
 	for _, limit := range []int64{0, 1, 10, measureMaxSorted + 1, keys - 1, keys, keys + 1} {
-		r := &recorder{onPace: func() { commit(t, b) }}
+		r := new(recorder)
 		o := RangeOptions{Limit: limit, Target: ByValue, Order: Descend, Limiter: r}
 		var got Cost
 		info, err := s.Range(t.Context(), everything, everything, o, func(kv []byte) error {

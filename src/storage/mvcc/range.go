@@ -153,7 +153,7 @@ type rangeReader struct {
 	view      *backend.View
 	scratch   []byte
 	stepBytes int // emitted since the last pause
-	pauses    int
+	views     int // counts the closed views
 }
 
 var chunks = sync.Pool{New: func() any { c := make([]entry, 0, chunkKeys); return &c }}
@@ -190,14 +190,19 @@ func (r *rangeReader) closeView() {
 	if r.view != nil {
 		r.view.Close()
 		r.view = nil
+		r.views++
 	}
 }
 
 // pause ends a step of a long range. It invalidates the rows that were read, except in a transaction.
 func (r *rangeReader) pause() error {
 	r.closeView()
+	return r.pace()
+}
+
+// pace is like pause, but keeps the view.
+func (r *rangeReader) pace() error {
 	r.stepBytes = 0
-	r.pauses++
 	if r.o.Limiter != nil && r.txn == nil {
 		r.o.Limiter.Pace()
 	}
@@ -401,7 +406,7 @@ func (r *rangeReader) put(e *entry) error {
 		return nil
 	}
 	if r.stepBytes >= stepBytes {
-		if err := r.pause(); err != nil {
+		if err := r.pace(); err != nil {
 			return err
 		}
 	}

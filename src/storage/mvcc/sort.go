@@ -45,8 +45,12 @@ func (r *rangeReader) sort() error {
 	return err
 }
 
-// stepComparisons is how many comparisons a sort makes between two pauses. Each KiB of two values counts as one more.
-const stepComparisons = 16 << 10
+const (
+	// stepComparisons is how many comparisons a sort makes between two pauses. Each KiB of two values counts as one more.
+	stepComparisons = 16 << 10
+	// stepsPerView bounds how long a sort by value pins old pages of the file, to some tens of milliseconds.
+	stepsPerView = 16
+)
 
 // A sorter keeps the first Limit entries of a sort order. Ties are in ascending key order, whatever the direction.
 //
@@ -60,13 +64,14 @@ type sorter struct {
 
 	heldBytes   int64 // reported to the Limiter
 	comparisons int   // since the last pause
+	steps       int
 	err         error // of a pause; the order is undefined from then on
 }
 
-// A viewedValue points into a view. A long sort closes its view at every pause, and reads the values that it needs again.
+// A viewedValue points into a view. A long sort closes its view now and then, and reads the values that it needs again.
 type viewedValue struct {
 	bytes []byte
-	view  int // the value of rangeReader.pauses, plus one, while bytes is valid
+	view  int // the value of rangeReader.views, plus one, while bytes is valid
 }
 
 func (s *sorter) run() error {
@@ -79,6 +84,9 @@ func (s *sorter) run() error {
 	}
 	sort.Sort(s)
 	for i := 0; i < len(s.entries) && s.err == nil; i++ {
+		if i%s.s.chunkKeys == 0 {
+			s.closeView()
+		}
 		s.err = s.put(&s.entries[i])
 	}
 	return s.err
@@ -177,7 +185,10 @@ func (s *sorter) Swap(i, j int) {
 // Less implements sort.Interface. After an error all entries are equal, which ends the sort quickly.
 func (s *sorter) Less(i, j int) bool {
 	if s.comparisons++; s.comparisons > stepComparisons && s.err == nil {
-		s.comparisons, s.err = 0, s.pause()
+		if s.steps++; s.steps%stepsPerView == 0 {
+			s.closeView()
+		}
+		s.comparisons, s.err = 0, s.pace()
 	}
 	if s.err != nil {
 		return false
@@ -207,8 +218,8 @@ func (s *sorter) compare(i, j int) int {
 
 func (s *sorter) value(i int) []byte {
 	v := &s.values[i]
-	if v.view != s.pauses+1 {
-		*v = viewedValue{bytes: Value(s.row(&s.entries[i])), view: s.pauses + 1}
+	if v.view != s.views+1 {
+		*v = viewedValue{bytes: Value(s.row(&s.entries[i])), view: s.views + 1}
 	}
 	return v.bytes
 }
