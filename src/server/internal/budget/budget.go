@@ -26,7 +26,7 @@ type Use uint8
 
 // The uses.
 const (
-	Connections    Use = iota // connections, open streams and watchers
+	Connections    Use = iota // connections, watch streams and watchers
 	SmallRequests             // calls in progress, with their requests and responses if those are small
 	QueuedRequests            // calls that had to wait, with the part of their requests that arrived meanwhile
 	LargeRequests
@@ -73,8 +73,8 @@ const (
 )
 
 const (
-	// floorBytes of each use are always granted to a client: enough for a stream, or for three small calls.
-	floorBytes = 24 << 10
+	// floorBytes of each use are always granted to a client: enough for a keepalive stream and three small calls, or for a watch stream.
+	floorBytes = 36 << 10
 	// smallRequestBytes is the size up to which a request is small.
 	smallRequestBytes = 256 << 10
 	// maxLargeRequestBytes bounds LargeRequests on any machine. More would only delay the small writes behind them in the log.
@@ -110,7 +110,8 @@ type Budget struct {
 	waitAt, refuseAt    int64     // levels of total
 	clients             []*Client // those with open calls
 	requests, responses queue
-	turns               queue
+	turns               [2]queue // for calls without and with a reservation
+	lastTurn            int      // index in turns
 	freeTurns           int
 	short               [Uses]bool // since the last sweep, somebody did not get memory because of this use
 	shortAt             time.Time  // the last sweep that found a shortage
@@ -188,7 +189,7 @@ func (b *Budget) within(u Use, bytes, most, level int64) bool {
 // than half of an equal share.
 func (b *Budget) allowsSmall(c *Client, u Use, bytes int64) bool {
 	held, most := c.used[u]+bytes, b.max[u]
-	if held <= floorBytes {
+	if held <= floorBytes || u == SmallRequests && b.used[u]+bytes <= most/4 { // whatever the other uses hold
 		return true
 	}
 	if held*2*int64(len(b.clients)) > most {

@@ -127,6 +127,28 @@ func TestClientsTakeTurns(t *testing.T) {
 	})
 }
 
+func TestCallsThatWaitForATurnHoldNoIdleMemory(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		b.freeTurns = 1
+		done, err := begin(t, b.NewClient(nil), Unary).Turn(t.Context())
+		w.Expect(err).NotTo(HaveOccurred())
+		tried, reserved, order := begin(t, b.NewClient(nil), Unary), begin(t, b.NewClient(nil), Unary), make(chan *testCall, 2)
+		w.Expect(tried.Extend(200 << 10)).To(BeTrue())
+		w.Expect(reserved.Reserve(t.Context(), 300*mib)).To(Succeed())
+		for _, call := range []*testCall{tried, reserved} {
+			go func() {
+				done, _ := call.Turn(t.Context())
+				order <- call
+				done()
+			}()
+			synctest.Wait()
+		}
+		w.Expect(b.Stats().UsedBytes[SmallRequests]).To(BeEquivalentTo(kinds[Unary].bytes))
+		done()
+		w.Expect(<-order).To(BeIdenticalTo(reserved))
+	})
+}
+
 func TestFloodOfSmallCallsSparesOtherClients(t *testing.T) {
 	b, w := New(Options{LimitBytes: 128 * mib}), NewWithT(t)
 	flood := func(c *Client) (calls int) {
@@ -136,7 +158,7 @@ func TestFloodOfSmallCallsSparesOtherClients(t *testing.T) {
 	}
 	w.Expect(flood(b.NewClient(nil))).To(BeNumerically("~", 1474, 1))
 	w.Expect(flood(b.NewClient(nil))).To(BeNumerically("~", 491, 1))
-	w.Expect(flood(b.NewClient(nil))).To(Equal(3))
+	w.Expect(flood(b.NewClient(nil))).To(Equal(4))
 	w.Expect(b.Stats().Refused).To(BeEquivalentTo(3))
 }
 

@@ -24,7 +24,7 @@ var kinds = [...]struct {
 	bytes, freeBytes int64
 }{
 	Unary:  {SmallRequests, SmallRequests, 8 << 10, 4 << 10},
-	Stream: {Connections, SmallRequests, 24 << 10, 4 << 10},
+	Stream: {SmallRequests, SmallRequests, 12 << 10, 4 << 10},
 	Watch:  {Connections, WatchEvents, 24 << 10, 8 << 10},
 }
 

@@ -6,26 +6,28 @@ import (
 )
 
 const (
-	// minTurnBytes is the weight of a turn whose call has reserved less.
-	minTurnBytes = 1 << 20
 	// paceInterval is how long a scan runs between two pauses.
 	paceInterval = 500 * time.Microsecond
 )
 
-// Turn returns when the call may run a long scan, and the function that ends the turn. Scans get at most half of the CPUs. Errors:
-// ErrBusy and the context's.
+// Turn discards the response in the making, and returns when the call may run a long scan, with the function that ends the turn.
+// Scans get at most half of the CPUs. Calls with a reservation get every other turn, because their memory is idle while they wait.
+// Errors: ErrBusy and the context's.
 func (h *Hold) Turn(ctx context.Context) (done func(), err error) {
 	if h == nil {
 		return func() {}, nil
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.built = 0
+	h.trim()
 	b := h.client.b
+	q := &b.turns[min(h.reserved, 1)]
 	b.mu.Lock()
 	defer b.unlock()
 	if b.freeTurns > 0 {
 		b.freeTurns--
-	} else if err := h.wait(ctx, &b.turns, max(h.reserved, minTurnBytes), 0); err != nil {
+	} else if err := h.wait(ctx, q, 1, 0); err != nil {
 		return nil, err
 	}
 	return b.endTurn, nil
@@ -34,11 +36,14 @@ func (h *Hold) Turn(ctx context.Context) (done func(), err error) {
 func (b *Budget) endTurn() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.turns.first() == nil {
-		b.freeTurns++
-	} else {
-		b.turns.serve(nil)
+	for range b.turns {
+		b.lastTurn = 1 - b.lastTurn
+		if q := &b.turns[b.lastTurn]; q.first() != nil {
+			q.serve(nil)
+			return
+		}
 	}
+	b.freeTurns++
 }
 
 // Pace is called between the steps of a long scan, and pauses now and then. Go polls the network only when a processor is idle or
