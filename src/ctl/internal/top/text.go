@@ -46,7 +46,7 @@ func (r *Report) WriteText(w io.Writer, section Section, width int) error {
 // lines lays a table out: it shortens long text, then drops optional columns, and then shortens text further.
 func (t Table) lines(width int) []line {
 	if len(t.Rows) == 0 {
-		return []line{{strings.ToUpper(t.Columns[0].Title), inverted}, {t.Empty, ""}}
+		return []line{{t.grid()[0][0], inverted}, {t.Empty, ""}}
 	}
 	for {
 		if _, fits := t.widths(width, keptWidth); fits {
