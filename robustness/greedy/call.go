@@ -110,7 +110,7 @@ func (c *conn) await(ctx context.Context, s *stream, ready func() bool) error {
 func (c *conn) open(s *stream, method string) error {
 	c.mu.Lock()
 	if c.err != nil {
-		c.finish(s, c.err)
+		c.finish(s, errUnprocessed)
 		c.mu.Unlock()
 		return nil
 	}
@@ -194,7 +194,16 @@ func newChannel(life context.Context, endpoint string, t *tally) *channel {
 	return ch
 }
 
-func (ch *channel) call(ctx context.Context, r request) (response []byte, err error) {
+// call repeats a request once if the server did not process it, as the gRPC library does.
+func (ch *channel) call(ctx context.Context, r request) ([]byte, error) {
+	response, err := ch.callOnce(ctx, r)
+	if errors.Is(err, errUnprocessed) {
+		return ch.callOnce(ctx, r)
+	}
+	return response, err
+}
+
+func (ch *channel) callOnce(ctx context.Context, r request) (response []byte, err error) {
 	var c *conn
 	select {
 	case c = <-ch.current:

@@ -29,6 +29,9 @@ const (
 	writeTimeout = time.Minute
 )
 
+// errUnprocessed means that the connection was closing, and the server did not process the call.
+var errUnprocessed = status.Error(codes.Unavailable, "the connection was closing")
+
 // conn is an HTTP/2 connection that carries gRPC calls. It discards response data as it arrives, unless a call keeps it.
 type conn struct {
 	socket net.Conn
@@ -104,7 +107,7 @@ func (c *conn) writeLater(fn func() error) { go c.write(context.Background(), fn
 
 // close fails all calls, and returns their error.
 func (c *conn) close(cause error) error {
-	_ = c.socket.Close()
+	defer c.socket.Close() // last, or the read loop would report the closing as the cause
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil {
@@ -180,6 +183,11 @@ func (c *conn) handle(frame http2.Frame) {
 		c.window += int(f.Increment)
 	case *http2.GoAwayFrame:
 		c.err = status.Errorf(codes.Unavailable, "the server sent GOAWAY: %v %s", f.ErrCode, f.DebugData())
+		for id, s := range c.streams {
+			if id > f.LastStreamID {
+				c.finish(s, errUnprocessed)
+			}
+		}
 	}
 	c.notify()
 }

@@ -171,7 +171,7 @@ func TestGatewayErrors(t *testing.T) {
 			_, _ = io.WriteString(w, body)
 		}))
 		r := &run{Options: Options{Endpoint: server.Listener.Addr().String()}}
-		if got, err := r.gatewayReader()(t.Context()); got != want {
+		if got, err := gatewayRanges(everything)(r)(t.Context()); got != want {
 			t.Errorf("%s: outcome %d (%v), want %d", body, got, err, want)
 		}
 		server.Close()

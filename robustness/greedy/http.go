@@ -2,7 +2,9 @@ package greedy
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -12,20 +14,25 @@ import (
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	pb "quoin.dev/api/etcdserverpb"
 )
 
-// gatewayReader reads the whole store as JSON over HTTP/1.1.
-func (r *run) gatewayReader() attempt {
-	transport := &http.Transport{DisableKeepAlives: true, DisableCompression: true}
-	return func(ctx context.Context) (outcome, error) {
-		err := r.readJSON(ctx, transport)
-		return classify(err), err
+// gatewayRanges returns a client that reads a range as JSON over HTTP/1.1.
+func gatewayRanges(read func(Store) *pb.RangeRequest) func(*run) attempt {
+	return func(r *run) attempt {
+		keys, encode := read(r.Store), base64.StdEncoding.EncodeToString
+		body := fmt.Sprintf(`{"key":%q,"range_end":%q}`, encode(keys.Key), encode(keys.RangeEnd))
+		transport := &http.Transport{DisableKeepAlives: true, DisableCompression: true}
+		return func(ctx context.Context) (outcome, error) {
+			err := r.readJSON(ctx, transport, body)
+			return classify(err), err
+		}
 	}
 }
 
-func (r *run) readJSON(ctx context.Context, transport http.RoundTripper) error {
-	const allKeys = `{"key":"AA==","range_end":"AA=="}`
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+r.Endpoint+"/v3/kv/range", strings.NewReader(allKeys))
+func (r *run) readJSON(ctx context.Context, transport http.RoundTripper, body string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+r.Endpoint+"/v3/kv/range", strings.NewReader(body))
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ type Load struct {
 	attempt  func(*run) attempt
 }
 
-// Loads returns all loads, with the number of clients at which each one overloads a server without a memory budget.
+// Loads returns all loads, each with its default number of clients.
 func Loads() []Load {
 	const (
 		maxTxnOps = 128 // the default of --max-txn-ops
@@ -53,7 +53,8 @@ func Loads() []Load {
 		{Name: "range-flood", What: "reads 1,000 keys", Clients: 200, clientsPerConn: 10, requests: ranges(page, discard)},
 		{Name: "txn-flood", What: "reads 1,000 keys 4 times in one transaction", Clients: 200, clientsPerConn: 10, requests: txns(page, 4, false)},
 		{Name: "txn-put-flood", What: "puts a key and reads 1,000 keys 4 times in one transaction", Clients: 200, clientsPerConn: 10, requests: txns(page, 4, true)},
-		{Name: "gateway", What: "reads the whole store through the JSON gateway", Clients: 4, attempt: (*run).gatewayReader},
+		{Name: "gateway", What: "reads the whole store through the JSON gateway", Clients: 4, attempt: gatewayRanges(everything)},
+		{Name: "gateway-part", What: "reads an eighth of the store through the JSON gateway", Clients: 20, attempt: gatewayRanges(eighth)},
 	}
 }
 

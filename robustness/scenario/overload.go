@@ -34,7 +34,7 @@ func overloads() []Scenario {
 		},
 		{
 			Name: "overload-floods", What: "greedy clients flood members with ranges, over gRPC and JSON; members have 128 MiB",
-			MemoryBytes: limit, Faults: inTurn("greedy-range-flood", "greedy-sort-revision", "greedy-gateway"),
+			MemoryBytes: limit, Faults: inTurn("greedy-range-flood", "greedy-sort-revision", "greedy-gateway", "greedy-gateway-part"),
 		},
 		{
 			Name: "overload-connections", What: "a client leaks connections up to the file limit while members write snapshots",
