@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"sync"
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/config"
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/metrics"
 	"quoin.dev/server/oneport"
@@ -25,21 +23,6 @@ type clientListeners struct {
 	grpc    []net.Listener // also HTTP, unless that has dedicated ports
 	http    []net.Listener
 	metrics []net.Listener
-}
-
-// listen opens all of them, or none.
-func (l *clientListeners) listen(cfg *config.Config, how listenOptions) error {
-	for _, open := range []struct {
-		urls []url.URL
-		to   *[]net.Listener
-	}{{cfg.ListenClientURLs, &l.grpc}, {cfg.ListenClientHTTPURLs, &l.http}, {cfg.ListenMetricsURLs, &l.metrics}} {
-		var err error
-		if *open.to, err = listen(open.urls, how); err != nil {
-			l.close()
-			return err
-		}
-	}
-	return nil
 }
 
 func (l *clientListeners) close() {
@@ -77,7 +60,9 @@ func (s *Server) openClients() (err error) {
 		options.Tracing = s.tracing.Handler()
 	}
 	s.grpc = rpc.NewServer(s.Member, options)
-	s.web.metrics = metrics.Handler(metrics.Options{Config: s.cfg, Member: s.Member, Calls: calls, Checks: &s.checks, Audit: s.audits, Certificates: s.certificates})
+	s.web.metrics = metrics.Handler(metrics.Options{
+		Config: s.cfg, Member: s.Member, Calls: calls, Checks: &s.checks, Audit: s.audits, Certificates: s.certificates, Connections: s.limits.stats,
+	})
 	if s.cfg.HTTP.EnableGateway {
 		s.web.gateway, err = gateway.New(s.grpc, gateway.Options{
 			MaxMessageBytes: jsonSizeFactor * (s.Member.MaxRequestBytes() + rpc.OverheadBytes),

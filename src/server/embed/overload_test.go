@@ -1,0 +1,198 @@
+package embed
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/encoding/gzip"
+	"google.golang.org/grpc/status"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/internal/budget"
+)
+
+// smallMember has a budget of 128 MiB, of which a response may take 60 MB, and 40 MB of data.
+type smallMember struct {
+	*WithT
+	t       *testing.T
+	s       *Server
+	address string
+}
+
+const (
+	smallMemberKeys = 200
+	smallValueBytes = 200_000
+)
+
+var everything = &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}
+
+func startSmallMember(t *testing.T) *smallMember {
+	t.Parallel()
+	cfg := settings(t)
+	cfg.Limits.MemoryBudgetBytes = 128 << 20
+	m := &smallMember{WithT: NewWithT(t), t: t, s: startServing(t, cfg)}
+	m.address = m.s.ClientAddrs()[0].String()
+	kv := pb.NewKVClient(m.connect())
+	for i := range smallMemberKeys {
+		m.Expect(kv.Put(t.Context(), &pb.PutRequest{Key: fmt.Appendf(nil, "k%03d", i), Value: make([]byte, smallValueBytes)})).NotTo(BeNil())
+	}
+	return m
+}
+
+// connect returns a connection that receives only 64 KiB of a stream that is not read.
+func (m *smallMember) connect() *grpc.ClientConn {
+	conn, err := grpc.NewClient(m.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStaticStreamWindowSize(64<<10), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
+	m.Expect(err).NotTo(HaveOccurred())
+	m.t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+func (m *smallMember) stats() budget.Stats { return m.s.Member.Budget().Stats() }
+
+func (m *smallMember) awaitUse(u budget.Use, matcher OmegaMatcher) {
+	m.t.Helper()
+	m.Eventually(func() int64 { return m.stats().UsedBytes[u] }, "60s").Should(matcher)
+}
+
+func (m *smallMember) awaitNoCalls() {
+	m.t.Helper()
+	m.Eventually(m.s.Member.Budget().Clients, "60s").Should(BeEmpty())
+}
+
+// requestWithoutReading returns once the response to a read of everything is built.
+func (m *smallMember) requestWithoutReading(ctx context.Context, conn *grpc.ClientConn, o ...grpc.CallOption) grpc.ClientStream {
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{}, pb.KV_Range_FullMethodName, o...)
+	m.Expect(err).NotTo(HaveOccurred())
+	m.Expect(stream.SendMsg(everything)).To(Succeed())
+	m.Expect(stream.Header()).NotTo(BeEmpty())
+	m.Expect(m.stats().UsedBytes[budget.LargeResponses]).To(BeNumerically(">", 39_000_000))
+	return stream
+}
+
+// This test also pins the parts of gRPC that reset and receive depend on.
+func TestUnreadResponseIsResetAndItsConnectionGoesOn(t *testing.T) {
+	m := startSmallMember(t)
+	conn := m.connect()
+	kv := pb.NewKVClient(conn)
+	keepAlive, err := pb.NewLeaseClient(conn).LeaseKeepAlive(t.Context())
+	m.Expect(err).NotTo(HaveOccurred())
+	unread := m.requestWithoutReading(t.Context(), conn)
+
+	waiting := make(chan *pb.RangeResponse, 1)
+	go func() {
+		response, _ := kv.Range(t.Context(), everything)
+		waiting <- response
+	}()
+	m.Eventually(m.stats, "60s").Should(HaveField("Queued", BeNumerically(">", 0)))
+	m.Expect(kv.Put(t.Context(), &pb.PutRequest{Key: []byte("a")})).NotTo(BeNil())
+	m.Expect(kv.Range(t.Context(), &pb.RangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, Limit: 1})).NotTo(BeNil())
+
+	m.Eventually(waiting, "60s").Should(Receive(HaveField("Count", BeEquivalentTo(smallMemberKeys))))
+	m.Expect(status.Code(unread.RecvMsg(new(pb.RangeResponse)))).To(Equal(codes.Internal))
+	m.Expect(keepAlive.Send(&pb.LeaseKeepAliveRequest{ID: 1})).To(Succeed())
+	m.Expect(keepAlive.Recv()).NotTo(BeNil())
+}
+
+func TestResponseIsReleasedHoweverItsCallEnds(t *testing.T) {
+	m := startSmallMember(t)
+	conn := m.connect()
+	m.Expect(m.requestWithoutReading(t.Context(), conn).RecvMsg(new(pb.RangeResponse))).To(Succeed())
+	m.awaitNoCalls()
+
+	ctx, cancel := context.WithCancel(t.Context())
+	m.requestWithoutReading(ctx, conn, grpc.UseCompressor(gzip.Name))
+	cancel()
+	m.awaitNoCalls()
+
+	m.requestWithoutReading(t.Context(), conn)
+	m.Expect(conn.Close()).To(Succeed())
+	m.awaitNoCalls()
+	m.Expect(m.stats().Reset).To(BeZero())
+}
+
+func TestLargeRequestsWaitBeforeTheyAreRead(t *testing.T) {
+	m := startSmallMember(t)
+	kv, put := pb.NewKVClient(m.connect()), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 1_400_000)}
+	const puts = 40
+	results := make(chan error)
+	for range puts {
+		go func() {
+			_, err := kv.Put(t.Context(), put)
+			results <- err
+		}()
+	}
+	for range puts {
+		m.Expect(m.stats().UsedBytes[budget.LargeRequests]).To(BeNumerically("<", 17_000_000))
+		m.Expect(<-results).To(Succeed())
+	}
+	m.Expect(m.stats().Queued).NotTo(BeZero())
+	m.awaitNoCalls()
+}
+
+func TestWatchersThatDoNotReadMakeWayForOneThatDoes(t *testing.T) {
+	m := startSmallMember(t)
+	watch := func(conn *grpc.ClientConn) pb.Watch_WatchClient {
+		stream, err := pb.NewWatchClient(conn).Watch(t.Context())
+		m.Expect(err).NotTo(HaveOccurred())
+		m.Expect(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+			CreateRequest: &pb.WatchCreateRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, StartRevision: 1},
+		}})).To(Succeed())
+		return stream
+	}
+	greedy := m.connect()
+	for range 100 {
+		watch(greedy)
+	}
+	m.awaitUse(budget.WatchEvents, BeNumerically(">", 7_000_000))
+	reading := watch(m.connect())
+	for next := int64(2); next < 2+smallMemberKeys; {
+		response, err := reading.Recv()
+		m.Expect(err).NotTo(HaveOccurred())
+		for _, e := range response.Events {
+			m.Expect(e.Kv.ModRevision).To(Equal(next))
+			next++
+		}
+		m.Expect(m.stats().UsedBytes[budget.WatchEvents]).To(BeNumerically("<", 17_000_000))
+	}
+	m.Eventually(m.stats, "60s").Should(HaveField("Reset", BeNumerically(">", 0)))
+}
+
+func TestGatewayResponsesCountUntilTheyAreWritten(t *testing.T) {
+	m := startSmallMember(t)
+	request := func(limit int) *bufio.Reader {
+		conn, body := dial(t, m.s.ClientAddrs()[0]), fmt.Sprintf(`{"key":"aw==","range_end":"bA==","limit":%d}`, limit)
+		m.Expect(fmt.Fprintf(conn, "POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body)).NotTo(BeZero())
+		return bufio.NewReader(conn)
+	}
+	read := func(from *bufio.Reader) (code int, body string, err error) {
+		response, err := http.ReadResponse(from, nil)
+		m.Expect(err).NotTo(HaveOccurred())
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		return response.StatusCode, string(text), err
+	}
+	code, body, _ := read(request(0))
+	m.Expect(code).To(Equal(http.StatusTooManyRequests))
+	m.Expect(body).To(ContainSubstring("exceeds the memory limit"))
+
+	unread := request(50)
+	m.Expect(unread.Peek(1)).NotTo(BeEmpty())
+	m.Expect(m.stats().UsedBytes[budget.LargeResponses]).To(BeNumerically(">", 49_000_000))
+	code, body, err := read(request(50))
+	m.Expect(code, err).To(Equal(http.StatusOK))
+	m.Expect(strings.Count(body, `"value"`)).To(Equal(50))
+	_, _, err = read(unread)
+	m.Expect(err).To(MatchError(io.ErrUnexpectedEOF))
+	m.awaitNoCalls()
+}
