@@ -18,7 +18,8 @@ func overloads() []Scenario {
 	return []Scenario{
 		{
 			Name: "overload-reads", What: "greedy clients list, sort and never read their responses; members have 128 MiB",
-			MemoryBytes: limit, Duration: 12 * time.Second, Faults: inTurn("greedy-list", "greedy-unread", "greedy-sort-value"),
+			MemoryBytes: limit, Duration: 12 * time.Second, Quick: true,
+			Faults: inTurn("greedy-list", "greedy-unread", "greedy-sort-value"),
 		},
 		{
 			Name: "overload-txns", What: "greedy clients send transactions with huge responses; members have 128 MiB",
