@@ -66,7 +66,7 @@ func mixedLoads() []greedy.Load {
 		paced("range-flood", 20, 100*time.Millisecond),
 		paced("txn-put-flood", 4, 200*time.Millisecond),
 		paced("sort-value", 2, time.Second),
-		paced("gateway", 1, time.Second),
+		paced("gateway-part", 1, time.Second),
 		paced("rewrite", 1, 100*time.Millisecond),
 		paced("big-put", 5, 2*time.Second),
 		paced("unread", 5, 0),
