@@ -105,6 +105,17 @@ func TestLargeProposalsWaitForTheWindowAndSmallOnesDoNot(t *testing.T) {
 	})
 }
 
+func TestLeadersOwnProposalsDoNotWaitForTheWindow(t *testing.T) {
+	w := windows{limitBytes: 1}
+	p := Proposal{Data: make([]byte, largeBytes), Owner: new(client)}
+	w.add(p)
+	own, urgent := p, p
+	own.Term, urgent.Urgent = 1, true
+	if fit, waiting := w.split([]Proposal{p, own, urgent}); len(fit) != 2 || len(waiting) != 1 {
+		t.Errorf("%d fit and %d wait", len(fit), len(waiting))
+	}
+}
+
 func TestLeaderBoundsForwardedProposals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWithT(t)

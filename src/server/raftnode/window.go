@@ -28,9 +28,10 @@ type takenProposal struct {
 	tick  int
 }
 
-// classOf returns the index of the window that limits p. ok is false if none does.
+// classOf returns the index of the window that limits p. ok is false if none does. Proposals for one term are the leader's own
+// work, such as lease checkpoints, which must stay in order and must not wait for clients.
 func classOf(p Proposal) (class int, ok bool) {
-	if p.Owner == nil || p.Urgent || p.forwarded() {
+	if p.Owner == nil || p.Urgent || p.Term != 0 || p.forwarded() {
 		return 0, false
 	}
 	if len(p.Data) > smallProposalBytes {
