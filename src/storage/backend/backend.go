@@ -31,8 +31,8 @@ type Options struct {
 	BatchInterval time.Duration
 	// BatchLimit is the number of changes that starts a flush before the interval is over. 0 = 10 000.
 	BatchLimit int
-	// PendingBytes bounds the memory of the table: Commit waits while more is pending. A flush needs about as much again for
-	// the table, and for the rows that DeleteLater makes it rewrite. 0 = 64 MiB.
+	// PendingBytes bounds the memory of the table: Commit waits while more is pending. It also bounds the pages that one flush
+	// rewrites for DeleteLater. 0 = 64 MiB.
 	PendingBytes int64
 	// MmapBytes is the address space reserved for the file. It should be generous: growing beyond it blocks writes until no
 	// reader is open. 0 = 256 GiB. Open reserves less if that much is not available.

@@ -73,7 +73,8 @@ func (b *Backend) run() {
 
 // flushAll is the last flush, and those for the deletions that it leaves.
 func (b *Backend) flushAll() {
-	for b.flush() && b.unfinished {
+	for more := true; more; {
+		more = b.flush() && b.unfinished
 	}
 }
 
@@ -88,8 +89,9 @@ type job struct {
 
 // flush writes the pending work, if any, and reports whether the backend is still healthy.
 func (b *Backend) flush() bool {
+	b.unfinished = false
 	j, grow, ok := b.seal()
-	if b.unfinished = false; !ok {
+	if !ok {
 		return b.Err() == nil
 	}
 	if b.beforeWrite != nil {
