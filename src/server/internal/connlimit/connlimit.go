@@ -97,7 +97,7 @@ func (l listener) Accept() (net.Conn, error) {
 // admit counts a new connection, or closes it and returns nil.
 func (l *Limiter) admit(raw net.Conn) *conn {
 	c := &conn{Conn: raw, limiter: l}
-	c.touch()
+	c.touch(0)
 	var name string
 	c.remote, name = identify(raw.RemoteAddr())
 	l.mu.Lock()
@@ -175,25 +175,29 @@ type conn struct {
 	net.Conn
 	limiter *Limiter
 	remote  net.Addr
-	usedAt  atomic.Int64 // of the last read or write, as a result of Limiter.now
+	usedAt  atomic.Int64 // of the last read or write, as a result of Limiter.now, plus the credit that writes have earned
 
 	// Limiter.mu guards these.
 	host  *host
 	place *list.Element // in host.conns; nil once it does not count
 }
 
-func (c *conn) touch() { c.usedAt.Store(int64(c.limiter.now())) }
+// touch records a use. Concurrent calls may lose some credit.
+func (c *conn) touch(credit time.Duration) {
+	now := c.limiter.now()
+	c.usedAt.Store(int64(min(max(time.Duration(c.usedAt.Load()), now)+credit, now+maxCredit)))
+}
 
 // Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.touch()
+	c.touch(0)
 	return n, err
 }
 
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (int, error) {
-	c.touch()
+	c.touch(writeCredit)
 	return c.Conn.Write(p)
 }
 

@@ -96,3 +96,18 @@ func TestNewConnectionsAreNotIdle(t *testing.T) {
 		}
 	})
 }
+
+func TestWorkingConnectionSurvivesAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(3)
+		working := p.open(1, false)
+		for range 1000 {
+			_, _ = working.Write(nil)
+		}
+		for second := range 40 {
+			if p.open(1, false); closed(working) != (second > 31) {
+				t.Fatalf("closed after %d s: %v", second, closed(working))
+			}
+		}
+	})
+}

@@ -12,6 +12,10 @@ const (
 	// idleAfter is how long a connection must be silent to count as idle. It protects one that is between its handshake and its
 	// first request. The result of Options.Busy is reused for as long.
 	idleAfter = 250 * time.Millisecond
+	// Each write lets a connection be silent for writeCredit longer, up to maxCredit. A client that has been working thus outlasts
+	// leaked connections that were used more recently.
+	writeCredit = 100 * time.Millisecond
+	maxCredit   = 30 * time.Second
 	// maxHosts and maxExamined, per host, bound the search for one connection to replace.
 	maxHosts    = 8
 	maxExamined = 256
