@@ -18,6 +18,11 @@ import (
 	"quoin.dev/server/internal/budget"
 )
 
+var epoch = time.Now()
+
+// monotonic returns a time for measuring durations. It reads one clock, and time.Now two.
+func monotonic() time.Duration { return time.Since(epoch) }
+
 // admission charges every call of the member's own services to the memory budget, from before its request is read until its
 // response is sent. It registers these services with the server, as a grpc.ServiceRegistrar.
 type admission struct {
@@ -27,7 +32,6 @@ type admission struct {
 	codec           countingCodec
 	maxMessageBytes int64
 	top             *top
-	epoch           time.Time              // time.Since reads one clock, time.Now two
 	streams         map[string]budget.Kind // by full method name; complete before the first call
 }
 
@@ -65,14 +69,14 @@ func (a *admission) unary(method string, handler grpc.MethodHandler) grpc.Method
 			return nil, toWire(err)
 		}
 		defer c.end()
-		begun := time.Since(a.epoch)
+		begun := monotonic()
 		response, err := handler(server, &c.callContext, c.decode, interceptor)
 		responseBytes := 0
 		if err == nil {
 			responseBytes, err = c.encode(&c.response, response)
 		}
 		peakBytes, waited := c.hold.Cost()
-		a.top.observe(&c.callContext, method, c.request, response, c.requestBytes, responseBytes, time.Since(a.epoch)-begun-waited, peakBytes)
+		a.top.observe(&c.callContext, method, c.request, response, c.requestBytes, responseBytes, monotonic()-begun-waited, peakBytes)
 		c.request = nil // the call lives as long as its response
 		if err != nil {
 			return nil, err

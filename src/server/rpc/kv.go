@@ -20,41 +20,46 @@ type kvServer struct {
 	identity
 }
 
-// kvServiceDesc returns the generated service description with the handlers replaced that return many key-values. The new ones may
+// serviceDesc returns the generated service description with its busiest handlers replaced. The new ones allocate less, and may
 // respond with pre-encoded bytes instead of a message.
-func kvServiceDesc() *grpc.ServiceDesc {
+func (s *kvServer) serviceDesc() *grpc.ServiceDesc {
 	desc := pb.KV_ServiceDesc
 	desc.Methods = append([]grpc.MethodDesc(nil), desc.Methods...)
 	for i := range desc.Methods {
 		switch m := &desc.Methods[i]; m.MethodName {
 		case "Range":
-			m.Handler = splicingHandler(pb.KV_Range_FullMethodName, (*kvServer).serveRange)
+			m.Handler = methodHandler(s, pb.KV_Range_FullMethodName, s.serveRange)
+		case "Put":
+			m.Handler = methodHandler(s, pb.KV_Put_FullMethodName, func(ctx context.Context, _ *budget.Hold, r *pb.PutRequest) (*pb.PutResponse, error) {
+				return s.Put(ctx, r)
+			})
 		case "Txn":
-			m.Handler = splicingHandler(pb.KV_Txn_FullMethodName, (*kvServer).serveTxn)
+			m.Handler = methodHandler(s, pb.KV_Txn_FullMethodName, s.serveTxn)
 		case "DeleteRange":
-			m.Handler = splicingHandler(pb.KV_DeleteRange_FullMethodName, (*kvServer).serveDelete)
+			m.Handler = methodHandler(s, pb.KV_DeleteRange_FullMethodName, s.serveDelete)
 		}
 	}
 	return &desc
 }
 
-func splicingHandler[Request, Reply any](method string, serve func(*kvServer, context.Context, *budget.Hold, *Request) (Reply, error)) grpc.MethodHandler {
-	return func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+func methodHandler[Request, Reply any](s *kvServer, method string, serve func(context.Context, *budget.Hold, *Request) (Reply, error)) grpc.MethodHandler {
+	info := &grpc.UnaryServerInfo{Server: s, FullMethod: method}
+	handler := func(ctx context.Context, r any) (any, error) {
+		reply, err := serve(ctx, holdOf(ctx), r.(*Request))
+		if err != nil {
+			return nil, err
+		}
+		return reply, nil
+	}
+	return func(_ any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
 		r := new(Request)
 		if err := decode(r); err != nil {
 			return nil, err
 		}
-		handler := func(ctx context.Context, r any) (any, error) {
-			reply, err := serve(srv.(*kvServer), ctx, holdOf(ctx), r.(*Request))
-			if err != nil {
-				return nil, err
-			}
-			return reply, nil
-		}
 		if interceptor == nil {
 			return handler(ctx, r)
 		}
-		return interceptor(ctx, r, &grpc.UnaryServerInfo{Server: srv, FullMethod: method}, handler)
+		return interceptor(ctx, r, info, handler)
 	}
 }
 

@@ -75,18 +75,17 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout()}
 	who := identity{m: m, certificates: o.CertificatesName, audited: o.Audit != nil}
 	access := access{who}
-	unary := []grpc.UnaryServerInterceptor{o.Meter.unary, (&guards{learner, founder, leader, access}).unary}
-	if o.SlowAfter > 0 && o.Logger != nil {
-		unary = slices.Insert(unary, 1, slowLog{o.SlowAfter, o.Logger}.unary)
-	}
 	admit := &admission{
 		b: m.Budget(), unknown: m.Budget().NewClient(nil), codec: countingCodec{m: o.Meter}, top: newTop(who, o),
-		maxMessageBytes: int64(m.MaxRequestBytes() + OverheadBytes), epoch: time.Now(), streams: map[string]budget.Kind{},
+		maxMessageBytes: int64(m.MaxRequestBytes() + OverheadBytes), streams: map[string]budget.Kind{},
 	}
 	stream := []grpc.StreamServerInterceptor{admit.stream, o.Meter.stream, learner.stream, founder.stream, leader.stream, access.stream}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
+	unary := &unaryChain{meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, access}}
+	if o.Logger != nil {
+		unary.slow = slowLog{o.SlowAfter, o.Logger}
+	}
 	if o.Audit != nil {
-		unary = slices.Insert(unary, 1, audits.unary)
 		stream = slices.Insert(stream, 2, audits.stream)
 	}
 	if o.Credentials == nil {
@@ -94,7 +93,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	}
 	options := []grpc.ServerOption{
 		grpc.Creds(accounted{o.Credentials, admit.b}),
-		grpc.ChainUnaryInterceptor(unary...),
+		grpc.ChainUnaryInterceptor(unary.intercept),
 		grpc.ChainStreamInterceptor(stream...),
 		grpc.ForceServerCodecV2(admit.codec),
 		grpc.ConnectionTimeout(handshakeTimeout),
@@ -116,7 +115,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	s := grpc.NewServer(append(options, o.Additional...)...)
 	admit.server = s
 	kv := &kvServer{identity: who}
-	admit.RegisterService(kvServiceDesc(), kv)
+	admit.RegisterService(kv.serviceDesc(), kv)
 	v3lockpb.RegisterLockServer(admit, &lockServer{kv: kv})
 	v3electionpb.RegisterElectionServer(admit, &electionServer{kv: kv})
 	pb.RegisterMaintenanceServer(admit, &maintenanceServer{identity: who, stall: snapshotStallTimeout})

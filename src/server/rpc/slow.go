@@ -21,10 +21,10 @@ type slowLog struct {
 
 // unary is a grpc.UnaryServerInterceptor.
 func (s slowLog) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	start := time.Now()
+	start := monotonic()
 	response, err := handler(ctx, request)
-	if took := time.Since(start); took > s.limit {
-		s.logRequest(ctx, start, took, request, response, info.FullMethod, err)
+	if took := monotonic() - start; took > s.limit {
+		s.logRequest(ctx, time.Now().Add(-took), took, request, response, info.FullMethod, err)
 	}
 	return response, err
 }

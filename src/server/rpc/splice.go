@@ -42,6 +42,8 @@ type spliced struct {
 	full  mem.BufferSlice
 	piece []byte
 	bytes int // of the encoding so far
+
+	only [1]mem.Buffer // spares a small message the allocation of a slice
 }
 
 // rangeReply is a RangeResponse.
@@ -112,13 +114,12 @@ func (r *spliced) flush() {
 	if len(r.piece) == 0 {
 		return
 	}
-	piece := r.piece
-	r.piece = nil
-	if cap(piece) <= firstPieceBytes {
-		r.full = append(r.full, mem.SliceBuffer(piece))
-		return
+	if cap(r.piece) <= firstPieceBytes {
+		r.full = append(r.full, mem.SliceBuffer(r.piece))
+	} else {
+		r.full = append(r.full, mem.NewBuffer(new(r.piece), mem.DefaultBufferPool()))
 	}
-	r.full = append(r.full, mem.NewBuffer(&piece, mem.DefaultBufferPool()))
+	r.piece = nil
 }
 
 // header appends the header of a response, which is the first field of each.
@@ -157,6 +158,9 @@ func (r *rangeReply) finish(h *pb.ResponseHeader, more bool, count int64) {
 
 // MarshalBuffers returns the encoded message. The caller owns the buffers.
 func (r *spliced) MarshalBuffers() (mem.BufferSlice, error) {
+	if r.full == nil {
+		r.full = r.only[:0]
+	}
 	r.flush()
 	return r.full, nil
 }

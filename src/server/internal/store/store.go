@@ -4,6 +4,7 @@ package store
 import (
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -54,6 +55,8 @@ type Store struct {
 	state   *apply.State
 	backend *backend.Backend
 	closed  bool
+
+	members atomic.Pointer[membership.Cluster] // of state; every request reads it
 }
 
 // New returns a Store that is not open yet.
@@ -85,6 +88,7 @@ func (s *Store) Open() error {
 		return err
 	}
 	s.backend, s.state = b, state
+	s.members.Store(state.Members)
 	state.Watches = s.Watches
 	s.Watches.Attach(state.KV)
 	return nil
@@ -173,9 +177,7 @@ func (s *Store) Current() (*apply.State, *backend.Backend) {
 
 // Cluster returns the current membership.
 func (s *Store) Cluster() *membership.Cluster {
-	s.stateMu.RLock()
-	defer s.stateMu.RUnlock()
-	return s.state.Members
+	return s.members.Load()
 }
 
 // ConsistentIndex returns the last log index that the database contains. It exceeds the applied index during replay.
