@@ -108,7 +108,7 @@ type Budget struct {
 	total               int64
 	resident            int64
 	waitAt, refuseAt    int64     // levels of total
-	clients             []*Client // those with open calls
+	clients             []*Client // those with open calls, or that had some since the last sweep
 	requests, responses queue
 	turns               [2]queue // for calls without and with a reservation
 	lastTurn            int      // index in turns

@@ -259,8 +259,14 @@ func TestRandomCalls(t *testing.T) {
 	for worker := range 16 {
 		workers.Go(func() {
 			r := rand.New(rand.NewPCG(uint64(worker), 1))
-			for range 500 {
-				c, call := b.NewClient(nil), new(testCall)
+			for i, c := 0, b.NewClient(nil); i < 2000; i++ {
+				call := new(testCall)
+				if worker == 0 {
+					b.sweep(time.Now())
+				}
+				if r.IntN(5) == 0 {
+					c = b.NewClient(nil)
+				}
 				if c.Begin(&call.Hold, Kind(r.IntN(2)), call) != nil {
 					continue
 				}
@@ -274,7 +280,8 @@ func TestRandomCalls(t *testing.T) {
 		})
 	}
 	workers.Wait()
-	if s := b.Stats(); s.UsedBytes != [Uses]int64{} || s.Waiting != 0 || len(b.Clients()) != 0 || b.freeTurns != New(b.o).freeTurns {
+	b.sweep(time.Now())
+	if s := b.Stats(); s.UsedBytes != [Uses]int64{} || s.Waiting != 0 || len(b.clients) != 0 || b.freeTurns != New(b.o).freeTurns {
 		t.Errorf("left over: %+v, %d clients, %d free turns", s, len(b.Clients()), b.freeTurns)
 	}
 }

@@ -3,6 +3,7 @@ package budget
 import (
 	"net"
 	"slices"
+	"sync/atomic"
 )
 
 // Client is the account of one connection.
@@ -10,11 +11,15 @@ type Client struct {
 	b    *Budget
 	conn net.Conn
 
+	freeCredits atomic.Int64 // see credit.go
+
 	// Budget.mu guards what follows.
-	used   [Uses]int64
-	holds  []*Hold
-	index  int // in Budget.clients, while there are holds
-	closed bool
+	credits int64
+	used    [Uses]int64
+	holds   []*Hold
+	listed  bool // in Budget.clients: there are holds or credits
+	index   int
+	closed  bool
 }
 
 // NewClient returns an account for conn, which costs nothing until it has calls. The budget closes conn if resetting a stalled call
@@ -33,29 +38,40 @@ func (c *Client) Addr() net.Addr {
 func (c *Client) Close() {
 	c.b.mu.Lock()
 	c.closed = true
+	c.addCredits(-c.credits)
 	holds := slices.Clone(c.holds)
-	c.b.mu.Unlock()
+	c.b.unlock()
 	for _, h := range holds {
 		h.Release()
 	}
 }
 
-// link and unlink require Budget.mu.
+// The remaining methods require Budget.mu.
+
 func (c *Client) link(h *Hold) {
-	if len(c.holds) == 0 {
-		c.index = len(c.b.clients)
-		c.b.clients = append(c.b.clients, c)
-	}
 	h.index = len(c.holds)
 	c.holds = append(c.holds, h)
+	c.relist()
 }
 
 func (c *Client) unlink(h *Hold) {
 	c.holds[len(c.holds)-1].index = h.index
-	if c.holds = replaceWithLast(c.holds, h.index); len(c.holds) == 0 {
-		c.b.clients[len(c.b.clients)-1].index = c.index
-		c.b.clients = replaceWithLast(c.b.clients, c.index)
+	c.holds = replaceWithLast(c.holds, h.index)
+	c.relist()
+}
+
+// relist adds c to Budget.clients, or removes it.
+func (c *Client) relist() {
+	b, active := c.b, len(c.holds) > 0 || c.credits > 0
+	switch {
+	case active && !c.listed:
+		c.index = len(b.clients)
+		b.clients = append(b.clients, c)
+	case !active && c.listed:
+		b.clients[len(b.clients)-1].index = c.index
+		b.clients = replaceWithLast(b.clients, c.index)
 	}
+	c.listed = active
 }
 
 // replaceWithLast removes element i in constant time.

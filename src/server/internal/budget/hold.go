@@ -39,26 +39,28 @@ type charge struct {
 
 // Hold is the memory of one call. Client.Begin initializes it. The methods that handlers use accept a nil Hold, which has no limits.
 type Hold struct {
-	client   *Client
-	resetter Resetter
-	kind     Kind
-	copies   int64 // how often a response is in memory
-	index    int   // in Client.holds; Budget.mu guards it
+	client *Client
+	copies int64 // how often a response is in memory
 
-	// mu guards what follows. Changing a charge requires Budget.mu as well. Until the hold is released:
+	// mu guards this group, which begins with what every call uses. Changing a charge requires Budget.mu as well. Until the hold is
+	// released:
 	//
 	//	max(built, reserved) + queued + unsent ≤ freeBytes + small.bytes + large.bytes
 	mu                  sync.Mutex
-	call, request, kept charge
-	small, large        charge // for responses
+	kind                Kind
+	onCredit            bool // see credit.go
+	ended, released     bool
+	unsent              int64  // handed to the transport
 	built, reserved     int64  // of the response in the making
 	queued              int64  // watch events
-	unsent              int64  // handed to the transport
-	ended, released     bool
+	small, large        charge // for responses
+	call, request, kept charge
 	peakBytes           int64
 	waited              time.Duration
 	stall               stall
 
+	resetter Resetter
+	index    int       // in Client.holds; Budget.mu guards it
 	pausedAt time.Time // belongs to the goroutine that scans
 	wasReset bool      // belongs to Budget.Run
 }
@@ -67,10 +69,16 @@ type Hold struct {
 func (c *Client) Begin(h *Hold, kind Kind, r Resetter) error {
 	h.client, h.kind, h.resetter, h.copies = c, kind, r, max(h.copies, 1)
 	k, b := &kinds[kind], c.b
+	if h.onCredit = kind == Unary && c.takeCredit(); h.onCredit {
+		return nil
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if c.closed {
 		return errReleased
+	}
+	if h.onCredit = kind == Unary && c.buyCredits(); h.onCredit {
+		return nil
 	}
 	if !b.allowsSmall(c, k.call, k.bytes) {
 		return b.refuse()
@@ -102,7 +110,7 @@ func (h *Hold) Release() {
 func (h *Hold) Cost() (peakBytes int64, waited time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.peakBytes, h.waited
+	return max(h.peakBytes, kinds[h.kind].bytes), h.waited
 }
 
 // Admit returns when a request of the given size may be read. It replaces the previous request of a stream. Errors: ErrBusy and the
@@ -150,17 +158,17 @@ func (h *Hold) set(c *charge, u Use, bytes int64) {
 
 // change sets a charge regardless of the limits.
 func (h *Hold) change(c *charge, u Use, bytes int64) {
+	h.lockBudget()
+	defer h.client.b.unlock()
 	if !h.released {
-		h.client.b.mu.Lock()
 		h.set(c, u, bytes)
-		h.client.b.unlock()
 	}
 }
 
 // takeSmall adds to a charge if the client's share allows it.
 func (h *Hold) takeSmall(c *charge, u Use, bytes int64) bool {
 	b := h.client.b
-	b.mu.Lock()
+	h.lockBudget()
 	defer b.mu.Unlock()
 	if h.released || !b.allowsSmall(h.client, u, bytes) {
 		return false
@@ -172,7 +180,7 @@ func (h *Hold) takeSmall(c *charge, u Use, bytes int64) bool {
 // takeLarge adds to a charge when q grants it. arrivedBytes is what the call holds while it waits.
 func (h *Hold) takeLarge(ctx context.Context, c *charge, q *queue, u Use, bytes, arrivedBytes int64) error {
 	b := h.client.b
-	b.mu.Lock()
+	h.lockBudget()
 	defer b.unlock()
 	if q.first() != nil || !b.allowsLarge(u, bytes) {
 		if err := h.wait(ctx, q, bytes, arrivedBytes); err != nil {
@@ -229,7 +237,11 @@ func (h *Hold) release() {
 	if h.released {
 		return
 	}
-	h.released = true
+	if h.released = true; h.onCredit {
+		h.onCredit = false
+		h.client.freeCredits.Add(1)
+		return
+	}
 	b := h.client.b
 	b.mu.Lock()
 	defer b.unlock()

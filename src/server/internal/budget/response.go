@@ -41,7 +41,7 @@ func (h *Hold) grow() bool {
 	case isSmall:
 		return h.takeSmall(&h.small, SmallRequests, max(lacking, h.small.bytes/2))
 	}
-	b.mu.Lock()
+	h.lockBudget()
 	defer b.mu.Unlock()
 	if h.released || b.responses.first() != nil || !b.allowsLarge(LargeResponses, lacking) {
 		return false
@@ -167,7 +167,9 @@ func (h *Hold) Sent(bytes int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.unsent -= bytes * h.copies
-	h.stall.movedBytes += bytes
+	if !h.onCredit {
+		h.stall.movedBytes += bytes
+	}
 	h.trim()
 }
 

@@ -2,6 +2,7 @@ package budget
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -35,6 +36,10 @@ func (s *stall) restart(pieceBytes int64) { s.movedBytes, s.sweeps = 0, -pieceBy
 func (h *Hold) Block(bytes int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.onCredit {
+		h.lockBudget()
+		h.client.b.mu.Unlock()
+	}
 	h.stall.blocked = true
 	h.stall.restart(bytes)
 }
@@ -77,8 +82,11 @@ func (b *Budget) sweep(now time.Time) {
 		b.shortAt = now
 	}
 	var holds []*Hold
-	for _, c := range b.clients {
+	for _, c := range slices.Clone(b.clients) {
 		holds = append(holds, c.holds...)
+		if !c.closed {
+			c.addCredits(-c.freeCredits.Swap(0))
+		}
 	}
 	b.unlock() // those that still wait record their shortage again
 

@@ -53,11 +53,14 @@ type ClientStats struct {
 func (b *Budget) Clients() []ClientStats {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := make([]ClientStats, len(b.clients))
-	for i, c := range b.clients {
-		all[i] = ClientStats{Addr: c.Addr(), Calls: len(c.holds)}
+	all := make([]ClientStats, 0, len(b.clients))
+	for _, c := range b.clients {
+		s := ClientStats{Addr: c.Addr(), Calls: len(c.holds) + int(max(c.credits-c.freeCredits.Load(), 0))}
 		for _, bytes := range c.used {
-			all[i].UsedBytes += bytes
+			s.UsedBytes += bytes
+		}
+		if s.Calls > 0 {
+			all = append(all, s)
 		}
 	}
 	return all

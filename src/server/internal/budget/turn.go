@@ -23,7 +23,7 @@ func (h *Hold) Turn(ctx context.Context) (done func(), err error) {
 	h.trim()
 	b := h.client.b
 	q := &b.turns[min(h.reserved, 1)]
-	b.mu.Lock()
+	h.lockBudget()
 	defer b.unlock()
 	if b.freeTurns > 0 {
 		b.freeTurns--
