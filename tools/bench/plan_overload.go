@@ -30,6 +30,8 @@ func overloadScenes(keys int64) []scene {
 		switch l.Name {
 		case "rewrite":
 			o.store, o.limitBytes, setting = small, 128<<20, "20 MB under 128 MiB"
+		case "watch-live":
+			o.loads, setting = append(o.loads, greedy.Find("rewrite")), setting+", while a key is rewritten"
 		case "leak":
 			// The polite client's puts cause a snapshot every second, for which the member must open files.
 			o.maxFiles, o.flags, setting = 512, []string{"--snapshot-count=20"}, setting+" and 512 files"

@@ -29,9 +29,10 @@ func (r *Reads) Release() {
 	}
 }
 
-// Measure returns the cost of running the reads one after another. Errors: those of Read.Run.
-func (r *Reads) Measure(ctx context.Context, s *State, limiter mvcc.Limiter) (sum mvcc.Cost, err error) {
-	for i := range r.List {
+// Measure returns the cost of running the reads one after another. It skips the remaining reads once that exceeds maxBytes.
+// Errors: those of Read.Run.
+func (r *Reads) Measure(ctx context.Context, s *State, limiter mvcc.Limiter, maxBytes int64) (sum mvcc.Cost, err error) {
+	for i := 0; i < len(r.List) && sum.Bytes <= maxBytes; i++ {
 		read := &r.List[i]
 		if read.pin.Store() != s.KV {
 			return sum, ErrStateReplaced

@@ -3,6 +3,7 @@ package apply
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -24,7 +25,7 @@ func (m *machine) complete(t *testing.T, result Result) {
 		return
 	}
 	defer result.Reads.Release()
-	cost, err := result.Reads.Measure(t.Context(), m.State, nil)
+	cost, err := result.Reads.Measure(t.Context(), m.State, nil, math.MaxInt64)
 	w.Expect(err).NotTo(HaveOccurred())
 	for i := range result.Reads.List {
 		read := &result.Reads.List[i]
@@ -125,7 +126,7 @@ func TestWhichReadsAreDeferred(t *testing.T) {
 			w.Expect(result.Reads.List).To(HaveLen(c.deferred))
 			other := newMachine(t).State
 			w.Expect(result.Reads.List[0].Run(t.Context(), other, nil, nil)).To(MatchError(ErrStateReplaced))
-			w.Expect(result.Reads.Measure(t.Context(), other, nil)).Error().To(MatchError(ErrStateReplaced))
+			w.Expect(result.Reads.Measure(t.Context(), other, nil, math.MaxInt64)).Error().To(MatchError(ErrStateReplaced))
 		})
 	}
 }
@@ -185,10 +186,11 @@ func TestEstimate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := NewWithT(t)
-			cost, err := m.Estimate(t.Context(), entry(c.request), nil)
+			cost, err := m.Estimate(t.Context(), entry(c.request), nil, math.MaxInt64)
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(cost.Kvs).To(BeEquivalentTo(c.rows))
 			w.Expect(cost.Bytes / rowBytes).To(BeEquivalentTo(c.rows))
+			w.Expect(m.Estimate(t.Context(), entry(c.request), nil, -1)).To(BeZero(), "nothing is measured beyond the maximum")
 		})
 	}
 }

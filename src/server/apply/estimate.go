@@ -12,9 +12,9 @@ import (
 
 // Estimate returns the cost of the key-values in the response to a transaction or delete, if it were applied now. It evaluates the
 // comparisons and measures only the branches that they select. It changes nothing, and any goroutine may call it. A range at an
-// invalid revision costs nothing. Errors: mvcc.ErrLimit and the context's.
-func (s *State) Estimate(ctx context.Context, r *pb.InternalRaftRequest, limiter mvcc.Limiter) (mvcc.Cost, error) {
-	e := estimate{ctx: ctx, pin: s.KV.Pin(), limiter: limiter}
+// invalid revision costs nothing, and so do the reads after maxBytes is exceeded. Errors: mvcc.ErrLimit and the context's.
+func (s *State) Estimate(ctx context.Context, r *pb.InternalRaftRequest, limiter mvcc.Limiter, maxBytes int64) (mvcc.Cost, error) {
+	e := estimate{ctx: ctx, pin: s.KV.Pin(), limiter: limiter, maxBytes: maxBytes}
 	defer e.pin.Release()
 	var err error
 	switch {
@@ -38,9 +38,10 @@ const (
 
 // An estimate adds up the reads of one request. The store does not have the request's own writes, so it corrects for those.
 type estimate struct {
-	ctx     context.Context
-	pin     *mvcc.Pin
-	limiter mvcc.Limiter
+	ctx      context.Context
+	pin      *mvcc.Pin
+	limiter  mvcc.Limiter
+	maxBytes int64
 
 	puts    []*pb.PutRequest
 	deletes []*pb.DeleteRangeRequest
@@ -91,6 +92,9 @@ func (e *estimate) delete(r *pb.DeleteRangeRequest) (err error) {
 }
 
 func (e *estimate) read(key, end []byte, o mvcc.RangeOptions) error {
+	if e.sum.Bytes > e.maxBytes {
+		return nil
+	}
 	if o.Revision <= 0 && !o.CountOnly {
 		for _, p := range e.puts {
 			if covers(key, end, p.Key, nil) {

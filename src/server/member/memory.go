@@ -17,7 +17,7 @@ func (m *Member) wireMemory(o Options) {
 	limitBytes := cmp.Or(m.cfg.Limits.MemoryBudgetBytes, o.MemoryBytes, memlimit.AmpleBytes)
 	m.shares = memlimit.Divide(limitBytes, int64(m.MaxRequestBytes()))
 	m.budget = budget.New(budget.Options{
-		LimitBytes: limitBytes, MaxRequestBytes: m.MaxRequestBytes(), Resident: m.resident, Logger: m.logger,
+		LimitBytes: limitBytes, Resident: m.resident, Logger: m.logger,
 	})
 }
 

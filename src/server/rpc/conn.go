@@ -63,6 +63,12 @@ type localAddr struct {
 // LocalAddr implements net.Conn.
 func (c *clientConn) LocalAddr() net.Addr { return &localAddr{c.Conn.LocalAddr(), c} }
 
+// Write implements net.Conn.
+func (c *clientConn) Write(p []byte) (int, error) {
+	c.client.Pace(len(p))
+	return c.Conn.Write(p)
+}
+
 // Close implements net.Conn. gRPC does not free the messages that were partly sent, so it releases them here.
 func (c *clientConn) Close() error {
 	c.closeOnce.Do(func() {

@@ -105,9 +105,7 @@ func (r *read) reserve(cost mvcc.Cost, earlier int) error {
 		if err := r.hold.Fits(bytes); err != nil {
 			return err
 		}
-		if more := bytes + bytes/slackDivisor<<earlier; r.hold.Fits(more) == nil {
-			bytes = more
-		}
+		bytes = max(bytes, min(bytes+bytes/slackDivisor<<earlier, r.hold.MaxBytes()))
 		r.needsTurn = r.needsTurn || cost.Kvs > 1
 	}
 	r.needsMemory, r.grantedBytes = false, 0

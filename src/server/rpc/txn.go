@@ -59,7 +59,7 @@ func (s *kvServer) readTxn(ctx context.Context, hold *budget.Hold, r *pb.TxnRequ
 			return mvcc.Cost{}, err
 		}
 		defer reads.Release()
-		return reads.Measure(ctx, state, read)
+		return reads.Measure(ctx, state, read, hold.MaxBytes())
 	}, func(state *apply.State) error {
 		outline, reads, err := state.ReadTxnDeferring(ctx, r, read)
 		if err != nil {
@@ -139,7 +139,7 @@ func (s *kvServer) write(ctx context.Context, hold *budget.Hold, r *pb.InternalR
 	}
 	reply := new(outlinedReply)
 	err = read.do(func(state *apply.State) (mvcc.Cost, error) {
-		return result.Reads.Measure(ctx, state, read)
+		return result.Reads.Measure(ctx, state, read, hold.MaxBytes())
 	}, func(state *apply.State) error {
 		return reply.build(read, state, outline, result.Reads)
 	})
@@ -157,7 +157,9 @@ func (s *kvServer) prepareWrite(read *read, r *pb.InternalRaftRequest) error {
 	if who, err := s.caller(read.ctx); err != nil || s.m.Auth().Decide(who, r, s.m.Attached()) != nil {
 		return nil
 	}
-	estimate := func(state *apply.State) (mvcc.Cost, error) { return state.Estimate(read.ctx, r, read) }
+	estimate := func(state *apply.State) (mvcc.Cost, error) {
+		return state.Estimate(read.ctx, r, read, read.hold.MaxBytes())
+	}
 	cost, err := read.measure(estimate)
 	if err != nil || cost.Bytes+cost.WorkBytes > read.hold.SmallBytes() {
 		// Do not queue or refuse a request because this member lags.

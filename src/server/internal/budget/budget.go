@@ -16,6 +16,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -85,8 +86,6 @@ const (
 type Options struct {
 	// LimitBytes is the memory that the whole process may use.
 	LimitBytes int64
-	// MaxRequestBytes bounds one request.
-	MaxRequestBytes int
 	// Resident returns the memory that grows with the data, such as the key index. It is called once a second and must not block.
 	// It may be nil.
 	Resident func() int64
@@ -95,9 +94,11 @@ type Options struct {
 
 // Budget is the memory of one member.
 type Budget struct {
-	o      Options
-	max    [Uses]int64
-	relays sync.Map // *Relay by ticket
+	o         Options
+	max       [Uses]int64
+	cpus      int
+	throttled atomic.Bool // see pace.go
+	relays    sync.Map    // *Relay by ticket
 
 	// mu guards what follows, and the accounts of all clients. It is taken after Hold.mu.
 	//
@@ -115,6 +116,7 @@ type Budget struct {
 	freeTurns           int
 	short               [Uses]bool // since the last sweep, somebody did not get memory because of this use
 	shortAt             time.Time  // the last sweep that found a shortage
+	sawSmallCalls       bool       // before the last sweep
 	counts              Counts
 	lastReset           net.Addr // the client of the call that was reset last
 }
@@ -124,7 +126,8 @@ func New(o Options) *Budget {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	b := &Budget{o: o, freeTurns: max(runtime.GOMAXPROCS(0)/2, 1)}
+	b := &Budget{o: o, cpus: runtime.GOMAXPROCS(0)}
+	b.freeTurns = max(b.cpus/2, 1)
 	for u := range b.max {
 		b.max[u] = b.percent(uses[u].percent)
 	}
@@ -213,6 +216,7 @@ func (b *Budget) allowsLarge(u Use, bytes int64) bool {
 func (b *Budget) unlock() {
 	b.grant(&b.requests, LargeRequests)
 	b.grant(&b.responses, LargeResponses)
+	b.updateThrottle()
 	b.mu.Unlock()
 }
 
@@ -229,6 +233,10 @@ func (b *Budget) grant(q *queue, u Use) {
 			return
 		}
 	}
+}
+
+func (b *Budget) waitingReads() int {
+	return len(b.responses.waiters) + len(b.turns[0].waiters) + len(b.turns[1].waiters)
 }
 
 func (b *Budget) refuse() error {

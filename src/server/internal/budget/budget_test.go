@@ -84,7 +84,7 @@ func TestResponseThatCanNeverFit(t *testing.T) {
 	call := begin(t, b.NewClient(nil), Unary)
 	err := call.Reserve(t.Context(), 600*mib)
 	w.Expect(status.Code(err)).To(Equal(codes.ResourceExhausted))
-	w.Expect(err).To(MatchError(ContainSubstring("it needs 629 MB, and this member allows 483 MB; read in pages")))
+	w.Expect(err).To(MatchError(ContainSubstring("it needs at least 629 MB, and this member allows 483 MB; read in pages")))
 	w.Expect(call.Fits(400 * mib)).To(Succeed())
 
 	resident = 2048 * mib
@@ -146,6 +146,29 @@ func TestCallsThatWaitForATurnHoldNoIdleMemory(t *testing.T) {
 		w.Expect(b.Stats().UsedBytes[SmallRequests]).To(BeEquivalentTo(kinds[Unary].bytes))
 		done()
 		w.Expect(<-order).To(BeIdenticalTo(reserved))
+	})
+}
+
+func TestLargeWorkIsThrottledOnlyForSmallCallsBehindABacklog(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		b.cpus = 2
+		c := b.NewClient(nil)
+		pause := func(smallCall bool) time.Duration {
+			if smallCall {
+				begin(t, c, Unary).End()
+			}
+			b.sweep(time.Now())
+			begun := time.Now()
+			c.Pace(paceBytes)
+			return time.Since(begun)
+		}
+		unread(t, b.NewClient(nil), 400*mib)
+		w.Expect(pause(true)).To(BeZero())
+		for range throttleMinWaiters {
+			reserving(t, b.NewClient(nil), 400*mib)
+		}
+		w.Expect(pause(false)).To(BeZero())
+		w.Expect(pause(true)).To(Equal(throttlePause))
 	})
 }
 
@@ -255,6 +278,7 @@ func TestRevisionOfAnySizeGetsThroughOneAtATime(t *testing.T) {
 // waiter must be served, and nothing may remain charged.
 func TestRandomCalls(t *testing.T) {
 	b := New(Options{LimitBytes: 64 * mib})
+	b.cpus = throttleMaxCPUs + 1 // a throttled turn ends later
 	var workers sync.WaitGroup
 	for worker := range 16 {
 		workers.Go(func() {

@@ -11,6 +11,7 @@ type Client struct {
 	b    *Budget
 	conn net.Conn
 
+	pacedBytes  int          // belongs to the goroutine that writes
 	freeCredits atomic.Int64 // see credit.go
 
 	// Budget.mu guards what follows.

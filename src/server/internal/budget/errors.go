@@ -22,7 +22,7 @@ type TooLargeError struct{ Bytes, MaxBytes int64 }
 
 // Error implements error.
 func (e *TooLargeError) Error() string {
-	return fmt.Sprintf("etcdserver: the response exceeds the memory limit: it needs %s, and this member allows %s; "+
+	return fmt.Sprintf("etcdserver: the response exceeds the memory limit: it needs at least %s, and this member allows %s; "+
 		"read in pages (set a limit) or with RangeStream, or give the member more memory",
 		human.Bytes(uint64(e.Bytes)), human.Bytes(uint64(e.MaxBytes)))
 }

@@ -1,6 +1,9 @@
 package budget
 
-import "context"
+import (
+	"context"
+	"math"
+)
 
 // trimBytes is the surplus at which a hold that still has responses returns memory. Smaller steps would contend for Budget.mu.
 const trimBytes = 64 << 10
@@ -8,7 +11,7 @@ const trimBytes = 64 << 10
 // SmallBytes returns the size up to which a response is small.
 func (h *Hold) SmallBytes() int64 {
 	if h == nil {
-		return 1<<63 - 1
+		return math.MaxInt64
 	}
 	return h.client.b.smallResponseBytes()
 }
@@ -50,19 +53,28 @@ func (h *Hold) grow() bool {
 	return true
 }
 
-// Fits returns a *TooLargeError if a response of the given size can never be built.
-func (h *Hold) Fits(bytes int64) error {
+// MaxBytes returns the size of the largest response that can be built.
+func (h *Hold) MaxBytes() int64 {
 	if h == nil {
+		return math.MaxInt64
+	}
+	b := h.client.b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.maxResponseBytes() / h.copies
+}
+
+// Fits refuses a response above MaxBytes with a *TooLargeError.
+func (h *Hold) Fits(bytes int64) error {
+	most := h.MaxBytes()
+	if bytes <= most {
 		return nil
 	}
 	b := h.client.b
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if most := b.maxResponseBytes() / h.copies; bytes > most {
-		b.counts.TooLarge++
-		return &TooLargeError{Bytes: bytes, MaxBytes: most}
-	}
-	return nil
+	b.counts.TooLarge++
+	return &TooLargeError{Bytes: bytes, MaxBytes: most}
 }
 
 // Reserve discards the response in the making, and returns when one of the given size may be built. Errors: those of Fits, ErrBusy

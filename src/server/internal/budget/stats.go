@@ -38,7 +38,7 @@ func (b *Budget) Stats() Stats {
 	return Stats{
 		Counts: b.counts, LimitBytes: b.o.LimitBytes, ClientLimitBytes: b.waitAt, MaxResponseBytes: b.maxResponseBytes(),
 		ResidentBytes: b.resident, UsedBytes: b.used, ShortAt: b.shortAt,
-		Waiting: len(b.requests.waiters) + len(b.responses.waiters) + len(b.turns[0].waiters) + len(b.turns[1].waiters),
+		Waiting: len(b.requests.waiters) + b.waitingReads(),
 	}
 }
 

@@ -5,11 +5,6 @@ import (
 	"time"
 )
 
-const (
-	// paceInterval is how long a scan runs between two pauses.
-	paceInterval = 500 * time.Microsecond
-)
-
 // Turn discards the response in the making, and returns when the call may run a long scan, with the function that ends the turn.
 // Scans get at most half of the CPUs. Calls with a reservation get every other turn, because their memory is idle while they wait.
 // Errors: ErrBusy and the context's.
@@ -34,6 +29,14 @@ func (h *Hold) Turn(ctx context.Context) (done func(), err error) {
 }
 
 func (b *Budget) endTurn() {
+	if b.throttled.Load() {
+		time.AfterFunc(throttlePause, b.passTurn)
+	} else {
+		b.passTurn()
+	}
+}
+
+func (b *Budget) passTurn() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for range b.turns {
@@ -44,19 +47,4 @@ func (b *Budget) endTurn() {
 		}
 	}
 	b.freeTurns++
-}
-
-// Pace is called between the steps of a long scan, and pauses now and then. Go polls the network only when a processor is idle or
-// every 10 ms, so without a pause small requests would wait that long to be noticed.
-func (h *Hold) Pace() {
-	if h == nil {
-		return
-	}
-	switch now := time.Now(); {
-	case h.pausedAt.IsZero():
-		h.pausedAt = now
-	case now.Sub(h.pausedAt) >= paceInterval:
-		time.Sleep(time.Microsecond)
-		h.pausedAt = time.Now()
-	}
 }

@@ -54,6 +54,6 @@ func TestReadsThatNobodyReceivesAreReleased(t *testing.T) {
 		_, reads, err := state.ReadTxnDeferring(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{get}}, nil)
 		w.Expect(err).NotTo(HaveOccurred())
 		end(p, request, Outcome{Result: apply.Result{Reads: reads}})
-		w.Expect(func() { _, _ = reads.Measure(t.Context(), state, nil) }).To(PanicWith(ContainSubstring("released pin")), name)
+		w.Expect(func() { _, _ = reads.Measure(t.Context(), state, nil, 1) }).To(PanicWith(ContainSubstring("released pin")), name)
 	}
 }
