@@ -48,9 +48,6 @@ type Cluster struct {
 // Build returns the binary of a program of this repository.
 func Build(program string) (string, error) { return build.UnderTest(context.Background(), program) }
 
-// RemoveBuilds does nothing: binaries stay in the cache of package build, which removes unused ones.
-func RemoveBuilds() {}
-
 // New creates a cluster of members that are not started yet.
 func New(o Options) (*Cluster, error) {
 	dir, err := os.MkdirTemp("", "quoin-e2e-")

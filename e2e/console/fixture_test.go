@@ -13,17 +13,12 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/quoin/e2e/browser"
 	"quoin.dev/quoin/e2e/cluster"
+	"quoin.dev/quoin/internal/browser"
 )
 
 // patience is the deadline of every wait. It suits an overloaded machine.
 const patience = 90 * time.Second
-
-func TestMain(m *testing.M) {
-	defer cluster.RemoveBuilds()
-	m.Run()
-}
 
 // A fixture is a cluster, a console for it, and a browser.
 type fixture struct {

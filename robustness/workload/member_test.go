@@ -4,13 +4,13 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"os/exec"
 	"testing"
 	"time"
 
 	"go.uber.org/zap"
 
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
 )
@@ -24,7 +24,7 @@ type testMember struct {
 	Target
 	dir     string
 	server  *embed.Server
-	process *exec.Cmd
+	process *launch.Member
 }
 
 func startMember(t *testing.T) *testMember {
@@ -62,15 +62,15 @@ func (m *testMember) start(t *testing.T) {
 
 func (m *testMember) startProcess(t *testing.T, binary string) {
 	t.Helper()
-	if m.Endpoint == "127.0.0.1:0" {
-		m.Endpoint = nobody(t).Endpoint
+	if m.process == nil {
+		var err error
+		if m.process, err = launch.New(t.Context(), m.Name, binary, m.dir, "http"); err != nil {
+			t.Fatal(err)
+		}
+		launch.Bootstrap(m.process)
+		m.process.Flags, m.Endpoint = []string{"--bcrypt-cost=4", "--unsafe-no-fsync"}, m.process.Endpoint()
 	}
-	peer := "http://" + nobody(t).Endpoint
-	m.process = exec.Command(binary, "--name", m.Name, "--data-dir", m.dir, "--bcrypt-cost=4", "--unsafe-no-fsync", "--log-level=error",
-		"--listen-client-urls=http://"+m.Endpoint, "--advertise-client-urls=http://"+m.Endpoint, "--listen-peer-urls="+peer,
-		"--initial-advertise-peer-urls="+peer, "--initial-cluster="+m.Name+"="+peer)
-	m.process.Stderr = os.Stderr
-	if err := m.process.Start(); err != nil {
+	if err := m.process.Launch(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c, _ := oneClient(t, m.Target)
@@ -82,9 +82,7 @@ func (m *testMember) startProcess(t *testing.T, binary string) {
 
 func (m *testMember) stop() {
 	if m.process != nil {
-		_ = m.process.Process.Kill()
-		_ = m.process.Wait()
-		m.process = nil
+		_ = m.process.Kill()
 	}
 	if m.server != nil {
 		m.server.Stop()

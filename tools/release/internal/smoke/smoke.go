@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"os"
 	"os/exec"
@@ -15,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/tools/release/provenance"
 	"quoin.dev/quoin/tools/release/sums"
 )
@@ -57,7 +57,7 @@ func Test(ctx context.Context, dir string, o Options) error {
 	if _, err := output(ctx, "sh", filepath.Join(dir, "install.sh"), "--url", from.String(), "--version", p.Version, "--prefix", o.Prefix); err != nil {
 		return err
 	}
-	if err := testBinaries(ctx, filepath.Join(o.Prefix, "bin"), filepath.Join(tmp, "data"), p.Version); err != nil {
+	if err := testBinaries(ctx, filepath.Join(o.Prefix, "bin"), tmp, p.Version); err != nil {
 		return fmt.Errorf("archive: %w", err)
 	}
 	o.Progress("ok: install.sh installs the archive, and its server stores a key")
@@ -71,36 +71,30 @@ func Test(ctx context.Context, dir string, o Options) error {
 	return nil
 }
 
-func testBinaries(ctx context.Context, bin, dataDir, version string) error {
-	urls, err := freeURLs(2)
+func testBinaries(ctx context.Context, bin, dir, version string) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	m, err := launch.New(ctx, "default", filepath.Join(bin, "quoin"), dir, "http")
 	if err != nil {
 		return err
 	}
-	client, peer := urls[0], urls[1]
-	server := exec.CommandContext(ctx, filepath.Join(bin, "quoin"), "--data-dir", dataDir,
-		"--listen-client-urls", client, "--advertise-client-urls", client,
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
-	var log bytes.Buffer
-	server.Stderr = &log
-	if err := server.Start(); err != nil {
+	launch.Bootstrap(m)
+	defer m.Kill()
+	if err := m.Launch(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	exited := make(chan struct{})
 	go func() {
-		cancel(errors.Join(errors.New("the server exited"), server.Wait()))
-		close(exited)
+		<-m.Ended()
+		cancel(errors.New("the server exited"))
 	}()
 	err = exercise(ctx, version, func(program string, args ...string) (string, error) {
 		if program == "quoinctl" {
-			args = append([]string{"--endpoints", client}, args...)
+			args = append([]string{"--endpoints", m.ClientURL}, args...)
 		}
 		return output(ctx, filepath.Join(bin, program), args...)
 	})
-	_ = server.Process.Kill() // It may have exited already.
-	<-exited
 	if err != nil {
-		return fmt.Errorf("%w\nserver log:\n%s", err, &log)
+		return fmt.Errorf("%w\nserver log:\n%s", err, m.Tail())
 	}
 	return nil
 }
@@ -136,20 +130,6 @@ func exercise(ctx context.Context, version string, run func(program string, args
 		return fmt.Errorf("expected version %s, but quoin --version prints:\n%s", version, got)
 	}
 	return nil
-}
-
-// freeURLs returns URLs with distinct unused ports on the loopback address.
-func freeURLs(n int) ([]string, error) {
-	var urls []string
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer l.Close()
-		urls = append(urls, "http://"+l.Addr().String())
-	}
-	return urls, nil
 }
 
 // output runs a command and returns its standard output.
