@@ -48,6 +48,7 @@ func TestProxiesFindEachOther(t *testing.T) {
 	b, _ := start(t, address, register("b:1"))
 	c := connect(t, a.Addr().String(), nil)
 	eventually(t, "all proxies are listed", func() bool { return slices.Equal(listed(t, c), []string{"a:1", "b:1", "c:1"}) })
+	eventually(t, "it is registered", func() bool { return len(a.members.registered()) == 3 }) // a proxy lists itself before that
 	resp, err := direct.Get(testContext(t), "proxies/a:1")
 	if err != nil || len(resp.Kvs) != 1 || resp.Kvs[0].Lease == 0 {
 		t.Fatalf("registered %v, %v", resp, err)
