@@ -1,8 +1,8 @@
 // Command check runs the repository's linters and tests, and prints one line of totals at the end.
 //
 //	go run ./tools/check                  # before every commit; 10 minutes on 2 cores
-//	go run ./tools/check --all            # adds staticcheck, all specs, interoperability, the lab, the race detector and fuzzing
-//	go run ./tools/check --nightly        # adds Bazel, Nix, and slow tests that rarely fail
+//	go run ./tools/check --all            # adds staticcheck, all specs, interoperability, the lab and the race detector
+//	go run ./tools/check --nightly        # adds Bazel, Nix, other platforms, fuzzing, and slow tests that rarely fail
 //	go run ./tools/check unit lint        # some parts, as --all runs them
 //	go run ./tools/check --strict e2e     # fail if a test is skipped
 //	go run ./tools/check --list           # list the parts
@@ -47,7 +47,7 @@ var parts = []part{
 	{"interop", "etcd's client, command line and data directories against quoin", quick, interop},
 	{"workflows", "actionlint on the GitHub workflows", all, workflows},
 	{"vulnerabilities", "govulncheck, where its database can be reached", all, vulnerabilities},
-	{"fuzz", "every fuzz target of the workspace, for a few seconds", all, fuzz},
+	{"fuzz", "every fuzz target of the workspace, for a few seconds", nightly, fuzz},
 	{"robustness", "the lab: fault injection into clusters in containers and namespaces", all, robustness},
 	{"simulation", "clusters on a simulated clock, network and disk, with fresh seeds", all, simulation},
 	{"race", "unit tests and end-to-end specs with the race detector", all, race},

@@ -179,7 +179,10 @@ func endToEnd(c *counts, to level) error {
 	if err := goTest(c, "", noVet, "-timeout=20m", console); err != nil {
 		return err
 	}
-	others := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool { return p == "quoin.dev/quoin/e2e" || p == console })
+	others := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
+		// Compiling everything for other platforms takes longer than all other tests here.
+		return p == "quoin.dev/quoin/e2e" || p == console || p == "quoin.dev/quoin/e2e/platforms" && to < nightly
+	})
 	return goTest(c, "", append([]string{noVet, "-timeout=40m"}, others...)...)
 }
 

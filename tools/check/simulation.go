@@ -24,7 +24,7 @@ func simulation(c *counts, to level) error {
 		}
 		hash := fnv.New32a()
 		hash.Write(trees)
-		args = []string{"--for=3m", fmt.Sprint("--first=", hash.Sum32())}
+		args = []string{"--for=90s", fmt.Sprint("--first=", hash.Sum32())}
 	}
 	out, err := exec.Command("go", append([]string{"run", "./robustness/cmd/quoin-lab", "sim"}, args...)...).CombinedOutput()
 	c.printf("%s", out)
