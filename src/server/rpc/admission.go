@@ -64,6 +64,7 @@ type unaryCall struct {
 
 func (a *admission) unary(method string, handler grpc.MethodHandler) grpc.MethodHandler {
 	return func(server any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+		growStack(false)
 		c := &unaryCall{decodeByGRPC: decode}
 		if err := c.begin(ctx, a, budget.Unary); err != nil {
 			return nil, toWire(err)
@@ -87,6 +88,18 @@ func (a *admission) unary(method string, handler grpc.MethodHandler) grpc.Method
 		}
 		return &c.response, nil
 	}
+}
+
+// growStack makes room for a handler while there are few frames to move. Each collection shrinks the stacks of idle workers, and
+// growing them again deep in a call took 2% of a get. The argument is always false: only the size of the frame matters.
+//
+//go:noinline
+func growStack(touch bool) (b byte) {
+	if touch {
+		var frame [3 << 10]byte
+		b = frame[monotonic()%time.Duration(len(frame))]
+	}
+	return b
 }
 
 func (c *unaryCall) decode(request any) (err error) {

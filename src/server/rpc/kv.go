@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -99,18 +98,18 @@ func (s *kvServer) serveRange(ctx context.Context, hold *budget.Hold, r *pb.Rang
 	if err := validateRange(r); err != nil {
 		return nil, err
 	}
-	begun := time.Now()
+	begun := monotonic()
 	if err := s.beforeRead(ctx, r.Serializable); err != nil {
-		s.m.Meter().Requests.Observe(member.KindRange, false, time.Since(begun))
+		s.m.Meter().Requests.Observe(member.KindRange, false, monotonic()-begun)
 		return nil, toWire(err)
 	}
 	reading := begun
 	if !r.Serializable {
-		reading = time.Now()
+		reading = monotonic()
 	}
 	who, err := s.mayRead(ctx, r.Key, r.RangeEnd)
 	if err != nil {
-		s.m.Meter().Requests.Observe(member.KindRange, false, time.Since(begun))
+		s.m.Meter().Requests.Observe(member.KindRange, false, monotonic()-begun)
 		return nil, toWire(err)
 	}
 	reply := new(rangeReply)
@@ -118,9 +117,9 @@ func (s *kvServer) serveRange(ctx context.Context, hold *budget.Hold, r *pb.Rang
 	if refused := s.recheckRead(who, r.Key, r.RangeEnd); refused != nil {
 		err = refused
 	}
-	ended := time.Now()
-	s.m.Meter().Requests.Observe(member.KindRange, err == nil, ended.Sub(begun))
-	s.m.Meter().Reads.Observe(member.KindRange, err == nil, ended.Sub(reading))
+	ended := monotonic()
+	s.m.Meter().Requests.Observe(member.KindRange, err == nil, ended-begun)
+	s.m.Meter().Reads.Observe(member.KindRange, err == nil, ended-reading)
 	if err != nil {
 		reply.free()
 		return nil, toWire(err)

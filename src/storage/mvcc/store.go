@@ -157,27 +157,39 @@ func (s *Store) revision(asked, current int64) (int64, error) {
 
 // pins counts the readers of revisions that compaction has to wait for. Its lock is innermost.
 type pins struct {
-	mu      sync.Mutex
-	count   map[int64]int
-	changed chan struct{} // closed when a revision has lost its last reader; nil while nobody waits
+	mu sync.Mutex
+	// Most readers pin the same revision, so one is counted next to the lock. It may have further readers in count.
+	common      int64
+	commonCount int
+	count       map[int64]int
+	changed     chan struct{} // closed when a revision may have lost its last reader; nil while nobody waits
 }
 
 func (p *pins) init() { p.count = map[int64]int{} }
 
 func (p *pins) add(rev int64) {
 	p.mu.Lock()
-	p.count[rev]++
+	if p.commonCount == 0 || p.common == rev {
+		p.common, p.commonCount = rev, p.commonCount+1
+	} else {
+		p.count[rev]++
+	}
 	p.mu.Unlock()
 }
 
 func (p *pins) remove(rev int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.count[rev]--; p.count[rev] > 0 {
-		return
+	var left int
+	if p.commonCount > 0 && p.common == rev {
+		p.commonCount--
+		left = p.commonCount
+	} else if left = p.count[rev] - 1; left > 0 {
+		p.count[rev] = left
+	} else {
+		delete(p.count, rev)
 	}
-	delete(p.count, rev)
-	if p.changed != nil {
+	if left == 0 && p.changed != nil {
 		close(p.changed)
 		p.changed = nil
 	}
@@ -187,15 +199,17 @@ func (p *pins) remove(rev int64) {
 func (p *pins) below(rev int64) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	pinned := p.commonCount > 0 && p.common < rev
 	for r := range p.count {
-		if r < rev {
-			if p.changed == nil {
-				p.changed = make(chan struct{})
-			}
-			return p.changed
-		}
+		pinned = pinned || r < rev
 	}
-	return nil
+	if !pinned {
+		return nil
+	}
+	if p.changed == nil {
+		p.changed = make(chan struct{})
+	}
+	return p.changed
 }
 
 // waitBelow returns when no revision below rev is pinned.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -161,7 +162,7 @@ func TestRangeEndsWithContext(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Fatalf("got %v", err)
 	}
-	if len(s.pins.count) != 0 {
+	if s.pins.below(1<<62) != nil {
 		t.Fatal("a pin was left behind")
 	}
 }
@@ -376,6 +377,30 @@ func TestSortedRangeWithTheLargestLimit(t *testing.T) {
 			if info, err := s.Range(t.Context(), []byte{0}, []byte{0}, o, func([]byte) error { return nil }); err != nil || info.Kvs != 2 {
 				t.Errorf("order %d, target %d: %d keys, %v", order, target, info.Kvs, err)
 			}
+		}
+	}
+}
+
+func TestPinsMatchAList(t *testing.T) {
+	var p pins
+	p.init()
+	var pinned []int64
+	for i := range 10_000 {
+		const revision = 2
+		before := p.below(revision)
+		if at := i * 7919 % 11; at < len(pinned) {
+			p.remove(pinned[at])
+			pinned = slices.Delete(pinned, at, at+1)
+		} else {
+			pinned = append(pinned, int64(i*i%13%6))
+			p.add(pinned[len(pinned)-1])
+		}
+		want := len(pinned) > 0 && slices.Min(pinned) < revision
+		if before != nil && !want {
+			<-before // a compaction that waited goes on
+		}
+		if got := p.below(revision) != nil; got != want {
+			t.Fatalf("step %d, pinned %v: below = %v", i, pinned, got)
 		}
 	}
 }
