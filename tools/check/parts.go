@@ -139,11 +139,15 @@ func unit(c *counts, to level) error {
 		return fmt.Errorf("go list: %w", err)
 	}
 	packages := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
-		return strings.HasPrefix(p, "quoin.dev/quoin/e2e") || strings.HasPrefix(p, "quoin.dev/quoin/robustness")
+		return strings.HasPrefix(p, "quoin.dev/quoin/e2e") || strings.HasPrefix(p, "quoin.dev/quoin/robustness") ||
+			to < nightly && slices.Contains(compiling, p)
 	})
 	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(longest, a), slices.Index(longest, b)) })
 	return goTest(c, "", append([]string{noVet}, packages...)...)
 }
+
+// compiling are the packages whose tests compile all binaries again, for minutes. They run only at night.
+var compiling = []string{"quoin.dev/quoin/e2e/platforms", "quoin.dev/quoin/tools/release/assemble", "quoin.dev/quoin/tools/release/modproxy"}
 
 // longest are the packages whose tests wait for minutes. The last one begins first, beside those that need the processors.
 var longest = []string{"quoin.dev/server/embed", "quoin.dev/client", "quoin.dev/server/member"}
@@ -180,8 +184,7 @@ func endToEnd(c *counts, to level) error {
 		return err
 	}
 	others := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
-		// Compiling everything for other platforms takes longer than all other tests here.
-		return p == "quoin.dev/quoin/e2e" || p == console || p == "quoin.dev/quoin/e2e/platforms" && to < nightly
+		return p == "quoin.dev/quoin/e2e" || p == console || to < nightly && slices.Contains(compiling, p)
 	})
 	return goTest(c, "", append([]string{noVet, "-timeout=40m"}, others...)...)
 }
@@ -195,7 +198,7 @@ func interop(c *counts, to level) error {
 	if _, err := os.Stat("e2e/interop/go.mod"); err != nil {
 		return err
 	}
-	args := []string{"-count=1", fmt.Sprint("-parallel=", sideBySide), "-timeout=45m"}
+	args := []string{"-count=1", fmt.Sprint("-parallel=", sideBySide+1), "-timeout=45m"}
 	if to == quick {
 		return goTest(c, "e2e/interop", append(args, "-run=^("+strings.Join(firstLook, "|")+")$", ".")...)
 	}
