@@ -42,9 +42,6 @@ func (b *Budget) Relay(ticket string) *Relay {
 // Ticket returns a name for the relay that clients cannot guess.
 func (r *Relay) Ticket() string { return r.ticket }
 
-// Client returns the account of the HTTP connection.
-func (r *Relay) Client() *Client { return r.client }
-
 // Forward charges a response that the server sends to the gateway.
 func (r *Relay) Forward(bytes int64) {
 	r.Sending(bytes, 0)
