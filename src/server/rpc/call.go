@@ -165,5 +165,5 @@ func (c *callContext) encode(o *outgoing, response any) (bytes int, err error) {
 		c.relay.Forward(int64(bytes))
 		return bytes, nil
 	}
-	return int(o.track(c.hold, buffers)), nil
+	return int(o.track(c.Context, c.hold, buffers)), nil
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"sync/atomic"
 
 	"google.golang.org/grpc/mem"
@@ -21,13 +22,14 @@ type outgoing struct {
 // piece is a buffer that reports itself, and the unreported buffers before it, as sent when it is freed.
 type piece struct {
 	mem.Buffer
-	hold      *budget.Hold
-	bytes     int64
-	extraRefs atomic.Int32
+	hold        *budget.Hold
+	bytes       int64
+	stream      context.Context // set in the last piece only
+	refs, frees atomic.Int32    // calls of Ref and Free
 }
 
 // track charges h with the message and returns its size. It takes ownership of buffers.
-func (o *outgoing) track(h *budget.Hold, buffers mem.BufferSlice) (bytes int64) {
+func (o *outgoing) track(stream context.Context, h *budget.Hold, buffers mem.BufferSlice) (bytes int64) {
 	var unreported, largest int64
 	for i, b := range buffers {
 		unreported += int64(b.Len())
@@ -42,7 +44,7 @@ func (o *outgoing) track(h *budget.Hold, buffers mem.BufferSlice) (bytes int64) 
 		buffers[i] = p
 		bytes, largest, unreported = bytes+unreported, max(largest, unreported), 0
 	}
-	o.buffers = buffers
+	o.buffers, o.last.stream = buffers, stream
 	h.Sending(bytes, largest)
 	return bytes
 }
@@ -55,13 +57,18 @@ func (o *outgoing) MarshalBuffers() (mem.BufferSlice, error) {
 }
 
 // Ref implements mem.Buffer.
-func (p *piece) Ref() { p.extraRefs.Add(1) }
+func (p *piece) Ref() { p.refs.Add(1) }
 
 // Free implements mem.Buffer.
 func (p *piece) Free() {
-	if p.extraRefs.Add(-1) < 0 {
+	switch frees, refs := p.frees.Add(1), p.refs.Load(); {
+	case frees > refs:
 		p.Buffer.Free()
 		p.Buffer = nil // the message outlives its pieces
 		p.hold.Sent(p.bytes)
+	case refs == 1 && p.stream != nil && p.stream.Err() != nil:
+		// SendMsg has queued the message, the connection's writer has not taken it up, and the stream is already reset. The writer
+		// may then drop the message without freeing it.
+		p.hold.Release()
 	}
 }

@@ -1,0 +1,41 @@
+package rpc
+
+import (
+	"context"
+	"testing"
+
+	"google.golang.org/grpc/mem"
+
+	"quoin.dev/server/internal/budget"
+)
+
+func TestResponseIsChargedUntilGRPCIsDoneWithIt(t *testing.T) {
+	// r and f are gRPC's calls of Ref and Free, and c cancels the stream, as its end does too.
+	for steps, wantCharged := range map[string]bool{
+		"rfc":    true,  // queued
+		"rfcrf":  true,  // being written
+		"rrfcf":  true,  // likewise, with a fast writer
+		"rfcrff": false, // written
+		"rfcf":   false, // freed after a reset
+		"rcf":    false, // queued after a reset, and dropped
+		"cf":     false, // not queued
+	} {
+		for _, bytes := range []int{10, 1 << 20} {
+			b, h := budget.New(budget.Options{LimitBytes: 1 << 30}), new(budget.Hold)
+			if err := b.NewClient(nil).Begin(h, budget.Unary, nil); err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			var o outgoing
+			o.track(ctx, h, mem.BufferSlice{make(mem.SliceBuffer, bytes), make(mem.SliceBuffer, bytes)})
+			h.End()
+			buffers, _ := o.MarshalBuffers()
+			for _, step := range steps {
+				map[rune]func(){'r': buffers.Ref, 'f': buffers.Free, 'c': cancel}[step]()
+			}
+			if charged := len(b.Clients()) > 0; charged != wantCharged {
+				t.Errorf("%s, %d bytes: charged = %v", steps, bytes, charged)
+			}
+		}
+	}
+}
