@@ -36,6 +36,7 @@ func TestResponseIsChargedUntilGRPCIsDoneWithIt(t *testing.T) {
 			if charged := len(b.Clients()) > 0; charged != wantCharged {
 				t.Errorf("%s, %d bytes: charged = %v", steps, bytes, charged)
 			}
+			cancel()
 		}
 	}
 }
