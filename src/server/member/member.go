@@ -68,6 +68,11 @@ type Options struct {
 	ForwardConnections int
 	// WALSegmentBytes and PendingBytes let tests lower the size of a WAL segment and of the database's write buffer. 0 is the default.
 	WALSegmentBytes, PendingBytes int64
+	// Repairs records damage and the progress of repairs. It may be shared with later starts of the same member, or be nil.
+	Repairs *RepairTracker
+	// Context cancels a start that waits for peers or downloads a database to repair damage. It has no effect once Start has
+	// returned. nil never cancels.
+	Context context.Context
 }
 
 // Member is a running member.
@@ -89,6 +94,8 @@ type Member struct {
 	log    *raftlog.Log
 	store  *store.Store
 	tokens auth.TokenProvider
+
+	repairs *RepairTracker // may be nil
 
 	// Consensus and peers.
 	node       *raftnode.Node
@@ -132,6 +139,7 @@ func Start(o Options) (*Member, error) {
 		logger:  o.Logger,
 		fatal:   func(err error) { failed.Do(func() { o.Fatal(err) }) },
 		meter:   stats.New(),
+		repairs: o.Repairs,
 		stopper: stopper.New(),
 		ready:   make(chan struct{}),
 		health:  health.New(o.Logger),
