@@ -110,6 +110,8 @@ type Storage struct {
 	ForceNewCluster      bool
 	CorruptCheckTime     time.Duration // 0: off
 	CompactHashCheckTime time.Duration
+	MaxRepairs           uint          // repairs of disk damage in 24 hours; 0: never repair
+	ScrubInterval        time.Duration // between two passes over the database and the WAL; 0: off
 }
 
 // Quota is the effective size limit of the db file in bytes; 0 means no limit.

@@ -14,6 +14,7 @@
 //	--auto-promote-learners               not in etcd; off by default
 //	--max-apply-lag                       not in etcd, which hard-codes the same limit
 //	--memory-budget-bytes                 not in etcd, which does not limit its memory
+//	--max-repairs, --scrub-interval       not in etcd, which does not detect or repair disk damage
 //	--check-config, completion SHELL      not in etcd; command line only, no variable
 //	gateway, grpc-proxy                   rejected: the proxies are a separate program
 //	--auto-compaction-retention           negative values are rejected in every mode (GHSA-pm3m-32r3-7mfh)

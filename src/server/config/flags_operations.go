@@ -37,6 +37,10 @@ func registerOperations(r *registrar, c *Config) {
 			"If the flag is not set, the check runs every 12h, unless a compaction hash check ran in that time.")
 	r.duration(&c.Storage.CompactHashCheckTime, "compact-hash-check-time", time.Minute,
 		"Interval between compaction hash checks (feature gate CompactHashCheck).")
+	r.duration(&c.Storage.ScrubInterval, "scrub-interval", 24*time.Hour,
+		"Interval at which the member verifies its database and WAL on disk in the background. 0 disables the scrub. Not in etcd.")
+	r.uint(&c.Storage.MaxRepairs, "max-repairs", 3,
+		"Maximum repairs of disk damage in 24 hours. After that, the member exits because its disk is bad. 0 disables repair. Not in etcd.")
 }
 
 func registerTuning(r *registrar, c *Config) {

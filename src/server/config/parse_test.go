@@ -59,7 +59,8 @@ func TestNoFlagIsOneMemberOnLocalhost(t *testing.T) {
 
 // quoinFlags are what etcd does not have. Each leaves everything as in etcd by its default.
 var quoinFlags = []string{
-	"auto-promote-learners", "auto-rejoin", "max-apply-lag", "memory-budget-bytes", "audit-log", "audit-log-level", "audit-log-rotation-config-json",
+	"auto-promote-learners", "auto-rejoin", "max-apply-lag", "memory-budget-bytes", "max-repairs", "scrub-interval",
+	"audit-log", "audit-log-level", "audit-log-rotation-config-json",
 }
 
 // A drop-in must know every flag, with its variable and default.
@@ -267,6 +268,7 @@ func TestBadInput(t *testing.T) {
 		{[]string{"--log-outputs", "default,stderr"}, nil, 1, `multi logoutput for \"default\" is not supported yet`},
 		{[]string{"--cors", "bad"}, nil, 2, `invalid value "bad" for flag -cors: URL scheme must be http, https, unix, or unixs: bad`},
 		{[]string{"--compact-hash-check-time=0s", "--feature-gates=CompactHashCheck=true"}, nil, 1, "--compact-hash-check-time must be >0 (set to 0s)"},
+		{[]string{"--scrub-interval=-1s"}, nil, 1, "--scrub-interval must not be negative"},
 		{[]string{"--corrupt-check-time=-1s"}, nil, 1, "--corrupt-check-time must not be negative"},
 		{[]string{"--max-learners=-1"}, nil, 1, "--max-learners must not be negative"},
 		{[]string{"--max-request-bytes=0"}, nil, 1, "--max-request-bytes"},

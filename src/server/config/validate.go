@@ -180,6 +180,7 @@ func (c *Config) validateTiming() error {
 		{"backend-batch-interval", c.Storage.BatchInterval},
 		{"compaction-sleep-interval", c.Compaction.SleepInterval},
 		{"corrupt-check-time", c.Storage.CorruptCheckTime},
+		{"scrub-interval", c.Storage.ScrubInterval},
 		{"grpc-keepalive-min-time", c.GRPC.KeepAliveMinTime},
 		{"grpc-keepalive-interval", c.GRPC.KeepAliveInterval},
 		{"grpc-keepalive-timeout", c.GRPC.KeepAliveTimeout},
