@@ -1,0 +1,232 @@
+// Package aside keeps the files that repairs have replaced, within a space limit, and limits how often a member is repaired.
+//
+// Each repair has one directory in member/damaged, named after its time and kind. The directories are also the record of recent
+// repairs, so they outlive the files in them.
+package aside
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/pkg/damage"
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/storage/backend"
+)
+
+const (
+	// window is the period in which repairs count toward the limit.
+	window = 24 * time.Hour
+	// maxKeptBytes bounds the files of finished repairs. They never take more than the disk has free, either.
+	maxKeptBytes = 2 << 30
+
+	timeLayout = "20060102T150405.000000000Z"
+	// findingFile says what was damaged. finishedFile exists once the member no longer depends on the other files.
+	findingFile, finishedFile = "finding.txt", "finished"
+	dirMode, fileMode         = 0o700, 0o600
+)
+
+// Store is the set-aside files of one member. Its methods may be called from any goroutine.
+type Store struct {
+	path       string
+	maxRepairs uint
+	logger     *zap.Logger
+	keptBytes  int64
+
+	settling sync.Mutex // held, also across I/O, by the methods that may run while the member does
+}
+
+// New returns the Store in a member's directory. It creates nothing. maxRepairs is --max-repairs.
+func New(memberDir string, maxRepairs uint, logger *zap.Logger) *Store {
+	return &Store{path: filepath.Join(memberDir, "damaged"), maxRepairs: maxRepairs, logger: logger, keptBytes: maxKeptBytes}
+}
+
+// Set is the directory of one repair.
+type Set struct {
+	Path  string
+	begun time.Time
+	kind  damage.Kind
+}
+
+// sets lists the repairs, oldest first. It ignores anything else that is in the directory.
+func (s *Store) sets() (list []Set) {
+	entries, _ := os.ReadDir(s.path) // Begin reports a directory that cannot be used
+	for _, e := range entries {
+		stamp, kind, _ := strings.Cut(e.Name(), "-")
+		if begun, err := time.Parse(timeLayout, stamp); err == nil && e.IsDir() {
+			list = append(list, Set{filepath.Join(s.path, e.Name()), begun, damage.Kind(kind)})
+		}
+	}
+	return list
+}
+
+func (s Set) finished() bool {
+	_, err := os.Stat(filepath.Join(s.Path, finishedFile))
+	return err == nil
+}
+
+// recent tolerates a clock that was set back.
+func (s Set) recent() bool { return time.Since(s.begun).Abs() < window }
+
+// Admit returns nil if --max-repairs allows another repair. Otherwise it returns e with the reason before its next step.
+func (s *Store) Admit(e *damage.Error) error {
+	repairs := uint(0)
+	for _, set := range s.sets() {
+		if set.recent() && set.finished() {
+			repairs++
+		}
+	}
+	if repairs < s.maxRepairs {
+		return nil
+	}
+	reason := "Automatic repair is off because --max-repairs is 0"
+	if s.maxRepairs > 0 {
+		reason = fmt.Sprintf("The disk is probably bad: the repairs of the last 24 hours (see %s) have reached --max-repairs=%d. "+
+			"Replace the disk, or raise the limit", s.path, s.maxRepairs)
+	}
+	refused := *e
+	refused.NextStep = strings.TrimSuffix(reason+". "+e.NextStep, ". ")
+	return &refused
+}
+
+// Begin returns the directory for a repair. A repair that was interrupted continues in its own, and so counts once.
+func (s *Store) Begin(kind damage.Kind, finding string) (Set, error) {
+	sets, begun := s.sets(), time.Now().UTC()
+	for _, set := range sets {
+		if set.kind == kind && !set.finished() {
+			return set, nil
+		}
+		if set.begun.Equal(begun) {
+			begun = begun.Add(time.Nanosecond)
+		}
+	}
+	set := Set{filepath.Join(s.path, begun.Format(timeLayout)+"-"+string(kind)), begun, kind}
+	err := vfs.MkdirAll(vfs.OS(), set.Path, dirMode)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(set.Path, findingFile), []byte(finding+"\n"), fileMode)
+	}
+	if err != nil {
+		return Set{}, fmt.Errorf("member: create a directory for damaged files: %w", err)
+	}
+	return set, nil
+}
+
+// Finish counts the repair, and allows its files to be deleted.
+func (s Set) Finish() error {
+	if err := os.WriteFile(filepath.Join(s.Path, finishedFile), nil, fileMode); err != nil {
+		return fmt.Errorf("member: record a repair: %w", err)
+	}
+	return vfs.OS().SyncDir(s.Path)
+}
+
+// Segments sets aside WAL segments that the member no longer needs, and counts that as a repair. paths must be the oldest segments,
+// in order, so that a crash leaves no gap. It does not check the limit; Admit does.
+func (s *Store) Segments(e *damage.Error, fsys vfs.FS, paths ...string) error {
+	s.settling.Lock()
+	defer s.settling.Unlock()
+	set, err := s.Begin(damage.WAL, e.Finding())
+	if err != nil {
+		return err
+	}
+	if err := set.Move(fsys, paths...); err != nil {
+		return err
+	}
+	s.logger.Warn("moved damaged WAL segments that are no longer needed aside; check the disk",
+		zap.String("finding", e.Finding()), zap.String("dir", set.Path))
+	if err := set.Finish(); err != nil {
+		return err
+	}
+	s.prune(s.limit())
+	return nil
+}
+
+// Settle finishes all repairs and applies the space limit. Call it once the member is part of a quorum.
+func (s *Store) Settle() {
+	s.settling.Lock()
+	defer s.settling.Unlock()
+	sets := s.sets()
+	for _, set := range sets {
+		if set.finished() {
+			continue
+		}
+		if err := set.Finish(); err != nil {
+			s.logger.Warn("failed to record a repair", zap.Error(err))
+		}
+	}
+	if len(sets) > 0 {
+		s.prune(s.limit())
+	}
+}
+
+// MakeRoom returns an error unless the disk has the given free space. If necessary it deletes the files of finished repairs.
+func (s *Store) MakeRoom(bytes int64) error {
+	dir := filepath.Dir(s.path)
+	free, err := backend.FreeBytes(dir)
+	if err == nil && free < bytes {
+		s.prune(0)
+		free, err = backend.FreeBytes(dir)
+	}
+	if err == nil && free < bytes { // where the space is unknown, a write will tell
+		return fmt.Errorf("the repair needs %d free bytes in %s, but there are %d", bytes, dir, free)
+	}
+	return nil
+}
+
+func (s *Store) limit() int64 {
+	if free, err := backend.FreeBytes(s.path); err == nil {
+		return min(s.keptBytes, free)
+	}
+	return s.keptBytes
+}
+
+// prune keeps the files of the newest finished repairs that fit in limitBytes.
+func (s *Store) prune(limitBytes int64) {
+	for _, set := range slices.Backward(s.sets()) {
+		if !set.finished() {
+			continue
+		}
+		paths, bytes := set.files()
+		if len(paths) > 0 && bytes <= limitBytes {
+			limitBytes -= bytes
+			continue
+		}
+		if err := set.remove(paths); err != nil {
+			s.logger.Warn("failed to delete the damaged files of a finished repair", zap.Error(err))
+		} else if len(paths) > 0 {
+			s.logger.Info("deleted the damaged files of a finished repair", zap.String("dir", set.Path), zap.Int64("bytes", bytes))
+		}
+	}
+}
+
+// files lists what was set aside.
+func (s Set) files() (paths []string, bytes int64) {
+	entries, _ := os.ReadDir(s.Path)
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && e.Name() != findingFile && e.Name() != finishedFile {
+			paths, bytes = append(paths, filepath.Join(s.Path, e.Name())), bytes+info.Size()
+		}
+	}
+	return paths, bytes
+}
+
+// remove deletes files, and the whole directory once it no longer counts.
+func (s Set) remove(paths []string) (err error) {
+	if !s.recent() {
+		return os.RemoveAll(s.Path)
+	}
+	for _, path := range paths {
+		if failed := os.Remove(path); !errors.Is(failed, fs.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
