@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
 
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/client/internal/balance"
 	"quoin.dev/client/internal/endpoint"
 	"quoin.dev/pkg/vtcodec"
@@ -46,6 +47,7 @@ const (
 
 func (c *Client) connect(to *balance.Endpoints) (*grpc.ClientConn, error) {
 	opts := []grpc.DialOption{
+		grpc.WithUserAgent(rpctypes.UserAgent),
 		grpc.WithResolvers(to),
 		grpc.WithContextDialer(dial),
 		grpc.WithTransportCredentials(balance.NewCredentials(to, c.tlsSettings())),

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -63,7 +64,7 @@ func (t *retrier) shouldRetry(err error, readOnly bool) bool {
 		if !t.refreshes.allow(err) || t.c.refreshToken(t.ctx, t.token) != nil {
 			return false
 		}
-	case refusedByLearner(err):
+	case refusedByLearner(err), !readOnly && refusedForRepair(err):
 		if others := t.c.otherEndpoints(); others == 0 || attempt >= learnerRounds*(others+1) || !t.c.waitBackoff(t.ctx, attempt) {
 			return false
 		}
@@ -118,6 +119,11 @@ const learnerRounds = 6
 // refusedByLearner reports whether a learner rejected the request without executing it.
 func refusedByLearner(err error) bool {
 	return rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner)
+}
+
+// refusedForRepair reports whether a member that is repairing its files rejected the request without executing it.
+func refusedForRepair(err error) bool {
+	return status.Code(err) == codes.Unavailable && strings.HasPrefix(rpctypes.ErrorDesc(err), rpctypes.RepairingText)
 }
 
 // otherEndpoints returns the number of endpoints other than the one that was tried.

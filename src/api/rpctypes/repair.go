@@ -1,0 +1,8 @@
+package rpctypes
+
+// RepairingText begins the message of the Unavailable error with which a quoin member rejects requests while it repairs disk damage.
+// The progress of the repair follows. The request was not executed, so a client may send it to another member.
+const RepairingText = "etcdserver: this member is repairing disk damage"
+
+// UserAgent begins the user agent of quoin's Go client.
+const UserAgent = "quoin-client"
