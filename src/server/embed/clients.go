@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/metrics"
@@ -62,6 +63,7 @@ func (s *Server) openClients() (err error) {
 	s.grpc = rpc.NewServer(s.Member, options)
 	s.web.metrics = metrics.Handler(metrics.Options{
 		Config: s.cfg, Member: s.Member, Calls: calls, Checks: &s.checks, Audit: s.audits, Certificates: s.certificates, Connections: s.limits.stats,
+		Repairs: s.repairs,
 	})
 	if s.cfg.HTTP.EnableGateway {
 		s.web.gateway, err = gateway.New(s.grpc, gateway.Options{
@@ -76,6 +78,7 @@ func (s *Server) openClients() (err error) {
 	if err != nil {
 		return fmt.Errorf("embed: %w", err)
 	}
+	s.closeStandIn()
 	s.serve(s.memory, s.grpc.Serve)
 	apart := len(s.clients.http) > 0
 	s.servePorts(s.clients.grpc, oneport.Options{NoHTTP: apart}, orGRPC(s.grpc, handler))
@@ -93,58 +96,72 @@ func (s *Server) openClients() (err error) {
 
 // servePorts serves a group of listeners with the same protocols.
 func (s *Server) servePorts(listeners []net.Listener, speak oneport.Options, handler http.Handler) {
-	server := oneport.NewHTTPServer(handler, s.cfg.Limits.MaxConcurrentStreams)
+	server := s.newHTTPServer(&s.web, handler)
 	account(server, s.Member.Budget())
-	server.ErrorLog = zap.NewStdLog(s.logger)
-	s.web.servers = append(s.web.servers, server)
-	speak.Logger = s.logger
 	for _, l := range listeners {
-		port := oneport.New(l, speak)
-		s.web.ports = append(s.web.ports, port)
-		s.serve(port.GRPC, s.grpc.Serve)
-		s.serve(port.HTTP, server.Serve)
+		s.servePort(&s.web, l, speak, s.grpc, server)
 		s.logger.Info("serving client traffic", zap.Stringer("address", l.Addr()),
 			zap.Bool("grpc", !speak.NoGRPC), zap.Bool("http", !speak.NoHTTP))
 	}
 }
 
-// stopClients gives in-flight requests stopTimeout to finish. The listeners are already closed.
-func (s *Server) stopClients() {
-	for _, port := range s.web.ports {
+// newHTTPServer adds a server to w.
+func (s *Server) newHTTPServer(w *web, handler http.Handler) *http.Server {
+	server := oneport.NewHTTPServer(handler, s.cfg.Limits.MaxConcurrentStreams)
+	server.ErrorLog = zap.NewStdLog(s.logger)
+	w.servers = append(w.servers, server)
+	return server
+}
+
+// servePort adds a port to w, and serves it.
+func (s *Server) servePort(w *web, l net.Listener, speak oneport.Options, grpcServer *grpc.Server, httpServer *http.Server) {
+	speak.Logger = s.logger
+	port := oneport.New(l, speak)
+	w.ports = append(w.ports, port)
+	s.serve(port.GRPC, grpcServer.Serve)
+	s.serve(port.HTTP, httpServer.Serve)
+}
+
+func (w *web) closePorts() {
+	for _, port := range w.ports {
 		_ = port.Close()
 	}
+}
+
+// stop gives in-flight requests stopTimeout to finish. The ports are already closed. grpcServer may be nil.
+func (w *web) stop(grpcServer *grpc.Server) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	var stopping sync.WaitGroup
-	if s.grpc != nil {
-		stopping.Go(func() { s.stopGRPC(ctx) })
+	if grpcServer != nil {
+		stopping.Go(func() { w.stopGRPC(ctx, grpcServer) })
 	}
-	for _, server := range s.web.servers {
+	for _, server := range w.servers {
 		if server.Shutdown(ctx) != nil {
 			_ = server.Close()
 		}
 	}
-	if s.web.gateway != nil {
-		s.web.gateway.Close()
+	if w.gateway != nil {
+		w.gateway.Close()
 	}
 	stopping.Wait()
 }
 
 // stopGRPC stops the gRPC server gracefully, and forcibly once ctx is done.
-func (s *Server) stopGRPC(ctx context.Context) {
+func (w *web) stopGRPC(ctx context.Context, server *grpc.Server) {
 	stopped := make(chan struct{})
 	go func() {
-		s.grpc.GracefulStop()
+		server.GracefulStop()
 		close(stopped)
 	}()
 	select {
 	case <-stopped:
 	case <-ctx.Done():
 		// A client in the middle of its HTTP/2 handshake would block Stop until the handshake times out.
-		for _, port := range s.web.ports {
+		for _, port := range w.ports {
 			port.GRPC.Cut()
 		}
-		s.grpc.Stop()
+		server.Stop()
 		<-stopped
 	}
 }

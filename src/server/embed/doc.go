@@ -12,6 +12,13 @@
 // A program may run many servers, of one cluster or of several, as long as each has a data directory of its own. Nothing is
 // global. A member reports a fatal error through Failed and does not exit the process.
 //
+// # Disk damage
+//
+// A member that finds its database damaged rejects requests, gives up leadership, and reports an error for which damage.As of
+// package quoin.dev/pkg/damage is not nil. It does not restart itself. Call Stop and then Start again, or exit and let a supervisor do
+// that: a start repairs the files from the other members. It blocks until they can help, or until Options.Context ends. A
+// single-member cluster fails to start instead, with an error that names the file and the `quoinutl salvage` command.
+//
 // # Programs written for etcd
 //
 // StartEtcd, Config, Etcd and related names match go.etcd.io/etcd/server/v3/embed, so that a

@@ -1,6 +1,7 @@
 package embed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,8 @@ type Server struct {
 	clients   clientListeners
 	limits    *limiters
 	web       web
+	repairs   *member.RepairTracker
+	standIn   *standIn     // nil unless a repair keeps the member from serving; owned by start, then serveClients, then Stop
 	userMux   http.Handler // serves the paths that the member does not reserve
 	// grpcOptions and services come from the embedding program.
 	grpcOptions []grpc.ServerOption
@@ -97,11 +100,15 @@ type Options struct {
 	Services func(*grpc.Server)
 	// FS holds the write-ahead log; nil means the OS file system. It allows disk fault injection.
 	FS vfs.FS
+	// Repairs records disk damage and its repair, for the metrics. Pass the same one to each start of a member. It may be nil.
+	Repairs *member.RepairTracker
+	// Context cancels a start that repairs disk damage, which otherwise waits until the peers can help. It may be nil.
+	Context context.Context
 }
 
 // Start starts a member. logger may be nil. Startup can be slow when the WAL is large or a joining member has to query its peers.
-// Start returns once the member is running; Serving signals when it serves clients. After an error nothing is left running. The
-// caller must not modify cfg afterwards.
+// If files are damaged, Start repairs them from the peers, and waits for those if it must. Start returns once the member is running;
+// Serving signals when it serves clients. After an error nothing is left running. The caller must not modify cfg afterwards.
 func Start(cfg *config.Config, logger *zap.Logger) (*Server, error) {
 	return StartWith(cfg, Options{Logger: logger})
 }
@@ -116,6 +123,7 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 	}
 	s := &Server{
 		fs:          o.FS,
+		repairs:     cmp.Or(o.Repairs, new(member.RepairTracker)),
 		cfg:         cfg,
 		logger:      o.Logger,
 		inherited:   &inheritedSockets{open: o.Sockets},
@@ -128,7 +136,8 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 		serving:     make(chan struct{}),
 		clientLoop:  make(chan struct{}),
 	}
-	if err := s.start(o.Handlers); err != nil {
+	if err := s.start(o); err != nil {
+		s.closeStandIn()
 		if s.peer != nil {
 			_ = s.peer.Close()
 		}
@@ -143,9 +152,9 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 	return s, nil
 }
 
-func (s *Server) start(handlers map[string]http.Handler) error {
+func (s *Server) start(o Options) error {
 	var err error
-	if s.userMux, err = newUserMux(handlers); err != nil {
+	if s.userMux, err = newUserMux(o.Handlers); err != nil {
 		return err
 	}
 	memory := memlimit.Detect(s.cfg.Limits.MemoryBudgetBytes)
@@ -171,9 +180,9 @@ func (s *Server) start(handlers map[string]http.Handler) error {
 		}
 	}
 	s.servePeers()
-	s.Member, err = member.Start(member.Options{
+	err = s.startMember(member.Options{
 		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs,
-		MemoryBytes: memory.Bytes, ForwardConnections: s.limits.forwards,
+		MemoryBytes: memory.Bytes, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context,
 	})
 	if err != nil {
 		return err
@@ -187,7 +196,7 @@ func (s *Server) start(handlers map[string]http.Handler) error {
 }
 
 // Failed delivers the member's fatal error, once. All acknowledged writes are on disk, and the member acknowledges no more. A
-// program that keeps running must call Stop.
+// program that keeps running must call Stop. If damage.As finds disk damage in the error, the next Start repairs it.
 func (s *Server) Failed() <-chan error { return s.failed }
 
 // Serving is closed once the member serves clients. That happens when it has joined its cluster, or after 5 s, when it starts
@@ -308,7 +317,9 @@ func (s *Server) Stop() {
 		_ = s.memory.Close()
 		s.clients.close()
 		<-s.clientLoop
-		s.stopClients()
+		s.closeStandIn()
+		s.web.closePorts()
+		s.web.stop(s.grpc)
 		s.Member.Stop()
 		s.stopTracing()
 		_ = s.peer.Close()

@@ -94,6 +94,32 @@ func (g *Gate) Accept() (net.Conn, error) {
 	}
 }
 
+// Borrow returns a listener that accepts the Gate's connections. Closing it leaves the Gate open, for the next server.
+func (g *Gate) Borrow() net.Listener { return &borrowed{Gate: g, returned: make(chan struct{})} }
+
+type borrowed struct {
+	*Gate
+	once     sync.Once
+	returned chan struct{}
+}
+
+// Accept implements net.Listener.
+func (b *borrowed) Accept() (net.Conn, error) {
+	select {
+	case conn := <-b.admitted:
+		return conn, nil
+	case <-b.closed:
+	case <-b.returned:
+	}
+	return nil, net.ErrClosed
+}
+
+// Close implements net.Listener.
+func (b *borrowed) Close() error {
+	b.once.Do(func() { close(b.returned) })
+	return nil
+}
+
 // Close closes the listener and all pending connections, and waits for the gate's goroutines to exit.
 func (g *Gate) Close() error {
 	err := g.Listener.Close()

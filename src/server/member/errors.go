@@ -32,6 +32,8 @@ var (
 var (
 	// ErrDiskStalled means that a disk write took longer than an election timeout. It clears when the disk has recovered.
 	ErrDiskStalled = health.ErrDiskStalled
+	// ErrDamaged means that this member found damage in its files and has reported it as fatal. Its next start repairs them.
+	ErrDamaged = health.ErrDamaged
 	// ErrDiffers means that this member's data differs from its peers'. Disarming the alarm or installing a snapshot clears it.
 	ErrDiffers = corrupt.ErrDiffers
 	// ErrOtherCluster means that there is no leader because voters belong to another cluster. An election clears it.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"quoin.dev/pkg/damage"
+
 	"quoin.dev/server/apply"
 	"quoin.dev/storage/mvcc"
 )
@@ -21,8 +23,11 @@ func (m *Member) WhileTrusted(ctx context.Context) (context.Context, context.Can
 }
 
 // NotFounded returns an error while this member must not serve keys, because it is not known to hold its cluster's data:
-// ErrOtherCluster, ErrRejoining, ErrDiverged or ErrUnconfirmed.
+// ErrDamaged, ErrOtherCluster, ErrRejoining, ErrDiverged or ErrUnconfirmed.
 func (m *Member) NotFounded() error {
+	if m.health.Damaged() {
+		return ErrDamaged
+	}
 	if err := m.fence.Refusal(); err != nil {
 		return err
 	}
@@ -44,12 +49,16 @@ func (m *Member) Probe(ctx context.Context, bound time.Duration) error {
 // probedKey is the key that probes read. It need not exist.
 const probedKey = "health"
 
-// ReadLocal performs a serializable read. Error: ErrStopped.
+// ReadLocal performs a serializable read. Errors: ErrStopped, ErrDamaged.
 func (m *Member) ReadLocal(ctx context.Context) error {
-	return m.View(func(s *apply.State) error {
+	err := m.View(func(s *apply.State) error {
 		_, err := s.KV.Range(ctx, []byte(probedKey), nil, mvcc.RangeOptions{}, func([]byte) error { return nil })
 		return err
 	})
+	if damage.As(err) != nil {
+		return ErrDamaged // probes are not authenticated, and the finding names a file
+	}
+	return err
 }
 
 // ReadLatest performs a linearizable read. Errors: ErrTimeout, ErrStopped and that of ctx.

@@ -21,6 +21,7 @@ import (
 	"quoin.dev/server/internal/access"
 	"quoin.dev/server/internal/addrcheck"
 	"quoin.dev/server/internal/applier"
+	"quoin.dev/server/internal/aside"
 	"quoin.dev/server/internal/budget"
 	"quoin.dev/server/internal/clustercheck"
 	"quoin.dev/server/internal/clusterversion"
@@ -96,6 +97,7 @@ type Member struct {
 	tokens auth.TokenProvider
 
 	repairs *RepairTracker // may be nil
+	aside   *aside.Store
 
 	// Consensus and peers.
 	node       *raftnode.Node
@@ -137,15 +139,21 @@ func Start(o Options) (*Member, error) {
 	m := &Member{
 		cfg:     o.Config,
 		logger:  o.Logger,
-		fatal:   func(err error) { failed.Do(func() { o.Fatal(err) }) },
 		meter:   stats.New(),
 		repairs: o.Repairs,
+		aside:   aside.New(o.Config.MemberDir(), o.Config.Storage.MaxRepairs, o.Logger),
 		stopper: stopper.New(),
 		ready:   make(chan struct{}),
 		health:  health.New(o.Logger),
 		tracker: leadership.NewTracker(o.Logger, o.Config.Raft.ElectionTimeout),
 
 		confirmation: confirmation{compared: make(chan struct{}), decided: make(chan struct{})},
+	}
+	m.fatal = func(err error) {
+		failed.Do(func() {
+			m.noteDamage(err)
+			o.Fatal(err)
+		})
 	}
 	o.Resolver = cmp.Or(o.Resolver, net.DefaultResolver)
 	if err := m.wire(o); err != nil {

@@ -28,9 +28,11 @@ const maxScrapes = 8
 // Options are the sources of the metrics. All are required unless noted otherwise.
 type Options struct {
 	Config *config.Config
-	Member *member.Member
-	Calls  *rpc.Meter
-	Checks *Checks
+	// Member and Calls are nil while a repair keeps the member from starting.
+	Member  *member.Member
+	Calls   *rpc.Meter
+	Repairs *member.RepairTracker // may be nil
+	Checks  *Checks
 	// Certificates lists the certificates, CAs and CRLs in use. It is nil if the ports use none.
 	Certificates func() []Certificate
 	Audit        *audit.Log // may be nil
@@ -47,12 +49,19 @@ func Handler(o Options) http.Handler {
 	r.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		newConstants(o.Config, o.Member.ID()),
 		files{},
-		&memberCollector{m: o.Member, audits: o.Audit, connections: o.Connections},
-		newCalls(o.Calls),
+		repairCollector{o.Repairs, o.Config.Storage.ScrubInterval},
 		o.Checks,
 	)
+	if o.Member == nil {
+		r.MustRegister(absentMember{})
+	} else {
+		r.MustRegister(
+			newConstants(o.Config, o.Member.ID()),
+			&memberCollector{m: o.Member, audits: o.Audit, connections: o.Connections},
+			newCalls(o.Calls),
+		)
+	}
 	if o.Certificates != nil {
 		r.MustRegister(certificates(o.Certificates))
 	}

@@ -40,7 +40,7 @@ var kinds = map[prometheus.ValueType]string{
 }
 
 func families() (all []*family) {
-	for _, c := range []catalog{memberFamilies, storageFamilies, networkFamilies, quoinFamilies, callFamilies, checkFamilies, constantFamilies, fileFamilies, certificateFamilies} {
+	for _, c := range []catalog{memberFamilies, storageFamilies, networkFamilies, quoinFamilies, callFamilies, checkFamilies, constantFamilies, fileFamilies, certificateFamilies, repairFamilies} {
 		all = append(all, c...)
 	}
 	return all
@@ -73,7 +73,7 @@ func TestNamesAreEtcds(t *testing.T) {
 // Our own follow the conventions of Prometheus: only counters end in _total, and units are base units.
 func TestOwnNames(t *testing.T) {
 	plain := regexp.MustCompile(`^quoin_[a-z]+(_[a-z]+)*$`)
-	for _, f := range slices.Concat(quoinFamilies, certificateFamilies) {
+	for _, f := range slices.Concat(quoinFamilies, certificateFamilies, repairFamilies) {
 		if !plain.MatchString(f.name) {
 			t.Errorf("%s is not a name of ours", f.name)
 		}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
@@ -78,10 +79,17 @@ var wireErrors = []struct{ from, to error }{
 // notEnoughStarted is returned with code Unknown, although the published API declares another code.
 var notEnoughStarted = status.Error(codes.Unknown, member.ErrNotEnoughStarted.Error())
 
+// errDamaged hides the finding, which names a file. Clients repeat a read on another member. A write may have been committed, so this
+// must not be one of the errors that they take for a rejection.
+var errDamaged = status.Error(codes.Unavailable, member.ErrDamaged.Error())
+
 // toWire translates an error for the client; one that has a gRPC status already keeps it.
 func toWire(err error) error {
 	if err == nil {
 		return nil
+	}
+	if damage.As(err) != nil || errors.Is(err, member.ErrDamaged) {
+		return errDamaged
 	}
 	for _, w := range wireErrors {
 		if errors.Is(err, w.from) {

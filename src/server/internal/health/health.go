@@ -3,6 +3,7 @@ package health
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,12 +13,16 @@ import (
 	"quoin.dev/server/corrupt"
 )
 
+// ErrDamaged means that the member found damage in its files, and is about to stop.
+var ErrDamaged = errors.New("etcdserver: this member found disk damage and is stopping; use another endpoint")
+
 // State is the health of one member.
 type State struct {
 	logger *zap.Logger
 
 	trustMu sync.Mutex // serializes SetCorrupt; taken before mu
 	trust   atomic.Pointer[trust]
+	damaged atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	reasons []error
@@ -110,3 +115,12 @@ func (h *State) SetCorrupt(corrupted bool) {
 	}
 	h.report(corrupt.ErrDiffers, corrupted)
 }
+
+// SetDamaged takes the member out of service until it stops.
+func (h *State) SetDamaged() {
+	h.damaged.Store(true)
+	h.Set(ErrDamaged, true)
+}
+
+// Damaged reports whether SetDamaged was called. It takes no lock.
+func (h *State) Damaged() bool { return h.damaged.Load() }

@@ -56,7 +56,7 @@ func (m *Monitor) Run() {
 		}
 		// The node handles a stalled WAL itself. It may lead again as soon as the stall ends: otherwise a cluster whose disks
 		// all stalled would stay without a leader.
-		m.Node.SetUnfit(committing || m.Health.Trusted() != nil)
+		m.Node.SetUnfit(committing || m.Health.Trusted() != nil || m.Health.Damaged())
 		stalled := !lastStall.IsZero() && now.Sub(lastStall) < timeout
 		if m.Health.report(ErrDiskStalled, stalled) && stalled {
 			m.Stalls.Inc()

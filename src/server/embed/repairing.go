@@ -1,0 +1,109 @@
+package embed
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/gate"
+	"quoin.dev/server/member"
+	"quoin.dev/server/metrics"
+	"quoin.dev/server/oneport"
+	"quoin.dev/server/probe"
+	"quoin.dev/server/rpc"
+	"quoin.dev/server/webguard"
+)
+
+// repairPoll is how soon the ports respond after a start has found damage.
+const repairPoll = 50 * time.Millisecond
+
+// standIn responds on the client and metrics ports from the beginning of a repair until the member serves them. In an ordinary start
+// connections just wait. But a repair can take long, and probes, clients and operators need to know.
+type standIn struct {
+	web
+	grpc *grpc.Server
+}
+
+// startMember calls member.Start, and opens the stand-in if a repair begins meanwhile.
+func (s *Server) startMember(o member.Options) (err error) {
+	started := make(chan struct{})
+	opened := make(chan error, 1)
+	go func() {
+		ticker := time.NewTicker(repairPoll)
+		defer ticker.Stop()
+		for s.repairs.Status().Current == nil {
+			select {
+			case <-ticker.C:
+			case <-started:
+				opened <- nil
+				return
+			}
+		}
+		opened <- s.openStandIn()
+	}()
+	s.Member, err = member.Start(o)
+	close(started)
+	if err := <-opened; err != nil {
+		s.logger.Warn("failed to serve health checks during the repair", zap.Error(err))
+	}
+	return err
+}
+
+func (s *Server) openStandIn() error {
+	reason := func() error { return member.Repairing(s.repairs.Status().Current) }
+	mux := http.NewServeMux()
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusServiceUnavailable)
+		_ = json.NewEncoder(w).Encode(map[string]any{"code": codes.Unavailable, "message": reason().Error()}) // as the gateway does
+	})
+	probe.Register(mux, repairingMember{reason}, &s.checks)
+	mux.Handle("/metrics", metrics.Handler(metrics.Options{Config: s.cfg, Repairs: s.repairs, Checks: &s.checks, Certificates: s.certificates}))
+	guarded, err := webguard.New(webguard.Options{Origins: s.cfg.HTTP.CORS, Hosts: s.cfg.HTTP.HostWhitelist}, mux)
+	if err != nil {
+		return fmt.Errorf("embed: %w", err)
+	}
+	in := &standIn{grpc: rpc.NewRepairingServer(reason, rpc.Options{KeepAliveMinTime: s.cfg.GRPC.KeepAliveMinTime})}
+	serve := func(listeners []net.Listener, speak oneport.Options, handler http.Handler) {
+		server := s.newHTTPServer(&in.web, handler)
+		for _, l := range listeners {
+			s.servePort(&in.web, l.(*gate.Gate).Borrow(), speak, in.grpc, server)
+		}
+	}
+	serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0}, orGRPC(in.grpc, guarded))
+	serve(s.clients.http, oneport.Options{NoGRPC: true}, guarded)
+	serve(s.clients.metrics, oneport.Options{NoGRPC: true}, mux)
+	s.standIn = in
+	return nil
+}
+
+// closeStandIn gives the listeners back, and makes the stand-in's clients reconnect.
+func (s *Server) closeStandIn() {
+	if in := s.standIn; in != nil {
+		s.standIn = nil
+		in.closePorts()
+		s.loops.Go(func() { in.stop(in.grpc) })
+	}
+}
+
+// repairingMember is alive, so that no supervisor interrupts the repair. Every other check fails with the reason.
+type repairingMember struct{ reason func() error }
+
+func (repairingMember) ReadLocal(context.Context) error      { return nil }
+func (r repairingMember) ReadLatest(context.Context) error   { return r.reason() }
+func (r repairingMember) Health() ([]error, <-chan struct{}) { return []error{r.reason()}, nil }
+func (repairingMember) Alarms() []*pb.AlarmMember            { return nil }
+func (repairingMember) IsLearner() bool                      { return false }
+func (repairingMember) Trusted() error                       { return nil }
+
+// HasLeader is true because /health gives only its first reason, and a missing leader would hide the repair.
+func (repairingMember) HasLeader() bool { return true }

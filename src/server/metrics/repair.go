@@ -1,0 +1,70 @@
+package metrics
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"quoin.dev/pkg/damage"
+
+	"quoin.dev/server/internal/repair"
+)
+
+// Metrics of disk damage. They outlast the restart of the member that a repair takes.
+var (
+	repairFamilies catalog
+
+	damageFound = repairFamilies.counter("quoin_damage_found_total",
+		"Total number of times that this process found damaged files. The label kind is database or wal.", "kind")
+	repairsDone = repairFamilies.counter("quoin_repairs_total",
+		"Total number of repairs of damaged files that this process completed. The label kind is database or wal.", "kind")
+	repairPhase = repairFamilies.gauge("quoin_repair_phase",
+		"1 while a repair is in the phase in the label, otherwise 0. The label phase is waiting, downloading, verifying, installing or "+
+			"rejoining.", "phase")
+	repairDoneBytes = repairFamilies.gauge("quoin_repair_downloaded_bytes",
+		"Bytes of a peer's database that the current repair has downloaded.")
+	repairSizeBytes = repairFamilies.gauge("quoin_repair_size_bytes",
+		"Size in bytes of the database that the current repair downloads, or 0.")
+	scrubbedAt = repairFamilies.gauge("quoin_scrub_last_success_timestamp_seconds",
+		"Unix time at which this process last verified all files of a kind on disk, or 0 if it has not yet. The label kind is database "+
+			"or wal.", "kind")
+	scrubInterval = repairFamilies.gauge("quoin_scrub_interval_seconds",
+		"The value of --scrub-interval in seconds; 0 if the scrub is disabled.")
+)
+
+// repairCollector reports damage, repairs and scrubs.
+type repairCollector struct {
+	tracker  *repair.Tracker
+	interval time.Duration
+}
+
+// Describe implements prometheus.Collector.
+func (repairCollector) Describe(ch chan<- *prometheus.Desc) { repairFamilies.describe(ch) }
+
+// Collect implements prometheus.Collector.
+func (c repairCollector) Collect(ch chan<- prometheus.Metric) {
+	o, s := emitter(ch), c.tracker.Status()
+	for _, kind := range []damage.Kind{damage.Database, damage.WAL} {
+		o.count(damageFound, s.Found[kind], string(kind))
+		o.count(repairsDone, s.Repaired[kind], string(kind))
+		o.put(scrubbedAt, float64(max(s.Scrubbed[kind].Unix(), 0)), string(kind))
+	}
+	now := cmp.Or(s.Current, new(repair.Progress))
+	for _, phase := range []repair.Phase{repair.Waiting, repair.Downloading, repair.Verifying, repair.Installing, repair.Rejoining} {
+		o.boolean(repairPhase, now.Phase == phase, string(phase))
+	}
+	o.put(repairDoneBytes, float64(now.DoneBytes))
+	o.put(repairSizeBytes, float64(now.TotalBytes))
+	o.put(scrubInterval, c.interval.Seconds())
+}
+
+// absentMember reports a member that does not run yet as one without a leader. Alerts for etcd rely on that metric, since the
+// scrape itself succeeds.
+type absentMember struct{}
+
+// Describe implements prometheus.Collector.
+func (absentMember) Describe(ch chan<- *prometheus.Desc) { ch <- hasLeader.desc }
+
+// Collect implements prometheus.Collector.
+func (absentMember) Collect(ch chan<- prometheus.Metric) { emitter(ch).put(hasLeader, 0) }
