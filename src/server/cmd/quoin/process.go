@@ -1,0 +1,222 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/pkg/damage"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/embed"
+	"quoin.dev/server/member"
+	"quoin.dev/server/systemd"
+)
+
+const (
+	// stopTimeout bounds a graceful shutdown. Supervisors and scripts expect the process to exit within 1.5 s.
+	stopTimeout = 1400 * time.Millisecond
+	// damagedStopTimeout bounds the shutdown before a repair. A disk that fails may also hang.
+	damagedStopTimeout = 30 * time.Second
+	// restartWindow is the period to which --max-repairs applies.
+	restartWindow = 24 * time.Hour
+)
+
+// process runs a member. If the member finds damage, the process stops it and starts it again, because a start repairs damage.
+type process struct {
+	cfg     *config.Config
+	log     *zap.Logger
+	signals <-chan os.Signal
+	manager *systemd.Manager
+	sockets []net.Listener // from socket activation; each start gets duplicates
+
+	repairs  member.RepairTracker
+	running  atomic.Pointer[member.Member] // nil during a start, and from damage until the next start
+	restarts []time.Time                   // within restartWindow
+}
+
+// run runs the member until it stops for good, and returns the exit code.
+func (p *process) run(ctx context.Context) int {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go p.manager.Watchdog(ctx, p.probe)
+	go p.manager.Report(ctx, p.condition)
+	for {
+		server, err := p.start(ctx)
+		if err != nil {
+			p.log.Error("failed to start", zap.Error(err))
+			return exitFailed
+		}
+		if server == nil {
+			return exitStopped
+		}
+		failure := p.serve(ctx, server)
+		if failure == nil {
+			cancel()
+			p.manager.Stopping()
+			return p.shutDown(server.Stop)
+		}
+		if damage.As(failure) == nil {
+			// The disk may have failed, so exit without writing or acknowledging anything more.
+			p.log.Error("fatal error; exiting", zap.Error(failure))
+			return exitFailed
+		}
+		if code, again := p.prepareRepair(server, failure); !again {
+			return code
+		}
+	}
+}
+
+// probe is the watchdog's check. A repair counts as alive: a restart would only make it start over.
+func (p *process) probe(ctx context.Context, bound time.Duration) error {
+	if m := p.running.Load(); m != nil {
+		return m.Probe(ctx, bound)
+	}
+	return nil
+}
+
+// condition is the line that `systemctl status` shows.
+func (p *process) condition() string {
+	if m := p.running.Load(); m != nil {
+		return m.Condition()
+	}
+	if repair := p.repairs.Status().Current; repair != nil {
+		return "not ready: " + member.Repairing(repair).Error()
+	}
+	return ""
+}
+
+// start starts the server, or returns nil if a signal arrives first. Startup may wait a long time for peers or for a large
+// database. Abandoning it is safe, because it leaves the same state as a crash.
+func (p *process) start(ctx context.Context) (*embed.Server, error) {
+	sockets, err := systemd.Duplicate(p.sockets)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go p.manager.Starting(ctx)
+	var server *embed.Server
+	var failure error
+	done := inBackground(func() {
+		server, failure = embed.StartWith(p.cfg, embed.Options{Logger: p.log, Sockets: sockets, Repairs: &p.repairs, Context: ctx})
+	})
+	select {
+	case <-done:
+		return server, failure
+	case s := <-p.signals:
+		p.log.Info("received signal during startup; exiting", zap.Stringer("signal", s))
+	}
+	if cancel(); p.repairs.Status().Current != nil {
+		p.manager.Stopping()
+		p.shutDown(func() { <-done }) // lets the repair delete a partial download
+	}
+	return nil, nil
+}
+
+// serve returns the member's fatal error, or nil when the member should shut down.
+func (p *process) serve(ctx context.Context, server *embed.Server) error {
+	p.running.Store(server.Member)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		if server.Wait(ctx) == nil && p.awaitVote(ctx, server.Member) {
+			p.manager.Ready()
+		}
+	}()
+	select {
+	case s := <-p.signals:
+		p.log.Info("received signal; shutting down", zap.Stringer("signal", s))
+	case <-server.Removed():
+	case err := <-server.Failed():
+		return err
+	}
+	return nil
+}
+
+// awaitVote holds back the readiness of a member that is rejoining, so that a rolling restart does not take down the next one. It
+// returns false if ctx ends first.
+func (p *process) awaitVote(ctx context.Context, m *member.Member) bool {
+	if !m.CatchingUp() {
+		return true
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go p.manager.Starting(ctx)
+	for ctx.Err() == nil && m.CatchingUp() {
+		time.Sleep(100 * time.Millisecond)
+	}
+	return ctx.Err() == nil
+}
+
+// prepareRepair stops a damaged member, and reports whether to start it again. Otherwise it returns the exit code.
+func (p *process) prepareRepair(server *embed.Server, failure error) (code int, again bool) {
+	p.running.Store(nil)
+	p.log.Error("found disk damage; stopping the member", zap.String("finding", damage.As(failure).Finding()))
+	stopped := inBackground(server.Stop)
+	select {
+	case <-stopped:
+	case s := <-p.signals:
+		p.log.Info("received signal; shutting down", zap.Stringer("signal", s))
+		p.manager.Stopping()
+		return p.shutDown(func() { <-stopped }), false
+	case <-time.After(damagedStopTimeout):
+		p.log.Error("fatal error; exiting", zap.Error(fmt.Errorf("the member did not stop within %s: %w", damagedStopTimeout, failure)))
+		return exitFailed, false
+	}
+	if err := p.countRestart(time.Now(), failure); err != nil {
+		p.log.Error("fatal error; exiting", zap.Error(err))
+		return exitFailed, false
+	}
+	// The flag has done its work. Repeating it would remove the members that were added since.
+	next := *p.cfg
+	next.Storage.ForceNewCluster = false
+	p.cfg = &next
+	p.log.Info("restarting the member to repair it")
+	return 0, true
+}
+
+// countRestart returns an error if --max-repairs allows no further restart. The member's own count of repairs does not cover damage
+// that no start finds again, as with bad memory or reads that fail only sometimes.
+func (p *process) countRestart(now time.Time, failure error) error {
+	p.restarts = slices.DeleteFunc(p.restarts, func(t time.Time) bool { return now.Sub(t) >= restartWindow })
+	if uint(len(p.restarts)) < p.cfg.Storage.MaxRepairs {
+		p.restarts = append(p.restarts, now)
+		return nil
+	}
+	if p.cfg.Storage.MaxRepairs == 0 {
+		return fmt.Errorf("repair is disabled by --max-repairs=0: %w", failure)
+	}
+	return fmt.Errorf("%s. The member has found damage %d times in 24 hours, which exceeds --max-repairs. The disk or the memory of "+
+		"this machine is bad. Replace it, or move the member", damage.As(failure).Finding(), len(p.restarts)+1)
+}
+
+// shutDown calls stop, but gives up after stopTimeout or a second signal. The next start recovers unfinished work, because the WAL
+// holds every acknowledged write.
+func (p *process) shutDown(stop func()) int {
+	select {
+	case <-inBackground(stop):
+	case <-time.After(stopTimeout):
+		p.log.Warn("graceful shutdown timed out; exiting", zap.Duration("timeout", stopTimeout))
+	case s := <-p.signals:
+		p.log.Warn("received a second signal; exiting immediately", zap.Stringer("signal", s))
+		return exitFailed
+	}
+	return exitStopped
+}
+
+// inBackground returns a channel that is closed when f has returned.
+func inBackground(f func()) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f()
+	}()
+	return done
+}
