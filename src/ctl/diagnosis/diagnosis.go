@@ -116,7 +116,7 @@ type Report struct {
 // Line is one member in a report.
 type Line struct {
 	Member
-	Role   string // leader, follower, learner, down, unstarted, rejoining, diverged, or without leader
+	Role   string // leader, follower, learner, down, unstarted, repairing, rejoining, diverged, or without leader
 	Lag    uint64 // applied log entries behind the leader
 	Alarms []string
 }
@@ -191,7 +191,7 @@ type analyzer struct {
 	reasons   [Unavailable + 1][]string
 	broken    bool // a member does not work
 	reachable int  // voters that respond
-	eligible  int  // those of them that are neither rejoining nor diverged
+	eligible  int  // those of them that are not repairing, rejoining or diverged
 }
 
 func (an *analyzer) addReason(v Verdict, format string, args ...any) {
@@ -212,7 +212,7 @@ func (an *analyzer) addMember(m *Member) {
 		return
 	}
 	an.report.Voters++
-	if m.Status != nil {
+	if m.Status != nil || m.Repairing() {
 		an.reachable++
 	}
 	if m.Status != nil && !m.Excluded() {
@@ -228,6 +228,8 @@ func (an *analyzer) checkMember(m *Line) {
 	switch {
 	case m.Role == "unstarted":
 		an.reportUnstarted(&m.Member)
+	case m.Repairing():
+		an.reportRepairing(&m.Member)
 	case m.Status == nil:
 		an.reportDown(&m.Member)
 	case m.Role == "learner":
@@ -246,6 +248,8 @@ func (an *analyzer) checkMember(m *Line) {
 
 func (an *analyzer) role(m *Member) string {
 	switch s := m.Status; {
+	case m.Repairing():
+		return "repairing"
 	case s == nil && !m.started():
 		return "unstarted"
 	case s == nil:

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/ctl/diagnosis"
 )
 
@@ -86,6 +87,23 @@ func TestComparison(t *testing.T) {
 		}
 		if r.Comparison != c.want || r.Verdict != verdict || !strings.Contains(text, c.text) || (text == "") != (c.text == "") {
 			t.Errorf("want %s and %q, got %s, %s: %s", c.want, c.text, r.Comparison, r.Verdict, text)
+		}
+	}
+}
+
+func TestRepairingMember(t *testing.T) {
+	for _, c := range []struct{ members, read, step, summary, reason string }{
+		{"l f down", "", "downloading a database from a peer, 1 MB of 2 MB", "at risk: 2 of 3", "1 MB of 2 MB. It returns on its own."},
+		{"lost down down", "deadline", "waiting for a quorum", "unavailable: no quorum; 2 of 3 voting members are reachable, but 1 can vote",
+			"a quorum. Keep its data directory"},
+	} {
+		f := facts(c.members)
+		f.Read, f.Members[2].Trouble = c.read, rpctypes.RepairingText+" in its database: "+c.step
+		r := diagnosis.Judge(f)
+		text := strings.Join(r.Reasons, "\n")
+		if !strings.HasPrefix(r.Summary(), c.summary) || r.Members[2].Role != "repairing" || !strings.Contains(text, c.reason) ||
+			strings.Contains(text, "remove") || strings.Contains(text, "--force-new-cluster") {
+			t.Errorf("%s: %s, role %s\n%s", c.members, r.Summary(), r.Members[2].Role, text)
 		}
 	}
 }
