@@ -72,6 +72,39 @@ groups:
             Check the kernel log and the state of the disk or volume. The member recovers automatically when the disk responds. If stalls
             recur, replace the disk or move the member.
 
+      # Damage that a start finds is already counted in the first sample, so increase misses it.
+      - alert: QuoinDiskDamage
+        expr: >-
+          increase(quoin_damage_found_total[1h]) > 0
+          or quoin_damage_found_total > 0 and ignoring (kind) time() - process_start_time_seconds < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.instance }} found disk damage ({{ $labels.kind }}) in the last hour."
+          runbook: >-
+            The member repairs itself from its peers; `quoinctl status` shows the progress. Check the kernel log, the disk and the memory
+            of its host. If damage recurs, replace the disk or move the member.
+
+      - alert: QuoinRepairStuck
+        expr: sum without (phase) (quoin_repair_phase) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Member {{ $labels.instance }} has been repairing disk damage for 10 minutes, and does not serve meanwhile."
+          runbook: >-
+            Run `quoinctl status` to see what the repair waits for. Start the members that are down, and check the network between the
+            peer ports. Keep the member's data directory.
+
+      - alert: QuoinScrubOverdue
+        expr: >-
+          time() - quoin_scrub_last_success_timestamp_seconds > ignoring (kind) group_left () 2 * (quoin_scrub_interval_seconds > 0)
+          and ignoring (kind) time() - process_start_time_seconds > 2 * quoin_scrub_interval_seconds
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.instance }} has not verified its files ({{ $labels.kind }}) for two scrub intervals."
+          runbook: >-
+            Damage to data that nobody reads may go unnoticed. Check the server log for failed scrubs, and the read latency of the disk.
+
       - alert: QuoinUnready
         expr: quoin_unready == 1
         for: 2m

@@ -58,6 +58,50 @@ tests:
           - {labels: '{instance="refusing"}', value: 1}
           - {labels: '{instance="waiting"}', value: 1}
 
+  - name: disk damage
+    interval: 1m
+    input_series:
+      - {series: 'quoin_damage_found_total{instance="running", kind="database"}', values: '0x100 1x200'}
+      - {series: 'process_start_time_seconds{instance="running"}', values: '0x300'}
+      - {series: 'quoin_repair_phase{instance="running", phase="downloading"}', values: '0x100 1 0x200'}
+      # This one starts after 100 minutes with damage, and its repair never ends.
+      - {series: 'quoin_damage_found_total{instance="starting", kind="wal"}', values: '_x100 1x200'}
+      - {series: 'process_start_time_seconds{instance="starting"}', values: '_x100 6000x200'}
+      - {series: 'quoin_repair_phase{instance="starting", phase="waiting"}', values: '_x100 1x6 0x194'}
+      - {series: 'quoin_repair_phase{instance="starting", phase="rejoining"}', values: '_x100 0x6 1x194'}
+      - {series: 'quoin_damage_found_total{instance="healthy", kind="wal"}', values: '0x300'}
+      - {series: 'process_start_time_seconds{instance="healthy"}', values: '0x300'}
+    promql_expr_test:
+      - expr: sum by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 113m
+        exp_samples:
+          - {labels: '{alertname="QuoinDiskDamage", instance="running"}', value: 1}
+          - {labels: '{alertname="QuoinDiskDamage", instance="starting"}', value: 1}
+          - {labels: '{alertname="QuoinRepairStuck", instance="starting"}', value: 1}
+      - expr: sum by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 170m
+        exp_samples:
+          - {labels: '{alertname="QuoinRepairStuck", instance="starting"}', value: 1}
+
+  - name: scrubs
+    interval: 1m
+    input_series:
+      - {series: 'quoin_scrub_last_success_timestamp_seconds{instance="late", kind="database"}', values: '0x240'}
+      - {series: 'quoin_scrub_last_success_timestamp_seconds{instance="late", kind="wal"}', values: '0+60x240'}
+      - {series: 'quoin_scrub_interval_seconds{instance="late"}', values: '3600x240'}
+      - {series: 'process_start_time_seconds{instance="late"}', values: '0x240'}
+      - {series: 'quoin_scrub_last_success_timestamp_seconds{instance="off", kind="database"}', values: '0x240'}
+      - {series: 'quoin_scrub_interval_seconds{instance="off"}', values: '0x240'}
+      - {series: 'process_start_time_seconds{instance="off"}', values: '0x240'}
+      - {series: 'quoin_scrub_last_success_timestamp_seconds{instance="new", kind="database"}', values: '_x150 0x90'}
+      - {series: 'quoin_scrub_interval_seconds{instance="new"}', values: '_x150 3600x90'}
+      - {series: 'process_start_time_seconds{instance="new"}', values: '_x150 9000x90'}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, kind) (ALERTS{alertstate="firing"})
+        eval_time: 4h
+        exp_samples:
+          - {labels: '{alertname="QuoinScrubOverdue", instance="late", kind="database"}', value: 1}
+
   - name: backups
     interval: 1m
     input_series:
