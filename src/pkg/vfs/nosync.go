@@ -6,6 +6,12 @@ import "io/fs"
 // for members that can afford to lose data, as in tests.
 func NoSync(fsys FS) FS { return noSyncFS{fsys} }
 
+// SkipsSync reports whether fsys is a result of NoSync.
+func SkipsSync(fsys FS) bool {
+	_, ok := fsys.(noSyncFS)
+	return ok
+}
+
 type noSyncFS struct{ FS }
 
 func (n noSyncFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {

@@ -8,6 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const directFlag = unix.O_DIRECT
+
 func datasync(f *os.File) error {
 	return retry(func() error { return unix.Fdatasync(int(f.Fd())) })
 }
