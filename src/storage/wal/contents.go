@@ -23,8 +23,9 @@ type Contents struct {
 func Read(dir string, from Mark, o Options) (*Contents, error) {
 	o = o.withDefaults()
 	var c *Contents
+	synced := readSynced(dir, o.FS)
 	err := withSegments(dir, o.FS, from, func(segments []segment) (err error) {
-		c, _, err = replay(newScanner(o.FS, segments), from, o)
+		c, _, err = replay(newScanner(o.FS, segments, synced), from, o)
 		return err
 	})
 	return c, err
@@ -236,9 +237,9 @@ func (l *logBuilder) addMark(data []byte) error {
 func (l *logBuilder) finish(s *scanner) error {
 	switch {
 	case !l.found:
-		return fmt.Errorf("%w: index %d, term %d, in %s or later segments", ErrMarkNotFound, l.from.Index, l.from.Term, s.segments[0].path)
+		return missing(ErrMarkNotFound, s.segments[0].path, "index %d, term %d, in this or later segments", l.from.Index, l.from.Term)
 	case l.state.commit < l.from.Index:
-		return fmt.Errorf("%w: index %d is not committed; the commit index in the WAL is %d", ErrMarkNotFound, l.from.Index, l.state.commit)
+		return missing(ErrMarkNotFound, s.path(), "index %d is not committed; the commit index in the WAL is %d", l.from.Index, l.state.commit)
 	case l.replacedAt() > 0:
 		return s.damage("a snapshot from the leader at index %d replaced the raft log; the WAL cannot be read from index %d",
 			l.replacedAt(), l.from.Index)

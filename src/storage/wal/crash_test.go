@@ -184,7 +184,7 @@ func tornLog(t *testing.T) (mem *vfs.Mem, path string, start, end int64) {
 	start = w.offset
 	must(t, w.Append(nil, []*raftpb.Entry{entry(6, 1, strings.Repeat("x", 5000))}), w.Sync())
 	end = w.offset
-	must(t, w.Close())
+	must(t, w.Close(), mem.Remove(syncedPath), mem.SyncDir("/member/wal")) // nothing shows that the record was synced
 	return mem, "/member/wal/0000000000000000-0000000000000000.wal", start, end
 }
 
@@ -208,7 +208,7 @@ func TestTornSectors(t *testing.T) {
 		must(t, err)
 		g.Expect(c.Entries).To(HaveLen(5))
 		g.Expect(vfs.ReadFile(mem, path+brokenSuffix)).To(Equal(torn))
-		must(t, w.Append(nil, entries(6, 7, 1)), w.Close())
+		must(t, w.Append(nil, entries(6, 7, 1)), w.Close(), mem.Remove(syncedPath))
 		g.Expect(read(t, mem, Mark{}).Entries).To(HaveLen(7))
 	}
 	g.Expect(tests).To(BeNumerically(">=", 9))
@@ -257,7 +257,7 @@ func TestZeroFilledTail(t *testing.T) {
 		must(t, w.Append(nil, entries(i, i, 1)))
 		ends = append(ends, w.offset)
 	}
-	must(t, w.Close())
+	must(t, w.Close(), mem.Remove(syncedPath))
 	path := "/member/wal/0000000000000000-0000000000000000.wal"
 	before, err := vfs.ReadFile(mem, path)
 	must(t, err)

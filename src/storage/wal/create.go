@@ -53,7 +53,7 @@ func prepareDir(dir string, fsys vfs.FS) error {
 	}
 	for _, name := range volumeroot.Foreign(entries) {
 		switch {
-		case slices.Contains(LineageFiles[:], name):
+		case slices.Contains(LineageFiles[:], name), name == SyncedFile:
 			if err := errors.Join(fsys.Remove(filepath.Join(dir, name)), fsys.SyncDir(dir)); err != nil {
 				return err
 			}

@@ -38,6 +38,7 @@ func TestFlippedBits(t *testing.T) {
 	want := summary(read(t, mem, Mark{}))
 	wantMarks, err := Marks("/member/wal", Options{FS: mem})
 	must(t, err)
+	must(t, mem.Remove(syncedPath)) // as in a log of etcd
 	original := content(t, mem)
 	if len(original) != 2 {
 		t.Fatalf("%d segments", len(original))
@@ -52,7 +53,7 @@ func TestFlippedBits(t *testing.T) {
 				switch {
 				case errors.As(err, &damage):
 					found++
-					if damage.Path != "/member/wal/"+name && !strings.HasSuffix(damage.Path, ".wal") || !strings.Contains(err.Error(), restoreAdvice) {
+					if damage.Path != "/member/wal/"+name && !strings.HasSuffix(damage.Path, ".wal") || !strings.Contains(err.Error(), "quoinutl salvage") {
 						t.Fatalf("unclear: %v", err)
 					}
 				case err != nil:
@@ -88,7 +89,7 @@ func TestDamageUntouched(t *testing.T) {
 		overwrite(t, mem, s.path, 140, []byte{0xff})
 		damaged := content(t, mem)
 		_, _, err = Open("/member/wal", Mark{}, Options{FS: mem, SegmentBytes: 400})
-		g.Expect(err).To(MatchError(And(ContainSubstring(s.path), ContainSubstring("damaged at byte"), ContainSubstring("nothing was changed"))))
+		g.Expect(err).To(MatchError(And(ContainSubstring(s.path), ContainSubstring("damaged at byte"), ContainSubstring("Keep the files"))))
 		g.Expect(content(t, mem)).To(Equal(damaged))
 		overwrite(t, mem, s.path, 0, []byte(original[s.path[len("/member/wal/"):]]))
 	}

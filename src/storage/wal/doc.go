@@ -16,8 +16,14 @@
 //   - the file is all zeros from some point inside the record to the end.
 //
 // A torn record is dropped with everything after it. In all other cases bytes changed after they were written, so opening fails
-// with a DamageError and modifies nothing. Two kinds of later damage to synced records look like a torn write: a whole zeroed
-// sector, and a zeroed end of the very last record.
+// with a damage.Error and modifies nothing.
+//
+// Damage to synced records can leave the same bytes as a power loss, and later valid records prove nothing: they may belong to the
+// same unsynced write. So SyncedFile holds a position up to which the log was synced, and a log that ends before it is damaged.
+// That also reveals a truncated or deleted newest segment. Past that position, these still pass for a torn write: a zeroed sector,
+// a lost end, and any change to a record that contains a sector of zeros. The position is exact after the process exits or is
+// killed. After a power loss it is at least that of the last SyncBound. It does not cover what etcd wrote, and a missing or
+// damaged SyncedFile covers nothing.
 //
 // The checksum covers a record's data, but not its type and length. So the reader checks that lengths are what the encoder
 // would write and agree with the record. It also checks each record against the preceding log: terms never decrease, indexes

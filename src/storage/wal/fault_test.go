@@ -64,7 +64,7 @@ func TestFullDisk(t *testing.T) {
 	g.Expect(w.Sync()).To(MatchError(errDisk))
 	g.Expect(w.Close()).To(MatchError(errDisk))
 	g.Expect(read(t, mem, Mark{}).Entries).To(HaveLen(60))
-	g.Expect(names(t, mem, "/member/wal")).To(HaveLen(1))
+	g.Expect(names(t, mem, "/member/wal")).To(ConsistOf(SyncedFile, HaveSuffix(segmentSuffix)))
 }
 
 // TestDiskThatWasFull: the next segment is prepared long before it is needed. If there was no space then, there may be by now.
@@ -80,7 +80,7 @@ func TestDiskThatWasFull(t *testing.T) {
 		}
 		must(t, w.Close())
 		g.Expect(read(t, mem, Mark{}).Entries).To(HaveLen(241))
-		g.Expect(names(t, mem, "/member/wal")).To(HaveLen(5))
+		g.Expect(names(t, mem, "/member/wal")).To(HaveLen(5 + 1))
 	}
 }
 

@@ -126,7 +126,7 @@ func TestGoldenFrames(t *testing.T) {
 			counts := map[string]int{}
 			var entries [][]any
 			var enc encoder
-			s := newScanner(mem, segments)
+			s := newScanner(mem, segments, position{})
 			for i, file := range want.Files {
 				g.Expect(filepath.Base(segments[i].path)).To(Equal(file.Name))
 				g.Expect(s.openSegment()).To(Succeed())

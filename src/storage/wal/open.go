@@ -53,12 +53,12 @@ func (w *WAL) open(segments []segment, from Mark) (*Contents, error) {
 			return nil, fmt.Errorf("wal: %s is in use; stop the other process that uses this data directory: %w", s.path, err)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("wal: open segment: %w", err)
+			return nil, openFailed(s.path, err)
 		}
 		w.hold(s, f)
 		w.file, w.seq = f, s.seq
 	}
-	c, t, err := replay(newScanner(w.options.FS, segments), from, w.options)
+	c, t, err := replay(newScanner(w.options.FS, segments, readSynced(w.dir, w.options.FS)), from, w.options)
 	if err != nil {
 		return nil, err
 	}
@@ -70,8 +70,9 @@ func (w *WAL) open(segments []segment, from Mark) (*Contents, error) {
 			return nil, fmt.Errorf("wal: copy %s before its repair: %w", t.torn.path, err)
 		}
 	}
+	w.openSyncedFile()
 	if err := errors.Join(w.rewriteSegment(), w.clearTail(t), w.removeSpares(), w.syncDirs()); err != nil {
-		return nil, fmt.Errorf("wal: prepare %s for writing: %w", w.file.Name(), err)
+		return nil, fmt.Errorf("wal: prepare %s for writing: %w", w.file.Name(), errors.Join(err, w.bound.close()))
 	}
 	w.noteSynced()
 	return c, nil
@@ -85,7 +86,7 @@ func (w *WAL) rewriteSegment() error {
 	for at := int64(0); at < w.offset; {
 		n, err := w.file.ReadAt(buf[:min(int64(len(buf)), w.offset-at)], at)
 		if n == 0 {
-			return noEOF(err)
+			return unreadable(w.file.Name(), at, noEOF(err))
 		}
 		if _, err := w.file.WriteAt(buf[:n], at); err != nil {
 			return err

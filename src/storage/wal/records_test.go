@@ -57,7 +57,7 @@ func TestRecordsUpToTheFault(t *testing.T) {
 	w := create(t, fsys, Options{SegmentBytes: 4096})
 	must(t, w.Append(state(1, 1, 1), entries(1, 2, 1)), w.Sync())
 	end := w.offset
-	must(t, w.Append(nil, entries(3, 4, 1)), w.Close())
+	must(t, w.Append(nil, entries(3, 4, 1)))
 	name := segmentPath("/member/wal", 0, 0)
 	overwrite(t, fsys, name, end+60, make([]byte, 4096-int(end)-60))
 	got, torn, err := listed(t, fsys)

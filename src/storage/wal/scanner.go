@@ -22,6 +22,9 @@ const headRecords = 2
 type scanner struct {
 	fsys     vfs.FS
 	segments []segment
+	synced   position // all records before it are known to be durable
+	// open, if set, replaces vfs.Open. The scanner then ignores everything after synced, because the log is being written.
+	open func(path string) (vfs.File, error)
 
 	current int // in segments
 	file    vfs.File
@@ -39,6 +42,7 @@ type scanner struct {
 
 // scanAll returns a scanner positioned at the first record of a log.
 func scanAll(dir string, fsys vfs.FS) (*scanner, error) {
+	synced := readSynced(dir, fsys)
 	segments, err := listSegments(dir, fsys)
 	if err != nil {
 		return nil, fmt.Errorf("wal: list segments: %w", err)
@@ -49,11 +53,11 @@ func scanAll(dir string, fsys vfs.FS) (*scanner, error) {
 	if segments, err = contiguous(segments); err != nil {
 		return nil, err
 	}
-	return newScanner(fsys, segments), nil
+	return newScanner(fsys, segments, synced), nil
 }
 
-func newScanner(fsys vfs.FS, segments []segment) *scanner {
-	return &scanner{fsys: fsys, segments: segments}
+func newScanner(fsys vfs.FS, segments []segment, synced position) *scanner {
+	return &scanner{fsys: fsys, segments: segments, synced: synced}
 }
 
 func (s *scanner) close() error {
@@ -69,14 +73,14 @@ func (s *scanner) path() string { return s.segments[s.current].path }
 
 func (s *scanner) last() bool { return s.current == len(s.segments)-1 }
 
-// damage returns a DamageError for the record that next returned last.
+// damage returns the error for the record that next returned last.
 func (s *scanner) damage(format string, args ...any) error {
-	return &DamageError{Path: s.path(), Offset: s.start, Reason: fmt.Sprintf(format, args...)}
+	return damaged(s.path(), s.start, fmt.Sprintf(format, args...))
 }
 
 // next returns the next record, whose data is valid until the following call. It returns io.EOF after the last record, and a
-// *tornError if the newest segment ends in a partially written record. Any other error is a *DamageError or comes from the file
-// system. Checksum and metadata records are consumed, not returned.
+// *tornError if the newest segment ends in a partially written record. Any other error is a *damage.Error or comes from opening
+// a file. Checksum and metadata records are consumed, not returned.
 func (s *scanner) next() (recordType, []byte, error) {
 	for {
 		h, data, consumed, err := s.record()
@@ -106,7 +110,7 @@ func (s *scanner) record() (h head, data []byte, consumed bool, err error) {
 			continue
 		}
 		if err != nil {
-			return head{}, nil, false, err
+			return head{}, nil, false, s.checkSynced(err)
 		}
 		consumed, err = s.checkHead(h, data)
 		return h, data, consumed, err
@@ -114,16 +118,23 @@ func (s *scanner) record() (h head, data []byte, consumed bool, err error) {
 }
 
 func (s *scanner) openSegment() error {
-	f, err := vfs.Open(s.fsys, s.path())
+	open := s.open
+	if open == nil {
+		open = func(path string) (vfs.File, error) { return vfs.Open(s.fsys, path) }
+	}
+	f, err := open(s.path())
 	if err != nil {
-		return fmt.Errorf("wal: open segment: %w", err)
+		return openFailed(s.path(), err)
 	}
 	s.file = f
 	info, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("wal: open segment: %w", err)
+		return openFailed(s.path(), err)
 	}
 	s.size = info.Size()
+	if s.open != nil && s.segments[s.current].seq == s.synced.seq {
+		s.size = min(s.size, s.synced.offset)
+	}
 	if want := int(min(s.size, readBytes)); s.buf == nil || s.buf.Size() < want {
 		s.buf = bufio.NewReaderSize(nil, want)
 	}
@@ -171,7 +182,7 @@ func (s *scanner) frame() (head, []byte, error) {
 	}
 	record, err := s.read(frameBytes)
 	if err != nil {
-		return head{}, nil, fmt.Errorf("wal: read %s: %w", s.path(), err)
+		return head{}, nil, unreadable(s.path(), s.start, err)
 	}
 	record = record[lengthBytes : lengthBytes+recordBytes]
 	h, err := parseHead(record)
@@ -207,7 +218,7 @@ func (s *scanner) length() (int64, error) {
 	b, err := s.buf.Peek(int(n))
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("wal: read %s: %w", s.path(), noEOF(err))
+		return 0, unreadable(s.path(), s.start, noEOF(err))
 	case allZero(b):
 		return 0, s.checkEnd()
 	case n < lengthBytes && s.last():
@@ -223,7 +234,7 @@ func (s *scanner) length() (int64, error) {
 	if s.last() {
 		zeros, err := s.zeros(s.offset+lengthBytes, s.size)
 		if err != nil {
-			return 0, fmt.Errorf("wal: read %s: %w", s.path(), err)
+			return 0, unreadable(s.path(), s.start, err)
 		}
 		if zeros {
 			return 0, &tornError{s.path(), s.offset, "a partially written length field is followed by zeros"}
@@ -242,7 +253,7 @@ func (s *scanner) checkEnd() error {
 	for at := s.offset; at < end; {
 		rest, err := s.read(min(end-at, int64(s.buf.Size())))
 		if err != nil {
-			return fmt.Errorf("wal: read %s: %w", s.path(), err)
+			return unreadable(s.path(), s.start, err)
 		}
 		if !allZero(rest) {
 			return s.damage("there is data after the end of the segment")

@@ -99,7 +99,7 @@ func segmentsFrom(dir string, fsys vfs.FS, index uint64) ([]segment, error) {
 		}
 	}
 	if all[start].first > index {
-		return nil, fmt.Errorf("%w: the oldest one, %s, starts after index %d; "+restoreAdvice, ErrMissingSegment, all[start].path, index)
+		return nil, missing(ErrMissingSegment, filepath.Clean(dir), "the oldest one, %s, starts after index %d", all[start].path, index)
 	}
 	return contiguous(all[start:])
 }
@@ -107,8 +107,8 @@ func segmentsFrom(dir string, fsys vfs.FS, index uint64) ([]segment, error) {
 func contiguous(segments []segment) ([]segment, error) {
 	for i, s := range segments[1:] {
 		if want := segments[0].seq + uint64(i) + 1; s.seq != want {
-			return nil, fmt.Errorf("%w: %s follows %s; put segments %d to %d back, or "+restoreAdvice,
-				ErrMissingSegment, s.path, segments[i].path, want, s.seq-1)
+			return nil, missing(ErrMissingSegment, filepath.Dir(s.path), "%s follows %s; put segments %d to %d back if you have them",
+				s.path, segments[i].path, want, s.seq-1)
 		}
 	}
 	return slices.Clip(segments), nil

@@ -121,7 +121,7 @@ func TestModes(t *testing.T) {
 	must(t, err)
 	g.Expect(info.Mode().Perm()).To(Or(Equal(fs.FileMode(0o700)), Satisfy(noModes)))
 	g.Eventually(func() string { return strings.Join(names(t, vfs.OS(), dir), " ") }, "20s").
-		Should(Equal("0.tmp 0000000000000000-0000000000000000.wal"))
+		Should(Equal("0.synced 0.tmp 0000000000000000-0000000000000000.wal"))
 	info, err = vfs.OS().Stat(filepath.Join(dir, "0000000000000000-0000000000000000.wal"))
 	must(t, err)
 	g.Expect(info.Mode().Perm()).To(Or(Equal(fs.FileMode(0o600)), Satisfy(noModes)))

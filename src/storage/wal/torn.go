@@ -2,7 +2,6 @@ package wal
 
 import (
 	"errors"
-	"fmt"
 	"io"
 )
 
@@ -14,12 +13,13 @@ import (
 //   - one of its sectors is all zeros, as preallocated, so it never reached the disk (etcd#15069), or
 //   - the file is all zeros from inside the record to the end, which is how some file systems fill a lost tail (etcd#11220).
 //
-// Anything else was changed after it was written. (etcd#11918)
+// Anything else was changed after it was written. (etcd#11918) So was a frame that looks torn but is known to have been synced;
+// checkSynced decides that.
 func (s *scanner) tornOrDamaged(recordBytes int64, reason string) error {
 	torn, err := s.torn(s.offset+lengthBytes, recordBytes)
 	switch {
 	case err != nil:
-		return fmt.Errorf("wal: read %s: %w", s.path(), err)
+		return unreadable(s.path(), s.start, err)
 	case torn:
 		return &tornError{s.path(), s.offset, reason}
 	}

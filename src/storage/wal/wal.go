@@ -30,9 +30,11 @@ type WAL struct {
 	dirty   bool     // written since the last sync
 	last    uint64   // index of the last entry, or of a snapshot past it
 	state   hardState
-	err     error // the first failure; nothing is written after it
+	marked  markPlace // of the highest mark since Open
+	err     error     // the first failure; nothing is written after it
 
 	synced atomic.Uint64 // see Position
+	bound  syncedFile
 
 	holding sync.Mutex
 	held    []heldSegment // locked segments, oldest first; the last one is file
@@ -137,9 +139,13 @@ func (w *WAL) sync() error {
 // lower position than before has lost records. It never waits for the disk.
 func (w *WAL) Position() uint64 { return w.synced.Load() }
 
+// offsetBits of a Position hold the offset, which allows segments of up to 64 GiB.
+const offsetBits = 36
+
 func (w *WAL) noteSynced() {
-	const offsetBits = 36 // segments of up to 64 GiB
-	w.synced.Store(w.seq<<offsetBits + uint64(w.offset))
+	if now := w.seq<<offsetBits + uint64(w.offset); w.synced.Swap(now) != now {
+		w.bound.write(w.seq, w.offset)
+	}
 }
 
 // AppendSnapshot records that the state up to m.Index is durable elsewhere, and syncs. A restart may use the snapshot once the
@@ -165,6 +171,9 @@ func (w *WAL) AppendSnapshot(m Mark) error {
 		return w.fail(err)
 	}
 	w.last = max(w.last, m.Index)
+	if m.Index > w.marked.index {
+		w.marked = markPlace{m.Index, w.seq}
+	}
 	return w.sync()
 }
 
@@ -219,9 +228,12 @@ func (w *WAL) Close() error {
 	if w.err != nil {
 		err = w.err
 	} else if w.dirty {
-		err = w.file.Datasync()
+		if err = w.file.Datasync(); err == nil {
+			w.noteSynced()
+		}
 	}
 	w.err = ErrClosed
+	err = errors.Join(err, w.bound.close())
 	spareErr := w.spare.close()
 	w.holding.Lock()
 	held := w.held

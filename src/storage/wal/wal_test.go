@@ -69,7 +69,7 @@ func TestReopenAppend(t *testing.T) {
 	must(t, w.Close(), w.Close())
 	g.Expect(w.Append(nil, entries(6, 6, 1))).To(MatchError(ErrClosed))
 	g.Expect(names(t, mem, "/member")).To(Equal([]string{"wal"}))
-	g.Expect(names(t, mem, "/member/wal")).To(Equal([]string{"0000000000000000-0000000000000000.wal"}), "a clean stop removes the spare")
+	g.Expect(names(t, mem, "/member/wal")).To(Equal([]string{SyncedFile, "0000000000000000-0000000000000000.wal"}), "a clean stop removes the spare")
 
 	w, c, err := Open("/member/wal", Mark{}, Options{FS: mem})
 	must(t, err)
