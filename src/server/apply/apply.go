@@ -10,6 +10,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/server/alarm"
 	"quoin.dev/server/auth"
 	"quoin.dev/server/lease"
@@ -61,7 +62,8 @@ type Result struct {
 
 // Apply applies the request of the entry at index. wanted means that a caller on this member waits for the result. Otherwise
 // reads inside a transaction are skipped, since they change nothing. Apply always authorizes the request, because users and roles
-// may have changed since any earlier check.
+// may have changed since any earlier check. If the result is a damage.Error, the entry is half applied: the caller must not commit it,
+// or use the State again.
 func (s *State) Apply(r *pb.InternalRaftRequest, index uint64, wanted bool) Result {
 	if wanted {
 		return s.apply(r, index, readAll)
@@ -75,7 +77,15 @@ func (s *State) ApplyDeferring(r *pb.InternalRaftRequest, index uint64) Result {
 	return s.apply(r, index, readSmall)
 }
 
-func (s *State) apply(r *pb.InternalRaftRequest, index uint64, mode readMode) Result {
+func (s *State) apply(r *pb.InternalRaftRequest, index uint64, mode readMode) (outcome Result) {
+	defer func() {
+		p := recover()
+		if err, _ := p.(error); damage.As(err) != nil {
+			outcome = Result{Err: err}
+		} else if p != nil {
+			panic(p)
+		}
+	}()
 	if err := s.Auth.View().Decide(senderOf(r), r, s.Leases); err != nil {
 		return Result{Err: err}
 	}

@@ -85,7 +85,9 @@ func (h *Hub) reply(e *entry) (_ Reply, wait <-chan struct{}) {
 				(prevBytes >= 2*replyBytes || !e.w.stream.hold.HasRoom(int64(e.bytes+prevBytes))) {
 				break
 			}
-			frame = ev.frameWithPrev(h.store)
+			if frame = ev.frameWithPrev(h.store); frame == nil {
+				return Reply{}, make(chan struct{}) // the member is about to end the stream, and the client resumes elsewhere
+			}
 			prevBytes += len(frame) - len(ev.frame)
 		}
 		r.Frames = append(r.Frames, frame)

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -70,21 +71,24 @@ func frameOf(parts ...[]byte) []byte {
 	return frame
 }
 
-// frameWithPrev returns the frame with the key's previous value, if there is one and it is not compacted.
+// frameWithPrev returns the frame with the key's previous value, if there is one and it is not compacted. It returns nil if that
+// value is damaged.
 func (e *Event) frameWithPrev(store *mvcc.Store) []byte {
 	if e.created {
 		return e.frame
 	}
 	e.prev.Do(func() {
 		e.withPrev = e.frame
-		// Range fails only if the previous revision is compacted. The event is then sent without its previous value.
-		_, _ = store.Range(context.Background(), e.Key, nil, mvcc.RangeOptions{Revision: e.Revision - 1}, func(prev []byte) error {
+		_, err := store.Range(context.Background(), e.Key, nil, mvcc.RangeOptions{Revision: e.Revision - 1}, func(prev []byte) error {
 			_, _, tag := protowire.ConsumeTag(e.frame)
 			body, _ := protowire.ConsumeBytes(e.frame[tag:])
 			head := protowire.AppendTag(nil, eventPrevKVField, protowire.BytesType)
 			e.withPrev = frameOf(body, protowire.AppendVarint(head, uint64(len(prev))), prev)
 			return nil
 		})
+		if damage.As(err) != nil {
+			e.withPrev = nil
+		}
 	})
 	return e.withPrev
 }

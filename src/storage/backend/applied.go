@@ -76,5 +76,5 @@ func (v *View) Applied() (Applied, error) {
 		}
 		a.ConfState = cs
 	}
-	return a, nil
+	return a, v.Err()
 }

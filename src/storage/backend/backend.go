@@ -2,6 +2,7 @@
 package backend
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"os"
@@ -10,6 +11,9 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/damage"
+	"quoin.dev/storage/internal/boltfile"
 )
 
 // Defaults of Options; the first two are etcd's.
@@ -51,8 +55,12 @@ type Options struct {
 	ReadOnly bool
 	// SkipFreePages spares a ReadOnly open three passes over the file. All pages then count as in use.
 	SkipFreePages bool
-	isDefragCopy  bool // the file is an unfinished copy: it is synced once at the end, not in every transaction
-	peek          bool // of the Key bucket, only the pages on the way to its last row are verified
+	// LocateDamage keeps the checksum of each page in a file next to the database, named like it with ".sums" appended. Damage is
+	// detected without that file. With it, Open can name the page, and Salvage can tell which pages are intact.
+	LocateDamage bool
+	// built describes an unfinished copy that this process has just written. It is synced once at the end, not in every transaction.
+	built *boltfile.State
+	peek  bool // of the Key bucket, only the pages on the way to its last row are verified
 	// closeBeforeRename means that a file must be closed before a rename can replace it. It is always true on Windows.
 	closeBeforeRename bool
 	// LockWait is how long to wait for another process that has the file open. 0 = 1 s.
@@ -64,8 +72,8 @@ type Options struct {
 	SyncDir func(name string) error
 	// FreeBytes returns the free space on the disk that holds dir. nil = ask the operating system.
 	FreeBytes func(dir string) (int64, error)
-	// OnFatal is called once, on the flusher goroutine, when a flush fails. The table can no longer be made durable, so the
-	// process must exit. nil = the error is only recorded and returned by Flush.
+	// OnFatal is called once, when a flush fails or any operation finds damage (see damage.As). Nothing is flushed after that, so
+	// the caller must stop using the backend. It must not block. nil = the error is only recorded and returned by Flush.
 	OnFatal func(error)
 	Logger  *zap.Logger
 	// Meter receives the metrics. nil = discard them.
@@ -75,9 +83,13 @@ type Options struct {
 // Backend is the store file and its table. The writer methods (Put, PutRevision, Delete, Commit) belong to one
 // goroutine; all others may be called from any.
 type Backend struct {
-	o  Options
-	db *database // only the flusher changes it, under mu; the flusher reads it without mu
+	o      Options
+	sealed bool
+	db     *database // only the flusher changes it, under mu; the flusher reads it without mu
 
+	sums *sumsFile // nil without LocateDamage; belongs to the flusher
+
+	damage          atomic.Pointer[damage.Error] // the first that was found
 	size, sizeInUse atomic.Int64
 	sizeAhead       atomic.Int64  // the value of SizeAhead; written under mu
 	swaps           atomic.Uint64 // odd while the flusher replaces the file
@@ -157,7 +169,7 @@ func Open(o Options) (*Backend, error) {
 		return nil, err
 	}
 	b := &Backend{
-		o: o, db: db, mapped: mapped,
+		o: o, db: db, mapped: mapped, sealed: db.pages.File().Sealed(),
 		active: newGeneration(), snapshots: map[*Snapshot]struct{}{},
 		kick: make(chan struct{}, 1), urgent: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
@@ -169,6 +181,7 @@ func Open(o Options) (*Backend, error) {
 	if o.ReadOnly {
 		close(b.done)
 	} else {
+		b.sums = openSums(o, db.pages.File().State)
 		go b.run()
 	}
 	return b, nil
@@ -178,31 +191,31 @@ func Open(o Options) (*Backend, error) {
 func (b *Backend) load() error {
 	tx, err := newReadTx(b.db)
 	if err != nil {
-		return fmt.Errorf("backend %s: %w", b.o.Path, err)
+		return openError(b.o.Path, err)
+	}
+	last, _, err := tx.pages.Last(tx.buckets[Key])
+	if err != nil {
+		tx.release()
+		return openError(b.o.Path, err)
 	}
 	b.cur = tx
 	b.setSize(b.db.sizeOf(tx)) // no lock needed: b is not shared yet
 	v := b.View()
 	defer v.Close()
-	if b.flushedApplied, err = v.Applied(); err != nil {
-		v.Close()
-		b.cur.release()
-		return corruptError(b.o.Path, err)
+	if b.flushedApplied, err = v.Applied(); err == nil && last != nil {
+		b.lastKey, _, err = ParseRevisionKey(last)
+	}
+	if err != nil {
+		tx.release()
+		return cmp.Or(v.Err(), corruptError(b.o.Path, err))
 	}
 	b.applied = b.flushedApplied
-	if bucket := tx.buckets[Key]; bucket != nil {
-		if k, _ := bucket.Cursor().Last(); k != nil {
-			if b.lastKey, _, err = ParseRevisionKey(k); err != nil {
-				v.Close()
-				b.cur.release()
-				return corruptError(b.o.Path, err)
-			}
-		}
-	} else {
-		b.lastKey = Revision{}
-	}
 	return nil
 }
+
+// Sealed reports whether the file had checksums when it was opened. It has none after etcd or an older quoin has written to it, so
+// Open could verify only its structure.
+func (b *Backend) Sealed() bool { return b.sealed }
 
 // Err returns the fatal error that stopped the backend, or nil.
 func (b *Backend) Err() error {
@@ -254,6 +267,7 @@ func (b *Backend) close(abandon bool) error {
 	b.mu.Unlock()
 	close(b.stop)
 	<-b.done
+	b.sums.close()
 
 	wait := closeWait
 	if abandon && !b.o.closeBeforeRename {
@@ -274,6 +288,9 @@ func (b *Backend) close(abandon bool) error {
 	go func() { closed <- b.db.Close() }() // waits for the last reader
 	select {
 	case cerr := <-closed:
+		if b.Damage() != nil {
+			dropCached(b.o.Path) // so that the next Open verifies what is on the disk
+		}
 		if err == nil && cerr != nil {
 			err = fmt.Errorf("close backend %s: %w", b.o.Path, cerr)
 		}

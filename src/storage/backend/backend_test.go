@@ -454,19 +454,20 @@ func TestDamagedFiles(t *testing.T) {
 	if try(bytes.Repeat([]byte("not a database "), 1000)) == nil {
 		t.Error("a text file opened")
 	}
-	r, refused := rand.New(rand.NewPCG(1, 2)), 0
+	want, r, refused := hashOfCopy(t, bytes.NewReader(whole)), rand.New(rand.NewPCG(1, 2)), 0
 	for range 300 {
 		data := bytes.Clone(whole)
-		at := r.IntN(len(data))
+		at := 2*os.Getpagesize() + r.IntN(len(data)-2*os.Getpagesize()) // a damaged meta page brings back the previous transaction
 		if r.IntN(2) == 0 {
 			at = at&^4095 + r.IntN(200) // page heads
 		}
 		data[at] ^= 1 << r.IntN(8)
 		if try(data) != nil {
 			refused++
+		} else if hashOfCopy(t, bytes.NewReader(data)) != want {
+			t.Fatalf("a flipped bit at byte %d changed the rows, and the file opened", at)
 		}
 	}
-	t.Logf("%d of 300 flipped bits were noticed", refused)
 	if refused == 0 {
 		t.Error("no flipped bit was noticed")
 	}
@@ -517,13 +518,8 @@ func BenchmarkOpenMillion(b *testing.B) {
 		}
 	})
 	b.Run("verify", func(b *testing.B) {
-		f, err := os.Open(path)
-		check(b, err)
-		defer f.Close()
-		info, err := f.Stat()
-		check(b, err)
 		for b.Loop() {
-			check(b, verify(f, info.Size()))
+			check(b, Verify(path))
 		}
 	})
 }

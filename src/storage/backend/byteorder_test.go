@@ -18,7 +18,7 @@ func TestTheOtherByteOrderIsNamed(t *testing.T) {
 	data, err := os.ReadFile(path)
 	check(t, err)
 	for _, page := range []int{0, os.Getpagesize()} {
-		slices.Reverse(data[page+pageHeader:][:4])
+		slices.Reverse(data[page+16:][:4]) // the magic number follows the page header
 	}
 	check(t, os.WriteFile(path, data, 0o600))
 	_, err = Open(Options{Path: path, MmapBytes: 1 << 20})

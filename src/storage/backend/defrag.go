@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/damage"
 )
 
 /*
@@ -20,9 +22,9 @@ gigabytes take minutes, and the store keeps serving meanwhile. The new file must
 one, and memory use must stay bounded.
 
  1. Build. The Key bucket, which is nearly all of the file, is copied in chunks. Its rows are only appended or deleted, so
-    fileBuilder builds the new pages directly: each is full and written once. bbolt would rewrite the last page for every
+    a boltfile.Builder writes the new pages directly: each is full and written once. bbolt would rewrite the last page for every
     chunk, which with large values leaves more free space than data. Each chunk uses its own view, so no page of the old file
-    stays pinned. rowReader bypasses the mmap, so none stays resident either. Meanwhile the flusher only records which rows it
+    stays pinned. Scans bypass the mmap, so none stays resident either. Meanwhile the flusher only records which rows it
     deletes.
  2. Mirror. At the end of the bucket, the flusher blocks for one last chunk: the newly appended rows and the small buckets.
     bbolt then opens the finished file. From then on the flusher writes every batch durably to the old file, and then to the
@@ -119,7 +121,7 @@ func (b *Backend) rewrite(ctx context.Context, log *zap.Logger) error {
 		err = b.requestSwap(t)
 	}
 	if err != nil {
-		return errors.Join(err, t.discard())
+		return errors.Join(damage.In(t.path, err), t.discard()) // damage of the live file has its path already
 	}
 	return nil
 }
@@ -194,6 +196,7 @@ func (b *Backend) swapIfAsked() bool {
 		return false
 	}
 	b.moveTo(t, tx, old)
+	b.sums.replace(t.db.pages.File().State)
 	t.swapped <- nil
 	return true
 }
@@ -228,14 +231,15 @@ func (b *Backend) moveTo(t *defragCopy, tx *readTx, file *os.File) {
 
 // compareLastRows checks that each bucket has the same last row in both files. It is a final guard against a new file that lags
 // behind the old one.
-func compareLastRows(old, fresh *readTx) error {
-	for i, in := range old.buckets {
-		var oldKey, oldValue, key, value []byte
-		if in != nil {
-			oldKey, oldValue = in.Cursor().Last()
+func (b *Backend) compareLastRows(fresh *readTx) error {
+	for i, in := range b.cur.buckets {
+		oldKey, oldValue, err := b.cur.pages.Last(in)
+		if err != nil {
+			return b.checked(err)
 		}
-		if as := fresh.buckets[i]; as != nil {
-			key, value = as.Cursor().Last()
+		key, value, err := fresh.pages.Last(fresh.buckets[i])
+		if err != nil {
+			return err
 		}
 		if !bytes.Equal(oldKey, key) || !bytes.Equal(oldValue, value) {
 			return fmt.Errorf("internal error: bucket %s ends with row %x in the old file but with %x in the new one",

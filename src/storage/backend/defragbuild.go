@@ -9,8 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/bbolt"
 	"go.uber.org/zap"
+
+	"quoin.dev/storage/internal/boltfile"
 )
 
 // copyAll builds the copy and catches it up with the live file.
@@ -42,13 +43,13 @@ func (t *defragCopy) build(ctx context.Context, p *progress) ([]rest, error) {
 	old := t.b.db.file
 	t.b.mu.RUnlock()
 	_ = inheritAccess(f, old) // the member can open the copy in any case
-	file := newFileBuilder(f)
-	keys := file.tree()
+	file := boltfile.NewBuilder(f)
+	keys := file.Tree()
 	var afterKey []byte
 	for more := true; more && p.copied <= 2*p.totalBytes && err == nil; {
 		err = t.chunk(ctx, p, f.Sync, func() (copied int, err error) {
 			afterKey, copied, more, err = t.copyKeys(keys, afterKey)
-			return copied, errors.Join(err, file.flush())
+			return copied, errors.Join(err, file.Flush())
 		})
 		more = more && t.removedRows() < maxRemovedRows
 	}
@@ -58,14 +59,14 @@ func (t *defragCopy) build(ctx context.Context, p *progress) ([]rest, error) {
 	t.flushing.Lock()
 	defer t.flushing.Unlock()
 	left, err := t.lastChunk(file, keys, afterKey)
+	o := t.b.o
 	if err == nil {
-		err = file.finish()
+		o.built, err = file.Finish()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
-	o := t.b.o
-	o.Path, o.isDefragCopy = t.path, true
+	o.Path = t.path
 	t.db, t.mapped, err = openFile(o)
 	return left, err
 }
@@ -77,50 +78,44 @@ func (t *defragCopy) removedRows() int {
 }
 
 // copyKeys adds a chunk of the Key bucket. It closes its view before the caller writes to disk.
-func (t *defragCopy) copyKeys(keys *tree, afterKey []byte) (last []byte, copied int, more bool, err error) {
+func (t *defragCopy) copyKeys(keys *boltfile.Tree, afterKey []byte) (last []byte, copied int, more bool, err error) {
 	v, err := t.b.fileView()
 	if err != nil {
 		return nil, 0, false, err
 	}
 	defer v.Close()
-	in := v.tx.buckets[Key]
-	if in == nil {
-		return nil, 0, false, nil
-	}
-	return keys.copyRows(v.tx.file, in, afterKey, copyChunkBytes)
+	last, copied, more, err = copyRows(keys, v.tx.pages, v.tx.buckets[Key], afterKey, copyChunkBytes)
+	return last, copied, more, t.b.checked(err)
 }
 
 // lastChunk adds the newly appended rows of the Key bucket, and all other buckets. Any row of those buckets can change, so they
 // are copied while the flusher is blocked. It returns the ranges that do not fit into the chunk.
-func (t *defragCopy) lastChunk(file *fileBuilder, keys *tree, afterKey []byte) (left []rest, err error) {
+func (t *defragCopy) lastChunk(file *boltfile.Builder, keys *boltfile.Tree, afterKey []byte) (left []rest, err error) {
 	v, err := t.b.fileView()
 	if err != nil {
 		return nil, err
 	}
 	defer v.Close()
 	room := copyChunkBytes
-	add := func(name []byte, in *bbolt.Bucket, to *tree, afterKey []byte) error {
-		last, copied, more, err := to.copyRows(v.tx.file, in, afterKey, room)
+	add := func(in boltfile.Bucket, to *boltfile.Tree, afterKey []byte) error {
+		last, copied, more, err := copyRows(to, v.tx.pages, in, afterKey, room)
 		if err != nil {
-			return fmt.Errorf("copy bucket %s: %w", name, err)
+			return fmt.Errorf("copy bucket %s: %w", in.Name, t.b.checked(err))
 		}
 		if room -= copied; more {
-			left = append(left, rest{slices.Clone(name), last})
+			left = append(left, rest{in.Name, last})
 		}
-		file.add(name, to, in.Sequence())
+		file.Add(in.Name, to, in.Sequence)
 		return nil
 	}
-	if in := v.tx.buckets[Key]; in != nil {
-		if err := add(bucketNames[Key], in, keys, afterKey); err != nil {
-			return nil, err
+	if in := v.tx.buckets[Key]; in.Name != nil {
+		err = add(in, keys, afterKey)
+	}
+	for _, in := range v.tx.all {
+		if err == nil && !bytes.Equal(in.Name, bucketNames[Key]) {
+			err = add(in, file.Tree(), nil)
 		}
 	}
-	err = v.tx.tx.ForEach(func(name []byte, in *bbolt.Bucket) error {
-		if bytes.Equal(name, bucketNames[Key]) {
-			return nil
-		}
-		return add(name, in, file.tree(), nil)
-	})
 	return left, err
 }
 
@@ -130,9 +125,11 @@ func (t *defragCopy) copyRest(ctx context.Context, r rest, p *progress) error {
 	if err != nil {
 		return err
 	}
-	end, _ := v.tx.tx.Bucket(r.bucket).Cursor().Last()
-	end = slices.Clone(end)
+	end, _, err := v.tx.pages.Last(findBucket(v.tx.all, r.bucket))
 	v.Close()
+	if err != nil {
+		return t.b.checked(err)
+	}
 	for more := true; more; {
 		err := t.chunk(ctx, p, t.db.Sync, func() (copied int, err error) {
 			r.afterKey, copied, err = t.copyRows(r, end)
@@ -149,19 +146,19 @@ func (t *defragCopy) copyRest(ctx context.Context, r rest, p *progress) error {
 // copyRows copies a chunk of rows in one transaction and returns the last key.
 func (t *defragCopy) copyRows(r rest, end []byte) (last []byte, copied int, err error) {
 	last = r.afterKey
-	err = t.update(r.bucket, func(out *bbolt.Bucket) error {
+	err = t.update(func(w *writer) error {
+		out, err := w.open(r.bucket, [][]byte{r.afterKey}, false)
+		if err != nil {
+			return err
+		}
 		v, err := t.b.fileView() // opened inside the transaction, so no batch is mirrored between the view and the commit
 		if err != nil {
 			return err
 		}
 		defer v.Close()
 		var rowErr error
-		err = t.source.scan(v.tx.file, v.tx.tx.Bucket(r.bucket), r.afterKey, func(k, value []byte) bool {
+		err = v.tx.pages.Scan(findBucket(v.tx.all, r.bucket), successor(r.afterKey), func(k, value []byte) bool {
 			if bytes.Compare(k, end) > 0 {
-				return false
-			}
-			if value == nil {
-				rowErr = fmt.Errorf("unexpected bucket %q", k)
 				return false
 			}
 			last = slices.Clone(k)
@@ -169,23 +166,15 @@ func (t *defragCopy) copyRows(r rest, end []byte) (last []byte, copied int, err 
 			copied += rowBytes(k, value)
 			return rowErr == nil && copied < copyChunkBytes
 		})
-		return errors.Join(err, rowErr)
+		return errors.Join(t.b.checked(err), rowErr)
 	})
 	return last, copied, err
 }
 
-// update runs a write transaction on a bucket of the copy.
-func (t *defragCopy) update(bucket []byte, change func(*bbolt.Bucket) error) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = corruptError(t.b.o.Path, p)
-		}
-	}()
-	return t.db.Update(func(tx *bbolt.Tx) error {
-		in := tx.Bucket(bucket)
-		in.FillPercent = keyFill
-		return change(in)
-	})
+// update runs a write transaction on the copy.
+func (t *defragCopy) update(change func(*writer) error) error {
+	_, err := t.db.update(change)
+	return err
 }
 
 // removeChunkRows bounds the rows that are removed in one transaction: each may be in a page of its own.
@@ -205,8 +194,8 @@ func (t *defragCopy) removeRows(ctx context.Context, p *progress) error {
 			keys[i] = AppendRevisionKey(nil, rows[i], false)
 		}
 		err := t.chunk(ctx, p, t.db.Sync, func() (int, error) {
-			return 0, t.update(bucketNames[Key], func(in *bbolt.Bucket) error {
-				done, err := deleteRows(in, true, keys, new(t.b.o.PendingBytes))
+			return 0, t.update(func(w *writer) error {
+				done, err := w.deleteRows(Key, keys, new(t.b.o.PendingBytes))
 				rows = rows[done:]
 				return err
 			})

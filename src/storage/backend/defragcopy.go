@@ -38,7 +38,6 @@ type defragCopy struct {
 	path    string
 	swapped chan error // capacity 1: the result of the swap, sent by the flusher
 	err     atomic.Pointer[error]
-	source  rowReader // reads the rows that are copied after the build
 
 	// flushing blocks the flusher while the copy switches from building to mirroring. The flusher also holds it while it
 	// mirrors a batch. It guards the fields below.
@@ -189,7 +188,7 @@ func (t *defragCopy) ready() (*readTx, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := compareLastRows(t.b.cur, tx); err != nil {
+	if err := t.b.compareLastRows(tx); err != nil {
 		tx.release()
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,7 +14,11 @@ import (
 // TestDefragmentedSize: whatever the values weigh, the file is hardly longer than what is in use, and that is hardly more than the
 // rows.
 func TestDefragmentedSize(t *testing.T) {
-	for name, size := range rowSizes {
+	const elementBytes = 16 // of a row in bbolt's page
+	for name, sizes := range map[string][]int{
+		"empty": {0}, "small": {10, 150, 300}, "half a page": {2000, 2100, 2200}, "over a page": {4000, 5000, 6000},
+		"many pages": {10_000, 33_000, 60_000}, "megabytes": {1 << 20, 3 << 19}, "mostly small": append(slices.Repeat([]int{50}, 49), 700_000),
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := gomega.NewWithT(t)
 			r := rand.New(rand.NewPCG(3, 4))
@@ -21,7 +26,7 @@ func TestDefragmentedSize(t *testing.T) {
 			value, total, rev := bytes.Repeat([]byte("value"), 1<<19), 0, int64(0)
 			put := func() {
 				rev++
-				n := size(r)
+				n := sizes[r.IntN(len(sizes))]
 				total += n + 2*elementBytes + RevisionKeyBytes
 				b.PutRevision(Revision{Main: rev}, false, value[:n])
 				b.Commit(Applied{Index: uint64(rev), Term: 1})
@@ -60,7 +65,7 @@ func TestDefragmentedSize(t *testing.T) {
 			<-ended
 			check(t, err)
 			// The last batches went through bbolt, which writes up to four rows anew in order to add one.
-			w.Expect(beside.Bytes).To(gomega.BeNumerically("<=", beside.InUseBytes*5/4+int64(5*size(r))+256<<10), "beside %d writes", writes)
+			w.Expect(beside.Bytes).To(gomega.BeNumerically("<=", beside.InUseBytes*5/4+int64(5*sizes[r.IntN(len(sizes))])+256<<10), "beside %d writes", writes)
 			check(t, b.Flush())
 			want := hashOf(t, b)
 			check(t, b.Close())

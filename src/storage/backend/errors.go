@@ -3,16 +3,19 @@ package backend
 import (
 	"errors"
 	"fmt"
+
+	"quoin.dev/pkg/damage"
+	"quoin.dev/storage/internal/boltfile"
 )
 
 var (
 	// ErrLocked means that a live process holds the lock of the file.
 	ErrLocked = errors.New("the file is in use by another process")
-	// ErrCorrupt means that the file is damaged or is not a store file.
-	ErrCorrupt = errors.New("the file is damaged or is not an etcd database")
+	// ErrCorrupt means that the file is damaged or is not a store file. The error is also a damage.Error.
+	ErrCorrupt = boltfile.ErrCorrupt
 	// ErrByteOrder means that the file was written on a machine of the opposite endianness. bbolt writes its structures in
 	// native byte order, so its files are not portable between the two.
-	ErrByteOrder = errors.New("the file was written on a machine with a different byte order")
+	ErrByteOrder = boltfile.ErrByteOrder
 	// ErrClosed is returned by operations on a closed backend.
 	ErrClosed = errors.New("backend: closed")
 	// ErrDefragmenting means that another defragmentation is already running.
@@ -21,8 +24,7 @@ var (
 	ErrReadOnly = errors.New("backend: opened read-only")
 )
 
-// RestoreAdvice ends an error about damaged data. Callers that know more about the cluster find it by its first three words, and
-// replace it.
+// RestoreAdvice says how to replace a member whose files are damaged.
 const RestoreAdvice = "restore the member from its peers (if they have a quorum, move its data directory aside and restart it) " +
 	"or, in a single-member cluster, from a backup"
 
@@ -30,8 +32,9 @@ func lockedError(path string) error {
 	return fmt.Errorf("backend %s: %w; stop that process, or use another data directory", path, ErrLocked)
 }
 
-func corruptError(path string, what any) error {
-	return fmt.Errorf("backend %s: %w (%v): "+RestoreAdvice, path, ErrCorrupt, what)
+// corruptError returns an error about a file whose pages are intact, but whose contents make no sense.
+func corruptError(path string, what error) error {
+	return damage.In(path, boltfile.Damaged(0, "%w", what))
 }
 
 func byteOrderError(path string) error {

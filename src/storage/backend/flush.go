@@ -1,16 +1,14 @@
 package backend
 
 import (
-	"bytes"
-	"encoding/binary"
+	"cmp"
 	"fmt"
 	"math"
-	"slices"
-	"sort"
 	"time"
 
-	"go.etcd.io/bbolt"
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/damage"
 )
 
 /*
@@ -98,21 +96,18 @@ func (b *Backend) flush() bool {
 		b.beforeWrite()
 	}
 	begun := time.Now()
-	var stats bbolt.TxStats
-	err := b.db.checkTransaction(b.o.Path, 0)
-	if err == nil {
-		stats, err = write(b.db, &j, b.flushedApplied, b.o.PendingBytes)
-	}
+	stats, err := write(b.db, &j, b.flushedApplied, b.o.PendingBytes)
 	var tx *readTx
 	if err == nil {
 		b.o.Meter.committed(begun, stats)
 		tx, err = newReadTx(b.db)
 	}
 	if err != nil {
-		b.fail(fmt.Errorf("backend %s: flush up to raft index %d: %w", b.o.Path, j.applied.Index, err), grow)
+		b.fail(damage.In(b.o.Path, fmt.Errorf("backend %s: flush up to raft index %d: %w", b.o.Path, j.applied.Index, err)), grow)
 		return false
 	}
 	b.publish(j, tx, grow)
+	b.sums.update(b.db.pages.File().State)
 	b.mirror(j)
 	return true
 }
@@ -160,150 +155,6 @@ func (b *Backend) growthBytes(j job) int64 {
 	return 3*b.flushingBytes + rewritten + ops*3*4096 + 16<<20
 }
 
-// write writes j in one bbolt transaction. was is the file's current consistent index. bbolt panics on a corrupt page; write
-// returns that as an error. It postpones the deletions beyond maxRewrittenBytes.
-func write(db *database, j *job, was Applied, maxRewrittenBytes int64) (stats bbolt.TxStats, err error) {
-	tx, err := db.Begin(true)
-	if err != nil {
-		return stats, err
-	}
-	defer func() {
-		if p := recover(); p != nil {
-			err = corruptError(db.Path(), p)
-		}
-		if err != nil {
-			_ = tx.Rollback() // fails only when Commit has closed the transaction already
-		}
-	}()
-	if err := fill(tx, j, was, maxRewrittenBytes); err != nil {
-		return stats, err
-	}
-	err = tx.Commit()
-	return tx.Stats(), err
-}
-
-func fill(tx *bbolt.Tx, j *job, was Applied, maxRewrittenBytes int64) error {
-	var in [bucketCount]*bbolt.Bucket
-	for i, name := range bucketNames {
-		var err error
-		if in[i], err = tx.CreateBucketIfNotExists(name); err != nil {
-			return fmt.Errorf("create bucket %s: %w", name, err)
-		}
-	}
-	if err := writeKeys(in[Key], &j.gen.keys); err != nil {
-		return err
-	}
-	for i := range j.gen.small {
-		if err := writeSmall(in[i], newest(j.gen.small[i].rows[:j.gen.n[i]])); err != nil {
-			return fmt.Errorf("bucket %s: %w", bucketNames[i], err)
-		}
-	}
-	if err := writeDeferred(in[:], j, maxRewrittenBytes); err != nil {
-		return err
-	}
-	return writeApplied(in[Meta], was, j.applied)
-}
-
-// keyFill is how full pages of the key bucket get: rows are only ever added at the end, so splitting in half, which
-// bbolt does for random inserts, would leave every page half empty.
-const keyFill = 0.95
-
-func writeKeys(in *bbolt.Bucket, rows *keyPrefix) error {
-	in.FillPercent = keyFill
-	var scratch [TombstoneKeyBytes]byte
-	for i := range rows.rows() {
-		r := rows.at(i)
-		if err := in.Put(AppendRevisionKey(scratch[:0], r.rev, r.tombstone), r.value); err != nil {
-			return fmt.Errorf("row %d/%d: %w", r.rev.Main, r.rev.Sub, err)
-		}
-	}
-	return nil
-}
-
-func writeSmall(in *bbolt.Bucket, rows []overlayRow) error {
-	for _, r := range rows {
-		var err error
-		if r.deleted {
-			err = in.Delete(r.key)
-		} else {
-			err = in.Put(r.key, r.value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func writeDeferred(in []*bbolt.Bucket, j *job, maxRewrittenBytes int64) error {
-	for i, l := range j.deferredOps {
-		var err error
-		var done int
-		if l.key != nil {
-			err = in[l.bucket].Put(l.key, l.value)
-		} else {
-			done, err = deleteRows(in[l.bucket], l.bucket == Key, l.deletes, &maxRewrittenBytes)
-		}
-		if err != nil {
-			return fmt.Errorf("bucket %s: %w", bucketNames[l.bucket], err)
-		}
-		if done < len(l.deletes) {
-			j.deferredOps, j.postponed = j.deferredOps[:i+1], slices.Clone(j.deferredOps[i:])
-			j.deferredOps[i].deletes, j.postponed[0].deletes = l.deletes[:done], l.deletes[done:]
-			break
-		}
-	}
-	return nil
-}
-
-// deleteRows removes rows in key order, which touches each page once. A revision's tombstone sorts right after it. It subtracts
-// an estimate of the rewritten pages from budgetBytes, stops when that is used up, and returns the number of keys that it has handled.
-func deleteRows(in *bbolt.Bucket, revisions bool, keys [][]byte, budgetBytes *int64) (done int, err error) {
-	sort.Slice(keys, func(i, j int) bool { return bytes.Compare(keys[i], keys[j]) < 0 })
-	matches := func(row, key []byte) bool {
-		return bytes.Equal(row, key) || revisions && len(row) == TombstoneKeyBytes && bytes.HasPrefix(row, key)
-	}
-	c := in.Cursor()
-	var row, value []byte // at the cursor
-	for i, key := range keys {
-		if *budgetBytes <= 0 {
-			return i, nil
-		}
-		if !matches(row, key) {
-			if row, _ = c.Seek(key); !matches(row, key) {
-				continue
-			}
-		}
-		if err := c.Delete(); err != nil {
-			return i, err
-		}
-		// A row that stays after a run of deletions stands for its page.
-		if row, value = c.Seek(key); i+1 == len(keys) || !matches(row, keys[i+1]) {
-			*budgetBytes -= int64(len(value)) + rewrittenPageBytes
-		}
-	}
-	return len(keys), nil
-}
-
-// rewrittenPageBytes estimates the memory that it takes to rewrite a page of small rows.
-const rewrittenPageBytes = 4 << 10
-
-// writeApplied writes the consistent index rows that changed.
-func writeApplied(in *bbolt.Bucket, was, a Applied) error {
-	if a.Index != was.Index || a.Term != was.Term {
-		if err := in.Put(keyConsistentIndex, binary.BigEndian.AppendUint64(nil, a.Index)); err != nil {
-			return err
-		}
-		if err := in.Put(keyTerm, binary.BigEndian.AppendUint64(nil, a.Term)); err != nil {
-			return err
-		}
-	}
-	if a.ConfState != nil && a.ConfState != was.ConfState {
-		return in.Put(keyConfState, encodeConfState(a.ConfState))
-	}
-	return nil
-}
-
 // publish moves readers to the transaction that was opened after the flush.
 func (b *Backend) publish(j job, tx *readTx, grow bool) {
 	size, inUse := b.db.sizeOf(tx)
@@ -334,12 +185,15 @@ func (b *Backend) publish(j job, tx *readTx, grow bool) {
 	}
 }
 
-// fail records a fatal error. The table keeps the unflushed changes, so reads stay consistent until the process exits.
+// fail records a fatal error, and reports the first one. The table keeps the unflushed changes, so reads stay consistent.
 func (b *Backend) fail(err error, grow bool) {
-	b.o.Logger.Error("failed to write the database; this member must stop. Check the disk and its free space",
-		zap.String("path", b.o.Path), zap.Error(err))
+	found := damage.As(err)
+	if found != nil {
+		b.damage.CompareAndSwap(nil, found)
+	}
 	b.mu.Lock()
-	b.err = err
+	first := b.err == nil && !b.abandoned
+	b.err = cmp.Or(b.err, err)
 	if grow {
 		if tx, terr := newReadTx(b.db); terr == nil {
 			b.cur = tx
@@ -348,7 +202,11 @@ func (b *Backend) fail(err error, grow bool) {
 	}
 	b.progress.Broadcast()
 	b.mu.Unlock()
-	if b.o.OnFatal != nil {
+	if first && found == nil {
+		b.o.Logger.Error("failed to write the database; this member must stop. Check the disk and its free space",
+			zap.String("path", b.o.Path), zap.Error(err))
+	}
+	if first && b.o.OnFatal != nil {
 		b.o.OnFatal(err)
 	}
 }

@@ -1,8 +1,7 @@
 package backend
 
 import (
-	"fmt"
-
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 )
 
@@ -18,7 +17,7 @@ func (b *Backend) CheckFile() error {
 		return nil // closed meanwhile
 	}
 	if err = vfs.CheckPath(vfs.OS(), b.o.Path, info); err == nil {
-		err = db.checkTransaction(b.o.Path, 1)
+		err = damage.In(b.o.Path, db.pages.CheckMeta(1))
 	}
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -26,19 +25,4 @@ func (b *Backend) CheckFile() error {
 		return nil
 	}
 	return err
-}
-
-// checkTransaction returns an error unless the file's latest transaction is the one that this process last read, or one of the
-// next inFlight. A copy over the file keeps the inode, and bbolt would mix its pages with the new ones.
-func (db *database) checkTransaction(path string, inFlight uint64) error {
-	info, err := db.file.Stat()
-	if err != nil {
-		return err
-	}
-	want := db.txid.Load()
-	m, err := findMeta(db.file, info.Size())
-	if db.txid.Load() != want || err == nil && m.txid >= want && m.txid <= want+inFlight {
-		return nil
-	}
-	return fmt.Errorf("%s was overwritten or cannot be read", path)
 }

@@ -27,7 +27,7 @@ func TestCheckFile(t *testing.T) {
 			b := open(t, Options{Path: filepath.Join(t.TempDir(), "db")})
 			check(t, b.CheckFile())
 			check(t, tt.fault(b.o.Path, other))
-			NewWithT(t).Expect(b.CheckFile()).To(MatchError(ContainSubstring(b.o.Path + " was " + tt.want)))
+			NewWithT(t).Expect(b.CheckFile()).To(MatchError(And(ContainSubstring(b.o.Path), ContainSubstring(" was "+tt.want))))
 			check(t, b.Abandon())
 			check(t, b.CheckFile())
 		})

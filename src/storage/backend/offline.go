@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"go.etcd.io/bbolt"
-
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/storage/internal/boltfile"
 )
 
 // FileSize is the length of a store file, and how much of that is not free pages.
@@ -36,13 +36,16 @@ func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after
 			err = errors.Join(err, old.Close())
 		}
 	}()
-	if before, err = sizeOf(old.DB); err != nil {
-		return before, after, err
+	tx, err := newReadTx(old)
+	if err != nil {
+		return before, after, openError(o.Path, err)
 	}
+	before.Bytes, before.InUseBytes = old.sizeOf(tx)
+	tx.release() // nothing writes to the file, so its pages stay as they are
 	if begin != nil {
 		begin(before)
 	}
-	if after, err = compactInto(o, old, temp); err == nil && o.closeBeforeRename {
+	if after, err = compactInto(o, tx, temp); err == nil && o.closeBeforeRename {
 		err = old.Close()
 		old = nil
 	}
@@ -53,7 +56,7 @@ func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after
 		if rerr := vfs.OS().Remove(temp); !errors.Is(rerr, fs.ErrNotExist) {
 			err = errors.Join(err, rerr)
 		}
-		return before, after, fmt.Errorf("defragment %s: %w", o.Path, err)
+		return before, after, damage.In(o.Path, fmt.Errorf("defragment %s: %w", o.Path, err))
 	}
 	return before, after, o.SyncDir(filepath.Dir(o.Path))
 }
@@ -62,7 +65,7 @@ func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after
 const buildBufferBytes = 1 << 20
 
 // compactInto writes a durable copy.
-func compactInto(o Options, old *database, name string) (size FileSize, err error) {
+func compactInto(o Options, old *readTx, name string) (size FileSize, err error) {
 	if err := vfs.OS().Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return size, err
 	}
@@ -74,61 +77,44 @@ func compactInto(o Options, old *database, name string) (size FileSize, err erro
 	if err := inheritAccess(f, old.file); err != nil {
 		return size, err
 	}
-	file := newFileBuilder(f)
-	err = old.View(func(tx *bbolt.Tx) error {
-		return tx.ForEach(func(name []byte, in *bbolt.Bucket) error {
-			t := file.tree()
-			for from, more := []byte(nil), true; more; {
-				if from, _, more, err = t.copyRows(old.file, in, from, buildBufferBytes); err != nil {
-					return fmt.Errorf("copy bucket %s: %w", name, err)
-				}
-				if err := file.flush(); err != nil {
-					return err
-				}
+	file := boltfile.NewBuilder(f)
+	for _, in := range old.all {
+		t := file.Tree()
+		for from, more := []byte(nil), true; more; {
+			if from, _, more, err = copyRows(t, old.pages, in, from, buildBufferBytes); err != nil {
+				return size, fmt.Errorf("copy bucket %s: %w", in.Name, err)
 			}
-			file.add(name, t, in.Sequence())
-			return nil
-		})
-	})
-	if err == nil {
-		err = file.finish()
+			if err := file.Flush(); err != nil {
+				return size, err
+			}
+		}
+		file.Add(in.Name, t, in.Sequence)
 	}
-	if err == nil {
-		err = f.Sync()
+	built, err := file.Finish()
+	if err != nil {
+		return size, err
 	}
-	return FileSize{Bytes: file.size(), InUseBytes: file.size()}, err
+	return FileSize{Bytes: built.Size(), InUseBytes: built.Size()}, f.Sync()
 }
 
-// copyRows adds the rows of a bucket of the file old that follow afterKey (nil = all rows) until it has copied limit bytes. It
-// returns the last key and whether rows remain.
-func (t *tree) copyRows(old *os.File, in *bbolt.Bucket, afterKey []byte, limit int) (last []byte, copied int, more bool, err error) {
+// copyRows adds the rows of a bucket that follow afterKey (nil = all rows) to a tree until it has copied limit bytes. It returns the
+// last key and whether rows remain.
+func copyRows(to *boltfile.Tree, from boltfile.File, in boltfile.Bucket, afterKey []byte, limit int) (last []byte, copied int, more bool, err error) {
 	last = slices.Clone(afterKey)
-	var nested error
-	err = t.file.source.scan(old, in, afterKey, func(k, v []byte) bool {
+	err = from.Scan(in, successor(afterKey), func(k, v []byte) bool {
 		if more = copied >= limit; more {
 			return false
 		}
-		if v == nil {
-			nested = fmt.Errorf("unexpected bucket %q", k)
-			return false
-		}
-		t.add(k, v, 0)
+		to.Add(k, v)
 		copied += rowBytes(k, v)
 		last = append(last[:0], k...)
 		return true
 	})
-	return last, copied, more, errors.Join(err, nested)
+	return last, copied, more, err
 }
+
+// successor returns the smallest key that follows key.
+func successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 
 // rowBytes is how much a row counts toward the size of a chunk.
 func rowBytes(k, v []byte) int { return len(k) + len(v) + rowOverheadBytes/2 }
-
-func sizeOf(db *bbolt.DB) (size FileSize, err error) {
-	err = db.View(func(tx *bbolt.Tx) error {
-		size.Bytes = tx.Size()
-		free := db.Stats().FreePageN + db.Stats().PendingPageN
-		size.InUseBytes = size.Bytes - int64(free)*int64(db.Info().PageSize)
-		return nil
-	})
-	return size, err
-}

@@ -3,16 +3,18 @@ package backend
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/storage/internal/boltfile"
 )
 
 // defaultLockWait is how long Open waits for an exiting process to release the file. lockPoll is the retry interval.
@@ -51,11 +53,11 @@ func (o Options) withFileDefaults() Options {
 	return o
 }
 
-// database is an open file.
+// database is an open file. Its transactions must begin through pages.
 type database struct {
 	*bbolt.DB
-	file *os.File      // bbolt's handle; it stays open as long as any transaction is open
-	txid atomic.Uint64 // of the newest readTx
+	pages *boltfile.DB
+	file  *os.File // bbolt's handle; it stays open as long as any transaction is open
 }
 
 // openFile opens the database and returns a lower bound of the mmap size.
@@ -67,7 +69,7 @@ func openFile(o Options) (db *database, mapped int64, err error) {
 		if _, err := os.Stat(o.Path); err != nil {
 			return nil, 0, openError(o.Path, err)
 		}
-	} else if !o.isDefragCopy {
+	} else if o.built == nil {
 		if err := create(o); err != nil {
 			return nil, 0, openError(o.Path, err)
 		}
@@ -98,7 +100,7 @@ func openFile(o Options) (db *database, mapped int64, err error) {
 func tryOpen(o Options, mmapBytes int) (db *database, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: %v", ErrCorrupt, p)
+			err = boltfile.Damaged(0, "bbolt cannot open it: %v", p)
 		}
 	}()
 	freelist := bbolt.FreelistMapType
@@ -106,11 +108,13 @@ func tryOpen(o Options, mmapBytes int) (db *database, err error) {
 		freelist = bbolt.FreelistArrayType
 	}
 	db = new(database)
+	isCopy := o.built != nil
+	var state *boltfile.State
 	db.DB, err = bbolt.Open(o.Path, fileMode, &bbolt.Options{
 		Timeout:         o.LockWait,
-		NoFreelistSync:  !o.isDefragCopy, // without a stored freelist, a rollback scans the whole file and stalls the flusher
-		NoSync:          o.isDefragCopy || o.NoSync,
-		NoGrowSync:      o.isDefragCopy || o.NoSync,
+		NoFreelistSync:  !isCopy, // without a stored freelist, a rollback scans the whole file and stalls the flusher
+		NoSync:          isCopy || o.NoSync,
+		NoGrowSync:      isCopy || o.NoSync,
 		Mlock:           o.Mlock,
 		FreelistType:    freelist,
 		InitialMmapSize: mmapBytes,
@@ -121,7 +125,7 @@ func tryOpen(o Options, mmapBytes int) (db *database, err error) {
 			if err != nil {
 				return nil, err
 			}
-			if err := lockAndVerify(f, name, o); err != nil {
+			if state, err = lockAndVerify(f, name, o); err != nil {
 				_ = f.Close()
 				return nil, err
 			}
@@ -132,85 +136,84 @@ func tryOpen(o Options, mmapBytes int) (db *database, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if state == nil { // the file was empty, and bbolt has initialized it
+		state, err = verifyFile(db.file, o)
+	}
+	if err == nil {
+		db.pages, err = boltfile.Attach(db.DB, db.file, state)
+	}
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
 	return db, nil
 }
 
-// lockAndVerify waits for the file lock and verifies the pages before bbolt reads them.
-func lockAndVerify(f *os.File, name string, o Options) error {
+// lockAndVerify waits for the file lock and verifies the pages before bbolt reads them. It returns no State for an empty file.
+func lockAndVerify(f *os.File, name string, o Options) (*boltfile.State, error) {
 	for deadline := time.Now().Add(o.LockWait); ; time.Sleep(lockPoll) {
 		err := tryLock(f, !o.ReadOnly)
 		if err == nil {
 			break
 		}
 		if !errors.Is(err, ErrLocked) {
-			return fmt.Errorf("lock: %w", err)
+			return nil, fmt.Errorf("lock: %w", err)
 		}
 		if time.Now().After(deadline) {
-			return ErrLocked
+			return nil, ErrLocked
 		}
 	}
 	info, err := f.Stat()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return fmt.Errorf("%w: not a regular file", ErrCorrupt)
+		return nil, boltfile.Damaged(0, "not a regular file")
 	}
 	// The previous lock holder may have replaced the file, as a defragmentation does.
 	if there, err := os.Stat(name); err != nil || !os.SameFile(info, there) {
-		return ErrLocked
+		return nil, ErrLocked
 	}
-	if o.isDefragCopy {
-		return nil // this process has just built it
+	if o.built != nil || info.Size() == 0 && !o.ReadOnly {
+		return o.built, nil
 	}
-	if info.Size() > 0 && o.peek {
-		_, err := checkTrees(f, info.Size(), Key.Name())
-		return err
-	}
-	if info.Size() == 0 || o.ReadOnly {
-		return verify(f, info.Size())
-	}
-	return prepareForWriting(f, info.Size(), o.NoSync)
+	return verifyFile(f, o)
 }
 
-// prepareForWriting verifies a file, makes its latest transaction durable and stores its free pages.
-func prepareForWriting(f *os.File, size int64, noSync bool) error {
-	c, err := checkPages(f, size)
+// verifyFile verifies a locked file, and prepares it for writing unless it is read-only.
+func verifyFile(f *os.File, o Options) (*boltfile.State, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if o.peek {
+		return boltfile.Peek(f, info.Size(), Key.Name())
+	}
+	var table io.ReaderAt
+	if t, err := vfs.OpenFile(boltfile.TablePath(o.Path), os.O_RDONLY, 0); err == nil {
+		defer t.Close()
+		table = t
+	}
+	state, err := boltfile.Verify(f, info.Size(), table)
+	switch {
+	case err != nil || o.ReadOnly:
+		return state, err
+	case o.NoSync:
+		return boltfile.PrepareForWriting(unsynced{f}, state)
+	}
+	return boltfile.PrepareForWriting(f, state)
+}
+
+type unsynced struct{ *os.File }
+
+func (unsynced) Sync() error { return nil }
+
+// Verify checks every page of a file that no process is writing. Errors: those of Open.
+func Verify(path string) error {
+	b, err := Open(Options{Path: path, ReadOnly: true, SkipFreePages: true})
 	if err != nil {
 		return err
 	}
-	sync := f.Sync
-	if noSync {
-		sync = func() error { return nil }
-	} else if err := resyncMeta(f, size); err != nil {
-		return fmt.Errorf("sync the last transaction: %w", err)
-	}
-	if c.freelist != noFreelist || c.high < storeFreelistMinPages {
-		return nil
-	}
-	if err := c.storeFreelist(f, sync); err != nil {
-		return fmt.Errorf("write the freelist: %w", err)
-	}
-	return nil
-}
-
-// resyncMeta makes the file's latest transaction durable. That must precede the next transaction, which may overwrite pages
-// that the second-latest one needs. The previous process may have been killed before it synced the meta page. Or its fsync may
-// have failed, in which case the kernel still serves the page but considers it clean. So resyncMeta rewrites the meta pages
-// before it syncs. All other pages were synced before them.
-func resyncMeta(f *os.File, size int64) error {
-	m, err := findMeta(f, size)
-	if err != nil {
-		return err
-	}
-	pages := make([]byte, 2*int64(m.pageSize))
-	if _, err := f.ReadAt(pages, 0); err != nil {
-		return err
-	}
-	if _, err := f.WriteAt(pages, 0); err != nil {
-		return err
-	}
-	return f.Sync()
+	return b.Close()
 }
 
 func openError(path string, err error) error {
@@ -220,7 +223,7 @@ func openError(path string, err error) error {
 	case errors.Is(err, ErrByteOrder):
 		return byteOrderError(path)
 	case errors.Is(err, ErrCorrupt):
-		return corruptError(path, unwrapCorrupt(err))
+		return damage.In(path, err)
 	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrVersionMismatch), errors.Is(err, berrors.ErrChecksum):
 		return corruptError(path, err)
 	case errors.Is(err, fs.ErrPermission):

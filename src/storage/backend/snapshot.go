@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +11,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/damage"
 )
 
 // Snapshot reads a consistent copy of the file, as of the last flush.
@@ -20,14 +24,15 @@ import (
 //	spillFile == nil: the transaction is open, and reads come from the database
 //	spillFile != nil: the bytes from spillOffset on come from spillFile
 //
+// The copy has checksums, and Read returns a damage.Error instead of a page that fails its own.
+//
 // Read and Close must be called from one goroutine.
 type Snapshot struct {
 	b            *Backend
 	opened       time.Time
 	size         int64
 	applied      Applied
-	head         []byte // the snapshot's meta pages; later transactions overwrite those in the file
-	spillAtBytes int64  // file size above which the snapshot spills
+	spillAtBytes int64 // file size above which the snapshot spills
 
 	spillOnce sync.Once // starts the spill
 	end       sync.Once
@@ -37,7 +42,7 @@ type Snapshot struct {
 	at          int64
 	spillFile   *os.File
 	spillOffset int64
-	err         error // set if the spill failed
+	err         error // set if the spill or Get failed
 	closed      bool
 }
 
@@ -53,13 +58,9 @@ func (b *Backend) Snapshot() (*Snapshot, error) {
 	applied, err := v.Applied()
 	if err != nil {
 		v.Close()
-		return nil, corruptError(b.o.Path, err)
+		return nil, cmp.Or(v.Err(), corruptError(b.o.Path, err))
 	}
 	s := &Snapshot{b: b, opened: time.Now(), tx: v.tx, size: v.tx.tx.Size(), applied: applied} // takes over the view's reference
-	if s.head, err = metaPages(v.tx); err != nil {
-		v.Close()
-		return nil, fmt.Errorf("backend %s: %w", b.o.Path, err)
-	}
 	s.spillAtBytes = s.size + b.o.SnapshotSlackBytes
 	if b.o.SnapshotSlackBytes == 0 {
 		s.spillAtBytes = s.size + max(s.size/8, minSnapshotSlack)
@@ -68,32 +69,6 @@ func (b *Backend) Snapshot() (*Snapshot, error) {
 	b.snapshots[s] = struct{}{}
 	b.mu.Unlock()
 	return s, nil
-}
-
-// metaPages returns the meta pages for a file whose latest transaction is t.
-func metaPages(t *readTx) ([]byte, error) {
-	w := headWriter{room: 2 * t.tx.DB().Info().PageSize}
-	if _, err := t.tx.WriteTo(&w); err != nil && !errors.Is(err, errHeadFull) {
-		return nil, err
-	}
-	return w.head, nil
-}
-
-var errHeadFull = errors.New("enough")
-
-// headWriter keeps the first room bytes and fails on the rest.
-type headWriter struct {
-	head []byte
-	room int
-}
-
-func (w *headWriter) Write(p []byte) (int, error) {
-	n := min(len(p), w.room-len(w.head))
-	w.head = append(w.head, p[:n]...)
-	if n < len(p) {
-		return n, errHeadFull
-	}
-	return n, nil
 }
 
 // Size is the number of bytes that Read gives.
@@ -106,10 +81,14 @@ func (s *Snapshot) Applied() Applied { return s.applied }
 func (s *Snapshot) Get(bucket Bucket, key []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.tx == nil || s.tx.buckets[bucket] == nil {
+	if s.tx == nil {
 		return nil
 	}
-	return append([]byte(nil), s.tx.buckets[bucket].Get(key)...)
+	found, value, err := s.tx.pages.Seek(s.tx.buckets[bucket], key)
+	if s.err = cmp.Or(s.err, s.b.checked(err)); !bytes.Equal(found, key) {
+		return nil
+	}
+	return value
 }
 
 // Read implements io.Reader: a whole database file.
@@ -134,14 +113,11 @@ func (s *Snapshot) Read(p []byte) (int, error) {
 
 // readAt reads a range that lies within the snapshot. The caller holds mu.
 func (s *Snapshot) readAt(p []byte, at int64) (int, error) {
-	switch {
-	case at < int64(len(s.head)):
-		return copy(p, s.head[at:]), nil
-	case s.spillFile != nil:
+	if s.spillFile != nil {
 		return io.ReadFull(io.NewSectionReader(s.spillFile, at-s.spillOffset, int64(len(p))), p)
-	default:
-		return io.ReadFull(io.NewSectionReader(s.tx.file, at, int64(len(p))), p)
 	}
+	n, err := s.tx.pages.ReadAt(p, at)
+	return n, s.b.checked(err)
 }
 
 // Close releases the snapshot. It is idempotent.
@@ -189,13 +165,13 @@ func (s *Snapshot) spill() {
 		s.mu.Unlock()
 		return
 	}
-	from := max(s.at, int64(len(s.head)))
+	from := s.at
 	pages := s.tx
 	pages.refs.Add(1) // keeps the pages pinned across a concurrent Close
 	s.mu.Unlock()
-	spillFile, err := s.copyRest(pages.file, from)
+	spillFile, err := s.copyRest(pages.pages, from)
 	pages.release()
-	if err != nil {
+	if err = s.b.checked(err); err != nil && damage.As(err) == nil {
 		err = fmt.Errorf("the snapshot of %s is being read slowly, and buffering the rest on disk failed: %w; "+
 			"free up disk space, or use a faster connection", s.b.o.Path, err)
 		s.b.o.Logger.Warn("aborted a snapshot transfer", zap.Error(err))

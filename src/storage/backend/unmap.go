@@ -12,7 +12,7 @@ const unmapStepBytes = 8 << 20
 // for each resident gigabyte, and blocks every mmap call of the process. If the Go heap has to grow meanwhile, all requests wait.
 // tx must be open, which keeps the mmap in place. Other readers of the file are not affected.
 func (b *Backend) unmapGradually(tx *readTx) {
-	for pages := range slices.Chunk(mappedPages(tx.tx), unmapStepBytes) {
+	for pages := range slices.Chunk(tx.mapped, unmapStepBytes) {
 		began := time.Now()
 		if dropMapped(pages) != nil {
 			return

@@ -55,7 +55,7 @@ func TestKeyPartsKeepTheFileOutOfMemory(t *testing.T) {
 	check(t, b.Flush())
 	v := b.View()
 	defer v.Close()
-	check(t, unix.Madvise(v.tx.lookup.data, unix.MADV_DONTNEED))
+	check(t, unix.Madvise(v.tx.mapped, unix.MADV_DONTNEED))
 	parts := v.KeyParts(1)
 	reader := parts.NewReader()
 	for i := range parts.Len() {

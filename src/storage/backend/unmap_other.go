@@ -6,3 +6,6 @@ import "errors"
 
 // dropMapped is implemented only for Linux.
 func dropMapped([]byte) error { return errors.ErrUnsupported }
+
+// dropCached is implemented only for Linux.
+func dropCached(string) {}

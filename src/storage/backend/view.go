@@ -2,40 +2,55 @@ package backend
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"sort"
 	"sync/atomic"
 
 	"go.etcd.io/bbolt"
+
+	"quoin.dev/storage/internal/boltfile"
 )
 
 // readTx is a bbolt read transaction that many views share. It lives until it has been replaced (which happens after
 // every flush, so that bbolt can reuse old pages) and its last view is closed.
 type readTx struct {
-	tx      *bbolt.Tx
-	file    *os.File                   // the file that tx reads
-	buckets [bucketCount]*bbolt.Bucket // nil where the file has no such bucket yet
+	tx      *bbolt.Tx // only keeps the pages from being reused: bbolt would read them unverified
+	file    *os.File  // the file that tx reads
+	pages   boltfile.File
+	mapped  []byte
+	all     []boltfile.Bucket            // in name order, including unknown ones
+	buckets [bucketCount]boltfile.Bucket // empty where the file has no such bucket yet
 	refs    atomic.Int64
-	lookup  lookup // of the Key bucket
-	direct  bool   // lookup can be used
 }
 
-// newReadTx opens a transaction with one reference, which the caller owns. It looks up the buckets now, so that later
-// concurrent use does not mutate the transaction.
+// newReadTx opens a transaction with one reference, which the caller owns. No write transaction may be running.
 func newReadTx(db *database) (*readTx, error) {
-	tx, err := db.Begin(false)
+	tx, pages, err := db.pages.Begin()
 	if err != nil {
 		return nil, err
 	}
-	db.txid.Store(uint64(tx.ID()))
-	t := &readTx{tx: tx, file: db.file}
-	for i, name := range bucketNames {
-		t.buckets[i] = tx.Bucket(name)
-	}
-	t.lookup, t.direct = newLookup(tx, t.buckets[Key])
+	t := &readTx{tx: tx, file: db.file, pages: pages, mapped: boltfile.Mapped(tx)}
 	t.refs.Store(1)
+	if t.all, err = pages.Buckets(); err != nil {
+		t.release()
+		return nil, err
+	}
+	for i, name := range bucketNames {
+		t.buckets[i] = findBucket(t.all, name)
+	}
 	return t, nil
+}
+
+// findBucket returns the bucket with a name, or an empty one.
+func findBucket(all []boltfile.Bucket, name []byte) boltfile.Bucket {
+	for _, in := range all {
+		if bytes.Equal(in.Name, name) {
+			return in
+		}
+	}
+	return boltfile.Bucket{}
 }
 
 func (t *readTx) release() {
@@ -47,6 +62,9 @@ func (t *readTx) release() {
 // View is a consistent state of the store: everything written before it was opened, nothing after. Returned bytes are valid
 // until Close and must not be modified. A View belongs to one goroutine and should be short-lived, because it pins old pages.
 //
+// A View verifies each page of the file before it returns any of its bytes. A row that cannot be read looks absent, so check Err
+// before acting on a missing row.
+//
 // A goroutine that holds a View must not open a second one, call Commit or Flush, or wait for a lock whose holder might.
 // Growing the mmap waits for the first view and blocks all of these, so it would deadlock.
 type View struct {
@@ -55,7 +73,8 @@ type View struct {
 	flushing genView
 	active   genView
 
-	near   leafPosition // of the row read last
+	lookup boltfile.Lookup // of the Key bucket
+	err    error
 	closed bool
 }
 
@@ -86,7 +105,7 @@ func (b *Backend) openView() (*View, error) {
 		<-wait
 	}
 	defer b.mu.RUnlock()
-	v := &View{b: b, tx: b.cur}
+	v := &View{b: b, tx: b.cur, lookup: b.cur.pages.Lookup(b.cur.mapped, b.cur.buckets[Key])}
 	b.cur.refs.Add(1)
 	m := b.active.mark()
 	v.active = b.active.view(&m)
@@ -126,6 +145,9 @@ func (v *View) Close() {
 	v.active, v.flushing = genView{}, genView{}
 }
 
+// Err returns why Get or GetRevision failed to read the file, or nil. It is usually a damage.Error.
+func (v *View) Err() error { return v.err }
+
 // Get returns the value of a row, nil if there is none. An empty value of an existing row is not nil.
 func (v *View) Get(bucket Bucket, key []byte) []byte {
 	if bucket == Key {
@@ -145,10 +167,17 @@ func (v *View) Get(bucket Bucket, key []byte) []byte {
 		}
 		return notNil(value)
 	}
-	if in := v.tx.buckets[bucket]; in != nil {
-		return in.Get(key)
+	if found, value := v.seek(bucket, key); bytes.Equal(found, key) {
+		return value
 	}
 	return nil
+}
+
+// seek returns the first row of the file from a key on, or nil.
+func (v *View) seek(bucket Bucket, from []byte) (key, value []byte) {
+	key, value, err := v.tx.pages.Seek(v.tx.buckets[bucket], from)
+	v.err = cmp.Or(v.err, v.b.checked(err))
+	return key, value
 }
 
 func (v *View) overlaid(bucket Bucket, key []byte) (value []byte, deleted, ok bool) {
@@ -174,24 +203,20 @@ func (v *View) GetRevision(r Revision) (value []byte, tombstone, ok bool) {
 	if row := v.flushing.keys.get(r); row != nil {
 		return notNil(row.value), row.tombstone, true
 	}
-	if v.tx.direct {
-		v.near, value, tombstone, ok = v.tx.lookup.find(r, v.near)
-		return value, tombstone, ok
+	if key, value, ok := v.lookup.Find(uint64(r.Main), uint64(r.Sub)); ok {
+		return value, len(key) == TombstoneKeyBytes, true
 	}
-	return seekRevision(v.tx.buckets[Key], r)
+	return v.seekRevision(r)
 }
 
-// seekRevision looks up a revision in an inline bucket, which has no page of its own.
-func seekRevision(in *bbolt.Bucket, r Revision) (value []byte, tombstone, ok bool) {
-	if in == nil {
-		return nil, false, false
-	}
+// seekRevision is the slow way to a row of the file. It verifies every page on that way.
+func (v *View) seekRevision(r Revision) (value []byte, tombstone, ok bool) {
 	want := AppendRevisionKey(nil, r, false)
-	k, value := in.Cursor().Seek(want)
-	if !bytes.HasPrefix(k, want) {
+	key, value := v.seek(Key, want)
+	if !bytes.HasPrefix(key, want) {
 		return nil, false, false
 	}
-	return notNil(value), len(k) == TombstoneKeyBytes, true
+	return value, len(key) == TombstoneKeyBytes, true
 }
 
 func notNil(v []byte) []byte {
@@ -205,41 +230,43 @@ func notNil(v []byte) []byte {
 // starts at the first row, a nil to ends after the last. key and value are valid during the call.
 func (v *View) Scan(bucket Bucket, from, to []byte, fn func(key, value []byte) error) error {
 	if bucket == Key {
-		return v.scanKeys(from, to, fn)
+		if err := v.scanFile(v.tx.buckets[Key], from, to, fn); err != nil {
+			return err
+		}
+		return v.scanTableKeys(from, to, fn)
 	}
 	over := v.overlaidRows(bucket, from, to)
-	var c *bbolt.Cursor
-	var k, val []byte
-	if in := v.tx.buckets[bucket]; in != nil {
-		c = in.Cursor()
-		k, val = seek(c, from, to)
-	}
-	for k != nil || len(over) > 0 {
-		order := -1 // file first
-		switch {
-		case k == nil:
-			order = 1
-		case len(over) > 0:
-			order = bytes.Compare(k, over[0].key)
-		}
-		if order < 0 {
-			if err := fn(k, val); err != nil {
-				return err
-			}
-		} else {
-			row := over[0]
-			over = over[1:]
-			if !row.deleted {
-				if err := fn(row.key, notNil(row.value)); err != nil {
-					return err
-				}
+	// overlay passes on the rows of the table up to a key (nil = all), and reports whether one of them hides that key.
+	overlay := func(key []byte) (hidden bool, err error) {
+		for ; err == nil && len(over) > 0 && (key == nil || bytes.Compare(over[0].key, key) <= 0); over = over[1:] {
+			if hidden = bytes.Equal(over[0].key, key); !over[0].deleted {
+				err = fn(over[0].key, notNil(over[0].value))
 			}
 		}
-		if order <= 0 {
-			k, val = next(c, to)
-		}
+		return hidden, err
 	}
-	return nil
+	err := v.scanFile(v.tx.buckets[bucket], from, to, func(key, value []byte) error {
+		if hidden, err := overlay(key); hidden || err != nil {
+			return err
+		}
+		return fn(key, value)
+	})
+	if err == nil {
+		_, err = overlay(nil)
+	}
+	return err
+}
+
+// scanFile is like Scan, but ignores the table. Several goroutines may call it at once.
+func (v *View) scanFile(in boltfile.Bucket, from, to []byte, fn func(key, value []byte) error) (rowErr error) {
+	err := v.tx.pages.Scan(in, from, func(key, value []byte) bool {
+		if to != nil && bytes.Compare(key, to) >= 0 {
+			return false
+		}
+		rowErr = fn(key, value)
+		return rowErr == nil
+	})
+	return cmp.Or(v.b.checked(err), rowErr)
 }
 
 func (v *View) overlaidRows(bucket Bucket, from, to []byte) []overlayRow {
@@ -260,15 +287,7 @@ func (v *View) overlaidRows(bucket Bucket, from, to []byte) []overlayRow {
 	return newest(both[0], both[1])
 }
 
-func (v *View) scanKeys(from, to []byte, fn func(key, value []byte) error) error {
-	if in := v.tx.buckets[Key]; in != nil {
-		c := in.Cursor()
-		for k, val := seek(c, from, to); k != nil; k, val = next(c, to) {
-			if err := fn(k, notNil(val)); err != nil {
-				return err
-			}
-		}
-	}
+func (v *View) scanTableKeys(from, to []byte, fn func(key, value []byte) error) error {
 	var scratch [TombstoneKeyBytes]byte
 	for _, p := range []*keyPrefix{&v.flushing.keys, &v.active.keys} {
 		start := sort.Search(p.rows(), func(i int) bool {
@@ -287,25 +306,4 @@ func (v *View) scanKeys(from, to []byte, fn func(key, value []byte) error) error
 		}
 	}
 	return nil
-}
-
-func seek(c *bbolt.Cursor, from, to []byte) (k, v []byte) {
-	if from == nil {
-		k, v = c.First()
-	} else {
-		k, v = c.Seek(from)
-	}
-	return until(k, v, to)
-}
-
-func next(c *bbolt.Cursor, to []byte) (k, v []byte) {
-	k, v = c.Next()
-	return until(k, v, to)
-}
-
-func until(k, v, to []byte) ([]byte, []byte) {
-	if k != nil && to != nil && bytes.Compare(k, to) >= 0 {
-		return nil, nil
-	}
-	return k, v
 }

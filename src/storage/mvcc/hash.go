@@ -3,11 +3,11 @@ package mvcc
 import (
 	"context"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"slices"
 	"time"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc/index"
 )
@@ -194,7 +194,7 @@ func (s *Store) eachRow(ctx context.Context, from backend.Revision, fn func(r ba
 		err := v.Scan(backend.Key, next, nil, func(key, value []byte) error {
 			r, _, err := backend.ParseRevisionKey(key)
 			if err != nil {
-				return fmt.Errorf("bucket key: %w; "+backend.RestoreAdvice, err)
+				return damage.Errorf(damage.Database, "bucket key: %w", err)
 			}
 			if n++; n > s.rowsPerView {
 				next, more = append(next[:0], key...), true

@@ -3,8 +3,8 @@ package mvcc
 import (
 	"context"
 	"errors"
-	"fmt"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
 )
 
@@ -38,7 +38,7 @@ func (s *Store) Changes(ctx context.Context, from int64, maxBytes int, fn func(C
 		err := v.Scan(backend.Key, backend.AppendRevisionKey(nil, start, false), nil, func(key, value []byte) error {
 			r, tombstone, err := backend.ParseRevisionKey(key)
 			if err != nil {
-				return fmt.Errorf("bucket key: %w; "+backend.RestoreAdvice, err)
+				return damage.Errorf(damage.Database, "bucket key: %w", err)
 			}
 			switch {
 			case r.Main > current:

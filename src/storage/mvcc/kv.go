@@ -5,8 +5,6 @@ import (
 	"math/bits"
 
 	"google.golang.org/protobuf/encoding/protowire"
-
-	"quoin.dev/storage/backend"
 )
 
 // The wire tags of mvccpb.KeyValue. Rows are encoded by hand to fix the field order and the omission of zero fields, because
@@ -130,8 +128,7 @@ func (kv *keyValue) setInt(tag byte, v int64) {
 // mustParse is for rows of this store, which were checked when it was opened or were written by it.
 func mustParse(raw []byte) (kv keyValue) {
 	if err := kv.parse(raw); err != nil {
-		panic(fmt.Sprintf("mvcc: cannot decode a key-value (%v): "+
-			"the database file changed while the member was running; "+backend.RestoreAdvice, err))
+		panic(fmt.Sprintf("mvcc: cannot decode a key-value although it matches its checksum (%v); test the memory of this machine", err))
 	}
 	return kv
 }

@@ -93,7 +93,7 @@ const stepBytes = 256 << 10
 
 // Range reads [key, end): an empty end means key alone, a single zero byte means all keys from key on. emit gets each encoded
 // mvccpb.KeyValue in order; the bytes are valid during the call only. emit should not block on the network, because Range pins
-// old pages of the file. Errors: ErrCompacted, ErrFutureRevision, ErrLimit, the context's, and emit's.
+// old pages of the file. Errors: ErrCompacted, ErrFutureRevision, ErrLimit, a damage.Error, the context's, and emit's.
 func (s *Store) Range(ctx context.Context, key, end []byte, o RangeOptions, emit func(kv []byte) error) (RangeInfo, error) {
 	return (&rangeReader{s: s, ctx: ctx, o: o, emit: emit}).metered(key, end)
 }
@@ -214,24 +214,26 @@ func (r *rangeReader) pace() error {
 
 // row requires the revision to be pinned, so that any later view has its rows. Do not call it under the lock: opening a view
 // blocks while the mmap grows, and that waits for other goroutines' views.
-func (r *rangeReader) row(e *entry) []byte {
+func (r *rangeReader) row(e *entry) ([]byte, error) {
 	if r.txn != nil {
-		return r.txn.row(e)
+		return r.txn.row(e), nil
 	}
 	if r.view == nil {
 		r.view = r.s.b.View()
 	}
-	return mustRow(r.view, e)
+	return readRow(r.view, e)
 }
 
-func mustRow(v *backend.View, e *entry) []byte {
+func readRow(v *backend.View, e *entry) ([]byte, error) {
 	raw, tombstone, ok := v.GetRevision(backend.Revision{Main: e.mod, Sub: e.sub})
-	if !ok || tombstone {
-		panic(fmt.Sprintf("mvcc: key %q has no row at revision %d/%d (tombstone: %v): "+
-			"the key index and the database are inconsistent; "+backend.RestoreAdvice,
-			e.key, e.mod, e.sub, tombstone))
+	if ok && !tombstone {
+		return raw, nil
 	}
-	return raw
+	if err := v.Err(); err != nil {
+		return nil, err
+	}
+	panic(fmt.Sprintf("mvcc: internal error: key %q is in the index, but has no row at revision %d/%d (tombstone: %v); "+
+		"a restart rebuilds the index", e.key, e.mod, e.sub, tombstone))
 }
 
 func (r *rangeReader) metered(key, end []byte) (RangeInfo, error) {
@@ -264,6 +266,9 @@ func (r *rangeReader) run(key, end []byte) (RangeInfo, error) {
 
 // locate finds the position to read at; the caller holds the lock.
 func (r *rangeReader) locate() error {
+	if r.s.aborted != nil {
+		return r.s.aborted
+	}
 	current := r.s.current.Load()
 	if r.txn != nil {
 		current = r.txn.Revision()
@@ -410,24 +415,31 @@ func (r *rangeReader) put(e *entry) error {
 			return err
 		}
 	}
-	raw := r.encoded(e)
+	raw, err := r.encoded(e)
+	if err != nil {
+		return err
+	}
 	r.stepBytes += len(raw)
 	r.info.Kvs++
 	return r.emit(raw)
 }
 
-func (r *rangeReader) encoded(e *entry) []byte {
+func (r *rangeReader) encoded(e *entry) ([]byte, error) {
 	if !r.o.KeysOnly {
 		return r.row(e)
 	}
 	// The index has everything for a keys-only result except the lease id (etcd#22209).
 	kv := e.keyOnly(0)
 	if e.leased {
-		kv.lease = LeaseID(r.row(e))
+		raw, err := r.row(e)
+		if err != nil {
+			return nil, err
+		}
+		kv.lease = LeaseID(raw)
 	}
 	if r.txn != nil && !r.o.Transient {
 		r.scratch = nil // what a transaction emits stays valid until its end
 	}
 	r.scratch = kv.appendTo(r.scratch[:0])
-	return r.scratch
+	return r.scratch, nil
 }

@@ -1,9 +1,9 @@
 package mvcc
 
 import (
-	"fmt"
 	"sync"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc/index"
 	"quoin.dev/storage/schema"
@@ -22,6 +22,9 @@ func (s *Store) restore(partBranches, workers int) (pending bool, err error) {
 	defer v.Close()
 	marks, err := schema.ReadCompaction(v)
 	if err != nil {
+		return false, err
+	}
+	if err := v.Err(); err != nil {
 		return false, err
 	}
 	parts := v.KeyParts(partBranches)
@@ -91,7 +94,7 @@ func (r *restorer) load(p *restorePart) error {
 
 func checkRowOrder(last, rev backend.Revision) error {
 	if rev.Main < 1 || !last.Less(rev) {
-		return fmt.Errorf("bucket key: row %d/%d is out of order after row %d/%d; "+backend.RestoreAdvice,
+		return damage.Errorf(damage.Database, "bucket key: row %d/%d is out of order after row %d/%d",
 			rev.Main, rev.Sub, last.Main, last.Sub)
 	}
 	return nil
@@ -109,7 +112,7 @@ type restorePart struct {
 func (p *restorePart) row(key, value []byte) error {
 	rev, tombstone, err := backend.ParseRevisionKey(key)
 	if err != nil {
-		return fmt.Errorf("bucket key: %w; "+backend.RestoreAdvice, err)
+		return damage.Errorf(damage.Database, "bucket key: %w", err)
 	}
 	if err := checkRowOrder(p.last, rev); err != nil {
 		return err
@@ -139,13 +142,13 @@ func (p *restorePart) row(key, value []byte) error {
 // parseRow decodes a row that is not empty, and checks that it belongs at rev.
 func (kv *keyValue) parseRow(rev backend.Revision, tombstone bool, value []byte) error {
 	if err := kv.parse(value); err != nil {
-		return fmt.Errorf("row %d/%d: %w; "+backend.RestoreAdvice, rev.Main, rev.Sub, err)
+		return damage.Errorf(damage.Database, "row %d/%d: %w", rev.Main, rev.Sub, err)
 	}
 	if len(kv.key) == 0 || (!tombstone && kv.mod != rev.Main) {
-		return fmt.Errorf("row %d/%d: unexpected key %q with revision %d; "+backend.RestoreAdvice, rev.Main, rev.Sub, kv.key, kv.mod)
+		return damage.Errorf(damage.Database, "row %d/%d: unexpected key %q with revision %d", rev.Main, rev.Sub, kv.key, kv.mod)
 	}
 	if kv.version > index.MaxVersion {
-		return fmt.Errorf("row %d/%d: key %q has the impossible version %d; "+backend.RestoreAdvice, rev.Main, rev.Sub, kv.key, kv.version)
+		return damage.Errorf(damage.Database, "row %d/%d: key %q has the impossible version %d", rev.Main, rev.Sub, kv.key, kv.version)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc/index"
 )
@@ -49,7 +50,7 @@ func TestRowsThatNoStoreWrites(t *testing.T) {
 				_, err = Open(b, Options{})
 				check(t, b.Close())
 			}
-			if err == nil || !strings.Contains(err.Error(), "restore") {
+			if damage.As(err) == nil {
 				t.Fatalf("unclear or no error: %v", err)
 			}
 		})

@@ -219,7 +219,12 @@ func (s *sorter) compare(i, j int) int {
 func (s *sorter) value(i int) []byte {
 	v := &s.values[i]
 	if v.view != s.views+1 {
-		*v = viewedValue{bytes: Value(s.row(&s.entries[i])), view: s.views + 1}
+		raw, err := s.row(&s.entries[i])
+		if err != nil {
+			s.err = err
+			return nil
+		}
+		*v = viewedValue{bytes: Value(raw), view: s.views + 1}
 	}
 	return v.bytes
 }

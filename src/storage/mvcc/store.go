@@ -71,7 +71,8 @@ type Store struct {
 	current   atomic.Int64 // written under mu
 	compacted atomic.Int64 // written under mu
 	bumps     []backend.Revision
-	anyLease  bool // some key has had a lease, so Put must check the key that it replaces
+	aborted   error // why a transaction could not be completed; guarded by mu
+	anyLease  bool  // some key has had a lease, so Put must check the key that it replaces
 
 	pins    pins
 	compact compactor

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
 )
@@ -143,7 +145,7 @@ func TestDamagedRows(t *testing.T) {
 			check(t, err)
 			b.PutRevision(backend.Revision{Main: 2}, false, value)
 			b.Commit(backend.Applied{Index: 1, Term: 1})
-			if _, err := Open(b, Options{}); err == nil || !bytes.Contains([]byte(err.Error()), []byte("restore the member")) {
+			if _, err := Open(b, Options{}); damage.As(err) == nil {
 				t.Fatalf("got %v", err)
 			}
 			check(t, b.Close())
@@ -403,4 +405,57 @@ func TestPinsMatchAList(t *testing.T) {
 			t.Fatalf("step %d, pinned %v: below = %v", i, pinned, got)
 		}
 	}
+}
+
+// TestDamagedPage flips a bit of a row while the store is open. A transaction that has made changes before it meets that row must not
+// publish them.
+func TestDamagedPage(t *testing.T) {
+	path, marker := filepath.Join(t.TempDir(), "db"), []byte("the value to be damaged")
+	b, err := backend.Open(backend.Options{Path: path, NoSync: true})
+	check(t, err)
+	defer b.Close()
+	s, err := Open(b, Options{})
+	check(t, err)
+	defer s.Close()
+	txn := s.Begin()
+	txn.Put([]byte("a"), append(make([]byte, 2000), marker...), 0)
+	txn.Put([]byte("b"), nil, 0)
+	txn.End()
+	b.Commit(backend.Applied{Index: 1, Term: 1})
+	check(t, b.Flush())
+	data, err := os.ReadFile(path)
+	check(t, err)
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	check(t, err)
+	_, err = f.WriteAt([]byte{0}, int64(bytes.Index(data, marker)))
+	check(t, errors.Join(err, f.Close()))
+
+	expectDamage := func(o RangeOptions) {
+		t.Helper()
+		_, err := s.Range(t.Context(), []byte("a"), []byte("z"), o, func(kv []byte) error {
+			t.Errorf("%+v returned %q", o, kv)
+			return nil
+		})
+		if damage.As(err) == nil {
+			t.Errorf("%+v: got %v, want damage", o, err)
+		}
+	}
+	expectDamage(RangeOptions{})
+	expectDamage(RangeOptions{Target: ByValue})
+	expectDamage(RangeOptions{Target: ByValue, Limit: 1})
+	if _, err := s.Changes(t.Context(), 1, 1<<20, func(Change) { t.Error("got a change") }); damage.As(err) == nil {
+		t.Errorf("history: got %v, want damage", err)
+	}
+
+	txn = s.Begin()
+	txn.Put([]byte("c"), nil, 0)
+	func() {
+		defer func() { err, _ = recover().(error) }()
+		e, _ := txn.Get([]byte("a"))
+		txn.Raw(e)
+	}()
+	if changes := txn.End(); damage.As(err) == nil || len(changes) > 0 || s.Revision() != 2 {
+		t.Errorf("got %v, %d changes and revision %d", err, len(changes), s.Revision())
+	}
+	expectDamage(RangeOptions{CountOnly: true})
 }

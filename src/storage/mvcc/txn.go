@@ -26,6 +26,8 @@ type Change struct {
 
 // Txn is the one transaction in progress. Its changes share one revision and become visible together at End. It belongs
 // to the writer goroutine and is not concurrent with itself, another Txn, or Compact.
+//
+// If a row is damaged, the method that needs it panics with a damage.Error. End then publishes nothing, and the Store can only be closed.
 type Txn struct {
 	s       *Store
 	begin   int64
@@ -97,7 +99,18 @@ func (t *Txn) row(e *entry) []byte {
 		return t.changes[e.sub].Raw
 	}
 	t.openView()
-	return mustRow(t.view, e)
+	raw, err := readRow(t.view, e)
+	if err != nil {
+		t.abort(err)
+		panic(err)
+	}
+	return raw
+}
+
+// abort keeps End from publishing the changes. They cannot be taken out of the index, so later reads fail.
+func (t *Txn) abort(err error) {
+	t.lock()
+	t.s.aborted, t.changes = err, nil
 }
 
 // Range is Store.Range as the transaction sees it: its own changes are at Revision. The emitted bytes stay valid until End.

@@ -2,9 +2,9 @@ package schema
 
 import (
 	"encoding/binary"
-	"fmt"
 
 	"quoin.dev/api/authpb"
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
 )
 
@@ -47,7 +47,7 @@ func Users(r Reader) (out []*authpb.User, err error) {
 	err = r.Scan(backend.AuthUsers, nil, nil, func(key, value []byte) error {
 		u := new(authpb.User)
 		if err := u.UnmarshalVT(value); err != nil {
-			return fmt.Errorf("user %q: %w; "+backend.RestoreAdvice, key, err)
+			return damage.Errorf(damage.Database, "user %q: %w", key, err)
 		}
 		out = append(out, u)
 		return nil
@@ -66,7 +66,7 @@ func Roles(r Reader) (out []*authpb.Role, err error) {
 	err = r.Scan(backend.AuthRoles, nil, nil, func(key, value []byte) error {
 		role := new(authpb.Role)
 		if err := role.UnmarshalVT(value); err != nil {
-			return fmt.Errorf("role %q: %w; "+backend.RestoreAdvice, key, err)
+			return damage.Errorf(damage.Database, "role %q: %w", key, err)
 		}
 		out = append(out, role)
 		return nil

@@ -7,6 +7,7 @@ import (
 
 	"quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/leasepb"
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
 )
 
@@ -18,10 +19,10 @@ func Leases(r Reader) (out []*leasepb.Lease, err error) {
 	err = r.Scan(backend.Lease, nil, nil, func(key, value []byte) error {
 		l := new(leasepb.Lease)
 		if err := l.UnmarshalVT(value); err != nil {
-			return fmt.Errorf("cannot decode lease %x: %w; "+backend.RestoreAdvice, key, err)
+			return damage.Errorf(damage.Database, "cannot decode lease %x: %w", key, err)
 		}
 		if !bytes.Equal(leaseKey(l.GetID()), key) {
-			return fmt.Errorf("the row of lease %x contains the ID %x; "+backend.RestoreAdvice, key, uint64(l.GetID()))
+			return damage.Errorf(damage.Database, "the row of lease %x contains the ID %x", key, uint64(l.GetID()))
 		}
 		out = append(out, l)
 		return nil
@@ -45,7 +46,7 @@ func Alarms(r Reader) (out []*etcdserverpb.AlarmMember, err error) {
 	err = r.Scan(backend.Alarm, nil, nil, func(key, _ []byte) error {
 		a := new(etcdserverpb.AlarmMember)
 		if err := a.UnmarshalVT(key); err != nil {
-			return fmt.Errorf("alarm %x: %w; "+backend.RestoreAdvice, key, err)
+			return damage.Errorf(damage.Database, "alarm %x: %w", key, err)
 		}
 		out = append(out, a)
 		return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
 )
 
@@ -38,7 +39,7 @@ func memberKey(id uint64) []byte { return strconv.AppendUint(nil, id, 16) }
 func parseMemberKey(bucket backend.Bucket, key []byte) (uint64, error) {
 	id, err := strconv.ParseUint(string(key), 16, 64)
 	if err != nil || string(memberKey(id)) != string(key) {
-		return 0, fmt.Errorf("bucket %s: key %q is not a member ID; "+backend.RestoreAdvice, bucket.Name(), key)
+		return 0, damage.Errorf(damage.Database, "bucket %s: key %q is not a member ID", bucket.Name(), key)
 	}
 	return id, nil
 }
@@ -52,10 +53,10 @@ func Members(r Reader) (out []Member, err error) {
 		}
 		var m Member
 		if err := json.Unmarshal(value, &m); err != nil {
-			return fmt.Errorf("cannot decode member %x: %w; "+backend.RestoreAdvice, id, err)
+			return damage.Errorf(damage.Database, "cannot decode member %x: %w", id, err)
 		}
 		if m.ID != id {
-			return fmt.Errorf("the row of member %x contains the ID %x; "+backend.RestoreAdvice, id, m.ID)
+			return damage.Errorf(damage.Database, "the row of member %x contains the ID %x", id, m.ID)
 		}
 		out = append(out, m)
 		return nil
@@ -112,7 +113,7 @@ func PutClusterVersion(w Writer, version string) {
 func ReadDowngrade(r Reader) (d Downgrade, err error) {
 	if row := r.Get(backend.Cluster, keyDowngrade); row != nil {
 		if err = json.Unmarshal(row, &d); err != nil {
-			return d, fmt.Errorf("cannot decode cluster/downgrade: %w; "+backend.RestoreAdvice, err)
+			return d, damage.Errorf(damage.Database, "cannot decode cluster/downgrade: %w", err)
 		}
 	}
 	return d, nil

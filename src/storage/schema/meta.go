@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
 )
 
@@ -72,7 +73,7 @@ func CheckStorageVersion(r Reader) error {
 	}
 	major, minor, err := majorMinor(text)
 	if err != nil {
-		return fmt.Errorf("storage version %q is malformed; "+backend.RestoreAdvice, text)
+		return damage.Errorf(damage.Database, "storage version %q is malformed", text)
 	}
 	if major > newestMajor || (major == newestMajor && minor > newestMinor) {
 		return fmt.Errorf("%w: found storage version %s, expected at most %d.%d; "+
@@ -111,7 +112,7 @@ func compactRev(r Reader, key []byte) (int64, error) {
 	}
 	rev, _, err := backend.ParseRevisionKey(row)
 	if err != nil {
-		return -1, fmt.Errorf("meta/%s: %w; "+backend.RestoreAdvice, key, err)
+		return -1, damage.Errorf(damage.Database, "meta/%s: %w", key, err)
 	}
 	return rev.Main, nil
 }

@@ -1,50 +1,51 @@
-package backend
+package boltfile
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"slices"
 )
 
-// fileBuilder writes a whole bbolt file in one pass from rows in key order. bbolt itself rewrites a page whenever a transaction
-// adds to it, and frees the old page. With rows of megabytes, that leaves more free space than data. fileBuilder fills every
+// A Builder writes a whole bbolt file in one pass from rows in key order. bbolt itself rewrites a page whenever a transaction
+// adds to it, and frees the old page. With rows of megabytes, that leaves more free space than data. A Builder fills every
 // page, writes it once and leaves no free pages.
 //
-// Pages are buffered until flush, so the caller can close the view that supplied the rows before it waits for the disk.
-type fileBuilder struct {
-	file     *os.File
+// Pages are buffered until Flush, so the caller can close the view that supplied the rows before it waits for the disk.
+type Builder struct {
+	file     io.WriterAt
 	pageSize int
 	pages    []byte // not in the file yet
 	first    uint64 // id of the first of them
 	next     uint64 // id of the next page
 	buckets  []builtBucket
-	source   rowReader // reads the rows for copyRows
+	state    *State
 }
 
 // builtBucket is a bucket's entry in the root bucket.
 type builtBucket struct{ name, header []byte }
 
-func newFileBuilder(f *os.File) *fileBuilder {
-	return &fileBuilder{file: f, pageSize: os.Getpagesize(), first: 2, next: 2} // after the meta pages
+// NewBuilder returns a Builder for an empty file.
+func NewBuilder(f io.WriterAt) *Builder {
+	size := os.Getpagesize()
+	return &Builder{file: f, pageSize: size, first: 2, next: 2, state: &State{meta: meta{pageSize: uint32(size), txid: 1}}} // after the meta pages
 }
 
-// size returns the file size including the buffered pages.
-func (b *fileBuilder) size() int64 { return int64(b.next) * int64(b.pageSize) }
-
 // page adds a page and its overflow pages, and returns its id.
-func (b *fileBuilder) page(n *node) uint64 {
+func (b *Builder) page(n *node) uint64 {
 	id, start := b.next, len(b.pages)
 	b.pages = n.appendTo(b.pages, id)
 	extent := roundUp(len(b.pages)-start, b.pageSize)
 	b.pages = append(b.pages, make([]byte, start+extent-len(b.pages))...)
 	more := extent/b.pageSize - 1
 	order.PutUint32(b.pages[start+12:], uint32(more))
+	b.state.add(new(State), id, b.pages[start:])
 	b.next += uint64(more) + 1
 	return id
 }
 
-// flush writes the pages that are in memory.
-func (b *fileBuilder) flush() error {
+// Flush writes the pages that are in memory.
+func (b *Builder) Flush() error {
 	if len(b.pages) == 0 {
 		return nil
 	}
@@ -53,45 +54,42 @@ func (b *fileBuilder) flush() error {
 	return err
 }
 
-// add takes a bucket whose rows are complete.
-func (b *fileBuilder) add(name []byte, t *tree, sequence uint64) {
+// Add takes a bucket whose rows are complete.
+func (b *Builder) Add(name []byte, t *Tree, sequence uint64) {
 	b.buckets = append(b.buckets, builtBucket{slices.Clone(name), t.bucket(sequence)})
 }
 
-// finish writes the root, an empty list of free pages, and the meta pages.
-func (b *fileBuilder) finish() error {
+// Finish writes the root, an empty list of free pages, and the meta pages. It does not sync.
+func (b *Builder) Finish() (*State, error) {
 	slices.SortFunc(b.buckets, func(x, y builtBucket) int { return bytes.Compare(x.name, y.name) })
-	t := b.tree()
+	t := b.Tree()
 	for _, in := range b.buckets {
 		t.add(in.name, in.header, bucketElement)
 	}
-	m := boltMeta{pageSize: uint32(b.pageSize), root: t.root()}
-	m.freelist = b.page(&node{kind: freelistPage})
-	m.high = b.next
-	if err := b.flush(); err != nil {
-		return err
+	s := b.state
+	s.root = t.root()
+	s.freelist = b.page(&node{kind: freelistPage})
+	s.high = b.next
+	if err := b.Flush(); err != nil {
+		return nil, err
 	}
-	metas := make([]byte, 2*b.pageSize)
-	for i := range 2 {
-		m.txid = uint64(i) // also the number of the page in which bbolt expects this txid
-		copy(metas[i*b.pageSize:], m.encode())
-	}
-	_, err := b.file.WriteAt(metas, 0)
-	return err
+	_, err := b.file.WriteAt(s.metaPages(), 0)
+	return s, err
 }
 
-func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }
-
-// tree builds the pages of a bucket bottom-up. It keeps only the last page of each level.
-type tree struct {
-	file   *fileBuilder
+// A Tree builds the pages of a bucket bottom-up. It keeps only the last page of each level.
+type Tree struct {
+	file   *Builder
 	levels []*node // the leaf first
 }
 
-func (b *fileBuilder) tree() *tree { return &tree{file: b, levels: []*node{{kind: leafPage}}} }
+// Tree starts a bucket.
+func (b *Builder) Tree() *Tree { return &Tree{file: b, levels: []*node{{kind: leafPage}}} }
 
-// add appends a row, whose key must sort after all earlier keys. It does not retain key or value.
-func (t *tree) add(key, value []byte, flags uint32) {
+// Add appends a row, whose key must sort after all earlier keys. It does not retain key or value.
+func (t *Tree) Add(key, value []byte) { t.add(key, value, 0) }
+
+func (t *Tree) add(key, value []byte, flags uint32) {
 	leaf := t.levels[0]
 	if len(leaf.elements) > 0 && leafIsFull(leaf.bytes(), elementBytes+len(key)+len(value), t.file.pageSize) {
 		t.end(0, len(leaf.elements))
@@ -116,7 +114,7 @@ func leafIsFull(bytes, row, pageSize int) bool {
 }
 
 // end writes the leading elements of a level's last page as a page, and links that page from the level above.
-func (t *tree) end(level, elements int) {
+func (t *Tree) end(level, elements int) {
 	n := t.levels[level]
 	done := n.head(elements)
 	key := done.data[:done.elements[0].keyBytes]
@@ -134,7 +132,7 @@ func (t *tree) end(level, elements int) {
 }
 
 // root writes what is left and returns the id of the root page.
-func (t *tree) root() uint64 {
+func (t *Tree) root() uint64 {
 	for level := 0; ; level++ {
 		n := t.levels[level]
 		if level+1 == len(t.levels) {
@@ -145,7 +143,7 @@ func (t *tree) root() uint64 {
 }
 
 // bucket writes the remaining pages and returns the bucket's value in the root bucket. A small bucket is inlined in that value.
-func (t *tree) bucket(sequence uint64) []byte {
+func (t *Tree) bucket(sequence uint64) []byte {
 	if leaf := t.levels[0]; len(t.levels) == 1 && leaf.bytes() <= t.file.pageSize/4 { // bbolt's limit
 		return leaf.appendTo(appendBucketHeader(nil, 0, sequence), 0)
 	}

@@ -1,4 +1,4 @@
-package backend
+package boltfile
 
 import (
 	"bytes"
@@ -23,8 +23,8 @@ var rowSizes = map[string]func(r *rand.Rand) int{
 	"mostly small": func(r *rand.Rand) int { return r.IntN(100) + 700_000*(r.IntN(50)/49) },
 }
 
-// TestFileBuilder holds what is built against bbolt: it reads the same rows, finds every page in its place, and goes on writing.
-func TestFileBuilder(t *testing.T) {
+// TestBuilder holds what is built against bbolt: it reads the same rows, finds every page in its place, and goes on writing.
+func TestBuilder(t *testing.T) {
 	for name, size := range rowSizes {
 		for _, rows := range []int{0, 1, 2, 3, 10, 600, 20_000} {
 			if name != "small" && name != "empty" && rows > 600 || name == "megabytes" && rows > 10 {
@@ -40,7 +40,7 @@ func buildAndCheck(t *testing.T, r *rand.Rand, rows int, size func(*rand.Rand) i
 	path := filepath.Join(t.TempDir(), "db")
 	f, err := os.Create(path)
 	check(t, err)
-	file := newFileBuilder(f)
+	file := NewBuilder(f)
 	names := []string{"key", "auth"} // in any order
 	value := bytes.Repeat([]byte("value"), 1<<19)
 	key := func(i int) []byte { return fmt.Appendf(nil, "%08d%.*s", i, r.IntN(30), value) }
@@ -50,20 +50,21 @@ func buildAndCheck(t *testing.T, r *rand.Rand, rows int, size func(*rand.Rand) i
 		total += len(names) * (len(keys[i]) + sizes[i] + elementBytes)
 	}
 	for _, name := range names {
-		in := file.tree()
+		in := file.Tree()
 		for i, k := range keys {
-			in.add(k, value[:sizes[i]], 0)
+			in.Add(k, value[:sizes[i]])
 			if i%100 == 0 {
-				check(t, file.flush())
+				check(t, file.Flush())
 			}
 		}
-		file.add([]byte(name), in, 7)
+		file.Add([]byte(name), in, 7)
 	}
-	check(t, file.finish())
+	built, err := file.Finish()
+	check(t, err)
 	info, err := f.Stat()
 	check(t, err)
-	w.Expect(file.size()).To(gomega.Equal(info.Size()))
-	w.Expect(verify(f, info.Size())).To(gomega.Succeed())
+	w.Expect(built.Size()).To(gomega.Equal(info.Size()))
+	w.Expect(verifyFile(t, f).Sealed()).To(gomega.BeTrue())
 	check(t, f.Close())
 	w.Expect(info.Size()).To(gomega.BeNumerically("<=", total+total/5+16*os.Getpagesize()), "%d bytes of rows", total)
 
