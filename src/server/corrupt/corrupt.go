@@ -1,9 +1,11 @@
-// Package corrupt detects members whose key-value data differs from the rest of the cluster.
+// Package corrupt detects members whose data differs from the rest of the cluster.
 //
 // Members that have applied the same log must agree on the hash of every revision. They compare hashes at three points: at
 // startup, before serving clients; after a compaction, which computes a hash since it reads every row anyway; and periodically,
 // for clusters that do not compact. The majority's hash is considered correct. Every member checks itself, so that a diverged
 // member stops serving its data immediately. The leader checks all members and also raises the alarm for others.
+//
+// The hash covers only keys. At startup and periodically, quoin members also compare a State: users, roles, leases, members and alarms.
 package corrupt
 
 import (
@@ -33,6 +35,11 @@ type Host struct {
 	Compactions func() []mvcc.HashKV
 	// Ask requests Hash from another member. Any error means that the hash is unavailable for now.
 	Ask func(ctx context.Context, member uint64, revision int64) (mvcc.HashKV, error)
+	// Applied returns the last applied raft index. State returns the local state at an index up to that, and AskState another
+	// member's. If State is nil, only keys are compared.
+	Applied  func() uint64
+	State    func(index uint64) (State, error)
+	AskState func(ctx context.Context, member, index uint64) (State, error)
 	// ReadIndex returns when everything that is committed at the time of the call is applied here.
 	ReadIndex func(context.Context) error
 	// Leads reports whether this member leads.
@@ -98,6 +105,9 @@ func (c *Checker) Run(ctx context.Context) {
 		case now := <-full.C:
 			if c.h.Leads() && (!c.o.FullWhenIdle || now.Sub(c.compared) >= c.o.FullInterval) {
 				c.checkFull(ctx)
+			}
+			if c.h.Leads() && c.h.State != nil {
+				c.checkState(ctx)
 			}
 		case <-ctx.Done():
 			return
@@ -195,16 +205,20 @@ func (c *Checker) checkFull(ctx context.Context) {
 	c.reportMismatch(ctx, v, revision)
 }
 
-// reportMismatch logs diverged members and raises the CORRUPT alarm. If this member has diverged, it first takes itself out of
-// service, since raising the alarm may fail.
+// reportMismatch logs diverged members and raises the CORRUPT alarm.
 func (c *Checker) reportMismatch(ctx context.Context, v *comparison, revision int64) {
 	c.log(v, revision)
-	for _, id := range v.diverged {
+	c.raise(ctx, v.diverged)
+}
+
+// raise raises the CORRUPT alarm. If this member has diverged, it first takes itself out of service, since raising the alarm may fail.
+func (c *Checker) raise(ctx context.Context, diverged []uint64) {
+	for _, id := range diverged {
 		if id == c.h.ID {
 			c.h.Differs()
 		}
 	}
-	for _, id := range v.diverged {
+	for _, id := range diverged {
 		if id != c.h.ID && id != unknownMember && !c.h.Leads() {
 			continue
 		}

@@ -29,6 +29,13 @@ const latestRevision = 0
 // data, and ErrDiffers once a majority agrees on other data. Anything else, such as a tie or a peer that does not respond, decides
 // nothing: Initial then tries again until ctx ends.
 func (c *Checker) Initial(ctx context.Context) error {
+	if err := c.initialKeys(ctx); err != nil || c.h.State == nil {
+		return err
+	}
+	return c.initialState(ctx)
+}
+
+func (c *Checker) initialKeys(ctx context.Context) error {
 	revision, err := c.h.Revision()
 	if err != nil {
 		return err

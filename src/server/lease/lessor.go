@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"quoin.dev/api/leasepb"
+	"quoin.dev/server/internal/setsum"
 	"quoin.dev/storage/schema"
 )
 
@@ -22,6 +23,7 @@ type Lessor struct {
 
 	mu     sync.RWMutex // guards leases and the keys in them; held for lookups and copies only
 	leases map[ID]*entry
+	digest setsum.Sum // of leases
 }
 
 type entry struct {
@@ -47,6 +49,7 @@ func Load(stored schema.Reader, rows schema.Writer, o Options) (*Lessor, error) 
 	}
 	for _, row := range leases {
 		l.leases[ID(row.ID)] = &entry{Lease: Lease{ID(row.ID), row.TTL, row.RemainingTTL}}
+		l.digest += l.leases[ID(row.ID)].digest()
 	}
 	return l, nil
 }
@@ -70,6 +73,7 @@ func (l *Lessor) Grant(id ID, ttl int64) (Lease, error) {
 	}
 	e := &entry{Lease: Lease{ID: id, TTL: max(ttl, l.options.MinTTL)}}
 	l.leases[id] = e
+	l.digest += e.digest()
 	l.persist(e)
 	l.clock.Granted(e.Lease)
 	l.clock.meter.Granted.Inc()
@@ -87,6 +91,7 @@ func (l *Lessor) Revoke(id ID) ([][]byte, error) {
 		return nil, ErrNotFound
 	}
 	delete(l.leases, id)
+	l.digest -= e.digest()
 	schema.DeleteLease(l.rows, int64(id))
 	l.clock.Revoked(id)
 	l.clock.meter.Revoked.Inc()

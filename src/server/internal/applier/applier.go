@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/stall"
 
 	"quoin.dev/server/apply"
@@ -136,6 +137,7 @@ func (a *Applier) applyBatch(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		if confState := a.applyEntry(e); confState != nil {
 			applied.ConfState = confState
+			a.Store.NoteConfChange(e.GetIndex(), confState)
 		}
 		if a.halted {
 			// Do not commit an incomplete batch. The next start applies it again.
@@ -194,6 +196,11 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 	} else {
 		result = a.state.Apply(r, e.GetIndex(), w != nil)
 	}
+	if result.Err != nil && damage.As(result.Err) != nil {
+		a.halted = true // the backend has reported it
+		return
+	}
+	a.Store.NoteRequest(e.GetIndex(), r)
 	if r.ClusterMemberAttrSet != nil || r.ClusterVersionSet != nil {
 		a.Meter.MemberWrites.Inc("set")
 	}

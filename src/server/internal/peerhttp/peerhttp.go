@@ -1,6 +1,6 @@
 // Package peerhttp is the client and the server of the HTTP calls between members, other than raft traffic.
 //
-// Each file holds both sides of one call, so that its wire format is in one place. The formats are etcd's, except for LineagePath.
+// Each file holds both sides of one call, so that its wire format is in one place. The formats are etcd's, except below /quoin.
 package peerhttp
 
 import (
@@ -12,6 +12,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/corrupt"
 	"quoin.dev/server/lease"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/mvcc"
@@ -38,6 +39,8 @@ type Server struct {
 	Cluster  func() *membership.Cluster
 	Versions func() Versions
 	HashKV   func(revision int64) (mvcc.HashKV, error)
+	// State waits until a raft index is applied, and returns the state at it.
+	State func(ctx context.Context, index uint64) (corrupt.State, error)
 	// Downgrading reports linearizably whether a downgrade is enabled.
 	Downgrading func(context.Context) (bool, error)
 
@@ -60,6 +63,7 @@ func (s *Server) Handler() http.Handler {
 	})
 	mux.Handle(http.MethodPost+" "+LineagePath, s.Lineage)
 	mux.HandleFunc(hashPath, s.serveHashKV)
+	mux.HandleFunc(http.MethodGet+" "+statePath, s.serveState)
 	mux.HandleFunc(promotePath, s.servePromote)
 	mux.HandleFunc("/version", s.ServeVersion)
 	mux.HandleFunc("/downgrade/enabled", s.serveDowngradeEnabled)

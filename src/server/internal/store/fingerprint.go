@@ -33,7 +33,9 @@ func (s *Store) Fingerprint() (revision int64, hash uint32, err error) {
 	if schema.AuthEnabled(view) {
 		_, _ = sum.Write([]byte{1})
 	}
-	view.Close()
+	if view.Close(); view.Err() != nil {
+		return 0, 0, view.Err()
+	}
 	// A sole member has nobody to compare with, so it need not read all its keys.
 	if revision = state.KV.Revision(); revision == 1 || len(state.Members.Members()) == 1 {
 		return revision, sum.Sum32(), nil

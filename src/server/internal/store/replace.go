@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/apply"
@@ -34,7 +35,7 @@ func (s *Store) Replace(snaps *snap.Dir, meta *raftpb.SnapshotMetadata, prepare 
 	s.Watches.Detach()
 	s.state.KV.Close()
 	// The unflushed writes of the old database are obsolete.
-	if err := s.backend.Abandon(); err != nil {
+	if err := s.backend.Abandon(); err != nil && damage.As(err) == nil {
 		return err
 	}
 	if err := renameDB(received, s.Path()); err != nil {

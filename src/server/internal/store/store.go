@@ -2,6 +2,7 @@
 package store
 
 import (
+	"cmp"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/api/version"
+	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/alarm"
 	"quoin.dev/server/apply"
@@ -37,7 +39,7 @@ type Deps struct {
 	Watches *watch.Hub
 	// PendingBytes is passed to the backend.
 	PendingBytes int64
-	// OnFatal is called when the database cannot be written.
+	// OnFatal is called when the database cannot be written, or is damaged.
 	OnFatal func(error)
 }
 
@@ -49,6 +51,7 @@ type Store struct {
 	applyMu     sync.Mutex
 	confState   *raftpb.ConfState
 	appliedTerm uint64
+	digests     digests
 
 	// stateMu guards the fields below. Only Replace and Close hold it for writing, so it lets readers finish before those.
 	stateMu sync.RWMutex
@@ -74,6 +77,7 @@ func (s *Store) Open() error {
 		PendingBytes:  s.PendingBytes,
 		FreelistArray: s.Config.Storage.FreelistType == "array",
 		NoSync:        s.Config.Storage.UnsafeNoFsync,
+		LocateDamage:  true,
 		Mlock:         s.Config.MemoryMlock,
 		Logger:        s.Logger,
 		OnFatal:       s.OnFatal,
@@ -83,9 +87,12 @@ func (s *Store) Open() error {
 		return err
 	}
 	state, err := s.load(b)
-	if err != nil {
+	if err = cmp.Or(b.Damage(), err); err != nil { // a row that cannot be read looks absent
+		if state != nil {
+			state.KV.Close()
+		}
 		_ = b.Close()
-		return err
+		return damage.In(s.Path(), err)
 	}
 	s.backend, s.state = b, state
 	s.members.Store(state.Members)
@@ -140,18 +147,21 @@ func (s *Store) Close() {
 		s.state.KV.Close()
 	}
 	if s.backend != nil {
-		if err := s.backend.Close(); err != nil {
+		if err := s.backend.Close(); err != nil && damage.As(err) == nil {
 			s.Logger.Warn("failed to close the database", zap.Error(err))
 		}
 	}
 }
 
-// View runs f on the current state. f must not retain the state. Errors: errs.ErrStopped and those of f.
+// View runs f on the current state. f must not retain the state. Errors: errs.ErrStopped, a damage.Error, and those of f.
 func (s *Store) View(f func(*apply.State) error) error {
 	s.stateMu.RLock()
 	defer s.stateMu.RUnlock()
 	if s.closed {
 		return errs.ErrStopped
+	}
+	if err := s.backend.Damage(); err != nil {
+		return err // an entry may be half applied
 	}
 	return f(s.state)
 }

@@ -1,0 +1,214 @@
+package corrupt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// Errors of Host.State and Host.AskState.
+var (
+	// ErrNoState means that a peer does not compare states. It is an etcd member or an older release.
+	ErrNoState = errors.New("the member compares only keys")
+	// ErrStateForgotten means that the member knows only later states.
+	ErrStateForgotten = errors.New("the member no longer has the state at this raft index")
+)
+
+// State holds checksums of what the hash of the keys leaves out, at one raft index.
+type State struct {
+	Auth    uint64 `json:"auth"`
+	Leases  uint64 `json:"leases"`
+	Members uint64 `json:"members"`
+	Alarms  uint64 `json:"alarms"`
+	// Advisory covers what etcd may leave different on healthy members. A difference is only logged.
+	Advisory uint64 `json:"advisory"`
+}
+
+func (s State) binding() State {
+	s.Advisory = 0
+	return s
+}
+
+// differences names the binding parts that differ.
+func (s State) differences(other State) (parts []string) {
+	for i, name := range [...]string{"auth", "leases", "members", "alarms"} {
+		if [...]uint64{s.Auth, s.Leases, s.Members, s.Alarms}[i] != [...]uint64{other.Auth, other.Leases, other.Members, other.Alarms}[i] {
+			parts = append(parts, name)
+		}
+	}
+	return parts
+}
+
+// stateGrace is how long a member that could start waits for further peers, if its majority includes some that compare only keys.
+const stateGrace = 500 * time.Millisecond
+
+// stateRound is what the members reported for one raft index.
+type stateRound struct {
+	index     uint64
+	states    map[uint64]State // this member's included
+	abstained map[uint64]bool  // with ErrNoState
+	forgotten bool             // a member returned ErrStateForgotten
+}
+
+// stateVotes counts a round among some members. opposing is the largest group that agrees on another state than this member's.
+type stateVotes struct{ members, agreeing, opposing, abstaining int }
+
+func (r *stateRound) count(self uint64, members []uint64) stateVotes {
+	v, groups := stateVotes{members: len(members)}, map[State]int{}
+	for _, id := range members {
+		switch s, responded := r.states[id]; {
+		case r.abstained[id]:
+			v.abstaining++
+		case !responded:
+		case s.binding() == r.states[self].binding():
+			v.agreeing++
+		default:
+			groups[s.binding()]++
+			v.opposing = max(v.opposing, groups[s.binding()])
+		}
+	}
+	return v
+}
+
+// majority reports whether n members are a majority of those that may take part.
+func (v stateVotes) majority(n int) bool { return n > (v.members-v.abstaining)/2 }
+
+// confirmed also trusts members that abstain, as long as nobody disagrees. Otherwise a cluster with etcd members would tolerate
+// fewer failures.
+func (v stateVotes) confirmed() bool {
+	return v.majority(v.agreeing) || v.opposing == 0 && v.agreeing+v.abstaining > v.members/2
+}
+
+// collectStates requests the state at index from all peers. With starting, it returns as soon as the voters confirm the local one.
+func (c *Checker) collectStates(ctx context.Context, index uint64, starting bool) (*stateRound, error) {
+	own, err := c.h.State(index)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.o.Patience)
+	defer cancel()
+	type response struct {
+		id    uint64
+		state State
+		err   error
+	}
+	others := c.h.Others()
+	responses := make(chan response, len(others))
+	for _, id := range others {
+		go func() {
+			s, err := c.h.AskState(ctx, id, index)
+			responses <- response{id, s, err}
+		}()
+	}
+	r := &stateRound{index: index, states: map[uint64]State{c.h.ID: own}, abstained: map[uint64]bool{}}
+	var grace <-chan time.Time
+	for range others {
+		if v := r.count(c.h.ID, c.voters()); starting && v.majority(v.agreeing) {
+			break
+		} else if starting && v.confirmed() && grace == nil {
+			grace = time.After(stateGrace)
+		}
+		select {
+		case <-grace:
+			return r, nil
+		case a := <-responses:
+			if a.err == nil {
+				r.states[a.id] = a.state
+			}
+			r.abstained[a.id] = errors.Is(a.err, ErrNoState)
+			r.forgotten = r.forgotten || errors.Is(a.err, ErrStateForgotten)
+		}
+	}
+	return r, nil
+}
+
+// initialState is the part of Initial that compares states.
+func (c *Checker) initialState(ctx context.Context) error {
+	begun, index := time.Now(), c.h.Applied()
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		if voters := c.voters(); len(voters) == 1 && voters[0] == c.h.ID {
+			return nil
+		}
+		r, err := c.collectStates(ctx, index, true)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil && !errors.Is(err, ErrStateForgotten) {
+			return err
+		}
+		if err == nil {
+			switch v := r.count(c.h.ID, c.voters()); {
+			case v.confirmed():
+				c.logStates(r)
+				return nil
+			case v.majority(v.opposing):
+				c.logStates(r)
+				return ErrDiffers
+			case v.opposing > 0:
+				c.undecided(true, "its users, roles, leases, members or alarms differ from a peer's, and too few quoin members respond to "+
+					"decide which are correct. Start the members that are down before you change any data directory")
+			case time.Since(begun) > c.o.Patience:
+				c.undecided(false, "only %d of %d voting members could be compared. Start the members that are down, then run `quoinctl status`",
+					v.agreeing+v.abstaining, v.members)
+			}
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if err != nil || r.forgotten { // otherwise the index stays, so that slow peers can reach it
+			index = c.h.Applied()
+		}
+	}
+}
+
+// checkState is the leader's periodic comparison of states.
+func (c *Checker) checkState(ctx context.Context) {
+	r, err := c.collectStates(ctx, c.h.Applied(), false)
+	if err != nil || ctx.Err() != nil {
+		return
+	}
+	c.logStates(r)
+	members := append(c.h.Others(), c.h.ID)
+	if r.count(c.h.ID, members).opposing == 0 {
+		return
+	}
+	var diverged []uint64
+	decided := false
+	for _, id := range members {
+		if _, responded := r.states[id]; !responded {
+			continue
+		}
+		if v := r.count(id, members); v.majority(v.agreeing) {
+			decided = true
+		} else {
+			diverged = append(diverged, id)
+		}
+	}
+	if !decided {
+		diverged = []uint64{unknownMember}
+	}
+	c.raise(ctx, diverged)
+}
+
+// logStates logs how each peer differs from this member.
+func (c *Checker) logStates(r *stateRound) {
+	own := r.states[c.h.ID]
+	for _, id := range c.h.Others() {
+		theirs, responded := r.states[id]
+		if !responded || theirs == own {
+			continue
+		}
+		logger := c.h.Logger.With(zap.String("member-id", fmt.Sprintf("%x", id)), zap.Uint64("raft-index", r.index))
+		if parts := own.differences(theirs); len(parts) > 0 {
+			logger.Error("found data inconsistency with a peer outside the keys", zap.Strings("different-parts", parts))
+		} else {
+			logger.Warn("a peer has other password hashes, another auth revision or other member attributes; older etcd releases leave " +
+				"such differences. Compare `quoinctl auth status` and `quoinctl member list` on both, and set a password again if it fails on one")
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package corrupt
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/onsi/gomega"
+)
+
+// stateHost has equal keys everywhere. Each letter of members is one member, starting with this one: a and b and c are states, A is a
+// with another advisory part, e is an etcd member, - is down, ? never responds, and f has forgotten the first index.
+func stateHost(w *world, members string) Host {
+	h, applied := w.host(), uint64(0)
+	var others []uint64
+	for id := uint64(2); id <= uint64(len(members)); id++ {
+		others, w.hashes[id] = append(others, id), same(1)
+	}
+	h.Others = func() []uint64 { return others }
+	h.Applied = func() uint64 { applied++; return applied }
+	h.AskState = func(ctx context.Context, id, index uint64) (State, error) {
+		switch letter := members[id-1]; {
+		case letter == 'e':
+			return State{}, ErrNoState
+		case letter == '-':
+			return State{}, errors.New("down")
+		case letter == '?':
+			<-ctx.Done()
+			return State{}, ctx.Err()
+		case letter == 'f' && index == 1:
+			return State{}, ErrStateForgotten
+		case letter == 'f', letter == 'A':
+			return State{Leases: 'a', Advisory: 1}, nil
+		default:
+			time.Sleep(time.Millisecond) // slower than an etcd member's refusal
+			return State{Leases: uint64(letter)}, nil
+		}
+	}
+	h.State = func(uint64) (State, error) { return State{Leases: uint64(members[0])}, nil }
+	return h
+}
+
+func TestStateComparison(t *testing.T) {
+	undecided, unknown := context.DeadlineExceeded, []uint64{unknownMember}
+	for members, c := range map[string]struct {
+		initial error
+		alarms  []uint64
+	}{
+		"aaa":   {},
+		"aAA":   {},
+		"aa?":   {},
+		"aee":   {},
+		"ae-":   {},
+		"ae?":   {},
+		"af-":   {},
+		"a--":   {initial: undecided},
+		"aab":   {alarms: []uint64{3}},
+		"baa":   {ErrDiffers, []uint64{1}},
+		"ab-":   {undecided, unknown},
+		"abe":   {undecided, unknown},
+		"abc":   {undecided, unknown},
+		"aabee": {alarms: []uint64{3}},
+		"baaee": {ErrDiffers, []uint64{1}},
+		"baa--": {undecided, unknown},
+	} {
+		t.Run(members, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g, w := NewWithT(t), three(1, 1, 1)
+				w.leads = true
+				checker := New(stateHost(w, members), Options{Patience: patience})
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if err := checker.Initial(ctx); c.initial != nil {
+					g.Expect(err).To(MatchError(c.initial))
+				} else {
+					g.Expect(err).NotTo(HaveOccurred())
+					g.Expect(time.Since(w.begun)).To(BeNumerically("<=", stateGrace))
+				}
+				g.Expect(w.alarms).To(BeEmpty())
+				checker.checkState(t.Context())
+				g.Expect(w.alarms).To(Equal(c.alarms))
+				g.Expect(w.differs == 1).To(Equal(errors.Is(c.initial, ErrDiffers)))
+				time.Sleep(time.Second) // for the responses that nobody waits for
+			})
+		})
+	}
+}

@@ -1,0 +1,33 @@
+package peerhttp
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/corrupt"
+)
+
+func TestState(t *testing.T) {
+	g := NewWithT(t)
+	want := corrupt.State{Auth: 1<<64 - 1, Leases: 2, Members: 3, Alarms: 4, Advisory: 5}
+	s := &Server{ClusterID: 9, State: func(_ context.Context, index uint64) (corrupt.State, error) {
+		return want, map[uint64]error{1: corrupt.ErrStateForgotten, 3: context.DeadlineExceeded}[index]
+	}}
+	quoin, etcd := httptest.NewServer(http.HandlerFunc(s.serveState)), httptest.NewServer(http.NotFoundHandler())
+	defer quoin.Close()
+	defer etcd.Close()
+	c := Client{HTTP: quoin.Client()}
+	failure := func(url string, clusterID, index uint64) error {
+		_, err := c.State(t.Context(), url, clusterID, index)
+		return err
+	}
+	g.Expect(c.State(t.Context(), quoin.URL, 9, 2)).To(Equal(want))
+	g.Expect(failure(quoin.URL, 9, 1)).To(MatchError(corrupt.ErrStateForgotten))
+	g.Expect(failure(quoin.URL, 9, 3)).To(MatchError(ContainSubstring("503")))
+	g.Expect(failure(quoin.URL, 8, 2)).To(MatchError(ContainSubstring("cluster ID mismatch")))
+	g.Expect(failure(etcd.URL, 9, 2)).To(MatchError(corrupt.ErrNoState))
+}
