@@ -75,3 +75,11 @@ func BenchmarkRead(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkBound measures what SyncedFile adds to each sync.
+func BenchmarkBound(b *testing.B) {
+	w := benchLog(b)
+	for b.Loop() {
+		w.bound.write(w.seq, w.offset)
+	}
+}
