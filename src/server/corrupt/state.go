@@ -208,7 +208,7 @@ func (c *Checker) logStates(r *stateRound) {
 			logger.Error("found data inconsistency with a peer outside the keys", zap.Strings("different-parts", parts))
 		} else {
 			logger.Warn("a peer has other password hashes, another auth revision or other member attributes; older etcd releases leave " +
-				"such differences. Compare `quoinctl auth status` and `quoinctl member list` on both, and set a password again if it fails on one")
+				"such differences")
 		}
 	}
 }
