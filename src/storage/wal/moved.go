@@ -1,14 +1,14 @@
 package wal
 
 import (
-	"fmt"
 	"slices"
 
 	"quoin.dev/pkg/vfs"
 )
 
 // CheckFiles returns an error if another process has deleted, moved, replaced or truncated a segment that a restart needs. Writes to
-// such a log still succeed, but are lost. It blocks no writer.
+// such a log still succeed, but are lost. Truncation is a *damage.Error; the rest is usually an operator's mistake.
+// It blocks no writer.
 func (w *WAL) CheckFiles() error {
 	for _, h := range w.heldNow() {
 		// A segment that was released meanwhile may have been purged.
@@ -31,7 +31,7 @@ func (h heldSegment) check(fsys vfs.FS) error {
 		return nil // closed meanwhile
 	}
 	if info.Size() < h.minBytes {
-		return fmt.Errorf("%s was truncated", h.path)
+		return damaged(h.path, info.Size(), "the file was truncated")
 	}
 	return vfs.CheckPath(fsys, h.path, info)
 }

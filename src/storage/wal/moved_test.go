@@ -9,6 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 )
 
@@ -29,7 +30,9 @@ func TestCheckFiles(t *testing.T) {
 			must(t, w.Append(state(1, 1, 20), entries(1, 20, 1)), w.Sync(), w.CheckFiles())
 			segment := segmentPath(w.dir, 1, 21)
 			must(t, w.Release(21), fault(segment))
-			NewWithT(t).Expect(w.CheckFiles()).To(MatchError(ContainSubstring(segment + " was " + want)))
+			g, err := NewWithT(t), w.CheckFiles()
+			g.Expect(err).To(MatchError(And(ContainSubstring(segment), ContainSubstring(" was "+want))))
+			g.Expect(damage.As(err) != nil).To(Equal(want == "truncated"))
 		})
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"quoin.dev/pkg/damage"
 )
 
 // watchInterval bounds how long a member acknowledges writes to files that a restart would not find.
@@ -27,7 +29,9 @@ func (d *Dir) Watch(stop <-chan struct{}, fatal func(error)) {
 }
 
 func (d *Dir) checkFiles() error {
-	if err := cmp.Or(d.WAL.CheckFiles(), d.Store.CheckFile()); err != nil {
+	if err := cmp.Or(d.WAL.CheckFiles(), d.Store.CheckFile()); damage.As(err) != nil {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("member: the data directory changed while the member was running: %w. "+
 			"Stopping, because further writes would be lost at the next restart. If the files were moved, move them back. "+
 			"Always stop a member before you move or restore its data", err)
