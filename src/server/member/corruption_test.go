@@ -9,6 +9,7 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
 
@@ -16,8 +17,31 @@ import (
 	"quoin.dev/server/config"
 )
 
-// damage changes a text in the database of a member, in place, as a disk does that forgets.
-func damage(t testing.TB, cfg *config.Config, from, to string) {
+// diverge writes a key on all members, bypassing the log, with another value on one of them. No checksum of a page reveals that.
+func (c *trio) diverge(t *testing.T, victim int) {
+	t.Helper()
+	for _, m := range c.members {
+		noError(t, m.CompareFirst(t.Context()))
+		noError(t, m.ReadIndex(t.Context()))
+	}
+	for i, m := range c.members {
+		put := &pb.PutRequest{Key: []byte("k"), Value: []byte("value-is-right")}
+		if i == victim {
+			put.Value = []byte("value-is-wrong")
+		}
+		m.store.LockApply()
+		err := m.View(func(s *apply.State) error { return s.Apply(&pb.InternalRaftRequest{Put: put}, 0, false).Err })
+		m.store.UnlockApply()
+		noError(t, err)
+	}
+	c.members[0].put(t, "later", "commits it")
+	for _, m := range c.members {
+		noError(t, m.ReadIndex(t.Context()))
+	}
+}
+
+// overwriteText changes a text in the database of a member, in place, as a bad disk does.
+func overwriteText(t testing.TB, cfg *config.Config, from, to string) {
 	t.Helper()
 	path := cfg.SnapDir() + "/db"
 	data, err := os.ReadFile(path)
@@ -64,8 +88,8 @@ func TestDamageAtRestIsFoundBeforeServing(t *testing.T) {
 	c.stop(1)
 	c.start(t, 1)
 	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "it holds the same")
+	c.diverge(t, 1)
 	c.stop(1)
-	damage(t, c.cfgs[1], "value-7-is-right", "value-7-is-wrong")
 	c.start(t, 1)
 	w.Expect(c.members[1].CompareFirst(t.Context())).To(MatchError(ErrDiffers))
 	c.stop(2)
@@ -83,14 +107,10 @@ func TestTieAtStartupAccusesNobody(t *testing.T) {
 	w := NewWithT(t)
 	c := newTrio(t, nil)
 	c.start(t, 0, 1, 2)
-	c.members[0].put(t, "k", "value-is-right")
-	for _, m := range c.members {
-		w.Expect(m.ReadIndex(t.Context())).To(Succeed())
-	}
+	c.diverge(t, 0)
 	for i := range c.members {
 		c.stop(i)
 	}
-	damage(t, c.cfgs[0], "value-is-right", "value-is-wrong")
 	c.start(t, 0, 1)
 	for _, m := range c.members[:2] {
 		w.Eventually(m.NotFounded, soon).Should(MatchError(ErrUnconfirmed))
@@ -117,7 +137,7 @@ func TestStartAfterACompactionOfTheLatestRevisionIsConfirmed(t *testing.T) {
 	NewWithT(t).Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
 }
 
-// A member that is damaged while it runs finds out at its next compaction, by itself.
+// A member that diverges while it runs finds out at its next compaction, by itself.
 func TestDamageIsFoundByACompaction(t *testing.T) {
 	w := NewWithT(t)
 	c := newTrio(t, nil)
@@ -125,15 +145,10 @@ func TestDamageIsFoundByACompaction(t *testing.T) {
 	for i := range 20 {
 		c.members[0].put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
 	}
-	for _, m := range c.members {
-		w.Expect(m.ReadIndex(t.Context())).To(Succeed())
-		w.Expect(m.backend().Flush()).To(Succeed())
-	}
 	victim := c.awaitLeader(t)
 	m := c.members[victim]
-	damage(t, c.cfgs[victim], "value-7-is-right", "value-7-is-wrong")
-	w.Expect(m.get(t, "k7")).To(Equal("value-7-is-wrong"), "or the test shows nothing")
-	m.compact(t, 15)
+	c.diverge(t, victim)
+	m.compact(t, 23)
 	w.Eventually(m.Trusted, "30s").Should(MatchError(ErrDiffers))
 	alarm := fmt.Sprintf("%x CORRUPT", m.id)
 	for _, other := range c.members {
@@ -151,6 +166,40 @@ func TestDamageIsFoundByACompaction(t *testing.T) {
 	w.Expect(m.Trusted()).To(MatchError(ErrDiffers))
 	m.disarm(t, pb.AlarmType_CORRUPT)
 	w.Expect(m.Trusted()).To(Succeed())
+}
+
+// A leader that sent its damaged database would form a majority with the receiver, and CORRUPT would name the only healthy member.
+func TestDamageDoesNotSpreadToAMajority(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
+	fatal := make(chan error, 1)
+	victim, err := Start(Options{Config: c.cfgs[0], Logger: zap.NewNop(), Fatal: func(err error) { fatal <- err }})
+	noError(t, err)
+	t.Cleanup(victim.Stop)
+	c.members[0] = victim
+	c.handlers[0].Store(new(victim.PeerHandler()))
+	c.start(t, 1, 2)
+	c.stop(2)
+	healthy := c.members[1]
+	w.Eventually(func() int { healthy.node.TransferLeader(victim.id); return c.leader() }, soon).Should(BeZero())
+	for i := range 100 {
+		victim.put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
+	}
+	w.Eventually(func() uint64 { first, _ := victim.log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the log is cut")
+	w.Eventually(victim.takingSnapshot, soon).Should(BeFalse())
+	noError(t, victim.backend().Flush())
+	overwriteText(t, c.cfgs[0], "value-7-is-right", "value-7-is-wrong")
+
+	receiver := begin(t, c.cfgs[2])
+	c.members[2] = receiver
+	c.handlers[2].Store(new(receiver.PeerHandler()))
+	w.Eventually(fatal, soon).Should(Receive(MatchError(ContainSubstring("is damaged"))))
+	c.stop(0)
+	w.Expect(receiver.CompareFirst(soonCtx(t))).To(Succeed())
+	w.Expect(receiver.get(t, "k7")).To(Equal("value-7-is-right"))
+	w.Expect(receiver.hash(t)).To(Equal(healthy.hash(t)))
+	w.Expect(healthy.raised(t)).To(BeEmpty())
 }
 
 // A snapshot replaces what was wrong.

@@ -38,6 +38,7 @@ import (
 	"quoin.dev/server/internal/raftlog"
 	"quoin.dev/server/internal/readindex"
 	"quoin.dev/server/internal/reconfig"
+	"quoin.dev/server/internal/repair"
 	"quoin.dev/server/internal/snapshotter"
 	"quoin.dev/server/internal/stats"
 	"quoin.dev/server/internal/stopper"
@@ -98,6 +99,7 @@ type Member struct {
 
 	repairs *RepairTracker // may be nil
 	aside   *aside.Store
+	donor   *repair.Server
 
 	// Consensus and peers.
 	node       *raftnode.Node
@@ -134,7 +136,20 @@ type Member struct {
 
 // Start opens or creates the data directory and runs the member. The caller must serve PeerHandler. After an error nothing is
 // running and no file is open.
+//
+// Start repairs damaged files. If it needs peers for that, it waits for them until Options.Context is canceled.
 func Start(o Options) (*Member, error) {
+	o.Resolver = cmp.Or(o.Resolver, net.DefaultResolver)
+	m, err := open(o)
+	if err != nil {
+		return nil, err
+	}
+	m.run(o.Resolver)
+	return m, nil
+}
+
+// newMember returns a member without components.
+func newMember(o Options) *Member {
 	var failed sync.Once
 	m := &Member{
 		cfg:     o.Config,
@@ -155,13 +170,7 @@ func Start(o Options) (*Member, error) {
 			o.Fatal(err)
 		})
 	}
-	o.Resolver = cmp.Or(o.Resolver, net.DefaultResolver)
-	if err := m.wire(o); err != nil {
-		m.close()
-		return nil, err
-	}
-	m.run(o.Resolver)
-	return m, nil
+	return m
 }
 
 // run starts raft and all background work.
@@ -191,6 +200,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		func() { m.budget.Run(ctx) },
 		m.fence.Run,
 		func() { m.publisher.Run(m.ready) },
+		m.settleRepairs,
 		m.versions.Run,
 		m.reconfig.AutoPromote,
 		m.leases.Run,
@@ -199,6 +209,8 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.runCompactor,
 		func() { m.confirm(ctx) },
 		func() { m.checker.Run(ctx) },
+		m.runScrub,
+		m.syncWALBound,
 		func() { m.dir.Purge(ctx.Done()) },
 		func() { m.dir.Watch(ctx.Done(), m.fatal) },
 		func() { m.leadership.ElectAlone(m.dir.Forcing) },

@@ -90,7 +90,7 @@ func expectRejected(t *testing.T, cfg *config.Config, wanted ...string) error {
 	before := changeTimes(t, cfg)
 	err := refused(t, cfg)
 	for _, text := range wanted {
-		w.Expect(err).To(MatchError(ContainSubstring(text)))
+		w.Expect(err.Error()).To(ContainSubstring(text))
 	}
 	_, checked := datadir.Check(cfg)
 	w.Expect(checked).To(MatchError(err.Error()))
@@ -175,12 +175,13 @@ func TestAdviceForADamagedLog(t *testing.T) {
 	cfg := alone(t)
 	runWith(t, cfg, "1")
 	damage(cfg)
-	w.Expect(expectRejected(t, cfg, "only voting member", "--skip-hash-check")).NotTo(MatchError(ContainSubstring("add it again")))
+	w.Expect(expectRejected(t, cfg, "only voting member", "quoinutl salvage --data-dir "+cfg.DataDir)).NotTo(MatchError(ContainSubstring("add it again")))
 
 	c := newTrio(t, nil)
 	c.start(t, 0, 1)
 	c.stop(0)
 	damage(c.cfgs[0])
+	c.cfgs[0].Storage.MaxRepairs = 0
 	expectRejected(t, c.cfgs[0], "move "+c.cfgs[0].DataDir+" aside", "rejoins by itself")
 }
 

@@ -1,6 +1,15 @@
 package member
 
-import "quoin.dev/server/internal/repair"
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/server/internal/datadir"
+	"quoin.dev/server/internal/repair"
+)
 
 // The types that describe damage and its repair.
 type (
@@ -11,3 +20,78 @@ type (
 	// RepairProgress describes the repair that is in progress.
 	RepairProgress = repair.Progress
 )
+
+// open returns a member that is wired but does not run yet. It repairs damaged files first.
+func open(o Options) (*Member, error) {
+	ctx := cmp.Or(o.Context, context.Background())
+	for repairs := uint(0); ; {
+		m := newMember(o)
+		err := m.wire(o)
+		if err == nil {
+			m.noteRepairs(repairs > 0)
+			return m, nil
+		}
+		m.close()
+		// The record of repairs has only those that finished, so it would not end a loop in which none does.
+		damaged, ok := errors.AsType[*datadir.Damage](err)
+		if !ok || repairs > o.Config.Storage.MaxRepairs {
+			return nil, err
+		}
+		repairer := repair.Repairer{Logger: m.logger, Tracker: m.repairs, Aside: m.aside, Client: m.peers.HTTP, WALOptions: m.walOptions(o)}
+		repaired, err := repairer.Repair(ctx, damaged)
+		m.peers.HTTP.CloseIdleConnections()
+		if err != nil {
+			return nil, err
+		}
+		if repaired {
+			repairs++
+		}
+	}
+}
+
+// noteRepairs tells the tracker what a successful start has done about damage.
+func (m *Member) noteRepairs(repaired bool) {
+	if finding := m.dir.Forgot(); finding != "" {
+		m.repairs.Rejoining(finding)
+		return
+	}
+	if repaired {
+		m.repairs.Repaired()
+	}
+	if m.dir.Dropped != nil {
+		m.repairs.Found(m.dir.Dropped)
+		m.repairs.Repaired()
+	}
+}
+
+// settleRepairs ends a rejoin, and releases the files that were set aside, once the member is part of a quorum.
+func (m *Member) settleRepairs() {
+	if m.stopper.Await(context.Background(), m.ready) != nil {
+		return
+	}
+	m.aside.Settle()
+	if m.dir.Forgot() == "" {
+		return
+	}
+	if err := m.dir.EndRejoin(); err != nil {
+		m.logger.Warn("failed to record a repair", zap.Error(err))
+	}
+	m.repairs.Repaired()
+}
+
+// newRepairServer returns the handler through which damaged peers get this member's database.
+func (m *Member) newRepairServer() *repair.Server {
+	return &repair.Server{
+		Logger: m.logger, Running: m.stopper.Context(), Applied: m.store.Applied, Reads: m.reads, Node: m.node, Fence: m.fence,
+		Members: m.fence.Members, IsPeer: m.fence.IsPeer, Size: m.store.SizeAhead, Open: m.snapshots.OpenForPeer,
+		Unfit: func() error {
+			switch {
+			case m.health.Damaged():
+				return ErrDamaged
+			case m.confirmation.disputed.Load():
+				return ErrUnconfirmed
+			}
+			return cmp.Or(m.health.Trusted(), m.fence.Refusal())
+		},
+	}
+}

@@ -69,6 +69,7 @@ func (m *Member) wire(o Options) error {
 	m.wireFence()
 	m.wireServices()
 	m.wireChecks()
+	m.donor = m.newRepairServer()
 	return nil
 }
 
@@ -98,7 +99,7 @@ func (m *Member) awaitApplied(ctx context.Context, index uint64) error {
 	return m.stopper.Await(ctx, done)
 }
 
-func (m *Member) openDirectory(o Options) (err error) {
+func (m *Member) walOptions(o Options) wal.Options {
 	files := o.FS
 	if files == nil {
 		files = vfs.OS()
@@ -106,12 +107,16 @@ func (m *Member) openDirectory(o Options) (err error) {
 	if m.cfg.Storage.UnsafeNoFsync {
 		files = vfs.NoSync(files)
 	}
-	if err := m.checkForce(files); err != nil {
+	return wal.Options{FS: files, SegmentBytes: o.WALSegmentBytes, Logger: m.logger, Meter: m.meter.WAL}
+}
+
+func (m *Member) openDirectory(o Options) (err error) {
+	walOptions := m.walOptions(o)
+	if err := m.checkForce(walOptions.FS); err != nil {
 		return err
 	}
 	m.dir, err = datadir.Open(datadir.Deps{
-		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store,
-		WALOptions:   wal.Options{FS: files, SegmentBytes: o.WALSegmentBytes, Logger: m.logger, Meter: m.meter.WAL},
+		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, WALOptions: walOptions, Aside: m.aside,
 		FindIdentity: join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}.Find,
 		CheckCluster: func(id, clusterID uint64) error {
 			disconnected := topology.View{ID: id, Cluster: m.store.Cluster, ActiveSince: func(uint64) time.Time { return time.Time{} }}

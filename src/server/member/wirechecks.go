@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -53,6 +54,9 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 		Hash:        m.HashKV,
 		Compactions: m.store.CompactionHashes,
 		Ask:         m.peerHash,
+		Applied:     m.store.Applied.Load,
+		State:       m.store.DigestAt,
+		AskState:    m.peerState,
 		ReadIndex:   m.reads.Wait,
 		Leads:       func() bool { return m.node.Leader() == m.id },
 		Differs:     func() { m.health.SetCorrupt(true) },
@@ -64,18 +68,49 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 	}, o)
 }
 
-// peerHash gets the hash at a revision from the first peer URL of a member that responds.
+// peerHash gets the hash at a revision from another member.
 func (m *Member) peerHash(ctx context.Context, member uint64, revision int64) (h mvcc.HashKV, err error) {
-	if !m.fence.Votes(member) {
-		return h, fmt.Errorf("member: %x is excluded from the cluster because it is rejoining or has diverged", member)
-	}
-	err = fmt.Errorf("member: %x has no peer URL", member)
-	for _, url := range m.topology.PeerURLs(member) {
-		if h, err = m.peers.HashKV(ctx, url, m.clusterID, revision); err == nil {
-			break
-		}
-	}
+	err = m.askPeer(member, func(url string) (err error) {
+		h, err = m.peers.HashKV(ctx, url, m.clusterID, revision)
+		return err
+	})
 	return h, err
+}
+
+// peerState gets the state at a raft index from another member.
+func (m *Member) peerState(ctx context.Context, member, index uint64) (s corrupt.State, err error) {
+	err = m.askPeer(member, func(url string) (err error) {
+		s, err = m.peers.State(ctx, url, m.clusterID, index)
+		return err
+	})
+	return s, err
+}
+
+// askPeer calls ask with the peer URLs of a member until one succeeds. Otherwise it returns the errors of all.
+func (m *Member) askPeer(member uint64, ask func(url string) error) error {
+	if !m.fence.Votes(member) {
+		return fmt.Errorf("member: %x is excluded from the cluster because it is rejoining or has diverged", member)
+	}
+	var failed []error
+	for _, url := range m.topology.PeerURLs(member) {
+		err := ask(url)
+		if err == nil {
+			return nil
+		}
+		failed = append(failed, err)
+	}
+	if len(failed) == 0 {
+		return fmt.Errorf("member: %x has no peer URL", member)
+	}
+	return errors.Join(failed...)
+}
+
+// stateAt returns the local state at a raft index, once that is applied.
+func (m *Member) stateAt(ctx context.Context, index uint64) (corrupt.State, error) {
+	if err := m.awaitApplied(ctx, index); err != nil {
+		return corrupt.State{}, err
+	}
+	return m.store.DigestAt(index)
 }
 
 // raise activates an alarm for a member, unless it is already active.

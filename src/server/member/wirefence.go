@@ -1,6 +1,7 @@
 package member
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -39,6 +40,9 @@ func (m *Member) openFence() (err error) {
 	o := fence.Options{DataDir: m.cfg.DataDir, AutoRejoin: m.cfg.Cluster.AutoRejoin}
 	if len(m.dir.Founders) == 1 && m.cfg.Explicit("initial-cluster") {
 		o.Listen = listenFirst
+	}
+	if m.dir.Forgot() != "" {
+		o.Forgot = errors.New("its WAL was damaged")
 	}
 	m.fence, err = fence.Open(o, fence.Data{
 		MemberID: m.id, ClusterID: m.clusterID, FS: m.dir.WALOptions.FS, WALDir: m.cfg.WALPath(), Position: m.dir.WAL.Position,

@@ -15,6 +15,7 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/leasekeeper"
 	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/internal/repair"
 	"quoin.dev/server/internal/topology"
 	"quoin.dev/server/peer"
 	"quoin.dev/server/raftnode"
@@ -93,7 +94,10 @@ func (m *Member) PeerHandler() http.Handler {
 		ClusterID: m.clusterID, RequestTimeout: m.cfg.RequestTimeout(), Raft: m.transport.Handler(),
 		Lineage: m.fence, Process: m.fence.Process(),
 		Cluster: m.store.Cluster, Versions: m.Versions, HashKV: m.store.HashKV, Downgrading: m.versions.Downgrading,
-		Promote: m.reconfig.PromoteLocal, Renew: m.leases.RenewLocal, TimeToLive: m.leases.TimeToLiveLocal,
+		State: m.stateAt, Promote: m.reconfig.PromoteLocal, Renew: m.leases.RenewLocal, TimeToLive: m.leases.TimeToLiveLocal,
 	}
-	return server.Handler()
+	mux := http.NewServeMux()
+	mux.Handle("/", server.Handler())
+	mux.Handle(http.MethodPost+" "+repair.PathPrefix, m.donor)
+	return mux
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // SaveDB atomically and durably stores a database received from the leader for the snapshot at index, and returns its size. If
-// that database already exists, SaveDB keeps it and drains r, since all members have the same content at an index.
+// that database already exists, SaveDB keeps it and drains r, since all members have the same content at an index. It stores
+// nothing if Options.Verify fails.
 func (d *Dir) SaveDB(r io.Reader, index uint64) (int64, error) {
 	name := filepath.Join(d.path, dbName(index))
 	if _, err := d.fsys.Stat(name); err == nil {
@@ -24,8 +25,11 @@ func (d *Dir) SaveDB(r io.Reader, index uint64) (int64, error) {
 	}
 	var n int64
 	begun, written := time.Now(), time.Time{}
-	err := vfs.WriteFile(d.fsys, name, d.tempName(dbName(index)), dbPerm, func(w io.Writer) (err error) {
-		n, err = io.Copy(w, r)
+	temp := d.tempName(dbName(index))
+	err := vfs.WriteFile(d.fsys, name, temp, dbPerm, func(w io.Writer) (err error) {
+		if n, err = io.Copy(w, r); err == nil && d.verify != nil {
+			err = d.verify(temp)
+		}
 		written = time.Now()
 		return err
 	})

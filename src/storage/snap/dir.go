@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
@@ -47,6 +48,8 @@ type Options struct {
 	FS     vfs.FS      // default: the OS file system
 	Logger *zap.Logger // default: none
 	Meter  *Meter      // default: metrics are discarded
+	// Verify checks a received database before it gets its name. The default accepts all.
+	Verify func(path string) error
 }
 
 // Dir is the snap directory of a member. Its methods may be called from any goroutine.
@@ -55,12 +58,13 @@ type Dir struct {
 	fsys   vfs.FS
 	logger *zap.Logger
 	meter  *Meter
-	temps  atomic.Uint64 // temporary files named so far
+	verify func(path string) error // may be nil
+	temps  atomic.Uint64           // temporary files named so far
 }
 
 // Open returns the directory and creates it when it is missing.
 func Open(path string, o Options) (*Dir, error) {
-	d := &Dir{path: path, fsys: o.FS, logger: o.Logger, meter: o.Meter}
+	d := &Dir{path: path, fsys: o.FS, logger: o.Logger, meter: o.Meter, verify: o.Verify}
 	if d.fsys == nil {
 		d.fsys = vfs.OS()
 	}
@@ -150,7 +154,7 @@ func (d *Dir) renameBroken(name string, reason error) error {
 	return nil
 }
 
-// ReadFile returns the raft snapshot in a .snap file. If the content is invalid, the error wraps ErrDamaged.
+// ReadFile returns the raft snapshot in a .snap file. If the content is invalid or unreadable, the error wraps ErrDamaged.
 func ReadFile(fsys vfs.FS, name string) (*raftpb.Snapshot, error) {
 	info, err := fsys.Stat(name)
 	if err != nil {
@@ -160,6 +164,9 @@ func ReadFile(fsys vfs.FS, name string) (*raftpb.Snapshot, error) {
 		return nil, fmt.Errorf("%w: %s has %d bytes", ErrDamaged, name, info.Size())
 	}
 	file, err := vfs.ReadFile(fsys, name)
+	if errors.Is(err, syscall.EIO) {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("snap: %w", err)
 	}

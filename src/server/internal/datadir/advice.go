@@ -1,12 +1,10 @@
 package datadir
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,40 +16,6 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/storage/wal"
 )
-
-// damaged marks an error about lost or mismatched files, to which advise adds the way to recover.
-type damaged struct{ error }
-
-func (d damaged) Unwrap() error { return d.error }
-
-// advised is an error with a new text.
-type advised struct {
-	error
-	text string
-}
-
-func (a advised) Error() string { return a.text }
-func (a advised) Unwrap() error { return a.error }
-
-// genericAdvice matches how the storage packages end an error about damage. They know nothing about the cluster or the other files.
-var genericAdvice = regexp.MustCompile(`[:;,] (check the disk, then |or )?restore the member.*`)
-
-// advise adds the next step to an error about the directory's files. No advice deletes anything: this may be the only copy.
-func (s *survey) advise(err error) error {
-	if err == nil {
-		return nil
-	}
-	if denied, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(denied, fs.ErrPermission) {
-		return s.explainPermission(denied)
-	}
-	_, mismatch := errors.AsType[damaged](err)
-	_, logDamaged := errors.AsType[*wal.DamageError](err)
-	logDamaged = logDamaged || errors.Is(err, wal.ErrMissingSegment) || errors.Is(err, wal.ErrMarkNotFound)
-	if !mismatch && !logDamaged && !genericAdvice.MatchString(err.Error()) {
-		return err
-	}
-	return advised{err, genericAdvice.ReplaceAllString(err.Error(), "") + ". " + s.recovery(!mismatch && !logDamaged)}
-}
 
 func (s *survey) explainPermission(denied *fs.PathError) error {
 	owner := ""
@@ -71,22 +35,33 @@ func (s *survey) explainPermission(denied *fs.PathError) error {
 		"with chown -R and chmod -R u+rwX", denied, owner, s.directories())
 }
 
-// recovery says how to get a member with damaged files back.
-func (s *survey) recovery(dbDamaged bool) string {
-	dbUsable := s.db.Index > 0 && !dbDamaged
-	if !s.alone() {
-		text := fmt.Sprintf("If the other members have a quorum, move %s aside and start this member with the same flags: it rejoins by "+
-			"itself (with etcd members or --auto-rejoin=false, run `quoinctl member remove` and `quoinctl member add` first). "+
-			"Without a quorum, keep the files: they may be the only copy", s.directories())
-		if dbUsable {
-			text += ", and `quoinutl snapshot restore --skip-hash-check` creates a new cluster from the database"
-		}
-		return text
+// No advice deletes anything: these files may be the only copy.
+const keepSoleCopy = "This is the only voting member, so keep its files: they may be the only copy."
+
+// afterDamage says how to get a member with damaged files back.
+func (s *survey) afterDamage() string {
+	if s.alone() {
+		return keepSoleCopy + " " + s.salvageSteps()
 	}
-	text := "This is the only voting member, so keep its files: they may be the only copy."
+	return s.replaceSteps() + ". " + s.salvageSteps()
+}
+
+// afterMismatch says how to get a member back whose files are intact but do not fit. incomplete means that one may have lost its end.
+func (s *survey) afterMismatch(incomplete bool) string {
+	dbUsable := s.db.Index > 0
+	if !s.alone() {
+		if dbUsable {
+			return s.replaceSteps() + ", and `quoinutl snapshot restore --skip-hash-check` creates a new cluster from the database"
+		}
+		return s.replaceSteps()
+	}
+	text := keepSoleCopy
 	rebuilds := s.logIsComplete()
 	if rebuilds {
 		text += fmt.Sprintf(" To rebuild the database from the WAL, move %s aside and restart the member.", s.cfg.SnapDir())
+	}
+	if incomplete {
+		text += " " + s.salvageSteps() + "."
 	}
 	if dbUsable {
 		return text + " To keep the keys in the database and lose any later writes, " + s.restoreSteps()
@@ -97,13 +72,33 @@ func (s *survey) recovery(dbDamaged bool) string {
 	return text + fmt.Sprintf(" Move %s aside and restore the latest backup with `quoinutl snapshot restore`", s.directories())
 }
 
-// logIsComplete reports whether the log holds the whole history, as far as the database can tell.
+// replaceSteps says how a member with peers gets their data.
+func (s *survey) replaceSteps() string {
+	return fmt.Sprintf("If the other members have a quorum, move %s aside and start this member with the same flags: it rejoins by "+
+		"itself (with etcd members or --auto-rejoin=false, run `quoinctl member remove` and `quoinctl member add` first). "+
+		"Without a quorum, keep the files: they may be the only copy", s.directories())
+}
+
+func (s *survey) salvageSteps() string {
+	command := "quoinutl salvage --data-dir " + s.cfg.DataDir
+	if s.cfg.WALDir != "" {
+		command += " --wal-dir " + s.cfg.WALDir
+	}
+	return fmt.Sprintf("To copy what is intact into a new data directory and list what is lost, run `%s --output-dir %s.salvaged`; "+
+		"add --snapshot FILE if you have a backup", command, filepath.Clean(s.cfg.DataDir))
+}
+
+// logIsComplete reports whether the log holds the whole history, as far as the other files can tell.
 func (s *survey) logIsComplete() bool {
 	if s.log == nil || len(s.marks) == 0 || s.marks[0].Index > 0 {
 		return false
 	}
 	all, err := wal.Read(s.cfg.WALPath(), wal.Mark{}, s.walOptions())
-	return err == nil && uint64(len(all.Entries)) >= max(s.db.Index, 1)
+	committed := uint64(1)
+	if s.stored != nil {
+		committed = max(committed, s.stored.History.Commit)
+	}
+	return err == nil && uint64(len(all.Entries)) >= max(s.db.Index, committed)
 }
 
 // restoreSteps says how to create a new data directory from the database.
@@ -133,14 +128,14 @@ func (s *survey) directories() string {
 	return s.cfg.DataDir
 }
 
-// alone reports whether the cluster has a single voting member, according to the first of the log, the database and the flags that
-// lists any.
+// alone reports whether the cluster has a single voting member, according to the first of the log, the other files and the flags
+// that lists any.
 func (s *survey) alone() bool {
 	if voters := s.votersInLog(); len(voters) > 0 {
 		return len(voters) == 1
 	}
 	voters := 0
-	for _, m := range s.db.members {
+	for _, m := range s.listedMembers() {
 		if !m.IsLearner {
 			voters++
 		}

@@ -11,6 +11,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"quoin.dev/pkg/damage"
+
 	"quoin.dev/storage/wal"
 )
 
@@ -24,18 +26,18 @@ func (s *survey) checkParts() error {
 		return err
 	}
 	if s.db.Index < s.from.Index {
-		return damaged{fmt.Errorf("member: the database %s is at raft index %d, but the WAL starts later, "+
+		return mismatch{fmt.Errorf("member: the database %s is at raft index %d, but the WAL starts later, "+
 			"with the snapshot at index %d: the database is missing or is an older copy; put back the one that belongs to %s if you have it",
-			s.db.path, s.db.Index, s.from.Index, s.cfg.WALPath())}
+			s.db.path, s.db.Index, s.from.Index, s.cfg.WALPath()), damage.Database}
 	}
 	if last := s.from.Index + uint64(len(s.log.Entries)); s.db.Index > last {
-		return damaged{fmt.Errorf("member: the database %s is at raft index %d, but the WAL %s ends at index %d%s: "+
+		return mismatch{fmt.Errorf("member: the database %s is at raft index %d, but the WAL %s ends at index %d%s: "+
 			"the two do not belong together, or the WAL was truncated", s.db.path, s.db.Index,
-			cmp.Or(newestSegment(s.cfg.WALPath()), s.cfg.WALPath()), last, s.mentionOtherLog())}
+			cmp.Or(newestSegment(s.cfg.WALPath()), s.cfg.WALPath()), last, s.mentionOtherLog()), damage.WAL}
 	}
 	if reason := s.contradiction(s.log.Entries[:s.db.Index-s.from.Index]); reason != "" {
-		return damaged{fmt.Errorf("member: the database %s and the WAL %s do not belong together: %s%s",
-			s.db.path, s.cfg.WALPath(), reason, s.mentionOtherLog())}
+		return mismatch{fmt.Errorf("member: the database %s and the WAL %s do not belong together: %s%s",
+			s.db.path, s.cfg.WALPath(), reason, s.mentionOtherLog()), ""}
 	}
 	return nil
 }

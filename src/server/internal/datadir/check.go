@@ -6,9 +6,13 @@ import (
 	"path/filepath"
 	"time"
 
+	"go.uber.org/zap"
+
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/aside"
 	"quoin.dev/server/internal/store"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/wal"
@@ -20,19 +24,26 @@ type Status struct {
 	InUse        bool     // by another process, so the files were not checked
 	SnapshotLost bool     // the start will recreate a .snap file
 	Nearby       []string // misplaced data that a member without a log would not use
+	// Repairable is damage that the start will try to repair.
+	Repairable *damage.Error
 }
 
-// Check returns the error with which Open would reject the directory's files. It writes nothing and contacts nobody.
+// Check returns the error with which a start would reject the directory's files. It writes nothing and contacts nobody.
 func Check(cfg *config.Config) (Status, error) {
 	s := &survey{cfg: cfg, walFS: vfs.OS(), lockWait: time.Millisecond}
 	err := s.run()
 	if err == nil {
-		err = s.advise(s.tryFiles())
+		err = s.diagnose(s.tryFiles())
 	}
 	if errors.Is(err, backend.ErrLocked) {
 		return Status{HasLog: true, InUse: true}, nil
 	}
-	status := Status{HasLog: s.hasLog, SnapshotLost: s.snapshotLost}
+	status := Status{HasLog: s.hasLog, SnapshotLost: s.snapshotLost, Repairable: s.inObsolete}
+	if d, ok := errors.AsType[*Damage](err); ok && d.Remedy != Manual {
+		if err = aside.New(cfg.MemberDir(), cfg.Storage.MaxRepairs, zap.NewNop()).Admit(d.Found); err == nil {
+			return Status{HasLog: true, Repairable: d.Found}, nil
+		}
+	}
 	if err == nil && !s.hasLog {
 		status.Nearby = dataNearby(cfg)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/api/mvccpb"
+	"quoin.dev/pkg/damage"
 
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
@@ -23,6 +23,8 @@ import (
 type database struct {
 	path string
 	backend.Applied
+	// damaged means that only Index and served are set, and that they may be wrong.
+	damaged bool
 	members []schema.Member
 	removed []uint64
 	// served means that the data went through a cluster with a leader.
@@ -75,7 +77,7 @@ func (db *database) read(v *backend.View, at backend.Revision, newest []byte) (e
 	}
 	db.newest = new(mvccpb.KeyValue)
 	if err := db.newest.UnmarshalVT(newest); err != nil {
-		return damaged{fmt.Errorf("member: cannot decode the newest row of the database %s: %w", db.path, err)}
+		return damage.Errorf(damage.Database, "cannot decode the newest row: %w", err)
 	}
 	return nil
 }

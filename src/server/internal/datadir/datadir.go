@@ -15,18 +15,21 @@ import (
 	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/aside"
 	"quoin.dev/server/internal/store"
 	"quoin.dev/server/membership"
+	"quoin.dev/storage/backend"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
 )
 
-// dirMode keeps the data private to its owner.
-const dirMode = 0o700
+// The modes keep the data private to its owner.
+const dirMode, fileMode = 0o700, 0o600
 
 // Deps are the dependencies of Open.
 type Deps struct {
@@ -34,6 +37,7 @@ type Deps struct {
 	Logger     *zap.Logger
 	SnapMeter  *snap.Meter
 	WALOptions wal.Options
+	Aside      *aside.Store
 	// Store is opened by Open. The caller closes it, also after an error.
 	Store *store.Store
 	// FindIdentity is called for a member without a log; see join.Finder.
@@ -52,17 +56,24 @@ type Dir struct {
 	Snapshot      *raftpb.Snapshot // at which Log starts; nil if it is complete
 	Founders      []raft.Peer      // of a new cluster
 	Existed       bool             // the member has run before
+	Dropped       *damage.Error    // in obsolete segments, which Open has moved aside
+	rejoin        *rejoinRecord    // see Forgot
 	forcedTo      uint64           // last entry that --force-new-cluster appended; 0 without it
 	found         *survey          // during Open
 }
 
 // Open recovers the data directory, or creates it. It rejects files that do not belong together before it writes anything.
+// The error for damaged files is a *Damage.
 func Open(deps Deps) (*Dir, error) {
+	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage()}
+	if err := d.completeForget(); err != nil {
+		return nil, err
+	}
 	found := &survey{cfg: deps.Config, walFS: deps.WALOptions.FS}
 	if err := found.run(); err != nil {
 		return nil, err
 	}
-	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage(), Existed: found.hasLog, found: found}
+	d.Existed, d.found, d.rejoin = found.hasLog, found, readRejoin(d.Config, rejoinFile)
 	found.dropRequests()
 	defer func() { d.found = nil }()
 	if err := d.discardIfReplaced(); err != nil {
@@ -76,6 +87,7 @@ func Open(deps Deps) (*Dir, error) {
 		d.Close()
 		return nil, err
 	}
+	d.recordWALDir()
 	return d, nil
 }
 
@@ -113,7 +125,7 @@ func (d *Dir) create() error {
 		return err
 	}
 	d.Founders = founders
-	return d.found.advise(d.createFiles(identity))
+	return d.found.diagnose(d.createFiles(identity))
 }
 
 func (d *Dir) createFiles(identity bootstrap.Identity) error {
@@ -165,8 +177,17 @@ func (d *Dir) openDirectory() error {
 			return err
 		}
 	}
-	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{Logger: d.Logger, Meter: d.SnapMeter})
+	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{Logger: d.Logger, Meter: d.SnapMeter, Verify: verifyReceived})
 	d.Snaps = snaps
+	return err
+}
+
+// verifyReceived checks a database from the leader. Its damage is not this member's, so the error is not a damage.Error.
+func verifyReceived(path string) error {
+	err := backend.Verify(path)
+	if found := damage.As(err); found != nil {
+		return fmt.Errorf("the received database is damaged, and must be sent again: %s", found.Err.Error())
+	}
 	return err
 }
 

@@ -31,7 +31,7 @@ func (d *Dir) discardIfReplaced() error {
 	if !d.found.isBlank() || discovers || own.UnmarshalVT(d.found.log.Metadata) != nil {
 		return nil
 	}
-	identity, _, err := d.FindIdentity(own.GetNodeID())
+	identity, _, err := d.findIdentity(own.GetNodeID())
 	if err != nil || !identity.Joins || identity.ClusterID != own.GetClusterID() || identity.MemberID == own.GetNodeID() {
 		return nil // it starts as the member that it was
 	}

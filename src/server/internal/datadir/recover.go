@@ -19,8 +19,9 @@ func (d *Dir) recover() error {
 	}
 	from := d.found.from
 	if err := d.recoverStore(from); err != nil {
-		return d.found.advise(err)
+		return d.found.diagnose(err)
 	}
+	d.Dropped = d.dropObsolete()
 	contents, err := d.recoverLog(from)
 	if err != nil {
 		return err
@@ -30,7 +31,7 @@ func (d *Dir) recover() error {
 	}
 	// The member stopped after creating its WAL but before writing to it.
 	rareEmptyLog.Reach()
-	identity, founders, err := d.FindIdentity(d.ID)
+	identity, founders, err := d.findIdentity(d.ID)
 	if err != nil {
 		return err
 	}
@@ -53,7 +54,7 @@ func (d *Dir) recoverStore(from wal.Mark) (err error) {
 func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 	log, contents, err := wal.Open(d.Config.WALPath(), from, d.WALOptions)
 	if err != nil {
-		return nil, d.found.advise(err)
+		return nil, d.found.diagnose(err)
 	}
 	d.WAL = log
 	if err := d.identify(contents.Metadata); err != nil {

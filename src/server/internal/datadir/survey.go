@@ -12,17 +12,19 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/pkg/volumeroot"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/lineage"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
 )
 
 // survey reads a data directory without changing it, and decides whether and from where a member can start. Startup and
-// --check-config share it. After an error its fields hold what could be read, from which advise derives the next step.
+// --check-config share it. After an error its fields hold what could be read, from which diagnose derives the next step.
 type survey struct {
 	cfg      *config.Config
 	walFS    vfs.FS
@@ -35,12 +37,18 @@ type survey struct {
 	log    *wal.Contents // after from
 	// snapshotLost means that from has no readable .snap file.
 	snapshotLost bool
+	// obsolete are the oldest segments, which are ignored because of the damage inObsolete.
+	obsolete   []string
+	inObsolete *damage.Error
+	logErr     error          // why there is no log
+	dropped    bool           // see dropRequests
+	stored     *lineage.State // read by diagnose; nil if there is none
 }
 
-func (s *survey) walOptions() wal.Options { return wal.Options{FS: s.walFS} }
+func (s *survey) walOptions() wal.Options { return wal.Options{FS: hiding{s.walFS, s.obsolete}} }
 
 // run returns an error, with advice, if the member must not start.
-func (s *survey) run() error { return s.advise(s.inspect()) }
+func (s *survey) run() error { return s.diagnose(s.inspect()) }
 
 func (s *survey) inspect() (err error) {
 	var dbErr error
@@ -53,8 +61,8 @@ func (s *survey) inspect() (err error) {
 	if !s.hasLog {
 		return cmp.Or(dbErr, s.checkUnused())
 	}
-	if err := s.readLog(); err != nil || dbErr != nil {
-		return cmp.Or(dbErr, err)
+	if s.logErr = s.readLog(); s.logErr != nil || dbErr != nil {
+		return cmp.Or(dbErr, s.logErr)
 	}
 	if err := s.preferReceived(); err != nil {
 		return err
@@ -62,11 +70,12 @@ func (s *survey) inspect() (err error) {
 	return s.checkParts()
 }
 
-// dropRequests frees most of the log that run has read, before it is read again. advise needs only the membership changes.
+// dropRequests frees most of the log that run has read, before it is read again. diagnose needs only the membership changes.
 func (s *survey) dropRequests() {
 	if s.log == nil {
 		return
 	}
+	s.dropped = true
 	for _, e := range s.log.Entries {
 		if e.GetType() == raftpb.EntryNormal {
 			e.Data = nil
@@ -90,13 +99,14 @@ func (s *survey) checkUnused() error {
 	if s.db.Index == 0 {
 		return nil
 	}
-	return damaged{fmt.Errorf("member: the database %s is at raft index %d, but there is no WAL in %s%s; "+
-		"set --wal-dir to the directory that has its WAL", s.db.path, s.db.Index, s.cfg.WALPath(), s.mentionOtherLog())}
+	return mismatch{fmt.Errorf("member: the database %s is at raft index %d, but there is no WAL in %s%s; "+
+		"set --wal-dir to the directory that has its WAL", s.db.path, s.db.Index, s.cfg.WALPath(), s.mentionOtherLog()), damage.WAL}
 }
 
-// readLog reads the log from the newest mark that has a .snap file. If the log no longer reaches back that far, it uses the newest
-// mark without its file.
-func (s *survey) readLog() (err error) {
+// readSegments reads the log from the newest mark that has a .snap file. If the log no longer reaches back that far, it uses the
+// newest mark without its file.
+func (s *survey) readSegments() (err error) {
+	s.snapshotLost = false
 	if s.marks, err = wal.Marks(s.cfg.WALPath(), s.walOptions()); err != nil {
 		return err
 	}
@@ -125,7 +135,7 @@ func (s *survey) readLog() (err error) {
 func isRestoreMark(m wal.Mark) bool { return m.Term == foundingTerm }
 
 func (s *survey) readFrom(m wal.Mark) (err error) {
-	s.from = m
+	s.from, s.dropped = m, false
 	s.log, err = wal.Read(s.cfg.WALPath(), m, s.walOptions())
 	return err
 }

@@ -15,8 +15,10 @@ package fence
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,6 +45,8 @@ type Options struct {
 	// Listen is how long a blank member waits to be contacted before it votes. A cluster that has grown from this member alone is
 	// not in its flags, so it cannot ask.
 	Listen time.Duration
+	// Forgot says why the member is rejoining, if the directory is marked so and the reason is known.
+	Forgot error
 }
 
 // Deps are the dependencies of a Fence.
@@ -243,6 +247,24 @@ func (f *Fence) CatchingUp() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.state.Rejoining && !f.state.Directory.Lost && (f.restoring || f.leader() != nil)
+}
+
+// State returns what this member knows about its history and about the directories of its peers.
+func (f *Fence) State() lineage.State {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.current().Clone()
+}
+
+// CheckPeers returns an error if a voting peer would keep another member from rejoining.
+func (f *Fence) CheckPeers(rejoiner uint64) error {
+	members := slices.DeleteFunc(slices.Clone(f.Members()), func(m membership.Member) bool { return m.ID == rejoiner })
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if obstacle := f.etcdAmong(members); obstacle != "" {
+		return errors.New(obstacle)
+	}
+	return nil
 }
 
 // Votes reports whether a member takes part in elections and holds the data of this cluster, as far as this one knows.

@@ -50,6 +50,9 @@ func Open(o Options, data Data) (*Fence, error) {
 		wake: make(chan struct{}, 1), elected: make(chan struct{}), saving: make(chan struct{}, 1), file: file,
 		state: *state, term: hardState.GetTerm(), peers: map[uint64]*peer{}, changed: make(chan struct{}),
 	}
+	if state.Rejoining {
+		f.lost = o.Forgot
+	}
 	if state.History.Elected() {
 		close(f.elected)
 	}

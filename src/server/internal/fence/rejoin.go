@@ -63,14 +63,19 @@ func (f *Fence) advanceRejoin(members []membership.Member) error {
 	return nil
 }
 
-// checkMayRejoin returns an error if the operator has to replace this member.
-func (f *Fence) checkMayRejoin(members []membership.Member) error {
-	var obstacle string
-	for _, m := range slices.Concat(members, f.listedByPeers()) {
+// etcdAmong describes a voter that does not take part in this protocol, or returns "".
+func (f *Fence) etcdAmong(members []membership.Member) (obstacle string) {
+	for _, m := range members {
 		if p := f.peers[m.ID]; p != nil && p.etcd && !m.IsLearner && time.Since(p.heard) < staleAfter {
 			obstacle = describe(members, m.ID) + " runs etcd or an older quoin"
 		}
 	}
+	return obstacle
+}
+
+// checkMayRejoin returns an error if the operator has to replace this member.
+func (f *Fence) checkMayRejoin(members []membership.Member) error {
+	obstacle := f.etcdAmong(slices.Concat(members, f.listedByPeers()))
 	if !f.options.AutoRejoin {
 		obstacle = "--auto-rejoin is off"
 	}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"quoin.dev/pkg/vfs"
 
@@ -44,7 +45,8 @@ func Read(fsys vfs.FS, dir string) (*State, error) {
 func readNewest(fsys vfs.FS, dir string) (newest *record, err error) {
 	for _, name := range wal.LineageFiles {
 		data, err := vfs.ReadFile(fsys, filepath.Join(dir, name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// An unreadable file is like a torn one. Peers notice if the other one lacks something that matters.
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EIO) {
 			return nil, err
 		}
 		if r := decode(data); r != nil && (newest == nil || r.Sequence > newest.Sequence) {

@@ -64,6 +64,16 @@ func (t *Tracker) Found(e *damage.Error) {
 	})
 }
 
+// Rejoining records that the member runs without its damaged WAL. An earlier process may have found that damage.
+func (t *Tracker) Rejoining(finding string) {
+	t.change(func(s *Status) {
+		if s.Current == nil || s.Current.Kind != damage.WAL {
+			s.Current = &Progress{Kind: damage.WAL, Finding: finding, Since: time.Now()}
+		}
+		s.Current.Phase, s.Current.WaitingFor = Rejoining, ""
+	})
+}
+
 // Update changes the progress of the current repair, if there is one. f must not block.
 func (t *Tracker) Update(f func(*Progress)) {
 	t.change(func(s *Status) {

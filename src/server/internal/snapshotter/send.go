@@ -1,6 +1,7 @@
 package snapshotter
 
 import (
+	"io"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -42,6 +43,19 @@ func (s *Snapshotter) Send(message *raftpb.Message) {
 		}
 		s.Transmit(message, db, db.Size())
 	})
+}
+
+// OpenForPeer returns the current position and the matching database, for a peer that repairs itself. Like Send, it keeps the
+// entries that follow. The caller must close the database.
+func (s *Snapshotter) OpenForPeer() (position *raftpb.Snapshot, db io.ReadCloser, size int64, err error) {
+	var message raftpb.Message
+	s.sending.Add(1)
+	out, err := s.openSnapshot(&message)
+	if err != nil {
+		s.sending.Add(-1)
+		return nil, nil, 0, err
+	}
+	return message.GetSnapshot(), out, out.Size(), nil
 }
 
 // openSnapshot puts the current position into message and returns the matching database.

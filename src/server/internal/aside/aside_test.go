@@ -1,0 +1,78 @@
+package aside
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"go.uber.org/zap"
+
+	"quoin.dev/pkg/damage"
+	"quoin.dev/pkg/vfs"
+)
+
+var found = damage.Errorf(damage.Database, "a flipped bit")
+
+// begin starts a repair that sets a file of 100 bytes aside, and returns the file's new path.
+func begin(w *WithT, s *Store) (Set, string) {
+	path := filepath.Join(filepath.Dir(s.path), "db")
+	w.Expect(os.WriteFile(path, make([]byte, 100), fileMode)).To(Succeed())
+	set, err := s.Begin(damage.Database, found.Finding())
+	w.Expect(err).NotTo(HaveOccurred())
+	w.Expect(set.Move(vfs.OS(), path, path+".missing")).To(Succeed())
+	w.Expect(path).NotTo(BeAnExistingFile())
+	return set, filepath.Join(set.Path, "db")
+}
+
+func TestFinishedRepairsCountForADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		s := New(t.TempDir(), 2, zap.NewNop())
+		s.keptBytes = 0
+		for range 2 {
+			interrupted, path := begin(w, s)
+			set, _ := begin(w, s)
+			w.Expect(set.Path).To(Equal(interrupted.Path))
+			w.Expect(path + ".1").To(BeAnExistingFile())
+			w.Expect(s.Admit(found)).To(Succeed())
+			s.Settle()
+		}
+		w.Expect(s.Admit(found)).To(MatchError(ContainSubstring("disk is probably bad")))
+		time.Sleep(window + time.Second)
+		w.Expect(s.Admit(found)).To(Succeed())
+		s.Settle()
+		w.Expect(s.sets()).To(BeEmpty())
+	})
+}
+
+func TestOnlyFilesOfFinishedRepairsAreDeleted(t *testing.T) {
+	w := NewWithT(t)
+	s := New(t.TempDir(), 3, zap.NewNop())
+	s.keptBytes = 150
+	_, older := begin(w, s)
+	s.Settle()
+	_, newer := begin(w, s)
+	w.Expect(older).To(BeAnExistingFile())
+	s.Settle()
+	w.Expect(older).NotTo(BeAnExistingFile())
+	w.Expect(newer).To(BeAnExistingFile())
+
+	_, unfinished := begin(w, s)
+	w.Expect(s.MakeRoom(1 << 62)).To(MatchError(ContainSubstring("free bytes")))
+	w.Expect(newer).NotTo(BeAnExistingFile())
+	w.Expect(unfinished).To(BeAnExistingFile())
+}
+
+func TestWhatIsReadableIsCopiedFromAnotherDisk(t *testing.T) {
+	w := NewWithT(t)
+	s, path := New(t.TempDir(), 3, zap.NewNop()), filepath.Join(t.TempDir(), "segment")
+	w.Expect(os.WriteFile(path, append([]byte("lost"), append(make([]byte, copyBytes-4), "kept"...)...), fileMode)).To(Succeed())
+	disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpRename, Err: syscall.EXDEV}, vfs.Rule{Op: vfs.OpRead, Times: 1, Err: syscall.EIO})
+	w.Expect(s.Segments(found, disk, path)).To(Succeed())
+	w.Expect(path).NotTo(BeAnExistingFile())
+	w.Expect(os.ReadFile(filepath.Join(s.sets()[0].Path, "segment"))).To(Equal(append(make([]byte, copyBytes), "kept"...)))
+}

@@ -1,0 +1,180 @@
+package member
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+
+	. "github.com/onsi/gomega"
+	"go.uber.org/zap"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/datadir"
+)
+
+// precious is the value that the tests of repairs damage.
+const precious = "a value that no other bytes resemble"
+
+// smallSegments keeps the WAL files of these tests quick to read and copy.
+const smallSegments = 64 << 10
+
+func repairOptions(t *testing.T, cfg *config.Config) Options {
+	return Options{
+		Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { t.Errorf("the member gave up: %v", err) },
+		Repairs: new(RepairTracker), Context: t.Context(), WALSegmentBytes: smallSegments,
+	}
+}
+
+// withSnapshots makes a member take snapshots, so that its WAL does not simply replace a database.
+func withSnapshots(cfg *config.Config) {
+	cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries, cfg.Storage.MaxRepairs = 10, 5, 100
+}
+
+// repairing is a start that may wait for peers.
+type repairing struct {
+	*RepairTracker
+	cancel func()
+	result chan error
+}
+
+// startRepairing starts a member in the background. c.members has it once the result is received.
+func (c *trio) startRepairing(t *testing.T, i int) repairing {
+	o := repairOptions(t, c.cfgs[i])
+	r := repairing{RepairTracker: o.Repairs, result: make(chan error, 1)}
+	o.Context, r.cancel = context.WithCancel(t.Context())
+	var m *Member
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		var err error
+		if m, err = Start(o); err == nil {
+			handler := m.PeerHandler()
+			c.members[i] = m
+			c.handlers[i].Store(&handler)
+		}
+		r.result <- err
+	}()
+	t.Cleanup(func() {
+		if <-ended; m != nil {
+			m.Stop()
+		}
+	})
+	return r
+}
+
+func (r repairing) wait(t *testing.T) (err error) {
+	t.Helper()
+	NewWithT(t).Eventually(r.result, soon).Should(Receive(&err))
+	return err
+}
+
+func (r repairing) waitingFor() string {
+	if p := r.Status().Current; p != nil {
+		return p.WaitingFor
+	}
+	return ""
+}
+
+// startSmall starts members with small segments, and waits until they serve.
+func (c *trio) startSmall(t *testing.T, ids ...int) {
+	t.Helper()
+	for _, i := range ids {
+		noError(t, c.startRepairing(t, i).wait(t))
+	}
+	for _, i := range ids {
+		NewWithT(t).Eventually(c.members[i].Ready(), soon).Should(BeClosed())
+	}
+}
+
+// preciousTrio returns a running cluster in which every member has a snapshot, and has the precious value under the key "a".
+func preciousTrio(t *testing.T) *trio {
+	t.Helper()
+	c := newTrio(t, withSnapshots)
+	c.startSmall(t, 0, 1, 2)
+	c.fill(t, 0)
+	return c
+}
+
+// fill writes through one member until all that run have a new snapshot. Its last write is the precious value.
+func (c *trio) fill(t *testing.T, through int) {
+	t.Helper()
+	before := c.members[through].store.Applied.Load()
+	for n := range 12 {
+		c.members[through].put(t, "filler", fmt.Sprint(n))
+	}
+	c.members[through].put(t, "a", precious)
+	for i, m := range c.members {
+		if c.handlers[i].Load() != nil {
+			noError(t, m.ReadIndex(t.Context()))
+			NewWithT(t).Eventually(m.lastSnapshot, soon).Should(BeNumerically(">", before))
+		}
+	}
+}
+
+// flipPrecious flips a bit in every copy of the precious value in a file.
+func flipPrecious(t *testing.T, path string) {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	noError(t, err)
+	noError(t, os.WriteFile(path, flipped(data), 0o600))
+	NewWithT(t).Expect(bytes.Contains(data, []byte(precious))).To(BeTrue(), "%s has the value", path)
+}
+
+func flipped(data []byte) []byte {
+	return bytes.ReplaceAll(data, []byte(precious), []byte("c"+precious[1:]))
+}
+
+func segmentsOf(cfg *config.Config) []string {
+	paths, _ := filepath.Glob(filepath.Join(cfg.WALPath(), "*.wal"))
+	return paths
+}
+
+func flipDatabase(t *testing.T, cfg *config.Config) { flipPrecious(t, dbOf(cfg)) }
+
+func flipWAL(t *testing.T, cfg *config.Config) {
+	segments := segmentsOf(cfg)
+	flipPrecious(t, segments[len(segments)-1])
+}
+
+// setAside returns the files with a name that repairs have kept.
+func setAside(cfg *config.Config, name string) []string {
+	paths, _ := filepath.Glob(filepath.Join(cfg.MemberDir(), "damaged", "*", name))
+	return paths
+}
+
+// expectRepaired waits until a member serves the same data as another one.
+func (c *trio) expectRepaired(t *testing.T, i, like int) {
+	t.Helper()
+	expectServes(t, c.members[i], "a", precious)
+	noError(t, c.members[like].ReadIndex(t.Context()))
+	NewWithT(t).Expect(c.members[i].hash(t)).To(Equal(c.members[like].hash(t)))
+}
+
+func (m *Member) incarnation() uint64 { return m.fence.State().Directory.Incarnation }
+
+// fileTimes is changeTimes without the directories, in which a start checks that it can write.
+func fileTimes(t *testing.T, cfg *config.Config) map[string]int64 {
+	times := changeTimes(t, cfg)
+	maps.DeleteFunc(times, func(path string, _ int64) bool {
+		info, err := os.Stat(path)
+		return err == nil && info.IsDir()
+	})
+	return times
+}
+
+// expectRefusal checks that a start and datadir.Check fail with some texts, and change no file.
+func expectRefusal(t *testing.T, cfg *config.Config, wanted ...string) {
+	t.Helper()
+	w := NewWithT(t)
+	before := fileTimes(t, cfg)
+	_, checked := datadir.Check(cfg)
+	for _, text := range wanted {
+		w.Expect(fmt.Sprint(checked)).To(ContainSubstring(text))
+	}
+	w.Expect(refused(t, cfg).Error()).To(Equal(checked.Error()))
+	w.Expect(fileTimes(t, cfg)).To(Equal(before))
+}
