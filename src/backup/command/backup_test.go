@@ -18,6 +18,16 @@ func TestCutSnapshotIsNotStored(t *testing.T) {
 	}
 }
 
+func TestDamagedSnapshotIsNotStored(t *testing.T) {
+	s := newSite(t)
+	s.put(0, "a")
+	s.damagedSnapshot.Store(true)
+	s.expect(1, "it is damaged, and was not stored: the pages do not match their checksum", "once")
+	if files := s.files("*"); len(files) > 0 {
+		t.Errorf("left %v", files)
+	}
+}
+
 func TestEmptyOrCutOffMemberIsNotStored(t *testing.T) {
 	s := newSite(t)
 	s.leaderless.Store(true)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"io"
@@ -32,6 +33,7 @@ type fakeMember struct {
 	addr string
 
 	cutSnapshot, wrongHash, wrongEvents atomic.Bool
+	damagedSnapshot                     atomic.Bool  // its pages fail their checksums, but its SHA-256 is right
 	crashAt                             atomic.Int64 // watches break within this revision
 	leaderless                          atomic.Bool  // linearizable reads fail
 	lostRevisions                       atomic.Int64 // reads are this far ahead of the snapshot
@@ -99,6 +101,9 @@ func (m *fakeMember) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_Snaps
 	s := must(m.db.Snapshot())
 	defer s.Close()
 	data := must(io.ReadAll(s))
+	if m.damagedSnapshot.Load() {
+		data = bytes.ReplaceAll(data, []byte("value"), []byte("wrong"))
+	}
 	sum := sha256.Sum256(data)
 	if data = append(data, sum[:]...); m.cutSnapshot.Load() {
 		data = data[:len(data)/2]

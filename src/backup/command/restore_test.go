@@ -56,6 +56,24 @@ func TestDefaultBumpPassesAnEarlierRestore(t *testing.T) {
 	}
 }
 
+// A salvage would apply the entries after that position, although the increments contain their rows.
+func TestFetchWithIncrementsDropsTheRaftPosition(t *testing.T) {
+	s := newSite(t)
+	s.db.Commit(backend.Applied{Index: 7, Term: 2})
+	stop := s.run()
+	s.put(0, "a")
+	stop()
+	for revision, want := range map[string]uint64{"1": 2, "2": 1} {
+		file := s.fresh()
+		s.expect(0, "Wrote", "fetch", file, "--revision", revision)
+		b := must(backend.Open(backend.Options{Path: file, ReadOnly: true}))
+		if _, term := b.Applied(); term != want {
+			t.Errorf("revision %s: got term %d, want %d", revision, term, want)
+		}
+		must(0, b.Close())
+	}
+}
+
 func TestDamageToAnyFileFailsTheRestore(t *testing.T) {
 	for _, encrypted := range []bool{false, true} {
 		s := newSite(t)

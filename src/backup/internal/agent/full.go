@@ -19,6 +19,7 @@ import (
 	"quoin.dev/backup/internal/progress"
 	"quoin.dev/backup/internal/throttle"
 	"quoin.dev/backup/internal/workdir"
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/human"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
@@ -128,6 +129,9 @@ func (j *fullJob) receive(pipe *spool, snapshot io.Reader) error {
 // inspect finds the snapshot's revision and keys. It asks for the member's hash at once, before a compaction can remove the revision.
 func (j *fullJob) inspect(ctx context.Context, path string) error {
 	b, err := backend.Open(backend.Options{Path: path, ReadOnly: true, SkipFreePages: true})
+	if e := damage.As(err); e != nil { // its path is temporary
+		return fmt.Errorf("it is damaged, and was not stored: %w; check the member with `quoinctl status`, and the disk of --temp-dir", e.Err)
+	}
 	if err != nil {
 		return err
 	}

@@ -6,9 +6,13 @@ import (
 
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/pkg/damage"
 )
 
 func (j *Job) copyDamage(err error) error {
+	if e := damage.As(err); e != nil {
+		err = e.Err // its path is temporary, and its advice is for a member
+	}
 	return j.blameCopy(&archive.DamageError{What: "full copy " + j.Plan.Copy.Object, Err: err})
 }
 

@@ -13,6 +13,7 @@ import (
 	"quoin.dev/backup/internal/progress"
 	"quoin.dev/backup/internal/workdir"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/storage/backend"
 )
 
 // Fetch writes a snapshot file. The file must not exist, and gets its name only when it is complete.
@@ -29,8 +30,14 @@ func (j *Job) Fetch(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
+		if j.Plan.Revision > j.Plan.Copy.Last {
+			// The full copy's raft position no longer describes the rows. The first term marks a database that no log has produced, as
+			// after a restore. Otherwise a salvage would apply the entries of the increments again.
+			b.CommitNewLog(backend.Applied{Index: 1, Term: 1})
+			err = b.Flush()
+		}
 		size := b.Size()
-		if err := b.Close(); err != nil {
+		if err := errors.Join(err, b.Close()); err != nil {
 			return err
 		}
 		if err := j.appendChecksum(path, size); err != nil {
