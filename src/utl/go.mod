@@ -12,6 +12,7 @@ require (
 	google.golang.org/protobuf v1.36.12
 	quoin.dev/api v0.1.0
 	quoin.dev/pkg v0.1.0
+	quoin.dev/server v0.1.0
 	quoin.dev/storage v0.1.0
 )
 
@@ -31,6 +32,7 @@ require (
 	github.com/planetscale/vtprotobuf v0.6.1-0.20240319094008-0393e58bdf10 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
+	golang.org/x/crypto v0.61.0 // indirect
 	golang.org/x/net v0.65.0 // indirect
 	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/text v0.45.0 // indirect

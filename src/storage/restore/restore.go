@@ -62,7 +62,32 @@ func Plan(o Options) (*Member, error) {
 	if o.DataDir == "" {
 		o.DataDir = o.Name + ".etcd"
 	}
-	m := &Member{Options: o, memberDir: filepath.Join(o.DataDir, "member")}
+	m := &Member{Options: o}
+	if err := m.parseInitialCluster(); err != nil {
+		return nil, err
+	}
+	return m.planDirs()
+}
+
+// A Destination is a new data directory whose files the caller writes.
+type Destination struct{ m *Member }
+
+// PlanDestination checks, before anything is written, that a data directory and a WAL directory are empty or do not exist. walDir ""
+// means below the data directory.
+func PlanDestination(dataDir, walDir string, logger *zap.Logger) (Destination, error) {
+	m, err := (&Member{Options: Options{DataDir: dataDir, WALDir: walDir, Logger: logger}}).planDirs()
+	return Destination{m}, err
+}
+
+// Build is like Member.Build, but calls write to fill the snap directory and to create the WAL. write must sync its files.
+func (d Destination) Build(ctx context.Context, write func(snapDir, walDir string) error) error {
+	return d.m.build(ctx, func(snapDir string) error { return write(snapDir, d.m.stagingWAL) })
+}
+
+// planDirs chooses the staging directories, and checks that nothing is in the way.
+func (m *Member) planDirs() (*Member, error) {
+	o := m.Options
+	m.memberDir = filepath.Join(o.DataDir, "member")
 	m.stagingDir = m.memberDir + stagingSuffix
 	holdsLog := strings.HasPrefix(filepath.Clean(o.WALDir), m.memberDir+string(filepath.Separator))
 	if m.memberDirExists = holdsLog || statError(m.memberDir) == nil; m.memberDirExists {
@@ -73,9 +98,6 @@ func Plan(o Options) (*Member, error) {
 		m.WALDir = filepath.Join(m.memberDir, "wal")
 	} else {
 		m.stagingWAL = filepath.Clean(o.WALDir) + stagingSuffix
-	}
-	if err := m.parseInitialCluster(); err != nil {
-		return nil, err
 	}
 	for _, subdir := range []string{"", "member"} {
 		if err := checkEmpty("data-dir", o.DataDir, subdir, m.memberDir, o.WALDir); err != nil {
@@ -150,7 +172,16 @@ func containsURL(urls []url.URL, wanted url.URL) bool {
 }
 
 // Build fills the staging directories and renames them into place. On failure it removes those that it created.
-func (m *Member) Build(ctx context.Context, source Source) (err error) {
+func (m *Member) Build(ctx context.Context, source Source) error {
+	return m.build(ctx, func(snap string) error {
+		if err := m.writeDB(filepath.Join(snap, "db"), source); err != nil {
+			return err
+		}
+		return m.writeWAL(snap)
+	})
+}
+
+func (m *Member) build(ctx context.Context, write func(snapDir string) error) (err error) {
 	made := append(missingDirs(m.DataDir), missingDirs(filepath.Dir(m.stagingWAL))...)
 	var owned []string
 	defer func() {
@@ -174,10 +205,7 @@ func (m *Member) Build(ctx context.Context, source Source) (err error) {
 			return err
 		}
 	}
-	if err := m.writeDB(filepath.Join(snap, "db"), source); err != nil {
-		return err
-	}
-	if err := m.writeWAL(snap); err != nil {
+	if err := write(snap); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {

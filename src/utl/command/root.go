@@ -36,7 +36,7 @@ func (a *app) rootCommand() *cobra.Command {
 	root.PersistentFlags().DurationVar(&a.lockWait, "timeout", 10*time.Second, "how long to wait for the database file lock (0: no limit)")
 	root.AddCommand(
 		a.snapshotCommand(), a.hashKVCommand(), a.defragCommand(), a.migrateCommand(),
-		notInEtcd(a.bboltCommand()), notInEtcd(a.walCommand()), notInEtcd(a.exportV2Command()),
+		notInEtcd(a.bboltCommand()), notInEtcd(a.walCommand()), notInEtcd(a.exportV2Command()), notInEtcd(a.salvageCommand()),
 		a.versionCommand(), a.completionCommand(),
 	)
 	return root

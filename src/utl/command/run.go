@@ -57,6 +57,9 @@ func Run(ctx context.Context, p Process) int {
 	if err == nil {
 		return int(success)
 	}
+	if errors.Is(err, errLossy) {
+		return int(lossy)
+	}
 	return int(a.report(cmd, err))
 }
 
@@ -74,6 +77,7 @@ type exitCode int
 const (
 	success      exitCode = 0
 	failure      exitCode = 1   // the operation failed, or the flags were invalid
+	lossy        exitCode = 3   // a salvage succeeded, but data may be lost
 	badFeature   exitCode = 4   // an unknown format, or one that the command does not support
 	ioFailure    exitCode = 6   // the output could not be written
 	badArguments exitCode = 128 // the arguments contradict each other

@@ -14,9 +14,10 @@ import (
 
 func (a *app) snapshotCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "snapshot <subcommand>",
-		Short: "Inspect and restore snapshots",
-		Long:  "Inspect and restore snapshots. To take a snapshot, run `quoinctl snapshot save`.",
+		Use:     "snapshot <subcommand>",
+		Aliases: []string{"s"}, // etcdutl accepts this abbreviation, since it has no salvage
+		Short:   "Inspect and restore snapshots",
+		Long:    "Inspect and restore snapshots. To take a snapshot, run `quoinctl snapshot save`.",
 	}
 	cmd.AddCommand(a.statusCommand(), a.restoreCommand())
 	return cmd
@@ -101,7 +102,7 @@ func (a *app) restoreCommand() *cobra.Command {
 	o.PeerURLs = []string{"http://localhost:2380"}
 	fs.Var(peerURLs, "initial-advertise-peer-urls", "comma-separated peer URLs of this member, as listed in --initial-cluster")
 	fs.BoolVar(&o.SkipHashCheck, "skip-hash-check", false,
-		"accept a missing or wrong checksum, as for a copy of member/snap/db; pages and rows are still checked")
+		"accept a missing or wrong checksum, as for a copy of member/snap/db; pages, their checksums and rows are still checked")
 	fs.Uint64Var(&o.BumpRevision, "bump-revision", 0, "increase the revision by this amount; requires --mark-compacted")
 	fs.BoolVar(&o.MarkCompacted, "mark-compacted", false, "mark all revisions before the bumped one as compacted; requires --bump-revision")
 	fs.Uint64Var(&o.MmapBytes, "initial-memory-map-size", 10<<30, "initial size of the database's memory map in bytes (0: 10 GiB)")

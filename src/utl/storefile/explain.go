@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/fileformat"
 	"quoin.dev/storage/backend"
 )
@@ -54,17 +56,28 @@ func explainCorruption(path string, err error) error {
 		return fmt.Errorf("%w: %s has an unknown format; if it is encrypted or compressed, decrypt or decompress it; "+
 			"otherwise it is corrupt, so copy it again or use another snapshot", ErrInvalid, path)
 	}
-	return fmt.Errorf("%w: %s is corrupt (%s); copy it again, or use another snapshot or another member's database",
-		ErrInvalid, path, corruptionDetail(err))
+	return fmt.Errorf("%w: %s is corrupt (%s); %s", ErrInvalid, path, corruptionDetail(err), corruptionAdvice(path))
 }
 
-// corruptionDetail extracts the cause from a backend corruption error, without the advice for members.
+// corruptionDetail returns the cause of a backend corruption error, without the advice for members.
 func corruptionDetail(err error) string {
-	_, text, found := strings.Cut(err.Error(), backend.ErrCorrupt.Error()+" (")
-	if text, _, closed := strings.Cut(text, "): restore the member"); found && closed {
-		return text
+	switch e := damage.As(err); {
+	case e == nil:
+		return err.Error()
+	case e.Page != 0:
+		return fmt.Sprintf("page %d: %v", e.Page, e.Err)
+	default:
+		return e.Err.Error()
 	}
-	return err.Error()
+}
+
+func corruptionAdvice(path string) string {
+	if dir, ok := strings.CutSuffix(filepath.Clean(path), InDataDir("")); ok {
+		return "a member with healthy peers repairs itself when it starts; otherwise run `quoinutl salvage --data-dir " +
+			filepath.Clean(dir) + " --output-dir NEW`"
+	}
+	return "copy it again, or use another snapshot or another member's database; " +
+		"to recover what is intact, copy it to DIR/member/snap/db and run `quoinutl salvage --data-dir DIR --output-dir NEW`"
 }
 
 // ExplainChecksum extends a checksum error with any other problem of the file, such as truncation.
@@ -76,7 +89,7 @@ func ExplainChecksum(path string, err error) error {
 	if openErr == nil {
 		_ = b.Close() // nothing was written
 		return fmt.Errorf("%w: %s was corrupted or modified after it was saved; copy it again or use another snapshot; "+
-			"as a last resort, snapshot restore --skip-hash-check accepts it if its structure is valid, but its data may be wrong", err, path)
+			"as a last resort, snapshot restore --skip-hash-check accepts it if its pages are valid, but its data may be wrong", err, path)
 	}
 	if errors.Is(openErr, backend.ErrCorrupt) {
 		return fmt.Errorf("%w: %w", err, explainCorruption(path, openErr))
