@@ -99,9 +99,9 @@ const ownLoss = "this member lost its data"
 
 var lossReports = []string{"lost its data", "history differs", "has a different history"}
 
-// lossy are the prefixes of the kinds of faults that can take acknowledged entries from a member. A flipped bit in the last WAL record
-// looks like a torn write, so the member drops that record.
-var lossy = []string{"wipe", "rollback", "restore", "flip-wal"}
+// lossy are the prefixes of the kinds of faults that can take acknowledged entries from a member. A member whose WAL is damaged
+// or unreadable rejoins without it. One whose database is damaged must keep its WAL and its vote.
+var lossy = []string{"wipe", "rollback", "restore", "flip-wal", "damage-wal", "unreadable-wal"}
 
 // unexplainedLoss reports whether a line of a member's log reports lost data or a different history that no earlier fault explains.
 // Such a member rejoins by itself, which would hide a durability bug. when is 0 if the line has no timestamp.

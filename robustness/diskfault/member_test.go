@@ -20,6 +20,7 @@ import (
 
 	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/internal/launch"
+	"quoin.dev/quoin/robustness/internal/filefault"
 )
 
 // repeats is how often a test does what it does at random: more often by QUOIN_LAB_REPEATS.
@@ -207,23 +208,17 @@ func TestMemberFindsDamage(t *testing.T) {
 	stop()
 	must(t, m.Stop())
 	harms := []struct {
-		pattern string
-		do      func(path string) (Damage, error)
-		mayLose bool // nobody can tell it from a write that was not synced
+		file filefault.File
+		kind filefault.Kind
 	}{
-		{"member/wal/*.wal", func(p string) (Damage, error) { return FlipBit(rng, p) }, false},
-		{"member/snap/*.snap", func(p string) (Damage, error) { return FlipBit(rng, p) }, false},
-		{"member/wal/*.wal", func(p string) (Damage, error) { return ZeroTail(p, 1+rng.Int64N(5000)) }, true},
-		{"member/wal/*.wal", func(p string) (Damage, error) { return Truncate(p, 1+rng.Int64N(5000)) }, true},
+		{filefault.WAL, filefault.FlipBit}, {filefault.Snapshot, filefault.FlipBit}, {filefault.Database, filefault.FlipBit},
+		{filefault.WAL, filefault.ZeroTail}, {filefault.WAL, filefault.Truncate},
 	}
 	for i := range repeats(len(harms)) {
 		harm, name := harms[i%len(harms)], fmt.Sprint("copy", i)
 		must(t, os.CopyFS(filepath.Join(backing, name), os.DirFS(filepath.Join(backing, "whole"))))
-		files, err := filepath.Glob(filepath.Join(backing, name, harm.pattern))
-		if err != nil || len(files) == 0 {
-			t.Fatalf("no %s: %v", harm.pattern, err)
-		}
-		damage, err := harm.do(files[len(files)-1])
+		spec := filefault.Spec{Files: []filefault.File{harm.file}, Kinds: []filefault.Kind{harm.kind}}
+		damage, err := filefault.Open(filepath.Join(backing, name)).Inject(rng, spec)
 		must(t, err)
 		m.Dir = filepath.Join(seen, name)
 		if err := startMember(m); err != nil {
@@ -232,7 +227,7 @@ func TestMemberFindsDamage(t *testing.T) {
 			}
 			continue
 		}
-		if lost := l.missing(t); len(lost) > 0 && !harm.mayLose {
+		if lost := l.missing(t); len(lost) > 0 {
 			t.Errorf("%s: it serves, and of %d keys %d are gone", damage, l.count(), len(lost))
 		}
 		must(t, m.Stop())

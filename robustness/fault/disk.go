@@ -4,10 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
 
@@ -32,9 +28,6 @@ var diskKinds = []Kind{
 		Name: "flickering-power", What: "injects a torn power cut, and another power cut soon after the restart", Usual: 500, Unit: "ms",
 		Needs: Needs{Disk: true}, inject: flickeringPower,
 	},
-	{Name: "flip-wal", What: "kills the process and flips a bit in its write-ahead log", Needs: Needs{Disk: true}, inject: flip("member/wal/*.wal")},
-	{Name: "flip-db", What: "kills the process and flips a bit in its database", Needs: Needs{Disk: true}, inject: flip("member/snap/db")},
-	{Name: "flip-snap", What: "kills the process and flips a bit in its newest snapshot file", Needs: Needs{Disk: true}, inject: flip("member/snap/*.snap")},
 }
 
 // disk is that of a member.
@@ -109,79 +102,4 @@ func fullDisk(_ context.Context, i *Injection) error {
 		i.bitten(m, d, []int{id})
 		return nil
 	})
-}
-
-// flip damages a file of a member at rest. The member has to refuse to start, or to be right: it is started, watched for a moment, and
-// gets its file back.
-func flip(pattern string) func(context.Context, *Injection) error {
-	return func(ctx context.Context, i *Injection) error {
-		return i.each(func(m *cluster.Member) error {
-			release := i.claim(m)
-			if err := m.Kill(ctx); err != nil {
-				release()
-				return err
-			}
-			file, err := newest(m.DataDir(), pattern)
-			if err != nil {
-				release()
-				return err
-			}
-			whole, err := os.ReadFile(file)
-			if err != nil {
-				release()
-				return err
-			}
-			i.onHeal(func(ctx context.Context) error {
-				defer release()
-				return i.repair(ctx, m, file, whole)
-			})
-			at, err := diskfault.FlipBit(i.draws(), file)
-			if err != nil {
-				return err
-			}
-			i.detail("%s of %s", at, filepath.Base(file))
-			if err := m.Launch(ctx); err != nil {
-				return err
-			}
-			i.proof(func(ctx context.Context) (string, error) { return i.took(ctx, m, filepath.Base(file)) })
-			return nil
-		})
-	}
-}
-
-// newest is the last of the files that match a pattern, by name.
-func newest(dir, pattern string) (string, error) {
-	files, err := filepath.Glob(filepath.Join(dir, pattern))
-	if err == nil && len(files) == 0 {
-		err = fs.ErrNotExist
-	}
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", pattern, err)
-	}
-	return slices.Max(files), nil
-}
-
-// took tells how a member took the damage.
-func (i *Injection) took(_ context.Context, m *cluster.Member, file string) (string, error) {
-	if m.Running() {
-		return fmt.Sprintf("%s started with a flipped bit in %s", m.Name, file), nil
-	}
-	return fmt.Sprintf("%s refused to start with a flipped bit in %s, exit code %d", m.Name, file, m.Node().ExitCode()), nil
-}
-
-// repair gives a member its file as it was. A database may be an older one than the log, so one that was served is replaced, too; a log
-// that was taken goes on: what is in it must be right.
-func (i *Injection) repair(ctx context.Context, m *cluster.Member, file string, whole []byte) error {
-	if m.Running() {
-		if filepath.Base(file) != "db" {
-			return nil
-		}
-		if err := m.Kill(ctx); err != nil {
-			return err
-		}
-	}
-	if err := os.WriteFile(file, whole, 0o600); err != nil {
-		return err
-	}
-	return m.Launch(ctx)
 }

@@ -45,6 +45,8 @@ type World struct {
 	// Overloaded receives the results of faults with Needs.Memory.
 	Overloaded func(fault string, m *cluster.Member, result greedy.Result)
 
+	damaging sync.Mutex // held from a damage until its repair, so that two never add up to a majority
+
 	mu       sync.Mutex // guards what follows
 	busy     map[string]chan struct{}
 	learners map[string]bool
@@ -84,7 +86,7 @@ type Kind struct {
 
 // Kinds are all kinds, by name.
 func Kinds() []Kind {
-	all := slices.Concat(processKinds, networkKinds, diskKinds, dataKinds, clockKinds, serviceKinds, greedyKinds())
+	all := slices.Concat(processKinds, networkKinds, diskKinds, damageKinds, dataKinds, clockKinds, serviceKinds, greedyKinds())
 	slices.SortFunc(all, func(a, b Kind) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }

@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/check"
+	"quoin.dev/quoin/robustness/internal/trial"
 	"quoin.dev/quoin/robustness/mutants"
 	"quoin.dev/quoin/robustness/runner"
 	"quoin.dev/quoin/robustness/scenario"
@@ -58,6 +60,9 @@ func TestTheLabCatchesItsMutants(t *testing.T) {
 // caught runs the scenario of a mutant and reports whether its check has found something.
 func caught(t *testing.T, m mutants.Mutant) bool {
 	t.Helper()
+	if m.Scenario == mutants.Campaign {
+		return caughtByTrials(t, m)
+	}
 	found, err := scenario.Find(m.Scenario)
 	if err != nil {
 		t.Fatal(err)
@@ -88,6 +93,28 @@ func caught(t *testing.T, m mutants.Mutant) bool {
 	return false
 }
 
+// caughtByTrials runs the damage campaign until a trial has the outcome of a mutant.
+func caughtByTrials(t *testing.T, m mutants.Mutant) bool {
+	t.Helper()
+	const trials = 60
+	overlay, err := m.Overlay(t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := trial.Options{Scrubs: true, Members: 1, Victims: 1, Timeout: time.Minute}
+	if o.Binary, err = build.Quoin(t.Context(), build.Spec{Overlay: overlay}); err != nil {
+		t.Fatal(err)
+	}
+	for seed := m.Seed; seed < m.Seed+trials; seed++ {
+		r, err := trial.Run(t.Context(), o, seed, t.TempDir())
+		if err == nil && r.Outcome == trial.Outcome(m.Check) {
+			t.Logf("seed %d: %s: %s", seed, r.Damage, r.Detail)
+			return true
+		}
+	}
+	return false
+}
+
 // runDir returns a new directory for a run, which is kept if QUOIN_LAB_REPORTS is set. These runs are meant to fail, so they get a
 // subdirectory of their own.
 func runDir(t *testing.T, m mutants.Mutant) string {
@@ -114,6 +141,9 @@ func TestMutantsNameWhatThereIs(t *testing.T) {
 		checks[c.Name] = true
 	}
 	for _, m := range all {
+		if m.Scenario == mutants.Campaign && slices.Contains(trial.Outcomes, trial.Outcome(m.Check)) {
+			continue
+		}
 		if _, err := scenario.Find(m.Scenario); err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 		}

@@ -26,6 +26,9 @@ import (
 	"time"
 )
 
+// Campaign stands for `quoin-lab damage` in place of a scenario. Check is then the outcome of a trial, and Seed that of the first trial.
+const Campaign = "damage"
+
 // Mutant is one planted bug.
 type Mutant struct {
 	Name string

@@ -213,7 +213,7 @@ func disks() []Scenario {
 			Faults: repeated("freeze-disk", "leader", beyond, 2*beyond, 2*brief), Quick: true,
 		},
 		{
-			Name: "flipped-bits", Flags: []string{"--feature-gates=InitialCorruptCheck=true"}, What: "a bit flips in a stopped member's WAL or database; it must refuse to start or serve correct data", Disk: true, Ends: []string{"flip-wal", "flip-db"},
+			Name: "flipped-bits", Flags: []string{"--feature-gates=InitialCorruptCheck=true"}, What: "a bit flips in a stopped member's WAL or database; it must repair itself, refuse to start or serve correct data", Disk: true, Ends: []string{"flip-wal", "flip-db"},
 			Guards: []string{"etcd#11918", "bbolt#562"}, Allow: []string{"crc", "corrupt", "damaged"},
 			Faults: func(d *Draw) {
 				d.series(series{least: 2 * brief, most: long, rest: 2 * brief, fault: func() (string, string, int) { return d.one("flip-wal", "flip-db"), "follower", 0 }})

@@ -58,7 +58,7 @@ type Scenario struct {
 
 // All are all scenarios, in the order of the catalogue.
 func All() []Scenario {
-	all := slices.Concat(processes(), networks(), disks(), losses(), services(), kinds(), proxies(), overloads())
+	all := slices.Concat(processes(), networks(), disks(), damages(), losses(), services(), kinds(), proxies(), overloads())
 	for i := range all {
 		if all[i].Members == nil {
 			all[i].Members = []string{Quoin, Quoin, Quoin}

@@ -79,7 +79,7 @@ JUnit reports.
   quoin-lab run locks --server ./quoin --shrink         on failure, minimize the faults`,
 		SilenceErrors: true, SilenceUsage: true,
 	}
-	root.AddCommand(listCommand(), runCommand(), simCommand(), replayCommand(), reportCommand(), faultsCommand(), cleanCommand(), versionCommand())
+	root.AddCommand(listCommand(), runCommand(), simCommand(), damageCommand(), replayCommand(), reportCommand(), faultsCommand(), cleanCommand(), versionCommand())
 	return root
 }
 

@@ -51,6 +51,8 @@ func TestWrongUsage(t *testing.T) {
 		{[]string{"run", "--profile", "daily"}, "ci or nightly"},
 		{[]string{"run", "kill-one", "--host", "vm"}, `unknown --host "vm"`},
 		{[]string{"run", "kill-one", "--server", "a", "--members", "etcd"}, "[server members]"},
+		{[]string{"damage", "--count", "0"}, "must be positive"},
+		{[]string{"damage", "--victims", "3"}, "leave one member intact"},
 		{[]string{"replay", t.TempDir()}, "plan.json"},
 		{[]string{"report", t.TempDir()}, "record.json"},
 	} {

@@ -1,0 +1,350 @@
+// Package trial damages the files of real members, one short-lived cluster at a time, and classifies what happens.
+//
+// Members are child processes on the loopback interface, so a trial needs neither root nor a particular server.
+package trial
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"quoin.dev/quoin/internal/launch"
+	"quoin.dev/quoin/robustness/internal/filefault"
+)
+
+// Outcome is what a damage led to.
+type Outcome string
+
+// The outcomes.
+const (
+	// Harmless and Repaired: every answer was right, and the member serves. It has logged damage or lost data if it is Repaired.
+	Harmless Outcome = "harmless"
+	Repaired Outcome = "repaired"
+	// Refused: the member does not start, and names the file and `quoinutl salvage`. Unexplained: it does not name both.
+	Refused     Outcome = "refused"
+	Unexplained Outcome = "refused without advice"
+	// Stuck: a member runs, but does not serve.
+	Stuck       Outcome = "stuck"
+	WrongAnswer Outcome = "wrong answer"
+	Panic       Outcome = "panic"
+)
+
+// Outcomes are all outcomes, from best to worst.
+var Outcomes = []Outcome{Harmless, Repaired, Refused, Unexplained, Stuck, WrongAnswer, Panic}
+
+// Options are the same for all trials of a campaign.
+type Options struct {
+	Binary string
+	// Scrubs says that the server has --scrub-interval.
+	Scrubs bool
+	// Victims of the Members are damaged. If they are not a minority of a cluster, their WALs are spared.
+	Members, Victims int
+	// Timeout bounds each wait for a member.
+	Timeout time.Duration
+}
+
+// Result is the result of one trial.
+type Result struct {
+	Outcome Outcome
+	// Damage says what was done, and Detail what was wrong afterwards.
+	Damage, Detail string
+	// File is the type of the first damaged file.
+	File filefault.File
+	// Failed is set if the outcome is not acceptable. Only a member without peers may refuse.
+	Failed bool
+}
+
+// When the damage happens.
+const (
+	stopped = "stopped"
+	killed  = "killed"
+	running = "running"
+)
+
+type trial struct {
+	Options
+	random  *rand.Rand
+	members []*launch.Member
+	written *model
+	damaged []filefault.Damage // nil during the setup
+	exits   int
+}
+
+// verdict ends a trial early.
+type verdict struct {
+	outcome Outcome
+	detail  string
+}
+
+func (v *verdict) Error() string { return string(v.outcome) + ": " + v.detail }
+
+// Run plays the trial of a seed in an empty directory. The seed determines the data and the draws of the damage; which bytes those hit
+// also depends on the timing of the server. An error means that the trial shows nothing.
+func Run(ctx context.Context, o Options, seed uint64, dir string) (Result, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	t := &trial{Options: o, random: rand.New(rand.NewPCG(seed, 1))}
+	t.written = newModel(t.random)
+	var result Result
+	err := t.play(ctx, dir, &result)
+	for _, m := range t.members {
+		err = errors.Join(err, m.Kill())
+	}
+	v, judged := errors.AsType[*verdict](err)
+	if t.damaged == nil || err != nil && !judged {
+		return result, err
+	}
+	if v = t.readLogs(v); ctx.Err() != nil {
+		return result, ctx.Err()
+	}
+	result.Outcome, result.Detail = v.outcome, v.detail
+	result.Failed = v.outcome != Harmless && v.outcome != Repaired && (v.outcome != Refused || o.Members > 1)
+	return result, nil
+}
+
+func (t *trial) play(ctx context.Context, dir string, result *Result) error {
+	if err := t.start(ctx, dir); err != nil {
+		return err
+	}
+	moment := []string{stopped, killed, running, running}[t.random.IntN(4)]
+	victims, names, err := t.chooseVictims(ctx)
+	if err != nil {
+		return err
+	}
+	dirs, err := t.populate(ctx, victims)
+	if err != nil {
+		return err
+	}
+	saved, err := t.prepare(ctx, victims, moment)
+	if err != nil {
+		return err
+	}
+	var damages []filefault.Damage
+	for i, dir := range dirs {
+		d, err := dir.Inject(t.random, t.spec())
+		if err != nil {
+			return err
+		}
+		damages, names[i] = append(damages, d), fmt.Sprintf("%s, %s: %v", names[i], moment, d)
+	}
+	t.damaged, result.File, result.Damage = damages, damages[0].File, strings.Join(names, "; ")
+	if moment == running {
+		if err := t.use(ctx, victims[0], saved); err != nil {
+			return err
+		}
+	}
+	return t.restartAndCompare(ctx, victims)
+}
+
+func (t *trial) start(ctx context.Context, dir string) error {
+	flags := []string{"--heartbeat-interval=50", "--election-timeout=500", "--bcrypt-cost=4", "--backend-batch-interval=10ms"}
+	if t.random.IntN(3) > 0 { // without a snapshot, the WAL alone can rebuild the database
+		flags = append(flags, "--snapshot-count=15")
+	}
+	if t.random.IntN(2) == 0 && t.Scrubs {
+		flags = append(flags, "--scrub-interval=200ms")
+	}
+	for i := range t.Members {
+		m, err := launch.New(ctx, fmt.Sprint("m", i), t.Binary, dir, "http")
+		if err != nil {
+			return err
+		}
+		m.Flags, t.members = flags, append(t.members, m)
+	}
+	launch.Bootstrap(t.members...)
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	return launch.Start(ctx, t.members...)
+}
+
+// chooseVictims returns the victims, which include the leader in half of the trials, and their descriptions.
+func (t *trial) chooseVictims(ctx context.Context) (victims []*launch.Member, names []string, err error) {
+	var leader, followers []*launch.Member
+	for _, m := range t.members {
+		leads := false
+		if err := t.until(ctx, m, func(s *session) (err error) { leads, err = s.leads(); return err }); err != nil {
+			return nil, nil, err
+		}
+		if leads {
+			leader = append(leader, m)
+		} else {
+			followers = append(followers, m)
+		}
+	}
+	victims = slices.Concat(leader, followers)
+	if t.random.IntN(2) == 0 {
+		slices.Reverse(victims)
+	}
+	for _, m := range victims[:t.Victims] {
+		names = append(names, m.Name+map[bool]string{true: " (leader)", false: " (follower)"}[slices.Contains(leader, m)])
+	}
+	return victims[:t.Victims], names, nil
+}
+
+// populate writes two rounds of everything. In between it enables authentication, and remembers the files for lost writes.
+func (t *trial) populate(ctx context.Context, victims []*launch.Member) (dirs []*filefault.Dir, err error) {
+	if err := t.once(ctx, victims[0], t.written.writeRound, t.written.enableAuth); err != nil {
+		return nil, err
+	}
+	for _, m := range victims {
+		dirs = append(dirs, filefault.Open(m.Dir))
+		if err := dirs[len(dirs)-1].Remember(); err != nil {
+			return nil, err
+		}
+	}
+	return dirs, t.once(ctx, victims[0], (*session).login, t.written.writeRound, t.written.compact, t.written.noteAuthRevision)
+}
+
+// prepare compares the intact cluster, saves a snapshot, and brings the victims into the state in which they are damaged.
+func (t *trial) prepare(ctx context.Context, victims []*launch.Member, moment string) (saved rows, err error) {
+	for _, m := range t.members {
+		if err := t.until(ctx, m, (*session).login, t.written.compareKeys); err != nil {
+			return nil, err
+		}
+	}
+	err = t.until(ctx, victims[0], (*session).login, func(s *session) (err error) { saved, err = s.snapshot(); return err })
+	if err == nil && moment == killed && t.Victims*2 < t.Members {
+		err = t.write(ctx, victims[0]) // the database lags behind the WAL, and peers have not heard how far that reaches
+	}
+	for _, m := range victims {
+		switch moment {
+		case stopped:
+			err = errors.Join(err, m.Stop())
+		case killed:
+			err = errors.Join(err, m.Kill())
+		}
+	}
+	return saved, err
+}
+
+func (t *trial) spec() filefault.Spec {
+	if t.Members > 1 && t.Victims*2 >= t.Members || t.random.IntN(3) > 0 {
+		return filefault.Spec{Files: filefault.StateFiles}
+	}
+	return filefault.Spec{Files: filefault.LogFiles}
+}
+
+// use does one of the things first that must not spread damage, and then compares.
+func (t *trial) use(ctx context.Context, m *launch.Member, saved rows) (err error) {
+	switch t.random.IntN(4) {
+	case 0:
+		err = t.until(ctx, m, (*session).login, saved.compare)
+	case 1:
+		err = t.until(ctx, m, (*session).login, (*session).defragment)
+	case 2:
+		if t.Victims == 1 { // more victims could get ahead of the only member that can repair them
+			err = t.write(ctx, m)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return t.compare(ctx, m)
+}
+
+// restartAndCompare also exposes damage that a running member has not met.
+func (t *trial) restartAndCompare(ctx context.Context, victims []*launch.Member) error {
+	for _, m := range victims {
+		if err := m.Stop(); err != nil {
+			return &verdict{Stuck, err.Error()}
+		}
+		if err := m.Launch(ctx); err != nil {
+			return err
+		}
+	}
+	for _, m := range victims {
+		if err := t.compare(ctx, m); err != nil {
+			return err
+		}
+	}
+	if err := t.write(ctx, victims[0]); err != nil {
+		return err
+	}
+	for _, m := range t.members {
+		if err := t.until(ctx, m, (*session).login, t.written.compareKeys); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *trial) write(ctx context.Context, m *launch.Member) error {
+	return t.until(ctx, m, (*session).login, t.written.nextTxn())
+}
+
+func (t *trial) compare(ctx context.Context, m *launch.Member) error {
+	w := t.written
+	return t.until(ctx, m, w.compareAnonymous, (*session).login, w.compareKeys, w.compareHistory, w.compareLeases, w.compareAuth,
+		func(s *session) error { return s.compareCluster(t.members) })
+}
+
+// until repeats steps until they succeed, or until there is a verdict.
+func (t *trial) until(ctx context.Context, m *launch.Member, steps ...step) error {
+	const interval = 20 * time.Millisecond
+	for deadline := time.Now().Add(t.Timeout); ; time.Sleep(interval) {
+		err := t.once(ctx, m, steps...)
+		if _, judged := errors.AsType[*verdict](err); err == nil || judged || ctx.Err() != nil {
+			return err
+		}
+		if err := t.supervise(ctx); err != nil {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return &verdict{Stuck, fmt.Sprintf("%s does not serve after %v: %v", m.Name, t.Timeout, err)}
+		}
+	}
+}
+
+// supervise restarts a member that has exited, as a service manager does. The second exit is a refusal.
+func (t *trial) supervise(ctx context.Context) error {
+	for _, m := range t.members {
+		if m.Running() {
+			continue
+		}
+		if t.exits++; t.exits <= t.Victims {
+			if err := m.Launch(ctx); err != nil {
+				return err
+			}
+			continue
+		}
+		lines := strings.Split(m.Tail(), "\n")
+		last := lines[len(lines)-1]
+		names := func(d filefault.Damage) bool { // a file that is gone may have left only its directory
+			return strings.Contains(last, d.Path) || d.File == filefault.WAL && strings.Contains(last, filepath.Dir(d.Path))
+		}
+		if slices.ContainsFunc(t.damaged, names) && strings.Contains(last, "quoinutl salvage") {
+			return &verdict{Refused, last}
+		}
+		return &verdict{Unexplained, last}
+	}
+	return nil
+}
+
+var (
+	crashLine  = regexp.MustCompile(`(?m)^(panic:|fatal error:|unexpected fault address|SIG[A-Z]+:|.*"level":"d?panic").*`)
+	repairLine = regexp.MustCompile(`is damaged|lost its data`)
+)
+
+// readLogs completes the verdict, which is nil if every answer was right.
+func (t *trial) readLogs(v *verdict) *verdict {
+	outcome := Harmless
+	for _, m := range t.members {
+		log := m.LogFrom(0)
+		if line := crashLine.FindString(log); line != "" && (v == nil || v.outcome != WrongAnswer) {
+			return &verdict{Panic, m.Name + ": " + line}
+		}
+		if repairLine.MatchString(log) {
+			outcome = Repaired
+		}
+	}
+	if v == nil {
+		return &verdict{outcome: outcome}
+	}
+	return v
+}
