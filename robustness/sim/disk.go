@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/storage/wal"
@@ -36,7 +37,9 @@ type disk struct {
 	syncTime            time.Duration
 	databaseFrozenUntil time.Time
 	frozenUntil         time.Time
-	full, failing       int // faults that are active
+	full, failing       int         // faults that are active
+	unreadable          damage.Kind // the files whose reads fail at times, if any
+	powerCuts           int
 	// syncing, if not nil, is closed at the next sync. Faults wait for it to hit while there are unsynced writes.
 	syncing chan struct{}
 }
@@ -62,8 +65,20 @@ func (d *disk) mount(p *process) vfs.FS {
 	}
 	return vfs.NewFault(d.wal,
 		vfs.Rule{Op: vfs.OpSync, Fail: beforeSync}, vfs.Rule{Op: vfs.OpSyncDir, Fail: p.awaitSync},
-		vfs.Rule{Op: vfs.OpWrite, Fail: p.checkSpace}, vfs.Rule{Op: vfs.OpPreallocate, Fail: p.checkSpace})
+		vfs.Rule{Op: vfs.OpWrite, Fail: p.checkSpace}, vfs.Rule{Op: vfs.OpPreallocate, Fail: p.checkSpace},
+		vfs.Rule{Op: vfs.OpRead, Fail: func() error { return p.checkReadable(damage.WAL) }})
 }
+
+func (p *process) checkReadable(kind damage.Kind) error {
+	if p.machine.disk.unreadable != kind || rand.IntN(4) > 0 {
+		return nil
+	}
+	p.diskFailed = true
+	return syscall.EIO
+}
+
+// BeforePread fails reads of the real files.
+func (p *process) BeforePread() error { return p.checkReadable(damage.Database) }
 
 func (p *process) checkSpace() error {
 	if p.machine.disk.full == 0 {
@@ -121,11 +136,15 @@ func (p *process) BeforePwrite(fd, bytes int, offset int64) error {
 		undo = &undoLog{file: file, sectors: map[int64][]byte{}}
 		d.unsynced[inode] = undo
 	}
-	old := make([]byte, bytes)
-	if _, err := undo.file.ReadAt(old, offset); !errors.Is(err, io.EOF) {
+	end := offset + int64(bytes)
+	offset -= offset % sectorBytes
+	old := make([]byte, (end-offset+sectorBytes-1)/sectorBytes*sectorBytes)
+	_, err := undo.file.Seek(offset, io.SeekStart) // a pread would be subject to faults
+	must(err)
+	if _, err := io.ReadFull(undo.file, old); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		must(err)
 	}
-	for sector := range slices.Chunk(old, sectorBytes) { // bbolt writes whole pages
+	for sector := range slices.Chunk(old, sectorBytes) {
 		if undo.sectors[offset] == nil {
 			undo.sectors[offset] = sector
 		}
@@ -151,6 +170,7 @@ func (p *process) BeforeSync(fd int) error {
 
 // losePower drops a random share of the unsynced writes. The process must be dead.
 func (d *disk) losePower() {
+	d.powerCuts++
 	share := rand.IntN(4)
 	keep := func() bool { return rand.IntN(3) < share }
 	d.wal = d.wal.PowerCut(keep)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/plan"
 )
@@ -59,6 +60,11 @@ var faults = map[string]fault{
 	"wipe":     {run: wipe},
 	"rollback": {run: rollback},
 	"restore":  {run: restoreOne},
+
+	"damage-db":      {run: damageDatabase},
+	"damage-wal":     {run: damageWAL},
+	"unreadable-db":  {run: unreadable(damage.Database)},
+	"unreadable-wal": {run: unreadable(damage.WAL)},
 
 	"catch-up": {run: catchUp, single: true, global: true},
 

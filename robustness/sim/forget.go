@@ -58,8 +58,15 @@ func restoreOne(m *machine, s strike) {
 	})
 }
 
-// forget runs a fault if the members that remember stay a majority, and waits until the victim votes again.
+// forget is weaken for faults after which the victim may look like a new member.
 func (m *machine) forget(fault func() (hit bool)) {
+	founders := m.world.machines[:m.world.setup.Members]
+	// A majority of the founders would bootstrap again if they found each other first, however much the cluster has grown.
+	m.weaken(func() bool { return (m.joined || isMinority(founders)) && fault() })
+}
+
+// weaken runs a fault if the intact members stay a majority, and waits until the victim votes again.
+func (m *machine) weaken(fault func() (hit bool)) {
 	w := m.world
 	if m.forgetful || !w.reconfiguring.TryRLock() {
 		return
@@ -67,10 +74,7 @@ func (m *machine) forget(fault func() (hit bool)) {
 	defer w.reconfiguring.RUnlock()
 	m.forgetful = true
 	defer func() { m.forgetful = false }()
-	all := w.members()
-	founders := w.machines[:w.setup.Members]
-	// A majority of the founders would bootstrap again if they found each other first, however much the cluster has grown.
-	if !m.inCluster || !isMinority(all) || !m.joined && !isMinority(founders) || !fault() {
+	if !m.inCluster || !isMinority(w.members()) || !fault() {
 		return
 	}
 	if m.joined {

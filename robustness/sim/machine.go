@@ -9,6 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"quoin.dev/pkg/damage"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/workload"
 
@@ -32,7 +36,7 @@ type machine struct {
 	name        string
 	host        string // an IP address, so that nothing asks DNS
 	disk        *disk
-	log         *os.File
+	logger      *zap.Logger
 	clockOffset time.Duration
 
 	inCluster bool
@@ -41,9 +45,13 @@ type machine struct {
 	peers     string // --initial-cluster
 
 	volumes   int  // made so far
-	swapped   bool // it has had another volume, so it may have forgotten something
-	forgetful bool // a fault that makes it forget is not over
+	swapped   bool // it has had another volume or a damaged WAL, so it may have forgotten something
+	forgetful bool // a fault that makes it forget or damages it is not over
 	forced    bool // --force-new-cluster
+
+	damaged map[damage.Kind]bool // at any time so far
+	spare   *volume              // what a single member gets back if it refuses to start
+	applied uint64               // at the last sample
 
 	process *process // nil while it is down
 	holds   int      // faults that keep it down
@@ -53,6 +61,7 @@ type machine struct {
 func (w *world) addMachine(joined bool) *machine {
 	n := len(w.machines)
 	m := &machine{world: w, name: fmt.Sprint("m", n), host: fmt.Sprint("127.0.1.", n+1), joined: joined, inCluster: !joined}
+	m.damaged = map[damage.Kind]bool{}
 	m.disk = newDisk(filepath.Join(w.dir, m.name+".data"), w.setup.Sync)
 	m.createLog(m.name + ".log")
 	w.machines = append(w.machines, m)
@@ -63,9 +72,13 @@ func (w *world) addMachine(joined bool) *machine {
 }
 
 func (m *machine) createLog(name string) {
-	var err error
-	m.log, err = os.Create(filepath.Join(m.world.dir, name))
+	file, err := os.Create(filepath.Join(m.world.dir, name))
 	must(err)
+	format := zap.NewProductionEncoderConfig()
+	format.EncodeTime = func(_ time.Time, out zapcore.PrimitiveArrayEncoder) { // without the clock's offset
+		out.AppendString(m.world.began.Add(m.world.now()).UTC().Format("2006-01-02T15:04:05.000000Z"))
+	}
+	m.logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(format), file, zap.DebugLevel))
 }
 
 func (m *machine) peerURL() string { return "http://" + m.host + peerPort }
@@ -87,6 +100,9 @@ func (m *machine) boot() {
 			<-p.exiting
 			if m.process == p {
 				m.kill()
+			}
+			if p.afterExit != nil {
+				p.afterExit()
 			}
 		}
 	}()
@@ -132,6 +148,7 @@ func (m *machine) kill() {
 		_ = socket.Close()
 	}
 	m.disk.releaseLocks()
+	p.checkRepairs()
 	ended := max(m.world.now(), 1) // 0 would mean that it still runs
 	m.exited = append(m.exited, history.Process{Member: m.name, Started: p.started, Ended: ended, Killed: true, ExitCode: -1})
 }
@@ -139,7 +156,8 @@ func (m *machine) kill() {
 // stop shuts the process down gracefully.
 func (m *machine) stop() {
 	if p := m.process; p != nil && p.member != nil {
-		p.Go(p.shutDown)
+		running := p.member
+		p.Go(func() { p.shutDown(running) })
 		select {
 		case <-p.exiting:
 		case <-time.After(stopTimeout):
@@ -156,8 +174,8 @@ func (m *machine) call(f func(context.Context, *member.Member) error) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	result := make(chan error, 1)
-	p.Go(func() { result <- f(ctx, p.member) })
+	running, result := p.member, make(chan error, 1)
+	p.Go(func() { result <- f(ctx, running) })
 	select {
 	case err := <-result:
 		return err

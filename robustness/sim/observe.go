@@ -18,18 +18,22 @@ import (
 const sampleInterval = 500 * time.Millisecond
 
 // observe records the state of the member, and whether it serves linearizable reads. It runs inside the process.
-func (p *process) observe() {
+func (p *process) observe(serving context.Context, running *member.Member) {
 	w := p.machine.world
 	for range time.Tick(sampleInterval) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*sampleInterval)
-		answered := p.member.ReadIndex(ctx) == nil
+		answered := running.ReadIndex(ctx) == nil
 		cancel()
-		s := p.member.Status()
+		if serving.Err() != nil {
+			return
+		}
+		s := running.Status()
+		p.machine.applied = s.Applied
 		state := history.State{
 			At: w.now(), Member: p.machine.name, Alive: true, Answered: answered, Role: "follower",
 			Leader: s.Leader, Term: s.Term, Revision: s.Revision, Committed: s.Commit, Applied: s.Applied, SizeBytes: s.DBSize,
 		}
-		p.leads = s.Leader == p.member.ID()
+		p.leads = s.Leader == running.ID()
 		switch {
 		case s.Learner:
 			state.Role = "learner"
@@ -109,5 +113,6 @@ func (w *world) checkOptions() check.Options {
 	for name, f := range faults {
 		o.Bounds[name] = check.Bound{NoQuorum: f.global || changed}
 	}
+	o.Bounds[majorityDamage] = check.Bound{NoQuorum: true}
 	return o
 }

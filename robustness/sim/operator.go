@@ -5,11 +5,13 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"time"
 
 	"quoin.dev/server/member"
 	"quoin.dev/server/membership"
+	"quoin.dev/storage/backend"
 )
 
 // This file holds what operators do to a cluster. Other faults may make these requests fail; the checks judge what they leave behind.
@@ -24,9 +26,10 @@ func defragment(m *machine, _ strike) {
 	_ = m.call(func(ctx context.Context, running *member.Member) error { return running.Defragment(ctx) })
 }
 
-// backup reads a snapshot like a slow client.
+// backup reads a snapshot like a slow client. One that is sent completely must be intact.
 func backup(m *machine, s strike) {
-	_ = m.call(func(_ context.Context, running *member.Member) error {
+	var data []byte
+	err := m.call(func(_ context.Context, running *member.Member) error {
 		db, err := running.OpenDatabase()
 		if err != nil {
 			return err
@@ -37,9 +40,17 @@ func backup(m *machine, s strike) {
 		case <-running.Removed(): // a server ends its streams before it stops the member, which waits for this reader
 			return member.ErrStopped
 		}
-		_, err = io.Copy(io.Discard, db)
+		data, err = io.ReadAll(db)
 		return err
 	})
+	if err != nil {
+		return
+	}
+	path := m.newVolume().dir + ".db"
+	must(os.WriteFile(path, data, 0o600))
+	if err := backend.Verify(path); err != nil {
+		m.world.problem("expected %s to send an intact snapshot or none, found: %v", m.name, err)
+	}
 }
 
 func moveLeader(m *machine, _ strike) {

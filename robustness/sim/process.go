@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/quoin/robustness/sim/simruntime"
 
 	"quoin.dev/server/member"
@@ -33,7 +33,9 @@ type process struct {
 	machine    *machine
 	started    time.Duration
 	logger     *zap.Logger
-	member     *member.Member // nil while it starts
+	member     *member.Member // nil while it starts or restarts
+	repairs    member.RepairTracker
+	stopping   bool
 	sockets    []io.Closer
 	leads      bool              // at the last sample
 	pauses     int               // faults that keep it frozen
@@ -42,59 +44,88 @@ type process struct {
 
 	exit    func() // closes exiting; the machine then kills the process
 	exiting <-chan struct{}
+	// afterExit, if set, is what the operator does before the next start.
+	afterExit func()
 }
 
 func startProcess(m *machine) *process {
 	exiting, exit := context.WithCancel(context.Background())
-	p := &process{machine: m, started: m.world.now(), exit: exit, exiting: exiting.Done(), knownTo: map[*machine]bool{}}
-	format := zap.NewProductionEncoderConfig()
-	format.EncodeTime = func(_ time.Time, out zapcore.PrimitiveArrayEncoder) { // without the clock's offset
-		out.AppendString(m.world.began.Add(m.world.now()).UTC().Format("2006-01-02T15:04:05.000000Z"))
-	}
-	p.logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(format), m.log, zap.DebugLevel))
+	p := &process{machine: m, started: m.world.now(), logger: m.logger, exit: exit, exiting: exiting.Done(), knownTo: map[*machine]bool{}}
 	p.Process = simruntime.Patched.NewProcess(p)
 	p.SetClock(m.clockOffset)
 	p.Go(p.main)
 	return p
 }
 
+// main runs the member. After damage it starts it again, as the real process does.
 func (p *process) main() {
-	m, setup := p.machine, p.machine.world.setup
 	p.logger.Info("sim: starting a process")
+	for p.runMember() {
+		rareRestarted.Reach()
+		p.logger.Info("sim: restarting the member to repair it")
+	}
+}
+
+// runMember returns true if the member has found damage and is stopped.
+func (p *process) runMember() (damaged bool) {
+	m, setup := p.machine, p.machine.world.setup
+	serving, stopServing := context.WithCancel(context.Background())
+	defer stopServing()
+	fatal := func(err error) {
+		if damage.As(err) == nil {
+			p.fail(err)
+			return
+		}
+		p.logger.Info("sim: found damage", zap.Error(err))
+		stopServing()
+	}
 	running, err := member.Start(member.Options{
-		Config: m.config(), Logger: p.logger, Fatal: p.fail, FS: m.disk.mount(p), Dialer: p,
-		WALSegmentBytes: setup.WALSegmentBytes, PendingBytes: setup.PendingBytes,
+		Config: m.config(), Logger: p.logger, Fatal: fatal, FS: m.disk.mount(p), Dialer: p, Repairs: &p.repairs,
+		WALSegmentBytes: setup.WALSegmentBytes, PendingBytes: setup.PendingBytes, MemoryBytes: setup.MemoryBytes,
 	})
 	if err != nil {
 		p.fail(err)
-		return
+		return false
 	}
-	p.member = running
-	go (&http.Server{Handler: p.noteReports(running.PeerHandler()), ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
+	p.member, m.spare = running, nil
+	peers := &http.Server{Handler: p.noteReports(running.PeerHandler()), ErrorLog: zap.NewStdLog(p.logger)}
+	go peers.Serve(p.listen(peerPort))
 	go func() {
 		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, member.ErrStopped) {
-			p.fail(err)
+			fatal(err)
 		}
 	}()
 	fewWorkers := []grpc.ServerOption{grpc.NumStreamWorkers(64)} // a seed starts many servers, and has few clients
-	go rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, Additional: fewWorkers}).Serve(p.listen(clientPort))
-	go p.observe()
-	<-running.Removed()
-	if !m.retiring {
-		p.fail(errors.New("it believes that it was removed"))
+	clients := rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, Additional: fewWorkers})
+	go clients.Serve(p.listen(clientPort))
+	go p.observe(serving, running)
+	select {
+	case <-running.Removed():
+		if !m.retiring {
+			p.fail(errors.New("it believes that it was removed"))
+		}
+		p.shutDown(running)
+		return false
+	case <-serving.Done():
 	}
-	p.shutDown()
+	p.member, p.leads = nil, false
+	clients.Stop()
+	running.Stop()
+	_ = peers.Close()
+	clear(p.knownTo)
+	return !p.stopping
 }
 
-func (p *process) shutDown() {
-	p.member.Stop()
+func (p *process) shutDown(running *member.Member) {
+	p.stopping = true
+	running.Stop()
 	p.exit()
 }
 
-// fail exits. That is a violation, unless the disk has failed or a new member could not reach its cluster.
+// fail exits. That is a violation, unless the disk has failed, a single member is damaged, or a new member could not reach its cluster.
 func (p *process) fail(err error) {
 	p.logger.Info("sim: exiting", zap.Error(err))
-	if !p.diskFailed && !p.mayFailToStart() {
+	if !p.refuses(err) && !p.diskFailed && !p.mayFailToStart() {
 		p.machine.world.problem("expected %s to keep running, found: %v", p.machine.name, err)
 		p.machine.holds++
 	}

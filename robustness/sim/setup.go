@@ -18,12 +18,16 @@ type Setup struct {
 	Flags           []string
 	WALSegmentBytes int64
 	PendingBytes    int64
+	// MemoryBytes is the memory budget of each member; 0 is ample.
+	MemoryBytes int64
 	// Latency is the mean one-way delay of the network, and Sync the mean duration of an fsync.
 	Latency, Sync time.Duration
 	// YieldOneIn is how rarely a goroutine is preempted before it takes a lock.
 	YieldOneIn int
 	// FoundingPowerCut cuts the power of each member during one of its first syncs.
 	FoundingPowerCut bool
+	// DamageMajority damages the databases of most members at once, after the faults of the plan.
+	DamageMajority bool
 	// Disaster ends the run with an outage in which any number of members lose their volumes.
 	Disaster bool
 	Load     []workload.Kind
@@ -34,8 +38,8 @@ func (s Setup) String() string {
 	for _, kind := range s.Load {
 		load = append(load, kind.Name())
 	}
-	return fmt.Sprintf("%d members, latency %v, fsync %v, WAL segments of %d bytes, load %v\n%s",
-		s.Members, s.Latency, s.Sync, s.WALSegmentBytes, load, strings.Join(s.Flags, " "))
+	return fmt.Sprintf("%d members, latency %v, fsync %v, WAL segments of %d bytes, memory budget %d, load %v\n%s",
+		s.Members, s.Latency, s.Sync, s.WALSegmentBytes, s.MemoryBytes, load, strings.Join(s.Flags, " "))
 }
 
 // Scenarios of a plan.
@@ -70,6 +74,9 @@ func SetupOf(p *plan.Plan) Setup {
 	s.Load = drawLoad(r)
 	s.Flags = drawFlags(r, s.Load)
 	s.Disaster = r.IntN(2) == 0 && s.Members > 1 && !hasKind(s.Load, "auth")
+	s.DamageMajority = r.IntN(8) == 0
+	// Below the smallest real budget, this load fills the buffers, and the raft log spills into files.
+	s.MemoryBytes = pick[int64](r, 0, 0, 64<<20, 4<<20)
 	return s
 }
 
@@ -97,6 +104,8 @@ func drawFlags(r *rand.Rand, load []workload.Kind) []string {
 		fmt.Sprint("--max-snapshots=", pick(r, 1, 5)),
 		fmt.Sprint("--watch-progress-notify-interval=", pick(r, "500ms", "10m")),
 		fmt.Sprint("--strict-reconfig-check=", r.IntN(2) == 0),
+		fmt.Sprint("--scrub-interval=", pick(r, "500ms", "3s", "10s")),
+		"--max-repairs=1000",
 		"--bcrypt-cost=4",
 	}
 }
@@ -152,6 +161,9 @@ func NewPlan(seed uint64) *plan.Plan {
 	var kinds []string
 	for range 1 + r.IntN(5) {
 		kinds = append(kinds, pick(r, names...))
+	}
+	if r.IntN(4) == 0 { // these have many variants
+		kinds = append(kinds, pick(r, "damage-db", "damage-db", "damage-wal"))
 	}
 	p := &plan.Plan{Scenario: Random, Seed: seed}
 	for range 1 + r.IntN(int(2*span/time.Second)) {

@@ -108,6 +108,9 @@ func (w *world) play(p *plan.Plan) {
 	}
 	time.Sleep(time.Duration(p.Duration))
 	steps.Wait()
+	if w.setup.DamageMajority && len(w.violations) == 0 {
+		w.damageMajority()
+	}
 	w.awaitServing(w.members())
 	w.record.Stopping = w.now()
 	w.load.Stop()
@@ -161,12 +164,15 @@ func (w *world) members() []*machine {
 	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !m.inCluster })
 }
 
-// retry calls f until it succeeds. It reports a problem if that takes longer than timeout.
+// retry calls f until it succeeds. It reports a problem if that takes longer than timeout. A run that has failed already does not wait.
 func (w *world) retry(what string, timeout time.Duration, f func() error) bool {
 	for deadline := w.now() + timeout; ; time.Sleep(200 * time.Millisecond) {
 		err := f()
 		if err == nil {
 			return true
+		}
+		if len(w.violations) > 0 {
+			return false
 		}
 		if w.now() > deadline {
 			w.problem("expected %s within %v, found: %v", what, timeout, err)

@@ -21,6 +21,7 @@ var added = map[string]string{
 	"runtime/sim.go": scheduler,
 	"sync/sim.go":    "package sync\nvar SimBeforeLock = func() {}\n",
 	"syscall/sim.go": "package syscall\nvar SimBeforePwrite = func(int, int, int64) error { return nil }\n" +
+		"var SimBeforePread = func() error { return nil }\n" +
 		"var SimBeforeSync = func(int) error { return nil }\n",
 }
 
@@ -63,6 +64,7 @@ var edits = []edit{
 	after("sync/rwmutex.go", "func (rw *RWMutex) RLock() {", "SimBeforeLock()"),
 	after(syscalls, "func Fsync(fd int) (err error) {", "if err = SimBeforeSync(fd); err != nil { return }"),
 	after(syscalls, "func Fdatasync(fd int) (err error) {", "if err = SimBeforeSync(fd); err != nil { return }"),
+	after(syscalls, "func pread(fd int, p []byte, offset int64) (n int, err error) {", "if err = SimBeforePread(); err != nil { return }"),
 	after(syscalls, "func pwrite(fd int, p []byte, offset int64) (n int, err error) {",
 		"if err = SimBeforePwrite(fd, len(p), offset); err != nil { return }"),
 }

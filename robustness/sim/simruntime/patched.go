@@ -16,6 +16,7 @@ type patched struct{}
 func (patched) Start(seed uint64) {
 	sync.SimBeforeLock = func() { hooks().BeforeLock() }
 	syscall.SimBeforePwrite = func(fd, bytes int, offset int64) error { return hooks().BeforePwrite(fd, bytes, offset) }
+	syscall.SimBeforePread = func() error { return hooks().BeforePread() }
 	syscall.SimBeforeSync = func(fd int) error { return hooks().BeforeSync(fd) }
 	runtime.SimStart(seed)
 }
@@ -35,6 +36,7 @@ type noHooks struct{}
 
 func (noHooks) BeforeLock()                        {}
 func (noHooks) BeforePwrite(int, int, int64) error { return nil }
+func (noHooks) BeforePread() error                 { return nil }
 func (noHooks) BeforeSync(int) error               { return nil }
 
 type process struct{ *runtime.SimProcess }

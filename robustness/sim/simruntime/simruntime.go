@@ -36,6 +36,7 @@ type Process interface {
 type Hooks interface {
 	BeforeLock()
 	BeforePwrite(fd int, bytes int, offset int64) error
+	BeforePread() error
 	BeforeSync(fd int) error
 }
 
