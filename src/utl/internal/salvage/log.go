@@ -22,8 +22,8 @@ type log struct {
 	dir   string
 	spans []span // in ascending order
 	ids   pb.Metadata
-	// reached is the highest index that any record mentions, and term the highest term.
-	reached, term uint64
+	// reached is the highest index that any record mentions. commit and term are the highest of their kind.
+	reached, commit, term uint64
 	// endLost means that entries after the last one may have been acknowledged.
 	endLost bool
 	// startHidden means that the state before the first entry may not be the empty one.
@@ -44,13 +44,15 @@ type span struct {
 func (j *job) readLog() (*log, error) {
 	l := &log{dir: j.WALDir, added: map[uint64][]byte{}}
 	position := 0
+	var torn *wal.Gap
+	var beforeTorn log
 	err := wal.Salvage(l.dir, wal.Options{}, func(r wal.Record) error {
 		switch {
 		case r.Entry != nil:
 			l.add(r.Entry, position)
 			position++
 		case r.HardState != nil:
-			l.reached, l.term = max(l.reached, r.HardState.GetCommit()), max(l.term, r.HardState.GetTerm())
+			l.commit, l.term = max(l.commit, r.HardState.GetCommit()), max(l.term, r.HardState.GetTerm())
 		case r.Mark != nil && r.Mark.Index > 0:
 			l.reached, l.voters = max(l.reached, r.Mark.Index), slices.Clone(r.Mark.ConfState.GetVoters())
 			l.startHidden = l.startHidden || r.Mark.Term == foundingTerm
@@ -62,7 +64,9 @@ func (j *job) readLog() (*log, error) {
 		return j.interrupted()
 	}, func(g wal.Gap) error {
 		if g.Torn {
-			addf(&j.report.Notes, "%s has an incomplete write at byte %d, which was never acknowledged.", g.Path, g.Offset)
+			if torn == nil {
+				torn, beforeTorn.spans, beforeTorn.endLost = &g, slices.Clone(l.spans), l.endLost
+			}
 			return nil
 		}
 		addf(&j.report.Damage, "%s, byte %d: %s", g.Path, g.Offset, g.Reason)
@@ -74,7 +78,14 @@ func (j *job) readLog() (*log, error) {
 		addf(&j.report.Damage, "%s has no WAL; if the member keeps it elsewhere, run this command again with --wal-dir", l.dir)
 		l.endLost, err = true, nil
 	}
-	l.reached = max(l.reached, l.last())
+	// Records after a torn one were never acknowledged either, unless one of them shows that an entry in it was committed.
+	if torn != nil && l.commit <= beforeTorn.last() {
+		addf(&j.report.Notes, "%s ends in an incomplete write at byte %d, as after a power loss. It was dropped.", torn.Path, torn.Offset)
+		l.spans, l.endLost = beforeTorn.spans, beforeTorn.endLost
+	} else if torn != nil {
+		addf(&j.report.Damage, "%s, byte %d: %s", torn.Path, torn.Offset, torn.Reason)
+	}
+	l.reached = max(l.reached, l.commit, l.last())
 	return l, err
 }
 
@@ -94,6 +105,9 @@ func (l *log) identify(r wal.Record) error {
 // add appends an entry. It replaces any entries at or after its index.
 func (l *log) add(e *raftpb.Entry, position int) {
 	index := e.GetIndex()
+	if index <= min(l.commit, l.last()) {
+		return // a committed entry never changes; after a gap, this may even be a part of a value
+	}
 	for len(l.spans) > 0 && l.spans[len(l.spans)-1].first >= index {
 		l.spans = l.spans[:len(l.spans)-1]
 	}

@@ -148,7 +148,7 @@ func writeList[T any](out io.Writer, title string, items []T, total int) {
 		fmt.Fprintf(out, "  %v\n", item)
 	}
 	if total > textItems {
-		fmt.Fprintf(out, "  and %d more; to list all, add --dry-run -w json\n", total-textItems)
+		fmt.Fprintf(out, "  and %d more; to list all, run again with --dry-run -w json instead of --output-dir\n", total-textItems)
 	}
 	fmt.Fprintln(out)
 }

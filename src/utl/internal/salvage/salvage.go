@@ -94,7 +94,10 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	}
 	switch err := to.Build(ctx, j.write); {
 	case err == nil:
-		j.report.OutputDir = j.OutputDir
+		if j.report.OutputDir = j.OutputDir; o.WALDir != "" || o.OutputWALDir != "" {
+			addf(&j.report.Notes, "The new WAL is in %s. The member's --wal-dir must name it, and not the old one.",
+				cmp.Or(o.OutputWALDir, filepath.Join(j.OutputDir, "member", "wal")))
+		}
 	case errors.Is(err, restore.ErrInterrupted):
 		return nil, errInterrupted
 	case !errors.Is(err, errDryRun):

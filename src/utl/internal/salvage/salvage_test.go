@@ -13,6 +13,9 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
+	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/wal"
 )
@@ -186,6 +189,29 @@ func TestSnapshotWithoutPosition(t *testing.T) {
 	delete(f, dbFile)
 	if r, got := run(t, o, f, snapshot); r.Lossless || len(r.LostEntries) > 0 || !got.auth {
 		t.Errorf("the WAL continues it, but leases and users may differ; got %+v", r)
+	}
+}
+
+// A power loss can keep later sectors of a write and drop earlier ones. None of it was acknowledged.
+func TestTornWriteIsNoLoss(t *testing.T) {
+	o := story{seed: 6, requests: 20}.run(t)
+	options := o.files.options(t, nil)
+	dir := filepath.Join(options.DataDir, "member", "wal")
+	w, log, err := wal.Open(dir, wal.Mark{}, wal.Options{})
+	must(t, err)
+	for i := range 4 {
+		data, err := (&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("torn"), Value: bytes.Repeat([]byte("!"), 2000)}}).MarshalVT()
+		must(t, err)
+		must(t, w.Append(nil, []*raftpb.Entry{{Index: new(uint64(len(log.Entries) + 1 + i)), Term: new(uint64(2)), Data: data}}))
+	}
+	must(t, errors.Join(w.Sync(), w.Close()))
+	f := readFiles(t, options.DataDir, "member")
+	f["member/wal/"+wal.SyncedFile] = o.files["member/wal/"+wal.SyncedFile]
+	name := f.segments()[len(f.segments())-1]
+	f[name] = f[name][:min(len(f[name]), 1<<20)]
+	clear(f[name][bytes.Index(f[name], []byte("!!!!"))/512*512+512:][:512])
+	if r, _ := run(t, o, f, nil); !r.Lossless || len(r.Damage) > 0 {
+		t.Errorf("got %+v", r)
 	}
 }
 
