@@ -54,6 +54,9 @@ func damageFiles(m *machine, s strike, kind damage.Kind) {
 		} else {
 			m.takeDownAnd(s, func(powerFailed bool) { m.damage(dir, kind, powerFailed) })
 		}
+		for rand.IntN(3) == 0 { // most steps of a repair end in a sync
+			powerCutWithin(25, m)
+		}
 		return true
 	})
 	m.awaitIntactWAL()
@@ -114,9 +117,13 @@ func (m *machine) damage(dir *filefault.Dir, kind damage.Kind, recentIsUnsure bo
 	m.damaged[kind] = true
 	dir.SetWAL(m.disk.wal)
 	done, err := dir.Inject(rand.New(rand.NewPCG(rand.Uint64(), 0)), spec)
-	if !errors.Is(err, filefault.ErrNoTarget) {
-		must(err)
-		m.logger.Info("sim: damaged a file", zap.Stringer("damage", done))
+	if errors.Is(err, filefault.ErrNoTarget) {
+		return
+	}
+	must(err)
+	m.logger.Info("sim: damaged a file", zap.Stringer("damage", done))
+	if m.process != nil && done.Kind == filefault.Delete {
+		m.process.diskFailed = true // somebody may be moving the files, so it exits instead of repairing them
 	}
 }
 
