@@ -112,6 +112,25 @@ func TestRepairOfTwoMembers(t *testing.T) {
 	}
 }
 
+// The only intact database is older than the snapshots of the others, and its member cannot catch up without them.
+func TestRepairFromAPeerThatIsBehind(t *testing.T) {
+	t.Parallel()
+	c := preciousTrio(t)
+	c.stop(0)
+	c.fill(t, 1)
+	c.members[1].put(t, "later", "yes")
+	for i := 1; i < 3; i++ {
+		c.stop(i)
+		flipDatabase(t, c.cfgs[i])
+	}
+	c.launch(t, 0)
+	c.startSmall(t, 1, 2)
+	for _, m := range c.members {
+		expectServes(t, m, "later", "yes")
+	}
+	c.expectRepaired(t, 1, 0)
+}
+
 // The write is on the damaged member and on one that is down. The third must not become the source of the truth.
 func TestRepairOfAWALWaitsForAQuorum(t *testing.T) {
 	t.Parallel()
@@ -214,7 +233,7 @@ func interruptRepairs(t *testing.T, cfg *config.Config, check func(*Member)) {
 		m, err := open(o)
 		if cut = err != nil; cut {
 			NewWithT(t).Expect(errors.Is(err, errCut)).To(BeTrue(), "step %d: %v", step, err)
-			o.FS = vfs.NoSync(vfs.OS())
+			o.FS, copied.Storage.UnsafeNoFsync = nil, true
 			m = mustOpen(t, o)
 		}
 		check(m)

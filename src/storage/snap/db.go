@@ -13,7 +13,7 @@ import (
 
 // SaveDB atomically and durably stores a database received from the leader for the snapshot at index, and returns its size. If
 // that database already exists, SaveDB keeps it and drains r, since all members have the same content at an index. It stores
-// nothing if Options.Verify fails.
+// nothing if Options.Verifier rejects it.
 func (d *Dir) SaveDB(r io.Reader, index uint64) (int64, error) {
 	name := filepath.Join(d.path, dbName(index))
 	if _, err := d.fsys.Stat(name); err == nil {
@@ -27,8 +27,8 @@ func (d *Dir) SaveDB(r io.Reader, index uint64) (int64, error) {
 	begun, written := time.Now(), time.Time{}
 	temp := d.tempName(dbName(index))
 	err := vfs.WriteFile(d.fsys, name, temp, dbPerm, func(w io.Writer) (err error) {
-		if n, err = io.Copy(w, r); err == nil && d.verify != nil {
-			err = d.verify(temp)
+		if n, err = io.Copy(w, r); err == nil && d.verifier != nil {
+			err = d.verifier.Verify(temp)
 		}
 		written = time.Now()
 		return err

@@ -45,26 +45,30 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Options of a directory of snapshots. The zero value works.
 type Options struct {
-	FS     vfs.FS      // default: the OS file system
-	Logger *zap.Logger // default: none
-	Meter  *Meter      // default: metrics are discarded
-	// Verify checks a received database before it gets its name. The default accepts all.
-	Verify func(path string) error
+	FS       vfs.FS      // default: the OS file system
+	Logger   *zap.Logger // default: none
+	Meter    *Meter      // default: metrics are discarded
+	Verifier Verifier    // default: every database is accepted
+}
+
+// Verifier checks a received database before it gets its name.
+type Verifier interface {
+	Verify(path string) error
 }
 
 // Dir is the snap directory of a member. Its methods may be called from any goroutine.
 type Dir struct {
-	path   string
-	fsys   vfs.FS
-	logger *zap.Logger
-	meter  *Meter
-	verify func(path string) error // may be nil
-	temps  atomic.Uint64           // temporary files named so far
+	path     string
+	fsys     vfs.FS
+	logger   *zap.Logger
+	meter    *Meter
+	verifier Verifier      // may be nil
+	temps    atomic.Uint64 // temporary files named so far
 }
 
 // Open returns the directory and creates it when it is missing.
 func Open(path string, o Options) (*Dir, error) {
-	d := &Dir{path: path, fsys: o.FS, logger: o.Logger, meter: o.Meter, verify: o.Verify}
+	d := &Dir{path: path, fsys: o.FS, logger: o.Logger, meter: o.Meter, verifier: o.Verifier}
 	if d.fsys == nil {
 		d.fsys = vfs.OS()
 	}

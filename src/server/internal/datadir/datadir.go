@@ -177,13 +177,16 @@ func (d *Dir) openDirectory() error {
 			return err
 		}
 	}
-	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{Logger: d.Logger, Meter: d.SnapMeter, Verify: verifyReceived})
+	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{Logger: d.Logger, Meter: d.SnapMeter, Verifier: verifier{}})
 	d.Snaps = snaps
 	return err
 }
 
-// verifyReceived checks a database from the leader. Its damage is not this member's, so the error is not a damage.Error.
-func verifyReceived(path string) error {
+// verifier checks databases from the leader.
+type verifier struct{}
+
+// Verify returns no damage.Error, because the damage is not this member's.
+func (verifier) Verify(path string) error {
 	err := backend.Verify(path)
 	if found := damage.As(err); found != nil {
 		return fmt.Errorf("the received database is damaged, and must be sent again: %s", found.Err.Error())

@@ -48,6 +48,35 @@ func (d *Damage) Stamp() string {
 	return stamp.String()
 }
 
+// Rewind lowers Reached to the previous snapshot from which the WAL can be replayed, if there is one, for a peer that is behind.
+func (d *Damage) Rewind() {
+	s := d.s
+	for i, m := range slices.Backward(s.marks) {
+		if m.Index >= s.from.Index {
+			continue
+		}
+		if ok, _ := s.hasSnapshotFile(m); !ok {
+			continue
+		}
+		if _, err := wal.Read(s.cfg.WALPath(), m, s.walOptions()); err != nil {
+			s.marks = s.marks[i+1:] // the earlier ones are no better
+			return
+		}
+		s.from, s.log, d.Reached.Index, d.Reached.Term = m, nil, m.Index, m.Term
+		return
+	}
+}
+
+// snapshotsAfter lists the .snap files from which Open would start although the database is only at index.
+func (s *survey) snapshotsAfter(index uint64) (paths []string) {
+	for _, m := range s.marks {
+		if m.Index > index {
+			paths = append(paths, snap.FilePath(s.cfg.SnapDir(), m))
+		}
+	}
+	return paths
+}
+
 // databaseFiles lists the database with its checksums, after any that were received. With snapshots it begins with the .snap files.
 func databaseFiles(cfg *config.Config, snapshots bool) (paths []string) {
 	entries, _ := os.ReadDir(cfg.SnapDir())
@@ -104,7 +133,7 @@ func (d *Damage) Install(f Fetched, set aside.Set, o wal.Options) (err error) {
 			return err
 		}
 	}
-	if err := set.Move(vfs.OS(), databaseFiles(cfg, false)...); err != nil {
+	if err := set.Move(vfs.OS(), slices.Concat(d.s.snapshotsAfter(meta.GetIndex()), databaseFiles(cfg, false))...); err != nil {
 		return err
 	}
 	if continues {

@@ -11,8 +11,8 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// Both calls post a request. Status 503 means "not now". 409 means that the peer can never help, and 410 that the member was
-// removed. etcd and older versions respond with 404.
+// Both calls post a request. Status 503 means "not now", and 425 that the peer is behind. 409 means that it can never help, and 410
+// that the member was removed. etcd and older versions respond with 404.
 const (
 	// PathPrefix is where a Server must be mounted on the peer port.
 	PathPrefix = "/quoin/repair/"

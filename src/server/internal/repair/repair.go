@@ -149,6 +149,11 @@ func (j *job) findSource(ctx context.Context) (reply, error) {
 	case j.request.Rejoins:
 		return reply{}, &delay{waitingFor: forQuorum, reason: errors.New(describe(replies))}
 	default:
+		// The peer may need this member's vote to catch up.
+		if slices.ContainsFunc(replies, func(r reply) bool { return r.code() == http.StatusTooEarly }) {
+			j.damage.Rewind()
+			j.request.Index, j.request.Term = j.damage.Reached.Index, j.damage.Reached.Term
+		}
 		return reply{}, &delay{waitingFor: forSource, reason: errors.New(describe(replies))}
 	}
 	_ = os.Remove(j.damage.DownloadPath()) // what a killed process has left takes space

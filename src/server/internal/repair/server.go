@@ -127,7 +127,7 @@ func (s *Server) admit(ctx context.Context, r *request) error {
 	case r.Rejoins:
 		return s.confirmQuorum(ctx, r)
 	case s.Applied.Load() < r.Index:
-		return fmt.Errorf("it has not applied raft index %d yet", r.Index)
+		return reject(http.StatusTooEarly, "it has not applied raft index %d yet", r.Index)
 	}
 	return nil
 }
