@@ -212,7 +212,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.runScrub,
 		m.syncWALBound,
 		func() { m.dir.Purge(ctx.Done()) },
-		func() { m.dir.Watch(ctx.Done(), m.fatal) },
+		func() { m.dir.Watch(ctx.Done(), m.health.SetDamaged, m.fatal) },
 		func() { m.leadership.ElectAlone(m.dir.Forcing) },
 		m.leadership.ElectSoon,
 		func() { m.clusterCheck.Run(ctx) },

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
@@ -168,19 +169,19 @@ func TestBackupCopiedOverTheDatabaseIsRefused(t *testing.T) {
 }
 
 func TestAdviceForADamagedLog(t *testing.T) {
-	damage := func(cfg *config.Config) {
+	overwrite := func(cfg *config.Config) {
 		noError(t, os.WriteFile(filepath.Join(cfg.WALPath(), "0000000000000000-0000000000000000.wal"), []byte("this is no segment"), 0o600))
 	}
 	w := NewWithT(t)
 	cfg := alone(t)
 	runWith(t, cfg, "1")
-	damage(cfg)
+	overwrite(cfg)
 	w.Expect(expectRejected(t, cfg, "only voting member", "quoinutl salvage --data-dir "+cfg.DataDir)).NotTo(MatchError(ContainSubstring("add it again")))
 
 	c := newTrio(t, nil)
 	c.start(t, 0, 1)
 	c.stop(0)
-	damage(c.cfgs[0])
+	overwrite(c.cfgs[0])
 	c.cfgs[0].Storage.MaxRepairs = 0
 	expectRejected(t, c.cfgs[0], "move "+c.cfgs[0].DataDir+" aside", "rejoins by itself")
 }
@@ -262,7 +263,8 @@ func TestMemberStopsWhenItsFilesAreMoved(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows cannot move a directory with open files")
 	}
-	for _, part := range []string{"member", "member/wal", "member/snap/db"} {
+	const segment = "member/wal/0000000000000000-0000000000000000.wal"
+	for part, isDamage := range map[string]bool{"member": false, "member/wal": false, "member/snap/db": true, segment: true} {
 		t.Run(part, func(t *testing.T) {
 			t.Parallel()
 			cfg, failed := alone(t), make(chan error, 1)
@@ -271,7 +273,26 @@ func TestMemberStopsWhenItsFilesAreMoved(t *testing.T) {
 			defer m.Stop()
 			path := filepath.Join(cfg.DataDir, part)
 			noError(t, os.Rename(path, path+".old"))
-			NewWithT(t).Eventually(failed, "30s").Should(Receive(MatchError(ContainSubstring(path))))
+			NewWithT(t).Eventually(failed, "30s").Should(Receive(&err))
+			NewWithT(t).Expect(err.Error()).To(ContainSubstring(path))
+			NewWithT(t).Expect(damage.As(err) != nil).To(Equal(isDamage))
 		})
 	}
+}
+
+// A restart would find an empty directory, and create a new cluster in it.
+func TestSlowDeletionOfTheDirectoryIsNotDamage(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows cannot delete open files")
+	}
+	t.Parallel()
+	w := NewWithT(t)
+	m := beginReady(t, alone(t))
+	m.stopper.Stop() // ends the member's own watch
+	m.stopper.Wait()
+	noError(t, os.Remove(m.store.Path()))
+	var err error
+	m.dir.Watch(nil, func() { noError(t, os.RemoveAll(m.cfg.WALPath())) }, func(fatal error) { err = fatal })
+	w.Expect(err).To(MatchError(ContainSubstring("changed while the member was running")))
+	w.Expect(damage.As(err)).To(BeNil())
 }

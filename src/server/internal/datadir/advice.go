@@ -82,7 +82,7 @@ func (s *survey) replaceSteps() string {
 func (s *survey) salvageSteps() string {
 	command := "quoinutl salvage --data-dir " + s.cfg.DataDir
 	if s.cfg.WALDir != "" {
-		command += " --wal-dir " + s.cfg.WALDir
+		command += fmt.Sprintf(" --wal-dir %s --output-wal-dir %s.salvaged", s.cfg.WALDir, filepath.Clean(s.cfg.WALDir))
 	}
 	return fmt.Sprintf("To copy what is intact into a new data directory and list what is lost, run `%s --output-dir %s.salvaged`; "+
 		"add --snapshot FILE if you have a backup", command, filepath.Clean(s.cfg.DataDir))
