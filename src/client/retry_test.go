@@ -215,3 +215,18 @@ func TestClusterWithoutAuth(t *testing.T) {
 		t.Errorf("New without time for a token: %v", err)
 	}
 }
+
+func TestRepairingMemberTurnsAChangeAway(t *testing.T) {
+	refusal := status.Error(codes.Unavailable, rpctypes.RepairingText+" in its database: waiting for a healthy peer")
+	repairing := start(t, &member{answer: func(context.Context, string) error { return refusal }}, listen(t))
+	healthy := start(t, &member{}, listen(t))
+	c := open(t, client.Config{}, repairing, healthy)
+	for range 20 {
+		if _, err := c.Put(within(t), "k", "v"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if healthy.puts.Load() != 20 {
+		t.Errorf("the healthy member got %d of 20 puts", healthy.puts.Load())
+	}
+}

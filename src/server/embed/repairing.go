@@ -15,6 +15,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/gate"
+	"quoin.dev/server/internal/repair"
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
 	"quoin.dev/server/oneport"
@@ -35,7 +36,7 @@ type standIn struct {
 
 // startMember calls member.Start, and opens the stand-in if a repair begins meanwhile.
 func (s *Server) startMember(o member.Options) (err error) {
-	started := make(chan struct{})
+	pending, started := s.repairs.Status().Current, make(chan struct{})
 	opened := make(chan error, 1)
 	go func() {
 		ticker := time.NewTicker(repairPoll)
@@ -54,6 +55,10 @@ func (s *Server) startMember(o member.Options) (err error) {
 	close(started)
 	if err := <-opened; err != nil {
 		s.logger.Warn("failed to serve health checks during the repair", zap.Error(err))
+	}
+	// The damage that stopped the last run may have been in memory only. Then this start found none, and was the repair.
+	if p := s.repairs.Status().Current; err == nil && p != nil && pending != nil && p.Since.Equal(pending.Since) && p.Phase != repair.Rejoining {
+		s.repairs.Repaired()
 	}
 	return err
 }
