@@ -5,44 +5,36 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"go.etcd.io/bbolt"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 	"quoin.dev/quoin/e2e/cluster"
 )
 
-// damage changes a text in the database of a member, in place, as a disk does that forgets. It waits until the last thing that was
-// written is in the file, and nothing is being written: such a page would come out right.
-func damage(m *cluster.Member, last, from, to string) {
+// alter changes a value in the database of a stopped member through bbolt, as a repair tool or a bug would. No checksum reveals that.
+func alter(m *cluster.Member, from, to string) {
 	GinkgoHelper()
-	path := filepath.Join(m.Dir, "member", "snap", "db")
-	var data []byte
-	Eventually(func() bool {
-		before := data
-		var err error
-		data, err = os.ReadFile(path)
-		return err == nil && bytes.Equal(data, before) && bytes.Contains(data, []byte(from)) && bytes.Contains(data, []byte(last))
-	}, "30s", "100ms").Should(BeTrue())
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	db, err := bbolt.Open(m.DB(), 0o600, &bbolt.Options{NoFreelistSync: true})
 	Expect(err).NotTo(HaveOccurred())
-	defer f.Close()
-	for at := 0; ; at++ {
-		i := bytes.Index(data[at:], []byte(from))
-		if i < 0 {
-			return
+	defer db.Close()
+	Expect(db.Update(func(tx *bbolt.Tx) error {
+		rows := tx.Bucket([]byte("key"))
+		cursor := rows.Cursor()
+		for key, row := cursor.First(); key != nil; key, row = cursor.Next() {
+			if bytes.Contains(row, []byte(from)) {
+				return rows.Put(key, bytes.ReplaceAll(row, []byte(from), []byte(to)))
+			}
 		}
-		at += i
-		_, err := f.WriteAt([]byte(to), int64(at))
-		Expect(err).NotTo(HaveOccurred())
-	}
+		return fmt.Errorf("no value contains %q", from)
+	})).To(Succeed())
 }
 
-var _ = Describe("a member of three whose database is damaged", func() {
+var _ = Describe("a member of three whose database was altered", func() {
 	const right, wrong = "the-right-value-of-", "the-wrong-value-of-"
 	fill := func(ctx context.Context, c *cluster.Cluster) (revision int64) {
 		GinkgoHelper()
@@ -64,7 +56,7 @@ var _ = Describe("a member of three whose database is damaged", func() {
 		Expect(m.Start()).To(Succeed())
 		Eventually(m.Log, "20s").Should(ContainSubstring("initial corruption check passed"))
 		Expect(m.Stop()).To(Succeed())
-		damage(m, right+"49", right+"7", wrong+"7")
+		alter(m, right+"7", wrong+"7")
 		Expect(m.Launch()).To(Succeed())
 		Eventually(m.Running, "30s").Should(BeFalse())
 		Expect(m.ExitCode()).To(Equal(1))
@@ -77,19 +69,22 @@ var _ = Describe("a member of three whose database is damaged", func() {
 		Expect(m.Start()).To(Succeed(), "the advice works")
 	})
 
-	DescribeTable("while it runs leaves at its next compaction, before it shows another key", func(leads bool) {
+	DescribeTable("and is not checked at startup leaves at its next compaction, before it shows another key", func(leads bool) {
 		// A member that has not compacted yet when it is asked is soon asked again.
-		c := start(cluster.Options{Members: 3, Flags: []string{"--compact-hash-check-time=1s"}})
+		c := start(cluster.Options{Members: 3, Flags: []string{"--compact-hash-check-time=1s", "--feature-gates=InitialCorruptCheck=false"}})
 		ctx := within(3 * time.Minute)
 		revision := fill(ctx, c)
-		m := leaderOf(ctx, c)
-		if !leads {
-			m = others(c, m)[0]
+		m := others(c, leaderOf(ctx, c))[0]
+		id := idOf(ctx, c, m)
+		Expect(second(connect(c, m).Get(ctx, "k49"))).To(Succeed())
+		Expect(m.Stop()).To(Succeed())
+		alter(m, right+"7", wrong+"7")
+		Expect(m.Start()).To(Succeed())
+		if leads {
+			Eventually(func() error { return second(connect(c, leaderOf(ctx, c)).MoveLeader(ctx, id)) }, "30s").Should(Succeed())
 		}
 		cl := connect(c, m)
-		id := idOf(ctx, c, m)
 		events := cl.Watch(ctx, "k", client.WithPrefix(), client.WithRev(revision+1))
-		damage(m, right+"49", right+"7", wrong+"7")
 		healthy := connect(c, others(c, m)...)
 		_, err := healthy.Compact(ctx, revision)
 		Expect(err).NotTo(HaveOccurred())

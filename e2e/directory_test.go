@@ -54,17 +54,16 @@ var _ = Describe("a directory that can not be used", func() {
 
 	It("has a flipped bit in the middle of its write-ahead log", func() {
 		m := used()
-		segments, err := filepath.Glob(filepath.Join(m.Dir, "member", "wal", "*.wal"))
-		Expect(err).NotTo(HaveOccurred())
-		flip(segments[0], 2000)
-		refused(m, "wal")
+		flip(firstSegment(m), 2000)
+		refused(m, "quoinutl salvage")
 	})
 
-	It("has a damaged database", func() {
+	It("has a damaged database and may not repair it", func() {
 		m := used()
 		db := filepath.Join(m.Dir, "member", "snap", "db")
 		Expect(os.Truncate(db, 6000)).To(Succeed())
-		refused(m, "damaged")
+		m.Flags = append(m.Flags, "--max-repairs=0")
+		refused(m, db+" is damaged")
 	})
 
 	It("has a database and no log", func() {

@@ -215,7 +215,7 @@ var _ = Describe("as scripts for etcd expect, the server", func() {
 		logs(leader, "finished compaction hash check")
 
 		Expect(behind.Stop()).To(Succeed())
-		damage(behind, "the-right-value-of-29", "the-right-value-of-7", "the-wrong-value-of-7")
+		alter(behind, "the-right-value-of-7", "the-wrong-value-of-7")
 		Expect(behind.Launch()).To(Succeed())
 		logs(behind, "found data inconsistency with peers")
 	})

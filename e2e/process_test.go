@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -57,16 +56,9 @@ var _ = Describe("a process", func() {
 	It("takes the sockets that its service manager opened", func() {
 		c := prepare(cluster.Options{Members: 1})
 		m := c.Members[0]
-		l, err := net.Listen("tcp", strings.TrimPrefix(m.ClientURL, "http://"))
-		Expect(err).NotTo(HaveOccurred())
-		DeferCleanup(l.Close)
-		file, err := l.(*net.TCPListener).File()
-		Expect(err).NotTo(HaveOccurred())
-		DeferCleanup(file.Close)
-		m.Child.Files = []*os.File{file}
-		m.Wrapper = []string{"sh", "-c", `LISTEN_PID=$$ LISTEN_FDS=1 exec "$@"`, "sh"}
+		inheritClientSocket(m)
 		Expect(c.Start()).To(Succeed(), "it does not try to open the port, which is taken")
-		_, err = connect(c).Put(within(time.Minute), "a", "1")
+		_, err := connect(c).Put(within(time.Minute), "a", "1")
 		Expect(err).NotTo(HaveOccurred())
 		Expect(m.Stop()).To(Succeed())
 	})
