@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: "Member {{ $labels.instance }} has not verified its files ({{ $labels.kind }}) for two scrub intervals."
           runbook: >-
-            Damage to data that nobody reads may go unnoticed. Check the server log for failed scrubs, and the read latency of the disk.
+            Damage to data that no client reads may go unnoticed. Check the server log for failed scrubs, and the read latency of the disk.
 
       - alert: QuoinUnready
         expr: quoin_unready == 1
