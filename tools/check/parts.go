@@ -142,6 +142,11 @@ func unit(c *counts, to level) error {
 		return strings.HasPrefix(p, "quoin.dev/quoin/e2e") || strings.HasPrefix(p, "quoin.dev/quoin/robustness") ||
 			to < nightly && slices.Contains(compiling, p)
 	})
+	if to == nightly {
+		if err := os.Setenv("QUOIN_SALVAGE_SEEDS", "200"); err != nil { // the tests inherit it
+			return err
+		}
+	}
 	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(longest, a), slices.Index(longest, b)) })
 	return goTest(c, "", append([]string{noVet}, packages...)...)
 }
