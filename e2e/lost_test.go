@@ -66,7 +66,7 @@ var _ = Describe("a member of three whose data", func() {
 		Entry("when it is an older copy", older),
 	)
 
-	It("is 1 GB and lost rejoins while no write fails", Label("nightly"), func() {
+	DescribeTable("is 1 GB returns while no write fails", Label("nightly"), func(change func(*cluster.Cluster, *cluster.Member)) {
 		c := start(cluster.Options{Members: 3})
 		away := others(c, leaderOf(within(time.Minute), c))[0]
 		cl, ctx := connect(c, others(c, away)...), within(10*time.Minute)
@@ -78,7 +78,7 @@ var _ = Describe("a member of three whose data", func() {
 			}
 			Expect(cl.Txn(ctx).Then(puts...).Commit()).Error().NotTo(HaveOccurred())
 		}
-		gone("new")(c, away)
+		change(c, away)
 
 		began, ready := time.Now(), make(chan error, 1)
 		Expect(away.Launch()).To(Succeed())
@@ -94,10 +94,17 @@ var _ = Describe("a member of three whose data", func() {
 		status, err := connect(c, away).Status(ctx, "")
 		Expect(err).NotTo(HaveOccurred())
 		Expect(status.DbSizeInUse).To(BeNumerically(">=", 1e9))
-		AddReportEntry("rejoined", fmt.Sprintf("%d MB in %v; %d writes meanwhile, the longest took %v", status.DbSizeInUse/1e6, took, writes, longest))
+		AddReportEntry("returned", fmt.Sprintf("%d MB in %v; %d writes meanwhile, the longest took %v", status.DbSizeInUse/1e6, took, writes, longest))
 		Expect(others(c, away)[0].Stop()).To(Succeed())
 		write(c, away, 1)
-	})
+	},
+		Entry("when it is lost", gone("new")),
+		Entry("when its database is damaged", func(c *cluster.Cluster, m *cluster.Member) {
+			Expect(connect(c, m).Put(within(time.Minute), "last", "the right value")).Error().NotTo(HaveOccurred())
+			Expect(m.Stop()).To(Succeed())
+			damage(m, "the right value", "the right value", "the wrong value")
+		}),
+	)
 
 	DescribeTable("is lost ends with guidance if it may not rejoin", func(change func(*cluster.Cluster, *cluster.Member), wanted string) {
 		c, away := lose(change, "--auto-rejoin=false")
