@@ -67,7 +67,8 @@ func damage(t *testing.T, m *lab.Member, last, from, to string) {
 }
 
 // TestMixedClustersCompareTheirCompactions lets members of both kinds ask each other for hashes: while all is well nobody is
-// accused, through changes of leaders, leases, deletes and compactions; when the database of one is damaged, that one is.
+// accused, through changes of leaders, leases, deletes and compactions; when the database of an etcd member is damaged, that one is.
+// A quoin member finds its own damage first.
 func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 	t.Parallel()
 	for _, kinds := range [][]lab.Kind{{lab.Etcd, lab.Quoin, lab.Etcd}, {lab.Quoin, lab.Etcd, lab.Quoin}} {
@@ -97,6 +98,10 @@ func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 				last := must[*clientv3.PutResponse](t)(c.Put(deadline(t), "zzz", "the-last-thing-written"))
 				damage(t, victim, "the-last-thing-written", "this-was-right", "this-was-wrong")
 				must[*clientv3.CompactResponse](t)(c.Compact(deadline(t), last.Header.Revision))
+				if victim.Kind == lab.Quoin {
+					expectRepairOrRefusal(t, cluster, victim)
+					return
+				}
 				id := idOf(t, victim)
 				eventually(t, "the alarm is raised", func() bool {
 					alarms := alarmsOf(t, cluster.Members[(damaged+1)%3])
@@ -104,6 +109,33 @@ func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// expectRepairOrRefusal reads the damaged key. Only another quoin member can send a verified database.
+func expectRepairOrRefusal(t *testing.T, cluster *lab.Cluster, victim *lab.Member) {
+	t.Helper()
+	kv := pb.NewKVClient(victim.Conn(t))
+	eventually(t, victim.Name+" has found the damage, and serves or has exited", func() bool {
+		found := strings.Contains(victim.Log(), victim.DB()+" is damaged")
+		r, err := kv.Range(deadline(t), &pb.RangeRequest{Key: []byte("victim")})
+		if err == nil && (len(r.Kvs) != 1 || string(r.Kvs[0].Value) != "this-was-right") {
+			t.Fatalf("%s served %v", victim.Name, r.Kvs)
+		}
+		return found && err == nil || !victim.Running()
+	})
+	others := slices.DeleteFunc(slices.Clone(cluster.Members), func(m *lab.Member) bool { return m == victim })
+	if repairable := slices.ContainsFunc(others, func(m *lab.Member) bool { return m.Kind == lab.Quoin }); repairable != victim.Running() {
+		t.Fatalf("has a quoin peer: %v, runs: %v\n%s", repairable, victim.Running(), victim.Tail())
+	}
+	if !victim.Running() {
+		victim.Refuses(t, lab.Quoin)
+		if log := victim.Tail(); !strings.Contains(log, victim.DB()) || !strings.Contains(log, "member remove") {
+			t.Errorf("expected the file and the steps to replace the member:\n%s", log)
+		}
+	}
+	if alarms := alarmsOf(t, others[0]); len(alarms) > 0 {
+		t.Errorf("the intact members have alarms: %v", alarms)
 	}
 }
 
