@@ -30,6 +30,7 @@ func damages() []Scenario {
 		{
 			Name: "damage-power-cut", What: "a member's files are damaged at a power cut, or cannot be read, and it must repair itself", Disk: true,
 			Flags: slices.Concat(repairing, frequentSnapshots), Duration: 40 * time.Second,
+			Ends:   []string{"unreadable-db", "unreadable-wal"},
 			Faults: spaced(either, "damage-db", "damage-wal", "unreadable-db", "unreadable-wal"),
 		},
 		{
