@@ -96,7 +96,7 @@ func caught(t *testing.T, m mutants.Mutant) bool {
 // caughtByTrials runs the damage campaign until a trial has the outcome of a mutant.
 func caughtByTrials(t *testing.T, m mutants.Mutant) bool {
 	t.Helper()
-	const trials = 60
+	const trials = 200
 	overlay, err := m.Overlay(t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)

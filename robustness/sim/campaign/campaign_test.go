@@ -80,6 +80,9 @@ func TestMutants(t *testing.T) {
 		if m.Name != "no-entry-sync" && os.Getenv("QUOIN_LAB_MUTANTS") != "all" {
 			continue // each needs a build of its own
 		}
+		if m.Scenario == mutants.Campaign {
+			continue // it takes a flipped bit in one of few rows
+		}
 		t.Run(m.Name, func(t *testing.T) {
 			results := map[uint64]sim.Result{}
 			totals, err := buildWorker(t, m.Name).Search(t.Context(), 1, mutantSeeds, func(seed uint64, r sim.Result, _ *Totals) bool {
