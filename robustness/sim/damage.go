@@ -122,9 +122,6 @@ func (m *machine) damage(dir *filefault.Dir, kind damage.Kind, recentIsUnsure bo
 	}
 	must(err)
 	m.logger.Info("sim: damaged a file", zap.Stringer("damage", done))
-	if m.process != nil && done.Kind == filefault.Delete {
-		m.process.diskFailed = true // somebody may be moving the files, so it exits instead of repairing them
-	}
 }
 
 // damageRunning leaves it to the member to find the damage. If it has not when the fault ends, a restart must.
