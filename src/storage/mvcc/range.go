@@ -89,7 +89,7 @@ type RangeInfo struct {
 const chunkKeys = 1024
 
 // stepBytes is how much a reader emits between two pauses.
-const stepBytes = 256 << 10
+const stepBytes = 64 << 10
 
 // Range reads [key, end): an empty end means key alone, a single zero byte means all keys from key on. emit gets each encoded
 // mvccpb.KeyValue in order; the bytes are valid during the call only. emit should not block on the network, because Range pins

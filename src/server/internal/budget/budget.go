@@ -94,11 +94,14 @@ type Options struct {
 
 // Budget is the memory of one member.
 type Budget struct {
-	o         Options
-	max       [Uses]int64
-	cpus      int
-	throttled atomic.Bool // see pace.go
-	relays    sync.Map    // *Relay by ticket
+	o    Options
+	max  [Uses]int64
+	cpus int
+	// See pace.go.
+	throttled atomic.Bool
+	began     time.Time
+	lastCall  atomic.Int64 // since began; set only while throttled
+	relays    sync.Map     // *Relay by ticket
 
 	// mu guards what follows, and the accounts of all clients. It is taken after Hold.mu.
 	//
@@ -126,7 +129,7 @@ func New(o Options) *Budget {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	b := &Budget{o: o, cpus: runtime.GOMAXPROCS(0)}
+	b := &Budget{o: o, began: time.Now(), cpus: runtime.GOMAXPROCS(0)}
 	b.freeTurns = max(b.cpus/2, 1)
 	for u := range b.max {
 		b.max[u] = b.percent(uses[u].percent)

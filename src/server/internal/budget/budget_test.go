@@ -153,14 +153,22 @@ func TestLargeWorkIsThrottledOnlyForSmallCallsBehindABacklog(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
 		b.cpus = 2
 		c := b.NewClient(nil)
+		// work writes for the given time, and returns how long the connection has paused.
+		work := func(d time.Duration) (paused time.Duration) {
+			for step := paceInterval / 2; d > 0; d -= step {
+				time.Sleep(step)
+				begun := time.Now()
+				c.Pace(paceBytes)
+				paused += time.Since(begun)
+			}
+			return paused
+		}
 		pause := func(smallCall bool) time.Duration {
 			if smallCall {
 				begin(t, c, Unary).End()
 			}
 			b.sweep(time.Now())
-			begun := time.Now()
-			c.Pace(paceBytes)
-			return time.Since(begun)
+			return work(100 * time.Millisecond)
 		}
 		unread(t, b.NewClient(nil), 400*mib)
 		w.Expect(pause(true)).To(BeZero())
@@ -168,7 +176,10 @@ func TestLargeWorkIsThrottledOnlyForSmallCallsBehindABacklog(t *testing.T) {
 			reserving(t, b.NewClient(nil), 400*mib)
 		}
 		w.Expect(pause(false)).To(BeZero())
-		w.Expect(pause(true)).To(Equal(throttlePause))
+		w.Expect(pause(true)).To(BeNumerically("~", pauseFactor*100*time.Millisecond, maxOwed))
+		w.Expect(work(paceInterval / 2)).To(BeNumerically("<", callTime/2))
+		begin(t, c, Unary).End()
+		w.Expect(work(paceInterval/2)).To(BeNumerically("~", callTime, throttlePause), "it stays out of the way of a call")
 	})
 }
 

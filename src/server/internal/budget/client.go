@@ -12,6 +12,7 @@ type Client struct {
 	conn net.Conn
 
 	pacedBytes  int          // belongs to the goroutine that writes
+	pacer       pacer        // likewise
 	freeCredits atomic.Int64 // see credit.go
 
 	// Budget.mu guards what follows.

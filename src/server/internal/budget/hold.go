@@ -60,15 +60,16 @@ type Hold struct {
 	stall               stall
 
 	resetter Resetter
-	index    int       // in Client.holds; Budget.mu guards it
-	pausedAt time.Time // belongs to the goroutine that scans
-	wasReset bool      // belongs to Budget.Run
+	index    int   // in Client.holds; Budget.mu guards it
+	scan     *scan // belongs to the goroutine that scans
+	wasReset bool  // belongs to Budget.Run
 }
 
 // Begin starts a call, which the caller must End. Error: ErrBusy.
 func (c *Client) Begin(h *Hold, kind Kind, r Resetter) error {
 	h.client, h.kind, h.resetter, h.copies = c, kind, r, max(h.copies, 1)
 	k, b := &kinds[kind], c.b
+	b.noteCall()
 	if h.onCredit = kind == Unary && c.takeCredit(); h.onCredit {
 		return nil
 	}

@@ -3,14 +3,21 @@ package budget
 import "time"
 
 // Building and sending one large response keeps two CPUs busy. On a machine with few, a backlog of them would make every small
-// request wait for a CPU several times. So while there is a backlog and clients also make small calls, large work is throttled.
+// request wait for a CPU several times. So while there is a backlog and clients also make small calls, large work runs only a quarter of
+// the time, and takes its pauses preferably while a small call is running.
 const (
 	throttleMaxCPUs    = 4
 	throttleMinWaiters = 8
-	// A throttled scan pauses after each paceInterval and at its end, and a throttled connection after each paceBytes.
+	// callTime is how long a small call is expected to take, including a sync of the WAL.
+	callTime = 2500 * time.Microsecond
+	// Large work pauses in steps of throttlePause. It owes pauseFactor times as much as it has run, and may put off up to maxOwed.
 	throttlePause = 500 * time.Microsecond
-	paceInterval  = 500 * time.Microsecond
-	paceBytes     = 256 << 10
+	pauseFactor   = 3
+	maxOwed       = 2 * callTime
+
+	// A scan lets other goroutines run after each paceInterval. A connection may pause after each paceBytes.
+	paceInterval = 500 * time.Microsecond
+	paceBytes    = 64 << 10
 )
 
 // updateThrottle requires mu.
@@ -20,23 +27,53 @@ func (b *Budget) updateThrottle() {
 	}
 }
 
+// noteCall records that a call begins.
+func (b *Budget) noteCall() {
+	if b.throttled.Load() {
+		b.lastCall.Store(int64(time.Since(b.began)))
+	}
+}
+
+// A pacer throttles the large work of one goroutine.
+type pacer struct {
+	resumedAt time.Time
+	owed      time.Duration
+}
+
+// yield pauses if too much is owed, or if anything is and a call has just begun.
+func (p *pacer) yield(b *Budget) {
+	now := time.Now()
+	p.owed += pauseFactor * min(now.Sub(p.resumedAt), paceInterval) // the rest was probably spent waiting
+	for p.owed > maxOwed || p.owed > 0 && now.Sub(b.began)-time.Duration(b.lastCall.Load()) < callTime {
+		time.Sleep(throttlePause)
+		slept := time.Since(now)
+		now, p.owed = now.Add(slept), max(p.owed-slept, 0)
+	}
+	p.resumedAt = now
+}
+
 // Pace is called between the steps of a long scan, and pauses now and then. Go polls the network only when a processor is idle or
 // every 10 ms, so it pauses for an instant even if it is not throttled.
 func (h *Hold) Pace() {
 	if h == nil {
 		return
 	}
-	switch now := time.Now(); {
-	case h.pausedAt.IsZero():
-		h.pausedAt = now
-	case now.Sub(h.pausedAt) >= paceInterval:
-		if h.client.b.throttled.Load() {
-			time.Sleep(throttlePause)
-		} else {
-			time.Sleep(time.Microsecond)
-		}
-		h.pausedAt = time.Now()
+	if h.scan == nil {
+		h.scan = &scan{pausedAt: time.Now()}
 	}
+	if time.Since(h.scan.pausedAt) >= paceInterval {
+		time.Sleep(time.Microsecond)
+		h.scan.pausedAt = time.Now()
+	}
+	if b := h.client.b; b.throttled.Load() {
+		h.scan.yield(b)
+	}
+}
+
+// scan is the state of Hold.Pace, which few calls need.
+type scan struct {
+	pacer
+	pausedAt time.Time
 }
 
 // Pace is called before each write to the connection, by one goroutine at a time. It pauses if large work is throttled.
@@ -46,6 +83,6 @@ func (c *Client) Pace(bytes int) {
 	}
 	if c.pacedBytes += bytes; c.pacedBytes >= paceBytes {
 		c.pacedBytes = 0
-		time.Sleep(throttlePause)
+		c.pacer.yield(c.b)
 	}
 }
