@@ -88,16 +88,14 @@ func (p *process) runMember() (damaged bool) {
 		return false
 	}
 	p.member, m.spare = running, nil
-	peers := &http.Server{Handler: p.noteReports(running.PeerHandler()), ErrorLog: zap.NewStdLog(p.logger)}
-	go peers.Serve(p.listen(peerPort))
+	go (&http.Server{Handler: p.noteReports(running.PeerHandler()), ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
 	go func() {
 		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, member.ErrStopped) {
 			fatal(err)
 		}
 	}()
 	fewWorkers := []grpc.ServerOption{grpc.NumStreamWorkers(64)} // a seed starts many servers, and has few clients
-	clients := rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, Additional: fewWorkers})
-	go clients.Serve(p.listen(clientPort))
+	go rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, Additional: fewWorkers}).Serve(p.listen(clientPort))
 	go p.observe(serving, running)
 	select {
 	case <-running.Removed():
@@ -109,11 +107,28 @@ func (p *process) runMember() (damaged bool) {
 	case <-serving.Done():
 	}
 	p.member, p.leads = nil, false
-	clients.Stop()
+	p.closePort(clientPort)
 	running.Stop()
-	_ = peers.Close()
+	p.closePort(peerPort)
 	clear(p.knownTo)
 	return !p.stopping
+}
+
+// closePort closes a listener and its connections. The servers would close them in the order of their addresses in memory, which the
+// seed does not determine.
+func (p *process) closePort(port string) {
+	for i := 0; i < len(p.sockets); i++ { // a connection may be accepted meanwhile
+		var address net.Addr
+		switch socket := p.sockets[i].(type) {
+		case net.Listener:
+			address = socket.Addr()
+		case net.Conn:
+			address = socket.LocalAddr()
+		}
+		if address.String() == p.machine.host+port {
+			_ = p.sockets[i].Close()
+		}
+	}
 }
 
 func (p *process) shutDown(running *member.Member) {
