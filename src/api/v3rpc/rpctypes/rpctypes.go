@@ -12,6 +12,12 @@ const (
 	TokenFieldNameSwagger       = rpctypes.TokenFieldNameSwagger
 )
 
+// Texts that etcd does not have; see api/rpctypes.
+const (
+	RepairingText = rpctypes.RepairingText
+	UserAgent     = rpctypes.UserAgent
+)
+
 type (
 	// EtcdError is the client-side form of an error that a member returned.
 	EtcdError = rpctypes.EtcdError
