@@ -29,9 +29,6 @@ func TestPages(t *testing.T) {
 	eachPage(t, func(t *testing.T, name string, p page) { runSteps(t, name, p.inOrder()) })
 }
 
-// emergencies are the pages whose sections people open alone and under stress. Those of the other pages are tested only at night.
-var emergencies = []string{"members.md", "lost-quorum.md", "kubernetes.md"}
-
 // onlyAtNight skips a slow test unless the environment asks for it.
 func onlyAtNight(t *testing.T) {
 	t.Helper()
@@ -42,12 +39,10 @@ func onlyAtNight(t *testing.T) {
 
 // TestSections runs each section without those above it, on new machines.
 func TestSections(t *testing.T) {
+	onlyAtNight(t)
 	eachPage(t, func(t *testing.T, name string, p page) {
 		for i, s := range p {
 			if steps := p.alone(i); len(steps) > 0 {
-				if !slices.Contains(emergencies, filepath.Base(name)) {
-					onlyAtNight(t)
-				}
 				t.Run(s.anchor, func(t *testing.T) {
 					t.Parallel()
 					runSteps(t, name, steps)

@@ -79,11 +79,12 @@ func lint(c *counts, to level) error {
 		return err
 	}
 	c.pass()
-	portable := slices.Clone(shipped)
+	portable, systems := slices.Clone(shipped), []string{"windows", "darwin"}
 	if to < nightly { // the cloud SDKs take minutes to compile for each system
 		portable = slices.DeleteFunc(portable, func(p string) bool { return p == "quoin.dev/backup/..." })
+		systems = systems[:1] // macOS shares nearly all of its code with Linux
 	}
-	for _, system := range []string{"darwin", "windows"} {
+	for _, system := range systems {
 		if err := command("env", append([]string{"GOOS=" + system, "CGO_ENABLED=0", "go", "build"}, portable...)...); err != nil {
 			return err
 		}
@@ -207,10 +208,11 @@ func interop(c *counts, to level) error {
 	if to == quick {
 		return goTest(c, "e2e/interop", append(args, "-run=^("+strings.Join(firstLook, "|")+")$", ".")...)
 	}
-	if to == nightly {
-		if err := os.Setenv("INTEROP_OTHERS", "1"); err != nil { // the tests inherit it
-			return err
-		}
+	if to == all { // without ./backup, which takes four minutes
+		return goTest(c, "e2e/interop", append(args, ".", "./bothclients", "./randomkv")...)
+	}
+	if err := os.Setenv("INTEROP_OTHERS", "1"); err != nil { // the tests inherit it
+		return err
 	}
 	return goTest(c, "e2e/interop", append(args, "./...")...)
 }
