@@ -19,7 +19,15 @@ var scheduler string
 // added are new files of the standard library.
 var added = map[string]string{
 	"runtime/sim.go": scheduler,
-	"sync/sim.go":    "package sync\nvar SimBeforeLock = func() {}\n",
+	"context/sim.go": `package context
+import "slices"
+func simInOrder(children map[canceler]int) (list []canceler) {
+	for c := range children { list = append(list, c) }
+	slices.SortFunc(list, func(a, b canceler) int { return children[a] - children[b] })
+	return list
+}
+`,
+	"sync/sim.go": "package sync\nvar SimBeforeLock = func() {}\n",
 	"syscall/sim.go": "package syscall\nvar SimBeforePwrite = func(int, int, int64) error { return nil }\n" +
 		"var SimBeforePread = func() error { return nil }\n" +
 		"var SimBeforeSync = func(int) error { return nil }\n",
@@ -44,6 +52,12 @@ var edits = []edit{
 	after("runtime/rand.go", "func rand() uint64 {", "if getg().bubble != nil { return simRand() }"),
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "randn(uint32(norder + 1))"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(simRand())"},
+
+	// A context cancels its children in the order of their creation. The order of a map with pointer keys depends on the addresses.
+	{"context/context.go", "children map[canceler]struct{}", "born int; children map[canceler]int"},
+	{"context/context.go", "make(map[canceler]struct{})", "make(map[canceler]int)"},
+	{"context/context.go", "p.children[child] = struct{}{}", "p.born++; p.children[child] = p.born"},
+	{"context/context.go", "for child := range c.children {", "for _, child := range simInOrder(c.children) {"},
 
 	// Mutexes: waiting for one lets time pass, and their starvation mode follows the fake clock.
 	after("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
