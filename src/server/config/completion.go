@@ -55,7 +55,7 @@ type completable struct {
 
 // knownValues lists the values of enumerated flags.
 var knownValues = map[string][]string{
-	"auto-compaction-mode":        {CompactionModePeriodic, CompactionModeRevision},
+	"auto-compaction-mode":        {CompactionModePeriodic, CompactionModeRevision, CompactionModeQuota},
 	"backend-bbolt-freelist-type": {"array", "map"},
 	"initial-cluster-state":       {ClusterStateNew, ClusterStateExisting},
 	"log-format":                  {"json", "console"},

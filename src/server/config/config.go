@@ -23,6 +23,7 @@ const (
 	ClusterStateExisting          = "existing"
 	CompactionModePeriodic        = "periodic"
 	CompactionModeRevision        = "revision"
+	CompactionModeQuota           = "quota"
 	maxElectionTimeout            = 50 * time.Second
 	recommendedMaxRequestBytes    = 10 << 20
 	maxEntryBytes                 = 511 << 20 // peer.MaxEntryBytes
@@ -102,6 +103,7 @@ type Storage struct {
 	MaxSnapshots         uint // .snap files kept; 0 keeps all
 	MaxWALs              uint // WAL segments kept; 0 keeps all
 	QuotaBytes           int64
+	AutoDefrag           bool
 	FreelistType         string // "", "array" or "map"
 	BatchInterval        time.Duration
 	BatchLimit           int
@@ -153,7 +155,7 @@ type Cluster struct {
 }
 
 // Compaction is the automatic compaction of old revisions. Retention is a duration in periodic mode and a count of
-// revisions in revision mode; both zero means off.
+// revisions in revision mode; both zero means off. Quota mode is periodic mode that also compacts when the quota is near.
 type Compaction struct {
 	Mode          string
 	Period        time.Duration

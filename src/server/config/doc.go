@@ -11,6 +11,8 @@
 //	booleans                              also yes, no, on and off, from any source; in etcd only in a file
 //	listen and advertise URLs             rejected without a port; etcd picks a free one
 //	--cors                                origins may omit the default port of their scheme
+//	--auto-defrag                         not in etcd; on by default
+//	--auto-compaction-mode=quota          not in etcd
 //	--auto-promote-learners               not in etcd; off by default
 //	--max-apply-lag                       not in etcd, which hard-codes the same limit
 //	--memory-budget-bytes                 not in etcd, which does not limit its memory

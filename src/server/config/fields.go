@@ -46,6 +46,7 @@ func (c *Config) Fields() []zap.Field {
 		zap.String("initial-cluster-state", c.Cluster.InitialClusterState),
 		zap.String("initial-cluster-token", c.Cluster.InitialClusterToken),
 		zap.Int64("quota-backend-bytes", c.Storage.Quota()),
+		zap.Bool("auto-defrag", c.Storage.AutoDefrag),
 		zap.Uint("max-request-bytes", c.Limits.MaxRequestBytes),
 		zap.Uint32("max-concurrent-streams", c.Limits.MaxConcurrentStreams),
 		zap.Bool("pre-vote", c.Raft.PreVote),

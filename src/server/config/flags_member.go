@@ -29,6 +29,9 @@ func registerMember(r *registrar, c *Config) {
 	r.uint(&c.Storage.MaxWALs, "max-wals", 5, "Number of WAL files to keep; 0 keeps all.")
 	r.int64(&c.Storage.QuotaBytes, "quota-backend-bytes", 0,
 		"Database size above which writes are rejected. 0 means 2 GiB; a negative value disables the quota.")
+	r.bool(&c.Storage.AutoDefrag, "auto-defrag", true,
+		"Defragment online, one member at a time, when half of the database file is free or the quota is near. "+
+			"If false, free pages count against the quota. Not in etcd.")
 	r.uint(&c.Limits.MaxTxnOps, "max-txn-ops", 128, "Maximum operations per transaction.")
 	r.uint(&c.Limits.MaxRequestBytes, "max-request-bytes", DefaultMaxRequestBytes, "Maximum request size. A value above 511 MiB is lowered to that.")
 	r.uint(&c.Limits.MaxApplyLag, "max-apply-lag", 5000,
@@ -73,9 +76,12 @@ func registerCluster(r *registrar, c *Config) {
 		"Start a single-member cluster from the existing data. For disaster recovery only.")
 
 	r.section("Compaction")
-	r.str(&c.Compaction.Mode, "auto-compaction-mode", CompactionModePeriodic, `"periodic" retains history by age, "revision" by revision count.`)
+	r.str(&c.Compaction.Mode, "auto-compaction-mode", CompactionModePeriodic,
+		`"periodic" retains history by age, "revision" by revision count. "quota", which etcd lacks, retains as much as fits `+
+			"and compacts the oldest when the database nears its quota.")
 	r.str(&c.Compaction.Retention, "auto-compaction-retention", "0",
-		"History to retain: a duration or number of hours in periodic mode, a count in revision mode. 0 disables auto-compaction.")
+		"History to retain: a duration or number of hours in periodic and quota mode, a count in revision mode. "+
+			"0 disables auto-compaction, except that quota mode still compacts near the quota.")
 	r.int(&c.Compaction.BatchLimit, "compaction-batch-limit", 0, "Maximum revisions deleted per compaction batch. 0 means 1000.")
 	r.duration(&c.Compaction.SleepInterval, "compaction-sleep-interval", 0, "Pause between compaction batches. 0 means 10ms.")
 }

@@ -21,7 +21,7 @@ func (c *Config) normalizeCase() {
 		{(*string)(&c.Audit.Level), []string{string(audit.LevelDenied), string(audit.LevelWrites), string(audit.LevelAll)}},
 		{&c.Audit.Path, []string{audit.Stderr}},
 		{&c.Metrics, []string{"basic", "extensive"}},
-		{&c.Compaction.Mode, []string{CompactionModePeriodic, CompactionModeRevision}},
+		{&c.Compaction.Mode, []string{CompactionModePeriodic, CompactionModeRevision, CompactionModeQuota}},
 		{&c.Storage.FreelistType, []string{"array", "map"}},
 		{&c.Security.TLSMinVersion, []string{"TLS1.2", "TLS1.3"}},
 		{&c.Security.TLSMaxVersion, []string{"TLS1.2", "TLS1.3"}},

@@ -57,9 +57,9 @@ func TestNoFlagIsOneMemberOnLocalhost(t *testing.T) {
 	}
 }
 
-// quoinFlags are what etcd does not have. Each leaves everything as in etcd by its default.
+// quoinFlags are what etcd does not have.
 var quoinFlags = []string{
-	"auto-promote-learners", "auto-rejoin", "max-apply-lag", "memory-budget-bytes", "max-repairs", "scrub-interval",
+	"auto-defrag", "auto-promote-learners", "auto-rejoin", "max-apply-lag", "memory-budget-bytes", "max-repairs", "scrub-interval",
 	"audit-log", "audit-log-level", "audit-log-rotation-config-json",
 }
 

@@ -132,7 +132,7 @@ func (c *Compaction) resolve() error {
 		}
 		c.Revisions = n
 		return nil
-	case CompactionModePeriodic:
+	case CompactionModePeriodic, CompactionModeQuota:
 		if numberErr == nil && n >= 0 {
 			const maxHours = int64(1<<63-1) / int64(time.Hour)
 			if n > maxHours {
@@ -151,5 +151,5 @@ func (c *Compaction) resolve() error {
 		c.Period = d
 		return nil
 	}
-	return fmt.Errorf("unknown auto-compaction-mode %q; expected %s or %s", c.Mode, CompactionModePeriodic, CompactionModeRevision)
+	return fmt.Errorf("unknown auto-compaction-mode %q; expected %s, %s or %s", c.Mode, CompactionModePeriodic, CompactionModeRevision, CompactionModeQuota)
 }

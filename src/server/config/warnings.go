@@ -33,6 +33,9 @@ func (c *Config) warnOddSettings() {
 			"quota-backend-bytes", strconv.FormatInt(c.Storage.QuotaBytes, 10),
 			"recommended-quota-bytes", strconv.FormatInt(recommendedMaxQuotaBytes, 10))
 	}
+	if c.Compaction.Mode == CompactionModeQuota && c.Storage.Quota() == 0 && c.Compaction.Period == 0 {
+		c.warn("--auto-compaction-mode=quota never compacts because the quota is disabled; set --auto-compaction-retention or a quota")
+	}
 	if cost := c.Security.BcryptCost; cost < 4 || cost > 31 {
 		c.warn("use default bcrypt cost instead of the invalid given cost", "given-cost", strconv.FormatUint(uint64(cost), 10), "default-cost", "10")
 		c.Security.BcryptCost = 10
