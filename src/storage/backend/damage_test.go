@@ -109,3 +109,31 @@ func TestDamageIsLocatedAfterDefragmentation(t *testing.T) {
 	page := flipBit(t, b.o.Path, marker)
 	NewWithT(t).Expect(damage.As(Verify(b.o.Path))).To(HaveField("Page", page))
 }
+
+// A flush that may grow the map gives up the shared transaction first. Damage can keep it from opening another one.
+func TestViewsAfterTheLastTransactionIsLost(t *testing.T) {
+	g := NewWithT(t)
+	b := open(t, Options{NoSync: true, MmapBytes: 1 << 20, BatchInterval: time.Hour})
+	putRows(b, 1, 10)
+	b.Commit(Applied{})
+	check(t, b.Flush())
+	f, err := os.OpenFile(b.o.Path, os.O_WRONLY, 0)
+	check(t, err)
+	defer f.Close()
+	_, err = f.WriteAt(make([]byte, b.Size()), 0)
+	check(t, err)
+	putRows(b, 11, 12)
+	b.Commit(Applied{})
+	g.Expect(b.Flush()).To(MatchError(ErrCorrupt))
+
+	v := b.View()
+	defer v.Close()
+	_, _, ok := v.GetRevision(Revision{Main: 1})
+	g.Expect(ok).To(BeFalse())
+	g.Expect(v.Err()).To(MatchError(ErrCorrupt))
+	ignore := func(_, _ []byte) error { return nil }
+	g.Expect(v.Scan(Key, nil, nil, ignore)).To(MatchError(ErrCorrupt))
+	g.Expect(v.Scan(Lease, nil, nil, ignore)).To(MatchError(ErrCorrupt))
+	g.Expect(v.KeyParts(1).NewReader().Scan(0, ignore)).To(MatchError(ErrCorrupt))
+	g.Expect(b.Close()).To(MatchError(ErrCorrupt))
+}

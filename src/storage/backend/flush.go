@@ -195,8 +195,9 @@ func (b *Backend) fail(err error, grow bool) {
 	first := b.err == nil && !b.abandoned
 	b.err = cmp.Or(b.err, err)
 	if grow {
-		if tx, terr := newReadTx(b.db); terr == nil {
-			b.cur = tx
+		var txErr error
+		if b.cur, txErr = newReadTx(b.db); damage.As(txErr) != nil {
+			b.damage.CompareAndSwap(nil, damage.As(damage.In(b.o.Path, txErr)))
 		}
 		close(b.reopen)
 	}

@@ -23,6 +23,7 @@ type readTx struct {
 	all     []boltfile.Bucket            // in name order, including unknown ones
 	buckets [bucketCount]boltfile.Bucket // empty where the file has no such bucket yet
 	refs    atomic.Int64
+	err     error // if set, this stands in for a transaction that could not be opened, and has no other field
 }
 
 // newReadTx opens a transaction with one reference, which the caller owns. No write transaction may be running.
@@ -78,10 +79,14 @@ type View struct {
 	closed bool
 }
 
-// View opens a view. It blocks only while the mmap grows.
+// View opens a view. It blocks only while the mmap grows. If damage has left the backend without a transaction, every read of the
+// view fails with that damage.
 func (b *Backend) View() *View {
 	v, err := b.openView()
 	if err != nil {
+		if found := b.Damage(); found != nil {
+			return &View{b: b, tx: &readTx{err: found}, err: found, closed: true}
+		}
 		panic(fmt.Sprintf("backend %s: cannot open a view because the database is closed or no longer mapped (%v)", b.o.Path, err))
 	}
 	return v
@@ -266,7 +271,7 @@ func (v *View) scanFile(in boltfile.Bucket, from, to []byte, fn func(key, value 
 		rowErr = fn(key, value)
 		return rowErr == nil
 	})
-	return cmp.Or(v.b.checked(err), rowErr)
+	return cmp.Or(v.tx.err, v.b.checked(err), rowErr)
 }
 
 func (v *View) overlaidRows(bucket Bucket, from, to []byte) []overlayRow {
