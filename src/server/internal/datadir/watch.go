@@ -19,54 +19,54 @@ const watchInterval = 500 * time.Millisecond
 // A single missing file is reported as damage, which a restart repairs. But it may also be the first of a directory that is being
 // deleted, and a restart would then create an empty cluster. So Watch calls suspend, and looks again before it decides.
 func (d *Dir) Watch(stop <-chan struct{}, suspend func(), fatal func(error)) {
-	ticker := time.NewTicker(watchInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-stop:
-			return
-		case <-ticker.C:
-		}
-		err := d.checkFiles()
-		if err == nil {
-			continue
-		}
-		if d.lostFile() != nil {
-			suspend()
-			select {
-			case <-stop:
-				return
-			case <-time.After(watchInterval):
-			}
-			err = cmp.Or(d.lostFile(), err)
-		}
+	if err := watchFiles(stop, d.checkFiles, suspend); err != nil {
 		fatal(err)
-		return
 	}
 }
 
-// lostFile returns a damage.Error if either the database or a segment is missing, and everything around it is in place.
-func (d *Dir) lostFile() error {
+// watchFiles calls check until that fails or stop is closed.
+func watchFiles(stop <-chan struct{}, check func() error, suspend func()) error {
+	wait := func() bool {
+		select {
+		case <-stop:
+			return false
+		case <-time.After(watchInterval):
+			return true
+		}
+	}
+	for wait() {
+		first := check()
+		if first == nil {
+			continue
+		}
+		if damage.As(first) == nil || !errors.Is(first, vfs.ErrGone) {
+			return first
+		}
+		if suspend(); wait() {
+			// The scrub may have replaced a missing segment meanwhile, but only a restart ends the suspension.
+			return cmp.Or(check(), first)
+		}
+	}
+	return nil
+}
+
+// checkFiles returns a damage.Error if either the database or a segment is missing, and everything around it is in place.
+func (d *Dir) checkFiles() error {
 	inLog, inDB := d.WAL.CheckFiles(), d.Store.CheckFile()
+	err := cmp.Or(inLog, inDB)
+	if err == nil || damage.As(err) != nil {
+		return err
+	}
 	_, walDirErr := d.WALOptions.FS.Stat(d.Config.WALPath())
 	_, snapDirErr := os.Stat(d.Config.SnapDir())
 	switch {
-	case walDirErr != nil || snapDirErr != nil:
-	case inLog == nil && errors.Is(inDB, vfs.ErrGone):
+	case walDirErr != nil || snapDirErr != nil || !errors.Is(err, vfs.ErrGone):
+	case inLog == nil:
 		return &damage.Error{Kind: damage.Database, Path: d.Store.Path(), Err: inDB}
-	case inDB == nil && errors.Is(inLog, vfs.ErrGone):
+	case inDB == nil:
 		return &damage.Error{Kind: damage.WAL, Path: d.Config.WALPath(), Err: inLog}
 	}
-	return nil
-}
-
-func (d *Dir) checkFiles() error {
-	if err := cmp.Or(d.WAL.CheckFiles(), d.Store.CheckFile()); damage.As(err) != nil {
-		return err
-	} else if err != nil {
-		return fmt.Errorf("member: the data directory changed while the member was running: %w. "+
-			"Stopping, because further writes would be lost at the next restart. If the files were moved, move them back. "+
-			"Always stop a member before you move or restore its data", err)
-	}
-	return nil
+	return fmt.Errorf("member: the data directory changed while the member was running: %w. "+
+		"Stopping, because further writes would be lost at the next restart. If the files were moved, move them back. "+
+		"Always stop a member before you move or restore its data", err)
 }
