@@ -75,7 +75,7 @@ func New(cfg Config) (*Client, error) {
 	if cfg.AutoSyncInterval > 0 {
 		c.outages = make(chan struct{}, 1)
 	}
-	c.resolver.Outage = c.noteOutage
+	c.resolver.Outage, c.resolver.Unresponsive, c.resolver.NoProbes = c.noteOutage, c.noteUnresponsive, cfg.DialKeepAliveTime < 0
 	c.ctx, c.cancel = context.WithCancel(or(cfg.Context, context.Background()))
 	if c.conn, err = c.connect(c.resolver); err != nil {
 		c.cancel()

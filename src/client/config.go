@@ -25,7 +25,8 @@ type Config struct {
 	DialTimeout time.Duration `json:"dial-timeout"`
 
 	// DialKeepAliveTime is the idle time after which the client pings a member. 0 = 30 s, negative = never. Lowering it below 10
-	// s has no effect, since members treat frequent pings as abuse.
+	// s has no effect, since members treat frequent pings as abuse. A negative value also disables the probes that detect a paused
+	// or partitioned member.
 	DialKeepAliveTime time.Duration `json:"dial-keep-alive-time"`
 
 	// DialKeepAliveTimeout is how long the client waits for a ping response before it drops the connection. 0 = 10 s.

@@ -65,8 +65,8 @@ func (c *Client) connect(to *balance.Endpoints) (*grpc.ClientConn, error) {
 		// Fixed windows disable gRPC's bandwidth estimation, which sends a ping for most responses.
 		grpc.WithInitialWindowSize(streamWindowBytes),
 		grpc.WithInitialConnWindowSize(connWindowBytes),
-		grpc.WithChainUnaryInterceptor(explainUnary(to), c.retryUnary),
-		grpc.WithChainStreamInterceptor(explainStream(to)),
+		grpc.WithChainUnaryInterceptor(explainUnary(to), c.retryUnary(to)),
+		grpc.WithChainStreamInterceptor(explainStream(to), moveStreams),
 	}
 	if c.cfg.DialKeepAliveTime >= 0 {
 		opts = append(opts, grpc.WithKeepaliveParams(keepalive.ClientParameters{

@@ -21,6 +21,12 @@
 // error and must find out whether the write was applied. The client retries a write only if the response shows that it was not
 // applied: the token is stale, or the member is a learner.
 //
+// # Failover
+//
+// A client with several endpoints avoids a member that is paused or partitioned within 2 s, and moves reads, watches and lease
+// keepalives to another. To detect this, it probes each member that it uses, about once per second. After an idle period, the first
+// call waits for one probe.
+//
 // # Watches and leases
 //
 // Watches and lease keepalives run on shared streams and survive reconnects. The caller must read a Watch or KeepAlive channel,

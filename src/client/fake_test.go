@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/pkg/vtcodec"
 )
@@ -109,6 +110,7 @@ func start(t *testing.T, m *member, l net.Listener, opts ...grpc.ServerOption) *
 	m.watches = make(chan *dialog[pb.WatchRequest, pb.WatchResponse], 100)
 	m.renewals = make(chan *dialog[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse], 100)
 	m.health = health.NewServer()
+	m.health.SetServingStatus(rpctypes.QuorumHealthService, healthpb.HealthCheckResponse_SERVING)
 	if !m.withoutHealth {
 		healthpb.RegisterHealthServer(m.server, m.health)
 	}

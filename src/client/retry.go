@@ -9,24 +9,33 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/client/internal/balance"
 )
 
-// retryUnary sends a unary call and retries it when a retry cannot apply anything twice.
-func (c *Client) retryUnary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	t := c.newRetrier(ctx, method)
-	for {
-		err := invoke(ctx, method, req, reply, cc, opts...)
-		if err == nil {
-			return nil
-		}
-		c.lg.Warn("retrying of unary invoker failed",
-			zap.String("target", cc.Target()), zap.String("method", method), zap.Uint("attempt", t.attempt), zap.Error(err))
-		if !t.shouldRetry(err, isReadOnly(method, req)) {
-			return err
+// retryUnary returns an interceptor that sends a unary call and retries it when a retry cannot apply anything twice.
+func (c *Client) retryUnary(through *balance.Endpoints) grpc.UnaryClientInterceptor {
+	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		t, readOnly := c.newRetrier(ctx, method), isReadOnly(method, req)
+		for {
+			var err error
+			if readOnly && through.CanMove() {
+				err = invokeMovable(ctx, method, req, reply, cc, invoke, opts...)
+			} else {
+				err = invoke(ctx, method, req, reply, cc, opts...)
+			}
+			if err == nil {
+				return nil
+			}
+			c.lg.Warn("retrying of unary invoker failed",
+				zap.String("target", cc.Target()), zap.String("method", method), zap.Uint("attempt", t.attempt), zap.Error(err))
+			if !t.shouldRetry(err, readOnly) {
+				return err
+			}
 		}
 	}
 }
@@ -170,7 +179,8 @@ func isReadOnly(method string, req any) bool {
 		pb.Auth_UserGet_FullMethodName,
 		pb.Auth_UserList_FullMethodName,
 		pb.Auth_RoleGet_FullMethodName,
-		pb.Auth_RoleList_FullMethodName:
+		pb.Auth_RoleList_FullMethodName,
+		healthpb.Health_Check_FullMethodName:
 		return true
 	}
 	switch r := req.(type) {

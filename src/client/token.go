@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -11,10 +12,14 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/api/version"
+	"quoin.dev/client/internal/balance"
 )
 
 // apiVersion is the major and minor API version. Members label their request counts with it.
 var apiVersion = version.API[:strings.LastIndexByte(version.API, '.')]
+
+// withoutToken is the metadata of an anonymous request. It is never changed.
+var withoutToken = map[string]string{rpctypes.MetadataClientAPIVersionKey: apiVersion}
 
 // rpcCredentials holds the metadata sent with every request: the API version and, with auth, a token. It implements
 // credentials.PerRPCCredentials.
@@ -30,7 +35,7 @@ func newRPCCredentials(token string) *rpcCredentials {
 }
 
 func (a *rpcCredentials) set(token string) {
-	md := map[string]string{rpctypes.MetadataClientAPIVersionKey: apiVersion}
+	md := maps.Clone(withoutToken)
 	if token != "" {
 		md[rpctypes.TokenFieldNameGRPC] = token
 	}
@@ -40,8 +45,12 @@ func (a *rpcCredentials) set(token string) {
 func (a *rpcCredentials) token() string { return (*a.current.Load())[rpctypes.TokenFieldNameGRPC] }
 
 // GetRequestMetadata implements credentials.PerRPCCredentials. gRPC only reads the map, and it is never changed.
-func (a *rpcCredentials) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return *a.current.Load(), nil
+func (a *rpcCredentials) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+	md := *a.current.Load()
+	if len(md) > len(withoutToken) && balance.IsProbe(ctx) {
+		return withoutToken, nil
+	}
+	return md, nil
 }
 
 // RequireTransportSecurity implements credentials.PerRPCCredentials. As in etcd, the token is also sent over connections without

@@ -36,15 +36,15 @@ type Watcher interface {
 	// once, in revision order. It starts at the revision given by WithRev, or else at the first change after the member creates
 	// the watch. Watch returns once the watch is created, so the watch sees any later put.
 	//
-	// If the connection breaks, the watch resumes on another member after the last delivered revision. It waits while no member
-	// is reachable; Client.Unreachable and the log give the reason.
+	// If the connection breaks, or the member is paused or partitioned, the watch resumes on another member after the last delivered
+	// revision. It waits while no member is reachable; Client.Unreachable and the log give the reason.
 	//
 	// It ends in one of these ways, each of which closes the channel:
 	//   - The context is done. Nothing more is sent. The caller must cancel it, or the watch lives as long as the client.
 	//   - The revision to start or resume at is compacted, or the member rejects the watch. The last response
 	//     says why: Canceled is set and Err returns the reason.
 	//   - The member has no leader and the context comes from WithRequireLeader: the last response has rpctypes.ErrNoLeader.
-	//     Without WithRequireLeader, a watch on a partitioned member stays silent.
+	//     Without WithRequireLeader, the watch stays silent while no endpoint has a quorum.
 	//   - Close, which leaves a last response with context.Canceled if there is room for it.
 	//
 	// Watches whose contexts carry the same outgoing metadata share one stream. A slow reader does not delay the others. The

@@ -14,8 +14,9 @@ const (
 
 // Texts that etcd does not have; see api/rpctypes.
 const (
-	RepairingText = rpctypes.RepairingText
-	UserAgent     = rpctypes.UserAgent
+	RepairingText       = rpctypes.RepairingText
+	UserAgent           = rpctypes.UserAgent
+	QuorumHealthService = rpctypes.QuorumHealthService
 )
 
 type (

@@ -1,12 +1,16 @@
 // Package balance spreads the requests of a client over the healthy members among its endpoints.
 //
-// A connected member has one of three ranks, best first: healthy; healthy, but a request to it failed recently; not serving
-// according to grpc.health.v1. Requests go round robin over the best non-empty rank. So the client avoids a failing member
-// immediately, but still uses it if there is no other: an operator must be able to query an unhealthy member.
+// A connected member has one of four ranks, best first: fresh, which means that it has just answered a probe; healthy; not serving
+// according to grpc.health.v1; abandoned, because it alone does not answer (detector.go). Requests go round robin over the best
+// non-empty rank, and skip members whose requests failed recently (failures.go). So the client avoids a failing member, but still uses
+// it if there is no other: an operator must be able to query an unhealthy member.
 package balance
 
 import (
 	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/balancer"
@@ -27,49 +31,79 @@ type builder struct{}
 func (builder) Name() string { return Name }
 
 func (builder) Build(cc balancer.ClientConn, _ balancer.BuildOptions) balancer.Balancer {
-	return &memberBalancer{cc: cc, members: map[endpoint.Endpoint]*member{}}
+	return &memberBalancer{cc: cc, owner: NewEndpoints(nil), members: map[endpoint.Endpoint]*member{}}
 }
 
-// memberBalancer is the state of one client connection. gRPC calls its methods and listeners one at a time.
+// memberBalancer is the state of one client connection. gRPC, the monitor's timer and its probes change it, all through update.
 type memberBalancer struct {
-	cc      balancer.ClientConn
+	cc balancer.ClientConn
+
+	mu      sync.Mutex          // guards the fields below; Pick never takes it
 	owner   *Endpoints          // receives the list of unreachable members
 	order   []endpoint.Endpoint // keys of members, as the resolver lists them
 	members map[endpoint.Endpoint]*member
 	removed []*member // removed members whose streams have not been notified yet
+	picker  *picker   // the current one; nil while no member is connected
+	monitor monitor
+	closed  bool
 }
 
-// member is one endpoint. All fields except failures belong to the goroutine that gRPC calls the balancer from.
+// member is one endpoint.
 type member struct {
-	conn     balancer.SubConn
+	// Pickers use these fields, which are constant or synchronize themselves.
+	conn          balancer.SubConn
+	info          memberInfo
+	failures      failureTracker
+	done          func(balancer.DoneInfo) // failures.done, allocated once rather than per request
+	calls         callSet
+	receivedBytes atomic.Uint64
+
+	// memberBalancer.mu guards these.
 	state    connectivity.State // stays TransientFailure through reconnects, until Ready
 	since    time.Time          // when it was added or last left Ready
+	dialed   time.Time          // when the last attempt to connect began
 	failure  error              // of the last attempt to connect
-	healthy  bool
-	failures failureTracker
-	info     memberInfo
+	link     *link              // nil unless state is Ready
+	reported bool               // the last value passed to Endpoints.Unresponsive
 }
 
 var errNoEndpoints = errors.New("no endpoints are configured")
 
+// update changes the state and publishes the result.
+func (b *memberBalancer) update(change func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.closed {
+		change()
+		b.publish()
+	}
+}
+
 // UpdateClientConnState implements balancer.Balancer.
-func (b *memberBalancer) UpdateClientConnState(s balancer.ClientConnState) error {
-	b.owner, _ = s.ResolverState.Attributes.Value(ownerKey{}).(*Endpoints)
+func (b *memberBalancer) UpdateClientConnState(s balancer.ClientConnState) (err error) {
+	b.update(func() { err = b.setEndpoints(s.ResolverState) })
+	return err
+}
+
+func (b *memberBalancer) setEndpoints(s resolver.State) error {
+	if owner, ok := s.Attributes.Value(ownerKey{}).(*Endpoints); ok {
+		b.owner = owner
+	}
 	listed := map[endpoint.Endpoint]bool{}
 	b.order = b.order[:0]
-	for _, e := range s.ResolverState.Endpoints {
+	for _, e := range s.Endpoints {
 		for _, a := range e.Addresses {
 			key, _ := a.Attributes.Value(endpointKey{}).(endpoint.Endpoint)
 			if listed[key] {
 				continue
 			}
-			listed[key] = true
-			b.order = append(b.order, key)
 			if _, ok := b.members[key]; !ok {
 				if err := b.add(key, a); err != nil {
 					return err
 				}
 			}
+			listed[key] = true
+			b.order = append(b.order, key)
 		}
 	}
 	for key := range b.members {
@@ -77,48 +111,55 @@ func (b *memberBalancer) UpdateClientConnState(s balancer.ClientConnState) error
 			b.remove(key)
 		}
 	}
-	b.publish()
 	return nil
 }
 
 func (b *memberBalancer) add(key endpoint.Endpoint, a resolver.Address) error {
-	m := &member{state: connectivity.Connecting, since: time.Now(), info: memberInfo{key, make(chan struct{})}}
+	now := time.Now()
+	m := &member{state: connectivity.Connecting, since: now, dialed: now, info: memberInfo{key, make(chan struct{})}}
+	m.failures.now, m.done = time.Now, m.failures.done
+	a.Attributes = a.Attributes.WithValue(receivedKey{}, &m.receivedBytes)
 	//lint:ignore SA1019 the notice is about more than one address per connection; there is no other way to make one
 	conn, err := b.cc.NewSubConn([]resolver.Address{a}, balancer.NewSubConnOptions{
-		StateListener: func(s balancer.SubConnState) { b.connectivityChanged(m, s) },
+		StateListener: func(s balancer.SubConnState) { b.update(func() { b.connectivityChanged(m, s) }) },
 	})
 	if err != nil {
 		return err
 	}
 	m.conn = conn
-	m.failures.now = time.Now
 	b.members[key] = m
 	conn.Connect()
 	return nil
 }
 
 func (b *memberBalancer) remove(key endpoint.Endpoint) {
-	b.members[key].conn.Shutdown()
-	b.removed = append(b.removed, b.members[key])
+	m := b.members[key]
+	m.closeLink()
+	m.conn.Shutdown()
+	b.removed = append(b.removed, m)
 	delete(b.members, key)
 }
 
 func (b *memberBalancer) connectivityChanged(m *member, s balancer.SubConnState) {
+	if b.members[m.info.endpoint] != m || s.ConnectivityState == connectivity.Shutdown {
+		return
+	}
+	m.closeLink()
 	if m.state == connectivity.Ready && s.ConnectivityState != connectivity.Ready {
 		m.since, m.failure = time.Now(), nil
 	}
 	switch s.ConnectivityState {
-	case connectivity.Shutdown:
-		return
 	case connectivity.Idle:
 		// The connection closed or a backoff expired. Reconnect without waiting for a request.
 		m.conn.Connect()
+	case connectivity.Connecting:
+		m.dialed = time.Now()
 	case connectivity.Ready:
 		m.failures.clear()
-		m.healthy = false // until the health check passes; meanwhile it is used only if no member is healthy
+		b.openLink(m) // unhealthy until the health check passes
+		link := m.link
 		m.conn.RegisterHealthListener(func(s balancer.SubConnState) {
-			m.healthy = s.ConnectivityState == connectivity.Ready
-			b.publish()
+			b.update(func() { link.healthy = s.ConnectivityState == connectivity.Ready })
 		})
 	case connectivity.TransientFailure:
 		m.failure = s.ConnectionError
@@ -126,48 +167,53 @@ func (b *memberBalancer) connectivityChanged(m *member, s balancer.SubConnState)
 	if m.state != connectivity.TransientFailure || s.ConnectivityState == connectivity.Ready {
 		m.state = s.ConnectivityState
 	}
-	b.publish()
 }
 
-// publish gives gRPC the aggregate state and a picker over the connected members.
+// publish gives gRPC the aggregate state and a picker.
 func (b *memberBalancer) publish() {
-	var p picker
-	whole, err := connectivity.TransientFailure, errNoEndpoints
+	var connected []*member
 	for _, key := range b.order {
-		m := b.members[key]
-		switch m.state {
-		case connectivity.Ready:
-			whole = connectivity.Ready
-			c := candidate{m.conn, &m.failures, m.failures.done, &m.info}
-			if m.healthy {
-				p.healthy = append(p.healthy, c)
-			} else {
-				p.unhealthy = append(p.unhealthy, c)
-			}
-		case connectivity.TransientFailure:
-			if m.failure != nil {
-				err = m.failure
-			}
-		default:
-			if whole != connectivity.Ready {
-				whole = connectivity.Connecting
-			}
+		if m := b.members[key]; m.link != nil {
+			connected = append(connected, m)
 		}
 	}
-	p.start()
-	b.report(whole == connectivity.Ready)
-	switch whole {
-	case connectivity.Ready:
-		b.cc.UpdateState(balancer.State{ConnectivityState: whole, Picker: &p})
-		for _, m := range b.removed {
-			close(m.info.removed)
-		}
-		b.removed = nil
-	case connectivity.Connecting:
-		b.cc.UpdateState(balancer.State{ConnectivityState: whole, Picker: errPicker{balancer.ErrNoSubConnAvailable}})
-	default:
-		b.cc.UpdateState(balancer.State{ConnectivityState: whole, Picker: errPicker{err}})
+	now := time.Now()
+	hold := b.check(now, connected)
+	b.report(len(connected) > 0)
+	if len(connected) == 0 {
+		b.picker = nil
+		b.cc.UpdateState(b.disconnectedState())
+		return
 	}
+	var members []*member
+	if !hold {
+		members = best(now, connected)
+	}
+	// A new picker also makes gRPC retry the calls that wait: those that are held, and those whose connection was not ready after all.
+	p := newPicker(members, b.noteCall)
+	if b.picker != nil && slices.Equal(members, b.picker.members) {
+		p = b.picker // keep its place in the round
+	}
+	b.picker = p
+	b.cc.UpdateState(balancer.State{ConnectivityState: connectivity.Ready, Picker: p})
+	for _, m := range b.removed {
+		close(m.info.removed)
+	}
+	b.removed = nil
+	b.evacuate(now, connected)
+}
+
+func (b *memberBalancer) disconnectedState() balancer.State {
+	err := errNoEndpoints
+	for _, key := range b.order {
+		switch m := b.members[key]; {
+		case m.state != connectivity.TransientFailure:
+			return balancer.State{ConnectivityState: connectivity.Connecting, Picker: errPicker{balancer.ErrNoSubConnAvailable}}
+		case m.failure != nil:
+			err = m.failure
+		}
+	}
+	return balancer.State{ConnectivityState: connectivity.TransientFailure, Picker: errPicker{err}}
 }
 
 // report gives the owner the unreachable members, or an empty list if any member is connected.
@@ -179,9 +225,7 @@ func (b *memberBalancer) report(connected bool) {
 			failed = append(failed, Attempt{Endpoint: key, Since: m.since, Err: m.failure})
 		}
 	}
-	if b.owner != nil {
-		b.owner.setFailed(failed)
-	}
+	b.owner.setFailed(failed)
 }
 
 // ResolverError implements balancer.Balancer. The list of endpoints is set by the user and cannot fail to resolve.
@@ -192,10 +236,21 @@ func (b *memberBalancer) UpdateSubConnState(balancer.SubConn, balancer.SubConnSt
 
 // ExitIdle implements balancer.Balancer.
 func (b *memberBalancer) ExitIdle() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	for _, m := range b.members {
 		m.conn.Connect()
 	}
 }
 
 // Close implements balancer.Balancer. gRPC shuts the connections down itself.
-func (b *memberBalancer) Close() {}
+func (b *memberBalancer) Close() {
+	defer b.monitor.probes.Wait()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.closed = true
+	b.schedule(time.Time{}, time.Time{})
+	for _, m := range b.members {
+		m.closeLink()
+	}
+}

@@ -31,6 +31,7 @@ func NewCredentials(endpoints *Endpoints, settings func() *tls.Config) Credentia
 // set: the config's ServerName, the authority from grpc.WithAuthority, the endpoint's host.
 func (c Credentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	e, _ := credentials.ClientHandshakeInfoFromContext(ctx).Attributes.Value(endpointKey{}).(endpoint.Endpoint)
+	conn = countReceived(ctx, conn)
 	if e.Security != endpoint.TLS {
 		return c.plain.ClientHandshake(ctx, authority, conn)
 	}

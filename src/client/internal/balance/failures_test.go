@@ -51,12 +51,13 @@ type conn struct {
 
 func TestPickerAvoidsTrouble(t *testing.T) {
 	now := time.Now()
-	troubles := make([]failureTracker, 3)
-	var p picker
-	for i := range troubles {
-		troubles[i].now = func() time.Time { return now }
-		p.healthy = append(p.healthy, candidate{conn: conn{number: i}, failures: &troubles[i], info: &memberInfo{}})
+	var troubles []*failureTracker
+	p := newPicker(nil, func() {})
+	for i := range 3 {
+		m := &member{conn: conn{number: i}, failures: failureTracker{now: func() time.Time { return now }}}
+		p.members, troubles = append(p.members, m), append(troubles, &m.failures)
 	}
+	p.next.Store(0)
 	picked := func() (n [3]int) {
 		for range 30 {
 			r, err := p.Pick(balancer.PickInfo{Ctx: t.Context()})
@@ -79,7 +80,7 @@ func TestPickerAvoidsTrouble(t *testing.T) {
 	if n := picked(); n != [3]int{10, 10, 10} {
 		t.Errorf("with all in trouble: %v", n)
 	}
-	if _, err := (&picker{}).Pick(balancer.PickInfo{}); err != balancer.ErrNoSubConnAvailable {
+	if _, err := newPicker(nil, func() {}).Pick(balancer.PickInfo{}); err != balancer.ErrNoSubConnAvailable {
 		t.Errorf("with nothing to pick: %v", err)
 	}
 }

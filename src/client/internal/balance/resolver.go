@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/attributes"
 	"google.golang.org/grpc/resolver"
@@ -23,6 +25,13 @@ type Endpoints struct {
 	// Outage, if set, is called with true when connecting to each endpoint has failed while none was connected, and with
 	// false when one is connected again. It must be set before the connection is made.
 	Outage func(began bool)
+	// Unresponsive, if set, is called with true when a member is abandoned, and with false when it answers again. NoProbes disables
+	// that detection. Both must be set before the connection is made.
+	Unresponsive func(member endpoint.Endpoint, began bool)
+	NoProbes     bool
+
+	created time.Time
+	several atomic.Bool // len(list) > 1
 
 	mu     sync.Mutex // guards the fields below; UpdateState is called without it
 	list   []endpoint.Endpoint
@@ -32,7 +41,14 @@ type Endpoints struct {
 }
 
 // NewEndpoints returns a resolver that starts with the list.
-func NewEndpoints(list []endpoint.Endpoint) *Endpoints { return &Endpoints{list: list} }
+func NewEndpoints(list []endpoint.Endpoint) *Endpoints {
+	e := &Endpoints{created: time.Now()}
+	e.Set(list)
+	return e
+}
+
+// CanMove reports whether a call could be moved to another member. It takes no lock.
+func (e *Endpoints) CanMove() bool { return !e.NoProbes && e.several.Load() }
 
 // Target is what to give grpc.NewClient together with grpc.WithResolvers; it names the endpoints for log lines.
 func (e *Endpoints) Target() string {
@@ -55,6 +71,7 @@ func (e *Endpoints) anyTLS() bool {
 func (e *Endpoints) Set(list []endpoint.Endpoint) {
 	e.mu.Lock()
 	e.list = list
+	e.several.Store(len(list) > 1)
 	e.mu.Unlock()
 	e.publish()
 }
