@@ -91,7 +91,7 @@ type Backend struct {
 
 	damage          atomic.Pointer[damage.Error] // the first that was found
 	size, sizeInUse atomic.Int64
-	sizeAhead       atomic.Int64  // the value of SizeAhead; written under mu
+	inUseAhead      atomic.Int64  // the value of SizeInUseAhead; written under mu
 	swaps           atomic.Uint64 // odd while the flusher replaces the file
 
 	// mu guards everything below. It is held for table operations only, never across I/O. It is the innermost lock
@@ -232,11 +232,14 @@ func (b *Backend) SizeInUse() int64 { return b.sizeInUse.Load() }
 
 // SizeAhead estimates what Size will be once all pending changes are flushed. They use free pages first, then grow the file.
 // Quota checks use it because the file lags behind.
-func (b *Backend) SizeAhead() int64 { return b.sizeAhead.Load() }
+func (b *Backend) SizeAhead() int64 { return max(b.size.Load(), b.inUseAhead.Load()) }
 
-// updateSizeAhead brings SizeAhead up to date. The caller holds mu.
+// SizeInUseAhead is SizeAhead without free pages.
+func (b *Backend) SizeInUseAhead() int64 { return b.inUseAhead.Load() }
+
+// updateSizeAhead brings SizeInUseAhead up to date. The caller holds mu.
 func (b *Backend) updateSizeAhead() {
-	b.sizeAhead.Store(max(b.size.Load(), b.sizeInUse.Load()+b.active.bytes+b.flushingBytes))
+	b.inUseAhead.Store(b.sizeInUse.Load() + b.active.bytes + b.flushingBytes)
 }
 
 // closeWait and abandonWait limit how long Close and Abandon wait for a View that is still open.

@@ -12,12 +12,36 @@ type Usage struct {
 
 // A UsageCursor is the position of a walk over all revisions. The zero value starts at the first key.
 type UsageCursor struct {
+	// Rows, if not nil, is shown every revision of the walk.
+	Rows RowVisitor
+
 	from []byte // the next key to start
 
 	// A key can have millions of revisions, so the walk may pause within its history.
 	open    Usage
 	next    uint32 // the oldRev to continue with, or 0
 	nextRev Rev    // its revision, which shows whether compaction has freed it since
+	newer   int64  // the revision that has superseded it
+}
+
+// A RowVisitor is shown single revisions.
+type RowVisitor interface {
+	// VisitRow gets the size of a row, which is 0 for a tombstone, and the lowest revision at which a compaction drops the row.
+	// That is 0 for the current version of a key.
+	VisitRow(key []byte, rowBytes, droppedAt int64)
+}
+
+// visit passes a revision of the open key to Rows. Revisions come newest first.
+func (c *UsageCursor) visit(main, rowBytes int64, tombstone bool) {
+	if c.Rows == nil {
+		return
+	}
+	droppedAt := c.newer
+	if tombstone {
+		droppedAt = main + 1
+	}
+	c.Rows.VisitRow(c.open.Key, rowBytes, droppedAt)
+	c.newer = main
 }
 
 // Usage continues a walk over all keys, including deleted ones, and calls fn for each in ascending order. It visits at most max
@@ -45,6 +69,8 @@ func (x *Index) Usage(c *UsageCursor, max int, fn func(Usage)) (done bool) {
 			if r.tombstone() {
 				c.open.Tombstones++
 			}
+			c.newer = 0
+			c.visit(r.modMain(), c.open.LiveBytes, r.tombstone())
 			if max = x.addHistory(c, max-1); c.next != 0 {
 				c.from = append(r.key(), 0) // copies the key, which has no spare capacity
 				return false
@@ -70,6 +96,7 @@ func (x *Index) addHistory(c *UsageCursor, max int) (left int) {
 		if p.generation == generationNone {
 			c.open.Tombstones++
 		}
+		c.visit(p.main, int64(p.size.bytes()), p.generation == generationNone)
 		c.next = p.next
 	}
 	return max
