@@ -151,12 +151,24 @@ func (n *Node) notifyTaken(proposals []Proposal) {
 }
 
 func entriesOf(proposals []Proposal) []*raftpb.Entry {
-	entries := make([]*raftpb.Entry, len(proposals))
-	for i, p := range proposals {
-		entries[i] = &raftpb.Entry{Data: p.Data}
+	entries := make([]*raftpb.Entry, 0, len(proposals))
+	for _, p := range proposals {
+		e := &raftpb.Entry{Data: p.Data}
 		if p.Type != raftpb.EntryNormal {
-			entries[i].Type = p.Type.Enum()
+			e.Type = p.Type.Enum()
 		}
+		if p.Frame == nil {
+			entries = append(entries, e)
+			continue
+		}
+		entries = appendNormal(append(appendNormal(entries, p.Frame.Before), e), p.Frame.After)
+	}
+	return entries
+}
+
+func appendNormal(entries []*raftpb.Entry, data [][]byte) []*raftpb.Entry {
+	for _, d := range data {
+		entries = append(entries, &raftpb.Entry{Data: d})
 	}
 	return entries
 }

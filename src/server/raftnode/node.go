@@ -238,7 +238,14 @@ type Proposal struct {
 	Urgent bool
 	// If Term is not 0, the node proposes the entry only as the leader of that term, and silently drops it otherwise.
 	Term uint64
+	// Frame, if not nil, holds small entries that are proposed together with this one.
+	Frame *Frame
 }
+
+// A Frame is the normal entries that surround a proposal. They are stepped in one message with it, so as a rule nothing comes
+// between them in the log. That is not guaranteed: a leader that has to hold forwarded entries may split them, and after a leader
+// change only a prefix may be committed.
+type Frame struct{ Before, After [][]byte }
 
 // Owner is the caller that waits for a proposal.
 type Owner interface {
