@@ -7,6 +7,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/space"
 	"quoin.dev/server/internal/stats"
 	"quoin.dev/server/membership"
 	"quoin.dev/server/raftnode"
@@ -49,9 +50,13 @@ type Figures struct {
 	Installing                    bool // a received snapshot
 	DBQuota                       int64
 	LogBytes, LogFileBytes        int64 // of the raft log in memory, and in temporary files for slow followers
+	Space                         SpaceFigures
 	// State is nil while a received snapshot replaces it, and once the member has stopped.
 	State *StateFigures
 }
+
+// SpaceFigures holds what the member does to stay below its quota.
+type SpaceFigures = space.Figures
 
 // StateFigures holds the gauges of the applied state.
 type StateFigures struct {
@@ -86,6 +91,7 @@ func (m *Member) Figures(ctx context.Context) Figures {
 		DBQuota:          m.cfg.Storage.Quota(),
 		LogBytes:         m.snapshots.LogBytes() + m.node.BacklogBytes(),
 		LogFileBytes:     m.log.FileBytes(),
+		Space:            m.space.Figures(),
 	}
 	f.InFlight, f.InFlightBytes = m.proposer.InFlight()
 	if f.Leader == m.id {

@@ -26,7 +26,7 @@ func (m *Member) OpenDatabase() (*Database, error) {
 // often call it with a short deadline. Errors: ErrDefragmenting, ErrStopped, and those of ctx and of the disk.
 func (m *Member) Defragment(ctx context.Context) error {
 	done := make(chan error, 1)
-	go func() { done <- m.store.Defragment() }() // closing the database ends it
+	go func() { done <- m.space.Defragment() }()
 	select {
 	case err := <-done:
 		return err
@@ -42,7 +42,4 @@ func (m *Member) Hash() (hash uint32, revision int64, err error) { return m.stor
 func (m *Member) HashKV(revision int64) (mvcc.HashKV, error) { return m.store.HashKV(revision) }
 
 // Alarms lists the active alarms.
-func (m *Member) Alarms() []*pb.AlarmMember {
-	state, _ := m.store.Current()
-	return state.Alarms.List(pb.AlarmType_NONE)
-}
+func (m *Member) Alarms() []*pb.AlarmMember { return m.store.Alarms(pb.AlarmType_NONE) }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -40,6 +41,7 @@ import (
 	"quoin.dev/server/internal/reconfig"
 	"quoin.dev/server/internal/repair"
 	"quoin.dev/server/internal/snapshotter"
+	"quoin.dev/server/internal/space"
 	"quoin.dev/server/internal/stats"
 	"quoin.dev/server/internal/stopper"
 	"quoin.dev/server/internal/store"
@@ -75,6 +77,8 @@ type Options struct {
 	// Context cancels a start that waits for peers or downloads a database to repair damage. It has no effect once Start has
 	// returned. nil never cancels.
 	Context context.Context
+
+	spaceInterval time.Duration // lets tests shorten space.Options.Interval
 }
 
 // Member is a running member.
@@ -125,6 +129,7 @@ type Member struct {
 	leases   *leasekeeper.Keeper
 	reconfig *reconfig.Changer
 	versions *clusterversion.Manager
+	space    *space.Manager
 
 	// Health checks.
 	health       *health.State
@@ -205,7 +210,8 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.reconfig.AutoPromote,
 		m.leases.Run,
 		m.monitor.Run,
-		func() { m.quota.Run(m.stopper, m.logger, raiseNoSpace) },
+		func() { m.quota.Run(m.logger, raiseNoSpace) },
+		m.space.Run,
 		m.runCompactor,
 		func() { m.confirm(ctx) },
 		func() { m.checker.Run(ctx) },

@@ -3,7 +3,6 @@ package member
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 
 	"quoin.dev/server/auth"
 	authtoken "quoin.dev/server/auth/token"
-	"quoin.dev/server/compactor"
 	"quoin.dev/server/internal/access"
 	"quoin.dev/server/internal/applied"
 	"quoin.dev/server/internal/applier"
@@ -25,7 +23,6 @@ import (
 	"quoin.dev/server/internal/leasekeeper"
 	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/internal/proposal"
-	"quoin.dev/server/internal/quota"
 	"quoin.dev/server/internal/raftlog"
 	"quoin.dev/server/internal/readindex"
 	"quoin.dev/server/internal/reconfig"
@@ -35,7 +32,6 @@ import (
 	"quoin.dev/server/lease"
 	"quoin.dev/server/peer"
 	"quoin.dev/server/watch"
-	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/wal"
 )
 
@@ -69,6 +65,7 @@ func (m *Member) wire(o Options) error {
 	m.wireFence()
 	m.wireServices()
 	m.wireChecks()
+	m.wireSpace(o)
 	m.donor = m.newRepairServer()
 	return nil
 }
@@ -140,10 +137,11 @@ func (m *Member) wireRequests() {
 	m.reads = readindex.New(readindex.Deps{
 		Node: m.node, NextID: ids.Next, Applied: m.store.Applied, Meter: m.meter, LeaderChanged: m.tracker.Subscribe(),
 	})
-	m.quota = quota.New(m.cfg.Storage.Quota(), m.store.SizeAhead)
+	m.quota = m.newQuota()
 	m.proposer = proposal.New(proposal.Deps{
 		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Meter: m.meter, Node: m.node, IDs: ids, Applied: m.store.Applied,
-		Reads: m.reads, Health: m.health, CheckQuota: m.quota.Check, TimeoutError: m.leadership.TimeoutError,
+		Reads: m.reads, Health: m.health, TimeoutError: m.leadership.TimeoutError, CheckQuota: m.quota.Check, AwaitSpace: m.quota.Await,
+		SpaceAlarms: func() []*pb.AlarmMember { return m.store.Alarms(pb.AlarmType_NOSPACE) },
 	})
 }
 
@@ -186,28 +184,5 @@ func (m *Member) wireServices() {
 		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Node: m.node, Topology: m.topology,
 		Reads: m.reads, Proposer: m.proposer, Peers: m.peers, LeaderChanged: m.tracker.Subscribe(),
 		RemoveStale: func(ctx context.Context) error { return m.reconfig.RemoveStale(ctx, m.store.StaleMembers()) },
-	}
-}
-
-// runCompactor implements --auto-compaction-retention.
-func (m *Member) runCompactor() {
-	ctx := m.stopper.Context()
-	s := compactor.Store{
-		Leads:    func() bool { return m.node.Leader() == m.id },
-		Revision: m.Revision,
-		Compact: func(ctx context.Context, revision int64) error {
-			_, err := m.Propose(ctx, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}})
-			if errors.Is(err, mvcc.ErrCompacted) {
-				return nil // a client has compacted further
-			}
-			return err
-		},
-		Logger: m.logger,
-	}
-	switch c := m.cfg.Compaction; {
-	case c.Period > 0:
-		compactor.Periodic(ctx, s, c.Period)
-	case c.Revisions > 0:
-		compactor.Revisions(ctx, s, c.Revisions)
 	}
 }

@@ -58,7 +58,7 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 		State:       m.store.DigestAt,
 		AskState:    m.peerState,
 		ReadIndex:   m.reads.Wait,
-		Leads:       func() bool { return m.node.Leader() == m.id },
+		Leads:       m.leads,
 		Differs:     func() { m.health.SetCorrupt(true) },
 		Undecided:   m.setUndecided,
 		Alarm: func(ctx context.Context, member uint64) error {
@@ -133,8 +133,8 @@ func (m *Member) raise(ctx context.Context, member uint64, alarm pb.AlarmType) e
 
 // nextStep tells the operator what to do about an alarm.
 var nextStep = map[pb.AlarmType]string{
-	pb.AlarmType_NOSPACE: "compact, defragment every member, then run `quoinctl alarm disarm`; " +
-		"or raise --quota-backend-bytes on every member before you disarm",
+	pb.AlarmType_NOSPACE: "run `quoinctl reclaim`, delete keys, or raise --quota-backend-bytes on every member; " +
+		"the alarm clears itself once there is free space",
 	pb.AlarmType_CORRUPT: "stop the member, move its data directory aside and restart it, so that it copies the data from the leader. " +
 		"With etcd members or --auto-rejoin=false, remove the member and add it again before the restart. Then run `quoinctl alarm disarm`",
 }

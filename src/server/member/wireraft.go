@@ -95,6 +95,7 @@ func (m *Member) PeerHandler() http.Handler {
 		Lineage: m.fence, Process: m.fence.Process(),
 		Cluster: m.store.Cluster, Versions: m.Versions, HashKV: m.store.HashKV, Downgrading: m.versions.Downgrading,
 		State: m.stateAt, Promote: m.reconfig.PromoteLocal, Renew: m.leases.RenewLocal, TimeToLive: m.leases.TimeToLiveLocal,
+		Space: m.space.Report, AuthorizePromotion: m.authorizePromotion,
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", server.Handler())

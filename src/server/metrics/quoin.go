@@ -47,6 +47,12 @@ var (
 			"(--max-request-bytes is exceeded), no_space (the quota is exceeded) or corrupt (this member's data is inconsistent with "+
 			"its peers).", "reason")
 
+	spaceWaiting = quoinFamilies.gauge("quoin_space_waiting_writes",
+		"Number of write requests that wait because the database is at its quota and space is being reclaimed.")
+	spaceActions = quoinFamilies.counter("quoin_space_actions_total",
+		"Total number of automatic actions to stay below the quota. The label action is compaction (in quota mode), defrag, "+
+			"failed_defrag or disarm (of a NOSPACE alarm).", "action")
+
 	auditLines = quoinFamilies.counter("quoin_audit_lines_total",
 		"Total number of lines written to the audit log.")
 	auditLost = quoinFamilies.counter("quoin_audit_lost_lines_total",
@@ -100,6 +106,11 @@ func (o emitter) quoin(f *member.Figures, m *member.Meter) {
 	o.put(inFlight, float64(f.InFlight))
 	o.put(inFlightBytes, float64(f.InFlightBytes))
 	m.Refused.Each(func(reason string, n uint64) { o.count(refused, n, reason) })
+	o.put(spaceWaiting, float64(f.Space.WaitingWrites))
+	o.count(spaceActions, f.Space.Compactions, "compaction")
+	o.count(spaceActions, f.Space.Defragmentations, "defrag")
+	o.count(spaceActions, f.Space.FailedDefragmentations, "failed_defrag")
+	o.count(spaceActions, f.Space.Disarms, "disarm")
 	o.put(watchBytes, float64(f.Watches.WaitingBytes))
 	o.put(watchInbox, float64(f.Watches.InboxBytes))
 	if f.Lags != nil {

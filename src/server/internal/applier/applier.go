@@ -189,7 +189,6 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 	if r.ClusterVersionSet != nil && !a.admitVersion(r.ClusterVersionSet.Ver) {
 		return
 	}
-	fits := a.Quota.Fits(r, a.backend.SizeAhead())
 	var result apply.Result
 	if w != nil && w.DefersReads() {
 		result = a.state.ApplyDeferring(r, e.GetIndex())
@@ -207,8 +206,8 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 	if r.Alarm != nil {
 		a.followAlarm(r.Alarm)
 	}
-	if !fits && result.Err == nil {
-		a.Quota.Exceeded() // every member must apply the entry; the alarm stops later ones
+	if result.Err == nil {
+		a.Quota.Applied(r, a.backend)
 	}
 	begun := a.began
 	a.observe(e, stats.KindOf(r), result.Err)

@@ -43,6 +43,10 @@ type Server struct {
 	State func(ctx context.Context, index uint64) (corrupt.State, error)
 	// Downgrading reports linearizably whether a downgrade is enabled.
 	Downgrading func(context.Context) (bool, error)
+	// Space returns the state of this member's database file.
+	Space func() SpaceReport
+	// AuthorizePromotion checks the credentials of a forwarded promotion: a token, or else the user of a client certificate. nil allows all.
+	AuthorizePromotion func(ctx context.Context, token, user string) error
 
 	// These fail unless this member leads. They do not forward.
 	Promote    func(ctx context.Context, id uint64) ([]membership.Member, error)
@@ -64,6 +68,7 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle(http.MethodPost+" "+LineagePath, s.Lineage)
 	mux.HandleFunc(hashPath, s.serveHashKV)
 	mux.HandleFunc(http.MethodGet+" "+statePath, s.serveState)
+	mux.HandleFunc(http.MethodGet+" "+spacePath, s.serveSpace)
 	mux.HandleFunc(promotePath, s.servePromote)
 	mux.HandleFunc("/version", s.ServeVersion)
 	mux.HandleFunc("/downgrade/enabled", s.serveDowngradeEnabled)

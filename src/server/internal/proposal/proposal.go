@@ -1,7 +1,8 @@
 // Package proposal sends requests through the raft log and returns their results.
 //
 // A request is admitted (admission.go), gets an id (ids.go) and waits in a list (waitlist.go) until the applier completes it.
-// outcome.go decides what happens to the requests that are in flight when the leader changes or a snapshot is installed.
+// outcome.go decides what happens to the requests that are in flight when the leader changes or a snapshot is installed. space.go
+// handles those that find the database at its quota.
 package proposal
 
 import (
@@ -59,8 +60,11 @@ type Deps struct {
 	Applied *applied.Index
 	Reads   readindex.Waiter
 	Health  *health.State
-	// CheckQuota rejects a request that does not fit into the database.
+	// CheckQuota returns quota.ErrMustWait for a request that does not fit into the database. AwaitSpace waits until it fits.
 	CheckQuota func(*pb.InternalRaftRequest) error
+	AwaitSpace func(context.Context, *pb.InternalRaftRequest) error
+	// SpaceAlarms lists the active NOSPACE alarms.
+	SpaceAlarms func() []*pb.AlarmMember
 	// TimeoutError explains why a request that arrived at start timed out.
 	TimeoutError func(start time.Time) error
 }
@@ -73,12 +77,13 @@ type Sender interface {
 // Proposer tracks the requests of this member that are in flight.
 type Proposer struct {
 	Deps
-	waits *waitlist
+	waits    *waitlist
+	claiming chan struct{} // capacity 1: full for claimInterval after a claim was framed
 }
 
 // New returns a Proposer. The caller must start Run.
 func New(d Deps) *Proposer {
-	return &Proposer{Deps: d, waits: newWaitlist(d.Config.Raft.ElectionTimeout / 2)}
+	return &Proposer{Deps: d, waits: newWaitlist(d.Config.Raft.ElectionTimeout / 2), claiming: make(chan struct{}, 1)}
 }
 
 // Propose sends an internal request through the log and returns the result of applying it here. It takes ownership of r.
@@ -97,8 +102,19 @@ func DeferReads(ctx context.Context) context.Context {
 // ProposeIn is like Propose, on behalf of a user. Unless term is AnyTerm, the request is appended only while this member leads in
 // that term, and ctx must end with the term.
 func (p *Proposer) ProposeIn(ctx context.Context, term uint64, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
+	result, err := p.attempt(ctx, term, who, r, nil)
+	if err == nil || !lacksSpace(r, err) {
+		return result, err
+	}
+	return p.retryForSpace(ctx, r, err, func(ctx context.Context, frame *raftnode.Frame) (apply.Result, error) {
+		return p.attempt(ctx, term, who, r, frame)
+	})
+}
+
+// attempt proposes a request once. frame may be nil.
+func (p *Proposer) attempt(ctx context.Context, term uint64, who auth.Identity, r *pb.InternalRaftRequest, frame *raftnode.Frame) (apply.Result, error) {
 	defersReads := (r.Txn != nil || r.DeleteRange != nil) && ctx.Value(deferReadsKey{}) != nil
-	request, err := p.begin(term, who, r, defersReads)
+	request, err := p.begin(term, who, r, frame, defersReads)
 	if err != nil {
 		p.countRejected(err)
 		return apply.Result{}, err
@@ -145,16 +161,17 @@ type Pending struct {
 	kind  string // empty for a membership change
 }
 
-// Begin is the first half of ProposeIn: it returns without waiting. On success the caller must call Await.
+// Begin is the first half of ProposeIn: it returns without waiting. On success the caller must call Await. It is for requests
+// that need no space.
 func (p *Proposer) Begin(term uint64, who auth.Identity, r *pb.InternalRaftRequest) (Pending, error) {
-	request, err := p.begin(term, who, r, false)
+	request, err := p.begin(term, who, r, nil, false)
 	if err != nil {
 		p.countRejected(err)
 	}
 	return request, err
 }
 
-func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftRequest, defersReads bool) (Pending, error) {
+func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftRequest, frame *raftnode.Frame, defersReads bool) (Pending, error) {
 	if p.applyLags(urgent(r)) {
 		rareApplyLag.Reach()
 		return Pending{}, errLag
@@ -173,7 +190,7 @@ func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftReque
 	if err != nil {
 		return Pending{}, err
 	}
-	request, err := p.send(id, raftnode.Proposal{Data: data, Term: term, Urgent: urgent(r)}, defersReads)
+	request, err := p.send(id, raftnode.Proposal{Data: data, Term: term, Urgent: urgent(r), Frame: frame}, defersReads)
 	request.kind = stats.KindOf(r)
 	return request, err
 }

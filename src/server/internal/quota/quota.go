@@ -1,9 +1,16 @@
 // Package quota enforces --quota-backend-bytes and raises the NOSPACE alarm.
 //
 // Each member checks its own database against its own quota. Only the alarm, which goes through the log, affects what is applied.
+//
+// A write that does not fit is not rejected at once. It records a Demand and waits. Package space takes the demand, reclaims space
+// if it can, and then either wakes the writes or declares the database full.
 package quota
 
 import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -11,60 +18,209 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/errs"
 	"quoin.dev/server/internal/stopper"
 )
 
-// retryInterval is the pause before a failed alarm is proposed again.
-const retryInterval = time.Second
+const (
+	// retryInterval is the pause before a failed alarm is proposed again.
+	retryInterval = time.Second
+	// maxWaiting bounds the writes that wait for space. The clients' memory budget bounds their size.
+	maxWaiting = 16_384
+)
 
-// Quota is the size limit of one database.
+var (
+	// ErrMustWait means that a request does not fit now. Await decides whether it will.
+	ErrMustWait = errors.New("quota: the request must wait for space")
+	// ErrTooManyWaiting means that a request can neither be admitted nor wait.
+	ErrTooManyWaiting = errors.New("quota: too many requests wait for space")
+)
+
+// Database is the part of backend.Backend that a Quota uses.
+type Database interface {
+	SizeAhead() int64
+	SizeInUseAhead() int64
+}
+
+// Options configure a Quota.
+type Options struct {
+	// LimitBytes bounds the size in use. 0 = no limit.
+	LimitBytes int64
+	// Database returns the current database.
+	Database func() Database
+	// Alarmed reports whether an alarm blocks writes anyway.
+	Alarmed func() bool
+	Stopper *stopper.Stopper
+}
+
+// Demand is what writes have lacked since the last TakeDemand.
+type Demand struct {
+	// Bytes is the cost of the largest write that did not fit. It is 1 if the only such writes were applied already.
+	Bytes int64
+	// Claimed means that a client has announced a compaction while the database was at its limit; see IsCompactionClaim.
+	Claimed bool
+}
+
+// Quota is the size limit of one database. A request fits if
+//
+//	size in use + cost < LimitBytes
+//	file size   + cost < the file limit
 type Quota struct {
-	limitBytes int64
-	size       func() int64
-	exceeded   chan struct{} // capacity 1
+	o              Options
+	fileLimitBytes atomic.Int64
+	waiting        atomic.Int64
+	demanded       chan struct{} // capacity 1
+	exceeded       chan struct{} // capacity 1
+
+	mu     sync.Mutex // guards the fields below; no other lock is taken under it
+	demand Demand
+	round  *round // nil while no write waits
 }
 
-// New returns a quota; a limit of 0 means none. size returns the size of the database, unflushed writes included.
-func New(limitBytes int64, size func() int64) *Quota {
-	return &Quota{limitBytes: limitBytes, size: size, exceeded: make(chan struct{}, 1)}
+// A round is shared by the writes that wait for the same decision.
+type round struct {
+	decided chan struct{}
+	full    bool // set before decided is closed
 }
 
-// Fits reports whether a request fits into a database of the given size.
-func (q *Quota) Fits(r *pb.InternalRaftRequest, size int64) bool {
-	cost := int64(apply.Cost(r))
-	return q.limitBytes == 0 || cost == 0 || size+cost < q.limitBytes
+// New returns a quota whose file limit is LimitBytes.
+func New(o Options) *Quota {
+	q := &Quota{o: o, demanded: make(chan struct{}, 1), exceeded: make(chan struct{}, 1)}
+	q.fileLimitBytes.Store(o.LimitBytes)
+	return q
 }
 
-// Check returns apply.ErrNoSpace and triggers the alarm if a request does not fit.
+// LimitBytes returns the limit of the size in use, or 0 if there is none.
+func (q *Quota) LimitBytes() int64 { return q.o.LimitBytes }
+
+// FileLimitBytes returns the limit of the file size.
+func (q *Quota) FileLimitBytes() int64 { return q.fileLimitBytes.Load() }
+
+// SetFileLimit changes the limit of the file size. A limit above LimitBytes lets writes use the free pages of a file that has
+// reached the quota.
+func (q *Quota) SetFileLimit(bytes int64) { q.fileLimitBytes.Store(bytes) }
+
+// Waiting returns the number of writes that wait for space.
+func (q *Quota) Waiting() int64 { return q.waiting.Load() }
+
+func (q *Quota) fits(db Database, cost int64) bool {
+	return q.o.LimitBytes == 0 || cost == 0 || db.SizeInUseAhead()+cost < q.o.LimitBytes && db.SizeAhead()+cost < q.fileLimitBytes.Load()
+}
+
+// Check returns ErrMustWait if a request does not fit. A compaction claim always passes, because it leads to free space.
 func (q *Quota) Check(r *pb.InternalRaftRequest) error {
-	if q.Fits(r, q.size()) {
+	if q.fits(q.o.Database(), int64(apply.Cost(r))) || IsCompactionClaim(r) {
 		return nil
 	}
-	q.Exceeded()
-	return apply.ErrNoSpace
+	return ErrMustWait
 }
 
-// Exceeded triggers the alarm. It does not block.
-func (q *Quota) Exceeded() {
-	select {
-	case q.exceeded <- struct{}{}:
-	default:
+// Await waits until a request fits. Errors: apply.ErrNoSpace, ErrTooManyWaiting, errs.ErrStopped and that of ctx.
+func (q *Quota) Await(ctx context.Context, r *pb.InternalRaftRequest) error {
+	defer q.waiting.Add(-1)
+	if q.waiting.Add(1) > maxWaiting {
+		return ErrTooManyWaiting
+	}
+	cost := int64(apply.Cost(r))
+	for full := false; !q.fits(q.o.Database(), cost); {
+		if full {
+			return apply.ErrNoSpace
+		}
+		next := q.note(Demand{Bytes: cost})
+		if q.o.Alarmed() {
+			return apply.ErrNoSpace
+		}
+		select {
+		case <-next.decided:
+			full = next.full
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-q.o.Stopper.Done():
+			return errs.ErrStopped
+		}
+	}
+	return nil
+}
+
+// Applied is called after a request was applied to db. Every member must apply an entry whether it fits or not, so the only
+// consequence is a demand. It does not block.
+func (q *Quota) Applied(r *pb.InternalRaftRequest, db Database) {
+	if r.Put == nil && r.Txn == nil && r.LeaseGrant == nil {
+		return
+	}
+	claim := IsCompactionClaim(r)
+	if !q.fits(db, 1) && apply.Cost(r) > 0 {
+		q.note(Demand{Bytes: 1, Claimed: claim})
+	} else if claim && q.waiting.Load() > 0 {
+		q.note(Demand{Claimed: true})
 	}
 }
 
-// Run calls raise whenever the quota was exceeded, and retries until that succeeds. It returns when the member stops.
-func (q *Quota) Run(stop *stopper.Stopper, logger *zap.Logger, raise func() error) {
+// note adds to the demand, and returns the round that will decide about it.
+func (q *Quota) note(d Demand) *round {
+	q.mu.Lock()
+	q.demand = Demand{Bytes: max(q.demand.Bytes, d.Bytes), Claimed: q.demand.Claimed || d.Claimed}
+	if q.round == nil {
+		q.round = &round{decided: make(chan struct{})}
+	}
+	next := q.round
+	q.mu.Unlock()
+	signal(q.demanded)
+	return next
+}
+
+// Demanded receives a value when there is new demand.
+func (q *Quota) Demanded() <-chan struct{} { return q.demanded }
+
+// TakeDemand returns the demand and resets it. The caller must call Wake or Full in the end.
+func (q *Quota) TakeDemand() Demand {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	d := q.demand
+	q.demand = Demand{}
+	return d
+}
+
+// Wake makes the waiting writes check again. Those that still do not fit renew their demand.
+func (q *Quota) Wake() { q.decide(false) }
+
+// Full rejects the waiting writes that do not fit, and triggers the alarm.
+func (q *Quota) Full() {
+	signal(q.exceeded)
+	q.decide(true)
+}
+
+func (q *Quota) decide(full bool) {
+	q.mu.Lock()
+	r := q.round
+	q.round = nil
+	q.mu.Unlock()
+	if r != nil {
+		r.full = full
+		close(r.decided)
+	}
+}
+
+// Run calls raise after each call of Full, and retries until that succeeds. It returns when the member stops.
+func (q *Quota) Run(logger *zap.Logger, raise func() error) {
 	for {
 		select {
-		case <-stop.Done():
+		case <-q.o.Stopper.Done():
 			return
 		case <-q.exceeded:
 		}
 		for err := raise(); err != nil; err = raise() {
 			logger.Warn("failed to raise the NOSPACE alarm; retrying", zap.Error(err))
-			if !stop.Sleep(retryInterval) {
+			if !q.o.Stopper.Sleep(retryInterval) {
 				return
 			}
 		}
+	}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }

@@ -18,15 +18,15 @@ var ErrReplaced = errors.New("defragmentation was interrupted because a snapshot
 	"check the database size and retry if needed")
 
 // Defragment returns free pages to the file system while the member serves. Errors: backend.ErrDefragmenting, errs.ErrStopped
-// and those of the disk.
-func (s *Store) Defragment() error {
+// and those of ctx and of the disk.
+func (s *Store) Defragment(ctx context.Context) error {
 	started := false
 	return s.WithBackend(func(b *backend.Backend) error {
 		if started {
 			return ErrReplaced
 		}
 		started = true
-		_, _, err := b.Defragment(context.Background())
+		_, _, err := b.Defragment(ctx)
 		return err
 	})
 }

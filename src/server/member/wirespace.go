@@ -1,0 +1,82 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/compactor"
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/internal/proposal"
+	"quoin.dev/server/internal/quota"
+	"quoin.dev/server/internal/space"
+	"quoin.dev/storage/mvcc"
+)
+
+func (m *Member) newQuota() *quota.Quota {
+	return quota.New(quota.Options{
+		LimitBytes: m.cfg.Storage.Quota(), Stopper: m.stopper,
+		Database: func() quota.Database {
+			_, b := m.store.Current()
+			return b
+		},
+		Alarmed: func() bool { return len(m.Alarms()) > 0 },
+	})
+}
+
+func (m *Member) wireSpace(o Options) {
+	m.space = space.New(space.Deps{
+		ID: m.id, Logger: m.logger, Stopper: m.stopper, Store: m.store, Quota: m.quota,
+		Leads:   m.leads,
+		Serving: func() bool { return m.node.Leader() != 0 && m.Trusted() == nil && m.NotFounded() == nil },
+		Others:  m.topology.Others, Ask: m.peerSpace, Compact: m.compactAt, Disarm: m.disarmNoSpace,
+	}, space.Options{
+		AutoDefrag: m.cfg.Storage.AutoDefrag, DropHistory: m.cfg.Compaction.Mode == config.CompactionModeQuota, Interval: o.spaceInterval,
+	})
+}
+
+func (m *Member) leads() bool { return m.node.Leader() == m.id }
+
+// peerSpace gets the report of another member. Unlike askPeer it includes members that are rejoining, which have a disk too.
+func (m *Member) peerSpace(ctx context.Context, member uint64) (peerhttp.SpaceReport, error) {
+	failed := fmt.Errorf("member: %x did not report its database size", member)
+	for _, url := range m.topology.PeerURLs(member) {
+		report, err := m.peers.Space(ctx, url, m.clusterID)
+		if err == nil {
+			return report, nil
+		}
+		failed = errors.Join(failed, err)
+	}
+	return peerhttp.SpaceReport{}, failed
+}
+
+// compactAt compacts at a revision, unless a client or another member has compacted further.
+func (m *Member) compactAt(ctx context.Context, revision int64) error {
+	_, err := m.Propose(ctx, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}})
+	if errors.Is(err, mvcc.ErrCompacted) {
+		return nil
+	}
+	return err
+}
+
+// disarmNoSpace clears the NOSPACE alarm of a member, and reports whether it was raised.
+func (m *Member) disarmNoSpace(ctx context.Context, member uint64) (bool, error) {
+	r := &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: member, Alarm: pb.AlarmType_NOSPACE}
+	response, err := proposal.Response[pb.AlarmResponse](m.Propose(ctx, &pb.InternalRaftRequest{Alarm: r}))
+	return len(response.GetAlarms()) > 0, err
+}
+
+// runCompactor implements --auto-compaction-retention.
+func (m *Member) runCompactor() {
+	ctx := m.stopper.Context()
+	s := compactor.Store{Leads: m.leads, Revision: m.Revision, Compact: m.compactAt, Logger: m.logger}
+	switch c := m.cfg.Compaction; {
+	case c.Period > 0:
+		compactor.Periodic(ctx, s, c.Period)
+	case c.Revisions > 0:
+		compactor.Revisions(ctx, s, c.Revisions)
+	}
+}
