@@ -98,10 +98,11 @@ type Budget struct {
 	max  [Uses]int64
 	cpus int
 	// See pace.go.
-	throttled atomic.Bool
-	began     time.Time
-	lastCall  atomic.Int64 // since began; set only while throttled
-	relays    sync.Map     // *Relay by ticket
+	throttled  atomic.Bool
+	smallCalls atomic.Int64 // that began while throttled, and still run
+	began      time.Time
+	lastCall   atomic.Int64 // since began; set only while throttled
+	relays     sync.Map     // *Relay by ticket
 
 	// mu guards what follows, and the accounts of all clients. It is taken after Hold.mu.
 	//
@@ -114,9 +115,9 @@ type Budget struct {
 	waitAt, refuseAt    int64     // levels of total
 	clients             []*Client // those with open calls, or that had some since the last sweep
 	requests, responses queue
-	turns               [2]queue // for calls without and with a reservation
-	lastTurn            int      // index in turns
-	freeTurns           int
+	turns               [2]queue   // for calls without and with a reservation
+	lastTurn            int        // index in turns
+	scans               int        // calls that have a turn
 	short               [Uses]bool // since the last sweep, somebody did not get memory because of this use
 	shortAt             time.Time  // the last sweep that found a shortage
 	sawSmallCalls       bool       // before the last sweep
@@ -130,7 +131,6 @@ func New(o Options) *Budget {
 		o.Logger = zap.NewNop()
 	}
 	b := &Budget{o: o, began: time.Now(), cpus: runtime.GOMAXPROCS(0)}
-	b.freeTurns = max(b.cpus/2, 1)
 	for u := range b.max {
 		b.max[u] = b.percent(uses[u].percent)
 	}

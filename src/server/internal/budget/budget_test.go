@@ -129,7 +129,7 @@ func TestClientsTakeTurns(t *testing.T) {
 
 func TestCallsThatWaitForATurnHoldNoIdleMemory(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
-		b.freeTurns = 1
+		b.cpus = 1
 		done, err := begin(t, b.NewClient(nil), Unary).Turn(t.Context())
 		w.Expect(err).NotTo(HaveOccurred())
 		tried, reserved, order := begin(t, b.NewClient(nil), Unary), begin(t, b.NewClient(nil), Unary), make(chan *testCall, 2)
@@ -177,9 +177,44 @@ func TestLargeWorkIsThrottledOnlyForSmallCallsBehindABacklog(t *testing.T) {
 		}
 		w.Expect(pause(false)).To(BeZero())
 		w.Expect(pause(true)).To(BeNumerically("~", pauseFactor*100*time.Millisecond, maxOwed))
-		w.Expect(work(paceInterval / 2)).To(BeNumerically("<", callTime/2))
+		w.Expect(work(paceInterval / 2)).To(BeNumerically("<=", maxOwed))
+		time.AfterFunc(maxCallTime/2, begin(t, c, Unary).End)
+		w.Expect(work(paceInterval/2)).To(BeNumerically("~", maxCallTime/2, throttlePause), "it stays out of the way of a call")
+		w.Expect(work(paceInterval)).To(BeZero(), "that counts toward its pauses")
+		work(maxCallTime)
+		reserving(t, c, 400*mib)
+		w.Expect(work(paceInterval/2)).To(BeNumerically("<=", maxOwed), "it does not wait for a large call")
+		begin(t, c, Unary)
+		w.Expect(work(paceInterval/2)).To(BeNumerically("~", maxCallTime, maxOwed), "nor for ever")
+	})
+}
+
+func TestScansLeaveCPUsOnlyToSmallCalls(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		b.cpus = 4
+		c, running := b.NewClient(nil), make(chan func(), 20)
+		for range cap(running) {
+			go func() {
+				if done, err := begin(t, b.NewClient(nil), Unary).Turn(t.Context()); err == nil {
+					running <- done
+				}
+			}()
+		}
+		synctest.Wait()
+		// next ends the running scans, and returns the number of those that follow.
+		next := func() int {
+			for range len(running) {
+				(<-running)()
+			}
+			time.Sleep(2 * throttlePause)
+			return len(running)
+		}
+		w.Expect(next()).To(Equal(4))
 		begin(t, c, Unary).End()
-		w.Expect(work(paceInterval/2)).To(BeNumerically("~", callTime, throttlePause), "it stays out of the way of a call")
+		b.sweep(time.Now())
+		w.Expect(next()).To(Equal(2))
+		b.sweep(time.Now())
+		w.Expect(next()).To(Equal(4))
 	})
 }
 
@@ -316,8 +351,8 @@ func TestRandomCalls(t *testing.T) {
 	}
 	workers.Wait()
 	b.sweep(time.Now())
-	if s := b.Stats(); s.UsedBytes != [Uses]int64{} || s.Waiting != 0 || len(b.clients) != 0 || b.freeTurns != New(b.o).freeTurns {
-		t.Errorf("left over: %+v, %d clients, %d free turns", s, len(b.Clients()), b.freeTurns)
+	if s := b.Stats(); s.UsedBytes != [Uses]int64{} || s.Waiting != 0 || len(b.clients) != 0 || b.scans != 0 || b.smallCalls.Load() != 0 {
+		t.Errorf("left over: %+v, %d clients, %d scans", s, len(b.Clients()), b.scans)
 	}
 }
 

@@ -49,6 +49,7 @@ type Hold struct {
 	mu                  sync.Mutex
 	kind                Kind
 	onCredit            bool // see credit.go
+	waitedFor           bool // see pace.go
 	ended, released     bool
 	unsent              int64  // handed to the transport
 	built, reserved     int64  // of the response in the making
@@ -69,8 +70,8 @@ type Hold struct {
 func (c *Client) Begin(h *Hold, kind Kind, r Resetter) error {
 	h.client, h.kind, h.resetter, h.copies = c, kind, r, max(h.copies, 1)
 	k, b := &kinds[kind], c.b
-	b.noteCall()
 	if h.onCredit = kind == Unary && c.takeCredit(); h.onCredit {
+		h.beginSmall()
 		return nil
 	}
 	b.mu.Lock()
@@ -79,6 +80,7 @@ func (c *Client) Begin(h *Hold, kind Kind, r Resetter) error {
 		return errReleased
 	}
 	if h.onCredit = kind == Unary && c.buyCredits(); h.onCredit {
+		h.beginSmall()
 		return nil
 	}
 	if !b.allowsSmall(c, k.call, k.bytes) {
@@ -93,6 +95,7 @@ func (c *Client) Begin(h *Hold, kind Kind, r Resetter) error {
 func (h *Hold) End() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.endSmall()
 	h.ended, h.built, h.reserved, h.queued = true, 0, 0, 0
 	if h.request.bytes > 0 {
 		h.change(&h.request, h.request.use, 0)
@@ -181,6 +184,7 @@ func (h *Hold) takeSmall(c *charge, u Use, bytes int64) bool {
 // takeLarge adds to a charge when q grants it. arrivedBytes is what the call holds while it waits.
 func (h *Hold) takeLarge(ctx context.Context, c *charge, q *queue, u Use, bytes, arrivedBytes int64) error {
 	b := h.client.b
+	h.endSmall()
 	h.lockBudget()
 	defer b.unlock()
 	if q.first() != nil || !b.allowsLarge(u, bytes) {
@@ -238,6 +242,7 @@ func (h *Hold) release() {
 	if h.released {
 		return
 	}
+	h.endSmall()
 	if h.released = true; h.onCredit {
 		h.onCredit = false
 		h.client.freeCredits.Add(1)

@@ -8,12 +8,13 @@ import "time"
 const (
 	throttleMaxCPUs    = 4
 	throttleMinWaiters = 8
-	// callTime is how long a small call is expected to take, including a sync of the WAL.
-	callTime = 2500 * time.Microsecond
-	// Large work pauses in steps of throttlePause. It owes pauseFactor times as much as it has run, and may put off up to maxOwed.
+	// maxCallTime is how long large work waits for a small call. One that takes longer is waiting for something else than a CPU.
+	maxCallTime = 25 * time.Millisecond
+	// Large work pauses in steps of throttlePause. It owes pauseFactor times as much as it has run. It may put off up to maxOwed, and
+	// pauses up to maxCallTime in advance for small calls.
 	throttlePause = 500 * time.Microsecond
 	pauseFactor   = 3
-	maxOwed       = 2 * callTime
+	maxOwed       = time.Millisecond
 
 	// A scan lets other goroutines run after each paceInterval. A connection may pause after each paceBytes.
 	paceInterval = 500 * time.Microsecond
@@ -27,11 +28,26 @@ func (b *Budget) updateThrottle() {
 	}
 }
 
-// noteCall records that a call begins.
-func (b *Budget) noteCall() {
-	if b.throttled.Load() {
+// beginSmall makes throttled work wait for the call, until endSmall.
+func (h *Hold) beginSmall() {
+	if b := h.client.b; b.throttled.Load() {
+		h.waitedFor = true
+		b.smallCalls.Add(1)
 		b.lastCall.Store(int64(time.Since(b.began)))
 	}
+}
+
+// endSmall is called when the call has ended or has turned out to be large. It requires mu.
+func (h *Hold) endSmall() {
+	if h.waitedFor {
+		h.waitedFor = false
+		h.client.b.smallCalls.Add(-1)
+	}
+}
+
+// smallCallRuns reports whether throttled work has a call to wait for.
+func (b *Budget) smallCallRuns(now time.Time) bool {
+	return b.smallCalls.Load() > 0 && now.Sub(b.began)-time.Duration(b.lastCall.Load()) < maxCallTime
 }
 
 // A pacer throttles the large work of one goroutine.
@@ -40,14 +56,14 @@ type pacer struct {
 	owed      time.Duration
 }
 
-// yield pauses if too much is owed, or if anything is and a call has just begun.
+// yield pauses if too much is owed, or while a small call runs.
 func (p *pacer) yield(b *Budget) {
 	now := time.Now()
 	p.owed += pauseFactor * min(now.Sub(p.resumedAt), paceInterval) // the rest was probably spent waiting
-	for p.owed > maxOwed || p.owed > 0 && now.Sub(b.began)-time.Duration(b.lastCall.Load()) < callTime {
+	for p.owed > maxOwed || p.owed > -maxCallTime && b.smallCallRuns(now) {
 		time.Sleep(throttlePause)
 		slept := time.Since(now)
-		now, p.owed = now.Add(slept), max(p.owed-slept, 0)
+		now, p.owed = now.Add(slept), max(p.owed-slept, -maxCallTime)
 	}
 	p.resumedAt = now
 }

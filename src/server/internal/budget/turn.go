@@ -6,7 +6,7 @@ import (
 )
 
 // Turn discards the response in the making, and returns when the call may run a long scan, with the function that ends the turn.
-// Scans get at most half of the CPUs. Calls with a reservation get every other turn, because their memory is idle while they wait.
+// Calls with a reservation get every other turn, because their memory is idle while they wait.
 // Errors: ErrBusy and the context's.
 func (h *Hold) Turn(ctx context.Context) (done func(), err error) {
 	if h == nil {
@@ -14,14 +14,15 @@ func (h *Hold) Turn(ctx context.Context) (done func(), err error) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.endSmall()
 	h.built = 0
 	h.trim()
 	b := h.client.b
 	q := &b.turns[min(h.reserved, 1)]
 	h.lockBudget()
 	defer b.unlock()
-	if b.freeTurns > 0 {
-		b.freeTurns--
+	if b.scans < b.maxScans() && b.turns[0].first() == nil && b.turns[1].first() == nil {
+		b.scans++
 	} else if err := h.wait(ctx, q, 1, 0); err != nil {
 		return nil, err
 	}
@@ -39,12 +40,20 @@ func (b *Budget) endTurn() {
 func (b *Budget) passTurn() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for range b.turns {
-		b.lastTurn = 1 - b.lastTurn
-		if q := &b.turns[b.lastTurn]; q.first() != nil {
-			q.serve(nil)
+	for b.scans--; b.scans < b.maxScans(); b.scans++ {
+		if b.turns[1-b.lastTurn].first() != nil {
+			b.lastTurn = 1 - b.lastTurn
+		} else if b.turns[b.lastTurn].first() == nil {
 			return
 		}
+		b.turns[b.lastTurn].serve(nil)
 	}
-	b.freeTurns++
+}
+
+// maxScans leaves half of the CPUs to small calls, if there are any. It requires mu.
+func (b *Budget) maxScans() int {
+	if b.sawSmallCalls {
+		return max(b.cpus/2, 1)
+	}
+	return b.cpus
 }
