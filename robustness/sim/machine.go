@@ -44,12 +44,12 @@ type machine struct {
 	retiring  bool   // its removal has been requested
 	peers     string // --initial-cluster
 
-	volumes   int  // made so far
+	volumes   int  // the number that it has had
 	swapped   bool // it has had another volume or a damaged WAL, so it may have forgotten something
 	forgetful bool // a fault that makes it forget or damages it is not over
 	forced    bool // --force-new-cluster
 
-	damaged map[damage.Kind]bool // at any time so far
+	damaged map[damage.Kind]bool // at any time in this run
 	spare   *volume              // what a single member gets back if it refuses to start
 	applied uint64               // at the last sample
 

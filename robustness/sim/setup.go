@@ -26,7 +26,7 @@ type Setup struct {
 	YieldOneIn int
 	// FoundingPowerCut cuts the power of each member during one of its first syncs.
 	FoundingPowerCut bool
-	// DamageMajority damages the databases of most members at once, after the faults of the plan.
+	// DamageMajority damages the databases of a majority at once, after the faults of the plan.
 	DamageMajority bool
 	// Disaster ends the run with an outage in which any number of members lose their volumes.
 	Disaster bool

@@ -14,7 +14,7 @@ import (
 // copyBytes is the unit in which a file is copied, and so the most that one unreadable sector costs.
 const copyBytes = 64 << 10
 
-// Move moves files of fsys into the set, durably and one after the other. It skips those that do not exist, and overwrites nothing.
+// Move moves files of fsys into the set, durably and one at a time. It skips those that do not exist, and overwrites nothing.
 func (s Set) Move(fsys vfs.FS, paths ...string) error {
 	for _, path := range paths {
 		if err := s.move(fsys, path); err != nil {
