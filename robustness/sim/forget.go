@@ -116,7 +116,7 @@ func (p *process) noteReports(handler http.Handler) http.Handler {
 		response := &statusRecorder{ResponseWriter: w}
 		handler.ServeHTTP(response, r)
 		for _, m := range p.machine.world.machines {
-			if from := m.process; from != nil && from.dialed(r.RemoteAddr) && response.status == 0 && !p.machine.forgetful {
+			if from := m.process; from != nil && !from.knownTo[p.machine] && response.status == 0 && !p.machine.forgetful && from.dialed(r.RemoteAddr) {
 				from.knownTo[p.machine] = true
 			}
 		}
