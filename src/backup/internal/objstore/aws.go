@@ -19,6 +19,15 @@ import (
 )
 
 func connectS3(_ context.Context, bucket string, query url.Values) (backend, error) {
+	endpoint := cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
+	lookup, err := parseAddressing(query, endpoint)
+	if err != nil {
+		return nil, err
+	}
+	encryption, err := parseEncryption(query)
+	if err != nil {
+		return nil, err
+	}
 	transport := newTransport()
 	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
 		pem, err := os.ReadFile(file)
@@ -35,8 +44,7 @@ func connectS3(_ context.Context, bucket string, query url.Values) (backend, err
 	if err != nil {
 		return nil, err
 	}
-	endpoint := cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
-	return newS3Bucket(endpoint, bucket, minio.Options{Creds: creds, Region: region, Transport: transport})
+	return newS3Bucket(endpoint, bucket, minio.Options{Creds: creds, Region: region, Transport: transport, BucketLookup: lookup}, encryption)
 }
 
 var errNoAWSCredentials = fmt.Errorf("%w: found no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or attach a role", ErrDenied)

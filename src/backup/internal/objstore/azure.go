@@ -11,6 +11,7 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
+	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 )
 
@@ -48,20 +49,23 @@ func (c azureContainer) put(ctx context.Context, key string, r io.Reader) error 
 	return err
 }
 
-func (c azureContainer) get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
-	blob := c.client.NewBlobClient(key)
-	response, err := blob.DownloadStream(ctx, nil)
+func (c azureContainer) get(ctx context.Context, key string, offsetBytes int64) (tail, error) {
+	client := c.client.NewBlobClient(key)
+	response, err := client.DownloadStream(ctx, &blob.DownloadStreamOptions{Range: blob.HTTPRange{Offset: offsetBytes}})
 	if err != nil {
-		return nil, 0, err
+		return tail{}, err
+	}
+	if response.ContentRange == nil {
+		offsetBytes = 0
 	}
 	if response.ContentLength != nil {
-		return response.Body, *response.ContentLength, nil
+		return tail{response.Body, offsetBytes, offsetBytes + *response.ContentLength}, nil
 	}
-	properties, err := blob.GetProperties(ctx, nil) // a proxy has dropped the length
+	properties, err := client.GetProperties(ctx, nil) // a proxy has dropped the length
 	if err != nil {
 		response.Body.Close()
 	}
-	return response.Body, orZero(properties.ContentLength), err
+	return tail{response.Body, offsetBytes, orZero(properties.ContentLength)}, err
 }
 
 func (c azureContainer) list(ctx context.Context, prefix string, fn func(string, int64)) error {

@@ -106,19 +106,22 @@ func (d directory) removeAbandoned() {
 	}
 }
 
-func (d directory) get(_ context.Context, key string) (io.ReadCloser, int64, error) {
+func (d directory) get(_ context.Context, key string, offsetBytes int64) (tail, error) {
 	f, err := vfs.Open(d.fs, d.path(key))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, ErrNotFound
+		return tail{}, ErrNotFound
 	} else if err != nil {
-		return nil, 0, err
+		return tail{}, err
 	}
 	info, err := f.Stat()
+	if err == nil {
+		_, err = f.Seek(offsetBytes, io.SeekStart)
+	}
 	if err != nil {
 		f.Close()
-		return nil, 0, err
+		return tail{}, err
 	}
-	return f, info.Size(), nil
+	return tail{f, offsetBytes, info.Size()}, nil
 }
 
 func (d directory) list(ctx context.Context, prefix string, fn func(string, int64)) error {

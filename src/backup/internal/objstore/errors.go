@@ -14,6 +14,9 @@ import (
 // A sourceError comes from the reader that was passed to Put, so it says nothing about the store.
 type sourceError struct{ error }
 
+// A rejection is a response that a retry does not change, and for which there is no sentinel.
+type rejection struct{ error }
+
 // oneLine prints an error on one line and without the queries of URLs, which can hold signatures.
 type oneLine struct{ error }
 
@@ -38,6 +41,10 @@ func explainResponse(status int, code, message string) error {
 		return fmt.Errorf("%w; create it or correct the URL", ErrNoBucket)
 	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect", "IllegalLocationConstraintException":
 		return fmt.Errorf("%w (%s); check the region", ErrDenied, detail)
+	case "InvalidObjectState", "BlobArchived", "BlobBeingRehydrated":
+		return rejection{fmt.Errorf("the object is in an archive class (%s); restore it with the provider's tools", detail)}
+	case "OperationAborted", "ConditionalRequestConflict": // conflicts that a retry resolves
+		return fmt.Errorf("%s; try again", detail)
 	case "RequestTimeTooSkewed":
 		return fmt.Errorf("%s; correct this machine's clock", detail)
 	case "QuotaExceeded", "XMinioAdminBucketQuotaExceeded":
@@ -48,6 +55,8 @@ func explainResponse(status int, code, message string) error {
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return fmt.Errorf("%w (%s); check the credentials and their permissions", ErrDenied, detail)
+	case http.StatusMethodNotAllowed, http.StatusConflict, http.StatusPreconditionFailed, http.StatusLocked:
+		return rejection{fmt.Errorf("%s; check the bucket's retention locks and policy", detail)}
 	case http.StatusInsufficientStorage:
 		return fmt.Errorf("%w (%s); free space or raise the quota", ErrFull, detail)
 	}

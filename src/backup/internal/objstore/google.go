@@ -32,7 +32,7 @@ func connectGoogle(ctx context.Context, bucket string, query url.Values) (backen
 		Transport:    &oauth2.Transport{Source: tokens, Base: transport},
 		Region:       "auto", // saves the request for the bucket's location, which needs another permission
 		BucketLookup: minio.BucketLookupPath,
-	})
+	}, nil)
 	return googleBucket{b}, err
 }
 

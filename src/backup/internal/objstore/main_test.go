@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 		}
 		return nil
 	}
-	minio.DefaultRetryUnit = time.Millisecond
+	minio.DefaultRetryUnit, firstResumePause = time.Millisecond, time.Microsecond
 	m.Run()
 }
 

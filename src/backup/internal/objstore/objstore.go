@@ -15,12 +15,18 @@ var (
 	ErrFull     = errors.New("no space left")
 )
 
+// Refused reports whether the store has rejected a request, as opposed to failing or not responding.
+func Refused(err error) bool {
+	_, rejected := errors.AsType[rejection](err)
+	return rejected || errors.Is(err, ErrDenied)
+}
+
 // A Store holds the objects below one prefix. Names are relative to it and separated by slashes. A Store is safe for concurrent use.
 type Store interface {
 	// Put stores what r yields. The object appears whole or not at all, and is durable when Put returns. If r fails, Put stores
 	// nothing and returns an error that wraps r's.
 	Put(ctx context.Context, name string, r io.Reader) error
-	// Get opens an object. The caller closes it.
+	// Get opens an object. The caller closes it. A download that breaks is resumed.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
 	// List calls fn for every object below dir, at any depth and in any order. dir ends in a slash and need not exist.
 	List(ctx context.Context, dir string, fn func(Object)) error

@@ -21,9 +21,9 @@ import (
 //	s3://BUCKET/PREFIX             1. AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN
 //	  ?endpoint=https://HOST:PORT  2. keys or credential_process of the profile AWS_PROFILE in ~/.aws/credentials or ~/.aws/config
 //	  &region=REGION                  (AWS_SHARED_CREDENTIALS_FILE, AWS_CONFIG_FILE); not its role_arn, SSO or region
-//	                               3. web identity: AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN
-//	                               4. the ECS task role or EKS pod identity
-//	                               5. the EC2 instance role, unless AWS_EC2_METADATA_DISABLED=true
+//	  &addressing=virtual|path     3. web identity: AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN
+//	  &sse=ALGORITHM               4. the ECS task role or EKS pod identity
+//	  &sse-kms-key-id=KEY          5. the EC2 instance role, unless AWS_EC2_METADATA_DISABLED=true
 //
 //	gs://BUCKET/PREFIX             1. the file GOOGLE_APPLICATION_CREDENTIALS
 //	  ?endpoint=https://HOST:PORT  2. gcloud auth application-default login
@@ -39,9 +39,11 @@ import (
 // AWS_DEFAULT_REGION, then the one that the bucket reports. AWS_CA_BUNDLE replaces the system's certificate authorities. All stores
 // honour HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 //
-// S3 needs s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload. Google needs the role Storage
-// Object User, and Azure the role Storage Blob Data Contributor. A process that is killed during an upload leaves parts behind. Azure
-// drops them after a week; S3 and Google need the lifecycle rule AbortIncompleteMultipartUpload. An object in a bucket can have 100 GB.
+// S3 needs s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload, and s3:GetBucketLocation unless the
+// region is set. Google needs the role Storage Object User, and Azure the role Storage Blob Data Contributor.
+//
+// A process that is killed during an upload leaves parts behind. Azure drops them after a week; S3 and Google need the lifecycle
+// rule AbortIncompleteMultipartUpload. An object in a bucket can have 100 GB.
 func Open(ctx context.Context, location string) (Store, error) {
 	scheme, _, _ := strings.Cut(location, ":")
 	provider, known := providers[strings.ToLower(scheme)]
@@ -78,7 +80,7 @@ type provider struct {
 }
 
 var providers = map[string]provider{
-	"s3":     {connectS3, []string{"endpoint", "region"}},
+	"s3":     {connectS3, []string{"endpoint", "region", "addressing", "sse", "sse-kms-key-id"}},
 	"gs":     {connectGoogle, []string{"endpoint"}},
 	"azblob": {connectAzure, []string{"endpoint"}},
 }
@@ -92,7 +94,7 @@ func (p provider) open(ctx context.Context, u *url.URL) (Store, error) {
 		// An empty endpoint, as from an unset shell variable, must not send backups to the default one.
 		if !slices.Contains(p.parameters, name) || len(values) > 1 || values[0] == "" {
 			return nil, fmt.Errorf("the URL has an unknown, empty or repeated parameter: %s:// takes only %s, and credentials come from the environment",
-				u.Scheme, strings.Join(p.parameters, " and "))
+				u.Scheme, strings.Join(p.parameters, ", "))
 		}
 	}
 	s := &store{location: u.Scheme + "://" + u.Host}

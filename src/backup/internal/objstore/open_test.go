@@ -21,6 +21,8 @@ func TestInvalidLocations(t *testing.T) {
 		"s3://id:SECRET@bucket", "s3://id:SECRET/more@bucket", "s3://bucket?key=SECRET", "s3://bucket?SECRET", "s3://bucket?region=a;SECRET",
 		"s3://bucket?region=a&region=b", "s3://bucket?endpoint=", "s3://bucket?endpoint=HOST", "s3://bucket?endpoint=http://HOST/path",
 		"s3://bucket?endpoint=http://id:SECRET@HOST", "gs://bucket?region=r",
+		"s3://bucket?addressing=dns", "s3://bucket?addressing=virtual&endpoint=http://HOST", "s3://bucket?sse=SECRET",
+		"s3://bucket?sse-kms-key-id=a", "s3://bucket?sse=AES256&sse-kms-key-id=a", "gs://bucket?sse=AES256",
 		"azblob://bucket?sig=SECRET", "azblob://bucket?endpoint=http://HOST?sig=SECRET",
 	} {
 		t.Run(location, func(t *testing.T) {

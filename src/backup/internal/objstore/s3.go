@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -23,11 +24,12 @@ const (
 // s3Bucket speaks the S3 protocol. It uses the library's single requests, because the library's uploader takes a reader's
 // io.ErrUnexpectedEOF for the end, and cannot abort an upload whose context is canceled.
 type s3Bucket struct {
-	client *minio.Core
-	name   string
+	client     *minio.Core
+	name       string
+	encryption encrypt.ServerSide // may be nil
 }
 
-func newS3Bucket(endpoint, name string, options minio.Options) (backend, error) {
+func newS3Bucket(endpoint, name string, options minio.Options, encryption encrypt.ServerSide) (backend, error) {
 	u, err := parseEndpoint(endpoint)
 	if err != nil || u.Path != "" {
 		return nil, errEndpoint
@@ -41,7 +43,7 @@ func newS3Bucket(endpoint, name string, options minio.Options) (backend, error) 
 		return nil, err
 	}
 	client.SetS3EnableDualstack(false) // use the same host names as Amazon's tools, which firewalls and VPC endpoints expect
-	return &s3Bucket{client, name}, nil
+	return &s3Bucket{client, name, encryption}, nil
 }
 
 // contentMD5 returns the one checksum that all stores accept. Buckets with object lock refuse uploads without a checksum.
@@ -56,11 +58,11 @@ func (b *s3Bucket) put(ctx context.Context, key string, r io.Reader) error {
 		return err
 	}
 	if last {
-		options := minio.PutObjectOptions{DisableContentSha256: true} // turns off aws-chunked encoding
+		options := minio.PutObjectOptions{ServerSideEncryption: b.encryption, DisableContentSha256: true} // the latter turns off aws-chunked encoding
 		_, err := b.client.PutObject(ctx, b.name, key, bytes.NewReader(first), int64(len(first)), contentMD5(first), "", options)
 		return err
 	}
-	upload, err := b.client.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{})
+	upload, err := b.client.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{ServerSideEncryption: b.encryption})
 	if err != nil {
 		return err
 	}
@@ -89,14 +91,25 @@ func (b *s3Bucket) putParts(ctx context.Context, key, upload string, first []byt
 	return err
 }
 
-func (b *s3Bucket) get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
-	body, info, _, err := b.client.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
-	if err == nil && info.Size < 0 { // a proxy has dropped the length
-		if info, err = b.client.StatObject(ctx, b.name, key, minio.StatObjectOptions{}); err != nil {
-			body.Close()
-		}
+func (b *s3Bucket) get(ctx context.Context, key string, offsetBytes int64) (tail, error) {
+	var options minio.GetObjectOptions
+	if offsetBytes > 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-", offsetBytes))
 	}
-	return body, info.Size, err
+	body, info, header, err := b.client.GetObject(ctx, b.name, key, options)
+	if err != nil {
+		return tail{}, err
+	}
+	if header.Get("Content-Range") == "" {
+		offsetBytes = 0
+	}
+	if info.Size >= 0 {
+		return tail{body, offsetBytes, offsetBytes + info.Size}, nil
+	}
+	if info, err = b.client.StatObject(ctx, b.name, key, minio.StatObjectOptions{}); err != nil { // a proxy has dropped the length
+		body.Close()
+	}
+	return tail{body, offsetBytes, info.Size}, err
 }
 
 func (b *s3Bucket) list(ctx context.Context, prefix string, fn func(string, int64)) error {

@@ -12,7 +12,7 @@ import (
 // A backend is a bucket or a directory. Its keys include the prefix.
 type backend interface {
 	put(ctx context.Context, key string, r io.Reader) error
-	get(ctx context.Context, key string) (body io.ReadCloser, sizeBytes int64, err error)
+	get(ctx context.Context, key string, offsetBytes int64) (tail, error)
 	list(ctx context.Context, prefix string, fn func(key string, sizeBytes int64)) error
 	delete(ctx context.Context, key string) error
 	// explain translates an error of the other methods: it adds the sentinel, if one applies, and the next step.
@@ -33,15 +33,15 @@ func (s *store) Put(ctx context.Context, name string, r io.Reader) error {
 }
 
 func (s *store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	d := &download{ctx: ctx, store: s, name: name}
+	var t tail
 	err := s.do(ctx, "read", name, func(key string) (err error) {
-		d.ReadCloser, d.remainingBytes, err = s.backend.get(ctx, key)
+		t, err = s.backend.get(ctx, key, 0)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return d, nil
+	return &download{ctx: ctx, store: s, name: name, body: t, objectBytes: t.objectBytes}, nil
 }
 
 func (s *store) List(ctx context.Context, dir string, fn func(Object)) error {
@@ -86,27 +86,4 @@ func (s *store) wrap(ctx context.Context, verb, name string, err error) error {
 		err = s.backend.explain(err)
 	}
 	return fmt.Errorf("%s %s/%s: %w", verb, s, name, oneLine{err})
-}
-
-// download yields io.EOF only after the whole object.
-type download struct {
-	io.ReadCloser
-	ctx            context.Context
-	store          *store
-	name           string
-	remainingBytes int64
-}
-
-func (d *download) Read(p []byte) (n int, err error) {
-	if err = d.ctx.Err(); err == nil {
-		n, err = d.ReadCloser.Read(p)
-		d.remainingBytes -= int64(n)
-	}
-	switch {
-	case err == nil, err == io.EOF && d.remainingBytes <= 0:
-		return n, err
-	case err == io.EOF, err == io.ErrUnexpectedEOF:
-		err = fmt.Errorf("the download ended %d bytes early; try again", d.remainingBytes)
-	}
-	return n, d.store.wrap(d.ctx, "read", d.name, err)
 }
