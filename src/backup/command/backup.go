@@ -52,6 +52,11 @@ const keepHelp = "--keep 7d:1h,90d:1d keeps one full copy per hour for 7 days an
 func (a *app) setUp(ctx context.Context, f *backupFlags, metrics prometheus.Registerer) (err error) {
 	g := &f.agent
 	g.Log, g.Metrics, g.TempDir = a.log, agent.NewMetrics(metrics), cmp.Or(g.TempDir, workdir.Default())
+	if len(f.archive.identities)+len(f.archive.recipients) == 0 {
+		if err := a.checkEncryptionVariables(); err != nil {
+			return err
+		}
+	}
 	if g.Cluster, err = a.clientConfig(&f.cluster); err != nil {
 		return err
 	}
@@ -82,7 +87,7 @@ func (a *app) runCommand() *cobra.Command {
 				return err
 			}
 			if metricsAddr != "" {
-				server, err := a.serveMetrics(metricsAddr, registry)
+				server, err := a.serveMetrics(metricsAddr, registry, f.agent.Ready)
 				if err != nil {
 					return fmt.Errorf("--metrics-addr: %w", err)
 				}
@@ -99,11 +104,11 @@ func (a *app) runCommand() *cobra.Command {
 	envFlag(fs, durationValue(&f.agent.FullEvery, "1h"), "full-every", "longest time between full copies")
 	envFlag(fs, durationValue(&f.agent.LeasesEvery, "10m"), "leases-every", "time between checks for changed leases; a change triggers a full copy")
 	fs.BoolVar(&f.agent.FailFast, "fail-fast", true, "exit if the cluster or the destination refuses the first backup, instead of retrying")
-	envFlag(fs, textValue(&metricsAddr, "host:port"), "metrics-addr", "address on which to serve /metrics and /livez")
+	envFlag(fs, textValue(&metricsAddr, "host:port"), "metrics-addr", "address on which to serve /metrics, /livez and /readyz")
 	return cmd
 }
 
-func (a *app) serveMetrics(addr string, registry *prometheus.Registry) (*http.Server, error) {
+func (a *app) serveMetrics(addr string, registry *prometheus.Registry, ready func() error) (*http.Server, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, err
@@ -112,6 +117,13 @@ func (a *app) serveMetrics(addr string, registry *prometheus.Registry) (*http.Se
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		if err := ready(); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "ok")
+	})
 	server := &http.Server{Handler: mux, ReadTimeout: time.Minute, WriteTimeout: time.Minute}
 	go func() { _ = server.Serve(l) }() // it ends with Close
 	a.log.Info("serving metrics", zap.Stringer("address", l.Addr()))

@@ -29,6 +29,7 @@ func TestDamagedSnapshotIsNotStored(t *testing.T) {
 }
 
 func TestEmptyOrCutOffMemberIsNotStored(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	s.leaderless.Store(true)
 	s.expect(1, "no member with a quorum", "once")
@@ -45,6 +46,7 @@ func TestOnlyAVerifiedCopyReplacesTheLastOne(t *testing.T) {
 	s.expect(0, "hash matches", "once")
 	foreign := s.files("*.db")[0] + ".db"
 	must(0, os.WriteFile(foreign, nil, 0o600))
+	s.put(0, "a")
 	s.wrongHash.Store(true)
 	s.expect(1, "the cluster's is", "once", "--keep=1ms")
 	s.expect(0, "Verification: none", "once", "--keep=1ms", "--verify=false")

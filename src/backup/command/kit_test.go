@@ -3,13 +3,25 @@ package command
 import (
 	"context"
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/minio/minio-go/v7"
 )
+
+// TestMain keeps the S3 library away from this machine's credentials and from the metadata service.
+func TestMain(m *testing.M) {
+	os.Setenv("AWS_ACCESS_KEY_ID", "id")
+	os.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	minio.DefaultRetryUnit = time.Millisecond
+	m.Run()
+}
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -32,14 +44,19 @@ func newSite(t *testing.T) *site {
 	return s
 }
 
+func (s *site) try(ctx context.Context, args ...string) (code int, output string) {
+	var out strings.Builder
+	code = Run(ctx, Process{Args: args, Getenv: func(name string) string { return s.env[name] }, Stdout: &out, Stderr: &out})
+	return code, out.String()
+}
+
 func (s *site) execute(ctx context.Context, code int, want string, args ...string) string {
 	s.t.Helper()
-	var out strings.Builder
-	got := Run(ctx, Process{Args: args, Getenv: func(name string) string { return s.env[name] }, Stdout: &out, Stderr: &out})
-	if got != code || !strings.Contains(out.String(), want) {
-		s.t.Errorf("%q: exit code %d, want %d and %q:\n%s", args, got, code, want, &out)
+	got, out := s.try(ctx, args...)
+	if got != code || !strings.Contains(out, want) {
+		s.t.Errorf("%q: exit code %d, want %d and %q:\n%s", args, got, code, want, out)
 	}
-	return out.String()
+	return out
 }
 
 // expect runs a command, which must exit with code and print want.
@@ -48,14 +65,23 @@ func (s *site) expect(code int, want string, args ...string) string {
 	return s.execute(s.t.Context(), code, want, args...)
 }
 
-// run backs up in the background. It returns when there is a verified copy.
-func (s *site) run(args ...string) (stop func()) {
+// start backs up in the background.
+func (s *site) start(args ...string) (stop func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var wg sync.WaitGroup
-	wg.Go(func() { s.execute(ctx, 0, "", append([]string{"run", "--every=20ms"}, args...)...) })
+	wg.Go(func() {
+		out := s.execute(ctx, 0, "", append([]string{"run", "--every=20ms"}, args...)...)
+		s.t.Logf("%.3000s", out)
+	})
 	s.t.Cleanup(wg.Wait)
-	s.await(func(c listed) bool { return c.Verification != nil })
 	return func() { cancel(); wg.Wait() }
+}
+
+// run is like start, but returns when there is a verified copy.
+func (s *site) run(args ...string) (stop func()) {
+	stop = s.start(args...)
+	s.await(func(c listed) bool { return c.Verification != nil })
+	return stop
 }
 
 func (s *site) list() (rows []listed) {
@@ -65,9 +91,14 @@ func (s *site) list() (rows []listed) {
 
 func (s *site) await(ok func(listed) bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !slices.ContainsFunc(s.list(), ok); time.Sleep(10 * time.Millisecond) {
+	s.eventually("a matching copy", func() bool { return slices.ContainsFunc(s.list(), ok) })
+}
+
+func (s *site) eventually(what string, done func() bool) {
+	s.t.Helper()
+	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			s.t.Fatalf("still waiting with %+v", s.list())
+			s.t.Fatalf("still waiting for %s with %+v", what, s.list())
 		}
 	}
 }

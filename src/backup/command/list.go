@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/pkg/human"
 )
@@ -35,24 +36,27 @@ type verification struct {
 	Revision int64     `json:"revision"`
 	Compared bool      `json:"compared"`
 	Error    string    `json:"error,omitempty"`
+	unread   bool      // the store did not serve the manifest
 }
 
 // lastVerification returns a failure that still stands, or else the last verification, or nil.
 func lastVerification(c *catalog.Copy) *verification {
 	if c.Unreadable != nil {
-		return &verification{Time: time.Now().UTC(), Revision: c.Last, Error: c.Unreadable.Error()}
+		return &verification{Time: time.Now().UTC(), Revision: c.Last, Error: c.Unreadable.Error(), unread: !archive.IsDamage(c.Unreadable)}
 	}
 	if len(c.Verifications) == 0 {
 		return nil
 	}
 	v := cmp.Or(c.Failure(), &c.Verifications[len(c.Verifications)-1])
-	return &verification{v.Time(), v.Last, v.Compared, v.Error}
+	return &verification{Time: v.Time(), Revision: v.Last, Compared: v.Compared, Error: v.Error}
 }
 
 func (v *verification) outcome() string {
 	switch {
 	case v == nil:
 		return "none"
+	case v.unread:
+		return "UNREADABLE"
 	case v.Error != "":
 		return "FAILED"
 	case v.Compared:

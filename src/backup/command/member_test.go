@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"io"
 	"net"
 	"path/filepath"
@@ -37,8 +38,10 @@ type fakeMember struct {
 	crashAt                             atomic.Int64 // watches break within this revision
 	leaderless                          atomic.Bool  // linearizable reads fail
 	lostRevisions                       atomic.Int64 // reads are this far ahead of the snapshot
+	reportedBytes, quotaBytes           atomic.Int64 // in its status
+	delivered                           atomic.Int64 // the last revision that a watch has sent
 
-	mu     sync.Mutex // guards writes and events
+	mu     sync.Mutex // guards writes and the fields below
 	db     *backend.Backend
 	store  *mvcc.Store
 	events map[int64][]*mvccpb.Event
@@ -56,8 +59,38 @@ func startMember(t *testing.T) *fakeMember {
 	pb.RegisterAuthServer(server, m)
 	pb.RegisterMaintenanceServer(server, m)
 	go func() { _ = server.Serve(l) }()
-	t.Cleanup(func() { server.Stop(); m.store.Close(); _ = m.db.Close() })
+	db, store := m.db, m.store
+	t.Cleanup(func() { server.Stop(); store.Close(); _ = db.Close() })
 	return m
+}
+
+// become takes over the data of another member. Connections and watches continue, as they do behind a proxy.
+func (m *fakeMember) become(other *fakeMember) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.db, m.store, m.events = other.db, other.store, other.events
+}
+
+func (m *fakeMember) data() (*backend.Backend, *mvcc.Store) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.db, m.store
+}
+
+// putEach writes each key in a revision of its own.
+func (m *fakeMember) putEach(keys ...string) *fakeMember {
+	for _, key := range keys {
+		m.put(0, key)
+	}
+	return m
+}
+
+func (m *fakeMember) compact(revision int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	done := must(m.store.Compact(revision))
+	m.db.Commit(backend.Applied{})
+	<-done
 }
 
 // put writes keys in one revision.
@@ -81,6 +114,9 @@ func (m *fakeMember) put(lease int64, keys ...string) {
 // Watch sends each event as a fragment.
 func (m *fakeMember) Watch(stream pb.Watch_WatchServer) error {
 	r, err := stream.Recv()
+	if m.lostRevisions.Load() > 0 {
+		return stream.Send(&pb.WatchResponse{CompactRevision: 1})
+	}
 	for next := r.GetCreateRequest().GetStartRevision(); err == nil; err = stream.Context().Err() {
 		m.mu.Lock()
 		events := m.events[next]
@@ -91,6 +127,7 @@ func (m *fakeMember) Watch(stream pb.Watch_WatchServer) error {
 			}
 		}
 		if time.Sleep(time.Millisecond); len(events) > 0 {
+			m.delivered.Store(next)
 			next++
 		}
 	}
@@ -98,7 +135,8 @@ func (m *fakeMember) Watch(stream pb.Watch_WatchServer) error {
 }
 
 func (m *fakeMember) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
-	s := must(m.db.Snapshot())
+	db, _ := m.data()
+	s := must(db.Snapshot())
 	defer s.Close()
 	data := must(io.ReadAll(s))
 	if m.damagedSnapshot.Load() {
@@ -112,20 +150,57 @@ func (m *fakeMember) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_Snaps
 }
 
 func (m *fakeMember) HashKV(_ context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	h, err := m.store.HashKV(r.Revision)
-	if m.wrongHash.Load() {
+	_, store := m.data()
+	h, err := store.HashKV(r.Revision)
+	if m.wrongHash.Load() && h.HashRevision > 1 {
 		h.Hash++
 	}
-	return &pb.HashKVResponse{Hash: h.Hash, HashRevision: h.HashRevision, CompactRevision: h.CompactRevision}, err
+	return &pb.HashKVResponse{Hash: h.Hash, HashRevision: h.HashRevision, CompactRevision: h.CompactRevision}, apiError(err)
 }
 
-func (m *fakeMember) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func apiError(err error) error {
+	switch {
+	case errors.Is(err, mvcc.ErrCompacted):
+		return rpctypes.ErrGRPCCompacted
+	case errors.Is(err, mvcc.ErrFutureRevision):
+		return rpctypes.ErrGRPCFutureRev
+	}
+	return err
+}
+
+func (m *fakeMember) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	if m.leaderless.Load() && !r.Serializable {
 		return nil, rpctypes.ErrGRPCNoLeader
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: m.store.Revision() + m.lostRevisions.Load()}}, nil
+	response := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: m.store.Revision() + m.lostRevisions.Load()}}
+	if r.Revision > m.store.Revision() && r.Revision <= response.Header.Revision {
+		return response, nil
+	}
+	_, err := m.store.Range(ctx, r.Key, nil, mvcc.RangeOptions{Revision: r.Revision}, func(row []byte) error {
+		kv := new(mvccpb.KeyValue)
+		response.Kvs = append(response.Kvs, kv)
+		if must(0, kv.UnmarshalVT(row)); m.wrongEvents.Load() {
+			kv.Value = []byte("other")
+		}
+		return nil
+	})
+	return response, apiError(err)
+}
+
+// Txn serves only reads.
+func (m *fakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	response := new(pb.TxnResponse)
+	for _, op := range r.Success {
+		found, err := m.Range(ctx, op.GetRequestRange())
+		if err != nil {
+			return nil, err
+		}
+		response.Header = found.Header
+		response.Responses = append(response.Responses, &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found}})
+	}
+	return response, nil
 }
 
 // LeaseTimeToLive takes a lease's ID as its TTL.
@@ -133,8 +208,8 @@ func (*fakeMember) LeaseTimeToLive(_ context.Context, r *pb.LeaseTimeToLiveReque
 	return &pb.LeaseTimeToLiveResponse{GrantedTTL: max(r.ID, 0)}, nil
 }
 
-func (*fakeMember) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
-	return &pb.StatusResponse{}, nil
+func (m *fakeMember) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
+	return &pb.StatusResponse{DbSize: m.reportedBytes.Load(), DbSizeQuota: m.quotaBytes.Load()}, nil
 }
 
 func (*fakeMember) Alarm(context.Context, *pb.AlarmRequest) (*pb.AlarmResponse, error) {

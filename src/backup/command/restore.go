@@ -54,6 +54,7 @@ func (a *app) restoreCommand() *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(a.Stdout, "Restored %s to %s.\n", describe(j), o.DataDir)
+			a.printCompaction(j)
 			if o.BumpRevision > 0 {
 				fmt.Fprintf(a.Stdout, "The cluster starts at revision %d; earlier ones are compacted.\n", uint64(j.Plan.Revision)+o.BumpRevision)
 			}
@@ -72,7 +73,7 @@ func (a *app) restoreCommand() *cobra.Command {
 	fs.Var(listValue(&members), "initial-cluster", "all members, as NAME=PEERURL (default: this member alone)")
 	fs.Var(textValue(&o.Token, "text"), "initial-cluster-token", "token that distinguishes the new cluster from others")
 	fs.Uint64Var(&o.BumpRevision, "bump-revision", 0,
-		"how far to raise the revision; 0 keeps the revision and the history (default: to about a billion above the highest backed-up revision)")
+		"how far to raise the revision; 0 keeps the revision, and the history that fits the quota (default: to about a billion above the highest backed-up revision)")
 	return cmd
 }
 
@@ -93,6 +94,7 @@ func (a *app) fetchCommand() *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(a.Stdout, "Wrote %s to %s.\n", describe(j), args[0])
+			a.printCompaction(j)
 			return nil
 		},
 	}
@@ -100,8 +102,14 @@ func (a *app) fetchCommand() *cobra.Command {
 	return cmd
 }
 
+func (a *app) printCompaction(j *rebuild.Job) {
+	if j.Result.Compacted > 0 {
+		fmt.Fprintf(a.Stdout, "Revisions before %d are compacted, so that the database fits the cluster's quota.\n", j.Result.Compacted)
+	}
+}
+
 // describe says what a finished job has rebuilt.
 func describe(j *rebuild.Job) string {
 	return fmt.Sprintf("revision %d of %s (%s; full copy %s and %s)", j.Plan.Revision, formatTime(j.Result.Time), count(j.Result.Keys, "key"),
-		j.Plan.Copy.ID(), count(len(j.Plan.Increments), "increment"))
+		j.Plan.Copy.ID(), count(j.Result.Increments, "increment"))
 }

@@ -21,7 +21,7 @@ import (
 const program = "quoin-backup"
 
 // Process holds the arguments, environment and output streams of a run. The object stores read their credentials from the real
-// environment.
+// environment, which is also searched for the names of unknown variables.
 type Process struct {
 	// Args are the arguments without the program name.
 	Args           []string
@@ -32,8 +32,9 @@ type Process struct {
 // app is one run of the program.
 type app struct {
 	Process
-	log    *zap.Logger
-	parsed bool // cobra has accepted the command line
+	log     *zap.Logger
+	parsed  bool // cobra has accepted the command line
+	unknown []unknownVariable
 }
 
 // Run executes one command line. It returns the exit code: 0, 1 after a failure, or 2 if the command line is wrong.
@@ -72,7 +73,8 @@ func (a *app) rootCommand(name string) *cobra.Command {
 		Short: "Back up a cluster, verify the backups and restore them",
 		Long: "Backs up a quoin or etcd cluster, verifies the backups and restores any revision from them.\n\n" +
 			"A destination is a directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azblob://CONTAINER/PREFIX. For other S3-compatible\n" +
-			"stores, add ?endpoint=https://HOST:PORT. Credentials come from each provider's usual variables, files and roles.",
+			"stores, add ?endpoint=https://HOST:PORT. S3 URLs also take region=REGION, addressing=virtual|path, sse=AES256|aws:kms|aws:kms:dsse\n" +
+			"and sse-kms-key-id=KEY. Credentials come from each provider's usual variables, files and roles.",
 		Example: examples("run --to s3://backups/prod --keep 7d:1h,90d:1d", "list --from s3://backups/prod",
 			"restore --from s3://backups/prod --data-dir /var/lib/etcd"),
 		Version:       version.Product,
@@ -80,6 +82,7 @@ func (a *app) rootCommand(name string) *cobra.Command {
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			a.parsed = true
+			a.reportUnknownVariables(cmd.Root())
 			return a.loadEnv(cmd.Flags())
 		},
 	}

@@ -37,7 +37,10 @@ type Agent struct {
 	Log     *zap.Logger
 	Metrics *Metrics
 
-	working atomic.Bool // this process has stored something that can be restored
+	working    atomic.Bool                        // this process has stored something that can be restored
+	abandoned  atomic.Pointer[catalog.TimelineID] // a trial restore has shown that the cluster has left this timeline
+	current    atomic.Pointer[session]
+	storedUpTo atomic.Pointer[time.Time] // all earlier writes are in increments; nil after a failure
 }
 
 // Run backs up until ctx ends, and then stores the last increment. It retries after errors.
@@ -51,7 +54,7 @@ func (a *Agent) Run(ctx context.Context) error {
 
 // Once makes one full copy and applies the retention policy.
 func (a *Agent) Once(ctx context.Context, verify bool) (*catalog.Copy, error) {
-	s, err := a.connect(ctx)
+	s, err := a.connect(ctx, false)
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +78,9 @@ func (a *Agent) fatal(err error) bool {
 
 // report logs and counts a failure that will be retried.
 func (a *Agent) report(operation string, err error) {
+	if operation == opIncrement {
+		a.storedUpTo.Store(nil)
+	}
 	a.Metrics.failures.WithLabelValues(operation).Inc()
 	a.Log.Warn("a backup operation failed and will be retried", zap.String("operation", operation), zap.Error(err))
 }

@@ -32,7 +32,7 @@ func (a *Agent) follow(stop context.Context, sessions chan *session) error {
 	defer cancel()
 	context.AfterFunc(stop, func() { time.AfterFunc(stopTimeout, cancel) })
 	for retry := backoff(0); ; {
-		s, err := a.connect(stop)
+		s, err := a.connect(stop, true)
 		if err == nil {
 			f := &follower{Agent: a, session: s, writer: increment.NewWriter(), complete: position{revision: s.from}, target: s.status}
 			if err = f.run(ctx, stop.Done(), sessions); stop.Err() != nil && f.complete.revision > s.stored.Load() {
@@ -61,8 +61,9 @@ func (a *Agent) follow(stop context.Context, sessions chan *session) error {
 type follower struct {
 	*Agent
 	*session
-	writer *increment.Writer
-	leases *leaseLookup
+	writer  *increment.Writer
+	leases  *leaseLookup
+	witness *witness
 
 	complete position      // the last revision that has arrived whole
 	open     position      // the revision after it, if part of that has arrived
@@ -80,9 +81,9 @@ type position struct {
 // run returns nil after stop is closed and everything is stored. ctx bounds the uploads.
 func (f *follower) run(ctx context.Context, stop <-chan struct{}, sessions chan *session) error {
 	defer f.member.Close()
-	var end context.CancelCauseFunc
-	f.ctx, end = context.WithCancelCause(ctx)
-	f.leases, f.active = newLeaseLookup(f.session), time.Now()
+	f.ctx, f.end = context.WithCancelCause(ctx)
+	f.leases, f.witness, f.active = newLeaseLookup(f.session), newWitness(f.session), time.Now()
+	f.Agent.current.Store(f.session)
 	select {
 	case <-sessions: // the scheduler never got to the previous one
 	default:
@@ -95,10 +96,10 @@ func (f *follower) run(ctx context.Context, stop <-chan struct{}, sessions chan 
 	batches := make(chan source.Batch, queuedBatches)
 	go func() {
 		defer close(batches)
-		end(f.member.Watch(f.ctx, f.from+1, func(b source.Batch) bool { return enqueue(f.ctx, batches, b) }))
+		f.end(f.member.Watch(f.ctx, f.from+1, func(b source.Batch) bool { return enqueue(f.ctx, batches, b) }))
 	}()
-	defer end(nil)
-	return f.loop(ctx, stop, batches, end)
+	defer f.end(nil)
+	return f.loop(ctx, stop, batches)
 }
 
 // enqueue reports whether the watch may go on. It must not after a dropped batch: a canceled stream still yields what it has buffered,
@@ -113,12 +114,13 @@ func enqueue(ctx context.Context, batches chan<- source.Batch, b source.Batch) b
 }
 
 // loop ends the session when the member fails. It still stores what has arrived, since the cluster may be gone for good.
-func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-chan source.Batch, end context.CancelCauseFunc) error {
+// It discards that if the history has changed, because it cannot tell where.
+func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-chan source.Batch) error {
 	tick := time.NewTicker(f.Every)
 	defer tick.Stop()
 	poll := func() {
 		if err := f.poll(); err != nil {
-			end(err)
+			f.end(err)
 		}
 	}
 	for f.due = true; ; {
@@ -126,6 +128,7 @@ func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-cha
 			if err := f.flush(ctx); err != nil || stop == nil {
 				return err
 			}
+			f.storedUpTo.Store(new(f.target.Time))
 			if f.due = false; f.restorable.Load() {
 				setTime(f.Metrics.lastIncrement, f.target.Time)
 			}
@@ -135,6 +138,12 @@ func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-cha
 		case b, ok := <-batches:
 			if !ok {
 				return cmp.Or(f.flush(ctx), context.Cause(f.ctx))
+			}
+			if f.open.revision == 0 {
+				if err := f.witness.admit(ctx); err != nil {
+					f.end(err)
+					return cmp.Or(f.flush(ctx), err)
+				}
 			}
 			err = f.add(ctx, b)
 		case <-stop:
@@ -152,12 +161,16 @@ func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-cha
 	}
 }
 
-// poll checks that the member and its watch work, and sets the next target unless the last one is still ahead.
+// poll checks that the member and its watch work and the history is the same,
+// and sets the next target unless the last one is still ahead.
 func (f *follower) poll() error {
 	if f.due && time.Since(f.active) > stallTimeout {
 		return fmt.Errorf("%s: the watch has been stuck at revision %d for %v", f.member.Endpoint, f.complete.revision, stallTimeout)
 	}
 	status, err := f.member.Status(f.ctx)
+	if err == nil {
+		err = f.confirm(f.ctx, f.trail.Load())
+	}
 	if err == nil && !f.due {
 		f.target, f.due, f.active = status, true, time.Now()
 	}
@@ -167,6 +180,7 @@ func (f *follower) poll() error {
 func (f *follower) add(ctx context.Context, b source.Batch) error {
 	received := stamp()
 	f.active = time.Now()
+	f.witness.accept(b)
 	for _, c := range b.Changes {
 		if c.Revision != f.open.revision {
 			if err := f.closeRevision(ctx); err != nil {
@@ -208,7 +222,11 @@ func (f *follower) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	inc.RaftIndex, inc.Digest = f.target.RaftIndex, f.complete.digest
+	inc.RaftIndex, inc.Digest, inc.QuotaBytes = f.target.RaftIndex, f.complete.digest, f.target.QuotaBytes
+	doubt, err := f.witness.attest(&inc.Manifest, last, f.target.Bytes)
+	if err != nil {
+		return err
+	}
 	for retry := backoff(0); ; {
 		if err = f.Archive.Put(ctx, inc); err == nil {
 			break
@@ -220,7 +238,9 @@ func (f *follower) flush(ctx context.Context) error {
 			return err
 		}
 	}
-	f.stored.Store(last)
+	if f.stored.Store(last); doubt != nil {
+		f.unproven.Store(doubt)
+	}
 	f.active = time.Now()
 	f.Metrics.uploaded.WithLabelValues(opIncrement).Add(float64(inc.Bytes))
 	if f.restorable.Load() {

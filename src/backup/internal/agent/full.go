@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -17,6 +18,8 @@ import (
 
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/progress"
+	"quoin.dev/backup/internal/rebuild"
+	"quoin.dev/backup/internal/source"
 	"quoin.dev/backup/internal/throttle"
 	"quoin.dev/backup/internal/workdir"
 	"quoin.dev/pkg/damage"
@@ -43,6 +46,7 @@ func (a *Agent) fullCopy(ctx context.Context, s *session, withHash bool) (_ *cat
 		return nil, err
 	}
 	j := &fullJob{Agent: a, session: s, live: live, abort: cancel, withHash: withHash, expectedBytes: status.Bytes, minRevision: status.Revision}
+	j.trail = s.trail.Load()
 	c := &j.copy
 	c.State, c.RaftIndex = state, status.RaftIndex
 	if err := workdir.With(a.TempDir, func(dir string) error { return j.transfer(ctx, filepath.Join(dir, "snapshot")) }); err != nil {
@@ -69,7 +73,8 @@ type fullJob struct {
 	abort         context.CancelFunc
 	withHash      bool
 	expectedBytes int64
-	minRevision   int64 // of a linearizable read before the snapshot
+	minRevision   int64         // of a linearizable read before the snapshot
+	trail         *source.Trail // of the session before the snapshot
 	copy          catalog.Copy
 }
 
@@ -136,7 +141,7 @@ func (j *fullJob) inspect(ctx context.Context, path string) error {
 		return err
 	}
 	defer b.Close()
-	revision, _, err := mvcc.Revisions(b)
+	revision, compacted, err := mvcc.Revisions(b)
 	if err != nil {
 		return err
 	}
@@ -144,7 +149,11 @@ func (j *fullJob) inspect(ctx context.Context, path string) error {
 		// The connection was reestablished after the read: to a member that lost its data, or to another one behind a load balancer.
 		return fmt.Errorf("it is at revision %d, but the cluster has reached %d: check the member with `quoinctl status`", revision, j.minRevision)
 	}
-	j.copy.First, j.copy.Last = revision, revision
+	// The snapshot is whole, so a member that no longer responds does not matter.
+	if err := j.session.confirm(j.live, j.trail); errors.Is(err, source.ErrDiverged) {
+		return err
+	}
+	j.copy.First, j.copy.Last, j.copy.CompactRevision = revision, revision, max(compacted, 0)
 	var hashing sync.WaitGroup
 	defer hashing.Wait()
 	if j.withHash {
@@ -160,12 +169,6 @@ func (j *fullJob) inspect(ctx context.Context, path string) error {
 		return err
 	}
 	j.copy.KeyCount = survey.Keys
-	v := b.View()
-	defer v.Close()
-	return v.Scan(backend.Key, backend.AppendRevisionKey(nil, backend.Revision{Main: revision}, false), nil, func(_, value []byte) error {
-		if len(value) > 0 { // a watch does not show the empty row of a revision bump
-			j.copy.Digest.Add(value)
-		}
-		return nil
-	})
+	j.copy.Digest, err = rebuild.LastDigest(b, revision)
+	return err
 }

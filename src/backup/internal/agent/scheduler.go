@@ -8,8 +8,11 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/keyring"
+	"quoin.dev/backup/internal/objstore"
+	"quoin.dev/backup/internal/source"
 )
 
 const (
@@ -29,9 +32,11 @@ type scheduler struct {
 	full, verification retry
 	replacement        retry         // of a copy that failed verification: whatever damaged it may damage every copy
 	copied             time.Time     // when this process began its last copy
-	rested             time.Time     // when changes may cause the next copy
+	rested             time.Time     // when changes may cause the next copy, or a doubt the next trial restore
 	leasesCompared     time.Time     // when the leases last matched the newest copy
 	settled            catalog.Entry // the last copy whose increments were verified and whose predecessors were pruned
+	made               catalog.Entry // the last copy of this process
+	unprovable         *catalog.Hash // a trial restore could not settle it
 }
 
 // retry holds back an operation that has failed.
@@ -102,6 +107,9 @@ func (s *scheduler) observe() {
 }
 
 func (s *scheduler) copyIfDue(ctx context.Context) error {
+	if err := s.prove(ctx); err != nil || s.session.ctx.Err() != nil {
+		return err
+	}
 	withLeases := time.Since(s.leasesCompared) >= s.LeasesEvery && time.Now().After(s.rested)
 	state, err := s.session.member.State(s.session.ctx, withLeases)
 	if err != nil {
@@ -120,10 +128,20 @@ func (s *scheduler) copyIfDue(ctx context.Context) error {
 		}
 		return nil
 	}
+	if c := s.newest(); c != nil && c.Entry == s.made && c.Unreadable != nil && !archive.IsDamage(c.Unreadable) && time.Since(s.copied) < s.FullEvery {
+		return c.Unreadable // another copy would fare no better
+	}
 	s.Log.Info("starting a full copy", zap.String("reason", reason))
-	if _, err := s.fullCopy(ctx, s.session, true); err != nil {
+	doubt := s.session.unproven.Load()
+	c, err := s.fullCopy(ctx, s.session, true)
+	if errors.Is(err, source.ErrDiverged) {
+		s.session.end(err)
+	}
+	if err != nil {
 		return err
 	}
+	s.session.unproven.CompareAndSwap(doubt, nil)
+	s.made = c.Entry
 	s.copied, s.leasesCompared, s.rested = began, began, time.Now().Add(restFactor*time.Since(began))
 	return s.reload(ctx)
 }
@@ -139,6 +157,8 @@ func (s *scheduler) reason(now catalog.State, withLeases bool) string {
 		return "the last one failed verification"
 	case !s.session.restorable.Load():
 		return "increments are missing after the last one"
+	case s.unprovable != nil && s.unprovable == s.session.unproven.Load():
+		return "the cluster may not continue the last one"
 	case time.Since(c.Time()).Abs() >= s.FullEvery && time.Since(s.copied) >= s.FullEvery: // a wrong clock may have dated c ahead
 		return "--full-every has passed"
 	case time.Now().Before(s.rested):
@@ -177,7 +197,7 @@ func (s *scheduler) settle(ctx context.Context) {
 		return
 	}
 	if err := s.verifyIncrements(ctx, c.Last); err != nil && ctx.Err() == nil {
-		if s.report(opVerify, err); !errors.Is(err, errVerification) {
+		if s.report(opVerify, err); !errors.Is(err, errVerification) && !objstore.Refused(err) {
 			s.verification.fail(s.FullEvery)
 			return
 		}

@@ -17,8 +17,7 @@ var errVerification = errors.New("verification failed")
 
 // verify restores a plan on trial, and records the outcome in the archive and in the plan's copy.
 func (a *Agent) verify(ctx context.Context, p *catalog.Plan) error {
-	began := time.Now()
-	job := rebuild.Job{Archive: a.Archive, Plan: p, Hash: p.RecordedHash(), MaxBytesPerSecond: a.MaxBytesPerSecond, Log: a.Log}
+	job := a.job(p, p.RecordedHash())
 	v, err := job.Verify(ctx, a.TempDir)
 	if errors.Is(err, rebuild.ErrExpired) {
 		return nil
@@ -26,14 +25,24 @@ func (a *Agent) verify(ctx context.Context, p *catalog.Plan) error {
 	if err != nil {
 		return fmt.Errorf("verify full copy %s: %w", p.Copy.ID(), err)
 	}
-	if err = a.Archive.Record(ctx, p.Timeline.ID, v); err == nil {
+	return a.record(ctx, job, v)
+}
+
+func (a *Agent) job(p *catalog.Plan, hash *catalog.Hash) *rebuild.Job {
+	return &rebuild.Job{Archive: a.Archive, Plan: p, Hash: hash, MaxBytesPerSecond: a.MaxBytesPerSecond, Log: a.Log}
+}
+
+func (a *Agent) record(ctx context.Context, job *rebuild.Job, v catalog.Verification) error {
+	p := job.Plan
+	err := a.Archive.Record(ctx, p.Timeline.ID, v)
+	if err == nil {
 		p.Copy.Verifications = append(p.Copy.Verifications, v)
 	}
 	if v.Error != "" {
 		return fmt.Errorf("%w: %s", errVerification, v.Error)
 	}
-	a.Log.Info("verified a restore", zap.String("copy", p.Copy.ID()), zap.Int("increments", len(p.Increments)), zap.Int64("revision", p.Revision),
-		zap.Bool("hash-compared", v.Compared), zap.Duration("took", time.Since(began)))
+	a.Log.Info("verified a restore", zap.String("copy", p.Copy.ID()), zap.Int("increments", job.Result.Increments), zap.Int64("revision", p.Revision),
+		zap.Bool("hash-compared", v.Compared), zap.Duration("took", job.Result.Took))
 	return err
 }
 
@@ -57,20 +66,17 @@ func (a *Agent) prune(ctx context.Context, cluster uint64) error {
 	if err != nil {
 		return err
 	}
+	var failures []error
 	for _, t := range cat {
 		copies, increments := a.Keep.Expired(t, time.Now())
 		if t.ID.Cluster != cluster || len(copies)+len(increments) == 0 {
 			continue
 		}
-		for _, c := range copies {
-			if err := a.Archive.DeleteCopy(ctx, t.ID, c); err != nil {
-				return fmt.Errorf("delete an expired copy: %w", err)
-			}
-		}
-		if err := a.Archive.DeleteIncrements(ctx, t.ID, increments); err != nil {
-			return fmt.Errorf("delete expired increments: %w", err)
+		if failed, err := a.Archive.Delete(ctx, t.ID, copies, increments); err != nil {
+			failures = append(failures, fmt.Errorf("%d of %d expired backups could not be deleted; the first: %w", failed, len(copies)+len(increments), err))
+			continue
 		}
 		a.Log.Info("deleted expired backups", zap.Stringer("timeline", t.ID), zap.Int("copies", len(copies)), zap.Int("increments", len(increments)))
 	}
-	return nil
+	return errors.Join(failures...)
 }

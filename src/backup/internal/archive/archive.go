@@ -31,6 +31,9 @@ type Archive struct {
 	loaded  map[manifestName]*document // what the last Load has read
 }
 
+// ErrNewerFormat means that a later version has written to the archive. Skipping its manifests could select an outdated state.
+var ErrNewerFormat = errors.New("use a newer quoin-backup")
+
 // A DamageError means that what is stored cannot be restored, so that trying again will not help.
 type DamageError struct {
 	What string
@@ -66,18 +69,20 @@ type document struct {
 	Format int `json:"format"`
 	*catalog.Manifest
 	*catalog.Verification
+	// Sealed holds the secrets of the manifest, if its object is encrypted.
+	Sealed []byte `json:"sealed,omitempty"`
 }
 
 func (a *Archive) write(ctx context.Context, name manifestName, d document) error {
 	d.Format = format
-	if d.Manifest != nil && d.Encrypted() {
-		d.Digest.Content = 0
+	if err := a.seal(&d); err != nil {
+		return err
 	}
 	text, err := json.MarshalIndent(d, "", "  ")
 	if err != nil {
 		return err
 	}
-	return a.Store.Put(ctx, name.String(), bytes.NewReader(append(text, '\n')))
+	return a.put(ctx, name.String(), bytes.NewReader(append(text, '\n')))
 }
 
 func (a *Archive) read(ctx context.Context, name manifestName) (*document, error) {
@@ -95,13 +100,17 @@ func (a *Archive) read(ctx context.Context, name manifestName) (*document, error
 	err = json.Unmarshal(text, d)
 	switch {
 	case d.Format > format:
-		return nil, fmt.Errorf("%s has format %d, but this version supports format %d: use a newer quoin-backup", what, d.Format, format)
+		return nil, fmt.Errorf("%s has format %d, but this version supports format %d: %w", what, d.Format, format, ErrNewerFormat)
 	case err != nil:
 		return nil, &DamageError{what, err}
 	case name.kind == kindVerification && d.Verification != nil:
 		d.Entry = name.entry
 	case name.kind == kindVerification || d.Manifest == nil || d.Object != name.object(d.Keys):
 		return nil, &DamageError{what, errors.New("its content does not match its name")}
+	default:
+		if err := a.unseal(d); err != nil {
+			return nil, &DamageError{what, err}
+		}
 	}
 	return d, nil
 }
@@ -129,5 +138,5 @@ func (a *Archive) Manifest(ctx context.Context, t *catalog.Timeline, e catalog.E
 
 // Record stores the outcome of a trial restore.
 func (a *Archive) Record(ctx context.Context, t catalog.TimelineID, v catalog.Verification) error {
-	return a.write(ctx, manifestName{t, kindVerification, v.Entry}, document{Verification: &v})
+	return a.persist(ctx, manifestName{t, kindVerification, v.Entry}, document{Verification: &v})
 }

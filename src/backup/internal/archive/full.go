@@ -21,14 +21,14 @@ func (a *Archive) Upload(ctx context.Context, t catalog.TimelineID, e catalog.En
 		return m, err
 	}
 	counted := &countingReader{r: stored}
-	err = a.Store.Put(ctx, m.Object, counted)
+	err = a.put(ctx, m.Object, counted)
 	m.Bytes = counted.bytes
 	return m, err
 }
 
-// Commit writes the manifest of an uploaded copy. It may be repeated.
+// Commit writes the manifest of an uploaded copy. It retries for a while, since the copy is lost without it.
 func (a *Archive) Commit(ctx context.Context, t catalog.TimelineID, c *catalog.Copy) error {
-	return a.write(ctx, manifestName{t, kindFull, c.Entry}, document{Manifest: new(c.Manifest)})
+	return a.persist(ctx, manifestName{t, kindFull, c.Entry}, document{Manifest: new(c.Manifest)})
 }
 
 // Download writes the database of a copy to w, without the snapshot's checksum. It detects some damage only at the end.

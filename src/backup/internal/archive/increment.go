@@ -21,57 +21,73 @@ type Increment struct {
 	catalog.Manifest
 	timeline catalog.TimelineID
 	stored   []byte // the object; nil while it is only in the store
+	uploaded bool   // Put has stored the object
 }
 
-// Seal encrypts an encoded increment and describes it. The caller may add RaftIndex and Digest.
+// Seal encrypts an encoded increment and describes it. The caller may add what it knows of the cluster.
 func (a *Archive) Seal(t catalog.TimelineID, e catalog.Entry, data []byte) (*Increment, error) {
 	keys := a.Keyring.Keys()
 	if keys.Encrypted() {
-		r, err := a.Keyring.Encrypt(bytes.NewReader(data))
-		if err == nil {
-			data, err = io.ReadAll(r)
-		}
-		if err != nil {
+		var err error
+		if data, err = a.encrypt(data); err != nil {
 			return nil, err
 		}
 	}
 	m := catalog.Manifest{Object: manifestName{t, kindIncrement, e}.object(keys), Bytes: int64(len(data)), SHA256: checksum(data), Keys: keys}
-	return &Increment{e, m, t, data}, nil
+	return &Increment{Entry: e, Manifest: m, timeline: t, stored: data}, nil
 }
 
 func checksum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
-// Put stores a sealed increment. It may be repeated: it writes the same bytes, so an attempt that arrives late does no harm.
+// Put stores a sealed increment. It may be repeated, and then continues where it failed. An attempt that arrives late does no harm.
 func (a *Archive) Put(ctx context.Context, inc *Increment) error {
-	if err := a.Store.Put(ctx, inc.Object, bytes.NewReader(inc.stored)); err != nil {
-		return err
+	if !inc.uploaded {
+		if err := a.put(ctx, inc.Object, bytes.NewReader(inc.stored)); err != nil {
+			return err
+		}
+		inc.uploaded = true
 	}
 	return a.write(ctx, manifestName{inc.timeline, kindIncrement, inc.Entry}, document{Manifest: new(inc.Manifest)})
 }
 
-func (inc *Increment) describe() string {
+// String names the increment in messages.
+func (inc *Increment) String() string {
 	return fmt.Sprintf("increment %s (revisions %d to %d)", inc.Object, inc.First, inc.Last)
 }
 
-// Increments reads the manifests of increments, and checks that their keys are at hand.
-func (a *Archive) Increments(ctx context.Context, t catalog.TimelineID, entries []catalog.Entry) ([]Increment, error) {
-	increments := make([]Increment, len(entries))
+// Increments reads the manifests of increments, and checks that their keys are at hand. Each entry is either among the increments,
+// in the same order, or among the failures.
+func (a *Archive) Increments(ctx context.Context, t catalog.TimelineID, entries []catalog.Entry) ([]Increment, map[catalog.Entry]error, error) {
+	var tolerated tolerance
+	documents, errs := make([]*document, len(entries)), make([]error, len(entries))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelRequests)
 	for i, e := range entries {
 		g.Go(func() error {
-			d, err := a.read(ctx, manifestName{t, kindIncrement, e})
-			if err != nil {
-				return err
-			}
-			increments[i] = Increment{Entry: e, Manifest: *d.Manifest, timeline: t}
-			if err := a.Keyring.Check(d.Keys); err != nil {
-				return fmt.Errorf("%s is %w", increments[i].describe(), err)
+			if documents[i], errs[i] = a.read(ctx, manifestName{t, kindIncrement, e}); errs[i] != nil && !tolerated.allows(ctx, errs[i]) {
+				return errs[i]
 			}
 			return nil
 		})
 	}
-	return increments, g.Wait()
+	if err := g.Wait(); err != nil {
+		return nil, nil, err
+	}
+	var increments []Increment
+	failures := map[catalog.Entry]error{}
+	for i, e := range entries {
+		if errs[i] != nil {
+			failures[e] = errs[i]
+			continue
+		}
+		inc := Increment{Entry: e, Manifest: *documents[i].Manifest, timeline: t}
+		if err := a.Keyring.Check(inc.Keys); err != nil {
+			failures[e] = fmt.Errorf("%s is %w", &inc, err)
+		} else {
+			increments = append(increments, inc)
+		}
+	}
+	return increments, failures, nil
 }
 
 // prefetchBytes bounds the increments that are downloaded ahead of their turn.
@@ -86,8 +102,9 @@ type prefetch struct {
 
 func (p *prefetch) weight() int64 { return min(max(p.Bytes, 0), prefetchBytes) }
 
-// Replay shows increments to v in order, and calls after at the end of each. v sees nothing of an increment with a wrong checksum.
-func (a *Archive) Replay(ctx context.Context, increments []Increment, v increment.Visitor, after func(catalog.Entry) error) error {
+// Replay downloads increments and calls fn for each in order, until fn fails. read shows the increment to a visitor, or returns why it
+// cannot. The visitor sees nothing of an increment with a wrong checksum.
+func (a *Archive) Replay(ctx context.Context, increments []Increment, fn func(inc *Increment, read func(increment.Visitor) error) error) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -112,26 +129,31 @@ func (a *Archive) Replay(ctx context.Context, increments []Increment, v incremen
 		}
 	})
 	for p := range queue {
-		if <-p.done; p.err != nil {
-			return p.err
-		}
-		plain, err := a.Keyring.Decrypt(bytes.NewReader(p.stored), p.Keys)
-		if err == nil {
-			err = increment.Read(plain, p.First, p.Last, v)
-		}
-		if err != nil {
-			return &DamageError{p.describe(), err}
-		}
-		room.Release(p.weight())
-		if err := after(p.Entry); err != nil {
+		<-p.done
+		if err := fn(&p.Increment, func(v increment.Visitor) error { return a.decode(p, v) }); err != nil {
 			return err
 		}
+		room.Release(p.weight())
 	}
 	return ctx.Err()
 }
 
+func (a *Archive) decode(p *prefetch, v increment.Visitor) error {
+	if p.err != nil {
+		return p.err
+	}
+	plain, err := a.Keyring.Decrypt(bytes.NewReader(p.stored), p.Keys)
+	if err == nil {
+		err = increment.Read(plain, p.First, p.Last, v)
+	}
+	if err != nil {
+		return &DamageError{p.String(), err}
+	}
+	return nil
+}
+
 func (a *Archive) fetch(ctx context.Context, inc *Increment) error {
-	r, err := a.open(ctx, inc.describe(), inc.Object)
+	r, err := a.open(ctx, inc.String(), inc.Object)
 	if err != nil {
 		return err
 	}
@@ -141,9 +163,9 @@ func (a *Archive) fetch(ctx context.Context, inc *Increment) error {
 	case err != nil:
 		return err
 	case size != inc.Bytes:
-		return &DamageError{inc.describe(), sizeError(size, inc.Bytes)}
+		return &DamageError{inc.String(), sizeError(size, inc.Bytes)}
 	case checksum(inc.stored) != inc.SHA256:
-		return &DamageError{inc.describe(), errChecksum}
+		return &DamageError{inc.String(), errChecksum}
 	}
 	return nil
 }

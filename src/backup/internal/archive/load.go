@@ -13,6 +13,7 @@ import (
 )
 
 // Load lists the manifests, and reads those of full copies and verifications that it has not read before. It ignores foreign files.
+// A manifest that cannot be read affects only its own copy.
 func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 	a.loading.Lock()
 	defer a.loading.Unlock()
@@ -37,7 +38,7 @@ func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	damage, err := a.readAll(ctx, names)
+	failures, err := a.readAll(ctx, names)
 	if err != nil {
 		return nil, err
 	}
@@ -47,11 +48,24 @@ func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 			verifications[d.Copy] = append(verifications[d.Copy], *d.Verification)
 		}
 	}
+	type place struct {
+		timeline catalog.TimelineID
+		revision int64
+	}
+	unread := map[place][]catalog.Entry{}
 	for i, name := range names {
-		if name.kind != kindFull || errors.Is(damage[i], objstore.ErrNotFound) { // it has expired since the listing
+		if at := (place{name.timeline, name.entry.First}); name.kind == kindVerification && failures[i] != nil && !IsDamage(failures[i]) {
+			unread[at] = append(unread[at], name.entry)
+		}
+	}
+	for i, name := range names {
+		if name.kind != kindFull || errors.Is(failures[i], objstore.ErrNotFound) { // it has expired since the listing
 			continue
 		}
-		t, c := cat.Timeline(name.timeline), &catalog.Copy{Entry: name.entry, Unreadable: damage[i], Verifications: verifications[name.entry.ID()]}
+		t, c := cat.Timeline(name.timeline), &catalog.Copy{
+			Entry: name.entry, Unreadable: failures[i], Withheld: objstore.Refused(failures[i]),
+			Verifications: verifications[name.entry.ID()], UnreadVerifications: unread[place{name.timeline, name.entry.Last}],
+		}
 		if c.Unreadable == nil {
 			c.Manifest = *a.loaded[name].Manifest
 		}
@@ -64,9 +78,10 @@ func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 	return cat, nil
 }
 
-// readAll replaces a.loaded with the named manifests. It returns the damage of each one that is left out.
-func (a *Archive) readAll(ctx context.Context, names []manifestName) (damage []error, err error) {
-	documents, damage := make([]*document, len(names)), make([]error, len(names))
+// readAll replaces a.loaded with the named manifests. It returns the error of each one that is left out.
+func (a *Archive) readAll(ctx context.Context, names []manifestName) (failures []error, err error) {
+	var tolerated tolerance
+	documents, failures := make([]*document, len(names)), make([]error, len(names))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelRequests)
 	for i, name := range names {
@@ -74,8 +89,8 @@ func (a *Archive) readAll(ctx context.Context, names []manifestName) (damage []e
 			continue
 		}
 		g.Go(func() (err error) {
-			if documents[i], err = a.read(ctx, name); IsDamage(err) {
-				damage[i], err = err, nil
+			if documents[i], err = a.read(ctx, name); err != nil && tolerated.allows(ctx, err) {
+				failures[i], err = err, nil
 			}
 			return err
 		})
@@ -89,7 +104,7 @@ func (a *Archive) readAll(ctx context.Context, names []manifestName) (damage []e
 			a.loaded[names[i]] = d
 		}
 	}
-	return damage, nil
+	return failures, nil
 }
 
 // Unlisted returns the objects of full copies that have no manifest: a process is about to write it, or was killed before it did.
@@ -97,7 +112,9 @@ func (a *Archive) Unlisted(ctx context.Context, cat catalog.Catalog) (objects []
 	listed := map[string]bool{}
 	for _, t := range cat {
 		for _, c := range t.Copies {
-			listed[c.Object] = true
+			for _, name := range (manifestName{t.ID, kindFull, c.Entry}).possibleObjects() {
+				listed[name] = true
+			}
 		}
 	}
 	err = a.Store.List(ctx, dataDir, func(o objstore.Object) {

@@ -31,14 +31,20 @@ func (n manifestName) String() string {
 
 // object returns the name of the object that the manifest describes. It does not depend on the revisions.
 func (n manifestName) object(keys keyring.Keys) string {
+	if keys.Encrypted() {
+		return n.possibleObjects()[1]
+	}
+	return n.possibleObjects()[0]
+}
+
+// possibleObjects returns the name of the object without and with encryption.
+func (n manifestName) possibleObjects() []string {
 	suffix := ".db"
 	if n.kind == kindIncrement {
 		suffix = ".inc"
 	}
-	if keys.Encrypted() {
-		suffix += ".age"
-	}
-	return dataDir + n.timeline.String() + "/" + n.entry.ID() + suffix
+	plain := dataDir + n.timeline.String() + "/" + n.entry.ID() + suffix
+	return []string{plain, plain + ".age"}
 }
 
 // parseName is the inverse of String. A field that does not parse fails the comparison at the end.

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"quoin.dev/backup/internal/increment"
@@ -49,12 +50,41 @@ type Manifest struct {
 	RaftIndex uint64 `json:"raftIndex"`
 	// Digest covers the last revision.
 	Digest increment.Digest `json:"digest"`
+	// CompactRevision had been compacted before the manifest was written. 0 means none or unknown.
+	CompactRevision int64 `json:"compactRevision,omitempty"`
+
+	// These fields belong to increments. QuotaBytes is the member's; 0 means unknown.
+	Continuity Continuity `json:"continuity,omitzero"`
+	QuotaBytes int64      `json:"quotaBytes,omitempty"`
 
 	// The remaining fields belong to full copies.
 	KeyCount int   `json:"keys,omitempty"`
 	State    State `json:"state,omitzero"`
 	// Hash is nil if the cluster was not asked or could not answer.
 	Hash *Hash `json:"hash,omitempty"`
+}
+
+// HashAt returns the cluster's hash at a revision, or nil if the manifest does not have it.
+func (m *Manifest) HashAt(revision int64) *Hash {
+	for i, h := range m.Continuity.Checkpoints {
+		if h.Revision == revision {
+			return &m.Continuity.Checkpoints[i]
+		}
+	}
+	if m.Hash != nil && m.Hash.Revision == revision {
+		return m.Hash
+	}
+	return nil
+}
+
+// Continuity lets a restore check that an increment belongs to the history that it extends. Every part is optional.
+type Continuity struct {
+	// Follows covers the revision before the increment's first.
+	Follows increment.Digest `json:"follows,omitzero"`
+	// Checkpoints are the cluster's hashes at that revision, at the increment's last one, or at both.
+	Checkpoints []Hash `json:"checkpoints,omitempty"`
+	// Unproven means that the writer did not know yet whether the stored history leads to this increment.
+	Unproven bool `json:"unproven,omitempty"`
 }
 
 // State changes when the parts of a cluster change that a watch does not show.
@@ -72,6 +102,11 @@ type Hash struct {
 	Value           uint32 `json:"value"`
 }
 
+// Comparable reports whether two hashes have the same value if they come from the same history. Either may be nil.
+func (h *Hash) Comparable(other *Hash) bool {
+	return h != nil && other != nil && h.Revision == other.Revision && h.CompactRevision == other.CompactRevision
+}
+
 // A Verification records a trial restore.
 type Verification struct {
 	Entry `json:"-"`
@@ -87,10 +122,14 @@ type Verification struct {
 type Copy struct {
 	Entry
 	Manifest
-	// Unreadable is set if the manifest is damaged. Manifest is then empty.
+	// Unreadable is set if the manifest is damaged or could not be read. Manifest is then empty.
 	Unreadable error
+	// Withheld means that the store refuses to serve the manifest, as it does in an archive class.
+	Withheld bool
 	// Verifications are in order of time.
 	Verifications []Verification
+	// UnreadVerifications could not be read. Their names show only the copy's revision, so they may belong to another copy of it.
+	UnreadVerifications []Entry
 }
 
 // verdict returns the last verification that says anything about the full copy itself, or nil.
@@ -104,9 +143,13 @@ func (c *Copy) verdict() *Verification {
 }
 
 // Good reports whether the copy is known to restore.
-func (c *Copy) Good() bool { return c.verdict() != nil && !c.Damaged() }
+func (c *Copy) Good() bool {
+	v := c.verdict()
+	mayOverrule := func(e Entry) bool { return e.First == e.Last && e.UnixMilli > v.UnixMilli }
+	return v != nil && !c.Damaged() && !slices.ContainsFunc(c.UnreadVerifications, mayOverrule)
+}
 
-// Damaged reports whether the copy is known not to restore.
+// Damaged reports whether the copy is known not to restore, or its manifest cannot be read.
 func (c *Copy) Damaged() bool {
 	v := c.verdict()
 	return c.Unreadable != nil || (v != nil && v.Error != "")

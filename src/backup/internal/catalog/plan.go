@@ -19,7 +19,7 @@ type Selection struct {
 	At       time.Time
 }
 
-// A Plan lists what a restore reads.
+// A Plan lists what a restore reads, unless an increment fails and others replace it.
 type Plan struct {
 	Timeline *Timeline
 	Copy     *Copy
@@ -124,20 +124,29 @@ func (c Catalog) explainNoCopy(s Selection) error {
 
 // Plan chooses the fewest increments that lead from base to revision.
 func (t *Timeline) Plan(base *Copy, revision int64) (*Plan, error) {
-	p := &Plan{Timeline: t, Copy: base, Revision: revision}
-	for reached, rest := base.Last, t.Increments; reached < revision; {
+	chain, reached := t.Chain(base.Last, revision, func(Entry) bool { return true })
+	if reached < revision {
+		return nil, t.explainGap(reached, revision)
+	}
+	return &Plan{Timeline: t, Copy: base, Increments: chain, Revision: revision}, nil
+}
+
+// Chain returns the fewest usable increments that lead from one revision to another, or as far as possible.
+func (t *Timeline) Chain(from, to int64, usable func(Entry) bool) (chain []Entry, reached int64) {
+	reached = from
+	for rest := t.Increments; reached < to; {
 		var best Entry
 		for ; len(rest) > 0 && rest[0].First <= reached+1; rest = rest[1:] {
-			if rest[0].Last > best.Last {
+			if rest[0].Last > best.Last && usable(rest[0]) {
 				best = rest[0]
 			}
 		}
 		if best.Last <= reached {
-			return nil, t.explainGap(reached, revision)
+			break
 		}
-		p.Increments, reached = append(p.Increments, best), best.Last
+		chain, reached = append(chain, best), best.Last
 	}
-	return p, nil
+	return chain, reached
 }
 
 func (t *Timeline) explainGap(reached, wanted int64) error {

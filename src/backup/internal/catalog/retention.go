@@ -72,7 +72,8 @@ func (p Policy) Expired(t *Timeline, now time.Time) (copies []*Copy, increments 
 	floor := t.recoveryBase(good, now.Add(-p[0].Age))
 	t.keepBases(floor, keep)
 	for _, c := range t.Copies[:slices.Index(t.Copies, good)] {
-		if !keep[c] && c.Unreadable == nil {
+		// Nothing is known of an unreadable copy. One that the store withholds expires when no rule could keep it.
+		if !keep[c] && (c.Unreadable == nil || c.Withheld && now.Sub(c.Time()) > p[len(p)-1].Age && (c.Last < floor || floor == good.Last)) {
 			copies = append(copies, c)
 		}
 	}
@@ -108,8 +109,11 @@ func (t *Timeline) recoveryBase(good *Copy, since time.Time) int64 {
 		return good.Last
 	}
 	floor := t.Increments[i].First - 1
-	if base := t.Newest(func(c *Copy) bool { return c.Last <= floor && !c.Damaged() }); base != nil && t.Reach(base).Last > floor {
-		floor = base.Last
+	// An unreadable manifest may be readable again later.
+	for _, usable := range []func(*Copy) bool{func(c *Copy) bool { return !c.Damaged() }, func(c *Copy) bool { return c.Unreadable != nil }} {
+		if base := t.Newest(func(c *Copy) bool { return c.Last <= floor && usable(c) }); base != nil && t.Reach(base).Last > floor {
+			return min(base.Last, good.Last)
+		}
 	}
 	return min(floor, good.Last)
 }

@@ -10,7 +10,7 @@ import (
 type Digest struct {
 	// Sizes covers only the sizes of the rows.
 	Sizes uint32 `json:"sizes,omitempty"`
-	// Content is left out of the manifests of encrypted objects, where it would allow guessing a value.
+	// Content is 0 if the manifest of an encrypted object was read without the key, or was written by the first release.
 	Content uint32 `json:"content,omitempty"`
 }
 
@@ -20,7 +20,8 @@ func (d *Digest) Add(value []byte) {
 	d.Content = crc32.Update(d.Content, crc32.IEEETable, value)
 }
 
-// Matches reports whether the rows that found covers can be those that d records.
-func (d Digest) Matches(found Digest) bool {
-	return d.Sizes == found.Sizes && (d.Content == 0 || d.Content == found.Content)
+// Contradicts reports whether two digests are known to cover different rows.
+func (d Digest) Contradicts(other Digest) bool {
+	differ := func(a, b uint32) bool { return a != 0 && b != 0 && a != b }
+	return differ(d.Sizes, other.Sizes) || differ(d.Content, other.Content)
 }

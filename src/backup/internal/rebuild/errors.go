@@ -6,6 +6,7 @@ import (
 
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/backup/internal/objstore"
 	"quoin.dev/pkg/damage"
 )
 
@@ -16,9 +17,12 @@ func (j *Job) copyDamage(err error) error {
 	return j.blameCopy(&archive.DamageError{What: "full copy " + j.Plan.Copy.Object, Err: err})
 }
 
-// blameCopy notes damage of the full copy, and names an older one to use instead. Other errors pass unchanged.
+// concernsObject reports whether other objects of the archive may still be usable after err.
+func concernsObject(err error) bool { return archive.IsDamage(err) || objstore.Refused(err) }
+
+// blameCopy notes damage of the full copy, and names an older one to use instead. Errors that concern no object pass unchanged.
 func (j *Job) blameCopy(err error) error {
-	if !archive.IsDamage(err) {
+	if !concernsObject(err) {
 		return err
 	}
 	j.copyFailed = true
@@ -31,9 +35,9 @@ func (j *Job) blameCopy(err error) error {
 	return fmt.Errorf("%w; --copy %s --revision %d selects an older copy", err, other.ID(), min(t.Reach(other).Last, j.Plan.Revision))
 }
 
-// blameIncrements adds to damage of the increments which revision is not affected. Other errors pass unchanged.
+// blameIncrements adds to the error of an increment which revision is not affected. Other errors pass unchanged.
 func blameIncrements(err error, intact int64) error {
-	if !archive.IsDamage(err) {
+	if !concernsObject(err) {
 		return err
 	}
 	return fmt.Errorf("%w; --revision %d selects a state before it", err, intact)
@@ -41,7 +45,7 @@ func blameIncrements(err error, intact int64) error {
 
 func (j *Job) mismatch(hash uint32) error {
 	err := fmt.Errorf("the hash at revision %d is %d, but the cluster's is %d", j.Plan.Revision, hash, j.Hash.Value)
-	if len(j.increments) == 0 {
+	if j.Result.Increments == 0 {
 		return j.copyDamage(err)
 	}
 	return blameIncrements(&archive.DamageError{What: "the history after full copy " + j.Plan.Copy.ID(), Err: err}, j.Plan.Copy.Last)

@@ -16,7 +16,7 @@ const fallbackTTLSeconds = 60
 
 // addLeases creates those of the leases that were granted after the full copy. Without them, their keys would never expire.
 func (j *Job) addLeases(b *backend.Backend, used map[int64]struct{}) error {
-	if len(j.increments) == 0 {
+	if j.Result.Increments == 0 {
 		return nil
 	}
 	guessed := 0

@@ -17,7 +17,6 @@ import (
 
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
-	"quoin.dev/backup/internal/increment"
 	"quoin.dev/backup/internal/progress"
 	"quoin.dev/backup/internal/throttle"
 	"quoin.dev/storage/backend"
@@ -38,19 +37,32 @@ type Job struct {
 
 	Result Result
 
-	trial      bool // the result is discarded, so it need not be durable
+	trial      bool // the result is discarded, so it need not be durable or fit a quota
+	bumped     bool // the result's history is marked compacted
 	copyFailed bool // the damage is in the full copy, not in the increments
-	increments []archive.Increment
-	ttls       map[int64]int64 // of the leases in the increments
+
+	router        *router
+	chain         []archive.Increment
+	copyCompacted int64 // the compact revision of the full copy
+
+	// What the increments have added or recorded.
+	lastRevision, appendedBytes  int64
+	clusterCompacted, quotaBytes int64
+	checkpoints                  []checkpoint
+	ttls                         map[int64]int64 // of their leases
 }
 
 // Result describes a rebuilt database.
 type Result struct {
 	// Time is when the revision was copied from the cluster.
-	Time time.Time
-	Keys int
-	// Compared means that the database has the job's Hash.
-	Compared bool
+	Time             time.Time
+	Keys, Increments int
+	// Compared means that the database has the cluster's hash at the plan's revision. Differs means that it lacks the job's Hash.
+	Compared, Differs bool
+	// Compacted is the revision at which the database was compacted to fit the cluster's quota, or 0.
+	Compacted int64
+	// Took is the duration of a verification.
+	Took time.Duration
 }
 
 // pendingBytes bounds the rows that are not in the file yet.
@@ -58,7 +70,7 @@ const pendingBytes = 8 << 20
 
 // Restore creates a member's data directory. It refuses one that is not empty, and leaves nothing behind if it fails.
 func (j *Job) Restore(ctx context.Context, o restore.Options) error {
-	o.Logger = zap.NewNop()
+	o.Logger, j.bumped = zap.NewNop(), o.BumpRevision > 0
 	member, err := restore.Plan(o)
 	if err != nil {
 		return err
@@ -81,36 +93,59 @@ func (j *Job) prepare(ctx context.Context) (err error) {
 	if err := j.Archive.Keyring.Check(c.Keys); err != nil {
 		return fmt.Errorf("full copy %s is %w", c.ID(), err)
 	}
-	j.increments, err = j.Archive.Increments(ctx, j.Plan.Timeline.ID, j.Plan.Increments)
-	return blameIncrements(err, c.Last)
+	j.Result.Time, j.ttls = c.Time(), map[int64]int64{}
+	j.router = &router{Job: j, manifests: map[catalog.Entry]archive.Increment{}, unusable: map[catalog.Entry]error{}}
+	j.chain, err = j.router.route(ctx, c.Last)
+	return err
 }
 
 // database creates the file and returns it open.
-func (j *Job) database(ctx context.Context, path string) (_ *backend.Backend, err error) {
+func (j *Job) database(ctx context.Context, path string) (*backend.Backend, error) {
 	if err := j.download(ctx, path); err != nil {
 		return nil, j.blameCopy(err)
 	}
-	step := progress.Start(j.Log, "checking pages", 0)
-	b, err := backend.Open(backend.Options{Path: path, PendingBytes: pendingBytes, FreelistArray: true, NoSync: j.trial})
-	step.Stop()
+	b, err := j.open(path)
 	if errors.Is(err, backend.ErrCorrupt) {
 		err = j.copyDamage(err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			_ = b.Close() // the file is discarded
-		}
-	}()
+	if err := j.complete(ctx, b, filepath.Dir(path)); err != nil {
+		_ = b.Close() // the file is discarded
+		return nil, err
+	}
+	if j.lastRevision <= j.Plan.Revision {
+		return b, nil
+	}
+	if err := b.Close(); err != nil { // it remembers the deleted rows as its last revision
+		return nil, err
+	}
+	return j.open(path)
+}
+
+func (j *Job) open(path string) (*backend.Backend, error) {
+	defer progress.Start(j.Log, "checking pages", 0).Stop()
+	return backend.Open(backend.Options{Path: path, PendingBytes: pendingBytes, FreelistArray: true, NoSync: j.trial})
+}
+
+// complete turns the full copy into the database at the plan's revision.
+func (j *Job) complete(ctx context.Context, b *backend.Backend, tempDir string) error {
 	if err := j.checkCopy(b); err != nil {
-		return nil, err
+		return err
 	}
-	if err := j.apply(ctx, b); err != nil {
-		return nil, err
+	if err := j.router.apply(ctx, b, j.chain); err != nil {
+		return err
 	}
-	return b, j.checkRows(ctx, b, filepath.Dir(path))
+	if err := j.checkRows(ctx, b, tempDir); err != nil {
+		return err
+	}
+	if j.lastRevision > j.Plan.Revision { // those rows were only needed for a hash
+		if err := sweep(ctx, b, j.Plan.Revision+1, j.lastRevision, func(backend.Revision, bool, []byte) (bool, error) { return true, nil }); err != nil {
+			return err
+		}
+	}
+	return j.fit(ctx, b)
 }
 
 func (j *Job) download(ctx context.Context, path string) error {
@@ -125,8 +160,8 @@ func (j *Job) download(ctx context.Context, path string) error {
 
 // checkCopy checks the revision, and what a member reads at startup besides keys.
 func (j *Job) checkCopy(b *backend.Backend) error {
-	revision, _, err := mvcc.Revisions(b)
-	if err == nil && revision != j.Plan.Copy.Last {
+	revision, compacted, err := mvcc.Revisions(b)
+	if j.copyCompacted = compacted; err == nil && revision != j.Plan.Copy.Last {
 		err = fmt.Errorf("it is at revision %d, but its manifest has %d", revision, j.Plan.Copy.Last)
 	}
 	v := b.View()
@@ -142,36 +177,6 @@ func (j *Job) checkCopy(b *backend.Backend) error {
 	return nil
 }
 
-func (j *Job) apply(ctx context.Context, b *backend.Backend) error {
-	base, target := j.Plan.Copy.Last, j.Plan.Revision
-	step := progress.Start(j.Log, "applying increments", target-base)
-	defer step.Stop()
-	j.Result.Time, j.ttls = j.Plan.Copy.Time(), map[int64]int64{}
-	applied := base // by the increments before the current one, which may overlap them
-	err := j.Archive.Replay(ctx, j.increments, increment.Visitor{
-		Revision: func(revision int64, received time.Time) {
-			if revision == target {
-				j.Result.Time = received
-			}
-		},
-		Row: func(row increment.Row, sub int32) {
-			if applied < row.Revision && row.Revision <= target {
-				b.PutRevision(backend.Revision{Main: row.Revision, Sub: sub}, row.Tombstone, row.Value)
-				b.Commit(backend.Applied{})
-			}
-		},
-		Lease: func(id, ttl int64) { j.ttls[id] = ttl },
-	}, func(e catalog.Entry) error {
-		applied = e.Last
-		step.Store(applied - base)
-		return b.Err()
-	})
-	if err != nil {
-		return blameIncrements(err, applied)
-	}
-	return b.Flush()
-}
-
 // checkRows decodes every row, compares the hash and adds missing leases.
 func (j *Job) checkRows(ctx context.Context, b *backend.Backend, tempDir string) error {
 	defer progress.Start(j.Log, "checking rows", 0).Stop()
@@ -183,20 +188,8 @@ func (j *Job) checkRows(ctx context.Context, b *backend.Backend, tempDir string)
 		return err
 	}
 	j.Result.Keys = survey.Keys
-	_, compacted, err := mvcc.Revisions(b)
-	if err != nil {
+	if err := (hasher{j, b, tempDir, survey}).check(ctx); err != nil {
 		return err
-	}
-	// A hash from before the copy's last compaction covers rows that the copy no longer has.
-	if j.Hash != nil && j.Hash.CompactRevision >= compacted {
-		hash, err := survey.Hash(ctx, j.Hash.CompactRevision)
-		if err != nil {
-			return err
-		}
-		if hash != j.Hash.Value {
-			return j.mismatch(hash)
-		}
-		j.Result.Compared = true
 	}
 	return j.addLeases(b, leases)
 }

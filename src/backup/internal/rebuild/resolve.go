@@ -19,18 +19,27 @@ func Resolve(ctx context.Context, a *archive.Archive, cat catalog.Catalog, s cat
 	if s.At.IsZero() {
 		return p, nil
 	}
-	increments, err := a.Increments(ctx, p.Timeline.ID, p.Timeline.Holding(p.Revision+1))
+	holding := p.Timeline.Holding(p.Revision + 1)
+	increments, failures, err := a.Increments(ctx, p.Timeline.ID, holding)
 	if err != nil {
-		return nil, blameIncrements(err, p.Revision)
+		return nil, err
 	}
 	last := p.Revision
-	err = a.Replay(ctx, increments, increment.Visitor{Revision: func(revision int64, received time.Time) {
-		if !received.After(s.At) {
-			last = max(last, revision)
+	err = a.Replay(ctx, increments, func(inc *archive.Increment, read func(increment.Visitor) error) error {
+		if err := read(increment.Visitor{Revision: func(revision int64, received time.Time) {
+			if !received.After(s.At) {
+				last = max(last, revision)
+			}
+		}}); err != nil {
+			failures[inc.Entry] = err
 		}
-	}}, func(catalog.Entry) error { return nil })
+		return nil
+	})
 	if err != nil {
-		return nil, blameIncrements(err, p.Revision)
+		return nil, err
+	}
+	if len(holding) > 0 && len(failures) == len(holding) { // each of them covers the time, so one is enough
+		return nil, blameIncrements(failures[holding[0]], p.Revision)
 	}
 	return p.Timeline.Plan(p.Copy, last)
 }

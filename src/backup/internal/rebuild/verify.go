@@ -19,11 +19,13 @@ import (
 func (j *Job) Verify(ctx context.Context, tempDir string) (catalog.Verification, error) {
 	const peer = "http://localhost:2380"
 	j.trial = true
+	began := time.Now()
 	err := workdir.With(tempDir, func(dir string) error {
 		return j.Restore(ctx, restore.Options{Name: "trial", DataDir: dir, PeerURLs: []string{peer}, InitialCluster: "trial=" + peer})
 	})
+	j.Result.Took = time.Since(began)
 	c := j.Plan.Copy
-	v := catalog.Verification{Entry: catalog.NewEntry(time.Now(), c.Last, j.Plan.Revision), Copy: c.ID(), Compared: j.Result.Compared}
+	v := catalog.Verification{Entry: catalog.NewEntry(time.Now(), c.Last, j.Plan.Revision), Copy: c.ID(), Compared: j.Result.Compared && err == nil}
 	if errors.Is(err, syscall.ENOSPC) {
 		return v, fmt.Errorf("%w: set --temp-dir to a directory with enough free space for the database", err)
 	}

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/client"
 )
@@ -23,7 +25,9 @@ type Status struct {
 	RaftIndex uint64
 	Cluster   uint64
 	Bytes     int64
-	leader    bool
+	// QuotaBytes is 0 if the member does not report it, as etcd 3.5 does not.
+	QuotaBytes int64
+	leader     bool
 }
 
 func (m *Member) maintenance() pb.MaintenanceClient {
@@ -40,13 +44,46 @@ func (m *Member) Status(ctx context.Context) (Status, error) {
 		return Status{}, m.explain(ctx, "read", err)
 	}
 	s, err := m.maintenance().Status(ctx, &pb.StatusRequest{})
+	if err == nil {
+		err = m.checkCluster(s.Header)
+	}
 	if err != nil {
 		return Status{}, m.explain(ctx, "status", err)
 	}
 	return Status{
 		Time: asked, Revision: read.Header.GetRevision(), RaftIndex: max(s.RaftIndex, s.RaftAppliedIndex),
-		Cluster: s.Header.GetClusterId(), Bytes: s.DbSize, leader: s.Leader == s.Header.GetMemberId(),
+		Cluster: s.Header.GetClusterId(), Bytes: s.DbSize, QuotaBytes: max(s.DbSizeQuota, 0), leader: s.Leader == s.Header.GetMemberId(),
 	}, nil
+}
+
+// Compacted reports whether a revision that the member has reached can no longer be read.
+func (m *Member) Compacted(ctx context.Context, revision int64) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, err := m.client.Get(ctx, firstKey, client.WithRev(revision), client.WithCountOnly())
+	if compacted := errors.Is(err, rpctypes.ErrCompacted); compacted || err == nil {
+		return compacted, nil
+	}
+	return false, m.explain(ctx, "read", err)
+}
+
+// CompactRevision returns the member's compact revision, but at least known and at most limit. It is a lower bound even after an
+// error. The API reports it only with a hash, so this searches for it. That takes one read if it has not changed.
+func (m *Member) CompactRevision(ctx context.Context, known, limit int64) (int64, error) {
+	for probe := max(known, 1); probe < limit; probe = known + (limit-known)/2 {
+		compacted, err := m.Compacted(ctx, probe)
+		switch {
+		case err != nil:
+			return known, err
+		case compacted:
+			known = probe + 1
+		case probe <= max(known, 1):
+			return known, nil
+		default:
+			limit = probe
+		}
+	}
+	return known, nil
 }
 
 // State summarizes users, roles and alarms. It includes leases only on request, since listing them can be expensive.

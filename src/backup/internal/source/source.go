@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 )
@@ -28,6 +29,7 @@ var ErrRefused = errors.New("backups need a user with the root role: check --use
 type Member struct {
 	Endpoint string
 	client   *client.Client
+	cluster  uint64 // the ID in its first response
 }
 
 type attempt struct {
@@ -82,7 +84,7 @@ func try(ctx context.Context, cfg client.Config, endpoint string) attempt {
 	cfg.Endpoints, cfg.Context, cfg.DialTimeout = []string{endpoint}, lifetime, requestTimeout
 	c, err := client.New(cfg)
 	detach()
-	m := &Member{endpoint, c}
+	m := &Member{Endpoint: endpoint, client: c}
 	if err != nil {
 		return attempt{err: m.explain(ctx, "connect", err)}
 	}
@@ -91,7 +93,16 @@ func try(ctx context.Context, cfg client.Config, endpoint string) attempt {
 		m.Close()
 		return attempt{err: err}
 	}
+	m.cluster = status.Cluster
 	return attempt{member: m, leader: status.leader}
+}
+
+// checkCluster notices when a proxy has moved to another cluster.
+func (m *Member) checkCluster(h *pb.ResponseHeader) error {
+	if id := h.GetClusterId(); id != 0 && m.cluster != 0 && id != m.cluster {
+		return fmt.Errorf("%w: its ID has changed from %x to %x", ErrDiverged, m.cluster, id)
+	}
+	return nil
 }
 
 // Close closes the connection.

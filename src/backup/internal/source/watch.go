@@ -16,6 +16,7 @@ import (
 type Change struct {
 	increment.Row
 	Lease int64
+	key   []byte
 }
 
 // A Batch is one message of a watch, of about 2 MiB at most.
@@ -58,6 +59,9 @@ func (m *Member) watch(ctx context.Context, next int64, fn func(Batch) bool) err
 		case len(r.Events) == 0:
 			continue
 		}
+		if err := m.checkCluster(r.Header); err != nil {
+			return err
+		}
 		b := Batch{Changes: make([]Change, len(r.Events)), Partial: r.Fragment}
 		for i, e := range r.Events {
 			if revision := e.Kv.GetModRevision(); revision == next {
@@ -78,56 +82,10 @@ func (m *Member) watch(ctx context.Context, next int64, fn func(Batch) bool) err
 // changeOf encodes an event with the same bytes as the member's row, which the hash covers.
 func changeOf(e *mvccpb.Event) (c Change, err error) {
 	kv := e.Kv
-	c.Revision, c.Tombstone, c.Lease = kv.ModRevision, e.Type == mvccpb.Event_DELETE, kv.Lease
+	c.Revision, c.Tombstone, c.Lease, c.key = kv.ModRevision, e.Type == mvccpb.Event_DELETE, kv.Lease, kv.Key
 	if c.Tombstone {
 		kv = &mvccpb.KeyValue{Key: kv.Key}
 	}
 	c.Value, err = kv.MarshalVT()
 	return c, err
-}
-
-// A Relation says how the cluster's history relates to a revision that was backed up.
-type Relation int
-
-const (
-	// Continues means that the cluster has that revision and all later ones.
-	Continues Relation = iota
-	// Compacted means that the revision can no longer be watched.
-	Compacted
-	// Diverged means that the cluster has other changes under that revision.
-	Diverged
-)
-
-// Compare checks a revision that the member has reached against its digest.
-func (m *Member) Compare(ctx context.Context, revision int64, want increment.Digest) (Relation, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	if _, err := m.client.Get(ctx, firstKey, client.WithRev(revision), client.WithCountOnly()); errors.Is(err, rpctypes.ErrCompacted) {
-		return Compacted, nil
-	} else if err != nil {
-		return 0, m.explain(ctx, "read", err)
-	}
-	if want == (increment.Digest{}) {
-		return Continues, nil
-	}
-	var found increment.Digest
-	err := m.Watch(ctx, revision, func(b Batch) bool {
-		for _, c := range b.Changes {
-			if c.Revision > revision {
-				return false
-			}
-			found.Add(c.Value)
-		}
-		return b.Partial
-	})
-	switch {
-	// On an idle cluster, a skipped revision shows as a timeout.
-	case errors.Is(err, rpctypes.ErrCompacted), errors.Is(err, ErrSkipped), errors.Is(err, context.DeadlineExceeded):
-		return Compacted, nil
-	case err != nil:
-		return 0, err
-	case !want.Matches(found):
-		return Diverged, nil
-	}
-	return Continues, nil
 }
