@@ -1,5 +1,6 @@
 # An hourly, verified full copy of a kubeadm control plane, whether it runs quoin or etcd.
-# The Secret quoin-backup holds QUOIN_BACKUP_TO, QUOIN_BACKUP_AGE_RECIPIENT and the store's credentials: see continuous-backup.md.
+# The Secret quoin-backup holds QUOIN_BACKUP_TO, QUOIN_BACKUP_AGE_RECIPIENT, QUOIN_BACKUP_KEEP and the store's credentials: see
+# continuous-backup.md. Without QUOIN_BACKUP_KEEP, nothing is deleted.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: quoin-backup, namespace: kube-system}
@@ -30,7 +31,6 @@ spec:
             - --cacert=/pki/ca.crt
             - --cert=/pki/client.crt
             - --key=/pki/client.key
-            - --keep=7d:1h,90d:1d
             - --temp-dir=/work
             envFrom: [{secretRef: {name: quoin-backup}}]
             resources: {requests: {cpu: 100m, memory: 256Mi}}

@@ -2,7 +2,8 @@
 #
 #   kubectl patch statefulset quoin --patch-file backup-sidecar.yaml
 #
-# The Secret quoin-backup holds QUOIN_BACKUP_TO, QUOIN_BACKUP_AGE_RECIPIENT and the store's credentials: see continuous-backup.md.
+# The Secret quoin-backup holds QUOIN_BACKUP_TO, QUOIN_BACKUP_AGE_RECIPIENT, QUOIN_BACKUP_KEEP and the store's credentials: see
+# continuous-backup.md. Without QUOIN_BACKUP_KEEP, nothing is deleted.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: quoin}
@@ -19,13 +20,14 @@ spec:
         - quoin-backup
         - run
         - --endpoints=http://127.0.0.1:2379
-        - --keep=7d:1h,90d:1d
         - --fail-fast=false
         - --metrics-addr=:2382
         - --temp-dir=/work
         envFrom: [{secretRef: {name: quoin-backup}}]
         ports: [{name: backup-metrics, containerPort: 2382}]
         livenessProbe: {httpGet: {path: /livez, port: backup-metrics}, timeoutSeconds: 5, failureThreshold: 6}
+        # The pod is not ready while nothing is stored. The Service still lists it, but rolling updates and evictions wait.
+        readinessProbe: {httpGet: {path: /readyz, port: backup-metrics}, timeoutSeconds: 5, failureThreshold: 6}
         resources: {requests: {cpu: 50m, memory: 256Mi}}
         terminationMessagePolicy: FallbackToLogsOnError
         securityContext:
