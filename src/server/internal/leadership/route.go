@@ -28,24 +28,15 @@ func (c Call) decided(err error) bool {
 	return err == nil || errors.Is(err, errs.ErrStopped) || slices.ContainsFunc(c.Final, func(final error) bool { return errors.Is(err, final) })
 }
 
-// AtLeader runs a call at the current leader, and retries until it is decided or the request timeout has passed.
+// AtLeader runs a call at the current leader, and retries until it is decided or the request timeout has passed. A leader change
+// cancels the attempt, because a frozen or isolated leader never responds. So a call must be safe to repeat.
 func (c *Controller) AtLeader(ctx context.Context, call Call) error {
 	start := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Config.RequestTimeout(), errs.ErrTimeout)
 	defer cancel()
 	for {
-		var err error
-		switch leader := c.Node.Leader(); leader {
-		case c.ID:
-			err = call.Local(ctx)
-		default:
-			err = errs.ErrNotLeader
-			for _, u := range c.Topology.PeerURLs(leader) {
-				if err = call.Remote(ctx, u); call.decided(err) {
-					break
-				}
-			}
-		}
+		current := c.Tracker.current.Load()
+		err := c.attempt(ctx, current, call)
 		if call.decided(err) {
 			return err
 		}
@@ -57,9 +48,27 @@ func (c *Controller) AtLeader(ctx context.Context, call Call) error {
 			return ctx.Err()
 		case <-c.Stopper.Done():
 			return errs.ErrStopped
+		case <-current.ctx.Done():
 		case <-time.After(retryInterval):
 		}
 	}
+}
+
+// attempt runs a call at one leader, for as long as it leads.
+func (c *Controller) attempt(ctx context.Context, at *tenure, call Call) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(at.ctx, cancel)()
+	if at.leader == c.ID {
+		return call.Local(ctx)
+	}
+	err := errs.ErrNotLeader
+	for _, u := range c.Topology.PeerURLs(at.leader) {
+		if err = call.Remote(ctx, u); call.decided(err) || ctx.Err() != nil {
+			break
+		}
+	}
+	return err
 }
 
 // TimeoutError returns the most specific error for a request that arrived at start and timed out. Clients see the same from etcd.

@@ -2,6 +2,7 @@
 package leadership
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -18,8 +19,16 @@ type Tracker struct {
 	subscribers     []chan struct{}
 	lastLeader      uint64 // used by Update only
 
+	current    atomic.Pointer[tenure]    // never nil
 	leaderless atomic.Pointer[noLeader]  // nil while a leader is known
 	elected    atomic.Pointer[time.Time] // when a new leader, or a new term of the same one, was last seen
+}
+
+// tenure is a period with one leader, or none, and one term.
+type tenure struct {
+	leader uint64
+	ctx    context.Context // canceled when the next one has begun
+	end    context.CancelFunc
 }
 
 // noLeader is a period without a leader.
@@ -48,6 +57,11 @@ func (t *Tracker) Update(leader, term uint64) {
 	now := time.Now()
 	since, _ := t.Leaderless()
 	t.trackLeaderless(leader, now)
+	next := &tenure{leader: leader}
+	next.ctx, next.end = context.WithCancel(context.Background())
+	if last := t.current.Swap(next); last != nil {
+		last.end()
+	}
 	if leader != 0 {
 		t.elected.Store(&now)
 	}
