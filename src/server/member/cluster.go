@@ -40,12 +40,6 @@ func (m *Member) UpdateMember(ctx context.Context, id uint64, peerURLs []string)
 	return m.reconfig.Update(ctx, id, peerURLs)
 }
 
-// PromoteMember makes a learner a voter and returns all members. Errors: ErrLearnerNotReady, ErrNotEnoughStarted, and those of
-// package membership and of Propose.
-func (m *Member) PromoteMember(ctx context.Context, id uint64) (members []membership.Member, err error) {
-	return m.reconfig.Promote(ctx, id)
-}
-
 // MoveLeader transfers leadership to another voter and waits until it leads. Errors: ErrNotLeader, ErrBadTransferee,
 // ErrTransferTimeout.
 func (m *Member) MoveLeader(ctx context.Context, target uint64) error {

@@ -60,7 +60,8 @@ func (s *clusterServer) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequ
 }
 
 func (s *clusterServer) MemberPromote(ctx context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
-	all, err := s.m.PromoteMember(ctx, r.ID)
+	// The access check has accepted these credentials, so the common name counts if there is no token.
+	all, err := s.m.PromoteMemberFor(ctx, member.Credentials{Token: tokenOf(ctx), CommonName: commonName(ctx)}, r.ID)
 	if err != nil {
 		return nil, toWire(err)
 	}

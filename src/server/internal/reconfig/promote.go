@@ -10,6 +10,7 @@ import (
 
 	"quoin.dev/server/internal/errs"
 	"quoin.dev/server/internal/leadership"
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/membership"
 )
 
@@ -20,25 +21,36 @@ const (
 	promoteInterval = time.Second
 )
 
-// promotionErrors are the rejections that a retry would not change.
+// promotionErrors are the reasons for which the leader rejects a learner.
 var promotionErrors = []error{
 	membership.ErrIDNotFound, membership.ErrIDRemoved, membership.ErrNotLearner, errs.ErrLearnerNotReady, errs.ErrNotEnoughStarted,
 }
 
-// Promote makes a learner a voter and returns all members. It runs at the leader, which knows the learner's progress.
-func (c *Changer) Promote(ctx context.Context, id uint64) (members []membership.Member, err error) {
+// Promote makes a learner a voter and returns all members. It runs at the leader, which knows the learner's progress, and which
+// checks caller again.
+func (c *Changer) Promote(ctx context.Context, id uint64, caller peerhttp.Caller) (members []membership.Member, err error) {
+	wasLearner, attempts := c.Topology.Cluster().IsLearner(id), 0
 	err = c.Leadership.AtLeader(ctx, leadership.Call{
 		Local: func(ctx context.Context) (err error) {
+			attempts++
 			members, err = c.PromoteLocal(ctx, id)
 			return err
 		},
 		Remote: func(ctx context.Context, peerURL string) (err error) {
-			members, err = c.Peers.Promote(ctx, peerURL, id)
+			attempts++
+			members, err = c.Peers.Promote(ctx, peerURL, id, caller)
 			return err
 		},
-		Final: promotionErrors,
+		Final: peerhttp.Refusals(),
 	})
-	return members, err
+	if !wasLearner || attempts < 2 || !errors.Is(err, membership.ErrNotLearner) {
+		return members, err
+	}
+	// An earlier attempt has taken effect, but its response was lost.
+	if err := c.Reads.Wait(ctx); err != nil {
+		return nil, err
+	}
+	return c.Topology.Members(), nil
 }
 
 // PromoteLocal is like Promote, but fails unless this member leads. It waits for a read index first, because the learner may have

@@ -1,0 +1,109 @@
+package member
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/auth"
+	"quoin.dev/server/lease"
+)
+
+// withhold makes a member accept the peer requests below a path and never respond, as a frozen process does. If served is set, it
+// carries them out first. The channel receives a value for each request.
+func (c *trio) withhold(t *testing.T, m *Member, path string, served bool) <-chan struct{} {
+	i := slices.Index(c.members[:], m)
+	next, arrived := *c.handlers[i].Load(), make(chan struct{}, 100)
+	var handler http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, path) {
+			next.ServeHTTP(w, r)
+			return
+		}
+		if served {
+			next.ServeHTTP(httptest.NewRecorder(), r)
+		}
+		arrived <- struct{}{}
+		<-t.Context().Done()
+	})
+	c.handlers[i].Store(&handler)
+	return arrived
+}
+
+// A request that waits for the old leader would time out, and a lease would expire meanwhile.
+func TestForwardedRequestsFollowTheLeader(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := newTrio(t, nil)
+	c.start(t, 0, 1, 2)
+	leader, follower := c.leading(t)
+	granted, err := follower.LeaseGrant(soonCtx(t), auth.Identity{}, &pb.LeaseGrantRequest{TTL: 100})
+	w.Expect(err).NotTo(HaveOccurred())
+	arrived, results := c.withhold(t, leader, "/leases", false), make(chan error, 2)
+	go func() {
+		_, err := follower.LeaseRenew(t.Context(), lease.ID(granted.ID))
+		results <- err
+	}()
+	go func() {
+		_, err := follower.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: granted.ID})
+		results <- err
+	}()
+	for range cap(results) {
+		w.Eventually(arrived, soon).Should(Receive())
+	}
+	w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
+	for range cap(results) {
+		w.Expect(<-results).To(Succeed())
+	}
+}
+
+// The old leader may have promoted the learner before it fell silent.
+func TestForwardedPromotionFollowsTheLeader(t *testing.T) {
+	t.Parallel()
+	for name, served := range map[string]bool{"the request is lost": false, "the response is lost": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := NewWithT(t)
+			c := newTrio(t, lenient)
+			c.start(t, 0, 1, 2)
+			leader, follower := c.leading(t)
+			learner := c.addLearner(t, leader)
+			w.Expect(follower.ReadIndex(soonCtx(t))).To(Succeed())
+			arrived, result := c.withhold(t, leader, "/members/promote/", served), make(chan error, 1)
+			go func() {
+				_, err := follower.PromoteMember(t.Context(), learner.id)
+				result <- err
+			}()
+			w.Eventually(arrived, soon).Should(Receive())
+			w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
+			err := <-result
+			if !served && errors.Is(err, ErrLearnerNotReady) {
+				return // the new leader has responded, before it heard from the learner
+			}
+			w.Expect(err).NotTo(HaveOccurred())
+			w.Expect(follower.store.Cluster().IsLearner(learner.id)).To(BeFalse())
+		})
+	}
+}
+
+// addLearner returns a learner that the leader could promote.
+func (c *trio) addLearner(t *testing.T, leader *Member) *newcomer {
+	t.Helper()
+	w := NewWithT(t)
+	n := newNewcomer(t, "m3")
+	_, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
+	w.Expect(err).NotTo(HaveOccurred())
+	n.start(t, all)
+	w.Eventually(n.Ready(), soon).Should(BeClosed())
+	w.Eventually(func() bool {
+		progress := leader.node.Status().Progress
+		return progress[n.id].Match == progress[leader.id].Match && !leader.activeSince(n.id).IsZero()
+	}, soon).Should(BeTrue())
+	return n
+}
