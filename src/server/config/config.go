@@ -80,7 +80,8 @@ type Config struct {
 	Warnings []Warning
 	derived  int // number of trailing Warnings that complete added; the others come from parsing
 
-	explicit map[string]bool // flags that the operator set, from any source
+	explicit map[string]bool  // flags that the operator set, from any source
+	ignored  []ignoredSetting // see CheckBootstrap
 }
 
 // Raft holds the raft timing and log retention settings.

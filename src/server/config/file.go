@@ -86,6 +86,7 @@ func (s fileSettings) applyAll(prefix string, fields []yamldoc.Field) error {
 	for _, field := range fields {
 		key := prefix + settingtext.Trim(field.Key)
 		if field.Kind == yamldoc.Map && s.flag(key) == nil {
+			s.noteIgnored(s.flags, key, key, "a section", asKey) // --initial-cluster can be written as a map
 			if err := s.applyAll(key+".", field.Fields); err != nil {
 				return err
 			}
@@ -117,7 +118,7 @@ func (s fileSettings) apply(key string, value yamldoc.Value) error {
 	case f == nil && isSection(strings.ToLower(key)):
 		return fmt.Errorf(`%q is a section; expected indented "name: value" lines below it`, key)
 	case f == nil:
-		return s.unknownKey(key)
+		return s.unknownKey(key, value)
 	case s.explicit[f.Name]:
 		return fmt.Errorf("%q is set twice", key)
 	}
@@ -133,7 +134,7 @@ func (s fileSettings) apply(key string, value yamldoc.Value) error {
 
 // unknownKey warns about an unknown key, which may belong to a later version. It rejects unknown TLS settings, because ignoring
 // one could silently disable a protection.
-func (s fileSettings) unknownKey(key string) error {
+func (s fileSettings) unknownKey(key string, value yamldoc.Value) error {
 	section, name := "", strings.ToLower(strings.ReplaceAll(key, "_", "-"))
 	if dot := strings.LastIndex(name, "."); dot >= 0 {
 		section, name = name[:dot], name[dot+1:]
@@ -146,6 +147,11 @@ func (s fileSettings) unknownKey(key string) error {
 	if meant, found := similar(s.flags, key); found {
 		fields = append(fields, "similar", meant.write(meant.name, ": "))
 	}
+	if removed, ok := removals[name]; ok {
+		fields = append(fields, "advice", removed.advice(value.Text, asKey))
+	}
+	all, _ := items(value, true) // only an empty value matters
+	s.noteIgnored(s.flags, key, name, strings.Join(all, ","), asKey)
 	s.warn("ignoring unknown setting in the configuration file", fields...)
 	return nil
 }

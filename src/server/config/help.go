@@ -53,7 +53,7 @@ Signals:
 Exit codes:
   0    clean shutdown, member removed from the cluster, or --check-config found no problems
   1    startup failure or fatal error (see the last log line), or --check-config found a problem
-  2    unknown flag or malformed flag value
+  2    unknown flag or malformed flag value; also a crash, so supervisors should restart after it
 `
 
 // WriteHelp prints the usage, examples and every flag with its default, by section.

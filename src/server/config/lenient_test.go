@@ -368,8 +368,8 @@ func TestMisspeltKeys(t *testing.T) {
 
 func TestMisspeltFlagsAndVariables(t *testing.T) {
 	for name, want := range map[string]string{
-		"data_dir": "data-dir", "Name": "name", "datadir": "data-dir", "experimental-max-learners": "max-learners", "nonsense": "",
-		"experimental-compact-hash-check-enabled": "feature-gates=CompactHashCheck=true",
+		"data_dir": "data-dir", "Name": "name", "datadir": "data-dir", "experimental_max_learners": "max-learners", "nonsense": "",
+		"experimental-compact-hash-check": "feature-gates=CompactHashCheck=true",
 	} {
 		_, err := ParseFrom([]string{"--" + name + "=1"}, Sources{})
 		if err == nil || strings.Contains(err.Error(), "did you mean") != (want != "") || !strings.Contains(err.Error(), want) {

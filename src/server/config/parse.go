@@ -39,6 +39,7 @@ func (r *CheckRequest) Unwrap() error { return r.Err }
 // Sources are the places that settings come from besides the arguments; Parse fills them with the real ones.
 type Sources struct {
 	Env         func(string) (string, bool)
+	Environ     func() []string // all variables as "KEY=value", to find misspelled ones; may be nil
 	ReadFile    func(path string) ([]byte, error)
 	DefaultHost func() string // address that other machines reach this one by, or "" when unknown
 	Arch        string        // GOARCH; empty skips the architecture check
@@ -48,7 +49,7 @@ type Sources struct {
 // returns validated settings. The error is flag.ErrHelp, ErrVersion, *UsageError, *ConflictError or a validation error. Explain
 // turns each into output and an exit code.
 func Parse(args []string, env func(string) (string, bool)) (*Config, error) {
-	return ParseFrom(args, Sources{Env: env, ReadFile: os.ReadFile, DefaultHost: DefaultHost, Arch: runtime.GOARCH})
+	return ParseFrom(args, Sources{Env: env, Environ: os.Environ, ReadFile: os.ReadFile, DefaultHost: DefaultHost, Arch: runtime.GOARCH})
 }
 
 // ParseFrom is Parse with every source given.
@@ -60,11 +61,8 @@ func ParseFrom(args []string, src Sources) (*Config, error) {
 	var actions actions
 	actions.register(r.fs)
 	makeLenient(r.fs, c)
-	if err := r.fs.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return nil, flag.ErrHelp
-		}
-		return nil, &UsageError{unknownFlag(r.fs, err)}
+	if err := parseArguments(r.fs, args); err != nil {
+		return nil, err
 	}
 	if extra := r.fs.Args(); actions.version && len(extra) > 0 {
 		return nil, notAFlag(extra[0])
@@ -103,6 +101,7 @@ func loadEnvOrFile(c *Config, fs *flag.FlagSet, src Sources) (*Config, error) {
 	if err := applyEnv(c, fs, src.Env); err != nil {
 		return nil, err
 	}
+	c.noteIgnoredVariables(fs, src)
 	return finish(c, src)
 }
 
@@ -155,6 +154,7 @@ func (c *Config) complete(src Sources) error {
 		return err
 	}
 	c.warnOddSettings()
+	c.clamp()
 	return nil
 }
 

@@ -40,9 +40,6 @@ func (c *Config) resolve(defaultHost func() string) error {
 		c.Cluster.InitialCluster = c.defaultInitialCluster()
 	}
 	c.advertiseAsListed()
-	const minPeerTimeout = 5 * time.Second
-	c.Raft.ReadTimeout = max(c.Raft.ReadTimeout, minPeerTimeout)
-	c.Raft.WriteTimeout = max(c.Raft.WriteTimeout, minPeerTimeout)
 	return c.Compaction.resolve()
 }
 

@@ -2,7 +2,6 @@ package config
 
 import (
 	"flag"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -59,18 +58,6 @@ func nearlyEqual(a, b string) bool {
 	return a[i:] == b[i+1:]
 }
 
-// unknownFlag adds a "did you mean" hint to the flag package's error.
-func unknownFlag(fs *flag.FlagSet, err error) error {
-	_, name, ok := strings.Cut(err.Error(), "flag provided but not defined: -")
-	if !ok {
-		return err
-	}
-	if s, found := similar(fs, name); found {
-		return fmt.Errorf("%w; did you mean --%s?", err, s.write(s.name, "="))
-	}
-	return err
-}
-
 // UnknownVariables returns a warning for each ETCD_* variable of an environment ("KEY=value" texts) that no flag reads.
 func UnknownVariables(environ []string) (warnings []Warning) {
 	_, r := newDefault()
@@ -79,7 +66,19 @@ func UnknownVariables(environ []string) (warnings []Warning) {
 		if s, found := similar(r.fs, name); found {
 			w.Fields["similar"] = s.write(EnvName(s.name), "=")
 		}
+		if removed, ok := removals[flagNameOf(name)]; ok {
+			w.Fields["advice"] = removed.advice(valueIn(environ, name), asVariable)
+		}
 		warnings = append(warnings, w)
 	}
 	return warnings
+}
+
+func valueIn(environ []string, name string) string {
+	for _, entry := range environ {
+		if value, ok := strings.CutPrefix(entry, name+"="); ok {
+			return value
+		}
+	}
+	return ""
 }

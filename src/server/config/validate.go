@@ -207,9 +207,8 @@ func (c *Config) validateLimits() error {
 		return errors.New("--max-txn-ops must be >0")
 	case c.Limits.MaxApplyLag == 0:
 		return errors.New("--max-apply-lag must be >0")
-	case c.Limits.MaxRequestBytes == 0 || c.Limits.MaxRequestBytes > 1<<30:
-		// Above 1 GiB sizes overflow on the wire.
-		return fmt.Errorf("--max-request-bytes must be between 1 and %d (set to %d)", 1<<30, c.Limits.MaxRequestBytes)
+	case c.Limits.MaxRequestBytes == 0:
+		return errors.New("--max-request-bytes must be >0")
 	case c.Limits.MemoryBudgetBytes != 0 && c.Limits.MemoryBudgetBytes < memlimit.MinBytes:
 		return fmt.Errorf("--memory-budget-bytes must be 0 or at least %d (set to %d)", memlimit.MinBytes, c.Limits.MemoryBudgetBytes)
 	case c.Storage.BatchLimit < 0:

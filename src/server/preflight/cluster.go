@@ -17,8 +17,11 @@ func (r *report) cluster(ctx context.Context) {
 	r.advertised("advertise-client-urls", r.cfg.Cluster.AdvertiseClientURLs)
 	r.advertised("initial-advertise-peer-urls", r.cfg.Cluster.InitialAdvertisePeerURLs)
 	d := r.cfg.Discovery
-	switch {
+	switch refusal := r.cfg.CheckBootstrap(); {
 	case r.hasData:
+		return
+	case refusal != nil:
+		r.add(Problem, "settings", "", "%v", refusal)
 		return
 	case d.SRV != "":
 		r.add(OK, "discovery-srv", "", "the initial members will be discovered at startup from the SRV records of %s", d.SRV)

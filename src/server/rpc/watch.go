@@ -47,7 +47,7 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 			stop(err)
 		}
 	}()
-	stream.TickEvery(s.progress + rand.N(s.progress/progressJitter))
+	stream.TickEvery(s.progress + rand.N(s.progress/progressJitter+1))
 	sender := watchSender{client: client, m: s.m}
 	opened := time.Now() // time.Since reads one clock, time.Now two
 	for {

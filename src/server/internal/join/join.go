@@ -28,6 +28,9 @@ type Finder struct {
 // Find derives the member and cluster ids from the flags, discovery and running members. ownID is the id in the data directory, or 0.
 // founders is empty when joining an existing cluster, which sends its log instead.
 func (f Finder) Find(ownID uint64) (identity bootstrap.Identity, founders []raft.Peer, err error) {
+	if err := f.Config.CheckBootstrap(); err != nil {
+		return identity, nil, err
+	}
 	o := bootstrap.Options{
 		Name:              f.Config.Name,
 		InitialCluster:    f.Config.Cluster.InitialCluster,

@@ -1,0 +1,81 @@
+package config
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+
+	"quoin.dev/pkg/clusterurl"
+	"quoin.dev/pkg/settingtext"
+)
+
+// An unknown variable or key is normally ignored with a warning. That is unsafe if it was meant to say which cluster to join: each
+// machine would bootstrap a cluster of its own, and all would look healthy. A member with data knows its cluster, and must keep
+// starting, so the check has to wait until the data directory is known to be empty.
+
+// bootstrapFlags are the settings that name a member's cluster.
+var bootstrapFlags = []string{"initial-cluster", "discovery-srv", "discovery-endpoints"}
+
+// ignoredSetting is an unknown variable or key that concerns the bootstrap.
+type ignoredSetting struct {
+	name, advice string
+	// proxy means that the machine was not meant to be a member at all.
+	proxy bool
+}
+
+// noteIgnored records an unknown setting if it concerns the bootstrap. flagName is name as a flag would be spelled.
+func (c *Config) noteIgnored(fs *flag.FlagSet, name, flagName, value string, in syntax) {
+	if plain, err := settingtext.Value(value); err == nil {
+		value = plain
+	}
+	meant, _ := similar(fs, flagName)
+	switch isProxy := flagName == "proxy" && slices.Contains([]string{"on", "readonly"}, strings.ToLower(value)); {
+	case value == "":
+	case isProxy || flagName == "discovery":
+		c.ignored = append(c.ignored, ignoredSetting{name, removals[flagName].advice(value, in), isProxy})
+	case slices.Contains(bootstrapFlags, meant.name) && !listsOneMember(value):
+		c.ignored = append(c.ignored, ignoredSetting{name: name, advice: "did you mean " + in.name(meant.name) + "?"})
+	}
+}
+
+// noteIgnoredVariables applies noteIgnored to the environment. Without a list of variables, it can only look for the removed ones.
+func (c *Config) noteIgnoredVariables(fs *flag.FlagSet, src Sources) {
+	if src.Env == nil {
+		return
+	}
+	var names []string
+	for name := range removals {
+		names = append(names, EnvName(name))
+	}
+	if src.Environ != nil {
+		names = append(names, UnknownEnv(src.Environ())...)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		value, _ := src.Env(name)
+		c.noteIgnored(fs, name, flagNameOf(name), value, asVariable)
+	}
+}
+
+// CheckBootstrap returns an error if a member without data must not start, because a setting that was meant to name its cluster is
+// misspelled or no longer exists.
+func (c *Config) CheckBootstrap() error {
+	discovers := c.Discovery.SRV != "" || len(c.Discovery.Endpoints) > 0
+	alone := listsOneMember(c.Cluster.InitialCluster) && !discovers && c.Cluster.InitialClusterState == ClusterStateNew
+	for _, s := range c.ignored {
+		switch {
+		case s.proxy:
+			return fmt.Errorf("%s is ignored, so this proxy would become a member; %s", s.name, s.advice)
+		case alone:
+			return fmt.Errorf("%s is ignored and there is no data in %s, so this member would bootstrap a separate cluster of its own; %s",
+				s.name, c.DataDir, s.advice)
+		}
+	}
+	return nil
+}
+
+func listsOneMember(initialCluster string) bool {
+	members, err := clusterurl.ParseFounders(initialCluster)
+	return err == nil && len(members) == 1
+}
