@@ -27,6 +27,8 @@ type Process struct {
 	Args []string
 
 	Stdout, Stderr io.Writer
+	// Terminal is the standard input if a person can answer questions there, and otherwise nil.
+	Terminal io.Reader
 }
 
 // app is one run of the program.

@@ -107,7 +107,8 @@ func (c *Checker) peerURLsDiffer(ctx context.Context) *warning {
 	}
 	if !c.HasLeader() {
 		w.fields = append(w.fields, zap.String("first", "the member list cannot be changed without a leader; "+
-			"make a majority reachable at their old addresses, or else start one member with --force-new-cluster, "+
+			"make a majority reachable at their old addresses, or else stop all members, "+
+			"run `quoinutl recover` on one (or start it with --force-new-cluster), "+
 			"move the others' data directories aside and add them again"))
 	}
 	return w

@@ -20,6 +20,7 @@ import (
 
 	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
+	"quoin.dev/server/forcenew"
 	"quoin.dev/server/internal/aside"
 	"quoin.dev/server/internal/store"
 	"quoin.dev/server/membership"
@@ -123,6 +124,10 @@ func (d *Dir) create() error {
 	}
 	if err := d.openDirectory(); err != nil {
 		return err
+	}
+	// An empty log matches no marker of `quoinutl recover`, so this deletes one that the new log might match later.
+	if _, err := forcenew.Marked(vfs.OS(), d.Config.MemberDir(), new(wal.Contents)); err != nil {
+		return fmt.Errorf("member: %w", err)
 	}
 	d.Founders = founders
 	return d.found.diagnose(d.createFiles(identity))

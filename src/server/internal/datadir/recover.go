@@ -72,12 +72,12 @@ func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 			return nil, err
 		}
 	}
-	forces, err := d.forcesNow()
+	forces, err := d.forcesNow(contents)
 	if err != nil {
 		return nil, err
 	}
 	if forces {
-		err = d.forceNewCluster(d.Snapshot, contents)
+		err = d.forceNewCluster(from, contents)
 	} else {
 		err = d.CheckCluster(d.ID, d.ClusterID)
 	}

@@ -80,7 +80,8 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 	switch {
 	case f.conflict != nil, len(diverged) > 0 && !hasLeader && (outvoted || left <= len(voters)/2):
 		c.refusal = fmt.Errorf("%w: %s. This member keeps its data and rejects key-value requests. "+
-			"If the other members lost their data, stop them and restart this member with --force-new-cluster. "+
+			"If the other members lost their data, stop all members and run `quoinutl recover` on this one's data directory "+
+			"(or restart it with --force-new-cluster). "+
 			"If a restore is in progress, restore all members from the same snapshot. "+
 			"If the other members have the correct data, move the directory %q aside and restart this member",
 			ErrDiverged, strings.Join(diverged, "; "), f.options.DataDir)
@@ -88,7 +89,8 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 		c.refusal = fmt.Errorf("%w: %v. %s", ErrRejoining, f.cause(), f.describeRejoin())
 	case len(diverged) > 0:
 		c.notes = append(c.notes, fmt.Errorf("%w: %s. That peer is excluded from the cluster and may hold the only copy of its data. "+
-			"To keep that data, stop the other members and restart the peer with --force-new-cluster. "+
+			"To keep that data, stop all members and run `quoinutl recover` on the peer's data directory "+
+			"(or restart it with --force-new-cluster). "+
 			"To discard it, move the peer's data directory aside and restart the peer", errPeerDiverged, strings.Join(diverged, "; ")))
 	}
 	if c.refusal == nil && len(lost) > 0 && !hasLeader {
@@ -100,7 +102,8 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 
 const noQuorumAdvice = "Rejoining needs a quorum of members that have their data. Start the members that are down, " +
 	"or reattach the missing volumes. " +
-	"If the volumes are permanently lost, restart the member with the most recent data with --force-new-cluster"
+	"If the volumes are permanently lost, stop all members and run `quoinutl recover` on the one with the most recent data " +
+	"(or restart it with --force-new-cluster)"
 
 // describeRejoin says what a rejoining member is waiting for.
 func (f *Fence) describeRejoin() string {

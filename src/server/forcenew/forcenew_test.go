@@ -1,0 +1,67 @@
+package forcenew
+
+import (
+	"testing"
+
+	. "github.com/onsi/gomega"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/wal"
+)
+
+// survivor is member 1 of three. Its log has the committed entries that add them, and then the given changes, uncommitted.
+func survivor(t *testing.T, tail ...*raftpb.ConfChange) Survivor {
+	var changes []*raftpb.ConfChange
+	for id, url := range []string{"http://a:1", "http://b:1", "http://c:1"} {
+		changes = append(changes, membership.AddChange(membership.Member{ID: uint64(id + 1), PeerURLs: []string{url}}))
+	}
+	log := &wal.Contents{HardState: &raftpb.HardState{Term: new(uint64(2)), Commit: new(uint64(3))}}
+	for i, change := range append(changes, tail...) {
+		data, err := proto.Marshal(change)
+		NewWithT(t).Expect(err).NotTo(HaveOccurred())
+		log.Entries = append(log.Entries, &raftpb.Entry{Index: new(uint64(i + 1)), Term: new(uint64(2)), Type: raftpb.EntryConfChange.Enum(), Data: data})
+	}
+	return Survivor{ID: 1, Members: membership.New(discard{}, membership.Options{}), Log: log}
+}
+
+func TestUncommittedRemovalsAreCommitted(t *testing.T) {
+	w := NewWithT(t)
+	s := survivor(t, membership.RemoveChange(2), membership.RemoveChange(3))
+	p, err := NewPlan(s)
+	w.Expect(err).NotTo(HaveOccurred())
+	w.Expect(p.Needless).To(BeFalse(), "the member would still wait for a quorum of three")
+	w.Expect(p.Log.HardState.GetCommit()).To(BeEquivalentTo(5))
+	s.Log = p.Log
+	w.Expect(NewPlan(s)).To(HaveField("Needless", true))
+}
+
+func TestMarkerCountsOnlyForItsOwnEntries(t *testing.T) {
+	s := survivor(t)
+	p, err := NewPlan(s)
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	old, planned := s.Log.Entries, p.Log.Entries
+	normal := func(index, term uint64) *raftpb.Entry { return &raftpb.Entry{Index: &index, Term: &term} }
+	for name, c := range map[string]struct {
+		entries []*raftpb.Entry
+		want    bool
+	}{
+		"the plan was written":                {planned, true},
+		"its write was torn":                  {planned[:4], true},
+		"it was never written":                {old, false},
+		"the old cluster continued":           {append(old[:3:3], normal(4, 2)), false},
+		"the member has elected itself since": {append(planned[:5:5], normal(6, 3)), false},
+		"the log was lost":                    {nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, files := NewWithT(t), vfs.NewMem()
+			w.Expect(files.MkdirAll("/member", 0o700)).To(Succeed())
+			w.Expect(p.Mark(files, "/member")).To(Succeed())
+			w.Expect(Marked(files, "/member", &wal.Contents{Entries: c.entries})).To(Equal(c.want))
+			w.Expect(Marked(files, "/member", p.Log)).To(Equal(c.want), "a stale marker is deleted")
+		})
+	}
+}

@@ -1,0 +1,168 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/vfs"
+)
+
+const (
+	// The default copy is inside the data directory, because its parent may be another file system, or that of a container.
+	copyPrefix     = "before-recover-"
+	copyTimeLayout = "20060102T150405Z"
+	// partialSuffix marks a copy until it is complete and synced.
+	partialSuffix = ".partial"
+	// chunkBytes is how much is copied between two checks for an interruption.
+	chunkBytes = 32 << 20
+)
+
+// A file is one file of the copy.
+type file struct {
+	from string
+	to   string // relative to the copy
+}
+
+// copyLayout lists the directories of a copy, parents first. It is a data directory with the WAL in its default place.
+var copyLayout = []string{".", "member", filepath.Join("member", "snap"), filepath.Join("member", "wal")}
+
+// planCopy chooses the directory of the copy and lists its files.
+func (r *Recovery) planCopy() error {
+	dir, to := r.chosen.dir, r.options.CopyDir
+	for at := r.options.Now; r.options.CopyDir == "" && (to == "" || exists(to)); at = at.Add(time.Second) {
+		to = filepath.Join(dir.Data, copyPrefix+at.UTC().Format(copyTimeLayout))
+	}
+	if to = filepath.Clean(to); exists(to) {
+		return fmt.Errorf("--copy-dir: %s exists; specify a directory to create", to)
+	}
+	parent, err := os.Stat(filepath.Dir(to))
+	if err != nil {
+		return fmt.Errorf("--copy-dir: %w", err)
+	}
+	r.Report.Copy = to
+	for i, from := range []string{dir.member(), filepath.Join(dir.member(), "snap"), dir.walPath()} {
+		if info, err := os.Stat(from); err == nil && os.SameFile(info, parent) {
+			return fmt.Errorf("--copy-dir: %s is among the member's files; choose another place", to)
+		}
+		if err := r.listFiles(from, copyLayout[i+1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listFiles adds the files of one directory. It omits preallocated segments, and the record of a --wal-dir that the copy lacks.
+func (r *Recovery) listFiles(from, to string) error {
+	entries, err := os.ReadDir(from)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		path := filepath.Join(from, e.Name())
+		info, err := os.Stat(path) // follows links
+		if err != nil {
+			return err
+		}
+		if info.Mode().IsRegular() && filepath.Ext(path) != ".tmp" && e.Name() != walDirFile {
+			r.files = append(r.files, file{path, filepath.Join(to, e.Name())})
+			r.Report.CopyBytes += info.Size()
+		}
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// copy creates the copy atomically. After an error or an interruption it leaves nothing behind.
+func (r *Recovery) copy(ctx context.Context) error {
+	partial := r.Report.Copy + partialSuffix
+	err := r.removePartial(partial)
+	if err == nil {
+		err = r.fill(ctx, partial)
+	}
+	if err == nil {
+		err = os.Rename(partial, r.Report.Copy)
+	}
+	if err == nil {
+		return vfs.OS().SyncDir(filepath.Dir(partial))
+	}
+	_ = os.RemoveAll(partial) // the next run tries again
+	if errors.Is(err, errInterrupted) {
+		return err
+	}
+	return fmt.Errorf("copy the data: %w; nothing was changed. The copy needs %s: put it elsewhere with --copy-dir, "+
+		"or skip it with --no-copy if you have one", err, human.Bytes(uint64(r.Report.CopyBytes)))
+}
+
+// removePartial deletes the incomplete copies of runs that were killed.
+func (r *Recovery) removePartial(own string) error {
+	entries, err := os.ReadDir(r.chosen.dir.Data)
+	for _, e := range entries {
+		if stale, _ := filepath.Match(copyPrefix+"*"+partialSuffix, e.Name()); stale {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(r.chosen.dir.Data, e.Name())))
+		}
+	}
+	return errors.Join(err, os.RemoveAll(own))
+}
+
+func (r *Recovery) fill(ctx context.Context, dir string) error {
+	files, err := ownedLike(r.chosen.dir.member())
+	if err != nil {
+		return err
+	}
+	for _, name := range copyLayout {
+		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
+			return err
+		}
+	}
+	report, done := r.options.Progress("copying", r.Report.CopyBytes), int64(0)
+	for _, f := range r.files {
+		err := copyFile(ctx, files, f.from, filepath.Join(dir, f.to), func(n int64) {
+			done += n
+			report(done)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, name := range slices.Backward(copyLayout) {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(files.give(path), files.SyncDir(path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func copyFile(ctx context.Context, files owned, from, to string, copied func(bytes int64)) (err error) {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := files.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, out.Close()) }()
+	for ctx.Err() == nil {
+		n, err := io.CopyN(out, in, chunkBytes)
+		copied(n)
+		if errors.Is(err, io.EOF) {
+			return out.Sync()
+		} else if err != nil {
+			return err
+		}
+	}
+	return errInterrupted
+}

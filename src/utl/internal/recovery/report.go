@@ -1,0 +1,212 @@
+package recovery
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"quoin.dev/pkg/human"
+	"quoin.dev/server/membership"
+)
+
+// Report describes a recovery. It is the JSON output.
+type Report struct {
+	ClusterID string `json:"clusterID"`
+	// Survivors has the best one first.
+	Survivors []Survivor `json:"survivors"`
+	// Removes lists the other members. It is empty if the best survivor is on another machine.
+	Removes []Member `json:"removes"`
+	// Quorum means that the survivors are a majority of the voting members.
+	Quorum bool `json:"quorum"`
+	// Needless means that the best survivor is already the only member.
+	Needless  bool   `json:"alreadyAlone"`
+	Copy      string `json:"copy,omitempty"`
+	CopyBytes int64  `json:"copyBytes,omitempty"`
+	// Recovered means that this run has rewritten the WAL.
+	Recovered bool `json:"recovered"`
+}
+
+// Member is a member of the old cluster.
+type Member struct {
+	Name     string   `json:"name"` // the ID if it has never started
+	ID       string   `json:"id"`
+	Learner  bool     `json:"learner"`
+	PeerURLs []string `json:"peerURLs"`
+}
+
+// Survivor is a member that has its data.
+type Survivor struct {
+	Member
+	Position Position `json:"position"`
+	DataDir  string   `json:"dataDir,omitempty"` // empty on another machine
+	WALDir   string   `json:"walDir,omitempty"`
+	Corrupt  bool     `json:"corruptAlarm,omitempty"`
+}
+
+func memberOf(m membership.Member) Member {
+	return Member{Name: nameOf(m), ID: membership.FormatID(m.ID), Learner: m.IsLearner, PeerURLs: m.PeerURLs}
+}
+
+// newReport describes ranked candidates. best is the best of those on this machine.
+func newReport(ranked []candidate, best *survivor) Report {
+	r := Report{ClusterID: membership.FormatID(best.cluster), Needless: best.plan.Needless, Removes: []Member{}}
+	for _, c := range ranked {
+		s := Survivor{Member: memberOf(c.member), Position: c.end}
+		if c.local != nil {
+			s.DataDir, s.WALDir, s.Corrupt = c.local.dir.Data, c.local.dir.WAL, c.local.corrupt
+		}
+		r.Survivors = append(r.Survivors, s)
+	}
+	voters, surviving := 0, 0
+	for _, m := range best.plan.Members {
+		if m.ID != best.id && ranked[0].local != nil {
+			r.Removes = append(r.Removes, memberOf(m))
+		}
+		if m.IsLearner {
+			continue
+		}
+		if voters++; r.survives(memberOf(m)) {
+			surviving++
+		}
+	}
+	r.Quorum = surviving > voters/2
+	return r
+}
+
+func (r *Report) survives(m Member) bool {
+	return slices.ContainsFunc(r.Survivors, func(s Survivor) bool { return s.ID == m.ID })
+}
+
+// WriteJSON prints the report as one JSON object.
+func (r *Report) WriteJSON(w io.Writer) error { return json.NewEncoder(w).Encode(r) }
+
+// WritePlan prints the survivors and what Run does. The caller checks w for errors.
+func (r *Report) WritePlan(w io.Writer) {
+	r.writeSurvivors(w)
+	best := r.Survivors[0]
+	switch {
+	case r.Needless:
+		fmt.Fprintf(w, "%s is already the only member of its cluster. There is nothing to change.\n", best.Name)
+		return
+	case len(r.Survivors) > 1 && r.Survivors[1].Position == best.Position:
+		fmt.Fprintf(w, "%s has the most data, as does %s. Only one may be recovered: %s.\n", best.Name, r.Survivors[1].Name, best.Name)
+	case len(r.Survivors) > 1:
+		fmt.Fprintf(w, "%s has the most data.\n", best.Name)
+	}
+	if best.DataDir == "" {
+		return
+	}
+	fmt.Fprintln(w, "Plan:")
+	if r.Copy != "" {
+		fmt.Fprintf(w, "  - Copy the data of %s (%s) to %s.\n", best.Name, human.Bytes(uint64(r.CopyBytes)), r.Copy)
+	}
+	if len(r.Removes) > 0 {
+		fmt.Fprintf(w, "  - Remove %s from the cluster.\n", names(r.Removes))
+	}
+	fmt.Fprintf(w, "  - Make %s the only voting member. It keeps its data, its ID and the cluster ID.\n", best.Name)
+	r.writeWarnings(w)
+}
+
+func (r *Report) writeSurvivors(w io.Writer) {
+	fmt.Fprintf(w, "Survivors of cluster %s:\n", r.ClusterID)
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "  MEMBER\tID\tROLE\tPOSITION (TERM/INDEX)\tDATA DIRECTORY")
+	for _, s := range r.Survivors {
+		role, dir := "voter", s.DataDir
+		if s.Learner {
+			role = "learner"
+		}
+		if dir == "" {
+			dir = "on another machine"
+		}
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\n", s.Name, s.ID, role, s.Position, dir)
+	}
+	_ = table.Flush() // the caller checks w
+	fmt.Fprintln(w)
+}
+
+func (r *Report) writeWarnings(w io.Writer) {
+	best := r.Survivors[0]
+	if best.Corrupt {
+		fmt.Fprintf(w, "\nWarning: %s has a CORRUPT alarm: its data differs from that of its peers. Prefer another survivor, or a backup.\n", best.Name)
+	}
+	if len(r.Removes) == 0 {
+		return
+	}
+	if unseen := slices.DeleteFunc(slices.Clone(r.Removes), r.survives); r.Quorum {
+		fmt.Fprintln(w, "\nThese survivors are a majority of the voting members. If they can start and reach each other, start them instead.")
+	} else if len(unseen) > 0 {
+		fmt.Fprintf(w, "\nWrites that reached only %s are lost, even if they were acknowledged.\n", names(unseen))
+		fmt.Fprintf(w, "If another member still has its data, stop it and compare first. On its machine, run:\n"+
+			"  quoinutl recover --data-dir DATA_DIR --dry-run --compare %s\n", shellWord(r.positions()))
+	}
+	fmt.Fprintf(w, "\nMake sure that %s cannot start again with the old settings. A majority of the old members would form a second cluster.\n",
+		names(r.Removes))
+}
+
+// positions returns the survivors in the format of --compare. Names need not be unique, and may contain its separator.
+func (r *Report) positions() string {
+	var list []string
+	for _, s := range r.Survivors {
+		name := s.Name
+		twin := func(m Member) bool { return m.Name == s.Name && m.ID != s.ID }
+		if strings.Contains(name, ",") || twin(r.Survivors[0].Member) || slices.ContainsFunc(r.Removes, twin) {
+			name = s.ID
+		}
+		list = append(list, name+"="+s.Position.String())
+	}
+	return strings.Join(list, ",")
+}
+
+// WriteNextSteps prints what follows a recovery. The caller checks w for errors.
+func (r *Report) WriteNextSteps(w io.Writer) {
+	best := r.Survivors[0]
+	if r.Recovered {
+		fmt.Fprintf(w, "\nDone. %s is now a cluster of one member.\n", best.Name)
+	}
+	dirs := best.DataDir
+	if best.WALDir != "" {
+		dirs += " and " + best.WALDir
+	}
+	fmt.Fprintf(w, "\nNext steps:\n  1. Start %s on %s, with its usual settings and no extra flag:\n       systemctl start quoin\n", best.Name, dirs)
+	fmt.Fprintln(w, "  2. Restart all clients that watch or cache, such as Kubernetes API servers. The revisions of lost writes are used again.")
+	fmt.Fprintln(w, "  3. Add members one at a time, each with an empty data directory. Until then, the cluster tolerates no failure:")
+	for _, m := range r.Removes {
+		if m.Name != m.ID && !m.Learner {
+			fmt.Fprintf(w, "       quoinctl member replace %s --peer-urls=%s\n", shellWord(m.Name), shellWord(strings.Join(m.PeerURLs, ",")))
+		}
+	}
+	if !slices.ContainsFunc(r.Removes, func(m Member) bool { return m.Name != m.ID && !m.Learner }) {
+		fmt.Fprintln(w, "       quoinctl member replace NAME --peer-urls=URL")
+	}
+	if r.Recovered && r.Copy != "" {
+		fmt.Fprintf(w, "  4. Take a snapshot, and then delete the copy: %s\n", r.Copy)
+	}
+}
+
+// names joins the names of at least one member, as in "a, b and c".
+func names(members []Member) string {
+	var list []string
+	for _, m := range members {
+		list = append(list, m.Name)
+	}
+	last := len(list) - 1
+	if last == 0 {
+		return list[0]
+	}
+	return strings.Join(list[:last], ", ") + " and " + list[last]
+}
+
+var plainWord = regexp.MustCompile(`^[A-Za-z0-9_.,:/=@+-]+$`)
+
+// shellWord quotes an argument of a command that the operator copies.
+func shellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
