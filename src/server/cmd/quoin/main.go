@@ -20,6 +20,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/server/internal/stopsignal"
 	"quoin.dev/server/logging"
 	"quoin.dev/server/preflight"
 	"quoin.dev/server/proxycmd"
@@ -57,8 +58,7 @@ func run() int {
 		return config.Explain(err, os.Stdout, os.Stderr)
 	}
 	defer log.Close()
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	signals := stopsignal.Take()
 	// If the log's reader exits, drop the lines and keep running. By default, the runtime would exit on SIGPIPE.
 	signal.Ignore(syscall.SIGPIPE)
 
