@@ -13,11 +13,34 @@ import (
 
 var errNoMember = errors.New("no endpoints available")
 
+// open returns a tunnel to the first member that responds to the client's greeting. It stays with a silent member if no other healthy
+// one is left, because the whole cluster may just be slow.
+func (g *Gateway) open(ctx context.Context, fromClient *headReader) (*tunnel, *member, error) {
+	tried := map[*member]bool{}
+	conn, m, err := g.connect(ctx, tried)
+	if err != nil {
+		return nil, nil, err
+	}
+	for {
+		t, silent := greet(ctx, fromClient, conn)
+		if !silent || !g.pool.hasUntried(tried) {
+			return t, m, nil
+		}
+		nextConn, next, err := g.connect(ctx, tried)
+		if err != nil {
+			return t, m, nil
+		}
+		g.recordResult(m, errSilent, time.Time{})
+		_ = conn.Close()
+		g.pool.closed(m)
+		conn, m = nextConn, next
+	}
+}
+
 // connect tries members in the pool's order and returns the first connection. If all fail, it resolves the endpoints again,
 // because the whole cluster may have moved.
-func (g *Gateway) connect(ctx context.Context) (*net.TCPConn, *member, error) {
+func (g *Gateway) connect(ctx context.Context, tried map[*member]bool) (*net.TCPConn, *member, error) {
 	var failures []error
-	tried := map[*member]bool{}
 	for lookedUp := false; ctx.Err() == nil; {
 		m := g.pool.pick(tried)
 		if m == nil && !lookedUp {

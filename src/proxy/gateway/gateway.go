@@ -1,5 +1,5 @@
-// Package gateway forwards TCP connections to the members of a cluster. It does not inspect them: TLS runs end to end between
-// clients and members.
+// Package gateway forwards TCP connections to the members of a cluster. It inspects only their first message (greeting.go): TLS
+// runs end to end between clients and members.
 //
 // It has three concurrent parts. The accept loop in Run starts a goroutine per client, which picks a member, connects to it and
 // copies until both sides have closed. The refresh loop periodically resolves the endpoints and checks whether failed members
@@ -45,7 +45,7 @@ type Resolver interface {
 
 // Options of a Gateway.
 type Options struct {
-	// Endpoints are the members as host:port. A scheme is ignored.
+	// Endpoints are the members as host:port. A scheme and a path are ignored.
 	Endpoints []string
 	// Discovery, if set, finds the members in DNS. Endpoints is then the fallback while DNS lists none.
 	Discovery *Discovery
@@ -160,15 +160,17 @@ func (g *Gateway) accept() (*net.TCPConn, error) {
 // serve connects a client to a member and copies until both have ended.
 func (g *Gateway) serve(ctx context.Context, client *net.TCPConn) {
 	defer client.Close()
-	conn, m, err := g.connect(ctx)
+	fromClient := readGreeting(client)
+	t, m, err := g.open(ctx, fromClient)
 	if err != nil {
+		fromClient.stop()
 		if ctx.Err() == nil {
 			g.sampledLog.Warn("failed to connect to any endpoint", zap.Stringer("remote-addr", client.RemoteAddr()), zap.Error(err))
 		}
 		return
 	}
 	defer g.pool.closed(m)
-	defer conn.Close()
-	t := tunnel{client: client, member: conn, drainTimeout: g.o.DrainTimeout}
+	defer t.member.Close()
+	t.drainTimeout = g.o.DrainTimeout
 	t.run(ctx)
 }

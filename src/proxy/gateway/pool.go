@@ -10,7 +10,7 @@ import (
 // member is one address of the cluster and its health. pool.mu guards the fields after address.
 type member struct {
 	address
-	failed   bool      // it could not be reached, or its certificate was refused
+	failed   bool      // it could not be reached, did not respond, or its certificate was refused
 	updated  time.Time // when failed was last updated
 	verified time.Time // when its certificate was accepted; zero after it has failed
 	checking bool
@@ -128,6 +128,13 @@ func (p *pool) hasOther(m *member) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.ContainsFunc(p.members, func(other *member) bool { return other != m && other.endpoint == m.endpoint && !other.failed })
+}
+
+// hasUntried reports whether a healthy member is not in tried.
+func (p *pool) hasUntried(tried map[*member]bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.members, func(m *member) bool { return !tried[m] && !m.failed })
 }
 
 // due returns the members that need a health check: new ones, and those that failed some time ago. They are not due again until

@@ -52,11 +52,8 @@ func CheckEndpoint(text string) error {
 
 func parseEndpoint(text string) (endpoint, error) {
 	hostPort := strings.TrimSpace(text)
-	if scheme, rest, found := strings.Cut(hostPort, "://"); found {
-		if !strings.EqualFold(scheme, "http") && !strings.EqualFold(scheme, "https") {
-			return endpoint{}, fmt.Errorf("endpoint %q: expected host:port", text)
-		}
-		hostPort = strings.TrimRight(rest, "/")
+	if _, rest, found := strings.Cut(hostPort, "://"); found {
+		hostPort, _, _ = strings.Cut(rest, "/")
 	}
 	host, portText, err := net.SplitHostPort(hostPort)
 	if err != nil {

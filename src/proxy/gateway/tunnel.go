@@ -37,8 +37,9 @@ type limit struct {
 // read deadlines. While a limit is set, both directions wake periodically, record any traffic, and continue unless the whole
 // tunnel was idle.
 type tunnel struct {
-	client, member *net.TCPConn
-	drainTimeout   time.Duration
+	client, member         *net.TCPConn
+	clientHead, memberHead head // not forwarded yet
+	drainTimeout           time.Duration
 
 	mu         sync.Mutex   // guards limit
 	limit      *limit       // nil: none
@@ -55,8 +56,8 @@ func (t *tunnel) run(ctx context.Context) {
 	})
 	defer stop()
 	var back sync.WaitGroup
-	back.Go(func() { t.copy(t.client, t.member) })
-	t.copy(t.member, t.client)
+	back.Go(func() { t.copy(t.client, t.member, t.memberHead) })
+	t.copy(t.member, t.client, t.clientHead)
 	back.Wait()
 }
 
@@ -79,8 +80,11 @@ func (l *limit) wake(conn *net.TCPConn) { _ = conn.SetReadDeadline(time.Now().Ad
 
 // copy forwards one side's data and its EOF. After an error it resets both sides, so that neither mistakes truncated data for
 // complete.
-func (t *tunnel) copy(to, from *net.TCPConn) {
-	err := t.pass(to, from)
+func (t *tunnel) copy(to, from *net.TCPConn, first head) {
+	err := first.forward(to)
+	if err == nil {
+		err = t.pass(to, from)
+	}
 	if err == nil {
 		err = to.CloseWrite()
 	}
