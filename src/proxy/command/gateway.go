@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -43,10 +42,9 @@ func (a *app) gatewayStartCommand() *cobra.Command {
 			"The gateway does not terminate TLS, so member certificates must include the gateway's hostname as a SAN.",
 		Example: "  " + a.Name + " gateway start --endpoints=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379\n" +
 			"  " + a.Name + " gateway start --discovery-srv=example.com --trusted-ca-file=ca.crt",
-		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			f.endpointsAreGiven = cmd.Flags().Changed("endpoints")
-			return a.runGateway(f)
+			return a.runGateway(f, a.serverLogger(false, args))
 		},
 	}
 	fs := cmd.Flags()
@@ -65,12 +63,11 @@ func (a *app) gatewayStartCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) runGateway(f gatewayFlags) error {
-	o, err := f.options()
+func (a *app) runGateway(f gatewayFlags, log *zap.Logger) error {
+	o, err := f.options(log)
 	if err != nil {
 		return &usageError{err}
 	}
-	o.Logger = a.logger(false)
 	if f.trustedCA != "" || o.Discovery != nil && !o.Discovery.Insecure {
 		trouble := func(err error) {
 			o.Logger.Warn("failed to reload the TLS files; keeping the previous ones", zap.Error(err))
@@ -98,21 +95,31 @@ func (a *app) runGateway(f gatewayFlags) error {
 	return nil
 }
 
-func (f gatewayFlags) options() (gateway.Options, error) {
-	o := gateway.Options{Endpoints: f.endpoints, RetryDelay: f.retryDelay}
+// options checks the flags. It only warns about mistakes with which etcd's gateway works.
+func (f gatewayFlags) options(log *zap.Logger) (o gateway.Options, err error) {
+	o = gateway.Options{RetryDelay: max(f.retryDelay, 0), Logger: log}
+	if f.retryDelay < 0 {
+		log.Warn("ignoring a negative --retry-delay")
+	}
 	if f.discovery.Domain != "" {
 		o.Discovery = &f.discovery
 		if !f.endpointsAreGiven {
-			o.Endpoints = nil // the default endpoint is not part of the discovered cluster
+			return o, nil // the default endpoint is not part of the discovered cluster
 		}
 	}
-	if f.retryDelay < 0 {
-		return o, errors.New("--retry-delay must not be negative")
-	}
-	for _, e := range o.Endpoints {
+	var invalid []error
+	for _, e := range f.endpoints {
 		if err := gateway.CheckEndpoint(e); err != nil {
-			return o, fmt.Errorf("--endpoints: %w", err)
+			invalid = append(invalid, err)
+		} else {
+			o.Endpoints = append(o.Endpoints, e)
 		}
+	}
+	if len(invalid) > 0 && len(o.Endpoints) == 0 {
+		return o, fmt.Errorf("--endpoints: %w", invalid[0])
+	}
+	for _, err := range invalid {
+		log.Warn("ignoring an invalid endpoint", zap.Error(err))
 	}
 	return o, nil
 }

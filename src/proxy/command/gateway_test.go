@@ -68,9 +68,8 @@ func TestGatewayMistakes(t *testing.T) {
 	for want, args := range map[string]string{
 		"quoin-proxy gateway requires a subcommand":        "gateway",
 		`unknown command "stop" for "quoin-proxy gateway"`: "gateway stop",
-		"takes no arguments":                               "gateway start 10.0.0.1:2379",
+		"takes no arguments":                               "v2 start extra",
 		`--endpoints: endpoint "a": expected host:port`:    "gateway start --endpoints=a",
-		"--retry-delay must not be negative":               "gateway start --retry-delay=-1s",
 		"--trusted-ca-file: ":                              "gateway start --trusted-ca-file=" + empty,
 		"--listen-addr: listen tcp":                        "gateway start --listen-addr=" + taken.Addr().String(),
 		"endpoint " + free + " points to this gateway":     "gateway start --listen-addr=" + free + " --endpoints=" + free, // CVE-2020-15114

@@ -29,9 +29,9 @@ func (a *app) grpcProxyStartCommand() *cobra.Command {
 		Short: "Start the gRPC proxy",
 		Long: "Serve a cluster's gRPC API at one address. The proxy coalesces watches and reads from many clients.\n\n" +
 			"On SIGINT or SIGTERM, it waits up to " + stopTimeout.String() + " for in-flight requests. On a second signal, it exits immediately.",
-		Args: noArgs,
-		RunE: func(*cobra.Command, []string) error {
-			o.Logger = a.logger(debug)
+		Example: "  " + a.Name + " grpc-proxy start --endpoints=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379",
+		RunE: func(_ *cobra.Command, args []string) error {
+			o.Logger = a.serverLogger(debug, args)
 			return a.runGRPCProxy(o)
 		},
 	}
@@ -49,17 +49,18 @@ func (a *app) grpcProxyStartCommand() *cobra.Command {
 	f.StringVar(&c.Key, "key", c.Key, "private key for --cert")
 	f.StringVar(&c.CA, "cacert", c.CA, "CA bundle for verifying members")
 	f.BoolVar(&c.InsecureSkipVerify, "insecure-skip-tls-verify", c.InsecureSkipVerify, "do not verify member certificates; for testing only")
-	f.IntVar(&c.MaxSendBytes, "max-send-bytes", c.MaxSendBytes, "maximum request size, in bytes")
-	f.IntVar(&c.MaxRecvBytes, "max-recv-bytes", c.MaxRecvBytes, "maximum response size, in bytes")
+	f.IntVar(&c.MaxSendBytes, "max-send-bytes", c.MaxSendBytes, "maximum request size, in bytes (0 means 2 MiB)")
+	f.IntVar(&c.MaxRecvBytes, "max-recv-bytes", c.MaxRecvBytes, "maximum response size, in bytes (0 means 2 GiB)")
 	f.DurationVar(&c.KeepAliveTime, "dial-keepalive-time", c.KeepAliveTime,
-		"idle time before a keepalive ping to a member (0 means 30s; a negative value disables pings)")
+		"idle time before a keepalive ping to a member (0 means 30s; a negative value disables pings and quorum probes)")
 	f.DurationVar(&c.KeepAliveTimeout, "dial-keepalive-timeout", c.KeepAliveTimeout, "timeout for keepalive pings to members")
 	f.BoolVar(&c.PermitWithoutStream, "permit-without-stream", c.PermitWithoutStream, "send keepalive pings to members even when no RPC is active")
 
 	f.StringVar(&o.ListenAddr, "listen-addr", o.ListenAddr, "address to listen on for clients")
 	f.StringVar(&o.MetricsAddr, "metrics-addr", o.MetricsAddr,
 		"URL of an additional listener for metrics and health checks, such as http://127.0.0.1:2381")
-	f.StringVar(&o.AdvertiseURL, "advertise-client-url", o.AdvertiseURL, "address that clients use to reach this proxy; returned in the member list")
+	f.StringVar(&o.AdvertiseURL, "advertise-client-url", o.AdvertiseURL,
+		"address that clients use to reach this proxy, for the member list; if empty, the list holds the cluster's members")
 	f.StringVar(&o.ResolverPrefix, "resolver-prefix", o.ResolverPrefix,
 		"key prefix under which proxies register, so that clients can discover all of them")
 	f.IntVar(&o.ResolverTTL, "resolver-ttl", o.ResolverTTL, "TTL of this proxy's registration, in seconds")
@@ -81,7 +82,7 @@ func (a *app) grpcProxyStartCommand() *cobra.Command {
 	f.StringVar(&t.Key, "key-file", t.Key, "private key for --cert-file")
 	f.StringVar(&t.CA, "trusted-ca-file", t.CA,
 		"CA bundle for verifying clients; if set, client certificates are required, but they do not authenticate users")
-	f.StringVar(&t.CRL, "client-crl-file", t.CRL, "CRL for client certificates")
+	f.StringVar(&t.CRL, "client-crl-file", t.CRL, "CRL for client certificates; ignored without --trusted-ca-file")
 	f.BoolVar(&t.Auto, "auto-tls", t.Auto, "serve TLS with a generated self-signed certificate")
 	f.StringVar(&t.DataDir, "data-dir", t.DataDir, "directory for the --auto-tls certificate")
 	f.UintVar(&t.SelfSignedYears, "self-signed-cert-validity", t.SelfSignedYears, "validity of the --auto-tls certificate, in years")
@@ -94,8 +95,8 @@ func (a *app) grpcProxyStartCommand() *cobra.Command {
 func (a *app) runGRPCProxy(o grpcproxy.Options) error {
 	ctx, release := a.untilSignal()
 	defer release()
-	proxy, err := grpcproxy.Start(o)
-	if err != nil {
+	proxy, err := startUnlessStopped(ctx, o)
+	if proxy == nil {
 		return err
 	}
 	go gctune.Run(ctx)
@@ -109,4 +110,30 @@ func (a *app) runGRPCProxy(o grpcproxy.Options) error {
 	defer cancel()
 	proxy.Stop(within)
 	return err
+}
+
+// startUnlessStopped returns neither a proxy nor an error if ctx ends first. A start can wait for DNS, or with a leasing prefix for the
+// cluster. It is left behind, since it serves no clients yet and the process is about to exit.
+func startUnlessStopped(ctx context.Context, o grpcproxy.Options) (*grpcproxy.Proxy, error) {
+	type result struct {
+		proxy *grpcproxy.Proxy
+		err   error
+	}
+	started := make(chan result)
+	go func() {
+		proxy, err := grpcproxy.Start(o)
+		select {
+		case started <- result{proxy, err}:
+		case <-ctx.Done():
+			if err == nil {
+				proxy.Stop(ctx)
+			}
+		}
+	}()
+	select {
+	case r := <-started:
+		return r.proxy, r.err
+	case <-ctx.Done():
+		return nil, nil
+	}
 }

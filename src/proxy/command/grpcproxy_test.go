@@ -39,18 +39,16 @@ func TestRefusedFlagsOfGRPCProxy(t *testing.T) {
 	for args, want := range map[string]string{
 		"--cert=x":                            "--cert and --key must both be given",
 		"--key-file=x":                        "--cert-file and --key-file must both be given",
-		"--trusted-ca-file=x":                 "require TLS",
-		"--auto-tls --client-crl-file=x":      "--client-crl-file requires --trusted-ca-file",
+		"--trusted-ca-file=x":                 "requires TLS",
 		"--resolver-prefix=x":                 "invalid resolver-ttl 0",
 		"--resolver-ttl=5":                    "requires --resolver-prefix",
-		"--max-send-bytes=0":                  "must be positive",
-		"--metrics-addr=127.0.0.1:0":          "expected http://host:port",
+		"--metrics-addr=http://":              "expected http://host:port",
 		"--metrics-addr=https://127.0.0.1:0":  "requires --cert-file",
 		"--auto-tls --tls-min-version=TLS1.0": "--tls-min-version",
 		"--endpoints=":                        "no available endpoints",
 		"--auto-tls --listen-cipher-suites=X": `unexpected TLS cipher suite "X"`,
 		"--auto-tls --listen-cipher-suites=TLS_RSA_WITH_RC4_128_SHA": "all listed suites are insecure",
-		"extra": "takes no arguments",
+		"--endpoints=127.0.0.1": "the port is missing",
 	} {
 		var stderr bytes.Buffer
 		line := append([]string{"grpc-proxy", "start", "--listen-addr=127.0.0.1:0", "--data-dir=" + t.TempDir()}, strings.Fields(args)...)

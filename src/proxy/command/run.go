@@ -108,6 +108,18 @@ func (a *app) untilSignal() (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
+// serverLogger returns the log of a proxy that is about to start. etcd's proxies ignore positional arguments, such as the "true" in
+// "--debug true", so they only get a warning.
+func (a *app) serverLogger(debug bool, args []string) *zap.Logger {
+	// If the log's reader exits, keep running. systemd counts death by SIGPIPE as a clean exit, and would not restart the proxy.
+	signal.Ignore(syscall.SIGPIPE)
+	log := a.logger(debug)
+	if len(args) > 0 {
+		log.Warn("ignoring positional arguments; write flags as --name=value", zap.Strings("arguments", args))
+	}
+	return log
+}
+
 // logger writes lines of JSON to stderr, as a member does.
 func (a *app) logger(debug bool) *zap.Logger {
 	settings := zap.NewProductionEncoderConfig()

@@ -105,7 +105,7 @@ func (s *v2Settings) clusterFlags(f *pflag.FlagSet, user string) {
 func (a *app) serveV2(s v2Settings) error {
 	ctx, stop := a.untilSignal()
 	defer stop()
-	log := a.logger(s.debug)
+	log := a.serverLogger(s.debug, nil)
 	if s.Logger = log; s.debug {
 		s.Cluster.Logger = log
 	}

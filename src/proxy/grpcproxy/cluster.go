@@ -51,7 +51,7 @@ func openCluster(o ClusterOptions, log *zap.Logger) (*cluster, error) {
 		return nil, err
 	}
 	cfg := client.Config{
-		Endpoints:            endpoints,
+		Endpoints:            usableEndpoints(endpoints, log),
 		AutoSyncInterval:     o.AutoSyncInterval,
 		DialKeepAliveTime:    o.KeepAliveTime,
 		DialKeepAliveTimeout: o.KeepAliveTimeout,

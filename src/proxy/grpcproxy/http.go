@@ -25,6 +25,9 @@ import (
 const (
 	// fetchTimeout bounds an HTTP request to one member.
 	fetchTimeout = 5 * time.Second
+	// fetchHedge is how long a request may take before the next member is asked too. Until then the order of the endpoints decides,
+	// so that consecutive scrapes get the counters of one member.
+	fetchHedge = time.Second
 	// fetchMaxBytes bounds a response. A member's metrics take about a quarter of a megabyte.
 	fetchMaxBytes = 64 << 20
 )
@@ -147,21 +150,42 @@ func (c *cluster) versions(ctx context.Context) ([]byte, error) {
 	}{status.Version, minor + ".0", status.StorageVersion})
 }
 
-// fetch sends an HTTP GET to each endpoint in turn until one succeeds.
+// fetch sends an HTTP GET to each endpoint in turn, and returns the first successful response.
 func (c *cluster) fetch(ctx context.Context, path string) (kind string, body []byte, err error) {
 	transport := &http.Transport{DisableKeepAlives: true}
 	if c.files != nil {
 		transport.TLSClientConfig = c.tls()
 	}
 	web := &http.Client{Transport: transport, Timeout: fetchTimeout}
-	var failed error
-	for _, endpoint := range c.Endpoints() {
-		if kind, body, err = fetchFrom(ctx, web, c.urlOf(endpoint)+path); err == nil {
-			return kind, body, nil
-		}
-		failed = errors.Join(failed, err)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		kind string
+		body []byte
+		err  error
 	}
-	return "", nil, failed
+	endpoints := c.Endpoints()
+	results := make(chan result, len(endpoints))
+	var failures []error
+	for next := 0; len(failures) < len(endpoints); next++ {
+		var hedge <-chan time.Time
+		if next < len(endpoints) {
+			hedge = time.After(fetchHedge)
+			go func(at string) {
+				kind, body, err := fetchFrom(ctx, web, at)
+				results <- result{kind, body, err}
+			}(c.urlOf(endpoints[next]) + path)
+		}
+		select {
+		case <-hedge:
+		case r := <-results:
+			if r.err == nil {
+				return r.kind, r.body, nil
+			}
+			failures = append(failures, r.err)
+		}
+	}
+	return "", nil, errors.Join(failures...)
 }
 
 // urlOf adds the scheme to an endpoint that has none.

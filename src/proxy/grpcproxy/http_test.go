@@ -1,10 +1,13 @@
 package grpcproxy
 
 import (
+	"context"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"quoin.dev/api/version"
 	"quoin.dev/client"
@@ -84,5 +87,29 @@ func TestHTTP(t *testing.T) {
 	}
 	if code, _ := get(t, "http://"+p.Addr().String()+"/livez"); code != http.StatusOK {
 		t.Error("a restart of the proxy would not bring the cluster back")
+	}
+}
+
+func TestMetricsSkipAPausedMember(t *testing.T) {
+	t.Parallel()
+	ended := make(chan error, 1)
+	paused := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/metrics" {
+			<-r.Context().Done()
+			ended <- nil
+		}
+	}))
+	defer paused.Close()
+	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/metrics" && len(ended) == 0 {
+			_, _ = io.WriteString(w, "while the first request was pending")
+		}
+	}))
+	defer other.Close()
+	p, _ := start(t, paused.URL, func(o *Options) { o.Cluster.Endpoints = append(o.Cluster.Endpoints, other.URL) })
+	ctx, cancel := context.WithTimeout(t.Context(), fetchTimeout-time.Second)
+	defer cancel()
+	if _, body, err := p.cluster.fetch(ctx, "/metrics"); err != nil || len(body) == 0 {
+		t.Errorf("got %q, %v", body, err)
 	}
 }

@@ -16,14 +16,15 @@ import (
 type Options struct {
 	// ListenAddr is the host:port of the proxy. Port 0 picks a free port.
 	ListenAddr string
-	// MetricsAddr is the URL of an additional port that serves only metrics and health; "" = none.
+	// MetricsAddr is the URL or host:port of an additional port or Unix socket that serves only metrics and health; "" = none.
 	MetricsAddr string
 	EnablePprof bool
 
 	Cluster ClusterOptions
 	TLS     TLSOptions
 
-	// AdvertiseURL is this proxy's client URL in the member list; "" = the listen address.
+	// AdvertiseURL is this proxy's client URL in the member list. If it is "", the list holds the cluster's members, or with
+	// ResolverPrefix the listen address.
 	AdvertiseURL string
 	// ResolverPrefix is the key prefix under which the proxies of a cluster register, each with a lease of ResolverTTL seconds.
 	ResolverPrefix string
@@ -63,7 +64,7 @@ type ClusterOptions struct {
 	// KeepAliveTime is the idle time after which the proxy pings a member; 0 = 30 s, negative = never.
 	KeepAliveTime, KeepAliveTimeout time.Duration
 	PermitWithoutStream             bool
-	// MaxSendBytes and MaxRecvBytes bound a request and a response.
+	// MaxSendBytes and MaxRecvBytes bound a request and a response; 0 or less = 2 MiB and 2 GiB.
 	MaxSendBytes, MaxRecvBytes int
 
 	connectTimeout time.Duration       // instead of the constant, in tests
@@ -116,16 +117,39 @@ func (o *Options) check() error {
 		return fmt.Errorf("--cert and --key must both be given [cert: %s, key: %s]", c.Cert, c.Key)
 	case (t.Cert == "") != (t.Key == ""):
 		return fmt.Errorf("--cert-file and --key-file must both be given [cert: %s, key: %s]", t.Cert, t.Key)
-	case t.Cert == "" && !t.Auto && (t.CA != "" || t.CRL != "" || len(t.CipherSuites) > 0):
-		return errors.New("--trusted-ca-file, --client-crl-file and --listen-cipher-suites require TLS; set --cert-file and --key-file, or --auto-tls")
-	case t.CRL != "" && t.CA == "":
-		return errors.New("--client-crl-file requires --trusted-ca-file; without it, clients present no certificates")
+	case !t.enabled() && t.CA != "":
+		return errors.New("--trusted-ca-file requires TLS; set --cert-file and --key-file, or --auto-tls")
 	case o.ResolverPrefix != "" && o.ResolverTTL < 1:
 		return fmt.Errorf("invalid resolver-ttl %d: --resolver-prefix requires a positive --resolver-ttl, in seconds", o.ResolverTTL)
-	case o.ResolverPrefix == "" && o.ResolverTTL != 0:
+	case o.ResolverPrefix == "" && o.ResolverTTL > 0:
 		return errors.New("--resolver-ttl requires --resolver-prefix")
-	case c.MaxSendBytes < 1 || c.MaxRecvBytes < 1:
-		return fmt.Errorf("--max-send-bytes and --max-recv-bytes must be positive (set to %d and %d)", c.MaxSendBytes, c.MaxRecvBytes)
 	}
 	return nil
 }
+
+func (t *TLSOptions) enabled() bool { return t.Cert != "" || t.Auto }
+
+// normalize replaces the values that mean "default", and drops settings that have no effect. etcd's proxy starts with all of them.
+func (o *Options) normalize() {
+	if o.Logger == nil {
+		o.Logger = zap.NewNop()
+	}
+	c, t := &o.Cluster, &o.TLS
+	if c.MaxSendBytes <= 0 {
+		c.MaxSendBytes = fallbackSendBytes
+	}
+	c.MaxSendBytes = min(c.MaxSendBytes, math.MaxInt32-overheadBytes) // gRPC sends no larger message
+	if c.MaxRecvBytes <= 0 {
+		c.MaxRecvBytes = math.MaxInt32
+	}
+	if t.CRL != "" && t.CA == "" {
+		o.Logger.Warn("ignoring --client-crl-file; without --trusted-ca-file, clients present no certificates")
+		t.CRL = ""
+	}
+	if len(t.CipherSuites) > 0 && !t.enabled() {
+		o.Logger.Warn("ignoring --listen-cipher-suites; without --cert-file or --auto-tls, the proxy does not serve TLS")
+	}
+}
+
+// listsProxies reports whether MemberList returns proxies instead of the cluster's members.
+func (o *Options) listsProxies() bool { return o.AdvertiseURL != "" || o.ResolverPrefix != "" }

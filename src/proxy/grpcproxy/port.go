@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,8 +33,11 @@ type port struct {
 func (p *port) close() { _ = p.Close() }
 
 // listen opens a port, with TLS unless secure is nil.
-func listen(address string, secure *tls.Config, o oneport.Options) (*port, error) {
-	l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", address)
+func listen(network, address string, secure *tls.Config, o oneport.Options) (*port, error) {
+	if info, err := os.Lstat(address); network == "unix" && err == nil && info.Mode().Type() == fs.ModeSocket {
+		_ = os.Remove(address) // a killed proxy left it behind; if it stays, Listen reports that
+	}
+	l, err := (&net.ListenConfig{}).Listen(context.Background(), network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -40,18 +45,37 @@ func listen(address string, secure *tls.Config, o oneport.Options) (*port, error
 	return &port{Port: oneport.New(through, o), secure: secure != nil}, nil
 }
 
-// listenURL opens the port of --metrics-addr.
+// listenURL opens the port of --metrics-addr. Like etcd's proxy, it serves plain HTTP for any scheme that it does not know.
 func listenURL(text string, secure *tls.Config, log *zap.Logger) (*port, error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, fmt.Errorf("--metrics-addr=%s: expected http://host:port or https://host:port", text)
+	full := text
+	if !strings.Contains(text, "//") {
+		full = "//" + text
 	}
-	if u.Scheme == "http" {
+	u, err := url.Parse(full)
+	if err != nil {
+		u = new(url.URL)
+	}
+	network, address := "tcp", u.Host
+	switch u.Scheme {
+	case "unix", "unixs":
+		network, address = "unix", u.Host+u.Path
+	case "", "http", "https":
+	default:
+		log.Warn("unknown scheme in --metrics-addr; serving plain HTTP", zap.String("scheme", u.Scheme))
+	}
+	switch {
+	case address == "":
+		return nil, fmt.Errorf("--metrics-addr=%s: expected http://host:port, https://host:port or unix://path", text)
+	case u.Scheme != "https" && u.Scheme != "unixs":
 		secure = nil
-	} else if secure == nil {
+	case secure == nil:
 		return nil, fmt.Errorf("--metrics-addr=%s requires --cert-file and --key-file, or --auto-tls", text)
 	}
-	return listen(u.Host, secure, oneport.Options{NoGRPC: true, Logger: log})
+	p, err := listen(network, address, secure, oneport.Options{NoGRPC: true, Logger: log})
+	if err != nil {
+		return nil, fmt.Errorf("--metrics-addr: %w", err)
+	}
+	return p, nil
 }
 
 // openTLS returns the TLS config of the ports, or nil if they have no certificate.
@@ -59,7 +83,7 @@ func openTLS(o TLSOptions, address string, log *zap.Logger) (*tls.Config, error)
 	if o.Auto && o.Cert != "" {
 		log.Warn("ignoring client auto TLS since certs given")
 	}
-	if o.Cert == "" && !o.Auto {
+	if !o.enabled() {
 		return nil, nil
 	}
 	base, err := o.base(log)

@@ -37,6 +37,8 @@ import (
 const (
 	// overheadBytes is the allowance for the envelope on top of the largest request.
 	overheadBytes = 512 << 10
+	// fallbackSendBytes is the limit of etcd's proxy with --max-send-bytes=0.
+	fallbackSendBytes = 2 << 20
 	// jsonSizeFactor is how many times larger a JSON message may be than a gRPC message.
 	jsonSizeFactor   = 2
 	writeBufferBytes = 64 << 10
@@ -76,9 +78,7 @@ func Start(o Options) (*Proxy, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.normalize()
 	p := &Proxy{o: o, log: o.Logger, health: health.NewServer(), metrics: newRegistry(), failed: make(chan error, 1)}
 	p.stopping, p.stop = context.WithCancel(context.Background())
 	if err := p.start(); err != nil {
@@ -93,7 +93,7 @@ func (p *Proxy) start() error {
 	if err != nil {
 		return err
 	}
-	if p.client, err = listen(p.o.ListenAddr, secure, oneport.Options{Logger: p.log}); err != nil {
+	if p.client, err = listen("tcp", p.o.ListenAddr, secure, oneport.Options{Logger: p.log}); err != nil {
 		return err
 	}
 	p.closers = append(p.closers, p.client.close)
@@ -146,7 +146,7 @@ func (p *Proxy) serveGRPC() {
 		grpc.KeepaliveParams(p.o.keepaliveParams()),
 	)
 	p.registerServices()
-	healthpb.RegisterHealthServer(p.grpc, p.health)
+	healthpb.RegisterHealthServer(p.grpc, healthServer{p.health, healthpb.NewHealthClient(p.cluster)})
 	p.setHealth(false)
 	p.calls.initMethods(p.grpc.GetServiceInfo())
 }

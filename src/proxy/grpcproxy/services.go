@@ -11,9 +11,12 @@ func (p *Proxy) ownMethods(kv pb.KVServer, watch pb.WatchServer) map[string]map[
 			ownKV[method] = kv
 		}
 	}
-	return map[string]map[string]any{
-		pb.KV_ServiceDesc.ServiceName:      ownKV,
-		pb.Watch_ServiceDesc.ServiceName:   {"Watch": watch},
-		pb.Cluster_ServiceDesc.ServiceName: {"MemberList": p.members},
+	own := map[string]map[string]any{
+		pb.KV_ServiceDesc.ServiceName:    ownKV,
+		pb.Watch_ServiceDesc.ServiceName: {"Watch": watch},
 	}
+	if p.o.listsProxies() {
+		own[pb.Cluster_ServiceDesc.ServiceName] = map[string]any{"MemberList": p.members}
+	}
+	return own
 }

@@ -2,16 +2,16 @@
 package main
 
 import (
-	"context"
 	"io"
 	"os"
 
 	"google.golang.org/grpc/grpclog"
 
 	"quoin.dev/proxy/command"
+	"quoin.dev/proxy/internal/stopsignal"
 )
 
 func main() {
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
-	os.Exit(command.Run(context.Background(), command.Process{Name: "quoin-proxy", Args: os.Args[1:], Stdout: os.Stdout, Stderr: os.Stderr}))
+	os.Exit(command.Run(stopsignal.Context(), command.Process{Name: "quoin-proxy", Args: os.Args[1:], Stdout: os.Stdout, Stderr: os.Stderr}))
 }
