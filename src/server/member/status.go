@@ -2,11 +2,14 @@ package member
 
 import (
 	"fmt"
+	"time"
 
 	"go.etcd.io/raft/v3"
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/health"
 	"quoin.dev/server/membership"
 )
 
@@ -43,6 +46,17 @@ func (m *Member) Status() Status {
 		Unwell:         unwell,
 		PeerProblems:   m.fence.Notes(),
 	}
+}
+
+// StatusDetails returns what `quoinctl status` needs beyond Status, as JSON: above all the state of the peer connections. Unless the
+// caller is authenticated, it names no hosts.
+func (m *Member) StatusDetails(authenticated bool) []byte {
+	d := health.Details{Member: m.id, AutoDefrag: m.cfg.Storage.AutoDefrag, QuotaCompaction: m.cfg.Compaction.Mode == config.CompactionModeQuota}
+	for _, id := range m.topology.Others() {
+		since, err := m.transport.LastFailure(id)
+		d.Links = append(d.Links, health.Link{Peer: id, Connected: !m.transport.ActiveSince(id).IsZero(), Err: err, DownFor: time.Since(since)})
+	}
+	return d.Encode(authenticated)
 }
 
 // Condition describes the member's role and health in one line.

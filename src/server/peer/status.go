@@ -3,14 +3,20 @@ package peer
 import (
 	"context"
 	"errors"
+	"io"
 	"sync"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
 )
 
+// causeLifetime is how long an error that names a cause takes precedence over a connection that was merely closed. A peer that rejects
+// a certificate sends an alert and closes the connection, and which of the two an attempt notices is a race.
+const causeLifetime = 3 * time.Second
+
 // linkStatus tracks how long a member has been continuously reachable: at least one of the two streams dialled to it has been up,
-// and none has gone down. It also records which software the member reports.
+// and none has gone down. It also records why the streams are down, and which software the member reports.
 type linkStatus struct {
 	id       uint64
 	log      *zap.Logger
@@ -22,6 +28,34 @@ type linkStatus struct {
 	lastDown      time.Time // when a stream last went down
 	softwareKnown bool      // a stream has been up
 	software      string
+	downSince     time.Time // when the last stream went down, or else when the first attempt failed; zero while a stream is up
+	failure       error     // why the streams are down
+	failedAt      time.Time
+}
+
+// failed records why a stream broke or could not be dialled.
+func (s *linkStatus) failed(err error, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.streams > 0 {
+		return
+	}
+	if s.downSince.IsZero() {
+		s.downSince = now
+	}
+	if s.failure == nil || !merelyClosed(err) || merelyClosed(s.failure) || now.Sub(s.failedAt) > causeLifetime {
+		s.failure, s.failedAt = err, now
+	}
+}
+
+func merelyClosed(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+func (s *linkStatus) lastFailure() (downSince time.Time, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.downSince, s.failure
 }
 
 // setSoftware records the Server header of a stream response.
@@ -43,7 +77,7 @@ func (s *linkStatus) streamUp() {
 	s.streams++
 	first := s.streams == 1
 	if first {
-		s.since = time.Now()
+		s.since, s.downSince, s.failure = time.Now(), time.Time{}, nil
 		s.observer.Active(s.id, true)
 	}
 	s.mu.Unlock()

@@ -53,6 +53,7 @@ func (r *streamReader) run() {
 		if r.p.ctx.Err() != nil {
 			return
 		}
+		r.p.status.failed(err, time.Now())
 		if errors.Is(err, errRemoved) {
 			r.p.t.memberRemoved(r.p.id)
 			return

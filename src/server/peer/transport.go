@@ -155,6 +155,15 @@ func (t *Transport) ActiveSince(id uint64) time.Time {
 	return time.Time{}
 }
 
+// LastFailure returns since when no stream from member id has been up, and why. err is nil while a stream is up, and until the first
+// attempt has failed.
+func (t *Transport) LastFailure(id uint64) (downSince time.Time, err error) {
+	if p := t.directory.Load().peers[id]; p != nil {
+		return p.status.lastFailure()
+	}
+	return time.Time{}, nil
+}
+
 // Software returns the Server header of member id's last stream response, which is empty for etcd. known is false until the first
 // such response.
 func (t *Transport) Software(id uint64) (software string, known bool) {

@@ -50,10 +50,12 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 		return nil, err
 	}
 	if err := g.leader.check(ctx); err != nil {
+		g.access.reportStatusDetails(ctx, request, false)
 		return nil, err
 	}
 	if err := g.access.check(ctx, info.FullMethod, request); err != nil {
 		return nil, toWire(err)
 	}
+	g.access.reportStatusDetails(ctx, request, true)
 	return handler(ctx, request)
 }

@@ -1,4 +1,5 @@
-// Package health keeps the reasons why clients should not use this member: a stalled disk, corruption, shutdown.
+// Package health keeps the reasons why clients should not use this member: a stalled disk, corruption, shutdown. It also
+// describes the connections to the peers, for a diagnosis.
 package health
 
 import (

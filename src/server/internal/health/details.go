@@ -1,0 +1,101 @@
+package health
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+// maxErrorBytes bounds the text of a link's error, which may quote a peer's response or certificate.
+const maxErrorBytes = 300
+
+// Link is the state of this member's connection to a peer.
+type Link struct {
+	Peer      uint64
+	Connected bool
+	// Err is why the peer is not connected, and DownFor for how long. Err is nil until the first attempt has failed.
+	Err     error
+	DownFor time.Duration
+}
+
+// causes maps a part of an error's text to its class. The first match wins. TLS alerts and a peer's responses exist only as text.
+// quoinctl chooses its advice by the class, so the names must not change.
+var causes = []struct{ text, class string }{
+	{"x509: certificate has expired or is not yet valid", "certificate-expired"},
+	{"tls: expired certificate", "certificate-expired"},
+	{"x509: certificate signed by unknown authority", "certificate-untrusted"},
+	{"x509: certificate is valid for", "certificate-name"},
+	{"x509: certificate is not valid for", "certificate-name"},
+	{"x509: cannot validate certificate for", "certificate-name"},
+	{"x509: certificate relies on legacy Common Name", "certificate-name"},
+	{"remote error: tls: bad certificate", "certificate-rejected"},
+	{"remote error: tls: unknown certificate", "certificate-rejected"},
+	{"remote error: tls: certificate required", "certificate-rejected"},
+	{"remote error: tls: revoked certificate", "certificate-rejected"},
+	{"does not look like a TLS handshake", "scheme"},
+	{"HTTP request to an HTTPS server", "scheme"},
+	{"cluster ID mismatch", "other-cluster"},
+	{"to field mismatch", "other-member"},
+	{"sender not found", "unknown-sender"},
+	{"incompatible version", "version"},
+	{"peer returned status", "other"},
+	{"x509: ", "tls"},
+	{"tls: ", "tls"},
+	{"lookup ", "dns"},
+	{"refused", "refused"},
+	{"timeout", "timeout"},
+	{"deadline exceeded", "timeout"},
+	{"no route to host", "timeout"},
+	{"unreachable", "timeout"},
+	{"EOF", "closed"},
+	{"connection reset", "closed"},
+	{"broken pipe", "closed"},
+}
+
+func classify(err error) string {
+	text := err.Error()
+	for _, c := range causes {
+		if strings.Contains(text, c.text) {
+			return c.class
+		}
+	}
+	return "other"
+}
+
+// Details is what `quoinctl status` needs from a member beyond etcd's status response.
+type Details struct {
+	Member uint64
+	Links  []Link
+	// AutoDefrag and QuotaCompaction say how the member reclaims space, and so how full its database normally is.
+	AutoDefrag, QuotaCompaction bool
+}
+
+// Encode returns the JSON that quoinctl reads. A caller that is not authenticated gets only the links and the class of their errors,
+// because an error's text names hosts and certificates.
+func (d Details) Encode(authenticated bool) []byte {
+	type link struct {
+		Peer        uint64 `json:"peer"`
+		Connected   bool   `json:"connected"`
+		Cause       string `json:"cause,omitempty"`
+		Error       string `json:"error,omitempty"`
+		DownSeconds int64  `json:"down_seconds,omitempty"`
+	}
+	document := struct {
+		Member          uint64 `json:"member"`
+		Links           []link `json:"links"`
+		AutoDefrag      bool   `json:"auto_defrag,omitempty"`
+		QuotaCompaction bool   `json:"quota_compaction,omitempty"`
+	}{Member: d.Member, AutoDefrag: d.AutoDefrag && authenticated, QuotaCompaction: d.QuotaCompaction && authenticated}
+	for _, l := range d.Links {
+		out := link{Peer: l.Peer, Connected: l.Connected}
+		if l.Err != nil && !l.Connected {
+			out.Cause, out.DownSeconds = classify(l.Err), int64(l.DownFor/time.Second)
+			if text := l.Err.Error(); authenticated {
+				out.Error = text[:min(len(text), maxErrorBytes)]
+			}
+		}
+		document.Links = append(document.Links, out)
+	}
+	data, _ := json.Marshal(document) // these types always encode
+	return data
+}
