@@ -15,7 +15,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/client"
 	"quoin.dev/ctl/internal/console"
 )
 
@@ -45,7 +44,7 @@ func (a *app) consoleCommand() *cobra.Command {
 			if f.Cluster, err = a.clientConfig(); err != nil {
 				return err
 			}
-			f.Timeout, f.Command = a.flags.commandTimeout, a.connectionArgs(cmd, f.Cluster)
+			f.Timeout, f.Shell = a.flags.commandTimeout, a.describeShell(cmd, f.Cluster, true)
 			return a.console(f)
 		},
 	}
@@ -55,20 +54,6 @@ func (a *app) consoleCommand() *cobra.Command {
 	fs.Uint16Var(&f.port, "port", 0, "loopback port to listen on; 0 picks a free port")
 	fs.StringVar(&f.Separator, "separator", "/", "separator that splits keys into folders")
 	return cmd
-}
-
-// connectionArgs returns the program with those of the given flags that another command needs too, and that are no secret.
-func (a *app) connectionArgs(cmd *cobra.Command, cfg client.Config) []string {
-	args := []string{a.Name}
-	for _, name := range []string{"cacert", "cert", "key", "tls-server-name", "insecure-transport", "insecure-skip-tls-verify"} {
-		if f := cmd.Flag(name); f.Changed {
-			args = append(args, "--"+name+"="+f.Value.String())
-		}
-	}
-	if cmd.Flag("user").Changed {
-		args = append(args, "--user="+cfg.Username)
-	}
-	return args
 }
 
 func (a *app) console(f consoleFlags) error {

@@ -31,10 +31,14 @@ func (a *app) explain(err error, endpoints ...string) string {
 			cfg.Endpoints = endpoints
 		}
 		cfg.Username, cfg.Password = "", "" // authentication needs a leader
+		cfg.MaxUnaryRetries = 1             // "no leader" is the result, not a reason to retry
 		if c, err := client.New(cfg); err == nil {
 			defer c.Close()
 			if why := checkLeader(a.ctx, c); why != nil {
 				text += ": " + why.Error()
+				if a.lastConfig.Username != "" && strings.Contains(text, " has no leader") {
+					text += "; logging in with a password needs a quorum; run `" + a.Name + " status`"
+				}
 			}
 		}
 	}
@@ -61,10 +65,16 @@ func checkLeader(ctx context.Context, c *client.Client) error {
 	var asking sync.WaitGroup
 	for i, ep := range endpoints {
 		asking.Go(func() {
+			// A member that needs a login still rejects a request that requires a leader, since it checks that first.
+			required := make(chan error, 1)
+			go func() {
+				_, err := c.Status(client.WithRequireLeader(ctx), ep)
+				required <- err
+			}()
 			resp, err := c.Status(ctx, ep)
 			var unreachable *client.UnreachableError
 			switch {
-			case err == nil && resp.GetLeader() == 0:
+			case err == nil && resp.GetLeader() == 0, err != nil && errors.Is(<-required, rpctypes.ErrNoLeader):
 				problems[i] = ep + " has no leader"
 			case err == nil:
 				hasLeader[i] = true

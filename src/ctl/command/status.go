@@ -2,13 +2,12 @@ package command
 
 import (
 	"errors"
-	"strings"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/diagnosis"
-	"quoin.dev/ctl/internal/console"
 	"quoin.dev/ctl/internal/probe"
 	"quoin.dev/pkg/human"
 )
@@ -27,6 +26,9 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 			"The findings and their next steps follow, then a table of the members. In the table, lag is the number of raft log\n" +
 			"entries by which a member trails the leader, and latency is its response time. Members are queried in parallel, and\n" +
 			"each has --command-timeout to respond.\n\n" +
+			"A finding gives the cause as the members see it, such as the last error of a peer connection or an expired peer\n" +
+			"certificate. A lost quorum is reported even if it prevents logging in. Suggested commands connect as this one did,\n" +
+			"and prompt for a password that was given as a flag.\n\n" +
 			"If there is a quorum, the members' revisions are compared. Their hashes are compared if the database has at most\n" +
 			human.Bytes(probe.MaxHashBytes) + " in use and, with authentication enabled, the user has the root role. Otherwise a note gives the reason.\n\n" +
 			"If a member is overloaded or close to its quota, a finding names the top consumer. With authentication enabled, this\n" +
@@ -76,25 +78,25 @@ func (a *app) clusterStatus(cmd *cobra.Command, args []string, forceHash bool) (
 	if err != nil {
 		return 0, err
 	}
-	facts.Command = a.suggestedCommand(cmd, cfg)
+	facts.Command = a.suggestedCommand(cmd, cfg, diagnosis.Judge(facts))
 	report := diagnosis.Judge(facts)
 	return report.Verdict, outputError(out.Report(report))
 }
 
-// suggestedCommand makes the commands in the advice connect as this one did. See diagnosis.Facts.Command.
-func (a *app) suggestedCommand(cmd *cobra.Command, cfg client.Config) func(endpoint string, exact bool) string {
-	words := a.connectionArgs(cmd, cfg)
-	for i, word := range words {
-		words[i] = console.ShellWord(word)
+// suggestedCommand makes the commands in the advice connect as this one did. See diagnosis.Facts.Command. They name an endpoint
+// unless the environment has only endpoints that can serve them.
+func (a *app) suggestedCommand(cmd *cobra.Command, cfg client.Config, r diagnosis.Report) func(string, bool, ...string) string {
+	unfit := func(endpoint string) bool {
+		return !slices.ContainsFunc(r.Members, func(m diagnosis.Line) bool {
+			return m.Endpoint == endpoint && (m.Role == "leader" || m.Role == "follower") && !slices.Contains(m.Alarms, "CORRUPT")
+		})
 	}
-	program := strings.Join(words, " ")
-	return func(endpoint string, exact bool) string {
-		switch {
-		case cmd.Flag("endpoints").Changed, cmd.Flag("discovery-srv").Changed:
-			return program + " --endpoints=" + console.ShellWord(endpoint)
-		case exact: // the variable may be set, and the flag is then rejected
-			return envPrefix + "ENDPOINTS=" + console.ShellWord(endpoint) + " " + program
+	shell := a.shell(cmd, cfg)
+	inherit := !cmd.Flag("endpoints").Changed && !cmd.Flag("discovery-srv").Changed && !slices.ContainsFunc(cfg.Endpoints, unfit)
+	return func(endpoint string, exact bool, args ...string) string {
+		if endpoint == "" || inherit && !exact {
+			return shell.Line(nil, args...)
 		}
-		return program
+		return shell.Line([]string{endpoint}, args...)
 	}
 }

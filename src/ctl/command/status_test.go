@@ -2,8 +2,11 @@ package command_test
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
@@ -162,5 +165,30 @@ func TestStatusTableShowsAnAlarmOnce(t *testing.T) {
 	_, table, _ := strings.Cut(s.run("", "status").stdout, "\n\n")
 	if strings.Count(table, "NOSPACE") != 1 {
 		t.Errorf("got the table\n%s", table)
+	}
+}
+
+// The suggested command is run with the variables that status had.
+func TestStatusSuggestsCommandsThatTheVariablesAllow(t *testing.T) {
+	s := startServer(t)
+	s.members = []*pb.Member{{ID: 2, Name: "one", ClientURLs: []string{"http://" + s.address}}}
+	s.status = &pb.StatusResponse{Header: header, Leader: 2, DbSize: 900, DbSizeInUse: 10, DbSizeQuota: 1000}
+	for _, env := range [][]string{
+		{"ETCDCTL_ENDPOINTS=" + s.address, "ETCDCTL_COMMAND_TIMEOUT=30s"},
+		{"ETCDCTL_ENDPOINTS=" + s.address, "ETCDCTL_COMMAND_TIMEOUT=", "ETCDCTL_WRITE_OUT=table"},
+	} {
+		words := strings.Fields(strings.Split(runWith(env, "", "status").stdout, "`")[1])
+		program := slices.Index(words, "quoinctl")
+		for _, word := range words[:program] {
+			name, _, assigned := strings.Cut(word, "=")
+			if env = slices.DeleteFunc(env, func(pair string) bool { return strings.HasPrefix(pair, name+"=") }); assigned {
+				env = append(env, word)
+			}
+		}
+		s.asked()
+		r := runWith(env, "", words[program+1:]...)
+		if r.code != 0 || !slices.ContainsFunc(s.asked(), func(m proto.Message) bool { return proto.Equal(m, &pb.DefragmentRequest{}) }) {
+			t.Errorf("%q: %+v", words, r)
+		}
 	}
 }

@@ -59,7 +59,7 @@ func (an *analyzer) checkData() {
 	case difference != "":
 		r.Comparison = Different
 		an.addReason(Unavailable, "The members' data is inconsistent (%s). "+divergenceAdvice, difference,
-			an.commandAt(an.facts.voterEndpoint(), true, "snapshot save first.db"))
+			an.commandAt(an.facts.voterEndpoint(), true, "snapshot", "save", "first.db", longTimeoutFlag))
 	case len(hashed) < 2:
 		r.Comparison = NotCompared
 	case slices.ContainsFunc(hashed, func(m Member) bool { return !m.Hash.Comparable(*hashed[0].Hash) }):

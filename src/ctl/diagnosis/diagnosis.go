@@ -3,6 +3,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +16,7 @@ type Verdict int
 
 // The verdicts.
 const (
-	// Healthy: no problem was found. There may still be a finding about a learner that can be promoted.
+	// Healthy: no problem was found. There may still be a finding about a learner that would add no fault tolerance.
 	Healthy Verdict = iota
 	// Degraded: all requests are served, but something needs attention.
 	Degraded
@@ -36,6 +37,8 @@ const (
 	maxLag = 5000
 	// fullPercent is the percentage of the quota at which a database counts as full.
 	fullPercent = 80
+	// fullOfHistoryPercent applies instead to a member that keeps as much history as fits, and so normally reaches fullPercent.
+	fullOfHistoryPercent = 90
 )
 
 // promotionLagPercent is the share of the leader's raft log that a learner may lack when it is promoted.
@@ -55,9 +58,14 @@ type Facts struct {
 	Misdirected []string
 	// Conflict is not nil if members have different revisions at the same applied index.
 	Conflict *RevisionConflict
-	// Command returns the start of a suggested command: the program with the flags that connect it to the cluster. endpoint is a
-	// member that can serve the command; if exact is true, no other member will do. Nil means quoinctl without credentials.
-	Command func(endpoint string, exact bool) string
+	// Leaderless is set instead of Members if the members have no leader and therefore cannot log the user in. It has one element for
+	// each endpoint that said so, with an Endpoint, a Network, and a Listed that has at most the ID.
+	Leaderless []Member
+	// Unprivileged is true if the user lacks the root role, which most suggested commands need.
+	Unprivileged bool
+	// Command returns a suggested command line with the given arguments. endpoint is a member that can serve the command, if there is
+	// one; if exact is true, no other member will do. Nil means quoinctl without credentials.
+	Command func(endpoint string, exact bool, args ...string) string
 }
 
 // Member holds the observations about one member.
@@ -79,6 +87,18 @@ type Member struct {
 	Top *usagepb.TopResponse
 	// Space is what fills its database. It is set only for one member that is Full, and may be nil.
 	Space *usagepb.SpaceResponse
+	// Network is what is known about its peer connections. It may be nil.
+	Network *Network
+	// Policy is nil for etcd and older versions of quoin, which neither reclaim space nor clear a NOSPACE alarm on their own.
+	Policy *SpacePolicy
+}
+
+// SpacePolicy is how a member reclaims space.
+type SpacePolicy struct {
+	// AutoDefrag means that it defragments itself, and that only the size in use counts against its quota.
+	AutoDefrag bool
+	// QuotaCompaction means that it keeps as much history as fits.
+	QuotaCompaction bool
 }
 
 // name returns the member's name for messages, or its ID if it has no name.
@@ -135,6 +155,7 @@ func Judge(f Facts) Report {
 		r.MayFail = max(0, r.Working-r.Quorum)
 	}
 	an.checkData()
+	an.checkNetwork()
 	for i := range r.Members {
 		an.checkMember(&r.Members[i])
 	}
@@ -156,14 +177,6 @@ func (f Facts) leader() (leader uint64) {
 	return leader
 }
 
-// revision returns the highest revision that any member reported.
-func (f Facts) revision() (newest int64) {
-	for _, m := range f.Members {
-		newest = max(newest, m.Status.GetHeader().GetRevision())
-	}
-	return newest
-}
-
 // name returns the name of member id for messages. It falls back to the ID, since a removed member may have left an alarm.
 func (f Facts) name(id uint64) string {
 	for _, m := range f.Members {
@@ -174,11 +187,15 @@ func (f Facts) name(id uint64) string {
 	return fmt.Sprintf("%x", id)
 }
 
-// applied returns the leader's applied index, or 0 if it is unknown.
+// applied returns the leader's applied index. If the leader did not respond, it returns the highest one of its voting followers, or 0.
 func (f Facts) applied(leader uint64) (index uint64) {
 	for _, m := range f.Members {
-		if m.Status.GetHeader().GetMemberId() == leader {
-			index = m.Status.GetRaftAppliedIndex()
+		switch s := m.Status; {
+		case s == nil || leader == 0:
+		case s.GetHeader().GetMemberId() == leader:
+			return s.RaftAppliedIndex
+		case s.Leader == leader && !m.Listed.GetIsLearner() && !m.Excluded():
+			index = max(index, s.RaftAppliedIndex)
 		}
 	}
 	return index
@@ -192,6 +209,7 @@ type analyzer struct {
 	broken    bool // a member does not work
 	reachable int  // voters that respond
 	eligible  int  // those of them that are not repairing, rejoining or diverged
+	explained bool // checkNetwork has found why members cannot connect
 }
 
 func (an *analyzer) addReason(v Verdict, format string, args ...any) {
@@ -235,6 +253,8 @@ func (an *analyzer) checkMember(m *Line) {
 	case m.Role == "learner":
 		an.checkLearner(m)
 	case m.works(), m.Excluded(): // checkStatus prints an excluded member's own explanation
+	case an.explained && m.Status.Leader == 0: // a consequence, which the table shows
+		an.report.Verdict = max(an.report.Verdict, Degraded)
 	case an.report.Leader == 0 || m.Status.Leader == 0 && an.facts.Read != "":
 		an.addReason(Degraded, "%s is reachable but has no leader.", m.name())
 	default:
@@ -298,6 +318,8 @@ func (an *analyzer) checkStatus(m *Line) {
 func (an *analyzer) checkCluster() {
 	r := an.report
 	switch {
+	case len(an.facts.Leaderless) > 0:
+		an.reportLeaderless()
 	case r.Voters == 0:
 		an.addReason(Unavailable, "%s", an.facts.Read)
 	case an.facts.Read != "":
@@ -306,7 +328,12 @@ func (an *analyzer) checkCluster() {
 		an.addNote("the cluster has a quorum, so some unreachable members are running; check their --advertise-client-urls and the firewall")
 	}
 	for _, endpoint := range an.facts.Silent {
-		an.addReason(Degraded, "Endpoint %s is unreachable and is not in the member list. Check --endpoints.", endpoint)
+		// It may well belong to a member whose client URL is unknown.
+		if len(r.Members) == 0 || slices.ContainsFunc(r.Members, func(m Line) bool { return m.Endpoint == "" }) {
+			an.addReason(Degraded, "Endpoint %s is unreachable.", endpoint)
+		} else {
+			an.addReason(Degraded, "Endpoint %s is unreachable and is not in the member list. Check --endpoints.", endpoint)
+		}
 	}
 	for _, text := range an.facts.Misdirected {
 		an.addReason(Degraded, "%s", text)

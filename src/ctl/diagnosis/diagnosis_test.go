@@ -78,7 +78,8 @@ func TestVerdicts(t *testing.T) {
 		{members: "l f f", summary: "healthy: 3 of 3 voting members are up; the cluster tolerates 1 failure"},
 		{members: "l", summary: "healthy: 1 of 1 voting member is up; the cluster tolerates no failures"},
 		{members: "l,noquota f,late f f f ?f", summary: "healthy: 5 of 5 voting members are up; the cluster tolerates 2 failures",
-			reasons: []string{"`quoinctl member promote 6`"}},
+			reasons: []string{"`quoinctl member promote m6`"}},
+		{members: "l f ?f", summary: "degraded: 2 of 2 voting members are up", reasons: []string{"`quoinctl member promote m3`"}},
 		{members: "l f down", summary: "at risk: 2 of 3 voting members are up; the cluster tolerates no failures", reasons: []string{"m3 is unreachable: connection refused"}},
 		{members: "l f f down f", summary: "degraded: 4 of 5 voting members are up; the cluster tolerates 1 failure", reasons: []string{"m4 is unreachable"}},
 		{members: "l f f ?down", summary: "degraded: 3 of 3 voting members are up; the cluster tolerates 1 failure", reasons: []string{"m4 is unreachable"}},
@@ -87,9 +88,7 @@ func TestVerdicts(t *testing.T) {
 		{members: "l f old", summary: "at risk: 2 of 3 voting members", reasons: []string{"m3 is reachable but does not follow"}},
 		{members: "l f,behind f", summary: "degraded: 3 of 3", reasons: []string{"m2 is 99990 raft log entries behind"}},
 		{members: "l,full f f,hollow", summary: "degraded: 3 of 3", reasons: []string{
-			"The database on m1 uses 94 MB of its 105 MB quota. Discard the history before the current revision with " +
-				"`quoinctl compaction --physical 42 --command-timeout=10m` and reclaim the space with " +
-				"`quoinctl --endpoints=m1:2379 defrag --command-timeout=10m`, or raise --quota-backend-bytes.",
+			"The database on m1 uses 94 MB of its 105 MB quota. Run `quoinctl reclaim`",
 			"The database on m3 uses 94 MB of its 105 MB quota. Reclaim the unused space with `quoinctl --endpoints=m3:2379 defrag --command-timeout=10m`.",
 		}},
 		{members: "l f,sick f", summary: "degraded: 3 of 3", reasons: []string{"m2 reports: the disk does not answer"}},

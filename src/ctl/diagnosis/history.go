@@ -85,8 +85,7 @@ func (an *analyzer) lostDataAdvice() string {
 	const restore = "restore the cluster from a backup into new data directories"
 	switch {
 	case len(intact) > 0:
-		return fmt.Sprintf("%sstop the other members and restart %s, which has the most data, with --force-new-cluster.",
-			step, furthest(intact).name())
+		return step + recoverAdvice(furthest(intact).name()+", which has the most data")
 	case len(rolledBack) > 0:
 		return fmt.Sprintf("%s%s. If the rolled-back data on %s is newer than the backup, force a new cluster from that member instead.",
 			step, restore, furthest(rolledBack).name())

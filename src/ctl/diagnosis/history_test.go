@@ -31,13 +31,13 @@ func TestLostDataAndDifferentHistories(t *testing.T) {
 		{
 			members: "lost,rejoining,later lost,peerlost lost,rejoining", read: "deadline", role: "rejoining",
 			summary: "unavailable: no quorum; 3 of 3 voting members are reachable, but 1 can vote and 2 are needed",
-			once:    []string{"original volumes", "restart m2, which has the most data, with " + force},
+			once:    []string{"original volumes", "on m2, which has the most data", force},
 		},
 		{
 			members: "lost,peerlost lost,peerlost,longer lost,rejoining down down", read: "deadline", summary: "unavailable: no quorum; 3 of 5", role: "down",
-			once: []string{"restart m2,", "a peer lost its data"},
+			once: []string{"on m2,", "a peer lost its data"},
 		},
-		{members: "lost,longer lost,later lost,rejoining down down", read: "deadline", summary: "unavailable", role: "down", once: []string{"restart m2,"}},
+		{members: "lost,longer lost,later lost,rejoining down down", read: "deadline", summary: "unavailable", role: "down", once: []string{"on m2,"}},
 		{members: "lost lost lost,rejoining", read: "deadline", summary: "unavailable", role: "rejoining", once: []string{"network"}, never: []string{force}},
 		{members: "lost,rejoining down down", read: "none", summary: "unavailable", role: "down", once: []string{"from a backup", "rolled-back data on m1"}, never: []string{force}},
 		{

@@ -6,10 +6,10 @@ import "fmt"
 func (r Report) Summary() string {
 	tolerated := fmt.Sprintf("%d %s", r.MayFail, plural(r.MayFail, "failure", "failures"))
 	switch {
-	case r.Voters == 0:
-		return fmt.Sprintf("%s: no endpoint returned a member list", r.Verdict)
 	case r.outage != "":
 		return fmt.Sprintf("%s: %s", r.Verdict, r.outage)
+	case r.Voters == 0:
+		return fmt.Sprintf("%s: no endpoint returned a member list", r.Verdict)
 	case r.MayFail == 0:
 		tolerated = "no failures"
 	}
@@ -22,6 +22,10 @@ func (an *analyzer) describeOutage() string {
 	reachable := r.ofVoters(an.reachable) + " reachable"
 	needed := fmt.Sprintf("%d %s needed", r.Quorum, plural(r.Quorum, "is", "are"))
 	switch {
+	case len(an.facts.Leaderless) > 0:
+		return an.describeLeaderless()
+	case r.Voters == 0:
+		return ""
 	case an.facts.Read == "" && r.Comparison == Different:
 		return fmt.Sprintf("the members' data is inconsistent; %s up", r.ofVoters(r.Working))
 	case an.facts.Read == "":

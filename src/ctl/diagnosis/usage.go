@@ -8,7 +8,22 @@ import (
 )
 
 // Full reports whether the member's database is close to its quota.
-func (m *Member) Full() bool { return isFull(m.Status) }
+func (m *Member) Full() bool {
+	percent := int64(fullPercent)
+	if m.Policy != nil && m.Policy.QuotaCompaction {
+		percent = fullOfHistoryPercent
+	}
+	quota := m.Status.GetDbSizeQuota()
+	return quota > 0 && m.countedBytes() >= quota/100*percent
+}
+
+// countedBytes returns the size that counts against the quota.
+func (m *Member) countedBytes() int64 {
+	if m.Policy != nil && m.Policy.AutoDefrag {
+		return m.Status.GetDbSizeInUse()
+	}
+	return m.Status.GetDbSize()
+}
 
 // checkUsage names the top consumer of a member that is overloaded or close to its quota.
 func (an *analyzer) checkUsage(m *Line) {
@@ -24,6 +39,6 @@ func (an *analyzer) checkUsage(m *Line) {
 		return
 	}
 	if largest := top.LargestConsumer(m.Space); largest != "" {
-		an.addReason(Degraded, "The top consumer of space on %s is %s. For details, run %s.", m.name(), largest, an.command("top space"))
+		an.addReason(Degraded, "The top consumer of space on %s is %s. For details, run %s.", m.name(), largest, an.command("top", "space"))
 	}
 }

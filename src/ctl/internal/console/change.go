@@ -26,16 +26,20 @@ var errConflict = errors.New("the data has changed since the page was loaded, so
 
 // A change is what a preview shows. The console keeps it, so a confirmation can apply only what was shown, and only once.
 type change struct {
-	ID      string
-	Title   string
-	Notes   []string
-	Keys    [][]byte
-	Diff    []valueview.Line
-	Command string // does the same in a shell
+	ID    string
+	Title string
+	// Warnings say why the change may be a mistake.
+	Warnings []string
+	Notes    []string
+	Keys     [][]byte
+	Diff     []valueview.Line
+	Command  string // does the same in a shell
 
 	// apply gets the confirming request, and a context for one call.
 	apply func(context.Context, *request) error
 	next  string // the page to show afterwards
+
+	formatWarnings int
 }
 
 type pendingChanges struct {

@@ -70,10 +70,12 @@ func (r *request) prepareWrite(w write, notes ...string) (*change, error) {
 	if now != nil {
 		notes = append(notes, fmt.Sprintf("This is applied only if the key has not changed since revision %d.", w.seen))
 	}
-	return &change{
+	c := &change{
 		Title: verb + label(w.key), Notes: notes, Diff: valueview.Diff(now.GetValue(), []byte(w.value)), Command: r.writeCommands([]write{w}),
 		apply: func(_ context.Context, r *request) error { return r.commitWrites(w) }, next: r.link("key", "key", w.key),
-	}, nil
+	}
+	c.warnOfWrite(w, now.GetValue(), false)
+	return c, nil
 }
 
 func (r *request) preparePut() (_ *change, err error) {
@@ -125,5 +127,9 @@ func (r *request) prepareDeletePrefix() (*change, error) {
 	for _, kv := range seen.Kvs {
 		c.Keys = append(c.Keys, kv.Key)
 	}
-	return c, nil
+	covers, err := r.coversKubernetes(prefix, seen.Header.Revision)
+	if covers {
+		c.warnOfKubernetes()
+	}
+	return c, err
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/cmdline"
 	"quoin.dev/ctl/internal/monitor"
 )
 
@@ -31,8 +32,8 @@ type Options struct {
 	Write   bool
 	// Separator ends the name of a folder in a key.
 	Separator string
-	// Command is the program with its connection flags, except endpoints and secrets.
-	Command []string
+	// Shell writes the commands that pages suggest.
+	Shell cmdline.Shell
 }
 
 // maxResponseBytes bounds one response of the cluster.
@@ -61,7 +62,12 @@ func New(o Options) (_ *Console, err error) {
 	if c.client, err = client.New(cfg); err != nil {
 		return nil, err
 	}
-	c.monitor = monitor.New(o.Cluster, o.Timeout, func(endpoint string, _ bool) string { return c.command([]string{endpoint}) })
+	c.monitor = monitor.New(o.Cluster, o.Timeout, func(endpoint string, _ bool, args ...string) string {
+		if endpoint == "" {
+			return c.command(o.Cluster.Endpoints, args...)
+		}
+		return c.command([]string{endpoint}, args...)
+	})
 	c.route()
 	return c, nil
 }
@@ -81,7 +87,7 @@ func (c *Console) route() {
 	c.mux.Handle("POST /download/export", c.download((*request).export))
 	c.mux.Handle("POST /download/value", c.download((*request).rawValue))
 	for name, view := range views {
-		c.mux.Handle("POST /view/"+name, c.view(view))
+		c.mux.Handle("POST /view/"+name, c.page(view))
 	}
 	if !c.Write {
 		c.mux.HandleFunc("POST /view/change/", func(w http.ResponseWriter, _ *http.Request) {
@@ -90,12 +96,13 @@ func (c *Console) route() {
 		return
 	}
 	for name, prepare := range changes {
-		c.mux.Handle("POST /view/change/"+name, c.view(func(r *request) error { return r.preview(prepare) }))
+		c.mux.Handle("POST /view/change/"+name, c.view(kind{}, func(r *request) error { return r.preview(prepare) }))
 	}
-	c.mux.Handle("POST /view/change/confirm", c.view((*request).confirm))
+	c.mux.Handle("POST /view/change/confirm", c.view(kind{}, (*request).confirm))
 }
 
 var views = map[string]func(*request) error{
+	"alerts": func(*request) error { return nil }, // every page includes them
 	"banner": (*request).banner, "overview": (*request).overview, "top": (*request).top, "cluster": (*request).cluster,
 	"keys": (*request).keys, "folder": (*request).folder, "search": (*request).search, "sizes": (*request).sizes,
 	"key": (*request).key, "edit": (*request).edit, "history": (*request).history,

@@ -33,7 +33,41 @@ func (c *Console) templateFuncs() template.FuncMap {
 		"millis":   func(d time.Duration) string { return fmt.Sprintf("%.1f ms", d.Seconds()*1000) },
 		"daysLeft": func(t time.Time) int { return int(math.Floor(time.Until(t).Hours() / 24)) },
 		"grant":    describeGrant,
+		"copyable": copyable,
+		"phrases":  phrases,
+		"kubernetesWarning": func(key string) string {
+			if belongsToKubernetes(key) {
+				return kubernetesWarning
+			}
+			return ""
+		},
 	}
+}
+
+// copyable returns a key as it is typed, or "" if it is too long to be part of a page.
+func copyable(key string) string {
+	if len(key) > maxKeyTextBytes {
+		return ""
+	}
+	return valueview.QuoteKey(key)
+}
+
+// A phrase is a part of a finding.
+type phrase struct {
+	Text    string
+	Command bool
+}
+
+// phrases splits a finding at the backquotes around its commands.
+func phrases(finding string) (all []phrase) {
+	parts := strings.Split(valueview.Visible(finding), "`")
+	if len(parts)%2 == 0 {
+		return []phrase{{Text: strings.Join(parts, "`")}}
+	}
+	for i, text := range parts {
+		all = append(all, phrase{text, i%2 == 1})
+	}
+	return all
 }
 
 func stringOf(v any) string {

@@ -67,7 +67,7 @@ func (r *request) history() error {
 
 // lastDeletion returns the revision of a key's last deletion up to a revision (0 = now), or 0. Only a watch shows deletions.
 func (r *request) lastDeletion(key string, upTo int64) (last int64, err error) {
-	ctx, cancel := context.WithTimeout(client.WithRequireLeader(r.ctx), deletionSearchTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, deletionSearchTimeout)
 	defer cancel()
 	if upTo == 0 {
 		now, err := r.get(ctx, key, client.WithCountOnly())
@@ -75,6 +75,9 @@ func (r *request) lastDeletion(key string, upTo int64) (last int64, err error) {
 			return 0, err
 		}
 		upTo = now.Header.Revision
+	}
+	if !r.stale {
+		ctx = client.WithRequireLeader(ctx)
 	}
 	watcher := client.NewWatcher(r.client) // a progress request concerns a whole stream
 	defer watcher.Close()

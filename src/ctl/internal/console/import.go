@@ -54,6 +54,7 @@ func (r *request) compareImport(prefix string, writes []write, c *change) (neede
 	slices.SortFunc(writes, func(a, b write) int { return strings.Compare(a.key, b.key) })
 	total, overwritten := len(writes), 0
 	need := func(w write, before []byte) {
+		c.warnOfWrite(w, before, true)
 		if needed = append(needed, w); len(needed) <= previewKeys {
 			c.Diff = append(append(c.Diff, valueview.Line{Kind: "key", Text: label(w.key)}), valueview.Diff(before, []byte(w.value))...)
 		}

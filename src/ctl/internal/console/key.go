@@ -1,8 +1,10 @@
 package console
 
 import (
+	"bytes"
 	"io"
 	"slices"
+	"unicode/utf8"
 
 	"quoin.dev/ctl/internal/valueview"
 )
@@ -27,6 +29,7 @@ func (r *request) key() error {
 	}
 	r.show("key", data{
 		"Key": key, "KV": kv, "Revision": r.param("revision"), "Formats": formats, "Format": format, "Text": shown, "Cut": len(shown) < len(text),
+		"IsText": utf8.Valid(kv.GetValue()) && !bytes.Contains(kv.GetValue(), []byte{0}), // which a clipboard can hold
 	})
 	return err
 }

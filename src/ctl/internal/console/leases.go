@@ -25,6 +25,7 @@ type lease struct {
 	*client.LeaseTimeToLiveResponse // with the first keys only
 	KeyCount                        int
 	digest                          [sha256.Size]byte // of all keys
+	kubernetes                      bool              // some key belongs to Kubernetes
 }
 
 func (r *request) leaseParam(name string) client.LeaseID {
@@ -42,7 +43,8 @@ func (r *request) readLeases(keys int, ids ...client.LeaseID) ([]lease, error) {
 			return lease{}, err
 		}
 		slices.SortFunc(resp.Keys, bytes.Compare)
-		l := lease{resp, len(resp.Keys), sha256.Sum256(fmt.Appendf(nil, "%q", resp.Keys))}
+		l := lease{resp, len(resp.Keys), sha256.Sum256(fmt.Appendf(nil, "%q", resp.Keys)), false}
+		l.kubernetes = slices.ContainsFunc(resp.Keys, func(key []byte) bool { return belongsToKubernetes(string(key)) })
 		l.Keys = slices.Clone(l.Keys[:min(keys, l.KeyCount)])
 		return l, nil
 	})
@@ -102,7 +104,7 @@ func (r *request) prepareRevoke() (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &change{
+	c := &change{
 		Title: fmt.Sprintf("Revoke lease %x", id), Notes: []string{"This deletes its " + count(seen[0].KeyCount, "key") + "."}, Keys: seen[0].Keys,
 		Command: r.command(r.Cluster.Endpoints, "lease", "revoke", "--", fmt.Sprintf("%x", id)), next: r.link("leases"),
 		apply: func(ctx context.Context, r *request) error {
@@ -115,5 +117,9 @@ func (r *request) prepareRevoke() (*change, error) {
 			}
 			return errorOf(r.client.Revoke(ctx, id))
 		},
-	}, nil
+	}
+	if seen[0].kubernetes {
+		c.warnOfKubernetes()
+	}
+	return c, nil
 }

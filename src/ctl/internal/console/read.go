@@ -17,11 +17,10 @@ import (
 )
 
 // get shortens a page that exceeds maxResponseBytes, which happens where large values follow small ones.
-func (c *Console) get(ctx context.Context, key string, opts ...client.OpOption) (*client.GetResponse, error) {
+func (r *request) get(ctx context.Context, key string, opts ...client.OpOption) (*client.GetResponse, error) {
 	for limit := client.OpGet(key, opts...).Limit(); ; limit /= 8 {
-		call, cancel := context.WithTimeout(ctx, c.Timeout)
-		page, err := c.client.Get(call, key, append(slices.Clip(opts), client.WithLimit(limit))...)
-		if cancel(); status.Code(err) != codes.ResourceExhausted || limit < 8 {
+		page, err := r.getPage(ctx, key, append(slices.Clip(opts), client.WithLimit(limit))...)
+		if status.Code(err) != codes.ResourceExhausted || limit < 8 {
 			return page, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"quoin.dev/api/rpctypes"
@@ -27,12 +28,20 @@ type request struct {
 	*Console
 	// ctx ends when the user leaves, and with the first invalid parameter or failed update. Later calls to the cluster then fail, so
 	// a view need not check each of those.
-	ctx     context.Context
-	fail    context.CancelCauseFunc
-	http    *http.Request
-	w       http.ResponseWriter
+	ctx  context.Context
+	fail context.CancelCauseFunc
+	http *http.Request
+	w    http.ResponseWriter
+	kind
+	// stale is set once a read has fallen back to a member's local data. All later reads then do.
+	stale bool
+
+	mu      sync.Mutex // guards updated and the writing of updates, since the alerts arrive concurrently
 	updated time.Time
 }
+
+// A kind says whether a request only reads, and whether its response is a file instead of updates.
+type kind struct{ readOnly, file bool }
 
 // An update is one line of a view's response.
 type update struct {
@@ -42,6 +51,10 @@ type update struct {
 	Target string  `json:"target,omitempty"`
 	Add    bool    `json:"add,omitempty"`
 	Error  string  `json:"error,omitempty"`
+	// Alerts means that HTML goes into the bar above every page.
+	Alerts bool `json:"alerts,omitempty"`
+	// Stale is a notice that stays at the top of the request's element.
+	Stale string `json:"stale,omitempty"`
 	// Done reports a change, and Next is the page to show after it.
 	Done string `json:"done,omitempty"`
 	Next string `json:"next,omitempty"`
@@ -51,22 +64,32 @@ type update struct {
 type data map[string]any
 
 // serve calls fn and returns the first error.
-func (c *Console) serve(w http.ResponseWriter, h *http.Request, fn func(*request) error) error {
+func (c *Console) serve(w http.ResponseWriter, h *http.Request, k kind, fn func(*request) error) error {
 	h.Body = http.MaxBytesReader(w, h.Body, maxFormBytes)
 	if err := cmp.Or(h.ParseForm(), h.ParseMultipartForm(maxFormBytes)); err != nil && !errors.Is(err, http.ErrNotMultipart) {
 		return fmt.Errorf("the form is invalid or larger than %d MiB: %w", maxFormBytes>>20, err)
 	}
-	r := &request{Console: c, http: h, w: w}
+	r := &request{Console: c, http: h, w: w, kind: k}
 	r.ctx, r.fail = context.WithCancelCause(h.Context())
 	defer r.fail(nil)
 	err := fn(r)
 	return cmp.Or(context.Cause(r.ctx), err)
 }
 
-func (c *Console) view(fn func(*request) error) http.HandlerFunc {
+// page serves a view that only reads, together with the alerts.
+func (c *Console) page(fn func(*request) error) http.HandlerFunc {
+	return c.view(kind{readOnly: true}, func(r *request) error {
+		var alerts sync.WaitGroup
+		defer alerts.Wait()
+		alerts.Go(r.alerts)
+		return fn(r)
+	})
+}
+
+func (c *Console) view(k kind, fn func(*request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, h *http.Request) {
 		w.Header().Set("Content-Type", "application/x-ndjson")
-		if err := c.serve(w, h, fn); err != nil {
+		if err := c.serve(w, h, k, fn); err != nil {
 			_ = json.NewEncoder(w).Encode(update{Error: explain(err)})
 		}
 	}
@@ -77,7 +100,7 @@ func (c *Console) download(fn func(*request, io.Writer) error) http.HandlerFunc 
 	return func(w http.ResponseWriter, h *http.Request) {
 		w.Header().Set("Content-Type", "application/octet-stream")
 		body := &trackedWriter{Writer: w}
-		switch err := c.serve(w, h, func(r *request) error { return fn(r, body) }); {
+		switch err := c.serve(w, h, kind{readOnly: true, file: true}, func(r *request) error { return fn(r, body) }); {
 		case err != nil && body.written:
 			panic(http.ErrAbortHandler)
 		case err != nil:
@@ -111,6 +134,8 @@ func explain(err error) string {
 }
 
 func (r *request) send(u update) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	encoder := json.NewEncoder(r.w)
 	encoder.SetEscapeHTML(false)
 	if err := cmp.Or(encoder.Encode(u), http.NewResponseController(r.w).Flush()); err != nil {
@@ -137,7 +162,11 @@ func (r *request) fill(name string, arg any) { r.render(update{Target: name}, na
 func (r *request) add(name string, arg any)  { r.render(update{Target: name, Add: true}, name, arg) }
 
 // due reports whether a long view should show its progress.
-func (r *request) due() bool { return time.Since(r.updated) > updateInterval }
+func (r *request) due() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.updated) > updateInterval
+}
 
 func (r *request) param(name string) string { return r.http.PostFormValue(name) }
 

@@ -2,36 +2,21 @@ package console
 
 import (
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
 
+	"quoin.dev/ctl/internal/cmdline"
 	"quoin.dev/ctl/internal/valueview"
 )
 
 // maxCommandBytes is the longest command that a preview shows.
 const maxCommandBytes = 64 << 10
 
-var plainWord = regexp.MustCompile(`^[\w./:,=-]+$`)
-
 // ShellWord quotes a word for bash and zsh.
-func ShellWord(word string) string {
-	switch {
-	case plainWord.MatchString(word):
-		return word
-	case valueview.Visible(word) == word:
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return `$'\x` + strings.ReplaceAll(fmt.Sprintf("% x", word), " ", `\x`) + "'"
-}
+func ShellWord(word string) string { return cmdline.Word(word) }
 
-// command returns a command line. It sets the endpoints by their variable, because the flag is refused where that is already set.
+// command returns a command line for the given endpoints.
 func (c *Console) command(endpoints []string, args ...string) string {
-	words := slices.Concat(c.Command, args)
-	for i, word := range words {
-		words[i] = ShellWord(word)
-	}
-	return "ETCDCTL_ENDPOINTS=" + ShellWord(strings.Join(endpoints, ",")) + " " + strings.Join(words, " ")
+	return c.Shell.Line(endpoints, args...)
 }
 
 // txnCommand returns a transaction as a command. Keys and values are quoted, so no line can end the here-document.

@@ -25,14 +25,20 @@ type Sample struct {
 	Value  float64
 }
 
-// Label returns the value of a label, or "". It does not support values with commas or escapes.
+// Label returns the value of a label, or "".
 func (s Sample) Label(name string) string {
-	for pair := range strings.SplitSeq(s.Labels, ",") {
-		if key, value, _ := strings.Cut(pair, "="); key == name {
-			return strings.Trim(value, `"`)
+	for rest := s.Labels; ; {
+		key, after, _ := strings.Cut(strings.TrimLeft(rest, ", "), "=")
+		quoted, err := strconv.QuotedPrefix(after)
+		if err != nil {
+			return ""
 		}
+		if key == name {
+			value, _ := strconv.Unquote(quoted) // QuotedPrefix has checked it
+			return value
+		}
+		rest = after[len(quoted):]
 	}
-	return ""
 }
 
 // URL returns the address of the page on a client endpoint. secure selects the scheme if the endpoint has none.

@@ -17,3 +17,12 @@ func TestParse(t *testing.T) {
 		}
 	}
 }
+
+func TestLabelsWithCommasAndEscapes(t *testing.T) {
+	s := Sample{Labels: `file="C:\\a,b",subject="CN=\"x\",use=client",use="peer"`}
+	for name, want := range map[string]string{"file": `C:\a,b`, "subject": `CN="x",use=client`, "use": "peer", "none": ""} {
+		if got := s.Label(name); got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+}

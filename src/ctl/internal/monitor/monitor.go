@@ -52,7 +52,7 @@ type Monitor struct {
 }
 
 // New returns a monitor that connects at the first call of Next. timeout limits each request. For command, see diagnosis.Facts.
-func New(cfg client.Config, timeout time.Duration, command func(endpoint string, exact bool) string) *Monitor {
+func New(cfg client.Config, timeout time.Duration, command func(endpoint string, exact bool, args ...string) string) *Monitor {
 	ctx, cancel := context.WithCancel(cmp.Or(cfg.Context, context.Background()))
 	cfg.Context = ctx
 	m := newMonitor(cancel)

@@ -2,15 +2,21 @@ package probe
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/metadata"
 
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/client"
 )
 
 // loginBackoff is the pause after a rejected password. Each attempt costs the member a password hash and a log line.
 const loginBackoff = 10 * time.Second
+
+// electionAllowance is two default election timeouts, within which a cluster with a quorum elects a leader.
+const electionAllowance = 2 * time.Second
 
 // authState holds one token for all members, because learners issue no tokens and password checks are slow.
 type authState struct {
@@ -38,8 +44,18 @@ func (p *Prober) requestContext(timeout time.Duration) (context.Context, context
 	return context.WithTimeout(ctx, timeout)
 }
 
-// login fetches a token. If no endpoint issues one, it returns the error of each endpoint that it tried.
+// login fetches a token. If no endpoint issues one, it returns the error of each endpoint that it tried. A member without a leader
+// refuses at once, so the first round allows some time for an election.
 func (p *Prober) login() (refusals []probeResult) {
+	leaderless := func(r probeResult) bool { return errors.Is(r.err, rpctypes.ErrNoLeader) }
+	for deadline := time.Now().Add(min(p.timeout, electionAllowance)); ; pause(p.cfg.Context, hedgeDelay) {
+		if refusals = p.tryLogin(); p.warm || !slices.ContainsFunc(refusals, leaderless) || time.Now().After(deadline) {
+			return refusals
+		}
+	}
+}
+
+func (p *Prober) tryLogin() (refusals []probeResult) {
 	if time.Since(p.auth.rejectedAt) < loginBackoff {
 		return []probeResult{p.auth.rejection}
 	}
@@ -92,6 +108,6 @@ func (p *Prober) authenticate(t *target) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(p.cfg.Context, p.timeout)
 	defer cancel()
-	resp, err := c.Authenticate(ctx, p.auth.name, p.auth.password)
+	resp, err := c.Authenticate(client.WithRequireLeader(ctx), p.auth.name, p.auth.password)
 	return resp.GetToken(), failureCause(c, err)
 }

@@ -21,7 +21,7 @@ func describe(listed []*client.Member, answers []probeResult) (members []diagnos
 			found.Endpoint, found.Took = ans.endpoint, ans.took
 			switch {
 			case ans.isFrom(m):
-				found.Status = ans.status
+				found.Status, found.Network, found.Policy = ans.status, &diagnosis.Network{Links: ans.details.links}, ans.details.policy
 			case ans.status == nil:
 				found.Trouble = explainTransport(ans.err)
 			default:

@@ -6,18 +6,21 @@
 // become slow gets more time in the following rounds, and a frozen member does not delay them.
 //
 // After the read, a round compares the members' revisions (revisions.go) and hashes (hashes.go), and finds the top consumers
-// (usage.go).
+// (usage.go). The causes of an outage come from the members' reports on their peer connections (details.go) and from their certificates
+// (peercertificates.go). If a lost quorum prevents the login, a round gathers what members report to any client (leaderless.go).
 package probe
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/ctl/diagnosis"
 )
@@ -84,7 +87,7 @@ func (p *Prober) authenticated(round func() (diagnosis.Facts, error)) (f diagnos
 		}
 	}
 	if refusals := p.login(); len(refusals) > 0 {
-		return explainNoMemberList(refusals)
+		return p.explainFailedRound(refusals)
 	}
 	return round()
 }
@@ -102,7 +105,7 @@ func (p *Prober) discover(examine func(*diagnosis.Facts)) (f diagnosis.Facts, er
 	source := bestList(p.markForeign(answers))
 	if source == nil {
 		silent := slices.DeleteFunc(slices.Clone(answers[len(configured):]), func(ans probeResult) bool { return ans.status != nil })
-		return explainNoMemberList(slices.Concat(configured, silent))
+		return p.explainFailedRound(slices.Concat(configured, silent))
 	}
 	listed := source.list.Members
 	answers = append(answers, p.markForeign(p.probeAll(uncovered(listed, answers)))...)
@@ -124,10 +127,18 @@ func (p *Prober) discover(examine func(*diagnosis.Facts)) (f diagnosis.Facts, er
 // examine adds the facts that take further requests.
 func (p *Prober) examine(f *diagnosis.Facts) {
 	reader, latency := p.probeQuorum(f)
+	p.probePeerCertificates(f)
 	replicas := p.replicas(f)
 	f.Conflict = p.compareRevisions(replicas, reader, latency)
 	p.compareHashes(f, replicas)
 	p.probeUsage(f)
+	f.Unprivileged = slices.ContainsFunc(f.Members, p.denies)
+}
+
+// denies reports whether a member has rejected a request of this round that needs the root role.
+func (p *Prober) denies(m diagnosis.Member) bool {
+	denied := rpctypes.ErrPermissionDenied
+	return m.Status != nil && errors.Is(p.target(m.Endpoint).noUsage, denied) || m.Hash != nil && m.Hash.Trouble == denied.Error()
 }
 
 // probeAll probes the endpoints concurrently.

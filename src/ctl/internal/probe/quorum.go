@@ -25,7 +25,11 @@ const (
 // client that served the linearizable read, or nil, and the latency of the slowest voter.
 func (p *Prober) probeQuorum(f *diagnosis.Facts) (reader *client.Client, latency time.Duration) {
 	var voters []*client.Client
+	var statuses []*client.StatusResponse
 	for _, m := range f.Members {
+		if !m.Excluded() {
+			statuses = append(statuses, m.Status)
+		}
 		if m.Status == nil || m.Listed.IsLearner || m.Excluded() { // these reject requests that need a quorum
 			continue
 		}
@@ -44,7 +48,7 @@ func (p *Prober) probeQuorum(f *diagnosis.Facts) (reader *client.Client, latency
 	read := p.readAny(voters, timeout)
 	if read.err != nil {
 		p.auth.check(read.err)
-		f.Read = explainTransport(read.err)
+		f.Read, f.Alarms = explainTransport(read.err), AlarmsIn(statuses...)
 		return nil, latency
 	}
 	p.probeDetails(f, read)

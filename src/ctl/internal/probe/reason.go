@@ -46,7 +46,13 @@ func explainNoMemberList(answers []probeResult) (f diagnosis.Facts, err error) {
 			step = "Logging in with a password needs a quorum. Start the members that are down, or authenticate with a client certificate."
 			troubles = append(troubles, fmt.Sprintf("Authentication is unavailable at %s: %s.", ans.endpoint, explainTransport(ans.err)))
 		default:
-			troubles = append(troubles, fmt.Sprintf("%s is unreachable: %s.", ans.endpoint, explainTransport(ans.err)))
+			why := explainTransport(ans.err)
+			if strings.Contains(why, "certificate has expired") {
+				step = "Replace the member's --cert-file, which it loads without a restart, or correct the clock of this machine."
+			} else if strings.Contains(why, "expired certificate") {
+				step = "Replace the client certificate in --cert, or correct the member's clock."
+			}
+			troubles = append(troubles, fmt.Sprintf("%s is unreachable: %s.", ans.endpoint, why))
 		}
 	}
 	f.Read = strings.Join(append(troubles, step), " ")

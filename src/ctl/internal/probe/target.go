@@ -22,6 +22,7 @@ const (
 type probeResult struct {
 	endpoint string
 	status   *client.StatusResponse
+	details  details
 	took     time.Duration
 	list     *client.MemberListResponse // nil if the endpoint returned no member list
 	err      error
@@ -38,6 +39,8 @@ type target struct {
 	noUsage  error                     // why this connection is not asked for its usage again; a denial would be audited in every round
 	expiry   atomic.Pointer[time.Time] // of the certificate in the latest handshake
 	redial   atomic.Bool               // a second connection failed, so the next call must not rely on the first
+
+	peerCertificates peerCertificates
 }
 
 // call is one probe of an endpoint. It can outlast the round that started it.
@@ -115,7 +118,7 @@ func (p *Prober) start(t *target) *call {
 
 func query(ctx context.Context, c *client.Client) probeResult {
 	start := time.Now()
-	status, err := c.Status(ctx, "") // use the client's only connection, which records why connecting failed
+	status, report, err := statusWithDetails(ctx, c)
 	took := time.Since(start)
 	if err != nil {
 		return probeResult{took: took, err: failureCause(c, err)}
@@ -125,7 +128,7 @@ func query(ctx context.Context, c *client.Client) probeResult {
 	if err != nil {
 		list = nil
 	}
-	return probeResult{status: status, took: took, list: list, err: err}
+	return probeResult{status: status, details: report, took: took, list: list, err: err}
 }
 
 func (c *call) finished() bool {

@@ -1,7 +1,7 @@
 // Posts links and forms to the views, and applies the updates that they stream back (see update in request.go).
 
 const $ = selector => document.querySelector(selector);
-const main = $('main'), tree = $('#tree'), dialog = $('#change'), notice = $('#notice');
+const main = $('main'), tree = $('#tree'), dialog = $('#change'), notice = $('#notice'), alerts = $('#alerts');
 
 // The session. sessionStorage belongs to this port and this tab; a new tab asks the others.
 
@@ -43,6 +43,7 @@ function askForCode() {
   loads.forEach(load => load.abort());
   dialog.close();
   tree.hidden = true;
+  alerts.replaceChildren();
   main.replaceChildren($('#login').content.cloneNode(true));
   main.querySelector('input').focus();
 }
@@ -80,6 +81,26 @@ function apply(element, update) {
   else target.replaceChildren(content);
 }
 
+// markStale keeps a notice at the top of an element. One is enough for a folder and those below it.
+function markStale(element, text) {
+  for (let e = element; e; e = e.parentElement) if (e.firstElementChild?.className === 'stale') return;
+  const note = document.createElement(element.matches('ul') ? 'li' : 'p');
+  note.className = 'stale';
+  note.textContent = text;
+  element.prepend(note);
+}
+
+// Every page comes with the alerts. This keeps them current while it stays open.
+async function followAlerts() {
+  try {
+    const line = sessionStorage.token && !document.hidden && await (await post('/view/alerts')).text();
+    if (line) patch(alerts, parse(JSON.parse(line).html));
+  } catch {
+    // The next page that is loaded reports the lost connection.
+  }
+  setTimeout(followAlerts, 3000);
+}
+
 function showError(element, error) {
   const message = document.createElement('p');
   message.className = 'error';
@@ -109,12 +130,20 @@ async function load(element, address, {body, shown} = {}) {
   try {
     const response = await post('/view/' + name, body ?? query, controller.signal);
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-    for (let rest = '', chunk; !(chunk = await reader.read()).done;) {
+    for (let rest = '', chunk, stale; !(chunk = await reader.read()).done;) {
       const lines = (rest + chunk.value).split('\n');
       rest = lines.pop();
       for (const line of lines) {
         controller.signal.throwIfAborted();
-        apply(element, JSON.parse(line));
+        const update = JSON.parse(line);
+        if (update.alerts) {
+          patch(alerts, parse(update.html));
+          continue;
+        }
+        stale ??= update.stale;
+        if (!update.stale) apply(element, update);
+        else if (element.dataset.state === 'loading') continue;
+        if (stale) markStale(element, stale);
         if (element.dataset.state === 'loading') shown?.();
         element.dataset.state = 'busy';
       }
@@ -195,8 +224,11 @@ function changed({done, next}) {
 async function download(address, file) {
   const [name, query] = split(address), link = document.createElement('a');
   notice.textContent = `Reading ${file}…`;
+  let stale = '';
   try {
-    link.href = URL.createObjectURL(await (await post('/download/' + name, query)).blob());
+    const response = await post('/download/' + name, query);
+    link.href = URL.createObjectURL(await response.blob());
+    stale = response.headers.get('Quoin-Stale');
     link.download = file;
     link.click();
     setTimeout(URL.revokeObjectURL, 60_000, link.href);
@@ -204,6 +236,27 @@ async function download(address, file) {
     showError(main, error);
   }
   notice.replaceChildren();
+  if (stale) markStale(main, stale);
+}
+
+// copy takes the text from the address in data-from, or from data-copy, or else from the element before the button.
+async function copy(button) {
+  const {from, copy: text} = button.dataset, label = button.idleText ??= button.textContent;
+  try {
+    if (from) {
+      // A browser lets a page write only right after the click, so the clipboard gets a promise.
+      const [name, query] = split(from), type = 'text/plain';
+      const value = post('/download/' + name, query).then(async response => new Blob([await response.blob()], {type}));
+      await Promise.all([value, navigator.clipboard.write([new ClipboardItem({[type]: value})])]);
+    } else await navigator.clipboard.writeText(text || button.previousElementSibling.textContent);
+  } catch (error) {
+    return showError(dialog.open ? dialog.firstChild : main, new Error('Nothing was copied. ' + error.message));
+  }
+  button.textContent = $('#copied').textContent = 'Copied';
+  setTimeout(() => {
+    button.textContent = label;
+    $('#copied').textContent = '';
+  }, 1500);
 }
 
 addEventListener('hashchange', navigate);
@@ -215,6 +268,7 @@ addEventListener('click', event => {
   if (control.id === 'skip') main.focus();
   else if (control.id === 'close') dialog.close();
   else if (data.change) event.detail > 1 || change(data.change); // a double click must not reach the button that confirms
+  else if ('copy' in data) copy(control);
   else if (data.download) download(data.download, data.name);
   else if (data.page) load(list, data.page).then(() => list.querySelector('a, summary')?.focus());
   else if ('pause' in data) loads.has(main) ? stop(main) : navigate();
@@ -261,3 +315,4 @@ document.addEventListener('visibilitychange', () => {
 });
 
 navigate();
+setTimeout(followAlerts, 3000);

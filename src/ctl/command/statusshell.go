@@ -1,0 +1,62 @@
+package command
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"quoin.dev/client"
+	"quoin.dev/ctl/internal/cmdline"
+)
+
+// shell returns what writes commands that connect as this one did, for the shell that started it.
+func (a *app) shell(cmd *cobra.Command, cfg client.Config) cmdline.Shell {
+	return a.describeShell(cmd, cfg, false)
+}
+
+// describeShell collects the connection settings. A foreign shell, which is another terminal, also needs those that came from
+// variables, and absolute paths.
+func (a *app) describeShell(cmd *cobra.Command, cfg client.Config, foreign bool) cmdline.Shell {
+	s := cmdline.Shell{Program: a.Name, Foreign: foreign}
+	add := func(flag, value string) { s.Settings = append(s.Settings, cmdline.Setting{Flag: flag, Value: value}) }
+	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if slices.ContainsFunc(a.Env, func(pair string) bool { return strings.HasPrefix(pair, envName(f)+"=") }) {
+			s.Exported = append(s.Exported, f.Name)
+		}
+		value := f.Value.String()
+		if value == f.DefValue || !f.Changed && !foreign {
+			return
+		}
+		switch f.Name {
+		case "cacert", "cert", "key":
+			if path, err := filepath.Abs(value); err == nil && foreign {
+				value = path
+			}
+			add(f.Name, value)
+		case "tls-server-name", "insecure-transport", "insecure-skip-tls-verify", "discovery-srv", "discovery-srv-name", "insecure-discovery":
+			add(f.Name, value)
+		case "dial-timeout", "command-timeout": // a short timeout suits a diagnosis, but not a change
+			given, _ := time.ParseDuration(value)
+			if usual, _ := time.ParseDuration(f.DefValue); given > usual {
+				add(f.Name, value)
+			}
+		}
+	})
+	if a.flags.discoverySRV != "" && a.flags.tlsServerName == "" {
+		add("tls-server-name", a.flags.discoverySRV) // as in configureTLS
+	}
+	switch {
+	case cmd.Flag("auth-jwt-token").Changed:
+		add("auth-jwt-token", "")
+	case cmd.Flag("user").Changed && cfg.Username != "":
+		add("user", cfg.Username) // the command prompts for the password
+	}
+	if cmd.Flag("endpoints").Changed {
+		add("endpoints", strings.Join(a.flags.endpoints, ","))
+	}
+	return s
+}

@@ -1,0 +1,97 @@
+package diagnosis_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/ctl/diagnosis"
+)
+
+// link gives the members the links in a text like "12=refused 13=up". The digits are the reporter and its peer.
+func link(members []diagnosis.Member, text string, downFor time.Duration) {
+	for word := range strings.FieldsSeq(text) {
+		m, l := &members[word[0]-'1'], diagnosis.Link{Peer: uint64(word[1] - '0'), Cause: word[3:], DownFor: downFor}
+		if l.Cause == "up" {
+			l = diagnosis.Link{Peer: l.Peer, Connected: true}
+		}
+		if m.Network == nil {
+			m.Network = &diagnosis.Network{}
+		}
+		m.Network.Links = append(m.Network.Links, l)
+	}
+}
+
+func TestPeerConnections(t *testing.T) {
+	all := func(cause string) string { return strings.ReplaceAll("12=? 13=? 21=? 23=? 31=? 32=?", "?", cause) }
+	for _, c := range []struct {
+		members, links, read, first string
+		once, never                 []string
+	}{
+		{
+			"lost lost lost", all("certificate-expired"), "deadline", "m1, m2, m3 cannot connect to each other's peer ports: a peer certificate has expired",
+			[]string{"--peer-cert-file", "recovers on its own"}, []string{"Start the members", "has no leader"},
+		},
+		{"lost lost lost", all("of-a-later-version"), "deadline", "m1, m2, m3 cannot connect", []string{"server logs"}, nil},
+		{
+			"lost down down", "12=certificate-untrusted 13=certificate-untrusted", "deadline", "m1 cannot connect to the peer ports of m2, m3",
+			[]string{"--peer-trusted-ca-file"}, []string{"quoinutl recover", "systemctl"},
+		},
+		{"lost down down", "12=refused 13=dns", "deadline", "A linearizable read failed", []string{"quoinutl recover", "Check DNS"}, nil},
+		{"lost down down", "12=other-cluster 13=other-cluster", "deadline", "m1 cannot", []string{"--initial-cluster-token"}, []string{"quoinutl recover"}},
+		{"l f down", "13=refused 23=refused", "", "m3 is unreachable", []string{"m1 cannot connect to it either (for 1m0s)", "member replace m3"}, nil},
+		{"l f down", "13=up", "", "m3 is unreachable", []string{"It is running", "--advertise-client-urls"}, []string{"replace", "remove"}},
+		{"l f lost", "13=certificate-name 23=certificate-name", "", "m1, m2 cannot connect to the peer port of m3", []string{"SANs"}, nil},
+		{"l f f", "23=timeout 32=timeout", "", "m2, m3 cannot connect to each other's", []string{"firewall"}, nil},
+		{"l f f", "12=timeout 23=timeout", "", "m1 cannot connect to the peer port of m2", []string{"m2 cannot connect to the peer port of m3"}, nil},
+		{"l f f new", "14=scheme", "", "m1 cannot connect to the peer port of 4", []string{"same scheme"}, []string{"Start it"}},
+		{"l f f,rejoining", "13=other 31=other", "", "m3 reports", nil, []string{"cannot connect"}},
+	} {
+		f := facts(c.members)
+		f.Read = c.read
+		link(f.Members, c.links, time.Minute)
+		if r := wantReasons(t, f, c.once, c.never); len(r.Reasons) == 0 || !strings.HasPrefix(r.Reasons[0], c.first) {
+			t.Errorf("%s, %s: %q, want %q first", c.members, c.links, r.Reasons, c.first)
+		}
+	}
+}
+
+func TestLinksThatNeedNoFinding(t *testing.T) {
+	f := facts("l f f")
+	link(f.Members, "12=closed", time.Second)
+	link(f.Members, "13= 19=refused", time.Minute)
+	if r := diagnosis.Judge(f); r.Verdict != diagnosis.Healthy {
+		t.Errorf("%q", r.Reasons)
+	}
+}
+
+func TestExpiredCertificates(t *testing.T) {
+	f := facts("l f f")
+	for i := range 2 {
+		f.Members[i].Network = &diagnosis.Network{Expired: []diagnosis.Certificate{{File: "/peer.crt"}, {File: "/ca.crt", IsCA: true}}}
+	}
+	if r := wantReasons(t, f, []string{"certificate of m1, m2 expired", "Replace /peer.crt"}, []string{"/ca.crt"}); r.Verdict != diagnosis.Degraded {
+		t.Error(r.Summary())
+	}
+	link(f.Members, "13=certificate-expired", time.Minute)
+	wantReasons(t, f, []string{"Replace /ca.crt"}, nil)
+}
+
+func TestLeaderlessWithoutALogin(t *testing.T) {
+	for _, c := range []struct {
+		links, summary string
+		once, never    []string
+	}{
+		{"", "no leader; the quorum may be lost", []string{"quoinutl recover", "add them to --endpoints"}, nil},
+		{"12=refused 13=", "no quorum; 1 of 3 members is reachable", []string{"quoinutl recover", "Member 2 is", "refused", "Member 3 is"}, nil},
+		{"12=up 13=refused", "no leader; 2 of 3 members are running", []string{"An election"}, []string{"quoinutl recover"}},
+		{"12=tls 13=tls", "no leader; 3 of 3 members are running", []string{"peer ports of member 2, member 3"}, []string{"quoinutl recover"}},
+	} {
+		f := diagnosis.Facts{Read: "no leader", Leaderless: []diagnosis.Member{{Listed: &pb.Member{ID: 1}, Endpoint: "m1:2379"}}}
+		link(f.Leaderless, c.links, time.Minute)
+		if r := wantReasons(t, f, append(c.once, "m1:2379 has no leader"), c.never); r.Summary() != "unavailable: "+c.summary {
+			t.Errorf("%s: %s", c.links, r.Summary())
+		}
+	}
+}

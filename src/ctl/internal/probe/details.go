@@ -1,0 +1,68 @@
+package probe
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/client"
+	"quoin.dev/ctl/diagnosis"
+	"quoin.dev/ctl/internal/valueview"
+)
+
+// statusDetailsKey is the metadata with which a Status request asks a quoin member for its peer connections and its space
+// policy, and the trailer that has them. etcd and proxies ignore it.
+const statusDetailsKey = "quoin-status-details-bin"
+
+// details is a member's report. It is zero if the member gave none.
+type details struct {
+	member uint64
+	links  []diagnosis.Link
+	policy *diagnosis.SpacePolicy
+}
+
+// statusWithDetails uses the client's only connection, which records why connecting failed. A call that fails may still have a report.
+func statusWithDetails(ctx context.Context, c *client.Client) (*client.StatusResponse, details, error) {
+	var trailer metadata.MD
+	status, err := pb.NewMaintenanceClient(c.ActiveConnection()).Status(
+		metadata.AppendToOutgoingContext(ctx, statusDetailsKey, "1"), &pb.StatusRequest{}, grpc.Trailer(&trailer))
+	if err != nil {
+		err = client.ContextError(ctx, err)
+	}
+	return status, parseDetails(trailer.Get(statusDetailsKey)), err
+}
+
+// parseDetails ignores a report that it cannot read, since a diagnosis can do without.
+func parseDetails(trailer []string) (report details) {
+	var document struct {
+		Member          uint64
+		AutoDefrag      bool `json:"auto_defrag"`
+		QuotaCompaction bool `json:"quota_compaction"`
+		Links           []struct {
+			Peer         uint64
+			Connected    bool
+			Cause, Error string
+			DownSeconds  int64 `json:"down_seconds"`
+		}
+	}
+	if len(trailer) == 0 || json.Unmarshal([]byte(trailer[0]), &document) != nil {
+		return report
+	}
+	report.member, report.policy = document.Member, &diagnosis.SpacePolicy{AutoDefrag: document.AutoDefrag, QuotaCompaction: document.QuotaCompaction}
+	for _, l := range document.Links {
+		report.links = append(report.links, diagnosis.Link{
+			Peer: l.Peer, Connected: l.Connected, Cause: l.Cause, Error: oneLine(l.Error), DownFor: time.Duration(l.DownSeconds) * time.Second,
+		})
+	}
+	return report
+}
+
+// oneLine makes a text from another process fit for a finding, in which backquotes mark the suggested commands.
+func oneLine(text string) string {
+	return valueview.Visible(strings.ReplaceAll(strings.Join(strings.Fields(text), " "), "`", "'"))
+}
