@@ -1,0 +1,26 @@
+package rpc
+
+import (
+	"context"
+	"testing"
+
+	. "github.com/onsi/gomega"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"quoin.dev/api/rpctypes"
+
+	"quoin.dev/server/member"
+)
+
+func TestOnlyTheQuorumCheckNeedsAQuorum(t *testing.T) {
+	w := NewWithT(t)
+	h := healthServer{health.NewServer(), func(context.Context) error { return member.ErrTimeout }}
+	quorum, serving := &healthpb.HealthCheckRequest{Service: rpctypes.QuorumHealthService}, HaveField("Status", healthpb.HealthCheckResponse_SERVING)
+	w.Expect(h.Check(t.Context(), &healthpb.HealthCheckRequest{})).To(serving)
+	w.Expect(h.Check(t.Context(), quorum)).Error().To(MatchError(rpctypes.ErrGRPCTimeout))
+	h.readIndex = func(context.Context) error { return nil }
+	w.Expect(h.Check(t.Context(), quorum)).To(serving)
+	h.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
+	w.Expect(h.Check(t.Context(), quorum)).NotTo(serving)
+}
