@@ -68,6 +68,7 @@ type Demand struct {
 type Quota struct {
 	o              Options
 	fileLimitBytes atomic.Int64
+	watermarkBytes atomic.Int64
 	waiting        atomic.Int64
 	demanded       chan struct{} // capacity 1
 	exceeded       chan struct{} // capacity 1
@@ -99,6 +100,10 @@ func (q *Quota) FileLimitBytes() int64 { return q.fileLimitBytes.Load() }
 // SetFileLimit changes the limit of the file size. A limit above LimitBytes lets writes use the free pages of a file that has
 // reached the quota.
 func (q *Quota) SetFileLimit(bytes int64) { q.fileLimitBytes.Store(bytes) }
+
+// SetWatermark makes Demanded fire for every write that leaves at least bytes in use, so that space can be reclaimed before a write
+// has to wait. 0 disables that.
+func (q *Quota) SetWatermark(bytes int64) { q.watermarkBytes.Store(bytes) }
 
 // Waiting returns the number of writes that wait for space.
 func (q *Quota) Waiting() int64 { return q.waiting.Load() }
@@ -153,6 +158,8 @@ func (q *Quota) Applied(r *pb.InternalRaftRequest, db Database) {
 		q.note(Demand{Bytes: 1, Claimed: claim})
 	} else if claim && q.waiting.Load() > 0 {
 		q.note(Demand{Claimed: true})
+	} else if mark := q.watermarkBytes.Load(); mark > 0 && db.SizeInUseAhead() >= mark {
+		signal(q.demanded)
 	}
 }
 
@@ -169,7 +176,7 @@ func (q *Quota) note(d Demand) *round {
 	return next
 }
 
-// Demanded receives a value when there is new demand.
+// Demanded receives a value when there is new demand, or the watermark is exceeded.
 func (q *Quota) Demanded() <-chan struct{} { return q.demanded }
 
 // TakeDemand returns the demand and resets it. The caller must call Wake or Full in the end.

@@ -84,6 +84,18 @@ func TestWritesWaitForTheDecision(t *testing.T) {
 	})
 }
 
+func TestWatermarkWarnsEarly(t *testing.T) {
+	w := NewWithT(t)
+	q, d := newQuota(t, 8000, 7000)
+	q.SetWatermark(7500)
+	q.Applied(put(1), d)
+	w.Expect(q.Demanded()).NotTo(Receive())
+	d.inUse.Store(7500)
+	q.Applied(put(1), d)
+	w.Expect(q.Demanded()).To(Receive())
+	w.Expect(q.TakeDemand()).To(BeZero())
+}
+
 func TestAlarmIsRetriedUntilItIsRaised(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWithT(t)

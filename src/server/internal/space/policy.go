@@ -1,5 +1,7 @@
 package space
 
+import "math"
+
 // Thresholds, in percent of the quota.
 const (
 	// In quota mode the leader compacts when highPercent are in use, down to lowPercent. The others wait until nearPercent, so that
@@ -24,7 +26,9 @@ const (
 
 // fileLimit returns how large the file of a member that defragments itself may get. Writes reuse free pages, but large rows need
 // adjacent ones, and a page is not reused while a reader may see it. So the file can grow although the size in use does not.
-func fileLimit(quotaBytes int64) int64 { return quotaBytes + min(quotaBytes/4, 1<<63-1-quotaBytes) }
+func fileLimit(quotaBytes int64) int64 {
+	return quotaBytes + min(quotaBytes/4, math.MaxInt64-quotaBytes)
+}
 
 // situation is all that the policy knows.
 //
@@ -40,6 +44,8 @@ type situation struct {
 	// blockedBytes is the cost of a write that waits, and rejectedBytes that of one that was rejected a short time ago.
 	blockedBytes, rejectedBytes int64
 	alarmed, leads              bool
+	// pressed means that writes have just had to wait. They would soon fill the free pages, so removing those gains nothing.
+	pressed bool
 
 	dropsHistory, defragments bool // the settings
 	defragFails               bool // for example because the disk has no space for a copy
@@ -110,10 +116,10 @@ func (s situation) defragUrgency() urgency {
 	switch {
 	case !s.canDefrag():
 		return unneeded
-	case s.defragUnblocks(), clearsAlarm, worthwhile && s.fileBytes >= s.quotaBytes:
+	case s.defragUnblocks(), clearsAlarm:
 		return urgent
 	case worthwhile && s.fileBytes >= s.percent(nearPercent):
-		if s.alarmed {
+		if s.alarmed || s.fileBytes >= s.quotaBytes && !s.pressed {
 			return urgent
 		}
 		return soon

@@ -25,6 +25,7 @@ func follower(s *situation)   { s.leads = false }
 func blocked(s *situation)    { s.blockedBytes = mib }
 func oversized(s *situation)  { s.blockedBytes = 800 * mib }
 func alarmed(s *situation)    { s.alarmed = true }
+func pressed(s *situation)    { s.pressed = true }
 func diskFull(s *situation)   { s.defragFails = true }
 func futile(s *situation)     { s.repackingIsFutile = true }
 func compactors(s *situation) { s.expectsCompaction = true }
@@ -55,6 +56,7 @@ func TestPolicy(t *testing.T) {
 		"partly empty pages near the quota":    {sized(780, 780, 400, 0), soon, all, false},
 		"the same, but repacking was futile":   {sized(780, 780, 400, 0).with(futile), unneeded, all, false},
 		"free pages at the quota":              {sized(1000, 300, 0, 0).with(blocked), urgent, all, false},
+		"the same, and writes will reuse them": {sized(1000, 300, 0, 0).with(pressed), soon, all, false},
 		"the file is at its limit":             {sized(1250, 300, 300, 0).with(blocked), urgent, all, false},
 		"the same, and the disk is full":       {sized(1250, 300, 300, 0).with(blocked, diskFull), unneeded, all, true},
 		"free pages without auto-defrag":       {sized(1000, 300, 300, 0).with(blocked, manual), unneeded, all, true},

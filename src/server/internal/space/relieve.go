@@ -11,7 +11,7 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// busyInterval is the time between two checks while writes wait.
+// busyInterval is the time between two checks while writes wait, or exceed the watermark.
 const busyInterval = 10 * time.Millisecond
 
 // Delays, in units of Options.Interval.
@@ -22,6 +22,8 @@ const (
 	maxClientGrace = 15
 	// rejectionMemory is how long a rejected write must fit before the alarm is cleared, unless it is retried.
 	rejectionMemory = 15
+	// pressureMemory is how long situation.pressed stays set.
+	pressureMemory = 3
 	// footprintLife is how long a measurement counts while little is written. Deletes turn keys into history meanwhile.
 	footprintLife = 60
 )
@@ -89,7 +91,13 @@ func (r *reliever) takeDemand(u store.Usage, now time.Time) {
 	if d.Claimed || u.CompactRevision != r.compactRevision {
 		r.clientActive, r.compactRevision = now, u.CompactRevision
 	}
-	r.setBlocked(max(r.blockedBytes, d.Bytes))
+	if r.setBlocked(max(r.blockedBytes, d.Bytes)); r.blockedBytes > 0 {
+		r.notePressure(now)
+	}
+}
+
+func (r *reliever) notePressure(now time.Time) {
+	r.update(func(k *knowledge) { k.pressedUntil = now.Add(pressureMemory * r.o.Interval) })
 }
 
 func (r *reliever) setBlocked(bytes int64) {
@@ -159,6 +167,7 @@ func (r *reliever) compact(revision int64, s situation) {
 		return
 	}
 	r.compactions.Add(1)
+	r.notePressure(time.Now())
 	r.Logger.Info("compacting the oldest history because the quota is near", zap.Int64("revision", revision),
 		zap.Int64("kept-revisions", r.footprint.Revision-revision), zap.Int64("in-use-bytes", s.usedBytes), zap.Int64("quota-bytes", s.quotaBytes))
 }

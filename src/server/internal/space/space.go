@@ -98,6 +98,8 @@ type knowledge struct {
 	footprint *mvcc.Footprint
 	// blockedBytes is the cost of the largest write that waits.
 	blockedBytes int64
+	// pressedUntil is a short time after the last write had to wait, or history had to be dropped.
+	pressedUntil time.Time
 	// rejectedBytes is the cost of the write that was rejected last. It counts until rejectedUntil.
 	rejectedBytes int64
 	rejectedUntil time.Time
@@ -111,6 +113,9 @@ func New(d Deps, o Options) *Manager {
 	m := &Manager{Deps: d, o: o, defragWanted: make(chan struct{}, 1), rewriting: make(chan struct{}, 1)}
 	if o.AutoDefrag {
 		d.Quota.SetFileLimit(fileLimit(d.Quota.LimitBytes()))
+	}
+	if o.DropHistory {
+		d.Quota.SetWatermark(situation{quotaBytes: d.Quota.LimitBytes()}.percent(highPercent))
 	}
 	return m
 }
@@ -157,6 +162,7 @@ func (m *Manager) situation(u store.Usage, now time.Time) situation {
 	s := situation{
 		quotaBytes: m.Quota.LimitBytes(), fileLimitBytes: m.Quota.FileLimitBytes(), fileBytes: u.SizeBytes, usedBytes: u.InUseBytes,
 		blockedBytes: k.blockedBytes, alarmed: len(m.Store.Alarms(pb.AlarmType_NOSPACE)) > 0, leads: m.Leads(),
+		pressed:      now.Before(k.pressedUntil),
 		dropsHistory: m.o.DropHistory, defragments: m.o.AutoDefrag,
 		defragFails: now.Before(k.failedUntil), repackingIsFutile: now.Before(k.futileUntil),
 	}
