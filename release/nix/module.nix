@@ -97,7 +97,7 @@ in
     extraConf = mkOption {
       type = types.attrsOf types.str;
       default = { };
-      example = { HEARTBEAT_INTERVAL = "200"; };
+      example = { AUTO_COMPACTION_MODE = "quota"; };
       description = "Additional settings, as environment variables without the ETCD_ prefix. See `quoin --help`.";
     };
   };
