@@ -109,7 +109,7 @@ func (w *world) reconfigured() bool {
 func (w *world) checkOptions() check.Options {
 	// The checks count a quorum among the founders, which is wrong once the membership has changed.
 	changed := w.reconfigured()
-	o := check.Options{Dir: w.dir, Bounds: map[string]check.Bound{}}
+	o := check.Options{Dir: w.dir, Bounds: map[string]check.Bound{}, AutoCompaction: w.setup.QuotaMode}
 	for name, f := range faults {
 		o.Bounds[name] = check.Bound{NoQuorum: f.global || changed}
 	}

@@ -30,7 +30,9 @@ type Setup struct {
 	DamageMajority bool
 	// Disaster ends the run with an outage in which any number of members lose their volumes.
 	Disaster bool
-	Load     []workload.Kind
+	// QuotaMode means that the members compact on their own to stay below a small quota.
+	QuotaMode bool
+	Load      []workload.Kind
 }
 
 func (s Setup) String() string {
@@ -41,6 +43,9 @@ func (s Setup) String() string {
 	return fmt.Sprintf("%d members, latency %v, fsync %v, WAL segments of %d bytes, memory budget %d, load %v\n%s",
 		s.Members, s.Latency, s.Sync, s.WALSegmentBytes, s.MemoryBytes, load, strings.Join(s.Flags, " "))
 }
+
+// smallQuotaBytes holds the current keys of any load, but not their history.
+const smallQuotaBytes = 512 << 10
 
 // Scenarios of a plan.
 const (
@@ -77,6 +82,12 @@ func SetupOf(p *plan.Plan) Setup {
 	s.DamageMajority = r.IntN(8) == 0
 	// Below the smallest real budget, this load fills the buffers, and the raft log spills into files.
 	s.MemoryBytes = pick[int64](r, 0, 0, 64<<20, 4<<20)
+	if s.QuotaMode = r.IntN(8) == 0 && !hasKind(s.Load, "auth", "large"); s.QuotaMode {
+		// This load fills the quota every few seconds. Writes would time out behind a compaction that is slowed down.
+		s.Load = append(s.Load, workload.Large{Clients: 1, Rate: 12, LeastBytes: 8 << 10, MostBytes: 16 << 10})
+		s.Flags = append(s.Flags, "--auto-compaction-mode=quota", fmt.Sprint("--quota-backend-bytes=", smallQuotaBytes),
+			"--compaction-batch-limit=1000", "--compaction-sleep-interval=10ms")
+	}
 	return s
 }
 
