@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -129,4 +130,28 @@ func TestMetrics(t *testing.T) {
 	d.server.start()
 	tool.awaitMetric("last_increment_timestamp_seconds", written)
 	d.expectRestore(lab.Quoin, pending)
+}
+
+// A proxy resumes the watch on whatever cluster responds, so the tool's connection never breaks.
+func TestWipeBehindProxyBeginsTimeline(t *testing.T) {
+	t.Parallel()
+	c, d, address := lab.PrepareCluster(t, 1, fastElection...), newDestination(t, inDirectory).withNewKey(), lab.FreeAddress(t)
+	c.Start(t, lab.Quoin)
+	s := connect(t, c.Members[0])
+	startProcess(t, "etcd", nil, "grpc-proxy", "start", "--listen-addr="+address, "--endpoints="+s.Endpoint, "--data-dir="+t.TempDir())
+	tool := d.run("--endpoints=" + address)
+	d.awaitVerified(1)
+	abandoned := tool.awaitStored(s.put(5, 100))
+
+	tool.signal(syscall.SIGSTOP) // so that it never sees the cluster down or behind
+	s.Kill(t)
+	must(t, os.RemoveAll(s.Dir))
+	c.Start(t, lab.Quoin)
+	s.put(20, 100)
+	tool.signal(syscall.SIGCONT)
+	d.awaitVerified(2)
+	want := tool.awaitStored(s.put(5, 100))
+	tool.kill()
+	d.expectRestore(lab.Quoin, want)
+	d.expectRestore(lab.Quoin, abandoned, "--timeline", d.expectCopies(2)[0].Timeline)
 }

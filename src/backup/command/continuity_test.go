@@ -143,6 +143,21 @@ func TestHistoryThatChangesBehindAProxyIsNotMixed(t *testing.T) {
 	}
 }
 
+func TestLastWritesBeforeAWipeAreStored(t *testing.T) {
+	t.Parallel()
+	empty, s := startMember(t), newSite(t)
+	stop := s.run("--every=1h")
+	before := s.txns.Load()
+	s.put(0, "a")
+	s.eventually("the write to be confirmed", func() bool { return s.txns.Load() > before })
+	want := s.states()[1]
+	s.become(empty)
+	stop()
+	if got, _ := s.fetched(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // An instance can store its last increment of the old history after another one has continued with the new history.
 func TestRestoreDoesNotJoinTwoHistories(t *testing.T) {
 	t.Parallel()

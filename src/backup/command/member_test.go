@@ -40,6 +40,7 @@ type fakeMember struct {
 	lostRevisions                       atomic.Int64 // reads are this far ahead of the snapshot
 	reportedBytes, quotaBytes           atomic.Int64 // in its status
 	delivered                           atomic.Int64 // the last revision that a watch has sent
+	txns                                atomic.Int64 // how many have arrived
 
 	mu     sync.Mutex // guards writes and the fields below
 	db     *backend.Backend
@@ -191,6 +192,7 @@ func (m *fakeMember) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRe
 
 // Txn serves only reads.
 func (m *fakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	m.txns.Add(1)
 	response := new(pb.TxnResponse)
 	for _, op := range r.Success {
 		found, err := m.Range(ctx, op.GetRequestRange())

@@ -87,10 +87,11 @@ func (w *witness) accept(b source.Batch) {
 	}
 }
 
-// attest completes the manifest of the increment up to last. It fails only if the history has changed: what has arrived from a member
-// that is lost must still be stored. If doubt is not nil, the scheduler has to verify it once the increment is stored.
+// attest completes the manifest of the increment up to last. It fails only if the increment may span two histories: what has arrived
+// from a cluster that is lost must still be stored. If doubt is not nil, the scheduler has to verify it once the increment is stored.
 func (w *witness) attest(m *catalog.Manifest, last int64, databaseBytes int64) (doubt *catalog.Hash, err error) {
-	if err = context.Cause(w.ctx); err == nil {
+	ended := context.Cause(w.ctx)
+	if err = ended; err == nil {
 		err = w.confirm(w.ctx, w.flushed)
 	}
 	cheap := databaseBytes <= maxRoutineHashBytes && time.Since(w.hashed).Seconds()*routineHashBytesPerSecond >= float64(databaseBytes)
@@ -100,7 +101,7 @@ func (w *witness) attest(m *catalog.Manifest, last int64, databaseBytes int64) (
 	if err == nil && (cheap || w.unconfirmed) {
 		doubt, err = w.checkpoint(last)
 	}
-	if errors.Is(err, source.ErrDiverged) {
+	if errors.Is(err, source.ErrDiverged) && !errors.Is(ended, source.ErrLostEnd) {
 		return nil, err
 	}
 	m.CompactRevision = w.compacted

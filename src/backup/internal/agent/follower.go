@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -114,14 +115,22 @@ func enqueue(ctx context.Context, batches chan<- source.Batch, b source.Batch) b
 }
 
 // loop ends the session when the member fails. It still stores what has arrived, since the cluster may be gone for good.
-// It discards that if the history has changed, because it cannot tell where.
+// It discards that only if it may span two histories.
 func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-chan source.Batch) error {
 	tick := time.NewTicker(f.Every)
 	defer tick.Stop()
-	poll := func() {
-		if err := f.poll(); err != nil {
+	leave := func(cause error) error { // without the batches that are still queued
+		f.end(cause)
+		return cmp.Or(f.flush(ctx), cause)
+	}
+	poll := func() error {
+		err := f.poll()
+		if errors.Is(err, source.ErrDiverged) {
+			return leave(err)
+		} else if err != nil {
 			f.end(err)
 		}
+		return nil
 	}
 	for f.due = true; ; {
 		if f.due && f.open.revision == 0 && f.complete.revision >= f.target.Revision {
@@ -141,19 +150,20 @@ func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-cha
 			}
 			if f.open.revision == 0 {
 				if err := f.witness.admit(ctx); err != nil {
-					f.end(err)
-					return cmp.Or(f.flush(ctx), err)
+					return leave(err)
 				}
 			}
 			err = f.add(ctx, b)
 		case <-stop:
 			stop, f.due = nil, false // the last target is the current revision
-			poll()
+			err = poll()
 		case <-tick.C:
 			if f.due && f.open.revision == 0 { // the watch lags
 				err = f.flush(ctx)
 			}
-			poll()
+			if err == nil {
+				err = poll()
+			}
 		}
 		if err != nil {
 			return err

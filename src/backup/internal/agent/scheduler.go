@@ -135,7 +135,7 @@ func (s *scheduler) copyIfDue(ctx context.Context) error {
 	doubt := s.session.unproven.Load()
 	c, err := s.fullCopy(ctx, s.session, true)
 	if errors.Is(err, source.ErrDiverged) {
-		s.session.end(err)
+		s.session.end(source.ErrDiverged) // the copy compared an older trail, which says nothing about the last changes
 	}
 	if err != nil {
 		return err

@@ -100,7 +100,7 @@ func try(ctx context.Context, cfg client.Config, endpoint string) attempt {
 // checkCluster notices when a proxy has moved to another cluster.
 func (m *Member) checkCluster(h *pb.ResponseHeader) error {
 	if id := h.GetClusterId(); id != 0 && m.cluster != 0 && id != m.cluster {
-		return fmt.Errorf("%w: its ID has changed from %x to %x", ErrDiverged, m.cluster, id)
+		return fmt.Errorf("%w: its ID has changed from %x to %x", ErrLostEnd, m.cluster, id)
 	}
 	return nil
 }

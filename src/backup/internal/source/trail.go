@@ -16,6 +16,8 @@ import (
 var (
 	// ErrDiverged means that the cluster no longer has a history that it had earlier.
 	ErrDiverged = errors.New("the cluster was restored, rolled back or wiped")
+	// ErrLostEnd is an ErrDiverged where even the last change that was seen belongs to the old history.
+	ErrLostEnd = fmt.Errorf("%w", ErrDiverged)
 	// ErrUnconfirmed means that nothing was left to compare.
 	ErrUnconfirmed = errors.New("the last changes are unknown or compacted")
 )
@@ -98,7 +100,7 @@ func (m *Member) Confirm(ctx context.Context, t Trail) error {
 		err = m.confirm(ctx, t, 0) // some keys may not have changed since
 	}
 	if errors.Is(err, rpctypes.ErrFutureRev) {
-		err = fmt.Errorf("%w: it is behind revision %d", ErrDiverged, t.Revision)
+		err = fmt.Errorf("%w: it is behind revision %d", ErrLostEnd, t.Revision)
 	}
 	if err != nil {
 		return m.explain(ctx, "confirm the history", err)
@@ -139,7 +141,11 @@ func (m *Member) confirm(ctx context.Context, t Trail, at int64) error {
 			same = err == nil && bytes.Equal(row, c.Value)
 		}
 		if !same {
-			return fmt.Errorf("%w: it has other changes at revision %d", ErrDiverged, c.Revision)
+			kind := ErrDiverged
+			if c.Revision == t.Revision {
+				kind = ErrLostEnd
+			}
+			return fmt.Errorf("%w: it has other changes at revision %d", kind, c.Revision)
 		}
 		confirmed = true
 	}
