@@ -923,6 +923,244 @@ func (x *Space) GetHistoryBytes() int64 {
 	return 0
 }
 
+// SettingsRequest has no parameters.
+type SettingsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingsRequest) Reset() {
+	*x = SettingsRequest{}
+	mi := &file_usagepb_usage_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingsRequest) ProtoMessage() {}
+
+func (x *SettingsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_usagepb_usage_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingsRequest.ProtoReflect.Descriptor instead.
+func (*SettingsRequest) Descriptor() ([]byte, []int) {
+	return file_usagepb_usage_proto_rawDescGZIP(), []int{11}
+}
+
+// SettingsResponse lists settings, sorted by name.
+type SettingsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settings      []*Setting             `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingsResponse) Reset() {
+	*x = SettingsResponse{}
+	mi := &file_usagepb_usage_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingsResponse) ProtoMessage() {}
+
+func (x *SettingsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_usagepb_usage_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingsResponse.ProtoReflect.Descriptor instead.
+func (*SettingsResponse) Descriptor() ([]byte, []int) {
+	return file_usagepb_usage_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *SettingsResponse) GetSettings() []*Setting {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+// Setting is a flag with its value, whether that came from the command line, the environment or a file.
+type Setting struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the flag, without hyphens in front.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// A secret is replaced with "***".
+	Value         string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Setting) Reset() {
+	*x = Setting{}
+	mi := &file_usagepb_usage_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Setting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Setting) ProtoMessage() {}
+
+func (x *Setting) ProtoReflect() protoreflect.Message {
+	mi := &file_usagepb_usage_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Setting.ProtoReflect.Descriptor instead.
+func (*Setting) Descriptor() ([]byte, []int) {
+	return file_usagepb_usage_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Setting) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Setting) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+// ProfileRequest selects a profile.
+type ProfileRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "goroutine", "heap" or "cpu". Only one CPU profile can be recorded at a time.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// How long to record a CPU profile: from 1 to 60.
+	Seconds       int64 `protobuf:"varint,2,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProfileRequest) Reset() {
+	*x = ProfileRequest{}
+	mi := &file_usagepb_usage_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProfileRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProfileRequest) ProtoMessage() {}
+
+func (x *ProfileRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_usagepb_usage_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProfileRequest.ProtoReflect.Descriptor instead.
+func (*ProfileRequest) Descriptor() ([]byte, []int) {
+	return file_usagepb_usage_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ProfileRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ProfileRequest) GetSeconds() int64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+// ProfileResponse holds a profile.
+type ProfileResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The input of `go tool pprof`.
+	Profile       []byte `protobuf:"bytes,1,opt,name=profile,proto3" json:"profile,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProfileResponse) Reset() {
+	*x = ProfileResponse{}
+	mi := &file_usagepb_usage_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProfileResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProfileResponse) ProtoMessage() {}
+
+func (x *ProfileResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_usagepb_usage_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProfileResponse.ProtoReflect.Descriptor instead.
+func (*ProfileResponse) Descriptor() ([]byte, []int) {
+	return file_usagepb_usage_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ProfileResponse) GetProfile() []byte {
+	if x != nil {
+		return x.Profile
+	}
+	return nil
+}
+
 var File_usagepb_usage_proto protoreflect.FileDescriptor
 
 const file_usagepb_usage_proto_rawDesc = "" +
@@ -1005,10 +1243,23 @@ const file_usagepb_usage_proto_rawDesc = "" +
 	"\trevisions\x18\x04 \x01(\x03R\trevisions\x12\x1d\n" +
 	"\n" +
 	"live_bytes\x18\x05 \x01(\x03R\tliveBytes\x12#\n" +
-	"\rhistory_bytes\x18\x06 \x01(\x03R\fhistoryBytes2\x89\x01\n" +
+	"\rhistory_bytes\x18\x06 \x01(\x03R\fhistoryBytes\"\x11\n" +
+	"\x0fSettingsRequest\"F\n" +
+	"\x10SettingsResponse\x122\n" +
+	"\bsettings\x18\x01 \x03(\v2\x16.quoin.usagepb.SettingR\bsettings\"3\n" +
+	"\aSetting\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\">\n" +
+	"\x0eProfileRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aseconds\x18\x02 \x01(\x03R\aseconds\"+\n" +
+	"\x0fProfileResponse\x12\x18\n" +
+	"\aprofile\x18\x01 \x01(\fR\aprofile2\xa0\x02\n" +
 	"\x05Usage\x12<\n" +
 	"\x03Top\x12\x19.quoin.usagepb.TopRequest\x1a\x1a.quoin.usagepb.TopResponse\x12B\n" +
-	"\x05Space\x12\x1b.quoin.usagepb.SpaceRequest\x1a\x1c.quoin.usagepb.SpaceResponseB\x17Z\x15quoin.dev/api/usagepbb\x06proto3"
+	"\x05Space\x12\x1b.quoin.usagepb.SpaceRequest\x1a\x1c.quoin.usagepb.SpaceResponse\x12K\n" +
+	"\bSettings\x12\x1e.quoin.usagepb.SettingsRequest\x1a\x1f.quoin.usagepb.SettingsResponse\x12H\n" +
+	"\aProfile\x12\x1d.quoin.usagepb.ProfileRequest\x1a\x1e.quoin.usagepb.ProfileResponseB\x17Z\x15quoin.dev/api/usagepbb\x06proto3"
 
 var (
 	file_usagepb_usage_proto_rawDescOnce sync.Once
@@ -1022,7 +1273,7 @@ func file_usagepb_usage_proto_rawDescGZIP() []byte {
 	return file_usagepb_usage_proto_rawDescData
 }
 
-var file_usagepb_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_usagepb_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_usagepb_usage_proto_goTypes = []any{
 	(*TopRequest)(nil),                  // 0: quoin.usagepb.TopRequest
 	(*TopResponse)(nil),                 // 1: quoin.usagepb.TopResponse
@@ -1035,10 +1286,15 @@ var file_usagepb_usage_proto_goTypes = []any{
 	(*SpaceRequest)(nil),                // 8: quoin.usagepb.SpaceRequest
 	(*SpaceResponse)(nil),               // 9: quoin.usagepb.SpaceResponse
 	(*Space)(nil),                       // 10: quoin.usagepb.Space
-	(*etcdserverpb.ResponseHeader)(nil), // 11: quoin.etcdserverpb.ResponseHeader
+	(*SettingsRequest)(nil),             // 11: quoin.usagepb.SettingsRequest
+	(*SettingsResponse)(nil),            // 12: quoin.usagepb.SettingsResponse
+	(*Setting)(nil),                     // 13: quoin.usagepb.Setting
+	(*ProfileRequest)(nil),              // 14: quoin.usagepb.ProfileRequest
+	(*ProfileResponse)(nil),             // 15: quoin.usagepb.ProfileResponse
+	(*etcdserverpb.ResponseHeader)(nil), // 16: quoin.etcdserverpb.ResponseHeader
 }
 var file_usagepb_usage_proto_depIdxs = []int32{
-	11, // 0: quoin.usagepb.TopResponse.header:type_name -> quoin.etcdserverpb.ResponseHeader
+	16, // 0: quoin.usagepb.TopResponse.header:type_name -> quoin.etcdserverpb.ResponseHeader
 	4,  // 1: quoin.usagepb.TopResponse.total:type_name -> quoin.usagepb.Cost
 	3,  // 2: quoin.usagepb.TopResponse.clients:type_name -> quoin.usagepb.Consumer
 	3,  // 3: quoin.usagepb.TopResponse.prefixes:type_name -> quoin.usagepb.Consumer
@@ -1051,18 +1307,23 @@ var file_usagepb_usage_proto_depIdxs = []int32{
 	4,  // 10: quoin.usagepb.Consumer.cost:type_name -> quoin.usagepb.Cost
 	2,  // 11: quoin.usagepb.Watchers.client:type_name -> quoin.usagepb.Client
 	7,  // 12: quoin.usagepb.Memory.holders:type_name -> quoin.usagepb.Holder
-	11, // 13: quoin.usagepb.SpaceResponse.header:type_name -> quoin.etcdserverpb.ResponseHeader
+	16, // 13: quoin.usagepb.SpaceResponse.header:type_name -> quoin.etcdserverpb.ResponseHeader
 	10, // 14: quoin.usagepb.SpaceResponse.total:type_name -> quoin.usagepb.Space
 	10, // 15: quoin.usagepb.SpaceResponse.largest:type_name -> quoin.usagepb.Space
-	0,  // 16: quoin.usagepb.Usage.Top:input_type -> quoin.usagepb.TopRequest
-	8,  // 17: quoin.usagepb.Usage.Space:input_type -> quoin.usagepb.SpaceRequest
-	1,  // 18: quoin.usagepb.Usage.Top:output_type -> quoin.usagepb.TopResponse
-	9,  // 19: quoin.usagepb.Usage.Space:output_type -> quoin.usagepb.SpaceResponse
-	18, // [18:20] is the sub-list for method output_type
-	16, // [16:18] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	13, // 16: quoin.usagepb.SettingsResponse.settings:type_name -> quoin.usagepb.Setting
+	0,  // 17: quoin.usagepb.Usage.Top:input_type -> quoin.usagepb.TopRequest
+	8,  // 18: quoin.usagepb.Usage.Space:input_type -> quoin.usagepb.SpaceRequest
+	11, // 19: quoin.usagepb.Usage.Settings:input_type -> quoin.usagepb.SettingsRequest
+	14, // 20: quoin.usagepb.Usage.Profile:input_type -> quoin.usagepb.ProfileRequest
+	1,  // 21: quoin.usagepb.Usage.Top:output_type -> quoin.usagepb.TopResponse
+	9,  // 22: quoin.usagepb.Usage.Space:output_type -> quoin.usagepb.SpaceResponse
+	12, // 23: quoin.usagepb.Usage.Settings:output_type -> quoin.usagepb.SettingsResponse
+	15, // 24: quoin.usagepb.Usage.Profile:output_type -> quoin.usagepb.ProfileResponse
+	21, // [21:25] is the sub-list for method output_type
+	17, // [17:21] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_usagepb_usage_proto_init() }
@@ -1076,7 +1337,7 @@ func file_usagepb_usage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_usagepb_usage_proto_rawDesc), len(file_usagepb_usage_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,8 +21,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Usage_Top_FullMethodName   = "/usagepb.Usage/Top"
-	Usage_Space_FullMethodName = "/usagepb.Usage/Space"
+	Usage_Top_FullMethodName      = "/usagepb.Usage/Top"
+	Usage_Space_FullMethodName    = "/usagepb.Usage/Space"
+	Usage_Settings_FullMethodName = "/usagepb.Usage/Settings"
+	Usage_Profile_FullMethodName  = "/usagepb.Usage/Profile"
 )
 
 // UsageClient is the client API for Usage service.
@@ -37,6 +39,10 @@ type UsageClient interface {
 	// Space returns the largest prefixes and keys, including their history. The result may be cached for a few seconds,
 	// or longer if the database is large.
 	Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*SpaceResponse, error)
+	// Settings returns the settings that were given or differ from the defaults, without secrets.
+	Settings(ctx context.Context, in *SettingsRequest, opts ...grpc.CallOption) (*SettingsResponse, error)
+	// Profile returns a profile of the member's process. It has stack traces and counts, but no keys or values.
+	Profile(ctx context.Context, in *ProfileRequest, opts ...grpc.CallOption) (*ProfileResponse, error)
 }
 
 type usageClient struct {
@@ -67,6 +73,26 @@ func (c *usageClient) Space(ctx context.Context, in *SpaceRequest, opts ...grpc.
 	return out, nil
 }
 
+func (c *usageClient) Settings(ctx context.Context, in *SettingsRequest, opts ...grpc.CallOption) (*SettingsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SettingsResponse)
+	err := c.cc.Invoke(ctx, Usage_Settings_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *usageClient) Profile(ctx context.Context, in *ProfileRequest, opts ...grpc.CallOption) (*ProfileResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ProfileResponse)
+	err := c.cc.Invoke(ctx, Usage_Profile_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // UsageServer is the server API for Usage service.
 // All implementations must embed UnimplementedUsageServer
 // for forward compatibility.
@@ -79,6 +105,10 @@ type UsageServer interface {
 	// Space returns the largest prefixes and keys, including their history. The result may be cached for a few seconds,
 	// or longer if the database is large.
 	Space(context.Context, *SpaceRequest) (*SpaceResponse, error)
+	// Settings returns the settings that were given or differ from the defaults, without secrets.
+	Settings(context.Context, *SettingsRequest) (*SettingsResponse, error)
+	// Profile returns a profile of the member's process. It has stack traces and counts, but no keys or values.
+	Profile(context.Context, *ProfileRequest) (*ProfileResponse, error)
 	mustEmbedUnimplementedUsageServer()
 }
 
@@ -94,6 +124,12 @@ func (UnimplementedUsageServer) Top(context.Context, *TopRequest) (*TopResponse,
 }
 func (UnimplementedUsageServer) Space(context.Context, *SpaceRequest) (*SpaceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Space not implemented")
+}
+func (UnimplementedUsageServer) Settings(context.Context, *SettingsRequest) (*SettingsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Settings not implemented")
+}
+func (UnimplementedUsageServer) Profile(context.Context, *ProfileRequest) (*ProfileResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Profile not implemented")
 }
 func (UnimplementedUsageServer) mustEmbedUnimplementedUsageServer() {}
 func (UnimplementedUsageServer) testEmbeddedByValue()               {}
@@ -152,6 +188,42 @@ func _Usage_Space_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Usage_Settings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SettingsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UsageServer).Settings(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Usage_Settings_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UsageServer).Settings(ctx, req.(*SettingsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Usage_Profile_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ProfileRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UsageServer).Profile(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Usage_Profile_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UsageServer).Profile(ctx, req.(*ProfileRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Usage_ServiceDesc is the grpc.ServiceDesc for Usage service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -166,6 +238,14 @@ var Usage_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Space",
 			Handler:    _Usage_Space_Handler,
+		},
+		{
+			MethodName: "Settings",
+			Handler:    _Usage_Settings_Handler,
+		},
+		{
+			MethodName: "Profile",
+			Handler:    _Usage_Profile_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

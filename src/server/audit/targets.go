@@ -110,6 +110,8 @@ func (c *collector) other(request any) {
 var reads = map[string]bool{
 	usagepb.Usage_Top_FullMethodName:        true,
 	usagepb.Usage_Space_FullMethodName:      true,
+	usagepb.Usage_Settings_FullMethodName:   true,
+	usagepb.Usage_Profile_FullMethodName:    true,
 	pb.KV_Range_FullMethodName:              true,
 	pb.KV_RangeStream_FullMethodName:        true,
 	pb.Watch_Watch_FullMethodName:           true,

@@ -297,6 +297,8 @@ func clusterCalls() []call {
 		unary[pb.DowngradeResponse](pb.Maintenance_Downgrade_FullMethodName, "", false, just(&pb.DowngradeRequest{Version: "3.1.0"})),
 		unary[usagepb.TopResponse](usagepb.Usage_Top_FullMethodName, "", false, just(&usagepb.TopRequest{})),
 		unary[usagepb.SpaceResponse](usagepb.Usage_Space_FullMethodName, "", false, just(&usagepb.SpaceRequest{})),
+		unary[usagepb.SettingsResponse](usagepb.Usage_Settings_FullMethodName, "", false, just(&usagepb.SettingsRequest{})),
+		unary[usagepb.ProfileResponse](usagepb.Usage_Profile_FullMethodName, "", false, just(&usagepb.ProfileRequest{Name: "goroutine"})),
 		streaming(pb.Maintenance_Snapshot_FullMethodName, "", false, func(*guarded) *pb.SnapshotRequest { return &pb.SnapshotRequest{} }, fine[pb.SnapshotResponse]),
 	}
 }

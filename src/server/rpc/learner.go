@@ -14,7 +14,7 @@ func learnerServes(request any) bool {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
 		return r.Serializable
-	case *pb.StatusRequest, *usagepb.TopRequest, *usagepb.SpaceRequest:
+	case *pb.StatusRequest, *usagepb.TopRequest, *usagepb.SpaceRequest, *usagepb.SettingsRequest, *usagepb.ProfileRequest:
 		return true
 	}
 	return false

@@ -24,6 +24,8 @@ func TestWhatALearnerServes(t *testing.T) {
 		{&pb.StatusRequest{}, true},
 		{&usagepb.TopRequest{}, true},
 		{&usagepb.SpaceRequest{}, true},
+		{&usagepb.SettingsRequest{}, true},
+		{&usagepb.ProfileRequest{}, true},
 		{&pb.PutRequest{Key: key}, false},
 		{&pb.PutRequest{}, false},
 		{&pb.DeleteRangeRequest{Key: key}, false},

@@ -11,9 +11,10 @@ import (
 	"google.golang.org/grpc/peer"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/usagepb"
 )
 
-// slowLog logs requests that take longer than a limit.
+// slowLog logs requests that take longer than a limit. A CPU profile takes as long as its caller asks, and is not logged.
 type slowLog struct {
 	limit  time.Duration
 	logger *zap.Logger
@@ -23,7 +24,7 @@ type slowLog struct {
 func (s slowLog) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	start := monotonic()
 	response, err := handler(ctx, request)
-	if took := monotonic() - start; took > s.limit {
+	if took := monotonic() - start; took > s.limit && info.FullMethod != usagepb.Usage_Profile_FullMethodName {
 		s.logRequest(ctx, time.Now().Add(-took), took, request, response, info.FullMethod, err)
 	}
 	return response, err

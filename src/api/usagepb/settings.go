@@ -1,0 +1,27 @@
+package usagepb
+
+import (
+	"regexp"
+	"strings"
+)
+
+// Redacted replaces a secret in the value of a Setting.
+const Redacted = "***"
+
+var (
+	secretName = regexp.MustCompile(`password|secret|token$|user$|^discovery$`) // the last is a URL with a token
+	userInfo   = regexp.MustCompile(`://[^/]*@`)
+)
+
+// IsSecret reports whether the flag with this name holds credentials. --auth-token only names a token type and key files.
+func IsSecret(name string) bool {
+	return name != "auth-token" && secretName.MatchString(strings.ToLower(name))
+}
+
+// Redact returns the value of a flag without its secrets, which include the user names and passwords in URLs.
+func Redact(name, value string) string {
+	if IsSecret(name) && value != "" {
+		return Redacted
+	}
+	return userInfo.ReplaceAllLiteralString(value, "://"+Redacted+"@")
+}
