@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"quoin.dev/api/usagepb"
+	"quoin.dev/ctl/internal/metrics"
+)
+
+// maxPageBytes bounds a page that a member serves over HTTP.
+const maxPageBytes = 64 << 20
+
+// ErrNoPage means that a member responds to a path with HTTP status 404.
+var ErrNoPage = errors.New("the member does not serve this page")
+
+// Page fetches a path from the client port of m. The content of a failed health check is returned too, with its error.
+func (c *Cluster) Page(ctx context.Context, m Member, path string) ([]byte, error) {
+	return c.page(ctx, m, path, c.timeout)
+}
+
+func (c *Cluster) page(ctx context.Context, m Member, path string, timeout time.Duration) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	secure := c.cfg.TLS
+	if c.cfg.GetTLS != nil {
+		secure = c.cfg.GetTLS()
+	}
+	web := &http.Client{
+		Transport: &http.Transport{
+			DialContext: (&net.Dialer{Timeout: c.cfg.DialTimeout}).DialContext, TLSClientConfig: secure.Clone(), DisableKeepAlives: true,
+		},
+		// A member must not direct requests with the operator's certificate to other hosts.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	address := strings.TrimSuffix(metrics.URL(m.Endpoint, secure != nil), "/metrics") + path
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := web.Do(req)
+	if err != nil {
+		return nil, cmp.Or(errors.Unwrap(err), err) // without the URL, which the caller knows
+	}
+	defer resp.Body.Close()
+	content, err := io.ReadAll(io.LimitReader(resp.Body, maxPageBytes+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(content) > maxPageBytes:
+		return nil, fmt.Errorf("the page is larger than %d bytes", maxPageBytes)
+	case resp.StatusCode == http.StatusOK:
+		return content, nil
+	case resp.StatusCode == http.StatusNotFound:
+		return nil, ErrNoPage
+	case resp.StatusCode != http.StatusServiceUnavailable:
+		content = nil
+	}
+	return content, fmt.Errorf("HTTP status %d", resp.StatusCode)
+}
+
+// Profile returns the goroutine, heap or cpu profile of m in pprof's format. Only the last takes a duration.
+func (c *Cluster) Profile(ctx context.Context, m Member, name string, duration time.Duration) ([]byte, error) {
+	seconds := int64((duration + time.Second - 1) / time.Second)
+	timeout := c.timeout + time.Duration(seconds)*time.Second
+	resp, err := callUsage(ctx, c, m, timeout, func(ctx context.Context, usage usagepb.UsageClient) (*usagepb.ProfileResponse, error) {
+		return usage.Profile(ctx, &usagepb.ProfileRequest{Name: name, Seconds: seconds})
+	})
+	if err == nil {
+		return resp.Profile, nil
+	}
+	path := "/debug/pprof/" + name
+	if name == "cpu" {
+		path = fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds)
+	}
+	content, pageErr := c.page(ctx, m, path, timeout)
+	switch {
+	case pageErr == nil:
+		return content, nil
+	case !errors.Is(err, ErrUnsupported):
+		return nil, err
+	case errors.Is(pageErr, ErrNoPage):
+		return nil, errors.New("this member serves profiles only with --enable-pprof")
+	}
+	return nil, pageErr
+}
