@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/admin"
 )
 
 // completionTimeout limits how long a shell waits for completions.
@@ -49,17 +51,25 @@ func (f *globalFlags) promptsForPassword() bool {
 	return f.token == "" && f.user != "" && f.password == "" && !strings.Contains(f.user, ":")
 }
 
-// completeMember suggests the IDs of the members that match filter.
+// completeMember suggests the names of the members that match filter. It suggests an ID if the name is missing or ambiguous, or if
+// the user has started to type that ID.
 func (a *app) completeMember(filter func(*client.Member) bool) cobra.CompletionFunc {
-	return a.complete(func(ctx context.Context, c *client.Client) (list []cobra.Completion, err error) {
-		resp, err := c.MemberList(ctx, client.WithSerializable())
-		for _, m := range resp.GetMembers() {
-			if filter(m) {
-				list = append(list, cobra.CompletionWithDesc(fmt.Sprintf("%x", m.ID), m.Name))
+	return func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		return a.complete(func(ctx context.Context, c *client.Client) (list []cobra.Completion, err error) {
+			resp, err := c.MemberList(ctx, client.WithSerializable())
+			for _, m := range resp.GetMembers() {
+				id, named := fmt.Sprintf("%x", m.ID), admin.Match(resp.Members, m.Name)
+				switch {
+				case !filter(m):
+				case len(named) == 1 && named[0] == m && strings.HasPrefix(m.Name, typed):
+					list = append(list, cobra.CompletionWithDesc(m.Name, id))
+				case strings.HasPrefix(id, typed):
+					list = append(list, cobra.CompletionWithDesc(id, cmp.Or(m.Name, "unstarted")))
+				}
 			}
-		}
-		return list, err
-	})
+			return list, err
+		})(cmd, args, typed)
+	}
 }
 
 func anyMember(*client.Member) bool   { return true }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -119,31 +118,3 @@ func (a *app) splitUser(user, password, prompt string) (string, string, error) {
 func (a *app) requestContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(a.ctx, a.flags.commandTimeout)
 }
-
-// memberEndpoints returns the client URLs that the members advertise, in the order of the member list.
-func (a *app) memberEndpoints(cfg client.Config) ([]string, error) {
-	c, err := client.New(cfg)
-	if err != nil {
-		return nil, exit(failure, err)
-	}
-	defer c.Close()
-	ctx, cancel := a.requestContext()
-	defer cancel()
-	list, err := c.MemberList(ctx)
-	if err != nil {
-		return nil, exit(failure, &memberListError{requestError(err)})
-	}
-	var endpoints []string
-	for _, m := range list.GetMembers() {
-		endpoints = slices.Concat(endpoints, m.GetClientURLs())
-	}
-	return endpoints, nil
-}
-
-type memberListError struct{ err error }
-
-func (e *memberListError) Error() string {
-	return "failed to fetch endpoints from etcd cluster member list: " + e.err.Error()
-}
-
-func (e *memberListError) Unwrap() error { return e.err }

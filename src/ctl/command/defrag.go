@@ -1,11 +1,13 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/client"
 	"quoin.dev/ctl/progress"
 )
 
@@ -18,7 +20,9 @@ func (a *app) defragCommand() *cobra.Command {
 		Long: "Defragment each endpoint's database, one endpoint at a time, to return its unused space to the file\n" +
 			"system. Compact first: only compaction frees the space of old revisions and deleted keys.\n\n" +
 			"A quoin member keeps serving requests during defragmentation; an etcd member blocks them. For a\n" +
-			"large database, raise --command-timeout.",
+			"large database, raise --command-timeout. With several endpoints, one that accepts no connection within\n" +
+			"--dial-timeout is reported as failed, and the others are still defragmented.\n\n" +
+			"To compact, defragment and disarm in one command, use `" + a.Name + " reclaim`.",
 		Example: examples(a.Name,
 			"defrag --command-timeout=10m",
 			"defrag --cluster --command-timeout=10m"),
@@ -28,6 +32,7 @@ func (a *app) defragCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			t.skipDown = t.skipDown || len(t.endpoints) > 1
 			return t.defrag()
 		},
 	}
@@ -42,7 +47,10 @@ func (t *target) defrag() error {
 		line := progress.Start(t.app.Stderr, func(now time.Duration) string {
 			return fmt.Sprintf("defragmenting %s (%d of %d), %s", ep, i+1, len(t.endpoints), now.Truncate(time.Second))
 		})
-		err := t.defragOne(ep)
+		err := t.callOne(ep, line, func(ctx context.Context, c *client.Client) error {
+			_, err := c.Defragment(ctx, "")
+			return err
+		})
 		took := time.Since(start)
 		line.Stop()
 		if err != nil {
@@ -56,16 +64,4 @@ func (t *target) defrag() error {
 		return exit(failure, nil) // each failure was printed where it occurred
 	}
 	return nil
-}
-
-func (t *target) defragOne(ep string) error {
-	c, err := dial(t.configFor(ep))
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	ctx, cancel := t.app.requestContext()
-	defer cancel()
-	_, err = c.Defragment(ctx, ep)
-	return err
 }

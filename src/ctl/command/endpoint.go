@@ -1,8 +1,7 @@
 package command
 
 import (
-	"errors"
-	"fmt"
+	"context"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +16,8 @@ func (a *app) endpointCommand() *cobra.Command {
 		GroupID: groupMaintenance,
 		Short:   "Query individual endpoints",
 		Long: "Query each endpoint in --endpoints individually. Most other commands send their request to any one\n" +
-			"of the endpoints.",
+			"of the endpoints.\n\n" +
+			"With --cluster, a member that accepts no connection within --dial-timeout is reported as failed.",
 	}
 	cmd.PersistentFlags().BoolVar(&cluster, "cluster", false, "query the client URLs of all cluster members, not just --endpoints")
 	cmd.AddCommand(a.healthCommand(&cluster), a.statusCommand(&cluster), a.hashKVCommand(&cluster))
@@ -43,10 +43,8 @@ func (a *app) statusCommand(cluster *bool) *cobra.Command {
 				return err
 			}
 			var list []printer.Status
-			lastFailure, err := t.each("status", func(c *client.Client, ep string) error {
-				ctx, cancel := a.requestContext()
-				defer cancel()
-				resp, err := c.Status(ctx, ep)
+			lastFailure, err := t.each("status", func(ctx context.Context, c *client.Client, ep string) error {
+				resp, err := c.Status(ctx, "")
 				if err == nil {
 					list = append(list, printer.Status{Endpoint: ep, Response: resp})
 				}
@@ -82,10 +80,8 @@ func (a *app) hashKVCommand(cluster *bool) *cobra.Command {
 				return err
 			}
 			var list []printer.HashKV
-			lastFailure, err := t.each("hash", func(c *client.Client, ep string) error {
-				ctx, cancel := a.requestContext()
-				defer cancel()
-				resp, err := c.HashKV(ctx, ep, rev)
+			lastFailure, err := t.each("hash", func(ctx context.Context, c *client.Client, ep string) error {
+				resp, err := c.HashKV(ctx, "", rev)
 				if err == nil {
 					list = append(list, printer.HashKV{Endpoint: ep, Response: resp})
 				}
@@ -105,69 +101,4 @@ func (a *app) hashKVCommand(cluster *bool) *cobra.Command {
 	}
 	cmd.Flags().Int64Var(&rev, "rev", 0, "hash up to this revision (0: the current revision)")
 	return cmd
-}
-
-// errNoEndpoints has the same message as the client's error for an empty endpoint list.
-var errNoEndpoints = errors.New("etcdclient: no available endpoints")
-
-// target holds the endpoints that a command queries individually.
-type target struct {
-	app       *app
-	out       printer.Printer
-	cfg       client.Config
-	endpoints []string
-}
-
-func (a *app) target(cmd *cobra.Command, cluster *bool) (*target, error) {
-	out, err := a.setup(cmd, false)
-	if err != nil {
-		return nil, err
-	}
-	cfg, err := a.clientConfig()
-	if err != nil {
-		return nil, err
-	}
-	endpoints := cfg.Endpoints
-	if *cluster {
-		if endpoints, err = a.memberEndpoints(cfg); err != nil {
-			return nil, err
-		}
-	}
-	if len(endpoints) == 0 { // otherwise the command would send no request and succeed
-		return nil, exit(badConnection, errNoEndpoints)
-	}
-	return &target{app: a, out: out, cfg: cfg, endpoints: endpoints}, nil
-}
-
-// configFor returns the client config for a single endpoint.
-func (t *target) configFor(endpoint string) client.Config {
-	cfg := t.cfg
-	cfg.Endpoints = []string{endpoint}
-	return cfg
-}
-
-// each calls send for each endpoint in turn and prints failures to stderr. lastFailure is the last of them. It stops and returns
-// err on an error that every endpoint would return, such as a wrong password.
-func (t *target) each(what string, send func(c *client.Client, endpoint string) error) (lastFailure, err error) {
-	for _, ep := range t.endpoints {
-		err := t.callOne(ep, send)
-		var refused *exitError
-		if errors.As(err, &refused) && refused.code == badConnection {
-			return nil, err
-		}
-		if err = requestError(err); err != nil {
-			fmt.Fprintf(t.app.Stderr, "Failed to get the %s of endpoint %s (%s)\n", what, ep, t.app.explain(err, ep))
-			lastFailure = err
-		}
-	}
-	return lastFailure, nil
-}
-
-func (t *target) callOne(endpoint string, send func(c *client.Client, endpoint string) error) error {
-	c, err := dial(t.configFor(endpoint))
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return send(c, endpoint)
 }

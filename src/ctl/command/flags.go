@@ -13,6 +13,8 @@ import (
 	"quoin.dev/pkg/settingtext"
 )
 
+const defaultCommandTimeout = 5 * time.Second
+
 // globalFlags apply to every command. Each is also read from ETCDCTL_<NAME>.
 type globalFlags struct {
 	endpoints []string
@@ -47,7 +49,7 @@ type globalFlags struct {
 func (g *globalFlags) register(fs *pflag.FlagSet) {
 	fs.Var(newListValue(&g.endpoints, "127.0.0.1:2379"), "endpoints", "comma-separated client endpoints, each host:port or a URL")
 	fs.DurationVar(&g.dialTimeout, "dial-timeout", 2*time.Second, "timeout for connecting and authenticating")
-	fs.DurationVar(&g.commandTimeout, "command-timeout", 5*time.Second, "timeout for each request")
+	fs.DurationVar(&g.commandTimeout, "command-timeout", defaultCommandTimeout, "timeout for each request")
 	fs.DurationVar(&g.keepAliveTime, "keepalive-time", 2*time.Second, "idle time before a keepalive ping; gRPC raises it to at least 10s")
 	fs.DurationVar(&g.keepAliveTimeout, "keepalive-timeout", 6*time.Second,
 		"close the connection if a keepalive ping gets no response within this time")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"go.uber.org/zap/zapcore"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
@@ -45,6 +46,7 @@ func (a *app) healthCommand(cluster *bool) *cobra.Command {
 
 // health probes all endpoints at once, so that one that is down does not delay the others.
 func (t *target) health() []printer.Health {
+	t.app.Stderr = zapcore.Lock(zapcore.AddSync(t.app.Stderr)) // each probe may report why it waits
 	answers := make(chan printer.Health, len(t.endpoints))
 	for _, ep := range t.endpoints {
 		go func() { answers <- t.probe(ep) }()
@@ -65,16 +67,19 @@ func (t *target) probe(ep string) printer.Health {
 	}
 	defer c.Close()
 
-	ctx, cancel := t.app.requestContext()
-	defer cancel()
 	start := time.Now()
-	_, err = c.Get(ctx, probe.HealthKey)
-	h.Took = time.Since(start).String()
-	if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
+	err = t.request(c, nil, true, func(ctx context.Context) error {
+		_, err := c.Get(ctx, probe.HealthKey)
+		h.Took = time.Since(start).String()
+		if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
+			return err
+		}
+		h.Error = alarms(ctx, c)
+		return nil
+	})
+	if err != nil {
 		h.Error = t.app.explain(requestError(err), ep)
-		return h
 	}
-	h.Error = alarms(ctx, c)
 	h.Healthy = h.Error == ""
 	return h
 }

@@ -24,7 +24,7 @@ func checkHelp(t *testing.T, command, wrong string, want ...string) {
 // With one of three members down, the cluster rejects any addition, even that of a learner.
 func TestHelpOnReplacingAMember(t *testing.T) {
 	checkHelp(t, "member remove", "To replace a member, add the new one as a learner first",
-		"If it is permanently down, remove it first", "If it is healthy, add the new member", "It rejoins automatically")
+		"use `quoinctl member replace`", "It rejoins automatically")
 }
 
 func TestHelpOnEmptyConditions(t *testing.T) {

@@ -2,8 +2,6 @@ package command
 
 import (
 	"context"
-	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,7 +20,7 @@ func (a *app) memberAddCommand() *cobra.Command {
 			"A voting member counts toward the quorum as soon as it is added, even before it starts. It is safer\n" +
 			"to add it with --learner and promote it once it has caught up, because a learner does not affect the\n" +
 			"quorum.\n\n" +
-			"Add one member at a time. To replace a member, see `" + a.Name + " member remove --help`.",
+			"Add one member at a time. To replace a member, use `" + a.Name + " member replace`.",
 		Example: examples(a.Name,
 			"member add m4 --learner --peer-urls=https://10.0.0.4:2380",
 			"member add m4 --peer-urls=https://10.0.0.4:2380,https://m4.example.com:2380"),
@@ -76,29 +74,29 @@ func peerURLList(flag string) ([]string, error) {
 
 func (a *app) memberRemoveCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "remove <memberID>",
-		Short: "Remove a member from the cluster",
-		Long: "Remove a member from the cluster. <memberID> is the hexadecimal ID from `" + a.Name + " member list`.\n" +
-			"The removed member exits, and cannot rejoin with its old data directory.\n\n" +
-			"To replace a member:\n\n" +
-			"  - If it is permanently down, remove it first, then add the new member.\n" +
-			"  - If it is healthy, add the new member as a learner and promote it, then remove the old one.\n" +
-			"  - If it only lost its data, do not remove it. Start it with the same settings and an empty data\n" +
-			"    directory. It rejoins automatically, unless --auto-rejoin is false or a voting member runs\n" +
-			"    etcd or an older quoin. In those cases, remove it and add it again.",
-		Example:           examples(a.Name, "member remove 8211f1d0f64f3269"),
+		Use:     "remove <memberID>",
+		Aliases: []string{"r", "re"}, // unambiguous prefixes in etcdctl, which has no replace command
+		Short:   "Remove a member from the cluster",
+		Long: "Remove a member from the cluster. It exits, and cannot rejoin with its old data directory.\n\n" +
+			a.memberArgHelp("<memberID>") + "\n\n" +
+			"To replace a member, use `" + a.Name + " member replace`. One that only lost its data need not be removed: start\n" +
+			"it with the same settings and an empty data directory. It rejoins automatically, unless --auto-rejoin\n" +
+			"is false or a voting member runs etcd or an older quoin.",
+		Example:           examples(a.Name, "member remove node3", "member remove 8211f1d0f64f3269"),
 		ValidArgsFunction: a.completeMember(anyMember),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := memberArg(args)
+			member, err := memberArg(args)
 			if err != nil {
 				return err
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
-				resp, err := c.MemberRemove(ctx, id)
-				if err != nil {
-					return failed(err)
-				}
-				return outputError(out.MemberRemove(id, resp))
+				return a.withMember(ctx, c, member, func(id uint64) error {
+					resp, err := c.MemberRemove(ctx, id)
+					if err != nil {
+						return failed(err)
+					}
+					return outputError(out.MemberRemove(id, resp))
+				})
 			})
 		},
 	}
@@ -109,13 +107,13 @@ func (a *app) memberUpdateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update <memberID> [options]",
 		Short: "Change a member's peer URLs",
-		Long: "Change the peer URLs that other members use to reach a member. <memberID> is the hexadecimal ID from\n" +
-			"`" + a.Name + " member list`.\n\n" +
+		Long: "Change the peer URLs that other members use to reach a member.\n\n" +
+			a.memberArgHelp("<memberID>") + "\n\n" +
 			"If the member does not listen on the new URLs yet, change its --listen-peer-urls and restart it.",
-		Example:           examples(a.Name, "member update 8211f1d0f64f3269 --peer-urls=https://10.0.0.9:2380"),
+		Example:           examples(a.Name, "member update node3 --peer-urls=https://10.0.0.9:2380"),
 		ValidArgsFunction: a.completeMember(anyMember),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := memberArg(args)
+			member, err := memberArg(args)
 			if err != nil {
 				return err
 			}
@@ -124,11 +122,13 @@ func (a *app) memberUpdateCommand() *cobra.Command {
 				return err
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
-				resp, err := c.MemberUpdate(ctx, id, urls)
-				if err != nil {
-					return failed(err)
-				}
-				return outputError(out.MemberUpdate(id, resp))
+				return a.withMember(ctx, c, member, func(id uint64) error {
+					resp, err := c.MemberUpdate(ctx, id, urls)
+					if err != nil {
+						return failed(err)
+					}
+					return outputError(out.MemberUpdate(id, resp))
+				})
 			})
 		},
 	}
@@ -140,35 +140,25 @@ func (a *app) memberPromoteCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "promote <memberID>",
 		Short: "Promote a learner to a voting member",
-		Long: "Promote a learner to a voting member. <memberID> is the hexadecimal ID from\n" +
-			"`" + a.Name + " member list`.\n\n" +
+		Long: "Promote a learner to a voting member.\n\n" +
+			a.memberArgHelp("<memberID>") + "\n\n" +
 			"The command fails until the learner has caught up with the leader. If it fails, retry later.",
-		Example:           examples(a.Name, "member promote 8211f1d0f64f3269"),
+		Example:           examples(a.Name, "member promote node4", "member promote 8211f1d0f64f3269"),
 		ValidArgsFunction: a.completeMember(isLearner),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := memberArg(args)
+			member, err := memberArg(args)
 			if err != nil {
 				return err
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
-				resp, err := c.MemberPromote(ctx, id)
-				if err != nil {
-					return failed(err)
-				}
-				return outputError(out.MemberPromote(id, resp))
+				return a.withMember(ctx, c, member, func(id uint64) error {
+					resp, err := c.MemberPromote(ctx, id)
+					if err != nil {
+						return failed(err)
+					}
+					return outputError(out.MemberPromote(id, resp))
+				})
 			})
 		},
 	}
-}
-
-// memberArg parses a member ID, which must be the only argument.
-func memberArg(args []string) (uint64, error) {
-	if len(args) != 1 {
-		return 0, badArgs("member ID is not provided")
-	}
-	id, err := strconv.ParseUint(hexDigits(args[0]), 16, 64)
-	if err != nil {
-		return 0, exit(badArguments, fmt.Errorf("bad member ID arg (%w), expecting ID in Hex", err))
-	}
-	return id, nil
 }

@@ -2,7 +2,6 @@ package command
 
 import (
 	"fmt"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -14,31 +13,27 @@ func (a *app) moveLeaderCommand() *cobra.Command {
 		Use:     "move-leader <transferee-member-id>",
 		GroupID: groupMaintenance,
 		Short:   "Transfer leadership to another member",
-		Long: "Transfer leadership to another voting member. <transferee-member-id> is the hexadecimal ID from\n" +
-			"`" + a.Name + " member list`.\n\n" +
+		Long: "Transfer leadership to another voting member.\n\n" +
+			a.memberArgHelp("<transferee-member-id>") + "\n\n" +
 			"--endpoints must include the current leader. If you do not know which member that is, list them all.",
 		Example: examples(a.Name,
-			"move-leader 8211f1d0f64f3269 --endpoints=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"),
+			"move-leader node2 --endpoints=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"),
 		ValidArgsFunction: a.completeMember(isVoter),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return badArgs("move-leader command needs 1 argument")
-			}
-			target, err := strconv.ParseUint(hexDigits(args[0]), 16, 64)
-			if err != nil {
-				return exit(badArguments, err)
 			}
 			all := false
 			t, err := a.target(cmd, &all)
 			if err != nil {
 				return err
 			}
-			return t.moveLeader(target)
+			return t.moveLeader(newMemberRef(args[0]))
 		},
 	}
 }
 
-func (t *target) moveLeader(to uint64) error {
+func (t *target) moveLeader(member memberRef) error {
 	leader, at, err := t.leader()
 	switch {
 	case at != "":
@@ -54,11 +49,13 @@ func (t *target) moveLeader(to uint64) error {
 	defer c.Close()
 	ctx, cancel := t.app.requestContext()
 	defer cancel()
-	resp, err := c.MoveLeader(ctx, to)
-	if err != nil {
-		return failed(err)
-	}
-	return outputError(t.out.MoveLeader(leader, to, resp))
+	return t.app.withMember(ctx, c, member, func(to uint64) error {
+		resp, err := c.MoveLeader(ctx, to)
+		if err != nil {
+			return failed(err)
+		}
+		return outputError(t.out.MoveLeader(leader, to, resp))
+	})
 }
 
 // leader returns the member ID and endpoint of the first member that reports being the leader. It queries all endpoints

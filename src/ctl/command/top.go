@@ -79,6 +79,9 @@ func (a *app) topCommand() *cobra.Command {
 	fs.BoolVar(&f.once, "once", false, "print one report and exit, even in a terminal")
 	fs.BoolVar(&f.Scan, "scan", false, "on etcd, read all keys and values once to measure their space; this loads the member")
 	_ = cmd.RegisterFlagCompletionFunc("sort", cobra.FixedCompletions(words(top.Orders), cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+	_ = cmd.RegisterFlagCompletionFunc("member", func(cmd *cobra.Command, _ []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		return a.completeMember(anyMember)(cmd, nil, typed)
+	})
 	return cmd
 }
 
