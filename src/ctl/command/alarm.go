@@ -43,8 +43,8 @@ func (a *app) alarmDisarmCommand() *cobra.Command {
 		Use:   "disarm",
 		Short: "Disarm all alarms",
 		Long: "Disarm all alarms and print them. Fix the cause first:\n\n" +
-			"  NOSPACE   Compact old revisions and defragment each member, or raise --quota-backend-bytes.\n" +
-			"  CORRUPT   Replace the corrupt member.",
+			"  NOSPACE   Run `" + a.Name + " reclaim`, which also disarms it, or raise --quota-backend-bytes.\n" +
+			"  CORRUPT   Replace the corrupt member with `" + a.Name + " member replace`.",
 		Example: examples(a.Name, "alarm disarm"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 0 {

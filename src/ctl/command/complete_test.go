@@ -10,12 +10,14 @@ import (
 // The shell asks with the hidden command __complete; the last line is what it is to do besides, 4: suggest no files.
 func TestCompletion(t *testing.T) {
 	s := startServer(t)
-	s.members = []*pb.Member{{ID: 0xabc, Name: "one"}, {ID: 0xdef, Name: "two", IsLearner: true}}
+	s.members = []*pb.Member{{ID: 0xabc, Name: "one"}, {ID: 0xdef, Name: "two", IsLearner: true}, {ID: 0x123}}
 	for line, want := range map[string]string{
-		"member remove ":           "abc\tone\ndef\ttwo\n:4\n",
-		"member update ":           "abc\tone\ndef\ttwo\n:4\n",
-		"member promote ":          "def\ttwo\n:4\n",
-		"move-leader ":             "abc\tone\n:4\n",
+		"member remove ":           "one\tabc\ntwo\tdef\n123\tunstarted\n:4\n",
+		"member update a":          "abc\tone\n:4\n",
+		"member replace t":         "two\tdef\n:4\n",
+		"top clients --member o":   "one\tabc\n:4\n",
+		"member promote ":          "two\tdef\n:4\n",
+		"move-leader ":             "one\tabc\n123\tunstarted\n:4\n",
 		"member remove abc ":       ":4\n",
 		"lease revoke ":            "000000000000001f\n:4\n",
 		"lease timetolive ":        "000000000000001f\n:4\n",

@@ -16,7 +16,7 @@ func (a *app) memberCommand() *cobra.Command {
 		Short:   "Manage cluster members",
 	}
 	cmd.AddCommand(a.memberListCommand(), a.memberAddCommand(), a.memberRemoveCommand(), a.memberUpdateCommand(),
-		a.memberPromoteCommand())
+		a.memberPromoteCommand(), notInEtcd(a.memberReplaceCommand()))
 	return cmd
 }
 

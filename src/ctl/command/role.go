@@ -13,6 +13,7 @@ import (
 func (a *app) roleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "role <subcommand>",
+		Aliases: []string{"r"}, // an unambiguous prefix in etcdctl, which has no reclaim command
 		GroupID: groupAuth,
 		Short:   "Manage roles and their permissions",
 	}

@@ -29,7 +29,7 @@ type Process struct {
 	Name string
 	// Args are the arguments without the program name.
 	Args []string
-	// Env holds NAME=value pairs; only those that begin with ETCDCTL_ are read.
+	// Env holds NAME=value pairs. Those that begin with ETCDCTL_ set flags.
 	Env []string
 
 	Stdin          io.Reader

@@ -1,0 +1,80 @@
+package command
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"quoin.dev/ctl/internal/admin"
+	"quoin.dev/ctl/internal/runbook"
+	"quoin.dev/ctl/printer"
+)
+
+// runbookHelp ends the help of a command that shows a plan and changes the cluster.
+const runbookHelp = "The plan is shown first. In a terminal, the command then asks for confirmation unless --yes is set; in a\n" +
+	"script, it proceeds. If it is interrupted, run it again. With authentication enabled, it requires the root role."
+
+// runbookFlags are the flags of the commands that show a plan.
+type runbookFlags struct{ dryRun, yes bool }
+
+func (f *runbookFlags) register(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan and change nothing")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
+}
+
+// runbook connects run to the cluster and the operator.
+func (a *app) runbook(cmd *cobra.Command, f runbookFlags, run func(context.Context, *admin.Cluster, *runbook.Runner) error) error {
+	if _, err := a.setup(cmd, false); err != nil {
+		return err
+	}
+	// ETCDCTL_WRITE_OUT is meant for other commands, and must not get in the way in an emergency.
+	if cmd.Flag("write-out").Changed && a.flags.writeOut != "simple" {
+		return outputError(&printer.UnsupportedError{Format: a.flags.writeOut})
+	}
+	cfg, err := a.clientConfig()
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(cfg.Endpoints, func(ep string) bool { return strings.TrimSpace(ep) != "" }) {
+		return exit(badConnection, errNoEndpoints)
+	}
+	ctx, stop := a.Interruptible(a.ctx)
+	defer stop()
+	cfg.Context = ctx
+	cluster := admin.New(cfg, a.flags.commandTimeout)
+	defer cluster.Close()
+	runner := &runbook.Runner{Out: a.Stdout, Err: a.Stderr, Program: a.shell(cmd, cfg).Line(nil), DryRun: f.dryRun}
+	if !f.yes && isTerminal(a.Stdin) {
+		runner.Confirm = a.confirm
+	}
+	switch err := run(ctx, cluster, runner); {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return exit(interrupted, errors.New("interrupted; run the same command again to finish"))
+	default:
+		return failed(err)
+	}
+}
+
+// confirm asks on stderr, which the operator sees even if the output is redirected.
+func (a *app) confirm(ctx context.Context) (bool, error) {
+	fmt.Fprint(a.Stderr, "Proceed? [y/N] ")
+	typed := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(a.stdin).ReadString('\n') // the end of the input means no
+		typed <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case line := <-typed:
+		return line == "y" || line == "yes", nil
+	case <-ctx.Done(): // the reading goroutine leaks until the process exits
+		fmt.Fprintln(a.Stderr)
+		return false, ctx.Err()
+	}
+}
