@@ -49,7 +49,8 @@ func (an *analyzer) reportDown(m *Member) {
 		step = fmt.Sprintf("It is running, since %s is connected to it. Check its --listen-client-urls and --advertise-client-urls, "+
 			"and the firewall.", connected[0].from)
 	case len(connected) > 0:
-		step = fmt.Sprintf("%s is still connected to it, so it has just hung or a firewall blocks its client port. %s", connected[0].from, restart)
+		step = fmt.Sprintf("%s is still connected to it, so it has just hung or a firewall blocks its client port. ", connected[0].from) +
+			restart + an.replacementAdvice(m)
 	case an.facts.seenRunning(id):
 		step = "Its peer port responds; fix the peer connections first."
 	case len(failed) > 0:

@@ -201,13 +201,8 @@ func (an *analyzer) needsFinding(l sighting) bool {
 // groupLinks returns links as one group if each of their reporters fails to reach each of their peers, and else one group per peer.
 func (f Facts) groupLinks(links []sighting) (groups [][]sighting) {
 	from, to := f.ends(links)
-	pairs := len(from) * len(to)
-	for _, name := range from {
-		if slices.Contains(to, name) {
-			pairs--
-		}
-	}
-	if pairs == len(links) {
+	both := len(to) - len(except(to, from))
+	if len(links) == len(from)*len(to)-both && (both == 0 || both == len(from)) {
 		return [][]sighting{links}
 	}
 	for _, name := range to {
@@ -228,10 +223,19 @@ func (f Facts) ends(links []sighting) (from, to []string) {
 
 func (f Facts) describeLinks(links []sighting) string {
 	from, to := f.ends(links)
-	if slices.Equal(from, to) {
-		return strings.Join(from, ", ") + " cannot connect to each other's peer ports"
+	others := except(to, from)
+	var ports []string
+	if len(others) < len(to) {
+		ports = append(ports, "each other's peer ports")
 	}
-	return fmt.Sprintf("%s cannot connect to the peer %s of %s", strings.Join(from, ", "), plural(len(to), "port", "ports"), strings.Join(to, ", "))
+	if len(others) > 0 {
+		ports = append(ports, fmt.Sprintf("the peer %s of %s", plural(len(others), "port", "ports"), strings.Join(others, ", ")))
+	}
+	return strings.Join(from, ", ") + " cannot connect to " + strings.Join(ports, " or to ")
+}
+
+func except(names, unwanted []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(unwanted, name) })
 }
 
 // checkCertificates reports whether it has found expired certificates. An expired CA counts only if connections fail for that

@@ -43,6 +43,7 @@ func TestPeerConnections(t *testing.T) {
 		{"l f down", "13=refused 23=refused", "", "m3 is unreachable", []string{"m1 cannot connect to it either (for 1m0s)", "member replace m3"}, nil},
 		{"l f down", "13=up", "", "m3 is unreachable", []string{"It is running", "--advertise-client-urls"}, []string{"replace", "remove"}},
 		{"l f lost", "13=certificate-name 23=certificate-name", "", "m1, m2 cannot connect to the peer port of m3", []string{"SANs"}, nil},
+		{"lost lost down", "12=tls 13=tls 21=tls 23=tls", "deadline", "m1, m2 cannot connect to each other's peer ports or to the peer port of m3", nil, nil},
 		{"l f f", "23=timeout 32=timeout", "", "m2, m3 cannot connect to each other's", []string{"firewall"}, nil},
 		{"l f f", "12=timeout 23=timeout", "", "m1 cannot connect to the peer port of m2", []string{"m2 cannot connect to the peer port of m3"}, nil},
 		{"l f f new", "14=scheme", "", "m1 cannot connect to the peer port of 4", []string{"same scheme"}, []string{"Start it"}},

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,16 +48,26 @@ func explainNoMemberList(answers []probeResult) (f diagnosis.Facts, err error) {
 			troubles = append(troubles, fmt.Sprintf("Authentication is unavailable at %s: %s.", ans.endpoint, explainTransport(ans.err)))
 		default:
 			why := explainTransport(ans.err)
-			if strings.Contains(why, "certificate has expired") {
-				step = "Replace the member's --cert-file, which it loads without a restart, or correct the clock of this machine."
-			} else if strings.Contains(why, "expired certificate") {
-				step = "Replace the client certificate in --cert, or correct the member's clock."
-			}
+			step = cmp.Or(stepFor(why), step)
 			troubles = append(troubles, fmt.Sprintf("%s is unreachable: %s.", ans.endpoint, why))
 		}
 	}
 	f.Read = strings.Join(append(troubles, step), " ")
 	return f, nil
+}
+
+// stepFor returns the next step for some reasons why an endpoint is unreachable, and "" for the others.
+func stepFor(why string) string {
+	switch {
+	case strings.Contains(why, "certificate has expired"):
+		return "Replace the member's --cert-file, which it loads without a restart, or correct the clock of this machine."
+	case strings.Contains(why, "expired certificate"):
+		return "Replace the client certificate in --cert, or correct the member's clock."
+	case strings.Contains(why, "still starting"):
+		return "A starting member may wait for a quorum before it responds. Start the other members, and check its server log " +
+			"for why it cannot connect to them, such as an expired peer certificate."
+	}
+	return ""
 }
 
 // isRejection reports whether a member received the request and rejected it. A learner's "not supported" does not count.
