@@ -29,8 +29,8 @@ func TestSession(t *testing.T) {
 			f.show(p)
 		}
 		f.click("main button", "Defragment")
-		f.see(".command", "--user=root ")
-		if received := f.Text("received"); strings.Contains(received, password) || !strings.Contains(received, "--user=root") {
+		f.see(".command", "ETCDCTL_USER=root ")
+		if received := f.Text("received"); strings.Contains(received, password) || !strings.Contains(received, "ETCDCTL_USER=root") {
 			t.Error("a response has the password, or was not recorded")
 		}
 		var history json.RawMessage
