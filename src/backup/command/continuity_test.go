@@ -102,6 +102,9 @@ func TestRollbackWhileStoppedIsNotMixed(t *testing.T) {
 			s.awaitNewest(existed, "--age-identity", key)
 			stop()
 			s.expectOnly(existed, "--age-identity", key)
+			if !strings.Contains(name, "public") {
+				s.expect(0, "revision 4 ", "check", "--timeline", s.list()[0].Timeline)
+			}
 		})
 	}
 }
@@ -131,7 +134,7 @@ func TestHistoryThatChangesBehindAProxyIsNotMixed(t *testing.T) {
 			existed := append(s.states(), other.states()...)
 			s.become(other)
 			if c.every == "1h" {
-				s.eventually("the watch to deliver", func() bool { return s.delivered.Load() >= 4 })
+				s.eventually("the watch to deliver", func() bool { return s.delivered.Load() >= 4 || len(s.list()) > 1 })
 				stop()
 				s.expectOnly(existed)
 				stop = s.start()

@@ -192,7 +192,9 @@ func (m *fakeMember) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRe
 
 // Txn serves only reads.
 func (m *fakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	m.txns.Add(1)
+	if m.txns.Add(1); len(r.Success) > 4 { // as with a low --max-txn-ops
+		return nil, rpctypes.ErrGRPCTooManyOps
+	}
 	response := new(pb.TxnResponse)
 	for _, op := range r.Success {
 		found, err := m.Range(ctx, op.GetRequestRange())

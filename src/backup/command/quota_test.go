@@ -1,7 +1,9 @@
 package command
 
 import (
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,5 +61,22 @@ func TestRestoredDatabaseFitsTheQuota(t *testing.T) {
 				must(0, b.Close())
 			}
 		})
+	}
+}
+
+// The cluster was defragmented after the copy, which adds no revision.
+func TestFreePagesOfACopyDoNotFillTheQuota(t *testing.T) {
+	t.Parallel()
+	const quotaBytes = 1 << 20
+	s := newSite(t)
+	s.quotaBytes.Store(quotaBytes)
+	s.putEach(slices.Repeat([]string{strings.Repeat("k", 50_000)}, 25)...)
+	must(0, s.db.Flush())
+	s.compact(25)
+	s.expect(0, "", "once", "--verify=false")
+	file := s.fresh()
+	s.expect(0, "1 key", "fetch", file)
+	if stored, fetched := s.list()[0].Bytes, must(os.Stat(file)).Size(); stored < quotaBytes || fetched > quotaBytes/2 {
+		t.Errorf("a copy of %d bytes came back with %d", stored, fetched)
 	}
 }

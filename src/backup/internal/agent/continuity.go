@@ -134,6 +134,25 @@ func (w *witness) checkpoint(revision int64) (doubt *catalog.Hash, err error) {
 	return nil, nil
 }
 
+func (s *session) startUnproven() bool { return s.fromHash != nil && s.unproven.Load() == s.fromHash }
+
+// retract deletes the increments of a session that has turned out not to continue its timeline. No restore would accept them, and
+// they would hide the timeline's real end.
+func (f *follower) retract(ctx context.Context) {
+	if !f.hasLeft(f.timeline.ID) || !f.startUnproven() {
+		return
+	}
+	if _, err := f.Archive.Delete(ctx, f.timeline.ID, nil, f.tentative); err != nil {
+		f.Log.Info("kept increments that do not continue their timeline", zap.Stringer("timeline", f.timeline.ID), zap.Error(err))
+	}
+}
+
+// hasLeft reports whether a trial restore has shown that the cluster does not continue a timeline.
+func (a *Agent) hasLeft(id catalog.TimelineID) bool {
+	abandoned := a.abandoned.Load()
+	return abandoned != nil && *abandoned == id
+}
+
 // prove settles an unproven session with a trial restore. If that is inconclusive, a full copy becomes due.
 func (s *scheduler) prove(ctx context.Context) error {
 	hash, began := s.session.unproven.Load(), time.Now()

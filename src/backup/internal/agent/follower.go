@@ -62,9 +62,10 @@ func (a *Agent) follow(stop context.Context, sessions chan *session) error {
 type follower struct {
 	*Agent
 	*session
-	writer  *increment.Writer
-	leases  *leaseLookup
-	witness *witness
+	writer    *increment.Writer
+	leases    *leaseLookup
+	witness   *witness
+	tentative []catalog.Entry // the increments that were stored while the start of the session was unproven
 
 	complete position      // the last revision that has arrived whole
 	open     position      // the revision after it, if part of that has arrived
@@ -100,6 +101,7 @@ func (f *follower) run(ctx context.Context, stop <-chan struct{}, sessions chan 
 		f.end(f.member.Watch(f.ctx, f.from+1, func(b source.Batch) bool { return enqueue(f.ctx, batches, b) }))
 	}()
 	defer f.end(nil)
+	defer f.retract(ctx)
 	return f.loop(ctx, stop, batches)
 }
 
@@ -247,6 +249,9 @@ func (f *follower) flush(ctx context.Context) error {
 		if f.report(opIncrement, err); !sleep(ctx, retry.next(min(f.Every, maxFollowBackoff))) {
 			return err
 		}
+	}
+	if f.startUnproven() {
+		f.tentative = append(f.tentative, inc.Entry)
 	}
 	if f.stored.Store(last); doubt != nil {
 		f.unproven.Store(doubt)

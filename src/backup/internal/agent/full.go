@@ -48,7 +48,7 @@ func (a *Agent) fullCopy(ctx context.Context, s *session, withHash bool) (_ *cat
 	j := &fullJob{Agent: a, session: s, live: live, abort: cancel, withHash: withHash, expectedBytes: status.Bytes, minRevision: status.Revision}
 	j.trail = s.trail.Load()
 	c := &j.copy
-	c.State, c.RaftIndex = state, status.RaftIndex
+	c.State, c.RaftIndex, c.QuotaBytes = state, status.RaftIndex, status.QuotaBytes
 	if err := workdir.With(a.TempDir, func(dir string) error { return j.transfer(ctx, filepath.Join(dir, "snapshot")) }); err != nil {
 		if c.Object != "" {
 			_ = a.Archive.Discard(ctx, c) // `list` points out an object that remains

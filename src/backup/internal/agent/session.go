@@ -90,7 +90,7 @@ func (s *session) startAt(revision int64) error {
 
 // resume starts the session where the stored history ends. Errors: source.ErrDiverged, rpctypes.ErrCompacted.
 func (a *Agent) resume(s *session, head catalog.Entry, forIncrements bool) error {
-	if abandoned := a.abandoned.Load(); s.status.Revision < head.Last || abandoned != nil && *abandoned == s.timeline.ID {
+	if s.status.Revision < head.Last || a.hasLeft(s.timeline.ID) {
 		return source.ErrDiverged
 	}
 	m, err := a.Archive.Manifest(s.ctx, s.timeline, head)

@@ -52,10 +52,11 @@ type Manifest struct {
 	Digest increment.Digest `json:"digest"`
 	// CompactRevision had been compacted before the manifest was written. 0 means none or unknown.
 	CompactRevision int64 `json:"compactRevision,omitempty"`
+	// QuotaBytes is the member's quota; 0 means unknown.
+	QuotaBytes int64 `json:"quotaBytes,omitempty"`
 
-	// These fields belong to increments. QuotaBytes is the member's; 0 means unknown.
+	// Continuity belongs to increments.
 	Continuity Continuity `json:"continuity,omitzero"`
-	QuotaBytes int64      `json:"quotaBytes,omitempty"`
 
 	// The remaining fields belong to full copies.
 	KeyCount int   `json:"keys,omitempty"`

@@ -18,7 +18,7 @@ const rowOverheadBytes = 34
 // All members must get the same compact revision, so no choice depends on how the appended rows happen to lie in pages.
 func (j *Job) fit(ctx context.Context, b *backend.Backend) error {
 	worstBytes := j.Plan.Copy.Bytes + 2*j.appendedBytes // if the pages are half full
-	if j.trial || j.appendedBytes == 0 || worstBytes <= j.quotaBytes/2 {
+	if j.trial || worstBytes <= j.quotaBytes/2 || j.appendedBytes == 0 && !j.nearQuota(j.Plan.Copy.Bytes) {
 		return nil
 	}
 	defer progress.Start(j.Log, "compacting the database", 0).Stop()
@@ -28,10 +28,15 @@ func (j *Job) fit(ctx context.Context, b *backend.Backend) error {
 		return err
 	}
 	packed, err := j.compact(ctx, b, min(j.clusterCompacted, target))
-	if err == nil && packed && 0 < j.quotaBytes && j.quotaBytes <= b.Size() { // the cluster was lost before its last compaction was seen
+	// The cluster may have been lost before its last compaction was seen.
+	if err == nil && packed && j.appendedBytes > 0 && 0 < j.quotaBytes && j.quotaBytes <= b.Size() {
 		_, err = j.compact(ctx, b, target)
 	}
 	return err
+}
+
+func (j *Job) nearQuota(sizeBytes int64) bool {
+	return 0 < j.quotaBytes && j.quotaBytes/4*3 < sizeBytes
 }
 
 // compact is like shrink, and also marks the revision compacted.
@@ -51,7 +56,7 @@ func (j *Job) shrink(ctx context.Context, b *backend.Backend, revision int64) (p
 	if err != nil {
 		return false, err
 	}
-	if nearQuota := 0 < j.quotaBytes && j.quotaBytes/4*3 < b.Size(); !nearQuota && freedBytes < b.Size()/8 {
+	if !j.nearQuota(b.Size()) && freedBytes < b.Size()/8 {
 		return false, nil
 	}
 	if _, _, err = b.Defragment(ctx); err != nil && ctx.Err() == nil {

@@ -1,6 +1,7 @@
 package rebuild
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -155,7 +156,7 @@ func (p *replay) add(inc *archive.Increment, read func(increment.Visitor) error)
 	}
 	p.applied, p.digest = limit, last
 	p.Result.Increments++
-	p.lastRevision, p.quotaBytes, p.clusterCompacted = limit, inc.QuotaBytes, max(p.clusterCompacted, inc.CompactRevision)
+	p.lastRevision, p.quotaBytes, p.clusterCompacted = limit, cmp.Or(inc.QuotaBytes, p.quotaBytes), max(p.clusterCompacted, inc.CompactRevision)
 	p.step.Store(limit - p.Plan.Copy.Last)
 	return p.db.Err()
 }

@@ -93,7 +93,7 @@ func (j *Job) prepare(ctx context.Context) (err error) {
 	if err := j.Archive.Keyring.Check(c.Keys); err != nil {
 		return fmt.Errorf("full copy %s is %w", c.ID(), err)
 	}
-	j.Result.Time, j.ttls = c.Time(), map[int64]int64{}
+	j.Result.Time, j.quotaBytes, j.ttls = c.Time(), c.QuotaBytes, map[int64]int64{}
 	j.router = &router{Job: j, manifests: map[catalog.Entry]archive.Increment{}, unusable: map[catalog.Entry]error{}}
 	j.chain, err = j.router.route(ctx, c.Last)
 	return err

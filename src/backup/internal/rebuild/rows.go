@@ -12,12 +12,11 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-const (
-	// maxTrackedKeys bounds the memory of deleteSuperseded to about 50 MB. More keys with history take more passes.
-	maxTrackedKeys = 500_000
-	// chunkRows bounds how long a view pins pages, and how many deletions wait.
-	chunkRows = 50_000
-)
+// maxTrackedKeys bounds the memory of deleteSuperseded to about 50 MB. More keys with history take more passes.
+const maxTrackedKeys = 500_000
+
+// chunkRows bounds how long a view pins pages, and how many deletions wait. Tests change it.
+var chunkRows = 50_000
 
 // A keyID stands for a key. It is a randomly seeded hash of 128 bits.
 type keyID [2]uint64

@@ -50,6 +50,8 @@ func rowKeys(b *backend.Backend) (keys []string) {
 }
 
 func TestDeleteSupersededMatchesACompaction(t *testing.T) {
+	defer func(rows int) { chunkRows = rows }(chunkRows)
+	chunkRows = 37
 	for _, maxKeys := range []int{3, 20, maxTrackedKeys, 3, 20, maxTrackedKeys} {
 		seed, revision := rand.Uint64(), 1+rand.Int64N(randomRevisions)
 		want, store := randomStore(t, seed)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/backup/internal/increment"
 	"quoin.dev/client"
@@ -117,21 +118,19 @@ func (m *Member) confirm(ctx context.Context, t Trail, at int64) error {
 	if len(reads) == 0 {
 		reads = append(reads, client.OpGet(firstKey, client.WithCountOnly()))
 	}
-	r, err := m.client.Txn(ctx).Then(reads...).Commit()
-	switch {
-	case err != nil:
+	found, err := m.readAll(ctx, reads)
+	if err != nil {
 		return err
-	case len(r.Responses) != len(reads):
-		return fmt.Errorf("received %d responses to %d reads", len(r.Responses), len(reads))
-	case r.Header.GetRevision() < t.Revision:
+	}
+	if found[0].Header.GetRevision() < t.Revision {
 		return rpctypes.ErrFutureRev
 	}
-	if err := m.checkCluster(r.Header); err != nil {
+	if err := m.checkCluster(found[0].Header); err != nil {
 		return err
 	}
 	confirmed := t.Revision <= 1 // every history starts empty
 	for i, c := range t.rows {
-		kvs := r.Responses[i].GetResponseRange().GetKvs()
+		kvs := found[i].Kvs
 		if at == 0 && (len(kvs) == 0 || kvs[0].ModRevision > t.Revision) {
 			continue
 		}
@@ -153,4 +152,29 @@ func (m *Member) confirm(ctx context.Context, t Trail, at int64) error {
 		return ErrUnconfirmed
 	}
 	return nil
+}
+
+// readAll uses one transaction, unless the member rejects it for its length or, as old ones may, for a full database.
+func (m *Member) readAll(ctx context.Context, reads []client.Op) ([]*pb.RangeResponse, error) {
+	found := make([]*pb.RangeResponse, len(reads))
+	r, err := m.client.Txn(ctx).Then(reads...).Commit()
+	switch {
+	case errors.Is(err, rpctypes.ErrTooManyOps), errors.Is(err, rpctypes.ErrNoSpace):
+		for i, op := range reads {
+			one, err := m.client.Do(ctx, op)
+			if err != nil {
+				return nil, err
+			}
+			found[i] = &pb.RangeResponse{Header: one.Get().Header, Kvs: one.Get().Kvs}
+		}
+		return found, nil
+	case err != nil:
+		return nil, err
+	case len(r.Responses) != len(reads):
+		return nil, fmt.Errorf("received %d responses to %d reads", len(r.Responses), len(reads))
+	}
+	for i, op := range r.Responses {
+		found[i] = &pb.RangeResponse{Header: r.Header, Kvs: op.GetResponseRange().GetKvs()}
+	}
+	return found, nil
 }
