@@ -44,7 +44,7 @@ var parts = []part{
 	{"lint", "gofmt, go vet, staticcheck, up-to-date BUILD files, cross-compilation", quick, lint},
 	{"unit", "the tests of every module of the workspace", quick, unit},
 	{"e2e", "real processes: one member, clusters, kills", quick, endToEnd},
-	{"interop", "etcd's client, command line and data directories against quoin", quick, interop},
+	{"interop", "etcd's client, command line and data directories against quoin", all, interop},
 	{"workflows", "actionlint on the GitHub workflows", all, workflows},
 	{"vulnerabilities", "govulncheck, where its database can be reached", all, vulnerabilities},
 	{"fuzz", "every fuzz target of the workspace, for a few seconds", nightly, fuzz},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -149,7 +150,8 @@ func unit(c *counts, to level) error {
 		}
 	}
 	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(longest, a), slices.Index(longest, b)) })
-	return goTest(c, "", append([]string{noVet}, packages...)...)
+	// One package more than there are CPUs, because the longest ones mostly wait.
+	return goTest(c, "", append([]string{noVet, fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}, packages...)...)
 }
 
 // compiling are the packages whose tests compile all binaries again, for minutes. They run only at night.
@@ -195,19 +197,12 @@ func endToEnd(c *counts, to level) error {
 	return goTest(c, "", append([]string{noVet, "-timeout=40m"}, others...)...)
 }
 
-// firstLook are the tests of interoperability that run each time: etcd's client and command line against quoin, and a data directory
-// that goes from one to the other and back.
-var firstLook = []string{"TestPublishedClient", "TestCommandLine", "TestDirectoryChangesHands"}
-
 // interop is a module of its own, which go.work does not know. Its tests wait most of the time.
 func interop(c *counts, to level) error {
 	if _, err := os.Stat("e2e/interop/go.mod"); err != nil {
 		return err
 	}
 	args := []string{"-count=1", fmt.Sprint("-parallel=", sideBySide+1), "-timeout=45m"}
-	if to == quick {
-		return goTest(c, "e2e/interop", append(args, "-run=^("+strings.Join(firstLook, "|")+")$", ".")...)
-	}
 	if to == all { // without ./backup, which takes four minutes
 		return goTest(c, "e2e/interop", append(args, ".", "./bothclients", "./randomkv")...)
 	}
