@@ -116,14 +116,16 @@ groups:
             directory aside, and start it again. For rejoining, diverged and unconfirmed, run `quoinctl status` for the next step.
 
       - alert: QuoinDatabaseAlmostFull
-        expr: etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8
+        # The file size counts only for members that do not reclaim space: etcd and older releases.
+        expr: >-
+          etcd_mvcc_db_total_size_in_use_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.85
+          or (etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8 unless quoin_space_waiting_writes)
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The database on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota. Writes are rejected at 100%."
           runbook: >-
-            Run `quoinctl status` for the commands. If etcd_mvcc_db_total_size_in_use_in_bytes is far below the file size, defragment; a
-            quoin member keeps serving meanwhile. Otherwise compact first and set --auto-compaction-retention, delete keys, or raise
+            Run `quoinctl reclaim --dry-run` to see what takes the space. Set --auto-compaction-mode=quota, delete keys, or raise
             --quota-backend-bytes on every member.
 
       - alert: QuoinNoSpace
@@ -132,8 +134,7 @@ groups:
         annotations:
           summary: "Member {{ $labels.server_id }} has raised a NOSPACE alarm. The cluster rejects puts and new leases."
           runbook: >-
-            Run `quoinctl status` for the commands. Compact and defragment all members, or raise --quota-backend-bytes. Then run `quoinctl
-            alarm disarm`.
+            Run `quoinctl reclaim`, delete keys, or raise --quota-backend-bytes. The alarm clears itself once there is free space.
 
       - alert: QuoinCorrupt
         expr: etcd_debugging_server_alarms{alarm_type="CORRUPT"} == 1

@@ -16,6 +16,13 @@ tests:
       - {series: 'etcd_server_quota_backend_bytes{instance="a"}', values: '100x30'}
       - {series: 'etcd_mvcc_db_total_size_in_bytes{instance="b"}', values: '90x30'}
       - {series: 'etcd_server_quota_backend_bytes{instance="b"}', values: '0x30'}
+      - {series: 'etcd_server_quota_backend_bytes{instance="reclaims"}', values: '100x30'}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{instance="reclaims"}', values: '95x30'}
+      - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{instance="reclaims"}', values: '75x30'}
+      - {series: 'quoin_space_waiting_writes{instance="reclaims"}', values: '0x30'}
+      - {series: 'etcd_server_quota_backend_bytes{instance="full"}', values: '100x30'}
+      - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{instance="full"}', values: '90x30'}
+      - {series: 'quoin_space_waiting_writes{instance="full"}', values: '0x30'}
       - {series: 'quoin_raft_apply_lag_entries{instance="a"}', values: '0x10 5000x20'}
       - {series: 'quoin_requests_refused_total{instance="a", reason="in_flight"}', values: '0+1000x30'}
       - {series: 'quoin_requests_refused_total{instance="a", reason="too_large"}', values: '0+1000x30'}
@@ -36,6 +43,7 @@ tests:
           - {labels: '{alertname="QuoinManyLeaderChanges", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinCorrupt"}', value: 1}
           - {labels: '{alertname="QuoinDatabaseAlmostFull", instance="a"}', value: 1}
+          - {labels: '{alertname="QuoinDatabaseAlmostFull", instance="full"}', value: 1}
           - {labels: '{alertname="QuoinApplyLag", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinRequestsRefused", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinDiskStalled", instance="a"}', value: 1}
