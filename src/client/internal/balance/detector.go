@@ -15,8 +15,8 @@ import (
 // Reads and streams in progress leave a member that is abandoned. That repeats work, so it takes all of the following:
 //
 //  1. The member's probe is overdue, by the standard of its own recent round trips.
-//  2. Another member has answered a probe sent after that. So the cause is not an election, an overloaded cluster, the client's own
-//     link or a pause of the client.
+//  2. Another member has answered a probe sent after that, and overdueFactor times as fast. So the cause is not an election, an
+//     overloaded cluster, the client's own link or a pause of the client.
 //  3. The connection then stays quiet for quietFor. So the answer is not queued behind a large response on a slow link.
 //
 // Probes are driven by demand. A member is probed while it has reads or streams in progress, and when a new call finds its last answer
@@ -84,6 +84,11 @@ func (l *liveness) overdueAt() time.Time {
 	sorted := l.roundTrips
 	slices.Sort(sorted[:])
 	return l.asked.Add(min(max(overdueFactor*sorted[len(sorted)/2], minOverdue), maxOverdue))
+}
+
+// testifies reports whether l has shown that the suspect's delay is not the cluster's.
+func (l *liveness) testifies(now time.Time, suspect *liveness) bool {
+	return l.healthy && !l.answeredAsked.Before(suspect.suspected) && overdueFactor*l.roundTrips[0] <= now.Sub(suspect.asked)
 }
 
 // detector decides which members to probe, prefer and abandon. It does no I/O and reads no clock.
@@ -190,7 +195,7 @@ func (s *round) judge(l *liveness) {
 		if l.suspected.IsZero() {
 			l.suspected = s.now
 		}
-		if !slices.ContainsFunc(s.members, func(w *liveness) bool { return w.healthy && !w.answeredAsked.Before(l.suspected) }) {
+		if !slices.ContainsFunc(s.members, func(w *liveness) bool { return w.testifies(s.now, l) }) {
 			s.askHealthy()
 			return
 		}

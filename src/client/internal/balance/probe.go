@@ -78,11 +78,11 @@ func (p *prober) try(ctx context.Context) bool {
 }
 
 // isAnswer reports whether the result of a probe speaks for the member. Members check permissions for a linearizable read only after
-// they have reached a quorum, so a denial is as good as a result. A server that does not take the probe, or is shedding load, does
-// at least respond.
+// they have reached a quorum, so a denial is as good as a result. A server that lacks the probe does at least respond.
+// ResourceExhausted is no answer: the requests that hang on a partitioned member can cause it.
 func isAnswer(err error) bool {
 	switch status.Code(err) {
-	case codes.OK, codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated, codes.Unimplemented, codes.ResourceExhausted:
+	case codes.OK, codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated, codes.Unimplemented:
 		return true
 	}
 	return false
