@@ -453,7 +453,7 @@ func TestMistakes(t *testing.T) {
 		"no such host":         {Discovery: &gateway.Discovery{Domain: "example.com"}, Resolver: new(dns)},
 		"expected host:port":   {Endpoints: []string{"localhost"}},
 		"expected host:port, ": {Endpoints: []string{"localhost:0"}},
-		`"unix://x"`:         {Endpoints: []string{"unix://x"}},
+		`"unix://x"`:           {Endpoints: []string{"unix://x"}},
 	} {
 		if _, err := gateway.New(t.Context(), l.(*net.TCPListener), o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
