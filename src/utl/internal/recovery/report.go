@@ -73,6 +73,7 @@ func newReport(ranked []candidate, best *survivor) Report {
 			surviving++
 		}
 	}
+	slices.SortStableFunc(r.Removes, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	r.Quorum = surviving > voters/2
 	return r
 }
@@ -172,16 +173,16 @@ func (r *Report) WriteNextSteps(w io.Writer) {
 	if best.WALDir != "" {
 		dirs += " and " + best.WALDir
 	}
-	fmt.Fprintf(w, "\nNext steps:\n  1. Start %s on %s, with its usual settings and no extra flag:\n       systemctl start quoin\n", best.Name, dirs)
+	fmt.Fprintf(w, "\nNext steps:\n  1. Start %s with its usual settings and no extra flag. Its data is in %s. For the quoin service:\n"+
+		"       systemctl start quoin\n", best.Name, dirs)
 	fmt.Fprintln(w, "  2. Restart all clients that watch or cache, such as Kubernetes API servers. The revisions of lost writes are used again.")
 	fmt.Fprintln(w, "  3. Add members one at a time, each with an empty data directory. Until then, the cluster tolerates no failure:")
-	for _, m := range r.Removes {
-		if m.Name != m.ID && !m.Learner {
-			fmt.Fprintf(w, "       quoinctl member replace %s --peer-urls=%s\n", shellWord(m.Name), shellWord(strings.Join(m.PeerURLs, ",")))
-		}
+	voters := slices.DeleteFunc(slices.Clone(r.Removes), func(m Member) bool { return m.Name == m.ID || m.Learner })
+	if len(voters) == 0 {
+		voters = []Member{{Name: "NAME", PeerURLs: []string{"URL"}}}
 	}
-	if !slices.ContainsFunc(r.Removes, func(m Member) bool { return m.Name != m.ID && !m.Learner }) {
-		fmt.Fprintln(w, "       quoinctl member replace NAME --peer-urls=URL")
+	for _, m := range voters {
+		fmt.Fprintf(w, "       quoinctl member replace %s --peer-urls=%s\n", shellWord(m.Name), shellWord(strings.Join(m.PeerURLs, ",")))
 	}
 	if r.Recovered && r.Copy != "" {
 		fmt.Fprintf(w, "  4. Take a snapshot, and then delete the copy: %s\n", r.Copy)

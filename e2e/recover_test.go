@@ -1,0 +1,71 @@
+package e2e
+
+import (
+	"os"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"quoin.dev/quoin/e2e/cluster"
+)
+
+var _ = Describe("quoinutl recover", func() {
+	recoverFrom := func(members ...*cluster.Member) string {
+		GinkgoHelper()
+		args := []string{"recover"}
+		for _, m := range members {
+			args = append(args, "--data-dir", m.Dir)
+		}
+		out, err := program(utlProgram, args...).CombinedOutput()
+		Expect(err).NotTo(HaveOccurred(), "%s", out)
+		return string(out)
+	}
+	snapshots := []string{"--snapshot-count=50", "--snapshot-catchup-entries=10", "--strict-reconfig-check=false"}
+
+	It("continues from the survivor with the most data, and forces only once", func() {
+		ctx := within(2 * time.Minute)
+		c := start(cluster.Options{Members: 3, Flags: snapshots})
+		behind, ahead, lost := c.Members[0], c.Members[1], c.Members[2]
+		Expect(failure(program(utlProgram, "recover", "--data-dir", ahead.Dir, "--timeout=1ms"))).To(ContainSubstring("is running"))
+		Expect(behind.Stop()).To(Succeed())
+		l := startLoad(connect(c, ahead, lost), 4)
+		l.reached(200)
+		l.stop()
+		Expect(ahead.Kill()).To(Succeed())
+		Expect(lost.Kill()).To(Succeed())
+
+		Expect(recoverFrom(behind, ahead)).To(ContainSubstring(ahead.Name + " has the most data"))
+		Expect(ahead.Start()).To(Succeed())
+		cl := connect(c, ahead)
+		l.verify(ctx, cl)
+		expectMembers(ctx, c, ahead)
+
+		Expect(os.RemoveAll(lost.Dir)).To(Succeed())
+		add(ctx, cl, lost, false)
+		Expect(lost.Start()).To(Succeed())
+		Expect(ahead.Kill()).To(Succeed())
+		Expect(ahead.Start()).To(Succeed())
+		expectMembers(ctx, c, ahead, lost)
+		expectSame(ctx, c, ahead, lost)
+	})
+
+	It("fails over to a learner", func() {
+		ctx := within(2 * time.Minute)
+		c := start(cluster.Options{Members: 1, Flags: snapshots})
+		voter, learner := c.Members[0], newcomer(c)
+		cl := connect(c, voter)
+		add(ctx, cl, learner, true)
+		Expect(learner.Start()).To(Succeed())
+		put, err := cl.Put(ctx, "a", "1")
+		Expect(err).NotTo(HaveOccurred())
+		Eventually(func() int64 { return revisionOf(ctx, c, learner) }, "30s", "20ms").Should(Equal(put.Header.Revision))
+		Expect(voter.Kill()).To(Succeed())
+		Expect(learner.Stop()).To(Succeed())
+
+		recoverFrom(learner)
+		Expect(learner.Start()).To(Succeed())
+		expectMembers(ctx, c, learner)
+		Expect(connect(c, learner).Put(ctx, "a", "2")).To(HaveField("Header.Revision", put.Header.Revision+1))
+	})
+})
