@@ -29,13 +29,18 @@ func (env operatorShell) run(line string) (string, error) {
 	return string(out), err
 }
 
-// awaitStatus returns the output of status once it has all the given texts.
+// awaitStatus returns the output of status once it has all the given texts, except those that start with "!", which it must lack.
+// On a busy machine, one run may miss a member.
 func (env operatorShell) awaitStatus(texts ...string) (out string) {
 	GinkgoHelper()
 	Eventually(func(g Gomega) {
 		out, _ = env.run("quoinctl status")
 		for _, text := range texts {
-			g.Expect(out).To(ContainSubstring(text))
+			if unwanted, negated := strings.CutPrefix(text, "!"); negated {
+				g.Expect(out).NotTo(ContainSubstring(unwanted))
+			} else {
+				g.Expect(out).To(ContainSubstring(text))
+			}
 		}
 	}, "60s", "100ms").Should(Succeed())
 	return out
@@ -80,12 +85,10 @@ var _ = Describe("quoinctl status", func() {
 		c := withPeerTLS(ca, func(name string) certtest.Leaf { return ca.Issue(name, expired) })
 		launchMembers(c.Members...)
 		shell := shellFor(c.Members...)
-		out := shell.awaitStatus("m0, m1, m2 cannot connect to each other's peer ports", "certificate has expired", "Replace "+ca.Path("m1.crt"))
-		Expect(strings.Split(out, "\n")[1]).To(ContainSubstring("The peer certificate of m0 expired"))
-		Expect(out).NotTo(Or(ContainSubstring("Start the members"), ContainSubstring("quoinutl recover")))
+		shell.awaitStatus("m0, m1, m2 cannot connect to each other's peer ports", "certificate has expired", "Replace "+ca.Path("m1.crt"),
+			"for a quorum\n  The peer certificate of m0 expired", "!Start the members", "!quoinutl recover")
 		By("asking only one member")
-		out = shellFor(c.Members[0]).awaitStatus("m0 cannot connect to the peer ports of m1, m2")
-		Expect(out).NotTo(ContainSubstring("quoinutl recover"))
+		shellFor(c.Members[0]).awaitStatus("m0 cannot connect to the peer ports of m1, m2", "!quoinutl recover")
 		for _, m := range c.Members {
 			ca.Issue(m.Name)
 		}
@@ -101,8 +104,8 @@ var _ = Describe("quoinctl status", func() {
 			return ca.Issue(name)
 		})
 		launchMembers(c.Members...)
-		out := shellFor(c.Members...).awaitStatus("at risk", "m0, m1 cannot connect to the peer port of m2", "unknown authority", "--peer-trusted-ca-file")
-		Expect(out).NotTo(ContainSubstring("member replace"))
+		shellFor(c.Members...).awaitStatus("at risk", "m0, m1 cannot connect to the peer port of m2", "unknown authority", "--peer-trusted-ca-file",
+			"!member replace")
 	})
 
 	It("reports a lost quorum that prevents logging in", func() {
@@ -116,8 +119,10 @@ var _ = Describe("quoinctl status", func() {
 		Expect(out).NotTo(ContainSubstring(c.Members[1].PeerURL[len("http://"):]), "peer addresses need a login")
 		By("omitting the user")
 		shellFor(c.Members[0]).awaitStatus(verdict)
-		out, _ = shell.run("ETCDCTL_DIAL_TIMEOUT=300ms quoinctl get a")
-		Expect(out).To(ContainSubstring("has no leader"))
+		Eventually(func() string {
+			out, _ := shell.run("ETCDCTL_DIAL_TIMEOUT=300ms quoinctl get a")
+			return out
+		}, "60s").Should(ContainSubstring("has no leader"))
 	})
 
 	It("names expired peer certificates that prevent logging in", Label("nightly"), func() {
@@ -130,8 +135,7 @@ var _ = Describe("quoinctl status", func() {
 			ca.Issue(m.Name, expired)
 		}
 		launchMembers(c.Members...)
-		out := shell.awaitStatus("no leader; 3 of 3 members are running", "Replace "+ca.Path("m2.crt"), "each other's peer ports")
-		Expect(out).NotTo(ContainSubstring("quoinutl recover"))
+		shell.awaitStatus("no leader; 3 of 3 members are running", "Replace "+ca.Path("m2.crt"), "each other's peer ports", "!quoinutl recover")
 	})
 
 	It("prints a promotion that works whatever is exported", func() {
