@@ -12,8 +12,8 @@ import (
 const (
 	// anonInterval is how often anonymous memory is sampled. The kernel records no peak for it.
 	anonInterval = 10 * time.Millisecond
-	// longIdle is the idle phase of a long row. It yields 200 puts, enough for a p99 that is not the maximum.
-	longIdle = 10 * time.Second
+	// longIdle is the idle phase of a long row. It yields 600 puts, enough for a p99 that no single stall determines.
+	longIdle = 30 * time.Second
 	// termTimeout bounds how long a member may need after the load to report its term.
 	termTimeout = 30 * time.Second
 )
@@ -28,7 +28,13 @@ func (r *runner) overload(ctx context.Context, g *limitedGroup, row *row, round 
 	if row.overload.long {
 		idleTime, loadTime = min(longIdle, r.options.longDuration), r.options.longDuration
 	}
-	o := greedy.Options{Endpoint: leader.address, Store: row.overload.store, Duration: idleTime}
+	o := greedy.Options{Endpoint: leader.address, Store: row.overload.store, Duration: idleTime / 4}
+	if row.overload.long { // the work that follows a start would inflate the idle latency
+		if _, err := greedy.Run(ctx, o); err != nil {
+			return nil, err
+		}
+	}
+	o.Duration = idleTime
 	idle, err := greedy.Run(ctx, o)
 	if err != nil {
 		return nil, err
