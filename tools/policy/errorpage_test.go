@@ -15,8 +15,9 @@ var unlisted = map[string]string{
 	"…":                          "an error of a request, which has an entry of its own, with what to do next",
 	": …":                        "the end of such an error",
 	"; authenticate with --user": "the end of such an error",
-	" (use --tls-server-name to verify against another name)": "the end of such an error",
-	"mvcc: the watch begins at a compacted revision":          "the lock and election services look again; nobody gets it",
+	"; logging in with a password needs a quorum; run `… status`": "the end of such an error",
+	" (use --tls-server-name to verify against another name)":     "the end of such an error",
+	"mvcc: the watch begins at a compacted revision":              "the lock and election services look again; nobody gets it",
 }
 
 // notOurs are messages in docs/errors.md that come from Go and its libraries.

@@ -39,6 +39,8 @@ func TestBackupManifests(t *testing.T) {
 		}
 		if err != nil {
 			t.Errorf("%s: %v", file, err)
+		} else if cmd.Flags().Changed("keep") {
+			t.Errorf("%s: --keep overrides QUOIN_BACKUP_KEEP", file)
 		}
 	}
 }
