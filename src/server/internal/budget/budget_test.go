@@ -189,6 +189,25 @@ func TestLargeWorkIsThrottledOnlyForSmallCallsBehindABacklog(t *testing.T) {
 	})
 }
 
+func TestThrottlingLastsUntilTheBacklogIsGone(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		b.cpus = 2
+		calls := []*testCall{unread(t, b.NewClient(nil), 400*mib)}
+		for i := range int64(throttleMinWaiters) {
+			call, _ := reserving(t, b.NewClient(nil), 400*mib+i) // smaller ones are served first
+			calls = append(calls, call)
+		}
+		begin(t, b.NewClient(nil), Unary).End()
+		b.sweep(time.Now())
+		for _, call := range calls[:throttleMinWaiters] {
+			w.Expect(b.throttled.Load()).To(BeTrue())
+			call.Release()
+			synctest.Wait()
+		}
+		w.Expect(b.throttled.Load()).To(BeFalse())
+	})
+}
+
 func TestScansLeaveCPUsOnlyToSmallCalls(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
 		b.cpus = 4

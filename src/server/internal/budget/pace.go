@@ -21,9 +21,11 @@ const (
 	paceBytes    = 64 << 10
 )
 
-// updateThrottle requires mu.
+// updateThrottle requires mu. A backlog begins with throttleMinWaiters, and lasts until nobody waits.
 func (b *Budget) updateThrottle() {
-	if now := b.sawSmallCalls && b.cpus <= throttleMaxCPUs && b.waitingReads() >= throttleMinWaiters; now != b.throttled.Load() {
+	before, waiting := b.throttled.Load(), b.waitingReads()
+	backlog := waiting >= throttleMinWaiters || before && waiting > 0
+	if now := backlog && b.sawSmallCalls && b.cpus <= throttleMaxCPUs; now != before {
 		b.throttled.Store(now)
 	}
 }
