@@ -372,6 +372,7 @@ func (r *replay) compareHeaders(c *capture, got http.Header) (list []string) {
 		}
 		got.Del(name)
 	}
+	got.Del("X-Quoin-Forwards-Credentials") // only quoin peers read it
 	for name := range got {
 		list = append(list, fmt.Sprintf("header %s: %q is new", name, got.Get(name)))
 	}
