@@ -118,7 +118,9 @@ func (a *app) memberUpdateCommand() *cobra.Command {
 				return err
 			}
 			urls, err := peerURLList(peerURLs)
-			if err != nil {
+			if err != nil && member.notID != nil && a.Name == etcdctlName {
+				return exit(badArguments, member.notID) // etcdctl checks the ID first
+			} else if err != nil {
 				return err
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {

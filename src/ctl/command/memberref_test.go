@@ -52,6 +52,7 @@ func TestMembersByName(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"member remove zz": `Error: bad member ID arg (strconv.ParseUint: parsing "zz": invalid syntax), expecting ID in Hex` + "\n",
+		"member update zz": `Error: bad member ID arg (strconv.ParseUint: parsing "zz": invalid syntax), expecting ID in Hex` + "\n",
 		"move-leader zz":   `Error: strconv.ParseUint: parsing "zz": invalid syntax` + "\n",
 	} {
 		r := runProcess(command.Process{Name: "etcdctl", Stdin: strings.NewReader(""), Args: append(strings.Fields(line), "--endpoints", s.address)})
