@@ -142,7 +142,7 @@ func unit(c *counts, to level) error {
 	}
 	packages := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
 		return strings.HasPrefix(p, "quoin.dev/quoin/e2e") || strings.HasPrefix(p, "quoin.dev/quoin/robustness") ||
-			to < nightly && slices.Contains(compiling, p)
+			to < nightly && slices.Contains(nightlyOnly, p)
 	})
 	if to == nightly {
 		if err := os.Setenv("QUOIN_SALVAGE_SEEDS", "200"); err != nil { // the tests inherit it
@@ -154,8 +154,10 @@ func unit(c *counts, to level) error {
 	return goTest(c, "", append([]string{noVet, fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}, packages...)...)
 }
 
-// compiling are the packages whose tests compile all binaries again, for minutes. They run only at night.
-var compiling = []string{"quoin.dev/quoin/e2e/platforms", "quoin.dev/quoin/tools/release/assemble", "quoin.dev/quoin/tools/release/modproxy"}
+// nightlyOnly are the packages whose tests take minutes and rarely fail.
+var nightlyOnly = []string{
+	"quoin.dev/quoin/e2e/manual", "quoin.dev/quoin/e2e/platforms", "quoin.dev/quoin/tools/release/assemble", "quoin.dev/quoin/tools/release/modproxy",
+}
 
 // longest are the packages whose tests wait for minutes. The last one begins first, beside those that need the processors.
 var longest = []string{"quoin.dev/server/embed", "quoin.dev/client", "quoin.dev/server/member"}
@@ -192,7 +194,7 @@ func endToEnd(c *counts, to level) error {
 		return err
 	}
 	others := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
-		return p == "quoin.dev/quoin/e2e" || p == console || to < nightly && slices.Contains(compiling, p)
+		return p == "quoin.dev/quoin/e2e" || p == console || to < nightly && slices.Contains(nightlyOnly, p)
 	})
 	return goTest(c, "", append([]string{noVet, "-timeout=40m"}, others...)...)
 }
