@@ -188,10 +188,11 @@ func endToEnd(c *counts, to level) error {
 	if err != nil {
 		return fmt.Errorf("go list: %w", err)
 	}
-	// The browser runs alone, since it needs both processors.
 	const console = "quoin.dev/quoin/e2e/console"
-	if err := goTest(c, "", noVet, "-timeout=20m", console); err != nil {
-		return err
+	if to == nightly { // the browser runs alone, since it needs both CPUs
+		if err := goTest(c, "", noVet, "-timeout=20m", console); err != nil {
+			return err
+		}
 	}
 	others := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
 		return p == "quoin.dev/quoin/e2e" || p == console || to < nightly && slices.Contains(nightlyOnly, p)
