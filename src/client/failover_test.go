@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,13 +17,19 @@ import (
 // avoidWithin is the promise of the manual.
 const avoidWithin = 2 * time.Second
 
+// inVirtualTime runs a test in a synctest bubble, on one CPU. The race detector of Go 1.26 can abort with "ThreadSanitizer: CHECK failed"
+// if these tests run on several. The setting is global, so they must not be parallel.
+func inVirtualTime(t *testing.T, test func(*testing.T)) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, test)
+}
+
 // forEachFault runs a test for each way in which a member hangs, and for each kind of member.
 func forEachFault(t *testing.T, test func(t *testing.T, c *virtualCluster, inject func(*virtualMember))) {
 	for fault, inject := range map[string]func(*virtualMember){"paused": (*virtualMember).pause, "partitioned": (*virtualMember).partition} {
 		for _, kind := range []memberKind{quoinMember, etcdMember} {
 			t.Run(fmt.Sprint(fault, " ", kind), func(t *testing.T) {
-				t.Parallel()
-				synctest.Test(t, func(t *testing.T) { test(t, newVirtualCluster(t, kind), inject) })
+				inVirtualTime(t, func(t *testing.T) { test(t, newVirtualCluster(t, kind), inject) })
 			})
 		}
 	}
@@ -210,8 +217,7 @@ func TestSlowMemberIsNotAbandoned(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				v := newVirtualCluster(t, quoinMember)
 				v.connect(client.Config{}).Watch(t.Context(), "k")
 				<-time.After(5 * time.Second)
@@ -226,7 +232,7 @@ func TestSlowMemberIsNotAbandoned(t *testing.T) {
 }
 
 func TestDistantMemberIsUsed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		v := newVirtualCluster(t, quoinMember)
 		distant := v.members[0]
 		distant.latency.Store(int64(900 * time.Millisecond))
@@ -239,7 +245,7 @@ func TestDistantMemberIsUsed(t *testing.T) {
 }
 
 func TestSerializableReadsWorkWithoutAQuorum(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		v := newVirtualCluster(t, etcdMember)
 		c := v.connect(client.Config{})
 		putFor(t, c, time.Second, 100*time.Millisecond)
@@ -280,8 +286,7 @@ func TestNumberOfProbes(t *testing.T) {
 		"busy":             {use: every(50 * time.Millisecond), min: 200, max: 240},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				v := newVirtualCluster(t, quoinMember)
 				tc.use(t, v.connect(tc.cfg))
 				if n := v.probes.Load(); n < tc.min || n > tc.max {
@@ -293,7 +298,7 @@ func TestNumberOfProbes(t *testing.T) {
 }
 
 func TestCanceledReadIsNotMistakenForAMove(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		v := newVirtualCluster(t, quoinMember)
 		for _, m := range v.members {
 			m.partition()
