@@ -54,9 +54,9 @@ func imageArchive(t *testing.T, tag string, debug bool) string {
 	if debug {
 		b.Programs = append(slices.Clone(b.Programs), r.DebugPrograms...)
 	}
-	img, err := image.New(r, b.Platform, b.Programs, compiledAs(t, r, b))
+	img, err := image.New(r, image.Default, image.Contents{Platform: b.Platform, Programs: b.Programs, Binaries: compiledAs(t, r, b)})
 	g.Expect(err).NotTo(HaveOccurred())
 	file := filepath.Join(t.TempDir(), "image.docker.tar")
-	g.Expect(img.WriteDocker(file, tag)).To(Succeed())
+	g.Expect(img.WriteDocker(r, file, image.Repository+":"+tag)).To(Succeed())
 	return file
 }

@@ -13,7 +13,7 @@ func smokeCommand() *cobra.Command {
 		Use:   "smoke DIR",
 		Short: "Install and run the files of a built release",
 		Long: `Checks SHA256SUMS, installs this platform's archive with the release's install.sh, starts the server, and writes and reads
-a key. On Linux it does the same with the image, which it loads into Docker as quoin:VERSION and removes afterwards.`,
+a key. On Linux it does the same with the default and the drop-in image, which it loads into Docker and removes afterwards.`,
 		Example: `  go run ./tools/release smoke dist
   go run ./tools/release smoke --no-image --prefix /tmp/quoin dist`,
 		Args: cobra.ExactArgs(1),
@@ -23,7 +23,7 @@ a key. On Linux it does the same with the image, which it loads into Docker as q
 		},
 	}
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "install into PREFIX/bin and keep the binaries (default: a temporary directory)")
-	cmd.Flags().BoolVar(&o.NoImage, "no-image", false, "do not test the image, which needs Docker")
+	cmd.Flags().BoolVar(&o.NoImage, "no-image", false, "do not test the images, which need Docker")
 	return cmd
 }
 
@@ -32,7 +32,9 @@ func pushImageCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "push-image DIR REPOSITORY",
 		Short: "Push the multi-platform images of a built release to a registry",
-		Long: `Pushes the tags VERSION and VERSION-debug, and prints their digests. It uses the credentials from docker login.
+		Long: `Pushes REPOSITORY:VERSION, REPOSITORY:VERSION-debug and the drop-in image REPOSITORY/etcd:vETCD_quoin.VERSION, and prints their
+digests. ETCD is the etcd version that the release implements. The newest release that is not a prerelease also becomes
+REPOSITORY/etcd:vETCD. It uses the credentials from docker login.
 --source annotates the image index only, so each platform's image keeps the digest that it has in DIR.`,
 		Example: `  go run ./tools/release push-image dist localhost:5000/quoin
   go run ./tools/release push-image --source https://github.com/OWNER/quoin dist REGISTRY/OWNER/quoin`,

@@ -40,10 +40,7 @@ type run struct {
 	ctx       context.Context
 	stage     string // directory of what is compiled and generated on the way
 	artifacts []sbom.Artifact
-	images    []*image.Image
-	debug     []*image.Image
-	// plain and symbols are all binaries that are in images.
-	plain, symbols []string
+	layouts   map[image.Variant]layout
 	// data are the modules that images hold data of.
 	data  []*debug.Module
 	start time.Time
@@ -59,7 +56,7 @@ func Release(ctx context.Context, r *spec.Release, o Options) error {
 		return err
 	}
 	defer os.RemoveAll(stage)
-	m := &run{Release: r, Options: o, ctx: ctx, stage: stage, start: time.Now()}
+	m := &run{Release: r, Options: o, ctx: ctx, stage: stage, layouts: map[image.Variant]layout{}, start: time.Now()}
 	if err := Texts(r, stage); err != nil {
 		return err
 	}
@@ -72,7 +69,7 @@ func Release(ctx context.Context, r *spec.Release, o Options) error {
 			return err
 		}
 	}
-	if err := m.layouts(); err != nil {
+	if err := m.writeLayouts(); err != nil {
 		return err
 	}
 	if err := m.modules(); err != nil {
@@ -112,53 +109,7 @@ func (m *run) platform(p spec.Platform) error {
 		}
 		m.made(sbom.Artifact{File: published, Binaries: paths(m.Programs, binaries)})
 	}
-	return m.image(p, name, binaries)
-}
-
-// image makes the two images of a platform and the archive for Docker.
-func (m *run) image(p spec.Platform, name string, binaries map[string]string) error {
-	img, err := image.New(m.Release, p, m.Programs, binaries)
-	if err != nil {
-		return err
-	}
-	file := filepath.Join(m.Out, name+".docker.tar")
-	if err := img.WriteDocker(file, m.Version); err != nil {
-		return err
-	}
-	m.images = append(m.images, img)
-	m.plain = append(m.plain, paths(m.Programs, binaries)...)
-	m.made(sbom.Artifact{File: file, Binaries: paths(m.Programs, binaries), Modules: m.data})
-
-	programs := append(append([]spec.Program{}, m.Programs...), m.DebugPrograms...)
-	symbols, err := m.compile(spec.Build{Platform: p, Programs: programs, Debug: true, Out: filepath.Join(m.stage, p.Dash(), "debug"), Jobs: m.Jobs})
-	if err != nil {
-		return err
-	}
-	if img, err = image.New(m.Release, p, programs, symbols); err != nil {
-		return err
-	}
-	m.debug = append(m.debug, img)
-	m.symbols = append(m.symbols, paths(programs, symbols)...)
-	return nil
-}
-
-// layouts makes the multi-arch images.
-func (m *run) layouts() error {
-	for _, l := range []struct {
-		suffix   string
-		images   []*image.Image
-		binaries []string
-	}{{"", m.images, m.plain}, {image.DebugSuffix, m.debug, m.symbols}} {
-		if len(l.images) == 0 {
-			continue
-		}
-		file := filepath.Join(m.Out, image.LayoutName(m.Version, l.suffix))
-		if err := image.WriteLayout(m.Release, file, m.Version+l.suffix, l.images); err != nil {
-			return err
-		}
-		m.made(sbom.Artifact{File: file, Binaries: l.binaries, Modules: m.data})
-	}
-	return nil
+	return m.images(p, binaries)
 }
 
 // modules packs the Go modules, so that programs can be made from them without a checkout.

@@ -15,12 +15,13 @@ import (
 // userID is the nonroot user of distroless images; people's pod policies know the number.
 const userID = 65532
 
-// base is what a program expects around it: users, roots of trust, a place for temporary files, and one for the data that
-// the user may write to. There is no shell and no package manager.
+func dir(name string, mode fs.FileMode, owner int) archive.Entry {
+	return archive.Entry{Name: name, Mode: mode, UID: owner}
+}
+
+// base is what a program expects around it: users, roots of trust, and a place for temporary files. There is no shell and no
+// package manager.
 func base() []archive.Entry {
-	dir := func(name string, mode fs.FileMode, owner int) archive.Entry {
-		return archive.Entry{Name: name, Mode: mode, UID: owner}
-	}
 	file := func(name string, data []byte) archive.Entry {
 		return archive.Entry{Name: name, Mode: 0o644, Data: data}
 	}
@@ -29,7 +30,7 @@ func base() []archive.Entry {
 		dir("home/", 0o755, 0), dir("home/nonroot/", 0o700, userID),
 		dir("tmp/", 0o777|fs.ModeSticky, 0),
 		dir("usr/", 0o755, 0), dir("usr/local/", 0o755, 0), dir("usr/local/bin/", 0o755, 0),
-		dir("var/", 0o755, 0), dir("var/lib/", 0o755, 0), dir("var/lib/quoin/", 0o700, userID),
+		dir("var/", 0o755, 0), dir("var/lib/", 0o755, 0),
 		file("etc/group", []byte("root:x:0:\nnonroot:x:65532:\n")),
 		file("etc/nsswitch.conf", []byte("hosts: files dns\n")),
 		file("etc/passwd", []byte("root:x:0:0:root:/root:/sbin/nologin\nnonroot:x:65532:65532:nonroot:/home/nonroot:/sbin/nologin\n")),
@@ -37,13 +38,24 @@ func base() []archive.Entry {
 	}
 }
 
+// ownFiles are the directories for the data and the home of the variant's user.
+func (v Variant) ownFiles() []archive.Entry {
+	if v != DropIn {
+		return []archive.Entry{dir("var/lib/quoin/", 0o700, userID)}
+	}
+	// The modes are those of etcd's image. Operators that choose another user must be able to enter the working directory.
+	return []archive.Entry{
+		dir("root/", 0o700, 0), dir("run/", 0o755, 0), dir("var/run/", 0o755, 0), dir("var/etcd/", 0o755, 0), dir("var/lib/etcd/", 0o755, 0),
+	}
+}
+
 // licenses are quoin's license and those of its dependencies, from the tree at root.
 func licenses(root string) []archive.Entry {
-	const dir = "usr/share/doc/quoin/"
+	const doc = "usr/share/doc/quoin/"
 	return []archive.Entry{
-		{Name: "usr/share/", Mode: 0o755}, {Name: "usr/share/doc/", Mode: 0o755}, {Name: dir, Mode: 0o755},
-		{Name: dir + "LICENSE", Mode: 0o644, File: filepath.Join(root, "LICENSE")},
-		{Name: dir + notices.Name, Mode: 0o644, File: filepath.Join(root, notices.File)},
+		{Name: "usr/share/", Mode: 0o755}, {Name: "usr/share/doc/", Mode: 0o755}, {Name: doc, Mode: 0o755},
+		{Name: doc + "LICENSE", Mode: 0o644, File: filepath.Join(root, "LICENSE")},
+		{Name: doc + notices.Name, Mode: 0o644, File: filepath.Join(root, notices.File)},
 	}
 }
 

@@ -11,11 +11,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
-	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
-	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
@@ -24,36 +23,49 @@ import (
 	"quoin.dev/quoin/tools/release/spec"
 )
 
-// Repository is the name of the image before a registry gives it another one.
-const Repository = "quoin"
-
-// configFile holds what the image runs and as whom.
-const configFile = "release/image.json"
+// Contents are the binaries of an image.
+type Contents struct {
+	Platform spec.Platform
+	Programs []spec.Program
+	Binaries map[string]string // paths, by program name
+	// Uncompressed saves time in tests.
+	Uncompressed bool
+}
 
 // Image is the image of one platform.
 type Image struct {
 	Platform spec.Platform
 	image    v1.Image
+	programs v1.Layer
 }
 
-// New makes the image of a platform from its binaries, by program name.
-func New(r *spec.Release, p spec.Platform, programs []spec.Program, binaries map[string]string) (*Image, error) {
-	baseLayer, err := layer(r, append(base(), licenses(r.Root)...))
+// New builds an image.
+func New(r *spec.Release, v Variant, c Contents) (*Image, error) {
+	level := gzip.DefaultCompression
+	if c.Uncompressed {
+		level = gzip.NoCompression
+	}
+	programs, err := layer(r, programEntries(c.Programs, c.Binaries), level)
 	if err != nil {
 		return nil, err
 	}
-	programLayer, err := layer(r, programEntries(programs, binaries))
+	return (&Image{Platform: c.Platform, programs: programs}).As(r, v)
+}
+
+// As returns another variant with the same binaries. The two share that layer.
+func (i *Image) As(r *spec.Release, v Variant) (*Image, error) {
+	baseLayer, err := layer(r, slices.Concat(base(), v.ownFiles(), licenses(r.Root)), gzip.DefaultCompression)
 	if err != nil {
 		return nil, err
 	}
-	config, err := config(r)
+	config, err := config(r, v)
 	if err != nil {
 		return nil, err
 	}
 	img := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	img, err = mutate.Append(img,
 		mutate.Addendum{Layer: baseLayer, History: history(r, "users, CA certificates, licenses, directories")},
-		mutate.Addendum{Layer: programLayer, History: history(r, "programs")})
+		mutate.Addendum{Layer: i.programs, History: history(r, "programs")})
 	if err != nil {
 		return nil, err
 	}
@@ -62,63 +74,13 @@ func New(r *spec.Release, p spec.Platform, programs []spec.Program, binaries map
 		return nil, err
 	}
 	file = file.DeepCopy()
-	file.OS, file.Architecture = p.OS, p.Arch
+	file.OS, file.Architecture = i.Platform.OS, i.Platform.Arch
 	file.Created = v1.Time{Time: r.Time}
 	file.Config = *config
 	if img, err = mutate.ConfigFile(img, file); err != nil {
 		return nil, err
 	}
-	return &Image{p, mutate.Annotations(img, annotations(r)).(v1.Image)}, nil
-}
-
-// WriteDocker writes the archive for `docker load`. The image gets its name with the version as tag.
-func (i *Image) WriteDocker(file, tag string) error {
-	ref, err := name.NewTag(Repository + ":" + tag)
-	if err != nil {
-		return err
-	}
-	return tarball.WriteToFile(file, ref, i.image)
-}
-
-// WriteLayout writes one OCI image layout of several platforms as a tar file.
-func WriteLayout(r *spec.Release, file, tag string, images []*Image) error {
-	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
-	for _, i := range images {
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: i.image, Descriptor: v1.Descriptor{
-			Platform: &v1.Platform{OS: i.Platform.OS, Architecture: i.Platform.Arch},
-		}})
-	}
-	index = mutate.Annotations(index, annotations(r)).(v1.ImageIndex)
-	outer := mutate.AppendManifests(mutate.IndexMediaType(empty.Index, types.OCIImageIndex), mutate.IndexAddendum{
-		Add:        index,
-		Descriptor: v1.Descriptor{Annotations: map[string]string{"org.opencontainers.image.ref.name": tag}},
-	})
-	dir, err := os.MkdirTemp("", "quoin-layout-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	if _, err := layout.Write(dir, outer); err != nil {
-		return err
-	}
-	entries, err := tree(dir)
-	if err != nil {
-		return err
-	}
-	return archive.Create(file, r.Time, entries)
-}
-
-func tree(dir string) ([]archive.Entry, error) {
-	var entries []archive.Entry
-	err := filepath.WalkDir(dir, func(file string, d os.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		rel, err := filepath.Rel(dir, file)
-		entries = append(entries, archive.Entry{Name: filepath.ToSlash(rel), Mode: 0o644, File: file})
-		return err
-	})
-	return entries, err
+	return &Image{i.Platform, mutate.Annotations(img, annotations(r)).(v1.Image), i.programs}, nil
 }
 
 func programEntries(programs []spec.Program, binaries map[string]string) []archive.Entry {
@@ -138,24 +100,24 @@ func programEntries(programs []spec.Program, binaries map[string]string) []archi
 	return entries
 }
 
-func layer(r *spec.Release, entries []archive.Entry) (v1.Layer, error) {
+func layer(r *spec.Release, entries []archive.Entry, level int) (v1.Layer, error) {
 	var b bytes.Buffer
 	if err := archive.Tar(&b, r.Time, entries); err != nil {
 		return nil, err
 	}
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b.Bytes())), nil }
 	return tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer),
-		tarball.WithCompressionLevel(gzip.DefaultCompression), tarball.WithCompressedCaching)
+		tarball.WithCompressionLevel(level), tarball.WithCompressedCaching)
 }
 
-func config(r *spec.Release) (*v1.Config, error) {
-	data, err := os.ReadFile(filepath.Join(r.Root, configFile))
+func config(r *spec.Release, v Variant) (*v1.Config, error) {
+	data, err := os.ReadFile(filepath.Join(r.Root, v.configFile()))
 	if err != nil {
 		return nil, err
 	}
 	c := new(v1.Config)
 	if err := json.Unmarshal(data, c); err != nil {
-		return nil, fmt.Errorf("%s: %w", configFile, err)
+		return nil, fmt.Errorf("%s: %w", v.configFile(), err)
 	}
 	c.Labels = annotations(r)
 	return c, nil

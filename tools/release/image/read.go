@@ -12,14 +12,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 )
 
-// DebugSuffix marks the debug image in file names and tags.
-const DebugSuffix = "-debug"
-
-// LayoutName is the file name of a multi-platform image. The variant is empty or DebugSuffix.
-func LayoutName(version, variant string) string {
-	return fmt.Sprintf("quoin-%s-image%s.oci.tar", version, variant)
-}
-
 // ReadLayout unpacks a file from WriteLayout into dir, and returns the index of its platforms, which reads from dir.
 func ReadLayout(file, dir string) (v1.ImageIndex, error) {
 	if err := unpack(file, dir); err != nil {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -14,6 +15,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"golang.org/x/mod/semver"
 
 	"quoin.dev/quoin/tools/release/image"
 )
@@ -29,7 +31,7 @@ type ImageOptions struct {
 	Out    io.Writer
 }
 
-// Images pushes the multi-platform images of the release in dir, with the tags VERSION and VERSION-debug.
+// Images pushes the multi-platform images of the release in dir, under the names that image.Variant gives them.
 //
 // Source is added as an annotation of the index. The URL differs between forks and mirrors of one commit, so it cannot be
 // part of a reproducible build. Each platform's manifest, configuration and layers keep the digests that were tested.
@@ -42,13 +44,39 @@ func Images(ctx context.Context, dir string, o ImageOptions) error {
 	if err != nil {
 		return err
 	}
-	for _, variant := range []string{"", image.DebugSuffix} {
-		file := filepath.Join(dir, image.LayoutName(p.Version, variant))
-		if err := push(ctx, file, repository.Tag(p.Version+variant), o); err != nil {
+	for _, v := range image.Variants {
+		to, err := name.NewRepository(v.Repository(repository.Name()), name.StrictValidation)
+		if err != nil {
 			return err
+		}
+		tags := v.Tags(p.Version)
+		if err := push(ctx, filepath.Join(dir, v.LayoutName(p.Version)), to.Tag(tags[0]), o); err != nil {
+			return err
+		}
+		if slices.Contains(tags, image.EtcdTag) {
+			if err := moveEtcdTag(ctx, to, p.Version, o.Out); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// moveEtcdTag points image.EtcdTag at a pushed release, unless the repository has a newer one for that tag. So a patch for an older
+// release downgrades nobody.
+func moveEtcdTag(ctx context.Context, repository name.Repository, version string, out io.Writer) error {
+	var tags strings.Builder
+	if err := crane(ctx, &tags, "ls", repository.Name()); err != nil {
+		return err
+	}
+	for tag := range strings.FieldsSeq(tags.String()) {
+		other, ok := strings.CutPrefix(tag, image.DropIn.Tag(""))
+		if ok && semver.Prerelease("v"+other) == "" && semver.Compare("v"+other, "v"+version) > 0 {
+			_, err := fmt.Fprintf(out, "%s was not moved, because release %s is newer\n", repository.Tag(image.EtcdTag).Name(), other)
+			return err
+		}
+	}
+	return crane(ctx, out, "tag", repository.Tag(image.DropIn.Tag(version)).Name(), image.EtcdTag)
 }
 
 func push(ctx context.Context, file string, tag name.Tag, o ImageOptions) error {

@@ -37,14 +37,15 @@ func release(t *testing.T, version, commit string, files ...string) string {
 	dir := t.TempDir()
 	r := &spec.Release{Root: "../../../..", Version: version, Commit: commit, Time: time.Unix(1_700_000_000, 0).UTC(), Builder: repository,
 		Platforms: []spec.Platform{{OS: "linux", Arch: "amd64"}, {OS: "linux", Arch: "arm64"}}}
-	var images []*image.Image
-	for _, p := range r.Platforms {
-		img, err := image.New(r, p, nil, nil)
-		g.Expect(err).NotTo(HaveOccurred())
-		images = append(images, img)
+	for _, v := range image.Variants {
+		var images []*image.Image
+		for _, p := range r.Platforms {
+			img, err := image.New(r, v, image.Contents{Platform: p, Uncompressed: v == image.Debug}) // so that the variants differ
+			g.Expect(err).NotTo(HaveOccurred())
+			images = append(images, img)
+		}
+		g.Expect(image.WriteLayout(r, filepath.Join(dir, v.LayoutName(version)), v.Tag(version), images)).To(Succeed())
 	}
-	g.Expect(image.WriteLayout(r, filepath.Join(dir, image.LayoutName(version, "")), version, images)).To(Succeed())
-	g.Expect(image.WriteLayout(r, filepath.Join(dir, image.LayoutName(version, image.DebugSuffix)), version, images[:1])).To(Succeed())
 	for _, name := range append(files, sums.Bundle) {
 		g.Expect(os.WriteFile(filepath.Join(dir, name), nil, 0o600)).To(Succeed())
 	}
@@ -91,13 +92,15 @@ func TestBadReleasesAreNotPublished(t *testing.T) {
 	g.Expect(gh()).To(BeEmpty())
 }
 
-func TestPushedImagesAreTheBuiltOnes(t *testing.T) {
+// newRegistry starts a registry in memory. It returns the options that push to it, and a function that reads a path below owner/.
+func newRegistry(t *testing.T) (publish.ImageOptions, func(path string) []byte) {
 	g := NewWithT(t)
 	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
-	defer server.Close()
-	get := func(path string) []byte {
-		response, err := http.Get(server.URL + "/v2/owner/quoin/" + path)
+	t.Cleanup(server.Close)
+	o := publish.ImageOptions{Repository: server.Listener.Addr().String() + "/Owner/quoin", Source: repository, Out: io.Discard}
+	return o, func(path string) []byte {
+		response, err := http.Get(server.URL + "/v2/owner/" + path)
 		g.Expect(err).NotTo(HaveOccurred())
 		defer response.Body.Close()
 		g.Expect(response).To(HaveHTTPStatus(http.StatusOK), path)
@@ -105,25 +108,37 @@ func TestPushedImagesAreTheBuiltOnes(t *testing.T) {
 		g.Expect(err).NotTo(HaveOccurred())
 		return data
 	}
+}
+
+func TestPushedImagesAreTheBuiltOnes(t *testing.T) {
+	g := NewWithT(t)
+	o, get := newRegistry(t)
 	dir := release(t, "0.9.1", commit)
-	o := publish.ImageOptions{Repository: server.Listener.Addr().String() + "/Owner/quoin", Source: repository, Out: io.Discard}
 	g.Expect(publish.Images(t.Context(), dir, o)).To(Succeed())
 
-	for _, variant := range []string{"", image.DebugSuffix} {
-		index, err := image.ReadLayout(filepath.Join(dir, image.LayoutName("0.9.1", variant)), t.TempDir())
+	for _, c := range []struct {
+		variant   image.Variant
+		name, tag string
+	}{
+		{image.Default, "quoin", "0.9.1"},
+		{image.Debug, "quoin", "0.9.1-debug"},
+		{image.DropIn, "quoin/etcd", image.EtcdTag + "_quoin.0.9.1"},
+		{image.DropIn, "quoin/etcd", image.EtcdTag},
+	} {
+		index, err := image.ReadLayout(filepath.Join(dir, c.variant.LayoutName("0.9.1")), t.TempDir())
 		g.Expect(err).NotTo(HaveOccurred())
 		built, err := index.IndexManifest()
 		g.Expect(err).NotTo(HaveOccurred())
-		pushed, err := v1.ParseIndexManifest(bytes.NewReader(get("manifests/0.9.1" + variant)))
+		pushed, err := v1.ParseIndexManifest(bytes.NewReader(get(c.name + "/manifests/" + c.tag)))
 		g.Expect(err).NotTo(HaveOccurred())
 		g.Expect(pushed.Manifests).To(And(Not(BeEmpty()), Equal(built.Manifests)))
 		g.Expect(pushed.Annotations).To(HaveKeyWithValue("org.opencontainers.image.source", repository))
 		g.Expect(pushed.Annotations).To(HaveKeyWithValue("org.opencontainers.image.revision", commit))
 		for _, platform := range pushed.Manifests {
-			manifest, err := v1.ParseManifest(bytes.NewReader(get("manifests/" + platform.Digest.String())))
+			manifest, err := v1.ParseManifest(bytes.NewReader(get(c.name + "/manifests/" + platform.Digest.String())))
 			g.Expect(err).NotTo(HaveOccurred())
 			for _, layer := range manifest.Layers {
-				g.Expect(get("blobs/" + layer.Digest.String())).To(HaveLen(int(layer.Size)))
+				g.Expect(get(c.name + "/blobs/" + layer.Digest.String())).To(HaveLen(int(layer.Size)))
 			}
 		}
 	}
@@ -131,4 +146,17 @@ func TestPushedImagesAreTheBuiltOnes(t *testing.T) {
 	// A name without a registry would default to Docker Hub.
 	o.Repository = "quoin"
 	g.Expect(publish.Images(t.Context(), t.TempDir(), o)).To(MatchError(ContainSubstring("is not an image repository")))
+}
+
+func TestEtcdTagFollowsTheNewestRelease(t *testing.T) {
+	g := NewWithT(t)
+	o, get := newRegistry(t)
+	for _, c := range []struct{ pushed, tagged string }{
+		{"0.9.1", "0.9.1"}, {"0.11.0-rc.1", "0.9.1"}, {"0.10.0", "0.10.0"}, {"0.9.2", "0.10.0"},
+	} {
+		g.Expect(publish.Images(t.Context(), release(t, c.pushed, commit), o)).To(Succeed())
+		index, err := v1.ParseIndexManifest(bytes.NewReader(get("quoin/etcd/manifests/" + image.EtcdTag)))
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(index.Annotations).To(HaveKeyWithValue("org.opencontainers.image.version", c.tagged), "after %s", c.pushed)
+	}
 }

@@ -5,24 +5,57 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
+	"slices"
 
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"quoin.dev/quoin/tools/release/image"
+	"quoin.dev/quoin/tools/release/spec"
 )
 
-func testImage(ctx context.Context, dir, scratch, version string) error {
-	file := filepath.Join(dir, fmt.Sprintf("quoin-%s-linux-%s.docker.tar", version, runtime.GOARCH))
-	if err := inLayout(file, filepath.Join(dir, image.LayoutName(version, "")), scratch); err != nil {
-		return err
+// imageTests say how each image with an archive for Docker is run: the arguments before and after its name.
+var imageTests = []struct {
+	variant          image.Variant
+	options, command []string
+	passed           string
+}{
+	{
+		variant: image.Default,
+		options: []string{"--read-only", "--cap-drop", "ALL", "--security-opt", "no-new-privileges", "--volume", "/var/lib/quoin"},
+		passed:  "the image stores a key without privileges",
+	},
+	{
+		variant: image.DropIn,
+		options: []string{"--volume", "/etcd-data"},
+		command: []string{"/usr/local/bin/etcd", "--data-dir=/etcd-data"},
+		passed:  "the drop-in image stores a key in a volume that root owns",
+	},
+}
+
+func testImages(ctx context.Context, dir, scratch, version string, progress func(string)) error {
+	for _, t := range imageTests {
+		name := t.variant.DockerName(version, spec.Platform{OS: "linux", Arch: runtime.GOARCH})
+		file, names := filepath.Join(dir, name), t.variant.LocalNames(version)
+		err := inLayout(file, filepath.Join(dir, t.variant.LayoutName(version)), filepath.Join(scratch, name))
+		if err == nil {
+			err = testImage(ctx, file, names, version, slices.Concat(t.options, names[:1], t.command))
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		progress("ok: " + t.passed + ", and is the one in the multi-platform image")
 	}
+	return nil
+}
+
+// testImage loads an archive, which creates the names, and passes args to `docker run`.
+func testImage(ctx context.Context, file string, names []string, version string, args []string) error {
 	if _, err := output(ctx, "docker", "load", "--input", file); err != nil {
 		return fmt.Errorf("%w\nuse --no-image on a machine without Docker", err)
 	}
-	name, cleanup := image.Repository+":"+version, context.WithoutCancel(ctx)
-	defer output(cleanup, "docker", "image", "rm", name)
-	container, err := output(ctx, "docker", "run", "--detach", "--pull", "never", "--network", "none", "--read-only", "--cap-drop", "ALL",
-		"--security-opt", "no-new-privileges", "--volume", "/var/lib/quoin", name)
+	cleanup := context.WithoutCancel(ctx)
+	defer output(cleanup, "docker", append([]string{"image", "rm"}, names...)...)
+	container, err := output(ctx, "docker", append([]string{"run", "--detach", "--pull", "never", "--network", "none"}, args...)...)
 	if err != nil {
 		return err
 	}

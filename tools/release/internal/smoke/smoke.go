@@ -25,12 +25,12 @@ const timeout = 5 * time.Minute
 // Options configure Test.
 type Options struct {
 	Prefix   string // where to install; empty means a temporary directory
-	NoImage  bool   // skip the image, which needs Docker
+	NoImage  bool   // skip the images, which need Docker
 	Progress func(line string)
 }
 
 // Test checks the sums of the release in dir, installs it with its own install.sh, and writes and reads a key. On Linux
-// it does the same with the image.
+// it does the same with the images.
 func Test(ctx context.Context, dir string, o Options) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -64,11 +64,7 @@ func Test(ctx context.Context, dir string, o Options) error {
 	if o.NoImage || runtime.GOOS != "linux" {
 		return nil
 	}
-	if err := testImage(ctx, dir, filepath.Join(tmp, "layout"), p.Version); err != nil {
-		return fmt.Errorf("image: %w", err)
-	}
-	o.Progress("ok: the image stores a key without privileges, and is the one in the multi-platform image")
-	return nil
+	return testImages(ctx, dir, filepath.Join(tmp, "layouts"), p.Version, o.Progress)
 }
 
 func testBinaries(ctx context.Context, bin, dir, version string) error {

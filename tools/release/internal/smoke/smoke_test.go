@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,8 +24,8 @@ const (
 	goodClient = `echo hello`
 )
 
-// release returns a release whose server and client are shell scripts. The multi-platform image is of layoutCommit.
-func release(t *testing.T, server, client, layoutCommit string) string {
+// release returns a release whose server and client are shell scripts. The mismatched multi-platform images are of another commit.
+func release(t *testing.T, server, client string, mismatched ...image.Variant) string {
 	t.Helper()
 	g := NewWithT(t)
 	dir := t.TempDir()
@@ -40,13 +42,18 @@ func release(t *testing.T, server, client, layoutCommit string) string {
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(os.WriteFile(filepath.Join(dir, "install.sh"), script, 0o600)).To(Succeed())
 
-	img, err := image.New(r, p, nil, nil)
-	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(img.WriteDocker(filepath.Join(dir, name+".docker.tar"), r.Version)).To(Succeed())
-	r.Commit = layoutCommit
-	img, err = image.New(r, p, nil, nil)
-	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(image.WriteLayout(r, filepath.Join(dir, image.LayoutName(r.Version, "")), r.Version, []*image.Image{img})).To(Succeed())
+	for _, v := range []image.Variant{image.Default, image.DropIn} {
+		img, err := image.New(r, v, image.Contents{Platform: p})
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(img.WriteDocker(r, filepath.Join(dir, v.DockerName(r.Version, p)), v.LocalNames(r.Version)...)).To(Succeed())
+		if slices.Contains(mismatched, v) {
+			other := *r
+			other.Commit = "fedcba9876543210fedcba9876543210fedcba98"
+			img, err = img.As(&other, v)
+			g.Expect(err).NotTo(HaveOccurred())
+		}
+		g.Expect(image.WriteLayout(r, filepath.Join(dir, v.LayoutName(r.Version)), v.Tag(r.Version), []*image.Image{img})).To(Succeed())
+	}
 	g.Expect(provenance.Write(r, dir, nil)).Error().NotTo(HaveOccurred())
 	g.Expect(sums.Write(dir)).To(Succeed())
 	return dir
@@ -56,13 +63,13 @@ const commit = "0123456789abcdef0123456789abcdef01234567"
 
 func TestBrokenArchives(t *testing.T) {
 	o := Options{NoImage: true, Progress: func(string) {}}
-	NewWithT(t).Expect(Test(t.Context(), release(t, goodServer, goodClient, commit), o)).To(Succeed())
+	NewWithT(t).Expect(Test(t.Context(), release(t, goodServer, goodClient), o)).To(Succeed())
 	for _, c := range []struct{ server, client, want string }{
 		{"echo cannot start >&2; exit 1", "exit 1", "cannot start"},
 		{goodServer, "echo goodbye", `read "goodbye"`},
 		{`[ "$1" = --version ] || exec sleep 300; echo "quoin Version: 0.9.10"`, goodClient, "expected version 0.9.1"},
 	} {
-		NewWithT(t).Expect(Test(t.Context(), release(t, c.server, c.client, commit), o)).To(MatchError(ContainSubstring(c.want)))
+		NewWithT(t).Expect(Test(t.Context(), release(t, c.server, c.client), o)).To(MatchError(ContainSubstring(c.want)))
 	}
 }
 
@@ -73,8 +80,11 @@ func TestImageMustBeTheOneThatIsPushed(t *testing.T) {
 	g := NewWithT(t)
 	docker := trial.Command(t, "docker", `case $* in *--version) echo "quoin Version: 0.9.1" ;; *) echo hello ;; esac`)
 	o := Options{Progress: func(string) {}}
-	const other = "fedcba9876543210fedcba9876543210fedcba98"
-	g.Expect(Test(t.Context(), release(t, goodServer, goodClient, other), o)).To(MatchError(ContainSubstring("does not contain the image")))
-	g.Expect(Test(t.Context(), release(t, goodServer, goodClient, commit), o)).To(Succeed())
-	g.Expect(docker()).To(HaveSuffix("rm --force --volumes hello\nimage rm quoin:0.9.1\n"))
+	for _, v := range []image.Variant{image.Default, image.DropIn} {
+		err := Test(t.Context(), release(t, goodServer, goodClient, v), o)
+		g.Expect(err).To(MatchError(ContainSubstring(v.LayoutName("0.9.1") + " does not contain the image")))
+	}
+	g.Expect(Test(t.Context(), release(t, goodServer, goodClient), o)).To(Succeed())
+	g.Expect(docker()).To(ContainSubstring("rm --force --volumes hello\nimage rm quoin:0.9.1\n"))
+	g.Expect(docker()).To(HaveSuffix("rm --force --volumes hello\nimage rm " + strings.Join(image.DropIn.LocalNames("0.9.1"), " ") + "\n"))
 }

@@ -1,0 +1,93 @@
+package image
+
+import (
+	"fmt"
+
+	"golang.org/x/mod/semver"
+
+	"quoin.dev/api/version"
+
+	"quoin.dev/quoin/tools/release/spec"
+)
+
+// Variant is a kind of image. Its value is the suffix that marks it in file names.
+type Variant string
+
+const (
+	// Default runs as a non-root user.
+	Default Variant = ""
+	// Debug is Default with debug symbols and a shell.
+	Debug Variant = "-debug"
+	// DropIn has the user, working directory, command and paths of etcd's image.
+	DropIn Variant = "-etcd"
+)
+
+// Variants lists all variants.
+var Variants = []Variant{Default, Debug, DropIn}
+
+// Repository is the name of the image before a registry gives it another one.
+const Repository = "quoin"
+
+// LayoutName is the file name of the multi-platform image.
+func (v Variant) LayoutName(release string) string {
+	return fmt.Sprintf("quoin-%s-image%s.oci.tar", release, v)
+}
+
+// DockerName is the file name of a platform's archive for `docker load`.
+func (v Variant) DockerName(release string, p spec.Platform) string {
+	return fmt.Sprintf("quoin-%s-%s%s.docker.tar", release, p.Dash(), v)
+}
+
+// Repository returns the variant's repository, given that of Default. The name of DropIn ends in /etcd, because kubeadm appends that
+// to its imageRepository.
+func (v Variant) Repository(base string) string {
+	if v == DropIn {
+		return base + "/etcd"
+	}
+	return base
+}
+
+// Tag returns the tag that names one release forever.
+//
+// That of DropIn begins with the etcd version. Kubernetes writes the plus sign of semantic versions as an underscore in tags, so
+// kubeadm takes the rest for build metadata. After a dash it would be a prerelease, and kubeadm would refuse to upgrade to it from the
+// plain version.
+func (v Variant) Tag(release string) string {
+	if v == DropIn {
+		return EtcdTag + "_quoin." + release
+	}
+	return release + string(v)
+}
+
+// EtcdTag is the tag of DropIn for operators that derive the tag from an etcd version. It moves to each newer release that implements
+// this version, but never to a prerelease.
+const EtcdTag = "v" + version.API
+
+// Tags returns Tag, followed by EtcdTag if the release may have it.
+func (v Variant) Tags(release string) []string {
+	if v == DropIn && semver.Prerelease("v"+release) == "" {
+		return []string{v.Tag(release), EtcdTag}
+	}
+	return []string{v.Tag(release)}
+}
+
+// LocalNames returns the names that the image has after `docker load`.
+func (v Variant) LocalNames(release string) (names []string) {
+	repository := v.Repository(Repository)
+	if v == DropIn {
+		// Without a host, a missing image would be pulled from whoever owns the namespace quoin in the default registry.
+		repository = "localhost/" + repository
+	}
+	for _, tag := range v.Tags(release) {
+		names = append(names, repository+":"+tag)
+	}
+	return names
+}
+
+// configFile holds what the image runs and as whom.
+func (v Variant) configFile() string {
+	if v == DropIn {
+		return "release/image-etcd.json"
+	}
+	return "release/image.json"
+}
