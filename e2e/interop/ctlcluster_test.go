@@ -97,9 +97,8 @@ func (s *stage) prepare(t *testing.T, line string) string {
 		s.settle(t)
 	}
 	if strings.Contains(line, "{new}") {
-		url := fmt.Sprintf("http://127.0.0.1:%d", s.port)
-		m := must[*clientv3.MemberAddResponse](t)(s.c.MemberAddAsLearner(lab.Context(t), []string{url}))
-		s.added = fmt.Sprintf("%x", m.Member.ID)
+		learner := lab.Absent(fmt.Sprintf("http://127.0.0.1:%d", s.port))
+		s.added = fmt.Sprintf("%x", addMember(t, s.cluster.Members[0], learner, true))
 		line = strings.ReplaceAll(line, "{new}", s.added)
 		for _, one := range s.cluster.Members {
 			listed(t, one) // then each has applied the addition

@@ -280,8 +280,13 @@ func memberRules(t *testing.T, c *lab.Cluster) (said []string) {
 
 // awaitHealth waits until a member finds its cluster healthy or not: each goes by its own connections, and by how long they last.
 // It asks for a change that nobody allows.
+//
+// A follower of etcd may respond to a change before the leader has applied it. The leader then drops the next change, which never
+// gets a response. A linearizable read in between waits for the leader.
 func awaitHealth(t *testing.T, m *lab.Member, healthy bool) {
 	t.Helper()
+	membersOf(t, m)
+	defer membersOf(t, m)
 	succeeding(t, func() (struct{}, error) {
 		_, err := pb.NewClusterClient(m.Conn(t)).MemberAdd(deadline(t), &pb.MemberAddRequest{PeerURLs: []string{m.PeerURL}})
 		switch {
