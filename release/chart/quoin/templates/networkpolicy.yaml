@@ -1,0 +1,47 @@
+{{- /* A rule without `from` allows everything, so an empty list omits its rule. */ -}}
+{{- if .Values.networkPolicy.enabled -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "quoin.metadata" (dict "root" .) }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "quoin.selector" (list . "etcd") | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 2380}]
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "quoin.selector" (list . "etcd") | nindent 14 }}
+    - ports: [{port: 2379}]
+      from:
+        - podSelector:
+            matchLabels:
+              {{- omit (include "quoin.selector" (list . "etcd") | fromYaml) "app.kubernetes.io/component" | toYaml | nindent 14 }}
+        {{- with .Values.networkPolicy.clients }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    {{- with .Values.networkPolicy.monitoring }}
+    - ports: [{port: 2381}]
+      from:
+        {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- if .Values.backup.to }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "quoin.metadata" (dict "root" . "suffix" "-backup" "component" "backup") }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "quoin.selector" (list . "backup") | nindent 6 }}
+  policyTypes: [Ingress]
+  {{- with .Values.networkPolicy.monitoring }}
+  ingress:
+    - ports: [{port: 2382}]
+      from:
+        {{- toYaml . | nindent 8 }}
+  {{- end }}
+{{- end }}
+{{- end }}
