@@ -60,6 +60,9 @@ func (a *app) setUp(ctx context.Context, f *backupFlags, metrics prometheus.Regi
 	if g.Cluster, err = a.clientConfig(&f.cluster); err != nil {
 		return err
 	}
+	if g.Cluster.Username != "" {
+		g.PasswordFile = f.cluster.passwordFile
+	}
 	if g.Archive, err = f.archive.open(ctx); err != nil {
 		return err
 	}

@@ -9,15 +9,17 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/settingtext"
 	"quoin.dev/pkg/tlsfiles"
 )
 
 // clusterFlags say how to reach the cluster. They fall back to the variables of quoinctl.
 type clusterFlags struct {
-	set       *pflag.FlagSet
-	endpoints []string
-	files     tlsfiles.Files
-	user      string
+	set          *pflag.FlagSet
+	endpoints    []string
+	files        tlsfiles.Files
+	user         string
+	passwordFile string
 }
 
 func (f *clusterFlags) define(fs *pflag.FlagSet, defaultEndpoints ...string) {
@@ -27,6 +29,8 @@ func (f *clusterFlags) define(fs *pflag.FlagSet, defaultEndpoints ...string) {
 	envFlag(fs, textValue(&f.files.Cert, "file"), "cert", "client certificate", "ETCDCTL_CERT")
 	envFlag(fs, textValue(&f.files.Key, "file"), "key", "key of the client certificate", "ETCDCTL_KEY")
 	envFlag(fs, textValue(&f.user, "name"), "user", "user with the root role; the password is read from $"+envPrefix+"PASSWORD", "ETCDCTL_USER")
+	envFlag(fs, textValue(&f.passwordFile, "file"), "password-file", "read the password from this file instead, again for each connection",
+		"ETCDCTL_PASSWORD_FILE")
 }
 
 func (a *app) clientConfig(f *clusterFlags) (client.Config, error) {
@@ -50,6 +54,13 @@ func (a *app) clientConfig(f *clusterFlags) (client.Config, error) {
 	}
 	_ = probe.Close()
 	if f.user == "" {
+		return cfg, nil
+	}
+	if f.passwordFile != "" {
+		cfg.Username = f.user
+		if cfg.Password, err = settingtext.ReadPassword(f.passwordFile); err != nil {
+			return cfg, usagef("--password-file: %w", err)
+		}
 		return cfg, nil
 	}
 	cfg.Username, cfg.Password = f.user, strings.TrimRight(cmp.Or(a.Getenv(envPrefix+"PASSWORD"), a.Getenv("ETCDCTL_PASSWORD")), "\r\n")

@@ -41,6 +41,8 @@ type fakeMember struct {
 	reportedBytes, quotaBytes           atomic.Int64 // in its status
 	delivered                           atomic.Int64 // the last revision that a watch has sent
 	txns                                atomic.Int64 // how many have arrived
+	password                            atomic.Value // of the user root
+	logins                              atomic.Int64 // how many have succeeded
 
 	mu     sync.Mutex // guards writes and the fields below
 	db     *backend.Backend

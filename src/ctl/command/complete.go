@@ -48,7 +48,7 @@ func (a *app) complete(arguments ...suggestFunc) cobra.CompletionFunc {
 
 // promptsForPassword reports whether connecting would prompt for a password.
 func (f *globalFlags) promptsForPassword() bool {
-	return f.token == "" && f.user != "" && f.password == "" && !strings.Contains(f.user, ":")
+	return f.lacksPassword() && f.passwordFile == ""
 }
 
 // completeMember suggests the names of the members that match filter. It suggests an ID if the name is missing or ambiguous, or if

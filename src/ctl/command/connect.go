@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/settingtext"
 )
 
 // setup loads the environment variables and creates the printer. Every command that contacts a member calls it first.
@@ -71,11 +72,22 @@ func (a *app) clientConfig() (client.Config, error) {
 	if err = f.configureTLS(&cfg); err != nil {
 		return cfg, exit(badArguments, err)
 	}
+	password := f.password
+	if f.lacksPassword() && f.passwordFile != "" {
+		if password, err = settingtext.ReadPassword(f.passwordFile); err != nil {
+			return cfg, exit(badArguments, err)
+		}
+	}
 	if f.token == "" { // a token replaces the user name and password
-		cfg.Username, cfg.Password, err = a.splitUser(f.user, f.password, "Password: ")
+		cfg.Username, cfg.Password, err = a.splitUser(f.user, password, "Password: ")
 	}
 	a.lastConfig = cfg
 	return cfg, err
+}
+
+// lacksPassword reports whether a user is to log in whose password is in neither --user nor --password.
+func (f *globalFlags) lacksPassword() bool {
+	return f.token == "" && f.user != "" && f.password == "" && !strings.Contains(f.user, ":")
 }
 
 // commonConfig holds the settings that do not depend on the cluster.

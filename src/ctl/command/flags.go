@@ -33,9 +33,10 @@ type globalFlags struct {
 	certFile              string
 	keyFile               string
 
-	user     string
-	password string
-	token    string
+	user         string
+	password     string
+	passwordFile string
+	token        string
 
 	discoverySRV      string
 	discoverySRVName  string
@@ -68,6 +69,7 @@ func (g *globalFlags) register(fs *pflag.FlagSet) {
 
 	fs.StringVar(&g.user, "user", "", "authenticate as name or name:password; prompts for the password if none is given")
 	fs.StringVar(&g.password, "password", "", "password for --user; --user must then be just the name")
+	fs.StringVar(&g.passwordFile, "password-file", "", "read the password for --user from this file instead of prompting"+notInEtcdMark)
 	fs.StringVar(&g.token, "auth-jwt-token", "", "JWT to authenticate with instead of a user name and password")
 
 	fs.StringVarP(&g.discoverySRV, "discovery-srv", "d", "", "discover the endpoints from the DNS SRV records of this domain")

@@ -32,7 +32,7 @@ func (a *app) describeShell(cmd *cobra.Command, cfg client.Config, foreign bool)
 			return
 		}
 		switch f.Name {
-		case "cacert", "cert", "key":
+		case "cacert", "cert", "key", "password-file":
 			if path, err := filepath.Abs(value); err == nil && foreign {
 				value = path
 			}

@@ -24,6 +24,9 @@ import (
 // An Agent backs up one cluster to one archive.
 type Agent struct {
 	Cluster client.Config
+	// PasswordFile, if set, is read for each session and replaces the password in Cluster, so that a rotation needs no restart.
+	PasswordFile string
+
 	Archive *archive.Archive
 	Keep    catalog.Policy
 	TempDir string

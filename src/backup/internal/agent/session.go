@@ -13,6 +13,7 @@ import (
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/increment"
 	"quoin.dev/backup/internal/source"
+	"quoin.dev/pkg/settingtext"
 )
 
 // A session is a connection to a member whose timeline is known.
@@ -35,7 +36,14 @@ type session struct {
 
 // connect begins a session that lasts as long as ctx. The caller closes the member.
 func (a *Agent) connect(ctx context.Context, forIncrements bool) (*session, error) {
-	m, err := source.Connect(ctx, a.Cluster)
+	cfg := a.Cluster
+	if a.PasswordFile != "" {
+		var err error
+		if cfg.Password, err = settingtext.ReadPassword(a.PasswordFile); err != nil {
+			return nil, err
+		}
+	}
+	m, err := source.Connect(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}

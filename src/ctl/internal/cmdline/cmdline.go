@@ -43,7 +43,8 @@ func (s Shell) Line(endpoints []string, args ...string) string {
 		flag, value, _ := strings.Cut(arg, "=")
 		switch literal := slices.Contains(args[:i], "--"); {
 		case flag == "--user" && !literal:
-			settings, unset = without(settings, "auth-jwt-token"), append(unset, "password", "auth-jwt-token")
+			settings = without(without(settings, "auth-jwt-token"), "password-file")
+			unset = append(unset, "password", "password-file", "auth-jwt-token")
 			set("user", value)
 		case flag == "--command-timeout" && !literal && s.mayBeExported("command-timeout"):
 			set("command-timeout", value)

@@ -20,6 +20,7 @@ func TestLine(t *testing.T) {
 		{exported: "discovery-srv endpoints", endpoints: "a", args: "x", want: "env -u ETCDCTL_DISCOVERY_SRV ETCDCTL_ENDPOINTS=a q x"},
 		{settings: []Setting{{"discovery-srv", "d"}}, endpoints: "a", args: "x", want: "q --endpoints=a x"},
 		{exported: "write-out", args: "x", want: "env -u ETCDCTL_WRITE_OUT q x"},
+		{exported: "password-file", args: "x --user=root", want: "env -u ETCDCTL_PASSWORD_FILE q --user=root x"},
 		{exported: "user password", args: "x --user=root", want: "env -u ETCDCTL_PASSWORD ETCDCTL_USER=root q x"},
 		{settings: []Setting{{"auth-jwt-token", "secret"}}, args: "x --user=root", want: "q --user=root x"},
 		{settings: []Setting{{"auth-jwt-token", "secret"}}, args: "x", want: "q --auth-jwt-token=" + tokenFromVariable + " x"},
