@@ -70,7 +70,7 @@ type selectionFlags struct {
 func (f *selectionFlags) define(fs *pflag.FlagSet) {
 	f.defineFrom(fs)
 	envFlag(fs, listValue(&f.identities), "age-identity", "files with secret keys for decrypting")
-	fs.Var(&value{kind: "time", parse: func(text string) (err error) {
+	envFlag(fs, &value{kind: "time", parse: func(text string) (err error) {
 		f.At, err = parseTime(text)
 		return err
 	}}, "at", "select the state at this time, such as 2026-03-01T14:30:00Z")
@@ -81,7 +81,7 @@ func (f *selectionFlags) define(fs *pflag.FlagSet) {
 		return nil
 	}}, "revision", "select the state at this revision")
 	fs.Var(textValue(&f.Copy, "ID"), "copy", "select this full copy; with --at or --revision, start from it")
-	fs.Var(textValue(&f.Timeline, "ID"), "timeline", "use only this timeline, as shown by list; restoring or wiping a cluster starts a new one")
+	envFlag(fs, textValue(&f.Timeline, "ID"), "timeline", "use only this timeline, as shown by list; restoring or wiping a cluster starts a new one")
 }
 
 // parseTime insists on a zone: a guess could restore a state that is hours off.

@@ -116,4 +116,9 @@ func TestFormat1Restores(t *testing.T) {
 	if leases := must(schema.Leases(s.restored("--at=2026-12-25 12:04:17.865+01:00"))); len(leases) != 1 || leases[0].TTL != 600 {
 		t.Errorf("got %v", leases)
 	}
+	// A member that bootstraps from a backup can pass only variables.
+	s.env["QUOIN_BACKUP_AT"], s.env["QUOIN_BACKUP_TIMELINE"] = "2026-12-25T11:04:17.864Z", "cdf818194e3a8c32-1"
+	s.expect(0, "revision 2 ", "fetch", s.fresh())
+	s.env["QUOIN_BACKUP_TIMELINE"] = "cdf818194e3a8c32-2"
+	s.expect(1, "cdf818194e3a8c32-2", "fetch", s.fresh())
 }
