@@ -1,8 +1,8 @@
 // Command check runs the repository's linters and tests, and prints one line of totals at the end.
 //
 //	go run ./tools/check                  # before every commit; 10 minutes on 2 cores
-//	go run ./tools/check --all            # adds staticcheck, all specs, interoperability, the lab and the race detector
-//	go run ./tools/check --nightly        # adds Bazel, Nix, other platforms, fuzzing, and slow tests that rarely fail
+//	go run ./tools/check --all            # adds staticcheck, all specs, the Helm chart, interoperability, the lab and the race detector
+//	go run ./tools/check --nightly        # adds Bazel, Nix, Kubernetes, other platforms, fuzzing, and slow tests that rarely fail
 //	go run ./tools/check unit lint        # some parts, as --all runs them
 //	go run ./tools/check --strict e2e     # fail if a test is skipped
 //	go run ./tools/check --list           # list the parts
@@ -38,7 +38,7 @@ type part struct {
 }
 
 // inBackground are the parts that only compute. They run at the lowest priority, on the CPU time that the tests leave while they wait.
-var inBackground = []string{"lint", "workflows", "vulnerabilities"}
+var inBackground = []string{"lint", "workflows", "chart", "vulnerabilities"}
 
 var parts = []part{
 	{"lint", "gofmt, go vet, staticcheck, up-to-date BUILD files, cross-compilation", quick, lint},
@@ -46,11 +46,13 @@ var parts = []part{
 	{"e2e", "real processes: one member, clusters, kills", quick, endToEnd},
 	{"interop", "etcd's client, command line and data directories against quoin", all, interop},
 	{"workflows", "actionlint on the GitHub workflows", all, workflows},
+	{"chart", "helm lint, the values schema and rendering of the Helm chart, up-to-date manifests", all, chart},
 	{"vulnerabilities", "govulncheck, where its database can be reached", all, vulnerabilities},
 	{"fuzz", "every fuzz target of the workspace, for a few seconds", nightly, fuzz},
 	{"robustness", "the lab: fault injection into clusters in containers and namespaces", all, robustness},
 	{"simulation", "clusters on a simulated clock, network and disk, with fresh seeds", all, simulation},
 	{"race", "unit tests and end-to-end specs with the race detector", all, race},
+	{"kubernetes", "the Helm chart and the drop-in image on a real Kubernetes cluster", nightly, kubernetes},
 	{"distribution", "the same bytes from the go command, Bazel and Nix, if they are available", nightly, distribution},
 }
 

@@ -141,7 +141,7 @@ func unit(c *counts, to level) error {
 		return fmt.Errorf("go list: %w", err)
 	}
 	packages := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
-		return strings.HasPrefix(p, "quoin.dev/quoin/e2e") || strings.HasPrefix(p, "quoin.dev/quoin/robustness") ||
+		return strings.HasPrefix(p, "quoin.dev/quoin/e2e") || strings.HasPrefix(p, "quoin.dev/quoin/robustness") || p == chartPackage ||
 			to < nightly && slices.Contains(nightlyOnly, p)
 	})
 	if to == nightly {
@@ -195,7 +195,7 @@ func endToEnd(c *counts, to level) error {
 		}
 	}
 	others := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
-		return p == "quoin.dev/quoin/e2e" || p == console || to < nightly && slices.Contains(nightlyOnly, p)
+		return p == "quoin.dev/quoin/e2e" || p == console || p == kubernetesPackage || to < nightly && slices.Contains(nightlyOnly, p)
 	})
 	return goTest(c, "", append([]string{noVet, "-timeout=40m"}, others...)...)
 }
