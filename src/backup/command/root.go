@@ -16,6 +16,7 @@ import (
 	"quoin.dev/api/version"
 	"quoin.dev/backup/internal/keyring"
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/vfs"
 )
 
 const program = "quoin-backup"
@@ -54,7 +55,7 @@ func Run(ctx context.Context, p Process) int {
 		err = fmt.Errorf("interrupted: %w", err)
 	}
 	if err = errors.Join(err, out.Err()); err != nil {
-		fmt.Fprintf(p.Stderr, "Error: %s\n", strings.ReplaceAll(err.Error(), "\n", "; "))
+		fmt.Fprintf(p.Stderr, "Error: %s\n", strings.ReplaceAll(vfs.ExplainAccess(err).Error(), "\n", "; "))
 		return 1
 	}
 	return 0

@@ -11,6 +11,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/errtext"
+	"quoin.dev/pkg/vfs"
 )
 
 // leaderTimeout is the timeout of checkLeader's Status requests, which members serve locally.
@@ -22,7 +23,7 @@ const leaderTimeout = time.Second
 // When the program runs as etcdctl, the message stays unchanged because scripts match it. The details go to a log line instead,
 // since etcdctl also logs one for a failed request.
 func (a *app) explain(err error, endpoints ...string) string {
-	text := err.Error()
+	text := vfs.ExplainAccess(err).Error()
 	var unreachable *client.UnreachableError
 	late := errors.Is(err, rpctypes.ErrTimeout) || errors.Is(err, context.DeadlineExceeded) && !errors.As(err, &unreachable)
 	if late && len(a.lastConfig.Endpoints) > 0 {

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/vfs"
 	"quoin.dev/utl/printer"
 	"quoin.dev/utl/storefile"
 )
@@ -117,7 +118,7 @@ func outputError(err error) error {
 
 // report prints err and returns the exit code. It adds the usage text after an invalid invocation, but not if the command ran.
 func (a *app) report(cmd *cobra.Command, err error) exitCode {
-	fmt.Fprintf(a.Stderr, "Error: %v\n", err)
+	fmt.Fprintf(a.Stderr, "Error: %v\n", vfs.ExplainAccess(err))
 	if hint := a.commandHint(cmd); hint != "" {
 		fmt.Fprintln(a.Stderr, hint)
 	}

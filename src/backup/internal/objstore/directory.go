@@ -160,7 +160,7 @@ func (d directory) explain(err error) error {
 	case isFull(err):
 		return fmt.Errorf("%w; free space or raise the quota", ErrFull)
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
-		return fmt.Errorf("%w (%v); check the directory's owner, mode and mount options", ErrDenied, err)
+		return fmt.Errorf("%w: %v", ErrDenied, vfs.ExplainAccess(err))
 	case errors.Is(err, syscall.ENOTDIR):
 		return fmt.Errorf("%w (%v); specify a directory", ErrNoBucket, err)
 	}
