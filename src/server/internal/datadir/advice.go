@@ -2,8 +2,6 @@ package datadir
 
 import (
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,29 +9,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/pkg/clusterurl"
-	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
 	"quoin.dev/storage/wal"
 )
-
-func (s *survey) explainPermission(denied *fs.PathError) error {
-	owner := ""
-	// A file in a directory that is not searchable cannot be examined, but that directory can.
-	for path := denied.Path; ; path = filepath.Dir(path) {
-		info, err := os.Stat(path)
-		if err == nil {
-			if uid, _, ok := vfs.Owner(info); ok {
-				owner = fmt.Sprintf(" (%s has owner %d and mode %04o; quoin runs as user %d)", path, uid, info.Mode().Perm(), os.Geteuid())
-			}
-		}
-		if err == nil || path == filepath.Dir(path) {
-			break
-		}
-	}
-	return fmt.Errorf("member: cannot access the data directory: %w%s. Run quoin as the owner of the files, or give its user access to %s "+
-		"with chown -R and chmod -R u+rwX", denied, owner, s.directories())
-}
 
 // No advice deletes anything: these files may be the only copy.
 const keepSoleCopy = "This is the only voting member, so keep its files: they may be the only copy."

@@ -45,7 +45,7 @@ func Check(cfg *config.Config) (Status, error) {
 		}
 	}
 	if err == nil && !s.hasLog {
-		status.Nearby = dataNearby(cfg)
+		status.Nearby, err = dataNearby(cfg), checkEmptyStart(cfg)
 	}
 	return status, err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -64,8 +63,8 @@ func (s *survey) diagnose(err error) error {
 	if err == nil || errors.Is(err, backend.ErrLocked) || errors.Is(err, vfs.ErrLocked) {
 		return err
 	}
-	if denied, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(denied, fs.ErrPermission) {
-		return s.explainPermission(denied)
+	if isDenied(err) {
+		return explainDenied(err)
 	}
 	s.stored, _ = lineage.Read(s.walFS, s.cfg.WALPath()) // without it the other files must do
 	inDB := s.damageInDatabase(err)

@@ -68,7 +68,7 @@ type Dir struct {
 func Open(deps Deps) (*Dir, error) {
 	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage()}
 	if err := d.completeForget(); err != nil {
-		return nil, err
+		return nil, explainDenied(err)
 	}
 	found := &survey{cfg: deps.Config, walFS: deps.WALOptions.FS}
 	if err := found.run(); err != nil {
@@ -78,7 +78,7 @@ func Open(deps Deps) (*Dir, error) {
 	found.dropRequests()
 	defer func() { d.found = nil }()
 	if err := d.discardIfReplaced(); err != nil {
-		return nil, err
+		return nil, explainDenied(err)
 	}
 	open := d.create
 	if d.Existed {
@@ -108,6 +108,10 @@ func (d *Dir) Close() {
 
 // create sets up the directory of a member that has no WAL.
 func (d *Dir) create() error {
+	if err := checkEmptyStart(d.Config); err != nil {
+		return err
+	}
+	d.warnAboutUnusedVolume()
 	if d.Config.Storage.ForceNewCluster {
 		d.Logger.Warn("--force-new-cluster has no effect because the data directory is empty; "+
 			"if the cluster had data, stop the member and correct --data-dir",
@@ -175,7 +179,7 @@ func (d *Dir) openStore() error {
 func (d *Dir) openDirectory() error {
 	d.warnAboutPermissions()
 	if err := vfs.MkdirAll(vfs.OS(), d.Config.SnapDir(), dirMode); err != nil {
-		return fmt.Errorf("member: create the data directory: %w", err)
+		return explainDenied(fmt.Errorf("member: create the data directory: %w", err))
 	}
 	for _, dir := range []string{d.Config.MemberDir(), d.Config.SnapDir(), d.Config.WALPath()} {
 		if err := checkWritable(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -214,8 +218,7 @@ func checkWritable(dir string) error {
 	name := filepath.Join(dir, ".touch")
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("member: cannot write to the data directory: %w; run quoin as the owner of the directory, or use another --data-dir",
-			err)
+		return fmt.Errorf("member: cannot write to the data directory: %w", vfs.ExplainAccess(err))
 	}
 	_ = f.Close()
 	return os.Remove(name)

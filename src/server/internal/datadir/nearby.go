@@ -1,6 +1,8 @@
 package datadir
 
 import (
+	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -34,16 +36,27 @@ func dataNearby(cfg *config.Config) (found []string) {
 }
 
 func subdirectories(dir string) (paths []string) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	entries, _ := f.ReadDir(maxNearbyEntries)
+	entries, _ := readSome(dir)
 	for _, e := range entries {
-		if e.IsDir() || e.Type() == fs.ModeSymlink {
+		if mayBeDirectory(e) {
 			paths = append(paths, filepath.Join(dir, e.Name()))
 		}
 	}
 	return paths
+}
+
+func mayBeDirectory(e fs.DirEntry) bool { return e.IsDir() || e.Type() == fs.ModeSymlink }
+
+// readSome returns up to maxNearbyEntries entries of a directory.
+func readSome(dir string) ([]fs.DirEntry, error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	entries, err := f.ReadDir(maxNearbyEntries)
+	if errors.Is(err, io.EOF) {
+		return nil, nil
+	}
+	return entries, err
 }
