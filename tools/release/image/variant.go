@@ -49,12 +49,12 @@ func (v Variant) Repository(base string) string {
 
 // Tag returns the tag that names one release forever.
 //
-// That of DropIn begins with the etcd version. Kubernetes writes the plus sign of semantic versions as an underscore in tags, so
-// kubeadm takes the rest for build metadata. After a dash it would be a prerelease, and kubeadm would refuse to upgrade to it from the
-// plain version.
+// That of DropIn is a semantic version that begins with the etcd version, because kubeadm and operators choose flags and upgrade paths
+// by it. The release follows as a prerelease, since a tag cannot contain the plus sign of build metadata. The usual substitute, an
+// underscore, makes some versions of kubeadm fall back to flags that etcd 3.7 has removed.
 func (v Variant) Tag(release string) string {
 	if v == DropIn {
-		return EtcdTag + "_quoin." + release
+		return EtcdTag + "-quoin." + release
 	}
 	return release + string(v)
 }

@@ -69,14 +69,22 @@ func moveEtcdTag(ctx context.Context, repository name.Repository, version string
 	if err := crane(ctx, &tags, "ls", repository.Name()); err != nil {
 		return err
 	}
-	for tag := range strings.FieldsSeq(tags.String()) {
-		other, ok := strings.CutPrefix(tag, image.DropIn.Tag(""))
-		if ok && semver.Prerelease("v"+other) == "" && semver.Compare("v"+other, "v"+version) > 0 {
-			_, err := fmt.Fprintf(out, "%s was not moved, because release %s is newer\n", repository.Tag(image.EtcdTag).Name(), other)
-			return err
-		}
+	if newer := newerRelease(strings.Fields(tags.String()), version); newer != "" {
+		_, err := fmt.Fprintf(out, "%s was not moved, because release %s is newer\n", repository.Tag(image.EtcdTag).Name(), newer)
+		return err
 	}
 	return crane(ctx, out, "tag", repository.Tag(image.DropIn.Tag(version)).Name(), image.EtcdTag)
+}
+
+// newerRelease returns a release among the drop-in image's tags that has a better claim to image.EtcdTag than version, or "".
+func newerRelease(tags []string, version string) string {
+	for _, tag := range tags {
+		other, ok := strings.CutPrefix(tag, image.DropIn.Tag(""))
+		if ok && semver.Prerelease("v"+other) == "" && semver.Compare("v"+other, "v"+version) > 0 {
+			return other
+		}
+	}
+	return ""
 }
 
 func push(ctx context.Context, file string, tag name.Tag, o ImageOptions) error {

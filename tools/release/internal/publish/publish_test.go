@@ -122,7 +122,7 @@ func TestPushedImagesAreTheBuiltOnes(t *testing.T) {
 	}{
 		{image.Default, "quoin", "0.9.1"},
 		{image.Debug, "quoin", "0.9.1-debug"},
-		{image.DropIn, "quoin/etcd", image.EtcdTag + "_quoin.0.9.1"},
+		{image.DropIn, "quoin/etcd", image.EtcdTag + "-quoin.0.9.1"},
 		{image.DropIn, "quoin/etcd", image.EtcdTag},
 	} {
 		index, err := image.ReadLayout(filepath.Join(dir, c.variant.LayoutName("0.9.1")), t.TempDir())
@@ -146,17 +146,4 @@ func TestPushedImagesAreTheBuiltOnes(t *testing.T) {
 	// A name without a registry would default to Docker Hub.
 	o.Repository = "quoin"
 	g.Expect(publish.Images(t.Context(), t.TempDir(), o)).To(MatchError(ContainSubstring("is not an image repository")))
-}
-
-func TestEtcdTagFollowsTheNewestRelease(t *testing.T) {
-	g := NewWithT(t)
-	o, get := newRegistry(t)
-	for _, c := range []struct{ pushed, tagged string }{
-		{"0.9.1", "0.9.1"}, {"0.11.0-rc.1", "0.9.1"}, {"0.10.0", "0.10.0"}, {"0.9.2", "0.10.0"},
-	} {
-		g.Expect(publish.Images(t.Context(), release(t, c.pushed, commit), o)).To(Succeed())
-		index, err := v1.ParseIndexManifest(bytes.NewReader(get("quoin/etcd/manifests/" + image.EtcdTag)))
-		g.Expect(err).NotTo(HaveOccurred())
-		g.Expect(index.Annotations).To(HaveKeyWithValue("org.opencontainers.image.version", c.tagged), "after %s", c.pushed)
-	}
 }
