@@ -73,7 +73,7 @@ func (t *retrier) shouldRetry(err error, readOnly bool) bool {
 		if !t.refreshes.allow(err) || t.c.refreshToken(t.ctx, t.token) != nil {
 			return false
 		}
-	case refusedByLearner(err), !readOnly && refusedForRepair(err):
+	case refusedByLearner(err), !readOnly && refusedBeforeStart(err):
 		if others := t.c.otherEndpoints(); others == 0 || attempt >= learnerRounds*(others+1) || !t.c.waitBackoff(t.ctx, attempt) {
 			return false
 		}
@@ -130,9 +130,10 @@ func refusedByLearner(err error) bool {
 	return rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner)
 }
 
-// refusedForRepair reports whether a member that is repairing its files rejected the request without executing it.
-func refusedForRepair(err error) bool {
-	return status.Code(err) == codes.Unavailable && strings.HasPrefix(rpctypes.ErrorDesc(err), rpctypes.RepairingText)
+// refusedBeforeStart reports whether a member that repairs its files or waits to start rejected the request without executing it.
+func refusedBeforeStart(err error) bool {
+	text := rpctypes.ErrorDesc(err)
+	return status.Code(err) == codes.Unavailable && (strings.HasPrefix(text, rpctypes.RepairingText) || strings.HasPrefix(text, rpctypes.WaitingText))
 }
 
 // otherEndpoints returns the number of endpoints other than the one that was tried.

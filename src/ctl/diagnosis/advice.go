@@ -126,9 +126,9 @@ func (an *analyzer) quorumAdvice() string {
 	if advice := an.lostDataAdvice(); advice != "" {
 		return advice
 	}
-	running, survivors := 0, []Line(nil)
+	running, waiting, survivors := 0, false, []Line(nil)
 	for _, m := range r.Members {
-		if m.Status != nil && !m.Excluded() {
+		if waiting = waiting || m.waiting(); m.Status != nil && !m.Excluded() {
 			survivors = append(survivors, m)
 		}
 		if !m.Listed.GetIsLearner() && (m.Status != nil || m.Repairing() || an.facts.seenRunning(m.Listed.GetID())) {
@@ -136,6 +136,9 @@ func (an *analyzer) quorumAdvice() string {
 		}
 	}
 	switch {
+	case waiting && len(survivors) > 0 && len(survivors) < r.Quorum:
+		return "Start the members that are down, or reattach the original volumes to those that have no data. " + onlyIfLost +
+			fmt.Sprintf("run `quoinutl recover --data-dir DATA_DIR --pause` on %s. The others then join it.", furthest(survivors).name())
 	case an.explained && running >= r.Quorum:
 		return fixNetworkFirst
 	case running == r.Voters:

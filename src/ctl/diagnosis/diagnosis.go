@@ -230,7 +230,7 @@ func (an *analyzer) addMember(m *Member) {
 		return
 	}
 	an.report.Voters++
-	if m.Status != nil || m.Repairing() {
+	if m.Status != nil || m.Repairing() || m.waiting() {
 		an.reachable++
 	}
 	if m.Status != nil && !m.Excluded() {
@@ -244,6 +244,8 @@ func (an *analyzer) addMember(m *Member) {
 func (an *analyzer) checkMember(m *Line) {
 	an.broken = an.broken || !m.works()
 	switch {
+	case m.waiting():
+		an.reportWaiting(&m.Member)
 	case m.Role == "unstarted":
 		an.reportUnstarted(&m.Member)
 	case m.Repairing():
@@ -270,6 +272,8 @@ func (an *analyzer) role(m *Member) string {
 	switch s := m.Status; {
 	case m.Repairing():
 		return "repairing"
+	case m.waiting():
+		return "waiting"
 	case s == nil && !m.started():
 		return "unstarted"
 	case s == nil:

@@ -189,7 +189,7 @@ func (an *analyzer) needsFinding(l sighting) bool {
 		return false
 	}
 	switch to := &observers[i]; {
-	case to.Excluded() || to.Repairing():
+	case to.Excluded() || to.Repairing() || to.waiting():
 		return false
 	case to.Status == nil: // reportDown and reportUnstarted cover a process that does not respond
 		return l.class().responds && !to.Displaced

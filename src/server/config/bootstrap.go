@@ -62,7 +62,7 @@ func (c *Config) noteIgnoredVariables(fs *flag.FlagSet, src Sources) {
 // misspelled or no longer exists.
 func (c *Config) CheckBootstrap() error {
 	discovers := c.Discovery.SRV != "" || len(c.Discovery.Endpoints) > 0
-	alone := listsOneMember(c.Cluster.InitialCluster) && !discovers && c.Cluster.InitialClusterState == ClusterStateNew
+	alone := listsOneMember(c.Cluster.InitialCluster) && !discovers && c.Cluster.InitialClusterState != ClusterStateExisting
 	for _, s := range c.ignored {
 		switch {
 		case s.proxy:

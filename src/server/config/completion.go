@@ -57,7 +57,7 @@ type completable struct {
 var knownValues = map[string][]string{
 	"auto-compaction-mode":        {CompactionModePeriodic, CompactionModeRevision, CompactionModeQuota},
 	"backend-bbolt-freelist-type": {"array", "map"},
-	"initial-cluster-state":       {ClusterStateNew, ClusterStateExisting},
+	"initial-cluster-state":       {ClusterStateNew, ClusterStateExisting, ClusterStateAuto},
 	"log-format":                  {"json", "console"},
 	"log-level":                   {"debug", "info", "warn", "error", "panic", "fatal"},
 	"log-outputs":                 {"stderr", "stdout", "systemd/journal"},

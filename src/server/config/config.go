@@ -21,6 +21,7 @@ const (
 	DefaultListenClientURL        = "http://localhost:2379"
 	ClusterStateNew               = "new"
 	ClusterStateExisting          = "existing"
+	ClusterStateAuto              = "auto"
 	CompactionModePeriodic        = "periodic"
 	CompactionModeRevision        = "revision"
 	CompactionModeQuota           = "quota"
@@ -141,18 +142,23 @@ type Limits struct {
 	MemoryBudgetBytes int64
 }
 
-// Cluster is how the member finds and joins its cluster. It only matters for a member without a WAL, except
-// AdvertiseClientURLs, which is published at every start.
+// Cluster is how the member finds and joins its cluster. The initial settings only matter for a member without a WAL, unless the
+// state is "auto". AdvertiseClientURLs is published at every start.
 type Cluster struct {
 	InitialAdvertisePeerURLs []url.URL
 	AdvertiseClientURLs      []url.URL
 	InitialCluster           string // "a=http://h1:2380,b=http://h2:2380"
-	InitialClusterState      string // "new" or "existing"
+	InitialClusterState      string // "new", "existing" or "auto"
 	InitialClusterToken      string
 	StrictReconfigCheck      bool
 	AutoPromoteLearners      bool
 	AutoRejoin               bool
 	DowngradeCheckTime       time.Duration
+
+	// These apply to the state "auto".
+	SizeFile         string // holds how many members of InitialCluster should form the cluster; empty: all
+	BootstrapBackup  string // URL of the backups from which a new cluster starts; empty: it starts without data
+	MaxShutdownDelay time.Duration
 }
 
 // Compaction is the automatic compaction of old revisions. Retention is a duration in periodic mode and a count of
@@ -215,6 +221,7 @@ type Security struct {
 	AuthToken              string
 	AuthTokenTTL           time.Duration
 	BcryptCost             uint
+	RootPasswordFile       string // empty: authentication is left to the operator
 }
 
 // Warning is one line to log at start.

@@ -60,8 +60,16 @@ func registerCluster(r *registrar, c *Config) {
 	r.str(&cl.InitialCluster, "initial-cluster", "default=http://localhost:2380",
 		`Initial members, as "name=URL,name=URL". Defaults to this member alone.`)
 	cl.InitialClusterState = ClusterStateNew
-	r.value(choice{&cl.InitialClusterState, []string{ClusterStateNew, ClusterStateExisting}, refuseShort}, "initial-cluster-state",
-		`"new" to bootstrap a cluster, "existing" to join one after "member add".`)
+	r.value(choice{&cl.InitialClusterState, []string{ClusterStateNew, ClusterStateExisting, ClusterStateAuto}, refuseShort}, "initial-cluster-state",
+		`"new" to bootstrap a cluster, "existing" to join one after "member add". "auto", which etcd lacks, asks the members in `+
+			"--initial-cluster which applies, and adds and removes members by itself.")
+	r.str(&cl.SizeFile, "cluster-size-file", "",
+		`In state "auto": a file with the number of members of --initial-cluster, counted from its start, that should form the cluster. `+
+			"It is reloaded when it changes. Defaults to all of them. Not in etcd.")
+	r.str(&cl.BootstrapBackup, "bootstrap-from-backup", "",
+		`In state "auto": if all members are empty, restore the backups at this URL with quoin-backup. Not in etcd.`)
+	r.duration(&cl.MaxShutdownDelay, "max-shutdown-delay", 150*time.Second,
+		`In state "auto": how long to keep running after SIGTERM while the other members need this one for a quorum. Not in etcd.`)
 	r.str(&cl.InitialClusterToken, "initial-cluster-token", DefaultClusterToken,
 		"Token that distinguishes clusters bootstrapped with the same URLs.")
 	r.bool(&cl.StrictReconfigCheck, "strict-reconfig-check", true, "Reject membership changes that would cause quorum loss.")

@@ -50,6 +50,9 @@ func registerSecurity(r *registrar, c *Config) {
 	s.AuthTokenTTL = token.DefaultSimpleTTL
 	r.value((*seconds)(&s.AuthTokenTTL), "auth-token-ttl", "Seconds until an unused simple token expires. 0 means 300.")
 	r.uint(&s.BcryptCost, "bcrypt-cost", 10, "bcrypt cost for password hashes, from 4 to 31.")
+	r.str(&s.RootPasswordFile, "root-password-file", "",
+		"Create the root user with the password in this file, and enable authentication before serving clients. "+
+			"The file is applied at startup and when it changes. Not in etcd.")
 	r.str(&c.Audit.Path, "audit-log", "", `Write a JSON audit log to this file or "stderr". It omits values, passwords and tokens. Not in etcd.`)
 	r.str((*string)(&c.Audit.Level), "audit-log-level", string(audit.LevelWrites),
 		`Requests to audit: "denied", "writes" (adds changes, logins and snapshots) or "all". Not in etcd.`)

@@ -24,6 +24,7 @@ func (c *Config) Validate() error {
 		c.validateURLs,
 		c.validateDirs,
 		c.validateBootstrapFlags,
+		c.validateAuto,
 		c.validateTiming,
 		c.validateLimits,
 		c.Features.validate,
@@ -152,8 +153,8 @@ func (c *Config) validateBootstrapFlags() error {
 	if c.ConfigFile == "" && c.explicit["listen-client-urls"] && !c.explicit["advertise-client-urls"] {
 		return errors.New("--advertise-client-urls is required when --listen-client-urls is set explicitly")
 	}
-	if s := c.Cluster.InitialClusterState; s != ClusterStateNew && s != ClusterStateExisting {
-		return fmt.Errorf("--initial-cluster-state must be %q or %q (got %q)", ClusterStateNew, ClusterStateExisting, s)
+	if s := c.Cluster.InitialClusterState; s != ClusterStateNew && s != ClusterStateExisting && s != ClusterStateAuto {
+		return fmt.Errorf("--initial-cluster-state must be %q, %q or %q (got %q)", ClusterStateNew, ClusterStateExisting, ClusterStateAuto, s)
 	}
 	if _, err := clusterurl.ParseFounders(c.Cluster.InitialCluster); err != nil {
 		return withHint(fmt.Errorf("--initial-cluster: error setting up initial cluster: %w", err), clusterForm)

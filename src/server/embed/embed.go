@@ -19,6 +19,7 @@ import (
 	"quoin.dev/server/audit"
 	"quoin.dev/server/certs"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/autocluster"
 	"quoin.dev/server/internal/memlimit"
 	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/member"
@@ -52,7 +53,7 @@ type Server struct {
 	limits    *limiters
 	web       web
 	repairs   *member.RepairTracker
-	standIn   *standIn     // nil unless a repair keeps the member from serving; owned by start, then serveClients, then Stop
+	standIn   *standIn     // nil unless a repair or a wait keeps the member from serving; owned by start, then serveClients, then Stop
 	userMux   http.Handler // serves the paths that the member does not reserve
 	// grpcOptions and services come from the embedding program.
 	grpcOptions []grpc.ServerOption
@@ -62,6 +63,8 @@ type Server struct {
 	peer        *http.Server
 	// peerHandler is nil until the member runs.
 	peerHandler atomic.Pointer[http.Handler]
+	auto        *autocluster.Agent // nil unless --initial-cluster-state is auto
+	authPending atomic.Bool        // see awaitAuth
 
 	loops    sync.WaitGroup
 	failed   chan error
@@ -102,7 +105,7 @@ type Options struct {
 	FS vfs.FS
 	// Repairs records disk damage and its repair, for the metrics. Pass the same one to each start of a member. It may be nil.
 	Repairs *member.RepairTracker
-	// Context cancels a start that repairs disk damage, which otherwise waits until the peers can help. It may be nil.
+	// Context cancels a start that waits for its peers, to repair disk damage or with --initial-cluster-state=auto. It may be nil.
 	Context context.Context
 }
 
@@ -138,6 +141,7 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 	}
 	if err := s.start(o); err != nil {
 		s.closeStandIn()
+		s.closeAuto()
 		if s.peer != nil {
 			_ = s.peer.Close()
 		}
@@ -163,6 +167,9 @@ func (s *Server) start(o Options) error {
 	if s.certs, err = certs.Open(s.cfg, s.logger); err != nil {
 		return fmt.Errorf("embed: %w", err)
 	}
+	if err := s.prepareAuto(); err != nil {
+		return err
+	}
 	if err := s.listenAll(); err != nil {
 		return err
 	}
@@ -182,7 +189,7 @@ func (s *Server) start(o Options) error {
 	s.servePeers()
 	err = s.startMember(member.Options{
 		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs,
-		MemoryBytes: memory.Bytes, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context,
+		MemoryBytes: memory.Bytes, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context, Auto: s.auto,
 	})
 	if err != nil {
 		return err
@@ -204,6 +211,7 @@ func (s *Server) Failed() <-chan error { return s.failed }
 func (s *Server) Serving() <-chan struct{} { return s.serving }
 
 // Removed is closed when the member has been removed from its cluster. The caller must then stop it. Its data cannot be reused.
+// With --initial-cluster-state=auto, the next Start waits until it can join as a new member.
 func (s *Server) Removed() <-chan struct{} { return s.Member.Removed() }
 
 // ErrStopped is returned once the server has been stopped.
@@ -236,6 +244,10 @@ func (s *Server) fail(err error) {
 // query each other, so one that did not respond would delay the rest.
 func (s *Server) servePeers() {
 	s.peer = peer.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.auto != nil && r.URL.Path == autocluster.Path {
+			s.auto.ServeHTTP(w, r)
+			return
+		}
 		handler := s.peerHandler.Load()
 		if handler == nil {
 			http.Error(w, peerhttp.StartingText, http.StatusServiceUnavailable)
@@ -263,6 +275,9 @@ func (s *Server) serveClients() {
 	case <-time.After(readyTimeout):
 		s.logger.Warn("timed out waiting for a quorum; serving only requests that do not need one")
 	case <-s.stopping:
+		return
+	}
+	if !s.awaitAuth() {
 		return
 	}
 	if err := s.openClients(); err != nil {
@@ -321,6 +336,7 @@ func (s *Server) Stop() {
 		s.web.closePorts()
 		s.web.stop(s.grpc)
 		s.Member.Stop()
+		s.closeAuto()
 		s.stopTracing()
 		_ = s.peer.Close()
 		closeAll(s.peers)

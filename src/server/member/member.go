@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -77,6 +78,8 @@ type Options struct {
 	// Context cancels a start that waits for peers or downloads a database to repair damage. It has no effect once Start has
 	// returned. nil never cancels.
 	Context context.Context
+	// Auto is required with --initial-cluster-state=auto, and nil otherwise.
+	Auto *AutoCluster
 
 	spaceInterval time.Duration // lets tests shorten space.Options.Interval
 }
@@ -145,11 +148,16 @@ type Member struct {
 // Start repairs damaged files. If it needs peers for that, it waits for them until Options.Context is canceled.
 func Start(o Options) (*Member, error) {
 	o.Resolver = cmp.Or(o.Resolver, net.DefaultResolver)
+	o.Context = cmp.Or(o.Context, context.Background())
+	if (o.Auto != nil) != (o.Config.Cluster.InitialClusterState == config.ClusterStateAuto) {
+		return nil, errors.New("member: --initial-cluster-state=auto requires package embed")
+	}
 	m, err := open(o)
 	if err != nil {
 		return nil, err
 	}
 	m.run(o.Resolver)
+	m.runAutoCluster(o.Auto)
 	return m, nil
 }
 
@@ -208,6 +216,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.settleRepairs,
 		m.versions.Run,
 		m.reconfig.AutoPromote,
+		m.keepRootUser,
 		m.leases.Run,
 		m.monitor.Run,
 		func() { m.quota.Run(m.logger, raiseNoSpace) },

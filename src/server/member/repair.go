@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/autocluster"
 	"quoin.dev/server/internal/datadir"
 	"quoin.dev/server/internal/repair"
 )
@@ -23,8 +24,12 @@ type (
 
 // open returns a member that is wired but does not run yet. It repairs damaged files first.
 func open(o Options) (*Member, error) {
-	ctx := cmp.Or(o.Context, context.Background())
 	for repairs := uint(0); ; {
+		if o.Auto != nil {
+			if err := o.Auto.Prepare(o.Context); err != nil {
+				return nil, err
+			}
+		}
 		m := newMember(o)
 		err := m.wire(o)
 		if err == nil {
@@ -32,13 +37,16 @@ func open(o Options) (*Member, error) {
 			return m, nil
 		}
 		m.close()
+		if errors.Is(err, autocluster.ErrStartOver) {
+			continue
+		}
 		// The record of repairs has only those that finished, so it would not end a loop in which none does.
 		damaged, ok := errors.AsType[*datadir.Damage](err)
 		if !ok || repairs > o.Config.Storage.MaxRepairs {
 			return nil, err
 		}
 		repairer := repair.Repairer{Logger: m.logger, Tracker: m.repairs, Aside: m.aside, Client: m.peers.HTTP, WALOptions: m.walOptions(o)}
-		repaired, err := repairer.Repair(ctx, damaged)
+		repaired, err := repairer.Repair(o.Context, damaged)
 		m.peers.HTTP.CloseIdleConnections()
 		if err != nil {
 			return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/server/auth"
 	authtoken "quoin.dev/server/auth/token"
+	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/internal/access"
 	"quoin.dev/server/internal/applied"
 	"quoin.dev/server/internal/applier"
@@ -112,9 +113,11 @@ func (m *Member) openDirectory(o Options) (err error) {
 	if err := m.checkForce(walOptions.FS); err != nil {
 		return err
 	}
+	finder := join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}
+	finder.Auto = func(ownID uint64) (bootstrap.Identity, error) { return o.Auto.Find(o.Context, ownID) }
 	m.dir, err = datadir.Open(datadir.Deps{
 		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, WALOptions: walOptions, Aside: m.aside,
-		FindIdentity: join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}.Find,
+		FindIdentity: finder.Find,
 		CheckCluster: func(id, clusterID uint64) error {
 			disconnected := topology.View{ID: id, Cluster: m.store.Cluster, ActiveSince: func(uint64) time.Time { return time.Time{} }}
 			return m.newClusterCheck(clusterID, disconnected).CheckDirectory()

@@ -10,6 +10,7 @@ import (
 
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/autocluster"
 )
 
 // cluster checks the initial members and the advertised URLs.
@@ -17,10 +18,14 @@ func (r *report) cluster(ctx context.Context) {
 	r.advertised("advertise-client-urls", r.cfg.Cluster.AdvertiseClientURLs)
 	r.advertised("initial-advertise-peer-urls", r.cfg.Cluster.InitialAdvertisePeerURLs)
 	d := r.cfg.Discovery
+	auto := r.cfg.Cluster.InitialClusterState == config.ClusterStateAuto
 	switch refusal := r.cfg.CheckBootstrap(); {
-	case r.hasData:
+	case r.cfg.Cluster.SizeFile != "":
+		r.desiredSize() // the members above it need not resolve
 		return
-	case refusal != nil:
+	case r.hasData && !auto:
+		return
+	case !r.hasData && refusal != nil:
 		r.add(Problem, "settings", "", "%v", refusal)
 		return
 	case d.SRV != "":
@@ -54,6 +59,19 @@ func (r *report) cluster(ctx context.Context) {
 		for _, raw := range founders[name] {
 			r.resolve(ctx, flag, name, raw)
 		}
+	}
+}
+
+func (r *report) desiredSize() {
+	const flag = "cluster-size-file"
+	listed, _ := clusterurl.ParseFounders(r.cfg.Cluster.InitialCluster) // Parse has checked it
+	switch size, err := autocluster.ReadSize(r.cfg.Cluster.SizeFile, len(listed)); {
+	case err != nil:
+		r.add(Problem, flag, "until it is corrected, the membership does not change", "%v", err)
+	case size > 0 && size%2 == 0:
+		r.add(Warning, flag, "use an odd number of members", "%d members have the same fault tolerance as %d", size, size-1)
+	default:
+		r.add(OK, flag, "", "the desired size is %d of the %d members in --initial-cluster", size, len(listed))
 	}
 }
 

@@ -9,9 +9,12 @@ import (
 	"slices"
 	"strings"
 
+	"quoin.dev/pkg/vfs"
+
 	"quoin.dev/server/audit"
 	"quoin.dev/server/auth/token"
 	"quoin.dev/server/internal/datadir"
+	"quoin.dev/server/internal/rootuser"
 	"quoin.dev/server/logging"
 )
 
@@ -41,10 +44,14 @@ func (r *report) contents() {
 	}
 	for _, dir := range []string{r.cfg.MemberDir(), r.cfg.SnapDir(), r.cfg.WALPath()} {
 		if err := writable(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			r.add(Problem, flag, "run quoin as its owner, or change the owner", "%s is not writable: %v", dir, err)
+			r.add(Problem, flag, "", "%s is not writable: %v", dir, vfs.ExplainAccess(err))
 		}
 	}
 	switch {
+	case r.cfg.Cluster.InitialClusterState == "auto" && status.HasLog:
+		r.add(OK, flag, "", "contains member data")
+	case r.cfg.Cluster.InitialClusterState == "auto":
+		r.add(OK, flag, "", "empty: the member will ask its peers whether to bootstrap or join")
 	case status.HasLog:
 		r.add(OK, flag, "", "contains member data: the bootstrap flags, such as --initial-cluster, are ignored")
 	case r.cfg.Cluster.InitialClusterState == "existing":
@@ -72,19 +79,19 @@ func (r *report) directory(flag, path string) {
 	case errors.Is(err, fs.ErrNotExist):
 		above := nearestExisting(path)
 		if err := writable(above); err != nil {
-			r.add(Problem, flag, "create it, owned by the user that runs quoin", "%s does not exist and cannot be created in %s: %v", path, above, err)
+			r.add(Problem, flag, "", "%s does not exist and cannot be created in %s: %v", path, above, vfs.ExplainAccess(err))
 			return
 		}
 		r.add(OK, flag, "", "%s will be created in %s", path, above)
 	case err != nil:
-		r.add(Problem, flag, "", "%v", err)
+		r.add(Problem, flag, "", "%v", vfs.ExplainAccess(err))
 		return
 	case !info.IsDir():
 		r.add(Problem, flag, "specify a directory", "%s is a file", path)
 		return
 	default:
 		if err := writable(path); err != nil {
-			r.add(Problem, flag, "run quoin as its owner, or change the owner", "%s is not writable: %v", path, err)
+			r.add(Problem, flag, "", "%s is not writable: %v", path, vfs.ExplainAccess(err))
 			return
 		}
 		if extra := info.Mode().Perm() & 0o077; extra != 0 && hasModes {
@@ -139,8 +146,10 @@ func (r *report) logFile(flag, out string) {
 	dir := filepath.Dir(out)
 	if info, err := os.Stat(out); err == nil && info.IsDir() {
 		r.add(Problem, flag, "specify a file", "%s is a directory", out)
-	} else if err := writable(dir); err != nil {
+	} else if err := writable(dir); errors.Is(err, fs.ErrNotExist) {
 		r.add(Problem, flag, "create the directory, owned by the user that runs quoin", "%s is not writable: %v", out, err)
+	} else if err != nil {
+		r.add(Problem, flag, "", "%s is not writable: %v", out, vfs.ExplainAccess(err))
 	} else {
 		r.add(OK, flag, "", "%s is writable", out)
 	}
@@ -148,6 +157,11 @@ func (r *report) logFile(flag, out string) {
 
 // tokens checks the keys of --auth-token.
 func (r *report) tokens() {
+	if path := r.cfg.Security.RootPasswordFile; path != "" {
+		if _, err := rootuser.Read(path); err != nil {
+			r.add(Problem, "root-password-file", "", "%v", err)
+		}
+	}
 	o, err := token.Parse(r.cfg.Security.AuthToken)
 	if err == nil {
 		err = o.CheckFiles()

@@ -4,11 +4,10 @@ package proxycmd
 import (
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
+
+	"quoin.dev/server/internal/sibling"
 )
 
 const (
@@ -22,7 +21,7 @@ func Run(args []string, stderr io.Writer) (code int, ok bool) {
 	if len(args) < 2 || strings.TrimSuffix(filepath.Base(args[0]), ".exe") != etcdName || args[1] != "gateway" && args[1] != "grpc-proxy" {
 		return 0, false
 	}
-	path, err := find()
+	path, err := sibling.Find(program)
 	if err == nil {
 		code, err = run(path, args[1:])
 	}
@@ -31,26 +30,4 @@ func Run(args []string, stderr io.Writer) (code int, ok bool) {
 		return 1, true
 	}
 	return code, true
-}
-
-// find returns the path of quoin-proxy. It looks next to this executable, where releases put it, and then in PATH.
-func find() (string, error) {
-	name := program
-	if runtime.GOOS == "windows" {
-		name += ".exe"
-	}
-	if own, err := os.Executable(); err == nil {
-		if real, err := filepath.EvalSymlinks(own); err == nil { // etcd is a link to quoin
-			own = real
-		}
-		if path, err := exec.LookPath(filepath.Join(filepath.Dir(own), name)); err == nil {
-			return path, nil
-		}
-	}
-	path, err := exec.LookPath(name)
-	if err != nil {
-		return "", fmt.Errorf("cannot find %s in this executable's directory or in PATH; "+
-			"install it from the same release archive or package as quoin", program)
-	}
-	return path, nil
 }

@@ -15,11 +15,14 @@ import (
 // recoverLockWait replaces the default of --timeout. A running member never releases its lock, and the operator is in a hurry.
 const recoverLockWait = 2 * time.Second
 
+// pauseLockWait is how long a member may take to stop for --pause.
+const pauseLockWait = 15 * time.Second
+
 // recoverFlags are the flags of the recover command.
 type recoverFlags struct {
 	dataDirs, walDirs, compare []string
 	copyDir                    string
-	noCopy, dryRun, yes        bool
+	noCopy, dryRun, yes, pause bool
 }
 
 func (a *app) recoverCommand() *cobra.Command {
@@ -38,11 +41,14 @@ func (a *app) recoverCommand() *cobra.Command {
 			"recover --data-dir /var/lib/quoin/default.etcd",
 			"recover --data-dir /var/lib/etcd --wal-dir /wal/etcd --dry-run",
 			"recover --data-dir /var/lib/etcd --compare node2=5/1042",
+			"recover --data-dir /var/lib/quoin/data --pause",
 			"recover --data-dir /mnt/disk1/etcd --data-dir /mnt/disk2/etcd --copy-dir /backup/etcd"),
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("timeout") {
-				a.lockWait = recoverLockWait
+				if a.lockWait = recoverLockWait; f.pause {
+					a.lockWait = pauseLockWait
+				}
 			}
 			return a.recover(f)
 		},
@@ -54,6 +60,7 @@ func (a *app) recoverCommand() *cobra.Command {
 	fs.StringVar(&f.copyDir, "copy-dir", "", "directory to create for the copy (default: before-recover-TIME in --data-dir)")
 	fs.BoolVar(&f.noCopy, "no-copy", false, "do not keep a copy")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "only print the survivors and the plan")
+	fs.BoolVar(&f.pause, "pause", false, "pause a member that runs with --initial-cluster-state=auto until the command ends, as in a container")
 	fs.BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
@@ -68,7 +75,7 @@ func (f recoverFlags) options() (o recovery.Options, err error) {
 	case f.noCopy && f.copyDir != "":
 		return o, badArgs("--copy-dir and --no-copy exclude each other")
 	}
-	o.CopyDir, o.NoCopy = f.copyDir, f.noCopy
+	o.CopyDir, o.NoCopy, o.Pause = f.copyDir, f.noCopy, f.pause
 	for i, data := range f.dataDirs {
 		if data == "" {
 			return o, badArgs("--data-dir must not be empty")

@@ -15,6 +15,7 @@ const (
 // Texts that etcd does not have; see api/rpctypes.
 const (
 	RepairingText       = rpctypes.RepairingText
+	WaitingText         = rpctypes.WaitingText
 	UserAgent           = rpctypes.UserAgent
 	QuorumHealthService = rpctypes.QuorumHealthService
 )

@@ -32,7 +32,7 @@ func (p *Prober) explainFailedRound(answers []probeResult) (diagnosis.Facts, err
 	var responding []string
 	for _, ans := range answers {
 		switch {
-		case errors.Is(ans.err, rpctypes.ErrAuthFailed), ans.status != nil, isRepairing(ans.err):
+		case errors.Is(ans.err, rpctypes.ErrAuthFailed), ans.status != nil, isDelayed(ans.err):
 			return explainNoMemberList(answers)
 		case errors.As(ans.err, new(*client.UnreachableError)):
 			f.Silent = append(f.Silent, ans.endpoint+" ("+explainTransport(ans.err)+")")

@@ -40,7 +40,7 @@ func explainNoMemberList(answers []probeResult) (f diagnosis.Facts, err error) {
 			return f, fmt.Errorf("%s is a learner and cannot report the cluster status; list a voting member in --endpoints", ans.endpoint)
 		case ans.status != nil || isRejection(ans.err):
 			return f, fmt.Errorf("failed to get the cluster status from %s: %w", ans.endpoint, ans.err)
-		case isRepairing(ans.err):
+		case isDelayed(ans.err):
 			step = "List the other members in --endpoints, and start those that are down."
 			troubles = append(troubles, fmt.Sprintf("%s reports: %s.", ans.endpoint, explainTransport(ans.err)))
 		case ans.login && !errors.As(ans.err, new(*client.UnreachableError)):
@@ -87,9 +87,13 @@ func isRejection(err error) bool {
 	return false
 }
 
-// isRepairing reports whether a member has responded that it is repairing disk damage.
-func isRepairing(err error) bool {
-	return err != nil && strings.HasPrefix(rpctypes.ErrorDesc(err), rpctypes.RepairingText)
+// isDelayed reports whether a member has responded that it is repairing disk damage, or waiting to start.
+func isDelayed(err error) bool {
+	if err == nil {
+		return false
+	}
+	text := rpctypes.ErrorDesc(err)
+	return strings.HasPrefix(text, rpctypes.RepairingText) || strings.HasPrefix(text, rpctypes.WaitingText)
 }
 
 // failureCause replaces the error of a fail-fast call with the reason why no member is reachable, if there is one.

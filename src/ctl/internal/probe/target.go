@@ -142,7 +142,7 @@ func (c *call) finished() bool {
 
 // responded reports whether the member has answered or rejected the call. c may be nil.
 func (c *call) responded() bool {
-	return c != nil && c.finished() && (c.result.status != nil || isRejection(c.result.err) || isRepairing(c.result.err))
+	return c != nil && c.finished() && (c.result.status != nil || isRejection(c.result.err) || isDelayed(c.result.err))
 }
 
 func (c *call) wait() probeResult {

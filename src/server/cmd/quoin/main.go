@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"quoin.dev/pkg/gctune"
+	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/memlimit"
@@ -55,7 +56,7 @@ func run() int {
 	cfg.Logging.QueueBytes = memory.ServerLogBytes()
 	log, err := logging.New(cfg.Logging)
 	if err != nil {
-		return config.Explain(err, os.Stdout, os.Stderr)
+		return config.Explain(vfs.ExplainAccess(err), os.Stdout, os.Stderr)
 	}
 	defer log.Close()
 	signals := stopsignal.Take()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/damage"
+	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
@@ -22,13 +24,14 @@ import (
 const (
 	// stopTimeout bounds a graceful shutdown. Supervisors and scripts expect the process to exit within 1.5 s.
 	stopTimeout = 1400 * time.Millisecond
-	// damagedStopTimeout bounds the shutdown before a repair. A disk that fails may also hang.
-	damagedStopTimeout = 30 * time.Second
+	// restartStopTimeout bounds the shutdown before a restart. A disk that fails may also hang.
+	restartStopTimeout = 30 * time.Second
 	// restartWindow is the period to which --max-repairs applies.
 	restartWindow = 24 * time.Hour
 )
 
-// process runs a member. If the member finds damage, the process stops it and starts it again, because a start repairs damage.
+// process runs a member. If the member finds damage, the process stops it and starts it again, because a start repairs damage. With
+// --initial-cluster-state=auto it does the same after a removal and for a pause, because a start waits for their end.
 type process struct {
 	cfg     *config.Config
 	log     *zap.Logger
@@ -50,7 +53,7 @@ func (p *process) run(ctx context.Context) int {
 	for {
 		server, err := p.start(ctx)
 		if err != nil {
-			p.log.Error("failed to start", zap.Error(err))
+			p.log.Error("failed to start", zap.Error(vfs.ExplainAccess(err)))
 			return exitFailed
 		}
 		if server == nil {
@@ -60,7 +63,13 @@ func (p *process) run(ctx context.Context) int {
 		if failure == nil {
 			cancel()
 			p.manager.Stopping()
-			return p.shutDown(server.Stop)
+			return p.drainAndStop(server)
+		}
+		if errors.Is(failure, errStartOver) {
+			if code, again := p.stopForRestart(server, failure); !again {
+				return code
+			}
+			continue
 		}
 		if damage.As(failure) == nil {
 			// The disk may have failed, so exit without writing or acknowledging anything more.
@@ -113,14 +122,14 @@ func (p *process) start(ctx context.Context) (*embed.Server, error) {
 	case s := <-p.signals:
 		p.log.Info("received signal during startup; exiting", zap.Stringer("signal", s))
 	}
-	if cancel(); p.repairs.Status().Current != nil {
+	if cancel(); p.repairs.Status().Current != nil || p.cfg.Cluster.BootstrapBackup != "" {
 		p.manager.Stopping()
-		p.shutDown(func() { <-done }) // lets the repair delete a partial download
+		p.shutDown(func() { <-done }) // lets a repair or a restore delete a partial download
 	}
 	return nil, nil
 }
 
-// serve returns the member's fatal error, or nil when the member should shut down.
+// serve returns the member's fatal error, errStartOver, or nil when the member should shut down.
 func (p *process) serve(ctx context.Context, server *embed.Server) error {
 	p.running.Store(server.Member)
 	ctx, cancel := context.WithCancel(ctx)
@@ -134,6 +143,12 @@ func (p *process) serve(ctx context.Context, server *embed.Server) error {
 	case s := <-p.signals:
 		p.log.Info("received signal; shutting down", zap.Stringer("signal", s))
 	case <-server.Removed():
+		if p.auto() {
+			return errStartOver
+		}
+	case <-p.paused(ctx):
+		p.log.Info("quoinutl has requested a pause; stopping the member")
+		return errStartOver
 	case err := <-server.Failed():
 		return err
 	}
@@ -157,8 +172,21 @@ func (p *process) awaitVote(ctx context.Context, m *member.Member) bool {
 
 // prepareRepair stops a damaged member, and reports whether to start it again. Otherwise it returns the exit code.
 func (p *process) prepareRepair(server *embed.Server, failure error) (code int, again bool) {
-	p.running.Store(nil)
 	p.log.Error("found disk damage; stopping the member", zap.String("finding", damage.As(failure).Finding()))
+	if code, again := p.stopForRestart(server, failure); !again {
+		return code, false
+	}
+	if err := p.countRestart(time.Now(), failure); err != nil {
+		p.log.Error("fatal error; exiting", zap.Error(err))
+		return exitFailed, false
+	}
+	p.log.Info("restarting the member to repair it")
+	return 0, true
+}
+
+// stopForRestart stops the member, and reports whether it can start again. Otherwise it returns the exit code.
+func (p *process) stopForRestart(server *embed.Server, cause error) (code int, again bool) {
+	p.running.Store(nil)
 	stopped := inBackground(server.Stop)
 	select {
 	case <-stopped:
@@ -166,19 +194,14 @@ func (p *process) prepareRepair(server *embed.Server, failure error) (code int, 
 		p.log.Info("received signal; shutting down", zap.Stringer("signal", s))
 		p.manager.Stopping()
 		return p.shutDown(func() { <-stopped }), false
-	case <-time.After(damagedStopTimeout):
-		p.log.Error("fatal error; exiting", zap.Error(fmt.Errorf("the member did not stop within %s: %w", damagedStopTimeout, failure)))
-		return exitFailed, false
-	}
-	if err := p.countRestart(time.Now(), failure); err != nil {
-		p.log.Error("fatal error; exiting", zap.Error(err))
+	case <-time.After(restartStopTimeout):
+		p.log.Error("fatal error; exiting", zap.Error(fmt.Errorf("the member did not stop within %s: %w", restartStopTimeout, cause)))
 		return exitFailed, false
 	}
 	// The flag has done its work. Repeating it would remove the members that were added since.
 	next := *p.cfg
 	next.Storage.ForceNewCluster = false
 	p.cfg = &next
-	p.log.Info("restarting the member to repair it")
 	return 0, true
 }
 

@@ -13,6 +13,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/config"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/wal"
 )
@@ -28,7 +29,9 @@ func (s *survey) isBlank() bool {
 func (d *Dir) discardIfReplaced() error {
 	var own pb.Metadata
 	discovers := len(d.Config.Discovery.Endpoints) > 0 // the registry may be gone, and a restart does not need it
-	if !d.found.isBlank() || discovers || own.UnmarshalVT(d.found.log.Metadata) != nil {
+	// In state auto, asking would report the member as empty. It starts, learns of its removal, and sets the directory aside.
+	auto := d.Config.Cluster.InitialClusterState == config.ClusterStateAuto
+	if !d.found.isBlank() || discovers || auto || own.UnmarshalVT(d.found.log.Metadata) != nil {
 		return nil
 	}
 	identity, _, err := d.findIdentity(own.GetNodeID())

@@ -23,6 +23,8 @@ type Finder struct {
 	Logger   *zap.Logger
 	Resolver *net.Resolver
 	Client   *http.Client // for other members
+	// Auto finds the identity with --initial-cluster-state=auto.
+	Auto func(ownID uint64) (bootstrap.Identity, error)
 }
 
 // Find derives the member and cluster ids from the flags, discovery and running members. ownID is the id in the data directory, or 0.
@@ -31,6 +33,20 @@ func (f Finder) Find(ownID uint64) (identity bootstrap.Identity, founders []raft
 	if err := f.Config.CheckBootstrap(); err != nil {
 		return identity, nil, err
 	}
+	find := f.findByFlags
+	if f.Config.Cluster.InitialClusterState == config.ClusterStateAuto {
+		find = f.Auto
+	}
+	if identity, err = find(ownID); err != nil || identity.Joins {
+		return identity, nil, err
+	}
+	for _, member := range identity.Members {
+		founders = append(founders, raft.Peer{ID: member.ID, Context: membership.AddChange(member).GetContext()})
+	}
+	return identity, founders, nil
+}
+
+func (f Finder) findByFlags(ownID uint64) (bootstrap.Identity, error) {
 	o := bootstrap.Options{
 		Name:              f.Config.Name,
 		InitialCluster:    f.Config.Cluster.InitialCluster,
@@ -48,17 +64,10 @@ func (f Finder) Find(ownID uint64) (identity bootstrap.Identity, founders []raft
 		},
 	}
 	if err := f.discover(context.Background(), &o); err != nil {
-		return identity, nil, err
+		return bootstrap.Identity{}, err
 	}
 	if f.Config.Cluster.InitialClusterState == config.ClusterStateExisting {
-		identity, err = bootstrap.Join(context.Background(), o)
-		return identity, nil, err
+		return bootstrap.Join(context.Background(), o)
 	}
-	if identity, err = bootstrap.Found(context.Background(), o); err != nil || identity.Joins {
-		return identity, nil, err
-	}
-	for _, member := range identity.Members {
-		founders = append(founders, raft.Peer{ID: member.ID, Context: membership.AddChange(member).GetContext()})
-	}
-	return identity, founders, nil
+	return bootstrap.Found(context.Background(), o)
 }

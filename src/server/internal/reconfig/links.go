@@ -123,9 +123,13 @@ func (l *Links) ReportRemoved(by uint64) {
 func (l *Links) Leave() {
 	l.removing.Do(func() {
 		close(l.leaving)
-		l.Logger.Warn("the member has been permanently removed from the cluster; to add it again, move its data directory aside, "+
-			"run `quoinctl member add`, and start it with --initial-cluster-state=existing",
-			zap.String("local-member-id", membership.FormatID(l.ID)), zap.String("data-dir", l.Config.DataDir))
+		log := l.Logger.With(zap.String("local-member-id", membership.FormatID(l.ID)), zap.String("data-dir", l.Config.DataDir))
+		if l.Config.Cluster.InitialClusterState == config.ClusterStateAuto {
+			log.Info("the member has been permanently removed from the cluster; it joins as a new one when the desired size includes it")
+		} else {
+			log.Warn("the member has been permanently removed from the cluster; to add it again, move its data directory aside, " +
+				"run `quoinctl member add`, and start it with --initial-cluster-state=existing")
+		}
 		l.Stopper.Go(func() {
 			defer close(l.removed)
 			grace := time.NewTimer(removedGrace)

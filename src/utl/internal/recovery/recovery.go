@@ -40,6 +40,8 @@ type Options struct {
 	// CopyDir is where the copy is created. "" is a new directory below the chosen data directory.
 	CopyDir string
 	NoCopy  bool
+	// Pause asks running members to stop until Close.
+	Pause bool
 
 	Now      time.Time // names the default CopyDir
 	LockWait time.Duration
@@ -58,7 +60,7 @@ type Recovery struct {
 	files     []file    // to copy
 }
 
-// Prepare reads the survivors and plans the recovery. It writes nothing. The caller must close the result.
+// Prepare reads the survivors and plans the recovery. It changes no data. The caller must close the result.
 func Prepare(o Options) (_ *Recovery, err error) {
 	r := &Recovery{options: o}
 	defer func() {
@@ -78,6 +80,7 @@ func Prepare(o Options) (_ *Recovery, err error) {
 	if err := r.choose(); err != nil {
 		return nil, err
 	}
+	r.Report.paused = o.Pause
 	if r.chosen != nil && !r.Report.Needless && !o.NoCopy {
 		err = r.planCopy()
 	}

@@ -28,6 +28,8 @@ type Report struct {
 	CopyBytes int64  `json:"copyBytes,omitempty"`
 	// Recovered means that this run has rewritten the WAL.
 	Recovered bool `json:"recovered"`
+
+	paused bool // the members run with --initial-cluster-state=auto
 }
 
 // Member is a member of the old cluster.
@@ -145,6 +147,10 @@ func (r *Report) writeWarnings(w io.Writer) {
 		fmt.Fprintf(w, "If another member still has its data, stop it and compare first. On its machine, run:\n"+
 			"  quoinutl recover --data-dir DATA_DIR --dry-run --compare %s\n", shellWord(r.positions()))
 	}
+	if r.paused {
+		fmt.Fprintln(w, "\nMake sure that no majority of the old members can return with their data. It would form a second cluster.")
+		return
+	}
 	fmt.Fprintf(w, "\nMake sure that %s cannot start again with the old settings. A majority of the old members would form a second cluster.\n",
 		names(r.Removes))
 }
@@ -169,13 +175,17 @@ func (r *Report) WriteNextSteps(w io.Writer) {
 	if r.Recovered {
 		fmt.Fprintf(w, "\nDone. %s is now a cluster of one member.\n", best.Name)
 	}
+	if r.paused {
+		r.writeStepsAfterPause(w)
+		return
+	}
 	dirs := best.DataDir
 	if best.WALDir != "" {
 		dirs += " and " + best.WALDir
 	}
 	fmt.Fprintf(w, "\nNext steps:\n  1. Start %s with its usual settings and no extra flag. Its data is in %s. For the quoin service:\n"+
 		"       systemctl start quoin\n", best.Name, dirs)
-	fmt.Fprintln(w, "  2. Restart all clients that watch or cache, such as Kubernetes API servers. The revisions of lost writes are used again.")
+	fmt.Fprintln(w, "  2. "+restartClients)
 	fmt.Fprintln(w, "  3. Add members one at a time, each with an empty data directory. Until then, the cluster tolerates no failure:")
 	voters := slices.DeleteFunc(slices.Clone(r.Removes), func(m Member) bool { return m.Name == m.ID || m.Learner })
 	if len(voters) == 0 {
@@ -186,6 +196,19 @@ func (r *Report) WriteNextSteps(w io.Writer) {
 	}
 	if r.Recovered && r.Copy != "" {
 		fmt.Fprintf(w, "  4. Take a snapshot, and then delete the copy: %s\n", r.Copy)
+	}
+}
+
+const restartClients = "Restart all clients that watch or cache, such as Kubernetes API servers. The revisions of lost writes are used again."
+
+func (r *Report) writeStepsAfterPause(w io.Writer) {
+	fmt.Fprintf(w, "\n%s resumes now, and the other members join it by themselves.\n", r.Survivors[0].Name)
+	if !r.Recovered {
+		return
+	}
+	fmt.Fprintln(w, "\nNext steps:\n  1. "+restartClients)
+	if r.Copy != "" {
+		fmt.Fprintf(w, "  2. Take a snapshot. The copy in %s stays until you delete it.\n", r.Copy)
 	}
 }
 

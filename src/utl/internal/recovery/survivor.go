@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math"
 	"os"
@@ -49,7 +50,8 @@ type survivor struct {
 	members  *membership.Cluster
 	corrupt  bool // it has a CORRUPT alarm
 
-	plan *forcenew.Plan
+	plan  *forcenew.Plan
+	pause io.Closer // nil without Options.Pause
 }
 
 func openSurvivor(dir Dir, o Options) (_ *survivor, err error) {
@@ -62,10 +64,16 @@ func openSurvivor(dir Dir, o Options) (_ *survivor, err error) {
 			s.close()
 		}
 	}()
+	if o.Pause {
+		if s.pause, err = forcenew.Pause(dir.Data); err != nil {
+			return nil, fmt.Errorf("pause the member: %w", err)
+		}
+	}
 	db := storefile.InDataDir(dir.Data)
 	switch s.lock, err = backend.OpenSalvage(db, o.LockWait); {
 	case errors.Is(err, backend.ErrLocked):
-		return nil, fmt.Errorf("the member in %s is running; stop it first, as with `systemctl stop quoin`", dir.Data)
+		return nil, fmt.Errorf("the member in %s is running; stop it first, as with `systemctl stop quoin`. "+
+			"If it runs with --initial-cluster-state=auto, --pause does that", dir.Data)
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, s.damaged(errors.New("the database is missing"))
 	case err != nil:
@@ -92,6 +100,9 @@ func openSurvivor(dir Dir, o Options) (_ *survivor, err error) {
 func (s *survivor) close() {
 	if s.lock != nil {
 		_ = s.lock.Close() // it was only read
+	}
+	if s.pause != nil {
+		_ = s.pause.Close() // the lock ends with the process anyway
 	}
 }
 

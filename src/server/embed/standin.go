@@ -1,8 +1,10 @@
 package embed
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/gate"
 	"quoin.dev/server/internal/repair"
@@ -24,24 +27,24 @@ import (
 	"quoin.dev/server/webguard"
 )
 
-// repairPoll is how soon the ports respond after a start has found damage.
-const repairPoll = 50 * time.Millisecond
+// standInPoll is how soon the ports respond after a start has found damage, or has begun to wait.
+const standInPoll = 50 * time.Millisecond
 
-// standIn responds on the client and metrics ports from the beginning of a repair until the member serves them. In an ordinary start
-// connections just wait. But a repair can take long, and probes, clients and operators need to know.
+// standIn responds on the client and metrics ports from the beginning of a repair or of a wait for peers until the member serves them.
+// In an ordinary start connections just wait. But these can take long, and probes, clients and operators need to know.
 type standIn struct {
 	web
 	grpc *grpc.Server
 }
 
-// startMember calls member.Start, and opens the stand-in if a repair begins meanwhile.
+// startMember calls member.Start, and opens the stand-in if a repair or a wait begins meanwhile.
 func (s *Server) startMember(o member.Options) (err error) {
 	pending, started := s.repairs.Status().Current, make(chan struct{})
 	opened := make(chan error, 1)
 	go func() {
-		ticker := time.NewTicker(repairPoll)
+		ticker := time.NewTicker(standInPoll)
 		defer ticker.Stop()
-		for s.repairs.Status().Current == nil {
+		for s.delay() == nil {
 			select {
 			case <-ticker.C:
 			case <-started:
@@ -63,15 +66,33 @@ func (s *Server) startMember(o member.Options) (err error) {
 	return err
 }
 
+// delay returns why the start takes long, or nil.
+func (s *Server) delay() error {
+	if p := s.repairs.Status().Current; p != nil {
+		return member.Repairing(p)
+	}
+	if s.authPending.Load() {
+		return errAuthPending
+	}
+	if s.auto != nil {
+		return s.auto.Waiting()
+	}
+	return nil
+}
+
 func (s *Server) openStandIn() error {
-	reason := func() error { return member.Repairing(s.repairs.Status().Current) }
+	over := errors.New(rpctypes.WaitingText + ": it is catching up with its cluster")
+	if s.repairs.Status().Current != nil {
+		over = member.Repairing(nil)
+	}
+	reason := func() error { return cmp.Or(s.delay(), over) }
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_ = json.NewEncoder(w).Encode(map[string]any{"code": codes.Unavailable, "message": reason().Error()}) // as the gateway does
 	})
-	probe.Register(mux, repairingMember{reason}, &s.checks)
+	probe.Register(mux, delayedMember{reason}, &s.checks)
 	mux.Handle("/metrics", metrics.Handler(metrics.Options{Config: s.cfg, Repairs: s.repairs, Checks: &s.checks, Certificates: s.certificates}))
 	guarded, err := webguard.New(webguard.Options{Origins: s.cfg.HTTP.CORS, Hosts: s.cfg.HTTP.HostWhitelist}, mux)
 	if err != nil {
@@ -100,15 +121,15 @@ func (s *Server) closeStandIn() {
 	}
 }
 
-// repairingMember is alive, so that no supervisor interrupts the repair. Every other check fails with the reason.
-type repairingMember struct{ reason func() error }
+// delayedMember is alive, so that no supervisor interrupts the repair or the wait. Every other check fails with the reason.
+type delayedMember struct{ reason func() error }
 
-func (repairingMember) ReadLocal(context.Context) error      { return nil }
-func (r repairingMember) ReadLatest(context.Context) error   { return r.reason() }
-func (r repairingMember) Health() ([]error, <-chan struct{}) { return []error{r.reason()}, nil }
-func (repairingMember) Alarms() []*pb.AlarmMember            { return nil }
-func (repairingMember) IsLearner() bool                      { return false }
-func (repairingMember) Trusted() error                       { return nil }
+func (delayedMember) ReadLocal(context.Context) error      { return nil }
+func (r delayedMember) ReadLatest(context.Context) error   { return r.reason() }
+func (r delayedMember) Health() ([]error, <-chan struct{}) { return []error{r.reason()}, nil }
+func (delayedMember) Alarms() []*pb.AlarmMember            { return nil }
+func (delayedMember) IsLearner() bool                      { return false }
+func (delayedMember) Trusted() error                       { return nil }
 
-// HasLeader is true because /health gives only its first reason, and a missing leader would hide the repair.
-func (repairingMember) HasLeader() bool { return true }
+// HasLeader is true because /health gives only its first reason, and a missing leader would hide the cause.
+func (delayedMember) HasLeader() bool { return true }

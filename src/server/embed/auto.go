@@ -1,0 +1,75 @@
+package embed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/api/rpctypes"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/autocluster"
+	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/internal/rootuser"
+	"quoin.dev/server/peer"
+)
+
+// errAuthPending is why a member with --root-password-file does not serve yet.
+var errAuthPending = errors.New(rpctypes.WaitingText + ": authentication is not enabled yet, which takes a quorum")
+
+// prepareAuto checks --root-password-file, and creates the agent for --initial-cluster-state=auto.
+func (s *Server) prepareAuto() (err error) {
+	if path := s.cfg.Security.RootPasswordFile; path != "" {
+		if _, err := rootuser.Read(path); err != nil {
+			return fmt.Errorf("--root-password-file: %w", err)
+		}
+	}
+	c := s.cfg.Cluster
+	if c.InitialClusterState != config.ClusterStateAuto {
+		return nil
+	}
+	network := peer.Config{TLS: s.certs.Dialer, Dialer: peerhttp.NewDialer(s.cfg, zap.NewNop()), DialTimeout: s.cfg.PeerDialTimeout()}
+	s.auto, err = autocluster.New(autocluster.Options{
+		Name: s.cfg.Name, InitialCluster: c.InitialCluster, Token: c.InitialClusterToken, SizeFile: c.SizeFile, Backup: c.BootstrapBackup,
+		MaxShutdownDelay: c.MaxShutdownDelay, DataDir: s.cfg.DataDir, WALDir: s.cfg.WALDir, WALFS: s.fs,
+		Client: &http.Client{Transport: peer.NewRoundTripper(network)}, Logger: s.logger,
+	})
+	return err
+}
+
+func (s *Server) closeAuto() {
+	if s.auto != nil {
+		s.auto.Client.CloseIdleConnections()
+	}
+}
+
+// Drain prepares Stop. With --initial-cluster-state=auto it keeps serving while the members that stay need this one for their quorum,
+// until --max-shutdown-delay has passed or ctx ends. Otherwise it returns at once.
+func (s *Server) Drain(ctx context.Context) {
+	if s.auto != nil {
+		s.auto.Drain(ctx)
+	}
+}
+
+// awaitAuth keeps clients out until --root-password-file has taken effect. It returns false if the server stops first.
+func (s *Server) awaitAuth() bool {
+	for s.cfg.Security.RootPasswordFile != "" && !s.Member.Auth().Enabled() {
+		s.authPending.Store(true)
+		if s.standIn == nil {
+			if err := s.openStandIn(); err != nil {
+				s.fail(err)
+				return false
+			}
+		}
+		select {
+		case <-time.After(standInPoll):
+		case <-s.stopping:
+			return false
+		}
+	}
+	return true
+}

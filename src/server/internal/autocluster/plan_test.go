@@ -1,0 +1,184 @@
+package autocluster
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/membership"
+)
+
+// parse reads peers such as "0:3 1:3,down 2:5,learner". The numbers are the position and the desired size. The ID is the position + 100.
+func parse(text string) (peers []peer) {
+	for word := range strings.FieldsSeq(text) {
+		traits := strings.FieldsFunc(word, func(r rune) bool { return r == ':' || r == ',' })
+		position, _ := strconv.Atoi(traits[0])
+		size, _ := strconv.Atoi(traits[1])
+		has := func(trait string) bool { return slices.Contains(traits, trait) }
+		name := fmt.Sprint("m", position)
+		p := peer{Member: membership.Member{ID: uint64(100 + position), Name: name, IsLearner: has("learner")}, position: position}
+		p.report = &Report{
+			Name: name, State: Running, Size: size, Ready: !has("unready"), Stopping: has("stopping") || has("holding"), Holding: has("holding"),
+		}
+		for _, s := range []State{Starting, Empty, Removed} {
+			if has(string(s)) {
+				p.report.State, p.report.Ready = s, false
+			}
+		}
+		if has("down") {
+			p.report = nil
+		}
+		peers = append(peers, p)
+	}
+	return peers
+}
+
+func TestPlan(t *testing.T) {
+	for _, c := range []struct {
+		name, members, candidates string
+		leader                    int
+		action                    action
+		target                    int
+	}{
+		{name: "at rest", members: "0:3 1:3 2:3"},
+		{name: "a new member knows the size first", members: "0:1", candidates: "1:3,empty 2:3,empty", action: add, target: 1},
+		{name: "a candidate above its own size", members: "0:3", candidates: "1:1,empty"},
+		{name: "a candidate with old data", members: "0:3", candidates: "1:3,removed"},
+		{name: "one learner at a time", members: "0:3 1:3,learner,unready", candidates: "2:3,empty"},
+		{name: "a learner has caught up", members: "0:1 1:3,learner", action: promote, target: 1},
+		{name: "a learner is shutting down", members: "0:3 1:3,learner,stopping"},
+		{name: "an unlisted learner", members: "0:3 -1:3,learner", candidates: "1:3,empty", action: add, target: 1},
+		{name: "one member has the old size", members: "0:3 1:3 2:5 3:3 4:3"},
+		{name: "all have the new size", members: "0:3 1:3 2:3 3:3 4:3", action: remove, target: 4},
+		{name: "a stopping member has the old size", members: "0:1 1:3,holding 2:3,down", action: remove, target: 2},
+		{name: "down before up", members: "0:1 1:1,down 2:1", action: remove, target: 1},
+		{name: "exiting before holding", members: "0:1 1:3,stopping 2:3,holding", action: remove, target: 1},
+		{name: "learners first", members: "0:1 1:1,learner 2:1 3:1", action: remove, target: 1},
+		{name: "the leader has to leave", members: "0:3,down 1:3 2:3 3:3 4:5,holding", leader: 4, action: handOver, target: 1},
+		{name: "the member that stays is down", members: "0:1,down 1:1 2:1", leader: 1},
+		{name: "the members that stay have no quorum", members: "0:3 1:3,down 2:3,unready 3:3 4:3"},
+		{name: "size 0", members: "0:0 1:0 2:0"},
+		{name: "one bad file", members: "0:1 1:0 2:1"},
+		{name: "all are shutting down", members: "0:1,holding 1:1,holding 2:1,stopping"},
+		{name: "an unlisted voter", members: "0:1 -1:1"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := plan(uint64(100+c.leader), parse(c.members), parse(c.candidates))
+			NewWithT(t).Expect([]any{s.action, s.target.position}).To(Equal([]any{c.action, c.target}))
+		})
+	}
+}
+
+func TestNeeded(t *testing.T) {
+	for _, c := range []struct {
+		members           string
+		self              int
+		connected, needed bool
+	}{
+		{members: "0:1,stopping"},
+		{members: "0:3 1:3 2:3,stopping", self: 2},
+		{members: "0:3 1:3,down 2:3,stopping", self: 2, needed: true},
+		{members: "0:3 1:3,unready 2:3,stopping", self: 2, needed: true},
+		{members: "0:3 1:3,stopping 2:3,stopping", self: 2, needed: true},
+		{members: "0:3 1:3,holding 2:3,stopping", self: 2},
+		{members: "0:3 1:3,stopping 2:3,holding", self: 1, needed: true},
+		{members: "0:3,stopping 1:3,down 2:3,holding", self: 0},
+		{members: "0:3,down 1:3,stopping 2:3,down", self: 1, connected: true, needed: true},
+		{members: "0:3 1:3,learner,stopping", self: 1},
+		{members: "0:3 1:3,stopping 2:3,learner", self: 1, needed: true},
+	} {
+		got := needed(uint64(100+c.self), parse(c.members), func(uint64) bool { return c.connected })
+		NewWithT(t).Expect(got).To(Equal(c.needed), "%+v", c)
+	}
+}
+
+// A process is a member in the model of a scale-down. It reads one report at a time, so its view is as stale as it can be.
+type process struct {
+	peer
+	view []peer
+}
+
+func (p *process) observed() peer {
+	seen := p.peer
+	if p.report != nil {
+		seen.report = new(*p.report)
+	}
+	return seen
+}
+
+// drain is one step of Agent.Drain.
+func (p *process) drain(members []*process) {
+	if len(p.view) < len(members) {
+		p.view = append(p.view, members[len(p.view)].observed())
+		return
+	}
+	stay := needed(p.ID, p.view, func(uint64) bool { return false })
+	if p.view = nil; !stay && !p.report.Holding {
+		p.report = nil
+	} else {
+		p.report.Holding = stay
+	}
+}
+
+// TestScaleDownKeepsQuorum interleaves what Kubernetes and the members do: signals arrive in any order, the members that stay learn
+// the new size late, and one of them is restarted meanwhile.
+func TestScaleDownKeepsQuorum(t *testing.T) {
+	for seed := range uint64(2000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		from := 2 + r.IntN(6)
+		to := 1 + r.IntN(from-1)
+		var members []*process
+		for i := range from {
+			members = append(members, &process{peer: parse(fmt.Sprint(i, ":", from))[0]})
+		}
+		restarted := -1
+		if to >= 3 {
+			restarted = r.IntN(to)
+		}
+		for steps := 0; len(members) > to; steps++ {
+			switch p := members[r.IntN(len(members))]; {
+			case p.report == nil && p.position == restarted && r.IntN(50) == 0:
+				p.report, restarted = parse(fmt.Sprint(p.position, ":", to))[0].report, -1
+			case p.report == nil:
+			case p.report.Stopping:
+				p.drain(members)
+			case p.position >= to || p.position == restarted:
+				p.report.Stopping = r.IntN(3) == 0
+			case r.IntN(30) == 0:
+				p.report.Size = to
+			case r.IntN(5) == 0:
+				members = lead(p, members)
+			}
+			up := 0
+			for _, p := range members {
+				if p.report != nil {
+					up++
+				}
+			}
+			if up <= len(members)/2 || steps > 100_000 {
+				t.Fatalf("seed %d, from %d to %d members: %d of %d are up after %d steps", seed, from, to, up, len(members), steps)
+			}
+		}
+	}
+}
+
+// lead takes the next step of the plan.
+func lead(leader *process, members []*process) []*process {
+	var view []peer
+	for _, p := range members {
+		view = append(view, p.observed())
+	}
+	s := plan(leader.ID, view, nil)
+	if s.action != remove {
+		return members
+	}
+	for _, p := range members {
+		p.view = nil
+	}
+	return slices.DeleteFunc(members, func(p *process) bool { return p.ID == s.target.ID })
+}

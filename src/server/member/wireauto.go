@@ -1,0 +1,66 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"quoin.dev/server/internal/autocluster"
+	"quoin.dev/server/internal/rootuser"
+)
+
+// AutoCluster implements --initial-cluster-state=auto for one start of a member. Package embed creates it, because its peers must
+// reach it before the member runs.
+type AutoCluster = autocluster.Agent
+
+// runAutoCluster lets the agent report on this member, and resize the cluster.
+func (m *Member) runAutoCluster(agent *AutoCluster) {
+	if agent == nil {
+		return
+	}
+	agent.Attach(&autocluster.Member{
+		ClusterID: m.clusterID, Topology: m.topology, Applied: m.store.Applied.Load, Leader: m.node.Leader, Ready: m.inService,
+		Leaving: m.links.Leaving(), ReportRemoved: m.links.ReportRemoved, MoveLeader: m.leadership.Move,
+		Leaderless: func() time.Time {
+			since, _ := m.tracker.Leaderless()
+			return since
+		},
+		AddLearner: func(ctx context.Context, peerURLs []string) error {
+			_, _, err := m.reconfig.Add(ctx, peerURLs, true)
+			return err
+		},
+		Promote: func(ctx context.Context, id uint64) error {
+			_, err := m.reconfig.PromoteLocal(ctx, id)
+			return err
+		},
+		Remove: func(ctx context.Context, id uint64) error {
+			_, err := m.reconfig.Remove(ctx, id)
+			return err
+		},
+	})
+	m.stopper.Go(func() { agent.Run(m.stopper.Context()) })
+}
+
+// inService reports whether the member has joined a quorum, still has a leader, and is healthy.
+func (m *Member) inService() bool {
+	select {
+	case <-m.links.Leaving():
+		return false
+	default:
+	}
+	select {
+	case <-m.ready:
+		reasons, _ := m.health.Reasons()
+		return len(reasons) == 0 && m.tracker.HasLeader() && m.NotFounded() == nil
+	default:
+		return false
+	}
+}
+
+// keepRootUser implements --root-password-file.
+func (m *Member) keepRootUser() {
+	path := m.cfg.Security.RootPasswordFile
+	if path == "" || m.stopper.Await(context.Background(), m.ready) != nil {
+		return
+	}
+	rootuser.Keeper{Path: path, Timeout: 2 * m.cfg.RequestTimeout(), Guard: m.access, Logger: m.logger}.Run(m.stopper.Context())
+}
