@@ -16,7 +16,7 @@ const (
 )
 
 // prepareKubernetes sets o.apiServer if a scene needs it. If no API server is available, it drops that scene and returns the reason.
-func prepareKubernetes(ctx context.Context, o *options, _ string, scenes []scene) (_ []scene, skipped string) {
+func prepareKubernetes(ctx context.Context, o *options, scenes []scene) (_ []scene, skipped string) {
 	needs := func(s scene) bool { return s.name == kubernetesRow }
 	if !slices.ContainsFunc(scenes, needs) {
 		return scenes, ""

@@ -75,7 +75,7 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 		return err
 	}
 	rep := newReport(o, contenders)
-	scenes, skipped := prepareKubernetes(ctx, o, dir, scenes)
+	scenes, skipped := prepareKubernetes(ctx, o, scenes)
 	for _, warning := range []string{fsyncWarning(dir), busyWarning(), skipped, noCgroup} {
 		if warning != "" {
 			rep.Notes = append(rep.Notes, warning)
