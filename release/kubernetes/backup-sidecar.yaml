@@ -1,4 +1,4 @@
-# Adds a continuous backup sidecar to each member of the StatefulSet in kubernetes.md. This is a patch:
+# Adds a continuous backup sidecar to each member of a StatefulSet named quoin. For quoin.yaml, prefer backup-deployment.yaml. This is a patch:
 #
 #   kubectl patch statefulset quoin --patch-file backup-sidecar.yaml
 #
