@@ -46,6 +46,7 @@ const olderMessage = `"the member can not go on"`
 var userFacingFiles = []string{
 	"*.md", "docs/*.md", "release/*.md", "robustness/*.md", "robustness/sim/*.md",
 	"release/*.env", "release/*.service", "release/*.sh", "release/scripts/*", "release/kubernetes/*", "release/monitoring/*",
+	"release/chart/quoin/values.yaml", "release/chart/quoin/README.md", "release/chart/quoin/templates/*.*",
 	"src/ctl/internal/console/templates/*",
 }
 
