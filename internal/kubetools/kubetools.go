@@ -17,7 +17,7 @@ const (
 var Components = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubeadm"}
 
 // Kubernetes returns the path of one binary for all Components. It selects a component by the name that it is started with.
-// The first build takes about 13 CPU minutes.
+// The first build takes about 10 CPU minutes.
 func Kubernetes(ctx context.Context) (string, error) {
 	return program{pkg: modulePath + "/kubernetes", source: kubernetesMain}.binary(ctx)
 }
