@@ -136,6 +136,7 @@ programs
       };
 }
 // lib.optionalAttrs (lib.hasPrefix "linux/" platform) {
-  # A file for docker load.
+  # Files for docker load.
   image = packed "quoin-image" platform (compiled platform) "/quoin-${version}-${dash platform}.docker.tar";
+  image-etcd = packed "quoin-image-etcd" platform (compiled platform) "/quoin-${version}-${dash platform}-etcd.docker.tar";
 }

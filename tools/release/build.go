@@ -47,9 +47,10 @@ func buildCommand() *cobra.Command {
 	var o assemble.Options
 	cmd := &cobra.Command{
 		Use:   "build --out DIR",
-		Short: "Build archives, packages, images, SBOMs, provenance and checksums",
+		Short: "Build archives, packages, images, the chart, SBOMs, provenance and checksums",
 		Long: `Compiles every program for every platform by the canonical command (see "release command") and makes of the binaries
-archives, .deb and .rpm packages, OCI images, an SPDX document for each, a statement of provenance, and SHA256SUMS.
+archives, .deb and .rpm packages and OCI images. It adds the Helm chart, an SPDX document for each artifact, a statement of
+provenance, and SHA256SUMS.
 The same commit, version, builder and list of platforms give the same bytes anywhere.`,
 		Example: `  go run ./tools/release build --platforms all --out dist
   go run ./tools/release build --platforms linux/amd64,linux/arm64 --version 0.2.0-rc.1 --out dist

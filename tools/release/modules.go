@@ -2,8 +2,10 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 
@@ -12,6 +14,7 @@ import (
 	"quoin.dev/api/version"
 
 	"quoin.dev/quoin/tools/internal/workspace"
+	"quoin.dev/quoin/tools/release/internal/helmchart"
 	"quoin.dev/quoin/tools/release/tags"
 )
 
@@ -29,7 +32,8 @@ func updateVersionsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update-versions --version X",
 		Short: "Set the version of all modules",
-		Long: `Sets the version that the modules require of each other in every go.mod, in go.work, and as the version of the product.
+		Long: `Sets the version that the modules require of each other in every go.mod, in go.work, and as the version of the product
+and of the Helm chart. It regenerates the Kubernetes manifests, which builds Helm on first use.
 Commit the result, then run push-tags.`,
 		Example: "  go run ./tools/release modules update-versions --version 0.2.0",
 		Args:    cobra.NoArgs,
@@ -38,19 +42,42 @@ Commit the result, then run push-tags.`,
 			if err != nil {
 				return err
 			}
-			changed, err := w.UpdateVersions("v" + strings.TrimPrefix(version, "v"))
+			version = strings.TrimPrefix(version, "v")
+			changed, err := w.UpdateVersions("v" + version)
 			if err != nil {
 				return err
 			}
 			for _, name := range changed {
 				printer(cmd)("changed " + name)
 			}
+			if err := updateChart(cmd.Context(), version); err != nil {
+				return err
+			}
+			printer(cmd)("updated " + helmchart.MetadataFile + " and the manifests in release/kubernetes")
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&version, "version", "", "the version, as 0.2.0 or v0.2.0")
 	_ = cmd.MarkFlagRequired("version")
 	return cmd
+}
+
+// updateChart sets the chart's version, and renders the manifests that contain it.
+func updateChart(ctx context.Context, version string) error {
+	text, err := os.ReadFile(helmchart.MetadataFile)
+	if err != nil {
+		return err
+	}
+	if text, err = helmchart.SetVersion(text, version); err != nil {
+		return err
+	}
+	if err := os.WriteFile(helmchart.MetadataFile, text, 0o644); err != nil {
+		return err
+	}
+	if out, err := exec.CommandContext(ctx, "go", "run", "./tools/chart").CombinedOutput(); err != nil {
+		return fmt.Errorf("go run ./tools/chart: %w\n%s", err, bytes.TrimSpace(out))
+	}
+	return nil
 }
 
 func pushTagsCommand() *cobra.Command {

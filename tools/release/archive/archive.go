@@ -128,7 +128,7 @@ func Zip(w io.Writer, t time.Time, entries []Entry) error {
 func Create(name string, t time.Time, entries []Entry) error {
 	write := Tar
 	switch {
-	case strings.HasSuffix(name, ".tar.gz"):
+	case strings.HasSuffix(name, ".tar.gz"), strings.HasSuffix(name, ".tgz"):
 		write = TarGz
 	case strings.HasSuffix(name, ".zip"):
 		write = Zip

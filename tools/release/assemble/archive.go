@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -123,8 +124,12 @@ func (m *run) archive(p spec.Platform, name string, binaries map[string]string) 
 	for _, file := range []string{"alerts.yaml", "dashboard.json", "proxy-dashboard.json", "backup-dashboard.json"} {
 		add("monitoring/"+file, filepath.Join(m.Root, "release", "monitoring", file))
 	}
-	for _, file := range []string{"backup-cronjob.yaml", "backup-sidecar.yaml"} {
-		add("kubernetes/"+file, filepath.Join(m.Root, "release", "kubernetes", file))
+	manifests, err := fs.Glob(os.DirFS(filepath.Join(m.Root, "release")), "kubernetes/*.yaml")
+	if err != nil {
+		return err
+	}
+	for _, file := range manifests {
+		add(file, filepath.Join(m.Root, "release", filepath.FromSlash(file)))
 	}
 	suffix := ".tar.gz"
 	switch p.OS {

@@ -1,5 +1,5 @@
 // Package assemble makes a whole release: it compiles every program for every platform and puts the binaries into
-// archives, packages and images, with a bill of materials for each, a statement of provenance, and sums of all.
+// archives, packages and images. It adds the Helm chart, a bill of materials for each artifact, a statement of provenance, and sums of all.
 package assemble
 
 import (
@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/quoin/tools/release/archive"
 	"quoin.dev/quoin/tools/release/image"
+	"quoin.dev/quoin/tools/release/internal/helmchart"
 	"quoin.dev/quoin/tools/release/linuxpkg"
 	"quoin.dev/quoin/tools/release/modproxy"
 	"quoin.dev/quoin/tools/release/provenance"
@@ -75,6 +76,9 @@ func Release(ctx context.Context, r *spec.Release, o Options) error {
 	if err := m.modules(); err != nil {
 		return err
 	}
+	if err := m.chart(); err != nil {
+		return err
+	}
 	return m.finish()
 }
 
@@ -127,6 +131,16 @@ func (m *run) modules() error {
 		return err
 	}
 	m.made(sbom.Artifact{File: file, Modules: contents})
+	return nil
+}
+
+// chart packs the Helm chart.
+func (m *run) chart() error {
+	file, err := helmchart.Write(m.Release, m.Out)
+	if err != nil {
+		return err
+	}
+	m.made(sbom.Artifact{File: file})
 	return nil
 }
 

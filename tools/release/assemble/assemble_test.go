@@ -121,9 +121,10 @@ func inspect(t *testing.T, dir string) {
 	artifacts := []string{
 		"quoin-0.9.1-rc.1-linux-amd64.tar.gz", "quoin_0.9.1.rc.1-1_amd64.deb", "quoin-0.9.1.rc.1-1.x86_64.rpm",
 		"quoin-0.9.1-rc.1-linux-amd64.docker.tar", "quoin-0.9.1-rc.1-image.oci.tar", "quoin-0.9.1-rc.1-image-debug.oci.tar",
+		"quoin-0.9.1-rc.1-linux-amd64-etcd.docker.tar", "quoin-0.9.1-rc.1-image-etcd.oci.tar",
 	}
 	g.Expect(names).To(ContainElements(artifacts))
-	g.Expect(names).To(ContainElement("quoin-0.9.1-rc.1-modules.tar.gz"))
+	g.Expect(names).To(ContainElements("quoin-0.9.1-rc.1-modules.tar.gz", "quoin-0.9.1-rc.1.tgz", "quoin-0.9.1-rc.1.tgz.spdx.json"))
 	table, err := spec.ReadTable("../../..")
 	g.Expect(err).NotTo(HaveOccurred())
 	for _, a := range artifacts {
