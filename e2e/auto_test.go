@@ -191,6 +191,17 @@ var _ = Describe("with --initial-cluster-state=auto", func() {
 		logs(last, "shutting down although the quorum needs this member")
 	})
 
+	It("a member that its peers cannot connect to is not ready", func() {
+		ctx, c := within(time.Minute), prepareAuto(3, 3)
+		last := c.Members[2]
+		launchMembers(c.Members...)
+		c.expectSize(ctx, 3)
+		Expect(last.Stop()).To(Succeed())
+		last.Extra = append(last.Extra, "--peer-auto-tls", "--listen-peer-urls=https://"+address(last.PeerURL))
+		Expect(last.Start()).To(Succeed())
+		Expect(probe(last, "/readyz")()).To(says(http.StatusServiceUnavailable, "a scheme that it does not listen on"))
+	})
+
 	It("a new cluster starts from a backup, but never replaces data with it", func() {
 		ctx, backups := within(3*time.Minute), GinkgoT().TempDir()
 		source := start(cluster.Options{Members: 1})

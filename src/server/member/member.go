@@ -235,6 +235,9 @@ func (m *Member) run(resolver *net.Resolver) {
 	} {
 		m.stopper.Go(loop)
 	}
+	if m.cfg.Cluster.InitialClusterState == config.ClusterStateAuto {
+		m.stopper.Go(func() { addresses.GuardScheme(ctx, m.health.Set) })
+	}
 }
 
 // Stop shuts the member down: it transfers leadership if it can, stops acknowledging requests, and flushes the database.
