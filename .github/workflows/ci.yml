@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lint, workflows, unit, e2e, interop, race, robustness, simulation, fuzz]
+        part: [lint, workflows, chart, unit, e2e, interop, race, robustness, simulation, fuzz]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -27,7 +27,7 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: ./.github/actions/setup-go
         with: {cache: "true"}
-      - if: ${{ !contains(fromJSON('["lint", "workflows", "simulation", "fuzz"]'), matrix.part) }}
+      - if: ${{ !contains(fromJSON('["lint", "workflows", "chart", "simulation", "fuzz"]'), matrix.part) }}
         run: .github/scripts/as-root.sh .github/scripts/install-tools.sh
       - run: .github/scripts/as-root.sh .github/scripts/check.sh ${{ matrix.part }}
       - if: failure()

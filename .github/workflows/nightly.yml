@@ -34,6 +34,24 @@ jobs:
             **/testdata/fuzz
           overwrite: true
 
+  # The nodes of the test cluster need cgroup v1, which GitHub's runners lack; see release/README.md.
+  kubernetes:
+    if: vars.KUBERNETES_RUNNER != ''
+    runs-on: ${{ vars.KUBERNETES_RUNNER }}
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/setup-go
+      - run: .github/scripts/as-root.sh apt-get update -qq
+      - run: >-
+          .github/scripts/as-root.sh apt-get install -y -qq --no-install-recommends
+          busybox-static containerd containernetworking-plugins iproute2 nftables runc tini
+      - run: .github/scripts/as-root.sh .github/scripts/check.sh --nightly kubernetes
+      - if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with: {name: kubernetes, path: reports, overwrite: true}
+
   lab:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
