@@ -37,7 +37,8 @@ func (c *Cluster) importSystemImages(ctx context.Context) error {
 			base.Links["/bin/"+command] = "busybox"
 		}
 	}
-	etcd := image.Image{Tags: []string{EtcdImage}, Files: map[string]string{"/bin/busybox": busybox, "/usr/local/bin/etcd": c.tools.etcd}, Links: base.Links}
+	etcd := image.Image{Tags: []string{EtcdImage}, Links: base.Links}
+	etcd.Files = map[string]string{"/bin/busybox": busybox, "/usr/local/bin/etcd": c.tools.etcd}
 	controlPlane := image.Image{Links: map[string]string{}}
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
 		controlPlane.Tags = append(controlPlane.Tags, "localhost/"+name+":"+kubetools.KubernetesVersion)

@@ -72,7 +72,7 @@ func (c *Cluster) createVolume(ctx context.Context, owner string) error {
 	}
 	manifest := fmt.Sprintf(volumeManifest, name, "local", "ReadWriteOnce", "/var/volumes/"+name, "kubernetes.io/hostname", owner)
 	if owner == sharedClass {
-		manifest = fmt.Sprintf(volumeManifest, name, sharedClass, "ReadWriteOnce, ReadWriteMany", "/shared/volumes/"+name, "kubernetes.io/os", "linux")
+		manifest = fmt.Sprintf(volumeManifest, name, owner, "ReadWriteOnce, ReadWriteMany", "/shared/volumes/"+name, "kubernetes.io/os", "linux")
 	}
 	return c.api.create(ctx, "persistentvolumes", manifest)
 }

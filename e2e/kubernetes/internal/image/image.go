@@ -69,7 +69,8 @@ func archive(files map[string][]byte, links map[string]string) ([]byte, error) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(links)) {
-		if err := w.WriteHeader(&tar.Header{Name: strings.TrimPrefix(name, "/"), Mode: 0o777, Typeflag: tar.TypeSymlink, Linkname: links[name]}); err != nil {
+		link := tar.Header{Name: strings.TrimPrefix(name, "/"), Mode: 0o777, Typeflag: tar.TypeSymlink, Linkname: links[name]}
+		if err := w.WriteHeader(&link); err != nil {
 			return nil, err
 		}
 	}

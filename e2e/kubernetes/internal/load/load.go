@@ -24,7 +24,7 @@ const (
 type Write struct {
 	Key, Value string
 	Revision   int64
-	// At is when the response or the event arrived.
+	// At is when the write was acknowledged.
 	At time.Time
 }
 
@@ -95,7 +95,7 @@ func (l *Load) watch(ctx context.Context, revision int64) {
 		err = response.Err()
 		l.mu.Lock()
 		for _, event := range response.Events {
-			l.watched = append(l.watched, Write{Key: string(event.Kv.Key), Value: string(event.Kv.Value), Revision: event.Kv.ModRevision, At: time.Now()})
+			l.watched = append(l.watched, Write{Key: string(event.Kv.Key), Value: string(event.Kv.Value), Revision: event.Kv.ModRevision})
 		}
 		l.mu.Unlock()
 	}

@@ -28,8 +28,7 @@ const (
 	gateway   = subnet + ".254"
 	podPrefix = "10.244"
 
-	// PodSubnet contains the pod addresses of all nodes.
-	PodSubnet = podPrefix + ".0.0/16"
+	maxLogBytes = 64 << 10
 
 	searchPath = "PATH=/shared/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 )
@@ -46,10 +45,7 @@ type Network struct {
 func Open(dir string, count int) *Network {
 	w := &Network{dir: dir}
 	for number := 1; number <= count; number++ {
-		w.Nodes = append(w.Nodes, &Node{
-			Name: fmt.Sprint("node", number), IP: fmt.Sprint(subnet, ".", number), PodCIDR: fmt.Sprint(podPrefix, ".", number, ".0/24"),
-			number: number, network: w,
-		})
+		w.Nodes = append(w.Nodes, &Node{Name: fmt.Sprint("node", number), IP: fmt.Sprint(subnet, ".", number), number: number, network: w})
 	}
 	return w
 }
@@ -72,25 +68,26 @@ func (w *Network) Start(ctx context.Context, keep bool) error {
 	if err := os.Mkdir(w.dir, 0o755); err != nil {
 		return err
 	}
-	if err := w.startSupervisor(keep); err != nil {
+	// A supervisor that fails removes its log, so the file stays open.
+	log, err := os.Create(filepath.Join(w.dir, "supervisor.log"))
+	if err == nil {
+		defer log.Close()
+		err = w.startSupervisor(keep, log)
+	}
+	if err != nil {
 		return errors.Join(err, os.RemoveAll(w.dir))
 	}
 	if err := await(ctx, w.Running); err != nil {
-		log, _ := os.ReadFile(filepath.Join(w.dir, "supervisor.log"))
-		return fmt.Errorf("create the outer namespaces: %w\n%s", err, log)
+		output, _ := io.ReadAll(io.NewSectionReader(log, 0, maxLogBytes))
+		return errors.Join(fmt.Errorf("create the outer namespaces: %w\n%s", err, output), w.Stop(context.WithoutCancel(ctx)))
 	}
 	return nil
 }
 
-func (w *Network) startSupervisor(keep bool) error {
+func (w *Network) startSupervisor(keep bool, log *os.File) (err error) {
 	if err := errors.Join(os.CopyFS(w.dir, scripts), os.Mkdir(w.Shared(""), 0o755)); err != nil {
 		return err
 	}
-	log, err := os.Create(filepath.Join(w.dir, "supervisor.log"))
-	if err != nil {
-		return err
-	}
-	defer log.Close()
 	lifetime := "attached"
 	if keep {
 		lifetime = "keep"

@@ -13,7 +13,7 @@ import (
 
 // Node is one machine.
 type Node struct {
-	Name, IP, PodCIDR string
+	Name, IP string
 
 	number  int
 	network *Network
