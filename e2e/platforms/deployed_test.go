@@ -1,7 +1,6 @@
 package platforms
 
 import (
-	"fmt"
 	"net/http"
 	"os"
 	"regexp"
@@ -102,7 +101,8 @@ func (c *deployed) changeImage(image string) {
 func (c *deployed) etcdctl(i int, args ...string) string {
 	command := []string{"etcdctl"}
 	if c.pki != "" {
-		command = strings.Fields(fmt.Sprintf("etcdctl --endpoints=https://127.0.0.1:2379 --cacert=%s/ca.crt --cert=%[1]s/member.crt --key=%[1]s/member.key", c.pki))
+		command = append(command, "--endpoints=https://127.0.0.1:2379",
+			"--cacert="+c.pki+"/ca.crt", "--cert="+c.pki+"/member.crt", "--key="+c.pki+"/member.key")
 	}
 	return c.eventually(c.containers[i], append(command, args...)...)
 }
