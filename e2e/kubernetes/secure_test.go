@@ -4,6 +4,8 @@ package kubernetes_test
 
 import (
 	"crypto/tls"
+	"strings"
+	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -58,6 +60,39 @@ var _ = Describe("TLS and authentication", Label("secure"), func() {
 		Expect(anonymous.Get(ctx, "key")).Error().To(MatchError(rpctypes.ErrUserEmpty))
 	}, SpecTimeout(specTimeout))
 
+	It("enables TLS on a running release, as the manual describes", func(ctx SpecContext) {
+		r := newRelease(ctx)
+		r.install(ctx)
+		before := r.awaitMembers(ctx, 3)
+		l := r.startLoad(ctx)
+
+		ca := r.secure(ctx)
+		r.user, r.password = "", ""
+		By("skipping the steps, which stops the rollout at the first pod")
+		r.upgrade(ctx, "--set=tls.peer.enabled=true,tls.peer.existingSecret=peer", "--wait=hookOnly")
+		Eventually(ctx, r.ns.Kubectl).WithArguments("get", "pod", r.podName(2), "--output=yaml").Should(ContainSubstring("ETCD_PEER_CERT_FILE"))
+		Consistently(ctx, r.pods).WithTimeout(20 * time.Second).
+			Should(HaveExactElements(HaveField("Ready", true), HaveField("Ready", true), HaveField("Ready", false)))
+		r.helm(ctx, "rollback", r.name)
+		r.kubectl(ctx, "delete", "pod", r.podName(2), "--ignore-not-found")
+		r.kubectl(ctx, "rollout", "status", "statefulset/"+r.name, "--timeout=5m")
+
+		r.upgrade(ctx, secureValues, "--set=auth.existingSecret=,tls.client.allowPlaintext=true,tls.peer.allowPlaintext=true")
+		for line := range strings.Lines(must(r.quoinctl(ctx, "member", "list"))) {
+			fields := strings.Split(line, ", ")
+			must(r.quoinctl(ctx, "member", "update", fields[0], "--peer-urls="+strings.Replace(fields[3], "http:", "https:", 1)))
+		}
+		expectAvailable(ctx, l)
+
+		l = r.startLoad(ctx)
+		r.upgrade(ctx, "--set=tls.client.allowPlaintext=false,tls.peer.allowPlaintext=false")
+		expectSameMembers(before, r.awaitMembers(ctx, 3))
+		r.helm(ctx, "test", r.name)
+		Expect(r.handshake(ctx, 0, "2380", ca.ClientConfig())).Error().To(MatchError(ContainSubstring("certificate required")))
+		r.scale(ctx, 5)
+		expectAvailable(ctx, l)
+	}, SpecTimeout(specTimeout))
+
 	It("replaces the CA, the certificates and the password without restarting a pod", func(ctx SpecContext) {
 		r := newRelease(ctx)
 		old, next := r.secure(ctx), certtest.New(GinkgoT(), "next CA")
@@ -88,6 +123,14 @@ var _ = Describe("TLS and authentication", Label("secure"), func() {
 		r.applyCertificates(ctx, next, both)
 		r.applyPassword(ctx, "changed")
 		awaitPorts("next CA")
+		By("trusting only the new CA")
+		r.applyCertificates(ctx, next, next.CA())
+		for ordinal := range 3 {
+			Eventually(ctx, func() error {
+				_, err := r.handshake(ctx, ordinal, "2379", r.tls)
+				return err
+			}).Should(MatchError(ContainSubstring("remote error: tls:")))
+		}
 		r.tls = configs["2379"]
 		r.awaitMembers(ctx, 3)
 

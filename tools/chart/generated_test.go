@@ -55,7 +55,8 @@ func TestRestrict(t *testing.T) {
 // Whatever remains of an expression without its restricted selectors, label lists and function names must be an operator.
 func TestAlertsSelectOnlyTheirRelease(t *testing.T) {
 	t.Parallel()
-	groups := render(t, `{backup: {to: "s3://b"}, monitoring: {podMonitor: {enabled: true}, alerts: {enabled: true}}}`)["PrometheusRule/quoin"].at("spec", "groups")
+	o := render(t, `{backup: {to: "s3://b"}, monitoring: {podMonitor: {enabled: true}, alerts: {enabled: true}}}`)
+	groups := o["PrometheusRule/quoin"].at("spec", "groups")
 	var names []string
 	for group, job := range map[string]string{"quoin": "prod/quoin", "quoin-backup": "prod/quoin-backup"} {
 		known := regexp.MustCompile(`\w+\{job="` + job + `"[^}]*\}|\b(by|without|ignoring|group_left) \([^)]*\)|\w+\(|\b\d[\w.]*`)

@@ -29,7 +29,9 @@ func eachVariant(t *testing.T, test func(t *testing.T, values string)) {
 func TestDefaultsFitProduction(t *testing.T) {
 	t.Parallel()
 	o := render(t, "")
-	want := []string{"ConfigMap/quoin-cluster", testPod, "PodDisruptionBudget/quoin", "Service/quoin", "Service/quoin-headless", "ServiceAccount/quoin", members}
+	want := []string{
+		"ConfigMap/quoin-cluster", testPod, "PodDisruptionBudget/quoin", "Service/quoin", "Service/quoin-headless", "ServiceAccount/quoin", members,
+	}
 	if got := slices.Sorted(maps.Keys(o)); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -94,9 +96,10 @@ func TestPodsAreRestrictedAndRunNoScripts(t *testing.T) {
 			for _, absent := range []node{pod.at("initContainers"), pod.at("containers", "1"), container.at("lifecycle")} {
 				absent.expect(t, "null")
 			}
-			for _, off := range []node{pod.at("automountServiceAccountToken"), pod.at("enableServiceLinks"), container.at("securityContext", "allowPrivilegeEscalation")} {
+			for _, off := range []node{pod.at("automountServiceAccountToken"), pod.at("enableServiceLinks")} {
 				off.expect(t, "false")
 			}
+			container.at("securityContext", "allowPrivilegeEscalation").expect(t, "false")
 			pod.at("securityContext", "runAsNonRoot").expect(t, "true")
 			pod.at("securityContext", "seccompProfile").expect(t, "{type: RuntimeDefault}")
 			container.at("securityContext", "capabilities").expect(t, "{drop: [ALL]}")

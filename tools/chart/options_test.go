@@ -22,7 +22,8 @@ func TestEverything(t *testing.T) {
 	o := render(t, read(t, everything))
 	for id, object := range o {
 		metadata := object.at("metadata")
-		if metadata.at("namespace").value != "prod" || metadata.at("labels", "team").value != "platform" || metadata.at("annotations", "owner").value != "platform" {
+		if metadata.at("namespace").value != "prod" || metadata.at("labels", "team").value != "platform" ||
+			metadata.at("annotations", "owner").value != "platform" {
 			t.Errorf("%s lacks common metadata:\n%s", id, metadata)
 		}
 		if strings.HasPrefix(id, "Certificate/") || strings.HasPrefix(id, "Issuer/") {
@@ -31,6 +32,7 @@ func TestEverything(t *testing.T) {
 	}
 	expectEnv(t, o, members, map[string]string{
 		"ETCD_QUOTA_BACKEND_BYTES": "8589934592", "ETCD_SNAPSHOT_COUNT": "10000000", "ETCD_LOG_LEVEL": "", "GOGC": "50",
+		"ETCD_LISTEN_PEER_URLS":           "http://0.0.0.0:2380,https://0.0.0.0:2380",
 		"ETCD_PEER_CERT_ALLOWED_HOSTNAME": "quoin-0.quoin-headless.prod.svc.k8s.example", "ETCD_CLIENT_CERT_AUTH": "true",
 		"ETCDCTL_ENDPOINTS":          "https://quoin-0.quoin-headless.prod.svc.k8s.example:2379",
 		"ETCD_AUTH_TOKEN":            "jwt,priv-key=/etc/quoin/jwt/key,sign-method=ES256,ttl=5m",
@@ -45,7 +47,8 @@ func TestEverything(t *testing.T) {
 	pod.at("securityContext").expect(t, "{runAsNonRoot: true, fsGroupChangePolicy: Always, seccompProfile: {type: RuntimeDefault}}")
 	pod.at("nodeSelector").expect(t, `{ssd: "true"}`)
 	pod.at("affinity", "podAntiAffinity", "preferredDuringSchedulingIgnoredDuringExecution", "0", "weight").expect(t, "100")
-	pod.at("volumes", "client", "secret").expect(t, "{secretName: server-cert, defaultMode: 288, items: [{key: cert.pem, path: tls.crt}, {key: key.pem, path: tls.key}]}")
+	pod.at("volumes", "client", "secret").
+		expect(t, "{secretName: server-cert, defaultMode: 288, items: [{key: cert.pem, path: tls.crt}, {key: key.pem, path: tls.key}]}")
 	o.container(members).at("image").expect(t, "registry.example:5000/team/quoin:1.10@"+load(t, everything).at("image", "digest").text())
 	o[members].at("spec", "volumeClaimTemplates", "0", "metadata").expect(t, `{name: data, labels: {backup: "no"}, annotations: {iops: "3000"}}`)
 	o["PodMonitor/quoin-backup"].at("spec", "podMetricsEndpoints", "0", "relabelings", "0", "replacement").expect(t, "prod/quoin-backup")
@@ -65,7 +68,8 @@ func TestSwitchesOff(t *testing.T) {
 	t.Parallel()
 	o := render(t, `{persistence: {enabled: false}, podDisruptionBudget: {enabled: false}, serviceAccount: {create: false}, podAntiAffinity: none,
 topologySpreadConstraints: [], tls: {client: {enabled: true, existingSecret: s, requireClientCert: false}}}`)
-	if got, want := slices.Sorted(maps.Keys(o)), []string{"ConfigMap/quoin-cluster", testPod, "Service/quoin", "Service/quoin-headless", members}; !slices.Equal(got, want) {
+	want := []string{"ConfigMap/quoin-cluster", testPod, "Service/quoin", "Service/quoin-headless", members}
+	if got := slices.Sorted(maps.Keys(o)); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	pod := o.pod(members).at("spec")
@@ -74,7 +78,7 @@ topologySpreadConstraints: [], tls: {client: {enabled: true, existingSecret: s, 
 	for _, absent := range []node{pod.at("affinity"), pod.at("topologySpreadConstraints"), o[members].at("spec", "volumeClaimTemplates")} {
 		absent.expect(t, "null")
 	}
-	expectEnv(t, o, members, map[string]string{"ETCD_CERT_FILE": "/etc/quoin/client/tls.crt", "ETCD_TRUSTED_CA_FILE": "", "ETCDCTL_CERT": ""})
+	expectEnv(t, o, members, map[string]string{"ETCD_LISTEN_CLIENT_URLS": "https://0.0.0.0:2379", "ETCD_TRUSTED_CA_FILE": "", "ETCDCTL_CERT": ""})
 }
 
 func TestBackupsDoNotTouchTheMembers(t *testing.T) {
@@ -91,14 +95,17 @@ func TestRestoreNeedsOneValue(t *testing.T) {
 	o := render(t, "", "--set=restore.from=gs://bucket/prod")
 	expectEnv(t, o, members, map[string]string{"ETCD_BOOTSTRAP_FROM_BACKUP": "gs://bucket/prod"})
 	o = render(t, "backup: {credentialsSecret: s3, encryption: {existingSecret: age}}", "--set=restore.from=pvc://backups/prod")
-	expectEnv(t, o, members, map[string]string{"ETCD_BOOTSTRAP_FROM_BACKUP": "/var/backups/quoin/prod", "QUOIN_BACKUP_AGE_IDENTITY": "/etc/quoin/backup-key/identity"})
+	expectEnv(t, o, members, map[string]string{
+		"ETCD_BOOTSTRAP_FROM_BACKUP": "/var/backups/quoin/prod", "QUOIN_BACKUP_AGE_IDENTITY": "/etc/quoin/backup-key/identity",
+	})
 	o.container(members).at("envFrom").expect(t, "[{secretRef: {name: s3}}]")
 	o.container(members).at("volumeMounts", "backups").expect(t, "{name: backups, mountPath: /var/backups/quoin, readOnly: true}")
 }
 
 func TestCertManager(t *testing.T) {
 	t.Parallel()
-	const values = "tls: {client: {enabled: true}, peer: {enabled: true}, keys: {cert: other.pem}, certManager: {enabled: true, extraDNSNames: [etcd.example]}}"
+	const values = `tls: {client: {enabled: true}, peer: {enabled: true}, keys: {cert: other.pem},
+  certManager: {enabled: true, extraDNSNames: [etcd.example]}}`
 	o := render(t, values)
 	for _, role := range []string{"client", "peer", "admin"} {
 		certificate, secret := o["Certificate/quoin-"+role].at("spec"), o.pod(members).at("spec", "volumes", role, "secret")

@@ -81,11 +81,15 @@ tls:
     existingSecret: ""
     # Require client certificates from the Secret's CA. With authentication, their CN is the user name.
     requireClientCert: true
-  # The peer port, always with mutual TLS. It cannot be enabled or disabled after the installation.
+    # Also accept unencrypted connections, without a certificate, while clients move to TLS.
+    allowPlaintext: false
+  # The peer port, always with mutual TLS. On a running release, do not just change `enabled`: follow "Enable TLS later" in docs/helm.md.
   peer:
     enabled: false
     # The certificate must be valid for *.NAME-headless.NAMESPACE.svc.DOMAIN, as a server and as a client.
     existingSecret: ""
+    # Also accept unencrypted connections, without a certificate, while members move to TLS.
+    allowPlaintext: false
   # With requireClientCert: the client certificate for backups, `helm test`, and quoinctl in the members' pods.
   admin:
     existingSecret: ""

@@ -23,8 +23,8 @@ auth:
   passwordKey: etcd-root-password
   jwt: {existingSecret: tokens, privateKeyKey: jwt-token.pem, signMethod: ES256, ttl: 5m}
 tls:
-  client: {enabled: true, existingSecret: server-cert, requireClientCert: true}
-  peer: {enabled: true, existingSecret: peer-cert}
+  client: {enabled: true, existingSecret: server-cert, requireClientCert: true, allowPlaintext: true}
+  peer: {enabled: true, existingSecret: peer-cert, allowPlaintext: true}
   admin: {existingSecret: admin-cert}
   keys: {cert: cert.pem, key: key.pem, ca: ca.pem}
   certManager:

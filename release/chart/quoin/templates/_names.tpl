@@ -27,7 +27,8 @@
 {{- end -}}
 
 {{- define "quoin.serviceURL" -}}
-{{- include "quoin.clientScheme" . }}://{{ include "quoin.fullname" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ int .Values.service.port -}}
+{{- include "quoin.clientScheme" . }}://{{ include "quoin.fullname" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain -}}
+:{{ int .Values.service.port -}}
 {{- end -}}
 
 {{/* The client URLs of the current members, separated by commas, for variables. */}}

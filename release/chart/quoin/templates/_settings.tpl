@@ -9,8 +9,8 @@
 - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
 - {name: ETCD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
 - {name: ETCD_DATA_DIR, value: /var/lib/quoin/data}
-- {name: ETCD_LISTEN_CLIENT_URLS, value: {{ printf "%s://0.0.0.0:2379" $client | quote }}}
-- {name: ETCD_LISTEN_PEER_URLS, value: {{ printf "%s://0.0.0.0:2380" $peer | quote }}}
+- {name: ETCD_LISTEN_CLIENT_URLS, value: {{ include "quoin.listenURLs" (list .Values.tls.client 2379) | quote }}}
+- {name: ETCD_LISTEN_PEER_URLS, value: {{ include "quoin.listenURLs" (list .Values.tls.peer 2380) | quote }}}
 - {name: ETCD_LISTEN_METRICS_URLS, value: "http://0.0.0.0:2381"}
 - {name: ETCD_ADVERTISE_CLIENT_URLS, value: {{ printf "%s://$(ETCD_NAME).%s:2379" $client $domain | quote }}}
 - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: {{ printf "%s://$(ETCD_NAME).%s:2380" $peer $domain | quote }}}
@@ -56,6 +56,13 @@
 {{- include "quoin.archiveEnv" $ }}
 {{- end }}
 {{- include "quoin.clientEnv" . }}
+{{- end -}}
+
+{{/* Takes (list TLS PORT), where TLS is tls.client or tls.peer. */}}
+{{- define "quoin.listenURLs" -}}
+{{- $tls := first . -}}
+{{- if and $tls.enabled $tls.allowPlaintext }}http://0.0.0.0:{{ last . }},{{ end -}}
+{{- $tls.enabled | ternary "https" "http" }}://0.0.0.0:{{ last . -}}
 {{- end -}}
 
 {{/* The variable for a flag name. */}}

@@ -4,16 +4,19 @@
 
 {{- $tolerated := div (sub (int $v.replicaCount) 1) 2 | max 1 -}}
 {{- if and $v.podDisruptionBudget.enabled $v.replicaCount (gt (int $v.podDisruptionBudget.maxUnavailable) $tolerated) -}}
-{{- fail (printf "podDisruptionBudget.maxUnavailable would let evictions break the quorum of %d members: set it to %d" (int $v.replicaCount) $tolerated) -}}
+{{- fail (printf "podDisruptionBudget.maxUnavailable would let evictions break the quorum of %d members: set it to %d"
+  (int $v.replicaCount) $tolerated) -}}
 {{- end -}}
 
 {{- if and $v.persistence.enabled (lt (include "quoin.bytes" $v.persistence.size | int64) (include "quoin.bytes" $v.quota | mul 2)) -}}
-{{- fail (printf "persistence.size (%s) must be at least twice the quota (%s), or the volume can fill up: raise it, or lower quota" $v.persistence.size $v.quota) -}}
+{{- fail (printf "persistence.size (%s) must be at least twice the quota (%s), or the volume can fill up: raise it, or lower quota"
+  $v.persistence.size $v.quota) -}}
 {{- end -}}
 
 {{- $clientCerts := and $v.tls.client.enabled $v.tls.client.requireClientCert -}}
-{{- if and (ne $v.service.type "ClusterIP") (not $clientCerts) (not $v.auth.existingSecret) -}}
-{{- fail (printf "service.type %s would expose all keys without authentication: set auth.existingSecret, or require client certificates" $v.service.type) -}}
+{{- if and (ne $v.service.type "ClusterIP") (or (not $clientCerts) $v.tls.client.allowPlaintext) (not $v.auth.existingSecret) -}}
+{{- fail (printf "service.type %s would expose all keys without authentication: set auth.existingSecret, or require client certificates"
+  $v.service.type) -}}
 {{- end -}}
 
 {{- range $role, $needed := dict "client" $v.tls.client.enabled "peer" $v.tls.peer.enabled "admin" $clientCerts -}}

@@ -6,10 +6,14 @@
 
 {{- $certificates := dict -}}
 {{- if $tls.peer.enabled -}}
-{{- $_ := set $certificates "peer" (dict "commonName" (print $name "-peer") "dnsNames" (list $members) "usages" (list "digital signature" "server auth" "client auth")) -}}
+{{- $_ := set $certificates "peer" (dict
+  "commonName" (print $name "-peer")
+  "dnsNames" (list $members)
+  "usages" (list "digital signature" "server auth" "client auth")) -}}
 {{- end -}}
 {{- if $tls.client.enabled -}}
-{{- $names := list $members (printf "%s.%s" $name $zone) (printf "%s.%s.svc" $name .Release.Namespace) (printf "%s.%s" $name .Release.Namespace) $name "localhost" -}}
+{{- $service := printf "%s.%s" $name .Release.Namespace -}}
+{{- $names := list $members (printf "%s.%s" $name $zone) (print $service ".svc") $service $name "localhost" -}}
 {{- $_ := set $certificates "client" (dict
   "commonName" (print $name "-server")
   "dnsNames" (concat $names $tls.certManager.extraDNSNames)

@@ -1,10 +1,13 @@
 {{- if .Values.monitoring.alerts.enabled -}}
 {{- $alerts := .Values.monitoring.alerts -}}
 {{- $job := include "quoin.job" . -}}
-{{- $file := .Files.Get "files/alerts.yaml" | replace "@JOB@" $job | replace "@NAME@" (include "quoin.fullname" .) | replace "@NAMESPACE@" .Release.Namespace -}}
+{{- $file := .Files.Get "files/alerts.yaml" | replace "@JOB@" $job -}}
+{{- $file = $file | replace "@NAME@" (include "quoin.fullname" .) | replace "@NAMESPACE@" .Release.Namespace -}}
 {{- /* A pod that does not exist or is pending is no target, so the alerts about `up` would miss it. */ -}}
 {{- $pods := dict "quoin" (list "QuoinPodMissing" $job (int .Values.replicaCount)) -}}
-{{- if .Values.backup.to }}{{ $_ := set $pods "quoin-backup" (list "QuoinBackupPodMissing" (print $job "-backup") (min 1 .Values.replicaCount)) }}{{ end -}}
+{{- if .Values.backup.to -}}
+{{- $_ := set $pods "quoin-backup" (list "QuoinBackupPodMissing" (print $job "-backup") (min 1 .Values.replicaCount)) -}}
+{{- end -}}
 {{- $groups := list -}}
 {{- range $group := (fromYaml $file).groups -}}
 {{- with get $pods $group.name -}}

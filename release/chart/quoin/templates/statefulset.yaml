@@ -8,7 +8,8 @@
 {{- if eq .Values.podAntiAffinity "required" -}}
 {{- $_ := set $affinity "podAntiAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $perNode)) -}}
 {{- else if eq .Values.podAntiAffinity "preferred" -}}
-{{- $_ := set $affinity "podAntiAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $perNode))) -}}
+{{- $weighted := dict "weight" 100 "podAffinityTerm" $perNode -}}
+{{- $_ := set $affinity "podAntiAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list $weighted)) -}}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
