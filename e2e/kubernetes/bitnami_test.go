@@ -15,7 +15,6 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/quoin/e2e/kubernetes/internal/cluster"
-	"quoin.dev/quoin/e2e/kubernetes/internal/image"
 	"quoin.dev/quoin/internal/build"
 )
 
@@ -64,14 +63,29 @@ var _ = Describe("Migration from Bitnami's chart", Label("bitnami"), func() {
 		Entry("with one member, that chart's default", 1, SpecTimeout(specTimeout)),
 		Entry("with three members", 3, SpecTimeout(specTimeout)),
 	)
+
+	It("moves etcd 3.5.21 to new volumes through a bucket, and continues to back up there", func(ctx SpecContext) {
+		r := installBitnami(ctx, importEtcd(ctx, "3.5.21"), 3)
+		r.startBucket(ctx)
+		l := r.startLoad(ctx)
+		expectIntact(ctx, l)
+		r.backupOnce(ctx)
+
+		r.name = "quoin"
+		r.install(ctx, "--set=restore.from="+bucketURL, "--set=backup.to="+bucketURL,
+			"--set=backup.credentialsSecret=bucket,auth.existingSecret=shop-etcd,auth.passwordKey=etcd-root-password")
+		r.awaitMembers(ctx, 3)
+		r.expectReplicated(ctx, l, 3)
+		expectAvailable(ctx, r.startLoad(ctx))
+		r.awaitBackup(ctx)
+	}, SpecTimeout(specTimeout))
 })
 
 func importEtcd(ctx context.Context, version string) string {
 	GinkgoHelper()
-	name, archive := "localhost/etcd:"+version, filepath.Join(GinkgoT().TempDir(), "etcd.tar")
+	name := "localhost/etcd:" + version
 	if !kube.HasImage(ctx, name) {
-		Expect(image.Write(archive, image.Image{Tags: []string{name}, Files: map[string]string{"/usr/local/bin/etcd": must(build.Etcd(ctx, version))}})).To(Succeed())
-		Expect(kube.Import(ctx, archive)).To(Succeed())
+		importBinary(ctx, name, "/usr/local/bin/etcd", must(build.Etcd(ctx, version)))
 	}
 	return name
 }
