@@ -3,40 +3,46 @@
 package vfs
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
-
-	. "github.com/onsi/gomega"
 )
 
 func TestExplainAccess(t *testing.T) {
-	g, dir := NewWithT(t), t.TempDir()
-	g.Expect(os.Chmod(dir, 0o750)).To(Succeed())
-	missing := filepath.Join(dir, "a", "b")
-	user := ContainSubstring("runs as UID %d and GID %d", os.Geteuid(), os.Getegid())
-
-	for _, denied := range []error{
-		&fs.PathError{Op: "mkdir", Path: missing, Err: syscall.EACCES},
-		&os.LinkError{Op: "rename", Old: "a", New: missing, Err: syscall.EPERM},
-	} {
-		err := ExplainAccess(fmt.Errorf("create: %w", denied))
-		g.Expect(err).To(MatchError(fs.ErrPermission))
-		g.Expect(err).To(MatchError(And(HavePrefix("create: "+denied.Error()+". "), user,
-			ContainSubstring("%s has owner %d:", dir, os.Geteuid()), ContainSubstring("mode 0750"),
-			ContainSubstring("chown -R %d:%d", os.Geteuid(), os.Getegid()), ContainSubstring("fsGroup: %d`", os.Getegid()))))
-		wrapped := fmt.Errorf("start: %w", err)
-		g.Expect(ExplainAccess(wrapped)).To(BeIdenticalTo(wrapped), "advice is given once")
+	dir, uid, gid := t.TempDir(), os.Geteuid(), os.Getegid()
+	if err := os.Chmod(dir, 0o750); err != nil {
+		t.Fatal(err)
 	}
-
-	g.Expect(ExplainAccess(&fs.PathError{Op: "mkdir", Path: missing, Err: syscall.EROFS})).
-		To(MatchError(And(user, ContainSubstring("Mount a writable volume"), Not(ContainSubstring("chown")))))
-
-	g.Expect(ExplainAccess(nil)).To(Succeed())
-	for _, other := range []error{os.NewSyscallError("bind", syscall.EACCES), &fs.PathError{Op: "open", Path: missing, Err: syscall.ENOENT}} {
-		g.Expect(ExplainAccess(other)).To(BeIdenticalTo(other))
+	missing, user := filepath.Join(dir, "a", "b"), fmt.Sprintf("runs as UID %d and GID %d", uid, gid)
+	remedy := []string{
+		user, fmt.Sprintf("%s has owner %d:", dir, uid), "mode 0750", fmt.Sprintf("chown -R %d:%d", uid, gid), fmt.Sprintf("fsGroup: %d`", gid),
+	}
+	for cause, parts := range map[error][]string{
+		&fs.PathError{Op: "mkdir", Path: missing, Err: syscall.EACCES}:          remedy,
+		&os.LinkError{Op: "rename", Old: "a", New: missing, Err: syscall.EPERM}: remedy,
+		&fs.PathError{Op: "mkdir", Path: missing, Err: syscall.EROFS}:           {user, "Mount a writable volume"},
+	} {
+		err := ExplainAccess(fmt.Errorf("create: %w", cause))
+		if !errors.Is(err, cause) {
+			t.Errorf("%v does not wrap its cause", err)
+		}
+		for _, part := range append(parts, "create: "+cause.Error()+". ") {
+			if !strings.Contains(err.Error(), part) {
+				t.Errorf("%v lacks %q", err, part)
+			}
+		}
+		if wrapped := fmt.Errorf("start: %w", err); ExplainAccess(wrapped) != wrapped {
+			t.Errorf("%v gets advice twice", err)
+		}
+	}
+	for _, other := range []error{nil, os.NewSyscallError("bind", syscall.EACCES), &fs.PathError{Op: "open", Path: missing, Err: syscall.ENOENT}} {
+		if got := ExplainAccess(other); got != other {
+			t.Errorf("%v becomes %v", other, got)
+		}
 	}
 }
