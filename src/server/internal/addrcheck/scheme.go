@@ -14,7 +14,7 @@ import (
 
 // ErrPeerScheme means that peers connect with TLS and the member listens without, or the reverse.
 var ErrPeerScheme = errors.New("etcdserver: the peer URLs of this member in the member list have a scheme that it does not listen on; " +
-	"restore its settings, or run `quoinctl member update`")
+	"restore its settings, or update the member list")
 
 // GuardScheme keeps the member not ready, through set, while no peer can connect to it because of ErrPeerScheme. It would seem to work,
 // because it can dial its peers, and so a rolling update would do the same to all of them.

@@ -135,9 +135,11 @@ func TestSetAsideTakesTheWALAndKeepsTheNewest(t *testing.T) {
 	w.Expect(os.ReadDir(a.WALDir)).To(BeEmpty())
 	w.Expect(older).To(BeADirectory())
 
-	a.pruneAside()
+	a.pruneAside(int64(len("entries")))
 	left, _ := filepath.Glob(filepath.Join(a.DataDir, "*"))
 	w.Expect(left).To(And(HaveLen(2), ContainElement(foreign)))
 	kept := slices.DeleteFunc(left, func(dir string) bool { return dir == foreign })[0]
 	w.Expect(os.ReadFile(filepath.Join(kept, "wal", "0.wal"))).To(BeEquivalentTo("entries"))
+	a.pruneAside(1)
+	w.Expect(kept).NotTo(BeADirectory())
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"quoin.dev/server/forcenew"
 	"quoin.dev/server/internal/aside"
 	"quoin.dev/server/membership"
+	"quoin.dev/storage/backend"
 )
 
 const (
@@ -138,16 +140,37 @@ func (a *Agent) moveWAL() error {
 	return nil
 }
 
-// pruneAside deletes all but the newest of the directories that were set aside. The member must hold the cluster's data again.
-func (a *Agent) pruneAside() {
+// pruneAside deletes the directories that were set aside, except the newest if it takes at most freeBytes. A container has no rm, and a
+// full volume would stop the member. The member must hold the cluster's data again.
+func (a *Agent) pruneAside(freeBytes int64) {
 	entries, _ := os.ReadDir(a.DataDir) // the member would fail without its directory
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		stamp, ours := strings.CutPrefix(e.Name(), asidePrefix)
 		_, err := time.Parse(asideTimeLayout, stamp)
 		return !ours || err != nil
 	})
-	for _, e := range entries[:max(len(entries)-1, 0)] {
-		dir := filepath.Join(a.DataDir, e.Name())
-		a.Logger.Info("deleting older data of a removed member", zap.String("dir", dir), zap.Error(os.RemoveAll(dir)))
+	for i, e := range entries {
+		if dir := filepath.Join(a.DataDir, e.Name()); i < len(entries)-1 || treeBytes(dir) > freeBytes {
+			err := os.RemoveAll(dir)
+			a.Logger.Info("deleting the data of a removed member", zap.String("dir", dir), zap.Error(err))
+		}
 	}
+}
+
+func treeBytes(dir string) (bytes int64) {
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error { // what is unreadable counts as empty
+		if err == nil && !info.IsDir() {
+			bytes += info.Size()
+		}
+		return nil
+	})
+	return bytes
+}
+
+func (a *Agent) freeBytes() int64 {
+	free, err := backend.FreeBytes(a.DataDir)
+	if err != nil {
+		return math.MaxInt64
+	}
+	return free
 }

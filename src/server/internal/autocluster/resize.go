@@ -73,7 +73,7 @@ func (a *Agent) Run(ctx context.Context) {
 				}
 			case !pruned:
 				pruned = true
-				a.pruneAside()
+				a.pruneAside(a.freeBytes())
 			case m.Leader() == m.Topology.ID:
 				a.resize(ctx, m, &failing)
 			}
