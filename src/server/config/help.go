@@ -34,6 +34,9 @@ Examples:
   # Join a cluster after "quoinctl member add d --peer-urls=http://10.0.0.4:2380".
   quoin --name d --initial-cluster-state existing --initial-cluster a=...,d=http://10.0.0.4:2380 ...
 
+  # Bootstrap, join or rejoin as needed. The file says how many of the listed members form the cluster.
+  quoin --name a --initial-cluster-state auto --initial-cluster a=...,b=...,c=...,d=...,e=... --cluster-size-file /etc/quoin/size ...
+
   # Set flags through environment variables.
   ETCD_NAME=a ETCD_DATA_DIR=/data quoin
 

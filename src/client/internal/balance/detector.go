@@ -51,7 +51,7 @@ type liveness struct {
 	// Inputs, which the caller updates before each step.
 	healthy       bool   // according to grpc.health.v1
 	busy          bool   // it has calls that could move to another member
-	receivedBytes uint64 // so far
+	receivedBytes uint64 // total of all its connections
 
 	answered      time.Time // when it last answered a probe
 	answeredAsked time.Time // when that probe was sent
