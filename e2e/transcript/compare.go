@@ -73,12 +73,12 @@ var unreachable = regexp.MustCompile(`: no member can be reached:( *(\([^)]*\)|[
 
 // said is stderr without what depends on timing: the log lines in JSON, and all that gRPC logs in debug mode. etcdctl runs stty for
 // its prompts, which complains where there is no terminal. quoinctl says
-// more while it reaches nobody and where a snapshot comes from, and has a flag more.
+// more while it reaches nobody and where a snapshot comes from, and has two more flags.
 func (r Record) said(stderr string) string {
 	var b strings.Builder
 	for line := range strings.Lines(stderr) {
 		isOurs := strings.HasPrefix(line, "Still trying") || strings.HasPrefix(line, "ETCDCTL_TLS_SERVER_NAME=") ||
-			strings.HasPrefix(line, "Snapshot of ")
+			strings.HasPrefix(line, "ETCDCTL_PASSWORD_FILE=") || strings.HasPrefix(line, "Snapshot of ")
 		if isOurs || strings.HasPrefix(line, "{") || strings.HasPrefix(line, "stty: ") || r.debugs() && !strings.HasPrefix(line, "ETCDCTL_") {
 			continue
 		}
