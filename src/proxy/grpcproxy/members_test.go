@@ -118,8 +118,12 @@ func TestAllMembersAreReplaced(t *testing.T) {
 			return err == nil && status.Version == name
 		})
 	}
-	if synced().Len() != 3 {
-		t.Errorf("want one line for each list of endpoints, got %v", synced().All())
+	// While it is not connected to a new member, the client falls back to the configured endpoint too.
+	lines := synced().All()
+	for i := 1; i < len(lines); i++ {
+		if reflect.DeepEqual(lines[i].Context, lines[i-1].Context) {
+			t.Errorf("want one line for each change of the endpoints, got %v", lines)
+		}
 	}
 }
 

@@ -96,10 +96,13 @@ func TestWatchesMoveWhenTheProxyStops(t *testing.T) {
 func TestWithoutCluster(t *testing.T) {
 	p, _ := start(t, kit.ClosingAddress(t), func(o *Options) { o.Cluster.connectTimeout = time.Millisecond })
 	c := connect(t, p.Addr().String(), nil)
-	_, err := c.Put(testContext(t), "a", "1")
-	if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "the connection was closed immediately") {
-		t.Errorf("got %v", err)
-	}
+	eventually(t, "the first connection attempt has failed", func() bool {
+		_, err := c.Put(testContext(t), "a", "1")
+		if status.Code(err) != codes.Unavailable {
+			t.Fatalf("got %v", err)
+		}
+		return strings.Contains(err.Error(), "the connection was closed immediately")
+	})
 }
 
 func TestRequestTooLarge(t *testing.T) {

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -60,9 +61,22 @@ func (n *newcomer) start(t testing.TB, members []membership.Member) {
 		parts = append(parts, name+"="+strings.Join(m.PeerURLs, ","+name+"="))
 	}
 	n.cfg.Cluster.InitialCluster = strings.Join(parts, ",")
+	NewWithT(t).Eventually(func() bool { return slices.ContainsFunc(members, reportsClusterVersion) }, "30s").Should(BeTrue())
 	n.Member = begin(t, n.cfg)
 	handler := n.PeerHandler()
 	n.handler.Store(&handler)
+}
+
+// reportsClusterVersion is false for a moment after the first election, and no member can join then.
+func reportsClusterVersion(m membership.Member) bool {
+	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := client.Get(m.PeerURLs[0] + "/version")
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	var v Versions
+	return json.NewDecoder(response.Body).Decode(&v) == nil && v.Cluster != "not_decided"
 }
 
 // lenient lets members be changed without the waits of --strict-reconfig-check.
