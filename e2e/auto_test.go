@@ -246,7 +246,9 @@ var _ = Describe("--root-password-file", func() {
 			Expect(failure(program(ctlProgram, "--endpoints="+one.ClientURL, "put", "k", "v"))).To(ContainSubstring("user name is empty"))
 		}
 		putAs := func(user string) func() error {
-			return func() error { return program(ctlProgram, "--endpoints="+m[0].ClientURL, "--user="+user, "put", "k", "v").Run() }
+			return func() error {
+				return program(ctlProgram, "--endpoints="+m[0].ClientURL, "--user="+user, "put", "k", "v").Run()
+			}
 		}
 		Eventually(putAs("root:first"), "30s").Should(Succeed())
 		Expect(os.WriteFile(file, []byte("second"), 0o600)).To(Succeed())
