@@ -101,10 +101,11 @@ func (h *Hub) LimitBuffer(bytes int64) {
 	h.inbox.maxBytes = int(min(bytes, inboxBytes))
 }
 
-// Close stops the hub's goroutines. Streams receive no more events.
+// Close stops the hub's goroutines and detaches the store. Streams receive no more events.
 func (h *Hub) Close() {
 	h.stop()
 	h.loops.Wait()
+	h.Detach()
 }
 
 // Attach connects the hub to a store, at startup and after a snapshot has replaced the store. All watchers resume where they were.
@@ -122,7 +123,7 @@ func (h *Hub) Attach(store *mvcc.Store) {
 	h.wakeCatchUp()
 }
 
-// Detach disconnects the store. Once it returns, the hub no longer reads from it. The applier calls it, so nothing is published
+// Detach disconnects the store. Once it returns, neither the hub nor its streams read from it. Nothing may be published
 // concurrently.
 func (h *Hub) Detach() {
 	h.storeMu.Lock()

@@ -21,3 +21,19 @@ func TestPreviousValuesWaitForTheStore(t *testing.T) {
 		t.Error("the reply waits although there is a store")
 	}
 }
+
+// A stream outlives a member that stops. It used to read previous values from the closed database (simulator seed 9063).
+func TestPreviousValuesAreNotReadAfterClose(t *testing.T) {
+	s := newBench(t)
+	stream := s.stream()
+	s.put("key", "old")
+	check(t, s.watch(stream, Options{Key: []byte("key"), PrevKV: true}))
+	s.next(stream)
+	s.put("key", "new")
+	s.settle()
+
+	s.hub.Close()
+	if r, wait := s.hub.reply(stream.pop()); wait == nil {
+		t.Errorf("the closed hub read the store, and replied with %d events", len(r.Frames))
+	}
+}

@@ -77,7 +77,8 @@ func TestNearWatchersDoNotWaitForFarOnes(t *testing.T) {
 	check(t, s.watch(s.stream(), Options{Key: []byte("a")})) // changes are kept in memory from now on
 	inMemory := s.put("a", "2")
 	s.settle()
-	s.hub.Close()
+	s.hub.stop()
+	s.hub.loops.Wait()
 	s.hub.ctx = t.Context()
 	for _, start := range []int64{1, inStore, inMemory} {
 		check(t, s.watch(s.stream(), Options{Key: []byte("a"), Start: start}))

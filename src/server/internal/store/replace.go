@@ -19,7 +19,7 @@ import (
 )
 
 // Replace swaps in the database that was received with a snapshot and rebuilds the state. It calls prepare before any reader can
-// see the new state; prepare must not call the Store. After an error the member must stop.
+// see the new state; prepare must not call the Store. After an error the store may be closed, and the member must stop.
 func (s *Store) Replace(snaps *snap.Dir, meta *raftpb.SnapshotMetadata, prepare func(*apply.State)) error {
 	received, err := receivedDB(snaps, meta.GetIndex())
 	if err != nil {
@@ -32,6 +32,7 @@ func (s *Store) Replace(snaps *snap.Dir, meta *raftpb.SnapshotMetadata, prepare 
 
 	rareInstallDuringDefrag.ReachIf(s.backend.Defragmenting())
 	rareInstallDuringCompaction.ReachIf(s.state.KV.Compacting())
+	s.closed = true // until the new database is open
 	s.Watches.Detach()
 	s.state.KV.Close()
 	// The unflushed writes of the old database are obsolete.
@@ -44,6 +45,7 @@ func (s *Store) Replace(snaps *snap.Dir, meta *raftpb.SnapshotMetadata, prepare 
 	if err := s.Open(); err != nil {
 		return err
 	}
+	s.closed = false
 	prepare(s.state)
 	s.Advance(meta.GetIndex(), meta.GetTerm(), proto.CloneOf(meta.GetConfState()))
 	return nil
