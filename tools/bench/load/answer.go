@@ -95,21 +95,7 @@ func (c *conn) finish(stream uint32) error {
 	}
 	delete(c.calls, stream)
 	now := time.Since(c.run.epoch)
-	if err := c.judge(&call); err != nil {
-		c.errs++
-		if c.run.measured(now) {
-			c.longestFailed = max(c.longestFailed, now-call.sent)
-		}
-		if c.err == nil {
-			c.err = err
-		}
-	} else if c.run.measured(now) {
-		c.ops++
-		c.bytes += int64(call.received)
-		c.last = now
-		// Latencies beyond the histogram's range are bounded by ioTimeout, so recording does not fail.
-		_ = c.hist.RecordValue(int64(now - call.sent))
-	}
+	c.record(c.run, call.sent, now, call.received, c.judge(&call))
 	if c.closed {
 		return nil
 	}

@@ -54,16 +54,20 @@ func checkTxn(data []byte) error {
 }
 
 // checkRange expects exactly this many keys, so that a server which loses some does not look fast.
-func checkRange(count, kvs int64, more bool) func([]byte) error {
+func checkRange(want Listing) func([]byte) error {
 	return func(data []byte) error {
 		var r etcdserverpb.RangeResponse
 		if err := r.UnmarshalVTUnsafe(data); err != nil {
 			return fmt.Errorf("decoding a range response: %w", err)
 		}
-		if r.Count != count || int64(len(r.Kvs)) != kvs || r.More != more {
-			return fmt.Errorf("range response: expected count %d, %d kvs, more %v; found count %d, %d kvs, more %v",
-				count, kvs, more, r.Count, len(r.Kvs), r.More)
-		}
-		return nil
+		return want.check(Listing{Count: r.Count, KVs: int64(len(r.Kvs)), More: r.More})
 	}
+}
+
+func (l Listing) check(got Listing) error {
+	if got != l {
+		return fmt.Errorf("range response: expected count %d, %d kvs, more %v; found count %d, %d kvs, more %v",
+			l.Count, l.KVs, l.More, got.Count, got.KVs, got.More)
+	}
+	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
 	"golang.org/x/net/http2/hpack"
 )
 
@@ -54,21 +53,12 @@ type conn struct {
 	consumed   int      // bytes received since our last WINDOW_UPDATE
 	checks     int      // full checks still to do
 
-	rng           *rand.Rand
-	hist          *hdrhistogram.Histogram
-	ops           int64
-	bytes         int64
-	errs          int64
-	err           error         // first bad answer
-	last          time.Duration // end of the last measured answer
-	longestFailed time.Duration // of the bad answers in the measured window
-	closed        bool          // no more requests: the run is over
+	rng    *rand.Rand
+	closed bool // no more requests: the run is over
+	tally
 }
 
-// newHistogram holds 0.1 µs to 100 s with three digits.
-func newHistogram() *hdrhistogram.Histogram {
-	return hdrhistogram.New(100, int64(100*time.Second), 3)
-}
+func (c *conn) measured() *tally { return &c.tally }
 
 func dial(r *run, clients int, index uint64) (*conn, error) {
 	servers := r.spec.servers()
@@ -79,7 +69,7 @@ func dial(r *run, clients int, index uint64) (*conn, error) {
 	}
 	c := &conn{
 		run: r, net: nc, clients: clients, calls: make(map[uint32]call, clients), nextStream: 1, window: 65535,
-		checks: fullChecks, rng: rand.New(rand.NewPCG(r.spec.Seed, index)), hist: newHistogram(),
+		checks: fullChecks, rng: rand.New(rand.NewPCG(r.spec.Seed, index)), tally: tally{hist: newHistogram()},
 	}
 	readBytes := 4 * maxFrameBytes
 	if r.workload.minBytes >= bigAnswerBytes {

@@ -101,22 +101,41 @@ func Run(spec Spec, progress func(part float64, measuring bool)) (*Result, error
 	if err != nil {
 		return nil, err
 	}
-	r := &run{spec: spec, secure: secure, workload: w, from: spec.Warmup, to: spec.Warmup + spec.Duration, stride: strideFor(max(spec.Request.Keys, 1))}
-	conns := make([]*conn, spec.Conns)
-	for i := range conns {
-		share := (spec.Clients + i) / spec.Conns // shares differ by one at most and add up to Clients
-		if conns[i], err = dial(r, share, uint64(i)); err != nil {
-			for _, c := range conns[:i] {
-				c.net.Close()
-			}
+	r := newRun(spec)
+	r.secure, r.workload = secure, w
+	var senders []sender
+	for i := range spec.Conns {
+		c, err := dial(r, r.share(i), uint64(i))
+		if err != nil {
 			return nil, err
 		}
+		defer c.net.Close()
+		senders = append(senders, c)
 	}
 	if spec.Watch != nil {
 		if r.watchers, err = r.watch(); err != nil {
 			return nil, err
 		}
 	}
+	return r.measure(senders, progress)
+}
+
+// sender is a connection with its share of the clients.
+type sender interface {
+	// drive sends requests until the run is over and nothing is in flight.
+	drive() error
+	measured() *tally
+}
+
+func newRun(spec Spec) *run {
+	return &run{spec: spec, from: spec.Warmup, to: spec.Warmup + spec.Duration, stride: strideFor(max(spec.Request.Keys, 1))}
+}
+
+// share is the number of clients on the i-th connection. Shares differ by at most one.
+func (r *run) share(i int) int { return (r.spec.Clients + i) / r.spec.Conns }
+
+// measure runs the load on connections that are open.
+func (r *run) measure(conns []sender, progress func(float64, bool)) (*Result, error) {
 	s := sampler{run: r, progress: progress}
 	if err := s.start(); err != nil {
 		return nil, err
@@ -144,11 +163,12 @@ func Run(spec Spec, progress func(part float64, measuring bool)) (*Result, error
 	return r.result(conns, &s), nil
 }
 
-func (r *run) result(conns []*conn, s *sampler) *Result {
+func (r *run) result(conns []sender, s *sampler) *Result {
 	out := &Result{Elapsed: r.to - r.from, ServerCPU: s.server, ClientCPU: s.client}
 	all := newHistogram()
 	var last time.Duration
-	for _, c := range conns {
+	for _, conn := range conns {
+		c := conn.measured()
 		out.Ops += c.ops
 		out.Bytes += c.bytes
 		out.Errors += c.errs

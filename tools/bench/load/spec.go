@@ -43,7 +43,7 @@ const (
 	Get    Kind = "get"     // one key
 	Range  Kind = "range"   // all keys
 	Grant  Kind = "grant"   // a lease of an hour, or one that ends at a given time
-	Renew  Kind = "renew"   // a lease, on a stream that each client keeps
+	Renew  Kind = "renew"   // a lease; the raw generator keeps a stream for each client
 	TxnMix Kind = "txn-mix" // compare-and-put, put two, create-or-delete and read two, in equal parts
 )
 
@@ -67,6 +67,26 @@ type Request struct {
 	Timed bool
 	// Each visits every key of the key space once, in a scattered order; otherwise keys are drawn at random.
 	Each bool
+}
+
+func (r Request) prefix() string {
+	if r.Other {
+		return otherPrefix
+	}
+	return keyPrefix
+}
+
+// listing is the response that a Get or a Range must have.
+func (r Request) listing() Listing {
+	switch {
+	case r.Kind == Get:
+		return Listing{Count: 1, KVs: 1}
+	case r.CountOnly:
+		return Listing{Count: r.Keys}
+	case r.Limit > 0 && r.Limit < r.Keys:
+		return Listing{Count: r.Keys, KVs: r.Limit, More: true}
+	}
+	return Listing{Count: r.Keys, KVs: r.Keys}
 }
 
 // limits of a Spec: what fits a machine's ports and the generator's tables.

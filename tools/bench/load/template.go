@@ -134,11 +134,7 @@ const (
 const maxRequestBytes = 16 << 10 // one DATA frame, within every server's first flow-control window
 
 func newWorkload(r Request) (*workload, error) {
-	prefix := keyPrefix
-	if r.Other {
-		prefix = otherPrefix
-	}
-	key, err := markedKey(prefix, r.KeyBytes)
+	key, err := markedKey(r.prefix(), r.KeyBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -159,20 +155,13 @@ func newWorkload(r Request) (*workload, error) {
 		messages = []message{p}
 	case Get:
 		w.method = etcdserverpb.KV_Range_FullMethodName
-		w.check = checkRange(1, 1, false)
+		w.check = checkRange(r.listing())
 		w.minBytes = r.KeyBytes + r.ValueBytes
 		messages = []message{&etcdserverpb.RangeRequest{Key: key, Serializable: r.Serializable}}
 	case Range:
 		w.method = etcdserverpb.KV_Range_FullMethodName
-		kvs := r.Keys
-		if r.Limit > 0 {
-			kvs = min(kvs, r.Limit)
-		}
-		if r.CountOnly {
-			kvs = 0
-		}
-		w.check = checkRange(r.Keys, kvs, !r.CountOnly && kvs < r.Keys)
-		w.minBytes = int(kvs) * (r.KeyBytes + r.ValueBytes)
+		w.check = checkRange(r.listing())
+		w.minBytes = int(r.listing().KVs) * (r.KeyBytes + r.ValueBytes)
 		messages = []message{&etcdserverpb.RangeRequest{
 			Key: []byte(keyPrefix), RangeEnd: prefixEnd(keyPrefix),
 			Limit: r.Limit, CountOnly: r.CountOnly, Serializable: r.Serializable,

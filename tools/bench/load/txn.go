@@ -2,7 +2,19 @@ package load
 
 import pb "quoin.dev/api/etcdserverpb"
 
-// txnMix is the transactions that programs write: compare-and-put with a read, two puts, create or delete, two reads.
+// TxnShape is one of the transactions of TxnMix, on a key and its counterpart in the second key space.
+type TxnShape int
+
+// The transactions that applications commonly send.
+const (
+	CompareAndPut  TxnShape = iota // puts the key, and reads it back if it existed
+	PutTwo                         // puts both keys
+	CreateOrDelete                 // puts the other key if it does not exist, and deletes it if it does
+	GetTwo                         // reads both keys
+	txnShapes
+)
+
+// txnMix returns a request for each TxnShape.
 func txnMix(key, other, val []byte) []message {
 	get := func(k []byte) *pb.RequestOp {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: k}}}

@@ -1,0 +1,107 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+// RunThrough is Run with a client library instead of the raw generator: each client is a goroutine that calls it in a loop. It sends
+// the same requests, except for grants, and checks every response. Result.Bytes stays 0.
+func RunThrough(dial Dialer, spec Spec, progress func(part float64, measuring bool)) (*Result, error) {
+	if err := spec.validate(); err != nil {
+		return nil, err
+	}
+	call, err := newCaller(spec.Request)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	r := newRun(spec)
+	var senders []sender
+	for i := range spec.Conns {
+		servers := spec.servers()
+		client, err := connect(ctx, dial, servers[i%len(servers)].Address, spec.Access)
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		senders = append(senders, &libraryConn{ctx: ctx, run: r, client: client, call: call, index: i, tally: tally{hist: newHistogram()}})
+	}
+	if spec.Watch != nil {
+		if r.watchers, err = r.watchThrough(ctx, dial); err != nil {
+			return nil, err
+		}
+	}
+	return r.measure(senders, progress)
+}
+
+// connect returns a client whose connection is established, so that no measured request includes the handshake.
+func connect(ctx context.Context, dial Dialer, address string, access Access) (Client, error) {
+	client, err := dial(address, access)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	if _, err := client.Range(ctx, keyPrefix, "", Request{Serializable: true}); err != nil {
+		return nil, errors.Join(fmt.Errorf("connecting to %s: %w", address, err), client.Close())
+	}
+	return client, nil
+}
+
+// libraryConn is a Client with its share of the clients.
+type libraryConn struct {
+	ctx    context.Context
+	run    *run
+	client Client
+	call   caller
+	index  int
+
+	mu sync.Mutex // guards tally
+	tally
+}
+
+func (c *libraryConn) measured() *tally { return &c.tally }
+
+func (c *libraryConn) drive() error {
+	// One watchdog replaces a deadline on each request, which both sides would have to pay for.
+	ctx, cancel := context.WithCancelCause(c.ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(ioTimeout, func() { cancel(fmt.Errorf("no response from the server for %v", ioTimeout)) })
+	defer watchdog.Stop()
+	var wg sync.WaitGroup
+	for i := range c.run.share(c.index) {
+		wg.Go(func() { c.loop(ctx, rand.New(rand.NewPCG(c.run.spec.Seed, uint64(c.index*maxClients+i))), watchdog) })
+	}
+	wg.Wait()
+	return context.Cause(ctx)
+}
+
+func (c *libraryConn) loop(ctx context.Context, rng *rand.Rand, watchdog *time.Timer) {
+	r := c.run
+	var fed time.Duration
+	for ctx.Err() == nil {
+		if ws := r.watchers; ws != nil && ws.spec.Lockstep {
+			ws.turn()
+		}
+		sent := time.Since(r.epoch)
+		n, ok := r.take(sent, rng)
+		if !ok {
+			return
+		}
+		if sent-fed > time.Second {
+			fed = sent
+			watchdog.Reset(ioTimeout)
+		}
+		err := c.call(ctx, c.client, n, sent, rng)
+		now := time.Since(r.epoch)
+		c.mu.Lock()
+		c.record(r, sent, now, 0, err)
+		c.mu.Unlock()
+	}
+}
