@@ -23,6 +23,9 @@ const (
 // EtcdServer is etcd's server, as a package and as a module. No released module may require it.
 const EtcdServer = "go.etcd.io/etcd/server/v3"
 
+// EtcdBenchmark is etcd's benchmark tool. Build it with Pinned.
+const EtcdBenchmark = "go.etcd.io/etcd/v3/tools/benchmark"
+
 // UnderTest is Native for a program of this repository in an end-to-end test. If QUOIN_E2E_RACE is set, it enables the race detector.
 func UnderTest(ctx context.Context, pkg string) (string, error) {
 	race := os.Getenv("QUOIN_E2E_RACE") != ""
