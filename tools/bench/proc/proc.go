@@ -73,6 +73,23 @@ func parseStatus(data string) (Memory, error) {
 	return m, nil
 }
 
+// WrittenBytes returns how much a process has caused to be written to block devices (write_bytes in proc_pid_io(5)).
+func WrittenBytes(pid int) (int64, error) {
+	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err != nil {
+		return 0, err
+	}
+	return parseIO(string(data))
+}
+
+func parseIO(data string) (n int64, err error) {
+	_, rest, _ := strings.Cut(data, "\nwrite_bytes:")
+	if _, err := fmt.Sscan(rest, &n); err != nil {
+		return 0, fmt.Errorf("unexpected format of write_bytes in /proc/PID/io: %w", err)
+	}
+	return n, nil
+}
+
 // ResetPeak makes Memory.Peak start again at the present RSS.
 func ResetPeak(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)

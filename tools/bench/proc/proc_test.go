@@ -44,3 +44,12 @@ func TestOwnProcess(t *testing.T) {
 		t.Error("a process that does not exist has CPU time")
 	}
 }
+
+func TestParseIO(t *testing.T) {
+	if n, err := parseIO("wchar: 9\nread_bytes: 1\nwrite_bytes: 4096\ncancelled_write_bytes: 2\n"); err != nil || n != 4096 {
+		t.Errorf("parseIO = %d, %v", n, err)
+	}
+	if _, err := parseIO("wchar: 9\n"); err == nil {
+		t.Error("no error without write_bytes")
+	}
+}
