@@ -26,7 +26,11 @@ func (r *runner) expiry(ctx context.Context, m *member, leases int64) (values, e
 		row := loadRow("", "", clients, request)
 		spec := load.Spec{Address: m.address, PID: m.PID(), Conns: row.conns, Clients: clients, Request: request, Duration: fillTimeout, Seed: 1}
 		change(&spec)
-		res, err := generate(ctx, spec, r.progress.part, func() {
+		generator := r.options.generator
+		if request.Each {
+			generator = rawGenerator // a fill
+		}
+		res, err := r.generate(ctx, generator, spec, func() {
 			if spec.Watch != nil {
 				profile.start(ctx)
 			}

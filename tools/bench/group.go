@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -102,6 +103,28 @@ func (g *group) Stop() error {
 	return errors.Join(errs...)
 }
 
+// kill stops all members without a graceful shutdown, for a cluster whose data is no longer needed.
+func (g *group) kill() error {
+	var errs []error
+	for _, n := range g.nodes {
+		errs = append(errs, n.Kill(), n.conn.Close())
+	}
+	return errors.Join(errs...)
+}
+
+func (g *group) members() (members []*member) {
+	for _, n := range g.nodes {
+		members = append(members, n.member)
+	}
+	return members
+}
+
+// leaderFirst is members in another order.
+func (g *group) leaderFirst(leader *node) []*member {
+	members, at := g.members(), slices.Index(g.nodes, leader)
+	return slices.Concat(members[at:], members[:at])
+}
+
 func (g *group) Running() bool { return len(g.running()) == len(g.nodes) }
 
 func (g *group) Tail() string {
@@ -119,6 +142,9 @@ func (g *group) measure(ctx context.Context, r *runner, row *row, round int) (va
 	}
 	if row.kind == kindOutage {
 		return row.outage(ctx, r, g)
+	}
+	if row.tool != nil {
+		return r.tool(ctx, g.leaderFirst(leader), row, round)
 	}
 	shared := *r
 	for _, n := range g.nodes {

@@ -1,11 +1,12 @@
 // Command bench compares the speed and the memory of quoin with those of etcd 3.7.5.
 //
 // It builds both, runs one member of each in turn, or three for the rows about outages (A B A B, every time with a fresh data
-// directory, the same flags and fsync on), drives it with the load generator of package load as a process of its own, and prints every number of both
-// with the ratio quoin/etcd. Run it from the top of the repository; `go run ./tools/bench -help` tells the rest.
+// directory, the same flags and fsync on), drives it with a load generator as a process of its own, and prints every number of both
+// with the ratio quoin/etcd. The generator is etcd's client (e2e/interop/etcdload), etcd's benchmark tool, or the raw one of package load.
+// Run it from the top of the repository; `go run ./tools/bench -help` tells the rest.
 //
 //	main ──▶ plan (which scenes and rows) ──▶ runner ──▶ member or group (server processes), generator (load process), writers
-//	                                              └────▶ report ──▶ table, JSON, goals, targets
+//	                                              └────▶ report ──▶ table, JSON, goals, targets, chart
 package main
 
 import (
@@ -51,6 +52,9 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 	if o.list {
 		return listRows(out)
 	}
+	if o.from != "" {
+		return chartSavedReport(o)
+	}
 	scenes, err := selectRows(o)
 	if err != nil {
 		return err
@@ -74,6 +78,9 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 	if err := buildBackupTools(ctx, dir, scenes); err != nil {
 		return err
 	}
+	if err := prepareGenerators(ctx, o, dir, scenes); err != nil {
+		return err
+	}
 	rep := newReport(o, contenders)
 	scenes, skipped := prepareKubernetes(ctx, o, scenes)
 	for _, warning := range []string{fsyncWarning(dir), busyWarning(), skipped, noCgroup} {
@@ -84,10 +91,13 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 	r := &runner{options: o, dir: dir, contenders: contenders, scenes: scenes, report: rep, progress: newProgress(o, os.Stderr)}
 	runErr := r.run(ctx)
 	rep.finish()
-	if len(rep.Rows) > 0 {
+	if len(rep.Rows)+len(rep.Trials) > 0 {
 		rep.writeTable(out)
 		if o.json != "" {
 			runErr = errors.Join(runErr, rep.writeJSON(o.json))
+		}
+		if o.chart != "" {
+			runErr = errors.Join(runErr, rep.writeChart(o))
 		}
 	}
 	if o.goals && runErr == nil && rep.missedGoals() > 0 {

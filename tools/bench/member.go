@@ -102,6 +102,13 @@ func (m *member) awaitReady(ctx context.Context) error {
 	return m.WaitUntil(ctx, probePause, func() error { return load.Probe(m.address, m.access, probeTimeout) })
 }
 
+func addresses(members []*member) (out []string) {
+	for _, m := range members {
+		out = append(out, m.address)
+	}
+	return out
+}
+
 // signal sends a signal and does not wait. If the process has already exited, the next wait for it reports that.
 func (m *member) signal(s syscall.Signal) { _ = m.Signal(s) }
 

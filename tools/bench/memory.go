@@ -59,7 +59,7 @@ func (r *runner) rangeMemory(ctx context.Context, m *member, row *row) (values, 
 	}
 	spec := load.Spec{Address: m.address, Conns: 1, Clients: 1, Request: row.request, Ops: 1, Duration: jobTimeout}
 	rise, err := proc.MeasureRise(m.PID(), time.Millisecond, func() error {
-		res, err := generate(ctx, spec, r.progress.part, func() {})
+		res, err := r.generate(ctx, rawGenerator, spec, nil)
 		if err != nil {
 			return err
 		}

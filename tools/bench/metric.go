@@ -57,6 +57,21 @@ const (
 	metricRunPeak     metric = "run_rss_mib"
 	metricRestorePeak metric = "restore_rss_mib"
 
+	// In the Kubernetes workload, latencies without a prefix are those of writes. See kubeload.Result.
+	metricNodes        metric = "nodes"
+	metricHeld         metric = "held" // 1 if the trial stayed within the limits
+	metricLagP99       metric = "watch_lag_p99_ms"
+	metricLagMax       metric = "watch_lag_max_ms"
+	metricProgressP50  metric = "progress_p50_ms"
+	metricProgressP99  metric = "progress_p99_ms"
+	metricLateP99      metric = "generator_late_p99_ms"
+	metricRetries      metric = "retried_writes"
+	metricRelist       metric = "relist_ms"
+	metricFailover     metric = "failover_s"
+	metricCores        metric = "member_cores"   // CPU time per second of the busiest member
+	metricClusterCores metric = "cluster_cores"  // of all members
+	metricDiskRate     metric = "disk_mib_per_s" // written by the member that writes most
+
 	// In overload rows, latencies are those of the polite client's puts. The counts of greedy clients are explained at greedy.Counts.
 	metricKilled       metric = "members_killed" // by the kernel, for exceeding the memory limit
 	metricExited       metric = "members_exited" // for any other reason

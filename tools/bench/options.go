@@ -5,8 +5,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"quoin.dev/quoin/tools/bench/kubeload"
 )
 
 // options is the parsed command line.
@@ -31,66 +35,28 @@ type options struct {
 	extra        []string
 	goals        bool
 	verbose      bool
+	generator    string
+	nodes        int
+	sizing       []int
+	trial        time.Duration
+	benchmark    string
+	chart, from  string
+	chartRows    []string
+
+	etcdLoad string // path of e2e/interop/etcdload; prepareGenerators sets it
 }
 
-const usage = `Compares quoin with etcd 3.7.5: throughput, latency, CPU time and memory of one member,
-and for how long a cluster of three takes no writes when something happens to it.
-
-Usage:
-  go run ./tools/bench [flags]
-
-Examples:
-  go run ./tools/bench                              the usual rows; about 45 minutes on two cores
-  go run ./tools/bench -quick                       the same, small and short: does it run, is something far off?
-  go run ./tools/bench -full                        also the large rows; needs 45 GB of disk, and ends with the table of targets
-  go run ./tools/bench -full -rows targets          only that table; rows that are not relative to B run for A alone
-  go run ./tools/bench -rows put-1000,range-10k     only these rows
-  go run ./tools/bench -rows 'get-*' -json out.json rows by pattern, the result also as JSON
-  go run ./tools/bench -rows 'leader-*,rolling-*'    outages of clusters of three members
-  go run ./tools/bench -rows 'proxy-*'              quoin-proxy against etcd's grpc-proxy
-  go run ./tools/bench -rows 'backup-*'             quoin-backup against etcdctl and etcdutl, on a member of A
-  go run ./tools/bench -rows 'overload-*' -v        greedy clients against a member with a memory limit; needs root
-  go run ./tools/bench -rows 'sustained-*' -b none  the two long rows with a memory limit, without etcd
-  go run ./tools/bench -a ./old/quoin -b quoin      a binary against the working tree
-  go run ./tools/bench -a etcd -b etcd -quick       how much noise there is: all ratios should be near 1
-  go run ./tools/bench -rows put-1000 -rounds 1 -cpuprofile prof
-                                                    CPU profiles of the servers; then: go tool pprof -http=: prof/FILE
-
-The load is a closed loop: each client sends its next request when the previous one was answered. In each round A runs
-first, then B. A ratio is A/B, the median over the rounds of the ratios within one round; a value is the median over the
-rounds. CPU is user and system time of the server process per 100,000 answered requests. The echo rows are an empty gRPC
-server under the put load: the ceiling for this machine.
-
-In the rows about outages some clients put to all members of a cluster, a few hundred times a second each. Each waits for an
-answer for at most half a second, and goes on with the next member when it is not a good one. gap_ms is the longest time in
-which no put at all was answered well.
-
-Memory is that of the server process. rss is all resident memory, including mapped pages of the database, which the kernel can drop.
-anon is heap and stacks only. A rise is the peak during an operation minus the level just before it.
-
-The proxy rows run the gRPC proxy of A, then that of B, both in front of a member of A. CPU, memory and profiles are those of
-the proxy process. A quoin that is given by its path needs quoin-proxy in the same folder.
-
-The overload and sustained rows run once, each on new members in memory cgroups without swap. All clients use the leader. A polite
-client sends 20 puts and 20 gets a second and renews a 5 s lease; p99 is that of its puts. A second one, "shared", uses a greedy
-client's connection. Greedy clients repeat their request until the time is up, and what is then in flight is not counted. The
-verdict is ok if no member was killed or exited, the term did not change, no client had an error or lost its lease, and at least
-one greedy request finished, stalled or was refused.
-  served    clients that received a complete response     finished  complete responses
-  refused   requests that can never fit into memory       retried   requests rejected because of overload, and sent again
-  stalled   unread streams and leaked connections         dropped   those that the server closed, and failed attempts to open one
-
-Flags:
-`
+// shortestTrial is the least default of -trial. In a shorter trial, one slow fsync decides the 99th percentile.
+const shortestTrial = 12 * time.Second
 
 func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	o := &options{}
-	var rows, extra string
+	var rows, extra, sizing, chartRows string
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	f.StringVar(&o.a, "a", "quoin", "server A: `quoin` or etcd (built), or the path of a binary")
 	f.StringVar(&o.b, "b", "etcd", "server B, likewise: `etcd`, quoin or a path; or none to run only A")
-	f.StringVar(&rows, "rows", "", "run only these `rows`, comma-separated names or patterns (see -list); or just "+targetRows)
+	f.StringVar(&rows, "rows", "", "run only these `rows`, comma-separated names or patterns (see -list); or just "+targetRows+" or "+evaluationRows)
 	f.BoolVar(&o.list, "list", false, "list the rows and end")
 	f.IntVar(&o.rounds, "rounds", 3, "how many `times` A and B are run in turn")
 	f.DurationVar(&o.warmup, "warmup", 2*time.Second, "load before each measured window, for this `time`")
@@ -101,10 +67,18 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	f.Int64Var(&o.keys, "keys", 1_000_000, "`number` of keys in the rows named 1m; the other large rows scale with it")
 	f.BoolVar(&o.quick, "quick", false, "one round, 2 s windows, 100,000 keys, unless other flags say otherwise")
 	f.BoolVar(&o.full, "full", false, "also run the rows that take long or need much space, and end with the table of targets; defaults become -rounds 2 -warmup 1s -v")
+	f.StringVar(&o.generator, "generator", etcdGenerator, "send the requests of measured rows with `etcd`'s published client, or with the raw generator, which needs less CPU")
+	f.IntVar(&o.nodes, "nodes", 5000, "`number` of Kubernetes nodes in "+kubeFixedRow+", and in the first trial of "+kubeSearchRow)
+	f.StringVar(&sizing, "sizing", "500,1000,2000,5000,10000", "`numbers` of nodes in "+kubeSizingRow+", comma-separated")
+	f.DurationVar(&o.trial, "trial", 0, "measure each trial of the Kubernetes workload for this `time` (default: -duration, but at least "+shortestTrial.String()+")")
 	f.StringVar(&o.apiServer, "kube-apiserver", "", "`path` of the Kubernetes API server (default: build "+kubernetesVersion+", which takes minutes the first time)")
+	f.StringVar(&o.benchmark, "benchmark", "", "`path` of etcd's benchmark tool (default: build it)")
 	f.StringVar(&o.dir, "dir", "", "`folder` for data directories and binaries (default: the system's temporary folder)")
 	f.StringVar(&o.stores, "stores", "", "keep the filled databases of the overload and sustained rows in this `folder`, and reuse them in later runs")
 	f.StringVar(&o.json, "json", "", "also write the report to this `file` as JSON")
+	f.StringVar(&o.chart, "chart", "", "also draw the throughput of A and B into this `file` as SVG")
+	f.StringVar(&chartRows, "chart-rows", defaultChartRows, "the `rows` of the chart, comma-separated; those that did not run are left out")
+	f.StringVar(&o.from, "from", "", "run nothing, and draw -chart from the report that -json wrote to this `file`")
 	f.StringVar(&o.cpuProfile, "cpuprofile", "", "start the servers with --enable-pprof and save a CPU profile of each measured window in this `folder`")
 	f.StringVar(&extra, "server-flags", "", "more `flags` for both servers, separated by spaces")
 	f.BoolVar(&o.goals, "goals", false, "exit with 1 when a goal is missed")
@@ -112,7 +86,7 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	f.Usage = func() {}
 	switch err := f.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprint(stderr, usage)
+		fmt.Fprint(stderr, help)
 		f.SetOutput(stderr)
 		f.PrintDefaults()
 		return nil, err
@@ -122,15 +96,26 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 		return nil, fmt.Errorf("unexpected argument %q (see -help)", f.Arg(0))
 	}
 	o.rows = strings.FieldsFunc(rows, func(r rune) bool { return r == ',' })
+	o.chartRows = strings.Split(chartRows, ",")
 	o.extra = strings.Fields(extra)
 	given := map[string]bool{}
 	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	o.full = o.full || rows == targetRows
+	o.full = o.full || selectsTargets(rows)
 	if o.full {
 		o.applyFull(given)
 	}
 	if o.quick {
 		o.applyQuick(given)
+	}
+	if !given["trial"] {
+		o.trial = max(o.duration, shortestTrial)
+	}
+	for field := range strings.SplitSeq(sizing, ",") {
+		nodes, err := strconv.Atoi(field)
+		if err != nil {
+			return nil, fmt.Errorf("-sizing: %q is not a number", field)
+		}
+		o.sizing = append(o.sizing, nodes)
 	}
 	return o, o.validate()
 }
@@ -181,6 +166,16 @@ func (o *options) validate() error {
 		return errors.New("-ops must not be negative")
 	case o.keys < 1000 || o.keys > 100_000_000:
 		return errors.New("-keys must be 1000 to 100000000")
+	case o.generator != etcdGenerator && o.generator != rawGenerator:
+		return errors.New("-generator must be etcd or raw")
+	case min(o.nodes, slices.Min(o.sizing)) < kubeload.MinNodes || max(o.nodes, slices.Max(o.sizing)) > kubeload.MaxNodes:
+		return fmt.Errorf("-nodes and -sizing must be %d to %d", kubeload.MinNodes, kubeload.MaxNodes)
+	case o.trial < 2*time.Second || o.trial > 24*time.Hour:
+		return errors.New("-trial must be 2s to 24h")
+	case o.from != "" && o.chart == "":
+		return errors.New("-from needs -chart")
+	case o.chart != "" && o.b == noServer:
+		return errors.New("-chart needs two servers")
 	case o.a == "" || o.a == noServer || o.b == "":
 		return errors.New("-a and -b must name a server")
 	}

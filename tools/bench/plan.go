@@ -36,7 +36,13 @@ const (
 	kindDefragment              // a defragmentation beside puts that end with it
 	kindBackup                  // quoin-backup at work on the member
 	kindOverload                // greedy clients load members that have a memory limit
+	kindTrials                  // trials of the Kubernetes workload
+	kindTool                    // a load of etcd's benchmark tool
+	kindToolRest                // memory a minute after such a load
 )
+
+// isLoad reports whether a row of this kind appears in the table of loads.
+func (k kind) isLoad() bool { return k == kindLoad || k == kindFill || k == kindTool }
 
 // row is one line of the table.
 type row struct {
@@ -50,6 +56,7 @@ type row struct {
 	outage         func(context.Context, *runner, *group) (values, error)
 	backup         func(*backupRun, context.Context) (values, error)
 	overload       *overload
+	tool           *toolLoad
 	total          int64  // how many requests a fill has, if that is not one for each key
 	work           string // of a client
 	each           int64  // number of things by which the memory that came since the start is divided; 0: it is not
@@ -70,6 +77,8 @@ type scene struct {
 	guarded, secured bool
 	full             bool     // runs only with -full, or when -rows has the exact name of a row
 	limited          bool     // each row starts members with a memory limit; runs only when -rows selects it
+	extra            bool     // runs only with -full, or when -rows selects it, also by a pattern
+	trials           bool     // each trial of a row starts its own cluster
 	solo             bool     // only A runs
 	once             bool     // one round, whatever -rounds says
 	growing          bool     // a cluster of one member, to which a row adds another
@@ -150,17 +159,17 @@ func allScenes(keys int64) []scene {
 		}},
 	}
 	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), maintenanceScenes(keys), outageScenes(keys), clientScenes(), proxyScenes(),
-		backupScenes(keys), overloadScenes(keys), fullScenes(keys), largeScenes(keys))
+		backupScenes(keys), overloadScenes(keys), toolScenes(), kubeScenes(), fullScenes(keys), largeScenes(keys))
 }
 
 // selectRows drops what -rows does not name. A fill stays where a row needs it, reported or not.
 func selectRows(o *options) ([]scene, error) {
 	scenes := allScenes(o.keys)
 	if len(o.rows) == 0 {
-		return slices.DeleteFunc(scenes, func(s scene) bool { return s.limited || s.full && !o.full }), nil
+		return slices.DeleteFunc(scenes, func(s scene) bool { return s.limited || (s.full || s.extra) && !o.full }), nil
 	}
-	if slices.Equal(o.rows, []string{targetRows}) {
-		return targetScenes(scenes), nil
+	if len(o.rows) == 1 && selectsTargets(o.rows[0]) {
+		return targetScenes(scenes, o.targets()), nil
 	}
 	used := make([]bool, len(o.rows))
 	wanted := func(s *scene, name string) bool {
@@ -208,6 +217,9 @@ func listRows(out io.Writer) error {
 		for _, r := range s.named() {
 			if s.full {
 				r.help += " (-full)"
+			}
+			if s.extra {
+				r.help += " (-full or -rows)"
 			}
 			if s.limited {
 				r.help += " (-rows only)"

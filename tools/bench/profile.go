@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,6 +17,7 @@ type profiler struct {
 	options *options
 	member  *member
 	name    string
+	window  time.Duration // 0 is -duration
 	done    chan error
 }
 
@@ -23,7 +26,7 @@ func (p *profiler) start(ctx context.Context) {
 		return
 	}
 	p.done = make(chan error, 1)
-	seconds := max(int(p.options.duration/time.Second), 1)
+	seconds := max(int(cmp.Or(p.window, p.options.duration)/time.Second), 1)
 	go func() { p.done <- p.fetch(ctx, seconds) }()
 }
 
@@ -32,6 +35,30 @@ func (p *profiler) wait() error {
 		return nil
 	}
 	return <-p.done
+}
+
+// profilers profile members of one cluster at the same time.
+type profilers []*profiler
+
+// startProfiles profiles the first member, which is the leader, and one follower if there is any.
+func startProfiles(ctx context.Context, o *options, members []*member, name string, window time.Duration) (all profilers) {
+	suffixes := []string{"-leader.pprof", "-follower.pprof"}
+	if len(members) == 1 {
+		suffixes = []string{".pprof"}
+	}
+	for i, suffix := range suffixes {
+		p := &profiler{options: o, member: members[i], name: name + suffix, window: window}
+		p.start(ctx)
+		all = append(all, p)
+	}
+	return all
+}
+
+func (all profilers) wait() (err error) {
+	for _, p := range all {
+		err = errors.Join(err, p.wait())
+	}
+	return err
 }
 
 func (p *profiler) fetch(ctx context.Context, seconds int) error {

@@ -77,7 +77,7 @@ func (p *progress) line(row, server string, round int, v values) {
 		return
 	}
 	p.end()
-	text := fmt.Sprintf("%6v  %-14s %-8s round %d", p.elapsed(), row, server, round+1)
+	text := fmt.Sprintf("%6v  %-18s %-8s round %d", p.elapsed(), row, server, round+1)
 	if _, isOverload := v[metricKilled]; isOverload {
 		fmt.Fprintln(p.out, text+overloadSummary(v))
 		return
@@ -99,11 +99,23 @@ func (p *progress) line(row, server string, round int, v values) {
 	fmt.Fprintln(p.out, text)
 }
 
+func (p *progress) trial(t trialReport) {
+	if !p.verbose {
+		return
+	}
+	p.end()
+	text := fmt.Sprintf("%6v  %-18s %-8s trial", p.elapsed(), t.Row, t.Server)
+	for _, c := range trialColumns {
+		text += fmt.Sprintf("  %s %s", number(t.Values[c.metric]), c.title)
+	}
+	fmt.Fprintf(p.out, "%s: %s\n", text, t.verdict())
+}
+
 // failed reports a row's error at once. The end of the run repeats it with the server's log.
 func (p *progress) failed(row, server string, err error) {
 	if p.verbose {
 		p.end()
-		fmt.Fprintf(p.out, "%6v  %-14s %-8s failed: %v\n", p.elapsed(), row, server, err)
+		fmt.Fprintf(p.out, "%6v  %-18s %-8s failed: %v\n", p.elapsed(), row, server, err)
 	}
 }
 

@@ -19,11 +19,12 @@ type report struct {
 	Contenders []contender    `json:"contenders"`
 	Notes      []string       `json:"notes,omitempty"`
 	Rows       []*rowReport   `json:"rows"`
+	Trials     []trialReport  `json:"trials,omitempty"`
 	Goals      []goalReport   `json:"goals,omitempty"`
 	Targets    []targetReport `json:"targets,omitempty"`
 
-	judged bool // goals apply: quoin against etcd
-	full   bool // it ends with the table of targets
+	judged  bool     // goals apply: quoin against etcd
+	targets []target // the lines of the table that it ends with; nil for none
 }
 
 type machine struct {
@@ -41,6 +42,8 @@ type settings struct {
 	DurationS   float64 `json:"duration_s"`
 	Ops         int64   `json:"ops,omitempty"`
 	Keys        int64   `json:"keys_1m"`
+	Generator   string  `json:"generator"`
+	TrialS      float64 `json:"trial_s"`
 	ServerFlags string  `json:"server_flags,omitempty"`
 }
 
@@ -62,15 +65,18 @@ type metricReport struct {
 }
 
 func newReport(o *options, contenders []contender) *report {
-	return &report{
+	r := &report{
 		Started: time.Now().Round(time.Second), Machine: thisMachine(), Contenders: contenders,
 		Settings: settings{
 			Rounds: o.rounds, WarmupS: o.warmup.Seconds(), DurationS: o.duration.Seconds(), Ops: o.ops, Keys: o.keys,
-			ServerFlags: strings.Join(o.extra, " "),
+			ServerFlags: strings.Join(o.extra, " "), Generator: o.generator, TrialS: o.trial.Seconds(),
 		},
 		judged: len(contenders) == 2 && contenders[1].Name == "etcd",
-		full:   o.full && len(contenders) == 2,
 	}
+	if o.full && len(contenders) == 2 {
+		r.targets = o.targets()
+	}
+	return r
 }
 
 func thisMachine() machine {
@@ -127,9 +133,7 @@ func (r *report) finish() {
 	if r.judged {
 		r.Goals = judge(r)
 	}
-	if r.full {
-		r.Targets = judgeTargets(r)
-	}
+	r.Targets = judgeTargets(r)
 }
 
 func (row *rowReport) metricNames() []metric {

@@ -34,9 +34,10 @@ type runner struct {
 	scenes     []scene
 	report     *report
 	progress   *progress
-	measuring  func()          // called when a window opens; may be nil
-	peers      []load.Server   // share the load with the member that is measured
-	stop       <-chan struct{} // ends a load early; may be nil
+	toolCounts map[string]int64 // number of requests of each tool row, once it is sized
+	measuring  func()           // called when a window opens; may be nil
+	peers      []load.Server    // share the load with the member that is measured
+	stop       <-chan struct{}  // ends a load early; may be nil
 }
 
 // run plays every scene for all rounds. A scene that fails is left out of the report; the others go on.
@@ -45,6 +46,7 @@ func (r *runner) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.toolCounts = map[string]int64{}
 	r.progress.begin(r.steps())
 	defer r.progress.end()
 	var errs []error
@@ -162,6 +164,9 @@ func (r *runner) cast(ctx context.Context, s *scene, c contender, dir string) (p
 	if s.limited {
 		return &limitedPlayer{options: &o, contender: c, dir: dir, stores: cmp.Or(o.stores, r.dir)}, nil
 	}
+	if s.trials {
+		return &kubePlayer{options: &o, contender: c, dir: dir}, nil
+	}
 	if s.proxied {
 		return startProxied(ctx, &o, r.contenders[0], c, dir)
 	}
@@ -208,6 +213,8 @@ func (r *runner) measure(ctx context.Context, m *member, row *row, round int) (v
 		return r.defragmentUnderLoad(ctx, m, row, round)
 	case kindBackup:
 		return r.backup(ctx, m, row, round)
+	case kindTool, kindToolRest:
+		return r.tool(ctx, []*member{m}, row, round)
 	case kindClient:
 		return r.client(ctx, m, row)
 	}
@@ -221,8 +228,10 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 		Address: m.address, Access: m.access, PID: m.PID(), Conns: row.conns, Clients: row.clients, Request: row.request, Watch: row.watch,
 		Warmup: o.warmup, Duration: o.duration * max(row.stretch, 1), Seed: uint64(round + 1), Peers: r.peers, Stop: r.stop,
 	}
+	generator := o.generator
 	switch {
 	case row.kind == kindFill:
+		generator = rawGenerator
 		spec.Ops, spec.Warmup, spec.Duration = cmp.Or(row.total, row.request.Keys), 0, fillTimeout
 	case o.ops > 0:
 		spec.Ops, spec.Warmup, spec.Duration = o.ops, 0, fillTimeout
@@ -231,7 +240,7 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 		return nil, err
 	}
 	profile := profiler{options: o, member: m, name: fmt.Sprintf("%s-%s-%d.pprof", row.name, m.name, round+1)}
-	res, err := generate(ctx, spec, r.progress.part, func() {
+	res, err := r.generate(ctx, generator, spec, func() {
 		profile.start(ctx)
 		if r.measuring != nil {
 			r.measuring()

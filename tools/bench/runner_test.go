@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 
 func benchOptions(t *testing.T, rows string) *options {
 	t.Helper()
-	o, err := parseOptions([]string{"-rows", rows, "-rounds", "2", "-ops", "300", "-dir", t.TempDir()}, os.Stderr)
+	o, err := parseOptions([]string{"-rows", rows, "-rounds", "2", "-ops", "300", "-generator", "raw", "-dir", t.TempDir()}, os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,6 +36,15 @@ func number(v float64) string {
 	return strconv.FormatFloat(v, 'f', 3, 64)
 }
 
+// grouped is number with commas between the thousands.
+func grouped(v float64) string {
+	text := number(v)
+	for at := len(text) - 3; v >= 1000 && at > 0; at -= 3 {
+		text = text[:at] + "," + text[at:]
+	}
+	return text
+}
+
 func ratio(v float64) string {
 	if v == 0 {
 		return "-"
@@ -54,6 +63,10 @@ func (r *report) writeTable(out io.Writer) {
 	if s.Ops > 0 {
 		fmt.Fprintf(out, ", %d requests a row", s.Ops)
 	}
+	fmt.Fprintf(out, ", generator %s", s.Generator)
+	if len(r.Trials) > 0 {
+		fmt.Fprintf(out, ", trials of %s s", number(s.TrialS))
+	}
 	fmt.Fprintln(out)
 	for _, n := range r.Notes {
 		fmt.Fprintln(out, "note:", n)
@@ -61,6 +74,8 @@ func (r *report) writeTable(out io.Writer) {
 	r.writeLoads(out)
 	r.writeStates(out)
 	r.writeOverloads(out)
+	r.writeTrials(out)
+	r.writeSizing(out)
 	r.writeGoals(out)
 	r.writeTargets(out)
 }
@@ -80,7 +95,7 @@ func (r *report) servers(row *rowReport) []string {
 }
 
 // left pads a cell of the leading columns, since a tabwriter aligns all columns the same way.
-func left(cell string) string { return fmt.Sprintf("%-15s", cell) }
+func left(cell string) string { return fmt.Sprintf("%-21s", cell) }
 
 func newTable(out io.Writer) *tabwriter.Writer {
 	return tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
@@ -95,7 +110,7 @@ func (r *report) writeLoads(out io.Writer) {
 	line := func(cells []string) { fmt.Fprintln(w, strings.Join(cells, "\t")+"\t") }
 	any := false
 	for _, row := range r.Rows {
-		if row.kind != kindLoad && row.kind != kindFill {
+		if !row.kind.isLoad() {
 			continue
 		}
 		if !any {
@@ -133,7 +148,7 @@ func (r *report) writeStates(out io.Writer) {
 	w := newTable(out)
 	any := false
 	for _, row := range r.Rows {
-		if row.kind == kindLoad || row.kind == kindFill || row.kind == kindOverload {
+		if row.kind.isLoad() || row.kind == kindOverload || len(row.Metrics) == 0 {
 			continue
 		}
 		if !any {

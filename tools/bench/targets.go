@@ -38,14 +38,18 @@ type target struct {
 	least, most float64
 }
 
-var targets = []target{
+// selectsTargets reports whether a value of -rows names a table of targets.
+func selectsTargets(rows string) bool { return rows == targetRows || rows == evaluationRows }
+
+var targets = slices.Concat(scaleTargets, evaluationTargets)
+
+// scaleTargets are about large stores, many clients and maintenance.
+var scaleTargets = []target{
 	{what: "longest put while 1 GB is defragmented", row: "defrag-1g", metric: metricMax, unit: unitMS, most: 50},
 	{what: "longest put while 10M keys are defragmented", row: "defrag-10m", metric: metricMax, unit: unitMS, most: 80},
-	{what: "put p99 while 100k leases expire together, relative to before", row: "lease-expire", metric: metricP99Growth, unit: unitTimes, most: 2},
 	{what: "put p99 with a watcher 500k revisions behind, relative to before", row: "watch-behind", metric: metricP99Growth, unit: unitTimes, most: 1.3},
 	{what: "put p99 while 1M revisions are compacted, relative to before", row: "compact-1m", metric: metricP99Growth, unit: unitTimes, most: 1.2},
 	{what: "restart with 1M keys, stop and start", row: "restart-1m", metric: metricRestart, unit: unitSeconds, most: 0.7},
-	{what: "restart with 10M keys, stop and start", row: "restart-10m", metric: metricRestart, unit: unitSeconds, most: 3},
 	{what: "peak anonymous memory while 10M keys are defragmented, above before", row: "defrag-10m", metric: metricAnonRise, unit: unitMB, most: 100},
 	{what: "the same for resident memory", row: "defrag-10m", metric: metricRSSRise, unit: unitMB},
 	{what: "resident memory after 20,000 config maps through a Kubernetes API server", row: "kube-rss", metric: metricRSS, unit: unitRatio, most: 0.9},
@@ -78,7 +82,7 @@ var targets = []target{
 }
 
 // targetScenes keeps the rows that the targets name. A scene that no target compares with B runs for A alone.
-func targetScenes(scenes []scene) []scene {
+func targetScenes(scenes []scene, targets []target) []scene {
 	var out []scene
 	for _, s := range scenes {
 		var rows []row
@@ -114,7 +118,7 @@ type targetReport struct {
 // judgeTargets has a line for every target, also if its row failed or did not run.
 func judgeTargets(r *report) []targetReport {
 	var out []targetReport
-	for _, t := range targets {
+	for _, t := range r.targets {
 		line := targetReport{What: t.what, Row: t.row, Result: "missed"}
 		m, _ := r.find(t.row, t.metric)
 		value, measured := m.Median[r.Contenders[0].Name]

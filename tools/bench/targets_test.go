@@ -38,6 +38,23 @@ func TestFullRunsEveryTarget(t *testing.T) {
 	}
 }
 
+func TestEvaluationRunsOnlyItsTargets(t *testing.T) {
+	rows := selected(t, "-rows", evaluationRows)
+	for _, target := range evaluationTargets {
+		if s, ok := rows[target.row]; !ok || s.solo && target.unit.ratio {
+			t.Errorf("%q is not measured", target.what)
+		}
+	}
+	for _, other := range []string{"defrag-10m", "put-1000", kubeSizingRow} {
+		if _, ok := rows[other]; ok {
+			t.Errorf("%s is selected", other)
+		}
+	}
+	if _, ok := selected(t)[kubeSearchRow]; ok {
+		t.Errorf("%s runs by default", kubeSearchRow)
+	}
+}
+
 func TestLargeRowsRunOnlyOnRequest(t *testing.T) {
 	for args, want := range map[string]bool{"": false, "-rows restart-*": false, "-rows restart-16g": true, "-full -rows restart-*": true} {
 		if _, got := selected(t, strings.Fields(args)...)["restart-16g"]; got != want {
