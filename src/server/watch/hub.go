@@ -79,14 +79,17 @@ type Hub struct {
 	touched     []touch
 	heldStreams []*Stream // streams that were offered events in the current catch-up step
 	sinceYield  int       // calls of yield since it last released mu
+	pausing     bool      // the dispatcher lets changes accumulate in the inbox
+	asking      []*Stream // streams whose progress requests wait for the end of that pause
 
+	hurry       chan struct{} // signalled to end a pause of the dispatcher
 	catchUpWake chan struct{} // signalled when unsynced watchers may be able to make progress
 }
 
 // New returns a hub without a store.
 func New(logger *zap.Logger) *Hub {
 	h := &Hub{logger: logger, totalStreamBytes: totalStreamBytes, open: map[*Stream]struct{}{}, catchUpWake: make(chan struct{}, 1)}
-	h.lagging = map[*Stream]struct{}{}
+	h.lagging, h.hurry = map[*Stream]struct{}{}, make(chan struct{}, 1)
 	h.inbox.init()
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	h.loops.Go(h.dispatch)
@@ -216,109 +219,5 @@ func (h *Hub) remove(w *Watcher) {
 	}
 }
 
-// dispatch matches batches against the synced watchers.
-func (h *Hub) dispatch() {
-	for {
-		select {
-		case <-h.inbox.wake:
-		case <-h.ctx.Done():
-			return
-		}
-		h.mu.Lock()
-		batches, upTo, lost := h.inbox.take()
-		if lost && h.attached && upTo > h.dispatched {
-			h.recent = recent{}
-			h.markAllUnsynced()
-			h.dispatched = upTo
-			h.wakeCatchUp()
-		}
-		h.mu.Unlock()
-		for i := range batches {
-			h.mu.Lock()
-			if b := &batches[i]; h.attached && b.revision > h.dispatched {
-				h.match(&h.synced, b, b.revision, new(matchCounts))
-				h.dispatched = b.revision
-				h.recent.add(b)
-			}
-			h.mu.Unlock()
-		}
-	}
-}
-
-// touch is a watcher with the events of the batch that is being matched.
-type touch struct {
-	w      *Watcher
-	events []*Event
-}
-
-// matchCounts counts the watchers that match has visited, and those that took or refused events.
-type matchCounts struct{ visited, taken, refused int }
-
-// match offers a batch to the matching watchers in m. Watchers whose stream is full become unsynced.
-func (h *Hub) match(m *matcher, b *batch, header int64, counts *matchCounts) {
-	for i := range b.changes {
-		c := &b.changes[i]
-		m.each(c.Key, func(w *Watcher) {
-			counts.visited++
-			if w.next > b.revision || (w.behind && !w.active) || (c.Tombstone && w.noDelete) || (!c.Tombstone && w.noPut) {
-				return
-			}
-			h.touch(w, b.event(i))
-		})
-	}
-	for i := range h.touched {
-		t := &h.touched[i]
-		if h.offer(t.w, b, header, t.events) {
-			counts.taken++
-		} else {
-			counts.refused++
-		}
-		clear(t.events)
-		t.w, t.events = nil, t.events[:0]
-	}
-	h.touched = h.touched[:0]
-}
-
-// touch records an event for a watcher. The event slices are reused.
-func (h *Hub) touch(w *Watcher, e *Event) {
-	if w.touchedIndex == 0 {
-		n := len(h.touched)
-		h.touched = slices.Grow(h.touched, 1)[:n+1]
-		h.touched[n].w = w
-		w.touchedIndex = int32(n + 1)
-	}
-	t := &h.touched[w.touchedIndex-1]
-	t.events = append(t.events, e)
-}
-
-// offer gives a watcher its events of a batch. It returns false if the stream is full.
-func (h *Hub) offer(w *Watcher, b *batch, header int64, events []*Event) bool {
-	s := w.stream
-	taken := s.offer(w, header, events)
-	if !w.behind {
-		s.signal()
-	} else if !s.inStep {
-		s.inStep = true
-		h.heldStreams = append(h.heldStreams, s)
-	}
-	w.touchedIndex, w.quiet = 0, false
-	switch {
-	case taken:
-		w.next = b.revision + 1
-	case w.behind:
-		w.active, w.next = false, b.revision
-	default:
-		w.next = b.revision
-		h.setBehind(w)
-		h.synced.move(w, &h.unsynced)
-	}
-	return taken
-}
-
 // wakeCatchUp wakes the goroutine that lets watchers catch up.
-func (h *Hub) wakeCatchUp() {
-	select {
-	case h.catchUpWake <- struct{}{}:
-	default:
-	}
-}
+func (h *Hub) wakeCatchUp() { signal(h.catchUpWake) }

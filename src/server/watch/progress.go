@@ -10,9 +10,10 @@ const notificationsAtOnce = streamReplies / 2
 
 // progressState is what a stream needs for progress requests and notifications. Hub.mu guards the fields that are not atomic.
 type progressState struct {
-	future map[*Watcher]struct{} // includes every watcher whose start revision is not dispatched yet
-	timer  *time.Timer
-	idle   []*Watcher // found idle by the last tick, and not notified yet
+	future   map[*Watcher]struct{} // includes every watcher whose start revision is not dispatched yet
+	timer    *time.Timer
+	idle     []*Watcher // found idle by the last tick, and not notified yet
+	deferred int        // requests that wait for the dispatcher
 
 	hasIdle atomic.Bool // idle is not empty
 	fired   atomic.Bool // the timer has fired since the last tick
@@ -34,6 +35,28 @@ func (s *Stream) trackStart(w *Watcher) {
 func (s *Stream) Progress() {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
+	if !s.hub.pausing {
+		s.answerProgress()
+		return
+	}
+	// A Kubernetes API server waits for the revision of its latest read, which may still be in the inbox.
+	if s.progress.deferred++; s.progress.deferred == 1 {
+		s.hub.asking = append(s.hub.asking, s)
+	}
+	signal(s.hub.hurry)
+}
+
+// answerDeferred responds to the progress requests that arrived while the dispatcher paused.
+func (s *Stream) answerDeferred() {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	for ; s.progress.deferred > 0; s.progress.deferred-- {
+		s.answerProgress()
+	}
+}
+
+// answerProgress requires Hub.mu.
+func (s *Stream) answerProgress() {
 	for w := range s.progress.future {
 		if w.start > s.hub.dispatched {
 			return

@@ -52,10 +52,7 @@ func (in *inbox) put(changes []mvcc.Change) {
 		in.batches, in.bytes = nil, 0
 	}
 	in.mu.Unlock()
-	select {
-	case in.wake <- struct{}{}:
-	default:
-	}
+	signal(in.wake)
 }
 
 // take empties the inbox. lost says that batches up to upTo were dropped.

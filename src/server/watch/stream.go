@@ -139,10 +139,7 @@ func (s *Stream) pop() *entry {
 	s.hold.Dequeue(chargeOf(e.bytes, len(e.events)))
 	if e.control != nil {
 		s.control--
-		select {
-		case s.sent <- struct{}{}:
-		default:
-		}
+		signal(s.sent)
 	}
 	if e.w != nil && e.w.open == e {
 		e.w.open = nil
@@ -174,7 +171,7 @@ func (s *Stream) release() {
 	s.signal()
 }
 
-// offer queues the events of one revision, all or none: false means that the stream is full. The caller signals, or
+// offer queues the events of whole revisions, all or none: false means that the stream is full. The caller signals, or
 // releases the stream if the watcher is behind.
 func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	s.mu.Lock()
@@ -182,9 +179,11 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	if s.full {
 		return false
 	}
-	bytes := 0
-	for _, ev := range events {
-		bytes += len(ev.frame)
+	bytes, revisions := 0, 0
+	for i, ev := range events {
+		if bytes += len(ev.frame); i == 0 || ev.Revision != events[i-1].Revision {
+			revisions++
+		}
 	}
 	if !s.hold.Queue(chargeOf(bytes, len(events)), !w.behind) {
 		s.denied = int(chargeOf(bytes, len(events)))
@@ -193,7 +192,7 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	}
 	s.denied = 0
 	e := w.open
-	if e == nil || e.epoch != s.epoch || e.revisions == replyRevisions || e.bytes >= replyBytes {
+	if e == nil || e.epoch != s.epoch || e.revisions+revisions > replyRevisions || e.bytes >= replyBytes {
 		e = newEventsEntry(w, s.epoch)
 		w.open = e
 		s.push(e)
@@ -201,7 +200,7 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	s.held = s.held || w.behind
 	e.revision = max(e.revision, revision)
 	e.events = append(e.events, events...)
-	e.revisions++
+	e.revisions += revisions
 	e.bytes += bytes
 	s.bytes += bytes
 	s.events += len(events)
@@ -234,9 +233,4 @@ func (s *Stream) push(e *entry) {
 }
 
 // signal wakes the goroutine in Next.
-func (s *Stream) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *Stream) signal() { signal(s.wake) }
