@@ -80,28 +80,6 @@ func (n *Node) handle(b *batch) (arrivedBytes int64) {
 	return arrivedBytes
 }
 
-// maxHeldReads bounds the read index requests that wait for a sole voter's first commit. Their senders retry.
-const maxHeldReads = 64
-
-// stepReads passes read index requests to raft, unless this node is a sole voter that has not committed in its term yet. Raft
-// postpones them only if there are several voters. A sole voter would respond with the commit index that it loaded from disk, which
-// is not synced and may be behind acknowledged writes.
-func (n *Node) stepReads() {
-	if len(n.reads) == 0 {
-		return
-	}
-	n.publishStatus() // the election or the commit may have been in this very batch
-	if n.awaitingTermCommit {
-		n.reads = n.reads[max(0, len(n.reads)-maxHeldReads):]
-		return
-	}
-	for _, m := range n.reads {
-		_ = n.raw.Step(m) // without a leader it is dropped, and retried by its sender
-	}
-	clear(n.reads)
-	n.reads = n.reads[:0]
-}
-
 // propose steps the held proposals and then the fresh ones, in as few messages as maxMessageBytes allows. It holds, in order,
 // those that raft cannot accept now. They have not entered any log, so a retry cannot apply them twice. Many may be held, so the
 // retry happens at the next tick or leader change, not for every incoming message.
@@ -282,6 +260,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 			if n.cfg.Guard != nil {
 				n.cfg.Guard.Appending(m)
 			}
+			n.dropRepeatedAcks(m)
 			n.queueAppend(appendWork{message: m})
 		case raft.LocalApplyThread:
 			n.applies.push(applyWork{message: m})
@@ -320,20 +299,6 @@ func (n *Node) publishStatus() {
 		n.cfg.LeaderChanged(lead, term)
 	}
 	if termChanged || leadChanged || n.awaitingTermCommit {
-		n.updateSoleVoter()
+		n.updateQuorum()
 	}
-}
-
-// updateSoleVoter records whether this node is the leader and the only voter. That takes effect only once it has committed an
-// entry of its own term, since its commit index may be stale until then (raft thesis, section 6.4).
-func (n *Node) updateSoleVoter() {
-	s := n.raw.Status()
-	_, voter := s.Config.Voters[0][n.cfg.ID]
-	sole := s.RaftState == raft.StateLeader && voter && len(s.Config.Voters[0]) == 1 && len(s.Config.Voters[1]) == 0
-	n.awaitingTermCommit = false
-	if sole {
-		term, err := n.cfg.Storage.Term(s.HardState.GetCommit())
-		n.awaitingTermCommit = err != nil || term != s.HardState.GetTerm()
-	}
-	n.soleVoter.Store(sole && !n.awaitingTermCommit)
 }

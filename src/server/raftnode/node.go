@@ -113,7 +113,7 @@ type Node struct {
 	// Only the core accesses these fields.
 	held               []Proposal
 	blocked            bool
-	awaitingTermCommit bool // core only: the sole voter leads but has not yet committed an entry of its term
+	awaitingTermCommit bool // core only: see updateQuorum
 	refusedAt          *uint64
 	appends            queue[appendWork]
 	applies            queue[applyWork]
@@ -137,6 +137,8 @@ type Node struct {
 	fastElection fastElection
 	silentTicks  int               // since the leader's last message
 	reads        []*raftpb.Message // see stepReads
+	partners     []uint64          // the voters that each form a quorum with this node, if it leads
+	lastAck      acknowledgement
 	confChanges  confChangeIndexes
 	starting     bool // the first election timeout has not passed yet
 	startTicks   int  // since the start
@@ -358,7 +360,7 @@ func (n *Node) ApplyConfChange(change raftpb.ConfChangeI) *raftpb.ConfState {
 		if voted && !slices.Contains(state.GetVoters(), lead) && !slices.Contains(state.GetVotersOutgoing(), lead) {
 			n.electWithout(lead)
 		}
-		n.updateSoleVoter()
+		n.updateQuorum()
 		return state
 	})
 }
