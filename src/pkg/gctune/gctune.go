@@ -26,6 +26,11 @@ const (
 	busyHeadroomBytes      = 64 << 20
 	minHeadroomBytes       = 4 << 20
 	limitParts             = 4
+	// A small heap is quick to collect. Its headroom is at most scannableFactor times what it has beyond baseScannableBytes, which any
+	// server has, but at least smallHeadroomBytes.
+	scannableFactor    = 8
+	baseScannableBytes = 4 << 20
+	smallHeadroomBytes = 8 << 20
 	// The percentage changes in steps, because each change stops the world briefly.
 	stepPercent, maxPercent = 25, 400
 	defaultPercent          = 100
@@ -125,7 +130,9 @@ func (l *load) percent(h heap) int {
 	if h.live == 0 { // before the first collection
 		return defaultPercent
 	}
-	headroom := max(minHeadroomBytes, min(h.scannable, h.live), min(l.rate/collectionsPerInterval, busyHeadroomBytes, h.limit/limitParts))
+	useful := max(smallHeadroomBytes, scannableFactor*(max(h.scannable, baseScannableBytes)-baseScannableBytes))
+	busy := min(l.rate/collectionsPerInterval, busyHeadroomBytes, useful, h.limit/limitParts)
+	headroom := max(minHeadroomBytes, min(h.scannable, h.live), busy)
 	steps := (100*headroom/h.live + stepPercent - 1) / stepPercent
 	return int(min(max(steps, 1)*stepPercent, maxPercent))
 }

@@ -21,7 +21,8 @@ func TestPercent(t *testing.T) {
 	}{
 		{"before the first collection", 1000, 0, 0, 100},
 		{"idle with a small heap", 0, 4, 2, 100},
-		{"busy with a small heap", 1000, 4, 2, 400},
+		{"busy with a small heap", 1000, 4, 2, 200},
+		{"busy with a growing heap", 1000, 8, 7, 300},
 		{"busy with a medium heap", 1000, 32, 16, 200},
 		{"light load with a medium heap", 10, 32, 10, 50},
 		{"large heap of pointers", 1000, 1000, 1500, 100},
@@ -36,7 +37,7 @@ func TestPercent(t *testing.T) {
 
 func TestSoftLimitBoundsTheHeadroom(t *testing.T) {
 	busy := load{rate: 1000 * mib}
-	if got := busy.percent(heap{live: 32 * mib, scannable: 4 * mib, limit: 96 * mib}); got != 75 {
+	if got := busy.percent(heap{live: 32 * mib, scannable: 16 * mib, limit: 96 * mib}); got != 75 {
 		t.Errorf("%d%%, want 75%%", got)
 	}
 }
