@@ -3,7 +3,6 @@ package rpc
 import (
 	"context"
 
-	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "quoin.dev/api/etcdserverpb"
@@ -109,14 +108,6 @@ func ruleOf(method string, request any) rule {
 
 // access checks requests against the rules table.
 type access struct{ identity }
-
-// stream is a grpc.StreamServerInterceptor.
-func (a access) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if err := a.check(stream.Context(), info.FullMethod, nil); err != nil {
-		return toWire(err)
-	}
-	return handler(server, stream)
-}
 
 // check performs the authorization that does not depend on the keys in the request.
 func (a access) check(ctx context.Context, method string, request any) error {

@@ -142,6 +142,7 @@ func (a *admission) stream(server any, stream grpc.ServerStream, info *grpc.Stre
 	if !ours {
 		return handler(server, stream)
 	}
+	growStack(false)
 	s := &admittedStream{ServerStream: stream, method: info.FullMethod, oneRequest: !info.IsClientStream}
 	if err := s.call.begin(stream.Context(), a, kind); err != nil {
 		return toWire(err)

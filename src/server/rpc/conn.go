@@ -28,7 +28,7 @@ func (a accounted) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &clientConn{Conn: conn, b: a.b, frames: frameBoundary{left: len(http2.ClientPreface)}}
+	c := &clientConn{Conn: conn, out: probeDelayer{to: conn}, b: a.b, frames: frameBoundary{left: len(http2.ClientPreface)}}
 	c.client, c.fromGateway = a.b.NewClient(c), conn.RemoteAddr().Network() == "bufconn"
 	a.b.AddConnections(1)
 	return c, info, nil
@@ -45,6 +45,7 @@ type clientConn struct {
 	b           *budget.Budget
 	client      *budget.Client
 	fromGateway bool
+	out         probeDelayer
 	closeOnce   sync.Once
 	frames      frameBoundary // belongs to the reading goroutine
 
@@ -66,7 +67,7 @@ func (c *clientConn) LocalAddr() net.Addr { return &localAddr{c.Conn.LocalAddr()
 // Write implements net.Conn.
 func (c *clientConn) Write(p []byte) (int, error) {
 	c.client.Pace(len(p))
-	return c.Conn.Write(p)
+	return c.out.Write(p)
 }
 
 // Close implements net.Conn. gRPC does not free the messages that were partly sent, so it releases them here.

@@ -88,6 +88,9 @@ func toWire(err error) error {
 	if err == nil {
 		return nil
 	}
+	if _, isStatus := err.(interface{ GRPCStatus() *status.Status }); isStatus {
+		return err
+	}
 	if damage.As(err) != nil || errors.Is(err, member.ErrDamaged) {
 		return errDamaged
 	}

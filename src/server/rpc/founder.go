@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
@@ -37,12 +36,4 @@ func (g founderGuard) check(method string) error {
 		return nil
 	}
 	return status.Error(codes.Unavailable, reason.Error())
-}
-
-// stream is a grpc.StreamServerInterceptor.
-func (g founderGuard) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if err := g.check(info.FullMethod); err != nil {
-		return err
-	}
-	return handler(server, stream)
 }

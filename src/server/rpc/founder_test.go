@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -21,15 +20,12 @@ func TestClientsOfAnotherClusterAreSentBack(t *testing.T) {
 	call := func(method string) codes.Code {
 		return status.Code(g.check(method))
 	}
-	open := func(method string) codes.Code {
-		return status.Code(g.stream(nil, nil, &grpc.StreamServerInfo{FullMethod: method}, func(any, grpc.ServerStream) error { return nil }))
-	}
 	w.Expect(call(pb.KV_Range_FullMethodName)).To(Equal(codes.OK))
-	w.Expect(open(pb.Watch_Watch_FullMethodName)).To(Equal(codes.OK))
+	w.Expect(call(pb.Watch_Watch_FullMethodName)).To(Equal(codes.OK))
 	reason = errors.New("the neighbours run as another cluster")
 	w.Expect(call(pb.KV_Range_FullMethodName)).To(Equal(codes.Unavailable))
 	w.Expect(call(v3lockpb.Lock_Lock_FullMethodName)).To(Equal(codes.Unavailable))
-	w.Expect(open(pb.Watch_Watch_FullMethodName)).To(Equal(codes.Unavailable))
+	w.Expect(call(pb.Watch_Watch_FullMethodName)).To(Equal(codes.Unavailable))
 	w.Expect(call(pb.Maintenance_Status_FullMethodName)).To(Equal(codes.OK))
 	w.Expect(call(usagepb.Usage_Top_FullMethodName)).To(Equal(codes.OK))
 	w.Expect(call(pb.Cluster_MemberList_FullMethodName)).To(Equal(codes.OK))

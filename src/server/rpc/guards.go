@@ -6,8 +6,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// unaryChain is what a unary request passes before its handler runs. gRPC's own chain would cost an allocation per link.
-type unaryChain struct {
+// chain is what a request passes before its handler runs. gRPC's own chain would cost an allocation per link.
+type chain struct {
+	admit  *admission // of streams; unary requests are admitted before they are read
 	meter  *Meter
 	audits *auditor
 	slow   slowLog // unused if its limit is 0
@@ -15,7 +16,7 @@ type unaryChain struct {
 }
 
 // intercept is a grpc.UnaryServerInterceptor.
-func (c *unaryChain) intercept(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+func (c *chain) intercept(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	guarded := func(ctx context.Context, request any) (any, error) {
 		return c.guards.unary(ctx, request, info, handler)
 	}
@@ -33,7 +34,22 @@ func (c *unaryChain) intercept(ctx context.Context, request any, info *grpc.Unar
 	})
 }
 
-// guards are the checks of a unary request.
+// interceptStream is a grpc.StreamServerInterceptor.
+func (c *chain) interceptStream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	guarded := func(server any, stream grpc.ServerStream) error {
+		return c.guards.stream(server, stream, info, handler)
+	}
+	return c.admit.stream(server, stream, info, func(server any, stream grpc.ServerStream) error {
+		return c.meter.stream(server, stream, info, func(server any, stream grpc.ServerStream) error {
+			if c.audits.log == nil {
+				return guarded(server, stream)
+			}
+			return c.audits.stream(server, stream, info, guarded)
+		})
+	})
+}
+
+// guards are the checks of a request.
 type guards struct {
 	learner learnerGuard
 	founder founderGuard
@@ -58,4 +74,20 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 	}
 	g.access.reportStatusDetails(ctx, request, true)
 	return handler(ctx, request)
+}
+
+// stream is a grpc.StreamServerInterceptor.
+func (g *guards) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	if err := g.learner.checkStream(info.FullMethod); err != nil {
+		return err
+	}
+	if err := g.founder.check(info.FullMethod); err != nil {
+		return err
+	}
+	return g.leader.stream(server, stream, info, func(server any, stream grpc.ServerStream) error {
+		if err := g.access.check(stream.Context(), info.FullMethod, nil); err != nil {
+			return toWire(err)
+		}
+		return handler(server, stream)
+	})
 }

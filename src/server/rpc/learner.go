@@ -1,8 +1,6 @@
 package rpc
 
 import (
-	"google.golang.org/grpc"
-
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/api/usagepb"
@@ -31,10 +29,10 @@ func (g learnerGuard) check(request any) error {
 	return nil
 }
 
-// stream is a grpc.StreamServerInterceptor. Snapshot is the only stream that a learner serves.
-func (g learnerGuard) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if g.IsLearner() && info.FullMethod != pb.Maintenance_Snapshot_FullMethodName {
+// checkStream admits a stream. Snapshot is the only one that a learner serves.
+func (g learnerGuard) checkStream(method string) error {
+	if g.IsLearner() && method != pb.Maintenance_Snapshot_FullMethodName {
 		return rpctypes.ErrGRPCNotSupportedForLearner
 	}
-	return handler(server, stream)
+	return nil
 }

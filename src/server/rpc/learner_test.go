@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
-	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "quoin.dev/api/etcdserverpb"
@@ -49,7 +48,7 @@ func TestWhatALearnerServes(t *testing.T) {
 	}
 	for method, served := range map[string]bool{pb.Maintenance_Snapshot_FullMethodName: true, pb.KV_RangeStream_FullMethodName: false, pb.Watch_Watch_FullMethodName: false, healthpb.Health_Watch_FullMethodName: false} {
 		guard := learnerGuard{func() bool { return true }}
-		err := guard.stream(nil, nil, &grpc.StreamServerInfo{FullMethod: method}, func(any, grpc.ServerStream) error { return nil })
+		err := guard.checkStream(method)
 		w.Expect(err == nil).To(Equal(served), method)
 	}
 }

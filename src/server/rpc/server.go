@@ -3,7 +3,6 @@
 package rpc
 
 import (
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -36,9 +35,6 @@ const (
 	handshakeTimeout = 10 * time.Second
 	// headerListBytes bounds the metadata of a request: a token of a few kilobytes, and what proxies add.
 	headerListBytes = 64 << 10
-	// streamWorkers is the number of long-lived goroutines that serve requests. Reusing them avoids stack growth, a
-	// tenth of the cost of a put. A worker is occupied while its write waits for the disk, and for the whole life of a watch stream.
-	streamWorkers = 1024
 )
 
 // Options are the limits of the client port.
@@ -79,22 +75,18 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		b: m.Budget(), unknown: m.Budget().NewClient(nil), codec: countingCodec{m: o.Meter}, top: newTop(who, o),
 		maxMessageBytes: int64(m.MaxRequestBytes() + OverheadBytes), streams: map[string]budget.Kind{},
 	}
-	stream := []grpc.StreamServerInterceptor{admit.stream, o.Meter.stream, learner.stream, founder.stream, leader.stream, access.stream}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
-	unary := &unaryChain{meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, access}}
+	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, access}}
 	if o.Logger != nil {
-		unary.slow = slowLog{o.SlowAfter, o.Logger}
-	}
-	if o.Audit != nil {
-		stream = slices.Insert(stream, 2, audits.stream)
+		links.slow = slowLog{o.SlowAfter, o.Logger}
 	}
 	if o.Credentials == nil {
 		o.Credentials = insecure.NewCredentials()
 	}
 	options := []grpc.ServerOption{
 		grpc.Creds(accounted{o.Credentials, admit.b}),
-		grpc.ChainUnaryInterceptor(unary.intercept),
-		grpc.ChainStreamInterceptor(stream...),
+		grpc.ChainUnaryInterceptor(links.intercept),
+		grpc.ChainStreamInterceptor(links.interceptStream),
 		grpc.ForceServerCodecV2(admit.codec),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxRecvMsgSize(int(admit.maxMessageBytes)),
@@ -105,7 +97,6 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		grpc.ReadBufferSize(readBufferBytes),
 		grpc.StaticStreamWindowSize(admit.b.WindowBytes()),
 		grpc.StaticConnWindowSize(oneport.ConnWindowBytes),
-		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: o.KeepAliveMinTime}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: o.KeepAliveInterval, Timeout: o.KeepAliveTimeout}),
 	}

@@ -1,6 +1,8 @@
 package rpc
 
 import (
+	"bytes"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -54,9 +56,9 @@ func (s *watchSender) send(r *watch.Reply) error {
 
 // fragmentLen returns how many frames fit in a message smaller than most bytes, but at least one.
 func fragmentLen(frames [][]byte, most int) int {
-	bytes := 0
+	sizeBytes := 0
 	for i, f := range frames {
-		if bytes += len(f); bytes >= most && i > 0 {
+		if sizeBytes += len(f); sizeBytes >= most && i > 0 {
 			return i
 		}
 	}
@@ -70,7 +72,7 @@ func (s *watchSender) message(r *watch.Reply, frames [][]byte, more bool) *watch
 	return newWatchMessage(&h, r, frames, more)
 }
 
-// watchMessage is an encoded WatchResponse. It refers to its events, which all watchers share, instead of copying them. A message
+// watchMessage is an encoded WatchResponse. It refers to its events, which all watchers share, and copies only small ones. A message
 // with at most one event takes a single allocation. It implements vtcodec.BufferMarshaler.
 type watchMessage struct {
 	buffers mem.BufferSlice // head, then the events
@@ -93,6 +95,9 @@ func newWatchMessage(h *pb.ResponseHeader, r *watch.Reply, frames [][]byte, more
 	}
 	m.head = appendVarintField(b, watchFragmentField, protowire.EncodeBool(more))
 
+	if len(frames) > 1 && areSmall(frames) {
+		frames = [][]byte{bytes.Join(frames, nil)}
+	}
 	m.buffers = m.inlineBuffers[:0]
 	if len(frames) >= len(m.inlineBuffers) {
 		m.buffers = make(mem.BufferSlice, 0, 1+len(frames))
@@ -103,6 +108,16 @@ func newWatchMessage(h *pb.ResponseHeader, r *watch.Reply, frames [][]byte, more
 		m.buffers = append(m.buffers, (*mem.SliceBuffer)(&frames[i]))
 	}
 	return m
+}
+
+// areSmall reports whether copying the frames costs less than having gRPC handle each one.
+func areSmall(frames [][]byte) bool {
+	const smallBytes = 256 // on average
+	sizeBytes := 0
+	for _, f := range frames {
+		sizeBytes += len(f)
+	}
+	return sizeBytes <= len(frames)*smallBytes
 }
 
 // MarshalBuffers returns the encoded message.
