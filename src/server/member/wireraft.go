@@ -30,6 +30,7 @@ func (m *Member) wireTransport(c peer.Config) {
 	c.Raft, c.SnapshotDir, c.Gate = events{m}, m.dir.Snaps, m.fence
 	c.OnRemoved = func(by uint64) { m.links.ReportRemoved(by) }
 	c.QueueBytes = 2 * m.shares.PeerBytes // above what raft keeps in flight, so that a healthy link loses nothing
+	c.ProcessNeverBlocks = true
 	c.AwaitCapacity = func(ctx context.Context) { m.node.AwaitCapacity(ctx) }
 	m.transport = peer.New(c)
 	m.topology = topology.View{ID: m.id, Cluster: m.store.Cluster, ActiveSince: m.activeSince}

@@ -97,6 +97,8 @@ type Config struct {
 	// AwaitCapacity is called before an append with entries is passed to Raft. While it blocks, no further appends are read from that
 	// peer, but other messages are. It may be nil.
 	AwaitCapacity func(context.Context)
+	// ProcessNeverBlocks lets the reader of a stream call Raft.Process itself, which saves a goroutine switch for each message.
+	ProcessNeverBlocks bool
 	// MaxConnsPerHost bounds the connections of NewRoundTripper to one member; further requests wait. 0 = no limit.
 	MaxConnsPerHost int
 

@@ -100,6 +100,8 @@ func (t *Transport) serveStream(w http.ResponseWriter, r *http.Request) {
 	control := http.NewResponseController(w)
 	// The stream outlives any timeout of the server; each write sets its own deadline.
 	_ = control.SetReadDeadline(time.Time{})
+	// The body ends with the connection. In chunks, a message of more than 4 KB would take three system calls.
+	w.Header().Set("Transfer-Encoding", "identity")
 	w.WriteHeader(http.StatusOK)
 	if err := control.Flush(); err != nil {
 		return

@@ -90,6 +90,10 @@ func (p *peer) deliver(m *raftpb.Message) {
 		p.log.Warn("dropped an invalid raft message from a peer", zap.Error(err))
 		return
 	}
+	if p.t.cfg.ProcessNeverBlocks {
+		p.processOne(m)
+		return
+	}
 	queue := p.received
 	if m.GetType() == raftpb.MsgProp {
 		queue = p.proposals
@@ -106,12 +110,16 @@ func (p *peer) process(q *queue) {
 		select {
 		case m := <-q.messages:
 			q.taken(m)
-			if err := p.t.cfg.Raft.Process(p.ctx, m); err != nil && !errors.Is(err, context.Canceled) {
-				p.log.Warn("raft rejected a message from a peer", zap.Stringer("message-type", m.GetType()), zap.Error(err))
-			}
+			p.processOne(m)
 		case <-p.ctx.Done():
 			return
 		}
+	}
+}
+
+func (p *peer) processOne(m *raftpb.Message) {
+	if err := p.t.cfg.Raft.Process(p.ctx, m); err != nil && !errors.Is(err, context.Canceled) {
+		p.log.Warn("raft rejected a message from a peer", zap.Stringer("message-type", m.GetType()), zap.Error(err))
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"quoin.dev/server/internal/rawconn"
 )
 
 // maxIdleConns bounds the idle connections per member. Dozens of lease renewals may be forwarded to the leader at once.
@@ -35,7 +37,7 @@ func newRoundTripper(c Config, readTimeout time.Duration) *RoundTripper {
 			if err != nil {
 				return nil, &dialError{err}
 			}
-			return &deadlineConn{Conn: conn, read: readTimeout, write: c.WriteTimeout}, nil
+			return &deadlineConn{Conn: rawconn.Wrap(conn), read: readTimeout, write: c.WriteTimeout}, nil
 		}
 		return &http.Transport{
 			DialContext: dial,

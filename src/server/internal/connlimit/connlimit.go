@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/server/internal/rawconn"
 )
 
 // logInterval is the minimum time between two warnings.
@@ -96,7 +98,7 @@ func (l listener) Accept() (net.Conn, error) {
 
 // admit counts a new connection, or closes it and returns nil.
 func (l *Limiter) admit(raw net.Conn) *conn {
-	c := &conn{Conn: raw, limiter: l}
+	c := &conn{Conn: rawconn.Wrap(raw), limiter: l}
 	c.touch(0)
 	var name string
 	c.remote, name = identify(raw.RemoteAddr())
