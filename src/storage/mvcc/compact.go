@@ -225,7 +225,7 @@ func (c *compactor) deleteRows(gone *revisionSorter) error {
 		begun := time.Now()
 		c.s.b.DeleteLater(backend.Key, rowKeys(batch)...)
 		c.s.o.Meter.RowsPause.Since(begun)
-		if err := c.pause(c.s.o.CompactionPause); err != nil {
+		if err := c.pauseAfterBatch(len(batch)); err != nil {
 			return err
 		}
 		for c.s.b.PendingDeletes() >= maxPendingDeletes {
@@ -235,6 +235,32 @@ func (c *compactor) deleteRows(gone *revisionSorter) error {
 		}
 	}
 	return nil
+}
+
+// The cost of deleting a row grows with its size, since its pages are verified and its neighbors rewritten.
+const (
+	deleteBytesPerSecond = 32 << 20
+	maxBatchPause        = 100 * time.Millisecond
+	minDeletesPerWrite   = 3
+)
+
+// pauseAfterBatch waits for CompactionPause, and repeats that while extendsPause says so.
+func (c *compactor) pauseAfterBatch(rows int) error {
+	begun, before, m := time.Now(), c.s.current.Load(), c.s.o.Meter
+	rowBytes := m.PutBytes.Load() / max(m.Puts.Load(), 1) // an estimate, from the writes since the start
+	for {
+		err := c.pause(c.s.o.CompactionPause)
+		if err != nil || !extendsPause(int64(rows), int64(rowBytes), c.s.current.Load()-before, time.Since(begun)) {
+			return err
+		}
+	}
+}
+
+// extendsPause limits deletions to deleteBytesPerSecond while the store is being written, as long as they stay well ahead of the
+// writes. written counts the revisions since the batch.
+func extendsPause(rows, rowBytes, written int64, paused time.Duration) bool {
+	needed := time.Duration(rows*rowBytes) * (time.Second / deleteBytesPerSecond)
+	return written > 0 && written*minDeletesPerWrite < rows && paused < min(needed, maxBatchPause)
 }
 
 // rowKeys returns the row keys of revs. They share one buffer.

@@ -174,8 +174,11 @@ func (s *Store) aliveAt(ctx context.Context, rev, limit int64) (rows []backend.R
 	return rows, any, err
 }
 
-// rowsPerView limits how long a full scan pins old pages of the file.
-const rowsPerView = 4096
+// rowsPerView and bytesPerView limit how long a full scan pins old pages of the file, and runs without a pause.
+const (
+	rowsPerView  = 4096
+	bytesPerView = 1 << 20
+)
 
 var errStopScan = errors.New("enough")
 
@@ -187,7 +190,7 @@ func (s *Store) eachRow(ctx context.Context, from backend.Revision, fn func(r ba
 		if ctx.Err() != nil {
 			return ErrClosed
 		}
-		n := 0
+		n, sizeBytes := 0, 0
 		more = false
 		began, current := time.Now(), s.current.Load()
 		v := s.b.View()
@@ -196,11 +199,11 @@ func (s *Store) eachRow(ctx context.Context, from backend.Revision, fn func(r ba
 			if err != nil {
 				return damage.Errorf(damage.Database, "bucket key: %w", err)
 			}
-			if n++; n > s.rowsPerView {
+			if n++; n > s.rowsPerView || sizeBytes >= bytesPerView {
 				next, more = append(next[:0], key...), true
 				return errStopScan
 			}
-			if !fn(r, key, value) {
+			if sizeBytes += len(value); !fn(r, key, value) {
 				return errStopScan
 			}
 			return nil
