@@ -29,7 +29,7 @@ const (
 	// A small heap is quick to collect. Its headroom is at most scannableFactor times what it has beyond baseScannableBytes, which any
 	// server has, but at least smallHeadroomBytes.
 	scannableFactor    = 8
-	baseScannableBytes = 4 << 20
+	baseScannableBytes = 5 << 20
 	smallHeadroomBytes = 8 << 20
 	// The percentage changes in steps, because each change stops the world briefly.
 	stepPercent, maxPercent = 25, 400

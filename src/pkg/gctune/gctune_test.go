@@ -22,7 +22,7 @@ func TestPercent(t *testing.T) {
 		{"before the first collection", 1000, 0, 0, 100},
 		{"idle with a small heap", 0, 4, 2, 100},
 		{"busy with a small heap", 1000, 4, 2, 200},
-		{"busy with a growing heap", 1000, 8, 7, 300},
+		{"busy with a growing heap", 1000, 8, 8, 300},
 		{"busy with a medium heap", 1000, 32, 16, 200},
 		{"light load with a medium heap", 10, 32, 10, 50},
 		{"large heap of pointers", 1000, 1000, 1500, 100},

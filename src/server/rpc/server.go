@@ -35,6 +35,9 @@ const (
 	handshakeTimeout = 10 * time.Second
 	// headerListBytes bounds the metadata of a request: a token of a few kilobytes, and what proxies add.
 	headerListBytes = 64 << 10
+	// streamWorkers is the number of long-lived goroutines that serve requests; further requests get their own. Reusing them avoids
+	// stack growth. They take turns, so with many more each request would find a stack that is cold, or that the collector has shrunk.
+	streamWorkers = 128
 )
 
 // Options are the limits of the client port.
@@ -97,6 +100,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		grpc.ReadBufferSize(readBufferBytes),
 		grpc.StaticStreamWindowSize(admit.b.WindowBytes()),
 		grpc.StaticConnWindowSize(oneport.ConnWindowBytes),
+		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: o.KeepAliveMinTime}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: o.KeepAliveInterval, Timeout: o.KeepAliveTimeout}),
 	}
