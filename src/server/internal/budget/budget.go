@@ -99,6 +99,7 @@ type Budget struct {
 	cpus int
 	// See pace.go.
 	throttled  atomic.Bool
+	smallEnded atomic.Bool  // a small call has ended since the last sweep
 	smallCalls atomic.Int64 // that began while throttled, and still run
 	began      time.Time
 	lastCall   atomic.Int64 // since began; set only while throttled
@@ -120,7 +121,7 @@ type Budget struct {
 	scans               int        // calls that have a turn
 	short               [Uses]bool // since the last sweep, somebody did not get memory because of this use
 	shortAt             time.Time  // the last sweep that found a shortage
-	sawSmallCalls       bool       // before the last sweep
+	sawSmallCalls       bool       // smallEnded at the last sweep
 	counts              Counts
 	lastReset           net.Addr // the client of the call that was reset last
 }

@@ -208,6 +208,28 @@ func TestThrottlingLastsUntilTheBacklogIsGone(t *testing.T) {
 	})
 }
 
+func TestThrottlingDoesNotDependOnWhatAClientDoesDuringTheSweep(t *testing.T) {
+	for name, next := range map[string]func(*testing.T, *Client){
+		"its next call runs": func(t *testing.T, c *Client) { begin(t, c, Unary) },
+		"it has left":        func(_ *testing.T, c *Client) { c.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+				b.cpus = 2
+				unread(t, b.NewClient(nil), 400*mib)
+				for range throttleMinWaiters {
+					reserving(t, b.NewClient(nil), 400*mib)
+				}
+				c := b.NewClient(nil)
+				begin(t, c, Unary).End()
+				next(t, c)
+				b.sweep(time.Now())
+				w.Expect(b.throttled.Load()).To(BeTrue())
+			})
+		})
+	}
+}
+
 func TestScansLeaveCPUsOnlyToSmallCalls(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
 		b.cpus = 4

@@ -246,6 +246,9 @@ func (h *Hold) release() {
 	if h.released = true; h.onCredit {
 		h.onCredit = false
 		h.client.freeCredits.Add(1)
+		if ended := &h.client.b.smallEnded; !ended.Load() { // most calls only read the shared cache line
+			ended.Store(true)
+		}
 		return
 	}
 	b := h.client.b

@@ -82,12 +82,11 @@ func (b *Budget) sweep(now time.Time) {
 		b.shortAt = now
 	}
 	var holds []*Hold
-	b.sawSmallCalls = false
+	b.sawSmallCalls = b.smallEnded.Swap(false)
 	for _, c := range slices.Clone(b.clients) {
 		holds = append(holds, c.holds...)
 		if returned := c.freeCredits.Swap(0); returned > 0 && !c.closed {
 			c.addCredits(-returned)
-			b.sawSmallCalls = true
 		}
 	}
 	b.unlock() // those that still wait record their shortage again
