@@ -69,6 +69,10 @@ func TestDamagedWALRejoins(t *testing.T) {
 		"flipped":           flipWAL,
 		"truncated":         func(t *testing.T, cfg *config.Config) { noError(t, os.Truncate(segmentsOf(cfg)[0], 512)) },
 		"deleted directory": func(t *testing.T, cfg *config.Config) { noError(t, os.RemoveAll(cfg.WALPath())) },
+		"flipped, after a power cut zeroed the record of --wal-dir": func(t *testing.T, cfg *config.Config) {
+			noError(t, os.WriteFile(filepath.Join(cfg.MemberDir(), "wal-dir"), make([]byte, len("default\n")), 0o600))
+			flipWAL(t, cfg)
+		},
 		"deleted, and a flipped database": func(t *testing.T, cfg *config.Config) {
 			noError(t, os.Remove(segmentsOf(cfg)[0]))
 			flipDatabase(t, cfg)

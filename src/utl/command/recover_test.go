@@ -163,6 +163,7 @@ func TestRecoverKeepsACopyAndActsOnce(t *testing.T) {
 	if os.Geteuid() == 0 {
 		must(t, filepath.WalkDir("b", func(path string, _ fs.DirEntry, _ error) error { return os.Chown(path, owner, owner) }))
 	}
+	must(t, os.WriteFile("a/member/wal-dir", make([]byte, len("default\n")), 0o600)) // zeroed by a power cut
 	other, original := filesIn(t, "a"), filesIn(t, "b")
 	must(t, os.MkdirAll("b/before-recover-1.partial/member", 0o700))
 

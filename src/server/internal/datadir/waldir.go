@@ -1,11 +1,15 @@
 package datadir
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
 )
@@ -13,10 +17,13 @@ import (
 // walDirFile records the --wal-dir of the last start. A WAL that was lost and a flag that is wrong look the same without it.
 const walDirFile = "wal-dir"
 
-// walDirSetting is what walDirFile holds. The default has no path, because it moves with the data directory.
+// defaultWALDir is recorded instead of a path, because the default moves with the data directory.
+const defaultWALDir = "default"
+
+// walDirSetting is what walDirFile holds.
 func walDirSetting(cfg *config.Config) string {
 	if cfg.WALDir == "" {
-		return "default"
+		return defaultWALDir
 	}
 	if path, err := filepath.Abs(cfg.WALDir); err == nil {
 		return path
@@ -24,19 +31,28 @@ func walDirSetting(cfg *config.Config) string {
 	return cfg.WALDir
 }
 
-// lastWALDir returns the recorded setting, or "".
+// lastWALDir returns the recorded setting, or "" if the file is missing or holds no setting. Otherwise a damaged file would look like
+// a changed flag, and prevent a repair.
 func lastWALDir(cfg *config.Config) string {
 	data, _ := os.ReadFile(filepath.Join(cfg.MemberDir(), walDirFile))
-	return strings.TrimSpace(string(data))
+	if last := strings.TrimSpace(string(data)); last == defaultWALDir || filepath.IsAbs(last) {
+		return last
+	}
+	return ""
 }
 
-// recordWALDir does not sync: without the file, a member only refuses more.
+// recordWALDir only logs a failure: without the file, a member merely refuses more repairs.
 func (d *Dir) recordWALDir() {
 	setting := walDirSetting(d.Config)
 	if lastWALDir(d.Config) == setting {
 		return
 	}
-	if err := os.WriteFile(filepath.Join(d.Config.MemberDir(), walDirFile), []byte(setting+"\n"), fileMode); err != nil {
+	path := filepath.Join(d.Config.MemberDir(), walDirFile)
+	err := vfs.WriteFile(vfs.OS(), path, path+".tmp", fileMode, func(w io.Writer) error {
+		_, err := fmt.Fprintln(w, setting)
+		return err
+	})
+	if err != nil {
 		d.Logger.Warn("failed to record the location of the WAL", zap.Error(err))
 	}
 }

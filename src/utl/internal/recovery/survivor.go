@@ -26,7 +26,7 @@ import (
 
 // Files that a quoin member keeps in its member directory.
 const (
-	walDirFile = "wal-dir" // the --wal-dir of its last start, or "default"
+	walDirFile = "wal-dir" // the absolute --wal-dir of its last start, or "default"
 	forgetFile = "forget"  // its next start discards the WAL and the database
 )
 
@@ -118,7 +118,8 @@ func checkDir(dir Dir) error {
 		return storefile.Explain(dir.Data, err, nil)
 	}
 	data, _ := os.ReadFile(filepath.Join(dir.member(), walDirFile)) // etcd does not write it
-	if last := strings.TrimSpace(string(data)); dir.WAL == "" && last != "" && last != "default" {
+	// A damaged file holds no path. The member may have run on another operating system.
+	if last := strings.TrimSpace(string(data)); dir.WAL == "" && strings.ContainsAny(last, `/\`) {
 		return fmt.Errorf("the member in %s last ran with a dedicated WAL directory; add --wal-dir %s, or wherever that directory is now",
 			dir.Data, shellWord(last))
 	}
