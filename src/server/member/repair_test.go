@@ -455,6 +455,30 @@ func TestSoleMemberRebuildsUntilTheDiskCountsAsBad(t *testing.T) {
 	expectRefusal(t, cfg, dbOf(cfg), "disk is probably bad", "quoinutl salvage --data-dir "+cfg.DataDir+" --output-dir")
 }
 
+// Until the first flush, only the WAL has the acknowledged writes. (simulator seed 7909)
+func TestSoleMemberThatLostItsWALBeforeTheFirstFlushDoesNotStartEmpty(t *testing.T) {
+	for _, dedicated := range []bool{false, true} {
+		t.Run(fmt.Sprint("dedicated WAL directory=", dedicated), func(t *testing.T) {
+			t.Parallel()
+			cfg := alone(t)
+			if dedicated {
+				cfg.WALDir = filepath.Join(t.TempDir(), "wal")
+			}
+			unflushed := filepath.Join(t.TempDir(), "db")
+			m := mustOpen(t, repairOptions(t, cfg))
+			copyFile(t, dbOf(cfg), unflushed)
+			closeUnstarted(m)
+			runWith(t, cfg, precious)
+			copyFile(t, unflushed, dbOf(cfg))
+			noError(t, os.Remove(segmentsOf(cfg)[0]))
+			expectRefusal(t, cfg, cfg.WALPath(), "quoinutl salvage")
+
+			noError(t, errors.Join(os.RemoveAll(cfg.WALPath()), os.RemoveAll(cfg.SnapDir())))
+			beginReady(t, cfg) // an operator who deletes both wants an empty member
+		})
+	}
+}
+
 func TestDamageInObsoleteSegmentsCostsNothing(t *testing.T) {
 	t.Parallel()
 	w := NewWithT(t)

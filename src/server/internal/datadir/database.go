@@ -21,7 +21,8 @@ import (
 
 // database is what a database file tells about the log that produced it. A missing or empty file has index 0.
 type database struct {
-	path string
+	path   string
+	exists bool // the file is there and not empty
 	backend.Applied
 	// damaged means that only Index and served are set, and that they may be wrong.
 	damaged bool
@@ -45,6 +46,7 @@ func readDatabase(path string, lockWait time.Duration) (database, error) {
 	if err := backend.Peek(path, lockWait, db.read); err != nil {
 		return database{path: path}, err
 	}
+	db.exists = true
 	return db, nil
 }
 

@@ -42,7 +42,7 @@ type survey struct {
 	inObsolete *damage.Error
 	logErr     error          // why there is no log
 	dropped    bool           // see dropRequests
-	stored     *lineage.State // read by diagnose; nil if there is none
+	stored     *lineage.State // read only if something is wrong; nil if there is none
 }
 
 func (s *survey) walOptions() wal.Options { return wal.Options{FS: hiding{s.walFS, s.obsolete}} }
@@ -97,10 +97,23 @@ func hasLog(dir string, fsys vfs.FS) (bool, error) {
 // checkUnused rejects a database that has lost its log.
 func (s *survey) checkUnused() error {
 	if s.db.Index == 0 {
-		return nil
+		return s.checkUnflushed()
 	}
 	return mismatch{fmt.Errorf("member: the database %s is at raft index %d, but there is no WAL in %s%s; "+
 		"set --wal-dir to the directory that has its WAL", s.db.path, s.db.Index, s.cfg.WALPath(), s.mentionOtherLog()), damage.WAL}
+}
+
+// checkUnflushed rejects a sole member that has lost its log before the first flush. It may have acknowledged writes, and has no peer
+// that would notice.
+func (s *survey) checkUnflushed() error {
+	if !s.db.exists {
+		return nil
+	}
+	s.stored, _ = lineage.Read(s.walFS, s.cfg.WALPath()) // without it the other files must do
+	if !s.logWasHere() || !s.alone() {
+		return nil
+	}
+	return mismatch{fmt.Errorf("member: this member has run before, but there is no WAL in %s", s.cfg.WALPath()), damage.WAL}
 }
 
 // readSegments reads the log from the newest mark that has a .snap file. If the log no longer reaches back that far, it uses the
