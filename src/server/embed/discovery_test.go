@@ -45,10 +45,15 @@ func write(t *testing.T, c *client.Client, pairs ...string) {
 // discovered are the settings of a member that finds the others through a registry.
 func discovered(t *testing.T, name, endpoint, token string) *config.Config {
 	t.Helper()
-	cfg := settings(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	l := listenLoopback(t)
 	defer l.Close()
+	return discoveredAt(t, l, name, endpoint, token)
+}
+
+// discoveredAt is like discovered, for a member whose peer port is l.
+func discoveredAt(t *testing.T, l net.Listener, name, endpoint, token string) *config.Config {
+	t.Helper()
+	cfg := settings(t)
 	cfg.Name, cfg.ListenPeerURLs = name, urls("http://"+l.Addr().String())
 	cfg.Cluster.InitialAdvertisePeerURLs = cfg.ListenPeerURLs
 	cfg.Cluster.InitialCluster = "ignored"
@@ -63,12 +68,13 @@ func TestThreeMembersFindEachOther(t *testing.T) {
 	var cfgs []*config.Config
 	var others []<-chan *Server
 	for i := range 3 {
-		cfg := discovered(t, fmt.Sprint("m", i), endpoint, "t")
+		l := listenLoopback(t) // it stays open: if one member lost its port, the others would wait forever
+		cfg := discoveredAt(t, l, fmt.Sprint("m", i), endpoint, "t")
 		cfgs = append(cfgs, cfg)
 		started := make(chan *Server, 1)
 		others = append(others, started)
 		go func() {
-			s, err := Start(cfg, zap.NewNop())
+			s, err := StartWith(cfg, Options{Sockets: []net.Listener{l}})
 			if err != nil {
 				t.Error(err)
 				close(started)
