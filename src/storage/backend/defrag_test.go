@@ -344,6 +344,47 @@ func TestCloseDuringDefragmentation(t *testing.T) {
 	}
 }
 
+// TestCloseWhileTheCopyAwaitsItsSwap closes the backend during the flush that precedes the swap. The copy misses that batch, and
+// must not replace the file: the last flush would add a later consistent index, so the WAL would never bring the batch back.
+func TestCloseWhileTheCopyAwaitsItsSwap(t *testing.T) {
+	w := gomega.NewWithT(t)
+	path := filepath.Join(t.TempDir(), "db")
+	b := open(t, Options{Path: path, BatchInterval: time.Millisecond})
+	holey(t, b, 100)
+	await := func(condition func() bool) {
+		w.Eventually(func() bool {
+			b.mu.RLock()
+			defer b.mu.RUnlock()
+			return condition()
+		}, "20s", "1ms").Should(gomega.BeTrue())
+	}
+	gate := make(chan struct{})
+	release := sync.OnceFunc(func() { close(gate) })
+	defer release()
+	b.beforeWrite = func() { <-gate }
+	b.Put(Lease, []byte("lease0001"), []byte("changed")) // not the last row of its bucket, which the swap compares
+	b.Commit(Applied{Index: 200, Term: 1})
+	await(func() bool { return b.flushing != nil })
+
+	defragmented, closed := make(chan error, 1), make(chan error, 1)
+	go func() {
+		_, _, err := b.Defragment(t.Context())
+		defragmented <- err
+	}()
+	await(func() bool { return b.swapping != nil })
+	putRows(b, 201, 201)
+	go func() { closed <- b.Close() }()
+	await(func() bool { return b.closed })
+	release()
+	check(t, <-closed)
+
+	v := open(t, Options{Path: path}).View()
+	defer v.Close()
+	w.Expect(viewRows(v, Lease, []byte("lease0001"), []byte("lease0002"))).To(gomega.ConsistOf(gomega.ContainSubstring("changed")))
+	w.Expect(<-defragmented).To(gomega.MatchError(ErrClosed))
+	w.Expect(scratchFiles(t, b)).To(gomega.BeEmpty())
+}
+
 // TestDefragmentEndsWithItsContext leaves nothing behind.
 func TestDefragmentEndsWithItsContext(t *testing.T) {
 	b := open(t, Options{})

@@ -81,15 +81,17 @@ func (t *defragCopy) discard() error {
 	return err
 }
 
-// mirror applies a flushed batch to the copy. It runs on the flusher.
+// mirror applies a flushed batch to the copy, or fails the copy: one that misses a batch must never replace the file. It runs on
+// the flusher.
 func (b *Backend) mirror(j job) {
 	b.mu.RLock()
-	t := b.mirrored
-	if b.closed {
-		t = nil // the copy will be discarded
-	}
+	t, closed := b.mirrored, b.closed
 	b.mu.RUnlock()
 	if t == nil || t.failure() != nil {
+		return
+	}
+	if closed {
+		t.fail(ErrClosed) // Close does not wait for the copy
 		return
 	}
 	t.flushing.Lock()
