@@ -119,7 +119,7 @@ func (e *evidence) boundAt(t time.Duration) (bound time.Duration, why string) {
 	if !e.quorumAt(t) {
 		return 0, ""
 	}
-	bound, why = usualBound, "the previous write"
+	bound, why = e.options.Outage, "the previous write"
 	for i := range e.Faults {
 		f := &e.Faults[i]
 		given, ok := e.options.Bounds[f.Kind]

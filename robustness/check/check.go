@@ -28,6 +28,8 @@ type Options struct {
 	SearchLimit time.Duration
 	// Delivery is how long a watch may take to hear of a change when nothing is wrong; default 5 s.
 	Delivery time.Duration
+	// Outage is how long writes may stop while a majority is up; default 5 s.
+	Outage time.Duration
 	// Bounds say for kinds of faults how long writes may stop; others have the default one.
 	Bounds map[string]Bound
 	// AllowedLog are parts of lines of logs that may be there, whatever else is in them.
@@ -45,6 +47,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Delivery == 0 {
 		o.Delivery = 5 * time.Second
+	}
+	if o.Outage == 0 {
+		o.Outage = usualBound
 	}
 	return o
 }

@@ -105,6 +105,10 @@ func (w *world) reconfigured() bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.joined || !m.inCluster })
 }
 
+// outageWithoutPreVote allows for about 15 failed elections. Without pre-vote, a candidate that cannot win still raises the term and
+// resets the timers of the others, so half of all elections can fail.
+const outageWithoutPreVote = 20 * time.Second
+
 // checkOptions tells the checks during which faults the cluster need not be available.
 func (w *world) checkOptions() check.Options {
 	// The checks count a quorum among the founders, which is wrong once the membership has changed.
@@ -114,5 +118,8 @@ func (w *world) checkOptions() check.Options {
 		o.Bounds[name] = check.Bound{NoQuorum: f.global || changed}
 	}
 	o.Bounds[majorityDamage] = check.Bound{NoQuorum: true}
+	if slices.Contains(w.setup.Flags, "--pre-vote=false") {
+		o.Outage = outageWithoutPreVote
+	}
 	return o
 }
