@@ -106,12 +106,18 @@ var _ = Describe("with --initial-cluster-state=auto", func() {
 
 		By("stopping a majority before any member knows the new size")
 		terminate(m[1], m[2])
-		expectExited(m[2])
-		logs(m[1], "delaying the shutdown")
+		// The first member stops if it asks the second before that has handled its signal.
+		Eventually(func() bool { return m[1].Running() && m[2].Running() }, "60s", "20ms").Should(BeFalse())
+		stopped, delayed := m[2], m[1]
+		if stopped.Running() {
+			stopped, delayed = delayed, stopped
+		}
+		expectExited(stopped)
+		logs(delayed, "delaying the shutdown")
 		Expect(connect(c.Cluster, m[0]).Put(ctx, "k", "v")).Error().NotTo(HaveOccurred())
 		Expect(connect(c.Cluster, m[0]).MemberList(ctx)).To(HaveField("Members", HaveLen(3)))
 		setSize(1, m[0])
-		expectExited(m[1])
+		expectExited(delayed)
 		c.expectSize(ctx, 1)
 
 		By("returning with data of removed members, of which only one knows that")
