@@ -11,7 +11,7 @@ var promises = []promise{
 	{"watch-atomic", "A watch receives all events of a revision in one response.", watchAtomic},
 	{"watch-reliable", "A watch receives every matching event between its first and its last, and no others.", watchReliable},
 	{"watch-resumable", "A watch with a start revision receives every event from that revision, and none before it.", watchResumable},
-	{"watch-progress", "No event at or below the revision of a progress notification arrives after it.", watchProgress},
+	{"watch-progress", "No event at or below the revision of a progress notification arrives after it, and none above it arrived before.", watchProgress},
 	{"watch-cancel", "A member that cancels a watch gives a reason, or the compacted revision.", watchCancel},
 	{"watch-delivery", "Every change reaches every full-range watch within a time limit.", watchDelivery},
 	{"watch-liveness", "A watch through a proxy receives its events within a time limit, even while a member is partitioned or hung.", watchLiveness},

@@ -224,6 +224,10 @@ var watchRules = []rule{
 		i, _ := hearing(r, 0, 3)
 		insert(r, 0, i, &pb.WatchResponse{WatchId: -1, Header: &pb.ResponseHeader{Revision: 4}})
 	})},
+	{"progress below an earlier event", "watch-progress", "expected progress to revision 3 at least", spoiled(func(r *history.Record) {
+		i, _ := hearing(r, 0, 3)
+		insert(r, 0, i+1, &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: 2}})
+	})},
 	{"an end without reason", "watch-cancel", "expected a reason", spoiled(func(r *history.Record) {
 		w := &r.Watches[1]
 		w.Error = "canceled"

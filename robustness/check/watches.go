@@ -249,12 +249,13 @@ func watchResumable(_ context.Context, e *evidence, v *sheet) {
 }
 
 // watchProgress: what a progress notification has passed does not come any more, and had come before.
+// A client resumes from there, so it must not be below the start or the last event either.
 func watchProgress(_ context.Context, e *evidence, v *sheet) {
 	notes := 0
 	for i := range e.Watches {
 		w := &e.Watches[i]
 		next := begin(w) // the first revision that the watch has not heard of
-		var promised int64
+		promised, reached := int64(0), next-1
 		for _, h := range w.Heard {
 			r := h.Response
 			for _, event := range r.GetEvents() {
@@ -262,7 +263,7 @@ func watchProgress(_ context.Context, e *evidence, v *sheet) {
 				if revision <= promised {
 					v.find(e.heard(i, h.At, "expected no event up to revision %d after its progress notification, found %d", promised, revision))
 				}
-				next = max(next, revision+1)
+				next, reached = max(next, revision+1), revision
 			}
 			if len(r.GetEvents()) > 0 || r.GetCreated() || r.GetCanceled() {
 				continue
@@ -272,6 +273,9 @@ func watchProgress(_ context.Context, e *evidence, v *sheet) {
 			if c := e.nextMissed(w, next, progress); c != nil && next > 0 {
 				v.find(e.heard(i, h.At, "expected progress up to %d at most, found %d, before revision %d was delivered: %s", c.Revision-1, progress, c.Revision,
 					words.Events(concerns(w.Request, c.Events))))
+			}
+			if progress < reached {
+				v.find(e.heard(i, h.At, "expected progress to revision %d at least, which the watch had reached, found %d", reached, progress))
 			}
 			promised = max(promised, progress)
 			next = max(next, progress+1)

@@ -178,7 +178,7 @@ func (h *Hub) offer(w *Watcher, header int64, events []*Event) bool {
 	w.touchedIndex, w.quiet = 0, false
 	switch {
 	case taken:
-		w.next = last + 1
+		w.next, s.progress.known = last+1, max(s.progress.known, last)
 	case w.behind:
 		w.active, w.next = false, first
 	default:

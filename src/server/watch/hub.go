@@ -80,7 +80,7 @@ type Hub struct {
 	heldStreams []*Stream // streams that were offered events in the current catch-up step
 	sinceYield  int       // calls of yield since it last released mu
 	pausing     bool      // the dispatcher lets changes accumulate in the inbox
-	asking      []*Stream // streams whose progress requests wait for the end of that pause
+	asking      []*Stream // streams whose progress requests wait for the next round
 
 	hurry       chan struct{} // signalled to end a pause of the dispatcher
 	catchUpWake chan struct{} // signalled when unsynced watchers may be able to make progress

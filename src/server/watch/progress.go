@@ -14,6 +14,9 @@ type progressState struct {
 	timer    *time.Timer
 	idle     []*Watcher // found idle by the last tick, and not notified yet
 	deferred int        // requests that wait for the dispatcher
+	// known is the highest revision that a watcher has started after or has received an event of. It exceeds Hub.dispatched while
+	// the dispatcher lags behind the store. Progress must not report less, because clients resume a watch from there.
+	known int64
 
 	hasIdle atomic.Bool // idle is not empty
 	fired   atomic.Bool // the timer has fired since the last tick
@@ -35,38 +38,46 @@ func (s *Stream) trackStart(w *Watcher) {
 func (s *Stream) Progress() {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
-	if !s.hub.pausing {
-		s.answerProgress()
+	// A Kubernetes API server waits for the revision of its latest read, which may still be in the inbox during a pause.
+	if !s.hub.pausing && s.answerProgress() {
 		return
 	}
-	// A Kubernetes API server waits for the revision of its latest read, which may still be in the inbox.
 	if s.progress.deferred++; s.progress.deferred == 1 {
 		s.hub.asking = append(s.hub.asking, s)
 	}
 	signal(s.hub.hurry)
+	signal(s.hub.inbox.wake)
 }
 
-// answerDeferred responds to the progress requests that arrived while the dispatcher paused.
+// answerDeferred responds to the progress requests that have waited for a round of the dispatcher.
 func (s *Stream) answerDeferred() {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	for ; s.progress.deferred > 0; s.progress.deferred-- {
-		s.answerProgress()
+		if !s.answerProgress() {
+			s.hub.asking = append(s.hub.asking, s) // the missing revision is about to be published, which starts a round
+			return
+		}
 	}
 }
 
-// answerProgress requires Hub.mu.
-func (s *Stream) answerProgress() {
+// answerProgress handles one request. It returns false if the request must wait for the dispatcher. The caller holds Hub.mu.
+func (s *Stream) answerProgress() bool {
 	for w := range s.progress.future {
 		if w.start > s.hub.dispatched {
-			return
+			return true
 		}
 		delete(s.progress.future, w)
 		s.hub.yield()
 	}
-	if len(s.watchers) > 0 && len(s.behind) == 0 && len(s.progress.future) == 0 {
-		s.queueControl(Reply{ID: -1, Revision: s.hub.dispatched})
+	if len(s.watchers) == 0 || len(s.behind) > 0 || len(s.progress.future) > 0 {
+		return true
 	}
+	if s.progress.known > s.hub.dispatched {
+		return false
+	}
+	s.queueControl(Reply{ID: -1, Revision: s.hub.dispatched})
+	return true
 }
 
 // TickEvery makes Next call Tick at the given interval until the stream is closed. Call it at most once. It is cheaper than passing
@@ -140,5 +151,7 @@ func (s *Stream) hasControl() bool {
 	return s.control > 0
 }
 
-// canReportProgress reports whether w is synced and the dispatcher has reached its start revision.
-func (h *Hub) canReportProgress(w *Watcher) bool { return !w.behind && w.start <= h.dispatched }
+// canReportProgress reports whether w is synced, and the dispatcher has reached both its start revision and what it has seen.
+func (h *Hub) canReportProgress(w *Watcher) bool {
+	return !w.behind && max(w.start, w.next-1) <= h.dispatched
+}

@@ -88,7 +88,7 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 		prevKV: o.PrevKV, noPut: o.NoPut, noDelete: o.NoDelete, fragment: o.Fragment, progress: o.Progress,
 	}
 	if o.Start == 0 {
-		w.next = now + 1
+		w.next, s.progress.known = now+1, max(s.progress.known, now)
 	}
 	s.queueControl(Reply{ID: id, Created: true, Revision: now})
 	if w.next < compacted {
