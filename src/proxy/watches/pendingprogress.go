@@ -1,6 +1,10 @@
 package watches
 
-import pb "quoin.dev/api/etcdserverpb"
+import (
+	"google.golang.org/protobuf/proto"
+
+	pb "quoin.dev/api/etcdserverpb"
+)
 
 // pendingProgress tracks a stream's unanswered progress request. Concurrent requests share one response.
 type pendingProgress struct {
@@ -51,6 +55,9 @@ func (a *pendingProgress) answer() *pb.ResponseHeader {
 }
 
 // answerProgress sends the progress response once it is ready. Like a member, it sends none on a stream without watchers.
+//
+// Feeds advance independently, so one watcher may already be past the revision that all have reached. Its client would resume from
+// that revision, and get events twice. Each watcher then gets a notification of its own.
 func (s *stream) answerProgress() error {
 	if !s.pendingProgress.open {
 		return nil
@@ -59,5 +66,15 @@ func (s *stream) answerProgress() error {
 	if h == nil || len(s.watchers) == 0 {
 		return nil
 	}
-	return s.client.Send(&pb.WatchResponse{Header: h, WatchId: -1})
+	if h.Revision >= s.known {
+		return s.client.Send(&pb.WatchResponse{Header: h, WatchId: -1})
+	}
+	for _, w := range s.watchers {
+		own := proto.CloneOf(h)
+		own.Revision = max(h.Revision, w.next-1)
+		if err := s.client.Send(&pb.WatchResponse{Header: own, WatchId: w.id}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // recorder is a client with one stream, which remembers what every watch was told. It fails the test if one is told of a revision twice, out
-// of order, in pieces, or after a progress notification that covers it.
+// of order, in pieces, or after a progress notification that covers it, and if progress is below its last event.
 type recorder struct {
 	t      testing.TB
 	stream grpc.BidiStreamingClient[pb.WatchRequest, pb.WatchResponse]
@@ -79,6 +79,9 @@ func (r *recorder) receive() bool {
 		r.progress = append(r.progress, reply)
 		for known := range r.told {
 			if id == -1 || id == known {
+				if e := r.events[known]; len(e) > 0 && reply.Header.Revision < e[len(e)-1].Kv.ModRevision {
+					r.t.Errorf("watch %d gets progress to revision %d after an event of %d", known, reply.Header.Revision, e[len(e)-1].Kv.ModRevision)
+				}
 				r.told[known] = max(r.told[known], reply.Header.Revision)
 			}
 		}

@@ -121,6 +121,7 @@ func (s *stream) create(r *request) error {
 	if w.next == 0 {
 		w.next = c.header.Revision + 1
 	}
+	s.known = max(s.known, w.next-1)
 	if err := s.client.Send(&pb.WatchResponse{Header: c.header, WatchId: id, Created: true}); err != nil {
 		return err
 	}

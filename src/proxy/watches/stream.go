@@ -27,6 +27,7 @@ type stream struct {
 	head            *request // the oldest request, waiting for its check
 	watchers        map[int64]*watcher
 	nextID          int64
+	known           int64 // highest revision that a watcher has started after or has received an event of
 	pendingProgress pendingProgress
 
 	mu        sync.Mutex
@@ -179,6 +180,7 @@ func (s *stream) deliver() error {
 func (s *stream) deliverTo(w *watcher) error {
 	n := w.feed.read(w)
 	if len(n.batches) > 0 {
+		s.known = max(s.known, n.batches[len(n.batches)-1].revision)
 		if err := sendEvents(s.client, n.batches, w.id, w.fragment, s.server.MessageBytes); err != nil {
 			return err
 		}
