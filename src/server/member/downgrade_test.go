@@ -127,6 +127,26 @@ func TestSnapshotThatIsWantedDuringAnother(t *testing.T) {
 	w.Eventually(func() int { return logs.FilterMessage("saved snapshot").Len() }, "30s").Should(Equal(2))
 }
 
+// An operator who reads that line starts the older version, which needs the snapshot.
+func TestSkippedSnapshotDoesNotAnnounceADowngrade(t *testing.T) {
+	w := NewWithT(t)
+	m, logs := observed(t, alone(t))
+	announced := func() int { return logs.FilterMessage("The server is ready to downgrade").Len() }
+	m.speaks(t, "3.7.0")
+	w.Expect(m.EnableDowngrade(t.Context(), "3.6")).To(Equal("3.7"))
+	w.Eventually(announced, "30s").Should(Equal(1))
+	m.store.LockApply()
+	m.snapshots.Force()
+	m.snapshots.MaybeTake()
+	_, db := m.store.Current()
+	w.Expect(db.Abandon()).To(Succeed()) // as when a snapshot from the leader arrives
+	db.Put(backend.Lease, []byte("never"), []byte("flushed"))
+	db.Commit(backend.Applied{})
+	m.store.UnlockApply()
+	m.Stop()
+	w.Expect(announced()).To(Equal(1))
+}
+
 // The members here can not become older. So the job is one whose target they have reached.
 func TestLeaderEndsADowngrade(t *testing.T) {
 	w := NewWithT(t)

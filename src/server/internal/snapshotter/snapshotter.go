@@ -104,14 +104,15 @@ func (s *Snapshotter) MaybeTake() {
 	s.saved.Store(&saved)
 	forced := s.forced.Swap(false) // the entry that forced it is applied, so this snapshot covers it
 	s.Stopper.Go(func() {
-		err := s.Take()
+		err := s.take()
 		s.taking.Store(false)
 		close(saved)
-		if err != nil {
+		switch {
+		case errors.Is(err, errSkipped):
+		case err != nil:
 			s.OnFatal(fmt.Errorf("member: take a snapshot: %w", err))
 			return
-		}
-		if forced {
+		case forced:
 			s.reportDowngradable()
 		}
 		if s.forced.Load() {
@@ -120,14 +121,17 @@ func (s *Snapshotter) MaybeTake() {
 	})
 }
 
-// Take saves a snapshot and releases the log before it. The order makes a crash harmless at every step: flush the database, save
+// errSkipped means that no snapshot was saved: a received one has replaced the database meanwhile, or the member is stopping.
+var errSkipped = errors.New("snapshot skipped")
+
+// take saves a snapshot and releases the log before it. The order makes a crash harmless at every step: flush the database, save
 // the .snap file, mark the WAL, release old segments.
-func (s *Snapshotter) Take() error {
+func (s *Snapshotter) take() error {
 	snapshot := s.Store.Position()
 	index := snapshot.GetMetadata().GetIndex()
 	err := s.Store.Flush()
 	if errors.Is(err, backend.ErrClosed) {
-		return nil // a received snapshot replaced the database meanwhile, or the member stops
+		return errSkipped
 	}
 	if err != nil {
 		return err
@@ -147,7 +151,7 @@ func (s *Snapshotter) Take() error {
 			return err
 		}
 	case <-s.Stopper.Done():
-		return nil
+		return errSkipped
 	}
 	if err := s.WAL.Release(index); err != nil {
 		return err
