@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"sync"
 	"time"
@@ -55,6 +56,11 @@ func (b *Backend) Snapshot() (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	return b.snapshotOf(v)
+}
+
+// snapshotOf turns a view of the file into a Snapshot.
+func (b *Backend) snapshotOf(v *View) (*Snapshot, error) {
 	applied, err := v.Applied()
 	if err != nil {
 		v.Close()
@@ -67,6 +73,9 @@ func (b *Backend) Snapshot() (*Snapshot, error) {
 	}
 	b.mu.Lock()
 	b.snapshots[s] = struct{}{}
+	if b.cur == nil {
+		b.spillSnapshots(math.MaxInt64) // a remap or a swap began after the view was opened, and waits for it
+	}
 	b.mu.Unlock()
 	return s, nil
 }

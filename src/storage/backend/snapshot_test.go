@@ -192,3 +192,24 @@ func TestAbandonedFileIsClosed(t *testing.T) {
 	check(t, s.Close())
 	w.Expect(scratchFiles(t, b)).To(gomega.BeEmpty())
 }
+
+// A remap waits for every reader of the file, and new views wait for the remap. So it must not wait for a download.
+func TestSnapshotThatOpensDuringARemapSpills(t *testing.T) {
+	w := gomega.NewWithT(t)
+	b := open(t, Options{MmapBytes: 1 << 20, NoSync: true})
+	v, err := b.flushed()
+	check(t, err)
+	b.PutRevision(Revision{Main: 1}, false, make([]byte, 4<<20))
+	b.Commit(Applied{Index: 1, Term: 1})
+	flushed := make(chan error, 1)
+	go func() { flushed <- b.Flush() }()
+	w.Eventually(func() bool {
+		b.mu.RLock()
+		defer b.mu.RUnlock()
+		return b.cur == nil
+	}, "20s", "1ms").Should(gomega.BeTrue())
+	s, err := b.snapshotOf(v)
+	check(t, err)
+	defer func() { check(t, s.Close()) }()
+	w.Eventually(flushed, "20s").Should(gomega.Receive(gomega.Succeed()))
+}
