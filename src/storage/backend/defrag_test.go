@@ -385,6 +385,27 @@ func TestCloseWhileTheCopyAwaitsItsSwap(t *testing.T) {
 	w.Expect(scratchFiles(t, b)).To(gomega.BeEmpty())
 }
 
+// Freeing the space of a large copy takes minutes. A flush that began before the copy was discarded must not wait for that.
+func TestDiscardedCopyDoesNotBlockTheFlusher(t *testing.T) {
+	if !replacesOpenFile {
+		t.Skip("files are removed at once on this system")
+	}
+	w := gomega.NewWithT(t)
+	b := open(t, Options{})
+	c, err := b.newDefragCopy()
+	check(t, err)
+	check(t, os.WriteFile(c.path, nil, fileMode))
+	check(t, os.Truncate(c.path, 100<<30)) // sparse
+	discarded := make(chan error, 1)
+	go func() { discarded <- c.discard() }()
+	w.Eventually(c.path, "20s").ShouldNot(gomega.BeAnExistingFile())
+	if w.Expect(c.flushing.TryLock()).To(gomega.BeTrue()) {
+		c.flushing.Unlock()
+	}
+	check(t, b.Close()) // ends the shrinking
+	check(t, <-discarded)
+}
+
 // TestDefragmentEndsWithItsContext leaves nothing behind.
 func TestDefragmentEndsWithItsContext(t *testing.T) {
 	b := open(t, Options{})

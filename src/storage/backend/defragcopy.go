@@ -64,13 +64,13 @@ func (t *defragCopy) discard() error {
 	t.b.mu.Lock()
 	t.b.mirrored = nil
 	t.b.mu.Unlock()
-	t.flushing.Lock() // waits for a batch that is being mirrored
-	defer t.flushing.Unlock()
 	var err error
 	file := openForShrink(t.path)
+	t.flushing.Lock() // waits for a batch that is being mirrored; a later one fails on the closed database
 	if t.db != nil {
 		err = t.db.Close()
 	}
+	t.flushing.Unlock()
 	if rerr := vfs.OS().Remove(t.path); !errors.Is(rerr, fs.ErrNotExist) {
 		err = errors.Join(err, rerr)
 	}
