@@ -194,14 +194,16 @@ func (l *logBuilder) isOrphan(index, term uint64) bool {
 	return slices.ContainsFunc(l.received, func(m Mark) bool { return index > m.Index && term >= m.Term })
 }
 
-// checkEntry rejects entries that raft never writes. This is needed because the checksum does not cover the record type.
+// checkEntry rejects entries that a member never writes. This is needed because the checksum does not cover the record type: a hard
+// state of term 1 or 2 reads as a configuration change without data. Raft writes one only to leave a joint configuration, which
+// neither quoin nor etcd uses.
 func checkEntry(e *raftpb.Entry) error {
 	switch {
 	case e.GetIndex() == 0 || e.GetTerm() == 0:
 		return fmt.Errorf("an entry has index %d and term %d", e.GetIndex(), e.GetTerm())
 	case e.GetType() < raftpb.EntryNormal || e.GetType() > raftpb.EntryConfChangeV2:
 		return fmt.Errorf("entry %d has type %d", e.GetIndex(), e.GetType())
-	case e.GetType() == raftpb.EntryConfChange && len(e.GetData()) == 0:
+	case e.GetType() != raftpb.EntryNormal && len(e.GetData()) == 0:
 		return fmt.Errorf("entry %d is a configuration change without data", e.GetIndex())
 	}
 	return nil

@@ -3,6 +3,7 @@ package wal
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -74,6 +75,57 @@ func TestFlippedBits(t *testing.T) {
 		}
 	}
 	t.Logf("%d flips found, %d harmless", found, harmless)
+}
+
+// The checksum does not cover the record type, and the fields of one type can be valid for another. A hard state of term 2 has
+// those of an empty EntryConfChangeV2.
+func TestRecordWithAnotherType(t *testing.T) {
+	const dir, typeOffset = "/member/wal", lengthBytes + 1
+	for term := uint64(1); term <= 3; term++ {
+		for _, vote := range []uint64{0, 0x8e9e05c52164694d} {
+			mem := vfs.NewMem()
+			w, err := Create(dir, []byte{1 << 3, 7, 2 << 3, 9}, Options{FS: mem, SegmentBytes: 4096}) // a member ID and a cluster ID
+			must(t, err)
+			empty := &raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Term: new(term), Index: new(uint64(1))}
+			must(t, w.Append(state(term, vote, 0), append([]*raftpb.Entry{empty}, entries(2, 4, term)...)), w.Append(state(term, vote, 2), nil),
+				w.AppendSnapshot(mark(2, term)), w.Append(state(term, vote, 4), nil), w.Sync(), w.Close())
+			var records []Record
+			_, err = Records(dir, Options{FS: mem}, func(r Record) error {
+				records = append(records, r)
+				return nil
+			})
+			must(t, err)
+			original, err := vfs.ReadFile(mem, records[0].Path)
+			must(t, err)
+			for _, r := range records {
+				at := r.Offset + typeOffset
+				for typ := byte(typeMetadata); typ <= byte(typeSnapshot); typ++ {
+					if typ == original[at] {
+						continue
+					}
+					name := fmt.Sprintf("term %d, vote %x: type %d instead of %d at byte %d", term, vote, typ, original[at], at)
+					overwrite(t, mem, r.Path, at, []byte{typ})
+					expectRecordIsRejected(t, name, mem, r.Offset)
+				}
+				overwrite(t, mem, r.Path, at, original[at:at+1])
+			}
+		}
+	}
+}
+
+func expectRecordIsRejected(t *testing.T, name string, fsys vfs.FS, offset int64) {
+	t.Helper()
+	if _, err := Read("/member/wal", Mark{}, Options{FS: fsys}); !errors.As(err, new(*DamageError)) {
+		t.Errorf("%s: Read returned %v", name, err)
+	}
+	var gaps []int64
+	must(t, Salvage("/member/wal", Options{FS: fsys}, func(Record) error { return nil }, func(g Gap) error {
+		gaps = append(gaps, g.Offset)
+		return nil
+	}))
+	if len(gaps) != 1 || gaps[0] > offset {
+		t.Errorf("%s: Salvage found gaps at %v", name, gaps)
+	}
 }
 
 // TestDamageUntouched: opening a damaged log changes nothing and says what to do.

@@ -162,8 +162,15 @@ func (s *salvager) segment(seg segment, newest bool) {
 	}
 }
 
-// confirms reports whether a frame continues the running checksum.
+// metadataOffset is where the second record of a segment starts. The first holds only a type and a checksum.
+const metadataOffset = 2 * lengthBytes
+
+// confirms reports whether a frame continues the running checksum. That does not cover the type, and any bytes pass for metadata, so
+// the position must fit too.
 func (s *salvager) confirms(f frame, at int64) bool {
+	if (f.typ == typeMetadata) != (at == metadataOffset) {
+		return false
+	}
 	if f.typ != typeCRC {
 		return crc32.Update(s.crc, castagnoli, f.data) == f.crc
 	}
