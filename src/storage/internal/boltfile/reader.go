@@ -89,7 +89,7 @@ func (f File) Last(b Bucket) (key, value []byte, err error) {
 			break
 		}
 	}
-	if len(p) == 0 || p.count() == 0 {
+	if err != nil || len(p) == 0 || p.count() == 0 {
 		return nil, nil, err
 	}
 	key, value, _ = p.row(p.count() - 1)

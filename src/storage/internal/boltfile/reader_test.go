@@ -111,6 +111,11 @@ func TestReadsNeverReturnDamage(t *testing.T) {
 		expect("scan", errors.Join(err, f.Scan(in, nil, right)))
 		_, err = io.Copy(io.Discard, io.NewSectionReader(f, 0, f.Size()))
 		expect("copy", err)
+		if key, value, err := f.Last(in); err != nil {
+			expect("last row", err)
+		} else {
+			right(key, value)
+		}
 		l := f.Lookup(Mapped(tx), in)
 		for main := range last + 1 {
 			if key, value, ok := l.Find(main, main%3); ok && right(key, value) && !bytes.HasPrefix(key, revisionKey(main, main%3)) {
