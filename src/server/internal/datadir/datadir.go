@@ -74,7 +74,7 @@ func Open(deps Deps) (*Dir, error) {
 	if err := found.run(); err != nil {
 		return nil, err
 	}
-	d.Existed, d.found, d.rejoin = found.hasLog, found, readRejoin(d.Config, rejoinFile)
+	d.Existed, d.found, d.rejoin = found.hasLog, found, readRejoin(d.Config)
 	found.dropRequests()
 	defer func() { d.found = nil }()
 	if err := d.discardIfReplaced(); err != nil {

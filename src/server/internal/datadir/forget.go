@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
@@ -42,9 +43,13 @@ type rejoinRecord struct {
 
 func checksumLine(body []byte) []byte { return fmt.Appendf(nil, "%08x", crc32.ChecksumIEEE(body)) }
 
-// readRejoin returns nil unless the file is there and intact.
-func readRejoin(cfg *config.Config, name string) *rejoinRecord {
-	data, _ := os.ReadFile(filepath.Join(cfg.MemberDir(), name))
+// readRejoin returns nil unless rejoinFile is there and intact.
+func readRejoin(cfg *config.Config) *rejoinRecord {
+	data, _ := os.ReadFile(filepath.Join(cfg.MemberDir(), rejoinFile))
+	return parseRejoin(data)
+}
+
+func parseRejoin(data []byte) *rejoinRecord {
 	sum, body, _ := bytes.Cut(data, []byte("\n"))
 	record := new(rejoinRecord)
 	if !bytes.Equal(sum, checksumLine(body)) || json.Unmarshal(body, record) != nil {
@@ -74,7 +79,11 @@ func (d *Damage) Forget(clusterID uint64, members []membership.Member) error {
 
 // completeForget carries out what Forget has decided, if anything.
 func (d *Dir) completeForget() error {
-	record := readRejoin(d.Config, forgetFile)
+	data, err := os.ReadFile(filepath.Join(d.Config.MemberDir(), forgetFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+		return fmt.Errorf("member: check for an interrupted repair: %w", err)
+	}
+	record := parseRejoin(data)
 	if record == nil {
 		return nil
 	}

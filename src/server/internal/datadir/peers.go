@@ -36,7 +36,7 @@ func (s *survey) listedMembers() []membership.Member {
 			return image.Members
 		}
 	}
-	if record := readRejoin(s.cfg, rejoinFile); record != nil {
+	if record := readRejoin(s.cfg); record != nil {
 		return record.Members
 	}
 	return s.db.members

@@ -1,0 +1,23 @@
+package datadir
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/config"
+)
+
+// If the file counted as absent, a half-emptied directory could start as a member that remembers everything.
+func TestUnreadableDecisionToForgetIsAnError(t *testing.T) {
+	w := NewWithT(t)
+	d := new(Dir)
+	d.Config = config.Default()
+	d.Config.DataDir = t.TempDir()
+	w.Expect(d.completeForget()).To(Succeed())
+	path := filepath.Join(d.Config.MemberDir(), forgetFile)
+	w.Expect(os.MkdirAll(path, 0o700)).To(Succeed()) // reading it fails, also for root
+	w.Expect(d.completeForget()).To(MatchError(ContainSubstring(path)))
+}
