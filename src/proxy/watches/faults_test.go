@@ -88,6 +88,15 @@ func TestProgressNeverOvertakesEvents(t *testing.T) {
 	}
 }
 
+func TestCanceledWatchOfAFutureRevisionDoesNotAffectProgress(t *testing.T) {
+	s := newSetup(t, nil, nil)
+	r := record(t, t.Context(), s.proxy)
+	r.watch(&pb.WatchCreateRequest{Key: []byte("a")})
+	r.ask(&pb.WatchCancelRequest{WatchId: r.watch(&pb.WatchCreateRequest{Key: []byte("b"), StartRevision: 1 << 40})})
+	r.send(&pb.WatchProgressRequest{})
+	r.until("progress for the whole stream", func() bool { return len(r.progress) > 0 && r.progress[0].WatchId == -1 })
+}
+
 func TestCompactionCancelsOnlyWhoNeedsWhatIsGone(t *testing.T) {
 	s := newSetup(t, nil, nil)
 	r := record(t, t.Context(), s.proxy)

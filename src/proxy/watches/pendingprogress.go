@@ -66,7 +66,7 @@ func (s *stream) answerProgress() error {
 	if h == nil || len(s.watchers) == 0 {
 		return nil
 	}
-	if h.Revision >= s.known {
+	if !s.isPast(h.Revision) {
 		return s.client.Send(&pb.WatchResponse{Header: h, WatchId: -1})
 	}
 	for _, w := range s.watchers {
@@ -77,4 +77,17 @@ func (s *stream) answerProgress() error {
 		}
 	}
 	return nil
+}
+
+// isPast reports whether a watcher may have started after a revision, or have received a later event.
+func (s *stream) isPast(revision int64) bool {
+	if revision >= s.known {
+		return false
+	}
+	for _, w := range s.watchers { // known also counts those that were canceled
+		if w.next-1 > revision {
+			return true
+		}
+	}
+	return false
 }
