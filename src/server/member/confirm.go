@@ -64,7 +64,9 @@ func (m *Member) confirm(ctx context.Context) {
 func (m *Member) setUndecided(reason error, disputed bool) {
 	c := &m.confirmation
 	defer c.release()
-	c.disputed.Store(disputed)
+	if disputed || reason == nil { // only a decision ends a dispute; the silence of the peer that disagreed does not
+		c.disputed.Store(disputed)
+	}
 	last := c.refused()
 	if fmt.Sprint(last) == fmt.Sprint(reason) {
 		return

@@ -123,6 +123,50 @@ func TestTieAtStartupAccusesNobody(t *testing.T) {
 	expectServes(t, c.members[1], "k", "value-is-right")
 }
 
+// startTie restarts members 0 and 1, of which one has diverged, and waits until both know that.
+func (c *trio) startTie(t *testing.T) {
+	t.Helper()
+	c.stop(0)
+	c.stop(1)
+	c.startSmall(t, 0, 1)
+	for _, m := range c.members[:2] {
+		NewWithT(t).Eventually(m.confirmation.disputed.Load, soon).Should(BeTrue())
+	}
+}
+
+// A copy of disputed data would outvote the member that may be right.
+func TestDisputeLastsWhileThePeerIsDown(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := preciousTrio(t)
+	c.diverge(t, 0)
+	c.stop(2)
+	c.startTie(t)
+	c.stop(1)
+	w.Eventually(c.members[0].confirmation.refused, soon).Should(MatchError(ContainSubstring("only 1 of 3")))
+	w.Expect(c.members[0].newRepairServer().Unfit()).To(MatchError(ErrUnconfirmed))
+	c.startSmall(t, 1, 2)
+	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
+	w.Expect(c.members[1].newRepairServer().Unfit()).To(Succeed())
+}
+
+// The third member would side with the leader, so the election would decide which data is right.
+func TestDisputedLeaderSendsNoSnapshot(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := preciousTrio(t)
+	c.diverge(t, 0)
+	c.stop(2)
+	c.fill(t, 0)
+	c.fill(t, 0)
+	c.startTie(t)
+	noError(t, c.startRepairing(t, 2).wait(t))
+	w.Consistently(c.members[2].Ready(), "3s").ShouldNot(BeClosed())
+	for _, m := range c.members[:2] {
+		w.Expect(m.NotFounded()).To(MatchError(ErrUnconfirmed))
+	}
+}
+
 // The members that ran a compaction return its hash for that revision. One that was restarted has to compute another.
 func TestStartAfterACompactionOfTheLatestRevisionIsConfirmed(t *testing.T) {
 	t.Parallel()

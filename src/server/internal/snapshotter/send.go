@@ -22,7 +22,7 @@ func (s *Snapshotter) mayCompactLog(now time.Time) bool {
 // Send handles a MsgSnap. It sends the current state, which is at least as recent as the index that raft asked for.
 func (s *Snapshotter) Send(message *raftpb.Message) {
 	s.Stopper.Go(func() {
-		if s.Health.Trusted() != nil {
+		if s.Health.Trusted() != nil || s.Disputed() {
 			s.Node.ReportSnapshot(message.GetTo(), false) // do not spread corruption
 			return
 		}
