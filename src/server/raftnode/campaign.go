@@ -59,10 +59,11 @@ func (n *Node) confChangePending() bool {
 }
 
 // Campaign starts an election now, so that a single member need not wait for its election timeout. It does nothing if the node is
-// not a voter or has a membership change to apply. The caller may retry.
+// not a voter, is a candidate already, or has a membership change to apply. The caller may retry.
 func (n *Node) Campaign() {
 	n.inbox.addCall(func(raw *raft.RawNode) {
-		if _, voter := raw.Status().Config.Voters.IDs()[n.cfg.ID]; voter {
+		s := raw.Status()
+		if _, voter := s.Config.Voters.IDs()[n.cfg.ID]; voter && s.RaftState != raft.StateCandidate {
 			n.campaign()
 		}
 	})

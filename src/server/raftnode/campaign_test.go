@@ -39,6 +39,24 @@ func TestNoElectionBeginsBeforeItCan(t *testing.T) {
 	}
 }
 
+// The caller retries until it sees a new term. On a slow disk, that must not restart the election.
+func TestRepeatedCampaignIsOneElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		g := newLoggedGroup(t, 1, func(d *disk) { d.gate = make(chan struct{}, 10_000) }, zap.NewNop())
+		for range 20 {
+			g.nodes[1].Campaign()
+			synctest.Wait()
+			g.nodes[1].Campaign()
+			synctest.Wait()
+			g.disks[1].gate <- struct{}{}
+			synctest.Wait()
+		}
+		w.Expect(g.leader()).To(BeEquivalentTo(1))
+		w.Expect(g.nodes[1].Term()).To(BeEquivalentTo(2))
+	})
+}
+
 func TestChangesAreFollowedThroughTheLog(t *testing.T) {
 	w := NewWithT(t)
 	change, normal := raftpb.EntryConfChange, raftpb.EntryNormal
