@@ -172,6 +172,9 @@ func (c *Checker) checkFull(ctx context.Context) {
 	if err != nil {
 		return
 	}
+	if revision == c.lastCompaction() {
+		revision = latestRevision // see nextRevision
+	}
 	v, err := c.compare(ctx, revision, func() (mvcc.HashKV, error) { return c.h.Hash(revision) }, c.o.Patience, untilAllAnswered)
 	if err == nil {
 		err = c.h.ReadIndex(ctx)
@@ -193,8 +196,10 @@ func (c *Checker) checkFull(ctx context.Context) {
 	if comparable(v.localHash, again) && v.localHash.Hash != again.Hash {
 		v.add(c.h.ID)
 	}
+	// The hash that a compaction has kept names the compaction before it.
+	revision, compacted := v.localHash.HashRevision, max(again.CompactRevision, c.lastCompaction())
 	for id, h := range v.peerHashes {
-		if h.Revision > now || h.CompactRevision > again.CompactRevision {
+		if h.Revision > now || h.CompactRevision > compacted {
 			v.add(id)
 		}
 	}
@@ -203,6 +208,18 @@ func (c *Checker) checkFull(ctx context.Context) {
 		return
 	}
 	c.reportMismatch(ctx, v, revision)
+}
+
+// lastCompaction returns the revision of the newest compaction that has kept its hash, or 0.
+func (c *Checker) lastCompaction() int64 {
+	if c.h.Compactions == nil {
+		return 0
+	}
+	hashes := c.h.Compactions()
+	if len(hashes) == 0 {
+		return 0
+	}
+	return hashes[len(hashes)-1].HashRevision
 }
 
 // reportMismatch logs diverged members and raises the CORRUPT alarm.

@@ -256,16 +256,20 @@ func TestFullComparison(t *testing.T) {
 		alarms  []uint64
 		differs int
 	}{
-		"all equal":                 {func(*world) {}, nil, 0},
-		"another differs":           {func(w *world) { w.hashes[2] = same(7) }, []uint64{2}, 0},
-		"the leader differs":        {func(w *world) { w.hashes[1] = same(7); w.next = []mvcc.HashKV{same(7)} }, []uint64{1}, 1},
-		"the leader does not stay":  {func(w *world) { w.next = []mvcc.HashKV{same(7)} }, []uint64{1}, 1},
-		"a member is ahead of all":  {func(w *world) { h := same(1); h.Revision = 11; w.hashes[3] = h }, []uint64{3}, 0},
-		"its compaction is ahead":   {func(w *world) { h := same(1); h.CompactRevision = 6; w.hashes[3] = h }, []uint64{3}, 0},
-		"its compaction is behind":  {func(w *world) { h := same(7); h.CompactRevision = 4; w.hashes[3] = h }, nil, 0},
-		"there is no quorum":        {func(w *world) { w.hashes[2] = same(7); w.readFails = errors.New("no quorum") }, nil, 0},
-		"another member leads":      {func(w *world) { w.hashes[2] = same(7); w.leads = false }, nil, 0},
-		"one is down, one differs":  {func(w *world) { w.hashes[2] = same(7); delete(w.hashes, 3) }, []uint64{unknownMember}, 0},
+		"all equal":                {func(*world) {}, nil, 0},
+		"another differs":          {func(w *world) { w.hashes[2] = same(7) }, []uint64{2}, 0},
+		"the leader differs":       {func(w *world) { w.hashes[1] = same(7); w.next = []mvcc.HashKV{same(7)} }, []uint64{1}, 1},
+		"the leader does not stay": {func(w *world) { w.next = []mvcc.HashKV{same(7)} }, []uint64{1}, 1},
+		"a member is ahead of all": {func(w *world) { h := same(1); h.Revision = 11; w.hashes[3] = h }, []uint64{3}, 0},
+		"its compaction is ahead":  {func(w *world) { h := same(1); h.CompactRevision = 6; w.hashes[3] = h }, []uint64{3}, 0},
+		"its compaction is behind": {func(w *world) { h := same(7); h.CompactRevision = 4; w.hashes[3] = h }, nil, 0},
+		"there is no quorum":       {func(w *world) { w.hashes[2] = same(7); w.readFails = errors.New("no quorum") }, nil, 0},
+		"another member leads":     {func(w *world) { w.hashes[2] = same(7); w.leads = false }, nil, 0},
+		"one is down, one differs": {func(w *world) { w.hashes[2] = same(7); delete(w.hashes, 3) }, []uint64{unknownMember}, 0},
+		"a peer restarted after a compaction of the latest revision": {func(w *world) {
+			w.compactions, w.hashes[3] = []mvcc.HashKV{same(1)}, mvcc.HashKV{Hash: 7, CompactRevision: 10, HashRevision: 10, Revision: 10}
+		}, nil, 0},
+
 		"it is compacted meanwhile": {func(w *world) { w.hashes[2] = same(7); delete(w.hashes, 1) }, nil, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
