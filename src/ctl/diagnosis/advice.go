@@ -167,7 +167,5 @@ func recoverAdvice(survivor string) string {
 // hasClusterMismatch reports whether a member is waiting for peers that run as a different cluster. That member's error message
 // already includes advice.
 func (an *analyzer) hasClusterMismatch() bool {
-	return slices.ContainsFunc(an.report.Members, func(m Line) bool {
-		return slices.ContainsFunc(m.Status.GetErrors(), func(text string) bool { return strings.Contains(text, "run as another cluster") })
-	})
+	return slices.ContainsFunc(an.report.Members, func(m Line) bool { return m.is("other_cluster", "run as another cluster") })
 }

@@ -91,7 +91,12 @@ type Member struct {
 	Network *Network
 	// Policy is nil for etcd and older versions of quoin, which neither reclaim space nor clear a NOSPACE alarm on their own.
 	Policy *SpacePolicy
+	// Conditions is nil for etcd, older versions of quoin and proxies.
+	Conditions *Conditions
 }
+
+// Conditions says for each code, such as "rejoining", whether a member is in that condition.
+type Conditions map[string]bool
 
 // SpacePolicy is how a member reclaims space.
 type SpacePolicy struct {
@@ -170,7 +175,7 @@ func Judge(f Facts) Report {
 func (f Facts) leader() (leader uint64) {
 	var term uint64
 	for _, m := range f.Members {
-		if s := m.Status; s.GetLeader() != 0 && s.GetRaftTerm() >= term && !m.reports(divergedText) {
+		if s := m.Status; s.GetLeader() != 0 && s.GetRaftTerm() >= term && !m.diverged() {
 			leader, term = s.Leader, s.RaftTerm
 		}
 	}
@@ -278,9 +283,9 @@ func (an *analyzer) role(m *Member) string {
 		return "unstarted"
 	case s == nil:
 		return "down"
-	case m.reports(divergedText):
+	case m.diverged():
 		return "diverged"
-	case m.reports(rejoiningText):
+	case m.rejoining():
 		return "rejoining"
 	case s.Leader == 0 || s.Leader != an.report.Leader:
 		return "without leader"

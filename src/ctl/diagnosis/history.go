@@ -19,9 +19,20 @@ func (m *Member) reports(prefix string) bool {
 	return slices.ContainsFunc(m.Status.GetErrors(), func(text string) bool { return strings.HasPrefix(text, prefix) })
 }
 
+// is reports whether the member is in a condition. It goes by the error's text only if the member reports no codes.
+func (m *Member) is(code, text string) bool {
+	if m.Conditions != nil {
+		return (*m.Conditions)[code]
+	}
+	return slices.ContainsFunc(m.Status.GetErrors(), func(reported string) bool { return strings.Contains(reported, text) })
+}
+
+func (m *Member) rejoining() bool { return m.is("rejoining", rejoiningText) }
+func (m *Member) diverged() bool  { return m.is("diverged", divergedText) }
+
 // Excluded reports whether the member says that it is rejoining or has diverged. It then does not vote, and neither its data nor
 // its member list represents the cluster.
-func (m *Member) Excluded() bool { return m.reports(rejoiningText) || m.reports(divergedText) }
+func (m *Member) Excluded() bool { return m.rejoining() || m.diverged() }
 
 // reporters returns the members that report an error.
 func (f Facts) reporters(prefix string) (members []*Member) {
@@ -57,7 +68,7 @@ func (an *analyzer) checkHistoryError(m *Line, text string) bool {
 
 // lostDataAdvice says how to regain a quorum that is missing because members lost their data. It returns "" in other cases.
 func (an *analyzer) lostDataAdvice() string {
-	if len(an.facts.reporters(rejoiningText))+len(an.facts.reporters(peerLostText)) == 0 {
+	if !slices.ContainsFunc(an.facts.Members, func(m Member) bool { return m.rejoining() || m.reports(peerLostText) }) {
 		return ""
 	}
 	var intact, diverged, rolledBack []Line

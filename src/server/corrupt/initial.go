@@ -41,7 +41,7 @@ func (c *Checker) initialKeys(ctx context.Context) error {
 		return err
 	}
 	begun, patience, done := time.Now(), c.o.Patience, stopCondition(c.untilVotersAgree)
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+	for pause, disputed := firstPause, false; ; pause = min(2*pause, longestPause) {
 		if voters := c.voters(); len(voters) == 1 && voters[0] == c.h.ID {
 			return nil // hashing would read the whole store for nothing
 		}
@@ -64,7 +64,7 @@ func (c *Checker) initialKeys(ctx context.Context) error {
 		case t.opposing > 0:
 			c.undecided(true, "its hash at revision %d differs from a peer's, and too few members respond to decide which is correct. "+
 				"Start the members that are down before you change any data directory", t.revision)
-		case time.Since(begun) > c.o.Patience:
+		case time.Since(begun) > c.o.Patience/3:
 			c.undecided(false, "only %d of %d voting members could be compared. Start the members that are down, then run `quoinctl status`",
 				t.agreeing, t.voters)
 		}
@@ -75,7 +75,10 @@ func (c *Checker) initialKeys(ctx context.Context) error {
 		if revision, err = c.nextRevision(revision, t); err != nil {
 			return err
 		}
-		done = untilAllAnswered
+		done, disputed = untilAllAnswered, disputed || t.opposing > 0
+		if !disputed { // the peers may stay out of reach for good, and each round reads the whole store
+			pause = max(pause, time.Since(begun)/2)
+		}
 		select {
 		case <-time.After(max(pause, took)):
 		case <-ctx.Done():

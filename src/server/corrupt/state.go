@@ -150,7 +150,7 @@ func (c *Checker) initialState(ctx context.Context) error {
 			case v.opposing > 0:
 				c.undecided(true, "its users, roles, leases, members or alarms differ from a peer's, and too few quoin members respond to "+
 					"decide which are correct. Start the members that are down before you change any data directory")
-			case time.Since(begun) > c.o.Patience:
+			case time.Since(begun) > c.o.Patience/3:
 				c.undecided(false, "only %d of %d voting members could be compared. Start the members that are down, then run `quoinctl status`",
 					v.agreeing+v.abstaining, v.members)
 			}

@@ -269,7 +269,7 @@ func (s *Server) serveClients() {
 	select {
 	case <-s.Member.Ready():
 		// An undecided comparison must not keep operators from asking for the status.
-		if !s.await(s.Member.Compared()) || s.Member.NotFounded() == nil && !s.initialCorruptCheck() {
+		if !s.await(s.Member.Compared()) || s.Member.NotFounded() == nil && s.Member.Trusted() != nil && !s.initialCorruptCheck() {
 			return
 		}
 	case <-time.After(readyTimeout):
@@ -285,8 +285,13 @@ func (s *Server) serveClients() {
 		return
 	}
 	close(s.serving)
-	if s.await(s.Member.Ready()) && s.initialCorruptCheck() {
+	if !s.await(s.Member.Ready()) || !s.await(s.Member.Compared()) {
+		return
+	}
+	// A member that cannot compare its data serves, but still exits if a later comparison fails.
+	if s.Member.NotFounded() == nil && s.Member.Trusted() == nil || s.initialCorruptCheck() {
 		s.logger.Info("ready to serve client requests")
+		s.initialCorruptCheck()
 	}
 }
 

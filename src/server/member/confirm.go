@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -13,28 +12,17 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/health"
 )
 
 // confirmation is the state of the comparison with the peers that follows every start.
 type confirmation struct {
-	// compared is closed once requests need not wait any more: the comparison is decided, or they are refused.
+	// compared is closed once requests need not wait any more: the comparison is decided, disputed or not possible.
 	compared chan struct{}
 	compare  sync.Once
 	// decided is closed after err is set.
 	decided chan struct{}
 	err     error
-
-	refusal  atomic.Pointer[error] // while it is undecided
-	disputed atomic.Bool
-}
-
-func (c *confirmation) release() { c.compare.Do(func() { close(c.compared) }) }
-
-func (c *confirmation) refused() error {
-	if refusal := c.refusal.Load(); refusal != nil {
-		return *refusal
-	}
-	return nil
 }
 
 // confirm compares the data with the peers' once the member is part of a quorum.
@@ -53,30 +41,26 @@ func (m *Member) confirm(ctx context.Context) {
 		c.err = fmt.Errorf("member: %w. Its database %s is damaged: %s", c.err, m.store.Path(), nextStep[pb.AlarmType_CORRUPT])
 	}
 	if c.err == nil || errors.Is(c.err, ErrDiffers) {
-		m.setUndecided(nil, false)
+		m.health.Set(health.Disputed, nil)
 	} else {
-		m.setUndecided(fmt.Errorf("%w: %w", ErrUnconfirmed, c.err), false)
+		m.setUndecided(fmt.Errorf("%w: %w", ErrUnconfirmed, c.err), true)
 	}
+	c.compare.Do(func() { close(c.compared) })
 	close(c.decided)
 }
 
-// setUndecided makes the member refuse requests for keys, or serve them again if reason is nil.
+// setUndecided acts on a round of the comparison that found no majority. Silence is no evidence: it neither starts nor ends a dispute.
 func (m *Member) setUndecided(reason error, disputed bool) {
 	c := &m.confirmation
-	defer c.release()
-	if disputed || reason == nil { // only a decision ends a dispute; the silence of the peer that disagreed does not
-		c.disputed.Store(disputed)
-	}
-	last := c.refused()
-	if fmt.Sprint(last) == fmt.Sprint(reason) {
-		return
-	}
-	c.refusal.Store(&reason)
-	if reason != nil {
-		m.health.Set(reason, true)
+	if disputed && m.health.Set(health.Disputed, reason) {
 		m.logger.Warn("this member rejects key-value requests until a majority confirms its data; it still votes", zap.Error(reason))
 	}
-	m.health.Set(last, false)
+	c.compare.Do(func() {
+		if !disputed {
+			m.logger.Warn("failed to compare this member's hash with a majority; serving requests and retrying", zap.Error(reason))
+		}
+		close(c.compared)
+	})
 }
 
 // awaitCompared holds a request back while the comparison runs. Errors: those of a request that times out, and that of ctx.

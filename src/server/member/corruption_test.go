@@ -130,7 +130,7 @@ func (c *trio) startTie(t *testing.T) {
 	c.stop(1)
 	c.startSmall(t, 0, 1)
 	for _, m := range c.members[:2] {
-		NewWithT(t).Eventually(m.confirmation.disputed.Load, soon).Should(BeTrue())
+		NewWithT(t).Eventually(m.NotFounded, soon).Should(MatchError(ErrUnconfirmed))
 	}
 }
 
@@ -143,8 +143,8 @@ func TestDisputeLastsWhileThePeerIsDown(t *testing.T) {
 	c.stop(2)
 	c.startTie(t)
 	c.stop(1)
-	w.Eventually(c.members[0].confirmation.refused, soon).Should(MatchError(ContainSubstring("only 1 of 3")))
-	w.Expect(c.members[0].newRepairServer().Unfit()).To(MatchError(ErrUnconfirmed))
+	w.Consistently(c.members[0].newRepairServer().Unfit, c.cfgs[0].RequestTimeout()).Should(MatchError(ErrUnconfirmed))
+	w.Expect(c.members[0].OpenDatabase()).Error().To(MatchError(ErrUnconfirmed))
 	c.startSmall(t, 1, 2)
 	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
 	w.Expect(c.members[1].newRepairServer().Unfit()).To(Succeed())

@@ -42,7 +42,7 @@ var (
 	ErrRejoining = fence.ErrRejoining
 	// ErrDiverged means that this member has data that its peers lack or contradict. An operator has to choose between them.
 	ErrDiverged = fence.ErrDiverged
-	// ErrUnconfirmed means that too few members respond to tell whether this member's data is right. It clears when they do.
+	// ErrUnconfirmed means that a peer has other data, and too few members respond to tell which is right. It clears when they do.
 	ErrUnconfirmed = corrupt.ErrUnconfirmed
 )
 

@@ -42,6 +42,7 @@ type Figures struct {
 	Lags                          map[uint64]uint64 // log entries that each follower is behind; nil if this member does not lead
 	DiskStalledFor                time.Duration     // how long the current write to the WAL or the database has been blocking
 	Unwell                        []error
+	Conditions                    map[string]bool // every reason for not being ready, by its code, and whether it holds
 	Watches                       watch.Counts
 	OverdueLeases                 int
 	TakingSnapshot                bool // for the disk
@@ -82,6 +83,7 @@ func (m *Member) Figures(ctx context.Context) Figures {
 		Queues:           m.node.Queues(),
 		DiskStalledFor:   m.monitor.StalledFor(now),
 		Unwell:           unwell,
+		Conditions:       m.health.Codes(),
 		Watches:          m.store.Watches.Counts(),
 		OverdueLeases:    m.store.Clock.Overdue(now),
 		TakingSnapshot:   snapshots.Taking,

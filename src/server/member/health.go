@@ -7,6 +7,7 @@ import (
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/health"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -15,27 +16,16 @@ import (
 func (m *Member) Health() (reasons []error, changed <-chan struct{}) { return m.health.Reasons() }
 
 // Trusted returns ErrDiffers if this member's data differs from its peers' and must not be served.
-func (m *Member) Trusted() error { return m.health.Trusted() }
+func (m *Member) Trusted() error { return m.health.Reason(health.Differs) }
 
-// WhileTrusted returns a child of ctx that is canceled with ErrDiffers when the member is found to be corrupt.
+// WhileTrusted returns a child of ctx that is canceled when the member stops serving keys, with ErrDiffers or an error of NotFounded.
 func (m *Member) WhileTrusted(ctx context.Context) (context.Context, context.CancelFunc) {
-	return m.health.WhileTrusted(ctx)
+	return m.health.WhileServing(ctx)
 }
 
 // NotFounded returns an error while this member must not serve keys, because it is not known to hold its cluster's data:
 // ErrDamaged, ErrOtherCluster, ErrRejoining, ErrDiverged or ErrUnconfirmed.
-func (m *Member) NotFounded() error {
-	if m.health.Damaged() {
-		return ErrDamaged
-	}
-	if err := m.fence.Refusal(); err != nil {
-		return err
-	}
-	if err := m.confirmation.refused(); err != nil {
-		return err
-	}
-	return m.clusterCheck.NotFounded()
-}
+func (m *Member) NotFounded() error { return m.health.Check(health.Accept) }
 
 // CatchingUp reports whether the member has lost its data and is getting it from the leader. It votes again when that is over.
 func (m *Member) CatchingUp() bool { return m.fence.CatchingUp() }

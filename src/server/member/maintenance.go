@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"errors"
 
 	pb "quoin.dev/api/etcdserverpb"
 
@@ -14,13 +13,8 @@ import (
 type Database = snapshotter.Database
 
 // OpenDatabase returns a copy of everything that is applied. Errors: ErrTooManySnapshots, ErrNoData, ErrRejoining, ErrDiffers,
-// ErrStopped.
-func (m *Member) OpenDatabase() (*Database, error) {
-	if err := m.fence.Refusal(); errors.Is(err, ErrRejoining) {
-		return nil, err // its old data would replace a newer backup
-	}
-	return m.snapshots.OpenDatabase()
-}
+// ErrUnconfirmed, ErrDamaged, ErrStopped.
+func (m *Member) OpenDatabase() (*Database, error) { return m.snapshots.OpenDatabase() }
 
 // Defragment returns free pages to the file system while the member serves. The work continues after ctx ends, because operators
 // often call it with a short deadline. Errors: ErrDefragmenting, ErrStopped, and those of ctx and of the disk.

@@ -236,7 +236,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.stopper.Go(loop)
 	}
 	if m.cfg.Cluster.InitialClusterState == config.ClusterStateAuto {
-		m.stopper.Go(func() { addresses.GuardScheme(ctx, m.health.Set) })
+		m.stopper.Go(func() { addresses.GuardScheme(ctx, m.health) })
 	}
 }
 

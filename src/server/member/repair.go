@@ -1,7 +1,6 @@
 package member
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -9,6 +8,7 @@ import (
 
 	"quoin.dev/server/internal/autocluster"
 	"quoin.dev/server/internal/datadir"
+	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/repair"
 )
 
@@ -92,14 +92,6 @@ func (m *Member) newRepairServer() *repair.Server {
 	return &repair.Server{
 		Logger: m.logger, Running: m.stopper.Context(), Applied: m.store.Applied, Reads: m.reads, Node: m.node, Fence: m.fence,
 		Members: m.fence.Members, IsPeer: m.fence.IsPeer, Size: m.store.SizeAhead, Open: m.snapshots.OpenForPeer,
-		Unfit: func() error {
-			switch {
-			case m.health.Damaged():
-				return ErrDamaged
-			case m.confirmation.disputed.Load():
-				return ErrUnconfirmed
-			}
-			return cmp.Or(m.health.Trusted(), m.fence.Refusal())
-		},
+		Unfit: func() error { return m.health.Check(health.SendToPeer) },
 	}
 }

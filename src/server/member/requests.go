@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/proposal"
 	"quoin.dev/server/watch"
 )
@@ -22,9 +23,6 @@ func (m *Member) Propose(ctx context.Context, r *pb.InternalRaftRequest) (apply.
 func (m *Member) ProposeFor(ctx context.Context, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
 	if proposal.ReturnsKeys(r) {
 		if err := m.awaitCompared(ctx); err != nil {
-			return apply.Result{}, err
-		}
-		if err := m.confirmation.refused(); err != nil {
 			return apply.Result{}, err
 		}
 	}
@@ -47,15 +45,15 @@ func (m *Member) ReadIndex(ctx context.Context) error {
 func (m *Member) View(f func(*apply.State) error) error { return m.store.View(f) }
 
 // Read is like View, for data that goes to clients. It returns ErrDiffers if the member is found corrupt before or while f runs,
-// and ErrUnconfirmed.
+// and the errors of NotFounded.
 func (m *Member) Read(f func(*apply.State) error) error {
-	if err := cmp.Or(m.Trusted(), m.confirmation.refused()); err != nil {
+	if err := m.health.Check(health.ServeKeys); err != nil {
 		return err
 	}
 	if err := m.View(f); err != nil {
 		return err
 	}
-	return m.Trusted()
+	return m.health.Check(health.ServeKeys)
 }
 
 // WaitPhysical waits until a compaction has removed its revisions from the database.

@@ -52,6 +52,7 @@ func (m *Member) Status() Status {
 // caller is authenticated, it names no hosts.
 func (m *Member) StatusDetails(authenticated bool) []byte {
 	d := health.Details{Member: m.id, AutoDefrag: m.cfg.Storage.AutoDefrag, QuotaCompaction: m.cfg.Compaction.Mode == config.CompactionModeQuota}
+	d.Conditions = m.health.Codes()
 	for _, id := range m.topology.Others() {
 		since, err := m.transport.LastFailure(id)
 		d.Links = append(d.Links, health.Link{Peer: id, Connected: !m.transport.ActiveSince(id).IsZero(), Err: err, DownFor: time.Since(since)})

@@ -156,7 +156,7 @@ func (m *Member) wireApplier() {
 	m.snapshots = &snapshotter.Snapshotter{
 		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, OnFatal: m.fatal, Node: snapshotNode{m.node, m.fence}, Store: m.store,
 		Health: m.health, Log: m.log, WAL: m.dir.WAL, Snaps: m.dir.Snaps, Transmit: m.transport.SendSnapshot,
-		AfterBytes: m.shares.SnapshotAfterBytes, CatchupBytes: m.shares.CatchupBytes, Disputed: m.confirmation.disputed.Load,
+		AfterBytes: m.shares.SnapshotAfterBytes, CatchupBytes: m.shares.CatchupBytes,
 	}
 	m.publisher = &join.Publisher{
 		ID: m.id, ClusterID: m.clusterID, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Proposer: m.proposer,

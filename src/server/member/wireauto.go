@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"quoin.dev/server/internal/autocluster"
+	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/rootuser"
 )
 
@@ -49,8 +50,7 @@ func (m *Member) inService() bool {
 	}
 	select {
 	case <-m.ready:
-		reasons, _ := m.health.Reasons()
-		return len(reasons) == 0 && m.tracker.HasLeader() && m.NotFounded() == nil
+		return m.health.Check(health.Ready) == nil && m.tracker.HasLeader()
 	default:
 		return false
 	}

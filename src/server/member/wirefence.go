@@ -65,7 +65,6 @@ func (m *Member) wireFence() {
 			return m.topology.Members()
 		},
 		IsPeer:       func(id uint64) bool { return m.dir.Accepts(id) && !m.store.Cluster().IsRemoved(id) },
-		Disputed:     m.confirmation.disputed.Load,
 		SendSnapshot: func(message *raftpb.Message) { m.snapshots.Send(message) },
 		OnFatal:      m.fatal,
 	}

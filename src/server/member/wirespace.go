@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/server/compactor"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/internal/proposal"
 	"quoin.dev/server/internal/quota"
@@ -31,7 +32,7 @@ func (m *Member) wireSpace(o Options) {
 	m.space = space.New(space.Deps{
 		ID: m.id, Logger: m.logger, Stopper: m.stopper, Store: m.store, Quota: m.quota,
 		Leads:   m.leads,
-		Serving: func() bool { return m.node.Leader() != 0 && m.Trusted() == nil && m.NotFounded() == nil },
+		Serving: func() bool { return m.node.Leader() != 0 && m.health.Check(health.ServeKeys) == nil },
 		Others:  m.topology.Others, Ask: m.peerSpace, Compact: m.compactAt, Disarm: m.disarmNoSpace,
 	}, space.Options{
 		AutoDefrag: m.cfg.Storage.AutoDefrag, DropHistory: m.cfg.Compaction.Mode == config.CompactionModeQuota, Interval: o.spaceInterval,

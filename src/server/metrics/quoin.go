@@ -1,9 +1,6 @@
 package metrics
 
 import (
-	"errors"
-	"slices"
-
 	"quoin.dev/server/member"
 	"quoin.dev/server/membership"
 )
@@ -33,9 +30,8 @@ var (
 		"Total number of disk stalls that lasted an election timeout or longer. During a stall, the member is not ready and "+
 			"transfers its leadership.")
 	unready = quoinFamilies.gauge("quoin_unready",
-		"1 if the member is not ready for the reason in the label, otherwise 0. The label reason is disk_stalled (a disk write is "+
-			"blocked), differs (its data is inconsistent with its peers), rejoining (it lost its data and is catching up), diverged "+
-			"(its history differs from its peers') or unconfirmed (no majority has confirmed its hash since it started).", "reason")
+		"1 if the member is not ready for the reason in the label, otherwise 0. The reasons are the codes of the member conditions, "+
+			"such as disk_stalled, differs, rejoining, diverged and unconfirmed.", "reason")
 
 	inFlight = quoinFamilies.gauge("quoin_requests_in_flight",
 		"Number of write requests that this member has accepted and that are not yet applied.")
@@ -82,12 +78,6 @@ var (
 			"a peer) or client (a snapshot that a client downloads).", "to")
 )
 
-// reasons are the labels for why a member is not ready.
-var reasons = map[string]error{
-	"disk_stalled": member.ErrDiskStalled, "differs": member.ErrDiffers,
-	"rejoining": member.ErrRejoining, "diverged": member.ErrDiverged, "unconfirmed": member.ErrUnconfirmed,
-}
-
 // quoin emits the quoin-specific metrics for queues and limits.
 func (o emitter) quoin(f *member.Figures, m *member.Meter) {
 	o.put(appendQueue, float64(f.Queues.Appends))
@@ -100,8 +90,8 @@ func (o emitter) quoin(f *member.Figures, m *member.Meter) {
 	}
 	o.put(stalledFor, f.DiskStalledFor.Seconds())
 	o.count(stalls, m.Stalls.Load())
-	for label, reason := range reasons {
-		o.boolean(unready, slices.ContainsFunc(f.Unwell, func(err error) bool { return errors.Is(err, reason) }), label)
+	for code, holds := range f.Conditions {
+		o.boolean(unready, holds, code)
 	}
 	o.put(inFlight, float64(f.InFlight))
 	o.put(inFlightBytes, float64(f.InFlightBytes))

@@ -99,8 +99,10 @@ func toWire(err error) error {
 			return w.to
 		}
 	}
-	if errors.Is(err, member.ErrUnconfirmed) { // its text has the next step
-		return status.Error(codes.Unavailable, err.Error())
+	for _, condition := range []error{member.ErrUnconfirmed, member.ErrRejoining, member.ErrDiverged, member.ErrOtherCluster} {
+		if errors.Is(err, condition) { // its text has the next step
+			return status.Error(codes.Unavailable, err.Error())
+		}
 	}
 	if _, ok := status.FromError(err); ok {
 		return err

@@ -21,9 +21,10 @@ const statusDetailsKey = "quoin-status-details-bin"
 
 // details is a member's report. It is zero if the member gave none.
 type details struct {
-	member uint64
-	links  []diagnosis.Link
-	policy *diagnosis.SpacePolicy
+	member     uint64
+	links      []diagnosis.Link
+	policy     *diagnosis.SpacePolicy
+	conditions *diagnosis.Conditions
 }
 
 // statusWithDetails uses the client's only connection, which records why connecting failed. A call that fails may still have a report.
@@ -41,6 +42,7 @@ func statusWithDetails(ctx context.Context, c *client.Client) (*client.StatusRes
 func parseDetails(trailer []string) (report details) {
 	var document struct {
 		Member          uint64
+		Conditions      *diagnosis.Conditions
 		AutoDefrag      bool `json:"auto_defrag"`
 		QuotaCompaction bool `json:"quota_compaction"`
 		Links           []struct {
@@ -54,6 +56,7 @@ func parseDetails(trailer []string) (report details) {
 		return report
 	}
 	report.member, report.policy = document.Member, &diagnosis.SpacePolicy{AutoDefrag: document.AutoDefrag, QuotaCompaction: document.QuotaCompaction}
+	report.conditions = document.Conditions
 	for _, l := range document.Links {
 		report.links = append(report.links, diagnosis.Link{
 			Peer: l.Peer, Connected: l.Connected, Cause: l.Cause, Error: oneLine(l.Error), DownFor: time.Duration(l.DownSeconds) * time.Second,

@@ -22,6 +22,7 @@ func describe(listed []*client.Member, answers []probeResult) (members []diagnos
 			switch {
 			case ans.isFrom(m):
 				found.Status, found.Network, found.Policy = ans.status, &diagnosis.Network{Links: ans.details.links}, ans.details.policy
+				found.Conditions = ans.details.conditions
 			case ans.status == nil:
 				found.Trouble = explainTransport(ans.err)
 			default:

@@ -10,23 +10,22 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/health"
 )
 
 // ErrPeerScheme means that peers connect with TLS and the member listens without, or the reverse.
 var ErrPeerScheme = errors.New("etcdserver: the peer URLs of this member in the member list have a scheme that it does not listen on; " +
 	"restore its settings, or update the member list")
 
-// GuardScheme keeps the member not ready, through set, while no peer can connect to it because of ErrPeerScheme. It would seem to work,
+// GuardScheme keeps the member not ready while no peer can connect to it because of ErrPeerScheme. It would seem to work,
 // because it can dial its peers, and so a rolling update would do the same to all of them.
-func (c *Checker) GuardScheme(ctx context.Context, set func(reason error, present bool) (changed bool)) {
+func (c *Checker) GuardScheme(ctx context.Context, state *health.State) {
 	poll := time.NewTicker(checkInterval)
 	defer poll.Stop()
 	for {
 		own, _ := c.Cluster().Member(c.ID)
-		if wrong := wrongScheme(own.PeerURLs, c.Config.ListenPeerURLs); set(ErrPeerScheme, wrong) && wrong {
-			c.Logger.Warn("readiness check failed", zap.Error(ErrPeerScheme), zap.Strings("peer-urls-in-the-cluster", own.PeerURLs),
-				zap.Strings("listen-peer-urls", config.Strings(c.Config.ListenPeerURLs)))
-		}
+		state.Report(health.PeerScheme, ErrPeerScheme, wrongScheme(own.PeerURLs, c.Config.ListenPeerURLs),
+			zap.Strings("peer-urls-in-the-cluster", own.PeerURLs), zap.Strings("listen-peer-urls", config.Strings(c.Config.ListenPeerURLs)))
 		select {
 		case <-poll.C:
 		case <-ctx.Done():

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -47,8 +46,6 @@ type Checker struct {
 	Tracker       *leadership.Tracker
 	Health        *health.State
 	Peers         peerhttp.Client
-
-	notFounded atomic.Pointer[error]
 }
 
 // foreignPeer is a peer that responds with another cluster id.
@@ -73,19 +70,6 @@ func (c *Checker) CheckDirectory() error {
 // clusterHasServed reports whether any member has published client URLs, which requires a leader.
 func (c *Checker) clusterHasServed() bool {
 	return slices.ContainsFunc(c.Topology.Members(), func(one membership.Member) bool { return len(one.ClientURLs) > 0 })
-}
-
-// NotFounded returns an error while this member founds a cluster among peers of another one. It must not serve then: clients of the
-// other cluster would mistake its empty store for their data.
-func (c *Checker) NotFounded() error {
-	reason := c.notFounded.Load()
-	if reason == nil {
-		return nil
-	}
-	if since, _ := c.Tracker.Leaderless(); since.IsZero() {
-		return nil // it has just been founded
-	}
-	return *reason
 }
 
 // queryPeers asks the disconnected voters for their cluster ids. It returns the foreign ones, sorted by URL, and the number of the others.
@@ -126,24 +110,23 @@ func (c *Checker) queryPeers(ctx context.Context) (others []foreignPeer, own int
 func (c *Checker) Run(ctx context.Context) {
 	poll := time.NewTicker(queryInterval)
 	defer poll.Stop()
-	var (
-		reason error     // why this member is not ready; nil if it is not waiting
-		logged time.Time // when the warning was last logged
-	)
+	var logged time.Time // when the warning was last logged
 	for {
-		var current error
+		var reason error
 		since, elected := c.Tracker.Leaderless()
 		if !since.IsZero() {
-			others, _ := c.queryPeers(ctx)
-			current = c.describe(others)
+			reason = c.queryUntil(ctx, elected)
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		changed := fmt.Sprint(current) != fmt.Sprint(reason)
-		if changed {
-			c.replaceReason(reason, current)
-			reason = current
+		condition := health.OtherCluster
+		if reason != nil && !c.clusterHasServed() {
+			condition = health.Bootstrapping // clients of the other cluster would mistake its empty store for their data
+		}
+		changed := c.Health.Set(condition, reason, health.OtherCluster, health.Bootstrapping)
+		if changed && reason == nil {
+			c.Logger.Info("no longer waiting for peers that belong to another cluster")
 		}
 		if reason != nil && (changed || time.Since(logged) >= warningInterval) {
 			logged = time.Now()
@@ -162,18 +145,21 @@ func (c *Checker) Run(ctx context.Context) {
 	}
 }
 
-// replaceReason updates the health state. next is nil if no peer is foreign any more.
-func (c *Checker) replaceReason(last, next error) {
-	c.Health.Set(last, false)
-	c.notFounded.Store(nil)
-	if next == nil {
-		c.Logger.Info("no longer waiting for peers that belong to another cluster")
-		return
+// queryUntil describes the foreign peers. It returns nil as soon as a leader is elected.
+func (c *Checker) queryUntil(ctx context.Context, elected <-chan struct{}) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-elected:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if others, _ := c.queryPeers(ctx); ctx.Err() == nil {
+		return c.describe(others)
 	}
-	c.Health.Set(next, true)
-	if !c.clusterHasServed() {
-		c.notFounded.Store(&next)
-	}
+	return nil
 }
 
 // advice tells the operator how to get back to one cluster.

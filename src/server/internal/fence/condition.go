@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/health"
 	"quoin.dev/server/membership"
 )
 
@@ -30,17 +31,10 @@ const warningInterval = time.Minute
 
 // condition is what operators are told.
 type condition struct {
+	kind    health.Condition // of refusal
 	refusal error
 	notes   []error
 	logged  time.Time
-}
-
-// Refusal returns why this member must not serve keys, or nil.
-func (f *Fence) Refusal() error {
-	if refusal := f.refusal.Load(); refusal != nil {
-		return *refusal
-	}
-	return nil
 }
 
 // Notes returns the problems of peers that need an operator.
@@ -52,6 +46,7 @@ func (f *Fence) Notes() []error {
 
 // condition describes the present verdicts. The caller holds mu.
 func (f *Fence) condition(members []membership.Member) (c condition) {
+	c.kind = health.Diverged
 	var lost []string
 	byReason := map[string][]string{}
 	outvoted, hasLeader := false, f.Node.Leader() != 0
@@ -79,6 +74,9 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 	}
 	switch {
 	case f.conflict != nil, len(diverged) > 0 && !hasLeader && (outvoted || left <= len(voters)/2):
+		if f.conflict != nil {
+			c.kind = health.Contradicted
+		}
 		c.refusal = fmt.Errorf("%w: %s. This member keeps its data and rejects key-value requests. "+
 			"If the other members lost their data, stop all members and run `quoinutl recover` on this one's data directory "+
 			"(or restart it with --force-new-cluster). "+
@@ -86,7 +84,7 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 			"If the other members have the correct data, move the directory %q aside and restart this member",
 			ErrDiverged, strings.Join(diverged, "; "), f.options.DataDir)
 	case f.state.Rejoining:
-		c.refusal = fmt.Errorf("%w: %v. %s", ErrRejoining, f.cause(), f.describeRejoin())
+		c.kind, c.refusal = health.Rejoining, fmt.Errorf("%w: %v. %s", ErrRejoining, f.cause(), f.describeRejoin())
 	case len(diverged) > 0:
 		c.notes = append(c.notes, fmt.Errorf("%w: %s. That peer is excluded from the cluster and may hold the only copy of its data. "+
 			"To keep that data, stop all members and run `quoinutl recover` on the peer's data directory "+
@@ -118,20 +116,13 @@ func (f *Fence) describeRejoin() string {
 	return noQuorumAdvice
 }
 
-// show publishes a condition, logs it if it is new or has lasted long, and returns what is shown now.
+// show publishes a condition, logs it if it is new or has lasted long, and returns what is shown now. The caller holds mu.
 func (f *Fence) show(before, now condition) condition {
-	if fmt.Sprint(before.refusal) == fmt.Sprint(now.refusal) {
-		now.refusal = before.refusal // Health knows it by identity
-	} else {
-		f.refusal.Store(&now.refusal)
-		if now.refusal != nil {
-			f.Health.Set(now.refusal, true)
-		} else {
-			f.Logger.Info("this member has rejoined the cluster")
-		}
-		f.Health.Set(before.refusal, false)
+	changed := f.Health.Set(now.kind, now.refusal, health.Contradicted, health.Diverged, health.Rejoining, health.Resuming)
+	if changed && now.refusal == nil {
+		f.Logger.Info("this member has rejoined the cluster")
 	}
-	if now.refusal == before.refusal && fmt.Sprint(now.notes) == fmt.Sprint(before.notes) && time.Since(before.logged) < warningInterval {
+	if !changed && fmt.Sprint(now.notes) == fmt.Sprint(before.notes) && time.Since(before.logged) < warningInterval {
 		return before
 	}
 	if now.refusal != nil {

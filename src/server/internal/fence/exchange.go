@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/lineage"
 	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/membership"
@@ -56,7 +57,7 @@ type report struct {
 	} `json:"seen"`
 	// Reached is the receiver's process that last responded at its peer URL.
 	Reached uint64 `json:"reached,omitempty"`
-	// Disputed is Deps.Disputed.
+	// Disputed means that the sender is in the condition health.Disputed.
 	Disputed bool `json:"disputed,omitempty"`
 	// Rejoin asks the leader for a snapshot.
 	Rejoin *request `json:"rejoin,omitempty"`
@@ -76,7 +77,7 @@ func describe(members []membership.Member, id uint64) string {
 
 // reportFor returns this member's report for a peer, encoded. Everything that it says about directories is durable.
 func (f *Fence) reportFor(ctx context.Context, id uint64) ([]byte, error) {
-	r := report{Members: f.Members(), Disputed: f.Disputed()}
+	r := report{Members: f.Members(), Disputed: f.Health.Reason(health.Disputed) != nil}
 	f.mu.Lock()
 	f.reports++
 	r.State, r.Number, r.Replaced = f.current().Clone(), f.reports, f.replaced

@@ -20,7 +20,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -64,8 +63,6 @@ type Deps struct {
 		Leader() uint64
 		Status() raft.Status
 	}
-	// Disputed reports whether this member's hash differs from a peer's, and no majority has decided.
-	Disputed func() bool
 	// SendSnapshot starts a transfer. The caller reports its result to SnapshotSent.
 	SendSnapshot func(*raftpb.Message)
 	// OnFatal is called when the member cannot continue.
@@ -84,8 +81,6 @@ type Fence struct {
 	// elected is closed once the log has an entry of a leader. firstElected is its index, or 0 if it was there at startup.
 	elected      chan struct{}
 	firstElected uint64
-
-	refusal atomic.Pointer[error] // see Refusal
 
 	saving chan struct{} // capacity 1: the right to use file. It is taken before mu.
 	file   *lineage.File // nil after Close

@@ -20,6 +20,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/internal/applied"
+	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/lineage"
 	"quoin.dev/server/internal/stopper"
 	"quoin.dev/server/membership"
@@ -67,7 +68,7 @@ func start(t *testing.T, id uint64, disk *vfs.Mem, terms ...uint64) *member {
 	m.Deps = Deps{
 		Logger: zap.NewNop(), Stopper: stopper.New(), Applied: new(applied.Index), Node: m,
 		Members: func() []membership.Member { return five }, IsPeer: func(uint64) bool { return true },
-		Disputed: func() bool { return false }, OnFatal: func(err error) { t.Error(err) },
+		Health: health.New(zap.NewNop()), OnFatal: func(err error) { t.Error(err) },
 	}
 	m.settled = true
 	return m

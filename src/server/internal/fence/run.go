@@ -32,12 +32,12 @@ func (f *Fence) Run() {
 		f.settle(members)
 		err := f.advanceRejoin(members)
 		f.serveRejoins()
-		now, wait := f.condition(members), exchangeInterval
+		shown = f.show(shown, f.condition(members))
+		wait := exchangeInterval
 		if !f.settled || f.restoring {
 			wait = settlePoll
 		}
 		f.mu.Unlock()
-		shown = f.show(shown, now)
 		if err != nil {
 			if f.flush(f.Stopper.Context(), false) == nil {
 				f.OnFatal(err)

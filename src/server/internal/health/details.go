@@ -66,6 +66,8 @@ func classify(err error) string {
 type Details struct {
 	Member uint64
 	Links  []Link
+	// Conditions is State.Codes.
+	Conditions map[string]bool
 	// AutoDefrag and QuotaCompaction say how the member reclaims space, and so how full its database normally is.
 	AutoDefrag, QuotaCompaction bool
 }
@@ -81,11 +83,15 @@ func (d Details) Encode(authenticated bool) []byte {
 		DownSeconds int64  `json:"down_seconds,omitempty"`
 	}
 	document := struct {
-		Member          uint64 `json:"member"`
-		Links           []link `json:"links"`
-		AutoDefrag      bool   `json:"auto_defrag,omitempty"`
-		QuotaCompaction bool   `json:"quota_compaction,omitempty"`
+		Member          uint64          `json:"member"`
+		Links           []link          `json:"links"`
+		Conditions      map[string]bool `json:"conditions,omitempty"`
+		AutoDefrag      bool            `json:"auto_defrag,omitempty"`
+		QuotaCompaction bool            `json:"quota_compaction,omitempty"`
 	}{Member: d.Member, AutoDefrag: d.AutoDefrag && authenticated, QuotaCompaction: d.QuotaCompaction && authenticated}
+	if authenticated {
+		document.Conditions = d.Conditions
+	}
 	for _, l := range d.Links {
 		out := link{Peer: l.Peer, Connected: l.Connected}
 		if l.Err != nil && !l.Connected {

@@ -1,28 +1,49 @@
 package health
 
 import (
+	"context"
 	"errors"
 	"testing"
-	"time"
 
 	. "github.com/onsi/gomega"
 	"go.uber.org/zap"
 )
 
-// The reasons come and go one by one.
-func TestReasonsOfHealth(t *testing.T) {
+func TestConditionsStartAndEndSeparately(t *testing.T) {
 	w := NewWithT(t)
 	h := New(zap.NewNop())
-	one, two := errors.New("one"), errors.New("two")
+	stalled, lost, diverged := errors.New("stalled"), errors.New("lost"), errors.New("diverged")
 	_, changed := h.Reasons()
-	w.Expect(h.Set(one, false)).To(BeFalse())
+	w.Expect(h.Set(DiskStalled, nil)).To(BeFalse())
 	w.Expect(changed).NotTo(BeClosed())
-	w.Expect(h.Set(one, true)).To(BeTrue())
+
+	w.Expect(h.Set(DiskStalled, stalled)).To(BeTrue())
 	w.Expect(changed).To(BeClosed())
-	w.Expect(h.Set(one, true)).To(BeFalse())
-	w.Expect(h.Set(two, true)).To(BeTrue())
-	w.Expect(h.Set(one, false)).To(BeTrue())
-	reasons, changed := h.Reasons()
-	w.Expect(reasons).To(Equal([]error{two}))
-	w.Consistently(changed, 10*time.Millisecond).ShouldNot(BeClosed())
+	w.Expect(h.Set(DiskStalled, errors.New("stalled"))).To(BeFalse(), "the evidence is the same")
+	w.Expect(h.Check(ServeKeys)).To(Succeed())
+
+	h.Set(Rejoining, lost)
+	w.Expect(h.Check(Ready)).To(MatchError(lost))
+	h.Set(Diverged, diverged, Rejoining, Diverged)
+	reasons, _ := h.Reasons()
+	w.Expect(reasons).To(Equal([]error{diverged, stalled}))
+	w.Expect(h.Codes()).To(And(HaveKeyWithValue("diverged", true), HaveKeyWithValue("rejoining", false)))
+}
+
+func TestStreamsEndWhenKeysAreDenied(t *testing.T) {
+	w := NewWithT(t)
+	h := New(zap.NewNop())
+	for c := range Conditions {
+		ctx, cancel := h.WhileServing(t.Context())
+		reason := errors.New(c.String())
+		h.Set(c, reason)
+		if c.Allows(ServeKeys) {
+			w.Consistently(ctx.Done(), "10ms").ShouldNot(BeClosed())
+		} else {
+			w.Eventually(ctx.Done(), "30s").Should(BeClosed())
+			w.Expect(context.Cause(ctx)).To(MatchError(reason))
+		}
+		h.Set(c, nil)
+		cancel()
+	}
 }

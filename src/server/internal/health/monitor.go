@@ -38,7 +38,7 @@ type Monitor struct {
 // Run checks the disks until the member stops. ErrDiskStalled is cleared only after a whole election timeout without a stall,
 // so that a constantly slow member does not flap.
 func (m *Monitor) Run() {
-	defer m.Health.Set(errs.ErrStopped, true)
+	defer m.Health.Set(Stopped, errs.ErrStopped)
 	ticker := time.NewTicker(m.Config.Raft.HeartbeatInterval)
 	defer ticker.Stop()
 	timeout := m.Config.Raft.ElectionTimeout
@@ -54,13 +54,12 @@ func (m *Monitor) Run() {
 		if committing || m.Node.StalledFor(now) >= timeout {
 			lastStall = now
 		}
-		// The node handles a stalled WAL itself. It may lead again as soon as the stall ends: otherwise a cluster whose disks
-		// all stalled would stay without a leader.
-		m.Node.SetUnfit(committing || m.Health.Trusted() != nil || m.Health.Damaged())
 		stalled := !lastStall.IsZero() && now.Sub(lastStall) < timeout
-		if m.Health.report(ErrDiskStalled, stalled) && stalled {
+		if stalled && m.Health.Reason(DiskStalled) == nil {
 			m.Stalls.Inc()
 		}
+		m.Health.Report(DiskStalled, ErrDiskStalled, stalled)
+		m.Node.SetUnfit(m.Health.Check(Lead) != nil)
 	}
 }
 

@@ -62,12 +62,12 @@ type Keeper struct {
 
 // List returns the applied leases. On the leader they are sorted by deadline.
 func (k *Keeper) List() (list []lease.Lease, revision int64, err error) {
-	if err := k.Health.Trusted(); err != nil {
+	if err := k.Health.Check(health.ServeKeys); err != nil {
 		return nil, 0, err
 	}
 	err = k.Store.View(func(s *apply.State) error {
 		list, revision = s.Leases.List(), s.KV.Revision()
-		return k.Health.Trusted()
+		return k.Health.Check(health.ServeKeys)
 	})
 	k.Clock.Sort(list)
 	return list, revision, err

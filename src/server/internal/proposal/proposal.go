@@ -121,7 +121,7 @@ func (p *Proposer) attempt(ctx context.Context, term uint64, who auth.Identity, 
 	}
 	o, err := p.Await(ctx, request)
 	p.traceProposal(ctx, request, &o)
-	if ReturnsKeys(r) && p.Health.Trusted() != nil {
+	if ReturnsKeys(r) && p.Health.Reason(health.Differs) != nil {
 		o.Result.Reads.Release()
 		return apply.Result{}, corrupt.ErrDiffers // the outcome is unknown, as after a timeout
 	}
@@ -180,7 +180,7 @@ func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftReque
 		return Pending{}, err
 	}
 	if ReturnsKeys(r) {
-		if err := p.Health.Trusted(); err != nil {
+		if err := p.Health.Check(health.ServeKeys); err != nil {
 			return Pending{}, err
 		}
 	}

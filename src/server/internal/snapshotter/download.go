@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/health"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/schema"
@@ -38,7 +39,7 @@ func (d *Database) Close() error {
 
 // OpenDatabase returns a copy of the current database.
 func (s *Snapshotter) OpenDatabase() (*Database, error) {
-	if err := s.Health.Trusted(); err != nil {
+	if err := s.Health.Check(health.SendToClient); err != nil {
 		return nil, err
 	}
 	// Check before the copy is opened: a member gains data and leaders, but never loses them while it runs.

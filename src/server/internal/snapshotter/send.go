@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/health"
 	"quoin.dev/storage/backend"
 )
 
@@ -22,7 +23,7 @@ func (s *Snapshotter) mayCompactLog(now time.Time) bool {
 // Send handles a MsgSnap. It sends the current state, which is at least as recent as the index that raft asked for.
 func (s *Snapshotter) Send(message *raftpb.Message) {
 	s.Stopper.Go(func() {
-		if s.Health.Trusted() != nil || s.Disputed() {
+		if s.Health.Check(health.SendToPeer) != nil {
 			s.Node.ReportSnapshot(message.GetTo(), false) // do not spread corruption
 			return
 		}

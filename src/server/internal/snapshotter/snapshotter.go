@@ -48,8 +48,6 @@ type Snapshotter struct {
 	AfterBytes, CatchupBytes int64
 	// Transmit sends a snapshot to a follower, reports the result to raft and closes db.
 	Transmit func(message *raftpb.Message, db io.ReadCloser, size int64)
-	// Disputed reports whether this member's hash differs from a peer's, and no majority has decided.
-	Disputed func() bool
 	// OnFatal is called when a snapshot cannot be saved.
 	OnFatal func(error)
 

@@ -23,7 +23,7 @@ func TestLogIsKeptDuringAndAfterATransfer(t *testing.T) {
 	w := NewWithT(t)
 	sent := make(chan io.ReadCloser, 1)
 	s := &Snapshotter{
-		Stopper: stopper.New(), Store: storetest.Open(t), Health: health.New(zap.NewNop()), Disputed: func() bool { return false },
+		Stopper: stopper.New(), Store: storetest.Open(t), Health: health.New(zap.NewNop()),
 		Transmit: func(_ *raftpb.Message, db io.ReadCloser, _ int64) { sent <- db },
 	}
 	s.Send(new(raftpb.Message))

@@ -1,0 +1,96 @@
+package member
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/health"
+	"quoin.dev/server/membership"
+)
+
+func TestWhatEachConditionAllows(t *testing.T) {
+	golden := [health.Conditions]string{
+		health.Damaged:       "damaged:",
+		health.Contradicted:  "diverged: backup",
+		health.Diverged:      "diverged: backup",
+		health.Rejoining:     "rejoining:",
+		health.Resuming:      "rejoining:",
+		health.Differs:       "differs: accept",
+		health.Disputed:      "unconfirmed:",
+		health.Bootstrapping: "other_cluster: repair backup",
+		health.OtherCluster:  "other_cluster: accept read write repair backup",
+		health.PeerScheme:    "peer_scheme: accept read write repair backup",
+		health.DiskStalled:   "disk_stalled: accept read write repair backup",
+		health.Stopped:       "stopped: accept read write repair backup",
+	}
+	w := NewWithT(t)
+	m := beginReady(t, alone(t))
+	w.Expect(m.CompareFirst(t.Context())).To(Succeed())
+	w.Eventually(m.allowed, soon).WithArguments(t).Should(Equal("ready accept read write repair backup"))
+	for c := range health.Conditions {
+		w.Eventually(func() string { // the condition's detector may end it at any time
+			m.health.Set(c, errors.New("evidence"))
+			return m.allowed(t)
+		}, soon).Should(Equal(golden[c]), c.String())
+		m.health.Set(c, nil)
+	}
+}
+
+// allowed returns the codes in the member's metrics, and the actions that succeed.
+func (m *Member) allowed(t *testing.T) string {
+	var words []string
+	for code, holds := range m.Figures(t.Context()).Conditions {
+		if holds {
+			words = append(words, code+":")
+		}
+	}
+	try := func(action string, err error) {
+		if err == nil {
+			words = append(words, action)
+		}
+	}
+	try("ready", errors.Join(m.reasons()...))
+	try("accept", m.NotFounded())
+	try("read", m.Read(func(*apply.State) error { return nil }))
+	try("write", m.do(t, putOf("k", 1)))
+	try("repair", m.donor.Unfit())
+	if db, err := m.OpenDatabase(); err == nil {
+		try("backup", db.Close())
+	}
+	return strings.Join(words, " ")
+}
+
+// behindProxy starts a member whose peer port responds with a status to the requests that blocks selects.
+func (c *trio) behindProxy(t *testing.T, i, status int, blocks func(*http.Request) bool) {
+	t.Helper()
+	c.members[i] = begin(t, c.cfgs[i])
+	handler := c.members[i].PeerHandler()
+	var proxy http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if blocks(r) {
+			w.WriteHeader(status)
+		} else {
+			handler.ServeHTTP(w, r)
+		}
+	})
+	c.handlers[i].Store(&proxy)
+}
+
+func TestMemberThatCannotCallItsPeersServes(t *testing.T) {
+	t.Parallel()
+	c := newTrio(t, nil)
+	c.launch(t, 0)
+	id := membership.FormatID(c.members[0].id)
+	for i := 1; i < 3; i++ {
+		c.behindProxy(t, i, http.StatusBadGateway, func(r *http.Request) bool {
+			return r.Header.Get("X-Server-From") == id || r.URL.Path == "/members/hashkv"
+		})
+	}
+	NewWithT(t).Eventually(c.members[0].Compared(), soon).Should(BeClosed())
+	c.members[0].put(t, "a", "1")
+	expectServes(t, c.members[0], "a", "1")
+}
