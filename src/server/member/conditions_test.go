@@ -94,3 +94,19 @@ func TestMemberThatCannotCallItsPeersServes(t *testing.T) {
 	c.members[0].put(t, "a", "1")
 	expectServes(t, c.members[0], "a", "1")
 }
+
+func TestProxyThatPassesOnlyTheRoutesOfEtcd(t *testing.T) {
+	for _, status := range []int{http.StatusForbidden, http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			t.Parallel()
+			c := newTrio(t, nil)
+			for i := range c.members {
+				c.behindProxy(t, i, status, func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/quoin/") })
+			}
+			for _, m := range c.members {
+				noError(t, m.CompareFirst(soonCtx(t)))
+				m.put(t, "a", "1")
+			}
+		})
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/server/internal/fence"
 	"quoin.dev/server/internal/lineage"
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/internal/store"
 	"quoin.dev/server/membership"
 	"quoin.dev/server/raftnode"
@@ -57,7 +58,8 @@ func (m *Member) openFence() (err error) {
 
 func (m *Member) wireFence() {
 	m.fence.Deps = fence.Deps{
-		Logger: m.logger, Stopper: m.stopper, Health: m.health, Client: m.peers.HTTP, Applied: m.store.Applied, Reads: m.reads, Node: m.node,
+		Logger: m.logger, Stopper: m.stopper, Health: m.health, Applied: m.store.Applied, Reads: m.reads, Node: m.node,
+		Peers: peerhttp.Client{HTTP: m.peers.HTTP, From: m.id},
 		Members: func() []membership.Member {
 			if m.dir.Forcing() {
 				return nil // the others are about to be removed

@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/membership"
 )
 
@@ -102,12 +103,17 @@ func TestPeersWithoutReportsAreNeverEmpty(t *testing.T) {
 		_, _ = w.Write([]byte(`[{"id":5,"peerURLs":["http://x:1"]}]`))
 	}))
 	defer etcd.Close()
-	starting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	starting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, peerhttp.StartingText, http.StatusServiceUnavailable)
+	}))
 	defer starting.Close()
-	a := agent(t, "m0", "m0=http://127.0.0.1:1,m1="+etcd.URL+",m2="+starting.URL)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	defer proxy.Close()
+	a := agent(t, "m0", "m0=http://127.0.0.1:1,m1="+etcd.URL+",m2="+starting.URL+",m3="+proxy.URL)
 	peers := a.ask(t.Context(), a.listed)
 	w.Expect(peers[1].report).To(And(HaveField("State", Running), HaveField("ClusterID", uint64(0xc1)), HaveField("Members", HaveLen(1))))
 	w.Expect(peers[2].report.State).To(Equal(Starting))
+	w.Expect(peers[3].report).To(BeNil(), "a proxy responds for an absent member")
 	w.Expect(desiredSize(peers)).To(BeZero())
 }
 

@@ -4,26 +4,20 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"strings"
 	"sync"
 	"time"
 
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/membership"
 )
 
 // Path is where the peer port serves a Report.
 const Path = "/quoin/membership"
 
-const (
-	// askTimeout bounds one round of requests.
-	askTimeout = 2 * time.Second
-	// maxReportBytes is enough for hundreds of members.
-	maxReportBytes = 1 << 20
-)
+// askTimeout bounds one round of requests.
+const askTimeout = 2 * time.Second
 
 // State is the phase of a member's process.
 type State string
@@ -125,56 +119,22 @@ func (a *Agent) ask(ctx context.Context, members []membership.Member) []peer {
 	return peers
 }
 
-// statusError is an HTTP status other than 200.
-type statusError int
-
-func (e statusError) Error() string {
-	return fmt.Sprintf("status %d %s", int(e), http.StatusText(int(e)))
-}
-
-// fetch returns the report of the process at a peer URL. Any process that responds gets one, because it may have data.
+// fetch returns the report of the process at a peer URL. Any member that responds gets one, because it may have data.
 func (a *Agent) fetch(ctx context.Context, peerURL string) (*Report, error) {
 	r, query := new(Report), url.Values{"from": {a.Name}}
 	if m := a.attached(); m != nil {
 		query.Set("id", membership.FormatID(m.Topology.ID))
 	}
-	_, err := a.get(ctx, peerURL, Path+"?"+query.Encode(), r)
-	if err == nil {
-		return r, nil
-	}
-	if _, responded := errors.AsType[statusError](err); !responded {
-		return nil, err
-	}
-	// etcd, or quoin in another mode. It has no desired size, and cannot tell whether it is ready.
-	header, err := a.get(ctx, peerURL, "/members", &r.Members)
-	if err == nil {
-		r.ClusterID, err = membership.ParseID(header.Get(membership.ClusterIDHeader))
-	}
-	if err != nil {
+	err := peerhttp.Client{HTTP: a.Client}.JSON(ctx, peerhttp.Request{URL: peerURL, Path: Path + "?" + query.Encode()}, r)
+	switch other, ok := errors.AsType[*peerhttp.Unsupported](err); {
+	case ok: // etcd, or quoin in another mode. It has no desired size, and cannot tell whether it is ready.
+		return &Report{State: Running, Ready: true, ClusterID: other.ClusterID, Members: other.Members}, nil
+	case errors.Is(err, peerhttp.ErrStarting):
 		return &Report{State: Starting}, nil
+	case err != nil:
+		return nil, err
 	}
-	r.State, r.Ready = Running, true
 	return r, nil
-}
-
-func (a *Agent) get(ctx context.Context, peerURL, path string, into any) (http.Header, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(peerURL, "/")+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	response, err := a.Client.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxReportBytes))
-	if err != nil {
-		return nil, err
-	}
-	if response.StatusCode != http.StatusOK {
-		return nil, statusError(response.StatusCode)
-	}
-	return response.Header, json.Unmarshal(body, into)
 }
 
 // newest returns the running peer with the most recent member list, or nil. One that is ready comes first: the others may belong to a

@@ -86,16 +86,16 @@ func (c *Checker) queryPeers(ctx context.Context) (others []foreignPeer, own int
 		}
 		asking.Go(func() {
 			for _, url := range one.PeerURLs {
-				id := c.Peers.ClusterID(ctx, url)
-				if id == "" {
+				roster, err := c.Peers.Members(ctx, url)
+				if err != nil {
 					continue
 				}
 				mu.Lock()
 				defer mu.Unlock()
-				if id == membership.FormatID(c.ClusterID) {
+				if roster.ClusterID == c.ClusterID {
 					own++
 				} else {
-					others = append(others, foreignPeer{one.Name, url, id})
+					others = append(others, foreignPeer{one.Name, url, membership.FormatID(roster.ClusterID)})
 				}
 				return
 			}

@@ -1,7 +1,6 @@
 package fence
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,8 +35,6 @@ const (
 	// maxPeers bounds the senders that are tracked.
 	maxPeers = 128
 )
-
-var errStarting = errors.New(peerhttp.StartingText)
 
 // report is what members send each other.
 type report struct {
@@ -176,11 +173,11 @@ func (f *Fence) checkSender(ctx context.Context, r *report) error {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	for _, url := range peerURLs(f.Members(), r.MemberID) {
-		_, header, err := f.listMembers(ctx, url)
-		if err != nil {
+		roster, err := f.Peers.Members(ctx, url)
+		if err != nil || roster.ClusterID != f.clusterID {
 			continue
 		}
-		if member, process := parseProcess(header); process == 0 || member == r.MemberID && process != r.Directory.Process() {
+		if member, process := parseProcess(roster.Process); process == 0 || member == r.MemberID && process != r.Directory.Process() {
 			rareSecondProcess.Reach()
 			return fmt.Errorf("%w at %s", errOtherAlive, url)
 		}
@@ -207,22 +204,19 @@ func (f *Fence) exchange(ctx context.Context, id uint64, url string) error {
 	if err != nil {
 		return err
 	}
-	response, err := f.call(ctx, http.MethodPost, url, peerhttp.LineagePath, body)
+	response, err := f.Peers.Open(ctx, peerhttp.Request{Method: http.MethodPost, URL: url, Path: peerhttp.LineagePath, Body: body})
+	if other, ok := errors.AsType[*peerhttp.Unsupported](err); ok && other.ClusterID == f.clusterID {
+		f.receiveRoster(id, other.Roster)
+		return nil
+	}
+	if peerhttp.Code(err) == http.StatusConflict && strings.HasPrefix(err.Error(), errOtherAlive.Error()) {
+		f.OnFatal(fmt.Errorf("member %x has already been bootstrapped, and %w; "+
+			"stop that process first, or give this one its own --name and peer URLs and add it with `quoinctl member add`", f.id, err))
+	}
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
-	if response.StatusCode == http.StatusNotFound {
-		_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, maxReportBytes)) // so that the connection is used again
-		members, _, err := f.listMembers(ctx, url)
-		if err == nil {
-			f.receiveEtcd(id, members)
-		}
-		return err
-	}
-	if response.StatusCode != http.StatusOK {
-		return f.rejected(response)
-	}
 	r, err := f.decodeReport(response.Body)
 	if err != nil {
 		return err
@@ -235,42 +229,4 @@ func (f *Fence) exchange(ctx context.Context, id uint64, url string) error {
 	f.peer(id).reached = r.Directory.Process()
 	f.mu.Unlock()
 	return f.flush(ctx, false)
-}
-
-// rejected returns the error that a response stands for.
-func (f *Fence) rejected(response *http.Response) error {
-	body, _ := io.ReadAll(io.LimitReader(response.Body, maxReportBytes))
-	text := string(bytes.TrimSpace(body))
-	switch {
-	case text == peerhttp.StartingText:
-		return errStarting
-	case response.StatusCode == http.StatusConflict:
-		f.OnFatal(fmt.Errorf("member %x has already been bootstrapped, and %s; "+
-			"stop that process first, or give this one its own --name and peer URLs and add it with `quoinctl member add`", f.id, text))
-	}
-	return fmt.Errorf("%s: %s", response.Status, text)
-}
-
-// listMembers returns the member list at a peer URL of this cluster, and the process that responded.
-func (f *Fence) listMembers(ctx context.Context, url string) (members []membership.Member, process string, err error) {
-	response, err := f.call(ctx, http.MethodGet, url, "/members", nil)
-	if err != nil {
-		return nil, "", err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK || response.Header.Get(membership.ClusterIDHeader) != membership.FormatID(f.clusterID) {
-		return nil, "", fmt.Errorf("no member of this cluster responds at %s", url)
-	}
-	err = json.NewDecoder(io.LimitReader(response.Body, maxReportBytes)).Decode(&members)
-	return members, response.Header.Get(membership.ProcessHeader), err
-}
-
-func (f *Fence) call(ctx context.Context, method, url, path string, body []byte) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(url, "/")+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("X-Server-From", membership.FormatID(f.id))
-	request.Header.Set(membership.ProcessHeader, f.Process())
-	return f.Client.Do(request)
 }

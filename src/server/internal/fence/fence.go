@@ -17,7 +17,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -30,6 +29,7 @@ import (
 	"quoin.dev/server/internal/errs"
 	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/lineage"
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/internal/readindex"
 	"quoin.dev/server/internal/stopper"
 	"quoin.dev/server/membership"
@@ -53,7 +53,7 @@ type Deps struct {
 	Logger  *zap.Logger
 	Stopper *stopper.Stopper
 	Health  *health.State
-	Client  *http.Client // for other members
+	Peers   peerhttp.Client
 	Applied *applied.Index
 	Reads   readindex.Waiter
 	// Members returns the current members. IsPeer reports whether a member, listed or not, may talk to this one.
@@ -93,6 +93,8 @@ type Fence struct {
 	changed chan struct{} // closed and replaced when a verdict may have changed
 	// settled is set once every peer has had the chance to object to this member. It does not vote before.
 	settled bool
+	// filtered is set once a proxy has blocked a report.
+	filtered bool
 	// edits counts the changes of state that must be durable before anybody relies on them. saved counts those that are.
 	edits, saved uint64
 	// replaced counts the incarnations of peers that this process has seen end. Votes of terms up to voidUpTo may be theirs.

@@ -22,6 +22,7 @@ import (
 	"quoin.dev/server/internal/applied"
 	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/lineage"
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/internal/stopper"
 	"quoin.dev/server/membership"
 	"quoin.dev/server/raftnode"
@@ -268,9 +269,9 @@ func testBlankMemberWaits(t *testing.T) {
 		w.Expect(attempted(one.ID, syscall.ECONNREFUSED)).To(Equal(raftnode.Follower))
 	}
 	w.Expect(attempted(5, syscall.ECONNREFUSED)).To(Equal(raftnode.Voter))
-	w.Expect(attempted(5, errStarting)).To(Equal(raftnode.Follower))
+	w.Expect(attempted(5, peerhttp.ErrStarting)).To(Equal(raftnode.Follower))
 	time.Sleep(startingTimeout)
-	w.Expect(attempted(5, errStarting)).To(Equal(raftnode.Voter))
+	w.Expect(attempted(5, peerhttp.ErrStarting)).To(Equal(raftnode.Voter))
 }
 
 func TestMalformedReportsAreRejected(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"quoin.dev/server/internal/errs"
+	"quoin.dev/server/internal/peerhttp"
 )
 
 // admitTimeout is how long a connection waits for the exchange of reports that decides about it.
@@ -16,7 +17,7 @@ const admitTimeout = 2 * exchangeTimeout
 
 var (
 	errFenced     = errors.New("this member is currently excluded from the cluster")
-	errNotJudged  = errors.New("the history check with this peer has not completed")
+	errNotJudged  = errors.New("the history check with this peer has not completed; it needs the path " + peerhttp.LineagePath)
 	errOtherAlive = errors.New("another process is running as this member")
 )
 
@@ -60,7 +61,7 @@ func (f *Fence) decide(id, process uint64, waited bool) (context.Context, error)
 	switch {
 	case f.state.Directory.Lost || f.conflict != nil:
 		return nil, errFenced
-	case process == 0:
+	case process == 0, p != nil && p.etcd && p.reached == process, p == nil && f.filtered && waited:
 		return f.decideEtcd(p, waited)
 	case p == nil:
 		return nil, errNotJudged

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"quoin.dev/server/internal/lineage"
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/membership"
 )
 
@@ -30,6 +33,9 @@ func (f *Fence) receive(r *report) {
 		return
 	}
 	defer f.announce()
+	if p.report == nil && f.filtered {
+		f.revokeEtcd() // it may have been admitted without a report
+	}
 	p.report, p.heard, p.contacted, p.etcd, p.starting, p.forgot = r, time.Now(), true, false, false, nil
 	own := f.current()
 	if p.diverged = lineage.Diverged(own, &r.State); p.diverged != nil {
@@ -88,14 +94,23 @@ func (f *Fence) judgeSelf(r *report) {
 	}
 }
 
-// receiveEtcd judges by the member list of a peer that sends no reports.
-func (f *Fence) receiveEtcd(id uint64, members []membership.Member) {
+// receiveRoster judges by the member list of a peer that sends no reports.
+func (f *Fence) receiveRoster(id uint64, roster peerhttp.Roster) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.peer(id)
+	_, p.reached = parseProcess(roster.Process)
+	if p.report != nil && p.report.Directory.Process() == p.reached {
+		return // its own requests get through, or did so, and the verdict stands
+	}
+	if p.reached != 0 && !p.etcd {
+		f.filtered = true
+		f.Logger.Warn("a proxy blocks the paths below /quoin/ on a peer port; treating the peer like etcd, so that lost data is neither "+
+			"detected nor repaired", zap.String("remote-peer-id", membership.FormatID(id)))
+	}
 	p.dismiss()
 	p.report, p.heard, p.contacted, p.etcd, p.forgot, p.diverged = nil, time.Now(), true, true, nil, nil
-	switch served := hasServed(members, f.id); {
+	switch served := hasServed(roster.Members, f.id); {
 	case served && f.state.Blank():
 		f.lose(fmt.Errorf("%w, according to member %x", lineage.ErrEmptied, id))
 	case served && f.state.JustRestored():
@@ -159,9 +174,13 @@ func (f *Fence) revokeAll() {
 	for _, p := range f.peers {
 		p.dismiss()
 	}
+	f.revokeEtcd()
+	f.announce()
+}
+
+func (f *Fence) revokeEtcd() {
 	if f.etcd != nil {
 		f.etcd.revoke()
 		f.etcd = nil
 	}
-	f.announce()
 }

@@ -67,7 +67,7 @@ func (f *Fence) advanceRejoin(members []membership.Member) error {
 func (f *Fence) etcdAmong(members []membership.Member) (obstacle string) {
 	for _, m := range members {
 		if p := f.peers[m.ID]; p != nil && p.etcd && !m.IsLearner && time.Since(p.heard) < staleAfter {
-			obstacle = describe(members, m.ID) + " runs etcd or an older quoin"
+			obstacle = describe(members, m.ID) + " runs etcd or an older quoin, or a proxy blocks its paths below /quoin/"
 		}
 	}
 	return obstacle

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/internal/lineage"
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/membership"
 )
 
@@ -139,7 +140,7 @@ func (f *Fence) attempted(id uint64, p *peer, err error, triedAll bool) {
 		f.Logger.Debug("failed to exchange history reports with a peer",
 			zap.String("remote-peer-id", membership.FormatID(id)), zap.Error(err))
 	}
-	starting := errors.Is(err, errStarting)
+	starting := errors.Is(err, peerhttp.ErrStarting)
 	if err == nil || !p.unreachable || !p.contacted || starting != p.starting {
 		defer f.announce()
 	}

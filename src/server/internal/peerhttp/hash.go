@@ -1,14 +1,12 @@
 package peerhttp
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"quoin.dev/server/internal/errs"
 	"quoin.dev/server/membership"
@@ -66,28 +64,12 @@ func (s *Server) serveHashKV(w http.ResponseWriter, r *http.Request) {
 
 // HashKV returns the hash of the keys at a revision from the member at a peer URL.
 func (c Client) HashKV(ctx context.Context, url string, clusterID uint64, revision int64) (h mvcc.HashKV, err error) {
-	body := fmt.Appendf(nil, `{"revision":%d}`, revision)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+hashPath, bytes.NewReader(body))
-	if err != nil {
-		return h, err
-	}
-	request.Header.Set("Content-Type", "application/json")
-	request.Header.Set(membership.ClusterIDHeader, membership.FormatID(clusterID))
-	response, err := c.HTTP.Do(request)
-	if err != nil {
-		return h, err
-	}
-	defer response.Body.Close()
-	body, err = io.ReadAll(io.LimitReader(response.Body, smallBodyBytes))
-	if err != nil {
-		return h, err
-	}
-	if response.StatusCode != http.StatusOK {
-		return h, fmt.Errorf("member: %s returned %s: %s", url, response.Status, bytes.TrimSpace(body))
-	}
+	r := Request{URL: url, Path: hashPath, Header: http.Header{}, Body: fmt.Appendf(nil, `{"revision":%d}`, revision)}
+	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set(membership.ClusterIDHeader, membership.FormatID(clusterID))
 	var reply hashResponse
-	if err := json.Unmarshal(body, &reply); err != nil {
-		return h, fmt.Errorf("member: cannot decode the hash from %s: %w", url, err)
+	if err := c.JSON(ctx, r, &reply); err != nil {
+		return h, fmt.Errorf("member: get the hash from %s: %w", url, err)
 	}
 	return mvcc.HashKV{Hash: reply.Hash, CompactRevision: reply.CompactRevision, HashRevision: reply.HashRevision, Revision: reply.Header.Revision}, nil
 }

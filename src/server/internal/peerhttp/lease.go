@@ -126,12 +126,7 @@ func (c Client) post(ctx context.Context, url string, in, out vtMessage) error {
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	request.Header.Set("Content-Type", protobufType)
-	response, err := c.HTTP.Do(request)
+	response, err := c.send(ctx, Request{Method: http.MethodPost, URL: url, Header: http.Header{"Content-Type": {protobufType}}, Body: body})
 	if err != nil {
 		return err
 	}
@@ -140,7 +135,7 @@ func (c Client) post(ctx context.Context, url string, in, out vtMessage) error {
 	switch {
 	case err != nil:
 		return err
-	case response.StatusCode == http.StatusNotFound:
+	case response.StatusCode == http.StatusNotFound && bytes.Contains(body, []byte(lease.ErrNotFound.Error())): // not a proxy's
 		return lease.ErrNotFound
 	case response.StatusCode != http.StatusOK:
 		return fmt.Errorf("member: %s: %s", response.Status, bytes.TrimSpace(body))

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"strings"
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
@@ -93,28 +92,4 @@ func writeJSON(w http.ResponseWriter, v any) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(body)
-}
-
-// Client calls other members.
-type Client struct{ HTTP *http.Client }
-
-func (c Client) get(ctx context.Context, url, path string) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	return c.HTTP.Do(request)
-}
-
-// ClusterID returns the cluster id of the member at a peer URL, or "" if it does not respond.
-func (c Client) ClusterID(ctx context.Context, url string) string {
-	response, err := c.get(ctx, url, "/members")
-	if err != nil {
-		return ""
-	}
-	_ = response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return ""
-	}
-	return response.Header.Get(membership.ClusterIDHeader)
 }

@@ -19,9 +19,6 @@ import (
 const (
 	// promotePath is followed by the member id in decimal, not in the usual hexadecimal.
 	promotePath = "/members/promote/"
-	// memberListBytes bounds the response to a promotion.
-	memberListBytes = 4 << 20
-
 	// tokenHeader carries the client's token, as in etcd.
 	tokenHeader = "Authorization"
 	// userHeader carries the user of a client without a token, whose certificate the sender has verified. etcd ignores it.
@@ -42,21 +39,18 @@ type Caller struct {
 
 // Promote asks the leader to promote a learner, and returns the resulting members.
 func (c Client) Promote(ctx context.Context, peerURL string, id uint64, caller Caller) ([]membership.Member, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, peerURL+promotePath+strconv.FormatUint(id, 10), nil)
-	if err != nil {
-		return nil, err
-	}
+	request := Request{Method: http.MethodPost, URL: peerURL, Path: promotePath + strconv.FormatUint(id, 10), Header: http.Header{}}
 	if caller.Token != "" {
 		request.Header.Set(tokenHeader, caller.Token)
 	} else if caller.User != "" {
 		request.Header.Set(userHeader, url.QueryEscape(caller.User))
 	}
-	response, err := c.HTTP.Do(request)
+	response, err := c.send(ctx, request)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, memberListBytes))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxJSONBytes))
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +71,7 @@ func (c Client) Promote(ctx context.Context, peerURL string, id uint64, caller C
 // OmitsCredentials reports whether the member at a peer URL responds, and may forward a promotion without credentials. etcd does that
 // for a client with a certificate, and the first release of quoin always.
 func (c Client) OmitsCredentials(ctx context.Context, peerURL string) bool {
-	response, err := c.get(ctx, peerURL, promotePath)
+	response, err := c.send(ctx, Request{URL: peerURL, Path: promotePath})
 	if err != nil {
 		return false
 	}

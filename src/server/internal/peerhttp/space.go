@@ -2,10 +2,6 @@ package peerhttp
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
 	"net/http"
 
 	"quoin.dev/server/membership"
@@ -13,9 +9,6 @@ import (
 
 // spacePath serves a SpaceReport.
 const spacePath = "/quoin/space"
-
-// ErrNoSpaceReport means that a member is running, but is etcd or an older quoin.
-var ErrNoSpaceReport = errors.New("the member does not report its database size")
 
 // SpaceReport is what members tell each other about their database files.
 type SpaceReport struct {
@@ -38,25 +31,8 @@ func (s *Server) serveSpace(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, s.Space())
 }
 
-// Space returns the report of the member at a peer URL. Its errors include ErrNoSpaceReport.
+// Space returns the report of the member at a peer URL. Its errors include ErrUnsupported.
 func (c Client) Space(ctx context.Context, url string, clusterID uint64) (report SpaceReport, err error) {
-	response, err := c.get(ctx, url, spacePath+"?cluster="+membership.FormatID(clusterID))
-	if err != nil {
-		return report, err
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, smallBodyBytes))
-	if err != nil {
-		return report, err
-	}
-	switch response.StatusCode {
-	case http.StatusOK:
-		if err := json.Unmarshal(body, &report); err != nil {
-			return SpaceReport{}, fmt.Errorf("member: cannot decode the database size from %s: %w", url, err)
-		}
-		return report, nil
-	case http.StatusNotFound, http.StatusForbidden, http.StatusMethodNotAllowed: // also from a proxy that passes only etcd's paths
-		return report, ErrNoSpaceReport
-	}
-	return report, fmt.Errorf("member: %s returned %s", url, response.Status)
+	err = c.JSON(ctx, Request{URL: url, Path: spacePath + "?cluster=" + membership.FormatID(clusterID)}, &report)
+	return report, err
 }

@@ -1,12 +1,9 @@
 package peerhttp
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -47,25 +44,12 @@ func (s *Server) serveState(w http.ResponseWriter, r *http.Request) {
 // State returns the checksums of everything but the keys at a raft index, from the member at a peer URL. Its errors include
 // corrupt.ErrNoState and corrupt.ErrStateForgotten.
 func (c Client) State(ctx context.Context, url string, clusterID, index uint64) (state corrupt.State, err error) {
-	response, err := c.get(ctx, url, fmt.Sprintf("%s?cluster=%s&index=%d", statePath, membership.FormatID(clusterID), index))
-	if err != nil {
-		return state, err
+	path := fmt.Sprintf("%s?cluster=%s&index=%d", statePath, membership.FormatID(clusterID), index)
+	switch err = c.JSON(ctx, Request{URL: url, Path: path}, &state); {
+	case errors.Is(err, ErrUnsupported):
+		err = corrupt.ErrNoState
+	case Code(err) == http.StatusGone:
+		err = corrupt.ErrStateForgotten
 	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, smallBodyBytes))
-	if err != nil {
-		return state, err
-	}
-	switch response.StatusCode {
-	case http.StatusOK:
-		if err := json.Unmarshal(body, &state); err != nil {
-			return state, fmt.Errorf("member: cannot decode the state from %s: %w", url, err)
-		}
-		return state, nil
-	case http.StatusNotFound, http.StatusForbidden, http.StatusMethodNotAllowed: // also from a proxy that passes only etcd's paths
-		return state, corrupt.ErrNoState
-	case http.StatusGone:
-		return state, corrupt.ErrStateForgotten
-	}
-	return state, fmt.Errorf("member: %s returned %s: %s", url, response.Status, bytes.TrimSpace(body))
+	return state, err
 }

@@ -17,7 +17,7 @@ func TestState(t *testing.T) {
 	s := &Server{ClusterID: 9, State: func(_ context.Context, index uint64) (corrupt.State, error) {
 		return want, map[uint64]error{1: corrupt.ErrStateForgotten, 3: context.DeadlineExceeded}[index]
 	}}
-	quoin, etcd := httptest.NewServer(http.HandlerFunc(s.serveState)), httptest.NewServer(http.NotFoundHandler())
+	quoin, etcd := httptest.NewServer(http.HandlerFunc(s.serveState)), httptest.NewServer(running("", http.NotFound))
 	defer quoin.Close()
 	defer etcd.Close()
 	c := Client{HTTP: quoin.Client()}
@@ -27,7 +27,7 @@ func TestState(t *testing.T) {
 	}
 	g.Expect(c.State(t.Context(), quoin.URL, 9, 2)).To(Equal(want))
 	g.Expect(failure(quoin.URL, 9, 1)).To(MatchError(corrupt.ErrStateForgotten))
-	g.Expect(failure(quoin.URL, 9, 3)).To(MatchError(ContainSubstring("503")))
+	g.Expect(failure(quoin.URL, 9, 3)).To(MatchError(ContainSubstring("deadline")))
 	g.Expect(failure(quoin.URL, 8, 2)).To(MatchError(ContainSubstring("cluster ID mismatch")))
 	g.Expect(failure(etcd.URL, 9, 2)).To(MatchError(corrupt.ErrNoState))
 }

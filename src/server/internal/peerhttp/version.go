@@ -2,7 +2,6 @@ package peerhttp
 
 import (
 	"context"
-	"encoding/json"
 	"io"
 	"net/http"
 	"strconv"
@@ -26,14 +25,8 @@ func (c Client) Version(ctx context.Context, member membership.Member) *membersh
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
 	for _, url := range member.PeerURLs {
-		response, err := c.get(ctx, url, "/version")
-		if err != nil {
-			continue
-		}
-		body, err := io.ReadAll(io.LimitReader(response.Body, smallBodyBytes))
-		_ = response.Body.Close()
 		var v Versions
-		if err != nil || response.StatusCode != http.StatusOK || json.Unmarshal(body, &v) != nil {
+		if c.JSON(ctx, Request{URL: url, Path: "/version"}, &v) != nil {
 			continue
 		}
 		if parsed, err := membership.ParseMinor(v.Server); err == nil {

@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -13,11 +12,8 @@ import (
 	"strings"
 	"sync"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/peerhttp"
 )
-
-// maxReasonBytes bounds the text of a rejection.
-const maxReasonBytes = 1 << 10
 
 // reply is what came back from one URL.
 type reply struct {
@@ -27,16 +23,14 @@ type reply struct {
 }
 
 // code returns the status of a rejection, or 0.
-func (r reply) code() int {
-	if rejected, ok := errors.AsType[*rejection](r.err); ok {
-		return rejected.code
-	}
-	return 0
-}
+func (r reply) code() int { return peerhttp.Code(r.err) }
+
+// silent reports whether no member has rejected the request.
+func (r reply) silent() bool { return r.code() == 0 && !errors.Is(r.err, peerhttp.ErrStarting) }
 
 // final reports whether it is useless to ask again.
 func (r reply) final() bool {
-	return r.code() == http.StatusConflict || r.code() == http.StatusNotFound
+	return r.code() == http.StatusConflict || errors.Is(r.err, peerhttp.ErrUnsupported)
 }
 
 // post sends the job's request. The caller must close the body.
@@ -45,24 +39,12 @@ func (j *job) post(ctx context.Context, url, path string) (io.ReadCloser, error)
 	if err != nil {
 		return nil, err
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(url, "/")+path, bytes.NewReader(body))
+	peers := peerhttp.Client{HTTP: j.Client, From: j.request.MemberID}
+	response, err := peers.Open(ctx, peerhttp.Request{Method: http.MethodPost, URL: url, Path: path, Body: body})
 	if err != nil {
 		return nil, err
 	}
-	r.Header.Set("X-Server-From", membership.FormatID(j.request.MemberID))
-	response, err := j.Client.Do(r)
-	if err != nil {
-		return nil, err
-	}
-	if response.StatusCode == http.StatusOK {
-		return response.Body, nil
-	}
-	defer response.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(response.Body, maxReasonBytes))
-	if response.StatusCode == http.StatusNotFound {
-		text = []byte("it runs etcd or an older quoin")
-	}
-	return nil, &rejection{response.StatusCode, cmp.Or(string(bytes.TrimSpace(text)), response.Status)}
+	return response.Body, nil
 }
 
 // ask requests an offer from all peers at once. The replies of Damage.Peers come first.
@@ -108,7 +90,7 @@ func (j *job) choose(replies []reply) (best reply, ok bool) {
 // does not count unless it responds.
 func (j *job) hopeless(replies []reply) bool {
 	for i, r := range replies {
-		if isHint := i >= len(j.damage.Peers) && len(j.damage.Peers) > 0; !r.final() && !(isHint && r.code() == 0) {
+		if isHint := i >= len(j.damage.Peers) && len(j.damage.Peers) > 0; !r.final() && !(isHint && r.silent()) {
 			return false
 		}
 	}

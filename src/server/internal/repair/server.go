@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 
 	"quoin.dev/server/internal/applied"
 	"quoin.dev/server/internal/lineage"
+	"quoin.dev/server/internal/peerhttp"
 	"quoin.dev/server/internal/readindex"
 	"quoin.dev/server/membership"
 )
@@ -53,16 +55,8 @@ type Server struct {
 	transfers atomic.Int32
 }
 
-// rejection is a response other than 200.
-type rejection struct {
-	code int
-	text string
-}
-
-func (r *rejection) Error() string { return r.text }
-
 func reject(code int, format string, a ...any) error {
-	return &rejection{code, fmt.Sprintf(format, a...)}
+	return &peerhttp.Rejection{Code: code, Text: fmt.Sprintf(format, a...)}
 }
 
 // ServeHTTP serves the paths below PathPrefix.
@@ -79,10 +73,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = serve(w, asked)
 	}
-	if rejected, ok := errors.AsType[*rejection](err); ok {
-		http.Error(w, rejected.text, rejected.code)
-	} else if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	if err != nil {
+		http.Error(w, err.Error(), cmp.Or(peerhttp.Code(err), http.StatusServiceUnavailable))
 	}
 }
 

@@ -76,7 +76,7 @@ func (h *hold) end(now time.Time) {
 }
 
 func cannotReport(peers []peer, id uint64) bool {
-	return slices.ContainsFunc(peers, func(p peer) bool { return p.id == id && errors.Is(p.err, peerhttp.ErrNoSpaceReport) })
+	return slices.ContainsFunc(peers, func(p peer) bool { return p.id == id && errors.Is(p.err, peerhttp.ErrUnsupported) })
 }
 
 func (m *Manager) runDisarm() {

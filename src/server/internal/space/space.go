@@ -175,14 +175,14 @@ func (m *Manager) situation(u store.Usage, now time.Time) situation {
 	return s
 }
 
-// peer is the response of another member. err is peerhttp.ErrNoSpaceReport if it is running but cannot report.
+// peer is the response of another member. err is peerhttp.ErrUnsupported if it is running but cannot report.
 type peer struct {
 	id     uint64
 	report peerhttp.SpaceReport
 	err    error
 }
 
-func (p peer) down() bool { return p.err != nil && !errors.Is(p.err, peerhttp.ErrNoSpaceReport) }
+func (p peer) down() bool { return p.err != nil && !errors.Is(p.err, peerhttp.ErrUnsupported) }
 
 // poll gets the reports of all other members at once.
 func (m *Manager) poll() []peer {

@@ -183,7 +183,7 @@ var errDown = errors.New("connection refused")
 
 func TestMembersTakeTurnsAndNoneStarves(t *testing.T) {
 	inBubble(t, func(t *testing.T, w Gomega) {
-		c := newCluster(t, 6, func(m *member) { m.askErr = map[uint64]error{1: errDown, 2: peerhttp.ErrNoSpaceReport}[m.ID] })
+		c := newCluster(t, 6, func(m *member) { m.askErr = map[uint64]error{1: errDown, 2: peerhttp.ErrUnsupported}[m.ID] })
 		for range 100 {
 			for _, m := range c.members {
 				m.resize(1100, 300)
@@ -293,7 +293,7 @@ func TestAlarmClearsOnceAllHaveHadCapacity(t *testing.T) {
 
 func TestAlarmOfEtcdStays(t *testing.T) {
 	inBubble(t, func(t *testing.T, w Gomega) {
-		c := newCluster(t, 2, func(m *member) { m.askErr = map[uint64]error{1: peerhttp.ErrNoSpaceReport}[m.ID] })
+		c := newCluster(t, 2, func(m *member) { m.askErr = map[uint64]error{1: peerhttp.ErrUnsupported}[m.ID] })
 		c.raise(1, pb.AlarmType_NOSPACE)
 		c.raise(2, pb.AlarmType_NOSPACE)
 		time.Sleep(10 * time.Minute)
