@@ -53,7 +53,13 @@ func copyFile(t *testing.T, from, to string) {
 // restoredFrom restores a database with the IDs that every cluster of one has in these tests.
 func restoredFrom(t *testing.T, db string) *config.Config {
 	t.Helper()
-	cfg := alone(t)
+	return restoreInto(t, alone(t), db)
+}
+
+// restoreInto gives a member a new data directory, restored from a database.
+func restoreInto(t *testing.T, cfg *config.Config, db string) *config.Config {
+	t.Helper()
+	cfg.DataDir = t.TempDir()
 	plan, err := restore.Plan(restore.Options{
 		Name: cfg.Name, DataDir: cfg.DataDir, PeerURLs: config.Strings(cfg.Cluster.InitialAdvertisePeerURLs),
 		InitialCluster: cfg.Cluster.InitialCluster, Token: cfg.Cluster.InitialClusterToken, Logger: zap.NewNop(),

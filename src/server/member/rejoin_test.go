@@ -312,9 +312,9 @@ func TestRemovedIDDoesNotStayOnAFreshVolume(t *testing.T) {
 	expectServes(t, c.members[1], "a", "1")
 }
 
-// kubeadm starts the first member as a cluster of one, and its flags never list the others.
-func TestEmptiedFirstMemberOfAGrownClusterRejoins(t *testing.T) {
-	t.Parallel()
+// grownTrio starts the first member as a cluster of one, as kubeadm does, so its flags never list the others.
+func grownTrio(t *testing.T) *trio {
+	t.Helper()
 	w := NewWithT(t)
 	c := newTrio(t, nil)
 	first, err := config.Parse([]string{
@@ -331,6 +331,12 @@ func TestEmptiedFirstMemberOfAGrownClusterRejoins(t *testing.T) {
 		c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("%s,m%d=%s", c.cfgs[i-1].Cluster.InitialCluster, i, c.servers[i].URL)
 		c.start(t, i)
 	}
+	return c
+}
+
+func TestEmptiedFirstMemberOfAGrownClusterRejoins(t *testing.T) {
+	t.Parallel()
+	c := grownTrio(t)
 	c.members[0].put(t, "a", "1")
 	for i := range 2 { // the flags of the second one lack the third
 		c.wipe(t, i)

@@ -14,7 +14,7 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// Reasons why this member serves no keys. quoinctl recognizes them, and the notes below, by their text.
+// Reasons why this member serves no keys. Their texts, and those of the notes below, must stay: quoinctl matches them.
 var (
 	ErrRejoining = errors.New("etcdserver: this member lost its data and does not vote until it has caught up")
 	ErrDiverged  = errors.New("etcdserver: this member's history differs from its peers'")
@@ -44,6 +44,12 @@ func (f *Fence) Notes() []error {
 	return f.notes
 }
 
+// may reports whether the stored verdicts allow an action. Raft cannot wait until Run has published them. The caller holds mu.
+func (f *Fence) may(a health.Action) bool {
+	return (f.state.Conflict == "" || health.Contradicted.Allows(a)) && (!f.state.Rejoining || health.Rejoining.Allows(a)) &&
+		(!f.state.Resuming() || health.Resuming.Allows(a))
+}
+
 // condition describes the present verdicts. The caller holds mu.
 func (f *Fence) condition(members []membership.Member) (c condition) {
 	c.kind = health.Diverged
@@ -54,10 +60,11 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 	left := len(voters)
 	for _, id := range slices.Sorted(maps.Keys(f.peers)) {
 		switch p := f.peers[id]; {
-		case time.Since(p.heard) > staleAfter:
+		case time.Since(p.heard) > staleAfter && (p.diverged == nil || hasLeader || peerURLs(voters, id) == nil):
+			// The silence of a peer ends a note about it, but no refusal.
 		case p.diverged != nil:
 			byReason[p.diverged.Error()] = append(byReason[p.diverged.Error()], describe(members, id))
-			outvoted = outvoted || p.report != nil && p.report.Leads
+			outvoted = outvoted || p.report != nil && p.report.Leads && len(p.report.Members) > 1
 			if peerURLs(voters, id) != nil {
 				left--
 			}
@@ -69,12 +76,12 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		diverged = append(diverged, strings.Join(byReason[reason], ", ")+": "+reason)
 	}
-	if f.conflict != nil {
-		diverged = append(diverged, f.conflict.Error())
+	if f.state.Conflict != "" {
+		diverged = append(diverged, f.state.Conflict)
 	}
 	switch {
-	case f.conflict != nil, len(diverged) > 0 && !hasLeader && (outvoted || left <= len(voters)/2):
-		if f.conflict != nil {
+	case f.state.Conflict != "", len(diverged) > 0 && !hasLeader && (outvoted || left <= len(voters)/2):
+		if f.state.Conflict != "" {
 			c.kind = health.Contradicted
 		}
 		c.refusal = fmt.Errorf("%w: %s. This member keeps its data and rejects key-value requests. "+
@@ -85,6 +92,9 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 			ErrDiverged, strings.Join(diverged, "; "), f.options.DataDir)
 	case f.state.Rejoining:
 		c.kind, c.refusal = health.Rejoining, fmt.Errorf("%w: %v. %s", ErrRejoining, f.cause(), f.describeRejoin())
+	case f.state.Resuming():
+		c.kind, c.refusal = health.Resuming, fmt.Errorf("%w: it elects only a member that has raft index %d. %s",
+			ErrRejoining, f.state.Floor.Index, noQuorumAdvice)
 	case len(diverged) > 0:
 		c.notes = append(c.notes, fmt.Errorf("%w: %s. That peer is excluded from the cluster and may hold the only copy of its data. "+
 			"To keep that data, stop all members and run `quoinutl recover` on the peer's data directory "+

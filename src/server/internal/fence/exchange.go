@@ -93,7 +93,7 @@ func (f *Fence) reportFor(ctx context.Context, id uint64) ([]byte, error) {
 	status := f.Node.Status()
 	f.mu.Lock()
 	r.History, r.Term = f.state.History.Clone(), max(f.term, status.HardState.GetTerm())
-	r.Leads = status.RaftState == raft.StateLeader && status.HardState.GetTerm() == f.term && !f.state.Rejoining
+	r.Leads = status.RaftState == raft.StateLeader && status.HardState.GetTerm() == f.term && f.may(health.Lead)
 	f.mu.Unlock()
 	if r.Leads {
 		r.Acked = map[uint64]uint64{id: status.Progress[id].Match}

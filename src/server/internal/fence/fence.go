@@ -10,7 +10,8 @@
 //	voting ───────────────────────────▶ lost ────────────────────▶ rejoining ──────────────────────▶ voting
 //
 // A lost member exchanges no raft messages. It keeps its member ID, so the quorum never shrinks, and the leader's snapshot
-// (rejoin.go) restores everything that it has ever acknowledged. Peers without this protocol, such as etcd, are trusted as before.
+// (rejoin.go) restores everything that it has ever acknowledged. If rollbacks leave no quorum, resume.go applies. Peers without
+// this protocol, such as etcd, are trusted as before.
 package fence
 
 import (
@@ -102,7 +103,6 @@ type Fence struct {
 	reports            uint64 // made so far
 	snapshotFrom       uint64 // the sender of the last snapshot
 	lost               error  // what this member has forgotten, if this process found out
-	conflict           error  // set when a leader contradicted the committed log
 	rejoin             *request
 	restoring          bool // the snapshot that rejoin asks for has arrived
 	notes              []error
@@ -128,6 +128,9 @@ type peer struct {
 	// served identifies its last request for a snapshot, unless that transfer has failed.
 	served uint64
 }
+
+// fresh reports whether the peer has a report that describes the present.
+func (p *peer) fresh() bool { return p != nil && p.report != nil && time.Since(p.heard) < staleAfter }
 
 // admission is the permission of one process.
 type admission struct {

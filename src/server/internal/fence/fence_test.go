@@ -232,6 +232,14 @@ func TestCommittedEntriesAreNeverOverwritten(t *testing.T) {
 			if !c.allowed {
 				w.Expect(admitted.Err()).To(MatchError(context.Canceled))
 				w.Expect(m.condition(five).refusal).To(MatchError(ErrDiverged))
+
+				w.Expect(m.flush(t.Context(), false)).To(Succeed())
+				m = start(t, 2, m.disk.PowerCut(nil), 1, 2, 2, 2)
+				w.Expect(m.Allows(snapshot(1, 3, 9))).To(BeFalse(), "a restart is no evidence")
+				leader := start(t, 1, nil, 1, 2, 2, 2, 4)
+				leader.leads(4, 0, m)
+				leader.tell(t, m)
+				w.Expect(m.Role()).To(Equal(raftnode.Voter), "the leader has its original data back")
 			}
 		})
 	}

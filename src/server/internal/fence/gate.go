@@ -59,7 +59,7 @@ func (f *Fence) Admit(ctx context.Context, id uint64, text string) (context.Cont
 func (f *Fence) decide(id, process uint64, waited bool) (context.Context, error) {
 	p := f.peers[id]
 	switch {
-	case f.state.Directory.Lost || f.conflict != nil:
+	case f.state.Directory.Lost || f.state.Conflict != "":
 		return nil, errFenced
 	case process == 0, p != nil && p.etcd && p.reached == process, p == nil && f.filtered && waited:
 		return f.decideEtcd(p, waited)

@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"quoin.dev/server/internal/health"
 	"quoin.dev/server/internal/lineage"
 	"quoin.dev/server/raftnode"
 )
@@ -18,9 +19,9 @@ func (f *Fence) Role() raftnode.Role {
 
 func (f *Fence) role() raftnode.Role {
 	switch {
-	case f.conflict != nil, f.state.Rejoining && !f.restored():
+	case f.state.Conflict != "", f.state.Rejoining && !f.restored():
 		return raftnode.Fenced
-	case f.state.Rejoining, !f.settled:
+	case !f.may(health.Vote), !f.settled:
 		return raftnode.Follower
 	}
 	return raftnode.Voter
@@ -39,24 +40,30 @@ func (f *Fence) Allows(m *raftpb.Message) bool {
 	if role == raftnode.Fenced {
 		return f.allowsFenced(m)
 	}
+	votes := role == raftnode.Voter && !(lineage.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}).Before(f.state.Floor)
+	campaigns := role == raftnode.Voter && f.may(health.Lead)
+	// Raft responds to an earlier term with its own. It does not know the terms that this member has forgotten.
+	stale, current := m.GetTerm() < f.term, m.GetTerm() >= f.state.VotedUpTo
 	switch m.GetType() {
+	case raftpb.MsgPreVote:
+		return votes
 	case raftpb.MsgVote:
-		return role == raftnode.Voter && m.GetTerm() > f.state.VotedUpTo && f.knowsReplaced(m.GetFrom())
+		return votes && m.GetTerm() > f.state.VotedUpTo && f.knowsReplaced(m.GetFrom())
 	case raftpb.MsgVoteResp:
-		return role == raftnode.Voter && m.GetTerm() > f.voidUpTo
-	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp, raftpb.MsgTimeoutNow:
-		return role == raftnode.Voter
+		return campaigns && m.GetTerm() > max(f.voidUpTo, f.state.VotedUpTo)
+	case raftpb.MsgPreVoteResp, raftpb.MsgTimeoutNow:
+		return campaigns
 	case raftpb.MsgHeartbeat:
-		return m.GetTerm() < f.term || f.checkHeartbeat(m)
+		return stale || current && f.checkHeartbeat(m)
 	case raftpb.MsgApp, raftpb.MsgSnap:
-		return m.GetTerm() < f.term || f.checkEntries(m)
+		return stale || current && f.checkEntries(m)
 	}
 	return true
 }
 
 // allowsFenced lets through only what a rejoining member needs from the leader.
 func (f *Fence) allowsFenced(m *raftpb.Message) bool {
-	if f.rejoin == nil || f.conflict != nil || m.GetFrom() != f.rejoin.Leader {
+	if f.rejoin == nil || f.state.Conflict != "" || m.GetFrom() != f.rejoin.Leader {
 		return false
 	}
 	switch m.GetType() {
@@ -86,6 +93,7 @@ func (f *Fence) checkHeartbeat(m *raftpb.Message) bool {
 	if m.GetCommit() <= f.state.History.Last() && (m.GetCommit() == 0 || m.GetTerm() == f.term) {
 		return true
 	}
+	f.state.Witnessed = max(f.state.Witnessed, m.GetCommit())
 	f.lose(fmt.Errorf("%w: it acknowledged raft index %d in term %d to the leader, but its raft log ends at index %d in term %d",
 		lineage.ErrRolledBack, m.GetCommit(), m.GetTerm(), f.state.History.Last(), f.term))
 	return false
@@ -106,10 +114,9 @@ func (f *Fence) checkEntries(m *raftpb.Message) bool {
 		}
 		term, index = rest[0].GetTerm(), rest[0].GetIndex()
 	}
-	f.conflict = fmt.Errorf("the leader (member %x) has an entry with term %d at raft index %d, "+
+	f.contradict(fmt.Sprintf("the leader (member %x) has an entry with term %d at raft index %d, "+
 		"which conflicts with this member's committed entries",
-		m.GetFrom(), term, index)
-	f.revokeAll()
+		m.GetFrom(), term, index))
 	return false
 }
 
@@ -119,6 +126,9 @@ func (f *Fence) Appending(m *raftpb.Message) {
 	defer f.mu.Unlock()
 	h := &f.state.History
 	elected := h.Elected()
+	if f.state.Resuming() {
+		signal(f.wake)
+	}
 	if s := m.GetSnapshot(); s != nil {
 		if f.state.Blank() {
 			h.Origin = lineage.Origin{} // it is the sender's now

@@ -38,9 +38,18 @@ func (f *Fence) receive(r *report) {
 	}
 	p.report, p.heard, p.contacted, p.etcd, p.starting, p.forgot = r, time.Now(), true, false, false, nil
 	own := f.current()
-	if p.diverged = lineage.Diverged(own, &r.State); p.diverged != nil {
+	defer own.Pin(&r.State)
+	if p.diverged = diverged(own, members, r); p.diverged != nil {
 		p.dismiss()
+		f.judgeSplit(r, members)
 		return
+	}
+	if own.History.Elected() {
+		own.Witnessed = max(own.Witnessed, r.History.Commit)
+	}
+	if own.Conflict != "" && r.Leads && r.History.Holds(own.History.Committed()) && !f.divergedPeerLeads() {
+		own.Conflict = "" // the peers have their original data back
+		f.edits++
 	}
 	f.judgeSelf(r)
 	if r.Directory.Lost {
@@ -55,8 +64,52 @@ func (f *Fence) receive(r *report) {
 		return
 	}
 	f.learned(own.Learn(&r.State, func(id uint64) bool { return !removed[id] }))
-	if f.conflict == nil && !own.Peers[r.MemberID].Lost {
+	if f.state.Conflict == "" && !own.Peers[r.MemberID].Lost {
 		f.admit(p, r.Directory.Process())
+	}
+}
+
+// diverged is lineage.Diverged, with the evidence of the member lists. A directory of etcd may lack the terms that would contradict
+// a restored cluster. But it says that both members have served, while its own member has never started in the other's history.
+func diverged(own *lineage.State, members []membership.Member, r *report) error {
+	predates := func(old, young *lineage.State, oldList, youngList []membership.Member) bool {
+		return lineage.Unrelated(young, old) && hasServed(oldList, old.MemberID) && hasServed(oldList, young.MemberID) &&
+			peerURLs(youngList, old.MemberID) != nil && !hasServed(youngList, old.MemberID)
+	}
+	switch err := lineage.Diverged(own, &r.State); {
+	case err != nil:
+		return err
+	case predates(own, &r.State, members, r.Members):
+		return fmt.Errorf("the peer's history starts from %s, but this member's data comes from an older cluster", r.History.Origin)
+	case predates(&r.State, own, r.Members, members):
+		return fmt.Errorf("this member's history starts from %s, but the peer's data comes from an older cluster", own.History.Origin)
+	}
+	return nil
+}
+
+// judgeSplit fences this member if a diverged peer leads a cluster that has grown from it. Having forgotten the members that were
+// added, this one has a quorum of its own, and both would serve.
+func (f *Fence) judgeSplit(r *report, members []membership.Member) {
+	if r.Leads && peerURLs(r.Members, f.id) != nil && peerURLs(members, r.MemberID) == nil && lineage.Accidental(&f.state, &r.State) {
+		f.contradict(fmt.Sprintf("%s leads the cluster that this member belonged to before it lost its data and started a second one", r.name()))
+	}
+}
+
+func (f *Fence) divergedPeerLeads() bool {
+	for _, p := range f.peers {
+		if p.diverged != nil && p.fresh() && p.report.Leads {
+			return true
+		}
+	}
+	return false
+}
+
+// contradict fences this member until an operator acts, or a leader has its history.
+func (f *Fence) contradict(evidence string) {
+	if f.state.Conflict == "" {
+		f.state.Conflict = evidence
+		f.edits++
+		f.revokeAll()
 	}
 }
 

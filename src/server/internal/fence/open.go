@@ -89,6 +89,7 @@ func (d Data) state(stored *lineage.State) (*lineage.State, error) {
 		s.Restored && (!stored.JustRestored() || stored.History.Origin != s.History.Origin) {
 		return s, nil
 	}
+	stored.PinPeers()
 	stored.Directory = stored.Directory.Restarted(d.Position())
 	if !s.History.Elected() {
 		stored.History, stored.Restored = s.History, s.Restored
@@ -98,6 +99,7 @@ func (d Data) state(stored *lineage.State) (*lineage.State, error) {
 	if d.Forced {
 		// The operator has declared this directory the truth, whatever it has forgotten.
 		stored.Directory, stored.Rejoining = stored.Directory.Renewed(0), false
+		stored.VotedUpTo, stored.Witnessed, stored.Floor, stored.Conflict = 0, 0, lineage.Position{}, ""
 		clear(stored.Peers)
 	}
 	return stored, nil

@@ -35,12 +35,13 @@ type request struct {
 
 // advanceRejoin takes the next step, if there is one. It returns an error if this member must exit instead. The caller holds mu.
 func (f *Fence) advanceRejoin(members []membership.Member) error {
-	if !f.state.Rejoining || f.conflict != nil {
+	if !f.state.Rejoining || f.state.Conflict != "" {
 		return nil
 	}
 	if f.restoring {
 		if f.restored() && f.Applied.Load() >= f.rejoin.Index {
-			f.finishRejoin()
+			rareRejoined.Reach()
+			f.regainVote(f.rejoin.Term)
 		}
 		return nil
 	}
@@ -50,10 +51,11 @@ func (f *Fence) advanceRejoin(members []membership.Member) error {
 	leader := f.leader()
 	switch {
 	case leader == nil:
+		f.resume(members)
 	case f.state.Directory.Lost:
 		// A process at another address could not receive the snapshot. It must not supersede the one that may only be cut off.
 		if leader.Reached == f.process && f.hasQuorum(leader, func(r *report) bool { return !r.Disputed }) {
-			f.renew()
+			f.renew(f.recent())
 		}
 	case f.rejoin != nil && f.rejoin.Term == leader.Term:
 	case f.knowsIncarnation(leader) && f.hasQuorum(leader, f.knowsIncarnation):
@@ -101,7 +103,7 @@ func (f *Fence) cause() error {
 // recent returns the reports that describe the present, of the peers that this member could join, by ID.
 func (f *Fence) recent() (reports []*report) {
 	for _, id := range slices.Sorted(maps.Keys(f.peers)) {
-		if p := f.peers[id]; p.report != nil && p.diverged == nil && !p.report.Rejoining && time.Since(p.heard) < staleAfter {
+		if p := f.peers[id]; p.fresh() && p.diverged == nil && !p.report.Rejoining {
 			reports = append(reports, p.report)
 		}
 	}
@@ -139,9 +141,9 @@ func (f *Fence) knowsIncarnation(r *report) bool {
 }
 
 // renew starts an incarnation that supersedes all that any peer knows. Until then the original directory can still come back.
-func (f *Fence) renew() {
+func (f *Fence) renew(reports []*report) {
 	var highest uint64
-	for _, r := range f.recent() {
+	for _, r := range reports {
 		highest = max(highest, r.Peers[f.id].Incarnation)
 	}
 	f.state.Directory = f.current().Directory.Renewed(highest)
@@ -152,9 +154,9 @@ func (f *Fence) renew() {
 	f.pokeAll()
 }
 
-func (f *Fence) finishRejoin() {
-	rareRejoined.Reach()
-	f.state.Rejoining, f.state.VotedUpTo = false, max(f.state.VotedUpTo, f.rejoin.Term)
+// regainVote lets this member vote in the terms after one.
+func (f *Fence) regainVote(after uint64) {
+	f.state.Rejoining, f.state.VotedUpTo = false, max(f.state.VotedUpTo, after)
 	f.lost, f.rejoin, f.restoring = nil, nil, false
 	// If this is not saved in time, the next start rejoins once more.
 	f.edits++

@@ -5,13 +5,13 @@
 package lineage
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 )
 
-// maxRuns bounds the runs that a Directory lists. A rollback to before the oldest one is still detected. What is lost is the
-// evidence of a peer that has missed all of them.
-const maxRuns = 16
+// maxRuns bounds Directory.Runs, and maxKept Directory.Kept. Released members reject more runs. Only tests change them.
+var maxRuns, maxKept = 16, 32
 
 // Directory identifies a data directory and the state that it has reached. Values are immutable.
 //
@@ -22,6 +22,9 @@ type Directory struct {
 	// ID is random. It distinguishes an emptied directory from the original.
 	ID   uint64 `json:"id"`
 	Runs []Run  `json:"runs"`
+	// Kept are runs before those that a peer may have seen last; see pins.go.
+	Kept []Run `json:"kept,omitempty"`
+	Pins pins  `json:"pins,omitempty"`
 	// Lost means that this incarnation is known to have forgotten something. It never votes again.
 	Lost bool `json:"lost,omitempty"`
 }
@@ -58,7 +61,14 @@ func (d Directory) At(position uint64) Directory {
 // Restarted returns d with a new run. The previous one ends where the WAL was found to end.
 func (d Directory) Restarted(position uint64) Directory {
 	runs := append(d.At(position).Runs, Run{Number: d.latest().Number + 1, ID: newID(), End: position})
-	d.Runs = runs[max(0, len(runs)-maxRuns):]
+	excess, oldestPin := max(0, len(runs)-maxRuns), uint64(math.MaxUint64)
+	for _, pin := range d.Pins {
+		oldestPin = min(oldestPin, pin)
+	}
+	kept := slices.DeleteFunc(slices.Concat(d.Kept, runs[:excess]), func(r Run) bool { return r.Number < oldestPin })
+	if d.Runs, d.Kept = runs[excess:], nil; len(kept) > 0 {
+		d.Kept = thin(kept, func(r Run) uint64 { return r.Number }, d.Pins, 0, maxKept)
+	}
 	return d
 }
 
@@ -72,10 +82,13 @@ func (d Directory) continues(seen Directory) bool {
 	if d.Incarnation != seen.Incarnation || d.ID != seen.ID {
 		return d.Incarnation > seen.Incarnation
 	}
-	last := seen.latest()
-	return last.Number < d.Runs[0].Number || slices.ContainsFunc(d.Runs, func(r Run) bool {
-		return r.Number == last.Number && r.ID == last.ID && r.End >= last.End
-	})
+	own := slices.Concat(d.Kept, d.Runs)
+	for _, s := range slices.Concat(seen.Kept, seen.Runs) {
+		if slices.ContainsFunc(own, func(r Run) bool { return r.Number == s.Number && (r.ID != s.ID || r.End < s.End) }) {
+			return false
+		}
+	}
+	return d.latest().Number >= seen.latest().Number
 }
 
 // forked reports whether two observations cannot both be of a directory that has only moved forward.

@@ -12,9 +12,12 @@ import (
 const (
 	// bootstrapTerm is the term of the entries that add the initial members. No leader wrote them.
 	bootstrapTerm = 1
-	// maxSpans bounds the terms that a History lists. The first ones are always kept: they tell two bootstraps apart.
-	maxSpans, keptFirst = 32, 2
+	// keptFirst is how many of the first terms a History always lists. They tell two bootstraps apart.
+	keptFirst = 2
 )
+
+// maxSpans bounds the terms that a History lists. Released members reject more. Only tests change it.
+var maxSpans = 32
 
 // Origin identifies the database that a cluster's log starts from. The zero value means unknown.
 type Origin struct {
@@ -43,6 +46,18 @@ type History struct {
 	Origin Origin `json:"origin"`
 	Spans  []Span `json:"spans"`
 	Commit uint64 `json:"commit"`
+	Pins   pins   `json:"pins,omitempty"`
+}
+
+// Position identifies a log entry.
+type Position struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+}
+
+// Before reports whether a log that ends at p is less up to date than one that ends at other (raft thesis, section 3.6.1).
+func (p Position) Before(other Position) bool {
+	return p.Term < other.Term || p.Term == other.Term && p.Index < other.Index
 }
 
 // Span says that the entries from First to Last have a term. Their neighbors may have it too.
@@ -74,7 +89,7 @@ func (s Span) upTo(index uint64) Span {
 	return s
 }
 
-// Clone returns a History that shares nothing with h.
+// Clone returns a History that later changes of h do not affect.
 func (h History) Clone() History {
 	h.Spans = slices.Clone(h.Spans)
 	return h
@@ -89,6 +104,17 @@ func (h History) end() Span {
 
 // Last returns the index of the last entry.
 func (h History) Last() uint64 { return h.end().Last }
+
+// End returns the last entry.
+func (h History) End() Position { return Position{h.end().Term, h.Last()} }
+
+// Committed returns the last committed entry.
+func (h History) Committed() Position { return History{Spans: h.upTo(h.Commit)}.End() }
+
+// Holds reports whether the log is known to have an entry.
+func (h History) Holds(p Position) bool {
+	return slices.ContainsFunc(h.Spans, func(s Span) bool { return s.Term == p.Term && s.Last >= p.Index })
+}
 
 // Elected reports whether the log has an entry that a leader wrote.
 func (h History) Elected() bool { return h.end().Term > bootstrapTerm }
@@ -130,18 +156,15 @@ func (h *History) Restore(term, index uint64) {
 
 func (h *History) extend(term, index uint64) *Span {
 	if len(h.Spans) == 0 || h.end().Term != term {
-		h.Spans = trim(append(h.Spans, Span{Term: term, First: index}))
+		h.Spans = h.trim(append(h.Spans, Span{Term: term, First: index}))
 	}
 	s := &h.Spans[len(h.Spans)-1]
 	s.Last = index
 	return s
 }
 
-func trim(spans []Span) []Span {
-	if len(spans) <= maxSpans {
-		return spans
-	}
-	return slices.Delete(spans, keptFirst, keptFirst+len(spans)-maxSpans)
+func (h *History) trim(spans []Span) []Span {
+	return thin(spans, func(s Span) uint64 { return s.Term }, h.Pins, keptFirst, maxSpans)
 }
 
 // Learn fills the gaps in the committed part from another member with the same history. A member that got a snapshot has never
@@ -163,7 +186,7 @@ func (h *History) Learn(other History) {
 		}
 		own.Last = max(own.Last, s.Last)
 	}
-	h.Spans = trim(h.Spans)
+	h.Spans = h.trim(h.Spans)
 }
 
 // Shares reports whether the log has the same entries as another one up to an index, as far as both histories tell.
@@ -178,6 +201,16 @@ func (h History) Contradicts(term, index uint64) bool {
 }
 
 // conflict reports whether two logs are known to differ at some index.
-func conflict(a, b []Span) bool {
-	return slices.ContainsFunc(a, func(s Span) bool { return slices.ContainsFunc(b, s.contradicts) })
+func conflict(a, b []Span) bool { return firstConflict(a, b) >= 0 }
+
+// firstConflict returns the index of the first span of a that contradicts b, or -1.
+func firstConflict(a, b []Span) int {
+	return slices.IndexFunc(a, func(s Span) bool { return slices.ContainsFunc(b, s.contradicts) })
+}
+
+// related reports whether two logs are known to have an entry of a leader in common.
+func related(a, b []Span) bool {
+	return slices.ContainsFunc(a, func(s Span) bool {
+		return s.Sum != 0 && slices.ContainsFunc(b, func(o Span) bool { return o.Term == s.Term && o.First == s.First && o.Sum == s.Sum })
+	})
 }

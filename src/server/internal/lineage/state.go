@@ -22,6 +22,12 @@ type State struct {
 	// VotedUpTo is the term in which the member last rejoined. It may have voted in any term up to this one.
 	VotedUpTo uint64               `json:"votedUpTo,omitempty"`
 	Peers     map[uint64]Directory `json:"peers"`
+	// Witnessed is the highest commit index that a peer with the same history has reported.
+	Witnessed uint64 `json:"witnessed,omitempty"`
+	// Floor is the end of the longest log when the member last resumed. It elects no shorter log, not even its own.
+	Floor Position `json:"floor,omitzero"`
+	// Conflict describes a leader of this cluster that has another history. The evidence cannot be recomputed after a restart.
+	Conflict string `json:"conflict,omitempty"`
 }
 
 // Validate checks a State that was read from a file or from the network.
@@ -37,7 +43,7 @@ func (s *State) Validate() error {
 		before = span
 	}
 	for id, d := range s.directories() {
-		if len(d.Runs) == 0 || len(d.Runs) > maxRuns {
+		if len(d.Runs) == 0 || len(d.Runs) > maxRuns || len(d.Kept) > maxKept {
 			return fmt.Errorf("member %x has %d recorded runs", id, len(d.Runs))
 		}
 	}
@@ -65,6 +71,9 @@ func (s *State) Blank() bool { return !s.History.Elected() && !s.Restored }
 // JustRestored reports whether the member holds restored data and has never received an entry from a leader.
 func (s *State) JustRestored() bool { return !s.History.Elected() && s.Restored }
 
+// Resuming reports whether the member votes again, but has yet to receive the log from which the cluster resumes.
+func (s *State) Resuming() bool { return s.History.End().Before(s.Floor) }
+
 // Diverged returns why two members must not be in one cluster, or nil. The verdict is symmetric; the text is a's view. A blank
 // member has no history that could differ.
 func Diverged(a, b *State) error {
@@ -87,6 +96,21 @@ func Diverged(a, b *State) error {
 	return nil
 }
 
+// Unrelated reports whether a knows its history from the start, and nothing ties b's data to it. That is so if etcd wrote b.
+func Unrelated(a, b *State) bool {
+	_, known := a.Peers[b.MemberID]
+	return !known && !a.Blank() && a.History.Origin.known() && b.History.Elected() && !b.History.Origin.known() &&
+		!related(a.History.Spans, b.History.Spans)
+}
+
+// Accidental reports whether a member has left a witness's history by losing data, and not through a restore or a forced new cluster.
+func Accidental(member, witness *State) bool {
+	if seen := witness.Peers[member.MemberID]; seen.ID == member.Directory.ID {
+		return !accepts(seen, member.Directory)
+	}
+	return member.Directory.Incarnation == 0 && member.History.Origin == Empty
+}
+
 // ErrRestoredAlone completes a sentence about the data of a member that was restored while its peers were not.
 var ErrRestoredAlone = errors.New("was restored from a snapshot, but the other member's was not")
 
@@ -101,7 +125,7 @@ func wouldLose(a, b *State) error {
 			return errors.New("comes from a new bootstrap or restore, but the other member's comes from an older cluster")
 		}
 	}
-	if a.History.end().Term >= b.History.end().Term || !conflict(a.History.Spans, b.History.Spans) {
+	if a.History.end().Term >= b.History.end().Term || b.History.Holds(a.History.End()) && !conflict(a.History.Spans, b.History.Spans) {
 		return nil
 	}
 	// Raft drops entries that the leader lacks, because no quorum can have acknowledged them. That does not hold if a voter of that

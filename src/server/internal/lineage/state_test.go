@@ -206,3 +206,58 @@ func TestHistoryAgainstTheLog(t *testing.T) {
 		}
 	}
 }
+
+// A rolled-back member is in a crash loop while the witness is down.
+func TestRestartsDoNotEraseARollback(t *testing.T) {
+	w := NewWithT(t)
+	m, witness := member(1, 2, logOf("", 1, 2)), member(2, 2, logOf("", 1, 2))
+	meet := func() {
+		witness.Learn(m, everybody)
+		m.Learn(witness, everybody)
+		m.Pin(witness)
+	}
+	for range 100 {
+		m.Directory = m.Directory.Restarted(100)
+		meet()
+	}
+	w.Expect(m.Directory.Kept).To(BeEmpty(), "no peer needs them")
+	older := m.Clone()
+	m.Directory = m.Directory.At(200)
+	meet()
+	for range 500 {
+		older.Directory, m.Directory = older.Directory.Restarted(100), m.Directory.Restarted(200)
+		w.Expect(Forgot(&older, witness, true, true)).To(MatchError(ErrRolledBack))
+		w.Expect(Forgot(m, witness, true, true)).To(Succeed())
+		w.Expect(m.Validate()).To(Succeed())
+	}
+}
+
+func TestElectionsDoNotEraseAFork(t *testing.T) {
+	elect := func(s *State, entries int) {
+		for term := s.History.End().Term + 1; entries > 0; entries-- {
+			s.History.Commit++
+			s.History.Append([]*raftpb.Entry{{Term: new(term), Index: new(s.History.Commit)}})
+		}
+	}
+	for _, inContact := range []bool{false, true} {
+		w := NewWithT(t)
+		m, witness := member(1, 2, logOf("", 1, 2)), member(2, 2, logOf("", 1, 2))
+		m.Learn(witness, everybody)
+		for range 100 {
+			elect(m, 1)
+			elect(witness, 1)
+			m.Pin(witness)
+		}
+		behind := witness.Clone()
+		elect(witness, 2)
+		elect(m, 1)
+		for range 500 {
+			if elect(m, 1); inContact {
+				m.Pin(witness)
+			}
+			w.Expect(Diverged(m, witness)).To(MatchError(ContainSubstring("committed different entries")))
+			w.Expect(Diverged(m, &behind)).To(Succeed())
+			w.Expect(m.Validate()).To(Succeed())
+		}
+	}
+}
