@@ -26,6 +26,7 @@ func TestWhatEachConditionAllows(t *testing.T) {
 		health.OtherCluster:  "other_cluster: accept read write repair backup",
 		health.PeerScheme:    "peer_scheme: accept read write repair backup",
 		health.DiskStalled:   "disk_stalled: accept read write repair backup",
+		health.DiskHung:      "disk_stalled: accept read write repair backup",
 		health.Stopped:       "stopped: accept read write repair backup",
 	}
 	w := NewWithT(t)

@@ -30,7 +30,7 @@ var (
 
 // Reasons why clients should use another member.
 var (
-	// ErrDiskStalled means that a disk write took longer than an election timeout. It clears when the disk has recovered.
+	// ErrDiskStalled means that the disk hangs, or is far slower than those of the peers. It clears when the disk has recovered.
 	ErrDiskStalled = health.ErrDiskStalled
 	// ErrDamaged means that this member found damage in its files and has reported it as fatal. Its next start repairs them.
 	ErrDamaged = health.ErrDamaged

@@ -25,7 +25,7 @@ const idleCompareInterval = 12 * time.Hour
 func (m *Member) wireChecks() {
 	m.monitor = &health.Monitor{
 		Config: m.cfg, Stopper: m.stopper, Stalls: &m.meter.Stalls, Health: m.health, Node: m.node,
-		Applying: &m.applier.Applying, Committing: &m.applier.Committing,
+		Applying: &m.applier.Applying, Committing: &m.applier.Committing, PeerKeepsUp: m.fence.PeerKeepsUp,
 	}
 	m.clusterCheck = m.newClusterCheck(m.clusterID, m.topology)
 	m.checker = m.newCorruptionCheck()

@@ -67,6 +67,7 @@ func (m *Member) wireFence() {
 			return m.topology.Members()
 		},
 		IsPeer:       func(id uint64) bool { return m.dir.Accepts(id) && !m.store.Cluster().IsRemoved(id) },
+		Backlogged:   func() bool { return m.monitor.Backlogged() },
 		SendSnapshot: func(message *raftpb.Message) { m.snapshots.Send(message) },
 		OnFatal:      m.fatal,
 	}

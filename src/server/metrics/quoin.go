@@ -27,8 +27,7 @@ var (
 	stalledFor = quoinFamilies.gauge("quoin_disk_stalled_seconds",
 		"Time in seconds for which the current write to the WAL or the database has been blocking requests, or 0 if none is.")
 	stalls = quoinFamilies.counter("quoin_disk_stalls_total",
-		"Total number of disk stalls that lasted an election timeout or longer. During a stall, the member is not ready and "+
-			"transfers its leadership.")
+		"Total number of disk stalls that lasted an election timeout or longer.")
 	unready = quoinFamilies.gauge("quoin_unready",
 		"1 if the member is not ready for the reason in the label, otherwise 0. The reasons are the codes of the member conditions, "+
 			"such as disk_stalled, differs, rejoining, diverged and unconfirmed.", "reason")

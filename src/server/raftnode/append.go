@@ -30,6 +30,8 @@ func (n *Node) runAppender() {
 		if work, ok = n.appends.takeAll(work); !ok {
 			return
 		}
+		synced, _ := n.cfg.Storage.LastIndex() // in memory: it cannot fail
+		n.pace.synced.Store(synced)
 		n.writing.Begin()
 		if err := n.persist(work); err != nil {
 			n.cfg.Fatal(err)

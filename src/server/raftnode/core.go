@@ -257,6 +257,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 		case raft.LocalAppendThread:
 			n.confChanges.track(m.GetEntries())
 			n.backlog.append(m.GetEntries())
+			n.pace.append(m.GetEntries())
 			if n.cfg.Guard != nil {
 				n.cfg.Guard.Appending(m)
 			}
@@ -272,6 +273,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 			out = append(out, m)
 		}
 	}
+	n.pace.commit(n.commit.Load())
 	if len(out) > 0 {
 		n.cfg.Send(out)
 	}

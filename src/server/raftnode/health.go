@@ -52,11 +52,14 @@ func (n *Node) StalledFor(now time.Time) time.Duration { return n.writing.For(no
 // whenever it is elected, provided that another member can take over.
 func (n *Node) SetUnfit(unfit bool) { n.unfit.Store(unfit) }
 
-// transferIfUnfit transfers leadership if this member is unfit or its disk has stalled for an election timeout. Heartbeats need
-// no disk, so followers would see a healthy leader while every request applied here is blocked (etcd#13527).
+// transferIfUnfit transfers leadership if this member is unfit or outpaced. Heartbeats need no disk,
+// so followers would see a healthy leader while every request applied here is blocked (etcd#13527).
 func (n *Node) transferIfUnfit(now time.Time) {
-	stalled := n.StalledFor(now)
-	if n.leader.Load() != n.cfg.ID || stalled < n.electionTimeout() && !n.unfit.Load() {
+	if n.leader.Load() != n.cfg.ID {
+		return
+	}
+	n.pace.wait(now)
+	if !n.Outpaced(now) && !n.unfit.Load() {
 		return
 	}
 	status := n.raw.Status()
@@ -73,7 +76,7 @@ func (n *Node) transferIfUnfit(now time.Time) {
 		return
 	}
 	n.cfg.Logger.Warn("transferring leadership because this member's disk is stalled or its data is inconsistent",
-		zap.Duration("disk-stalled-for", stalled), zap.String("to", fmt.Sprintf("%x", target)))
+		zap.Duration("disk-stalled-for", n.StalledFor(now)), zap.String("to", fmt.Sprintf("%x", target)))
 	n.raw.TransferLeader(target)
 }
 

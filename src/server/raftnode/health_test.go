@@ -124,3 +124,26 @@ func TestForwardedProposalsSurviveATransfer(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowLeaderYieldsOnlyToFasterMembers(t *testing.T) {
+	const slow = 130 * time.Millisecond // the election timeout is 100 ms
+	for others, yields := range map[time.Duration]bool{0: true, slow / 2: false, slow: false, 2 * slow: false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := NewWithT(t)
+			g := newGroup(t, 3, nil)
+			w.Eventually(g.leader, "10s").ShouldNot(BeZero())
+			time.Sleep(time.Second)
+			leader := g.leader()
+			term := g.nodes[leader].Term()
+			for _, d := range g.disks {
+				d.delay.Store(int64(others))
+			}
+			g.disks[leader].delay.Store(int64(slow))
+			for i := range 100 {
+				w.Expect(g.nodes[leader].Propose(Proposal{Data: fmt.Append(nil, i)})).To(Succeed())
+				time.Sleep(37 * time.Millisecond)
+			}
+			w.Expect(g.nodes[leader].Term() > term).To(Equal(yields), "the other disks take %s", others)
+		})
+	}
+}

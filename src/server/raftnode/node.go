@@ -118,6 +118,7 @@ type Node struct {
 	appends            queue[appendWork]
 	applies            queue[applyWork]
 	backlog            backlog
+	pace               pace
 	meter              Meter
 	stopOnce           sync.Once
 	stop               chan struct{}

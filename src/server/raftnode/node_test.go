@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +24,7 @@ type disk struct {
 	syncs    int
 	failSync error
 	gate     chan struct{} // if set, Sync takes a token from it
+	delay    atomic.Int64  // of each Sync, as a time.Duration
 }
 
 func (d *disk) Append(_ *raftpb.HardState, entries []*raftpb.Entry) error {
@@ -33,6 +35,7 @@ func (d *disk) Append(_ *raftpb.HardState, entries []*raftpb.Entry) error {
 }
 
 func (d *disk) Sync() error {
+	time.Sleep(time.Duration(d.delay.Load()))
 	if d.gate != nil {
 		<-d.gate
 	}

@@ -24,8 +24,12 @@ func (c *Checker) GuardScheme(ctx context.Context, state *health.State) {
 	defer poll.Stop()
 	for {
 		own, _ := c.Cluster().Member(c.ID)
-		state.Report(health.PeerScheme, ErrPeerScheme, wrongScheme(own.PeerURLs, c.Config.ListenPeerURLs),
-			zap.Strings("peer-urls-in-the-cluster", own.PeerURLs), zap.Strings("listen-peer-urls", config.Strings(c.Config.ListenPeerURLs)))
+		if !wrongScheme(own.PeerURLs, c.Config.ListenPeerURLs) {
+			state.Set(health.PeerScheme, nil)
+		} else if state.Set(health.PeerScheme, ErrPeerScheme) {
+			c.Logger.Warn("readiness check failed", zap.Error(ErrPeerScheme), zap.Strings("peer-urls-in-the-cluster", own.PeerURLs),
+				zap.Strings("listen-peer-urls", config.Strings(c.Config.ListenPeerURLs)))
+		}
 		select {
 		case <-poll.C:
 		case <-ctx.Done():

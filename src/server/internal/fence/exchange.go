@@ -56,6 +56,8 @@ type report struct {
 	Reached uint64 `json:"reached,omitempty"`
 	// Disputed means that the sender is in the condition health.Disputed.
 	Disputed bool `json:"disputed,omitempty"`
+	// Backlogged is Deps.Backlogged.
+	Backlogged bool `json:"backlogged,omitempty"`
 	// Rejoin asks the leader for a snapshot.
 	Rejoin *request `json:"rejoin,omitempty"`
 }
@@ -74,7 +76,7 @@ func describe(members []membership.Member, id uint64) string {
 
 // reportFor returns this member's report for a peer, encoded. Everything that it says about directories is durable.
 func (f *Fence) reportFor(ctx context.Context, id uint64) ([]byte, error) {
-	r := report{Members: f.Members(), Disputed: f.Health.Reason(health.Disputed) != nil}
+	r := report{Members: f.Members(), Disputed: f.Health.Reason(health.Disputed) != nil, Backlogged: f.Backlogged()}
 	f.mu.Lock()
 	f.reports++
 	r.State, r.Number, r.Replaced = f.current().Clone(), f.reports, f.replaced

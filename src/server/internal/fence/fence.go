@@ -64,6 +64,8 @@ type Deps struct {
 		Leader() uint64
 		Status() raft.Status
 	}
+	// Backlogged is health.Monitor.Backlogged.
+	Backlogged func() bool
 	// SendSnapshot starts a transfer. The caller reports its result to SnapshotSent.
 	SendSnapshot func(*raftpb.Message)
 	// OnFatal is called when the member cannot continue.
@@ -265,6 +267,17 @@ func (f *Fence) CheckPeers(rejoiner uint64) error {
 		return errors.New(obstacle)
 	}
 	return nil
+}
+
+// PeerKeepsUp reports whether another voter is up, and does not report that its database is backlogged.
+func (f *Fence) PeerKeepsUp() bool {
+	members := f.Members()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(members, func(m membership.Member) bool {
+		p := f.peers[m.ID]
+		return p != nil && !m.IsLearner && time.Since(p.heard) < staleAfter && (p.etcd || p.admission != nil && !p.report.Backlogged)
+	})
 }
 
 // Votes reports whether a member takes part in elections and holds the data of this cluster, as far as this one knows.

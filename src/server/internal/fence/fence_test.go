@@ -69,7 +69,7 @@ func start(t *testing.T, id uint64, disk *vfs.Mem, terms ...uint64) *member {
 	m.Deps = Deps{
 		Logger: zap.NewNop(), Stopper: stopper.New(), Applied: new(applied.Index), Node: m,
 		Members: func() []membership.Member { return five }, IsPeer: func(uint64) bool { return true },
-		Health: health.New(zap.NewNop()), OnFatal: func(err error) { t.Error(err) },
+		Backlogged: func() bool { return false }, Health: health.New(zap.NewNop()), OnFatal: func(err error) { t.Error(err) },
 	}
 	m.settled = true
 	return m

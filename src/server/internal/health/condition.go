@@ -37,6 +37,7 @@ const (
 	OtherCluster
 	PeerScheme
 	DiskStalled
+	DiskHung
 	Stopped
 
 	// Conditions is the number of conditions.
@@ -59,6 +60,7 @@ var table = [Conditions]struct {
 	OtherCluster:  {"other_cluster", "peers run another cluster", ^Ready},
 	PeerScheme:    {"peer_scheme", "its peer URLs have the wrong scheme", ^Ready},
 	DiskStalled:   {"disk_stalled", "its disk is far slower than its peers'", ^(Ready | Lead)},
+	DiskHung:      {"disk_stalled", "a write has outlasted the request timeout", ^Ready},
 	Stopped:       {"stopped", "it is shutting down", ^Ready},
 }
 

@@ -77,18 +77,18 @@ func (h *State) Set(c Condition, reason error, replaces ...Condition) bool {
 	return true
 }
 
-// Report starts or ends a condition whose reason is always the same, and logs a change.
-func (h *State) Report(c Condition, reason error, present bool, evidence ...zap.Field) {
+// report is Set for a condition whose reason is always the same. It logs a change.
+func (h *State) report(c Condition, reason error, present bool, replaces ...Condition) {
 	switch {
-	case present && h.Set(c, reason):
-		h.logger.Warn("readiness check failed", append([]zap.Field{zap.Error(reason)}, evidence...)...)
-	case !present && h.Set(c, nil):
+	case present && h.Set(c, reason, replaces...):
+		h.logger.Warn("readiness check failed", zap.Error(reason))
+	case !present && h.Set(c, nil, replaces...):
 		h.logger.Info("readiness check recovered", zap.String("reason", reason.Error()))
 	}
 }
 
 // SetCorrupt starts or ends the condition Differs.
-func (h *State) SetCorrupt(corrupted bool) { h.Report(Differs, corrupt.ErrDiffers, corrupted) }
+func (h *State) SetCorrupt(corrupted bool) { h.report(Differs, corrupt.ErrDiffers, corrupted) }
 
 // SetDamaged starts the condition Damaged, which lasts until the member stops.
 func (h *State) SetDamaged() { h.Set(Damaged, ErrDamaged) }

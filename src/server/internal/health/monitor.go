@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"quoin.dev/pkg/meter"
@@ -20,6 +21,7 @@ var ErrDiskStalled = errors.New("etcdserver: this member's disk is stalled: a wr
 // Node is the part of raftnode.Node that a Monitor uses.
 type Node interface {
 	StalledFor(now time.Time) time.Duration
+	Outpaced(now time.Time) bool
 	SetUnfit(bool)
 	Probe(context.Context) error
 }
@@ -33,35 +35,49 @@ type Monitor struct {
 	Node    Node
 	// Applying times the current batch of entries. Committing times its commit, which blocks while the database is too far behind.
 	Applying, Committing *stall.Watch
+	// PeerKeepsUp reports whether another voter is up and not Backlogged.
+	PeerKeepsUp func() bool
+
+	backlogged atomic.Bool
 }
 
-// Run checks the disks until the member stops. ErrDiskStalled is cleared only after a whole election timeout without a stall,
-// so that a constantly slow member does not flap.
+// backlogElections is how long a member counts as backlogged, in election timeouts. It spans the gaps between blocked commits.
+const backlogElections = 10
+
+// Run checks the disks until the member stops. Slowness is a condition only if other members do better, or if requests time out. It
+// ends after a whole election timeout without a stall, so that a constantly slow member does not flap.
 func (m *Monitor) Run() {
 	defer m.Health.Set(Stopped, errs.ErrStopped)
-	ticker := time.NewTicker(m.Config.Raft.HeartbeatInterval)
-	defer ticker.Stop()
 	timeout := m.Config.Raft.ElectionTimeout
-	var lastStall time.Time
-	for {
-		select {
-		case <-m.Stopper.Done():
-			return
-		case <-ticker.C:
-		}
+	var lastStall, lastBacklog, lastOutpaced time.Time
+	for m.Stopper.Sleep(m.Config.Raft.HeartbeatInterval) {
 		now := time.Now()
-		committing := m.Committing.For(now) >= timeout
-		if committing || m.Node.StalledFor(now) >= timeout {
+		stalled, committing := m.StalledFor(now), m.Committing.For(now)
+		if stalled >= timeout {
+			if now.Sub(lastStall) >= timeout {
+				m.Stalls.Inc()
+			}
 			lastStall = now
 		}
-		stalled := !lastStall.IsZero() && now.Sub(lastStall) < timeout
-		if stalled && m.Health.Reason(DiskStalled) == nil {
-			m.Stalls.Inc()
+		if committing >= m.Config.Raft.HeartbeatInterval {
+			lastBacklog = now
 		}
-		m.Health.Report(DiskStalled, ErrDiskStalled, stalled)
+		m.backlogged.Store(now.Sub(lastBacklog) < backlogElections*timeout)
+		// The finding holds for the rest of the write that led to it.
+		if now.Sub(lastOutpaced) < stalled || m.Node.Outpaced(now) || committing >= timeout && m.PeerKeepsUp() {
+			lastOutpaced = now
+		}
+		condition, present := DiskStalled, now.Sub(lastOutpaced) < timeout
+		if !present {
+			condition, present = DiskHung, stalled >= m.Config.RequestTimeout()
+		}
+		m.Health.report(condition, ErrDiskStalled, present, DiskStalled, DiskHung)
 		m.Node.SetUnfit(m.Health.Check(Lead) != nil)
 	}
 }
+
+// Backlogged reports whether the apply loop has recently had to wait for the database's disk.
+func (m *Monitor) Backlogged() bool { return m.backlogged.Load() }
 
 // StalledFor returns how long the current write to the WAL or the database has been blocking the member.
 func (m *Monitor) StalledFor(now time.Time) time.Duration {
