@@ -320,5 +320,5 @@ func TestAskHash(t *testing.T) {
 	w.Expect(err).To(MatchError(ContainSubstring("no peer URL")))
 	c.stop(1)
 	_, err = c.members[0].peerHash(t.Context(), c.members[1].id, 1)
-	w.Expect(err).To(MatchError(ContainSubstring("503")))
+	w.Expect(err).To(MatchError(ContainSubstring("not there")))
 }

@@ -76,7 +76,15 @@ func describe(members []membership.Member, id uint64) string {
 
 // reportFor returns this member's report for a peer, encoded. Everything that it says about directories is durable.
 func (f *Fence) reportFor(ctx context.Context, id uint64) ([]byte, error) {
-	r := report{Members: f.Members(), Disputed: f.Health.Reason(health.Disputed) != nil, Backlogged: f.Backlogged()}
+	r := f.newReport(id)
+	if err := f.flush(ctx, false); err != nil {
+		return nil, err
+	}
+	return json.Marshal(r)
+}
+
+func (f *Fence) newReport(id uint64) *report {
+	r := &report{Members: f.Members(), Disputed: f.Health.Reason(health.Disputed) != nil, Backlogged: f.Backlogged()}
 	f.mu.Lock()
 	f.reports++
 	r.State, r.Number, r.Replaced = f.current().Clone(), f.reports, f.replaced
@@ -100,10 +108,7 @@ func (f *Fence) reportFor(ctx context.Context, id uint64) ([]byte, error) {
 	if r.Leads {
 		r.Acked = map[uint64]uint64{id: status.Progress[id].Match}
 	}
-	if err := f.flush(ctx, false); err != nil {
-		return nil, err
-	}
-	return json.Marshal(r)
+	return r
 }
 
 func (f *Fence) decodeReport(body io.Reader) (*report, error) {

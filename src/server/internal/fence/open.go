@@ -44,6 +44,10 @@ func Open(o Options, data Data) (*Fence, error) {
 	if err != nil {
 		return nil, fmt.Errorf("member: save the identity of the data directory: %w", errors.Join(err, file.Close()))
 	}
+	return newFence(o, data, state, file), nil
+}
+
+func newFence(o Options, data Data, state *lineage.State, file *lineage.File) *Fence {
 	hardState, _, _ := data.Log.InitialState() // in memory: it cannot fail
 	f := &Fence{
 		options: o, id: data.MemberID, clusterID: data.ClusterID, process: state.Directory.Process(), position: data.Position, started: time.Now(),
@@ -56,7 +60,7 @@ func Open(o Options, data Data) (*Fence, error) {
 	if state.History.Elected() {
 		close(f.elected)
 	}
-	return f, nil
+	return f
 }
 
 // Close closes the files. Run must have returned.

@@ -56,7 +56,10 @@ func (f *Fence) resume(members []membership.Member) {
 	f.regainVote(term)
 }
 
-// containedIn reports whether the sender has data, and another log holds all that it knows to be committed.
+// containedIn reports whether the sender has data, and another log holds all that it knows to be committed. That log may no longer
+// list the terms of an old copy; the directory's ID then shows where the copy is from.
 func (r *report) containedIn(other *report) bool {
-	return r.History.Elected() && r.Conflict == "" && other.History.Holds(r.History.Committed()) && other.History.Last() >= r.Witnessed
+	related := other.History.Holds(r.History.Committed()) || other.Peers[r.MemberID].ID == r.Directory.ID
+	return r.History.Elected() && r.Conflict == "" && related && other.History.Shares(r.History, r.History.Commit) &&
+		other.History.Last() >= r.Witnessed
 }

@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// maxRuns bounds Directory.Runs, and maxKept Directory.Kept. Released members reject more runs. Only tests change them.
-var maxRuns, maxKept = 16, 32
+// MaxRuns bounds Directory.Runs, and MaxKept Directory.Kept. Released members reject more runs. Only tests change them.
+var MaxRuns, MaxKept = 16, 32
 
 // Directory identifies a data directory and the state that it has reached. Values are immutable.
 //
@@ -61,13 +61,13 @@ func (d Directory) At(position uint64) Directory {
 // Restarted returns d with a new run. The previous one ends where the WAL was found to end.
 func (d Directory) Restarted(position uint64) Directory {
 	runs := append(d.At(position).Runs, Run{Number: d.latest().Number + 1, ID: newID(), End: position})
-	excess, oldestPin := max(0, len(runs)-maxRuns), uint64(math.MaxUint64)
+	excess, oldestPin := max(0, len(runs)-MaxRuns), uint64(math.MaxUint64)
 	for _, pin := range d.Pins {
 		oldestPin = min(oldestPin, pin)
 	}
 	kept := slices.DeleteFunc(slices.Concat(d.Kept, runs[:excess]), func(r Run) bool { return r.Number < oldestPin })
 	if d.Runs, d.Kept = runs[excess:], nil; len(kept) > 0 {
-		d.Kept = thin(kept, func(r Run) uint64 { return r.Number }, d.Pins, 0, maxKept)
+		d.Kept = thin(kept, func(r Run) uint64 { return r.Number }, d.Pins, 0, MaxKept)
 	}
 	return d
 }
@@ -82,13 +82,13 @@ func (d Directory) continues(seen Directory) bool {
 	if d.Incarnation != seen.Incarnation || d.ID != seen.ID {
 		return d.Incarnation > seen.Incarnation
 	}
-	own := slices.Concat(d.Kept, d.Runs)
-	for _, s := range slices.Concat(seen.Kept, seen.Runs) {
-		if slices.ContainsFunc(own, func(r Run) bool { return r.Number == s.Number && (r.ID != s.ID || r.End < s.End) }) {
-			return false
-		}
-	}
-	return d.latest().Number >= seen.latest().Number
+	return d.latest().Number >= seen.latest().Number && !seen.hasRun(func(s Run) bool {
+		return d.hasRun(func(r Run) bool { return r.Number == s.Number && (r.ID != s.ID || r.End < s.End) })
+	})
+}
+
+func (d Directory) hasRun(f func(Run) bool) bool {
+	return slices.ContainsFunc(d.Kept, f) || slices.ContainsFunc(d.Runs, f)
 }
 
 // forked reports whether two observations cannot both be of a directory that has only moved forward.

@@ -16,8 +16,8 @@ const (
 	keptFirst = 2
 )
 
-// maxSpans bounds the terms that a History lists. Released members reject more. Only tests change it.
-var maxSpans = 32
+// MaxSpans bounds the terms that a History lists. Released members reject more. Only tests change it.
+var MaxSpans = 32
 
 // Origin identifies the database that a cluster's log starts from. The zero value means unknown.
 type Origin struct {
@@ -164,7 +164,7 @@ func (h *History) extend(term, index uint64) *Span {
 }
 
 func (h *History) trim(spans []Span) []Span {
-	return thin(spans, func(s Span) uint64 { return s.Term }, h.Pins, keptFirst, maxSpans)
+	return thin(spans, func(s Span) uint64 { return s.Term }, h.Pins, keptFirst, MaxSpans)
 }
 
 // Learn fills the gaps in the committed part from another member with the same history. A member that got a snapshot has never
@@ -208,9 +208,14 @@ func firstConflict(a, b []Span) int {
 	return slices.IndexFunc(a, func(s Span) bool { return slices.ContainsFunc(b, s.contradicts) })
 }
 
-// related reports whether two logs are known to have an entry of a leader in common.
-func related(a, b []Span) bool {
-	return slices.ContainsFunc(a, func(s Span) bool {
-		return s.Sum != 0 && slices.ContainsFunc(b, func(o Span) bool { return o.Term == s.Term && o.First == s.First && o.Sum == s.Sum })
-	})
+// compareLeaders reports whether two logs are known to have a term with the same leader, and one with different leaders.
+func compareLeaders(a, b []Span) (same, different bool) {
+	for _, s := range a {
+		for _, o := range b {
+			if s.Term == o.Term && s.First == o.First && s.Sum != 0 && o.Sum != 0 {
+				same, different = same || s.Sum == o.Sum, different || s.Sum != o.Sum
+			}
+		}
+	}
+	return same, different
 }

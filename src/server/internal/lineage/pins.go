@@ -30,7 +30,7 @@ func thin[T any](list []T, key func(T) uint64, p pins, spared, limit int) []T {
 					pinned = i
 				}
 			}
-			if distance := min(i-pinned, len(list)-1-i); i >= spared && distance > farthest {
+			if distance := min(i-pinned, len(list)-1-i); i >= spared && distance >= farthest {
 				victim, farthest = i, distance
 			}
 		}

@@ -32,7 +32,7 @@ type State struct {
 
 // Validate checks a State that was read from a file or from the network.
 func (s *State) Validate() error {
-	if s.MemberID == 0 || len(s.Peers) > maxPeers || len(s.History.Spans) > maxSpans {
+	if s.MemberID == 0 || len(s.Peers) > maxPeers || len(s.History.Spans) > MaxSpans {
 		return errors.New("no member ID, or too many peers or terms")
 	}
 	var before Span
@@ -43,7 +43,7 @@ func (s *State) Validate() error {
 		before = span
 	}
 	for id, d := range s.directories() {
-		if len(d.Runs) == 0 || len(d.Runs) > maxRuns || len(d.Kept) > maxKept {
+		if len(d.Runs) == 0 || len(d.Runs) > MaxRuns || len(d.Kept) > MaxKept {
 			return fmt.Errorf("member %x has %d recorded runs", id, len(d.Runs))
 		}
 	}
@@ -81,11 +81,13 @@ func Diverged(a, b *State) error {
 		return nil
 	}
 	x, y := a.History, b.History
-	switch {
+	switch _, otherLeader := compareLeaders(x.Spans, y.Spans); {
 	case x.Origin.differs(y.Origin):
 		return fmt.Errorf("the peer's history starts from %s, but this member's starts from %s", y.Origin, x.Origin)
 	case conflict(x.upTo(x.Commit), y.upTo(y.Commit)):
 		return errors.New("the peer and this member committed different entries at the same raft index")
+	case otherLeader: // raft would take these entries for equal, committed or not
+		return errors.New("the peer and this member have entries from different leaders of one raft term")
 	}
 	if err := wouldLose(a, b); err != nil {
 		return fmt.Errorf("this member's data %w", err)
@@ -99,8 +101,9 @@ func Diverged(a, b *State) error {
 // Unrelated reports whether a knows its history from the start, and nothing ties b's data to it. That is so if etcd wrote b.
 func Unrelated(a, b *State) bool {
 	_, known := a.Peers[b.MemberID]
+	sameLeader, _ := compareLeaders(a.History.Spans, b.History.Spans)
 	return !known && !a.Blank() && a.History.Origin.known() && b.History.Elected() && !b.History.Origin.known() &&
-		!related(a.History.Spans, b.History.Spans)
+		!sameLeader
 }
 
 // Accidental reports whether a member has left a witness's history by losing data, and not through a restore or a forced new cluster.

@@ -30,7 +30,7 @@ func TestForgot(t *testing.T) {
 	first := NewDirectory(100).At(200)
 	second := first.Restarted(250).At(300)
 	longAgo := second
-	for range maxRuns {
+	for range MaxRuns {
 		longAgo = longAgo.Restarted(400)
 	}
 	lost := second
@@ -192,7 +192,7 @@ func TestHistoryAgainstTheLog(t *testing.T) {
 				h.Commit = next
 				h.Append([]*raftpb.Entry{{Index: new(next + 1), Term: new(terms[next-1] + 1)}}) // of a leader that fails
 			}
-			if len(h.Spans) > maxSpans || h.Commit > 0 && !h.Contradicts(terms[h.Commit-1]+1, h.Commit) {
+			if len(h.Spans) > MaxSpans || h.Commit > 0 && !h.Contradicts(terms[h.Commit-1]+1, h.Commit) {
 				t.Fatalf("seed %d: %+v does not protect its last committed entry", seed, h)
 			}
 			for i, term := range terms {
