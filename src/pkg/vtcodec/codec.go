@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/protoadapt"
 )
 
 // BufferMarshaler is a message that assembles its encoding from already encoded buffers.
@@ -38,7 +39,7 @@ type Codec struct{}
 // Name returns the content-subtype. The encoding is that of the standard protobuf codec, so the two interoperate.
 func (Codec) Name() string { return "proto" }
 
-// Marshal encodes a BufferMarshaler, a message with generated code, or any other protobuf message.
+// Marshal encodes a BufferMarshaler, a message with generated code, or any other protobuf message, including those of gogo/protobuf.
 func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
 	case BufferMarshaler:
@@ -56,6 +57,12 @@ func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 			_, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b[:0], m)
 			return err
 		})
+	case protoadapt.MessageV1:
+		b, err := proto.Marshal(protoadapt.MessageV2Of(m))
+		if err != nil {
+			return nil, err
+		}
+		return mem.BufferSlice{mem.SliceBuffer(b)}, nil
 	}
 	return nil, fmt.Errorf("vtcodec: cannot encode %T: not a protobuf message", v)
 }
@@ -64,6 +71,11 @@ func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	m, ok := v.(proto.Message)
 	if !ok {
+		if legacy, ok := v.(protoadapt.MessageV1); ok {
+			// Its own Unmarshal method may keep the bytes, so they do not come from a pool.
+			legacy.Reset()
+			return proto.UnmarshalOptions{Merge: true}.Unmarshal(data.Materialize(), protoadapt.MessageV2Of(legacy))
+		}
 		return fmt.Errorf("vtcodec: cannot decode into %T: not a protobuf message", v)
 	}
 	buf := data.MaterializeToBuffer(poolFor(data.Len()))

@@ -114,3 +114,37 @@ func TestRefusals(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// legacy is a message as gogo/protobuf and early versions of golang/protobuf generate it.
+type legacy struct {
+	Name string `protobuf:"bytes,1,opt,name=name,proto3"`
+}
+
+func (m *legacy) Reset()         { *m = legacy{} }
+func (m *legacy) String() string { return m.Name }
+func (*legacy) ProtoMessage()    {}
+
+// selfEncoding has the methods of gogo/protobuf's marshaler plugin.
+type selfEncoding struct{ text string }
+
+func (m *selfEncoding) Reset()                   { *m = selfEncoding{} }
+func (m *selfEncoding) String() string           { return m.text }
+func (*selfEncoding) ProtoMessage()              {}
+func (m *selfEncoding) Marshal() ([]byte, error) { return []byte(m.text), nil }
+func (m *selfEncoding) Unmarshal(b []byte) error { m.text += string(b); return nil }
+
+func TestLegacyMessages(t *testing.T) {
+	for _, tt := range []struct{ in, out interface{ String() string } }{
+		{&legacy{"new"}, &legacy{"old"}},
+		{&legacy{}, &legacy{"old"}},
+		{&selfEncoding{"\x0a\x01a"}, &selfEncoding{"old"}},
+	} {
+		buffers, err := vtcodec.Codec{}.Marshal(tt.in)
+		if err == nil {
+			err = vtcodec.Codec{}.Unmarshal(buffers, tt.out)
+		}
+		if err != nil || tt.out.String() != tt.in.String() {
+			t.Errorf("%T: got %q, %v; want %q", tt.in, tt.out, err, tt.in)
+		}
+	}
+}
