@@ -31,6 +31,7 @@ type admission struct {
 	unknown         *budget.Client // for calls whose connection has no account
 	codec           countingCodec
 	maxMessageBytes int64
+	standard        bool // gRPC reads and encodes all messages; see standard.go
 	top             *top
 	streams         map[string]budget.Kind // by full method name; complete before the first call
 }
@@ -73,7 +74,10 @@ func (a *admission) unary(method string, handler grpc.MethodHandler) grpc.Method
 		begun := monotonic()
 		response, err := handler(server, &c.callContext, c.decode, interceptor)
 		responseBytes := 0
-		if err == nil {
+		if err == nil && a.standard {
+			responseBytes = c.handOver(response)
+			defer c.handedOver(responseBytes)
+		} else if err == nil {
 			responseBytes, err = c.encode(&c.response, response)
 		}
 		peakBytes, waited := c.hold.Cost()
@@ -81,6 +85,9 @@ func (a *admission) unary(method string, handler grpc.MethodHandler) grpc.Method
 		c.request = nil // the call lives as long as its response
 		if err != nil {
 			return nil, err
+		}
+		if a.standard {
+			return response, nil
 		}
 		if int64(responseBytes) > c.hold.SmallBytes() && c.compresses() {
 			// gRPC would free our buffers at once, and keep a compressed copy that nothing accounts for.
@@ -117,14 +124,17 @@ func (c *unaryCall) decode(request any) (err error) {
 	return err
 }
 
-// receiveUnmeasured lets gRPC read the request, which counts as the largest possible one until it is decoded.
+// receiveUnmeasured lets gRPC read the request, which is charged once it is decoded. Until then a compressed one counts as the
+// largest possible request, except on the standard path.
 func (c *unaryCall) receiveUnmeasured(request any) (bytes int, err error) {
 	if c.relay != nil {
 		err = c.decodeByGRPC(request)
 		return encodedSize(request), err
 	}
-	if err := c.hold.Admit(c, c.a.maxMessageBytes); err != nil {
-		return 0, toWire(err)
+	if !c.a.standard && c.compresses() {
+		if err := c.hold.Admit(c, c.a.maxMessageBytes); err != nil {
+			return 0, toWire(err)
+		}
 	}
 	c.hold.Block(c.a.maxMessageBytes)
 	err = c.decodeByGRPC(request)
@@ -188,16 +198,22 @@ func (s *admittedStream) RecvMsg(request any) (err error) {
 }
 
 // SendMsg implements grpc.ServerStream.
-func (s *admittedStream) SendMsg(response any) error {
-	o := new(outgoing)
-	bytes, err := s.call.encode(o, response)
-	if err != nil {
-		return err
+func (s *admittedStream) SendMsg(response any) (err error) {
+	c, message, bytes := &s.call, response, 0
+	if c.a.standard {
+		bytes = c.handOver(response)
+		defer c.handedOver(bytes)
+	} else {
+		o := new(outgoing)
+		if bytes, err = c.encode(o, response); err != nil {
+			return err
+		}
+		message = o
 	}
 	if s.sentBytes.Add(int64(bytes)) >= observedBytes {
 		s.observeSent(response)
 	}
-	return s.ServerStream.SendMsg(o)
+	return s.ServerStream.SendMsg(message)
 }
 
 func (s *admittedStream) observeSent(response any) {

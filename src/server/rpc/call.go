@@ -108,7 +108,9 @@ func (c *callContext) Reset() {
 }
 
 // readsItself reports whether receive can be used. The gateway has admitted its requests already, and only gRPC decompresses.
-func (c *callContext) readsItself() bool { return c.relay == nil && c.stream != nil && !c.compresses() }
+func (c *callContext) readsItself() bool {
+	return !c.a.standard && c.relay == nil && c.stream != nil && !c.compresses()
+}
 
 func (c *callContext) compresses() bool {
 	return c.stream != nil && c.stream.RecvCompress() != "" && c.stream.RecvCompress() != encoding.Identity

@@ -33,6 +33,10 @@ func (m *Meter) unary(ctx context.Context, request any, info *grpc.UnaryServerIn
 // stream is a grpc.StreamServerInterceptor.
 func (m *Meter) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	method := m.methods[info.FullMethod]
+	if method == nil {
+		// The call is for a grpc.UnknownServiceHandler. Clients choose such names, so they get no metrics.
+		return handler(server, stream)
+	}
 	m.countCall(stream.Context(), streamed)
 	begun := method.begin()
 	err := handler(server, &countedStream{ServerStream: stream, m: m, method: method})

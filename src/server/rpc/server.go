@@ -3,6 +3,7 @@
 package rpc
 
 import (
+	"cmp"
 	"time"
 
 	"go.uber.org/zap"
@@ -58,7 +59,10 @@ type Options struct {
 	Tracing stats.Handler
 	// Audit receives every request. nil disables auditing.
 	Audit *audit.Log
-	// Additional options come last, so that they override the others.
+	// StreamWorkers is the number of long-lived goroutines that serve requests. 0 is the default.
+	StreamWorkers uint32
+	// Additional options come last, so that they override the others. With any of them, gRPC reads and encodes all messages itself.
+	// That is slower, and the memory budget does not cover what gRPC holds.
 	Additional []grpc.ServerOption
 	// Register, if set, adds further services. While authentication is on, only root may call them.
 	Register func(*grpc.Server)
@@ -76,7 +80,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	access := access{who}
 	admit := &admission{
 		b: m.Budget(), unknown: m.Budget().NewClient(nil), codec: countingCodec{m: o.Meter}, top: newTop(who, o),
-		maxMessageBytes: int64(m.MaxRequestBytes() + OverheadBytes), streams: map[string]budget.Kind{},
+		maxMessageBytes: int64(m.MaxRequestBytes() + OverheadBytes), streams: map[string]budget.Kind{}, standard: len(o.Additional) > 0,
 	}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
 	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, access}}
@@ -100,14 +104,18 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		grpc.ReadBufferSize(readBufferBytes),
 		grpc.StaticStreamWindowSize(admit.b.WindowBytes()),
 		grpc.StaticConnWindowSize(oneport.ConnWindowBytes),
-		grpc.NumStreamWorkers(streamWorkers),
+		grpc.NumStreamWorkers(cmp.Or(o.StreamWorkers, streamWorkers)),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: o.KeepAliveMinTime}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: o.KeepAliveInterval, Timeout: o.KeepAliveTimeout}),
 	}
 	if o.Tracing != nil {
 		options = append(options, grpc.StatsHandler(o.Tracing))
 	}
-	s := grpc.NewServer(append(options, o.Additional...)...)
+	if admit.standard {
+		options = append(options, o.Additional...)
+		options = append(options, grpc.ChainUnaryInterceptor(decodeUnary), grpc.ChainStreamInterceptor(admit.decodeStream))
+	}
+	s := grpc.NewServer(options...)
 	admit.server = s
 	kv := &kvServer{identity: who}
 	admit.RegisterService(kv.serviceDesc(), kv)
