@@ -101,6 +101,10 @@ func Found(ctx context.Context, o Options) (Identity, error) {
 	_, _ = o.fetchMembers(ctx, others(founders, o.Name), func(r remoteCluster) error {
 		switch {
 		case r.clusterID == found.ClusterID:
+			if err := o.checkReporter(ctx, r); err != nil {
+				refusal = err
+				return nil
+			}
 			placed, final, err := o.placeIn(ctx, r, found)
 			if final || !running || placed.MemberID != found.MemberID {
 				identity, refusal, running = placed, err, true

@@ -22,6 +22,7 @@ type remote struct {
 	*httptest.Server
 	clusterID string
 	members   []membership.Member
+	server    string
 	version   string
 	downgrade string
 	status    int
@@ -31,7 +32,7 @@ type remote struct {
 
 func newRemote(t *testing.T) *remote {
 	t.Helper()
-	r := &remote{clusterID: "cafe", version: "3.7.0", downgrade: "false", status: 200}
+	r := &remote{clusterID: "cafe", server: "3.7.3", version: "3.7.0", downgrade: "false", status: 200}
 	r.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		switch q.URL.Path {
 		case "/members":
@@ -46,7 +47,7 @@ func newRemote(t *testing.T) *remote {
 			}
 			json.NewEncoder(w).Encode(r.members) //nolint:errcheck // the test sees it
 		case "/version":
-			fmt.Fprintf(w, `{"etcdserver":"3.7.3","etcdcluster":%q,"storage":"3.7.0"}`, r.version)
+			fmt.Fprintf(w, `{"etcdserver":%q,"etcdcluster":%q,"storage":"3.7.0"}`, r.server, r.version)
 		case "/downgrade/enabled":
 			fmt.Fprint(w, r.downgrade)
 		default:

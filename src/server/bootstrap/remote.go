@@ -14,6 +14,7 @@ import (
 
 // remoteCluster is the membership that a running member reported.
 type remoteCluster struct {
+	from      string // the peer URL that reported it
 	clusterID uint64
 	members   []membership.Member
 	rejoins   bool // the member that reported it lets emptied members rejoin
@@ -55,7 +56,7 @@ func (o Options) fetchMembersOf(ctx context.Context, peerURL string) (remoteClus
 	if err != nil {
 		return remoteCluster{}, err
 	}
-	r := remoteCluster{rejoins: header.Get(membership.ProcessHeader) != ""}
+	r := remoteCluster{from: peerURL, rejoins: header.Get(membership.ProcessHeader) != ""}
 	if r.clusterID, err = membership.ParseID(header.Get(membership.ClusterIDHeader)); err != nil {
 		return remoteCluster{}, fmt.Errorf("the response has no valid cluster ID: %w", err)
 	}
@@ -116,20 +117,25 @@ func (o Options) checkCompatible(ctx context.Context, members []membership.Membe
 	type answer struct {
 		member  membership.Member
 		version *membership.Minor
+		err     error
 	}
 	answers := make(chan answer, len(members))
 	for _, m := range members {
 		go func() {
 			if m.ID == own {
-				answers <- answer{m, nil}
+				answers <- answer{member: m}
 				return
 			}
-			answers <- answer{m, o.clusterVersionOf(ctx, m)}
+			version, err := o.clusterVersionOf(ctx, m)
+			answers <- answer{m, version, err}
 		}()
 	}
 	told := 0
 	for range members {
 		a := <-answers
+		if a.err != nil {
+			return a.err
+		}
 		if a.version == nil {
 			continue
 		}
@@ -148,29 +154,30 @@ func (o Options) checkCompatible(ctx context.Context, members []membership.Membe
 	return nil
 }
 
-// clusterVersionOf returns the cluster version that m reports, or nil if it reports none.
-func (o Options) clusterVersionOf(ctx context.Context, m membership.Member) *membership.Minor {
+// clusterVersionOf returns the cluster version that m reports, or nil if it reports none. The error is that of checkNotOld.
+func (o Options) clusterVersionOf(ctx context.Context, m membership.Member) (*membership.Minor, error) {
 	for _, u := range m.PeerURLs {
 		body, _, err := o.get(ctx, u, "/version")
 		if err != nil {
 			o.log("failed to get the cluster version from a peer", u, err)
 			continue
 		}
-		var versions struct {
-			Cluster string `json:"etcdcluster"`
-		}
+		var versions peerVersions
 		if err := json.Unmarshal(body, &versions); err != nil {
 			o.log("failed to decode the version response of a peer; check that the URL is a peer URL", u, err)
 			continue
+		}
+		if err := versions.checkNotOld(u); err != nil {
+			return nil, err
 		}
 		v, err := membership.ParseMinor(versions.Cluster)
 		if err != nil {
 			o.log("peer has not determined the cluster version yet", u, err)
 			continue
 		}
-		return &v
+		return &v, nil
 	}
-	return nil
+	return nil, nil
 }
 
 // downgradeEnabled reports whether a downgrade is in progress, according to the first member that responds.

@@ -39,7 +39,7 @@ func FuzzAnswers(f *testing.F) {
 				t.Errorf("%q holds the members %+v", body, told.members)
 			}
 		}
-		if v := o.clusterVersionOf(t.Context(), membership.Member{PeerURLs: []string{"http://h:1"}}); v != nil {
+		if v, _ := o.clusterVersionOf(t.Context(), membership.Member{PeerURLs: []string{"http://h:1"}}); v != nil {
 			if again, err := membership.ParseMinor(v.String() + ".0"); err != nil || again != *v {
 				t.Errorf("%q tells the version %s, which is %s, %v", body, v, again, err)
 			}

@@ -28,6 +28,7 @@ type database struct {
 	damaged bool
 	members []schema.Member
 	removed []uint64
+	version string // of the cluster
 	// served means that the data went through a cluster with a leader.
 	served bool
 	// refusesPuts means that authentication or an alarm may make a put fail.
@@ -71,7 +72,8 @@ func (db *database) read(v *backend.View, at backend.Revision, newest []byte) (e
 	if err != nil {
 		return err
 	}
-	db.served = newest != nil || schema.ClusterVersion(v) != ""
+	db.version = schema.ClusterVersion(v)
+	db.served = newest != nil || db.version != ""
 	db.refusesPuts = len(alarms) > 0 || schema.AuthEnabled(v)
 	db.revision, db.compacted = at.Main, max(compaction.Scheduled, compaction.Finished)
 	if len(newest) == 0 {

@@ -84,3 +84,33 @@ func (s *survey) idInDatabase() uint64 {
 	}
 	return 0
 }
+
+// startsWithoutPeers reports whether the member will have no other voter or learner. The log must have been read.
+func (s *survey) startsWithoutPeers() bool {
+	if s.cfg.Storage.ForceNewCluster {
+		if _, err := os.Stat(filepath.Join(s.cfg.MemberDir(), forcedMark)); err != nil {
+			return true
+		}
+	}
+	return len(s.membersInLog()) == 1
+}
+
+// membersInLog estimates the sorted IDs of the voters and learners at the end of the log.
+func (s *survey) membersInLog() []uint64 {
+	ids := idsOf(s.from.ConfState)
+	if len(ids) == 0 && s.from.Index > 0 { // etcd before 3.5 has them only in the file
+		snapshot, _ := snap.ReadFile(vfs.OS(), snap.FilePath(s.cfg.SnapDir(), s.from))
+		ids = idsOf(snapshot.GetMetadata().GetConfState())
+	}
+	for _, e := range s.log.Entries {
+		switch change := confChangeIn(e); {
+		case change == nil || change.GetType() == raftpb.ConfChangeUpdateNode:
+		case change.GetType() != raftpb.ConfChangeRemoveNode:
+			ids = append(ids, change.GetNodeId())
+		case e.GetIndex() <= max(s.log.HardState.GetCommit(), s.db.Index):
+			ids = slices.DeleteFunc(ids, func(id uint64) bool { return id == change.GetNodeId() })
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}

@@ -67,6 +67,9 @@ func (s *survey) inspect() (err error) {
 	if err := s.preferReceived(); err != nil {
 		return err
 	}
+	if err := s.checkNotOld(); err != nil {
+		return err
+	}
 	return s.checkParts()
 }
 
