@@ -64,6 +64,8 @@ func (r *report) contents() {
 		r.add(OK, flag, "", "the database is locked by a running process, so the files were not checked")
 	case status.Repairable != nil:
 		r.add(Warning, flag, "the next start tries to repair it; check the disk", "%s", status.Repairable.Finding())
+	case status.Copied:
+		r.add(Warning, flag, "take backups with `quoinctl snapshot save`", "copied while the member was running: its last writes may be missing")
 	case status.SnapshotLost:
 		r.add(Warning, flag, "the next start recreates it; check the disk", "the snapshot file in %s is missing or damaged", r.cfg.SnapDir())
 	case len(status.Nearby) > 0:

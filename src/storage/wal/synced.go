@@ -20,7 +20,7 @@ import (
 //
 // It is overwritten after each sync of the log, so every version of it that can reach the disk is true, and it needs no sync of its
 // own. It stays true if etcd continues the log. Its name sorts before the segments, so that a copy of a running member's files in
-// that order is valid.
+// that order is valid. IsCopy recognizes copies in any other order.
 const SyncedFile = "0.synced"
 
 // syncedBytes is the size of SyncedFile: sequence number, offset, log and a CRC-32C of these, all little-endian.

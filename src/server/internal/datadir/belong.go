@@ -30,7 +30,10 @@ func (s *survey) checkParts() error {
 			"with the snapshot at index %d: the database is missing or is an older copy; put back the one that belongs to %s if you have it",
 			s.db.path, s.db.Index, s.from.Index, s.cfg.WALPath()), damage.Database}
 	}
-	if last := s.from.Index + uint64(len(s.log.Entries)); s.db.Index > last {
+	if s.databaseCopiedLater() {
+		return nil
+	}
+	if last := s.lastIndex(); s.db.Index > last {
 		return mismatch{fmt.Errorf("member: the database %s is at raft index %d, but the WAL %s ends at index %d%s: "+
 			"the two do not belong together, or the WAL was truncated", s.db.path, s.db.Index,
 			cmp.Or(newestSegment(s.cfg.WALPath()), s.cfg.WALPath()), last, s.mentionOtherLog()), damage.WAL}

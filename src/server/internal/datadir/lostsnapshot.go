@@ -11,6 +11,14 @@ import (
 	"quoin.dev/storage/wal"
 )
 
+// snapshotAt returns a snapshot with the database's member list.
+func (d *Dir) snapshotAt(mark wal.Mark) *raftpb.Snapshot {
+	return &raftpb.Snapshot{
+		Data:     d.Store.Cluster().EncodeV2Store(),
+		Metadata: &raftpb.SnapshotMetadata{Index: new(mark.Index), Term: new(mark.Term), ConfState: mark.ConfState},
+	}
+}
+
 // replaceSnapshot takes a new snapshot in place of the lost .snap file of from, and drops the entries that it covers from contents.
 // The file held the member list at from. The database has only the list at its consistent index, so the new snapshot is there.
 func (d *Dir) replaceSnapshot(from wal.Mark, db backend.Applied, contents *wal.Contents) error {
@@ -23,10 +31,7 @@ func (d *Dir) replaceSnapshot(from wal.Mark, db backend.Applied, contents *wal.C
 	if db.ConfState != nil && slices.ContainsFunc(covered, func(e *raftpb.Entry) bool { return e.GetType() == raftpb.EntryConfChange }) {
 		mark.ConfState = db.ConfState
 	}
-	d.Snapshot = &raftpb.Snapshot{
-		Data:     d.Store.Cluster().EncodeV2Store(),
-		Metadata: &raftpb.SnapshotMetadata{Index: new(mark.Index), Term: new(mark.Term), ConfState: mark.ConfState},
-	}
+	d.Snapshot = d.snapshotAt(mark)
 	contents.Entries = contents.Entries[len(covered):]
 	err := d.Snaps.Save(d.Snapshot)
 	if err == nil && len(covered) > 0 {

@@ -24,6 +24,13 @@ func (h hiding) ReadDir(dir string) ([]fs.DirEntry, error) {
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return slices.Contains(h.paths, filepath.Join(dir, e.Name())) }), err
 }
 
+func (h hiding) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if slices.Contains(h.paths, name) {
+		return nil, fs.ErrNotExist
+	}
+	return h.FS.OpenFile(name, flag, perm)
+}
+
 // readLog reads the WAL. It ignores damage in segments that only precede the newest snapshot, since they could have been purged.
 func (s *survey) readLog() error {
 	first := s.readSegments()

@@ -22,11 +22,14 @@ func (d *Dir) recover() error {
 		return d.found.diagnose(err)
 	}
 	d.Dropped = d.dropObsolete()
+	if err := d.dropCopiedBound(); err != nil {
+		return fmt.Errorf("member: %w", err)
+	}
 	contents, err := d.recoverLog(from)
 	if err != nil {
 		return err
 	}
-	if from.Index > 0 || len(contents.Entries) > 0 {
+	if d.Snapshot != nil || len(contents.Entries) > 0 {
 		return nil
 	}
 	// The member stopped after creating its WAL but before writing to it.
@@ -59,6 +62,11 @@ func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 	d.WAL = log
 	if err := d.identify(contents.Metadata); err != nil {
 		return nil, err
+	}
+	if d.found.databaseCopiedLater() {
+		if from, err = d.skipToDatabase(contents); err != nil {
+			return nil, err
+		}
 	}
 	d.completeFounding(from, contents)
 	if err := d.checkUnchanged(from, contents); err != nil {

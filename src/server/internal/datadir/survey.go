@@ -41,11 +41,18 @@ type survey struct {
 	obsolete   []string
 	inObsolete *damage.Error
 	logErr     error          // why there is no log
+	copied     bool           // see acceptCopy
 	dropped    bool           // see dropRequests
 	stored     *lineage.State // read only if something is wrong; nil if there is none
 }
 
-func (s *survey) walOptions() wal.Options { return wal.Options{FS: hiding{s.walFS, s.obsolete}} }
+func (s *survey) walOptions() wal.Options {
+	hidden := s.obsolete
+	if s.copied {
+		hidden = append(slices.Clone(hidden), s.syncedPath())
+	}
+	return wal.Options{FS: hiding{s.walFS, hidden}}
+}
 
 // run returns an error, with advice, if the member must not start.
 func (s *survey) run() error { return s.diagnose(s.inspect()) }
@@ -61,7 +68,9 @@ func (s *survey) inspect() (err error) {
 	if !s.hasLog {
 		return cmp.Or(dbErr, s.checkUnused())
 	}
-	if s.logErr = s.readLog(); s.logErr != nil || dbErr != nil {
+	s.logErr = s.readLog()
+	s.acceptCopy()
+	if s.logErr != nil || dbErr != nil {
 		return cmp.Or(dbErr, s.logErr)
 	}
 	if err := s.preferReceived(); err != nil {
