@@ -67,7 +67,7 @@ groups:
         expr: quoin_disk_stalled_seconds > 1 or increase(quoin_disk_stalls_total[10m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "The disk on {{ $labels.instance }} has stalled. During a stall, the member is not ready and gives up leadership."
+          summary: "The disk on {{ $labels.instance }} has stalled. If its peers are faster, the member is not ready and gives up leadership."
           runbook: >-
             Check the kernel log and the state of the disk or volume. The member recovers automatically when the disk responds. If stalls
             recur, replace the disk or move the member.
@@ -113,7 +113,7 @@ groups:
           summary: "Member {{ $labels.instance }} is not ready ({{ $labels.reason }})."
           runbook: >-
             For disk_stalled, see QuoinDiskStalled. For differs, the member's data is inconsistent with its peers: stop it, move its data
-            directory aside, and start it again. For rejoining, diverged and unconfirmed, run `quoinctl status` for the next step.
+            directory aside, and start it again. For any other reason, run `quoinctl status` for the next step.
 
       - alert: QuoinDatabaseAlmostFull
         # The file size counts only for members that do not reclaim space: etcd and older releases.

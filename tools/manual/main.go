@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 )
@@ -18,12 +19,20 @@ import (
 type tables map[string]func() (string, error)
 
 var pages = map[string]tables{
-	"docs/settings.md": {"settings": settings, "gates": gates, "nested keys": nestedKeys},
-	"docs/quoinctl.md": {"commands": commands, "global flags": globalFlags},
+	"docs/settings.md":   {"settings": settings, "gates": gates, "nested keys": nestedKeys},
+	"docs/quoinctl.md":   {"commands": commands, "global flags": globalFlags},
+	"docs/conditions.md": {"conditions": conditions},
 	"docs/metrics.md": {
 		"server": func() (string, error) { return metrics("src/server/metrics", "", "quoin_") },
 		"backup": func() (string, error) { return metrics("src/backup/internal/agent", "quoin_backup_", "") },
 	},
+}
+
+func conditions() (string, error) {
+	cmd := exec.Command("go", "run", "./src/server/internal/health/manual")
+	cmd.Stderr = os.Stderr
+	table, err := cmd.Output()
+	return string(table), err
 }
 
 var place = regexp.MustCompile(`(?s)(<!-- table ([a-z ]+) -->\n).*?(<!-- end -->)`)

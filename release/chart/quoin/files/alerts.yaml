@@ -62,7 +62,7 @@ groups:
           severity: critical
         annotations:
           runbook: Check the kernel log and the state of the disk or volume. The member recovers automatically when the disk responds. If stalls recur, replace the disk or move the member.
-          summary: The disk on {{ $labels.instance }} has stalled. During a stall, the member is not ready and gives up leadership.
+          summary: The disk on {{ $labels.instance }} has stalled. If its peers are faster, the member is not ready and gives up leadership.
       - alert: QuoinDiskDamage
         expr: increase(quoin_damage_found_total{job="@JOB@"}[1h]) > 0 or quoin_damage_found_total{job="@JOB@"} > 0 and ignoring (kind) time() - process_start_time_seconds{job="@JOB@"} < 3600
         labels:
@@ -96,7 +96,7 @@ groups:
           namespace: '@NAMESPACE@'
           severity: warning
         annotations:
-          runbook: 'For disk_stalled, see QuoinDiskStalled. For differs, the member''s data is inconsistent with its peers: stop it, move its data directory aside, and start it again. For rejoining, diverged and unconfirmed, run `quoinctl status` for the next step.'
+          runbook: 'For disk_stalled, see QuoinDiskStalled. For differs, the member''s data is inconsistent with its peers: stop it, move its data directory aside, and start it again. For any other reason, run `quoinctl status` for the next step.'
           summary: Member {{ $labels.instance }} is not ready ({{ $labels.reason }}).
       - alert: QuoinDatabaseAlmostFull
         expr: etcd_mvcc_db_total_size_in_use_in_bytes{job="@JOB@"} / (etcd_server_quota_backend_bytes{job="@JOB@"} > 0) > 0.85 or (etcd_mvcc_db_total_size_in_bytes{job="@JOB@"} / (etcd_server_quota_backend_bytes{job="@JOB@"} > 0) > 0.8 unless quoin_space_waiting_writes{job="@JOB@"})
