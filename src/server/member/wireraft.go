@@ -21,10 +21,13 @@ import (
 	"quoin.dev/server/raftnode"
 )
 
+// oldestPeer keeps out etcd 3.4 members that start after this one. They would crash on its entries.
+const oldestPeer = "3.5.0"
+
 func (m *Member) wireTransport(c peer.Config) {
 	c.LocalID, c.ClusterID = m.id, m.clusterID
 	c.PeerURLs = config.Strings(m.cfg.Cluster.InitialAdvertisePeerURLs)
-	c.Version, c.MinVersion, c.Software = version.API, version.MinCluster, leasekeeper.SoftwarePrefix+version.Product
+	c.Version, c.MinVersion, c.Software = version.API, oldestPeer, leasekeeper.SoftwarePrefix+version.Product
 	c.ReadTimeout, c.WriteTimeout = m.cfg.Raft.ReadTimeout, m.cfg.Raft.WriteTimeout
 	c.Logger, c.Observer = m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), m.meter.Peers
 	c.Raft, c.SnapshotDir, c.Gate = events{m}, m.dir.Snaps, m.fence
