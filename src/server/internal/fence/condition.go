@@ -56,7 +56,7 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 	var lost []string
 	byReason := map[string][]string{}
 	outvoted, hasLeader := false, f.Node.Leader() != 0
-	voters := slices.DeleteFunc(slices.Clone(members), func(m membership.Member) bool { return m.IsLearner })
+	voters := votersOf(members)
 	left := len(voters)
 	for _, id := range slices.Sorted(maps.Keys(f.peers)) {
 		switch p := f.peers[id]; {

@@ -295,3 +295,16 @@ func TestMalformedReportsAreRejected(t *testing.T) {
 		NewWithT(t).Expect(response.Code).To(Equal(http.StatusBadRequest), body)
 	}
 }
+
+// The logs do not conflict, as if the leader no longer listed its first terms.
+func TestMemberThatRanAloneIsNotOverwritten(t *testing.T) {
+	for listed, want := range map[int]error{1: ErrDiverged, 3: ErrRejoining} {
+		leader := start(t, 5, nil, 1, 2, 2, 2)
+		start(t, 1, nil, 1, 2, 2, 2).meet(t, leader)
+		m := start(t, 1, nil, 1, 2, 2)
+		m.Members = func() []membership.Member { return five[:listed] }
+		leader.leads(2, 0, m)
+		leader.tell(t, m)
+		NewWithT(t).Expect(m.condition(m.Members()).refusal).To(MatchError(want))
+	}
+}

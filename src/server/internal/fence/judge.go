@@ -22,6 +22,10 @@ func hasServed(members []membership.Member, id uint64) bool {
 	return slices.ContainsFunc(members, func(m membership.Member) bool { return m.ID == id && len(m.ClientURLs) > 0 })
 }
 
+func votersOf(members []membership.Member) []membership.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m membership.Member) bool { return m.IsLearner })
+}
+
 // receive judges a peer and this member by the peer's report.
 func (f *Fence) receive(r *report) {
 	members := f.Members()
@@ -69,9 +73,16 @@ func (f *Fence) receive(r *report) {
 	}
 }
 
-// diverged is lineage.Diverged, with the evidence of the member lists. A directory of etcd may lack the terms that would contradict
-// a restored cluster. But it says that both members have served, while its own member has never started in the other's history.
+// diverged is lineage.Diverged, with the evidence of the member lists. It covers two cases in which the terms that
+// would contradict each other may no longer be listed.
 func diverged(own *lineage.State, members []membership.Member, r *report) error {
+	// A member that has forgotten its peers accepts writes alone, and a rejoin would overwrite them.
+	ranAlone := func(member, witness *lineage.State, list []membership.Member) bool {
+		voters := votersOf(list)
+		return len(voters) == 1 && voters[0].ID == member.MemberID && member.History.Elected() && !member.Rejoining &&
+			witness.History.Elected() && peerURLs(list, witness.MemberID) == nil && lineage.Forgot(member, witness, false, false) != nil
+	}
+	// A directory of etcd says that both members have served, but its own member has never started in the other's history.
 	predates := func(old, young *lineage.State, oldList, youngList []membership.Member) bool {
 		return lineage.Unrelated(young, old) && hasServed(oldList, old.MemberID) && hasServed(oldList, young.MemberID) &&
 			peerURLs(youngList, old.MemberID) != nil && !hasServed(youngList, old.MemberID)
@@ -79,6 +90,10 @@ func diverged(own *lineage.State, members []membership.Member, r *report) error 
 	switch err := lineage.Diverged(own, &r.State); {
 	case err != nil:
 		return err
+	case ranAlone(own, &r.State, members):
+		return errors.New("this member lost its data and has run as a cluster of one since")
+	case ranAlone(&r.State, own, r.Members):
+		return errors.New("the peer lost its data and has run as a cluster of one since")
 	case predates(own, &r.State, members, r.Members):
 		return fmt.Errorf("the peer's history starts from %s, but this member's data comes from an older cluster", r.History.Origin)
 	case predates(&r.State, own, r.Members, members):

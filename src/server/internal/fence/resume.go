@@ -31,10 +31,7 @@ func (f *Fence) resume(members []membership.Member) {
 	}
 	var voters []*report
 	intact, term := 0, uint64(0)
-	for _, m := range longest.Members {
-		if m.IsLearner {
-			continue
-		}
+	for _, m := range votersOf(longest.Members) {
 		// Reached proves that the report is younger than this process, and that no other one runs as this member.
 		r := reports[m.ID]
 		if r == nil || r.Reached != f.process || r.Leads || !r.containedIn(longest) {
