@@ -2,8 +2,10 @@ package member
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -157,4 +159,13 @@ func TestCopiesFromDifferentTimesResume(t *testing.T) {
 	for _, m := range c.members {
 		expectServes(t, m, "copy", "2")
 	}
+}
+
+func TestHashOfAnUncheckedProcessIsIgnored(t *testing.T) {
+	t.Parallel()
+	c := grownTrio(t)
+	c.wipe(t, 0)
+	c.behindProxy(t, 0, http.StatusGatewayTimeout, func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/members") })
+	_, err := c.members[1].peerHash(t.Context(), c.members[0].id, 0)
+	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("history check")))
 }

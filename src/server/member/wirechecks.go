@@ -70,7 +70,7 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 
 // peerHash gets the hash at a revision from another member.
 func (m *Member) peerHash(ctx context.Context, member uint64, revision int64) (h mvcc.HashKV, err error) {
-	err = m.askPeer(member, func(url string) (err error) {
+	err = m.askPeer(ctx, member, func(url string) (err error) {
 		h, err = m.peers.HashKV(ctx, url, m.clusterID, revision)
 		return err
 	})
@@ -79,7 +79,7 @@ func (m *Member) peerHash(ctx context.Context, member uint64, revision int64) (h
 
 // peerState gets the state at a raft index from another member.
 func (m *Member) peerState(ctx context.Context, member, index uint64) (s corrupt.State, err error) {
-	err = m.askPeer(member, func(url string) (err error) {
+	err = m.askPeer(ctx, member, func(url string) (err error) {
 		s, err = m.peers.State(ctx, url, m.clusterID, index)
 		return err
 	})
@@ -87,13 +87,16 @@ func (m *Member) peerState(ctx context.Context, member, index uint64) (s corrupt
 }
 
 // askPeer calls ask with the peer URLs of a member until one succeeds. Otherwise it returns the errors of all.
-func (m *Member) askPeer(member uint64, ask func(url string) error) error {
+func (m *Member) askPeer(ctx context.Context, member uint64, ask func(url string) error) error {
 	if !m.fence.Votes(member) {
 		return fmt.Errorf("member: %x is excluded from the cluster because it is rejoining or has diverged", member)
 	}
 	var failed []error
 	for _, url := range m.topology.PeerURLs(member) {
 		err := ask(url)
+		if err == nil {
+			err = m.checkResponder(ctx, member, url)
+		}
 		if err == nil {
 			return nil
 		}
@@ -103,6 +106,16 @@ func (m *Member) askPeer(member uint64, ask func(url string) error) error {
 		return fmt.Errorf("member: %x has no peer URL", member)
 	}
 	return errors.Join(failed...)
+}
+
+// checkResponder returns an error unless the process at a peer URL is part of this cluster. One that has just come up with another
+// history has another hash, and must not cause an alarm that stops the healthy members.
+func (m *Member) checkResponder(ctx context.Context, member uint64, url string) error {
+	roster, err := m.peers.Members(ctx, url)
+	if err == nil {
+		_, err = m.fence.Admit(ctx, member, roster.Process)
+	}
+	return err
 }
 
 // stateAt returns the local state at a raft index, once that is applied.
