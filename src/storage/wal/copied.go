@@ -23,7 +23,7 @@ func IsCopy(dir string, fsys vfs.FS) bool {
 	created := creationTime(filepath.Join(dir, SyncedFile))
 	predates := func(path string) bool {
 		info, err := fsys.Stat(path)
-		return err == nil && info.Sys() != nil && !info.ModTime().After(created)
+		return err == nil && info.Sys() != nil && info.ModTime().Before(created)
 	}
 	if !predates(newest.path) {
 		return false
@@ -43,10 +43,8 @@ func IsCopy(dir string, fsys vfs.FS) bool {
 		return true
 	case s.size < synced.offset:
 		return false // segments are preallocated, so this one was truncated
-	case errors.Is(err, io.EOF):
-		return true
 	}
-	// The last record may have been copied in part. If the synced records continue after it, it is damaged instead.
+	// The last record may have been copied in part. If the synced records continue after it or after a hole, that is damage.
 	absent, _ := s.zeros(synced.offset-lengthBytes, synced.offset)
 	return absent
 }

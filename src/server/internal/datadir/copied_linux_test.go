@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bytes"
+	"encoding/binary"
 	"os"
 	"path/filepath"
 	"testing"
@@ -17,6 +18,14 @@ import (
 
 func TestShortLogInCopy(t *testing.T) {
 	endless := func(b []byte) []byte { clear(b[1024:]); return b }
+	hole := func(b []byte) []byte { // from the start of the large record, so that it looks like the end of the log
+		at := uint32(0)
+		for binary.LittleEndian.Uint32(b[at:]) < 2000 {
+			at += 8 + (binary.LittleEndian.Uint32(b[at:])+7)&^7
+		}
+		clear(b[at:1024])
+		return b
+	}
 	for name, tt := range map[string]struct {
 		members                        uint64
 		change                         func([]byte) []byte
@@ -27,6 +36,7 @@ func TestShortLogInCopy(t *testing.T) {
 		"with peers":     {members: 3, change: endless},
 		"forced":         {members: 3, change: endless, force: true, starts: true},
 		"forced earlier": {members: 3, change: endless, force: true, forced: true},
+		"hole":           {members: 1, change: hole},
 		"truncated":      {members: 1, change: func(b []byte) []byte { return b[:1024] }},
 		"zeroed sector":  {members: 1, change: func(b []byte) []byte { clear(b[512:1024]); return b }},
 	} {

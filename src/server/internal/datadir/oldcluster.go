@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -17,10 +18,12 @@ import (
 // checkNotOld rejects the directory of an etcd member older than 3.5 that has peers. They would crash on this member's first entry,
 // at every start. A member without peers harms nobody, and neither does a restored one, whose cluster is new.
 func (s *survey) checkNotOld() error {
-	if s.usedByNewer() || !s.logIsElected() || !s.versionIsOld() || s.startsWithoutPeers() {
+	// Once 3.4 has purged a segment, its log cannot be read, because its snapshot records lack the members. That is no damage.
+	if s.usedByNewer() || !s.versionIsOld() || s.logErr == nil && (!s.logIsElected() || s.startsWithoutPeers()) {
 		return nil
 	}
-	return fmt.Errorf("member: the data directory %s belongs to a cluster of etcd 3.4 or older, whose other members would crash. "+
+	s.logErr = nil
+	return fmt.Errorf("member: the data directory %s belongs to a cluster of etcd 3.4 or older, which is not supported. "+
 		"It is unchanged, so start etcd on it again. Then upgrade the cluster one minor version at a time to etcd 3.6, "+
 		"or save a snapshot and restore it on all members with `quoinutl snapshot restore`", s.cfg.DataDir)
 }
@@ -38,7 +41,7 @@ func (s *survey) usedByNewer() bool {
 // of the requests decides.
 func (s *survey) versionIsOld() bool {
 	version, hasV2 := s.db.version, false
-	for _, e := range s.log.Entries {
+	for _, e := range cmp.Or(s.log, new(wal.Contents)).Entries {
 		if e.GetType() != raftpb.EntryNormal {
 			continue
 		}

@@ -70,8 +70,11 @@ func (s *survey) inspect() (err error) {
 	}
 	s.logErr = s.readLog()
 	s.acceptCopy()
-	if s.logErr != nil || dbErr != nil {
-		return cmp.Or(dbErr, s.logErr)
+	if dbErr != nil {
+		return dbErr
+	}
+	if err := s.logErr; err != nil {
+		return cmp.Or(s.checkNotOld(), err)
 	}
 	if err := s.preferReceived(); err != nil {
 		return err
