@@ -269,14 +269,14 @@ func (f *Fence) CheckPeers(rejoiner uint64) error {
 	return nil
 }
 
-// PeerKeepsUp reports whether another voter is up, and does not report that its database is backlogged.
-func (f *Fence) PeerKeepsUp() bool {
+// PeerKeepsUp reports whether another voter has responded after a time, and did not report that its database is backlogged.
+func (f *Fence) PeerKeepsUp(after time.Time) bool {
 	members := f.Members()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.ContainsFunc(members, func(m membership.Member) bool {
 		p := f.peers[m.ID]
-		return p != nil && !m.IsLearner && time.Since(p.heard) < staleAfter && (p.etcd || p.admission != nil && !p.report.Backlogged)
+		return p != nil && !m.IsLearner && p.heard.After(after) && (p.etcd || p.admission != nil && !p.report.Backlogged)
 	})
 }
 

@@ -308,3 +308,15 @@ func TestMemberThatRanAloneIsNotOverwritten(t *testing.T) {
 		NewWithT(t).Expect(m.condition(m.Members()).refusal).To(MatchError(want))
 	}
 }
+
+func TestPeerKeepsUp(t *testing.T) {
+	w := NewWithT(t)
+	m, other := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2)
+	w.Expect(m.PeerKeepsUp(time.Time{})).To(BeFalse())
+	other.tell(t, m)
+	w.Expect(m.PeerKeepsUp(time.Time{})).To(BeTrue())
+	w.Expect(m.PeerKeepsUp(time.Now())).To(BeFalse(), "its report is too old")
+	other.Backlogged = func() bool { return true }
+	other.tell(t, m)
+	w.Expect(m.PeerKeepsUp(time.Time{})).To(BeFalse())
+}

@@ -35,8 +35,8 @@ type Monitor struct {
 	Node    Node
 	// Applying times the current batch of entries. Committing times its commit, which blocks while the database is too far behind.
 	Applying, Committing *stall.Watch
-	// PeerKeepsUp reports whether another voter is up and not Backlogged.
-	PeerKeepsUp func() bool
+	// PeerKeepsUp reports whether another voter has reported, after a time, that it is not Backlogged.
+	PeerKeepsUp func(after time.Time) bool
 
 	backlogged atomic.Bool
 }
@@ -63,8 +63,10 @@ func (m *Monitor) Run() {
 			lastBacklog = now
 		}
 		m.backlogged.Store(now.Sub(lastBacklog) < backlogElections*timeout)
+		// With equal disks all members block on the same entry, so a report counts only if the peer had time to notice that.
+		databaseOutpaced := committing >= timeout && m.PeerKeepsUp(now.Add(timeout/2-committing))
 		// The finding holds for the rest of the write that led to it.
-		if now.Sub(lastOutpaced) < stalled || m.Node.Outpaced(now) || committing >= timeout && m.PeerKeepsUp() {
+		if now.Sub(lastOutpaced) < stalled || m.Node.Outpaced(now) || databaseOutpaced {
 			lastOutpaced = now
 		}
 		condition, present := DiskStalled, now.Sub(lastOutpaced) < timeout
