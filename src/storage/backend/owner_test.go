@@ -10,11 +10,10 @@ import (
 )
 
 func TestDefragmentationKeepsOwnerAndMode(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
 	path, _ := emptied(t)
-	check(t, os.Chown(path, 4321, 4322))
+	if err := os.Chown(path, 4321, 4322); err != nil {
+		t.Skip("needs root, outside a sandbox that maps only one user:", err)
+	}
 	check(t, os.Chmod(path, 0o640))
 	expectKept := func() {
 		t.Helper()

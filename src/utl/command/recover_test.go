@@ -160,7 +160,8 @@ func TestRecoverKeepsACopyAndActsOnce(t *testing.T) {
 	stopped{id: 1, terms: []uint64{2, 2, 2}, committed: 1}.create(t, "a")
 	stopped{id: 2, terms: []uint64{2, 3, 3}, committed: 1, removed: true}.create(t, "b")
 	const owner = 4242
-	if os.Geteuid() == 0 {
+	canChown := os.Chown("b", owner, owner) == nil // Even root cannot in a sandbox that maps only one user.
+	if canChown {
 		must(t, filepath.WalkDir("b", func(path string, _ fs.DirEntry, _ error) error { return os.Chown(path, owner, owner) }))
 	}
 	must(t, os.WriteFile("a/member/wal-dir", make([]byte, len("default\n")), 0o600)) // zeroed by a power cut
@@ -194,7 +195,7 @@ func TestRecoverKeepsACopyAndActsOnce(t *testing.T) {
 		t.Errorf("the log has %d entries, is committed up to %d, and removes %v", len(log.Entries), log.HardState.GetCommit(), removed)
 	}
 	must(t, filepath.Walk("b", func(path string, info fs.FileInfo, _ error) error {
-		if uid, _, _ := vfs.Owner(info); os.Geteuid() == 0 && uid != owner || strings.HasSuffix(path, ".partial") {
+		if uid, _, _ := vfs.Owner(info); canChown && uid != owner || strings.HasSuffix(path, ".partial") {
 			t.Errorf("%s is left, with the owner %d", path, uid)
 		}
 		return nil

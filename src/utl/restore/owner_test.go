@@ -11,13 +11,12 @@ import (
 )
 
 func TestFilesBelongToTheOwnerOfTheDirectory(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
 	for _, walDir := range []string{"", filepath.Join(t.TempDir(), "wal")} {
 		o := options(t, golden(t))
 		o.DataDir, o.WALDir = t.TempDir(), walDir
-		must(t, os.Chown(o.DataDir, 4321, 4322))
+		if err := os.Chown(o.DataDir, 4321, 4322); err != nil {
+			t.Skip("needs root, outside a sandbox that maps only one user:", err)
+		}
 		must(t, restore.Run(t.Context(), o))
 		for _, dir := range []string{o.DataDir, walDir} {
 			if dir == "" {
