@@ -109,7 +109,7 @@ func TestReasonsWhyNoMemberIsReached(t *testing.T) {
 
 	for endpoint, reason := range map[string]string{
 		"http://" + refusing(t):                                        "connection refused",
-		"http://localhost:" + port:                                     "1:" + port + ": connection refused",
+		"http://localhost:" + port:                                     `(127\.0\.0\.1|\[::1\]):` + port + ": connection refused",
 		"unix:" + filepath.Join(t.TempDir(), "none"):                   "no such file",
 		"https://" + start(t, &member{}, listen(t)).address:            `does not use TLS \(try http://\)`,
 		"http://" + secured(server("server")):                          "https://",
