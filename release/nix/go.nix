@@ -102,6 +102,8 @@ let
   # repository itself want git and a network, and are run by tools/check.
   test = derivation {
     pname = "quoin-test";
+    # The test of the completion script needs compgen and complete, which stdenv's bash lacks.
+    nativeBuildInputs = [ goSdk pkgs.bashInteractive ];
     buildPhase = ''
       mapfile -t modules < <(go list -m)
       go vet "''${modules[@]/%//...}"

@@ -20,8 +20,27 @@ let
     "sha256sum" "sleep" "sort" "stat" "tail" "tee" "test" "timeout" "touch" "tr" "true" "truncate" "uname" "uniq" "wc" "yes"
     "find" "xargs" "cmp" "diff" "sed" "grep" "egrep" "fgrep" "awk" "tar" "gzip" "gunzip" "zcat" "bzip2" "patch" "xz"
   ];
+  # stdenv's bash is built without readline, so it lacks these builtins. Debian's has them, and disables them as it starts.
+  withoutReadline = builtins.toFile "without-readline.sh" ''
+    enable -n bind compgen complete compopt
+    unset BASH_ENV
+  '';
   bash = derivation {
     name = "bash";
+    inherit system;
+    builder = "${host}/bash";
+    wrapper = ''
+      #!${host}/bash
+      BASH_ENV=${withoutReadline} exec ${host}/bash "$@"
+    '';
+    args = [ "-c" ''
+      ${host}/busybox mkdir -p $out/bin
+      for a in bash sh; do printf %s "$wrapper" > $out/bin/$a; done
+      ${host}/busybox chmod 755 $out/bin/*
+    '' ];
+  };
+  bashInteractive = derivation {
+    name = "bash-interactive";
     inherit system;
     builder = "${host}/bash";
     args = [ "-c" ''
@@ -81,8 +100,7 @@ let
 in
 shellPackages
 // {
-  inherit bash fetchurl system lib stdenv;
-  bashInteractive = bash; # nix develop looks for this one
+  inherit bash bashInteractive fetchurl system lib stdenv;
   stdenvNoCC = { inherit mkDerivation; };
   unzip = applets "unzip" [ "unzip" ];
   prometheus.cli = empty "promtool";
