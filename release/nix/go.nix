@@ -58,9 +58,19 @@ let
     meta.mainProgram = "go";
   };
 
+  # Nix finds a fixed-output derivation by its name and hash alone. With this digest in the name, a store that holds the previous
+  # modules cannot hide a hash that was not updated.
+  requirementsDigest =
+    let
+      dirs = [ "" ] ++ map (name: "src/${name}/") (builtins.attrNames (builtins.readDir ../../src));
+      names = [ "go.work" "go.work.sum" ] ++ lib.concatMap (dir: [ "${dir}go.mod" "${dir}go.sum" ]) dirs;
+      files = builtins.filter builtins.pathExists (map (name: ../.. + "/${name}") names);
+    in
+    builtins.substring 0 12 (builtins.hashString "sha256" (toString (map (builtins.hashFile "sha256") files)));
+
   # Every module as a GOPROXY. A vendor directory would do, but for the bytes: build information made from one has no sums.
   goModules = pkgs.stdenvNoCC.mkDerivation {
-    name = "quoin-go-modules";
+    name = "quoin-go-modules-${requirementsDigest}";
     src = source "quoin-source" [ ];
     nativeBuildInputs = [ goSdk pkgs.cacert ];
     impureEnvVars = lib.fetchers.proxyImpureEnvVars ++ [ "GOPROXY" ];
@@ -135,6 +145,7 @@ in
     goModuleZip.outputHash
     goModules.outPath
     goModules.outputHash
+    goModules.drvPath
     (toString table.platforms)
     (toString (builtins.attrNames hashes.toolchain))
   ];

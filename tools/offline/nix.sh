@@ -134,6 +134,7 @@ seeds=$("$nix" eval "${on[@]}" --raw ".#legacyPackages.$system.seeds" 2>"$dir/er
 	read -r zip_hash
 	read -r modules
 	read -r modules_hash
+	read -r modules_derivation
 	read -ra platforms
 	read -ra toolchains
 } <<<"$seeds"
@@ -168,9 +169,11 @@ if [ ! -e "$dir/store$zip" ]; then
 	file=$(toolchain_zip "$version" "$platform")
 	seed "toolchain.\"$platform\"" "$zip_hash" "$zip" flat "$file"
 fi
-if [ ! -e "$dir/store$modules" ]; then
+# An import can change the set of modules without changing a go.mod, so the hash is verified again whenever the source changes.
+if [ ! -e "$dir/store$modules" ] || [ "$(cat "$dir/verified" 2>/dev/null)" != "$modules_derivation" ]; then
 	go_modules
 	seed modules "$modules_hash" "$modules" nar "$dir/modules"
+	echo "$modules_derivation" >"$dir/verified"
 	rm -rf "$dir/modules"
 fi
 
