@@ -8,7 +8,8 @@ usage: tools/offline/bazel.sh DIR ARGS...
 
 Acts as the command `bazel ARGS...` on this checkout. Bazel comes from Debian, its rules for Go and the Go toolchain
 come from the Go module proxy, and actions have no network. The first run prepares DIR, which takes minutes and 2 GB.
-A Bazel server stays until `tools/offline/bazel.sh DIR shutdown`.
+A Bazel server stays until `tools/offline/bazel.sh DIR shutdown`. With --version as ARGS, it installs only Bazel itself,
+so a fault in this checkout cannot make it fail.
 
   tools/offline/bazel.sh /var/tmp/bazel build //...
   tools/offline/bazel.sh /var/tmp/bazel test //...
@@ -171,8 +172,10 @@ settings() {
 # What was prepared is good until one of these changes.
 key=$(cd "$top" && sha256sum tools/offline/bazel.sh tools/offline/bazel/*/*/*.bzl MODULE.bazel release/table.json go.work go.work.sum go.mod go.sum src/*/go.mod src/*/go.sum | sha256sum)
 key="$key $tree $modules $(go env GOVERSION)"
-if [ "$(cat "$dir/prepared" 2>/dev/null)" != "$key" ]; then
-	[ "$(id -u)" = 0 ] || fail "this must run as root, which makes the tree and mounts it"
+[ "$(id -u)" = 0 ] || fail "this must run as root, which makes the tree and mounts it"
+if [ "$1" = --version ]; then
+	debian
+elif [ "$(cat "$dir/prepared" 2>/dev/null)" != "$key" ]; then
 	start=$SECONDS
 	debian
 	rules
@@ -183,12 +186,15 @@ if [ "$(cat "$dir/prepared" 2>/dev/null)" != "$key" ]; then
 	say "prepared in $((SECONDS - start)) s"
 fi
 
-# The tree has no git, and may not see the repository of a worktree.
-(cd "$top" && release/bazel/status.sh) >"$dir/status"
+if [ "$1" != --version ]; then
+	# The tree has no git, and may not see the repository of a worktree.
+	(cd "$top" && release/bazel/status.sh) >"$dir/status"
+	set -- --output_user_root="$dir/out" --bazelrc="$dir/bazelrc" "$@"
+fi
 
 # The tree becomes the root of a mount namespace. A chroot would not do: in it the kernel gives no user namespaces, and
 # Bazel would have no linux-sandbox.
-mkdir -p "$dir/out" "$tree/.old"
+mkdir -p "$dir/out" "$tree/.old" "$modules"
 for path in "$top" "$dir" "$modules"; do mkdir -p "$tree$path"; done
 # shellcheck disable=SC2016 # expands in the inner shell
 exec unshare --mount --propagation private bash -euc '
@@ -202,4 +208,4 @@ exec unshare --mount --propagation private bash -euc '
 	cd "$top"
 	umount -l /.old
 	exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root USER=root LC_ALL=C.UTF-8 \
-		bazel --output_user_root="$dir/out" --bazelrc="$dir/bazelrc" "$@"' bazel "$tree" "$top" "$dir" "$modules" "$@"
+		bazel "$@"' bazel "$tree" "$top" "$dir" "$modules" "$@"

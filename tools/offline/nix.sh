@@ -4,6 +4,7 @@
 #
 #   tools/offline/nix.sh DIR ARGS...       as nix ARGS..., at the top of this repository
 #   tools/offline/nix.sh --hashes DIR      print what release/nix/hashes.json has to say
+#   tools/offline/nix.sh DIR --version     only install nix; a fault in the flake cannot make this fail
 #
 #   tools/offline/nix.sh /var/tmp/nix flake check
 #   tools/offline/nix.sh /var/tmp/nix build --no-link --print-out-paths .#binaries-linux-amd64
@@ -99,6 +100,7 @@ fi
 export NIX_CONF_DIR=$dir/conf NIX_CACHE_HOME=$dir/home/cache NIX_CONFIG_HOME=$dir/home/config \
 	NIX_DATA_HOME=$dir/home/data NIX_STATE_HOME=$dir/home/state
 nix=$dir/root/nix
+[ "${1-}" != --version ] || exec "$nix" --version
 cd "$repo"
 # A lock file of its own points at the stand-in. With --override-input nix would take the tree for changed and forget its
 # commit.
