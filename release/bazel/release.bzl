@@ -9,6 +9,8 @@ load("@quoin_release_table//:table.bzl", "MODULE_FILES", "TABLE", "VERSION")
 
 _GO = "@rules_go//go:toolchain"
 
+_SERVER = [p for p in TABLE["programs"] if p["name"] == "quoin"]
+
 GoSourcesInfo = provider(
     doc = "The Go sources of this repository that a target is made of.",
     fields = {"files": "depset of files"},
@@ -101,8 +103,8 @@ def _binaries_impl(ctx):
     goos, _, goarch = platform.partition("/")
     output = ctx.actions.declare_directory(ctx.label.name)
     to = "{top}/%s/%s-%s/" % (output.path, goos, goarch)
-    builds = [(_programs(platform), TABLE["ldflags"], to)]
-    if _is_linux(platform):  # for the debug image
+    builds = [(_SERVER if ctx.attr.server_only else _programs(platform), TABLE["ldflags"], to)]
+    if _is_linux(platform) and not ctx.attr.server_only:  # for the debug image
         builds.append((TABLE["programs"] + TABLE["debugPrograms"], TABLE["debugLdflags"], to + "debug/"))
     commands, renames = [], {}
     for programs, ldflags, directory in builds:
@@ -144,6 +146,7 @@ _binaries = rule(
             aspects = [_go_sources],
             doc = "The go_binary of every program, for its sources. It is not built.",
         ),
+        "server_only": attr.bool(doc = "Compile only the server, for a quick comparison with the other builders."),
     },
     toolchains = [_GO],
     doc = "A directory with all programs of one platform, as PLATFORM/PROGRAM: one action, which compiles the standard library once.",
@@ -236,7 +239,7 @@ def _label(package):
     return "//" + package.removeprefix("./")
 
 def release(*, tool, files):
-    """All targets of a release: commit, version, epoch; PROGRAM_OS_ARCH, binaries[_OS_ARCH], dist[_OS_ARCH].
+    """All targets of a release: commit, version, epoch; PROGRAM_OS_ARCH, server_OS_ARCH, binaries[_OS_ARCH], dist[_OS_ARCH].
 
     The flags commit and epoch override the workspace status. The other targets are manual, since each commit rebuilds them.
 
@@ -257,6 +260,13 @@ def release(*, tool, files):
             name = "binaries_" + name,
             platform = platform,
             programs = [_label(p["package"]) for p in _programs(platform) + (TABLE["debugPrograms"] if _is_linux(platform) else [])],
+            tags = ["manual"],
+        )
+        _binaries(
+            name = "server_" + name,
+            platform = platform,
+            programs = [_label(p["package"]) for p in _SERVER],
+            server_only = True,
             tags = ["manual"],
         )
         for program in _programs(platform):

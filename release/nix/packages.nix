@@ -13,6 +13,10 @@ let
   stamp = builtins.replaceStrings [ "{commit}" "{version}" ] [ commit version ];
   dash = builtins.replaceStrings [ "/" ] [ "-" ];
   exe = p: lib.optionalString (lib.hasPrefix "windows/" p) ".exe";
+  target = p: {
+    GOOS = lib.head (lib.splitString "/" p);
+    GOARCH = lib.last (lib.splitString "/" p);
+  };
   # The programs in the archive of a platform.
   programsFor = p: table.programs ++ lib.optionals (lib.hasPrefix "linux/" p) table.linuxArchivePrograms;
 
@@ -35,15 +39,20 @@ let
     p:
     go.derivation {
       pname = "quoin-binaries-${dash p}";
-      env = {
-        GOOS = lib.head (lib.splitString "/" p);
-        GOARCH = lib.last (lib.splitString "/" p);
-      };
+      env = target p;
       buildPhase =
         compile p table.ldflags (programsFor p) "$out/${dash p}"
         + lib.optionalString (lib.hasPrefix "linux/" p) (
           compile p table.debugLdflags (table.programs ++ table.debugPrograms) "$out/${dash p}/debug"
         );
+    };
+  # Only PLATFORM/quoin, for a quick comparison with the other builders.
+  server =
+    p:
+    go.derivation {
+      pname = "quoin-server-${dash p}";
+      env = target p;
+      buildPhase = compile p table.ldflags (builtins.filter (r: r.name == "quoin") table.programs) "$out/${dash p}";
     };
   native = "${compiled platform}/${dash platform}";
 
@@ -90,6 +99,7 @@ let
 in
 programs
 // lib.listToAttrs (map (p: lib.nameValuePair "binaries-${dash p}" (compiled p)) table.platforms)
+// lib.listToAttrs (map (p: lib.nameValuePair "server-${dash p}" (server p)) table.platforms)
 // rec {
   default = package "quoin-all" "Strongly consistent key-value store compatible with etcd v3" "quoin" ''
     mkdir -p "$out/bin"

@@ -14,6 +14,7 @@ import (
 func identicalCommand() *cobra.Command {
 	var in inputs
 	var with, bazel, nix, nixRoot string
+	var serverOnly bool
 	cmd := &cobra.Command{
 		Use:   "identical",
 		Short: "Builds with go, Bazel and Nix, and proves that the bytes are the same",
@@ -32,6 +33,9 @@ and names the first byte. Where Bazel and Nix can not reach their registries, sc
 			r, err := in.release()
 			if err != nil {
 				return err
+			}
+			if serverOnly {
+				identical.KeepOnlyServer(r)
 			}
 			dir, err := os.MkdirTemp("", "quoin-identical-")
 			if err != nil {
@@ -55,6 +59,7 @@ and names the first byte. Where Bazel and Nix can not reach their registries, sc
 	f := cmd.Flags()
 	f.StringVar(&in.platforms, "platforms", "linux/amd64", platformsUsage)
 	f.BoolVar(&in.allowDirty, "allow-dirty", false, allowDirtyUsage)
+	f.BoolVar(&serverOnly, "server-only", false, "build and compare only the server")
 	f.StringVar(&with, "with", "go,bazel,nix", "builders, two or more")
 	f.StringVar(&bazel, "bazel", "bazel", "command that stands for bazel")
 	f.StringVar(&nix, "nix", "nix", "command that stands for nix")

@@ -7,11 +7,29 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"quoin.dev/quoin/tools/release/compile"
 	"quoin.dev/quoin/tools/release/spec"
 )
+
+// server is the name of the server in the release table.
+const server = "quoin"
+
+// KeepOnlyServer removes all other programs from r, so that no builder compiles them.
+func KeepOnlyServer(r *spec.Release) {
+	r.Programs = slices.DeleteFunc(r.Programs, func(p spec.Program) bool { return p.Name != server })
+	r.LinuxArchivePrograms = nil
+}
+
+// target returns the prefix of the smallest Bazel target and Nix package that hold the programs of r for a platform.
+func target(r *spec.Release, p spec.Platform) string {
+	if programs := r.ProgramsFor(p); len(programs) == 1 && programs[0].Name == server {
+		return "server"
+	}
+	return "binaries"
+}
 
 // Go is the canonical command itself.
 type Go struct{}
@@ -29,7 +47,7 @@ func (Go) Build(ctx context.Context, r *spec.Release, scratch string) (string, e
 	return scratch, nil
 }
 
-// Bazel asks for //release:binaries_OS_ARCH.
+// Bazel asks for //release:binaries_OS_ARCH or server_OS_ARCH.
 type Bazel struct {
 	Command []string // bazel, or what stands for it
 }
@@ -41,7 +59,7 @@ func (Bazel) Name() string { return "Bazel" }
 func (b Bazel) Build(ctx context.Context, r *spec.Release, scratch string) (string, error) {
 	var targets []string
 	for _, p := range r.Platforms {
-		targets = append(targets, fmt.Sprintf("//release:binaries_%s_%s", p.OS, p.Arch))
+		targets = append(targets, fmt.Sprintf("//release:%s_%s_%s", target(r, p), p.OS, p.Arch))
 	}
 	if _, err := output(ctx, r.Root, b.Command, append([]string{"build"}, targets...)...); err != nil {
 		return "", err
@@ -64,7 +82,7 @@ func (b Bazel) Build(ctx context.Context, r *spec.Release, scratch string) (stri
 	return scratch, nil
 }
 
-// Nix asks the flake for what it calls binaries.
+// Nix asks the flake for binaries-OS-ARCH or server-OS-ARCH.
 type Nix struct {
 	Command []string // nix, or what stands for it
 	Root    string   // directory that holds /nix/store, "/" unless the store is elsewhere
@@ -76,7 +94,7 @@ func (Nix) Name() string { return "Nix" }
 // Build has Nix build, and links its output directories below scratch.
 func (n Nix) Build(ctx context.Context, r *spec.Release, scratch string) (string, error) {
 	for _, p := range r.Platforms {
-		out, err := output(ctx, r.Root, n.Command, "build", "--no-link", "--print-out-paths", ".#binaries-"+p.Dash())
+		out, err := output(ctx, r.Root, n.Command, "build", "--no-link", "--print-out-paths", ".#"+target(r, p)+"-"+p.Dash())
 		if err != nil {
 			return "", err
 		}
