@@ -76,17 +76,15 @@ func lint(c *counts, to level) error {
 		return err
 	}
 	c.pass()
+	if to < nightly { // The rest compiles all dependencies again, three times.
+		return nil
+	}
 	if err := lintInterop(); err != nil {
 		return err
 	}
 	c.pass()
-	portable, systems := slices.Clone(shipped), []string{"windows", "darwin"}
-	if to < nightly { // the cloud SDKs take minutes to compile for each system
-		portable = slices.DeleteFunc(portable, func(p string) bool { return p == "quoin.dev/backup/..." })
-		systems = systems[:1] // macOS shares nearly all of its code with Linux
-	}
-	for _, system := range systems {
-		if err := command("env", append([]string{"GOOS=" + system, "CGO_ENABLED=0", "go", "build"}, portable...)...); err != nil {
+	for _, system := range []string{"windows", "darwin"} {
+		if err := command("env", append([]string{"GOOS=" + system, "CGO_ENABLED=0", "go", "build"}, shipped...)...); err != nil {
 			return err
 		}
 		c.pass()

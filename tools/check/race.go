@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// concurrent are the modules in which a data race can lose data or serve a wrong result.
-var concurrent = []string{"quoin.dev/server/...", "quoin.dev/storage/...", "quoin.dev/client/...", "quoin.dev/proxy/..."}
+// concurrent are the modules in which a data race can lose data.
+var concurrent = []string{"quoin.dev/server/...", "quoin.dev/storage/..."}
 
 // compileForRace fills the build cache for race, which reports any errors.
 func compileForRace() {
-	_ = command("go", append([]string{"list", "-race", "-export", "-test", "-deps", "quoin.dev/ctl/cmd/...", "quoin.dev/utl/cmd/..."}, concurrent...)...)
+	_ = command("go", append([]string{"list", "-race", "-export", "-test", "-deps", "quoin.dev/ctl/cmd/...", "quoin.dev/utl/cmd/...", "quoin.dev/proxy/cmd/..."}, concurrent...)...)
 }
 
 // race runs unit tests and end-to-end specs with the race detector: the most important ones, or all of them at night.

@@ -33,5 +33,9 @@ func simulation(c *counts, to level) error {
 	} else {
 		c.pass()
 	}
-	return nil
+	if to == nightly {
+		return nil
+	}
+	// The robustness part runs at night, but any change to the server can break these two of its tests.
+	return goTest(c, "", noVet, "-run=^(TestSeedDeterminesTheHistory|TestEveryMutantCompiles)$", "./robustness/sim/campaign", "./robustness/mutants")
 }
