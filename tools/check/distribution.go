@@ -5,51 +5,131 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 )
 
-// The commands of the other builders, and where the files of Nix are found; see tools/offline for machines that can not
-// install them.
-const (
-	bazelVariable   = "QUOIN_BAZEL"    // default: bazel
-	nixVariable     = "QUOIN_NIX"      // default: nix
-	nixRootVariable = "QUOIN_NIX_ROOT" // directory that holds /nix/store; default: /
+// nixRootVariable names the directory that holds /nix/store. The default is /.
+const nixRootVariable = "QUOIN_NIX_ROOT"
+
+var (
+	bazel = newBuilder("bazel", "QUOIN_BAZEL")
+	nix   = newBuilder("nix", "QUOIN_NIX")
 )
 
-// distribution proves that Bazel and Nix make the bytes that the go command makes. That they can build and test the rest, too, has
-// rarely been wrong where the programs were right, and takes long.
+// builder is Bazel or Nix.
+type builder struct {
+	name  string
+	words []string // the command
+	// probe returns an error if the builder is not installed and cannot be. That is the only reason to skip it.
+	probe func() error
+}
+
+// newBuilder returns the builder of that name. The variable may hold another command for it, such as a script in tools/offline.
+func newBuilder(name, variable string) *builder {
+	b := &builder{name: name, words: strings.Fields(os.Getenv(variable))}
+	if len(b.words) == 0 {
+		b.words = []string{name}
+	}
+	b.probe = sync.OnceValue(func() error {
+		if _, err := exec.LookPath(b.words[0]); err != nil {
+			return fmt.Errorf("%w; install it, or set %s (see tools/offline)", err, variable)
+		}
+		// --version does not evaluate the repository, so a fault in it cannot turn into a skip.
+		return command(b.words[0], b.args("--version")...)
+	})
+	return b
+}
+
+func (b *builder) args(args ...string) []string { return slices.Concat(b.words[1:], args) }
+
+// available reports whether the builder can run, and otherwise records what is skipped.
+func (b *builder) available(c *counts, what string) bool {
+	err := b.probe()
+	if err != nil {
+		c.skip(what, err.Error())
+	}
+	return err == nil
+}
+
+// builderFailure matches the lines in which Bazel and Nix name what failed.
+var builderFailure = regexp.MustCompile(`(?m)^(//\S+ +(FAILED|TIMEOUT)|(ERROR|error|\w+\.sh): .*)`)
+
+// check runs the builder at normal priority, prints its output, and counts the result as one test.
+func (b *builder) check(c *counts, args ...string) {
+	out, err := exec.Command(b.words[0], b.args(args...)...).CombinedOutput()
+	c.printf("%s", out)
+	if err != nil {
+		c.fail(b.name, fmt.Sprintf("%v: %s", err, bytes.Join(builderFailure.FindAll(out, -1), []byte(", "))))
+		return
+	}
+	c.pass()
+}
+
+// noServer keeps Bazel in this process's session. Linux shares the CPU equally between sessions, whatever their priority, so a Bazel
+// server would not yield to the tests, nor the linters to it.
+const noServer = "--batch"
+
+// compileForBazel fills Bazel's cache for bazelTests, which reports any errors.
+func compileForBazel() {
+	if bazel.probe() == nil {
+		_ = command(bazel.words[0], bazel.args(noServer, "build", "--keep_going", "--experimental_convenience_symlinks=ignore", "//...")...)
+	}
+}
+
+// bazelTests runs the tests in Bazel's sandbox, where an undeclared input fails them.
+func bazelTests(c *counts, to level) error {
+	if !bazel.available(c, "bazel test") {
+		return nil
+	}
+	jobs := runtime.GOMAXPROCS(0) + 1 // as in unit
+	args := []string{
+		noServer, "test", "--keep_going", "--noshow_progress", "--test_summary=terse",
+		fmt.Sprint("--jobs=", jobs), fmt.Sprint("--local_resources=cpu=", jobs), "//...",
+	}
+	if to == nightly { // The suites are tagged manual, so //... omits them.
+		args = append(args, "//e2e:e2e")
+		if os.Geteuid() == 0 && runtime.GOOS == "linux" {
+			args = append(args, "//robustness:lab")
+		} else {
+			c.skip("bazel test //robustness:lab", "it needs root on Linux")
+		}
+	}
+	bazel.check(c, args...)
+	return nil
+}
+
+// flake evaluates the flake and verifies its hashes. Its checks compile everything and repeat the unit tests, so they run at night.
+func flake(c *counts, to level) error {
+	if !nix.available(c, "nix flake check") {
+		return nil
+	}
+	if to == nightly {
+		nix.check(c, "flake", "check")
+		return nil
+	}
+	nix.check(c, "build", "--no-link", ".#goModuleZip", ".#goModules")
+	nix.check(c, "flake", "check", "--no-build", "--quiet")
+	return nil
+}
+
+// distribution verifies that Bazel and Nix build the same bytes as the go command: for the server, or at night for every binary.
 func distribution(c *counts, to level) error {
 	identical := []string{"run", "./tools/release", "identical"}
-	with := "go"
-	if bazel := builder(c, bazelVariable, "bazel", "info", "release"); bazel != nil {
-		if to == nightly {
-			targets := []string{"//...", "//e2e:e2e"} // The suites are tagged manual, so //... omits them.
-			if os.Geteuid() == 0 && runtime.GOOS == "linux" {
-				targets = append(targets, "//robustness:lab")
-			} else {
-				c.skip("bazel test //robustness:lab", "it needs root on Linux")
-			}
-			if err := command(bazel[0], slices.Concat(bazel[1:], []string{"test"}, targets)...); err != nil {
-				return err
-			}
-			c.pass()
-		}
-		with += ",bazel"
-		identical = append(identical, "--bazel", strings.Join(bazel, " "))
+	if to < nightly {
+		identical = append(identical, "--server-only")
 	}
-	if nix := builder(c, nixVariable, "nix", "flake", "metadata"); nix != nil {
-		if to == nightly {
-			if err := command(nix[0], append(nix[1:len(nix):len(nix)], "flake", "check")...); err != nil {
-				return err
-			}
-			c.pass()
-		}
-		with += ",nix"
-		identical = append(identical, "--nix", strings.Join(nix, " "))
-		if root := os.Getenv(nixRootVariable); root != "" {
-			identical = append(identical, "--nix-root", root)
+	if root := os.Getenv(nixRootVariable); root != "" {
+		identical = append(identical, "--nix-root", root)
+	}
+	with := "go"
+	for _, b := range []*builder{bazel, nix} {
+		if b.available(c, "building with "+b.name) {
+			with += "," + b.name
+			identical = append(identical, "--"+b.name, strings.Join(b.words, " "))
 		}
 	}
 	const name = "the same bytes from every builder"
@@ -71,22 +151,4 @@ func distribution(c *counts, to level) error {
 	}
 	c.pass()
 	return nil
-}
-
-// builder is the command of a builder, nil if this machine has none or it can not answer a question, for which what stands for it
-// fetches what it needs.
-func builder(c *counts, variable, program string, question ...string) []string {
-	words := strings.Fields(os.Getenv(variable))
-	if len(words) == 0 {
-		words = []string{program}
-	}
-	if _, err := exec.LookPath(words[0]); err != nil {
-		c.skip("building with "+program, fmt.Sprintf("%v, and %s names nothing that stands for it (see tools/offline)", err, variable))
-		return nil
-	}
-	if err := command(words[0], append(words[1:len(words):len(words)], question...)...); err != nil {
-		c.skip("building with "+program, err.Error())
-		return nil
-	}
-	return words
 }

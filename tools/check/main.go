@@ -1,8 +1,8 @@
 // Command check runs the repository's linters and tests, and prints one line of totals at the end.
 //
 //	go run ./tools/check                  # before every commit; 10 minutes on 2 cores
-//	go run ./tools/check --all            # adds staticcheck, all specs, the Helm chart, interoperability, the lab and the race detector
-//	go run ./tools/check --nightly        # adds Bazel, Nix, Kubernetes, other platforms, fuzzing, and slow tests that rarely fail
+//	go run ./tools/check --all            # adds staticcheck, all specs, interoperability, the simulator, the race detector, Bazel and Nix
+//	go run ./tools/check --nightly        # adds the lab, the Helm chart, Kubernetes, other platforms, fuzzing, and slow tests that rarely fail
 //	go run ./tools/check unit lint        # some parts, as --all runs them
 //	go run ./tools/check --strict e2e     # fail if a test is skipped
 //	go run ./tools/check --list           # list the parts
@@ -40,6 +40,9 @@ type part struct {
 // inBackground are the parts that only compute. They run at the lowest priority, on the CPU time that the tests leave while they wait.
 var inBackground = []string{"lint", "workflows", "chart", "vulnerabilities"}
 
+// precompile fills the build cache of a part in the background, while the parts before it run.
+var precompile = map[string]func(){"race": compileForRace, "bazel": compileForBazel}
+
 var parts = []part{
 	{"lint", "gofmt, go vet, staticcheck, up-to-date BUILD files, cross-compilation", quick, lint},
 	{"unit", "the tests of every module of the workspace", quick, unit},
@@ -53,7 +56,9 @@ var parts = []part{
 	{"simulation", "clusters on a simulated clock, network and disk, with fresh seeds", all, simulation},
 	{"race", "unit tests and end-to-end specs with the race detector", all, race},
 	{"kubernetes", "the Helm chart and the drop-in image on a real Kubernetes cluster", nightly, kubernetes},
-	{"distribution", "the same bytes from the go command, Bazel and Nix, if they are available", nightly, distribution},
+	{"bazel", "bazel test //..., in a sandbox that holds only declared inputs", all, bazelTests},
+	{"nix", "the flake evaluates and its hashes are up to date; at night, all its checks", all, flake},
+	{"distribution", "the same bytes from the go command, Bazel and Nix, if they are available", all, distribution},
 }
 
 func main() {
@@ -139,16 +144,31 @@ func (c *counts) checkAll(chosen []part, to level) {
 	var output bytes.Buffer
 	background := &counts{out: &output}
 	var running sync.WaitGroup
+	compiled := map[string]chan struct{}{}
+	for _, p := range chosen {
+		if precompile[p.name] != nil && len(chosen) > 1 {
+			compiled[p.name] = make(chan struct{})
+		}
+	}
 	running.Go(func() {
+		for _, p := range chosen {
+			if done := compiled[p.name]; done != nil {
+				precompile[p.name]()
+				close(done)
+			}
+		}
 		for _, p := range chosen {
 			if slices.Contains(inBackground, p.name) {
 				background.check(p, to)
-			} else if p.name == "race" && len(chosen) > 1 {
-				compileForRace()
 			}
 		}
 	})
 	for _, p := range chosen {
+		if done := compiled[p.name]; done != nil {
+			start := time.Now()
+			<-done
+			c.printf("== %s waited %s for its build\n", p.name, time.Since(start).Round(time.Second))
+		}
 		if !slices.Contains(inBackground, p.name) {
 			c.check(p, to)
 		}
