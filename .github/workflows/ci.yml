@@ -75,3 +75,15 @@ jobs:
       - run: .github/scripts/report.sh flake nix flake check --print-build-logs
       - name: The release tool runs in the development shell
         run: nix develop --command go run ./tools/release command
+
+  identical:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: {fetch-depth: 0, persist-credentials: false}
+      - uses: ./.github/actions/setup-go
+      - uses: cachix/install-nix-action@630ae543ea3a38a9a4166f03376c02c50f408342 # v31.11.0
+      - name: Allow the user namespaces that Bazel's sandbox needs
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .github/scripts/report.sh identical go run ./tools/release identical --server-only --bazel bazelisk
