@@ -52,7 +52,7 @@ install_nix() {
 		-o "Dir::Etc::sourcelist=$tmp/sources.list" -o Dir::Etc::sourceparts=/dev/null -o Dir::Etc::preferencesparts=/dev/null
 		-o APT::Install-Recommends=false -o APT::Sandbox::User=root -o Acquire::Languages=none)
 	"${apt[@]}" update >&2 || fail "$mirror does not give the lists of Debian $suite: set DEBIAN_MIRROR"
-	"${apt[@]}" --download-only install nix-bin bash-static busybox-static patchelf >&2 ||
+	"${apt[@]}" --download-only install nix-bin bash-static busybox-static dash patchelf >&2 ||
 		fail "$mirror does not give nix: set DEBIAN_MIRROR"
 	local deb
 	for deb in "$tmp"/cache/archives/*.deb; do dpkg-deb -x "$deb" "$tmp/unpacked"; done
@@ -63,13 +63,18 @@ install_nix() {
 		xargs -I{} cp -L {} "$tmp/root/lib/"
 	cp -L "$ld" "$tmp/root/lib/"
 	cp "$tmp/unpacked/usr/bin/nix" "$tmp/root/nix"
+	# The sandbox's /bin/sh. Debian's busybox would offer all its applets, whatever PATH says.
+	cp "$tmp/unpacked/usr/bin/dash" "$tmp/root/sh"
 	# A loader of its own: nix starts itself again by its name, which must not be that of the loader.
-	"$ld" --library-path "$lib" "$tmp/unpacked/usr/bin/patchelf" --set-interpreter "$dir/root/lib/${ld##*/}" \
-		--force-rpath --set-rpath "$dir/root/lib" "$tmp/root/nix"
+	for tool in nix sh; do
+		"$ld" --library-path "$lib" "$tmp/unpacked/usr/bin/patchelf" --set-interpreter "$dir/root/lib/${ld##*/}" \
+			--force-rpath --set-rpath "$dir/root/lib" "$tmp/root/$tool"
+	done
 	cp "$tmp/unpacked/usr/bin/busybox" "$tmp/root/host/busybox"
 	cp "$tmp/unpacked/usr/bin/bash-static" "$tmp/root/host/bash"
 	cp -L /etc/ssl/certs/ca-certificates.crt "$tmp/root/host/ca-bundle.crt" 2>/dev/null ||
 		fail "/etc/ssl/certs/ca-certificates.crt is missing: install ca-certificates"
+	rm -rf "$dir/root"
 	mv "$tmp/root" "$dir/root"
 	rm -rf "$tmp"
 }
@@ -79,7 +84,7 @@ command -v go >/dev/null || fail "the go command is needed: see CONTRIBUTING.md"
 mkdir -p "$dir" "$dir/conf"
 exec 9>"$dir/lock" # one at a time changes DIR; released before nix is started
 flock 9
-[ -x "$dir/root/nix" ] || install_nix
+[ -x "$dir/root/sh" ] || install_nix
 # sandbox-fallback would hide a sandbox that does not work.
 cat >"$dir/conf/nix.conf" <<CONF
 store = $dir/store
@@ -87,7 +92,7 @@ experimental-features = nix-command flakes
 build-users-group =
 sandbox = true
 sandbox-fallback = false
-sandbox-paths = /bin/sh=$dir/root/host/busybox
+sandbox-paths = /bin/sh=$dir/root/sh $dir/root/lib
 substituters =
 flake-registry =
 warn-dirty = false
@@ -125,7 +130,7 @@ toolchain_zip() {
 # go_modules makes the directory of modules.
 go_modules() {
 	rm -rf "$dir/modules"
-	proxied bash release/nix/go-modules.sh "$dir/modules" "${platforms[@]}" >&2 ||
+	proxied bash release/nix/go-modules.sh "$dir/modules" "${platforms[@]}" 2>&1 | sed '/^go: downloading /d' >&2 ||
 		fail "the modules of go.work can not be had: see above"
 }
 seeds=$("$nix" eval "${on[@]}" --raw ".#legacyPackages.$system.seeds" 2>"$dir/errors") || { cat "$dir/errors" >&2; exit 1; }
