@@ -66,6 +66,8 @@ type loss struct {
 	keepers []*cluster.Member
 	// backup is a snapshot with all acknowledged writes. It is saved only if every member is a victim.
 	backup string
+	// rolledBack is set if the victims get older copies of their directories.
+	rolledBack bool
 	// restored is set if the victims get snapshots. outvoted are those of them that cannot be part of a quorum.
 	restored bool
 	outvoted []*cluster.Member
@@ -235,7 +237,10 @@ func (l *loss) recover(ctx context.Context) error {
 	}
 	if l.quorumLost() || l.restored {
 		l.survey(ctx, exposure)
-		if err := l.operate(ctx); err != nil {
+		if l.resumes(ctx) {
+			l.detail("the cluster resumed from the longest log")
+			l.readCopies(ctx)
+		} else if err := l.operate(ctx); err != nil {
 			return err
 		}
 	}
@@ -245,6 +250,24 @@ func (l *loss) recover(ctx context.Context) error {
 	}
 	l.surveyUntilAllServe(ctx)
 	return nil
+}
+
+// resumes reports whether a rolled-back majority has caught up with the keepers without an operator. After an outage it has usually
+// forked, so the lab does not wait for that.
+func (l *loss) resumes(ctx context.Context) bool {
+	if !l.rolledBack || len(l.keepers) == 0 {
+		return false
+	}
+	timeout := recoveryTimeout / 2
+	if l.outage {
+		timeout = 0
+	}
+	resumed := false
+	l.surveyUntil(ctx, timeout, func(round []history.Reading) bool {
+		resumed = len(round) == len(l.all) && allServed(round)
+		return resumed
+	})
+	return resumed
 }
 
 // startAll starts members in an order and with pauses that are drawn from the seed. Half of the pauses are 0.

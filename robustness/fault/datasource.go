@@ -25,6 +25,7 @@ func wipe(context.Context, *loss) (filler, error) {
 // rollback copies the directories while all victims are paused, as a snapshot of their virtual machines would. So no copy knows that
 // another one is out of date.
 func rollback(ctx context.Context, l *loss) (filler, error) {
+	l.rolledBack = true
 	copies := map[*cluster.Member]string{}
 	var errs []error
 	for _, m := range l.Victims {

@@ -76,9 +76,11 @@ func (l *loss) survey(ctx context.Context, duration time.Duration) {
 }
 
 func (l *loss) surveyUntilAllServe(ctx context.Context) {
-	l.surveyUntil(ctx, recoveryTimeout, func(round []history.Reading) bool {
-		return !slices.ContainsFunc(round, func(r history.Reading) bool { return r.Error != "" })
-	})
+	l.surveyUntil(ctx, recoveryTimeout, allServed)
+}
+
+func allServed(round []history.Reading) bool {
+	return !slices.ContainsFunc(round, func(r history.Reading) bool { return r.Error != "" })
 }
 
 func (l *loss) surveyUntil(ctx context.Context, timeout time.Duration, done func(round []history.Reading) bool) {

@@ -48,7 +48,7 @@ func losses() []Scenario {
 			Duration: 30 * time.Second, Flags: frequentSnapshots, Faults: once("majority", "rollback-outage"),
 		},
 		{
-			Name: "lose-majority", What: "two of three members are emptied or rolled back while the third runs: no member may serve until the operator acts",
+			Name: "lose-majority", What: "two of three members are emptied or rolled back while the third runs: no member may serve without its writes",
 			Duration: 30 * time.Second, Faults: once("majority", "wipe", "rollback"),
 		},
 		{

@@ -40,9 +40,10 @@ const (
 )
 
 var (
-	rareHealed = rare.New("sim: a cluster healed after a disaster")
-	rareForked = rare.New("sim: a cluster continued without writes that only a member that was down knew of")
-	rareStuck  = rare.New("sim: a cluster waited for an operator after a disaster")
+	rareHealed  = rare.New("sim: a cluster healed after a disaster")
+	rareForked  = rare.New("sim: a cluster continued without writes that only a member that was down knew of")
+	rareResumed = rare.New("sim: rolled-back members continued without writes that were on no volume")
+	rareStuck   = rare.New("sim: a cluster waited for an operator after a disaster")
 )
 
 // keys is a set of keys.

@@ -33,6 +33,8 @@ func (d *disaster) check() {
 		rareStuck.Reach()
 	case len(missing) == 0:
 		rareHealed.Reach()
+	case d.mayResume() && len(lacks(served, d.survivors())) == 0:
+		rareResumed.Reach()
 	case !d.unsuspectingQuorum():
 		d.find(checkVotes, "expected every quorum to include a member that can detect another's data loss, found %s serving without %v", serving[0].name, missing)
 	default:
@@ -159,13 +161,23 @@ func (d *disaster) canTell(witness, m *machine) bool {
 	return false
 }
 
-// mustHeal reports whether a majority has kept its volumes, and nothing can have happened behind its back.
-func (d *disaster) mustHeal() bool {
-	intact := 0
+// count returns how many members have a kind of fate.
+func (d *disaster) count(kind string) (n int) {
 	for _, f := range d.fates {
-		if f.kind == kept {
-			intact++
+		if f.kind == kind {
+			n++
 		}
 	}
-	return intact > len(d.machines)/2 && !d.unsuspectingQuorum()
+	return n
+}
+
+// mayResume reports whether rollbacks alone have left no intact quorum. Once all members are up, they may continue from the longest
+// log. That loses only the writes that are on no volume.
+func (d *disaster) mayResume() bool {
+	return d.count(kept) <= len(d.machines)/2 && d.count(kept)+d.count(rolledBack) == len(d.machines)
+}
+
+// mustHeal reports whether a majority has kept its volumes, and nothing can have happened behind its back.
+func (d *disaster) mustHeal() bool {
+	return d.count(kept) > len(d.machines)/2 && !d.unsuspectingQuorum()
 }
