@@ -274,7 +274,7 @@ func (p *process) checkRepairs() {
 	m, status := p.machine, p.repairs.Status()
 	for _, kind := range []damage.Kind{damage.Database, damage.WAL} {
 		if status.Found[kind] > 0 && !m.damaged[kind] {
-			m.world.problem("expected %s to find no damage in its %s, since none was injected; found a report of some in its log", m.name, kind)
+			m.world.violation(checkJustified, "expected %s to find no damage in its %s, since none was injected; found a report of some in its log", m.name, kind)
 			m.damaged[kind] = true // once is enough
 		}
 	}

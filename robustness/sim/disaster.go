@@ -1,22 +1,13 @@
 package sim
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
-	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/mvccpb"
 	"quoin.dev/pkg/rare"
-
-	"quoin.dev/server/apply"
-	"quoin.dev/server/member"
-	"quoin.dev/storage/mvcc"
 )
 
 // A disaster follows the rest of a run. The cluster lives through a few epochs, in each of which some members are down and the
@@ -28,7 +19,6 @@ const (
 	witnessTime = 2500 * time.Millisecond
 	// aftermath is how long the members get, after the last one has started, to reach their final state.
 	aftermath = 12 * time.Second
-	keyPrefix = "disaster/"
 )
 
 // Fates of a volume.
@@ -45,9 +35,6 @@ var (
 	rareResumed = rare.New("sim: rolled-back members continued without writes that were on no volume")
 	rareStuck   = rare.New("sim: a cluster waited for an operator after a disaster")
 )
-
-// keys is a set of keys.
-type keys map[string]bool
 
 // epoch is a time in which a fixed set of members was up, and what was saved at its end.
 type epoch struct {
@@ -66,35 +53,43 @@ type fate struct {
 }
 
 type disaster struct {
-	*world
+	ledger // of the writes before the outage
 	epochs []epoch
 	fates  map[*machine]fate
-	// written are the keys that were acknowledged before the outage.
-	written keys
-	counter int
 }
 
 func (w *world) playDisaster() {
-	d := &disaster{world: w, written: keys{}, fates: map[*machine]fate{}}
-	for _, m := range w.machines {
-		// The checks of the run read the original volume and log.
-		m.swapVolume(m.copyVolume())
-		m.createLog(m.name + ".disaster.log")
-	}
-	for last := 1 + rand.IntN(3); len(d.epochs) <= last; {
-		if !d.liveEpoch(len(d.epochs) == last) {
-			return
-		}
+	d := w.liveUntilOutage()
+	if d == nil {
+		return
 	}
 	d.drawFates()
+	w.note("%s", d.describeFates())
+	if rand.IntN(12) == 0 { // restarts that no peer sees must neither hide a loss nor look like one
+		m := anyOf(d.machines...)
+		release(m)
+		m.crashLoop()
+		holdDown(m)
+	}
 	d.startInAnyOrder()
 	d.check()
 }
 
+// liveUntilOutage plays the epochs. It returns nil if a check has failed.
+func (w *world) liveUntilOutage() *disaster {
+	d := &disaster{ledger: w.newLedger(), fates: map[*machine]fate{}}
+	for last := 1 + rand.IntN(3); len(d.epochs) <= last; {
+		if !d.liveEpoch(len(d.epochs) == last) {
+			return nil
+		}
+	}
+	w.mayFork = true
+	return d
+}
+
 // liveEpoch starts a quorum, at first all members, and writes. The last epoch ends in the outage, right after a write.
 func (d *disaster) liveEpoch(last bool) bool {
-	all := slices.Clone(d.machines)
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	all := shuffled(d.machines)
 	size := len(all)
 	if len(d.epochs) > 0 {
 		size = max(len(all)/2+1, size-rand.IntN(3))
@@ -107,6 +102,9 @@ func (d *disaster) liveEpoch(last bool) bool {
 		if i >= size {
 			m.holds = 1
 		}
+	}
+	if rand.IntN(24) == 0 && d.awaitServing(e.up) {
+		d.age(e.up)
 	}
 	if !d.awaitServing(e.up) || !d.write(e.up) {
 		return false
@@ -136,33 +134,6 @@ func (d *disaster) liveEpoch(last bool) bool {
 	return true
 }
 
-// write writes a few new keys through some of the given members.
-func (d *disaster) write(through []*machine) bool {
-	for range 1 + rand.IntN(12) {
-		var key string
-		if !d.retry("a write", recoveryTimeout, func() (err error) {
-			key, err = d.put(through[rand.IntN(len(through))])
-			return err
-		}) {
-			return false
-		}
-		d.written[key] = true
-	}
-	return true
-}
-
-func (d *disaster) put(m *machine) (key string, err error) {
-	d.counter++
-	key = fmt.Sprint(keyPrefix, d.counter)
-	return key, m.call(func(ctx context.Context, running *member.Member) error {
-		if err := running.NotFounded(); err != nil {
-			return err
-		}
-		result, err := running.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key)}})
-		return errors.Join(err, result.Err)
-	})
-}
-
 // drawFates swaps volumes. Each disaster uses few kinds of fates, so that members often share one.
 func (d *disaster) drawFates() {
 	kinds := []string{wiped, rolledBack, restored}
@@ -175,23 +146,32 @@ func (d *disaster) drawFates() {
 		if rand.IntN(3) == 0 {
 			f = fate{epoch: rand.IntN(earlier), bump: []uint64{0, 1000}[rand.IntN(2)]}
 		}
-		switch f.kind = kinds[rand.IntN(len(kinds))]; {
-		case !slices.Contains(victims, i):
-			f = fate{kind: kept, epoch: d.lastUp(m, earlier)}
-		case f.kind == wiped:
-			f = fate{kind: wiped, epoch: -1}
-			m.swapVolume(m.newVolume())
-		case f.kind == rolledBack:
-			f = fate{kind: rolledBack, epoch: d.lastUp(m, f.epoch)}
-			m.swapVolume(d.epochs[f.epoch].copies[m])
-			if f.epoch == d.lastUp(m, earlier) {
-				f.kind = kept // it has been down ever since
-			}
-		default:
-			m.swapVolume(m.restoredVolume(d.epochs[f.epoch].snapshot, f.bump))
+		if f.kind = anyOf(kinds...); !slices.Contains(victims, i) {
+			f.kind = kept
 		}
-		d.fates[m] = f
+		d.assign(m, f)
 	}
+}
+
+// assign gives a member the volume of a fate.
+func (d *disaster) assign(m *machine, f fate) {
+	latest := d.lastUp(m, len(d.epochs)-1)
+	switch f.kind {
+	case kept:
+		f = fate{kind: kept, epoch: latest}
+	case wiped:
+		f = fate{kind: wiped, epoch: -1}
+		m.swapVolume(m.newVolume())
+	case rolledBack:
+		f = fate{kind: rolledBack, epoch: d.lastUp(m, f.epoch)}
+		m.swapVolume(d.epochs[f.epoch].copies[m])
+		if f.epoch == latest {
+			f.kind = kept // it has been down ever since
+		}
+	case restored:
+		m.swapVolume(m.restoredVolume(d.epochs[f.epoch].snapshot, f.bump))
+	}
+	d.fates[m] = f
 }
 
 // lastUp returns the last epoch up to limit in which a member was up.
@@ -209,7 +189,7 @@ func (d *disaster) startInAnyOrder() {
 	for _, m := range d.machines {
 		clients.Go(func() {
 			for ; starting; time.Sleep(around(500 * time.Millisecond)) {
-				_, _ = d.put(m)
+				_, _ = m.put()
 			}
 		})
 	}
@@ -220,24 +200,4 @@ func (d *disaster) startInAnyOrder() {
 	time.Sleep(aftermath)
 	starting = false
 	clients.Wait()
-}
-
-// read returns the keys of the disaster at a member, linearizably, and their revision.
-func (m *machine) read() (found keys, revision int64, err error) {
-	read := keys{}
-	err = m.call(func(ctx context.Context, running *member.Member) error {
-		if err := serves(ctx, running); err != nil {
-			return err
-		}
-		return running.Read(func(s *apply.State) error {
-			_, err := s.KV.Range(ctx, []byte(keyPrefix), []byte(keyPrefix+"~"), mvcc.RangeOptions{}, func(row []byte) error {
-				var kv mvccpb.KeyValue
-				err := kv.UnmarshalVT(row)
-				read[string(kv.Key)], revision = true, max(revision, kv.ModRevision)
-				return err
-			})
-			return err
-		})
-	})
-	return read, revision, err
 }

@@ -16,12 +16,16 @@ const (
 )
 
 func (d *disaster) find(check, format string, args ...any) {
+	d.violation(check, "%s; %s", fmt.Sprintf(format, args...), d.describeFates())
+}
+
+func (d *disaster) describeFates() string {
 	var fates []string
 	for _, m := range d.machines {
 		f := d.fates[m]
 		fates = append(fates, fmt.Sprintf("%s %s (epoch %d, bump %d)", m.name, f.kind, f.epoch, f.bump))
 	}
-	d.violation(check, "%s; %s", fmt.Sprintf(format, args...), strings.Join(fates, ", "))
+	return strings.Join(fates, ", ")
 }
 
 // check judges the state that the members have reached.

@@ -35,6 +35,8 @@ type disk struct {
 	unsynced map[uint64]*undoLog // by inode
 
 	syncTime            time.Duration
+	syncDelay           time.Duration // added to every sync, without jitter
+	databaseDelay       time.Duration // added to the syncs of bbolt
 	databaseFrozenUntil time.Time
 	frozenUntil         time.Time
 	full, failing       int         // faults that are active
@@ -106,7 +108,7 @@ func (p *process) awaitSync() error {
 		close(d.syncing)
 		d.syncing = nil
 	}
-	time.Sleep(around(d.syncTime))
+	time.Sleep(around(d.syncTime) + d.syncDelay)
 	for time.Until(d.frozenUntil) > 0 {
 		time.Sleep(time.Until(d.frozenUntil))
 	}
@@ -171,7 +173,7 @@ func (p *process) BeforeSync(fd int) error {
 	if undo == nil {
 		return p.awaitSync()
 	}
-	time.Sleep(time.Until(d.databaseFrozenUntil))
+	time.Sleep(max(d.databaseDelay, time.Until(d.databaseFrozenUntil)))
 	err := p.awaitSync()
 	if err == nil {
 		clear(undo.sectors)

@@ -84,15 +84,22 @@ func (w *world) inject(step plan.Step) {
 		victims[0].disk.awaitUnsynced()
 	}
 	record := history.Fault{Kind: step.Fault, Injected: w.now(), Proof: "simulated"}
-	var running sync.WaitGroup
 	for _, m := range victims {
 		record.Members = append(record.Members, m.name)
-		running.Go(func() { f.run(m, strike{time.Duration(step.For), others}) })
 	}
 	i := len(w.record.Faults)
 	w.record.Faults = append(w.record.Faults, record)
-	running.Wait()
+	strikeAll(step.Fault, victims, strike{time.Duration(step.For), others})
 	w.record.Faults[i].Healed = w.now()
+}
+
+// strikeAll applies a fault to all victims at once, and returns when it is over.
+func strikeAll(name string, victims []*machine, s strike) {
+	var running sync.WaitGroup
+	for _, m := range victims {
+		running.Go(func() { faults[name].run(m, s) })
+	}
+	running.Wait()
 }
 
 // choose splits the members into at least one victim and the others. A minority or a majority includes the leader.

@@ -65,6 +65,9 @@ func (w *world) addMachine(joined bool) *machine {
 	m.disk = newDisk(filepath.Join(w.dir, m.name+".data"), w.setup.Sync)
 	m.createLog(m.name + ".log")
 	w.machines = append(w.machines, m)
+	if w.ended {
+		return m
+	}
 	w.record.Members = append(w.record.Members, history.Member{
 		Name: m.name, Program: "quoin", Learner: joined, Address: m.host, LogFile: m.name + ".log",
 	})

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -45,10 +44,8 @@ func (p *process) observe(serving context.Context, running *member.Member) {
 		}
 		for _, reason := range s.Unwell {
 			state.Alarms = append(state.Alarms, reason.Error())
-			if errors.Is(reason, member.ErrRejoining) && !p.machine.swapped || errors.Is(reason, member.ErrDiverged) && !p.machine.forgetful && !w.ended {
-				w.problem("expected %s to stay in the cluster, found: %v", p.machine.name, reason)
-			}
 		}
+		p.checkSafeguards(s)
 		if !w.ended {
 			w.record.States = append(w.record.States, state)
 		}

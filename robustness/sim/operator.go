@@ -91,7 +91,9 @@ func addMember(victim *machine, _ strike) {
 		}
 		return err
 	})
-	w.load.AddTarget(m.target())
+	if !w.ended {
+		w.load.AddTarget(m.target())
+	}
 }
 
 // removeMember removes a founder. For a member that joined, a delayed retry of its addition could otherwise arrive after the removal.

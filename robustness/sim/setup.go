@@ -28,8 +28,8 @@ type Setup struct {
 	FoundingPowerCut bool
 	// DamageMajority damages the databases of a majority at once, after the faults of the plan.
 	DamageMajority bool
-	// Disaster ends the run with an outage in which any number of members lose their volumes.
-	Disaster bool
+	// Epilogue follows the plan, unless it is empty.
+	Epilogue Epilogue
 	// QuotaMode means that the members compact on their own to stay below a small quota.
 	QuotaMode bool
 	Load      []workload.Kind
@@ -40,8 +40,8 @@ func (s Setup) String() string {
 	for _, kind := range s.Load {
 		load = append(load, kind.Name())
 	}
-	return fmt.Sprintf("%d members, latency %v, fsync %v, WAL segments of %d bytes, memory budget %d, load %v\n%s",
-		s.Members, s.Latency, s.Sync, s.WALSegmentBytes, s.MemoryBytes, load, strings.Join(s.Flags, " "))
+	return fmt.Sprintf("%d members, latency %v, fsync %v, WAL segments of %d bytes, memory budget %d, load %v, epilogue %q\n%s",
+		s.Members, s.Latency, s.Sync, s.WALSegmentBytes, s.MemoryBytes, load, s.Epilogue, strings.Join(s.Flags, " "))
 }
 
 // smallQuotaBytes holds the current keys of any load, but not their history.
@@ -78,7 +78,7 @@ func SetupOf(p *plan.Plan) Setup {
 	s.FoundingPowerCut = r.IntN(10) == 0
 	s.Load = drawLoad(r)
 	s.Flags = drawFlags(r, s.Load)
-	s.Disaster = r.IntN(2) == 0 && s.Members > 1 && !hasKind(s.Load, "auth")
+	s.Epilogue = drawEpilogue(r, s)
 	s.DamageMajority = r.IntN(8) == 0
 	// Below the smallest real budget, this load fills the buffers, and the raft log spills into files.
 	s.MemoryBytes = pick[int64](r, 0, 0, 64<<20, 4<<20)
@@ -89,6 +89,20 @@ func SetupOf(p *plan.Plan) Setup {
 			"--compaction-batch-limit=1000", "--compaction-sleep-interval=10ms")
 	}
 	return s
+}
+
+func drawEpilogue(r *rand.Rand, s Setup) Epilogue {
+	switch {
+	case hasKind(s.Load, "auth"): // epilogues have no credentials
+		return ""
+	case s.Members == 1:
+		return pick(r, Growth, Growth, Growth, Quiet)
+	case s.Members == 2:
+		return pick(r, Disaster, Quiet, "")
+	case s.Members > 5: // the cost of an idle cluster grows with the square of its size
+		return pick(r, Disaster, "", "")
+	}
+	return pick(r, Disaster, Disaster, Disaster, Fork, Quiet, Quiet, "", "")
 }
 
 func hasKind(load []workload.Kind, names ...string) bool {
@@ -116,6 +130,7 @@ func drawFlags(r *rand.Rand, load []workload.Kind) []string {
 		fmt.Sprint("--watch-progress-notify-interval=", pick(r, "500ms", "10m")),
 		fmt.Sprint("--strict-reconfig-check=", r.IntN(2) == 0),
 		fmt.Sprint("--scrub-interval=", pick(r, "500ms", "3s", "10s")),
+		fmt.Sprint("--corrupt-check-time=", pick(r, "2s", "5s", "12h")),
 		"--max-repairs=1000",
 		"--bcrypt-cost=4",
 	}

@@ -42,6 +42,8 @@ type world struct {
 	// violations are those that the record does not show, such as a cluster that never recovers, by check.
 	violations map[string][]history.Finding
 	ended      bool // the record is complete
+	mayFork    bool // an epilogue has replaced volumes, so members may have different histories
+	puts       int  // the keys that the epilogue has used
 
 	settling      sync.Mutex   // synctest.Wait allows only one caller
 	reconfiguring sync.RWMutex // one membership change at a time, and none while a member forgets
@@ -57,9 +59,12 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 
 	// Killed processes never exit, so the bubble cannot end. Blocking on a channel from outside stops its clock instead.
 	played, never := make(chan struct{}), make(chan struct{})
+	var options check.Options
 	simruntime.Patched.Start(p.Seed ^ p.Schedule<<48)
 	go synctest.Test(t, func(*testing.T) {
 		w.play(p)
+		options = w.checkOptions() // an epilogue may change the membership
+		w.playEpilogue()
 		w.settle()
 		close(played)
 		<-never
@@ -68,10 +73,13 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 	simruntime.Patched.Stop()
 	debug.SetMemoryLimit(2 << 30) // a hard search for a linearization needs the garbage collector
 
-	check.Run(t.Context(), w.record, w.checkOptions())
+	check.Run(t.Context(), w.record, options)
 	w.record.Verdicts = append(w.record.Verdicts, history.Verdict{
 		Check: "recovery", What: "Without faults every member serves, and maintenance completes.",
 		Judged: fmt.Sprintf("%d members", len(w.members())),
+	}, history.Verdict{
+		Check: checkJustified, What: "No alarm, refusal or repair happens without a fault that justifies it.",
+		Judged: fmt.Sprintf("%d samples", len(w.record.States)),
 	})
 	for i, v := range w.record.Verdicts {
 		if found := w.violations[v.Check]; found != nil {
@@ -108,7 +116,7 @@ func (w *world) play(p *plan.Plan) {
 	}
 	time.Sleep(time.Duration(p.Duration))
 	steps.Wait()
-	if w.setup.DamageMajority && len(w.violations) == 0 {
+	if w.setup.DamageMajority && !w.failed() {
 		w.damageMajority()
 	}
 	w.awaitServing(w.members())
@@ -118,9 +126,6 @@ func (w *world) play(p *plan.Plan) {
 	w.record.Operations, w.record.Watches = recorder.Operations(), recorder.Watches()
 	w.recordEnds()
 	w.record.Duration, w.ended = w.now(), true
-	if w.setup.Disaster && !w.reconfigured() && len(w.violations) == 0 {
-		w.playDisaster()
-	}
 }
 
 func (w *world) startLoad(recorder *workload.Recorder) bool {
@@ -171,7 +176,7 @@ func (w *world) retry(what string, timeout time.Duration, f func() error) bool {
 		if err == nil {
 			return true
 		}
-		if len(w.violations) > 0 {
+		if w.failed() {
 			return false
 		}
 		if w.now() > deadline {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -13,6 +14,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/wal"
 	"quoin.dev/utl/restore"
 )
 
@@ -44,6 +46,19 @@ func (m *machine) swapVolume(v volume) {
 	m.disk.volume = v
 	clear(m.disk.unsynced)
 	m.swapped = true
+}
+
+// removeSideFiles removes the files that etcd does not write. The member must be down.
+func (m *machine) removeSideFiles() {
+	entries, err := m.disk.wal.ReadDir(walDir)
+	must(err)
+	for _, entry := range entries {
+		if name := entry.Name(); name == wal.SyncedFile || strings.HasPrefix(name, "lineage") {
+			must(m.disk.wal.Remove(filepath.Join(walDir, name)))
+		}
+	}
+	must(m.disk.wal.SyncDir(walDir))
+	must(os.RemoveAll(filepath.Join(m.disk.dir, "member", "snap", "db.sums")))
 }
 
 // saveSnapshot saves the member's database to a file, and returns its name.

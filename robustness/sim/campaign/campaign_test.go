@@ -70,7 +70,7 @@ func TestShrinkKeepsTheFaultThatMatters(t *testing.T) {
 // mutantSeeds is how many seeds the simulator may need to find a planted bug.
 const mutantSeeds = 2000
 
-// TestMutants prints the rows of the table in ../README.md.
+// TestMutants logs how many seeds each mutant needs.
 func TestMutants(t *testing.T) {
 	all, err := mutants.All()
 	if err != nil {
@@ -96,7 +96,7 @@ func TestMutants(t *testing.T) {
 			if r := run(t, buildWorker(t, ""), sim.NewPlan(seed), ""); r.Failed() {
 				t.Fatalf("seed %d fails without the mutant too: %v", seed, r.Violations)
 			}
-			t.Logf("| `%s` | %d | `%s` |", m.Name, seed, results[seed].Violations[0].Check)
+			t.Logf("found by seed %d, check %s", seed, results[seed].Violations[0].Check)
 		})
 	}
 }

@@ -1,0 +1,212 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/mvccpb"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/member"
+	"quoin.dev/storage/mvcc"
+)
+
+// Epilogue is what follows the plan of a run, after the clients have stopped and the record is complete. Each has its own checks.
+type Epilogue string
+
+const (
+	// Disaster is an outage in which any number of members lose their volumes.
+	Disaster Epilogue = "disaster"
+	// Fork is a disaster after which a majority starts a second history before the intact members return.
+	Fork Epilogue = "fork"
+	// Quiet is a series of events that lose nothing, in a cluster with few writes.
+	Quiet Epilogue = "quiet"
+	// Growth adds members to a cluster of one, and then replaces the volume of the first.
+	Growth Epilogue = "growth"
+)
+
+const keyPrefix = "epilogue/"
+
+// keys is a set of keys.
+type keys map[string]bool
+
+// ledger writes the keys of an epilogue. Each is written once.
+type ledger struct {
+	*world
+	// written are the keys that write got acknowledged.
+	written keys
+}
+
+func (w *world) newLedger() ledger { return ledger{w, keys{}} }
+
+// playEpilogue expects all members to be down.
+func (w *world) playEpilogue() {
+	kind := w.setup.Epilogue
+	if kind == "" || w.failed() {
+		return
+	}
+	if w.reconfigured() {
+		kind = Quiet // the others rely on the initial membership
+	}
+	for _, m := range w.members() {
+		// The checks of the run read the original volume and log.
+		m.swapVolume(m.copyVolume())
+		m.createLog(m.name + ".epilogue.log")
+	}
+	switch kind {
+	case Disaster:
+		w.playDisaster()
+	case Fork:
+		w.playFork()
+	case Quiet:
+		w.playQuiet()
+	case Growth:
+		w.playGrowth()
+	}
+}
+
+func (w *world) failed() bool { return len(w.violations) > 0 }
+
+// note writes to the server log of every member.
+func (w *world) note(format string, args ...any) {
+	for _, m := range w.members() {
+		m.logger.Info("sim: " + fmt.Sprintf(format, args...))
+	}
+}
+
+func anyOf[T any](choices ...T) T { return choices[rand.IntN(len(choices))] }
+
+func shuffled(machines []*machine) []*machine {
+	all := slices.Clone(machines)
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+// release lets members start that were held down.
+func release(machines ...*machine) {
+	for _, m := range machines {
+		m.holds = 0
+	}
+}
+
+// holdDown kills members, and keeps them down until they are released.
+func holdDown(machines ...*machine) {
+	for _, m := range machines {
+		m.holds = 1
+		m.kill()
+	}
+}
+
+// write writes a few new keys through some of the given members.
+func (l ledger) write(through []*machine) bool {
+	for range 1 + rand.IntN(12) {
+		var key string
+		if !l.retry("a write", recoveryTimeout, func() (err error) {
+			key, err = anyOf(through...).put()
+			return err
+		}) {
+			return false
+		}
+		l.written[key] = true
+	}
+	return true
+}
+
+// expectServed verifies that each of the members serves all written keys.
+func (l ledger) expectServed(members []*machine) bool {
+	for _, m := range members {
+		l.retry(m.name+" to serve", recoveryTimeout, func() error {
+			found, _, err := m.read()
+			if missing := lacks(found, l.written); err == nil && len(missing) > 0 {
+				l.violation(checkOnlyCopy, "expected %s to serve every write that its cluster acknowledged, found it without %v", m.name, missing)
+			}
+			return err
+		})
+	}
+	return !l.failed()
+}
+
+// expectDiverged verifies that a member serves no keys, and that it soon names its history as the reason.
+func (w *world) expectDiverged(m *machine) bool {
+	return w.retry(m.name+" to report that its history differs", recoveryTimeout, func() error {
+		err := m.call(func(ctx context.Context, running *member.Member) error {
+			if err := running.NotFounded(); err != nil {
+				return err
+			}
+			return serves(ctx, running)
+		})
+		if err == nil {
+			w.violation(checkHistory, "expected %s to refuse because its history differs, found that it serves", m.name)
+		}
+		if errors.Is(err, member.ErrDiverged) {
+			return nil
+		}
+		return err
+	}) && !w.failed()
+}
+
+// put writes a new key.
+func (m *machine) put() (key string, err error) {
+	m.world.puts++
+	key = fmt.Sprint(keyPrefix, m.world.puts)
+	return key, m.propose(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key)}})
+}
+
+func (m *machine) propose(request *pb.InternalRaftRequest) error {
+	return m.call(func(ctx context.Context, running *member.Member) error {
+		if err := running.NotFounded(); err != nil {
+			return err
+		}
+		result, err := running.Propose(ctx, request)
+		return errors.Join(err, result.Err)
+	})
+}
+
+// status returns the zero value if the member does not respond.
+func (m *machine) status() (s member.Status) {
+	_ = m.call(func(_ context.Context, running *member.Member) error {
+		s = running.Status()
+		return nil
+	})
+	return s
+}
+
+// repeat calls f in the background, with a pause after each call. stop waits for the last one.
+func repeat(pause time.Duration, f func()) (stop func()) {
+	stopped, done := false, make(chan struct{})
+	go func() {
+		defer close(done)
+		for ; !stopped; time.Sleep(around(pause)) {
+			f()
+		}
+	}()
+	return func() {
+		stopped = true
+		<-done
+	}
+}
+
+// read returns the keys of the epilogue at a member, linearizably, and their revision.
+func (m *machine) read() (found keys, revision int64, err error) {
+	read := keys{}
+	err = m.call(func(ctx context.Context, running *member.Member) error {
+		if err := serves(ctx, running); err != nil {
+			return err
+		}
+		return running.Read(func(s *apply.State) error {
+			_, err := s.KV.Range(ctx, []byte(keyPrefix), []byte(keyPrefix+"~"), mvcc.RangeOptions{}, func(row []byte) error {
+				var kv mvccpb.KeyValue
+				err := kv.UnmarshalVT(row)
+				read[string(kv.Key)], revision = true, max(revision, kv.ModRevision)
+				return err
+			})
+			return err
+		})
+	})
+	return read, revision, err
+}

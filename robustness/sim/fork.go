@@ -1,0 +1,56 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// playFork gives a majority the same fate, and lets it serve before the others return. Nothing can prevent that second history, so
+// the outcome is certain: the majority keeps serving, and the others keep their data and stay out. The cluster may age at any stage.
+func (w *world) playFork() {
+	d := w.liveUntilOutage()
+	if d == nil {
+		return
+	}
+	all := shuffled(w.machines)
+	majority, others := all[:len(all)/2+1], all[len(all)/2+1:]
+	shared := fate{kind: anyOf(wiped, rolledBack, rolledBack, restored), bump: anyOf[uint64](0, 0, 1000)}
+	for _, m := range majority {
+		d.assign(m, shared) // all members were up in epoch 0
+	}
+	// Without side files, a member has no evidence of a rollback.
+	bare := shared.kind != rolledBack && rand.IntN(2) == 0
+	for _, m := range others {
+		if d.assign(m, fate{kind: kept}); bare {
+			m.removeSideFiles()
+		}
+	}
+	w.note("%s; without side files: %v", d.describeFates(), bare)
+	release(majority...)
+	second := w.newLedger()
+	for range anyOf(1, 10) { // the second history ends up shorter or longer than the first
+		if !w.awaitServing(majority) || !second.write(majority) {
+			return
+		}
+	}
+	for _, ageOneIn := range []int{2, 4} {
+		if rand.IntN(ageOneIn) == 0 {
+			w.age(majority)
+		}
+		release(others...)
+		time.Sleep(around(2 * witnessTime))
+		if !second.write(majority) || !second.expectServed(majority) {
+			return
+		}
+		for _, m := range others {
+			// A member that has been down since the copies were taken is only behind.
+			if behind := shared.kind == rolledBack && d.fates[m].epoch == 0; !behind && !w.expectDiverged(m) {
+				return
+			}
+		}
+		if rand.IntN(2) == 0 {
+			holdDown(others...)
+		}
+	}
+	d.check()
+}

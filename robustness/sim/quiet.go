@@ -1,0 +1,182 @@
+package sim
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+)
+
+// forever outlasts any run.
+const forever = 10_000 * time.Hour
+
+// quiet is a cluster without clients. Constant writes hide the states in which a cluster spends most of its life, such as a
+// compaction at the newest revision. No event loses data, so none justifies an alarm, a refusal or a repair.
+type quiet struct {
+	ledger
+	// healthy are the members without a permanent fault. They are a majority, and must serve after every event.
+	healthy []*machine
+}
+
+// quietEvents are drawn in proportion to their weights. Those that cost much CPU time are rare.
+var quietEvents = map[string]struct {
+	weight int
+	run    func(*quiet)
+}{
+	"write":             {2, func(q *quiet) { q.write(q.healthy) }},
+	"compact":           {5, (*quiet).compact},
+	"move-leader":       {1, func(q *quiet) { transferAmong(q.healthy) }},
+	"restart-one":       {5, (*quiet).restartOne},
+	"strike-all":        {2, (*quiet).strikeAlike},
+	"slow-disks":        {1, (*quiet).slowDisks},
+	"interrupt-defrag":  {2, (*quiet).interruptDefragmentation},
+	"remove-side-files": {1, (*quiet).upgrade},
+	"age":               {1, (*quiet).growOld},
+	"suspend":           {1, (*quiet).suspend},
+	"break-minority":    {2, (*quiet).breakMinority},
+}
+
+func (w *world) playQuiet() {
+	q := &quiet{w.newLedger(), w.members()}
+	release(q.healthy...)
+	if !w.awaitServing(q.healthy) || !q.write(q.healthy) {
+		return
+	}
+	time.Sleep(witnessTime) // a member that has just rejoined saves that
+	for _, m := range q.healthy {
+		m.swapped = false
+	}
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(quietEvents)) {
+		names = append(names, slices.Repeat([]string{name}, quietEvents[name].weight)...)
+	}
+	for range 2 + rand.IntN(6) {
+		name := anyOf(names...)
+		w.note("event %s", name)
+		quietEvents[name].run(q)
+		if !q.expectServed(q.healthy) {
+			return
+		}
+		time.Sleep(rand.N(4 * time.Second))
+	}
+	_ = q.write(q.healthy) && q.expectServed(q.healthy)
+}
+
+func (q *quiet) allHealthy() bool { return len(q.healthy) == len(q.members()) }
+
+func (q *quiet) compact() {
+	m := anyOf(q.healthy...)
+	revision := m.status().Revision - anyOf[int64](0, 0, 0, 1)
+	_ = m.propose(&pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}}) // it may be compacted already
+}
+
+func (q *quiet) restartOne() {
+	strikeAll(anyOf("kill", "restart", "power-cut"), shuffled(q.healthy)[:1], strike{duration: rand.N(2 * time.Second)})
+}
+
+func (q *quiet) strikeAlike() {
+	name := anyOf("kill", "restart", "power-cut", "clock-step", "freeze-disk", "slow-link", "defragment")
+	strikeAll(name, q.healthy, strike{duration: rand.N(10 * time.Second)})
+}
+
+// slowDisks makes every sync of every member outlast the election timeout. No member can do better than another, so the leader must
+// stay and all must remain ready. The bounds allow for an isolated transfer: a WAL rotation takes several syncs, so the leader may
+// fall behind once, and an election on such disks takes several terms.
+func (q *quiet) slowDisks() {
+	const syncs, maxElections = 24, 3
+	if !q.allHealthy() {
+		return
+	}
+	delay := q.healthy[0].config().Raft.ElectionTimeout * time.Duration(110+rand.IntN(30)) / 100
+	before := q.healthy[0].status().Term
+	for _, m := range q.healthy {
+		m.disk.syncDelay = delay
+	}
+	stop := repeat(delay, func() { _, _ = anyOf(q.healthy...).put() })
+	unready := 0
+	for range syncs {
+		time.Sleep(around(delay))
+		for _, m := range q.healthy {
+			unready += min(1, len(m.status().Unwell))
+		}
+	}
+	elections, samples := q.healthy[0].status().Term-before, syncs*len(q.healthy)
+	q.note("slow disks caused %d elections, and %d of %d samples were not ready", elections, unready, samples)
+	if elections > maxElections && 4*unready > samples || 2*unready > samples {
+		q.violation(checkJustified, "expected a stable cluster while every sync takes %v, found %d elections, and %d of %d samples not ready",
+			delay, elections, unready, samples)
+	}
+	for _, m := range q.healthy {
+		m.disk.syncDelay = 0
+	}
+	stop()
+}
+
+// interruptDefragmentation stops a member while it defragments a slow database. Meanwhile only leases change.
+func (q *quiet) interruptDefragmentation() {
+	const delay = 80 * time.Millisecond
+	m := anyOf(q.healthy...)
+	m.disk.databaseDelay = delay
+	stop := repeat(delay/4, func() {
+		go anyOf(q.healthy...).propose(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: rand.Int64() | 1, TTL: 3600}})
+	})
+	time.Sleep(around(4 * delay))
+	go defragment(m, strike{})
+	time.Sleep(rand.N(4 * delay))
+	time.AfterFunc(delay, stop)
+	takeDown(m, strike{}, m.stop)
+	m.disk.databaseDelay = 0
+}
+
+// upgrade restarts all members on directories as etcd leaves them.
+func (q *quiet) upgrade() {
+	if !q.allHealthy() {
+		return
+	}
+	holdDown(q.healthy...)
+	for _, m := range shuffled(q.healthy) {
+		m.removeSideFiles()
+		release(m)
+		time.Sleep(rand.N(anyOf(1, 3*time.Second)))
+	}
+}
+
+// growOld ages the cluster, often while one member is down.
+func (q *quiet) growOld() {
+	up := shuffled(q.healthy)
+	if len(up)-1 > len(q.members())/2 && rand.IntN(2) == 0 {
+		holdDown(up[0])
+		defer release(up[0])
+		up = up[1:]
+	}
+	if q.awaitServing(up) {
+		q.age(up)
+	}
+}
+
+// suspend pauses all members for minutes, so that their timers expire at once. Days would cost too much CPU time: the tickers of
+// paused and killed processes keep firing.
+func (q *quiet) suspend() {
+	if q.allHealthy() {
+		strikeAll("pause", q.healthy, strike{duration: rand.N(5 * time.Minute)})
+	}
+}
+
+// breakMinority injects a fault that never heals.
+func (q *quiet) breakMinority() {
+	if !q.allHealthy() || len(q.healthy) < 3 {
+		return
+	}
+	names := []string{"kill", "power-cut", "pause", "isolate", "freeze-disk"}
+	if !slices.Contains(q.setup.Flags, "--pre-vote=false") {
+		names = append(names, "one-way") // without pre-vote, a member that only sends disrupts every leader
+	}
+	name := anyOf(names...)
+	victims, others := q.choose(anyOf("leader", "follower", "minority"), false)
+	q.note("permanent %s of %d members, including %s", name, len(victims), victims[0].name)
+	q.healthy = others
+	go strikeAll(name, victims, strike{forever, others})
+	q.write(q.healthy)
+}
