@@ -35,6 +35,7 @@ type simulation struct {
 	limit            time.Duration
 	planFile, mutant string
 	shrink           bool
+	requireRare      bool
 
 	out    io.Writer
 	worker campaign.Worker
@@ -64,6 +65,8 @@ nor Docker.`,
 	f.StringVar(&s.planFile, "plan", "", "like --seed, for the plan.json of an earlier run, which may be edited")
 	f.BoolVar(&s.shrink, "shrink", false, "with --seed or --plan: remove faults while the run still fails")
 	f.StringVar(&s.mutant, "mutant", "", "build with a bug from robustness/MUTANTS.md, and stop at the first failure")
+	f.BoolVar(&s.requireRare, "require-rare", false, "fail if a rare state is never reached; this needs thousands of seeds")
+	cmd.MarkFlagsMutuallyExclusive("require-rare", "seed", "plan")
 	cmd.MarkFlagsMutuallyExclusive("seeds", "for", "seed", "plan")
 	cmd.MarkFlagsMutuallyExclusive("first", "seed", "plan")
 	return cmd
@@ -130,6 +133,12 @@ func (s *simulation) search(ctx context.Context) error {
 		fmt.Fprintf(s.out, "%6s  %s\n", count, state)
 	}
 	progress(&totals)
+	if s.requireRare && err == nil {
+		for _, state := range totals.Unreached() {
+			fmt.Fprintf(s.out, "seed coverage: no seed reached the rare state %q\n", state)
+			err = errFailed
+		}
+	}
 	if len(totals.Failed) == 0 {
 		return err
 	}

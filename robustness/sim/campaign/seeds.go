@@ -3,6 +3,7 @@ package campaign
 import (
 	"context"
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 	"sync"
@@ -34,6 +35,11 @@ func (t *Totals) add(seed uint64, r sim.Result) {
 	for state, count := range r.Reached {
 		t.Reached[state] += int(min(count, 1))
 	}
+}
+
+// Unreached returns the rare states that no seed has reached, sorted.
+func (t *Totals) Unreached() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.Reached)), func(state string) bool { return t.Reached[state] > 0 })
 }
 
 // Search runs count seeds from first on, on all processors. It calls each after every run, one call at a time, and starts no more runs
