@@ -48,7 +48,7 @@ func (d *disaster) check() {
 		for _, m := range d.machines {
 			if !slices.Contains(serving, m) && d.fates[m].kind != restored {
 				_, _, err := m.read()
-				d.find("recovery", "expected a cluster with an intact majority to heal, found at %s: %v", m.name, err)
+				d.find("recovery", "expected the cluster to heal, found at %s: %v", m.name, err)
 			}
 		}
 	}
@@ -181,7 +181,9 @@ func (d *disaster) mayResume() bool {
 	return d.count(kept) <= len(d.machines)/2 && d.count(kept)+d.count(rolledBack) == len(d.machines)
 }
 
-// mustHeal reports whether a majority has kept its volumes, and nothing can have happened behind its back.
+// mustHeal reports whether a majority has kept its volumes or must resume, and no quorum can have started another history.
 func (d *disaster) mustHeal() bool {
-	return d.count(kept) > len(d.machines)/2 && !d.unsuspectingQuorum()
+	// A member that ran until the outage may have seen a commit index that no remaining log reaches.
+	ranLast := slices.ContainsFunc(d.machines, func(m *machine) bool { return d.fates[m].epoch == len(d.epochs)-1 })
+	return (d.mayResume() && !ranLast || d.count(kept) > len(d.machines)/2) && !d.unsuspectingQuorum()
 }
