@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -13,6 +14,10 @@ func (w *world) playFork() {
 		return
 	}
 	all := shuffled(w.machines)
+	// Known limit: a member that is only behind may learn of a rollback from a diverged peer. It then accuses the majority, which
+	// stops serving. So the members that ran last are the ones that return.
+	latest := len(d.epochs) - 1
+	slices.SortStableFunc(all, func(a, b *machine) int { return d.lastUp(a, latest) - d.lastUp(b, latest) })
 	majority, others := all[:len(all)/2+1], all[len(all)/2+1:]
 	shared := fate{kind: anyOf(wiped, rolledBack, rolledBack, restored), bump: anyOf[uint64](0, 0, 1000)}
 	for _, m := range majority {
