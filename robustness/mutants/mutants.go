@@ -29,6 +29,10 @@ import (
 // Campaign stands for `quoin-lab damage` in place of a scenario. Check is then the outcome of a trial, and Seed that of the first trial.
 const Campaign = "damage"
 
+// Simulator stands for `quoin-lab sim` in place of a scenario. Seed is then the first seed that found the mutant when it was added, and
+// Took is 0. The tests of package campaign look for these mutants.
+const Simulator = "sim"
+
 // Mutant is one planted bug.
 type Mutant struct {
 	Name string

@@ -40,7 +40,11 @@ func render(mutants []Mutant) string {
 	fmt.Fprintln(&b, tableBegin, "bug | scenario, seed | detected by | after | failing unit tests |")
 	fmt.Fprintln(&b, "|---|---|---|---|---|---|")
 	for _, m := range mutants {
-		fmt.Fprintf(&b, "| `%s` | %s | `%s`, %d | `%s` | %s | %s |\n", m.Name, m.Breaks, m.Scenario, m.Seed, m.Check, m.Took, m.UnitTests)
+		took := m.Took.String()
+		if m.Scenario == Simulator {
+			took = "-"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | `%s`, %d | `%s` | %s | %s |\n", m.Name, m.Breaks, m.Scenario, m.Seed, m.Check, took, m.UnitTests)
 	}
 	return b.String()
 }
