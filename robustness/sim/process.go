@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-	"google.golang.org/grpc"
 
 	"quoin.dev/pkg/damage"
 	"quoin.dev/quoin/robustness/sim/simruntime"
@@ -94,8 +93,8 @@ func (p *process) runMember() (damaged bool) {
 			fatal(err)
 		}
 	}()
-	fewWorkers := []grpc.ServerOption{grpc.NumStreamWorkers(64)} // a seed starts many servers, and has few clients
-	go rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, Additional: fewWorkers}).Serve(p.listen(clientPort))
+	const fewWorkers = 64 // a seed starts many servers, and has few clients
+	go rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, StreamWorkers: fewWorkers}).Serve(p.listen(clientPort))
 	go p.observe(serving, running)
 	select {
 	case <-running.Removed():
