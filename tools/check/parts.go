@@ -76,13 +76,13 @@ func lint(c *counts, to level) error {
 		return err
 	}
 	c.pass()
-	if to < nightly { // The rest compiles all dependencies again, three times.
-		return nil
-	}
 	if err := lintInterop(); err != nil {
 		return err
 	}
 	c.pass()
+	if to < nightly { // Each system compiles all dependencies again.
+		return nil
+	}
 	for _, system := range []string{"windows", "darwin"} {
 		if err := command("env", append([]string{"GOOS=" + system, "CGO_ENABLED=0", "go", "build"}, shipped...)...); err != nil {
 			return err
@@ -143,7 +143,7 @@ func unit(c *counts, to level) error {
 			to < nightly && slices.Contains(nightlyOnly, p)
 	})
 	if to == nightly {
-		if err := os.Setenv("QUOIN_SALVAGE_SEEDS", "200"); err != nil { // the tests inherit it
+		if err := errors.Join(os.Setenv("QUOIN_SALVAGE_SEEDS", "200"), os.Setenv("QUOIN_FENCE_STEPS", "2")); err != nil { // the tests inherit them
 			return err
 		}
 	}

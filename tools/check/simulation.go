@@ -16,7 +16,7 @@ func simulation(c *counts, to level) error {
 		c.skip("simulation", "the simulator needs Linux")
 		return nil
 	}
-	args := []string{"--for=1h"}
+	args := []string{"--for=1h", "--require-rare"}
 	if to < nightly {
 		trees, err := exec.Command("git", "rev-parse", "HEAD:src", "HEAD:robustness").Output()
 		if err != nil {
