@@ -94,7 +94,7 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 		c.kind, c.refusal = health.Rejoining, fmt.Errorf("%w: %v. %s", ErrRejoining, f.cause(), f.describeRejoin())
 	case f.state.Resuming():
 		c.kind, c.refusal = health.Resuming, fmt.Errorf("%w: it elects only a member that has raft index %d. %s",
-			ErrRejoining, f.state.Floor.Index, noQuorumAdvice)
+			ErrRejoining, f.state.Directory.Resumed.Floor.Index, noQuorumAdvice)
 	case len(diverged) > 0:
 		c.notes = append(c.notes, fmt.Errorf("%w: %s. That peer is excluded from the cluster and may hold the only copy of its data. "+
 			"To keep that data, stop all members and run `quoinutl recover` on the peer's data directory "+

@@ -57,7 +57,7 @@ func TestEveryPartOfTheProtocolIsNeeded(t *testing.T) {
 				f.regainVote(f.rejoin.Term)
 			}
 		}, "kept kept wiped"},
-		"resume with any log":  {func(f *Fence) { f.state.Floor = lineage.Position{} }, "copy0 copy0 kept"},
+		"resume with any log":  {func(f *Fence) { f.state.Directory.Resumed = lineage.Resume{} }, "copy0 copy0 kept"},
 		"drop the oldest runs": {func(f *Fence) { f.state.Directory.Kept = nil }, "kept kept copy0"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -320,3 +320,19 @@ func TestPeerKeepsUp(t *testing.T) {
 	other.tell(t, m)
 	w.Expect(m.PeerKeepsUp(time.Time{})).To(BeFalse())
 }
+
+func TestResumedMemberElectsNoShorterLog(t *testing.T) {
+	w := NewWithT(t)
+	m := start(t, 1, nil, 1, 2)
+	m.state.Directory.Resumed.Floor = lineage.Position{Term: 2, Index: 4}
+	hears := func(index uint64) bool {
+		vote := message(raftpb.MsgVote, 2, 9)
+		vote.LogTerm, vote.Index = new(uint64(2)), new(index)
+		return m.Allows(vote)
+	}
+	w.Expect(hears(3)).To(BeFalse())
+	w.Expect(hears(4)).To(BeTrue())
+	w.Expect(m.Allows(message(raftpb.MsgVoteResp, 2, 9))).To(BeFalse())
+	m.Appending(&raftpb.Message{Entries: entries(3, 2, 2)})
+	w.Expect(hears(3)).To(BeTrue(), "without pre-vote, it learns the terms of the others only from their requests")
+}

@@ -40,7 +40,9 @@ func (f *Fence) Allows(m *raftpb.Message) bool {
 	if role == raftnode.Fenced {
 		return f.allowsFenced(m)
 	}
-	votes := role == raftnode.Voter && !(lineage.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}).Before(f.state.Floor)
+	// Once the log has reached the floor, raft rejects shorter ones itself, and has to learn their terms.
+	candidate := lineage.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}
+	votes := role == raftnode.Voter && !(f.state.Resuming() && candidate.Before(f.state.Directory.Resumed.Floor))
 	campaigns := role == raftnode.Voter && f.may(health.Lead)
 	// Raft responds to an earlier term with its own. It does not know the terms that this member has forgotten.
 	stale, current := m.GetTerm() < f.term, m.GetTerm() >= f.state.VotedUpTo

@@ -51,7 +51,7 @@ func (f *Fence) receive(r *report) {
 	if own.History.Elected() {
 		own.Witnessed = max(own.Witnessed, r.History.Commit)
 	}
-	if own.Conflict != "" && r.Leads && r.History.Holds(own.History.Committed()) && !f.divergedPeerLeads() {
+	if own.Conflict != "" && f.vindicated(votersOf(members)) {
 		own.Conflict = "" // the peers have their original data back
 		f.edits++
 	}
@@ -110,16 +110,24 @@ func (f *Fence) judgeSplit(r *report, members []membership.Member) {
 	}
 }
 
-func (f *Fence) divergedPeerLeads() bool {
-	for _, p := range f.peers {
-		if p.diverged != nil && p.fresh() && p.report.Leads {
-			return true
+// vindicated reports whether a leader, or peers that form a quorum with this member, have its history, and no other history has a leader.
+func (f *Fence) vindicated(voters []membership.Member) bool {
+	sharing, leads := 1, false
+	for id, p := range f.peers {
+		switch {
+		case !p.fresh():
+		case p.diverged != nil && p.report.Leads:
+			return false
+		case p.diverged == nil && p.report.Conflict == "" && p.report.History.Holds(f.state.History.Committed()):
+			if leads = leads || p.report.Leads; peerURLs(voters, id) != nil {
+				sharing++
+			}
 		}
 	}
-	return false
+	return leads || sharing > max(1, len(voters)/2)
 }
 
-// contradict fences this member until an operator acts, or a leader has its history.
+// contradict fences this member until an operator acts, or it is vindicated.
 func (f *Fence) contradict(evidence string) {
 	if f.state.Conflict == "" {
 		f.state.Conflict = evidence

@@ -79,7 +79,7 @@ func (d Data) state(stored *lineage.State) (*lineage.State, error) {
 	if err := d.readLog(&s.History); err != nil {
 		return nil, err
 	}
-	if !s.History.Elected() {
+	if s.Tracked = !s.History.Elected(); s.Tracked {
 		origin, err := d.Origin()
 		if err != nil {
 			return nil, err
@@ -103,7 +103,7 @@ func (d Data) state(stored *lineage.State) (*lineage.State, error) {
 	if d.Forced {
 		// The operator has declared this directory the truth, whatever it has forgotten.
 		stored.Directory, stored.Rejoining = stored.Directory.Renewed(0), false
-		stored.VotedUpTo, stored.Witnessed, stored.Floor, stored.Conflict = 0, 0, lineage.Position{}, ""
+		stored.VotedUpTo, stored.Witnessed, stored.Directory.Resumed, stored.Conflict = 0, 0, lineage.Resume{}, ""
 		clear(stored.Peers)
 	}
 	return stored, nil

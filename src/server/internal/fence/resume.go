@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/lineage"
 	"quoin.dev/server/membership"
 )
 
@@ -48,15 +49,16 @@ func (f *Fence) resume(members []membership.Member) {
 	rareResumed.Reach()
 	f.Logger.Warn("a majority was rolled back to older copies; resuming from the longest raft log, so any later writes are lost",
 		zap.String("longest-log", longest.name()), zap.Uint64("raft-index", longest.History.Last()), zap.Error(f.cause()))
-	f.state.Floor = longest.History.End()
 	f.renew(voters)
+	f.state.Directory.Resumed = lineage.Resume{Incarnation: f.state.Directory.Incarnation, Floor: longest.History.End()}
 	f.regainVote(term)
 }
 
 // containedIn reports whether the sender has data, and another log holds all that it knows to be committed. That log may no longer
-// list the terms of an old copy; the directory's ID then shows where the copy is from.
+// list the terms of an old copy; the directory's ID then shows where the copy is from, until the sender has resumed.
 func (r *report) containedIn(other *report) bool {
-	related := other.History.Holds(r.History.Committed()) || other.Peers[r.MemberID].ID == r.Directory.ID
+	related := other.History.Holds(r.History.Committed()) || other.Peers[r.MemberID].ID == r.Directory.ID ||
+		r.Directory.Resumed.Floor == other.History.End()
 	return r.History.Elected() && r.Conflict == "" && related && other.History.Shares(r.History, r.History.Commit) &&
 		other.History.Last() >= r.Witnessed
 }

@@ -91,7 +91,8 @@ func (f *Fence) startPolling(members []membership.Member) {
 
 func (f *Fence) listedByPeers() (members []membership.Member) {
 	for _, p := range f.peers {
-		if f.state.Rejoining && p.report != nil && p.diverged == nil && !p.report.Rejoining {
+		if (f.state.Rejoining || f.state.Resuming()) && p.report != nil && p.diverged == nil &&
+			(!p.report.Rejoining || f.state.History.End().Before(p.report.History.End())) {
 			members = append(members, p.report.Members...)
 		}
 	}

@@ -27,6 +27,15 @@ type Directory struct {
 	Pins pins  `json:"pins,omitempty"`
 	// Lost means that this incarnation is known to have forgotten something. It never votes again.
 	Lost bool `json:"lost,omitempty"`
+	// Resumed is the last time that the member got its vote back without a leader.
+	Resumed Resume `json:"resumed,omitzero"`
+}
+
+// Resume records that a rolled-back majority continued from the longest log.
+type Resume struct {
+	Incarnation uint64 `json:"incarnation"`
+	// Floor is the end of that log. The member elects no shorter one, not even its own.
+	Floor Position `json:"floor"`
 }
 
 // Run is one process that has used a directory. A copy that is put back continues with another ID under a number that was used
@@ -74,7 +83,7 @@ func (d Directory) Restarted(position uint64) Directory {
 
 // Renewed returns an incarnation after both d's and the given one, in the same process.
 func (d Directory) Renewed(after uint64) Directory {
-	return Directory{Incarnation: max(d.Incarnation, after) + 1, ID: newID(), Runs: []Run{d.latest()}}
+	return Directory{Incarnation: max(d.Incarnation, after) + 1, ID: newID(), Runs: []Run{d.latest()}, Resumed: d.Resumed}
 }
 
 // continues reports whether d is what has become of an earlier observation.

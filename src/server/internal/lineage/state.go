@@ -24,8 +24,8 @@ type State struct {
 	Peers     map[uint64]Directory `json:"peers"`
 	// Witnessed is the highest commit index that a peer with the same history has reported.
 	Witnessed uint64 `json:"witnessed,omitempty"`
-	// Floor is the end of the longest log when the member last resumed. It elects no shorter log, not even its own.
-	Floor Position `json:"floor,omitzero"`
+	// Tracked means that this record is as old as the log, so etcd did not create the directory.
+	Tracked bool `json:"tracked,omitempty"`
 	// Conflict describes a leader of this cluster that has another history. The evidence cannot be recomputed after a restart.
 	Conflict string `json:"conflict,omitempty"`
 }
@@ -72,7 +72,7 @@ func (s *State) Blank() bool { return !s.History.Elected() && !s.Restored }
 func (s *State) JustRestored() bool { return !s.History.Elected() && s.Restored }
 
 // Resuming reports whether the member votes again, but has yet to receive the log from which the cluster resumes.
-func (s *State) Resuming() bool { return s.History.End().Before(s.Floor) }
+func (s *State) Resuming() bool { return s.History.End().Before(s.Directory.Resumed.Floor) }
 
 // Diverged returns why two members must not be in one cluster, or nil. The verdict is symmetric; the text is a's view. A blank
 // member has no history that could differ.
@@ -102,7 +102,7 @@ func Diverged(a, b *State) error {
 func Unrelated(a, b *State) bool {
 	_, known := a.Peers[b.MemberID]
 	sameLeader, _ := compareLeaders(a.History.Spans, b.History.Spans)
-	return !known && !a.Blank() && a.History.Origin.known() && b.History.Elected() && !b.History.Origin.known() &&
+	return !known && !b.Tracked && !a.Blank() && a.History.Origin.known() && b.History.Elected() && !b.History.Origin.known() &&
 		!sameLeader
 }
 
@@ -134,8 +134,10 @@ func wouldLose(a, b *State) error {
 	// Raft drops entries that the leader lacks, because no quorum can have acknowledged them. That does not hold if a voter of that
 	// leader had forgotten them.
 	theirs := b.directories()
-	for id, seen := range a.Peers {
-		if other, known := theirs[id]; known && !seen.Lost && forked(seen, other) {
+	for id, seen := range a.directories() {
+		other, known := theirs[id]
+		resumedWithout := other.Resumed.Incarnation > seen.Incarnation && other.Resumed.Floor.Before(a.History.End())
+		if resumedWithout || known && id != a.MemberID && !seen.Lost && forked(seen, other) {
 			return fmt.Errorf("has entries that the other member lacks and that may have been acknowledged before member %x lost its data",
 				id)
 		}

@@ -261,3 +261,14 @@ func TestElectionsDoNotEraseAFork(t *testing.T) {
 		}
 	}
 }
+
+// The cluster has resumed from copies, and then the volume with an unconfirmed last write is attached again.
+func TestResumeKeepsWhatCameAfterIt(t *testing.T) {
+	for floor, want := range map[uint64]OmegaMatcher{3: MatchError(ContainSubstring("may have been acknowledged")), 4: Succeed()} {
+		original, leader := member(1, 3, logOf("", 1, 2, 2, 2)), member(2, 5, logOf("", 1, 2, 2, 3, 3))
+		resumed := original.Directory.Renewed(0)
+		resumed.Resumed = Resume{Incarnation: 1, Floor: Position{2, floor}}
+		leader.Peers[1] = resumed.Renewed(0)
+		NewWithT(t).Expect(Diverged(original, leader)).To(want)
+	}
+}
