@@ -3,7 +3,7 @@ package auth
 import (
 	"slices"
 
-	"quoin.dev/server/internal/setsum"
+	"quoin.dev/server/internal/base/setsum"
 )
 
 // Digests summarizes the view for comparisons between members.

@@ -13,7 +13,7 @@ import (
 
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/server/auth/token"
-	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 // Validate refuses settings that contradict each other, or that no member could run with. Whether --initial-cluster fits

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/http"
 
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 )
 
 // account gives each connection of an HTTP server an account in the memory budget.

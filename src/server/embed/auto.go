@@ -12,9 +12,9 @@ import (
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/autocluster"
-	"quoin.dev/server/internal/peerhttp"
-	"quoin.dev/server/internal/rootuser"
+	"quoin.dev/server/internal/cluster/autocluster"
+	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/request/rootuser"
 	"quoin.dev/server/peer"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/budget"
-	"quoin.dev/server/internal/connlimit"
+	"quoin.dev/server/internal/limits/budget"
+	"quoin.dev/server/internal/limits/connlimit"
 )
 
 // Ways to raise a connection limit.

@@ -11,7 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 // Fault 39: connections took the last file descriptors, and the member exited at its next snapshot.

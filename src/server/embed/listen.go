@@ -14,7 +14,7 @@ import (
 	"quoin.dev/pkg/transport"
 
 	"quoin.dev/server/gate"
-	"quoin.dev/server/internal/connlimit"
+	"quoin.dev/server/internal/limits/connlimit"
 )
 
 // Handshake timeouts for new connections, as in etcd.

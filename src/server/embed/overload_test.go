@@ -18,7 +18,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 )
 
 // smallMember has a budget of 128 MiB, of which a response may take 60 MB, and 40 MB of data.

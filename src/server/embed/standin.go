@@ -18,7 +18,7 @@ import (
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/gate"
-	"quoin.dev/server/internal/repair"
+	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
 	"quoin.dev/server/oneport"

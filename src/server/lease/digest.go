@@ -3,7 +3,7 @@ package lease
 import (
 	"encoding/binary"
 
-	"quoin.dev/server/internal/setsum"
+	"quoin.dev/server/internal/base/setsum"
 )
 
 // comparedTTL is above the MinTTL of the longest election timeout. Shorter TTLs depend on a member's flags.

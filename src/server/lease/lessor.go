@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"quoin.dev/api/leasepb"
-	"quoin.dev/server/internal/setsum"
+	"quoin.dev/server/internal/base/setsum"
 	"quoin.dev/storage/schema"
 )
 

@@ -6,7 +6,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/access"
+	"quoin.dev/server/internal/request/access"
 )
 
 // Credentials are what a client sent with a request: a Token, or else the CommonName of its certificate.

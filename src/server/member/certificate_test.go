@@ -11,7 +11,7 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/proposal"
+	"quoin.dev/server/internal/request/proposal"
 )
 
 // whileChanging proposes a request for who such that it is allowed before a change of users or roles is applied, and applied after it.

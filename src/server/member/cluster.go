@@ -8,7 +8,7 @@ import (
 
 	"quoin.dev/api/version"
 
-	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/membership"
 )
 

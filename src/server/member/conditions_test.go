@@ -9,7 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/membership"
 )
 

@@ -12,7 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/safety/health"
 )
 
 // confirmation is the state of the comparison with the peers that follows every start.

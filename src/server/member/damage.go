@@ -8,7 +8,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/human"
 
-	"quoin.dev/server/internal/repair"
+	"quoin.dev/server/internal/safety/repair"
 )
 
 // noteDamage takes the member out of service if its fatal error reports damage.

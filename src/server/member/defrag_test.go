@@ -17,7 +17,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/store"
+	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/storage/mvcc"
 )
 

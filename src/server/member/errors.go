@@ -2,15 +2,15 @@ package member
 
 import (
 	"quoin.dev/server/corrupt"
-	"quoin.dev/server/internal/clustercheck"
-	"quoin.dev/server/internal/clusterversion"
-	"quoin.dev/server/internal/errs"
-	"quoin.dev/server/internal/fence"
-	"quoin.dev/server/internal/health"
-	"quoin.dev/server/internal/leadership"
-	"quoin.dev/server/internal/proposal"
-	"quoin.dev/server/internal/reconfig"
-	"quoin.dev/server/internal/snapshotter"
+	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/internal/cluster/clusterversion"
+	"quoin.dev/server/internal/cluster/leadership"
+	"quoin.dev/server/internal/cluster/reconfig"
+	"quoin.dev/server/internal/disk/snapshotter"
+	"quoin.dev/server/internal/request/proposal"
+	"quoin.dev/server/internal/safety/clustercheck"
+	"quoin.dev/server/internal/safety/fence"
+	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/storage/backend"
 )
 

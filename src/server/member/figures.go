@@ -7,8 +7,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/space"
-	"quoin.dev/server/internal/stats"
+	"quoin.dev/server/internal/base/stats"
+	"quoin.dev/server/internal/disk/space"
 	"quoin.dev/server/membership"
 	"quoin.dev/server/raftnode"
 	"quoin.dev/server/watch"

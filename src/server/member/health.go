@@ -7,7 +7,7 @@ import (
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/storage/mvcc"
 )
 

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/datadir"
+	"quoin.dev/server/internal/disk/datadir"
 	"quoin.dev/storage/wal"
 )
 

@@ -7,8 +7,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/leasekeeper"
-	"quoin.dev/server/internal/proposal"
+	"quoin.dev/server/internal/request/leasekeeper"
+	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/lease"
 )
 

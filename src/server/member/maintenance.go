@@ -5,7 +5,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/snapshotter"
+	"quoin.dev/server/internal/disk/snapshotter"
 	"quoin.dev/storage/mvcc"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/budget"
-	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/server/internal/limits/budget"
+	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/backend"
 )

@@ -8,7 +8,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/peer"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/membership"
 )
 

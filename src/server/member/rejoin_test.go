@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/peerhttp"
+	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/wal"
 )

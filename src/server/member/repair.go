@@ -6,10 +6,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/autocluster"
-	"quoin.dev/server/internal/datadir"
-	"quoin.dev/server/internal/health"
-	"quoin.dev/server/internal/repair"
+	"quoin.dev/server/internal/cluster/autocluster"
+	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/safety/repair"
 )
 
 // The types that describe damage and its repair.

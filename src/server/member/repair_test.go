@@ -23,8 +23,8 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/datadir"
-	"quoin.dev/server/internal/repair"
+	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
 )

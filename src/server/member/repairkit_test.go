@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/datadir"
+	"quoin.dev/server/internal/disk/datadir"
 )
 
 // precious is the value that the tests of repairs damage.

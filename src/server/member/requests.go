@@ -9,8 +9,8 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/health"
-	"quoin.dev/server/internal/proposal"
+	"quoin.dev/server/internal/request/proposal"
+	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/watch"
 )
 

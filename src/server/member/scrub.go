@@ -7,7 +7,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/internal/scrub"
+	"quoin.dev/server/internal/safety/scrub"
 	"quoin.dev/storage/backend"
 )
 

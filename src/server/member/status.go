@@ -9,7 +9,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/health"
+	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/membership"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"quoin.dev/server/internal/autocluster"
-	"quoin.dev/server/internal/health"
-	"quoin.dev/server/internal/rootuser"
+	"quoin.dev/server/internal/cluster/autocluster"
+	"quoin.dev/server/internal/request/rootuser"
+	"quoin.dev/server/internal/safety/health"
 )
 
 // AutoCluster implements --initial-cluster-state=auto for one start of a member. Package embed creates it, because its peers must

@@ -13,9 +13,9 @@ import (
 	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
 	"quoin.dev/server/corrupt"
-	"quoin.dev/server/internal/clustercheck"
-	"quoin.dev/server/internal/health"
-	"quoin.dev/server/internal/topology"
+	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/safety/clustercheck"
+	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/storage/mvcc"
 )
 

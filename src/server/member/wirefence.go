@@ -9,10 +9,10 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/fence"
-	"quoin.dev/server/internal/lineage"
-	"quoin.dev/server/internal/peerhttp"
-	"quoin.dev/server/internal/store"
+	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/safety/fence"
+	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/membership"
 	"quoin.dev/server/raftnode"
 )

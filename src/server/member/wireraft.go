@@ -13,10 +13,10 @@ import (
 	"quoin.dev/api/version"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/leasekeeper"
-	"quoin.dev/server/internal/peerhttp"
-	"quoin.dev/server/internal/repair"
-	"quoin.dev/server/internal/topology"
+	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/request/leasekeeper"
+	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/peer"
 	"quoin.dev/server/raftnode"
 )

@@ -9,11 +9,11 @@ import (
 
 	"quoin.dev/server/compactor"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/health"
-	"quoin.dev/server/internal/peerhttp"
-	"quoin.dev/server/internal/proposal"
-	"quoin.dev/server/internal/quota"
-	"quoin.dev/server/internal/space"
+	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/disk/quota"
+	"quoin.dev/server/internal/disk/space"
+	"quoin.dev/server/internal/request/proposal"
+	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/storage/mvcc"
 )
 

@@ -10,7 +10,7 @@ import (
 	"quoin.dev/pkg/meter"
 
 	"quoin.dev/server/audit"
-	"quoin.dev/server/internal/connlimit"
+	"quoin.dev/server/internal/limits/connlimit"
 	"quoin.dev/server/member"
 	"quoin.dev/server/membership"
 )

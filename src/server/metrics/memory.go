@@ -1,8 +1,8 @@
 package metrics
 
 import (
-	"quoin.dev/server/internal/budget"
-	"quoin.dev/server/internal/connlimit"
+	"quoin.dev/server/internal/limits/budget"
+	"quoin.dev/server/internal/limits/connlimit"
 	"quoin.dev/server/member"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"quoin.dev/server/audit"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/connlimit"
+	"quoin.dev/server/internal/limits/connlimit"
 	"quoin.dev/server/member"
 	"quoin.dev/server/rpc"
 )

@@ -8,7 +8,7 @@ import (
 
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/internal/repair"
+	"quoin.dev/server/internal/safety/repair"
 )
 
 // Metrics of disk damage. They outlast the restart of the member that a repair takes.

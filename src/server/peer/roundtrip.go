@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/server/internal/rawconn"
+	"quoin.dev/server/internal/limits/rawconn"
 )
 
 // maxIdleConns bounds the idle connections per member. Dozens of lease renewals may be forwarded to the leader at once.

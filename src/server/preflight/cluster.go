@@ -10,7 +10,7 @@ import (
 
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/autocluster"
+	"quoin.dev/server/internal/cluster/autocluster"
 )
 
 // cluster checks the initial members and the advertised URLs.

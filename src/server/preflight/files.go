@@ -13,8 +13,8 @@ import (
 
 	"quoin.dev/server/audit"
 	"quoin.dev/server/auth/token"
-	"quoin.dev/server/internal/datadir"
-	"quoin.dev/server/internal/rootuser"
+	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/request/rootuser"
 	"quoin.dev/server/logging"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"quoin.dev/pkg/errwriter"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 // Level is the severity of a finding.

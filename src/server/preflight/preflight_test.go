@@ -22,7 +22,7 @@ import (
 
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 // check looks at a command line; the data directory is a new one unless a flag names another.

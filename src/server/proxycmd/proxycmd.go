@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"quoin.dev/server/internal/sibling"
+	"quoin.dev/server/internal/base/sibling"
 )
 
 const (

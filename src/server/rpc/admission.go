@@ -15,7 +15,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 )
 
 var epoch = time.Now()

@@ -17,7 +17,7 @@ import (
 
 	"quoin.dev/pkg/vtcodec"
 
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 )
 
 // callContext is the context of a call, with the memory that it holds.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc/credentials"
 
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 )
 
 // accounted gives each connection of a gRPC server an account in the budget. The handshake is the only place where gRPC lets a

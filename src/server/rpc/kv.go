@@ -9,7 +9,7 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/member"
 )
 

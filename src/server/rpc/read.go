@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
 )

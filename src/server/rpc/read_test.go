@@ -20,8 +20,8 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/budget"
-	"quoin.dev/server/internal/memlimit"
+	"quoin.dev/server/internal/limits/budget"
+	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/storage/mvcc"
 )
 

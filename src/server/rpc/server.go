@@ -19,7 +19,7 @@ import (
 	"quoin.dev/api/v3lockpb"
 
 	"quoin.dev/server/audit"
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/member"
 	"quoin.dev/server/oneport"
 )

@@ -21,7 +21,7 @@ import (
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
-	"quoin.dev/server/internal/usage"
+	"quoin.dev/server/internal/limits/usage"
 	"quoin.dev/server/watch"
 )
 

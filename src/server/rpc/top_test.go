@@ -21,7 +21,7 @@ import (
 	"quoin.dev/api/usagepb"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/member"
 )
 

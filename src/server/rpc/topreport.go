@@ -12,8 +12,8 @@ import (
 	"quoin.dev/api/usagepb"
 
 	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/budget"
-	"quoin.dev/server/internal/usage"
+	"quoin.dev/server/internal/limits/budget"
+	"quoin.dev/server/internal/limits/usage"
 )
 
 // Defaults and limits of a usagepb.TopRequest.

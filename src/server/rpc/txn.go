@@ -13,8 +13,8 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/budget"
-	"quoin.dev/server/internal/proposal"
+	"quoin.dev/server/internal/limits/budget"
+	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
 )

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"quoin.dev/server/internal/budget"
+	"quoin.dev/server/internal/limits/budget"
 )
 
 // Limits of a stream's queue. A full stream accepts no events until it is half empty; its watchers then catch up. Each stream

@@ -20,8 +20,8 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/memlimit"
-	"quoin.dev/server/internal/stopsignal"
+	"quoin.dev/server/internal/base/stopsignal"
+	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/logging"
 	"quoin.dev/server/preflight"
 	"quoin.dev/server/proxycmd"

@@ -1,0 +1,107 @@
+// Package clusterversion negotiates the cluster version, and runs downgrades.
+package clusterversion
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/membershippb"
+	"quoin.dev/api/version"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/request/proposal"
+	"quoin.dev/server/internal/request/readindex"
+	"quoin.dev/server/membership"
+)
+
+// versionInterval is how often the leader asks all members for their versions.
+const versionInterval = 4 * time.Second
+
+// Manager changes the cluster version.
+type Manager struct {
+	ID       uint64
+	Config   *config.Config
+	Logger   *zap.Logger
+	Stopper  *stopper.Stopper
+	Node     interface{ Leader() uint64 }
+	Topology topology.View
+	Reads    readindex.Waiter
+	Proposer proposal.Sender
+	Peers    peerhttp.Client
+	// LeaderChanged receives a value when the leader or the term has changed.
+	LeaderChanged <-chan struct{}
+	// RemoveStale removes leftover members, which would never report a version.
+	RemoveStale func(context.Context) error
+}
+
+// Run updates the cluster version and completes downgrades whenever this member leads, until it stops.
+func (m *Manager) Run() {
+	ctx := m.Stopper.Context()
+	decide := time.NewTicker(versionInterval)
+	defer decide.Stop()
+	downgrade := time.NewTicker(m.Config.Cluster.DowngradeCheckTime)
+	defer downgrade.Stop()
+	for {
+		task := m.Decide
+		select {
+		case <-m.Stopper.Done():
+			return
+		case <-m.LeaderChanged:
+		case <-decide.C:
+		case <-downgrade.C:
+			task = m.CompleteDowngrade
+		}
+		if m.Node.Leader() != m.ID {
+			continue
+		}
+		if err := task(ctx); err != nil && ctx.Err() == nil {
+			m.Logger.Warn("failed to update the cluster version; retrying", zap.Error(err))
+		}
+	}
+}
+
+// Decide proposes a new cluster version if one is due.
+func (m *Manager) Decide(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, m.Config.RequestTimeout())
+	defer cancel()
+	// Apply the whole log first. If an old entry stops this member, the older program that can continue from there must not
+	// find a newer entry behind it.
+	if err := m.Reads.Wait(ctx); err != nil {
+		return err
+	}
+	if err := m.RemoveStale(ctx); err != nil {
+		return err
+	}
+	now := m.Topology.Cluster().Version()
+	next := nextVersion(now, m.Topology.Cluster().Downgrade(), m.serverVersions(ctx))
+	if next == "" {
+		return nil
+	}
+	m.Logger.Info("updating cluster version", zap.String("from", now), zap.String("to", next))
+	_, err := m.Proposer.Propose(ctx, &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: next}})
+	return err
+}
+
+// serverVersions returns the server version of each member, or nil for one that is unreachable.
+func (m *Manager) serverVersions(ctx context.Context) []*membership.Minor {
+	members := m.Topology.Members()
+	versions := make([]*membership.Minor, len(members))
+	var asking sync.WaitGroup
+	for i, member := range members {
+		if member.ID == m.ID {
+			own, _ := membership.ParseMinor(version.API) // a constant
+			versions[i] = &own
+			continue
+		}
+		asking.Go(func() { versions[i] = m.Peers.Version(ctx, member) })
+	}
+	asking.Wait()
+	return versions
+}

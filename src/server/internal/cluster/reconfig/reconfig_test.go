@@ -1,0 +1,75 @@
+package reconfig
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/membership"
+)
+
+// threeVoters returns the changer of member 1, and since when its peers 2 and 3 have been connected.
+func threeVoters(t *testing.T, since time.Time) (*Changer, map[uint64]time.Time) {
+	cluster := membership.New(store.Discard{}, membership.Options{})
+	active := map[uint64]time.Time{2: since, 3: since}
+	c := &Changer{ID: 1, Config: config.Default(), Topology: topology.View{
+		ID: 1, Cluster: func() *membership.Cluster { return cluster }, ActiveSince: func(id uint64) time.Time { return active[id] },
+	}}
+	for id := range uint64(3) {
+		c.applyAdd(t, membership.Member{ID: id + 1, Name: "started"})
+	}
+	return c, active
+}
+
+func (c *Changer) applyAdd(t *testing.T, m membership.Member) {
+	_, err := c.Topology.Cluster().Apply(membership.AddChange(m))
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+}
+
+func TestStrictReconfigurationRules(t *testing.T) {
+	w := NewWithT(t)
+	now := time.Now()
+	c, active := threeVoters(t, now)
+	w.Expect(c.mayAdd(false, now)).To(MatchError(ErrUnhealthy), "the peers have only just connected")
+	w.Expect(c.mayAdd(true, now)).To(MatchError(ErrUnhealthy))
+	w.Expect(c.mayRemove(2, now)).To(MatchError(ErrUnhealthy))
+	now = now.Add(steadyConnection)
+	w.Expect(c.mayAdd(false, now)).To(Succeed())
+	w.Expect(c.mayAdd(true, now)).To(Succeed())
+	w.Expect(c.mayRemove(2, now)).To(Succeed())
+	w.Expect(c.mayRemove(1, now)).To(Succeed())
+	w.Expect(c.mayRemove(77, now)).To(Succeed(), "the applier rejects unknown ids")
+
+	delete(active, 2)
+	w.Expect(c.mayAdd(false, now)).To(MatchError(ErrUnhealthy))
+	w.Expect(c.mayRemove(1, now)).To(MatchError(ErrUnhealthy))
+	w.Expect(c.mayRemove(2, now)).To(Succeed(), "it is down")
+	c.Config.Cluster.StrictReconfigCheck = false
+	w.Expect(c.mayAdd(false, now)).To(Succeed())
+	w.Expect(c.mayRemove(1, now)).To(Succeed())
+}
+
+// catchUp is a read index during which something is applied.
+type catchUp func()
+
+func (f catchUp) Wait(context.Context) error {
+	f()
+	return nil
+}
+
+// Earlier changes may have gone through another member and not be applied here yet.
+func TestStrictRulesSeeEarlierChanges(t *testing.T) {
+	c, _ := threeVoters(t, time.Now().Add(-time.Minute))
+	c.Reads = catchUp(func() {
+		c.applyAdd(t, membership.Member{ID: 4})
+		c.applyAdd(t, membership.Member{ID: 5})
+	})
+	_, _, err := c.Add(t.Context(), []string{"http://127.0.0.1:1"}, false)
+	NewWithT(t).Expect(err).To(MatchError(errs.ErrNotEnoughStarted))
+}

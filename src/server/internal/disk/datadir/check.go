@@ -1,0 +1,72 @@
+package datadir
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/pkg/damage"
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/safety/aside"
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/wal"
+)
+
+// Status is what Check found.
+type Status struct {
+	HasLog       bool     // the member has run before, or was restored
+	InUse        bool     // by another process, so the files were not checked
+	SnapshotLost bool     // the start will recreate a .snap file
+	Copied       bool     // from a running member, so the last writes may be missing
+	Nearby       []string // misplaced data that a member without a log would not use
+	// Repairable is damage that the start will try to repair.
+	Repairable *damage.Error
+}
+
+// Check returns the error with which a start would reject the directory's files. It writes nothing and contacts nobody.
+func Check(cfg *config.Config) (Status, error) {
+	s := &survey{cfg: cfg, walFS: vfs.OS(), lockWait: time.Millisecond}
+	err := s.run()
+	if err == nil {
+		err = s.diagnose(s.tryFiles())
+	}
+	if errors.Is(err, backend.ErrLocked) {
+		return Status{HasLog: true, InUse: true}, nil
+	}
+	status := Status{HasLog: s.hasLog, SnapshotLost: s.snapshotLost, Copied: s.copied, Repairable: s.inObsolete}
+	if d, ok := errors.AsType[*Damage](err); ok && d.Remedy != Manual {
+		if err = aside.New(cfg.MemberDir(), cfg.Storage.MaxRepairs, zap.NewNop()).Admit(d.Found); err == nil {
+			return Status{HasLog: true, Repairable: d.Found}, nil
+		}
+	}
+	if err == nil && !s.hasLog {
+		status.Nearby, err = dataNearby(cfg), checkEmptyStart(cfg)
+	}
+	return status, err
+}
+
+// tryFiles finds what a start notices only when it opens the files: missing write permission, and damaged pages.
+func (s *survey) tryFiles() error {
+	paths := []string{s.db.path}
+	entries, _ := os.ReadDir(s.cfg.WALPath()) // run has reported any error
+	for _, e := range entries {
+		if wal.IsSegment(e.Name()) {
+			paths = append(paths, filepath.Join(s.cfg.WALPath(), e.Name()))
+		}
+	}
+	for _, path := range paths {
+		if f, err := os.OpenFile(path, os.O_RDWR, 0); err == nil {
+			_ = f.Close()
+		} else if !os.IsNotExist(err) {
+			return err
+		}
+	}
+	_, err := store.ReadConsistentIndex(s.db.path)
+	return err
+}

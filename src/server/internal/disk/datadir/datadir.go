@@ -1,0 +1,225 @@
+// Package datadir manages the data directory of a member: it creates it, checks and recovers it at startup, watches it, and purges
+// old files.
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/damage"
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/server/bootstrap"
+	"quoin.dev/server/config"
+	"quoin.dev/server/forcenew"
+	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/safety/aside"
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/snap"
+	"quoin.dev/storage/wal"
+)
+
+// The modes keep the data private to its owner.
+const dirMode, fileMode = 0o700, 0o600
+
+// Deps are the dependencies of Open.
+type Deps struct {
+	Config     *config.Config
+	Logger     *zap.Logger
+	SnapMeter  *snap.Meter
+	WALOptions wal.Options
+	Aside      *aside.Store
+	// Store is opened by Open. The caller closes it, also after an error.
+	Store *store.Store
+	// FindIdentity is called for a member without a log; see join.Finder.
+	FindIdentity func(ownID uint64) (bootstrap.Identity, []raft.Peer, error)
+	// CheckCluster may reject an existing directory that does not belong to the running cluster.
+	CheckCluster func(id, clusterID uint64) error
+}
+
+// Dir is an open data directory, and the state from which raft starts.
+type Dir struct {
+	Deps
+	ID, ClusterID uint64
+	WAL           *wal.WAL
+	Snaps         *snap.Dir
+	Log           *raft.MemoryStorage
+	Snapshot      *raftpb.Snapshot // at which Log starts; nil if it is complete
+	Founders      []raft.Peer      // of a new cluster
+	Existed       bool             // the member has run before
+	Dropped       *damage.Error    // in obsolete segments, which Open has moved aside
+	rejoin        *rejoinRecord    // see Forgot
+	forcedTo      uint64           // last entry that --force-new-cluster appended; 0 without it
+	found         *survey          // during Open
+}
+
+// Open recovers the data directory, or creates it. It rejects files that do not belong together before it writes anything.
+// The error for damaged files is a *Damage.
+func Open(deps Deps) (*Dir, error) {
+	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage()}
+	if err := d.completeForget(); err != nil {
+		return nil, explainDenied(err)
+	}
+	found := &survey{cfg: deps.Config, walFS: deps.WALOptions.FS}
+	if err := found.run(); err != nil {
+		return nil, err
+	}
+	d.Existed, d.found, d.rejoin = found.hasLog, found, readRejoin(d.Config)
+	found.dropRequests()
+	defer func() { d.found = nil }()
+	if err := d.discardIfReplaced(); err != nil {
+		return nil, explainDenied(err)
+	}
+	open := d.create
+	if d.Existed {
+		open = d.recover
+	}
+	if err := open(); err != nil {
+		d.Close()
+		return nil, err
+	}
+	d.recordWALDir()
+	return d, nil
+}
+
+// Restored reports whether the log still starts at the snapshot of a restore. The member should then take a snapshot soon. Until it
+// does, the database of another restore with the same flags looks like its own after an early crash.
+func (d *Dir) Restored() bool { return d.Snapshot.GetMetadata().GetTerm() == foundingTerm }
+
+// Close closes the WAL.
+func (d *Dir) Close() {
+	if d.WAL == nil {
+		return
+	}
+	if err := d.WAL.Close(); err != nil {
+		d.Logger.Warn("failed to close the WAL", zap.Error(err))
+	}
+}
+
+// create sets up the directory of a member that has no WAL.
+func (d *Dir) create() error {
+	if err := checkEmptyStart(d.Config); err != nil {
+		return err
+	}
+	d.warnAboutUnusedVolume()
+	if d.Config.Storage.ForceNewCluster {
+		d.Logger.Warn("--force-new-cluster has no effect because the data directory is empty; "+
+			"if the cluster had data, stop the member and correct --data-dir",
+			zap.String("data-dir", d.Config.DataDir), zap.String("wal-dir", d.Config.WALPath()))
+	}
+	if found := dataNearby(d.Config); len(found) > 0 {
+		d.Logger.Warn("starting without data, but found a member's data nearby; if it is this member's, stop and correct --data-dir or move the data",
+			zap.String("data-dir", d.Config.DataDir), zap.Strings("found", found), zap.String("expected", dbPath(d.Config)))
+	}
+	// Find the identity first, so that wrong flags leave no directory behind.
+	identity, founders, err := d.FindIdentity(d.ID)
+	if err != nil {
+		return err
+	}
+	if err := d.openDirectory(); err != nil {
+		return err
+	}
+	// An empty log matches no marker of `quoinutl recover`, so this deletes one that the new log might match later.
+	if _, err := forcenew.Marked(vfs.OS(), d.Config.MemberDir(), new(wal.Contents)); err != nil {
+		return fmt.Errorf("member: %w", err)
+	}
+	d.Founders = founders
+	return d.found.diagnose(d.createFiles(identity))
+}
+
+func (d *Dir) createFiles(identity bootstrap.Identity) error {
+	if err := d.openStore(); err != nil {
+		return err
+	}
+	if err := d.adopt(identity); err != nil {
+		return err
+	}
+	metadata, err := (&pb.Metadata{NodeID: new(d.ID), ClusterID: new(d.ClusterID)}).MarshalVT()
+	if err != nil {
+		return err
+	}
+	d.WAL, err = wal.Create(d.Config.WALPath(), metadata, d.WALOptions)
+	return err
+}
+
+// adopt takes an identity, unless the WAL has a different one, and seeds the member list.
+func (d *Dir) adopt(identity bootstrap.Identity) error {
+	if d.ID != 0 && (d.ID != identity.MemberID || d.ClusterID != identity.ClusterID) {
+		return fmt.Errorf("member: the data directory %s was created for member %s of cluster %s, "+
+			"but the flags describe member %s of cluster %s; use the original flags, or another --data-dir",
+			d.Config.DataDir, membership.FormatID(d.ID),
+			membership.FormatID(d.ClusterID), membership.FormatID(identity.MemberID), membership.FormatID(identity.ClusterID))
+	}
+	d.ID, d.ClusterID = identity.MemberID, identity.ClusterID
+	d.Store.Cluster().Seed(identity.Members)
+	return nil
+}
+
+// openStore opens the database and removes the temporary files of a killed process. Holding the database lock proves that no other
+// process is writing them.
+func (d *Dir) openStore() error {
+	if err := d.Store.Open(); err != nil {
+		return err
+	}
+	_, err := d.Snaps.RemoveTemporary()
+	return err
+}
+
+// openDirectory creates missing directories and opens the snapshot directory.
+func (d *Dir) openDirectory() error {
+	d.warnAboutPermissions()
+	if err := vfs.MkdirAll(vfs.OS(), d.Config.SnapDir(), dirMode); err != nil {
+		return explainDenied(fmt.Errorf("member: create the data directory: %w", err))
+	}
+	for _, dir := range []string{d.Config.MemberDir(), d.Config.SnapDir(), d.Config.WALPath()} {
+		if err := checkWritable(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{Logger: d.Logger, Meter: d.SnapMeter, Verifier: verifier{}})
+	d.Snaps = snaps
+	return err
+}
+
+// verifier checks databases from the leader.
+type verifier struct{}
+
+// Verify returns no damage.Error, because the damage is not this member's.
+func (verifier) Verify(path string) error {
+	err := backend.Verify(path)
+	if found := damage.As(err); found != nil {
+		return fmt.Errorf("the received database is damaged, and must be sent again: %s", found.Err.Error())
+	}
+	return err
+}
+
+// warnAboutPermissions warns if users other than the owner can enter the data directory (CVE-2020-15113).
+func (d *Dir) warnAboutPermissions() {
+	stat, err := os.Stat(d.Config.DataDir)
+	if err != nil || runtime.GOOS == "windows" || stat.Mode().Perm()&^dirMode == 0 {
+		return
+	}
+	d.Logger.Warn("check file permission", zap.Error(fmt.Errorf("directory %q exist, but the permission is %q. "+
+		"The recommended permission is %q to prevent possible unprivileged access to the data", d.Config.DataDir, stat.Mode(), os.FileMode(dirMode))))
+}
+
+// checkWritable fails early, with the path in the message, if the directory belongs to another user.
+func checkWritable(dir string) error {
+	name := filepath.Join(dir, ".touch")
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return fmt.Errorf("member: cannot write to the data directory: %w", vfs.ExplainAccess(err))
+	}
+	_ = f.Close()
+	return os.Remove(name)
+}

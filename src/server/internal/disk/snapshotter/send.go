@@ -1,0 +1,83 @@
+package snapshotter
+
+import (
+	"io"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/storage/backend"
+)
+
+// keepLogAfterSend is how long the log is kept after a transfer. The receiver needs the entries that follow the snapshot,
+// or it would need another one.
+const keepLogAfterSend = 30 * time.Second
+
+// mayCompactLog reports whether no follower is catching up from a snapshot.
+func (s *Snapshotter) mayCompactLog(now time.Time) bool {
+	return s.sending.Load() == 0 && now.Sub(time.Unix(0, s.lastSent.Load())) > keepLogAfterSend
+}
+
+// Send handles a MsgSnap. It sends the current state, which is at least as recent as the index that raft asked for.
+func (s *Snapshotter) Send(message *raftpb.Message) {
+	s.Stopper.Go(func() {
+		if s.Health.Check(health.SendToPeer) != nil {
+			s.Node.ReportSnapshot(message.GetTo(), false) // do not spread corruption
+			return
+		}
+		s.sending.Add(1)
+		db, err := s.openSnapshot(message)
+		if err != nil {
+			s.sending.Add(-1)
+			s.Logger.Warn("failed to open a database snapshot for a peer", zap.Uint64("to", message.GetTo()), zap.Error(err))
+			s.Node.ReportSnapshot(message.GetTo(), false)
+			return
+		}
+		if message.GetSnapshot().GetMetadata().GetTerm() > message.GetTerm() {
+			// Another member leads by now. Entries of its term must not be sent under an earlier term.
+			rareDeposedSender.Reach()
+			_ = db.Close()
+			s.Node.ReportSnapshot(message.GetTo(), false)
+			return
+		}
+		s.Transmit(message, db, db.Size())
+	})
+}
+
+// OpenForPeer returns the current position and the matching database, for a peer that repairs itself. Like Send, it keeps the
+// entries that follow. The caller must close the database.
+func (s *Snapshotter) OpenForPeer() (position *raftpb.Snapshot, db io.ReadCloser, size int64, err error) {
+	var message raftpb.Message
+	s.sending.Add(1)
+	out, err := s.openSnapshot(&message)
+	if err != nil {
+		s.sending.Add(-1)
+		return nil, nil, 0, err
+	}
+	return message.GetSnapshot(), out, out.Size(), nil
+}
+
+// openSnapshot puts the current position into message and returns the matching database.
+func (s *Snapshotter) openSnapshot(message *raftpb.Message) (*outgoing, error) {
+	p, snapshot, err := s.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	message.Snapshot = p
+	return &outgoing{Snapshot: snapshot, owner: s}, nil
+}
+
+// outgoing is a database that is being sent to a follower.
+type outgoing struct {
+	*backend.Snapshot
+	owner *Snapshotter
+}
+
+// Close ends the transfer, complete or not, and releases the snapshot's pages.
+func (o *outgoing) Close() error {
+	o.owner.lastSent.Store(time.Now().UnixNano())
+	o.owner.sending.Add(-1)
+	return o.Snapshot.Close()
+}

@@ -1,0 +1,199 @@
+// Package snapshotter takes snapshots: on disk to truncate the log, for followers that are far behind, and for clients.
+package snapshotter
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"quoin.dev/api/version"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/cluster/clusterversion"
+	"quoin.dev/server/internal/disk/raftlog"
+	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/snap"
+	"quoin.dev/storage/wal"
+)
+
+// Node is the part of raftnode.Node that a Snapshotter uses.
+type Node interface {
+	InWAL(func() error)
+	Applied() uint64
+	Status() raft.Status
+	ReportSnapshot(id uint64, ok bool)
+}
+
+// Snapshotter takes the snapshots of one member. The exported fields are its dependencies.
+type Snapshotter struct {
+	Config  *config.Config
+	Logger  *zap.Logger
+	Stopper *stopper.Stopper
+	Node    Node
+	Store   *store.Store
+	Health  *health.State
+	Log     *raftlog.Log
+	WAL     *wal.WAL
+	Snaps   *snap.Dir
+	// AfterBytes is the size of the applied entries at which a snapshot is due. CatchupBytes of them may stay in memory after it.
+	AfterBytes, CatchupBytes int64
+	// Transmit sends a snapshot to a follower, reports the result to raft and closes db.
+	Transmit func(message *raftpb.Message, db io.ReadCloser, size int64)
+	// OnFatal is called when a snapshot cannot be saved.
+	OnFatal func(error)
+
+	taking   atomic.Bool
+	forced   atomic.Bool   // take one regardless of --snapshot-count
+	last     atomic.Uint64 // index of the newest one on disk
+	sending  atomic.Int32  // to followers
+	lastSent atomic.Int64  // when the last transfer ended, in Unix nanoseconds
+	reading  atomic.Int32  // by clients
+
+	saved        atomic.Pointer[chan struct{}] // closed when the last snapshot that MaybeTake began has ended
+	appliedBytes atomic.Int64                  // of the entries since that snapshot began
+	earlierBytes atomic.Int64                  // of the earlier entries in memory
+}
+
+// Status describes the snapshots of a member.
+type Status struct {
+	LastIndex        uint64 // of the newest one on disk
+	Taking           bool
+	Sending, Reading int // to followers, by clients
+}
+
+// Status returns what is in progress.
+func (s *Snapshotter) Status() Status {
+	return Status{LastIndex: s.last.Load(), Taking: s.taking.Load(), Sending: int(s.sending.Load()), Reading: int(s.reading.Load())}
+}
+
+// Reset records the snapshot that the state was just loaded from, at startup or after an installation.
+func (s *Snapshotter) Reset(index uint64, members *membership.Cluster) {
+	rareInstallWhileTaking.ReachIf(s.taking.Load())
+	s.last.Store(index)
+	s.appliedBytes.Store(0)
+	s.earlierBytes.Store(0)
+	if members.Downgrade().Enabled && clusterversion.Lowers(version.API, members.Version()) {
+		// The process may have exited between the downgrade entry and the snapshot that it forced.
+		s.Force()
+	}
+}
+
+// Force makes the next MaybeTake take a snapshot. A downgrade needs that.
+func (s *Snapshotter) Force() { s.forced.Store(true) }
+
+func (s *Snapshotter) due() bool {
+	return s.Store.Applied.Load()-s.last.Load() > s.Config.Raft.SnapshotCount || s.appliedBytes.Load() >= s.AfterBytes || s.forced.Load()
+}
+
+// MaybeTake starts a snapshot in the background if enough was applied since the last one, or after Force.
+func (s *Snapshotter) MaybeTake() {
+	if !s.due() || !s.taking.CompareAndSwap(false, true) {
+		return
+	}
+	s.earlierBytes.Add(s.appliedBytes.Swap(0))
+	saved := make(chan struct{})
+	s.saved.Store(&saved)
+	forced := s.forced.Swap(false) // the entry that forced it is applied, so this snapshot covers it
+	s.Stopper.Go(func() {
+		err := s.take()
+		s.taking.Store(false)
+		close(saved)
+		switch {
+		case errors.Is(err, errSkipped):
+		case err != nil:
+			s.OnFatal(fmt.Errorf("member: take a snapshot: %w", err))
+			return
+		case forced:
+			s.reportDowngradable()
+		}
+		if s.forced.Load() {
+			s.MaybeTake()
+		}
+	})
+}
+
+// errSkipped means that no snapshot was saved: a received one has replaced the database meanwhile, or the member is stopping.
+var errSkipped = errors.New("snapshot skipped")
+
+// take saves a snapshot and releases the log before it. The order makes a crash harmless at every step: flush the database, save
+// the .snap file, mark the WAL, release old segments.
+func (s *Snapshotter) take() error {
+	snapshot := s.Store.Position()
+	index := snapshot.GetMetadata().GetIndex()
+	err := s.Store.Flush()
+	if errors.Is(err, backend.ErrClosed) {
+		return errSkipped
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.Snaps.Save(snapshot); err != nil {
+		return err
+	}
+	recorded := make(chan error, 1)
+	s.Node.InWAL(func() error {
+		err := s.recordMark(snapshot)
+		recorded <- err
+		return err
+	})
+	select {
+	case err := <-recorded:
+		if err != nil {
+			return err
+		}
+	case <-s.Stopper.Done():
+		return errSkipped
+	}
+	if err := s.WAL.Release(index); err != nil {
+		return err
+	}
+	s.last.Store(index)
+	s.Logger.Info("saved snapshot", zap.Uint64("snapshot-index", index))
+	if _, err := s.Snaps.RemoveOrphanDBs(index); err != nil {
+		s.Logger.Warn("failed to remove obsolete .snap.db files", zap.Error(err))
+	}
+	return s.compactLog(snapshot)
+}
+
+// SaveReceived persists the metadata of a snapshot from the leader; the transport has already stored its database. It runs on the
+// appender. It releases no segments: startup trusts the mark only once the hard state that commits it is durable.
+func (s *Snapshotter) SaveReceived(snapshot *raftpb.Snapshot) error {
+	first, _ := s.Log.MemoryStorage.FirstIndex() // in memory: it cannot fail
+	rareSecondSnapshot.ReachIf(first > s.Store.Applied.Load()+1)
+	if err := s.Snaps.Save(snapshot); err != nil {
+		return err
+	}
+	return s.recordMark(snapshot)
+}
+
+// recordMark appends a snapshot mark to the WAL. It runs on the appender.
+func (s *Snapshotter) recordMark(snapshot *raftpb.Snapshot) error {
+	meta := snapshot.GetMetadata()
+	return s.WAL.AppendSnapshot(wal.Mark{Index: meta.GetIndex(), Term: meta.GetTerm(), ConfState: meta.GetConfState()})
+}
+
+// compactLog tells raft about a snapshot, and shortens the log.
+func (s *Snapshotter) compactLog(snapshot *raftpb.Snapshot) error {
+	index := snapshot.GetMetadata().GetIndex()
+	if _, err := s.Log.CreateSnapshot(index, snapshot.GetMetadata().GetConfState(), snapshot.GetData()); err != nil && !errors.Is(err, raft.ErrSnapOutOfDate) {
+		return err
+	}
+	return s.trimLog(index)
+}
+
+// reportDowngradable logs that the target version of a downgrade can now open the data directory.
+func (s *Snapshotter) reportDowngradable() {
+	if job := s.Store.Cluster().Downgrade(); job.Enabled {
+		s.Logger.Info("The server is ready to downgrade",
+			zap.String("target-version", job.TargetVersion), zap.String("server-version", version.API))
+	}
+}

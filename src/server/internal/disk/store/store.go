@@ -1,0 +1,241 @@
+// Package store owns the database and the in-memory state built from it, and swaps both when a snapshot is installed.
+package store
+
+import (
+	"cmp"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"quoin.dev/api/version"
+	"quoin.dev/pkg/damage"
+
+	"quoin.dev/server/alarm"
+	"quoin.dev/server/apply"
+	"quoin.dev/server/auth"
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/internal/base/stats"
+	"quoin.dev/server/lease"
+	"quoin.dev/server/membership"
+	"quoin.dev/server/watch"
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/schema"
+)
+
+// Deps are the dependencies of a Store. Clock, Auth and Watches outlive a swap and are attached to each new state.
+type Deps struct {
+	Config  *config.Config
+	Logger  *zap.Logger
+	Meter   *stats.Meter
+	Applied *applied.Index
+	Clock   *lease.Clock
+	Auth    *auth.Store
+	Watches *watch.Hub
+	// PendingBytes is passed to the backend.
+	PendingBytes int64
+	// OnFatal is called when the database cannot be written, or is damaged.
+	OnFatal func(error)
+}
+
+// Store is the applied state of a member. Lock order: applyMu before stateMu.
+type Store struct {
+	Deps
+
+	// applyMu is held while a batch of entries is applied. It guards confState and appliedTerm.
+	applyMu     sync.Mutex
+	confState   *raftpb.ConfState
+	appliedTerm uint64
+	digests     digests
+
+	// stateMu guards the fields below. Only Replace and Close hold it for writing, so it lets readers finish before those.
+	stateMu sync.RWMutex
+	state   *apply.State
+	backend *backend.Backend
+	closed  bool
+
+	members atomic.Pointer[membership.Cluster] // of state; every request reads it
+}
+
+// New returns a Store that is not open yet.
+func New(d Deps) *Store { return &Store{Deps: d} }
+
+// Path returns the name of the database file.
+func (s *Store) Path() string { return filepath.Join(s.Config.SnapDir(), "db") }
+
+// Open opens the database and builds the state from it. Startup and Replace both use it, so neither can miss a part of the state.
+func (s *Store) Open() error {
+	b, err := backend.Open(backend.Options{
+		Path:          s.Path(),
+		BatchInterval: s.Config.Storage.BatchInterval,
+		BatchLimit:    s.Config.Storage.BatchLimit,
+		PendingBytes:  s.PendingBytes,
+		FreelistArray: s.Config.Storage.FreelistType == "array",
+		NoSync:        s.Config.Storage.UnsafeNoFsync,
+		LocateDamage:  true,
+		Mlock:         s.Config.MemoryMlock,
+		Logger:        s.Logger,
+		OnFatal:       s.OnFatal,
+		Meter:         s.Meter.Backend,
+	})
+	if err != nil {
+		return err
+	}
+	state, err := s.load(b)
+	if err = cmp.Or(b.Damage(), err); err != nil { // a row that cannot be read looks absent
+		if state != nil {
+			state.KV.Close()
+		}
+		_ = b.Close()
+		return damage.In(s.Path(), err)
+	}
+	s.backend, s.state = b, state
+	s.members.Store(state.Members)
+	state.Watches = s.Watches
+	s.Watches.Attach(state.KV)
+	return nil
+}
+
+func (s *Store) load(b *backend.Backend) (*apply.State, error) {
+	view := b.View()
+	defer view.Close()
+	if err := schema.CheckStorageVersion(view); err != nil {
+		return nil, err
+	}
+	leases, err := lease.Load(view, b, lease.Options{MinTTL: lease.MinTTL(s.Config.Raft.ElectionTicks(), s.Config.Raft.HeartbeatInterval), Clock: s.Clock})
+	if err != nil {
+		return nil, err
+	}
+	members, err := membership.Load(view, b, membership.Options{MaxLearners: s.Config.Limits.MaxLearners, Version: version.API})
+	if err != nil {
+		return nil, err
+	}
+	if v := schema.StorageVersionFor(members.Version()); members.Version() != "" && schema.StorageVersion(view) != v {
+		// etcd updates the storage version some time after the cluster version, and was stopped in between.
+		// The next batch persists the correction.
+		schema.PutStorageVersion(b, v)
+	}
+	alarms, err := alarm.Load(view, b)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Auth.Load(view, b); err != nil {
+		return nil, err
+	}
+	kv, err := mvcc.Open(b, mvcc.Options{
+		Logger: s.Logger, Leases: leases, Meter: s.Meter.KV,
+		CompactionBatch: s.Config.Compaction.BatchLimit, CompactionPause: s.Config.Compaction.SleepInterval,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &apply.State{KV: kv, Leases: leases, Members: members, Alarms: alarms, Auth: s.Auth, Rows: b}, nil
+}
+
+// Close waits for readers, flushes the database and closes it. It may be called if Open was not, or has failed.
+func (s *Store) Close() {
+	s.stateMu.Lock()
+	defer s.stateMu.Unlock()
+	s.closed = true
+	s.Watches.Close()
+	if s.state != nil {
+		s.state.KV.Close()
+	}
+	if s.backend != nil {
+		if err := s.backend.Close(); err != nil && damage.As(err) == nil {
+			s.Logger.Warn("failed to close the database", zap.Error(err))
+		}
+	}
+}
+
+// View runs f on the current state. f must not retain the state. Errors: errs.ErrStopped, a damage.Error, and those of f.
+func (s *Store) View(f func(*apply.State) error) error {
+	s.stateMu.RLock()
+	defer s.stateMu.RUnlock()
+	if s.closed {
+		return errs.ErrStopped
+	}
+	if err := s.backend.Damage(); err != nil {
+		return err // an entry may be half applied
+	}
+	return f(s.state)
+}
+
+// TryView runs f unless the store is closed or being replaced. It never waits for a lock.
+func (s *Store) TryView(f func(*apply.State, *backend.Backend)) {
+	if !s.stateMu.TryRLock() {
+		return
+	}
+	defer s.stateMu.RUnlock()
+	if !s.closed {
+		f(s.state, s.backend)
+	}
+}
+
+// Current returns the state and its database. Replace or Close may close them at any time, so only the applier and startup may
+// read rows through them. What they keep in memory stays readable.
+func (s *Store) Current() (*apply.State, *backend.Backend) {
+	s.stateMu.RLock()
+	defer s.stateMu.RUnlock()
+	return s.state, s.backend
+}
+
+// Cluster returns the current membership.
+func (s *Store) Cluster() *membership.Cluster {
+	return s.members.Load()
+}
+
+// ConsistentIndex returns the last log index that the database contains. It exceeds the applied index during replay.
+func (s *Store) ConsistentIndex() uint64 {
+	_, b := s.Current()
+	index, _ := b.Applied()
+	return index
+}
+
+// SizeAhead estimates the size of the database file once all pending writes are flushed.
+func (s *Store) SizeAhead() int64 {
+	_, b := s.Current()
+	return b.SizeAhead()
+}
+
+// Flush makes everything that was applied durable in the database.
+func (s *Store) Flush() error {
+	s.stateMu.RLock()
+	defer s.stateMu.RUnlock()
+	return s.backend.Flush()
+}
+
+// Revision returns the current revision. Error: errs.ErrStopped.
+func (s *Store) Revision() (now int64, err error) {
+	err = s.View(func(state *apply.State) error {
+		now = state.KV.Revision()
+		return nil
+	})
+	return now, err
+}
+
+// StorageVersion returns the format version of the database, or "" after Close.
+func (s *Store) StorageVersion() string {
+	s.stateMu.RLock()
+	defer s.stateMu.RUnlock()
+	if s.closed {
+		return ""
+	}
+	view := s.backend.View()
+	defer view.Close()
+	return schema.StorageVersion(view)
+}
+
+// Discard drops the rows written to it. It backs scratch copies of the membership.
+type Discard struct{}
+
+// Put does nothing.
+func (Discard) Put(backend.Bucket, []byte, []byte) {}
+
+// Delete does nothing.
+func (Discard) Delete(backend.Bucket, []byte) {}

@@ -1,0 +1,224 @@
+// Package connlimit bounds the open connections of a group of listeners, so that one host cannot lock the others out.
+//
+// At the limit, a new connection replaces an idle one of a host that has more than its own, or of its own host. So a client that
+// leaks connections loses the leaked ones, and keeps those in use. If none is idle, it replaces a busy one of a host that has far
+// more than its share. Otherwise it is refused.
+package connlimit
+
+import (
+	"container/list"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/server/internal/limits/rawconn"
+)
+
+// logInterval is the minimum time between two warnings.
+const logInterval = 10 * time.Second
+
+// Options of a Limiter.
+type Options struct {
+	// Endpoint names the listeners in logs and metrics: client, metrics or peer.
+	Endpoint string
+	Max      int
+	// Remedy tells the operator how to raise Max.
+	Remedy string
+	// Busy returns the RemoteAddr results of the connections that have open requests or streams. It is called only at the limit,
+	// and may be nil.
+	Busy   func() []net.Addr
+	Logger *zap.Logger
+}
+
+// Stats is the state of a Limiter.
+type Stats struct {
+	Endpoint  string
+	Open, Max int
+	// Refused counts the new connections that were closed, ClosedIdle and ClosedBusy those that a new one replaced.
+	Refused, ClosedIdle, ClosedBusy uint64
+}
+
+// Limiter is one limit. It counts a connection from its accept, so pending handshakes are included.
+type Limiter struct {
+	o     Options
+	began time.Time
+
+	mu       sync.Mutex // guards what follows; never held across I/O, but across Options.Busy
+	stats    Stats
+	hosts    map[string]*host
+	busy     map[net.Addr]bool // as of busyAt
+	busyAt   time.Duration
+	warnedAt time.Time
+}
+
+// host has the connections from one IP address, or from Unix sockets.
+type host struct {
+	name  string
+	conns list.List // of *conn; those that were examined last are at the back
+}
+
+// New returns a Limiter without connections.
+func New(o Options) *Limiter {
+	return &Limiter{o: o, began: time.Now(), stats: Stats{Endpoint: o.Endpoint, Max: o.Max}, hosts: map[string]*host{}}
+}
+
+// Stats returns the current state.
+func (l *Limiter) Stats() Stats {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.stats
+}
+
+func (l *Limiter) now() time.Duration { return time.Since(l.began) }
+
+// Wrap returns a listener whose connections count toward the limit.
+func (l *Limiter) Wrap(inner net.Listener) net.Listener { return listener{inner, l} }
+
+type listener struct {
+	net.Listener
+	limiter *Limiter
+}
+
+// Accept implements net.Listener.
+func (l listener) Accept() (net.Conn, error) {
+	for {
+		raw, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if c := l.limiter.admit(raw); c != nil {
+			return c, nil
+		}
+	}
+}
+
+// admit counts a new connection, or closes it and returns nil.
+func (l *Limiter) admit(raw net.Conn) *conn {
+	c := &conn{Conn: rawconn.Wrap(raw), limiter: l}
+	c.touch(0)
+	var name string
+	c.remote, name = identify(raw.RemoteAddr())
+	l.mu.Lock()
+	if l.stats.Open < l.o.Max {
+		l.add(c, name)
+		l.mu.Unlock()
+		return c
+	}
+	largest := l.largestHosts()
+	warn := l.warning(largest[0])
+	replaced := l.replace(largest, l.hosts[name])
+	if replaced != nil {
+		l.add(c, name)
+	}
+	l.mu.Unlock()
+	warn()
+	if replaced == nil {
+		_ = raw.Close()
+		return nil
+	}
+	_ = replaced.Conn.Close()
+	return c
+}
+
+// identify returns a copy of addr, whose pointer identifies the connection, and the name of its host.
+func identify(addr net.Addr) (own net.Addr, host string) {
+	switch a := addr.(type) {
+	case *net.TCPAddr:
+		return new(*a), a.IP.String()
+	case *net.UnixAddr:
+		if a != nil {
+			return new(*a), "unix"
+		}
+	}
+	return &net.UnixAddr{Net: "unix"}, "unix"
+}
+
+// add and remove require mu.
+func (l *Limiter) add(c *conn, name string) {
+	if c.host = l.hosts[name]; c.host == nil {
+		c.host = &host{name: name}
+		l.hosts[name] = c.host
+	}
+	c.place = c.host.conns.PushBack(c)
+	l.stats.Open++
+}
+
+func (l *Limiter) remove(c *conn) {
+	if c.place == nil {
+		return
+	}
+	if c.host.conns.Remove(c.place); c.host.conns.Len() == 0 {
+		delete(l.hosts, c.host.name)
+	}
+	c.place = nil
+	l.stats.Open--
+}
+
+// warning returns a function that logs that the limit is reached, unless that was logged recently. The caller holds mu.
+func (l *Limiter) warning(largest *host) func() {
+	if time.Since(l.warnedAt) < logInterval {
+		return func() {}
+	}
+	l.warnedAt = time.Now()
+	fields := []zap.Field{
+		zap.String("endpoint", l.o.Endpoint), zap.Int("limit", l.o.Max),
+		zap.String("top-host", largest.name), zap.Int("top-host-connections", largest.conns.Len()),
+		zap.String("remedy", "check the top host for a connection leak, or "+l.o.Remedy),
+	}
+	return func() { l.o.Logger.Warn("too many connections; closing idle ones or refusing new ones", fields...) }
+}
+
+// conn is a connection that counts until it is closed.
+type conn struct {
+	net.Conn
+	limiter *Limiter
+	remote  net.Addr
+	usedAt  atomic.Int64 // of the last read or write, as a result of Limiter.now, plus the credit that writes have earned
+
+	// Limiter.mu guards these.
+	host  *host
+	place *list.Element // in host.conns; nil once it does not count
+}
+
+// touch records a use. Concurrent calls may lose some credit.
+func (c *conn) touch(credit time.Duration) {
+	now := c.limiter.now()
+	c.usedAt.Store(int64(min(max(time.Duration(c.usedAt.Load()), now)+credit, now+maxCredit)))
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.touch(0)
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(p []byte) (int, error) {
+	c.touch(writeCredit)
+	return c.Conn.Write(p)
+}
+
+// RemoteAddr implements net.Conn.
+func (c *conn) RemoteAddr() net.Addr { return c.remote }
+
+// CloseWrite shuts down the sending side.
+func (c *conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+// Close implements net.Conn.
+func (c *conn) Close() error {
+	err := c.Conn.Close()
+	c.limiter.mu.Lock()
+	defer c.limiter.mu.Unlock()
+	c.limiter.remove(c)
+	return err
+}

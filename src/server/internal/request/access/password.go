@@ -1,0 +1,89 @@
+package access
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/request/proposal"
+)
+
+// maxLogins bounds the attempts of one login while the password keeps changing.
+const maxLogins = 5
+
+// Authenticate checks a password and returns a new token.
+func (g *Guard) Authenticate(ctx context.Context, name, password string) (token string, err error) {
+	for range maxLogins {
+		if err := g.Reads.Wait(ctx); err != nil {
+			return "", err
+		}
+		hash, err := g.Users.View().Password(name)
+		if err != nil && !errors.Is(err, auth.ErrAuthFailed) {
+			return "", err
+		}
+		if err := g.Passwords.Check(ctx, hash, password); err != nil {
+			return "", err
+		}
+		login, err := g.login(ctx, name)
+		if err != nil {
+			return "", err
+		}
+		if bytes.Equal(login.Password, hash) {
+			return login.Token, nil
+		}
+	}
+	return "", auth.ErrAuthOldRevision
+}
+
+// login sends an authentication through the log, without the password (CVE-2021-28235).
+func (g *Guard) login(ctx context.Context, name string) (*auth.Login, error) {
+	secret, err := g.Tokens.Secret()
+	if err != nil {
+		return nil, err
+	}
+	r := &pb.InternalRaftRequest{Authenticate: &pb.InternalAuthenticateRequest{Name: name, SimpleToken: secret}}
+	login, err := proposal.Response[auth.Login](g.Proposer.Propose(ctx, r))
+	if err != nil {
+		return nil, err
+	}
+	if secret == "" {
+		login.Token, err = g.Tokens.Assign(name, login.Revision, "", 0)
+	}
+	return login, err
+}
+
+// AddUser creates a user. Only the password's hash goes through the log. A hash supplied by the client is ignored.
+func (g *Guard) AddUser(ctx context.Context, who auth.Identity, r *pb.AuthUserAddRequest) (err error) {
+	add := &pb.AuthUserAddRequest{Name: r.Name, Options: r.Options}
+	if !r.GetOptions().GetNoPassword() {
+		if add.HashedPassword, err = g.hashPassword(ctx, who, r.Password); err != nil {
+			return err
+		}
+	}
+	_, err = g.ProposeFor(ctx, who, &pb.InternalRaftRequest{AuthUserAdd: add})
+	return err
+}
+
+// ChangePassword sets a user's password. An empty one disables login by password.
+func (g *Guard) ChangePassword(ctx context.Context, who auth.Identity, r *pb.AuthUserChangePasswordRequest) (err error) {
+	change := &pb.AuthUserChangePasswordRequest{Name: r.Name}
+	if r.Password != "" {
+		if change.HashedPassword, err = g.hashPassword(ctx, who, r.Password); err != nil {
+			return err
+		}
+	}
+	_, err = g.ProposeFor(ctx, who, &pb.InternalRaftRequest{AuthUserChangePassword: change})
+	return err
+}
+
+// hashPassword checks the permission first, because hashing is expensive.
+func (g *Guard) hashPassword(ctx context.Context, who auth.Identity, password string) (string, error) {
+	err := g.Permit(ctx, who, (*auth.View).Root)
+	if err != nil {
+		return "", err
+	}
+	return g.Passwords.Hash(ctx, password)
+}

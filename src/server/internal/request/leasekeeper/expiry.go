@@ -1,0 +1,176 @@
+package leasekeeper
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/internal/request/proposal"
+	"quoin.dev/server/lease"
+)
+
+// A million leases may expire together. Each revocation is a log entry, so they are paced to leave room for client writes.
+const (
+	revokesPerSecond = 38_000
+	// revokeStep is the time between two groups of revocations. revokeBurst bounds a group that makes up for a late start.
+	revokeStep  = time.Millisecond
+	revokeBurst = revokesPerSecond / 250
+	// revokesAtOnce bounds the revocations in flight. It is well below the apply lag at which writes are rejected.
+	revokesAtOnce       = 2048
+	revokeRetryInterval = time.Second
+)
+
+// Run expires leases whenever this member leads, until it stops.
+func (k *Keeper) Run() {
+	for {
+		select {
+		case <-k.Stopper.Done():
+			return
+		case <-k.LeaderChanged:
+		}
+		for term := k.Node.Term(); k.Node.Leader() == k.ID; term = k.Node.Term() {
+			if !k.lead(term) {
+				return
+			}
+		}
+	}
+}
+
+// lead expires leases while this member leads in a term. It returns false when the member stops.
+func (k *Keeper) lead(term uint64) bool {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	// The checkpoints of earlier terms must be applied before the clock reads them.
+	if err := k.Reads.Wait(ctx); err != nil {
+		return !errors.Is(err, errs.ErrStopped)
+	}
+	k.Clock.Start(func() []lease.Lease {
+		list, _, _ := k.List() // a stopped member has none
+		return list
+	}, time.Now(), k.Config.Raft.ElectionTimeout)
+	defer k.Clock.Stop()
+	t := &leaderTerm{k: k, ctx: ctx, number: term, inFlight: map[lease.ID]bool{}}
+	k.term.Store(t)
+	defer k.term.Store(nil)
+	k.Stopper.Go(func() { k.runCheckpoints(t) })
+	due := time.NewTimer(0)
+	defer due.Stop()
+	r := revoker{
+		k: k, ctx: ctx, term: term, logger: k.Logger.WithOptions(zap.WrapCore(oneEachSecond)),
+		sent: make(chan revoke, revokesAtOnce), free: make(chan struct{}, 1),
+	}
+	k.Stopper.Go(r.collect)
+	for {
+		next, ok := r.step(time.Now())
+		var timer <-chan time.Time
+		if ok {
+			due.Reset(time.Until(next))
+			timer = due.C
+		}
+		select {
+		case <-timer:
+		case <-r.free:
+		case <-k.Clock.Wake():
+		case <-k.LeaderChanged:
+			if k.Node.Leader() != k.ID || k.Node.Term() != term {
+				return true
+			}
+		case <-k.Stopper.Done():
+			return false
+		}
+	}
+}
+
+// revoker revokes expired leases during one term. Its requests are appended in that term or dropped, because the next leader may
+// have renewed the lease (etcd#15247).
+type revoker struct {
+	k      *Keeper
+	ctx    context.Context // ends with the term
+	term   uint64
+	logger *zap.Logger
+	queue  backlog       // expired, not proposed yet
+	sent   chan revoke   // in flight, in log order
+	free   chan struct{} // signaled when one of them has completed
+	last   time.Time     // when the last group was sent
+}
+
+// revoke is a revocation in flight.
+type revoke struct {
+	id      lease.ID
+	pending proposal.Pending
+}
+
+// step proposes one group and returns when the next is due. If ok is false, the caller waits for free or for the clock instead.
+func (r *revoker) step(now time.Time) (next time.Time, ok bool) {
+	if due := r.last.Add(revokeStep); now.Before(due) {
+		return due, true
+	}
+	room := min(cap(r.sent)-len(r.sent), revokeBurst)
+	if room == 0 {
+		return time.Time{}, false
+	}
+	if since := now.Sub(r.last); since < time.Second {
+		room = min(room, int(since*revokesPerSecond/time.Second))
+	}
+	ids, next := r.queue.take(r.k.Clock, now, room)
+	for _, id := range ids {
+		p, err := r.k.Proposer.Begin(r.term, r.k.Root(), &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: int64(id)}})
+		if err != nil {
+			r.failed(id, err)
+			continue
+		}
+		r.sent <- revoke{id, p}
+	}
+	if len(ids) > 0 {
+		r.k.Logger.Debug("revoking expired leases", zap.Int("count", len(ids)))
+		r.last = now
+		return now.Add(revokeStep), true
+	}
+	return next, !next.IsZero()
+}
+
+// oneEachSecond logs each message at most once per second: what fails for one lease fails for thousands.
+func oneEachSecond(core zapcore.Core) zapcore.Core {
+	return zapcore.NewSamplerWithOptions(core, time.Second, 1, 0)
+}
+
+// collect waits for the outcomes of the revocations.
+func (r *revoker) collect() {
+	for {
+		select {
+		case p := <-r.sent:
+			_, err := r.k.Proposer.Await(r.ctx, p.pending)
+			switch {
+			case err == nil:
+				r.k.Clock.Meter().Expired.Inc()
+			case errors.Is(err, lease.ErrNotFound):
+				r.k.Clock.Revoked(p.id)
+			default:
+				r.failed(p.id, err)
+			}
+			select {
+			case r.free <- struct{}{}:
+			default:
+			}
+		case <-r.ctx.Done():
+			return
+		case <-r.k.Stopper.Done():
+			return
+		}
+	}
+}
+
+// failed schedules a retry, unless the term is over.
+func (r *revoker) failed(id lease.ID, err error) {
+	if r.ctx.Err() != nil {
+		return
+	}
+	r.logger.Warn("failed to revoke an expired lease; retrying", zap.Int64("lease-id", int64(id)), zap.Error(err))
+	r.k.Clock.Retry(id, time.Now().Add(revokeRetryInterval))
+}

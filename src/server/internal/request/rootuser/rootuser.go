@@ -1,0 +1,124 @@
+// Package rootuser implements --root-password-file: it creates the root user, sets its password, and enables authentication.
+//
+// Every member applies the file when it starts and when the file changes, and at no other time. So a member whose copy is not updated
+// yet never undoes a new password.
+package rootuser
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/settingtext"
+
+	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/request/access"
+)
+
+const (
+	// interval is how often the file is read, and a failed attempt is repeated.
+	interval = time.Second
+	// quietFailures is how many attempts may fail without a warning. Members that start together get in each other's way.
+	quietFailures = 5
+	// maxPasswordBytes is bcrypt's limit.
+	maxPasswordBytes = 72
+)
+
+// Read returns the password in a file.
+func Read(path string) (string, error) {
+	password, err := settingtext.ReadPassword(path)
+	if len(password) > maxPasswordBytes {
+		return "", fmt.Errorf("the password in %s is longer than %d bytes", path, maxPasswordBytes)
+	}
+	return password, err
+}
+
+// Keeper applies a password file.
+type Keeper struct {
+	Path    string
+	Timeout time.Duration // of one attempt
+	Guard   *access.Guard
+	Logger  *zap.Logger
+}
+
+// Run applies the file until ctx ends.
+func (k Keeper) Run(ctx context.Context) {
+	var applied string
+	for failures := 0; ; {
+		password, err := Read(k.Path)
+		if err == nil && password != applied {
+			err = k.apply(ctx, password)
+		}
+		if err == nil {
+			applied, failures = password, 0
+		} else if failures++; failures == quietFailures && ctx.Err() == nil {
+			k.Logger.Warn("failed to apply --root-password-file; retrying", zap.Error(err))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(interval):
+		}
+	}
+}
+
+// apply takes the steps that are missing. Another member may take them at the same time, so each one may fail.
+func (k Keeper) apply(ctx context.Context, password string) error {
+	ctx, cancel := context.WithTimeout(ctx, k.Timeout)
+	defer cancel()
+	g := k.Guard
+	if err := g.Reads.Wait(ctx); err != nil {
+		return err
+	}
+	v := g.Users.View()
+	if v.Enabled() {
+		return k.update(ctx, v, password)
+	}
+	propose := func(r *pb.InternalRaftRequest) error {
+		_, err := g.ProposeFor(ctx, auth.Identity{}, r)
+		return err
+	}
+	roles, err := v.RolesOf(auth.Root)
+	if err != nil {
+		err = g.AddUser(ctx, auth.Identity{}, &pb.AuthUserAddRequest{Name: auth.Root, Password: password})
+	} else {
+		err = g.ChangePassword(ctx, auth.Identity{}, &pb.AuthUserChangePasswordRequest{Name: auth.Root, Password: password})
+	}
+	if err == nil && !slices.Contains(v.Roles(), auth.Root) {
+		err = propose(&pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: auth.Root}})
+	}
+	if err == nil && !slices.Contains(roles, auth.Root) {
+		err = propose(&pb.InternalRaftRequest{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: auth.Root, Role: auth.Root}})
+	}
+	if err == nil {
+		err = propose(&pb.InternalRaftRequest{AuthEnable: &pb.AuthEnableRequest{}})
+	}
+	if err == nil {
+		k.Logger.Info("enabled authentication with --root-password-file")
+	}
+	return err
+}
+
+// update changes the password only if it differs, because a change revokes root's tokens.
+func (k Keeper) update(ctx context.Context, v *auth.View, password string) error {
+	hash, err := v.Password(auth.Root)
+	if errors.Is(err, auth.ErrNoPasswordUser) {
+		return fmt.Errorf("root was created without a password, and cannot get one: %w", err)
+	}
+	if err == nil {
+		err = k.Guard.Passwords.Check(ctx, hash, password)
+	}
+	if !errors.Is(err, auth.ErrAuthFailed) {
+		return err
+	}
+	if err := k.Guard.ChangePassword(ctx, k.Guard.Root(), &pb.AuthUserChangePasswordRequest{Name: auth.Root, Password: password}); err != nil {
+		return err
+	}
+	k.Logger.Info("changed root's password to that in --root-password-file")
+	return nil
+}

@@ -1,0 +1,338 @@
+package fence
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+	"go.uber.org/zap"
+
+	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/membership"
+	"quoin.dev/server/raftnode"
+)
+
+// member is a Fence without a network or a raft core. Tests carry its reports and play raft's part.
+type member struct {
+	*Fence
+	disk     *vfs.Mem
+	position uint64
+	status   raft.Status
+}
+
+func (m *member) Leader() uint64      { return m.status.Lead }
+func (m *member) Status() raft.Status { return m.status }
+
+func entries(from uint64, terms ...uint64) (list []*raftpb.Entry) {
+	for i, term := range terms {
+		list = append(list, &raftpb.Entry{Index: new(from + uint64(i)), Term: new(term)})
+	}
+	return list
+}
+
+var five = []membership.Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}}
+
+// start opens a member of five whose whole log is committed. Without a disk it has a new directory.
+func start(t *testing.T, id uint64, disk *vfs.Mem, terms ...uint64) *member {
+	t.Helper()
+	w := NewWithT(t)
+	if disk == nil {
+		disk = vfs.NewMem()
+		w.Expect(vfs.MkdirAll(disk, "/wal", 0o700)).To(Succeed())
+	}
+	log := raft.NewMemoryStorage()
+	w.Expect(log.Append(entries(1, terms...))).To(Succeed())
+	w.Expect(log.SetHardState(&raftpb.HardState{Term: new(terms[len(terms)-1]), Commit: new(uint64(len(terms)))})).To(Succeed())
+	m := &member{disk: disk, position: uint64(len(terms))}
+	var err error
+	m.Fence, err = Open(Options{AutoRejoin: true}, Data{
+		MemberID: id, ClusterID: 9, FS: disk, WALDir: "/wal", Position: func() uint64 { return m.position }, Log: log,
+		Origin: func() (lineage.Origin, error) { return lineage.Empty, nil },
+	})
+	w.Expect(err).NotTo(HaveOccurred())
+	m.Deps = Deps{
+		Logger: zap.NewNop(), Stopper: stopper.New(), Applied: new(applied.Index), Node: m,
+		Members: func() []membership.Member { return five }, IsPeer: func(uint64) bool { return true },
+		Backlogged: func() bool { return false }, Health: health.New(zap.NewNop()), OnFatal: func(err error) { t.Error(err) },
+	}
+	m.settled = true
+	return m
+}
+
+// tell delivers one report.
+func (m *member) tell(t *testing.T, to *member) {
+	t.Helper()
+	body, err := m.reportFor(t.Context(), to.id)
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	r, err := to.decodeReport(bytes.NewReader(body))
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	r.Members = []membership.Member{}
+	for _, one := range five {
+		r.Members = append(r.Members, membership.Member{ID: one.ID, PeerURLs: []string{"http://peer"}})
+	}
+	r.Reached = to.process
+	to.receive(r)
+	NewWithT(t).Expect(to.flush(t.Context(), false)).To(Succeed())
+}
+
+// meet lets a member exchange reports with others, and take the next step if it is rejoining.
+func (m *member) meet(t *testing.T, others ...*member) {
+	t.Helper()
+	for _, other := range others {
+		m.tell(t, other)
+		other.tell(t, m)
+	}
+	NewWithT(t).Expect(m.advanceRejoin(five)).To(Succeed())
+}
+
+func (m *member) leads(term, acked uint64, follower *member) {
+	m.status.RaftState, m.status.Lead, m.status.HardState = raft.StateLeader, m.id, &raftpb.HardState{Term: new(term)}
+	m.status.Progress = map[uint64]tracker.Progress{follower.id: {Match: acked}}
+}
+
+func message(kind raftpb.MessageType, from, term uint64) *raftpb.Message {
+	return &raftpb.Message{Type: kind.Enum(), From: new(from), Term: new(term)}
+}
+
+func snapshot(from, term, index uint64) *raftpb.Message {
+	m := message(raftpb.MsgSnap, from, term)
+	m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Term: new(term), Index: new(index)}}
+	return m
+}
+
+func TestRejoinStepByStep(t *testing.T) {
+	w := NewWithT(t)
+	log := []uint64{1, 2, 2, 2}
+	leader, b, c, candidate := start(t, 1, nil, log...), start(t, 2, nil, log...), start(t, 3, nil, log...), start(t, 4, nil, log...)
+	original := start(t, 5, nil, log...)
+	original.meet(t, leader, b, c, candidate)
+	candidate.meet(t, b)
+	candidate.Appending(message(raftpb.MsgStorageAppend, 4, 3)) // it campaigns, and the original's vote is on its way
+
+	emptied := start(t, 5, nil, 1)
+	leader.leads(2, 4, emptied)
+	emptied.meet(t, leader, b)
+	w.Expect(emptied.Role()).To(Equal(raftnode.Fenced))
+	w.Expect(emptied.state.Directory.Lost).To(BeTrue(), "two of five are no quorum")
+	w.Expect(leader.decide(5, emptied.process, true)).Error().To(HaveOccurred())
+	w.Expect(leader.decide(5, original.process, true)).Error().NotTo(HaveOccurred(), "the original may still come back")
+
+	emptied.meet(t, c)
+	w.Expect(emptied.state.Directory.Incarnation).To(BeEquivalentTo(1))
+	emptied.meet(t, leader, b)
+	w.Expect(emptied.rejoin).To(BeNil(), "no quorum knows the new incarnation yet")
+	emptied.meet(t, c)
+	w.Expect(emptied.rejoin).To(HaveField("Index", BeEquivalentTo(4)))
+	w.Expect(leader.decide(5, original.process, true)).Error().To(HaveOccurred())
+
+	// The old vote must not count, although the candidate has never met the new incarnation.
+	w.Expect(b.Allows(message(raftpb.MsgVote, 4, 3))).To(BeFalse())
+	w.Expect(candidate.Allows(message(raftpb.MsgVoteResp, 5, 3))).To(BeTrue())
+	b.meet(t, candidate)
+	w.Expect(b.Allows(message(raftpb.MsgVote, 4, 3))).To(BeTrue())
+	w.Expect(candidate.Allows(message(raftpb.MsgVoteResp, 2, 3))).To(BeFalse())
+	w.Expect(candidate.Allows(message(raftpb.MsgVoteResp, 2, 4))).To(BeTrue())
+
+	w.Expect(emptied.Allows(message(raftpb.MsgApp, 1, 2))).To(BeFalse())
+	w.Expect(emptied.Allows(snapshot(1, 2, 3))).To(BeFalse(), "it had acknowledged more")
+	w.Expect(emptied.Allows(snapshot(1, 2, 4))).To(BeTrue())
+	emptied.Appending(snapshot(1, 2, 4))
+	w.Expect(emptied.Role()).To(Equal(raftnode.Follower))
+	emptied.meet(t)
+	w.Expect(emptied.Allows(message(raftpb.MsgVote, 4, 3))).To(BeFalse(), "the snapshot is not applied yet")
+
+	emptied.Applied.Advance(4)
+	emptied.meet(t)
+	w.Expect(emptied.flush(t.Context(), false)).To(Succeed())
+	for _, m := range []*member{emptied, start(t, 5, emptied.disk.PowerCut(nil), log...)} {
+		w.Expect(m.Allows(message(raftpb.MsgVote, 4, 2))).To(BeFalse(), "it may have voted in that term")
+		w.Expect(m.Allows(message(raftpb.MsgVote, 4, 3))).To(BeTrue())
+	}
+}
+
+// No report has told anybody yet what the member wrote just before it was rolled back.
+func TestLeaderRevealsARecentRollback(t *testing.T) {
+	heartbeat := func(term, commit uint64) func(*testing.T, *member) {
+		return func(t *testing.T, m *member) {
+			beat := message(raftpb.MsgHeartbeat, 1, term)
+			beat.Commit = new(commit)
+			allowed := m.Allows(beat)
+			NewWithT(t).Expect(allowed).To(Equal(!m.state.Rejoining))
+		}
+	}
+	report := func(acked uint64, terms ...uint64) func(*testing.T, *member) {
+		return func(t *testing.T, m *member) {
+			leader := start(t, 1, nil, terms...)
+			leader.leads(terms[len(terms)-1], acked, m)
+			leader.tell(t, m)
+		}
+	}
+	for name, c := range map[string]struct {
+		hear func(*testing.T, *member)
+		lost bool
+	}{
+		"a heartbeat within the log":                   {heartbeat(2, 4), false},
+		"the first heartbeat of a new leader":          {heartbeat(3, 0), false},
+		"a heartbeat of a deposed leader":              {heartbeat(1, 9), false},
+		"a heartbeat beyond the log":                   {heartbeat(2, 5), true},
+		"a heartbeat of a term that it had":            {heartbeat(3, 4), true},
+		"an acknowledgement within the log":            {report(4, 1, 2, 2, 2, 2), false},
+		"an acknowledgement beyond the log":            {report(5, 1, 2, 2, 2, 2), true},
+		"an acknowledgement of an entry that it lacks": {report(4, 1, 2, 2, 3), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := start(t, 2, nil, 1, 2, 2)
+			m.Appending(&raftpb.Message{Entries: entries(4, 2)})
+			c.hear(t, m)
+			NewWithT(t).Expect(m.state.Rejoining).To(Equal(c.lost))
+		})
+	}
+}
+
+// A leader that runs etcd sends no reports, so only its messages show that it has another history.
+func TestCommittedEntriesAreNeverOverwritten(t *testing.T) {
+	appending := func(term, index uint64, terms ...uint64) *raftpb.Message {
+		m := message(raftpb.MsgApp, 1, 3)
+		m.LogTerm, m.Index, m.Entries = new(term), new(index), entries(index+1, terms...)
+		return m
+	}
+	for name, c := range map[string]struct {
+		message *raftpb.Message
+		allowed bool
+	}{
+		"new entries":                     {appending(2, 4, 3), true},
+		"repeated entries":                {appending(1, 1, 2, 2, 2, 3), true},
+		"a later snapshot":                {snapshot(1, 3, 9), true},
+		"another entry at a known index":  {appending(2, 2, 2, 3), false},
+		"entries after another entry":     {appending(3, 4, 3), false},
+		"a snapshot of a shorter history": {snapshot(1, 3, 3), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := NewWithT(t)
+			m := start(t, 2, nil, 1, 2, 2, 2)
+			admitted, err := m.Admit(t.Context(), 1, "")
+			w.Expect(err).NotTo(HaveOccurred())
+			w.Expect(m.Allows(c.message)).To(Equal(c.allowed))
+			if !c.allowed {
+				w.Expect(admitted.Err()).To(MatchError(context.Canceled))
+				w.Expect(m.condition(five).refusal).To(MatchError(ErrDiverged))
+
+				w.Expect(m.flush(t.Context(), false)).To(Succeed())
+				m = start(t, 2, m.disk.PowerCut(nil), 1, 2, 2, 2)
+				w.Expect(m.Allows(snapshot(1, 3, 9))).To(BeFalse(), "a restart is no evidence")
+				leader := start(t, 1, nil, 1, 2, 2, 2, 4)
+				leader.leads(4, 0, m)
+				leader.tell(t, m)
+				w.Expect(m.Role()).To(Equal(raftnode.Voter), "the leader has its original data back")
+			}
+		})
+	}
+}
+
+// A partition holds a report back while its sender restarts, and a third member tells of the restart first.
+func TestDelayedReportAccusesNobody(t *testing.T) {
+	w := NewWithT(t)
+	m, third, before := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2), start(t, 3, nil, 1, 2)
+	before.meet(t, m, third)
+	after := start(t, 3, before.disk.PowerCut(nil), 1, 2)
+	after.meet(t, third)
+	third.meet(t, m)
+	before.tell(t, m)
+	w.Expect(m.condition(five).notes).To(BeEmpty())
+	w.Expect(m.decide(3, before.process, true)).Error().To(HaveOccurred())
+}
+
+func TestBlankMemberWaitsForAPeerThatIsOpeningItsData(t *testing.T) {
+	synctest.Test(t, testBlankMemberWaits)
+}
+
+func testBlankMemberWaits(t *testing.T) {
+	w := NewWithT(t)
+	m := start(t, 1, nil, 1)
+	attempted := func(id uint64, err error) raftnode.Role {
+		m.attempted(id, m.peer(id), err, true)
+		m.settle(five)
+		return m.Role()
+	}
+	for _, one := range five[1:] {
+		m.peer(one.ID)
+	}
+	for _, one := range five[1:4] {
+		w.Expect(attempted(one.ID, syscall.ECONNREFUSED)).To(Equal(raftnode.Follower))
+	}
+	w.Expect(attempted(5, syscall.ECONNREFUSED)).To(Equal(raftnode.Voter))
+	w.Expect(attempted(5, peerhttp.ErrStarting)).To(Equal(raftnode.Follower))
+	time.Sleep(startingTimeout)
+	w.Expect(attempted(5, peerhttp.ErrStarting)).To(Equal(raftnode.Voter))
+}
+
+func TestMalformedReportsAreRejected(t *testing.T) {
+	m := start(t, 2, nil, 1, 2)
+	const directory = `"directory":{"runs":[{"id":1}]}`
+	for _, body := range []string{
+		``, `null`, `{"member":1,"cluster":9}`, `{"member":1,"cluster":8,` + directory + `}`, `{"member":2,"cluster":9,` + directory + `}`,
+		`{"member":1,"cluster":9,"peers":{"3":{}},` + directory + `}`,
+		`{"member":1,"cluster":9,"history":{"spans":[{"term":3,"first":9,"last":9},{"term":2,"first":1,"last":2}]},` + directory + `}`,
+	} {
+		response := httptest.NewRecorder()
+		m.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body)))
+		NewWithT(t).Expect(response.Code).To(Equal(http.StatusBadRequest), body)
+	}
+}
+
+// The logs do not conflict, as if the leader no longer listed its first terms.
+func TestMemberThatRanAloneIsNotOverwritten(t *testing.T) {
+	for listed, want := range map[int]error{1: ErrDiverged, 3: ErrRejoining} {
+		leader := start(t, 5, nil, 1, 2, 2, 2)
+		start(t, 1, nil, 1, 2, 2, 2).meet(t, leader)
+		m := start(t, 1, nil, 1, 2, 2)
+		m.Members = func() []membership.Member { return five[:listed] }
+		leader.leads(2, 0, m)
+		leader.tell(t, m)
+		NewWithT(t).Expect(m.condition(m.Members()).refusal).To(MatchError(want))
+	}
+}
+
+func TestPeerKeepsUp(t *testing.T) {
+	w := NewWithT(t)
+	m, other := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2)
+	w.Expect(m.PeerKeepsUp(time.Time{})).To(BeFalse())
+	other.tell(t, m)
+	w.Expect(m.PeerKeepsUp(time.Time{})).To(BeTrue())
+	w.Expect(m.PeerKeepsUp(time.Now())).To(BeFalse(), "its report is too old")
+	other.Backlogged = func() bool { return true }
+	other.tell(t, m)
+	w.Expect(m.PeerKeepsUp(time.Time{})).To(BeFalse())
+}
+
+func TestResumedMemberElectsNoShorterLog(t *testing.T) {
+	w := NewWithT(t)
+	m := start(t, 1, nil, 1, 2)
+	m.state.Directory.Resumed.Floor = lineage.Position{Term: 2, Index: 4}
+	hears := func(index uint64) bool {
+		vote := message(raftpb.MsgVote, 2, 9)
+		vote.LogTerm, vote.Index = new(uint64(2)), new(index)
+		return m.Allows(vote)
+	}
+	w.Expect(hears(3)).To(BeFalse())
+	w.Expect(hears(4)).To(BeTrue())
+	w.Expect(m.Allows(message(raftpb.MsgVoteResp, 2, 9))).To(BeFalse())
+	m.Appending(&raftpb.Message{Entries: entries(3, 2, 2)})
+	w.Expect(hears(3)).To(BeTrue(), "without pre-vote, it learns the terms of the others only from their requests")
+}

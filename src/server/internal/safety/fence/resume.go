@@ -1,0 +1,64 @@
+package fence
+
+import (
+	"maps"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/membership"
+)
+
+// Volumes that were saved one after another look rolled back to each other, and leave no quorum to rejoin. But once every voter
+// has responded, there is nobody left to wait for:
+//
+//  1. Whatever this member has acknowledged, and that still exists, is in the most up-to-date log. So it elects no log before that.
+//  2. No process is in a later term than the highest one reported. So it votes only after that term, and follows no earlier leader.
+//
+// It still waits for an operator if a voter is empty, or if anybody has seen commits that the longest log lacks. The right volumes
+// may only have failed to mount.
+
+// resume gives a rolled-back member its vote back, if the above holds. The caller holds mu.
+func (f *Fence) resume(members []membership.Member) {
+	longest := &report{State: f.state, Members: members, Term: f.term, Reached: f.process}
+	reports := map[uint64]*report{f.id: longest}
+	for _, id := range slices.Sorted(maps.Keys(f.peers)) {
+		if p := f.peers[id]; p.fresh() && p.diverged == nil {
+			if reports[id] = p.report; longest.History.End().Before(p.report.History.End()) {
+				longest = p.report
+			}
+		}
+	}
+	var voters []*report
+	intact, term := 0, uint64(0)
+	for _, m := range votersOf(longest.Members) {
+		// Reached proves that the report is younger than this process, and that no other one runs as this member.
+		r := reports[m.ID]
+		if r == nil || r.Reached != f.process || r.Leads || !r.containedIn(longest) {
+			return
+		}
+		if voters, term = append(voters, r), max(term, r.Term, r.VotedUpTo); !r.Rejoining && !r.Resuming() {
+			intact++
+		}
+	}
+	electable := slices.ContainsFunc(voters, func(r *report) bool { return r.History.End() == longest.History.End() })
+	if !electable || len(voters) < 2 || intact > len(voters)/2 || !slices.Contains(voters, reports[f.id]) || f.Node.Leader() != 0 {
+		return
+	}
+	rareResumed.Reach()
+	f.Logger.Warn("a majority was rolled back to older copies; resuming from the longest raft log, so any later writes are lost",
+		zap.String("longest-log", longest.name()), zap.Uint64("raft-index", longest.History.Last()), zap.Error(f.cause()))
+	f.renew(voters)
+	f.state.Directory.Resumed = lineage.Resume{Incarnation: f.state.Directory.Incarnation, Floor: longest.History.End()}
+	f.regainVote(term)
+}
+
+// containedIn reports whether the sender has data, and another log holds all that it knows to be committed. That log may no longer
+// list the terms of an old copy; the directory's ID then shows where the copy is from, until the sender has resumed.
+func (r *report) containedIn(other *report) bool {
+	related := other.History.Holds(r.History.Committed()) || other.Peers[r.MemberID].ID == r.Directory.ID ||
+		r.Directory.Resumed.Floor == other.History.End()
+	return r.History.Elected() && r.Conflict == "" && related && other.History.Shares(r.History, r.History.Commit) &&
+		other.History.Last() >= r.Witnessed
+}

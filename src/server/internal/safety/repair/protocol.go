@@ -1,0 +1,83 @@
+package repair
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"io"
+	"time"
+
+	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/membership"
+)
+
+// Both calls post a request. Status 503 means "not now", and 425 that the peer is behind. 409 means that it can never help, and 410
+// that the member was removed. etcd and older versions respond with 404.
+const (
+	// PathPrefix is where a Server must be mounted on the peer port.
+	PathPrefix = "/quoin/repair/"
+	// offerPath responds with an offer.
+	offerPath = PathPrefix + "offer"
+	// databasePath responds with the 4-byte length of a header, the header, and the database.
+	databasePath = PathPrefix + "database"
+
+	// maxMessageBytes is enough for hundreds of members.
+	maxMessageBytes = 1 << 20
+	// stallTimeout is how long either side of a transfer waits for the next bytes.
+	stallTimeout = 15 * time.Second
+	// quorumTimeout bounds a peer's linearizable read, and offerTimeout the whole call.
+	quorumTimeout = 2 * time.Second
+	offerTimeout  = quorumTimeout + time.Second
+	// chunkBytes is the unit of a transfer.
+	chunkBytes = 256 << 10
+)
+
+// request describes the damaged member. Its cluster ID is 0 if it has lost that too.
+type request struct {
+	lineage.State
+	// Index is a committed entry that the peer must have applied. Term is its term, or 0 if unknown.
+	Index uint64 `json:"index"`
+	Term  uint64 `json:"term"`
+	// Rejoins asks the peer to confirm that there is a quorum to rejoin.
+	Rejoins bool `json:"rejoins,omitempty"`
+}
+
+// offer says that a peer can help.
+type offer struct {
+	ClusterID uint64              `json:"cluster"`
+	Members   []membership.Member `json:"members"`
+	Leads     bool                `json:"leads,omitempty"`
+	Applied   uint64              `json:"applied"`
+	Bytes     int64               `json:"bytes"` // of the database, roughly
+}
+
+// header precedes a database.
+type header struct {
+	Snapshot []byte `json:"snapshot"` // an encoded raftpb.Snapshot
+	Term     uint64 `json:"term"`     // see datadir.Fetched
+	Bytes    int64  `json:"bytes"`
+}
+
+func (h header) write(w io.Writer) error {
+	body, err := json.Marshal(h)
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
+	return err
+}
+
+func readHeader(r io.Reader) (h header, err error) {
+	var length uint32
+	if err := binary.Read(r, binary.BigEndian, &length); err != nil {
+		return h, err
+	}
+	if length > maxMessageBytes {
+		return h, errors.New("the header of the response is too long")
+	}
+	body := make([]byte, length)
+	if _, err := io.ReadFull(r, body); err != nil {
+		return h, err
+	}
+	return h, json.Unmarshal(body, &h)
+}
