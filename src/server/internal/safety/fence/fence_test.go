@@ -46,6 +46,8 @@ func entries(from uint64, terms ...uint64) (list []*raftpb.Entry) {
 	return list
 }
 
+var three = []membership.Member{{ID: 1, PeerURLs: []string{"1"}}, {ID: 2, PeerURLs: []string{"2"}}, {ID: 3, PeerURLs: []string{"3"}}}
+
 var five = []membership.Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}}
 
 // start opens a member of five whose whole log is committed. Without a disk it has a new directory.
@@ -335,4 +337,50 @@ func TestResumedMemberElectsNoShorterLog(t *testing.T) {
 	w.Expect(m.Allows(message(raftpb.MsgVoteResp, 2, 9))).To(BeFalse())
 	m.Appending(&raftpb.Message{Entries: entries(3, 2, 2)})
 	w.Expect(hears(3)).To(BeTrue(), "without pre-vote, it learns the terms of the others only from their requests")
+}
+
+// Raft would elect it alone, whatever its floor.
+func TestCopyOfASoleVoterDoesNotResume(t *testing.T) {
+	for _, wasAlone := range []bool{true, false} {
+		m, other := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2, 2)
+		m.lose(lineage.ErrRolledBack)
+		other.tell(t, m)
+		m.peers[2].report.Members = five[:2]
+		m.resume([]membership.Member{{ID: 1}, {ID: 2, IsLearner: wasAlone}})
+		NewWithT(t).Expect(m.state.Rejoining).To(Equal(wasAlone))
+	}
+}
+
+// Two of three initial members are emptied, and the third leads a cluster that has grown to five.
+func TestEmptiedInitialMembersDoNotServeASecondCluster(t *testing.T) {
+	w := NewWithT(t)
+	leader := start(t, 3, nil, 1, 2, 2)
+	leader.meet(t, start(t, 1, nil, 1, 2, 2), start(t, 2, nil, 1, 2, 2))
+	a, b := start(t, 1, nil, 1, 3), start(t, 2, nil, 1, 3)
+	for _, m := range []*member{a, b} {
+		m.state.History.Origin, m.Members = lineage.Empty, func() []membership.Member { return three }
+		leader.leads(2, 0, m)
+		leader.tell(t, m)
+		m.peers[3].heard = time.Time{}
+	}
+	a.meet(t, b)
+	w.Expect(a.Role()).To(Equal(raftnode.Fenced))
+	w.Expect(b.Role()).To(Equal(raftnode.Fenced))
+}
+
+func TestQuorumOutlastsALeaderOfAnotherHistory(t *testing.T) {
+	a, b := start(t, 1, nil, 1, 2, 2, 2), start(t, 2, nil, 1, 2, 2, 2)
+	for _, m := range []*member{a, b} {
+		m.Members = func() []membership.Member { return three }
+		NewWithT(t).Expect(m.Allows(snapshot(3, 3, 3))).To(BeFalse())
+	}
+	a.meet(t, b)
+	NewWithT(t).Expect(a.Role()).To(Equal(raftnode.Voter))
+}
+
+func TestProxyErrorsDoNotEndAVerdict(t *testing.T) {
+	m := start(t, 1, nil, 1, 2, 2)
+	start(t, 2, nil, 1, 3).tell(t, m)
+	m.receiveRoster(2, peerhttp.Roster{Process: "2/7"})
+	NewWithT(t).Expect(m.decide(2, 7, true)).Error().To(HaveOccurred())
 }

@@ -118,7 +118,7 @@ func (f *Fence) checkEntries(m *raftpb.Message) bool {
 	}
 	f.contradict(fmt.Sprintf("the leader (member %x) has an entry with term %d at raft index %d, "+
 		"which conflicts with this member's committed entries",
-		m.GetFrom(), term, index))
+		m.GetFrom(), term, index), false)
 	return false
 }
 

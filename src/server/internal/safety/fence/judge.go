@@ -105,8 +105,12 @@ func diverged(own *lineage.State, members []membership.Member, r *report) error 
 // judgeSplit fences this member if a diverged peer leads a cluster that has grown from it. Having forgotten the members that were
 // added, this one has a quorum of its own, and both would serve.
 func (f *Fence) judgeSplit(r *report, members []membership.Member) {
-	if r.Leads && peerURLs(r.Members, f.id) != nil && peerURLs(members, r.MemberID) == nil && lineage.Accidental(&f.state, &r.State) {
-		f.contradict(fmt.Sprintf("%s leads the cluster that this member belonged to before it lost its data and started a second one", r.name()))
+	_, met := r.Peers[f.id]
+	grown := slices.ContainsFunc(votersOf(r.Members), func(m membership.Member) bool {
+		return peerURLs(members, m.ID) == nil && (met || m.ID == r.MemberID)
+	})
+	if r.Leads && peerURLs(r.Members, f.id) != nil && grown && lineage.Accidental(&f.state, &r.State) {
+		f.contradict(fmt.Sprintf("%s leads the cluster that this member belonged to before it lost its data and started a second one", r.name()), true)
 	}
 }
 
@@ -118,19 +122,19 @@ func (f *Fence) vindicated(voters []membership.Member) bool {
 		case !p.fresh():
 		case p.diverged != nil && p.report.Leads:
 			return false
-		case p.diverged == nil && p.report.Conflict == "" && p.report.History.Holds(f.state.History.Committed()):
+		case p.diverged == nil && p.report.History.Holds(f.state.History.Committed()):
 			if leads = leads || p.report.Leads; peerURLs(voters, id) != nil {
 				sharing++
 			}
 		}
 	}
-	return leads || sharing > max(1, len(voters)/2)
+	return leads || !f.state.Split && sharing > max(1, len(voters)/2)
 }
 
 // contradict fences this member until an operator acts, or it is vindicated.
-func (f *Fence) contradict(evidence string) {
+func (f *Fence) contradict(evidence string, split bool) {
 	if f.state.Conflict == "" {
-		f.state.Conflict = evidence
+		f.state.Conflict, f.state.Split = evidence, split
 		f.edits++
 		f.revokeAll()
 	}
@@ -176,8 +180,8 @@ func (f *Fence) receiveRoster(id uint64, roster peerhttp.Roster) {
 	defer f.mu.Unlock()
 	p := f.peer(id)
 	_, p.reached = parseProcess(roster.Process)
-	if p.report != nil && p.report.Directory.Process() == p.reached {
-		return // its own requests get through, or did so, and the verdict stands
+	if p.report != nil && (p.report.Directory.Process() == p.reached || p.reached != 0 && (p.diverged != nil || p.forgot != nil)) {
+		return // reports got through before, and a proxy's response ends no verdict
 	}
 	if p.reached != 0 && !p.etcd {
 		f.filtered = true

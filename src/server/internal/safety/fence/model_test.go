@@ -85,7 +85,6 @@ func (n *node) Status() (s raft.Status) {
 }
 
 var (
-	three   = []membership.Member{{ID: 1, PeerURLs: []string{"1"}}, {ID: 2, PeerURLs: []string{"2"}}, {ID: 3, PeerURLs: []string{"3"}}}
 	noLog   = zap.NewNop()
 	healthy = health.New(noLog)
 )

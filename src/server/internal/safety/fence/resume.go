@@ -21,6 +21,9 @@ import (
 
 // resume gives a rolled-back member its vote back, if the above holds. The caller holds mu.
 func (f *Fence) resume(members []membership.Member) {
+	if len(votersOf(members)) < 2 {
+		return // raft would elect it without a message that could be held back
+	}
 	longest := &report{State: f.state, Members: members, Term: f.term, Reached: f.process}
 	reports := map[uint64]*report{f.id: longest}
 	for _, id := range slices.Sorted(maps.Keys(f.peers)) {
@@ -43,7 +46,7 @@ func (f *Fence) resume(members []membership.Member) {
 		}
 	}
 	electable := slices.ContainsFunc(voters, func(r *report) bool { return r.History.End() == longest.History.End() })
-	if !electable || len(voters) < 2 || intact > len(voters)/2 || !slices.Contains(voters, reports[f.id]) || f.Node.Leader() != 0 {
+	if !electable || intact > len(voters)/2 || !slices.Contains(voters, reports[f.id]) || f.Node.Leader() != 0 {
 		return
 	}
 	rareResumed.Reach()

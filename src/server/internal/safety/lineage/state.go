@@ -28,6 +28,8 @@ type State struct {
 	Tracked bool `json:"tracked,omitempty"`
 	// Conflict describes a leader of this cluster that has another history. The evidence cannot be recomputed after a restart.
 	Conflict string `json:"conflict,omitempty"`
+	// Split means that this leader has members that are unknown here, so that a quorum of the known ones proves nothing.
+	Split bool `json:"split,omitempty"`
 }
 
 // Validate checks a State that was read from a file or from the network.
@@ -98,12 +100,14 @@ func Diverged(a, b *State) error {
 	return nil
 }
 
+// adopted reports whether the data was there before this record, and its origin is unknown.
+func (s *State) adopted() bool { return !s.Tracked && s.History.Elected() && !s.History.Origin.known() }
+
 // Unrelated reports whether a knows its history from the start, and nothing ties b's data to it. That is so if etcd wrote b.
 func Unrelated(a, b *State) bool {
 	_, known := a.Peers[b.MemberID]
 	sameLeader, _ := compareLeaders(a.History.Spans, b.History.Spans)
-	return !known && !b.Tracked && !a.Blank() && a.History.Origin.known() && b.History.Elected() && !b.History.Origin.known() &&
-		!sameLeader
+	return !known && !a.Blank() && a.History.Origin.known() && b.adopted() && !sameLeader
 }
 
 // Accidental reports whether a member has left a witness's history by losing data, and not through a restore or a forced new cluster.
@@ -207,6 +211,9 @@ const (
 // A member without a history of its own may be in contact with two, so it neither takes nor gives anything about third members.
 func (s *State) Learn(peer *State, member func(id uint64) bool) Change {
 	maps.DeleteFunc(s.Peers, func(id uint64, _ Directory) bool { return !member(id) })
+	if _, known := s.Peers[peer.MemberID]; !known && s.Blank() && peer.adopted() {
+		return Advanced // it may be Unrelated to the history that this member will get
+	}
 	change := s.observe(peer.MemberID, peer.Directory)
 	if s.Blank() || s.Rejoining || peer.Blank() || peer.Rejoining {
 		return change

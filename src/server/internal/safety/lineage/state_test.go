@@ -272,3 +272,10 @@ func TestResumeKeepsWhatCameAfterIt(t *testing.T) {
 		NewWithT(t).Expect(Diverged(original, leader)).To(want)
 	}
 }
+
+func TestBlankMemberDoesNotVouchForADirectoryOfEtcd(t *testing.T) {
+	blank, old := member(1, 1, logOf("", 1)), member(2, 2, logOf("", 1, 2))
+	old.History.Origin = Origin{}
+	blank.Learn(old, everybody)
+	NewWithT(t).Expect(blank.Peers).To(BeEmpty())
+}
