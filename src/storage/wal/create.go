@@ -103,6 +103,7 @@ func (w *WAL) cut(next spareFile) error {
 		return next.err
 	}
 	f := next.file
+	w.allowTruncation(w.offset)
 	if err := w.file.Truncate(w.offset); err != nil {
 		return errors.Join(err, f.Close())
 	}

@@ -11,12 +11,21 @@ import (
 // It blocks no writer.
 func (w *WAL) CheckFiles() error {
 	for _, h := range w.heldNow() {
-		// A segment that was released meanwhile may have been purged.
-		if err := h.check(w.options.FS); err != nil && slices.ContainsFunc(w.heldNow(), func(now heldSegment) bool { return now.seq == h.seq }) {
+		// Meanwhile, the log itself may have cut the segment, or released it to be purged.
+		unchanged := func(now heldSegment) bool { return now.seq == h.seq && now.minBytes == h.minBytes }
+		if err := h.check(w.options.FS); err != nil && slices.ContainsFunc(w.heldNow(), unchanged) {
 			return err
 		}
 	}
 	return nil
+}
+
+// allowTruncation tells CheckFiles that the log is about to truncate its newest segment to size.
+func (w *WAL) allowTruncation(size int64) {
+	w.holding.Lock()
+	defer w.holding.Unlock()
+	newest := &w.held[len(w.held)-1]
+	newest.minBytes = min(newest.minBytes, size)
 }
 
 func (w *WAL) heldNow() []heldSegment {

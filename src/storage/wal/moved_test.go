@@ -2,6 +2,7 @@ package wal
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -43,4 +44,40 @@ func TestCheckFilesIgnoresPurgedSegments(t *testing.T) {
 	purged, err := Purge(w.dir, segmentSuffix, 1, w.options)
 	must(t, err, w.CheckFiles(), w.Close(), w.CheckFiles())
 	NewWithT(t).Expect(purged).To(HaveLen(1))
+}
+
+// statHook calls before at the first Stat of a file.
+type statHook struct {
+	vfs.File
+	before func()
+}
+
+func (f *statHook) Stat() (fs.FileInfo, error) {
+	if before := f.before; before != nil {
+		f.before = nil
+		before()
+	}
+	return f.File.Stat()
+}
+
+func TestCheckFilesAcceptsAnEarlyCut(t *testing.T) {
+	for _, when := range []string{"before the check", "during the check"} {
+		t.Run(when, func(t *testing.T) {
+			w := create(t, vfs.NewMem(), Options{SegmentBytes: 64 << 10})
+			defer w.Close()
+			must(t, w.Append(state(1, 1, 20), entries(1, 20, 1)), w.Sync())
+			first, used := w.file, w.offset
+			cut := func() {
+				_, err := w.Cut()
+				must(t, err)
+			}
+			if when == "before the check" {
+				cut()
+			} else {
+				w.held[0].file = &statHook{first, cut}
+			}
+			must(t, w.CheckFiles(), first.Truncate(used-1))
+			NewWithT(t).Expect(w.CheckFiles()).To(MatchError(ContainSubstring("was truncated")))
+		})
+	}
 }
