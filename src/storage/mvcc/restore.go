@@ -119,7 +119,9 @@ func (r *restorer) load(p *restorePart) error {
 	}
 	r.last = p.last
 	r.s.bumps = append(r.s.bumps, p.bumps...)
-	r.s.running.spans = append(r.s.running.spans, p.running.spans...)
+	for _, b := range p.running.seal() {
+		r.s.running.addBlock(b)
+	}
 	r.s.anyLease = r.s.anyLease || p.anyLease
 	r.loader.Load(p.batch)
 	return nil

@@ -14,7 +14,8 @@ import (
 The running checksum
 
 etcd's hash is one CRC over a selection of the rows, in revision order. CRCs can be concatenated without their data. So the store keeps
-one for each span of consecutive rows, and a hash reads only the spans that it covers in part.
+one for each span of consecutive rows, and a hash reads only the spans that it covers in part. Spans are grouped into blocks with a CRC
+of their own, so a hash or a compaction also passes over an unchanged block in one step.
 
 Open and the writer add rows at the end. Compaction takes rows out before it deletes them. So at any time:
 
@@ -24,6 +25,8 @@ Open and the writer add rows at the end. Compaction takes rows out before it del
 const (
 	// spanBytes bounds a span of more than one row. It weighs memory, 56 bytes for each span, against the cost of rereading one.
 	spanBytes = 32 << 10
+	// blockSpans bounds the spans of a block. So many fill a size class of Go's allocator.
+	blockSpans = 96
 	// spansPerView bounds the spans that one view rereads.
 	spansPerView = bytesPerView / spanBytes
 )
@@ -35,19 +38,34 @@ type span struct {
 	checksum
 }
 
-// spanList holds spans in ascending order. Only the last one ever changes.
+// extend makes s describe the rows of next too, which follow its own.
+func (s *span) extend(next span) {
+	s.last, s.rows = next.last, s.rows+next.rows
+	s.concat(next.checksum)
+}
+
+// A block holds consecutive spans. It never changes.
+type block struct {
+	sum   span // of all its rows
+	spans []span
+}
+
+// spanList holds spans in ascending order.
 type spanList struct {
-	spans    []span
-	maxBytes int64 // 0 = spanBytes
-	sealed   int   // spans that readers may hold
+	blocks   []block
+	open     []span // those after the blocks
+	maxBytes int64  // 0 = spanBytes
 }
 
 // tail returns the span that takes the next rows.
 func (l *spanList) tail(first index.Rev, bytes int64) *span {
-	if n := len(l.spans); n == l.sealed || l.spans[n-1].bytes+bytes > cmp.Or(l.maxBytes, spanBytes) {
-		l.spans = append(l.spans, span{first: first})
+	if n := len(l.open); n == 0 || l.open[n-1].bytes+bytes > cmp.Or(l.maxBytes, spanBytes) {
+		if n == blockSpans {
+			l.seal()
+		}
+		l.open = append(l.open, span{first: first})
 	}
-	return &l.spans[len(l.spans)-1]
+	return &l.open[len(l.open)-1]
 }
 
 func (l *spanList) addRow(rev index.Rev, key, value []byte) {
@@ -57,18 +75,38 @@ func (l *spanList) addRow(rev index.Rev, key, value []byte) {
 	s.write(value)
 }
 
-func (l *spanList) add(next span) {
-	s := l.tail(next.first, next.bytes)
-	s.last, s.rows = next.last, s.rows+next.rows
-	s.concat(next.checksum)
+func (l *spanList) add(next span) { l.tail(next.first, next.bytes).extend(next) }
+
+// addBlock shares a block, or merges it with the last one if their spans fit into one. The list must have no readers.
+func (l *spanList) addBlock(b block) {
+	last := len(l.seal()) - 1
+	if last < 0 || len(l.blocks[last].spans)+len(b.spans) > blockSpans {
+		l.blocks = append(l.blocks, b)
+		return
+	}
+	l.blocks, l.open = l.blocks[:last], append(l.open, l.blocks[last].spans...)
+	for _, s := range b.spans {
+		l.add(s)
+	}
 }
 
-// sealSpans returns the spans of all rows so far. They do not change any more.
-func (s *Store) sealSpans() []span {
+// seal turns the open spans into a block, and returns all blocks.
+func (l *spanList) seal() []block {
+	if len(l.open) > 0 {
+		b := block{sum: l.open[0], spans: slices.Clone(l.open)}
+		for _, s := range l.open[1:] {
+			b.sum.extend(s)
+		}
+		l.blocks, l.open = append(l.blocks, b), l.open[:0]
+	}
+	return l.blocks
+}
+
+// sealSpans returns the blocks of all current rows.
+func (s *Store) sealSpans() []block {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.running.sealed = len(s.running.spans)
-	return s.running.spans
+	return s.running.seal()
 }
 
 // A selection is a subset of the rows in the spans.
@@ -111,72 +149,88 @@ func (rows sortedRevs) countIn(s span) int {
 
 // sumOf returns the checksum of the selected rows. The caller ensures that none of them is being deleted.
 func (s *Store) sumOf(ctx context.Context, rows selection) (sum checksum, err error) {
-	err = s.selectRows(ctx, s.sealSpans(), rows, func(part span) { sum.concat(part.checksum) })
+	err = s.selectRows(ctx, s.sealSpans(), rows, func(b block) { sum.concat(b.sum.checksum) })
 	return sum, err
 }
 
 // removeFromSpans takes out rows that are listed in compactor.deleting. Only the compactor calls it.
 func (s *Store) removeFromSpans(ctx context.Context, gone sortedRevs) error {
 	old := s.sealSpans()
-	kept := spanList{spans: make([]span, 0, len(old)+len(old)/8), maxBytes: s.o.spanBytes}
+	kept := spanList{maxBytes: s.o.spanBytes}
 	rest := selection{count: func(s span) int { return s.rows - gone.countIn(s) }, has: func(index.Rev) bool { return true }}
-	if err := s.selectRows(ctx, old, rest, kept.add); err != nil {
+	if err := s.selectRows(ctx, old, rest, kept.addBlock); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	kept.spans = append(kept.spans, s.running.spans[len(old):]...)
-	s.running = kept
+	s.running.blocks = append(kept.seal(), s.running.blocks[len(old):]...)
 	return nil
 }
 
-// selectRows calls emit, in order, with spans that hold exactly the selected rows.
-func (s *Store) selectRows(ctx context.Context, spans []span, rows selection, emit func(span)) error {
-	partial := func(s span) bool { n := rows.count(s); return n != 0 && n != s.rows }
-	for pace := s.newPacer(); len(spans) > 0; pace.step() {
+// selectRows calls emit, in order, with blocks that hold exactly the selected rows.
+func (s *Store) selectRows(ctx context.Context, blocks []block, rows selection, emit func(block)) error {
+	pace := s.newPacer()
+	for _, b := range blocks {
 		if ctx.Err() != nil {
 			return ErrClosed
 		}
+		switch rows.count(b.sum) {
+		case 0:
+		case b.sum.rows:
+			emit(b)
+		default:
+			selected := spanList{maxBytes: s.o.spanBytes}
+			if err := s.selectSpans(b.spans, rows, &selected, pace); err != nil {
+				return err
+			}
+			for _, part := range selected.seal() {
+				emit(part)
+			}
+		}
+		pace.step()
+	}
+	return nil
+}
+
+// selectSpans adds the selected rows of spans to a list.
+func (s *Store) selectSpans(spans []span, rows selection, to *spanList, pace *pacer) error {
+	partial := func(s span) bool { n := rows.count(s); return n != 0 && n != s.rows }
+	for len(spans) > 0 {
 		n := 1
 		switch rows.count(spans[0]) {
 		case 0:
 		case spans[0].rows:
-			emit(spans[0])
+			to.add(spans[0])
 		default:
 			for n < min(len(spans), spansPerView) && partial(spans[n]) {
 				n++
 			}
-			read, err := s.readSpans(spans[0].first, spans[n-1].last, rows.has)
-			if err != nil {
+			if err := s.readSpans(spans[0].first, spans[n-1].last, rows.has, to); err != nil {
 				return err
 			}
-			for _, part := range read {
-				emit(part)
-			}
+			pace.step()
 		}
 		spans = spans[n:]
 	}
 	return nil
 }
 
-// readSpans computes the spans of the selected rows from first to last. It leaves out rows that are being deleted.
-func (s *Store) readSpans(first, last index.Rev, selected func(index.Rev) bool) ([]span, error) {
+// readSpans adds the selected rows from first to last to a list. It leaves out rows that are being deleted.
+func (s *Store) readSpans(first, last index.Rev, selected func(index.Rev) bool, list *spanList) error {
 	deleting := s.compact.beingDeleted() // before the view opens: a row leaves this list only after it has left the file
 	v := s.b.View()
 	defer v.Close()
-	read := spanList{maxBytes: s.o.spanBytes}
 	from := backend.AppendRevisionKey(nil, backend.Revision(first), false)
 	to := append(backend.AppendRevisionKey(nil, backend.Revision(last), true), 0)
-	err := v.Scan(backend.Key, from, to, func(key, value []byte) error {
+	return v.Scan(backend.Key, from, to, func(key, value []byte) error {
 		r, _, err := backend.ParseRevisionKey(key)
 		if err != nil {
 			return damage.Errorf(damage.Database, "bucket key: %w", err)
 		}
 		rev := index.Rev(r)
 		if selected(rev) && !slices.ContainsFunc(deleting, func(rows sortedRevs) bool { return rows.has(rev) }) {
-			read.addRow(rev, key, value)
+			list.addRow(rev, key, value)
 		}
 		return nil
 	})
-	return read.spans, err
 }

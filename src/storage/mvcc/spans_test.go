@@ -88,11 +88,48 @@ func TestCompactionMergesSpans(t *testing.T) {
 	b.Commit(backend.Applied{Index: 1, Term: 1})
 	wait(t, done)
 	var rows []int
-	for _, span := range s.sealSpans() {
-		rows = append(rows, span.rows)
+	for _, b := range s.sealSpans() {
+		for _, span := range b.spans {
+			rows = append(rows, span.rows)
+		}
 	}
 	if want := []int{99, 1, 1}; !slices.Equal(rows, want) {
 		t.Errorf("rows in each span: got %v, want %v", rows, want)
+	}
+}
+
+// A compaction must not cost time or memory for every span of the store.
+func TestCompactionSharesUnchangedBlocks(t *testing.T) {
+	const keys, changes = 40 * blockSpans, 5
+	s, b := newStore(t, filepath.Join(t.TempDir(), "db"), Options{spanBytes: 1})
+	for i := range keys {
+		put(s, fmt.Sprint(i), "v")
+	}
+	for round := range 100 {
+		before := map[*span]bool{}
+		for _, b := range s.sealSpans() {
+			before[&b.spans[0]] = true
+		}
+		for range changes {
+			put(s, fmt.Sprint(rand.N(keys)), "changed")
+		}
+		want, err := s.HashKV(0)
+		check(t, err)
+		if got, err := s.RunningHashKV(0); err != nil || got != want {
+			t.Fatalf("round %d: RunningHashKV: got %+v, %v, want %+v", round, got, err, want)
+		}
+		done, err := s.Compact(want.Revision)
+		check(t, err)
+		b.Commit(backend.Applied{})
+		wait(t, done)
+		if got, err := s.HashKV(want.Revision); err != nil || got != want {
+			t.Fatalf("round %d: hash of the compaction: got %+v, %v, want %+v", round, got, err, want)
+		}
+		after := s.sealSpans()
+		rebuilt := slices.DeleteFunc(slices.Clone(after), func(b block) bool { return before[&b.spans[0]] })
+		if len(rebuilt) > changes+2 || len(after) > 2*keys/blockSpans {
+			t.Fatalf("round %d: %d of %d blocks are new", round, len(rebuilt), len(after))
+		}
 	}
 }
 
