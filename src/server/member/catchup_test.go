@@ -3,6 +3,7 @@ package member
 import (
 	"fmt"
 	"math"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,6 +24,12 @@ func withAbsentMember(t *testing.T, valueBytes int) *trio {
 	c.startSmall(t, 0, 1, 2)
 	c.members[2].put(t, "large", strings.Repeat("v", 1<<20))
 	c.members[2].put(t, "small", "v")
+	for _, m := range c.members[:2] {
+		NewWithT(t).Eventually(func() bool {
+			commit, _ := m.fence.Committed(c.members[2].id)
+			return commit > 0
+		}, soon).Should(BeTrue(), "the peers know a position of the member")
+	}
 	c.stop(2)
 	missed := c.members[c.awaitLeader(t)].node.Commit() + 1
 	for i := range 30 {
@@ -38,8 +45,12 @@ func withAbsentMember(t *testing.T, valueBytes int) *trio {
 }
 
 // snapshotsToCatchUp starts the absent member, and returns how many snapshots it has needed.
-func (c *trio) snapshotsToCatchUp(t *testing.T) (sent uint64) {
+func (c *trio) snapshotsToCatchUp(t *testing.T) uint64 {
 	c.startSmall(t, 2)
+	return c.snapshotsUntilCaughtUp(t)
+}
+
+func (c *trio) snapshotsUntilCaughtUp(t *testing.T) (sent uint64) {
 	for _, m := range c.members[:2] {
 		NewWithT(t).Eventually(func() bool { return c.members[2].hash(t) == m.hash(t) }, soon).Should(BeTrue())
 		m.meter.Peers.Each(func(_ uint64, l *peer.Link) {
@@ -95,4 +106,44 @@ func TestAbsentMemberGetsASnapshot(t *testing.T) {
 			NewWithT(t).Expect(c.snapshotsToCatchUp(t)).NotTo(BeZero())
 		})
 	}
+}
+
+// etcd acknowledges entries however many it has yet to apply. It gets no more of them than an etcd leader would send.
+func TestAbsentEtcdMemberGetsASnapshot(t *testing.T) {
+	t.Parallel()
+	c := withAbsentMember(t, 10_000)
+	c.stop(0)
+	c.stop(1)
+	for i := range c.members {
+		m, err := Start(repairOptions(t, c.cfgs[i]))
+		noError(t, err)
+		t.Cleanup(m.Stop)
+		c.members[i] = m
+		c.putProxyBefore(i, http.StatusNotFound, func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/quoin/") })
+	}
+	for _, m := range c.members {
+		NewWithT(t).Eventually(m.Ready(), soon).Should(BeClosed())
+	}
+	NewWithT(t).Expect(c.snapshotsUntilCaughtUp(t)).NotTo(BeZero())
+}
+
+func TestWALIsNotKeptForAMemberThatIsBehindAllOfIt(t *testing.T) {
+	t.Parallel()
+	w := NewWithT(t)
+	c := withAbsentMember(t, 10_000)
+	m := c.members[c.awaitLeader(t)]
+	needed := m.neededWAL()
+	needed.MaxBytes = m.purgeWAL() / 2
+	m.dir.PurgeWAL(needed)
+	w.Expect(m.dir.ExtraWALBytes()).To(BeNumerically(">", 0))
+	w.Eventually(m.purgeWAL, soon).Should(BeZero(), "once the other follower has reported its position")
+}
+
+// A member that fills its disk soon after each start must not depend on the periodic purge.
+func TestStartPurgesTheWALButKeepsWhatAPeerMayNeed(t *testing.T) {
+	t.Parallel()
+	c := withAbsentMember(t, 10_000)
+	c.stop(0)
+	c.startSmall(t, 0)
+	NewWithT(t).Expect(c.members[0].dir.ExtraWALBytes()).To(BeNumerically(">", 0))
 }

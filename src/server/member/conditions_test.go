@@ -70,6 +70,10 @@ func (m *Member) allowed(t *testing.T) string {
 func (c *trio) behindProxy(t *testing.T, i, status int, blocks func(*http.Request) bool) {
 	t.Helper()
 	c.members[i] = begin(t, c.cfgs[i])
+	c.putProxyBefore(i, status, blocks)
+}
+
+func (c *trio) putProxyBefore(i, status int, blocks func(*http.Request) bool) {
 	handler := c.members[i].PeerHandler()
 	var proxy http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if blocks(r) {

@@ -205,6 +205,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.links.Sync(state.Members.Members())
 	}
 	m.resumeDispute()
+	m.dir.PurgeWAL(m.wholeWAL()) // a full disk may stop the member before the periodic purge
 	m.node.Run()
 	if state.Members.IsRemoved(m.id) {
 		m.links.Leave()

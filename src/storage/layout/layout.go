@@ -28,7 +28,6 @@ const (
 const (
 	DB            = "db"
 	Download      = "tmp-repair.part" // a peer's database, during a repair
-	RaftLogCache  = "tmp-raftlog-*"   // entries for slow followers, which only earlier releases wrote
 	OfflineDefrag = "db.tmp.offline"  // the output of `quoinutl defrag`
 )
 

@@ -80,6 +80,12 @@ func (w *WAL) PurgeSegments(keep Retention) (removed []string, extraBytes int64,
 	return removed, extraBytes, nil
 }
 
+// Purged reports whether the oldest segment starts after the entry at index.
+func (w *WAL) Purged(index uint64) bool {
+	segments, err := listSegments(w.dir, w.options.FS)
+	return err == nil && len(segments) > 0 && segments[0].first > index
+}
+
 // sizeOf returns the size of those segments that still exist.
 func (w *WAL) sizeOf(segments []segment) (bytes int64) {
 	for _, s := range segments {

@@ -46,8 +46,8 @@ type Sender struct {
 	Heartbeat time.Duration
 	// InflightBytes bounds the entries that a follower has not acknowledged. One message may exceed it.
 	InflightBytes int64
-	// MaxBytes returns the size of the log after an index from which a snapshot is the better choice.
-	MaxBytes     func(index uint64) int64
+	// MaxBytes returns the size of the log after an index from which a snapshot is the better choice for a follower.
+	MaxBytes     func(follower, index uint64) int64
 	Send         func([]*raftpb.Message)
 	SendSnapshot func(*raftpb.Message)
 

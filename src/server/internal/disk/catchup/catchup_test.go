@@ -52,7 +52,7 @@ func newLeader(t *testing.T, maxBytes int64) *leader {
 	l.term.Store(term)
 	l.Sender = Sender{
 		Logger: zap.NewNop(), Stopper: stopper.New(), Node: l, Log: raft.NewMemoryStorage(), WAL: log,
-		Heartbeat: time.Second, InflightBytes: 2 * messageBytes, MaxBytes: func(uint64) int64 { return maxBytes },
+		Heartbeat: time.Second, InflightBytes: 2 * messageBytes, MaxBytes: func(_, _ uint64) int64 { return maxBytes },
 		SendSnapshot: func(*raftpb.Message) { l.events <- "snapshot" },
 		Send: func(m []*raftpb.Message) {
 			l.events <- fmt.Sprintf("%d/%d+%d", m[0].GetIndex(), m[0].GetLogTerm(), len(m[0].Entries))

@@ -73,7 +73,7 @@ func (s *stream) run() error {
 		return err
 	}
 	s.start = got.acked
-	maxBytes := s.MaxBytes(s.start)
+	maxBytes := s.MaxBytes(s.request.GetTo(), s.start)
 	if s.start == 0 || maxBytes <= 0 {
 		return errSnapshot
 	}

@@ -26,7 +26,11 @@ type Needed struct {
 
 // Purge deletes obsolete WAL segments and snapshots beyond --max-wals and --max-snapshots, until stop is closed.
 func (d *Dir) Purge(stop <-chan struct{}, needed func() Needed) {
-	for interval := purgeInterval; ; {
+	for {
+		interval := purgeInterval
+		if d.ExtraWALBytes() > 0 {
+			interval = extraInterval
+		}
 		select {
 		case <-stop:
 			return
@@ -38,9 +42,6 @@ func (d *Dir) Purge(stop <-chan struct{}, needed func() Needed) {
 				gone, err := wal.Purge(d.Config.SnapDir(), suffix, max(int(keep), minKept), d.WALOptions)
 				d.logPurge(d.Config.SnapDir(), suffix, gone, err)
 			}
-		}
-		if interval = purgeInterval; d.ExtraWALBytes() > 0 {
-			interval = extraInterval
 		}
 	}
 }

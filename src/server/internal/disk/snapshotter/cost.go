@@ -1,7 +1,5 @@
 package snapshotter
 
-import "time"
-
 // The cost of catching up from the WAL, in bytes of a snapshot that take about as long.
 const (
 	// byteCost: a follower writes each byte to its WAL and to its database.
@@ -16,9 +14,15 @@ const (
 const reserveBytes = 512 << 20
 
 // MaxCatchupBytes returns the size of the log after index from which a follower at that index should get a snapshot.
-func (s *Snapshotter) MaxCatchupBytes(index uint64) int64 {
-	entries := max(s.Store.Applied.Load(), index) - index
-	cheaper := (s.sizeInUse() - s.SegmentBytes/seekDivisor - int64(entries)*entryCost) / byteCost
+//
+// throttles means that the follower slows the leader down while it applies entries. etcd queues them in memory without a bound, so it
+// gets only those that an etcd leader would have kept.
+func (s *Snapshotter) MaxCatchupBytes(index uint64, throttles bool) int64 {
+	var cheaper int64
+	if throttles {
+		entries := max(s.Store.Applied.Load(), index) - index
+		cheaper = (s.sizeInUse() - s.SegmentBytes/seekDivisor - int64(entries)*entryCost) / byteCost
+	}
 	if index < s.obsolete.Load() {
 		return cheaper
 	}
@@ -29,7 +33,7 @@ func (s *Snapshotter) MaxCatchupBytes(index uint64) int64 {
 func (s *Snapshotter) WALLimits() (maxBytes, freeBytes int64) {
 	freeBytes = reserveBytes
 	// A defragmentation or a repair needs space for a second database. A transfer comes first, or it would be repeated forever.
-	if s.mayCompactLog(time.Now()) {
+	if !s.Transferring() {
 		freeBytes += s.Store.SizeAhead()
 	}
 	return max(s.sizeInUse()/byteCost, s.promisedBytes()), freeBytes
@@ -37,7 +41,7 @@ func (s *Snapshotter) WALLimits() (maxBytes, freeBytes int64) {
 
 // promisedBytes bounds the entries before the last snapshot that a follower gets regardless of their cost.
 func (s *Snapshotter) promisedBytes() int64 {
-	if s.mayCompactLog(time.Now()) {
+	if !s.Transferring() {
 		return s.flagBytes()
 	}
 	return max(s.flagBytes(), minTransferBytes, s.Store.SizeAhead())

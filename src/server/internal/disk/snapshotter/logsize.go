@@ -3,7 +3,6 @@ package snapshotter
 import (
 	"errors"
 	"math"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -47,7 +46,7 @@ func (s *Snapshotter) LogBytes() int64 { return s.earlierBytes.Load() + s.applie
 // raft scans them for membership changes before it campaigns, and panics if they are gone.
 func (s *Snapshotter) trimLog(index uint64) error {
 	maxBytes := s.CatchupBytes
-	if s.mayCompactLog(time.Now()) {
+	if !s.Transferring() {
 		s.obsolete.Store(max(s.obsolete.Load(), index-min(index, s.Config.Raft.SnapshotCatchupEntries)))
 		maxBytes = min(maxBytes, s.flagBytes())
 	}

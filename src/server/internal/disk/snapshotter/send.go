@@ -2,6 +2,7 @@ package snapshotter
 
 import (
 	"io"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -17,6 +18,9 @@ const keepLogAfterSend = 30 * time.Second
 
 // loadBytesPerSecond is how fast a receiver with a slow disk verifies and indexes a database. A transfer lasts until it has.
 const loadBytesPerSecond = 8 << 20
+
+// Transferring reports whether a peer is receiving or loading a database from this member, and so needs the entries that follow it.
+func (s *Snapshotter) Transferring() bool { return !s.mayCompactLog(time.Now()) }
 
 // mayCompactLog reports whether no follower is catching up from a snapshot.
 func (s *Snapshotter) mayCompactLog(now time.Time) bool {
@@ -79,17 +83,32 @@ func (s *Snapshotter) openSnapshot(message *raftpb.Message) (*outgoing, error) {
 // outgoing is a database that is being sent to a follower.
 type outgoing struct {
 	*backend.Snapshot
-	owner *Snapshotter
+	owner     *Snapshotter
+	readBytes atomic.Int64
+}
+
+// Read implements io.Reader.
+func (o *outgoing) Read(p []byte) (int, error) {
+	n, err := o.Snapshot.Read(p)
+	o.readBytes.Add(int64(n))
+	return n, err
 }
 
 // Close ends the transfer, complete or not, and releases the snapshot's pages.
 func (o *outgoing) Close() error {
-	o.owner.sent(time.Now(), o.Size())
+	o.owner.sent(time.Now(), o.readBytes.Load(), o.Size())
 	return o.Snapshot.Close()
 }
 
-// sent records that the last byte of a database has left.
-func (s *Snapshotter) sent(now time.Time, sizeBytes int64) {
-	s.lastSent.Store(new(now.Add(time.Duration(sizeBytes/loadBytesPerSecond) * time.Second)))
+// sent records the end of a transfer. The receiver loads only a complete database.
+func (s *Snapshotter) sent(now time.Time, readBytes, sizeBytes int64) {
+	if readBytes == sizeBytes {
+		now = now.Add(time.Duration(sizeBytes/loadBytesPerSecond) * time.Second)
+	}
+	for {
+		if last := s.lastSent.Load(); last != nil && last.After(now) || s.lastSent.CompareAndSwap(last, &now) {
+			break
+		}
+	}
 	s.sending.Add(-1)
 }

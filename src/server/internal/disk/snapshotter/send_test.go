@@ -8,10 +8,22 @@ import (
 )
 
 func TestLogIsKeptWhileALargeDatabaseIsLoaded(t *testing.T) {
+	const sizeBytes = 3600 * loadBytesPerSecond
+	for readBytes, loading := range map[int64]time.Duration{sizeBytes: time.Hour, sizeBytes - 1: 0} {
+		s, now := new(Snapshotter), time.Now()
+		s.sending.Add(1)
+		s.sent(now, readBytes, sizeBytes)
+		end := now.Add(loading + keepLogAfterSend)
+		NewWithT(t).Expect(s.mayCompactLog(end)).To(BeFalse())
+		NewWithT(t).Expect(s.mayCompactLog(end.Add(1))).To(BeTrue())
+	}
+}
+
+func TestFailedTransferDoesNotEndAnotherPeersLoad(t *testing.T) {
+	const sizeBytes = 3600 * loadBytesPerSecond
 	s, now := new(Snapshotter), time.Now()
-	s.sending.Add(1)
-	s.sent(now, 3600*loadBytesPerSecond)
-	end := now.Add(time.Hour + keepLogAfterSend)
-	NewWithT(t).Expect(s.mayCompactLog(end)).To(BeFalse())
-	NewWithT(t).Expect(s.mayCompactLog(end.Add(1))).To(BeTrue())
+	s.sending.Add(2)
+	s.sent(now, sizeBytes, sizeBytes)
+	s.sent(now, 0, sizeBytes)
+	NewWithT(t).Expect(s.mayCompactLog(now.Add(time.Hour))).To(BeFalse())
 }

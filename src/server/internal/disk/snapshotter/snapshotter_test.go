@@ -105,8 +105,10 @@ func TestEntriesBeyondTheMemoryAreLeftToTheWAL(t *testing.T) {
 		w.Expect(s.trimLog(entries)).To(Succeed())
 		w.Expect(s.Log.FirstIndex()).To(BeEquivalentTo(entries - inMemory + 1))
 		w.Expect(s.LogBytes()).To(Equal(s.CatchupBytes))
-		w.Expect(s.MaxCatchupBytes(c.oldest)).To(Equal(c.maxBytes + s.AfterBytes))
-		w.Expect(s.MaxCatchupBytes(c.oldest - 1)).To(BeNumerically("<", 0))
+		for _, throttles := range []bool{false, true} {
+			w.Expect(s.MaxCatchupBytes(c.oldest, throttles)).To(Equal(c.maxBytes + s.AfterBytes))
+			w.Expect(s.MaxCatchupBytes(c.oldest-1, throttles)).To(BeNumerically("<=", 0))
+		}
 		maxBytes, freeBytes := s.WALLimits()
 		w.Expect(maxBytes).To(Equal(c.maxBytes))
 		w.Expect(freeBytes).To(Equal(reserveBytes + c.copies*s.Store.SizeAhead()))
