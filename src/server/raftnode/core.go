@@ -257,7 +257,8 @@ func (n *Node) dispatch(rd raft.Ready) {
 		case raft.LocalAppendThread:
 			n.confChanges.track(m.GetEntries())
 			n.backlog.append(m.GetEntries())
-			n.pace.append(m.GetEntries())
+			n.pace.quorum.append(m.GetEntries())
+			n.pace.follower.append(m.GetEntries())
 			if n.cfg.Guard != nil {
 				n.cfg.Guard.Appending(m)
 			}
@@ -273,7 +274,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 			out = append(out, m)
 		}
 	}
-	n.pace.commit(n.commit.Load())
+	n.pace.quorum.stored(n.commit.Load())
 	if len(out) > 0 {
 		n.cfg.Send(out)
 	}

@@ -3,10 +3,12 @@ package raftnode
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 	"go.uber.org/zap"
 )
 
@@ -52,32 +54,56 @@ func (n *Node) StalledFor(now time.Time) time.Duration { return n.writing.For(no
 // whenever it is elected, provided that another member can take over.
 func (n *Node) SetUnfit(unfit bool) { n.unfit.Store(unfit) }
 
-// transferIfUnfit transfers leadership if this member is unfit or outpaced. Heartbeats need no disk,
+// transferIfUnfit transfers leadership if this member is unfit, is outpaced or blocks its followers. Heartbeats need no disk,
 // so followers would see a healthy leader while every request applied here is blocked (etcd#13527).
 func (n *Node) transferIfUnfit(now time.Time) {
 	if n.leader.Load() != n.cfg.ID {
 		return
 	}
-	n.pace.wait(now)
-	if !n.Outpaced(now) && !n.unfit.Load() {
+	f := n.followers()
+	n.pace.follower.stored(f.match)
+	n.pace.follower.wait(now)
+	n.pace.quorum.wait(now)
+	stalled := n.blocksFollowers(now, f) || n.Outpaced(now) // blocksFollowers must see every tick
+	if !stalled && !n.unfit.Load() {
 		return
 	}
-	status := n.raw.Status()
-	if status.LeadTransferee != raft.None {
+	if len(f.furthest) == 0 || n.raw.BasicStatus().LeadTransferee != raft.None {
 		return
 	}
-	target, match := raft.None, uint64(0)
-	for id, p := range status.Progress {
-		if id != n.cfg.ID && !p.IsLearner && p.RecentActive && p.Match > match {
-			target, match = id, p.Match
-		}
-	}
-	if target == raft.None {
-		return
-	}
+	target := f.furthest[rand.N(len(f.furthest))] // an unfit follower ignores the transfer, so a retry must be able to pick another
 	n.cfg.Logger.Warn("transferring leadership because this member's disk is stalled or its data is inconsistent",
 		zap.Duration("disk-stalled-for", n.StalledFor(now)), zap.String("to", fmt.Sprintf("%x", target)))
 	n.raw.TransferLeader(target)
+}
+
+// followers sums up the progress of a leader's voting followers.
+type followers struct {
+	count       int
+	replicating int      // those that are active and receive new entries
+	match       uint64   // the highest index that an active one has stored
+	furthest    []uint64 // the IDs of the active ones at match
+}
+
+func (n *Node) followers() (f followers) {
+	n.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id == n.cfg.ID || p.IsLearner {
+			return
+		}
+		if f.count++; !p.RecentActive || p.Match == 0 {
+			return
+		}
+		if p.State == tracker.StateReplicate {
+			f.replicating++
+		}
+		if p.Match > f.match {
+			f.match, f.furthest = p.Match, nil
+		}
+		if p.Match == f.match {
+			f.furthest = append(f.furthest, id)
+		}
+	})
+	return f
 }
 
 func (n *Node) electionTimeout() time.Duration {

@@ -139,10 +139,7 @@ func TestSlowLeaderYieldsOnlyToFasterMembers(t *testing.T) {
 				d.delay.Store(int64(others))
 			}
 			g.disks[leader].delay.Store(int64(slow))
-			for i := range 100 {
-				w.Expect(g.nodes[leader].Propose(Proposal{Data: fmt.Append(nil, i)})).To(Succeed())
-				time.Sleep(37 * time.Millisecond)
-			}
+			proposeSteadily(w, g.nodes[leader], 100)
 			w.Expect(g.nodes[leader].Term() > term).To(Equal(yields), "the other disks take %s", others)
 		})
 	}

@@ -11,42 +11,64 @@ import (
 // for one on another.
 const outpacedFactor = 3
 
-// pace measures how long a quorum takes to store an entry, by timing one entry at a time. It needs nothing from the peers but raft.
+// pace compares this member's disk with its peers'. It needs nothing from them but raft.
 type pace struct {
+	quorum   entryTimer    // until an entry is committed
+	follower entryTimer    // until the first follower has it; sampled at each tick of a leader
+	synced   atomic.Uint64 // the last index before the current WAL write
+
+	replicating time.Time // core only: the last tick at which enough followers for a quorum replicated
+}
+
+// entryTimer measures how long it takes to store an entry, by timing one entry at a time.
+type entryTimer struct {
 	index    uint64 // core only: the entry that is timed, or 0
 	term     uint64 // of the last entry that was appended with it
 	appended time.Time
-	delay    atomic.Int64  // the last result, as a time.Duration
-	synced   atomic.Uint64 // the last index before the current WAL write
+	delay    atomic.Int64 // the last result, as a time.Duration
 }
 
 // append starts timing, or restarts it if the timed entry was replaced or has waited for an election, which says nothing about disks.
-func (p *pace) append(entries []*raftpb.Entry) {
+func (t *entryTimer) append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
 	}
-	if term := entries[len(entries)-1].GetTerm(); p.index == 0 || entries[0].GetIndex() <= p.index || term != p.term {
-		p.index, p.term, p.appended = entries[0].GetIndex(), term, time.Now()
+	if term := entries[len(entries)-1].GetTerm(); t.index == 0 || entries[0].GetIndex() <= t.index || term != t.term {
+		t.index, t.term, t.appended = entries[0].GetIndex(), term, time.Now()
 	}
 }
 
-func (p *pace) commit(index uint64) {
-	if p.index != 0 && index >= p.index {
-		p.index = 0
-		p.delay.Store(int64(time.Since(p.appended)))
+func (t *entryTimer) stored(index uint64) {
+	if t.index != 0 && index >= t.index {
+		t.index = 0
+		t.delay.Store(int64(time.Since(t.appended)))
 	}
 }
 
 // wait counts an entry that is overdue. Only a leader can tell: a follower with a stalled disk may not hear of commits.
-func (p *pace) wait(now time.Time) {
-	if p.index != 0 {
-		p.delay.Store(max(p.delay.Load(), int64(now.Sub(p.appended))))
+func (t *entryTimer) wait(now time.Time) {
+	if t.index != 0 {
+		t.delay.Store(max(t.delay.Load(), int64(now.Sub(t.appended))))
 	}
 }
 
 // Outpaced reports whether the current WAL write has taken an election timeout, while a quorum without this member stores entries
 // several times faster.
 func (n *Node) Outpaced(now time.Time) bool {
-	limit := max(n.electionTimeout(), outpacedFactor*time.Duration(n.pace.delay.Load()))
+	limit := max(n.electionTimeout(), outpacedFactor*time.Duration(n.pace.quorum.delay.Load()))
 	return n.StalledFor(now) >= limit && n.commit.Load() > n.pace.synced.Load()
+}
+
+// blocksFollowers reports whether a leader's WAL write has taken several election timeouts, while one follower stores entries several
+// times faster, and too few replicate for Outpaced to tell. The others may be waiting for the leader's disk, which a snapshot and the
+// admission of a restarted member both need. They may also be down, and then no leader can be elected, so this waits longer.
+func (n *Node) blocksFollowers(now time.Time, f followers) bool {
+	if quorum := (f.count+1)/2 + 1; f.count < quorum || f.replicating >= quorum {
+		n.pace.replicating = now
+	}
+	if now.Sub(n.pace.replicating) < n.electionTimeout() { // raft marks all followers as inactive once per election timeout
+		return false
+	}
+	limit := outpacedFactor * max(n.electionTimeout(), time.Duration(n.pace.follower.delay.Load()))
+	return n.StalledFor(now) >= limit && f.match > n.pace.synced.Load()
 }
