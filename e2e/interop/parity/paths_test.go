@@ -35,6 +35,8 @@ func (r *run) openPath(member string) string {
 	must(r.t, template.Must(template.ParseFiles("testdata/"+proxy+".conf")).Execute(file, map[string]any{
 		"Listen": address, "Member": member, "TCP": mode == "tcp", "Module": streamModule,
 		"TLS": r.security != "plain", "CA": r.ca.CA(), "Cert": r.leaf.Cert, "Key": r.leaf.Key,
+		// HAProxy deadlocks at random, with etcd too, if large requests and large responses share a connection to the member.
+		"Unshared": r.operation == "txn" && r.valueBytes > 64<<10,
 	}))
 	args := map[string][]string{"haproxy": {"-db", "-f"}, "nginx": {"-e", "stderr", "-p", dir, "-c"}}[proxy]
 	r.serve(address, r.find(proxy), append(args, file.Name())...)

@@ -15,7 +15,9 @@ func account(server *http.Server, b *budget.Budget) {
 	server.MaxHeaderBytes = min(int(b.WindowBytes()), http.DefaultMaxHeaderBytes)
 	base := server.ConnContext
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		return budget.WithClient(base(ctx, conn), b.NewClient(conn))
+		client := b.NewClient(conn)
+		client.MarkProxy() // an HTTP client cannot be told from one
+		return budget.WithClient(base(ctx, conn), client)
 	}
 	server.ConnState = func(_ net.Conn, state http.ConnState) {
 		switch state {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,11 +48,15 @@ func framed(request proto.Message) io.Reader {
 // call returns the gRPC status code, followed by any message.
 func (b *balancer) call(method string, body io.Reader) string {
 	response, err := b.client.Post(b.base+method, "application/grpc", body)
-	if err == nil {
-		defer response.Body.Close()
-		_, err = io.Copy(io.Discard, response.Body)
-	}
 	if err != nil {
+		return err.Error()
+	}
+	return grpcStatusOf(response)
+}
+
+func grpcStatusOf(response *http.Response) string {
+	defer response.Body.Close()
+	if _, err := io.Copy(io.Discard, response.Body); err != nil {
 		return err.Error()
 	}
 	return response.Trailer.Get("Grpc-Status") + response.Trailer.Get("Grpc-Message")
@@ -100,6 +105,54 @@ func TestBalancerSendsLargePutsAtOnce(t *testing.T) {
 	}
 }
 
+// HAProxy stops reading a client's connection while it cannot forward one of its streams. A request that the member holds back then
+// blocks the admitted ones.
+func TestBalancerWithHeadOfLineBlocking(t *testing.T) {
+	const puts = 10 // two are admitted at a time
+	message, _ := io.ReadAll(framed(largePut))
+	for _, c := range []struct {
+		path, contentType, grpcStatus string
+		body                          []byte
+	}{
+		{pb.KV_Put_FullMethodName, "application/grpc", "0", message},
+		{"/v3/kv/put", "application/json", "", []byte(largeJSONPut)},
+	} {
+		t.Run(c.contentType, func(t *testing.T) {
+			b, results := startBalancer(t, 128<<20), make(chan string, puts)
+			b.expectHealthy()
+			var streams []*io.PipeWriter
+			for range puts {
+				body, stream := io.Pipe()
+				defer stream.Close()
+				streams = append(streams, stream)
+				request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, b.base+c.path, body)
+				b.Expect(err).NotTo(HaveOccurred())
+				request.ContentLength = int64(len(c.body))
+				request.Header.Set("Content-Type", c.contentType)
+				go func() {
+					response, err := b.client.Do(request)
+					if err != nil {
+						results <- err.Error()
+						return
+					}
+					results <- response.Status + grpcStatusOf(response)
+				}()
+			}
+			for frame := range slices.Chunk(c.body, 16<<10) {
+				for _, stream := range streams {
+					b.Expect(stream.Write(frame)).To(Equal(len(frame)))
+				}
+			}
+			for _, stream := range streams {
+				b.Expect(stream.Close()).To(Succeed())
+			}
+			for range puts {
+				b.Expect(<-results).To(Equal("200 OK" + c.grpcStatus))
+			}
+		})
+	}
+}
+
 func TestBalancerCallFinishesDuringStop(t *testing.T) {
 	b, result := startBalancer(t, 0), make(chan string, 1)
 	b.expectHealthy()
@@ -134,13 +187,16 @@ func TestLargeHeadersAreAcceptedWithEnoughMemory(t *testing.T) {
 
 func TestBalancerKeepsItsConnectionWhenACallStalls(t *testing.T) {
 	t.Parallel()
-	b, watched, stalled := startBalancer(t, 64<<20), make(chan string, 1), make(chan string, 1)
+	const stalls = 8 // seven are buffered, and one is admitted
+	b, watched, stalled := startBalancer(t, 64<<20), make(chan string, 1), make(chan string, stalls)
 	b.expectHealthy()
 	go func() { watched <- b.call(pb.Watch_Watch_FullMethodName, nil) }()
-	body, send := io.Pipe()
-	defer send.Close()
-	go func() { stalled <- b.call(pb.KV_Put_FullMethodName, body) }()
-	b.Expect(io.CopyN(send, framed(largePut), 500_000)).Error().NotTo(HaveOccurred())
+	for range stalls {
+		body, send := io.Pipe()
+		defer send.Close()
+		go func() { stalled <- b.call(pb.KV_Put_FullMethodName, body) }()
+		b.Expect(io.CopyN(send, framed(largePut), 500_000)).Error().NotTo(HaveOccurred())
+	}
 	b.Eventually(func() int64 { return b.s.Member.Budget().Stats().UsedBytes[budget.LargeRequests] }, "60s").ShouldNot(BeZero())
 
 	b.Expect(b.call(pb.KV_Put_FullMethodName, framed(largePut))).To(Equal("0"))

@@ -14,26 +14,29 @@ import (
 // readAhead buffers a body of at most MaxMessageBytes, and returns when the budget admits it. The returned reader replays the data, and
 // then any read error.
 //
-// A body of known size waits before it is read. Any other is charged as it arrives; see chargedBody.
+// A body of known size is charged before it is read. Any other is charged as it arrives; see chargedBody.
 func (g *Gateway) readAhead(w http.ResponseWriter, r *http.Request) (io.ReadCloser, error) {
 	most := int64(g.options.MaxMessageBytes)
 	body, relay := http.MaxBytesReader(w, r.Body, most), relayOf(r.Context())
 	if relay == nil {
 		return replay(io.ReadAll(body)), nil
 	}
-	if r.ContentLength >= 0 {
-		most = min(most, r.ContentLength)
-	}
 	source := &chargedBody{Reader: body, g: g, ctx: r.Context(), relay: relay, mostBytes: most}
-	defer func() { g.unadmittedBytes.Add(-source.unadmittedBytes) }()
-	if r.ContentLength < 0 {
-		relay.Block(budget.In, most)
-	} else if err := source.admit(); err != nil {
-		return nil, err
+	var text []byte
+	var err error
+	read := func() error {
+		relay.Block(budget.In, source.mostBytes)
+		defer relay.Unblock()
+		text, err = io.ReadAll(source)
+		return source.refusal
 	}
-	text, err := io.ReadAll(source)
-	relay.Unblock()
-	if source.refusal == nil && !source.admitted {
+	if r.ContentLength >= 0 {
+		source.mostBytes, source.admitted = min(most, r.ContentLength), true
+		refusal := relay.Receive(r.Context(), source.mostBytes, read)
+		return replay(text, err), refusal
+	}
+	defer func() { g.unadmittedBytes.Add(-source.unadmittedBytes) }()
+	if read() == nil && !source.admitted {
 		source.refusal = relay.Arrived(r.Context(), int64(len(text)), int64(len(text)))
 	}
 	return replay(text, err), source.refusal

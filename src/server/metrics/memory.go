@@ -13,7 +13,7 @@ var (
 			"machine's memory.")
 	memoryUsed = quoinFamilies.gauge("quoin_memory_used_bytes",
 		"Memory in bytes that is charged to the budget. The label use is data (the key index and leases), raft_log, write_buffer, or "+
-			"what clients hold: connections, small_requests, queued_requests, large_requests, large_responses or watch_events. "+
+			"what clients hold: connections, small_requests, queued_requests, buffered_requests, large_requests, large_responses or watch_events. "+
 			"These are estimates, and bytes that two uses share count for both.", "use")
 	memoryWaiting = quoinFamilies.gauge("quoin_memory_waiting_requests",
 		"Number of large requests that are waiting for memory or for their turn to run.")

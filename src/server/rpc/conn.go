@@ -49,6 +49,7 @@ type clientConn struct {
 	out         probeDelayer
 	closeOnce   sync.Once
 	frames      frameBoundary // belongs to the reading goroutine
+	preface     preface       // likewise
 
 	resetting atomic.Bool // toReset is not empty
 	mu        sync.Mutex  // guards what follows
@@ -105,6 +106,9 @@ func (c *clientConn) Read(p []byte) (int, error) {
 		}
 		n, err := c.Conn.Read(into)
 		c.frames.pass(into[:n])
+		if c.preface.fromProxy(into[:n]) {
+			c.client.MarkProxy()
+		}
 		c.client.Moved(budget.In, n)
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || !c.wasWoken() {
 			return n, err

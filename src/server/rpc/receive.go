@@ -59,17 +59,17 @@ func (c *callContext) receive(v any) (bytes int, err error) {
 
 // read returns the bytes of a request once the budget admits them. The caller frees them, also after an error.
 func (c *callContext) read(size int64) (data mem.BufferSlice, err error) {
-	if err := c.hold.Admit(c, size); err != nil {
-		return nil, toWire(err)
-	}
-	if size >= awaitedBytes {
-		c.hold.Block(budget.In, size)
-		defer c.hold.Unblock()
-	}
-	if data, err = c.stream.Read(int(size)); errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF
-	}
-	return data, readError(err)
+	err = c.hold.Receive(c, size, func() error {
+		if size >= awaitedBytes {
+			c.hold.Block(budget.In, size)
+			defer c.hold.Unblock()
+		}
+		if data, err = c.stream.Read(int(size)); errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		return readError(err)
+	})
+	return data, toWire(err)
 }
 
 // decompress frees a compressed request, and returns its content like read. It waits for memory without the content.

@@ -35,8 +35,9 @@ const (
 	SmallRequests             // calls in progress, with their requests and responses if those are small
 	QueuedRequests            // calls that had to wait, with the part of their requests that arrived meanwhile
 	LargeRequests
-	LargeResponses // including the memory to sort them
-	WatchEvents    // queued or being sent. An event counts once for each watcher, although they may share it.
+	LargeResponses   // including the memory to sort them
+	WatchEvents      // queued or being sent. An event counts once for each watcher, although they may share it.
+	BufferedRequests // read before they are admitted; see Hold.Receive
 
 	// Uses is the number of uses.
 	Uses = iota
@@ -47,12 +48,13 @@ var uses = [Uses]struct {
 	name    string
 	percent int64
 }{
-	Connections:    {"connections", 30},
-	SmallRequests:  {"small_requests", 12},
-	QueuedRequests: {"queued_requests", 25},
-	LargeRequests:  {"large_requests", 12},
-	LargeResponses: {"large_responses", 45},
-	WatchEvents:    {"watch_events", 12},
+	Connections:      {"connections", 30},
+	SmallRequests:    {"small_requests", 12},
+	QueuedRequests:   {"queued_requests", 25},
+	LargeRequests:    {"large_requests", 12},
+	LargeResponses:   {"large_responses", 45},
+	WatchEvents:      {"watch_events", 12},
+	BufferedRequests: {"buffered_requests", 15},
 }
 
 // String returns a name for metric labels.

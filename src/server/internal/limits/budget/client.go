@@ -13,6 +13,7 @@ type Client struct {
 
 	movedBytes  [directions]atomic.Int64 // since the last sweep
 	freeCredits atomic.Int64             // see credit.go
+	proxy       atomic.Bool
 
 	// Budget.mu guards what follows.
 	credits int64
@@ -26,6 +27,9 @@ type Client struct {
 // NewClient returns an account for conn, which costs nothing until it has calls. The budget closes conn if resetting a stalled call
 // has no effect. conn is nil if the connection is not known.
 func (b *Budget) NewClient(conn net.Conn) *Client { return &Client{b: b, conn: conn} }
+
+// MarkProxy reports that the client may be a proxy; see Hold.Receive.
+func (c *Client) MarkProxy() { c.proxy.Store(true) }
 
 // Addr returns the address of the client.
 func (c *Client) Addr() net.Addr {

@@ -55,6 +55,7 @@ type Hold struct {
 	queued              int64  // watch events
 	small, large        charge // for responses
 	call, request, kept charge
+	buffered            charge
 	peakBytes           int64
 	waited              time.Duration
 	stall               stall
@@ -110,6 +111,44 @@ func (h *Hold) Cost() (peakBytes int64, waited time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return max(h.peakBytes, kinds[h.kind].bytes), h.waited
+}
+
+// Receive admits a request of the given size, and calls read to read it. Errors: those of read and Admit.
+//
+// From a proxy, it reads first if there is memory for that. A proxy may stop forwarding all requests of a client while flow control holds
+// back one of them, and the admitted ones would then never arrive.
+func (h *Hold) Receive(ctx context.Context, sizeBytes int64, read func() error) error {
+	fitsWindow := sizeBytes < int64(h.client.b.WindowBytes())/2 // earlier messages may have used part of it
+	if fitsWindow || !h.client.proxy.Load() || !h.buffer(sizeBytes) {
+		if err := h.Admit(ctx, sizeBytes); err != nil {
+			return err
+		}
+		return read()
+	}
+	defer func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.change(&h.buffered, BufferedRequests, 0)
+	}()
+	if err := read(); err != nil {
+		return err
+	}
+	return h.Arrived(ctx, sizeBytes, 0)
+}
+
+// buffer charges a request that is not admitted yet, and reports whether that is granted.
+func (h *Hold) buffer(bytes int64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	b := h.client.b
+	h.lockBudget()
+	defer b.mu.Unlock()
+	level := b.waitAt - max(b.max[LargeRequests]-b.used[LargeRequests], 0) // leaves the memory that drains the buffer
+	if h.released || b.total+bytes > level || !b.within(BufferedRequests, bytes, b.max[BufferedRequests], level) {
+		return false
+	}
+	h.set(&h.buffered, BufferedRequests, bytes)
+	return true
 }
 
 // Admit returns when a request of the given size may be read. It replaces the previous request of a stream. Errors: ErrBusy and the
@@ -306,7 +345,7 @@ func (h *Hold) release() {
 	b := h.client.b
 	b.mu.Lock()
 	defer b.unlock()
-	for _, c := range [...]*charge{&h.call, &h.request, &h.kept, &h.small, &h.large} {
+	for _, c := range [...]*charge{&h.call, &h.request, &h.kept, &h.buffered, &h.small, &h.large} {
 		h.set(c, c.use, 0)
 	}
 	h.client.unlink(h)

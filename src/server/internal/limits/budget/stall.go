@@ -178,7 +178,7 @@ func (h *Hold) overdue(sharing int, short [Uses]bool) bool {
 		sharing *= shortSweeps // a long piece may move at the lowest rate
 	}
 	s.sweeps += 1 / float64(max(sharing, 1))
-	for _, c := range [...]charge{h.request, h.small, h.large, h.call} {
+	for _, c := range [...]charge{h.request, h.buffered, h.small, h.large, h.call} {
 		if c.bytes > 0 && short[c.use] && s.sweeps > shortSweeps {
 			s.restart(0)
 			return true

@@ -1,0 +1,95 @@
+package budget
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/onsi/gomega"
+)
+
+func newProxy(b *Budget) *Client {
+	c := b.NewClient(nil)
+	c.MarkProxy()
+	return c
+}
+
+func TestWaitingRequestsAreReadUntilTheBufferIsFull(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		c, results := newProxy(b), make(chan error, 1000)
+		ahead := begin(t, c, Unary)
+		w.Expect(ahead.Admit(t.Context(), b.max[LargeRequests]/requestCopies)).To(Succeed())
+		var read atomic.Int64
+		for range cap(results) {
+			call := begin(t, c, Unary)
+			go func() {
+				defer call.End()
+				results <- call.Receive(t.Context(), mib, func() error { read.Add(1); return nil })
+			}()
+		}
+		synctest.Wait()
+		w.Expect(results).To(BeEmpty())
+		w.Expect(read.Load()).To(Equal(b.max[BufferedRequests] / mib))
+
+		ahead.End()
+		for range cap(results) {
+			w.Expect(<-results).To(Succeed())
+		}
+		w.Expect(read.Load()).To(BeEquivalentTo(cap(results)))
+		w.Expect(b.Stats().UsedBytes[BufferedRequests]).To(BeZero())
+	})
+}
+
+func TestBufferLeavesTheMemoryThatDrainsIt(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		b.AddConnections(int((b.waitAt - b.max[LargeRequests] - 20*mib) / ConnectionBytes))
+		c, arrived := newProxy(b), make(chan error)
+		for range 200 {
+			call := begin(t, c, Unary)
+			go func() { _ = call.Receive(t.Context(), mib, func() error { return <-arrived }) }()
+		}
+		synctest.Wait()
+		close(arrived)
+		synctest.Wait()
+		w.Expect(b.Stats().UsedBytes[LargeRequests]).To(BeNumerically(">", b.max[LargeRequests]*3/4))
+	})
+}
+
+func TestBufferIsReturnedWhenARequestFails(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		c := newProxy(b)
+		w.Expect(begin(t, c, Unary).Admit(t.Context(), b.max[LargeRequests]/requestCopies)).To(Succeed())
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for _, read := range []func() error{
+			func() error { return io.ErrUnexpectedEOF },
+			func() error { return nil }, // times out in the queue
+			func() error { c.Close(); return nil },
+		} {
+			w.Expect(begin(t, c, Stream).Receive(ctx, mib, read)).NotTo(Succeed())
+			w.Expect(b.Stats().UsedBytes[BufferedRequests]).To(BeZero())
+		}
+	})
+}
+
+func TestStalledSenderIsResetOnlyIfOthersNeedTheBuffer(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		stalled := begin(t, newProxy(b), Unary)
+		go func() {
+			_ = stalled.Receive(t.Context(), b.max[BufferedRequests], func() error {
+				stalled.Block(In, 0)
+				<-t.Context().Done()
+				return t.Context().Err()
+			})
+		}()
+		time.Sleep(time.Minute + sweepInterval/2)
+		w.Expect(stalled.resets.Load()).To(BeZero())
+
+		w.Expect(begin(t, newProxy(b), Unary).Receive(t.Context(), mib, func() error { return nil })).To(Succeed())
+		time.Sleep(sweepInterval)
+		w.Expect(stalled.resets.Load()).To(BeEquivalentTo(1))
+	})
+}
