@@ -138,21 +138,28 @@ func (t *Transport) streamPeer(r *http.Request) (p *peer, kind streamKind, code 
 	return p, kind, 0, ""
 }
 
+// posted returns a handler that calls serve for the POST requests of admitted senders. Stop waits for these calls.
+func (t *Transport) posted(serve func(w http.ResponseWriter, r *http.Request, from uint64)) http.HandlerFunc {
+	return requireMethod(http.MethodPost, func(w http.ResponseWriter, r *http.Request) {
+		if !t.admit(w, r) {
+			return
+		}
+		if !t.enter() {
+			http.Error(w, "stopping", http.StatusServiceUnavailable)
+			return
+		}
+		defer t.work.Done()
+		from := sender(r.Header)
+		if t.passGate(w, r, from) == nil {
+			return
+		}
+		t.addSender(r.Header, from)
+		serve(w, r, from)
+	})
+}
+
 // servePost hands one posted message to raft.
-func (t *Transport) servePost(w http.ResponseWriter, r *http.Request) {
-	if !t.admit(w, r) {
-		return
-	}
-	if !t.enter() {
-		http.Error(w, "stopping", http.StatusServiceUnavailable)
-		return
-	}
-	defer t.work.Done()
-	from := sender(r.Header)
-	if t.passGate(w, r, from) == nil {
-		return
-	}
-	t.addSender(r.Header, from)
+func (t *Transport) servePost(w http.ResponseWriter, r *http.Request, from uint64) {
 	m, err := t.readPosted(w, r)
 	if err != nil {
 		t.observer.ReceiveFailed(from)

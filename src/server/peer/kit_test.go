@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/onsi/gomega"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
@@ -200,13 +201,7 @@ func quiet(t testing.TB) *zap.Logger {
 // eventually polls until the condition holds.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-		<-time.After(2 * time.Millisecond)
-	}
+	gomega.NewWithT(t).Eventually(ok, 20*time.Second, 2*time.Millisecond).Should(gomega.BeTrue(), what)
 }
 
 func heartbeat(from, to, commit uint64) *raftpb.Message {

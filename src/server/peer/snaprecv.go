@@ -13,20 +13,7 @@ import (
 
 // serveSnapshot stores the database of a snapshot and hands its message to raft. The database streams from the
 // connection into the directory; it is never in memory as a whole.
-func (t *Transport) serveSnapshot(w http.ResponseWriter, r *http.Request) {
-	if !t.admit(w, r) {
-		return
-	}
-	if !t.enter() {
-		http.Error(w, "stopping", http.StatusServiceUnavailable)
-		return
-	}
-	defer t.work.Done()
-	from := sender(r.Header)
-	if t.passGate(w, r, from) == nil {
-		return
-	}
-	t.addSender(r.Header, from)
+func (t *Transport) serveSnapshot(w http.ResponseWriter, r *http.Request, from uint64) {
 	select {
 	case t.receiving <- struct{}{}:
 		defer func() { <-t.receiving }()

@@ -203,9 +203,9 @@ func (t *Transport) memberRemoved(by uint64) {
 // connections itself, so the server needs only limits for headers and idle connections.
 func (t *Transport) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc(pathRaft, requireMethod(http.MethodPost, t.servePost))
+	mux.HandleFunc(pathRaft, t.posted(t.servePost))
 	mux.HandleFunc(pathStream+"/", requireMethod(http.MethodGet, t.serveStream))
-	mux.HandleFunc(pathSnapshot, requireMethod(http.MethodPost, t.serveSnapshot))
+	mux.HandleFunc(pathSnapshot, t.posted(t.serveSnapshot))
 	mux.HandleFunc(pathProbing, serveProbing)
 	return mux
 }
