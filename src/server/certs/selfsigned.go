@@ -2,17 +2,10 @@ package certs
 
 import (
 	"cmp"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -21,13 +14,12 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/transport"
 )
 
-const (
-	// renewBefore is how long before expiry a self-signed certificate is renewed.
-	renewBefore = 30 * 24 * time.Hour
-	serialBits  = 128
-)
+// renewBefore is how long before expiry a self-signed certificate is renewed.
+const renewBefore = 30 * 24 * time.Hour
 
 // selfSigned is a certificate that this member generates for a port. The file names are the same as in etcd.
 type selfSigned struct {
@@ -69,58 +61,25 @@ func (s *selfSigned) ensure() error {
 	return nil
 }
 
+// generate creates the files in a directory of their own and then moves them, so that no handshake reads a partial file.
 func (s *selfSigned) generate() error {
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	staging := filepath.Join(s.dir, "tmp")
+	if err := os.RemoveAll(staging); err != nil { // SelfCert would reuse what a crash has left
+		return err
+	}
+	defer os.RemoveAll(staging)
+	files, err := transport.SelfCert(nil, staging, s.hosts, s.years, x509.ExtKeyUsageClientAuth)
 	if err != nil {
 		return err
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), serialBits))
-	if err != nil {
-		return err
-	}
-	now := time.Now()
-	template := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{Organization: []string{"quoin"}},
-		NotBefore: now, NotAfter: now.AddDate(int(s.years), 0, 0),
-		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		// The certificate is its own CA, so that a client can use it as its trusted CA file.
-		IsCA: true, BasicConstraintsValid: true,
-	}
-	for _, host := range s.hosts {
-		if ip := net.ParseIP(host); ip != nil {
-			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
-			template.DNSNames = append(template.DNSNames, host)
-		}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
-	if err != nil {
-		return err
-	}
-	keyDER, err := x509.MarshalECPrivateKey(private)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return err
-	}
-	s.log.Warn("automatically generate certificates", zap.Time("certificate-validity-bound-not-after", template.NotAfter))
-	if err := replace(s.cert(), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})); err != nil {
+	s.log.Warn("automatically generate certificates", zap.Time("certificate-validity-bound-not-after", time.Now().AddDate(int(s.years), 0, 0)))
+	if err := os.Rename(files.CertFile, s.cert()); err != nil {
 		return err
 	}
 	s.log.Info("created cert file", zap.String("path", s.cert()))
-	if err := replace(s.key(), pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER})); err != nil {
+	if err := os.Rename(files.KeyFile, s.key()); err != nil {
 		return err
 	}
 	s.log.Info("created key file", zap.String("path", s.key()))
 	return nil
-}
-
-// replace replaces a file atomically. Only the owner may read the new file.
-func replace(file string, content []byte) error {
-	if err := os.WriteFile(file+".tmp", content, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(file+".tmp", file)
 }

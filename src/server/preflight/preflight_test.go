@@ -2,15 +2,9 @@ package preflight
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"io/fs"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -129,45 +123,24 @@ func TestVolumeForTheLog(t *testing.T) {
 	w.Expect(about(check(t, "--wal-dir="+dir, "--initial-cluster=b=http://127.0.0.1:1"))).To(ContainSubstring(`problem initial-cluster: member "a" is not among`))
 }
 
-// certify writes a certificate that signs itself, and its key.
-func certify(t *testing.T, adapt func(*x509.Certificate)) (cert, key string) {
-	t.Helper()
-	w := NewWithT(t)
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	w.Expect(err).NotTo(HaveOccurred())
-	c := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "m"}, DNSNames: []string{"localhost"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(365 * 24 * time.Hour), IsCA: true, BasicConstraintsValid: true,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	adapt(c)
-	der, err := x509.CreateCertificate(rand.Reader, c, c, private.Public(), private)
-	w.Expect(err).NotTo(HaveOccurred())
-	raw, err := x509.MarshalPKCS8PrivateKey(private)
-	w.Expect(err).NotTo(HaveOccurred())
-	cert, key = filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
-	w.Expect(os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600)).To(Succeed())
-	w.Expect(os.WriteFile(key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw}), 0o600)).To(Succeed())
-	return cert, key
-}
-
 func TestCertificates(t *testing.T) {
-	for want, adapt := range map[string]func(*x509.Certificate){
-		"": func(*x509.Certificate) {},
-		"problem peer-cert-file: the certificate expired at":          func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) },
-		"warning peer-cert-file: the certificate expires soon, at":    func(c *x509.Certificate) { c.NotAfter = time.Now().Add(24 * time.Hour) },
-		"problem peer-cert-file: the certificate is not valid before": func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) },
-		"warning peer-cert-file: the certificate has no SAN":          func(c *x509.Certificate) { c.DNSNames = []string{"elsewhere"} },
-		"problem peer-cert-file: the certificate lacks the extended key usage clientAuth": func(c *x509.Certificate) {
-			c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
-		},
-		"problem peer-cert-file: the certificate lacks the extended key usage serverAuth": func(c *x509.Certificate) {
-			c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-		},
+	valid := func(from, to time.Duration) certtest.Option {
+		return certtest.Valid(time.Now().Add(from), time.Now().Add(to))
+	}
+	const year = 365 * 24 * time.Hour
+	ca := certtest.New(t, "ca", valid(-time.Hour, year))
+	for want, option := range map[string]certtest.Option{
+		"": certtest.Hosts("localhost"),
+		"problem peer-cert-file: the certificate expired at":                              valid(-time.Hour, -time.Minute),
+		"warning peer-cert-file: the certificate expires soon, at":                        valid(-time.Hour, 24*time.Hour),
+		"problem peer-cert-file: the certificate is not valid before":                     valid(time.Hour, year),
+		"warning peer-cert-file: the certificate has no SAN":                              certtest.Hosts("elsewhere"),
+		"problem peer-cert-file: the certificate lacks the extended key usage clientAuth": certtest.Usage(x509.ExtKeyUsageServerAuth),
+		"problem peer-cert-file: the certificate lacks the extended key usage serverAuth": certtest.Usage(x509.ExtKeyUsageClientAuth),
 	} {
 		w := NewWithT(t)
-		cert, key := certify(t, adapt)
-		found := check(t, "--listen-peer-urls=https://127.0.0.1:0", "--initial-advertise-peer-urls=https://localhost:1", "--peer-cert-file="+cert, "--peer-key-file="+key, "--peer-trusted-ca-file="+cert)
+		leaf := ca.Issue("m", valid(-time.Hour, year), option)
+		found := check(t, "--listen-peer-urls=https://127.0.0.1:0", "--initial-advertise-peer-urls=https://localhost:1", "--peer-cert-file="+leaf.Cert, "--peer-key-file="+leaf.Key, "--peer-trusted-ca-file="+ca.CA())
 		if want == "" {
 			w.Expect(about(found)).To(BeEmpty())
 			continue
@@ -175,8 +148,8 @@ func TestCertificates(t *testing.T) {
 		w.Expect(about(found)).To(ContainSubstring(want))
 	}
 	w := NewWithT(t)
-	cert, key := certify(t, func(*x509.Certificate) {})
-	other, _ := certify(t, func(*x509.Certificate) {})
+	leaf := ca.Issue("m")
+	cert, key, other := leaf.Cert, leaf.Key, certtest.New(t, "other").CA()
 	w.Expect(os.Chmod(key, 0o644)).To(Succeed())
 	found := about(check(t, "--peer-cert-file="+cert, "--peer-key-file="+key, "--peer-trusted-ca-file="+other))
 	w.Expect(found).To(ContainSubstring("warning peer-key-file: " + key + " is accessible to other users"))
