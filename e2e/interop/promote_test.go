@@ -27,9 +27,10 @@ func TestPromotionThroughAFollowerWithAuth(t *testing.T) {
 			t.Parallel()
 			cluster := lab.PrepareSecureCluster(t, certtest.New(t, "ca"), 2, "--client-cert-auth", "--bcrypt-cost=4")
 			cluster.Start(t, c.leader, c.follower)
-			lead(t, cluster, c.leader)
-			follower := cluster.Members[1]
+			leader, follower := lead(t, cluster, c.leader), cluster.Members[1]
 			furnishAuth(t, follower)
+			// The leader accepts any client until it has applied AuthEnable too, which may be after the follower has.
+			must[*pb.RangeResponse](t)(pb.NewKVClient(leader.Conn(t)).Range(deadline(t), &pb.RangeRequest{Key: []byte("k")}))
 			withPassword := login("root")
 			withPassword.Certificate = follower.As.Certificate
 			for as, want := range map[lab.Identity]string{withPassword: accepted, follower.As: c.withCertificate} {

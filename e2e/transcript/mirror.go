@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -135,8 +136,12 @@ func (s *mirrorStage) replay(ctx context.Context, r Record, c mirrorCopy) ([]str
 	if err != nil {
 		return nil, err
 	}
+	got.stderr = leftoverWarning.ReplaceAllString(got.stderr, "")
 	return r.compare(outcome{r.Exit, stdout, r.Stderr}, got), nil
 }
+
+// leftoverWarning is about the keys that earlier records have copied. quoinctl prints it if it compares the clusters before the signal.
+var leftoverWarning = regexp.MustCompile(`(?m)^the destination differs from the source: it has additional keys \([^)]*\); delete them .*\n`)
 
 // holds reports whether the destination has the keys.
 func (s *mirrorStage) holds(ctx context.Context, keys []string) (bool, error) {

@@ -34,8 +34,9 @@ func TestSlowReader(t *testing.T) {
 		expect(t, slow, first)
 	}
 	again := d.request(t).GetCreateRequest().GetStartRevision()
-	if again > rev || again < rev-2 {
-		t.Fatalf("the watch goes on at %d, want about %d", again, rev)
+	// The buffer holds 32 MiB. Any number of further events may have crossed the cancellation.
+	if full := int64(8 + 32); again < full || again > rev {
+		t.Fatalf("the watch resumes at %d, want %d to %d", again, full, rev)
 	}
 	d.say(t, created(2, 100))
 	for r := again; r <= 100; r++ {
