@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/sleep"
 )
 
 const (
@@ -166,7 +167,7 @@ func (b *backupRun) putsDuringRun(ctx context.Context) (values, error) {
 	var during values
 	run, err := b.following(ctx, func(ctx context.Context) (err error) {
 		during, err = b.runner.loadDuring(ctx, b.member, *b.row, b.round, backupTimeout, func(ctx context.Context) error {
-			return pause(ctx, max(incrementInterval, b.runner.options.duration))
+			return sleep.For(ctx, max(incrementInterval, b.runner.options.duration))
 		})
 		return err
 	})

@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/internal/launch"
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/proc"
 )
 
@@ -109,7 +110,7 @@ func awaitMetric(ctx context.Context, address, name string, least float64) error
 		if got[name] >= least {
 			return nil
 		}
-		if err := pause(ctx, toolMetricsPoll); err != nil {
+		if err := sleep.For(ctx, toolMetricsPoll); err != nil {
 			return fmt.Errorf("waiting for %s to reach %v: %w", name, least, errors.Join(err, readErr))
 		}
 	}

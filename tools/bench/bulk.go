@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/load"
 	"quoin.dev/quoin/tools/bench/proc"
 )
@@ -71,7 +72,7 @@ func (m *member) awaitPurge(ctx context.Context) error {
 		if len(segments) <= keptSegments {
 			break
 		}
-		if err := pause(ctx, purgePoll); err != nil {
+		if err := sleep.For(ctx, purgePoll); err != nil {
 			return err
 		}
 	}
@@ -108,7 +109,7 @@ func (r *runner) putInTxns(ctx context.Context, m *member, space load.Request) (
 				return nil
 			}
 			failed.Add(1)
-			if attempt == bulkAttempts || pause(ctx, bulkRetryPause) != nil {
+			if attempt == bulkAttempts || sleep.For(ctx, bulkRetryPause) != nil {
 				return fmt.Errorf("transaction %d, attempt %d: %w", i, attempt, err)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/sleep"
 )
 
 // The pace keeps clients, proxy and member together near a tenth of one core.
@@ -45,7 +46,7 @@ func startChurn(ctx context.Context, address string) *churn {
 	c.running.Go(func() { c.cancel(fmt.Errorf("writer: %w", c.write())) })
 	for range churnClients {
 		c.running.Go(func() {
-			err := pause(c.ctx, rand.N(tickInterval))
+			err := sleep.For(c.ctx, rand.N(tickInterval))
 			lifetime := rand.N(maxLifetime) // the first clients may leave early, so that turnover starts at once
 			for err == nil {
 				err = c.runClient(c.connections.Add(1), lifetime)
@@ -83,7 +84,7 @@ func (c *churn) write() error {
 		if err != nil {
 			return err
 		}
-		if err := pause(c.ctx, tickInterval/sharedKeys); err != nil {
+		if err := sleep.For(c.ctx, tickInterval/sharedKeys); err != nil {
 			return err
 		}
 	}
@@ -117,7 +118,7 @@ func (c *churn) runClient(id int64, lifetime time.Duration) error {
 			return fmt.Errorf("renewing: %w", err)
 		}
 	}
-	if err := pause(ctx, time.Until(leaveAt)); err != nil || rand.N(2) == 0 {
+	if err := sleep.For(ctx, time.Until(leaveAt)); err != nil || rand.N(2) == 0 {
 		return err
 	}
 	return client.deregister(ctx)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/sleep"
 )
 
 const (
@@ -125,7 +126,7 @@ func (g *group) quietUsage(ctx context.Context) ([]usage, error) {
 		if quiet {
 			return all, nil
 		}
-		if err := pause(ctx, quietTime); err != nil {
+		if err := sleep.For(ctx, quietTime); err != nil {
 			return nil, err
 		}
 	}

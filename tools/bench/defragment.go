@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/proc"
 )
 
@@ -38,7 +39,7 @@ func (r *runner) defragmentUnderLoad(ctx context.Context, m *member, row *row, r
 			return err
 		}
 		took = time.Since(began)
-		return pause(ctx, r.options.duration)
+		return sleep.For(ctx, r.options.duration)
 	})
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/api/etcdserverpb"
 	"quoin.dev/quoin/internal/launch"
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/load"
 )
 
@@ -160,7 +161,7 @@ func until(ctx context.Context, what string, done func() bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, fmt.Errorf("%s: not within %v", what, settleTimeout))
 	defer cancel()
 	for !done() {
-		if err := pause(ctx, groupPoll); err != nil {
+		if err := sleep.For(ctx, groupPoll); err != nil {
 			return context.Cause(ctx)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/internal/launch"
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/proc"
 )
 
@@ -82,7 +83,7 @@ func (r *runner) idle(ctx context.Context, m *member) (values, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := pause(ctx, idleTime); err != nil {
+	if err := sleep.For(ctx, idleTime); err != nil {
 		return nil, err
 	}
 	after, err := proc.CPU(m.PID())

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/kubeload"
 	"quoin.dev/quoin/tools/bench/worker"
 )
@@ -91,7 +92,7 @@ func (t *kubeTrial) failover(ctx context.Context) (err error) {
 	if _, err := t.group.leader(ctx); err != nil {
 		return err
 	}
-	if err := pause(ctx, t.down); err != nil {
+	if err := sleep.For(ctx, t.down); err != nil {
 		return err
 	}
 	// A linearizable read succeeds once the member has applied what was committed when the read arrived.

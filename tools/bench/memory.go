@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/load"
 	"quoin.dev/quoin/tools/bench/proc"
 )
@@ -32,7 +33,7 @@ func (r *runner) residentMemory(ctx context.Context, m *member, each int64) (val
 	if r.options.quick {
 		settle = settleQuick
 	}
-	if err := pause(ctx, settle); err != nil {
+	if err := sleep.For(ctx, settle); err != nil {
 		return nil, err
 	}
 	memory, err := proc.ReadMemory(m.PID())

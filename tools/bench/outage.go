@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/sleep"
 )
 
 const (
@@ -142,7 +143,7 @@ func moveLeader(ctx context.Context, r *runner, g *group) (values, error) {
 func leaderPause(ctx context.Context, r *runner, g *group) (values, error) {
 	return r.outages(ctx, g, func(leader *node, w *writers) error {
 		leader.signal(syscall.SIGSTOP)
-		err := pause(ctx, pausedFor)
+		err := sleep.For(ctx, pausedFor)
 		leader.signal(syscall.SIGCONT)
 		return errors.Join(err, w.enough(ctx))
 	})

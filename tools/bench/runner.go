@@ -295,12 +295,3 @@ func (r *runner) restart(ctx context.Context, m *member) (values, error) {
 		metricRSS: mebi(memory.RSS), metricAnon: mebi(memory.Anon),
 	}, nil
 }
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"quoin.dev/quoin/internal/sleep"
 )
 
 const (
@@ -50,7 +52,7 @@ func (g *group) freezeLeader(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	// Without this, every trial would hit the same phase of the members' tickers.
-	if err := pause(ctx, rand.N(heartbeatInterval)); err != nil {
+	if err := sleep.For(ctx, rand.N(heartbeatInterval)); err != nil {
 		return 0, err
 	}
 	w.gauge.forget()

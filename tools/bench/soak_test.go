@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/proc"
 )
 
@@ -117,7 +118,7 @@ func (p *proxied) record(ctx context.Context, duration time.Duration, out io.Wri
 	var samples []soakSample
 	began := time.Now()
 	for range soakSamples {
-		if err := pause(ctx, duration/soakSamples); err != nil {
+		if err := sleep.For(ctx, duration/soakSamples); err != nil {
 			return nil, err
 		}
 		s, err := p.sample(ctx)
@@ -168,7 +169,7 @@ func (p *proxied) awaitDrained(ctx context.Context, initial soakSample, out io.W
 			fmt.Fprintln(out, "after:", s)
 			return err
 		}
-		if err := pause(ctx, time.Second); err != nil {
+		if err := sleep.For(ctx, time.Second); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/etcdtool"
 	"quoin.dev/quoin/tools/bench/load"
 	"quoin.dev/quoin/tools/bench/proc"
@@ -90,7 +91,7 @@ func toolValues(s etcdtool.Summary, before, after []usage) values {
 
 // rested returns the memory of the largest member restTime from now.
 func rested(ctx context.Context, members []*member, peakMiB float64) (values, error) {
-	if err := pause(ctx, restTime); err != nil {
+	if err := sleep.For(ctx, restTime); err != nil {
 		return nil, err
 	}
 	all, err := readUsage(members)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/sleep"
 )
 
 const (
@@ -77,7 +78,7 @@ func startSteadyWriters(ctx context.Context, nodes []*node) *writers {
 	w := &writers{}
 	ctx, w.end = context.WithCancel(ctx)
 	w.group.Go(func() {
-		for n := 0; pause(ctx, steadyInterval) == nil; n++ {
+		for n := 0; sleep.For(ctx, steadyInterval) == nil; n++ {
 			w.group.Go(func() { w.put(ctx, nodes[n%len(nodes)], n) })
 		}
 	})
@@ -102,7 +103,7 @@ func (w *writers) run(ctx context.Context, nodes []*node, i int) {
 			at++
 		}
 		// An end of the context is what the loop looks for.
-		_ = pause(ctx, writerPause)
+		_ = sleep.For(ctx, writerPause)
 	}
 }
 
@@ -120,7 +121,7 @@ func (w *writers) enough(ctx context.Context) error {
 		if count, _ := w.gauge.read(); count >= before+enoughPuts {
 			return nil
 		}
-		if err := pause(ctx, groupPoll); err != nil {
+		if err := sleep.For(ctx, groupPoll); err != nil {
 			return context.Cause(ctx)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
+	"quoin.dev/client/internal/sleep"
 	"quoin.dev/client/pages"
 )
 
@@ -80,7 +81,7 @@ func (c *Cache) follow() error {
 		if s := c.state.Load(); s == nil || !errors.Is(err, errNoLeader) {
 			return err
 		}
-		if err := sleep(c.ctx, minBackoff); err != nil {
+		if err := sleep.For(c.ctx, minBackoff); err != nil {
 			return err
 		}
 	}

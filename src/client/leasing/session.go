@@ -9,6 +9,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/client/concurrency"
+	"quoin.dev/client/internal/sleep"
 )
 
 const (
@@ -54,7 +55,7 @@ func (l *leasing) run(s *session) {
 	for {
 		l.runSession(s)
 		for s = nil; s == nil; {
-			if !wait(l.ctx, retryDelay) {
+			if sleep.For(l.ctx, retryDelay) != nil {
 				return
 			}
 			var err error
@@ -68,7 +69,7 @@ func (l *leasing) run(s *session) {
 // runSession renews the lease and handles revocation requests until the session ends.
 func (l *leasing) runSession(s *session) {
 	l.running.Go(func() {
-		for s.next > 0 && wait(s.ctx, s.next) {
+		for s.next > 0 && sleep.For(s.ctx, s.next) == nil {
 			s.next = l.renew(s)
 		}
 		s.cancel() // which closes events
@@ -114,7 +115,7 @@ func (l *leasing) handleEvent(s *session, e *client.Event, releasing chan struct
 		defer func() { <-releasing }()
 		for {
 			_, err := l.KVClient.Txn(s.ctx, l.releaseTxn(ownedKey{key, e.Kv.CreateRevision}))
-			if err == nil || !wait(s.ctx, retryDelay) {
+			if err == nil || sleep.For(s.ctx, retryDelay) != nil {
 				return
 			}
 		}
@@ -143,16 +144,4 @@ func (l *leasing) renew(s *session) time.Duration {
 	ttl := time.Duration(resp.TTL) * time.Second
 	s.cache.extend(sentAt.Add(ttl - ttl/10)) // the clock of the member may be faster
 	return ttl / 3
-}
-
-// wait sleeps for d. It returns false if the context is done first.
-func wait(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

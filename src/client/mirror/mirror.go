@@ -14,6 +14,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/client/internal/sleep"
 )
 
 const (
@@ -212,19 +213,10 @@ func (m *run) retry(ctx context.Context, h *history, request func(context.Contex
 			defer h.retrying.Add(-1)
 			defer m.doubt()
 		}
-		if !sleep(ctx, pause) {
+		if sleep.For(ctx, pause) != nil {
 			return ctx.Err()
 		}
 	}
-}
-
-// sleep returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // permanentError wraps an error that was already retried or is not retryable.

@@ -13,6 +13,7 @@ import (
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/client/internal/sleep"
 	"quoin.dev/client/pages"
 )
 
@@ -33,7 +34,7 @@ const (
 // guard confirms a history until it has diverged or ctx is done.
 func (m *run) guard(ctx context.Context, h *history) error {
 	var previous error
-	for pause := confirmInterval; sleep(ctx, pause); {
+	for pause := confirmInterval; sleep.For(ctx, pause) == nil; {
 		readBytes, err := h.confirm(ctx)
 		pause = max(confirmInterval, time.Duration(readBytes/confirmBytesPerSecond)*time.Second)
 		switch {
@@ -70,7 +71,7 @@ func (m *run) awaitStart(ctx context.Context) {
 		return
 	}
 	m.report("waiting for revision %d, which the source has not reached; if it was restored, restart the mirror without a start revision", m.Revision+1)
-	for sleep(ctx, confirmInterval) && behind() {
+	for sleep.For(ctx, confirmInterval) == nil && behind() {
 	}
 }
 
@@ -110,7 +111,7 @@ func (m *run) audit(ctx context.Context) {
 		select {
 		case <-time.After(interval):
 		case <-m.doubts:
-			sleep(ctx, time.Until(rested))
+			_ = sleep.For(ctx, time.Until(rested))
 		case <-ctx.Done():
 		}
 	}

@@ -43,5 +43,5 @@ func TestClientsLeaveNothingBehind(t *testing.T) {
 		visits.Wait()
 	}
 	const slack = 10
-	eventually(t, "the goroutines end", func() bool { return runtime.NumGoroutine() <= before+slack })
+	kit.Eventually(t, "the goroutines end", func() bool { return runtime.NumGoroutine() <= before+slack })
 }

@@ -47,8 +47,8 @@ func TestProxiesFindEachOther(t *testing.T) {
 	a, _ := start(t, address, register("a:1"))
 	b, _ := start(t, address, register("b:1"))
 	c := connect(t, a.Addr().String(), nil)
-	eventually(t, "all proxies are listed", func() bool { return slices.Equal(listed(t, c), []string{"a:1", "b:1", "c:1"}) })
-	eventually(t, "it is registered", func() bool { return len(a.members.registered()) == 3 }) // a proxy lists itself before that
+	kit.Eventually(t, "all proxies are listed", func() bool { return slices.Equal(listed(t, c), []string{"a:1", "b:1", "c:1"}) })
+	kit.Eventually(t, "it is registered", func() bool { return len(a.members.registered()) == 3 }) // a proxy lists itself before that
 	resp, err := direct.Get(testContext(t), "proxies/a:1")
 	if err != nil || len(resp.Kvs) != 1 || resp.Kvs[0].Lease == 0 {
 		t.Fatalf("registered %v, %v", resp, err)
@@ -57,7 +57,7 @@ func TestProxiesFindEachOther(t *testing.T) {
 		t.Errorf("registered %s, want %s", resp.Kvs[0].Value, want)
 	}
 	b.Stop(t.Context())
-	eventually(t, "a proxy that stops is taken out", func() bool { return slices.Equal(listed(t, c), []string{"a:1", "c:1"}) })
+	kit.Eventually(t, "a proxy that stops is taken out", func() bool { return slices.Equal(listed(t, c), []string{"a:1", "c:1"}) })
 	member.Stop()
 	a.Stop(t.Context()) // does not wait for the cluster
 }
@@ -101,7 +101,7 @@ func TestAllMembersAreReplaced(t *testing.T) {
 	synced := func() *observer.ObservedLogs { return logs.FilterMessage("auto-sync endpoints in use") }
 	awaitLogged := func(m *pb.Member) {
 		t.Helper()
-		eventually(t, "the proxy logs the URL of "+m.Name, func() bool { return synced().FilterField(zap.Strings("endpoints", m.ClientURLs)).Len() > 0 })
+		kit.Eventually(t, "the proxy logs the URL of "+m.Name, func() bool { return synced().FilterField(zap.Strings("endpoints", m.ClientURLs)).Len() > 0 })
 	}
 	awaitLogged(first)
 	c := connect(t, p.Addr().String(), nil)
@@ -109,11 +109,11 @@ func TestAllMembersAreReplaced(t *testing.T) {
 		next, leaveNext := join(name)
 		<-members
 		members <- []*pb.Member{next}
-		eventually(t, "the proxy knows the new member", func() bool { return reflect.DeepEqual(p.cluster.Endpoints(), next.ClientURLs) })
+		kit.Eventually(t, "the proxy knows the new member", func() bool { return reflect.DeepEqual(p.cluster.Endpoints(), next.ClientURLs) })
 		awaitLogged(next)
 		leave()
 		leave = leaveNext
-		eventually(t, "the new member answers", func() bool {
+		kit.Eventually(t, "the new member answers", func() bool {
 			status, err := c.Status(testContext(t), p.Addr().String())
 			return err == nil && status.Version == name
 		})

@@ -127,7 +127,7 @@ func TestReplay(t *testing.T) {
 	p, _ := start(t, address, func(o *Options) {
 		o.Namespace, o.ResolverPrefix, o.ResolverTTL, o.AdvertiseURL = "ns/", "___grpc_proxy_endpoint", 60, ""
 	})
-	eventually(t, "the proxy is registered, which is the first write", func() bool { return len(p.members.registered()) == 1 })
+	kit.Eventually(t, "the proxy is registered, which is the first write", func() bool { return len(p.members.registered()) == 1 })
 	r := &replay{t: t, member: address, proxy: p.Addr().String(), dir: t.TempDir(), p: p}
 	for _, rec := range records {
 		name := strings.Join(rec.Argv[2:], " ")
@@ -144,7 +144,7 @@ func (r *replay) compare(t *testing.T, rec record) {
 		before := r.sentWatches()
 		interrupt = func(stdout *output) {
 			if slices.Contains(rec.Argv, "watch") {
-				eventually(t, "the watch is there", func() bool { return r.sentWatches() != before })
+				kit.Eventually(t, "the watch is there", func() bool { return r.sentWatches() != before })
 				r.run(record{Argv: []string{"--endpoints", r.proxy, "put", "a", "c"}}, nil)
 			}
 			lines := strings.Count(rec.Stdout, "\n")

@@ -96,7 +96,7 @@ func TestWatchesMoveWhenTheProxyStops(t *testing.T) {
 func TestWithoutCluster(t *testing.T) {
 	p, _ := start(t, kit.ClosingAddress(t), func(o *Options) { o.Cluster.connectTimeout = time.Millisecond })
 	c := connect(t, p.Addr().String(), nil)
-	eventually(t, "the first connection attempt has failed", func() bool {
+	kit.Eventually(t, "the first connection attempt has failed", func() bool {
 		_, err := c.Put(testContext(t), "a", "1")
 		if status.Code(err) != codes.Unavailable {
 			t.Fatalf("got %v", err)

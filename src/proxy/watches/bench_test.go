@@ -151,7 +151,7 @@ func startProxy(b *testing.B, member string) (address string, pid int) {
 		}
 		address = strings.TrimSpace(line)
 	}
-	eventually(b, "the proxy listens", func() bool {
+	kit.Eventually(b, "the proxy listens", func() bool {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			_ = conn.Close()

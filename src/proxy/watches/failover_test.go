@@ -84,7 +84,7 @@ func TestTheRevisionProbeNeedsNoCredentials(t *testing.T) {
 	s := newSetup(t, nil, nil)
 	want := s.put("a", "")
 	kit.EnableAuth(t, s.member, nil)
-	eventually(t, "the probe returns the revision", func() bool { return s.server.probeRevision().GetRevision() == want })
+	kit.Eventually(t, "the probe returns the revision", func() bool { return s.server.probeRevision().GetRevision() == want })
 }
 
 func TestStallDetector(t *testing.T) {

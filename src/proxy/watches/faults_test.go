@@ -13,6 +13,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/proxy/internal/kit"
 
 	"quoin.dev/server/config"
 )
@@ -38,7 +39,7 @@ func TestWatchersOnADeadWatchHearEverything(t *testing.T) {
 					t.Errorf("got events of revisions %v, want %v", got, want)
 				}
 			}
-			eventually(t, "one watch reaches the cluster", func() bool { n, _ := s.streams.count(); return n == 1 })
+			kit.Eventually(t, "one watch reaches the cluster", func() bool { n, _ := s.streams.count(); return n == 1 })
 		})
 	}
 }
@@ -186,7 +187,7 @@ func TestSlowReadersLoseNothing(t *testing.T) {
 			next++
 		}
 	}
-	eventually(t, "the slow one has joined the other again", func() bool { n, _ := s.streams.count(); return n == 1 })
+	kit.Eventually(t, "the slow one has joined the other again", func() bool { n, _ := s.streams.count(); return n == 1 })
 	s.put("a", "")
 	if r, err := slow.Recv(); err != nil || r.Events[0].Kv.ModRevision != last+1 {
 		t.Errorf("got %v, error %v", r, err)
@@ -240,7 +241,7 @@ func TestNothingIsLeft(t *testing.T) {
 		}
 		cancel()
 	}
-	eventually(t, "no watch is left at the cluster", func() bool {
+	kit.Eventually(t, "no watch is left at the cluster", func() bool {
 		n, _ := s.streams.count()
 		s.server.mu.Lock()
 		defer s.server.mu.Unlock()

@@ -139,13 +139,3 @@ func (s *streams) count() (open, opened int) {
 func cut(l *line) { l.cut() }
 
 func hang(l *line) { l.hung.Store(true) }
-
-// eventually waits for a condition that nobody tells of.
-func eventually(t testing.TB, what string, met func() bool) {
-	t.Helper()
-	for end := time.Now().Add(kit.Patience); !met(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not in time: %s", what)
-		}
-	}
-}

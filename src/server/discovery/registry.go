@@ -15,6 +15,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/pkg/clusterurl"
 
+	"quoin.dev/server/internal/base/sleep"
 	"quoin.dev/server/membership"
 )
 
@@ -217,7 +218,7 @@ func (r Registry) waitForChange(ctx context.Context, after int64) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return pause(ctx, r.firstPause()) // the watch failed: back off before listing again
+	return sleep.For(ctx, r.firstPause()) // the watch failed: back off before listing again
 }
 
 func (r Registry) firstPause() time.Duration {
@@ -238,7 +239,7 @@ func retry[T any](ctx context.Context, r Registry, what string, ask func(context
 			return answer, err
 		}
 		logger(r.Logger).Warn("retry connecting to discovery service", zap.String("question", what), zap.Duration("backoff", wait), zap.Error(err))
-		if err := pause(ctx, wait); err != nil {
+		if err := sleep.For(ctx, wait); err != nil {
 			return answer, err
 		}
 		wait = min(2*wait, retryPauseMax)
@@ -255,15 +256,4 @@ func isTransient(err error) bool {
 		return true
 	}
 	return false
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

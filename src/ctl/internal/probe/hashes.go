@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/ctl/diagnosis"
+	"quoin.dev/ctl/internal/runbook"
 	"quoin.dev/pkg/human"
 )
 
@@ -109,7 +110,7 @@ func hashReplicas(ctx context.Context, replicas []replica) hashes {
 	result, retry := hashAt(ctx, replicas, revision)
 	suspected := result.differ()
 	for attempt := 1; attempt < hashAttempts && (retry || suspected) && ctx.Err() == nil; attempt++ {
-		pause(ctx, hashPause)
+		_ = runbook.Pause(ctx, hashPause)
 		replicas = askAll(replicas, func(_ int, m replica) replica { return replica{m.client, cmp.Or(m.sample(ctx), m.status)} })
 		previous := revision
 		revision = commonRevision(replicas)

@@ -10,6 +10,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/runbook"
 )
 
 // loginBackoff is the pause after a rejected password. Each attempt costs the member a password hash and a log line.
@@ -48,10 +49,11 @@ func (p *Prober) requestContext(timeout time.Duration) (context.Context, context
 // refuses at once, so the first round allows some time for an election.
 func (p *Prober) login() (refusals []probeResult) {
 	leaderless := func(r probeResult) bool { return errors.Is(r.err, rpctypes.ErrNoLeader) }
-	for deadline := time.Now().Add(min(p.timeout, electionAllowance)); ; pause(p.cfg.Context, hedgeDelay) {
+	for deadline := time.Now().Add(min(p.timeout, electionAllowance)); ; {
 		if refusals = p.tryLogin(); p.warm || !slices.ContainsFunc(refusals, leaderless) || time.Now().After(deadline) {
 			return refusals
 		}
+		_ = runbook.Pause(p.cfg.Context, hedgeDelay)
 	}
 }
 

@@ -1,12 +1,8 @@
 package probe
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
-	"net"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +12,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/ctl/diagnosis"
+	"quoin.dev/pkg/tlsfiles/certtest"
 )
 
 func TestFaultsAfterTheFirstRound(t *testing.T) {
@@ -71,17 +68,9 @@ func TestAlarmsAreListedOnlyWhenReported(t *testing.T) {
 }
 
 func TestCertificateRotation(t *testing.T) {
-	roots, now := x509.NewCertPool(), time.Now().Truncate(time.Second)
+	ca, now := certtest.New(t, "ca"), time.Now().Truncate(time.Second)
 	issue := func(life time.Duration) *tls.Certificate {
-		public, key, _ := ed25519.GenerateKey(rand.Reader)
-		template := &x509.Certificate{NotAfter: now.Add(life), IPAddresses: []net.IP{{127, 0, 0, 1}}}
-		der, err := x509.CreateCertificate(rand.Reader, template, template, public, key)
-		leaf, parseErr := x509.ParseCertificate(der)
-		if err != nil || parseErr != nil {
-			t.Fatal(err, parseErr)
-		}
-		roots.AddCert(leaf)
-		return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
+		return &ca.ClientConfig(ca.Issue("m", certtest.Valid(now.Add(-2*time.Hour), now.Add(life)))).Certificates[0]
 	}
 	first, second, expired := issue(time.Hour), issue(2*time.Hour), issue(-time.Hour)
 	var served atomic.Pointer[tls.Certificate]
@@ -89,7 +78,7 @@ func TestCertificateRotation(t *testing.T) {
 	_, cfg := startCluster(t, grpc.Creds(credentials.NewTLS(&tls.Config{
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return served.Load(), nil },
 	})))
-	cfg.TLS = &tls.Config{RootCAs: roots}
+	cfg.TLS = ca.ClientConfig()
 	p := newProber(t, cfg)
 	check := func(want *tls.Certificate) {
 		t.Helper()

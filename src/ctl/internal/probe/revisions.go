@@ -9,6 +9,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 	"quoin.dev/ctl/diagnosis"
+	"quoin.dev/ctl/internal/runbook"
 )
 
 const (
@@ -121,14 +122,7 @@ func (m replica) revisionAfter(ctx context.Context, index uint64) int64 {
 			}
 			return s.GetHeader().GetRevision()
 		}
-		pause(ctx, catchUpPause)
+		_ = runbook.Pause(ctx, catchUpPause)
 	}
 	return 0
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/server/internal/base/sleep"
 	"quoin.dev/server/membership"
 )
 
@@ -125,12 +126,7 @@ func (a *Agent) Waiting() error {
 // wait publishes the reason for Waiting, and sleeps until the next round. Its error is that of ctx.
 func (a *Agent) wait(ctx context.Context, reason string, details ...zap.Field) error {
 	a.setWaiting(reason, details...)
-	select {
-	case <-time.After(pollInterval):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return sleep.For(ctx, pollInterval)
 }
 
 func (a *Agent) setWaiting(reason string, details ...zap.Field) {

@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/pkg/damage"
 
+	"quoin.dev/server/internal/base/sleep"
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/storage/wal"
 )
@@ -63,7 +64,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 		return
 	}
 	first := min(s.Interval, firstDelay+time.Duration(s.ID%1000)*(firstSpread/1000))
-	for wait := first; sleep(ctx, wait) == nil; wait = s.Interval {
+	for wait := first; sleep.For(ctx, wait) == nil; wait = s.Interval {
 		if err := s.Pass(ctx); err != nil {
 			s.Fatal(err)
 			return
@@ -76,7 +77,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 // The WAL comes first, because damage to the database restarts the member, which then needs its WAL.
 func (s *Scrubber) Pass(ctx context.Context) error {
 	scrubWAL := func() error {
-		return s.WAL.Scrub(func(bytes int) error { return sleep(ctx, time.Duration(bytes)*time.Second/walBytesPerSecond) })
+		return s.WAL.Scrub(func(bytes int) error { return sleep.For(ctx, time.Duration(bytes)*time.Second/walBytesPerSecond) })
 	}
 	if found := s.check(ctx, damage.WAL, scrubWAL); found != nil {
 		if err := s.heal(ctx, found); err != nil && ctx.Err() == nil {
@@ -119,7 +120,7 @@ func (s *Scrubber) heal(ctx context.Context, found *damage.Error) error {
 	first, err := s.WAL.Cut()
 	for ; errors.Is(err, wal.ErrNoSpace); first, err = s.WAL.Cut() {
 		s.Logger.Warn("not enough disk space to repair the WAL; free some, and do not restart this member", zap.Error(err))
-		if err := sleep(ctx, min(s.Interval, noSpacePause)); err != nil {
+		if err := sleep.For(ctx, min(s.Interval, noSpacePause)); err != nil {
 			return err
 		}
 	}
@@ -131,7 +132,7 @@ func (s *Scrubber) heal(ctx context.Context, found *damage.Error) error {
 		if err := s.Snapshot(ctx); err != nil && ctx.Err() == nil {
 			s.Logger.Warn("cannot take the snapshot that repairs the WAL yet; do not restart this member", zap.Error(err))
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep.For(ctx, pause); err != nil {
 			return err
 		}
 		if paths, err = s.WAL.Obsolete(first); err != nil {
@@ -149,13 +150,4 @@ func (s *Scrubber) heal(ctx context.Context, found *damage.Error) error {
 	}
 	s.Repairs.Repaired()
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
