@@ -41,10 +41,20 @@ var _ = Describe("Lost volumes", func() {
 		expectAvailable(ctx, l)
 		r.expectReplicated(ctx, l, 3)
 
+		survivorNode := r.pods(ctx)[survivor].Node
 		r.scale(ctx, 0)
 		r.kubectl(ctx, "delete", "persistentvolumeclaim", r.claimName(0), r.claimName(1))
 		r.upgrade(ctx, "--set=replicaCount=3", "--wait=hookOnly")
-		Eventually(ctx, r.pods).Should(And(HaveLen(3), HaveEach(HaveField("Phase", "Running"))))
+		Eventually(ctx, func(g Gomega) {
+			pods := r.pods(ctx)
+			g.Expect(pods).To(HaveLen(3))
+			for ordinal, p := range pods[:survivor] {
+				if p.Node == survivorNode { // anti-affinity keeps the survivor from its local volume
+					r.deleteVolume(ctx, ordinal)
+				}
+			}
+			g.Expect(pods).To(HaveEach(HaveField("Phase", "Running")))
+		}).Should(Succeed())
 
 		By("checking that the empty pods wait")
 		empty := []*client.Client{r.client(0), r.client(1)}
