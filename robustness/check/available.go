@@ -13,65 +13,65 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// Bound is how long writes may stop.
+// Bound limits the write outage that a fault may cause.
 type Bound struct {
-	// Within is counted from the begin of the fault, its end, and the last write that was acknowledged.
+	// Within is measured from the start of the fault, its end or the last acknowledged write, whichever is latest.
 	Within time.Duration
-	// NoQuorum says that no write needs to be acknowledged while the fault lasts.
+	// NoQuorum means that no write needs to be acknowledged while the fault is active.
 	NoQuorum bool
 }
 
 const (
-	// usualBound is for faults that leave a majority: an election, and the time that clients take to find the leader.
-	usualBound = 5 * time.Second
-	// backBound is for the return of a majority.
-	backBound = 10 * time.Second
+	// defaultBound applies to faults that leave a quorum. It allows for an election, and for clients to find the new leader.
+	defaultBound = 5 * time.Second
+	// quorumRecoveryBound applies after a lost quorum is restored.
+	quorumRecoveryBound = 10 * time.Second
 )
 
-// mild are kinds of faults at which a member can still do its part in a majority.
-var mild = []string{"move-leader", "defragment", "compact", "backup", "membership", "clock", "delay", "slow-fsync", "greedy"}
+// mildFaults are substrings of the fault kinds under which a member can still take part in a quorum.
+var mildFaults = []string{"move-leader", "defragment", "compact", "backup", "membership", "clock", "delay", "slow-fsync", "greedy"}
 
 func isMild(kind string) bool {
-	return slices.ContainsFunc(mild, func(part string) bool { return strings.Contains(kind, part) })
+	return slices.ContainsFunc(mildFaults, func(part string) bool { return strings.Contains(kind, part) })
 }
 
-// stretch is a time without an acknowledged write, in which nothing began or ended.
-type stretch struct {
+// outageSegment is a period without an acknowledged write in which no fault was injected or healed.
+type outageSegment struct {
 	from, to time.Duration
-	bound    time.Duration // 0: none
+	bound    time.Duration // 0 if there is no limit
 	why      string
 }
 
-// available: the pauses between acknowledged writes are within their bounds.
-func available(_ context.Context, e *evidence, v *sheet) {
-	times := e.acknowledged()
+// available checks that the outages between acknowledged writes stay within their bounds.
+func available(_ context.Context, e *evidence, v *verdictBuilder) {
+	times := e.writeAckTimes()
 	if len(times) == 0 {
 		if len(e.Operations) > 0 {
-			v.find(history.Finding{At: e.Loaded, Text: fmt.Sprintf("expected writes to be acknowledged, found none among %d operations", len(e.Operations))})
+			v.report(history.Finding{At: e.Loaded, Text: fmt.Sprintf("expected writes to be acknowledged, found none among %d operations", len(e.Operations))})
 		}
 		return
 	}
-	longest, by := time.Duration(0), map[string]time.Duration{}
+	longest, byKind := time.Duration(0), map[string]time.Duration{}
 	last := times[0]
 	for _, t := range append(times[1:], max(cmp.Or(e.Stopping, e.Loaded), times[len(times)-1])) {
 		longest = max(longest, t-last)
-		e.notePause(by, last, t)
-		for _, s := range e.stretches(last, t) {
+		e.recordOutage(byKind, last, t)
+		for _, s := range e.splitOutage(last, t) {
 			if s.bound > 0 && s.to-s.from > s.bound {
-				v.find(history.Finding{At: s.to, Text: fmt.Sprintf("expected an acknowledged write within %v of %s, found none from %s to %s (%v)",
+				v.report(history.Finding{At: s.to, Text: fmt.Sprintf("expected an acknowledged write within %v of %s, found none from %s to %s (%v)",
 					s.bound, s.why, at(s.from), at(s.to), (s.to - s.from).Round(time.Millisecond))})
 			}
 		}
 		last = t
 	}
 	v.Judged = fmt.Sprintf("%d acknowledged writes, longest outage %.2f s", len(times), longest.Seconds())
-	for _, kind := range slices.Sorted(maps.Keys(by)) {
-		v.Judged += fmt.Sprintf("; %s %.2f s", kind, by[kind].Seconds())
+	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
+		v.Judged += fmt.Sprintf("; %s %.2f s", kind, byKind[kind].Seconds())
 	}
 }
 
-// acknowledged are the times of the acknowledged writes, in their order.
-func (e *evidence) acknowledged() []time.Duration {
+// writeAckTimes returns the sorted times at which writes were acknowledged during the workload.
+func (e *evidence) writeAckTimes() []time.Duration {
 	var times []time.Duration
 	for i := range e.Operations {
 		op := &e.Operations[i]
@@ -84,18 +84,18 @@ func (e *evidence) acknowledged() []time.Duration {
 	return times
 }
 
-// notePause keeps the longest pause that a kind of fault had a part in.
-func (e *evidence) notePause(by map[string]time.Duration, from, to time.Duration) {
+// recordOutage updates the longest outage of each fault kind that was active between from and to.
+func (e *evidence) recordOutage(byKind map[string]time.Duration, from, to time.Duration) {
 	for i := range e.Faults {
 		f := &e.Faults[i]
 		if f.Injected < to && (f.Healed == 0 || f.Healed > from) {
-			by[f.Kind] = max(by[f.Kind], to-from)
+			byKind[f.Kind] = max(byKind[f.Kind], to-from)
 		}
 	}
 }
 
-// stretches parts a pause where faults began or ended: each change may cost an election.
-func (e *evidence) stretches(from, to time.Duration) []stretch {
+// splitOutage splits an outage wherever a fault was injected or healed, because each such change may cause an election.
+func (e *evidence) splitOutage(from, to time.Duration) []outageSegment {
 	cuts := []time.Duration{from, to}
 	for _, f := range e.Faults {
 		for _, t := range []time.Duration{f.Injected, f.Healed} {
@@ -105,16 +105,17 @@ func (e *evidence) stretches(from, to time.Duration) []stretch {
 		}
 	}
 	slices.Sort(cuts)
-	var all []stretch
+	var all []outageSegment
 	for i := range cuts[1:] {
-		s := stretch{from: cuts[i], to: cuts[i+1]}
+		s := outageSegment{from: cuts[i], to: cuts[i+1]}
 		s.bound, s.why = e.boundAt(s.from)
 		all = append(all, s)
 	}
 	return all
 }
 
-// boundAt is what holds for a pause that goes on after a time, and since what.
+// boundAt returns the bound for an outage segment that starts at t, and the event from which it is measured. The bound is 0 if there is no
+// quorum at t.
 func (e *evidence) boundAt(t time.Duration) (bound time.Duration, why string) {
 	if !e.quorumAt(t) {
 		return 0, ""
@@ -123,8 +124,8 @@ func (e *evidence) boundAt(t time.Duration) (bound time.Duration, why string) {
 	for i := range e.Faults {
 		f := &e.Faults[i]
 		given, ok := e.options.Bounds[f.Kind]
-		lasts := f.Injected <= t && (f.Healed == 0 || f.Healed > t)
-		if ok && given.Within > 0 && (lasts || f.Healed == t) {
+		active := f.Injected <= t && (f.Healed == 0 || f.Healed > t)
+		if ok && given.Within > 0 && (active || f.Healed == t) {
 			bound = max(bound, given.Within)
 		}
 		switch {
@@ -133,16 +134,16 @@ func (e *evidence) boundAt(t time.Duration) (bound time.Duration, why string) {
 		case f.Healed == t:
 			why = fmt.Sprintf("the end of %s on %s", f.Kind, strings.Join(f.Members, ", "))
 			if !e.quorumAt(t - 1) {
-				bound = max(bound, backBound)
+				bound = max(bound, quorumRecoveryBound)
 			}
 		}
 	}
 	return bound, why
 }
 
-// quorumAt tells whether a majority of the voters has no fault at a time.
+// quorumAt reports whether a majority of the voting members is free of faults at t. Mild faults do not count.
 func (e *evidence) quorumAt(t time.Duration) bool {
-	hit := map[string]bool{}
+	faulty := map[string]bool{}
 	for i := range e.Faults {
 		f := &e.Faults[i]
 		if isMild(f.Kind) || f.Injected > t || f.Healed != 0 && f.Healed <= t {
@@ -152,13 +153,13 @@ func (e *evidence) quorumAt(t time.Duration) bool {
 			return false
 		}
 		for _, m := range f.Members {
-			hit[m] = true
+			faulty[m] = true
 		}
 	}
 	voters, down := 0, 0
 	for _, m := range e.Members {
 		if !m.Learner {
-			if voters++; hit[m.Name] {
+			if voters++; faulty[m.Name] {
 				down++
 			}
 		}

@@ -12,32 +12,32 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// Check holds a record to one promise.
+// Check verifies one guarantee against a record.
 type Check struct {
 	Name string
-	// What says in one sentence what the promise is.
+	// What states the guarantee in one sentence.
 	What  string
 	Judge func(ctx context.Context, r *history.Record, o Options) history.Verdict
 }
 
-// Options of all checks. The zero value works, but for what needs files.
+// Options configures all checks. The zero value is valid, but disables everything that needs files.
 type Options struct {
-	// Dir is that of the run. Without it no file is read, and no picture made.
+	// Dir is the run directory. If it is empty, the checks read no files and write no visualization.
 	Dir string
-	// SearchLimit is how long the search for an order of the operations may take; default 1 minute.
+	// SearchLimit is the timeout of the search for a linearization. The default is 1 minute.
 	SearchLimit time.Duration
-	// Delivery is how long a watch may take to hear of a change when nothing is wrong; default 5 s.
+	// Delivery is how long a watch may take to receive a change when no fault is active. The default is 5 s.
 	Delivery time.Duration
-	// Outage is how long writes may stop while a majority is up; default 5 s.
+	// Outage is how long writes may stall while a quorum is up. The default is 5 s.
 	Outage time.Duration
-	// Bounds say for kinds of faults how long writes may stop; others have the default one.
+	// Bounds holds the outage limits by fault kind. Other kinds use Outage.
 	Bounds map[string]Bound
-	// AllowedLog are parts of lines of logs that may be there, whatever else is in them.
+	// AllowedLog lists substrings that exempt a server log line from the logs check.
 	AllowedLog []string
-	// MayExit are kinds of faults at which a member may end by itself, such as those of disks.
+	// MayExit lists the fault kinds, such as disk errors, under which a member may exit on its own.
 	MayExit []string
-	// AutoCompaction says that revisions are compacted that no client has asked for, so that any past one may be gone. A fault that does so
-	// says it, too.
+	// AutoCompaction means that the cluster compacts without a client's request, so any past revision may be unavailable. A fault whose
+	// kind contains "compact" implies it.
 	AutoCompaction bool
 }
 
@@ -49,27 +49,27 @@ func (o Options) withDefaults() Options {
 		o.Delivery = 5 * time.Second
 	}
 	if o.Outage == 0 {
-		o.Outage = usualBound
+		o.Outage = defaultBound
 	}
 	return o
 }
 
-// maxFindings bounds how many findings of a check are kept: the first ones tell what is wrong.
+// maxFindings limits the findings that are kept for each check. The first ones are the most informative.
 const maxFindings = 20
 
-// All are the checks, the most telling ones first.
+// All returns all checks, the most informative first.
 func All() []Check {
-	memo := new(memory)
+	cache := new(evidenceCache)
 	var all []Check
-	for _, p := range promises {
+	for _, p := range checkers {
 		all = append(all, Check{p.name, p.what, func(ctx context.Context, r *history.Record, o Options) history.Verdict {
-			return p.hold(ctx, memo, r, o.withDefaults())
+			return p.run(ctx, cache, r, o.withDefaults())
 		}})
 	}
 	return all
 }
 
-// Run judges a record by all checks, and puts the verdicts into it.
+// Run runs all checks on r and stores the results in r.Verdicts.
 func Run(ctx context.Context, r *history.Record, o Options) {
 	r.Verdicts = nil
 	for _, c := range All() {
@@ -77,19 +77,19 @@ func Run(ctx context.Context, r *history.Record, o Options) {
 	}
 }
 
-// promise is a check before it has a record.
-type promise struct {
+// checker is the definition of a check.
+type checker struct {
 	name, what string
-	judge      func(ctx context.Context, e *evidence, v *sheet)
+	verify     func(ctx context.Context, e *evidence, v *verdictBuilder)
 }
 
-func (p promise) hold(ctx context.Context, memo *memory, r *history.Record, o Options) history.Verdict {
+func (p checker) run(ctx context.Context, cache *evidenceCache, r *history.Record, o Options) history.Verdict {
 	start := time.Now()
-	v := &sheet{}
+	v := &verdictBuilder{}
 	v.Check, v.What = p.name, p.what
-	p.judge(ctx, memo.of(r, o), v)
-	if v.more > 0 {
-		v.Findings[len(v.Findings)-1].Text += fmt.Sprintf(" (and %d more like this)", v.more)
+	p.verify(ctx, cache.get(r, o), v)
+	if v.omitted > 0 {
+		v.Findings[len(v.Findings)-1].Text += fmt.Sprintf(" (and %d more like this)", v.omitted)
 	}
 	if v.Skipped == "" && v.Judged == "" && len(v.Findings) == 0 {
 		v.Skipped = "the history has nothing to check"
@@ -98,22 +98,22 @@ func (p promise) hold(ctx context.Context, memo *memory, r *history.Record, o Op
 	return v.Verdict
 }
 
-// sheet is a verdict that is being written.
-type sheet struct {
+// verdictBuilder accumulates the verdict of one check.
+type verdictBuilder struct {
 	history.Verdict
-	more int
+	omitted int
 }
 
-// find adds a finding, as long as there is room.
-func (v *sheet) find(f history.Finding) {
+// report adds a finding. Beyond maxFindings, it only counts them.
+func (v *verdictBuilder) report(f history.Finding) {
 	if len(v.Findings) == maxFindings {
-		v.more++
+		v.omitted++
 		return
 	}
 	v.Findings = append(v.Findings, f)
 }
 
-// evidence is a record, and what follows from it for more than one check.
+// evidence is a record together with the derived data that several checks share.
 type evidence struct {
 	*history.Record
 	options Options
@@ -121,15 +121,15 @@ type evidence struct {
 	owners  *eventlog.Owners
 }
 
-// memory keeps the evidence of the last record, since all checks need it.
-type memory struct {
+// evidenceCache keeps the event log and owners of the most recent record, since all checks need them.
+type evidenceCache struct {
 	mu     sync.Mutex
 	record *history.Record
 	log    *eventlog.Log
 	owners *eventlog.Owners
 }
 
-func (m *memory) of(r *history.Record, o Options) *evidence {
+func (m *evidenceCache) get(r *history.Record, o Options) *evidence {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.record != r {
@@ -142,7 +142,7 @@ func (m *memory) of(r *history.Record, o Options) *evidence {
 	return &evidence{Record: r, options: o, log: m.log, owners: m.owners}
 }
 
-// clients is how many different ones made operations.
+// clients returns the number of distinct clients in the history.
 func (e *evidence) clients() int {
 	seen := map[int]bool{}
 	for i := range e.Operations {
@@ -151,8 +151,8 @@ func (e *evidence) clients() int {
 	return len(seen)
 }
 
-// lastAnswered is the highest revision that an answer carries.
-func (e *evidence) lastAnswered() int64 {
+// maxResponseRevision returns the highest revision in any successful response.
+func (e *evidence) maxResponseRevision() int64 {
 	var last int64
 	for i := range e.Operations {
 		if op := &e.Operations[i]; op.Outcome == history.OK {
@@ -162,7 +162,8 @@ func (e *evidence) lastAnswered() int64 {
 	return last
 }
 
-// complete tells whether every change is known: the log has no hole, and what was made after its end was acknowledged.
+// complete reports whether every change is known: the event log has no holes, and every later revision that a response reports belongs to
+// an acknowledged write.
 func (e *evidence) complete() bool {
 	if len(e.log.Watches) == 0 || e.log.Known() != e.log.Last() {
 		return false
@@ -171,7 +172,7 @@ func (e *evidence) complete() bool {
 	for _, revision := range e.owners.Made {
 		made[revision] = true
 	}
-	for revision := e.log.Last() + 1; revision <= e.lastAnswered(); revision++ {
+	for revision := e.log.Last() + 1; revision <= e.maxResponseRevision(); revision++ {
 		if !made[revision] {
 			return false
 		}

@@ -20,7 +20,7 @@ func TestARecordWithoutFaultPasses(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"linearizable", "serializable", "realtime", "requested", "divergence", "watch-reliable", "watch-delivery", "durable", "hashes", "leases", "available"} {
-		if v := judge(t, name, r, check.Options{}); !v.Passed() {
+		if v := runCheck(t, name, r, check.Options{}); !v.Passed() {
 			t.Errorf("%s has not judged: %s", name, v.Skipped)
 		}
 	}
@@ -47,7 +47,7 @@ func TestManyOperationsAreJudgedSoon(t *testing.T) {
 			t.Errorf("%s: %s", v.Check, texts(v))
 		}
 	}
-	if v := judge(t, "linearizable", r, check.Options{}); v.Skipped != "" {
+	if v := runCheck(t, "linearizable", r, check.Options{}); v.Skipped != "" {
 		t.Error(v.Skipped)
 	}
 	if took > 3*time.Minute {

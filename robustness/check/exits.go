@@ -9,48 +9,48 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// slack is by how much what a fault causes may come after its end.
-const slack = time.Second
+// exitGracePeriod is how long after a fault is healed it can still explain an exit.
+const exitGracePeriod = time.Second
 
-// farewell is what a member says as it ends by itself.
-type farewell struct {
+// exitMessage is the line that a member logs before it exits on its own.
+type exitMessage struct {
 	member, text string
 	line         int
-	offset       int64 // in its log
+	offset       int64 // in the member's log file
 	when         time.Duration
 }
 
-// exits finds processes that have ended by themselves. That somebody killed the member at about that time is no excuse: what a process
-// says and its exit code tell whether it was the signal that ended it.
-func (e *evidence) exits(v *sheet, said []farewell) {
-	last := map[int]farewell{} // of a process
-	for _, f := range said {
-		if i := e.speaker(f); i >= 0 {
+// checkExits reports processes that exited on their own, and processes that did not exit when told to. A kill at about the same time does
+// not excuse an exit: the server log and the exit code show whether the signal caused it.
+func (e *evidence) checkExits(v *verdictBuilder, messages []exitMessage) {
+	last := map[int]exitMessage{} // by process index
+	for _, f := range messages {
+		if i := e.processOf(f); i >= 0 {
 			last[i] = f
-		} else if !e.accounted(history.Process{Member: f.member, Ended: f.when}) { // the record does not know of it
-			v.find(history.Finding{At: f.when, Text: fmt.Sprintf("expected %s to keep running, found in line %d of its log: %s", f.member, f.line, f.text)})
+		} else if !e.exitExplained(history.Process{Member: f.member, Ended: f.when}) { // the record does not have the process
+			v.report(history.Finding{At: f.when, Text: fmt.Sprintf("expected %s to keep running, found in line %d of its log: %s", f.member, f.line, f.text)})
 		}
 	}
 	for i, p := range e.Processes {
-		f, spoke := last[i]
-		if spoke && p.Ended == 0 {
+		f, logged := last[i]
+		if logged && p.Ended == 0 {
 			p.Ended = f.when
 		}
 		switch {
-		case (spoke || byItself(p)) && !e.accounted(p) && !e.unready(i):
+		case (logged || exitedOnItsOwn(p)) && !e.exitExplained(p) && !e.stoppedDuringStartup(i):
 			text := fmt.Sprintf("expected %s to run until it was stopped; found that it exited at %s, %s, %s", p.Member, at(p.Ended), e.since(p.Ended), exitCode(p))
-			if spoke {
+			if logged {
 				text += fmt.Sprintf(", and logged in line %d: %s", f.line, f.text)
 			}
-			v.find(history.Finding{At: p.Ended, Text: text})
+			v.report(history.Finding{At: p.Ended, Text: text})
 		case p.Ended == 0 && (p.Stopped || p.Killed):
-			v.find(history.Finding{At: e.Duration, Text: fmt.Sprintf("expected %s to exit when it was stopped, found it still running after the run", p.Member)})
+			v.report(history.Finding{At: e.Duration, Text: fmt.Sprintf("expected %s to exit when it was stopped, found it still running after the run", p.Member)})
 		}
 	}
 }
 
-// speaker is the index of the process that has said something, -1 if the record does not know it.
-func (e *evidence) speaker(f farewell) int {
+// processOf returns the index of the process that logged f, or -1 if the record does not have it.
+func (e *evidence) processOf(f exitMessage) int {
 	for i, p := range slices.Backward(e.Processes) {
 		if p.Member == f.member && p.LogFrom <= f.offset {
 			return i
@@ -59,20 +59,20 @@ func (e *evidence) speaker(f farewell) int {
 	return -1
 }
 
-// byItself tells whether a process has ended otherwise than by the signals that it was sent.
-func byItself(p history.Process) bool {
+// exitedOnItsOwn reports whether a process exited for a reason other than the signals that the lab sent it.
+func exitedOnItsOwn(p history.Process) bool {
 	switch {
 	case p.Ended == 0,
-		p.Killed && endedBy(p, syscall.SIGKILL),
-		p.Stopped && (p.ExitCode == 0 || endedBy(p, syscall.SIGTERM)):
+		p.Killed && terminatedBy(p, syscall.SIGKILL),
+		p.Stopped && (p.ExitCode == 0 || terminatedBy(p, syscall.SIGTERM)):
 		return false
 	}
 	return true
 }
 
-// unready tells whether a process was told to end before its program was ready for that, and had not said a word. As the first process
-// of a container it does not die of the signal, and Go's runtime ends it with a code of its own.
-func (e *evidence) unready(i int) bool {
+// stoppedDuringStartup reports whether process i received SIGTERM before it had installed its signal handler or logged anything. The signal
+// does not terminate the first process of a container, so the Go runtime exits with code 2 instead.
+func (e *evidence) stoppedDuringStartup(i int) bool {
 	const byRuntime = 2
 	p := e.Processes[i]
 	if !p.Stopped || p.ExitCode != byRuntime || i+1 == len(e.Processes) {
@@ -82,8 +82,9 @@ func (e *evidence) unready(i int) bool {
 	return next.Member == p.Member && next.LogFrom == p.LogFrom
 }
 
-// endedBy tells whether an exit code is that of a signal. A container says which one it was, a process does not.
-func endedBy(p history.Process, s syscall.Signal) bool {
+// terminatedBy reports whether the exit code of p is consistent with signal s. A container reports 128 plus the signal number, and a plain
+// process reports -1 for any signal.
+func terminatedBy(p history.Process, s syscall.Signal) bool {
 	return p.ExitCode == -1 || p.ExitCode == 128+int(s)
 }
 
@@ -97,22 +98,23 @@ func exitCode(p history.Process) string {
 	return fmt.Sprintf("with exit code %d", p.ExitCode)
 }
 
-// accounted tells whether a fault lets the process end by itself: one that was there when the fault was done, so that what is
-// started afterwards has to stay. A member that a fault adds comes later, and ends in order when it is removed.
-func (e *evidence) accounted(p history.Process) bool {
+// exitExplained reports whether a fault allows p to exit on its own. The process must have been running when the fault was injected, so a
+// restarted one has to keep running. Exit code 0 is exempt from that rule: a member that a fault adds starts later, and exits cleanly when
+// it is removed.
+func (e *evidence) exitExplained(p history.Process) bool {
 	for i := range e.Faults {
 		f := &e.Faults[i]
-		concerns := slices.Contains(e.options.MayExit, f.Kind) && slices.Contains(f.Members, p.Member)
-		lasts := begun(f) <= p.Ended && (f.Healed == 0 || p.Ended <= f.Healed+slack)
-		if concerns && lasts && (p.Started <= f.Injected || p.ExitCode == 0) {
+		targeted := slices.Contains(e.options.MayExit, f.Kind) && slices.Contains(f.Members, p.Member)
+		active := faultStart(f) <= p.Ended && (f.Healed == 0 || p.Ended <= f.Healed+exitGracePeriod)
+		if targeted && active && (p.Started <= f.Injected || p.ExitCode == 0) {
 			return true
 		}
 	}
 	return false
 }
 
-// begun is since when a fault may be felt.
-func begun(f *history.Fault) time.Duration {
+// faultStart returns the earliest time at which a fault can have an effect.
+func faultStart(f *history.Fault) time.Duration {
 	if f.Began == 0 {
 		return f.Injected
 	}

@@ -20,41 +20,41 @@ import (
 
 const ms = time.Millisecond
 
-// scribe writes the record of a store that does everything right: each operation happens at one moment, between call and return.
-type scribe struct {
+// recordBuilder builds the record of a correct store: each operation takes effect atomically between its call and its return.
+type recordBuilder struct {
 	*history.Record
 	state  *model.State
 	now    time.Duration
 	user   string // sends the next requests
 	random *rand.Rand
-	free   []time.Duration // when a client has its last answer
-	// watches are of everything, one for each member.
-	recorders []int
+	free   []time.Duration // when each client received its last response
+	// fullRangeWatches holds the index of one full-range watch for each member.
+	fullRangeWatches []int
 }
 
-func newScribe(clients int) *scribe {
-	s := &scribe{Record: &history.Record{Scenario: "made up"}, state: model.New(), random: rand.New(rand.NewPCG(3, 5)), free: make([]time.Duration, clients)}
+func newRecordBuilder(clients int) *recordBuilder {
+	s := &recordBuilder{Record: &history.Record{Scenario: "made up"}, state: model.New(), random: rand.New(rand.NewPCG(3, 5)), free: make([]time.Duration, clients)}
 	for i := range 3 {
 		name := fmt.Sprintf("m%d", i)
 		s.Members = append(s.Members, history.Member{Name: name, Program: "quoin"})
-		s.recorders = append(s.recorders, s.watch(name, &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: 1, PrevKv: true}))
+		s.fullRangeWatches = append(s.fullRangeWatches, s.watch(name, &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: 1, PrevKv: true}))
 	}
 	return s
 }
 
-func (s *scribe) watch(member string, r *pb.WatchCreateRequest) int {
+func (s *recordBuilder) watch(member string, r *pb.WatchCreateRequest) int {
 	s.Watches = append(s.Watches, history.Watch{Client: 90 + len(s.Watches), Member: member, Resumes: -1, Request: r, Opened: s.now})
 	i := len(s.Watches) - 1
-	s.hear(i, &pb.WatchResponse{Created: true, Header: &pb.ResponseHeader{Revision: s.state.Revision()}})
+	s.deliver(i, &pb.WatchResponse{Created: true, Header: &pb.ResponseHeader{Revision: s.state.Revision()}})
 	return i
 }
 
-func (s *scribe) hear(i int, r *pb.WatchResponse) {
+func (s *recordBuilder) deliver(i int, r *pb.WatchResponse) {
 	s.Watches[i].Heard = append(s.Watches[i].Heard, history.Heard{At: s.now, Response: r})
 }
 
-// do lets a client ask for something, and returns the index of the operation.
-func (s *scribe) do(client int, m proto.Message) int {
+// do runs a client's request and returns the index of the operation.
+func (s *recordBuilder) do(client int, m proto.Message) int {
 	s.now += ms
 	op := history.Operation{Client: client, Member: fmt.Sprintf("m%d", client%3), User: s.user, Request: m, Outcome: history.OK,
 		Call: max(s.free[client]+1, s.now-time.Duration(s.random.IntN(8_000_000))), Return: s.now + time.Duration(s.random.IntN(8_000_000))}
@@ -71,8 +71,8 @@ func (s *scribe) do(client int, m proto.Message) int {
 	return len(s.Operations) - 1
 }
 
-// apply makes a change and lets all watches hear of it.
-func (s *scribe) apply(next *model.State, events []*mvccpb.Event) {
+// apply makes a change and delivers its events to all open watches that they match.
+func (s *recordBuilder) apply(next *model.State, events []*mvccpb.Event) {
 	before := s.state
 	if s.state = next; before.Revision() == next.Revision() {
 		return
@@ -85,28 +85,28 @@ func (s *scribe) apply(next *model.State, events []*mvccpb.Event) {
 		r := &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: next.Revision()}}
 		for _, e := range events {
 			if model.InRange(e.Kv.Key, w.Request.Key, w.Request.RangeEnd) {
-				heard := proto.CloneOf(e)
+				event := proto.CloneOf(e)
 				if last, ok := before.Keys().Get(string(e.Kv.Key)); ok && w.Request.PrevKv {
-					heard.PrevKv = last
+					event.PrevKv = last
 				}
-				r.Events = append(r.Events, heard)
+				r.Events = append(r.Events, event)
 			}
 		}
 		if len(r.Events) > 0 {
 			s.now += 1
-			s.hear(i, r)
+			s.deliver(i, r)
 		}
 	}
 }
 
-// expire ends a lease.
-func (s *scribe) expire(id int64) {
+// expire makes a lease expire.
+func (s *recordBuilder) expire(id int64) {
 	next, _, _ := s.state.Do(model.Request{Message: &model.Expire{Lease: id}, Return: 24 * time.Hour})
 	s.apply(next, s.state.Events(model.Request{Message: &pb.LeaseRevokeRequest{ID: id}}))
 }
 
-// end completes the record: everybody is quiet and equal.
-func (s *scribe) end() *history.Record {
+// end completes the record with identical final states for all members.
+func (s *recordBuilder) end() *history.Record {
 	s.now = max(s.now, slices.Max(s.free)) + ms
 	s.Loaded, s.Duration = s.now, s.now+20*time.Second
 	for i := range s.Watches {
@@ -128,9 +128,9 @@ func put(key, value string) *pb.PutRequest {
 
 func get(key string) *pb.RangeRequest { return &pb.RangeRequest{Key: []byte(key)} }
 
-// mixed is a record of many operations of all kinds.
-func mixed(clients, operations int) *scribe {
-	s := newScribe(clients)
+// mixed builds a record with many random operations of all kinds.
+func mixed(clients, operations int) *recordBuilder {
+	s := newRecordBuilder(clients)
 	single := s.watch("m1", &pb.WatchCreateRequest{Key: []byte("k1"), StartRevision: 2})
 	s.do(0, &pb.LeaseGrantRequest{ID: 5, TTL: 100000})
 	for i := range operations {
@@ -147,19 +147,19 @@ func mixed(clients, operations int) *scribe {
 		case 5:
 			s.do(client, &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), Revision: max(1, s.state.Revision()-5)})
 		case 6:
-			s.do(client, swap(key, s.state.Revision()-int64(s.random.IntN(4)), value))
+			s.do(client, compareAndSwap(key, s.state.Revision()-int64(s.random.IntN(4)), value))
 		case 7:
 			s.do(client, &pb.PutRequest{Key: []byte(key), Value: []byte(value), Lease: 5, PrevKv: true})
 		default:
 			s.do(client, get(key))
 		}
 	}
-	s.hear(single, &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: s.state.Revision()}})
+	s.deliver(single, &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: s.state.Revision()}})
 	return s
 }
 
-// swap puts a value if the key was changed last at a revision, else reads it.
-func swap(key string, revision int64, value string) *pb.TxnRequest {
+// compareAndSwap puts a value if the key has the given mod revision, and otherwise reads the key.
+func compareAndSwap(key string, revision int64, value string) *pb.TxnRequest {
 	return &pb.TxnRequest{
 		Compare: []*pb.Compare{{Key: []byte(key), Target: pb.Compare_MOD, Result: pb.Compare_EQUAL, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}},
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put(key, value)}}},
@@ -167,8 +167,8 @@ func swap(key string, revision int64, value string) *pb.TxnRequest {
 	}
 }
 
-// judge lets one check judge a record.
-func judge(t *testing.T, name string, r *history.Record, o check.Options) history.Verdict {
+// runCheck runs the named check on a record.
+func runCheck(t *testing.T, name string, r *history.Record, o check.Options) history.Verdict {
 	t.Helper()
 	for _, c := range check.All() {
 		if c.Name == name {

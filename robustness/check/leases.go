@@ -15,105 +15,106 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// renewal is a time from which on a lease lives again for its TTL.
-type renewal struct {
-	call, done time.Duration
-	answered   bool
-	operation  int
+// leaseCall is a grant, keepalive or revoke request. A grant or keepalive restarts the TTL.
+type leaseCall struct {
+	call, done   time.Duration
+	acknowledged bool
+	operation    int
 }
 
-// sign is something that shows a lease alive, or gone.
-type sign struct {
+// leaseObservation is evidence that a lease did or did not exist.
+type leaseObservation struct {
 	call, done time.Duration
-	operation  int   // -1 for the end of a lease in the log
-	revision   int64 // of that end
+	operation  int   // -1 for an expiry in the event log
+	revision   int64 // of that expiry
 	what       string
 }
 
-// life is all that is known of one lease.
-type life struct {
+// leaseHistory is everything that the record shows about one lease.
+type leaseHistory struct {
 	id       int64
 	ttl      time.Duration
-	renewals []renewal
-	revokes  []renewal
-	alive    []sign
-	gone     []sign
+	renewals []leaseCall
+	revokes  []leaseCall
+	alive    []leaseObservation
+	gone     []leaseObservation
 }
 
-// lateness is how much longer than its TTL a lease may live when nothing is wrong: an election, and the steps in which ends are found.
-const lateness = 10 * time.Second
+// maxExpiryDelay is how long a lease may outlive its TTL when no fault is active. It allows for an election and for the interval at which
+// the leader looks for expired leases.
+const maxExpiryDelay = 10 * time.Second
 
-// leases holds each lease against its time.
-func leases(_ context.Context, e *evidence, v *sheet) {
-	lives := e.lives()
+// leases checks that each lease expires neither early nor much too late, and that a revocation removes it and its keys.
+func leases(_ context.Context, e *evidence, v *verdictBuilder) {
+	histories := e.leaseHistories()
 	renewals := 0
-	for _, id := range slices.Sorted(maps.Keys(lives)) {
-		l := lives[id]
+	for _, id := range slices.Sorted(maps.Keys(histories)) {
+		l := histories[id]
 		renewals += len(l.renewals)
 		if l.ttl == 0 {
-			continue // nobody knows that it was granted
+			continue // the record has no grant of this lease
 		}
-		e.notTooShort(l, v)
-		e.notTooLong(l, v)
-		e.notAfterItsEnd(l, v)
-		e.keysGone(l, v)
+		e.checkEarlyExpiry(l, v)
+		e.checkLateExpiry(l, v)
+		e.checkRevoked(l, v)
+		e.checkKeysDeleted(l, v)
 	}
-	if len(lives) > 0 {
-		v.Judged = fmt.Sprintf("%d leases, granted or renewed %d times", len(lives), renewals)
+	if len(histories) > 0 {
+		v.Judged = fmt.Sprintf("%d leases, granted or renewed %d times", len(histories), renewals)
 	}
 }
 
-func (e *evidence) lives() map[int64]*life {
-	lives := map[int64]*life{}
-	of := func(id int64) *life {
-		if lives[id] == nil {
-			lives[id] = &life{id: id}
+func (e *evidence) leaseHistories() map[int64]*leaseHistory {
+	histories := map[int64]*leaseHistory{}
+	of := func(id int64) *leaseHistory {
+		if histories[id] == nil {
+			histories[id] = &leaseHistory{id: id}
 		}
-		return lives[id]
+		return histories[id]
 	}
 	for i := range e.Operations {
-		e.collect(i, &e.Operations[i], of)
+		e.observeLease(i, &e.Operations[i], of)
 	}
 	for revision := int64(eventlog.First); revision <= e.log.Last(); revision++ {
 		if owner := e.owners.Of(revision); owner.Lease != 0 && owner.Operation < 0 {
 			latest, _ := e.owners.Latest(revision)
 			l := of(owner.Lease)
-			l.gone = append(l.gone, sign{latest, latest, -1, revision, fmt.Sprintf("its keys were deleted at revision %d", revision)})
+			l.gone = append(l.gone, leaseObservation{latest, latest, -1, revision, fmt.Sprintf("its keys were deleted at revision %d", revision)})
 		}
 	}
-	return lives
+	return histories
 }
 
-// collect notes what an operation says about a lease.
-func (e *evidence) collect(i int, op *history.Operation, of func(int64) *life) {
-	answered := op.Outcome == history.OK
-	at := renewal{op.Call, op.Return, answered, i}
-	seen := func(what string) sign { return sign{op.Call, op.Return, i, 0, what} }
+// observeLease adds what an operation shows about a lease to that lease's history.
+func (e *evidence) observeLease(i int, op *history.Operation, of func(int64) *leaseHistory) {
+	acknowledged := op.Outcome == history.OK
+	at := leaseCall{op.Call, op.Return, acknowledged, i}
+	seen := func(what string) leaseObservation { return leaseObservation{op.Call, op.Return, i, 0, what} }
 	switch r := op.Request.(type) {
 	case *pb.LeaseGrantRequest:
-		answer, _ := op.Response.(*pb.LeaseGrantResponse)
-		if id := cmp.Or(answer.GetID(), r.ID); id != 0 && op.Outcome != history.Refused {
+		response, _ := op.Response.(*pb.LeaseGrantResponse)
+		if id := cmp.Or(response.GetID(), r.ID); id != 0 && op.Outcome != history.Refused {
 			l := of(id)
-			l.ttl = max(l.ttl, time.Duration(max(answer.GetTTL(), r.TTL, model.MinTTL))*time.Second)
+			l.ttl = max(l.ttl, time.Duration(max(response.GetTTL(), r.TTL, model.MinTTL))*time.Second)
 			l.renewals = append(l.renewals, at)
 		}
 	case *pb.LeaseKeepAliveRequest:
-		answer, _ := op.Response.(*pb.LeaseKeepAliveResponse)
+		response, _ := op.Response.(*pb.LeaseKeepAliveResponse)
 		switch l := of(r.ID); {
-		case answered && answer.GetTTL() > 0:
+		case acknowledged && response.GetTTL() > 0:
 			l.renewals = append(l.renewals, at)
 			l.alive = append(l.alive, seen("it was renewed"))
-		case answered:
+		case acknowledged:
 			l.gone = append(l.gone, seen("a keepalive returned TTL 0"))
 		case op.Outcome == history.Unknown:
 			l.renewals = append(l.renewals, at)
 		}
 	case *pb.LeaseTimeToLiveRequest:
-		answer, _ := op.Response.(*pb.LeaseTimeToLiveResponse)
+		response, _ := op.Response.(*pb.LeaseTimeToLiveResponse)
 		switch l := of(r.ID); {
-		case answered && answer.GetTTL() >= 0:
-			l.alive = append(l.alive, seen(fmt.Sprintf("it had %d s left", answer.GetTTL())))
-		case answered:
+		case acknowledged && response.GetTTL() >= 0:
+			l.alive = append(l.alive, seen(fmt.Sprintf("it had %d s left", response.GetTTL())))
+		case acknowledged:
 			l.gone = append(l.gone, seen("its TTL was reported as -1"))
 		}
 	case *pb.LeaseRevokeRequest:
@@ -132,66 +133,67 @@ func (e *evidence) collect(i int, op *history.Operation, of func(int64) *life) {
 
 const leaseNotFound = "etcdserver: requested lease not found"
 
-// notTooShort: a lease that nobody revokes is not gone before its time is over, counted from when its last renewal was asked for.
-func (e *evidence) notTooShort(l *life, v *sheet) {
+// checkEarlyExpiry checks that a lease that was not revoked lasts for its TTL, measured from when its last acknowledged renewal was sent.
+func (e *evidence) checkEarlyExpiry(l *leaseHistory, v *verdictBuilder) {
 	for _, s := range l.gone {
-		if slices.ContainsFunc(l.revokes, func(r renewal) bool { return r.call <= s.done }) {
+		if slices.ContainsFunc(l.revokes, func(r leaseCall) bool { return r.call <= s.done }) {
 			continue
 		}
-		last, ok := l.lastAnswered(s.call)
+		last, ok := l.lastAcknowledged(s.call)
 		if !ok || s.done >= last.call+l.ttl {
 			continue
 		}
-		v.find(e.leaseFinding(l, s.done, []int{last.operation, s.operation}, "expected it to last for %v after its last renewal request at %s, found at %s that %s",
+		v.report(e.leaseFinding(l, s.done, []int{last.operation, s.operation}, "expected it to last for %v after its last renewal request at %s, found at %s that %s",
 			l.ttl, at(last.call), at(s.done), s.what))
 	}
-	if first, ok := l.granted(); ok { // before it was granted it can not be gone
-		l.gone = slices.DeleteFunc(l.gone, func(s sign) bool { return s.call < first.call })
+	if first, ok := l.firstGrant(); ok { // observations from before the grant do not show an expiry
+		l.gone = slices.DeleteFunc(l.gone, func(s leaseObservation) bool { return s.call < first.call })
 	}
 }
 
-// lastAnswered is the last renewal that was answered before a time.
-func (l *life) lastAnswered(before time.Duration) (last renewal, ok bool) {
+// lastAcknowledged returns the most recently sent renewal among those that were acknowledged by the given time.
+func (l *leaseHistory) lastAcknowledged(before time.Duration) (last leaseCall, ok bool) {
 	for _, r := range l.renewals {
-		if r.answered && r.done <= before && (!ok || r.call > last.call) {
+		if r.acknowledged && r.done <= before && (!ok || r.call > last.call) {
 			last, ok = r, true
 		}
 	}
 	return last, ok
 }
 
-func (l *life) granted() (renewal, bool) {
+func (l *leaseHistory) firstGrant() (leaseCall, bool) {
 	if len(l.renewals) == 0 {
-		return renewal{}, false
+		return leaseCall{}, false
 	}
-	return slices.MinFunc(l.renewals, func(a, b renewal) int { return cmp.Compare(a.call, b.call) }), true
+	return slices.MinFunc(l.renewals, func(a, b leaseCall) int { return cmp.Compare(a.call, b.call) }), true
 }
 
-// notTooLong: a lease that nobody renews any more ends. A change of the leader begins its time again, so it counts from the last fault.
-func (e *evidence) notTooLong(l *life, v *sheet) {
-	see := slices.Clone(l.alive)
+// checkLateExpiry checks that a lease expires once it is no longer renewed. A leader change restarts the TTL, so the deadline also counts
+// from the last fault.
+func (e *evidence) checkLateExpiry(l *leaseHistory, v *verdictBuilder) {
+	observations := slices.Clone(l.alive)
 	for _, s := range l.gone {
-		if s.operation < 0 { // until then it was there
-			see = append(see, s)
+		if s.operation < 0 { // the lease existed until this expiry
+			observations = append(observations, s)
 		}
 	}
-	for _, s := range see {
+	for _, s := range observations {
 		due := e.due(l, s.call)
 		if s.what == "it was renewed" || s.call <= due {
 			continue
 		}
-		v.find(e.leaseFinding(l, s.call, []int{s.operation}, "expected it to expire by %s, found at %s that %s", at(due), at(s.call), s.what))
+		v.report(e.leaseFinding(l, s.call, []int{s.operation}, "expected it to expire by %s, found at %s that %s", at(due), at(s.call), s.what))
 		return
 	}
 	if keys, known := e.log.Keys(e.log.Last()); known && e.Duration > e.due(l, e.Duration) {
 		if key := keyOf(keys, l.id); key != "" {
-			v.find(e.leaseFinding(l, e.Duration, nil, "expected it to expire by %s, found its key %q at the end of the run, at %s", at(e.due(l, e.Duration)), key, at(e.Duration)))
+			v.report(e.leaseFinding(l, e.Duration, nil, "expected it to expire by %s, found its key %q at the end of the run, at %s", at(e.due(l, e.Duration)), key, at(e.Duration)))
 		}
 	}
 }
 
-// due is by when a lease must be over, as seen from a time.
-func (e *evidence) due(l *life, seen time.Duration) time.Duration {
+// due returns the time by which a lease must have expired, given the renewals and faults that started before seen.
+func (e *evidence) due(l *leaseHistory, seen time.Duration) time.Duration {
 	var from time.Duration
 	for _, r := range l.renewals {
 		if r.call < seen {
@@ -207,40 +209,40 @@ func (e *evidence) due(l *life, seen time.Duration) time.Duration {
 			from = max(from, f.Healed)
 		}
 	}
-	return from + l.ttl + lateness
+	return from + l.ttl + maxExpiryDelay
 }
 
-// notAfterItsEnd: once a revoke was acknowledged, nobody finds the lease any more.
-func (e *evidence) notAfterItsEnd(l *life, v *sheet) {
+// checkRevoked checks that no request finds a lease after its revocation was acknowledged, unless it was granted again.
+func (e *evidence) checkRevoked(l *leaseHistory, v *verdictBuilder) {
 	for _, r := range l.revokes {
-		if !r.answered {
+		if !r.acknowledged {
 			continue
 		}
 		for _, s := range l.alive {
-			regranted := slices.ContainsFunc(l.renewals, func(g renewal) bool {
+			regranted := slices.ContainsFunc(l.renewals, func(g leaseCall) bool {
 				_, is := e.Operations[g.operation].Request.(*pb.LeaseGrantRequest)
 				return is && g.done > r.call && g.call < s.done
 			})
 			if s.call > r.done && !regranted {
-				v.find(e.leaseFinding(l, s.done, []int{r.operation, s.operation}, "expected it not to exist after %s, when its revocation or expiry was acknowledged, found at %s that %s", at(r.done), at(s.done), s.what))
+				v.report(e.leaseFinding(l, s.done, []int{r.operation, s.operation}, "expected it not to exist after %s, when its revocation or expiry was acknowledged, found at %s that %s", at(r.done), at(s.done), s.what))
 				return
 			}
 		}
 	}
 }
 
-// keysGone: a lease that has ended has no keys.
-func (e *evidence) keysGone(l *life, v *sheet) {
+// checkKeysDeleted checks that a revoked lease has no keys at the end of the run.
+func (e *evidence) checkKeysDeleted(l *leaseHistory, v *verdictBuilder) {
 	keys, known := e.log.Keys(e.log.Last())
 	if !known {
 		return
 	}
-	ended := false
+	revoked := false
 	for _, r := range l.revokes {
-		ended = ended || r.answered && !slices.ContainsFunc(l.renewals, func(g renewal) bool { return g.done > r.call })
+		revoked = revoked || r.acknowledged && !slices.ContainsFunc(l.renewals, func(g leaseCall) bool { return g.done > r.call })
 	}
-	if key := keyOf(keys, l.id); ended && key != "" {
-		v.find(e.leaseFinding(l, e.Duration, []int{l.revokes[0].operation}, "expected its keys to be deleted when it was revoked, found %q at the end of the run", key))
+	if key := keyOf(keys, l.id); revoked && key != "" {
+		v.report(e.leaseFinding(l, e.Duration, []int{l.revokes[0].operation}, "expected its keys to be deleted when it was revoked, found %q at the end of the run", key))
 	}
 }
 
@@ -255,7 +257,7 @@ func keyOf(keys model.Keys, id int64) string {
 	return found
 }
 
-func (e *evidence) leaseFinding(l *life, when time.Duration, operations []int, format string, args ...any) history.Finding {
+func (e *evidence) leaseFinding(l *leaseHistory, when time.Duration, operations []int, format string, args ...any) history.Finding {
 	return history.Finding{
 		Text: fmt.Sprintf("lease %x: ", uint64(l.id)) + fmt.Sprintf(format, args...), At: when,
 		Operations: slices.DeleteFunc(operations, func(i int) bool { return i < 0 }),

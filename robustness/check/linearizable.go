@@ -19,31 +19,31 @@ import (
 	"quoin.dev/quoin/robustness/report/words"
 )
 
-// step is something that happened at one moment between its times.
+// step is an operation or change that takes effect atomically at some point between its call and its return.
 type step struct {
-	operation int // index in the record, -1 if no client asked for it
+	operation int // index in the record, or -1 for an implicit step
 	client    int
 	request   model.Request
 	answer    model.Answer
-	// alternatives are unanswered requests of other users that make the same change. Permissions decide which one it was.
+	// alternatives are requests of unknown outcome from other users that make the same change. Permissions decide which one made it.
 	alternatives []model.Request
-	// place is where it must stand among the revisions: twice the one that it made, or one more than twice the one that it saw. 0: it does
-	// not say.
-	place int64
-	// optional: it may not have happened.
+	// position orders the step by revision. It is 2*r for a step that committed revision r, 2*r+1 for one that observed revision r, and 0
+	// if the revision is unknown.
+	position int64
+	// optional means that the step may not have taken effect.
 	optional bool
-	// earliest is the call, or later if what must have happened before was asked for later.
+	// earliest is the call time, or the call time of a step that must precede this one if that is later. See tighten.
 	earliest time.Duration
 	rank     int
 }
 
-// never is after everything.
+// never is the return time of an operation that may take effect at any time after its call.
 const never = time.Duration(math.MaxInt64 >> rankBits)
 
-// linearizable looks for an order in which all operations happened, one by one, each between its call and its return, and each with
-// the answer that was given.
-func linearizable(ctx context.Context, e *evidence, v *sheet) {
-	steps, left := e.steps()
+// linearizable searches for a total order of the operations in which each takes effect between its call and its return, and the model
+// accepts each response.
+func linearizable(ctx context.Context, e *evidence, v *verdictBuilder) {
+	steps, unchecked := e.steps()
 	if len(steps) == 0 {
 		return
 	}
@@ -53,24 +53,24 @@ func linearizable(ctx context.Context, e *evidence, v *sheet) {
 	}
 	tighten(steps)
 	v.Judged = fmt.Sprintf("%d operations of %d clients", len(steps), e.clients())
-	if len(left) > 0 {
-		v.Judged += "; not checked: " + strings.Join(left, ", ")
+	if len(unchecked) > 0 {
+		v.Judged += "; not checked: " + strings.Join(unchecked, ", ")
 	}
 	limit := e.options.SearchLimit
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, max(time.Until(deadline), time.Millisecond))
 	}
-	s := &search{e: e, steps: steps, auto: e.options.AutoCompaction}
+	s := &search{e: e, steps: steps, autoCompaction: e.options.AutoCompaction}
 	switch s.run(limit) {
 	case found:
 	case undecided:
 		v.Skipped = fmt.Sprintf("the search timed out after %v, with %d of %d operations linearized", limit.Round(time.Second), s.deepest.Load().depth, len(steps))
 	case impossible:
-		v.find(s.finding())
+		v.report(s.finding())
 	}
 }
 
-// missing says which changes are not known.
+// missing describes the revisions that the event log lacks.
 func (e *evidence) missing() string {
 	if len(e.log.Watches) == 0 {
 		return "of this run"
@@ -79,95 +79,97 @@ func (e *evidence) missing() string {
 	for _, h := range e.log.Holes() {
 		texts = append(texts, h.String())
 	}
-	if last := e.lastAnswered(); last > e.log.Last() {
+	if last := e.maxResponseRevision(); last > e.log.Last() {
 		texts = append(texts, fmt.Sprintf("%d to %d", e.log.Last()+1, last))
 	}
 	return strings.Join(texts, ", ")
 }
 
-// steps are the operations that can be judged, and what the log says beyond them. left says what is left out.
-func (e *evidence) steps() (steps []*step, left []string) {
-	unjudged := map[string]int{}
+// steps returns the operations that can be checked, followed by the implicit steps from the event log. unchecked describes the operations
+// that were left out.
+func (e *evidence) steps() (steps []*step, unchecked []string) {
+	skipped := map[string]int{}
 	complete := e.complete()
-	granted := e.grantsSeen()
+	granted := e.grantDeadlines()
 	for i := range e.Operations {
 		op := &e.Operations[i]
 		s := &step{operation: i, client: op.Client, earliest: op.Call,
 			request: model.Request{User: op.User, Message: op.Request, Call: op.Call, Return: op.Return}}
 		if why := e.fill(s, op, complete, granted); why != "" {
-			unjudged[why]++
+			skipped[why]++
 			continue
 		}
 		steps = append(steps, s)
 	}
 	if complete {
-		steps = append(steps, e.unasked()...)
+		steps = append(steps, e.implicitSteps()...)
 	}
-	for why, n := range unjudged {
-		left = append(left, fmt.Sprintf("%d %s", n, why))
+	for why, n := range skipped {
+		unchecked = append(unchecked, fmt.Sprintf("%d %s", n, why))
 	}
-	slices.Sort(left)
-	return steps, left
+	slices.Sort(unchecked)
+	return steps, unchecked
 }
 
-// fill completes the step of an operation; if it can not be judged, it says why.
+// fill completes the step of an operation. If the operation cannot be checked, it returns the reason.
 func (e *evidence) fill(s *step, op *history.Operation, complete bool, granted map[int64]time.Duration) string {
 	if u, ok := op.Request.(*v3lockpb.UnlockRequest); ok {
 		s.request.Message = &pb.DeleteRangeRequest{Key: u.Key}
 	}
 	_, renewal := op.Request.(*pb.LeaseKeepAliveRequest)
-	_, question := op.Request.(*pb.LeaseTimeToLiveRequest)
+	_, query := op.Request.(*pb.LeaseTimeToLiveRequest)
 	switch {
 	case !model.Knows(s.request.Message):
 		return "that have several steps, or do not concern keys, leases or users"
 	case model.Serializable(op.Request):
 		return "serializable"
-	case question && !e.allQuoin():
+	case query && !e.allQuoin():
 		return "lease queries to members that may respond without a quorum"
 	case op.Outcome == history.Refused:
-		if renewal || question || !model.Judges(op.User, op.Error) {
+		if renewal || query || !model.Judges(op.User, op.Error) {
 			return "rejected without revealing any state"
 		}
 		s.answer.Error = op.Error
 	case op.Outcome == history.Unknown:
 		return e.fillUnknown(s, op, complete, granted)
 	default:
-		e.fillAnswer(s, op)
+		e.fillResponse(s, op)
 	}
 	return ""
 }
 
-func (e *evidence) fillAnswer(s *step, op *history.Operation) {
+func (e *evidence) fillResponse(s *step, op *history.Operation) {
 	revision := eventlog.RevisionOf(op.Response)
 	made, changed := e.owners.Made[s.operation]
 	if r, unlocked := op.Response.(*v3lockpb.UnlockResponse); unlocked {
 		s.answer.Revision = revision
 		if changed {
-			s.place = 2 * revision
-		} else if revision <= e.log.Known() { // the key was gone already, for example with its lease
-			s.place, s.answer = 2*revision+1, model.Answer{Response: &pb.DeleteRangeResponse{Header: r.Header}}
+			s.position = 2 * revision
+		} else if revision <= e.log.Known() { // the key was already deleted, for example with its lease
+			s.position, s.answer = 2*revision+1, model.Answer{Response: &pb.DeleteRangeResponse{Header: r.Header}}
 		}
 		return
 	}
 	s.answer.Response = op.Response
 	switch op.Request.(type) {
 	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *pb.CompactionRequest, *pb.LeaseGrantRequest, *pb.LeaseRevokeRequest:
-		if s.place = 2*revision + 1; changed && made == revision {
-			s.place = 2 * revision
+		if s.position = 2*revision + 1; changed && made == revision {
+			s.position = 2 * revision
 		}
 		if _, revoked := op.Request.(*pb.LeaseRevokeRequest); revoked && !changed && revision > e.log.Known() {
-			s.place = 0 // whether it deleted keys is not known
+			s.position = 0 // it is unknown whether the revocation deleted keys
 		}
 	}
 }
 
-// fillUnknown says what became of an operation whose client does not know, as far as others have seen it.
+// fillUnknown completes the step of an operation of unknown outcome from the effects that other clients observed. If the operation can be
+// left out of the search, it returns the reason.
 func (e *evidence) fillUnknown(s *step, op *history.Operation, complete bool, granted map[int64]time.Duration) string {
-	const without = "with an unknown outcome and no observed effect"
+	const noEffect = "with an unknown outcome and no observed effect"
 	s.request.Return = never
 	s.answer.None = true
 	if revision, made := e.owners.Made[s.operation]; made {
-		s.place, s.answer = 2*revision, model.Answer{Revision: revision}
+		s.position, s.answer = 2*revision, model.Answer{Revision: revision}
 		if latest, ok := e.owners.Latest(revision); ok {
 			s.request.Return = max(latest, op.Call)
 		}
@@ -178,21 +180,21 @@ func (e *evidence) fillUnknown(s *step, op *history.Operation, complete bool, gr
 	case *pb.LeaseGrantRequest:
 		seen, ok := granted[r.ID]
 		if r.ID == 0 || !ok {
-			return without
+			return noEffect
 		}
 		s.answer.None, s.request.Return = false, max(seen, op.Call)
 		return ""
 	case *pb.RangeRequest, *pb.LeaseKeepAliveRequest, *pb.LeaseTimeToLiveRequest, *pb.AuthStatusRequest, *pb.AuthenticateRequest,
 		*pb.AuthUserGetRequest, *pb.AuthUserListRequest, *pb.AuthRoleGetRequest, *pb.AuthRoleListRequest:
-		return without
-	case *pb.LeaseRevokeRequest: // it may have ended a lease without keys
+		return noEffect
+	case *pb.LeaseRevokeRequest: // it may have revoked a lease without keys, which leaves no event
 	case *pb.TxnRequest:
 		if complete || !model.Writes(r) {
-			return without
+			return noEffect
 		}
 	default:
 		if complete && eventlog.Mutates(op.Request) {
-			return without
+			return noEffect
 		}
 	}
 	s.optional = true
@@ -212,8 +214,9 @@ func (e *evidence) alternatives(s *step) []model.Request {
 	return requests
 }
 
-// grantsSeen says until when at the latest leases were granted, by when others have seen them.
-func (e *evidence) grantsSeen() map[int64]time.Duration {
+// grantDeadlines returns, by lease ID, the earliest time at which the lease was observed to exist. The grant took effect no later than
+// that.
+func (e *evidence) grantDeadlines() map[int64]time.Duration {
 	seen := map[int64]time.Duration{}
 	see := func(id int64, at time.Duration) {
 		if last, ok := seen[id]; id != 0 && (!ok || at < last) {
@@ -252,8 +255,9 @@ func (e *evidence) grantsSeen() map[int64]time.Duration {
 	return seen
 }
 
-// unasked are the changes that happened without an operation of their own: ends of leases, parts of locks, and what nobody asked for.
-func (e *evidence) unasked() []*step {
+// implicitSteps returns a step for each change that is not the whole effect of an operation: lease expiries, the individual writes of lock
+// requests, and changes that no client requested.
+func (e *evidence) implicitSteps() []*step {
 	var steps []*step
 	for revision := int64(eventlog.First); revision <= e.log.Last(); revision++ {
 		owner := e.owners.Of(revision)
@@ -261,7 +265,7 @@ func (e *evidence) unasked() []*step {
 			continue
 		}
 		latest, _ := e.owners.Latest(revision)
-		s := &step{operation: -1, client: -1, place: 2 * revision, answer: model.Answer{Revision: revision}}
+		s := &step{operation: -1, client: -1, position: 2 * revision, answer: model.Answer{Revision: revision}}
 		s.request = model.Request{Return: latest}
 		if owner.Lease != 0 {
 			s.request.Message = &model.Expire{Lease: owner.Lease}
@@ -277,18 +281,18 @@ func (e *evidence) allQuoin() bool {
 	return !slices.ContainsFunc(e.Members, func(m history.Member) bool { return !strings.HasPrefix(m.Program, "quoin") })
 }
 
-// tighten moves the beginnings of steps as far as their places tell: a step happened after all that have an earlier place, so not
-// before those were asked for. This takes nothing away, and a search that tries steps in the order of their beginnings then nearly
-// always tries the right one first.
+// tighten delays the earliest time of each step as far as the positions allow. A step takes effect after all steps with a lower position,
+// and therefore not before they were called. This excludes no linearization, and the search, which tries steps in order of their earliest
+// times, then nearly always tries the right one first.
 func tighten(steps []*step) {
 	slices.SortStableFunc(steps, func(a, b *step) int {
 		return cmp.Or(cmp.Compare(a.earliest, b.earliest), cmp.Compare(a.request.Return, b.request.Return))
 	})
-	placed := slices.DeleteFunc(slices.Clone(steps), func(s *step) bool { return s.place == 0 })
-	slices.SortStableFunc(placed, func(a, b *step) int { return cmp.Compare(a.place, b.place) })
+	placed := slices.DeleteFunc(slices.Clone(steps), func(s *step) bool { return s.position == 0 })
+	slices.SortStableFunc(placed, func(a, b *step) int { return cmp.Compare(a.position, b.position) })
 	var before, here time.Duration
 	for i, s := range placed {
-		if i > 0 && placed[i-1].place != s.place {
+		if i > 0 && placed[i-1].position != s.position {
 			before = here
 		}
 		here = max(here, s.earliest)
@@ -297,7 +301,7 @@ func tighten(steps []*step) {
 	}
 }
 
-// text is a step in words.
+// text describes the step for findings and the visualization.
 func (s *step) text() string {
 	m, ok := s.request.Message.(proto.Message)
 	switch f := s.request.Message.(type) {

@@ -11,10 +11,10 @@ import (
 	"quoin.dev/server/embed"
 )
 
-// liveLoad is for how long a real member is loaded.
+// liveLoad is how long the workload runs against a real member.
 const liveLoad = 2500 * time.Millisecond
 
-// load loads a member that has no fault, and returns the record.
+// load runs a workload against a member without faults, and returns the record.
 func load(t *testing.T, auth *workload.Auth, kinds ...workload.Kind) *history.Record {
 	t.Helper()
 	cfg := embed.Private(t.TempDir())
@@ -43,7 +43,7 @@ func load(t *testing.T, auth *workload.Auth, kinds ...workload.Kind) *history.Re
 		kinds = append(kinds, *auth)
 	}
 	w := workload.Start(t.Context(), o, kinds...)
-	<-time.After(liveLoad) // this is the load itself, and nothing is waited for
+	<-time.After(liveLoad) // the duration of the workload, not a wait for a condition
 	w.Stop()
 	return &history.Record{
 		Members: []history.Member{{Name: "m0", Program: "quoin"}}, Duration: time.Since(start), Loaded: w.Loaded(),
@@ -51,7 +51,7 @@ func load(t *testing.T, auth *workload.Auth, kinds ...workload.Kind) *history.Re
 	}
 }
 
-func passes(t *testing.T, r *history.Record) {
+func expectPass(t *testing.T, r *history.Record) {
 	t.Helper()
 	check.Run(t.Context(), r, check.Options{Dir: t.TempDir()})
 	for _, v := range r.Verdicts {
@@ -60,12 +60,12 @@ func passes(t *testing.T, r *history.Record) {
 			t.Errorf("%s: %s", v.Check, texts(v))
 		}
 	}
-	if v := judge(t, "linearizable", r, check.Options{}); v.Skipped != "" {
+	if v := runCheck(t, "linearizable", r, check.Options{}); v.Skipped != "" {
 		t.Error(v.Skipped)
 	}
 }
 
-// What real clients hear from a real member that nobody harms is right, whatever the load.
+// The history of a real member without faults passes all checks, for every workload.
 func TestRealLoadsPass(t *testing.T) {
 	loads := map[string][]workload.Kind{
 		"mixed":      {workload.Mixed{}, workload.Watches{}},
@@ -75,11 +75,11 @@ func TestRealLoadsPass(t *testing.T) {
 	for name, kinds := range loads {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			passes(t, load(t, nil, kinds...))
+			expectPass(t, load(t, nil, kinds...))
 		})
 	}
 	t.Run("auth", func(t *testing.T) {
 		t.Parallel()
-		passes(t, load(t, &workload.Auth{}))
+		expectPass(t, load(t, &workload.Auth{}))
 	})
 }

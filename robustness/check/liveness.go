@@ -14,34 +14,34 @@ import (
 // further attempts and a busy machine.
 const failoverBound = 15 * time.Second
 
-// watchLiveness checks that watches through a proxy get their events in time even while a fault lasts. Their clients cannot switch to
-// another member, so the proxy has to.
-func watchLiveness(_ context.Context, e *evidence, v *sheet) {
+// watchLiveness checks that watches through a proxy receive their events in time even while a fault is active. Their clients cannot switch
+// to another member, so the proxy has to.
+func watchLiveness(_ context.Context, e *evidence, v *verdictBuilder) {
 	if len(e.Proxies) == 0 {
 		v.Skipped = "the scenario has no proxy"
 		return
 	}
-	judged, longest := 0, time.Duration(0)
+	checked, longest := 0, time.Duration(0)
 	for i := range e.Watches {
 		w := &e.Watches[i]
 		if !slices.ContainsFunc(e.Proxies, func(p history.Member) bool { return p.Name == w.Member }) {
 			continue
 		}
-		judged++
+		checked++
 		revision, from, delay := e.longestDelay(w)
 		longest = max(longest, delay)
 		if delay > failoverBound {
-			v.find(e.heard(i, from+delay, "expected revision %d within %v of %s, found the watch silent for %v",
+			v.report(e.watchFinding(i, from+delay, "expected revision %d within %v of %s, found the watch silent for %v",
 				revision, failoverBound, at(from), delay.Round(time.Millisecond)))
 		}
 	}
-	if judged > 0 {
-		v.Judged = fmt.Sprintf("%d watches through a proxy, longest delay %.2f s", judged, longest.Seconds())
+	if checked > 0 {
+		v.Judged = fmt.Sprintf("%d watches through a proxy, longest delay %.2f s", checked, longest.Seconds())
 	}
 }
 
-// longestDelay returns the revision for which a watch waited longest, since when and how long. An event that never came counts until the
-// end of the watch.
+// longestDelay returns the revision for which a watch waited longest, and the start and length of that wait. The wait for an event that
+// never arrived lasts until the watch closed.
 func (e *evidence) longestDelay(w *history.Watch) (revision int64, from, delay time.Duration) {
 	waited := func(r int64, until time.Duration) {
 		made, known := e.owners.Latest(r)
@@ -49,7 +49,7 @@ func (e *evidence) longestDelay(w *history.Watch) (revision int64, from, delay t
 			revision, from, delay = r, since, until-since
 		}
 	}
-	next := begin(w)
+	next := startRevision(w)
 	for _, p := range eventlog.Pieces(w) {
 		waited(p.Revision, p.At)
 		next = p.Revision + 1

@@ -21,14 +21,14 @@ func TestWatchLiveness(t *testing.T) {
 		"silent at a member": {func(w *history.Watch) { w.Heard, w.Member = w.Heard[:1], "m0" }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newScribe(1)
+			s := newRecordBuilder(1)
 			s.Proxies = []history.Member{{Name: "proxy"}}
 			i := s.watch("proxy", &pb.WatchCreateRequest{Key: []byte("a")})
 			s.do(0, put("a", "1"))
 			s.do(0, put("unwatched", "2"))
 			r := s.end()
 			c.change(&r.Watches[i])
-			if v := judge(t, "watch-liveness", r, check.Options{}); len(v.Findings) != c.findings {
+			if v := runCheck(t, "watch-liveness", r, check.Options{}); len(v.Findings) != c.findings {
 				t.Errorf("got %d findings, want %d: %s", len(v.Findings), c.findings, texts(v))
 			}
 		})

@@ -14,17 +14,18 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// fenced is a write that was made under a lock: a transaction that compared the create revision of the lock's key, and succeeded.
+// fenced is a write that is guarded by a lock: a successful transaction that compared the create revision of the lock key.
 type fenced struct {
 	operation int
-	revision  int64 // that it made
+	revision  int64 // that the write committed
 	lock      string
 	fence     int64
 	writes    []string // keys
 }
 
-// locks: whoever wrote under a lock was its holder, that is, had the oldest of its keys; and holders follow each other.
-func locks(_ context.Context, e *evidence, v *sheet) {
+// locks checks that every write under a lock came from its holder, which is the owner of the oldest lock key, and that the fencing tokens
+// of the writes to a key never decrease.
+func locks(_ context.Context, e *evidence, v *verdictBuilder) {
 	var all []fenced
 	for i := range e.Operations {
 		if f, ok := e.fencedWrite(i); ok {
@@ -37,13 +38,13 @@ func locks(_ context.Context, e *evidence, v *sheet) {
 		for _, key := range f.writes {
 			at := lockName(f.lock) + "\x00" + key
 			if last, ok := held[at]; ok && last.fence > f.fence {
-				v.find(e.lockFinding(f, "expected writes of %q under the lock %q in fencing token order, found a write with token %d after one with token %d (%s)",
-					key, lockName(f.lock), f.fence, last.fence, e.who(last.operation)))
+				v.report(e.lockFinding(f, "expected writes of %q under the lock %q in fencing token order, found a write with token %d after one with token %d (%s)",
+					key, lockName(f.lock), f.fence, last.fence, e.describeOp(last.operation)))
 			}
 			held[at] = f
 		}
 		if older, ok := e.olderKey(f); ok {
-			v.find(e.lockFinding(f, "expected the holder of the lock %q to own its oldest key, found a write under %q (revision %d) while %q (revision %d) existed",
+			v.report(e.lockFinding(f, "expected the holder of the lock %q to own its oldest key, found a write under %q (revision %d) while %q (revision %d) existed",
 				lockName(f.lock), f.lock, f.fence, older.Key, older.CreateRevision))
 		}
 	}
@@ -54,13 +55,13 @@ func locks(_ context.Context, e *evidence, v *sheet) {
 
 func (e *evidence) lockFinding(f fenced, format string, args ...any) history.Finding {
 	op := &e.Operations[f.operation]
-	return history.Finding{Text: fmt.Sprintf(format, args...) + "; " + e.who(f.operation), At: op.Return, Operations: []int{f.operation}}
+	return history.Finding{Text: fmt.Sprintf(format, args...) + "; " + e.describeOp(f.operation), At: op.Return, Operations: []int{f.operation}}
 }
 
-// lockName is what a lock's keys have in common.
+// lockName returns the prefix that all keys of a lock share.
 func lockName(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
 
-// fencedWrite recognises a write under a lock.
+// fencedWrite returns operation i as a write under a lock, if it is one.
 func (e *evidence) fencedWrite(i int) (fenced, bool) {
 	op := &e.Operations[i]
 	r, ok := op.Request.(*pb.TxnRequest)
@@ -85,23 +86,23 @@ func (e *evidence) fencedWrite(i int) (fenced, bool) {
 	return f, len(f.writes) > 0 && e.isLock(f)
 }
 
-// succeeded tells whether a transaction took its first branch, also where only the log can tell.
+// succeeded reports whether a transaction took its success branch. Without a response, it evaluates the comparisons against the event log.
 func (e *evidence) succeeded(op *history.Operation, r *pb.TxnRequest, made int64) bool {
-	if answer, ok := op.Response.(*pb.TxnResponse); ok {
-		return answer.Succeeded
+	if response, ok := op.Response.(*pb.TxnResponse); ok {
+		return response.Succeeded
 	}
 	keys, known := e.log.Keys(made - 1)
 	return known && model.Holds(keys, r)
 }
 
-// isLock tells whether a key is one of a lock: it hangs on a lease.
+// isLock reports whether the compared key is a lock key, that is, whether it was created with a lease.
 func (e *evidence) isLock(f fenced) bool {
 	c := e.log.Change(f.fence)
 	return c != nil && slices.ContainsFunc(c.Events, func(event *mvccpb.Event) bool { return string(event.Kv.Key) == f.lock && event.Kv.Lease != 0 })
 }
 
-// olderKey finds a key of the same lock that was older than the holder's when it wrote. Before that it must have been the holder, since
-// a lock is handed on to the next oldest key when one is gone, so an older key means that two hold it.
+// olderKey returns a key of the same lock that was older than the writer's key and still existed at the time of the write. A lock passes to
+// the next oldest key only when the holder's key is deleted, so such a key means that the lock had two holders.
 func (e *evidence) olderKey(f fenced) (*mvccpb.KeyValue, bool) {
 	keys, known := e.log.Keys(f.revision - 1)
 	if !known || f.revision <= eventlog.First {

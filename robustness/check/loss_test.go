@@ -15,10 +15,10 @@ import (
 
 var lossChecks = []string{"forgetful-vote", "one-history", "only-copy"}
 
-// survivedLoss is the record of few, in which m1 is wiped at revision 4, between operations 2 and 3. m0 has the only copy.
+// survivedLoss returns the record of addBasicOps, in which m1 is wiped at revision 4, between operations 2 and 3. m0 has the only copy.
 func survivedLoss() (*history.Record, *history.Loss) {
-	s := newScribe(3)
-	few(s)
+	s := newRecordBuilder(3)
+	addBasicOps(s)
 	r := s.end()
 	at := r.Operations[2].Return + 100*ms
 	reading := func(member string, call time.Duration) history.Reading {
@@ -49,7 +49,7 @@ func TestLossChecksAreSkippedWithoutObservations(t *testing.T) {
 	for _, faults := range [][]history.Fault{nil, {fault("wipe", time.Second, 2*time.Second, "m1"), fault("restore", 3*time.Second, 4*time.Second, "m2")}} {
 		r.Faults = faults
 		for _, name := range lossChecks {
-			if v := judge(t, name, r, check.Options{}); v.Skipped == "" || len(v.Findings) > 0 {
+			if v := runCheck(t, name, r, check.Options{}); v.Skipped == "" || len(v.Findings) > 0 {
 				t.Errorf("%s with %d faults: %+v", name, len(faults), v)
 			}
 		}
@@ -60,20 +60,20 @@ func TestLossChecks(t *testing.T) {
 	type record = *history.Record
 	type loss = *history.Loss
 	for _, c := range []struct {
-		name, check, says string // says is empty if the check must pass
+		name, check, want string // want is empty if the check must pass
 		change            func(record, loss)
 	}{
 		{"all is kept", "forgetful-vote", "", func(record, loss) {}},
 		{"a client reads from before the write", "forgetful-vote", "found revision 3 in the response to operation 3", func(r record, _ loss) {
-			answer[*pb.RangeResponse](r, 3).Header.Revision = 3
+			cloneResponse[*pb.RangeResponse](r, 3).Header.Revision = 3
 		}},
 		{"a revision is used again", "forgetful-vote", "found revision 4 in the response to operation 4", func(r record, _ loss) {
-			answer[*pb.PutResponse](r, 4).Header.Revision = 4
+			cloneResponse[*pb.PutResponse](r, 4).Header.Revision = 4
 		}},
 		{"a member serves without the write", "forgetful-vote", "m2 served revision 3", func(_ record, l loss) { l.Surveys[0][2].Revision = 3 }},
 		{"no peer could know", "forgetful-vote", "", func(_ record, l loss) { l.Surveys[0][2].Revision, l.Undetectable = 3, true }},
 		{"the operator's repair loses the write", "forgetful-vote", "found revision 3", func(r record, l loss) {
-			answer[*pb.RangeResponse](r, 3).Header.Revision, l.Undetectable = 3, true
+			cloneResponse[*pb.RangeResponse](r, 3).Header.Revision, l.Undetectable = 3, true
 		}},
 
 		{"all agree", "one-history", "", func(record, loss) {}},
@@ -99,8 +99,8 @@ func TestLossChecks(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r, l := survivedLoss()
 			c.change(r, l)
-			if v := judge(t, c.check, r, check.Options{}); v.Passed() != (c.says == "") || !strings.Contains(texts(v), c.says) {
-				t.Errorf("%s: found %q, skipped %q; want %q", c.check, texts(v), v.Skipped, c.says)
+			if v := runCheck(t, c.check, r, check.Options{}); v.Passed() != (c.want == "") || !strings.Contains(texts(v), c.want) {
+				t.Errorf("%s: found %q, skipped %q; want %q", c.check, texts(v), v.Skipped, c.want)
 			}
 		})
 	}
@@ -115,7 +115,7 @@ func TestAdviceToDeleteIsFoundInLogs(t *testing.T) {
 		"its data directory is empty, but it has been a member before":                      false,
 	} {
 		r, _ := survivedLoss()
-		if v := judge(t, "only-copy", r, withLog(t, line)); v.Passed() == destructive {
+		if v := runCheck(t, "only-copy", r, withLog(t, line)); v.Passed() == destructive {
 			t.Errorf("%s: found %q", line, texts(v))
 		}
 	}
@@ -143,7 +143,7 @@ func TestLostDataNeedsAFaultThatExplainsIt(t *testing.T) {
 			Started: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Members: []history.Member{{Name: "m0", LogFile: "m0.log"}}, Faults: []history.Fault{c.fault},
 		}
 		line := `{"level":"warn","ts":"2026-01-01T00:00:03.000000Z","error":"` + c.text + `"}`
-		if v := judge(t, "logs", r, withLog(t, line+"\n"+line)); len(v.Findings) != c.findings {
+		if v := runCheck(t, "logs", r, withLog(t, line+"\n"+line)); len(v.Findings) != c.findings {
 			t.Errorf("%q after %s of %s at %s: found %q", c.text, c.fault.Kind, c.fault.Members, c.fault.Injected, texts(v))
 		}
 	}

@@ -9,24 +9,24 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// members: all members list the same members, those that belong to the cluster in the end.
-func members(_ context.Context, e *evidence, v *sheet) {
-	var belong, asked []string
+// members checks that every member lists exactly the members that belong to the cluster at the end of the run.
+func members(_ context.Context, e *evidence, v *verdictBuilder) {
+	var want, responded []string
 	for _, end := range e.Ends {
-		belong = append(belong, end.Member)
+		want = append(want, end.Member)
 	}
-	slices.Sort(belong)
+	slices.Sort(want)
 	for _, end := range e.Ends {
 		if end.Members == nil {
-			continue // what it did not say is a finding about hashes
+			continue // the hashes check reports a member that did not respond
 		}
-		asked = append(asked, end.Member)
-		if got := slices.Sorted(slices.Values(end.Members)); !slices.Equal(got, belong) {
-			v.find(history.Finding{At: e.Duration, Text: fmt.Sprintf("expected %s to list the members %s, found %s",
-				end.Member, strings.Join(belong, ", "), strings.Join(got, ", "))})
+		responded = append(responded, end.Member)
+		if got := slices.Sorted(slices.Values(end.Members)); !slices.Equal(got, want) {
+			v.report(history.Finding{At: e.Duration, Text: fmt.Sprintf("expected %s to list the members %s, found %s",
+				end.Member, strings.Join(want, ", "), strings.Join(got, ", "))})
 		}
 	}
-	if len(asked) > 0 {
-		v.Judged = fmt.Sprintf("%d member lists", len(asked))
+	if len(responded) > 0 {
+		v.Judged = fmt.Sprintf("%d member lists", len(responded))
 	}
 }

@@ -13,7 +13,7 @@ func TestMembersListTheSame(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		lists [][]string
-		found string // "" for nothing
+		found string // empty if the check must pass
 	}{
 		{"both list both", [][]string{both, both}, ""},
 		{"one lists one that was removed", [][]string{both, {"m0", "m1", "m3"}}, "expected m1 to list the members m0, m1, found m0, m1, m3"},
@@ -25,7 +25,7 @@ func TestMembersListTheSame(t *testing.T) {
 		for i, list := range test.lists {
 			r.Ends = append(r.Ends, history.End{Member: both[i], Members: list})
 		}
-		v := judge(t, "members", r, check.Options{})
+		v := runCheck(t, "members", r, check.Options{})
 		if test.found == "" && !v.Passed() || test.found != "" && !strings.Contains(texts(v), test.found) {
 			t.Errorf("%s: %+v", test.name, v)
 		}

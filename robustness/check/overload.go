@@ -46,8 +46,8 @@ func (o *Overload) Write(dir string) error {
 	return os.WriteFile(filepath.Join(dir, overloadFile), append(data, '\n'), 0o644)
 }
 
-// overload: no member ran out of memory, and the polite clients were served.
-func overload(_ context.Context, e *evidence, v *sheet) {
+// overload checks that no member ran out of memory, and that the polite clients were served.
+func overload(_ context.Context, e *evidence, v *verdictBuilder) {
 	if e.options.Dir == "" {
 		return
 	}
@@ -60,12 +60,12 @@ func overload(_ context.Context, e *evidence, v *sheet) {
 		err = json.Unmarshal(data, &o)
 	}
 	if err != nil {
-		v.find(history.Finding{Text: fmt.Sprintf("expected %s to be readable, found: %v", overloadFile, err)})
+		v.report(history.Finding{Text: fmt.Sprintf("expected %s to be readable, found: %v", overloadFile, err)})
 		return
 	}
 	for _, m := range o.Members {
 		if m.Kills > 0 {
-			v.find(history.Finding{At: e.firstExit(m.Member), Text: fmt.Sprintf("expected %s to stay within its memory limit of %d MiB, found that the kernel killed it",
+			v.report(history.Finding{At: e.firstExit(m.Member), Text: fmt.Sprintf("expected %s to stay within its memory limit of %d MiB, found that the kernel killed it",
 				m.Member, m.LimitBytes>>20)})
 		}
 	}
@@ -78,20 +78,20 @@ func overload(_ context.Context, e *evidence, v *sheet) {
 	v.Judged = fmt.Sprintf("%d members with a memory limit, and %d polite requests during %d greedy loads", len(o.Members), requests, len(o.Loads))
 }
 
-func (l GreedyLoad) checkPolite(v *sheet, client string, p greedy.Polite) {
+func (l GreedyLoad) checkPolite(v *verdictBuilder, client string, p greedy.Polite) {
 	if p.Errors > 0 {
-		v.find(history.Finding{At: l.At, Text: fmt.Sprintf("expected %s to serve %s during %s, found that %d of %d requests failed; the first: %s",
+		v.report(history.Finding{At: l.At, Text: fmt.Sprintf("expected %s to serve %s during %s, found that %d of %d requests failed; the first: %s",
 			l.Member, client, l.Fault, p.Errors, p.Requests, p.FirstError)})
 	}
 	if p.LostLease {
-		v.find(history.Finding{At: l.At, Text: fmt.Sprintf("expected %s to keep its lease during %s on %s, found that it expired", client, l.Fault, l.Member)})
+		v.report(history.Finding{At: l.At, Text: fmt.Sprintf("expected %s to keep its lease during %s on %s, found that it expired", client, l.Fault, l.Member)})
 	}
 }
 
 // firstExit returns when a member first exited without being told to, or 0.
 func (e *evidence) firstExit(member string) time.Duration {
 	for _, p := range e.Processes {
-		if p.Member == member && byItself(p) {
+		if p.Member == member && exitedOnItsOwn(p) {
 			return p.Ended
 		}
 	}

@@ -24,7 +24,7 @@ func TestOverload(t *testing.T) {
 		if err := o.Write(dir); err != nil {
 			t.Fatal(err)
 		}
-		v := judge(t, "overload", newScribe(1).end(), check.Options{Dir: dir})
+		v := runCheck(t, "overload", newRecordBuilder(1).end(), check.Options{Dir: dir})
 		if v.Passed() != (found == "") || !strings.Contains(texts(v), found) {
 			t.Errorf("found %q, skipped %q; want %q", texts(v), v.Skipped, found)
 		}
@@ -33,15 +33,15 @@ func TestOverload(t *testing.T) {
 
 func TestOnlyGreedyKeysMayChangeWithoutARequest(t *testing.T) {
 	for key, passes := range map[string]bool{greedy.Prefix + "polite": true, "other": false} {
-		s := newScribe(1)
+		s := newRecordBuilder(1)
 		s.do(0, put(key, "unrecorded"))
 		s.Operations = nil
 		s.do(0, put("k", "v"))
 		r := s.end()
-		if v := judge(t, "requested", r, check.Options{}); v.Passed() != passes {
+		if v := runCheck(t, "requested", r, check.Options{}); v.Passed() != passes {
 			t.Errorf("%s: found %q", key, texts(v))
 		}
-		if v := judge(t, "linearizable", r, check.Options{}); !v.Passed() {
+		if v := runCheck(t, "linearizable", r, check.Options{}); !v.Passed() {
 			t.Errorf("%s: found %q, skipped %q", key, texts(v), v.Skipped)
 		}
 	}

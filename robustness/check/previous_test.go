@@ -12,7 +12,7 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// A watch is told of a previous value although the key is new.
+// A watch receives a previous value although the key is new.
 func TestPreviousValueOfANewKeyIsFound(t *testing.T) {
 	r := mixed(4, 100).end()
 	e := created(r)
@@ -20,7 +20,7 @@ func TestPreviousValueOfANewKeyIsFound(t *testing.T) {
 		t.Fatal("no watch has heard of a new key")
 	}
 	e.PrevKv = &mvccpb.KeyValue{Key: e.Kv.Key, Value: []byte("never there"), ModRevision: 1}
-	if v := judge(t, "watch-reliable", r, check.Options{}); len(v.Findings) == 0 {
+	if v := runCheck(t, "watch-reliable", r, check.Options{}); len(v.Findings) == 0 {
 		t.Error("it was not found")
 	}
 }
@@ -40,27 +40,28 @@ func TestPreviousValueMissingBeforeACancel(t *testing.T) {
 		"no cancel":             {"etcd 3.7.4", 2, &pb.WatchResponse{}, false},
 		"the member cancels":    {"etcd 3.7.4", 2, &pb.WatchResponse{Canceled: true, CancelReason: "no leader"}, false},
 	} {
-		s := newScribe(1)
+		s := newRecordBuilder(1)
 		s.Members[1].Program = c.program
 		w := s.watch("m1", &pb.WatchCreateRequest{Key: []byte("k"), PrevKv: true})
 		for _, value := range []string{"a", "b", "c"} {
 			s.do(0, put("k", value))
 		}
-		s.hear(w, c.last)
+		s.deliver(w, c.last)
 		s.Watches[w].Heard[1+c.missing].Response.Events[0].PrevKv = nil
-		if v := judge(t, "watch-reliable", s.end(), check.Options{}); c.excused != (len(v.Findings) == 0) {
+		if v := runCheck(t, "watch-reliable", s.end(), check.Options{}); c.excused != (len(v.Findings) == 0) {
 			t.Errorf("%s: found %q", name, texts(v))
 		}
 	}
 }
 
-// created is the first event by which a key came to be, in a copy that is this record's alone.
+// created returns the first event that created a key in a watch with previous values. It clones the response, so the caller may modify the
+// event.
 func created(r *history.Record) *mvccpb.Event {
 	for i := range r.Watches {
-		for j, heard := range r.Watches[i].Heard {
-			for k, e := range heard.Response.Events {
+		for j, h := range r.Watches[i].Heard {
+			for k, e := range h.Response.Events {
 				if e.Type == mvccpb.Event_PUT && e.Kv.Version == 1 && r.Watches[i].Request.PrevKv {
-					response := proto.CloneOf(heard.Response)
+					response := proto.CloneOf(h.Response)
 					r.Watches[i].Heard[j].Response = response
 					return response.Events[k]
 				}

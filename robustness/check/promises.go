@@ -1,11 +1,11 @@
 package check
 
-// promises are what the store is held to.
-var promises = []promise{
+// checkers lists the checks and the guarantee that each one verifies.
+var checkers = []checker{
 	{"linearizable", "The history is linearizable: one order of all operations explains every response and respects real time.", linearizable},
 	{"serializable", "Every key-value response matches the state at the revision that it reports.", serializable},
 	{"realtime", "No response is older than a revision that was observed before the request.", realtime},
-	{"requested", "Every change was requested by a client and applied only once.", asked},
+	{"requested", "Every change was requested by a client and applied only once.", requested},
 	{"divergence", "All members report the same changes at the same revisions.", divergence},
 	{"watch-order", "A watch receives events in revision order, without duplicates.", watchOrder},
 	{"watch-atomic", "A watch receives all events of a revision in one response.", watchAtomic},

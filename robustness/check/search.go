@@ -15,7 +15,8 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// rankBits are the low bits of a time for the search: they order what begins at the same moment by its place.
+// rankBits is the number of low bits that are appended to the timestamps for Porcupine. They order steps with the same earliest time by
+// position.
 const rankBits = 20
 
 type result int
@@ -26,24 +27,24 @@ const (
 	undecided
 )
 
-// search looks for the order, with porcupine.
+// search looks for a linearization, using Porcupine.
 type search struct {
-	e       *evidence
-	steps   []*step
-	auto    bool
-	deepest atomic.Pointer[point]
+	e              *evidence
+	steps          []*step
+	autoCompaction bool
+	deepest        atomic.Pointer[searchNode]
 }
 
-// point is where a search has come to: a state, and the steps that led to it.
-type point struct {
-	state *model.State
-	from  *point
-	by    *step
-	depth int
+// searchNode is a state that the search has reached, linked to the steps that led to it.
+type searchNode struct {
+	state  *model.State
+	parent *searchNode
+	via    *step
+	depth  int
 }
 
 func (s *search) run(limit time.Duration) result {
-	begin := &point{state: model.New()}
+	begin := &searchNode{state: model.New()}
 	s.deepest.Store(begin)
 	switch porcupine.CheckOperationsTimeout(s.model(begin), operations(s.steps), limit) {
 	case porcupine.Ok:
@@ -55,34 +56,35 @@ func (s *search) run(limit time.Duration) result {
 	}
 }
 
-// model is what porcupine needs to know of it. A search begins at a point.
-func (s *search) model(begin *point) porcupine.Model {
+// model returns the Porcupine model of a search that starts at begin.
+func (s *search) model(begin *searchNode) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return begin },
 		Step: func(state, input, _ any) (bool, any) {
-			p, step := state.(*point), input.(*step)
+			p, step := state.(*searchNode), input.(*step)
 			next, err := s.try(p.state, step)
 			if next == nil || err != nil {
 				return false, nil
 			}
-			q := &point{state: next, from: p, by: step, depth: p.depth + 1}
+			q := &searchNode{state: next, parent: p, via: step, depth: p.depth + 1}
 			if deepest := s.deepest.Load(); deepest == nil || q.depth > deepest.depth {
 				s.deepest.Store(q)
 			}
 			return true, q
 		},
-		Equal:             func(a, b any) bool { return a.(*point).state.Equal(b.(*point).state) },
-		Hash:              func(state any) uint64 { return state.(*point).state.Hash() },
+		Equal:             func(a, b any) bool { return a.(*searchNode).state.Equal(b.(*searchNode).state) },
+		Hash:              func(state any) uint64 { return state.(*searchNode).state.Hash() },
 		DescribeOperation: func(input, _ any) string { return input.(*step).text() },
-		DescribeState:     func(state any) string { return state.(*point).state.String() },
+		DescribeState:     func(state any) string { return state.(*searchNode).state.String() },
 	}
 }
 
-// try makes a step, if its place is here. A step that has another place is refused without words, since that is most of them.
+// try applies a step to a state. If the step's position does not match the state's revision, it returns nil, nil. That is the most common
+// rejection, so it builds no error.
 func (s *search) try(state *model.State, step *step) (*model.State, error) {
 	switch {
-	case step.place == 0:
-	case step.place%2 == 0 && state.Revision() != step.place/2-1, step.place%2 == 1 && state.Revision() != step.place/2:
+	case step.position == 0:
+	case step.position%2 == 0 && state.Revision() != step.position/2-1, step.position%2 == 1 && state.Revision() != step.position/2:
 		return nil, nil
 	}
 	next, err := state.Step(step.request, step.answer)
@@ -94,11 +96,11 @@ func (s *search) try(state *model.State, step *step) (*model.State, error) {
 			return other, nil
 		}
 	}
-	if err != nil && s.auto && strings.Contains(step.answer.Error, "required revision has been compacted") {
+	if err != nil && s.autoCompaction && strings.Contains(step.answer.Error, "required revision has been compacted") {
 		return state, nil
 	}
 	if err == nil && step.optional && s.e.complete() && next.Revision() != state.Revision() {
-		return state, nil // it has changed no key: that would be in the log
+		return state, nil // the step did not take effect, or the event log would have its change
 	}
 	return next, err
 }
@@ -112,7 +114,7 @@ func operations(steps []*step) []porcupine.Operation {
 	for i, s := range steps {
 		client := s.client
 		if client < 0 {
-			client = clients // what nobody asked for has a line of its own
+			client = clients // implicit steps share a separate row in the visualization
 		}
 		list[i] = porcupine.Operation{
 			ClientId: client, Input: s, Call: int64(s.earliest)<<rankBits + int64(s.rank), Return: int64(s.request.Return)<<rankBits + (1<<rankBits - 1),
@@ -121,12 +123,12 @@ func operations(steps []*step) []porcupine.Operation {
 	return list
 }
 
-// finding says where the search could not go on.
+// finding describes the deepest point that the search reached, and why it could not continue from there.
 func (s *search) finding() history.Finding {
 	last := s.deepest.Load()
 	done := map[*step]bool{}
-	for p := last; p.by != nil; p = p.from {
-		done[p.by] = true
+	for p := last; p.via != nil; p = p.parent {
+		done[p.via] = true
 	}
 	rest := slices.DeleteFunc(slices.Clone(s.steps), func(x *step) bool { return done[x] })
 	slices.SortStableFunc(rest, func(a, b *step) int { return cmp.Compare(a.request.Return, b.request.Return) })
@@ -144,48 +146,49 @@ func (s *search) finding() history.Finding {
 	}
 	f.Text = fmt.Sprintf("expected a linearization of all operations; found none that continues after %d of %d, at revision %d: %s",
 		last.depth, len(s.steps), last.state.Revision(), strings.Join(reasons, "; "))
-	f.Picture = s.picture(last, rest)
+	f.Picture = s.visualize(last, rest)
 	return f
 }
 
 func (s *search) reason(state *model.State, x *step) string {
-	who := "an unrequested change"
+	name := "an unrequested change"
 	if x.operation >= 0 {
-		who = s.e.who(x.operation)
+		name = s.e.describeOp(x.operation)
 	}
 	next, err := s.try(state, x)
 	switch {
 	case err != nil:
-		return fmt.Sprintf("%s: %v", who, err)
+		return fmt.Sprintf("%s: %v", name, err)
 	case next != nil:
-		return fmt.Sprintf("%s could be next, but leads to no linearization", who)
-	case x.place%2 == 0:
-		return fmt.Sprintf("%s committed revision %d, which is not the next one", who, x.place/2)
+		return fmt.Sprintf("%s could be next, but leads to no linearization", name)
+	case x.position%2 == 0:
+		return fmt.Sprintf("%s committed revision %d, which is not the next one", name, x.position/2)
 	default:
-		return fmt.Sprintf("%s observed revision %d, not this one", who, x.place/2)
+		return fmt.Sprintf("%s observed revision %d, not this one", name, x.position/2)
 	}
 }
 
 const (
-	pictureName  = "linearizable.html"
-	pictureSteps = 40 // on either side of where the search could not go on
-	pictureLimit = 10 * time.Second
+	visualizationName    = "linearizable.html"
+	visualizationSteps   = 40 // on either side of the point where the search got stuck
+	visualizationTimeout = 10 * time.Second
 )
 
-// picture shows the steps around the place where the search ended. It is empty if there is no directory for it.
-func (s *search) picture(last *point, rest []*step) string {
+// visualize writes a visualization of the steps around the point where the search got stuck, and returns its file name. It returns "" if
+// there is no run directory or the file cannot be written.
+func (s *search) visualize(last *searchNode, rest []*step) string {
 	if s.e.options.Dir == "" {
 		return ""
 	}
 	begin := last
 	var shown []*step
-	for begin.by != nil && len(shown) < pictureSteps {
-		shown = append(shown, begin.by)
-		begin = begin.from
+	for begin.via != nil && len(shown) < visualizationSteps {
+		shown = append(shown, begin.via)
+		begin = begin.parent
 	}
 	slices.Reverse(shown)
 	slices.SortStableFunc(rest, func(a, b *step) int { return cmp.Compare(a.earliest, b.earliest) })
-	shown = append(shown, rest[:min(len(rest), pictureSteps)]...)
+	shown = append(shown, rest[:min(len(rest), visualizationSteps)]...)
 	var end time.Duration
 	for _, x := range shown {
 		if x.request.Return != never {
@@ -199,12 +202,12 @@ func (s *search) picture(last *point, rest []*step) string {
 			shown[i] = &copied
 		}
 	}
-	sub := &search{e: s.e, steps: shown, auto: s.auto}
-	start := &point{state: begin.state}
+	sub := &search{e: s.e, steps: shown, autoCompaction: s.autoCompaction}
+	start := &searchNode{state: begin.state}
 	m := sub.model(start)
-	_, info := porcupine.CheckOperationsVerbose(m, operations(shown), pictureLimit)
-	if err := porcupine.VisualizePath(m, info, filepath.Join(s.e.options.Dir, pictureName)); err != nil {
+	_, info := porcupine.CheckOperationsVerbose(m, operations(shown), visualizationTimeout)
+	if err := porcupine.VisualizePath(m, info, filepath.Join(s.e.options.Dir, visualizationName)); err != nil {
 		return ""
 	}
-	return pictureName
+	return visualizationName
 }

@@ -14,42 +14,42 @@ import (
 )
 
 const (
-	// lull is how long the cluster as a whole may acknowledge nothing before no single member is asked why it is silent.
-	lull = 2 * time.Second
-	// startBound is for the start of a process, which reads and syncs what there is on a disk that the lab shares with others.
+	// maxClusterIdle is how long the whole cluster may acknowledge no write before individual members are exempt from responding.
+	maxClusterIdle = 2 * time.Second
+	// startBound is how long a process may take to start. It has to read and sync its files on a disk that the lab shares with other users.
 	startBound = 30 * time.Second
-	// hangBound is how long a member may take to notice that its disk hangs: an election timeout, and one to hand over.
+	// hangBound is how long a member may take to react to a hung disk: one election timeout to notice it, and one to transfer leadership.
 	hangBound = 4 * time.Second
 )
 
-// reaching are kinds of faults that every member may feel, those they are not done to as well: each may need the links that are bad.
-var reaching = []string{"bridge", "delay", "loss", "slow-link", "reset", "flap"}
+// clusterWideFaults are the fault kinds that can affect members other than their targets, because any member may need the degraded links.
+var clusterWideFaults = []string{"bridge", "delay", "loss", "slow-link", "reset", "flap"}
 
-// hanging are kinds of faults at which a member has to say that it is not ready, and to leave leadership to others.
-var hanging = []string{"freeze-disk"}
+// hangFaults are the fault kinds under which a member must report that it is not ready, and give up leadership.
+var hangFaults = []string{"freeze-disk"}
 
-// excuse is a time in which a member need not answer, and how long it may take from its end on.
-type excuse struct{ from, to, within time.Duration }
+// exemption is a period in which a member need not respond. within is how long the member may take to respond afterwards.
+type exemption struct{ from, to, within time.Duration }
 
-// serving: a member that nothing is wrong with answers while the others go on, and one whose disk hangs says so.
-func serving(_ context.Context, e *evidence, v *sheet) {
-	answers, longest := 0, time.Duration(0)
+// serving checks that a member without a fault responds while the others make progress, and that a member with a hung disk reports it.
+func serving(_ context.Context, e *evidence, v *verdictBuilder) {
+	responses, longest := 0, time.Duration(0)
 	for _, m := range e.Members {
-		times := e.answers(m.Name)
+		times := e.responseTimes(m.Name)
 		if m.Learner || len(e.States) == 0 {
-			continue // a learner sends those who ask it elsewhere
+			continue // a learner rejects requests that need a quorum
 		}
-		answers += len(times)
-		excuses := e.excuses(m.Name)
+		responses += len(times)
+		exemptions := e.exemptions(m.Name)
 		for from := time.Duration(0); ; {
 			to := e.Loaded
 			if len(times) > 0 {
 				to, times = times[0], times[1:]
 			}
-			silent, overdue := silence(from, to, e.patience(usualBound), excuses)
+			silent, overdue := silence(from, to, e.effectiveBound(defaultBound), exemptions)
 			longest = max(longest, silent)
 			if overdue > 0 {
-				v.find(history.Finding{At: overdue, Text: fmt.Sprintf("expected %s, which had no fault, to respond by %s, %s, since writes were being acknowledged; "+
+				v.report(history.Finding{At: overdue, Text: fmt.Sprintf("expected %s, which had no fault, to respond by %s, %s, since writes were being acknowledged; "+
 					"found no response from %s to %s", m.Name, at(overdue), e.since(overdue), at(from), at(to))})
 			}
 			if from = to; to >= e.Loaded {
@@ -57,17 +57,17 @@ func serving(_ context.Context, e *evidence, v *sheet) {
 			}
 		}
 	}
-	looks := e.hangs(v)
-	if answers > 0 {
-		v.Judged = fmt.Sprintf("%d probe responses, longest unexplained silence %.2f s", answers, longest.Seconds())
+	samples := e.checkHungDisks(v)
+	if responses > 0 {
+		v.Judged = fmt.Sprintf("%d probe responses, longest unexplained silence %.2f s", responses, longest.Seconds())
 	}
-	if looks > 0 {
-		v.Judged += fmt.Sprintf("; %d samples of members with a hung disk", looks)
+	if samples > 0 {
+		v.Judged += fmt.Sprintf("; %d samples of members with a hung disk", samples)
 	}
 }
 
-// answers are the times at which a member has answered something that the others have a part in.
-func (e *evidence) answers(member string) []time.Duration {
+// responseTimes returns the sorted times at which a member served a request that needs a quorum.
+func (e *evidence) responseTimes(member string) []time.Duration {
 	var times []time.Duration
 	for i := range e.States {
 		if s := &e.States[i]; s.Member == member && s.Answered && s.At <= e.Loaded {
@@ -75,7 +75,7 @@ func (e *evidence) answers(member string) []time.Duration {
 		}
 	}
 	for i := range e.Operations {
-		if op := &e.Operations[i]; op.Member == member && op.Outcome == history.OK && together(op) && op.Return <= e.Loaded {
+		if op := &e.Operations[i]; op.Member == member && op.Outcome == history.OK && needsQuorum(op) && op.Return <= e.Loaded {
 			times = append(times, op.Return)
 		}
 	}
@@ -83,8 +83,9 @@ func (e *evidence) answers(member string) []time.Duration {
 	return times
 }
 
-// together tells whether a member needs the others to answer an operation.
-func together(op *history.Operation) bool {
+// needsQuorum reports whether op is a put, delete, lease grant, or linearizable range or transaction. A member can serve those only with a
+// quorum.
+func needsQuorum(op *history.Operation) bool {
 	switch op.Request.(type) {
 	case *pb.PutRequest, *pb.DeleteRangeRequest, *pb.LeaseGrantRequest:
 		return true
@@ -94,48 +95,48 @@ func together(op *history.Operation) bool {
 	return false
 }
 
-// excuses are the times in which a member need not answer, by their begins: when it is harmed or gone, when there is no majority, and
-// when the cluster as a whole does nothing, which is another check's matter.
-func (e *evidence) excuses(member string) []excuse {
-	var all []excuse
-	usual, back := e.patience(usualBound), e.patience(backBound)
+// exemptions returns the periods in which a member need not respond, ordered by start time: while a fault affects it, while it is down,
+// while there is no quorum, and while the whole cluster is idle, which the available check covers.
+func (e *evidence) exemptions(member string) []exemption {
+	var all []exemption
+	bound, recoveryBound := e.effectiveBound(defaultBound), e.effectiveBound(quorumRecoveryBound)
 	for i := range e.Faults {
 		f := &e.Faults[i]
-		harmed := slices.Contains(f.Members, member) && !isMild(f.Kind) || slices.Contains(reaching, f.Kind)
-		if harmed || !e.quorumAt(f.Injected) {
-			all = append(all, excuse{begun(f), e.end(f.Healed), back})
+		affected := slices.Contains(f.Members, member) && !isMild(f.Kind) || slices.Contains(clusterWideFaults, f.Kind)
+		if affected || !e.quorumAt(f.Injected) {
+			all = append(all, exemption{faultStart(f), e.end(f.Healed), recoveryBound})
 		}
 	}
-	gone := time.Duration(0) // since when no process of it runs
+	downSince := time.Duration(0) // when the member's previous process exited
 	for _, p := range e.Processes {
 		if p.Member == member {
-			all = append(all, excuse{gone, p.Started, e.patience(startBound)})
-			gone = e.end(p.Ended)
+			all = append(all, exemption{downSince, p.Started, e.effectiveBound(startBound)})
+			downSince = e.end(p.Ended)
 		}
 	}
-	if gone > 0 {
-		all = append(all, excuse{gone, e.Loaded, back})
+	if downSince > 0 {
+		all = append(all, exemption{downSince, e.Loaded, recoveryBound})
 	}
 	last := time.Duration(0)
-	for _, t := range append(e.acknowledged(), e.Loaded) {
-		if t-last > lull {
-			all = append(all, excuse{last, t, usual})
+	for _, t := range append(e.writeAckTimes(), e.Loaded) {
+		if t-last > maxClusterIdle {
+			all = append(all, exemption{last, t, bound})
 		}
 		last = t
 	}
-	slices.SortFunc(all, func(a, b excuse) int { return cmp.Compare(a.from, b.from) })
+	slices.SortFunc(all, func(a, b exemption) int { return cmp.Compare(a.from, b.from) })
 	return all
 }
 
-// patience is a bound, or what the scenario gives where that is more.
-func (e *evidence) patience(bound time.Duration) time.Duration {
+// effectiveBound returns bound, or the scenario's bound for any fault of this run if that is larger.
+func (e *evidence) effectiveBound(bound time.Duration) time.Duration {
 	for i := range e.Faults {
 		bound = max(bound, e.options.Bounds[e.Faults[i].Kind].Within)
 	}
 	return bound
 }
 
-// end is when something ended, or the end of the load for what lasts.
+// end returns the end time t, or the end of the workload if t is 0.
 func (e *evidence) end(t time.Duration) time.Duration {
 	if t == 0 {
 		return e.Loaded
@@ -143,10 +144,11 @@ func (e *evidence) end(t time.Duration) time.Duration {
 	return t
 }
 
-// silence looks at the time between two answers: for how long there was no excuse, and when the second one was overdue, 0 if it was not.
-func silence(from, to, usual time.Duration, excuses []excuse) (longest, overdue time.Duration) {
-	last, until := from, from+usual
-	for _, x := range append(excuses[:len(excuses):len(excuses)], excuse{from: to, to: to + 1}) {
+// silence examines the interval between two responses. It returns the longest period without an exemption, and the time at which the second
+// response became overdue, or 0 if it was in time.
+func silence(from, to, bound time.Duration, exemptions []exemption) (longest, overdue time.Duration) {
+	last, until := from, from+bound
+	for _, x := range append(exemptions[:len(exemptions):len(exemptions)], exemption{from: to, to: to + 1}) {
 		if x.to <= from || x.from > to {
 			continue
 		}
@@ -158,46 +160,47 @@ func silence(from, to, usual time.Duration, excuses []excuse) (longest, overdue 
 	return longest, 0
 }
 
-// hangs finds members that lead, or say that all is well, while their disk hangs. It returns at how many states it looked.
-func (e *evidence) hangs(v *sheet) (looks int) {
+// checkHungDisks reports members that remain the leader or report no error while their disk hangs. It returns the number of state samples
+// that it examined.
+func (e *evidence) checkHungDisks(v *verdictBuilder) (samples int) {
 	for i := range e.Faults {
 		f := &e.Faults[i]
-		if !slices.Contains(hanging, f.Kind) {
+		if !slices.Contains(hangFaults, f.Kind) {
 			continue
 		}
 		for _, m := range e.Members {
-			// Others than quoin say so when they do, and have not promised to.
+			// Only quoin guarantees to report a hung disk.
 			if slices.Contains(f.Members, m.Name) && strings.HasPrefix(m.Program, "quoin") {
-				looks += e.hang(m.Name, f, v)
+				samples += e.checkHungDisk(m.Name, f, v)
 			}
 		}
 	}
-	return looks
+	return samples
 }
 
-func (e *evidence) hang(member string, f *history.Fault, v *sheet) (looks int) {
-	leads, silent := false, false
+func (e *evidence) checkHungDisk(member string, f *history.Fault, v *verdictBuilder) (samples int) {
+	reportedLeader, reportedSilent := false, false
 	for _, s := range e.States {
 		if s.Member != member || s.Role == "" || s.At < f.Injected+hangBound || s.At >= e.end(f.Healed) || !e.gotWrites(member, f.Injected, s.At) {
 			continue
 		}
-		looks++
-		if !leads && s.Role == "leader" {
-			leads = true
-			v.find(history.Finding{At: s.At, Text: fmt.Sprintf("expected %s to give up leadership within %v of %s, found that it was still the leader at %s", member, hangBound, f.Kind, at(s.At))})
+		samples++
+		if !reportedLeader && s.Role == "leader" {
+			reportedLeader = true
+			v.report(history.Finding{At: s.At, Text: fmt.Sprintf("expected %s to give up leadership within %v of %s, found that it was still the leader at %s", member, hangBound, f.Kind, at(s.At))})
 		}
-		if !silent && len(s.Alarms) == 0 {
-			silent = true
-			v.find(history.Finding{At: s.At, Text: fmt.Sprintf("expected %s to report that it is not ready within %v of %s, found no such report at %s", member, hangBound, f.Kind, at(s.At))})
+		if !reportedSilent && len(s.Alarms) == 0 {
+			reportedSilent = true
+			v.report(history.Finding{At: s.At, Text: fmt.Sprintf("expected %s to report that it is not ready within %v of %s, found no such report at %s", member, hangBound, f.Kind, at(s.At))})
 		}
 	}
-	return looks
+	return samples
 }
 
 // gotWrites reports whether no fault kept writes from reaching a member in a period. An idle member cannot notice that its disk hangs.
 func (e *evidence) gotWrites(member string, from, to time.Duration) bool {
 	return !slices.ContainsFunc(e.Faults, func(f history.Fault) bool {
-		cutOff := slices.Contains(f.Members, member) && !isMild(f.Kind) && !slices.Contains(hanging, f.Kind)
+		cutOff := slices.Contains(f.Members, member) && !isMild(f.Kind) && !slices.Contains(hangFaults, f.Kind)
 		return f.Injected <= to && e.end(f.Healed) > from && (cutOff || !e.quorumAt(max(from, f.Injected)))
 	})
 }

@@ -10,9 +10,9 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// attended is a minute in which writes are acknowledged by m1, and all members answer the lab except in some times, which each
-// have a begin and an end.
-func attended(silent map[string][]time.Duration, faults ...history.Fault) *history.Record {
+// steadyRecord returns a one-minute record in which m1 acknowledges writes and all members respond to the lab's probes. silent lists the
+// exceptions for each member, as pairs of start and end times.
+func steadyRecord(silent map[string][]time.Duration, faults ...history.Fault) *history.Record {
 	const long, every = time.Minute, 500 * ms
 	r := &history.Record{Loaded: long, Duration: long, Faults: faults}
 	for _, name := range []string{"m0", "m1", "m2"} {
@@ -34,8 +34,8 @@ func attended(silent map[string][]time.Duration, faults ...history.Fault) *histo
 	return r
 }
 
-// describing changes what a member says of itself between two times.
-func describing(r *history.Record, member string, from, to time.Duration, change func(*history.State)) *history.Record {
+// withStates applies change to a member's state samples in [from, to).
+func withStates(r *history.Record, member string, from, to time.Duration, change func(*history.State)) *history.Record {
 	for i := range r.States {
 		if s := &r.States[i]; s.Member == member && from <= s.At && s.At < to {
 			change(s)
@@ -55,48 +55,48 @@ func TestMembersThatHangAreFound(t *testing.T) {
 	frozen := fault("freeze-disk", begin, end, "m0")
 	for name, c := range map[string]struct {
 		record *history.Record
-		says   string
+		want   string
 	}{
-		"all is well":                    {attended(nil), ""},
-		"it hangs for a moment":          {attended(silent("m0", 10*time.Second, 14*time.Second)), ""},
-		"it hangs":                       {attended(silent("m0", 10*time.Second, 17*time.Second)), "expected m0, which had no fault, to respond by 14.500 s"},
-		"it hangs to the end":            {attended(silent("m2", 20*time.Second, time.Hour)), "found no response from 19.500 s to 60.000 s"},
-		"another one was killed":         {attended(silent("m0", 10*time.Second, 17*time.Second), fault("kill", 9*time.Second, 20*time.Second, "m2")), "after kill on m2 began"},
-		"there was no majority":          {attended(silent("m0", 10*time.Second, 17*time.Second), fault("kill", 9*time.Second, 16*time.Second, "m1", "m2")), ""},
-		"it was cut off":                 {attended(silent("m0", begin, end), fault("isolate", begin, end, "m0")), ""},
-		"it is slow to come back":        {attended(silent("m0", begin, 21*time.Second), fault("isolate", begin, end, "m0")), ""},
-		"it does not come back":          {attended(silent("m0", begin, 26*time.Second), fault("isolate", begin, end, "m0")), "expected m0, which had no fault, to respond by 22.000 s"},
-		"it answers once and hangs":      {attended(map[string][]time.Duration{"m0": {begin, 13 * time.Second, 14 * time.Second, 26 * time.Second}}, fault("isolate", begin, end, "m0")), "to respond by 18.500 s"},
-		"links of others were bad":       {attended(silent("m0", begin, end), fault("bridge", begin, end, "m2")), ""},
-		"others defragmented":            {attended(silent("m0", begin, end), fault("defragment", begin, end, "m0", "m1", "m2")), "to respond by 9.500 s"},
-		"a disk that hung is well":       {describing(attended(silent("m0", begin, end), frozen), "m0", 6*time.Second, 13*time.Second, notReady), ""},
-		"a disk that hung keeps it":      {describing(attended(silent("m0", begin, time.Hour), frozen), "m0", 6*time.Second, 13*time.Second, notReady), "to respond by 22.000 s"},
-		"its disk hangs, and it leads":   {describing(attended(silent("m0", begin, end), frozen), "m0", 6*time.Second, end, func(s *history.State) { notReady(s); s.Role = "leader" }), "expected m0 to give up leadership within 4s of freeze-disk, found that it was still the leader at 9.000 s"},
-		"its disk hangs, and it is mum":  {attended(silent("m0", begin, end), frozen), "expected m0 to report that it is not ready within 4s of freeze-disk"},
-		"it does not even say how it is": {describing(attended(silent("m0", begin, end), frozen), "m0", begin, end, func(s *history.State) { s.Role = "" }), ""},
+		"all is well":                    {steadyRecord(nil), ""},
+		"it hangs for a moment":          {steadyRecord(silent("m0", 10*time.Second, 14*time.Second)), ""},
+		"it hangs":                       {steadyRecord(silent("m0", 10*time.Second, 17*time.Second)), "expected m0, which had no fault, to respond by 14.500 s"},
+		"it hangs to the end":            {steadyRecord(silent("m2", 20*time.Second, time.Hour)), "found no response from 19.500 s to 60.000 s"},
+		"another one was killed":         {steadyRecord(silent("m0", 10*time.Second, 17*time.Second), fault("kill", 9*time.Second, 20*time.Second, "m2")), "after kill on m2 began"},
+		"there was no majority":          {steadyRecord(silent("m0", 10*time.Second, 17*time.Second), fault("kill", 9*time.Second, 16*time.Second, "m1", "m2")), ""},
+		"it was cut off":                 {steadyRecord(silent("m0", begin, end), fault("isolate", begin, end, "m0")), ""},
+		"it is slow to come back":        {steadyRecord(silent("m0", begin, 21*time.Second), fault("isolate", begin, end, "m0")), ""},
+		"it does not come back":          {steadyRecord(silent("m0", begin, 26*time.Second), fault("isolate", begin, end, "m0")), "expected m0, which had no fault, to respond by 22.000 s"},
+		"it answers once and hangs":      {steadyRecord(map[string][]time.Duration{"m0": {begin, 13 * time.Second, 14 * time.Second, 26 * time.Second}}, fault("isolate", begin, end, "m0")), "to respond by 18.500 s"},
+		"links of others were bad":       {steadyRecord(silent("m0", begin, end), fault("bridge", begin, end, "m2")), ""},
+		"others defragmented":            {steadyRecord(silent("m0", begin, end), fault("defragment", begin, end, "m0", "m1", "m2")), "to respond by 9.500 s"},
+		"a disk that hung is well":       {withStates(steadyRecord(silent("m0", begin, end), frozen), "m0", 6*time.Second, 13*time.Second, notReady), ""},
+		"a disk that hung keeps it":      {withStates(steadyRecord(silent("m0", begin, time.Hour), frozen), "m0", 6*time.Second, 13*time.Second, notReady), "to respond by 22.000 s"},
+		"its disk hangs, and it leads":   {withStates(steadyRecord(silent("m0", begin, end), frozen), "m0", 6*time.Second, end, func(s *history.State) { notReady(s); s.Role = "leader" }), "expected m0 to give up leadership within 4s of freeze-disk, found that it was still the leader at 9.000 s"},
+		"its disk hangs, and it is mum":  {steadyRecord(silent("m0", begin, end), frozen), "expected m0 to report that it is not ready within 4s of freeze-disk"},
+		"it does not even say how it is": {withStates(steadyRecord(silent("m0", begin, end), frozen), "m0", begin, end, func(s *history.State) { s.Role = "" }), ""},
 	} {
-		v := judge(t, "serving", c.record, check.Options{})
-		if got := texts(v); c.says == "" && got != "" || !strings.Contains(got, c.says) || len(v.Findings) > 1 || c.says == "" && v.Judged == "" {
+		v := runCheck(t, "serving", c.record, check.Options{})
+		if got := texts(v); c.want == "" && got != "" || !strings.Contains(got, c.want) || len(v.Findings) > 1 || c.want == "" && v.Judged == "" {
 			t.Errorf("%s: found %q, judged %q", name, got, v.Judged)
 		}
 	}
 }
 
-// A process that was started has longer to answer than one that goes on, but not for ever.
+// A restarted process has longer to respond than a running one, but still has a limit.
 func TestMembersThatDoNotStartAreFound(t *testing.T) {
-	for answers, found := range map[time.Duration]int{25 * time.Second: 0, 50 * time.Second: 1} {
-		r := attended(silent("m0", 5*time.Second, 8*time.Second+answers), fault("kill", 5*time.Second, 8*time.Second, "m0"))
+	for delay, found := range map[time.Duration]int{25 * time.Second: 0, 50 * time.Second: 1} {
+		r := steadyRecord(silent("m0", 5*time.Second, 8*time.Second+delay), fault("kill", 5*time.Second, 8*time.Second, "m0"))
 		r.Processes[0].Ended, r.Processes[0].Killed = 5*time.Second, true
 		r.Processes = append(r.Processes, history.Process{Member: "m0", Started: 8 * time.Second, Ended: r.Duration, Stopped: true})
-		if v := judge(t, "serving", r, check.Options{}); len(v.Findings) != found || found > 0 && !strings.Contains(texts(v), "to respond by 38.000 s") {
-			t.Errorf("%v: found %q", answers, texts(v))
+		if v := runCheck(t, "serving", r, check.Options{}); len(v.Findings) != found || found > 0 && !strings.Contains(texts(v), "to respond by 38.000 s") {
+			t.Errorf("%v: found %q", delay, texts(v))
 		}
 	}
 }
 
-// Where the cluster as a whole does nothing, that is for another check to find.
+// An outage of the whole cluster is left to the available check.
 func TestASilentMemberOfASilentClusterIsNotBlamed(t *testing.T) {
-	r := attended(silent("m0", 10*time.Second, 17*time.Second))
+	r := steadyRecord(silent("m0", 10*time.Second, 17*time.Second))
 	var kept []history.Operation
 	for _, op := range r.Operations {
 		if op.Return < 10*time.Second || op.Return > 16*time.Second {
@@ -104,23 +104,23 @@ func TestASilentMemberOfASilentClusterIsNotBlamed(t *testing.T) {
 		}
 	}
 	r.Operations = kept
-	if v := judge(t, "serving", r, check.Options{}); len(v.Findings) > 0 {
+	if v := runCheck(t, "serving", r, check.Options{}); len(v.Findings) > 0 {
 		t.Errorf("found %q", texts(v))
 	}
 }
 
-// Answers to clients count as those to the lab, but for those that need nobody else.
+// Responses to clients count like responses to the lab's probes, unless they need no quorum.
 func TestAnswersToClientsCount(t *testing.T) {
 	for name, c := range map[string]struct {
 		serializable bool
 		found        int
 	}{"linearizable": {false, 0}, "serializable": {true, 1}} {
-		r := attended(silent("m0", 10*time.Second, 17*time.Second))
+		r := steadyRecord(silent("m0", 10*time.Second, 17*time.Second))
 		r.Operations = append(r.Operations, history.Operation{
 			Member: "m0", Call: 13 * time.Second, Return: 13*time.Second + ms, Outcome: history.OK,
 			Request: &pb.RangeRequest{Key: []byte("k"), Serializable: c.serializable}, Response: &pb.RangeResponse{},
 		})
-		if v := judge(t, "serving", r, check.Options{}); len(v.Findings) != c.found {
+		if v := runCheck(t, "serving", r, check.Options{}); len(v.Findings) != c.found {
 			t.Errorf("%s: found %q", name, texts(v))
 		}
 	}
@@ -128,18 +128,18 @@ func TestAnswersToClientsCount(t *testing.T) {
 
 // A scenario that gives the cluster more time gives each member as much.
 func TestAScenarioCanGiveMembersMoreTime(t *testing.T) {
-	r := attended(silent("m0", 10*time.Second, 17*time.Second), fault("compact", time.Second, 2*time.Second, "m0"))
-	if v := judge(t, "serving", r, check.Options{Bounds: map[string]check.Bound{"compact": {Within: 10 * time.Second}}}); len(v.Findings) > 0 {
+	r := steadyRecord(silent("m0", 10*time.Second, 17*time.Second), fault("compact", time.Second, 2*time.Second, "m0"))
+	if v := runCheck(t, "serving", r, check.Options{Bounds: map[string]check.Bound{"compact": {Within: 10 * time.Second}}}); len(v.Findings) > 0 {
 		t.Errorf("found %q", texts(v))
 	}
 }
 
 func TestIsolatedMemberNeedNotNoticeThatItsDiskHangs(t *testing.T) {
 	frozen := fault("freeze-disk", 2*time.Second, 12*time.Second, "m1")
-	if v := judge(t, "serving", attended(nil, frozen), check.Options{}); v.Passed() {
+	if v := runCheck(t, "serving", steadyRecord(nil, frozen), check.Options{}); v.Passed() {
 		t.Error("a member that gets writes must notice")
 	}
-	if v := judge(t, "serving", attended(nil, frozen, fault("isolate", time.Second, 12*time.Second, "m1")), check.Options{}); !v.Passed() {
+	if v := runCheck(t, "serving", steadyRecord(nil, frozen, fault("isolate", time.Second, 12*time.Second, "m1")), check.Options{}); !v.Passed() {
 		t.Error(texts(v))
 	}
 }

@@ -16,13 +16,13 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// forget makes the outcome of an operation unknown.
-func forget(r *history.Record, i int) {
+// makeUnknown makes the outcome of an operation unknown.
+func makeUnknown(r *history.Record, i int) {
 	op := &r.Operations[i]
 	op.Outcome, op.Response, op.Return = history.Unknown, nil, op.Call+ms
 }
 
-func decided(t *testing.T, r *history.Record) {
+func expectNoFindings(t *testing.T, r *history.Record) {
 	t.Helper()
 	check.Run(t.Context(), r, check.Options{})
 	for _, v := range r.Verdicts {
@@ -32,7 +32,7 @@ func decided(t *testing.T, r *history.Record) {
 	}
 }
 
-// Operations of unknown outcome are looked for in the log, whatever they are, and then they happened where it says.
+// An operation of unknown outcome, of any kind, takes effect at the revision where the event log has its change.
 func TestUnknownOperationsAreFoundInTheLog(t *testing.T) {
 	s := mixed(6, 300)
 	s.do(0, &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")})
@@ -45,103 +45,103 @@ func TestUnknownOperationsAreFoundInTheLog(t *testing.T) {
 		case *pb.RangeRequest:
 		default:
 			if i%2 == 0 || i > 300 {
-				forget(r, i)
+				makeUnknown(r, i)
 			}
 		}
 	}
-	decided(t, r)
+	expectNoFindings(t, r)
 }
 
-// What was not done is not taken for done: a read that shows it is found.
+// An operation of unknown outcome that is not in the event log did not take effect, so a read of its value is a violation.
 func TestUnknownOperationsThatWereNotDone(t *testing.T) {
-	s := newScribe(3)
-	few(s)
+	s := newRecordBuilder(3)
+	addBasicOps(s)
 	r := s.end()
 	r.Operations = append(r.Operations, history.Operation{Client: 7, Member: "m0", Call: 5 * time.Second, Return: 9 * time.Second, Outcome: history.Unknown, Request: put("k0", "never")})
-	decided(t, r)
-	answer[*pb.RangeResponse](r, 5).Kvs[0].Value = []byte("never")
-	if v := judge(t, "linearizable", r, check.Options{}); len(v.Findings) != 1 {
+	expectNoFindings(t, r)
+	cloneResponse[*pb.RangeResponse](r, 5).Kvs[0].Value = []byte("never")
+	if v := runCheck(t, "linearizable", r, check.Options{}); len(v.Findings) != 1 {
 		t.Errorf("found %q", texts(v))
 	}
 }
 
-// Without a log the search has to find out by itself what was done.
+// Without an event log, the search has to determine which operations took effect.
 func TestUnknownOperationsWithoutALog(t *testing.T) {
-	s := newScribe(3)
-	few(s)
+	s := newRecordBuilder(3)
+	addBasicOps(s)
 	r := s.end()
-	forget(r, 4)
+	makeUnknown(r, 4)
 	r.Watches = nil
-	if v := judge(t, "linearizable", r, check.Options{}); !v.Passed() {
+	if v := runCheck(t, "linearizable", r, check.Options{}); !v.Passed() {
 		t.Errorf("%s%s", texts(v), v.Skipped)
 	}
-	answer[*pb.RangeResponse](r, 5).Kvs[0].Value = []byte("x")
-	if v := judge(t, "linearizable", r, check.Options{}); len(v.Findings) != 1 {
+	cloneResponse[*pb.RangeResponse](r, 5).Kvs[0].Value = []byte("x")
+	if v := runCheck(t, "linearizable", r, check.Options{}); len(v.Findings) != 1 {
 		t.Errorf("found %q", texts(v))
 	}
 }
 
-// Behind a hole of the log nothing is known of leases, and that is said.
+// Lease expiries cannot be determined after a hole in the event log, and the verdicts report the hole.
 func TestAHoleIsSaid(t *testing.T) {
-	s := newScribe(3)
-	s.leased(7, 5)
-	few(s)
+	s := newRecordBuilder(3)
+	s.putWithLease(7, 5)
+	addBasicOps(s)
 	r := s.end()
-	forget(r, 3) // a put, which nobody has heard of now
+	makeUnknown(r, 3) // a put, which the loop below removes from all watches
 	for i := range 3 {
-		leaveOut(r, i, 4)
+		dropRevision(r, i, 4)
 	}
-	if v := judge(t, "linearizable", r, check.Options{}); !strings.Contains(v.Skipped, "4") {
+	if v := runCheck(t, "linearizable", r, check.Options{}); !strings.Contains(v.Skipped, "4") {
 		t.Errorf("judged %q, skipped %q, found %q", v.Judged, v.Skipped, texts(v))
 	}
-	if v := judge(t, "divergence", r, check.Options{}); !strings.Contains(v.Judged, "no watch received 4") {
+	if v := runCheck(t, "divergence", r, check.Options{}); !strings.Contains(v.Judged, "no watch received 4") {
 		t.Errorf("judged %q", v.Judged)
 	}
 }
 
-// A lock takes its key before it has an answer, and may give it back.
+// A lock request creates its key before it returns, and may delete the key again.
 func TestPartsOfLocks(t *testing.T) {
-	s := newScribe(3)
+	s := newRecordBuilder(3)
 	s.do(0, &pb.LeaseGrantRequest{ID: 7, TTL: 1000})
 	key := "lock/7"
 	begin := s.now
-	taken := request(&pb.PutRequest{Key: []byte(key), Lease: 7})
-	next, _, _ := s.state.Do(taken)
-	s.apply(next, s.state.Events(taken))
+	acquire := request(&pb.PutRequest{Key: []byte(key), Lease: 7})
+	next, _, _ := s.state.Do(acquire)
+	s.apply(next, s.state.Events(acquire))
 	s.do(1, put("k", "a"))
-	given := request(&pb.DeleteRangeRequest{Key: []byte(key)})
-	next, _, _ = s.state.Do(given)
-	s.apply(next, s.state.Events(given))
+	release := request(&pb.DeleteRangeRequest{Key: []byte(key)})
+	next, _, _ = s.state.Do(release)
+	s.apply(next, s.state.Events(release))
 	s.do(1, get(key))
 	r := s.end()
 	r.Operations = append(r.Operations, history.Operation{Client: 9, Member: "m0", Call: begin, Return: s.now, Outcome: history.Unknown,
 		Request: &v3lockpb.LockRequest{Name: []byte("lock"), Lease: 7}})
-	decided(t, r)
+	expectNoFindings(t, r)
 }
 
-// A watch that has no first revision begins while it is made.
+// A watch without a start revision starts at some point during its creation.
 func TestAWatchMayHearOfWhatHappensWhileItIsMade(t *testing.T) {
-	s := newScribe(3)
-	few(s)
+	s := newRecordBuilder(3)
+	addBasicOps(s)
 	w := s.watch("m1", &pb.WatchCreateRequest{Key: []byte("k0")})
-	_, response := hearing(s.Record, 0, 5)
+	_, response := findResponse(s.Record, 0, 5)
 	response = proto.CloneOf(response)
 	response.Events[0].PrevKv = nil
-	s.hear(w, response)
-	decided(t, s.end())
+	s.deliver(w, response)
+	expectNoFindings(t, s.end())
 }
 
-// A violation among many operations comes with a picture of the place.
+// A violation among many operations comes with a visualization of the operations around it.
 func TestAViolationHasAPicture(t *testing.T) {
 	r := mixed(6, 1000).end()
 	for i := 700; ; i++ {
 		if a, ok := r.Operations[i].Response.(*pb.RangeResponse); ok && len(a.Kvs) > 0 {
-			answer[*pb.RangeResponse](r, i).Kvs[0].Version++
+			cloneResponse[*pb.RangeResponse](r, i).Kvs[0].Version++
 			break
 		}
 	}
 	dir := t.TempDir()
-	v := judge(t, "linearizable", r, check.Options{Dir: dir})
+	v := runCheck(t, "linearizable", r, check.Options{Dir: dir})
 	if len(v.Findings) != 1 || v.Findings[0].Picture == "" || len(v.Findings[0].Operations) == 0 {
 		t.Fatalf("found %+v", v)
 	}
@@ -157,27 +157,28 @@ func TestUnlockOfAKeyThatIsGoneChangesNothing(t *testing.T) {
 	op := &s.Operations[i]
 	op.Request = &v3lockpb.UnlockRequest{Key: []byte("lock/7")}
 	op.Response = &v3lockpb.UnlockResponse{Header: op.Response.(*pb.DeleteRangeResponse).Header}
-	decided(t, s.end())
+	expectNoFindings(t, s.end())
 }
 
-// A lock request that times out deletes its key. A concurrent revocation that was answered at a later revision did not.
+// A lock request that times out deletes its key. The deletion must not be attributed to a concurrent revocation that was acknowledged at a
+// later revision.
 func TestAbandonedLockIsNotBlamedOnALaterRevocation(t *testing.T) {
 	s := mixed(3, 10)
 	s.do(0, &pb.LeaseGrantRequest{ID: 7, TTL: 1000})
 	lock := s.do(0, &pb.PutRequest{Key: []byte("lock/7"), Lease: 7})
 	s.Operations[lock].Request = &v3lockpb.LockRequest{Name: []byte("lock"), Lease: 7}
-	forget(s.Record, lock)
+	makeUnknown(s.Record, lock)
 	s.do(0, &pb.DeleteRangeRequest{Key: []byte("lock/7")})
 	s.Operations = s.Operations[:lock+1] // the member deleted it
 	s.do(1, put("other", "x"))
 	revoke := s.do(2, &pb.LeaseRevokeRequest{ID: 7})
 	s.Operations[revoke].Call = s.Operations[lock].Call
-	decided(t, s.end())
+	expectNoFindings(t, s.end())
 }
 
 // Simulator seed 3338110544: two deletes of one key timed out, and only the user of the later one had the permission.
 func TestUnknownDeleteIsAttributedToAUserWithPermission(t *testing.T) {
-	s := newScribe(3)
+	s := newRecordBuilder(3)
 	for _, name := range []string{"root", "guest"} {
 		s.do(0, &pb.AuthUserAddRequest{Name: name, Options: &authpb.UserAddOptions{NoPassword: true}})
 	}
@@ -186,26 +187,26 @@ func TestUnknownDeleteIsAttributedToAUserWithPermission(t *testing.T) {
 	s.user = "root"
 	s.do(0, put("k", "v"))
 	for _, s.user = range []string{"guest", "root"} {
-		forget(s.Record, s.do(0, &pb.DeleteRangeRequest{Key: []byte("k")}))
+		makeUnknown(s.Record, s.do(0, &pb.DeleteRangeRequest{Key: []byte("k")}))
 	}
 	r := s.end()
-	decided(t, r)
+	expectNoFindings(t, r)
 
 	r.Operations[len(r.Operations)-1].User, r.Verdicts = "guest", nil
-	if v := judge(t, "linearizable", r, check.Options{}); !strings.Contains(texts(v), "permission denied") {
+	if v := runCheck(t, "linearizable", r, check.Options{}); !strings.Contains(texts(v), "permission denied") {
 		t.Errorf("a delete that nobody was allowed: found %q", texts(v))
 	}
 }
 
 // Either request explains the first change, but only the one that was sent first explains the second.
 func TestUnknownDeletesTakeEffectInAnyOrder(t *testing.T) {
-	s := newScribe(3)
+	s := newRecordBuilder(3)
 	s.do(0, put("k1", "v"))
 	single := s.do(0, &pb.DeleteRangeRequest{Key: []byte("k1")})
 	s.do(0, put("k2", "v"))
 	ranged := s.do(1, &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")})
 	s.Operations[ranged].Call = s.Operations[single].Call - 1
-	forget(s.Record, single)
-	forget(s.Record, ranged)
-	decided(t, s.end())
+	makeUnknown(s.Record, single)
+	makeUnknown(s.Record, ranged)
+	expectNoFindings(t, s.end())
 }

@@ -9,11 +9,11 @@ import (
 	"quoin.dev/quoin/robustness/report/words"
 )
 
-// at is a time of the run in words.
+// at formats a time of the run.
 func at(d time.Duration) string { return fmt.Sprintf("%.3f s", d.Seconds()) }
 
-// who is an operation in words.
-func (e *evidence) who(i int) string {
+// describeOp identifies operation i in a finding.
+func (e *evidence) describeOp(i int) string {
 	if i < 0 {
 		return "nobody"
 	}
@@ -25,13 +25,13 @@ func (e *evidence) who(i int) string {
 	return fmt.Sprintf("%s, %s to %s", text, at(op.Call), at(op.Return))
 }
 
-// whichWatch is a watch in words.
-func (e *evidence) whichWatch(i int) string {
+// describeWatch identifies watch i in a finding.
+func (e *evidence) describeWatch(i int) string {
 	w := &e.Watches[i]
 	return fmt.Sprintf("watch %d of client %d at %s", i, w.Client, w.Member)
 }
 
-// since says which fault was the last one before a time.
+// since describes t relative to the last preceding injection or healing of a fault.
 func (e *evidence) since(t time.Duration) string {
 	var last *history.Fault
 	what, when := "", time.Duration(-1)

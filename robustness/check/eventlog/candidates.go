@@ -7,15 +7,15 @@ import "quoin.dev/quoin/robustness/history"
 func (o *Owners) Candidates(revision int64) []int {
 	var found []int
 	for _, i := range o.deletes {
-		if o.record.Operations[i].Outcome == history.Unknown && o.couldExactly(i, o.log.Change(revision)) {
+		if o.record.Operations[i].Outcome == history.Unknown && o.producesEvents(i, o.log.Change(revision)) {
 			found = append(found, i)
 		}
 	}
 	return found
 }
 
-// reassign gives a change to one of its candidates, if necessary by finding another owner for the change which that candidate has. This
-// is the search for an augmenting path in bipartite matching; visited holds the operations on the path.
+// reassign assigns a change to one of its candidates, if necessary by finding another owner for the change that the candidate already owns.
+// This is the search for an augmenting path in bipartite matching; visited holds the operations on the path.
 func (o *Owners) reassign(c *Change, visited map[int]bool) bool {
 	for _, i := range o.Candidates(c.Revision) {
 		if visited[i] {
@@ -23,7 +23,7 @@ func (o *Owners) reassign(c *Change, visited map[int]bool) bool {
 		}
 		visited[i] = true
 		if revision, made := o.Made[i]; !made || o.reassign(o.log.Change(revision), visited) {
-			return o.give(c, Owner{Operation: i})
+			return o.assign(c, Owner{Operation: i})
 		}
 	}
 	return false

@@ -9,8 +9,8 @@ import (
 	"quoin.dev/api/v3lockpb"
 )
 
-// Changed tells whether an answer says that something was changed at the revision of its header. certain is false where the answer does
-// not tell.
+// Changed reports whether a response shows that its request changed keys at the revision in its header. certain is false if the response
+// type does not reveal that.
 func Changed(response proto.Message) (changed, certain bool) {
 	switch r := response.(type) {
 	case *pb.PutResponse:
@@ -34,7 +34,7 @@ func changedBy(responses []*pb.ResponseOp) bool {
 	return false
 }
 
-// Mutates tells whether a request may change keys.
+// Mutates reports whether a request may change keys.
 func Mutates(request proto.Message) bool {
 	switch r := request.(type) {
 	case *pb.PutRequest, *pb.DeleteRangeRequest, *pb.LeaseRevokeRequest, *v3lockpb.LockRequest, *v3lockpb.UnlockRequest:
@@ -54,7 +54,7 @@ func mutatesAny(ops []*pb.RequestOp) bool {
 	return false
 }
 
-// puts calls f for each put in a request, with all branches of transactions.
+// puts calls f for each put in a request, including those in all branches of a transaction.
 func puts(request proto.Message, f func(*pb.PutRequest)) {
 	switch r := request.(type) {
 	case *pb.PutRequest:
@@ -73,7 +73,7 @@ func puts(request proto.Message, f func(*pb.PutRequest)) {
 	}
 }
 
-// lockKey is the key of the lock that a request asks for, empty if the member made the lease as well.
+// lockKey returns the key that a lock request creates. It returns "" if there is no response and the member chose the lease.
 func lockKey(r *v3lockpb.LockRequest, response *v3lockpb.LockResponse) string {
 	switch {
 	case len(response.GetKey()) > 0:

@@ -14,32 +14,32 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// First is the revision of the first change of a store.
+// First is the revision of the first change to a store.
 const First = 2
 
-// Log is all changes, by their revisions.
+// Log holds all observed changes, by revision.
 type Log struct {
-	changes []Change // of revision First and on
-	known   int64    // up to this revision there is no hole
-	// Divergences are revisions that two watches have heard differently.
+	changes []Change // starting at revision First
+	known   int64    // the last revision before the first hole
+	// Divergences are the revisions for which two watches received different events.
 	Divergences []Divergence
-	// Watches are those that were used.
+	// Watches are the indexes of the watches that the log was built from.
 	Watches []int
 }
 
-// Change is one revision.
+// Change holds the events of one revision.
 type Change struct {
 	Revision int64
-	// Events are without previous values; none says that no watch has heard of it.
+	// Events have no previous values. Events is nil if no watch received the revision.
 	Events []*mvccpb.Event
-	// Heard is when the first watch heard of it, and Watch which one.
+	// Heard is when a watch first received the revision, and Watch is the index of that watch.
 	Heard time.Duration
 	Watch int
-	// Keys are those after it, if there is no hole before it.
+	// Keys is the key space after the change. It is set only if no hole precedes the change.
 	Keys model.Keys
 }
 
-// Divergence is a revision that two watches have heard differently.
+// Divergence is a revision for which two watches received different events.
 type Divergence struct {
 	Revision int64
 	Watches  [2]int
@@ -47,13 +47,13 @@ type Divergence struct {
 	At       time.Duration
 }
 
-// Everything tells whether a watch is about all keys and all changes.
+// Everything reports whether w is a full-range watch without filters.
 func Everything(w *history.Watch) bool {
 	r := w.Request
 	return r != nil && (len(r.Key) == 0 || string(r.Key) == "\x00") && string(r.RangeEnd) == "\x00" && len(r.Filters) == 0
 }
 
-// Build makes the log of a record.
+// Build builds the event log of a record.
 func Build(r *history.Record) *Log {
 	l := &Log{}
 	for i := range r.Watches {
@@ -66,25 +66,25 @@ func Build(r *history.Record) *Log {
 	return l
 }
 
-// Piece is what a watch heard of one revision, in one response or in fragments of one.
+// Piece holds the events that a watch received for one revision, in one response or in the fragments of one.
 type Piece struct {
 	Revision int64
 	Events   []*mvccpb.Event
 	At       time.Duration
-	// Response is the index of the first one, Responses how many there were.
+	// Response is the index of the first response, and Responses is the number of responses.
 	Response, Responses int
-	// Cut says that the watch ended before the last fragment.
+	// Cut means that the watch closed before the last fragment arrived.
 	Cut bool
 }
 
-// Pieces takes apart what a watch has heard, in its order.
+// Pieces splits the events that a watch received into pieces, in order of arrival.
 func Pieces(w *history.Watch) []Piece {
 	var all []Piece
-	fragment := false // the response before was one, and not the last
+	fragment := false // whether the previous response was a non-final fragment
 	for i, h := range w.Heard {
 		for j, e := range h.Response.GetEvents() {
-			goesOn := j == 0 && fragment
-			if n := len(all); n > 0 && all[n-1].Revision == e.GetKv().GetModRevision() && (all[n-1].Response == i || goesOn) {
+			continued := j == 0 && fragment
+			if n := len(all); n > 0 && all[n-1].Revision == e.GetKv().GetModRevision() && (all[n-1].Response == i || continued) {
 				all[n-1].Events = append(all[n-1].Events, e)
 				all[n-1].Responses = i - all[n-1].Response + 1
 				continue
@@ -108,7 +108,7 @@ func (l *Log) add(index int, w *history.Watch) {
 			l.changes = append(l.changes, Change{Revision: First + int64(len(l.changes)), Watch: -1})
 		}
 		c := &l.changes[p.Revision-First]
-		events := plain(p.Events)
+		events := withoutPrevKV(p.Events)
 		if c.Events == nil {
 			c.Events, c.Heard, c.Watch = events, p.At, index
 			continue
@@ -122,11 +122,11 @@ func (l *Log) add(index int, w *history.Watch) {
 	}
 }
 
-// maxRevision bounds the log, should a watch hear of a revision that can not be.
+// maxRevision limits the size of the log in case a watch receives an implausible revision.
 const maxRevision = 10_000_000
 
-// plain are events without previous values.
-func plain(events []*mvccpb.Event) []*mvccpb.Event {
+// withoutPrevKV returns copies of the events without their previous values.
+func withoutPrevKV(events []*mvccpb.Event) []*mvccpb.Event {
 	out := make([]*mvccpb.Event, len(events))
 	for i, e := range events {
 		out[i] = &mvccpb.Event{Type: e.Type, Kv: e.Kv}
@@ -134,12 +134,12 @@ func plain(events []*mvccpb.Event) []*mvccpb.Event {
 	return out
 }
 
-// Same tells whether events are equal, but for their previous values.
+// Same reports whether two lists of events are equal, ignoring previous values.
 func Same(a, b []*mvccpb.Event) bool {
 	return slices.EqualFunc(a, b, func(x, y *mvccpb.Event) bool { return x.Type == y.Type && proto.Equal(x.Kv, y.Kv) })
 }
 
-// fold finds out which keys there are after each change, up to the first hole.
+// fold computes the key space after each change, up to the first hole.
 func (l *Log) fold() {
 	var keys model.Keys
 	l.known = First - 1
@@ -154,13 +154,13 @@ func (l *Log) fold() {
 	}
 }
 
-// Last is the last revision that a watch has heard of.
+// Last returns the highest revision that any watch received.
 func (l *Log) Last() int64 { return First - 1 + int64(len(l.changes)) }
 
-// Known is the last revision before the first hole.
+// Known returns the last revision before the first hole.
 func (l *Log) Known() int64 { return l.known }
 
-// Change returns that of a revision; nil if it is not known.
+// Change returns the change at a revision, or nil if it is unknown.
 func (l *Log) Change(revision int64) *Change {
 	if revision < First || revision > l.Last() || l.changes[revision-First].Events == nil {
 		return nil
@@ -168,7 +168,7 @@ func (l *Log) Change(revision int64) *Change {
 	return &l.changes[revision-First]
 }
 
-// Keys are those that existed at a revision. false: that is not known.
+// Keys returns the key space at a revision, and whether it is known.
 func (l *Log) Keys(revision int64) (model.Keys, bool) {
 	switch {
 	case revision < First-1 || revision > l.known:
@@ -179,7 +179,7 @@ func (l *Log) Keys(revision int64) (model.Keys, bool) {
 	return l.changes[revision-First].Keys, true
 }
 
-// Hole is revisions that no watch has heard of.
+// Hole is an inclusive range of revisions that no watch received.
 type Hole struct{ From, To int64 }
 
 func (h Hole) String() string {
@@ -189,7 +189,7 @@ func (h Hole) String() string {
 	return fmt.Sprintf("%d to %d", h.From, h.To)
 }
 
-// Holes are those before the last revision.
+// Holes returns the holes before the last revision.
 func (l *Log) Holes() []Hole {
 	var holes []Hole
 	for _, c := range l.changes {
@@ -205,7 +205,7 @@ func (l *Log) Holes() []Hole {
 	return holes
 }
 
-// RevisionOf is that in the header of a response, 0 if it has none.
+// RevisionOf returns the revision in the header of a response, or 0 if it has none.
 func RevisionOf(response proto.Message) int64 {
 	if h, ok := response.(interface{ GetHeader() *pb.ResponseHeader }); ok && response != nil {
 		return h.GetHeader().GetRevision()

@@ -15,19 +15,19 @@ func event(key string, revision int64) *mvccpb.Event {
 	return &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte(key), Value: []byte(key), CreateRevision: revision, ModRevision: revision, Version: 1}}
 }
 
-func heard(at int, fragment bool, events ...*mvccpb.Event) history.Heard {
+func received(at int, fragment bool, events ...*mvccpb.Event) history.Heard {
 	return history.Heard{At: time.Duration(at), Response: &pb.WatchResponse{Fragment: fragment, Events: events}}
 }
 
-func everything(heard ...history.Heard) history.Watch {
-	return history.Watch{Request: &pb.WatchCreateRequest{RangeEnd: []byte{0}}, Heard: heard}
+func fullRangeWatch(responses ...history.Heard) history.Watch {
+	return history.Watch{Request: &pb.WatchCreateRequest{RangeEnd: []byte{0}}, Heard: responses}
 }
 
-// What one response, or the fragments of one, say of a revision is one piece; of a watch that ends within fragments the last piece is
-// not whole.
+// The events of one revision in one response, or in the fragments of one, form one piece. If the watch closes between fragments, the last
+// piece is marked as cut.
 func TestPieces(t *testing.T) {
-	w := everything(heard(1, false, event("a", 2), event("b", 2), event("c", 3)), heard(2, true, event("d", 4)), heard(3, false, event("e", 4)),
-		heard(4, false, event("f", 4)), heard(5, true, event("g", 5)))
+	w := fullRangeWatch(received(1, false, event("a", 2), event("b", 2), event("c", 3)), received(2, true, event("d", 4)), received(3, false, event("e", 4)),
+		received(4, false, event("f", 4)), received(5, true, event("g", 5)))
 	type piece struct {
 		revision            int64
 		events              int
@@ -44,13 +44,13 @@ func TestPieces(t *testing.T) {
 	}
 }
 
-// Watches complete each other, the first one to hear counts, and what nobody has heard is a hole.
+// The log merges all full-range watches and keeps the earliest time of receipt. A revision that none of them received is a hole.
 func TestTheLogOfSeveralWatches(t *testing.T) {
-	part := history.Watch{Request: &pb.WatchCreateRequest{Key: []byte("d")}, Heard: []history.Heard{heard(1, false, event("d", 5))}}
+	part := history.Watch{Request: &pb.WatchCreateRequest{Key: []byte("d")}, Heard: []history.Heard{received(1, false, event("d", 5))}}
 	r := &history.Record{Watches: []history.Watch{
-		everything(heard(10, false, event("a", 2)), heard(20, false, event("b", 3))),
+		fullRangeWatch(received(10, false, event("a", 2)), received(20, false, event("b", 3))),
 		part,
-		everything(heard(15, false, event("b", 3)), heard(30, false, event("c", 4)), heard(40, false, event("e", 7))),
+		fullRangeWatch(received(15, false, event("b", 3)), received(30, false, event("c", 4)), received(40, false, event("e", 7))),
 	}}
 	l := eventlog.Build(r)
 	if l.Last() != 7 || l.Known() != 4 || !reflect.DeepEqual(l.Watches, []int{0, 2}) || len(l.Divergences) > 0 {
@@ -74,14 +74,14 @@ func TestTheLogOfSeveralWatches(t *testing.T) {
 	}
 }
 
-// A key disappears after its lease was due, and a delete of unknown outcome could explain that too. The lease is revoked at a later
-// revision, so it had not expired.
+// A key is deleted after its lease's TTL has elapsed, and a delete of unknown outcome could explain that too. The lease is revoked at a
+// later revision, so it had not expired.
 func TestLeaseThatIsRevokedLaterDidNotExpire(t *testing.T) {
 	leased, late := event("a", 2), int(time.Minute)
 	leased.Kv.Lease = 7
 	deleted := &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: []byte("a"), ModRevision: 3}}
 	r := &history.Record{
-		Watches: []history.Watch{everything(heard(1, false, leased), heard(late, false, deleted, event("b", 4)))},
+		Watches: []history.Watch{fullRangeWatch(received(1, false, leased), received(late, false, deleted, event("b", 4)))},
 		Operations: []history.Operation{
 			{Call: 2, Outcome: history.Unknown, Request: &pb.DeleteRangeRequest{Key: []byte("a")}},
 			{Call: 3, Return: time.Minute, Outcome: history.OK, Request: &pb.LeaseRevokeRequest{ID: 7},

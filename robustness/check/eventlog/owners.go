@@ -12,86 +12,87 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// Owner says who made a change.
+// Owner identifies the cause of a change.
 type Owner struct {
-	// Operation is the index of the one that asked for it, -1 for none.
+	// Operation is the index of the operation that requested the change, or -1.
 	Operation int
-	// Lease, if set, is one that ended.
+	// Lease, if nonzero, is the lease whose expiry or revocation caused the change.
 	Lease int64
-	// Part says that the change is only a part of what was asked for, as when a lock takes its key and then waits.
+	// Part means that the change is not the whole effect of the operation, as when a lock request creates its key and then waits.
 	Part bool
 }
 
-// Nobody owns a change that nobody has asked for.
-var Nobody = Owner{Operation: -1}
+// noOwner is the owner of a change that no client requested.
+var noOwner = Owner{Operation: -1}
 
-// Claim is what does not fit: another change of a request that has made one already.
+// Claim is a conflict in the attribution of a revision to an operation. See Owners.Twice.
 type Claim struct {
 	Revision  int64
 	Operation int
-	// Before is the revision of the change that it has made.
+	// Before is the revision that the operation had already committed. It equals Revision if another operation owns that revision.
 	Before int64
 }
 
-// Owners says who made which change.
+// Owners attributes each change in a Log to its cause.
 type Owners struct {
 	log    *Log
 	record *history.Record
-	owner  []Owner // by revision, from First on
+	owner  []Owner // by revision, starting at First
 	at     []time.Duration
-	// Made are the revisions of operations that have made a change, those of unknown outcome included.
+	// Made maps the index of each operation that changed keys to its revision. It includes operations of unknown outcome.
 	Made map[int]int64
-	// Twice are changes of a request that has made one already, and acknowledged ones at a revision that is another's.
+	// Twice lists requests that were applied a second time, and requests that were acknowledged at a revision that another one owns.
 	Twice []Claim
-	// Unasked are revisions that nobody has asked for.
+	// Unasked lists the revisions that no client requested.
 	Unasked []int64
 
-	byValue map[string][]int // operations by a key and a value that they may put
-	deletes []int            // operations of unknown effect that may delete, in the order of their calls
-	locks   map[string][]int // by the key of the lock
-	leases  map[int64]*sighting
+	byValue map[string][]int // operations, by each key and value that they may put
+	deletes []int            // operations of unknown effect that may change keys, ordered by call time
+	locks   map[string][]int // lock requests, by lock key
+	leases  map[int64]*leaseInfo
 }
 
-// sighting is what operations have said about a lease.
-type sighting struct {
+// leaseInfo is what successful operations show about a lease.
+type leaseInfo struct {
 	ttl time.Duration
-	// renewals are those that were answered.
+	// renewals are the acknowledged grants and keepalives.
 	renewals []*history.Operation
-	// alive is until when it was seen to be there.
+	// alive is the latest time at which the lease is known to have existed.
 	alive time.Duration
-	// revision is the last one at which a write found it.
+	// revision is the highest revision at which a write found the lease.
 	revision int64
 }
 
-// Own finds out who made the changes of a log.
+// Own attributes the changes in l to the operations of r.
 func Own(r *history.Record, l *Log) *Owners {
 	o := &Owners{
-		log: l, record: r, Made: map[int]int64{}, byValue: map[string][]int{}, locks: map[string][]int{}, leases: map[int64]*sighting{},
+		log: l, record: r, Made: map[int]int64{}, byValue: map[string][]int{}, locks: map[string][]int{}, leases: map[int64]*leaseInfo{},
 		owner: make([]Owner, len(l.changes)),
 	}
 	for i := range o.owner {
-		o.owner[i] = Nobody
+		o.owner[i] = noOwner
 	}
-	o.acknowledged()
-	o.times()
-	o.prepare()
+	o.assignAcknowledged()
+	o.computeLatest()
+	o.indexOperations()
 	for i := range l.changes {
-		if c := &l.changes[i]; c.Events != nil && o.owner[i] == Nobody {
-			o.find(c)
+		if c := &l.changes[i]; c.Events != nil && o.owner[i] == noOwner {
+			o.attribute(c)
 		}
 	}
 	return o
 }
 
-// Of says who made a revision.
+// Of returns the owner of a revision.
 func (o *Owners) Of(revision int64) Owner {
 	if revision < First || revision-First >= int64(len(o.owner)) {
-		return Nobody
+		return noOwner
 	}
 	return o.owner[revision-First]
 }
 
-// Latest is when a revision was made, at the latest: somebody had heard of it, or of a later one. false: it is not in the log.
+// Latest returns an upper bound on when a revision was committed: the first time that any client observed it or a later revision. It
+// returns false if the revision is outside the log.
 func (o *Owners) Latest(revision int64) (time.Duration, bool) {
 	if revision < First || revision-First >= int64(len(o.at)) {
 		return 0, false
@@ -99,8 +100,8 @@ func (o *Owners) Latest(revision int64) (time.Duration, bool) {
 	return o.at[revision-First], true
 }
 
-// acknowledged gives the changes to those who were told so.
-func (o *Owners) acknowledged() {
+// assignAcknowledged assigns each acknowledged write the revision in its response.
+func (o *Owners) assignAcknowledged() {
 	for i := range o.record.Operations {
 		op := &o.record.Operations[i]
 		changed, certain := Changed(op.Response)
@@ -112,7 +113,7 @@ func (o *Owners) acknowledged() {
 		if revision < First || revision > o.log.Last() {
 			continue
 		}
-		if at := &o.owner[revision-First]; *at == Nobody {
+		if at := &o.owner[revision-First]; *at == noOwner {
 			*at = Owner{Operation: i}
 		} else {
 			o.Twice = append(o.Twice, Claim{revision, i, revision})
@@ -120,8 +121,8 @@ func (o *Owners) acknowledged() {
 	}
 }
 
-// times finds out when each revision was made at the latest.
-func (o *Owners) times() {
+// computeLatest computes the times that Latest returns.
+func (o *Owners) computeLatest() {
 	o.at = make([]time.Duration, len(o.log.changes))
 	for i := range o.at {
 		o.at[i] = o.record.Duration + time.Hour
@@ -140,11 +141,11 @@ func (o *Owners) times() {
 	}
 }
 
-// prepare sorts the operations by what they may have done.
-func (o *Owners) prepare() {
+// indexOperations indexes the operations by the changes that they may have made.
+func (o *Owners) indexOperations() {
 	for i := range o.record.Operations {
 		op := &o.record.Operations[i]
-		o.seeLease(op)
+		o.observeLease(op)
 		if op.Outcome == history.Refused {
 			continue
 		}
@@ -153,8 +154,8 @@ func (o *Owners) prepare() {
 			o.byValue[key] = append(o.byValue[key], i)
 		})
 		if r, ok := op.Request.(*v3lockpb.LockRequest); ok {
-			answer, _ := op.Response.(*v3lockpb.LockResponse)
-			if key := lockKey(r, answer); key != "" {
+			response, _ := op.Response.(*v3lockpb.LockResponse)
+			if key := lockKey(r, response); key != "" {
 				o.locks[key] = append(o.locks[key], i)
 			}
 			continue
@@ -166,19 +167,19 @@ func (o *Owners) prepare() {
 	slices.SortStableFunc(o.deletes, func(a, b int) int { return cmp.Compare(o.record.Operations[a].Call, o.record.Operations[b].Call) })
 }
 
-// seeLease notes what an operation says about a lease.
-func (o *Owners) seeLease(op *history.Operation) {
+// observeLease records what an operation shows about a lease.
+func (o *Owners) observeLease(op *history.Operation) {
 	if op.Outcome != history.OK {
 		return
 	}
 	var id, ttl int64
 	switch r := op.Request.(type) {
 	case *pb.LeaseGrantRequest:
-		answer, _ := op.Response.(*pb.LeaseGrantResponse)
-		id, ttl = answer.GetID(), answer.GetTTL()
+		response, _ := op.Response.(*pb.LeaseGrantResponse)
+		id, ttl = response.GetID(), response.GetTTL()
 	case *pb.LeaseKeepAliveRequest:
-		answer, _ := op.Response.(*pb.LeaseKeepAliveResponse)
-		id, ttl = r.ID, answer.GetTTL()
+		response, _ := op.Response.(*pb.LeaseKeepAliveResponse)
+		id, ttl = r.ID, response.GetTTL()
 	case *pb.LeaseRevokeRequest:
 		id = r.ID
 	case *pb.PutRequest:
@@ -188,7 +189,7 @@ func (o *Owners) seeLease(op *history.Operation) {
 		return
 	}
 	if o.leases[id] == nil {
-		o.leases[id] = new(sighting)
+		o.leases[id] = new(leaseInfo)
 	}
 	l := o.leases[id]
 	if l.ttl = max(l.ttl, time.Duration(ttl)*time.Second); ttl > 0 {
@@ -203,13 +204,14 @@ func (o *Owners) seeLease(op *history.Operation) {
 	}
 }
 
-// mayHaveEnded tells whether the time of a lease may have been over when a change was made, and whether nobody has seen it since.
-func (o *Owners) mayHaveEnded(id int64, c *Change) bool {
+// mayHaveExpired reports whether a lease may have expired with change c: its TTL may have elapsed by then, and no operation found it
+// afterwards.
+func (o *Owners) mayHaveExpired(id int64, c *Change) bool {
 	l, latest := o.leases[id], o.at[c.Revision-First]
 	if l == nil {
 		return true
 	}
-	for _, r := range l.renewals { // one that was answered was before the end, whenever the answer came
+	for _, r := range l.renewals { // an acknowledged renewal precedes the expiry, however late its response arrived
 		if r.Call+l.ttl > latest {
 			return false
 		}
@@ -219,15 +221,15 @@ func (o *Owners) mayHaveEnded(id int64, c *Change) bool {
 
 func valueKey(key, value []byte) string { return string(key) + "\x00=" + string(value) }
 
-// find looks for who has made a change that nobody was told of.
-func (o *Owners) find(c *Change) {
+// attribute finds the owner of a change that no response acknowledged.
+func (o *Owners) attribute(c *Change) {
 	if o.byPut(c) || o.byLock(c) || o.byDelete(c) || o.reassign(c, map[int]bool{}) {
 		return
 	}
 	o.Unasked = append(o.Unasked, c.Revision)
 }
 
-func (o *Owners) give(c *Change, owner Owner) bool {
+func (o *Owners) assign(c *Change, owner Owner) bool {
 	o.owner[c.Revision-First] = owner
 	if owner.Operation >= 0 && !owner.Part {
 		o.Made[owner.Operation] = c.Revision
@@ -235,7 +237,7 @@ func (o *Owners) give(c *Change, owner Owner) bool {
 	return true
 }
 
-// byPut looks for an operation that wanted to put one of the values. Values are put by one operation only.
+// byPut attributes c to an operation that puts one of its values. Each value is put by only one operation.
 func (o *Owners) byPut(c *Change) bool {
 	var candidates []int
 	for _, e := range c.Events {
@@ -244,8 +246,8 @@ func (o *Owners) byPut(c *Change) bool {
 		}
 	}
 	for _, i := range candidates {
-		if _, made := o.Made[i]; !made && o.could(i, c) {
-			return o.give(c, Owner{Operation: i})
+		if _, made := o.Made[i]; !made && o.couldHaveMade(i, c) {
+			return o.assign(c, Owner{Operation: i})
 		}
 	}
 	if o.byShape(c) {
@@ -254,31 +256,32 @@ func (o *Owners) byPut(c *Change) bool {
 	for _, i := range candidates {
 		if before, made := o.Made[i]; made {
 			o.Twice = append(o.Twice, Claim{c.Revision, i, before})
-			return o.give(c, Owner{Operation: i, Part: true})
+			return o.assign(c, Owner{Operation: i, Part: true})
 		}
 	}
 	return false
 }
 
-// byShape looks for an operation whose values do not tell, such as one that keeps the value.
+// byShape attributes c to a put that its value does not identify, such as one with IgnoreValue.
 func (o *Owners) byShape(c *Change) bool {
 	for _, i := range o.deletes {
-		if _, made := o.Made[i]; !made && len(c.Events) > 0 && c.Events[0].Type == mvccpb.Event_PUT && o.couldExactly(i, c) {
-			return o.give(c, Owner{Operation: i})
+		if _, made := o.Made[i]; !made && len(c.Events) > 0 && c.Events[0].Type == mvccpb.Event_PUT && o.producesEvents(i, c) {
+			return o.assign(c, Owner{Operation: i})
 		}
 	}
 	return false
 }
 
-// could tells whether an operation of unknown outcome may have made a change: it was asked for by then, and comes to these events.
-func (o *Owners) could(i int, c *Change) bool {
+// couldHaveMade reports whether an operation of unknown outcome may have made c: it was called in time, and it produces these events. If
+// the preceding key space is unknown, only the time is checked.
+func (o *Owners) couldHaveMade(i int, c *Change) bool {
 	if _, known := o.log.Keys(c.Revision - 1); !known {
 		return o.record.Operations[i].Call <= o.at[c.Revision-First]
 	}
-	return o.couldExactly(i, c)
+	return o.producesEvents(i, c)
 }
 
-func (o *Owners) couldExactly(i int, c *Change) bool {
+func (o *Owners) producesEvents(i int, c *Change) bool {
 	op := &o.record.Operations[i]
 	keys, known := o.log.Keys(c.Revision - 1)
 	if !known || op.Call > o.at[c.Revision-First] {
@@ -288,12 +291,12 @@ func (o *Owners) couldExactly(i int, c *Change) bool {
 	if r, ok := request.(*v3lockpb.UnlockRequest); ok {
 		request = &pb.DeleteRangeRequest{Key: r.Key}
 	}
-	// Whether leases existed is not known here; if not, the operation has changed nothing, and nothing would be found.
+	// Assume that the request's leases existed. Otherwise it changed nothing, and there would be no change to attribute to it.
 	state := model.At(c.Revision-1, keys, o.log.Keys).Granted(request)
 	return Same(state.Events(model.Request{Message: request}), c.Events)
 }
 
-// byLock looks for a lock, which takes its key before it waits and gives it back when it gives up.
+// byLock attributes c to a lock request, which creates its key before it waits and deletes the key if it gives up.
 func (o *Owners) byLock(c *Change) bool {
 	if len(c.Events) != 1 {
 		return false
@@ -305,55 +308,56 @@ func (o *Owners) byLock(c *Change) bool {
 			continue
 		}
 		if e.Type == mvccpb.Event_PUT {
-			return o.give(c, Owner{Operation: i, Part: true})
+			return o.assign(c, Owner{Operation: i, Part: true})
 		}
-		ended := o.endedLease(c)
-		if op.Outcome == history.Unknown && !o.otherwise(c) && (ended == 0 || !o.mayHaveEnded(ended, c)) {
-			return o.give(c, Owner{Operation: i, Part: true})
+		lease := o.deletedLease(c)
+		if op.Outcome == history.Unknown && !o.hasOtherCandidate(c) && (lease == 0 || !o.mayHaveExpired(lease, c)) {
+			return o.assign(c, Owner{Operation: i, Part: true})
 		}
 	}
 	return false
 }
 
-// otherwise tells whether there is another operation that may have made a change.
-func (o *Owners) otherwise(c *Change) bool {
+// hasOtherCandidate reports whether an operation other than a lock request may have made c.
+func (o *Owners) hasOtherCandidate(c *Change) bool {
 	return slices.ContainsFunc(o.deletes, func(i int) bool {
 		_, made := o.Made[i]
-		answered := RevisionOf(o.record.Operations[i].Response)
-		return !made && (answered == 0 || answered == c.Revision) && o.couldExactly(i, c)
+		responseRevision := RevisionOf(o.record.Operations[i].Response)
+		return !made && (responseRevision == 0 || responseRevision == c.Revision) && o.producesEvents(i, c)
 	})
 }
 
-// byDelete looks for who has deleted: a lease that ended, or an operation of unknown outcome. A lease that is seen later has not ended.
+// byDelete attributes a deletion to a lease's expiry or revocation, or to an operation of unknown outcome. It prefers the operation if the
+// lease cannot have expired, for example because it was observed later.
 func (o *Owners) byDelete(c *Change) bool {
 	for _, e := range c.Events {
 		if e.Type != mvccpb.Event_DELETE {
 			return false
 		}
 	}
-	ended := o.endedLease(c)
+	lease := o.deletedLease(c)
 	revokedBy := -1
 	for _, i := range o.deletes {
-		if _, made := o.Made[i]; made || !o.couldExactly(i, c) {
+		if _, made := o.Made[i]; made || !o.producesEvents(i, c) {
 			continue
 		}
 		op := &o.record.Operations[i]
 		r, revokes := op.Request.(*pb.LeaseRevokeRequest)
-		switch answered := RevisionOf(op.Response); {
-		case answered != 0 && answered != c.Revision:
-		case revokes && r.ID == ended:
+		switch responseRevision := RevisionOf(op.Response); {
+		case responseRevision != 0 && responseRevision != c.Revision:
+		case revokes && r.ID == lease:
 			revokedBy = i
-		case answered == c.Revision, ended == 0, !o.mayHaveEnded(ended, c):
-			return o.give(c, Owner{Operation: i})
+		case responseRevision == c.Revision, lease == 0, !o.mayHaveExpired(lease, c):
+			return o.assign(c, Owner{Operation: i})
 		}
 	}
 	switch {
 	case revokedBy >= 0:
-		return o.give(c, Owner{Operation: revokedBy, Lease: ended})
-	case ended != 0:
-		return o.give(c, Owner{Operation: -1, Lease: ended})
+		return o.assign(c, Owner{Operation: revokedBy, Lease: lease})
+	case lease != 0:
+		return o.assign(c, Owner{Operation: -1, Lease: lease})
 	case !o.knownBefore(c):
-		return o.give(c, Owner{Operation: -1, Part: true}) // behind a hole nobody can tell
+		return o.assign(c, Owner{Operation: -1, Part: true}) // the owner cannot be determined after a hole
 	}
 	return false
 }
@@ -363,8 +367,8 @@ func (o *Owners) knownBefore(c *Change) bool {
 	return known
 }
 
-// endedLease is the lease whose keys, all of them and no others, were deleted; 0 for none.
-func (o *Owners) endedLease(c *Change) int64 {
+// deletedLease returns the lease whose keys are exactly the keys that c deletes, or 0.
+func (o *Owners) deletedLease(c *Change) int64 {
 	before, known := o.log.Keys(c.Revision - 1)
 	if !known {
 		return 0

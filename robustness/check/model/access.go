@@ -10,10 +10,9 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// permit decides whether a user may make a request: nil, or the error that is due.
+// permit returns the error that a user's request must get from authorization, or nil if the request is allowed.
 //
-// Renewals of leases, and questions about them, are decided by what the asked member happens to know, so they are not held against
-// anything here.
+// A member authorizes lease keepalives and TTL queries from its local, possibly stale state, so the model always allows them.
 func (s *State) permit(user string, m proto.Message) error {
 	if !s.auth.enabled {
 		return nil
@@ -58,8 +57,8 @@ func (a *auth) permitRoot(user string) error {
 	return nil
 }
 
-// permitKeys walks through a request: what is read needs the right to read, what is changed the right to write. All of a transaction
-// counts, what would not be run as well.
+// permitKeys authorizes a key-value request. Reads need read permission, and changes need write permission. Both branches of a transaction
+// count, including the one that does not run.
 func (s *State) permitKeys(user string, m proto.Message) error {
 	switch r := m.(type) {
 	case *pb.RangeRequest:
@@ -108,7 +107,7 @@ func (s *State) permitOp(user string, op *pb.RequestOp) error {
 	return nil
 }
 
-// permitLease: whoever attaches a key to a lease, or ends it, changes all keys that are on it.
+// permitLease requires write permission for all keys of a lease. A user needs it to attach a key to the lease or to revoke it.
 func (s *State) permitLease(user string, id int64) error {
 	for _, key := range s.attached(id) {
 		if err := s.auth.permitRange(user, authpb.Permission_WRITE, []byte(key), nil); err != nil {
@@ -131,25 +130,25 @@ func (a *auth) permitRange(user string, kind authpb.Permission_Type, key, end []
 	return rpctypes.ErrGRPCPermissionDenied
 }
 
-// span is the keys from begin up to end; all that follow if it is endless.
+// span is the key range [begin, end), or all keys from begin if it is unbounded.
 type span struct {
 	begin, end string
-	endless    bool
+	unbounded  bool
 }
 
-// spanOf is that of a range. One without keys counts as its first one.
+// spanOf returns the span of a range. An empty range counts as its start key.
 func spanOf(key, end []byte) span {
 	switch {
 	case string(end) == openEnd:
-		return span{begin: string(key), endless: true}
+		return span{begin: string(key), unbounded: true}
 	case string(end) <= string(key):
 		return span{begin: string(key), end: string(key) + "\x00"}
 	}
 	return span{begin: string(key), end: string(end)}
 }
 
-// covers tells whether the roles of a user grant all of a range. Several grants may do so together: it goes from where the range begins
-// as far as one of them leads, and on from there.
+// covers reports whether a user's roles grant access to a whole range. Several permissions may cover it together, so covers starts at the
+// beginning of the range and repeatedly advances to the furthest end of a permission that contains the current key.
 func (a *auth) covers(u *user, kind authpb.Permission_Type, want span) bool {
 	var granted []span
 	for _, name := range u.roles {
@@ -164,13 +163,13 @@ func (a *auth) covers(u *user, kind authpb.Permission_Type, want span) bool {
 		for _, g := range granted {
 			switch {
 			case g.begin > at:
-			case g.endless:
+			case g.unbounded:
 				return true
 			case g.end > furthest:
 				furthest = g.end
 			}
 		}
-		if !want.endless && furthest >= want.end {
+		if !want.unbounded && furthest >= want.end {
 			return true
 		}
 		if furthest == at {

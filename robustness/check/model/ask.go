@@ -11,11 +11,11 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// ask answers a question about users and roles.
-func (s *State) ask(m proto.Message, a Answer) (proto.Message, error) {
+// query returns the response to a read-only Auth request.
+func (s *State) query(m proto.Message, a Answer) (proto.Message, error) {
 	switch r := m.(type) {
 	case *pb.AuthStatusRequest:
-		return &pb.AuthStatusResponse{Header: s.later(a), Enabled: s.auth.enabled, AuthRevision: s.auth.revision}, nil
+		return &pb.AuthStatusResponse{Header: s.laterHeader(a), Enabled: s.auth.enabled, AuthRevision: s.auth.revision}, nil
 	case *pb.AuthenticateRequest:
 		return s.authenticate(r, a)
 	case *pb.AuthUserGetRequest:
@@ -23,18 +23,18 @@ func (s *State) ask(m proto.Message, a Answer) (proto.Message, error) {
 		if u == nil {
 			return nil, rpctypes.ErrGRPCUserNotFound
 		}
-		return &pb.AuthUserGetResponse{Header: s.later(a), Roles: u.roles}, nil
+		return &pb.AuthUserGetResponse{Header: s.laterHeader(a), Roles: u.roles}, nil
 	case *pb.AuthUserListRequest:
-		return &pb.AuthUserListResponse{Header: s.later(a), Users: slices.Sorted(maps.Keys(s.auth.users))}, nil
+		return &pb.AuthUserListResponse{Header: s.laterHeader(a), Users: slices.Sorted(maps.Keys(s.auth.users))}, nil
 	case *pb.AuthRoleListRequest:
-		return &pb.AuthRoleListResponse{Header: s.later(a), Roles: slices.Sorted(maps.Keys(s.auth.roles))}, nil
+		return &pb.AuthRoleListResponse{Header: s.laterHeader(a), Roles: slices.Sorted(maps.Keys(s.auth.roles))}, nil
 	case *pb.AuthRoleGetRequest:
 		return s.roleGet(r, a)
 	}
 	return nil, nil
 }
 
-// authenticate gives a token to who knows the password.
+// authenticate checks a password. It accepts whatever token the member returned.
 func (s *State) authenticate(r *pb.AuthenticateRequest, a Answer) (proto.Message, error) {
 	u := s.auth.users[r.Name]
 	switch {
@@ -44,22 +44,22 @@ func (s *State) authenticate(r *pb.AuthenticateRequest, a Answer) (proto.Message
 		return nil, rpctypes.ErrGRPCAuthFailed
 	}
 	got, _ := a.Response.(*pb.AuthenticateResponse)
-	return &pb.AuthenticateResponse{Header: s.later(a), Token: got.GetToken()}, nil
+	return &pb.AuthenticateResponse{Header: s.laterHeader(a), Token: got.GetToken()}, nil
 }
 
 func (s *State) roleGet(r *pb.AuthRoleGetRequest, a Answer) (proto.Message, error) {
-	list, there := s.auth.roles[r.Role]
+	list, exists := s.auth.roles[r.Role]
 	switch {
-	case !there:
+	case !exists:
 		return nil, rpctypes.ErrGRPCRoleNotFound
 	case r.Role == root:
 		list = []*authpb.Permission{{PermType: authpb.Permission_READWRITE, RangeEnd: []byte(openEnd)}}
 	}
 	got, _ := a.Response.(*pb.AuthRoleGetResponse)
 	if samePermissions(list, got.GetPerm()) {
-		list = got.GetPerm() // those with one key come in any order
+		list = got.GetPerm() // permissions with the same key may be in any order
 	}
-	return &pb.AuthRoleGetResponse{Header: s.later(a), Perm: list}, nil
+	return &pb.AuthRoleGetResponse{Header: s.laterHeader(a), Perm: list}, nil
 }
 
 func samePermissions(a, b []*authpb.Permission) bool {
@@ -74,21 +74,21 @@ func samePermissions(a, b []*authpb.Permission) bool {
 	return len(left) == 0
 }
 
-// headed is a response with a header.
-type headed interface{ GetHeader() *pb.ResponseHeader }
+// hasHeader is a response with a header.
+type hasHeader interface{ GetHeader() *pb.ResponseHeader }
 
-// later is the header of an answer that a member gives when it has applied what was asked for, and maybe more.
-func (s *State) later(a Answer) *pb.ResponseHeader {
+// laterHeader returns the expected header of a response that a member builds after it has applied the request, and possibly later ones.
+func (s *State) laterHeader(a Answer) *pb.ResponseHeader {
 	var found *pb.ResponseHeader
-	if h, ok := a.Response.(headed); ok {
+	if h, ok := a.Response.(hasHeader); ok {
 		found = h.GetHeader()
 	}
 	return atLeast(found, s.revision)
 }
 
-// plainResponse is the answer to a change of users or roles, which has nothing but a header.
-func (s *State) plainResponse(m proto.Message, a Answer) proto.Message {
-	h := s.later(a)
+// headerOnlyResponse returns the response to a change of users or roles, which contains only a header.
+func (s *State) headerOnlyResponse(m proto.Message, a Answer) proto.Message {
+	h := s.laterHeader(a)
 	switch m.(type) {
 	case *pb.AuthEnableRequest:
 		return &pb.AuthEnableResponse{Header: h}

@@ -14,16 +14,16 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// root is the name of the user and of the role that may do everything.
+// root is the name of the user and the role that have all permissions.
 const root = "root"
 
-// auth is users, roles and the switch. It does not change either.
+// auth holds the users, the roles and whether authentication is enabled. Like State, it is immutable.
 type auth struct {
-	enabled  bool
-	revision uint64
-	users    map[string]*user
-	roles    map[string][]*authpb.Permission // in the order of their keys
-	print    uint64
+	enabled     bool
+	revision    uint64
+	users       map[string]*user
+	roles       map[string][]*authpb.Permission // sorted by key
+	fingerprint uint64
 }
 
 type user struct {
@@ -35,11 +35,11 @@ type user struct {
 func (u *user) isRoot() bool { return slices.Contains(u.roles, root) }
 
 func newAuth() *auth {
-	return (&auth{revision: 1, users: map[string]*user{}, roles: map[string][]*authpb.Permission{}}).printed()
+	return (&auth{revision: 1, users: map[string]*user{}, roles: map[string][]*authpb.Permission{}}).withFingerprint()
 }
 
-// printed takes the hash of all of it, once it is complete.
-func (a *auth) printed() *auth {
+// withFingerprint computes the fingerprint and returns a. It must be called after the last modification.
+func (a *auth) withFingerprint() *auth {
 	var text strings.Builder
 	fmt.Fprint(&text, a.enabled, a.revision)
 	for _, name := range slices.Sorted(maps.Keys(a.users)) {
@@ -51,7 +51,7 @@ func (a *auth) printed() *auth {
 			fmt.Fprintf(&text, "%d %q %q", p.PermType, p.Key, p.RangeEnd)
 		}
 	}
-	a.print = hash([]byte(text.String()))
+	a.fingerprint = hash([]byte(text.String()))
 	return a
 }
 
@@ -59,38 +59,38 @@ func (a *auth) clone() *auth {
 	return &auth{enabled: a.enabled, revision: a.revision, users: maps.Clone(a.users), roles: maps.Clone(a.roles)}
 }
 
-// withUser is with a user as given, at the next revision.
+// withUser returns a copy of a at the next auth revision, in which the named user is u.
 func (a *auth) withUser(name string, u *user) *auth {
 	next := a.clone()
 	next.users[name] = u
 	next.revision++
-	return next.printed()
+	return next.withFingerprint()
 }
 
 func (a *auth) withRole(name string, permissions []*authpb.Permission) *auth {
 	next := a.clone()
 	next.roles[name] = permissions
 	next.revision++
-	return next.printed()
+	return next.withFingerprint()
 }
 
-// manage answers the requests of the Auth service.
-func (s *State) manage(m proto.Message, a Answer) outcome {
+// applyAuth runs a request of the Auth service.
+func (s *State) applyAuth(m proto.Message, a Answer) outcome {
 	next, err := s.auth.change(m)
 	if err != nil {
 		return s.refused(err)
 	}
 	if next != nil {
-		return outcome{next: s.withAuth(next), response: s.plainResponse(m, a)}
+		return outcome{next: s.withAuth(next), response: s.headerOnlyResponse(m, a)}
 	}
-	response, err := s.ask(m, a)
+	response, err := s.query(m, a)
 	if err != nil {
 		return s.refused(err)
 	}
 	return outcome{next: s, response: response}
 }
 
-// change is users and roles after a request that changes them, nil for any other one.
+// change returns the auth state after a request that modifies it, and nil for any other request.
 func (a *auth) change(m proto.Message) (*auth, error) {
 	switch r := m.(type) {
 	case *pb.AuthEnableRequest:
@@ -102,7 +102,7 @@ func (a *auth) change(m proto.Message) (*auth, error) {
 		next := a.clone()
 		next.enabled = false
 		next.revision++
-		return next.printed(), nil
+		return next.withFingerprint(), nil
 	case *pb.AuthUserAddRequest:
 		return a.addUser(r)
 	case *pb.AuthUserDeleteRequest:
@@ -141,7 +141,7 @@ func (a *auth) enable() (*auth, error) {
 	}
 	next := a.clone()
 	next.enabled = true
-	return next.printed(), nil
+	return next.withFingerprint(), nil
 }
 
 func (a *auth) addUser(r *pb.AuthUserAddRequest) (*auth, error) {
@@ -164,16 +164,16 @@ func (a *auth) deleteUser(name string) (*auth, error) {
 	next := a.clone()
 	delete(next.users, name)
 	next.revision++
-	return next.printed(), nil
+	return next.withFingerprint(), nil
 }
 
 func (a *auth) grantRole(name, role string) (*auth, error) {
 	u := a.users[name]
-	_, there := a.roles[role]
+	_, exists := a.roles[role]
 	switch {
 	case u == nil:
 		return nil, rpctypes.ErrGRPCUserNotFound
-	case role != root && !there:
+	case role != root && !exists:
 		return nil, rpctypes.ErrGRPCRoleNotFound
 	case slices.Contains(u.roles, role):
 		return a, nil
@@ -201,47 +201,47 @@ func (u *user) without(role string) *user {
 }
 
 func (a *auth) addRole(name string) (*auth, error) {
-	_, there := a.roles[name]
+	_, exists := a.roles[name]
 	switch {
 	case name == "":
 		return nil, rpctypes.ErrGRPCRoleEmpty
-	case there:
+	case exists:
 		return nil, rpctypes.ErrGRPCRoleAlreadyExist
 	}
 	return a.withRole(name, nil), nil
 }
 
 func (a *auth) deleteRole(name string) (*auth, error) {
-	_, there := a.roles[name]
+	_, exists := a.roles[name]
 	switch {
 	case a.enabled && name == root:
 		return nil, rpctypes.ErrGRPCInvalidAuthMgmt
-	case !there:
+	case !exists:
 		return nil, rpctypes.ErrGRPCRoleNotFound
 	}
 	next := a.clone()
 	delete(next.roles, name)
-	for who, u := range a.users {
+	for userName, u := range a.users {
 		if slices.Contains(u.roles, name) {
-			next.users[who] = u.without(name)
+			next.users[userName] = u.without(name)
 		}
 	}
 	next.revision++
-	return next.printed(), nil
+	return next.withFingerprint(), nil
 }
 
 func (a *auth) grant(role string, p *authpb.Permission) (*auth, error) {
-	list, there := a.roles[role]
+	list, exists := a.roles[role]
 	switch {
 	case len(p.GetKey()) == 0, len(p.GetRangeEnd()) > 0 && string(p.GetRangeEnd()) != openEnd && bytes.Compare(p.RangeEnd, p.Key) <= 0:
 		return nil, rpctypes.ErrGRPCInvalidAuthMgmt
-	case !there:
+	case !exists:
 		return nil, rpctypes.ErrGRPCRoleNotFound
 	}
 	list = slices.Clone(list)
 	first, _ := slices.BinarySearchFunc(list, p.Key, func(q *authpb.Permission, key []byte) int { return bytes.Compare(q.Key, key) })
-	if first < len(list) && isAbout(list[first], p.Key, p.RangeEnd) {
-		list[first] = p // only the first one of a key is replaced
+	if first < len(list) && hasRange(list[first], p.Key, p.RangeEnd) {
+		list[first] = p // only the first permission with this key is replaced
 		return a.withRole(role, list), nil
 	}
 	list = append(list, p)
@@ -250,17 +250,17 @@ func (a *auth) grant(role string, p *authpb.Permission) (*auth, error) {
 }
 
 func (a *auth) revoke(role string, key, end []byte) (*auth, error) {
-	list, there := a.roles[role]
-	if !there {
+	list, exists := a.roles[role]
+	if !exists {
 		return nil, rpctypes.ErrGRPCRoleNotFound
 	}
-	left := slices.DeleteFunc(slices.Clone(list), func(p *authpb.Permission) bool { return isAbout(p, key, end) })
+	left := slices.DeleteFunc(slices.Clone(list), func(p *authpb.Permission) bool { return hasRange(p, key, end) })
 	if len(left) == len(list) {
 		return nil, rpctypes.ErrGRPCPermissionNotGranted
 	}
 	return a.withRole(role, left), nil
 }
 
-func isAbout(p *authpb.Permission, key, end []byte) bool {
+func hasRange(p *authpb.Permission, key, end []byte) bool {
 	return bytes.Equal(p.Key, key) && bytes.Equal(p.RangeEnd, end)
 }

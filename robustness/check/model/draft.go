@@ -6,7 +6,7 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// draft is a transaction that is being run: it sees what it has changed, and nobody else does.
+// draft is a transaction in progress. Its changes are visible only to itself.
 type draft struct {
 	base   *State
 	keys   Keys
@@ -15,7 +15,7 @@ type draft struct {
 
 func (s *State) begin() *draft { return &draft{base: s, keys: s.keys} }
 
-// revision is the one that the transaction has made, or the one before as long as it has changed nothing.
+// revision returns the revision that the transaction will commit, or the base revision if it has changed nothing yet.
 func (d *draft) revision() int64 {
 	if len(d.events) > 0 {
 		return d.base.revision + 1
@@ -30,7 +30,7 @@ func (d *draft) end() *State {
 	return d.base.changed(d.keys, d.events)
 }
 
-// checkPut finds out whether a put can be made.
+// checkPut returns the error that a put must fail with, or nil.
 func (d *draft) checkPut(r *pb.PutRequest) error {
 	if r.IgnoreValue || r.IgnoreLease {
 		if _, ok := d.keys.Get(string(r.Key)); !ok {
@@ -43,7 +43,8 @@ func (d *draft) checkPut(r *pb.PutRequest) error {
 	return nil
 }
 
-// checkRange finds out whether a range in a transaction can be answered. A negative revision was compacted long ago, there.
+// checkRange returns the error that a range in a transaction must fail with, or nil. In a transaction, a negative revision counts as
+// compacted.
 func (d *draft) checkRange(r *pb.RangeRequest) error {
 	switch {
 	case r.Revision > d.base.revision:
@@ -82,16 +83,16 @@ func (d *draft) put(r *pb.PutRequest) *pb.PutResponse {
 
 func (d *draft) delete(r *pb.DeleteRangeRequest) *pb.DeleteRangeResponse {
 	response := &pb.DeleteRangeResponse{}
-	var gone []*mvccpb.KeyValue
+	var deleted []*mvccpb.KeyValue
 	Each(d.keys, r.Key, r.RangeEnd, func(kv *mvccpb.KeyValue) bool {
-		gone = append(gone, kv)
+		deleted = append(deleted, kv)
 		return true
 	})
-	for _, kv := range gone {
+	for _, kv := range deleted {
 		d.drop(kv.Key)
 	}
-	if response.Deleted = int64(len(gone)); r.PrevKv {
-		response.PrevKvs = gone
+	if response.Deleted = int64(len(deleted)); r.PrevKv {
+		response.PrevKvs = deleted
 	}
 	response.Header = &pb.ResponseHeader{Revision: d.revision()}
 	return response
@@ -105,7 +106,7 @@ func (d *draft) drop(key []byte) {
 func (d *draft) read(r *pb.RangeRequest, found *pb.RangeResponse) *pb.RangeResponse {
 	keys := d.keys
 	if r.Revision > 0 {
-		keys, _ = d.base.keysAt(r.Revision) // checkRange has found it
+		keys, _ = d.base.keysAt(r.Revision) // checkRange verified that the revision exists
 	}
 	want := Range(keys, r, found)
 	want.Header = &pb.ResponseHeader{Revision: d.revision()}
@@ -144,13 +145,13 @@ func (s *State) compact(r *pb.CompactionRequest, a Answer) outcome {
 	return outcome{next: &next, response: &pb.CompactionResponse{Header: header(got.GetHeader(), s.revision)}}
 }
 
-// foreign makes changes that are known.
+// foreign applies observed changes whose request is unknown.
 func (s *State) foreign(f *Foreign) outcome {
 	keys := Changed(s.keys, f.Events)
 	return outcome{next: s.changed(keys, f.Events)}
 }
 
-// Changed are the keys after these events.
+// Changed returns the key space that results from applying events to keys.
 func Changed(keys Keys, events []*mvccpb.Event) Keys {
 	for _, e := range events {
 		if e.Type == mvccpb.Event_DELETE {
@@ -162,7 +163,7 @@ func Changed(keys Keys, events []*mvccpb.Event) Keys {
 	return keys
 }
 
-// Events are what a request changes, in the order in which watches hear it.
+// Events returns the events that a request produces, in the order in which watches receive them.
 func (s *State) Events(r Request) []*mvccpb.Event {
 	d := s.begin()
 	switch m := r.Message.(type) {

@@ -10,23 +10,26 @@ import (
 )
 
 const (
-	// MinTTL is the shortest TTL of a member with the usual timeouts, in seconds: one and a half elections, rounded up.
+	// MinTTL is the minimum TTL in seconds of a member with default timeouts: 1.5 election timeouts, rounded up.
 	MinTTL = 2
-	// maxTTL is the longest one, in seconds.
+	// maxTTL is the maximum TTL in seconds.
 	maxTTL = 9_000_000_000
-	// grace is by how many seconds a new leader may let a lease live longer.
+	// grace is the number of seconds by which a new leader may extend a lease.
 	grace = 1
 )
 
-// over tells whether the time of a lease may be over at a time. It is not while a renewal counts that was answered.
-func (l lease) over(at time.Duration) bool { return at >= l.renewed+time.Duration(l.ttl)*time.Second }
+// mayHaveExpired reports whether the TTL of the last acknowledged renewal may have elapsed by the given time.
+func (l lease) mayHaveExpired(at time.Duration) bool {
+	return at >= l.renewed+time.Duration(l.ttl)*time.Second
+}
 
-// expiring is the state without those leases of a request that may have ended without a sign; nil if there are none.
-func (s *State) expiring(r Request) *State {
+// withoutExpired returns the state without those leases of a request that may have expired unobserved, because they have no keys. It
+// returns nil if there are none.
+func (s *State) withoutExpired(r Request) *State {
 	var next *State
 	for _, id := range leasesOf(r.Message) {
 		l, ok := s.leases.Get(leaseKey(id))
-		if ok && l.over(r.Return) && len(s.attached(id)) == 0 {
+		if ok && l.mayHaveExpired(r.Return) && len(s.attached(id)) == 0 {
 			if next == nil {
 				next = s
 			}
@@ -36,7 +39,7 @@ func (s *State) expiring(r Request) *State {
 	return next
 }
 
-// leasesOf are the leases that must exist, or must not, for a request.
+// leasesOf returns the leases whose existence affects the result of a request.
 func leasesOf(m any) []int64 {
 	switch r := m.(type) {
 	case *pb.PutRequest:
@@ -68,7 +71,7 @@ func (s *State) grant(r *pb.LeaseGrantRequest, q Request, a Answer) outcome {
 	got, _ := a.Response.(*pb.LeaseGrantResponse)
 	id := r.ID
 	if id == 0 {
-		if id = got.GetID(); id <= 0 { // a member draws positive ones
+		if id = got.GetID(); id <= 0 { // a member generates only positive IDs
 			return outcome{next: s, response: &pb.LeaseGrantResponse{Header: header(got.GetHeader(), s.revision), ID: 1, TTL: max(r.TTL, MinTTL)}}
 		}
 	}
@@ -83,17 +86,17 @@ func (s *State) grant(r *pb.LeaseGrantRequest, q Request, a Answer) outcome {
 	return outcome{next: next, response: &pb.LeaseGrantResponse{Header: header(got.GetHeader(), s.revision), ID: id, TTL: ttl}}
 }
 
-// revoke ends a lease, and deletes its keys at one revision.
+// revoke removes a lease and deletes its keys in one revision.
 func (s *State) revoke(r *pb.LeaseRevokeRequest, a Answer) outcome {
 	if _, ok := s.leases.Get(leaseKey(r.ID)); !ok {
 		return s.refused(rpctypes.ErrGRPCLeaseNotFound)
 	}
 	got, _ := a.Response.(*pb.LeaseRevokeResponse)
-	next := s.ended(r.ID)
+	next := s.deleteLease(r.ID)
 	return outcome{next: next, response: &pb.LeaseRevokeResponse{Header: header(got.GetHeader(), next.revision)}}
 }
 
-func (s *State) ended(id int64) *State {
+func (s *State) deleteLease(id int64) *State {
 	d := s.begin()
 	for _, key := range s.attached(id) {
 		d.drop([]byte(key))
@@ -101,24 +104,24 @@ func (s *State) ended(id int64) *State {
 	return d.end().withoutLease(id)
 }
 
-// expire ends a lease whose time may be over.
+// expire removes a lease and its keys, provided that its TTL may have elapsed.
 func (s *State) expire(e *Expire, q Request) outcome {
 	l, ok := s.leases.Get(leaseKey(e.Lease))
 	switch {
 	case !ok:
 		return outcome{next: s, refusal: "the lease that would expire does not exist"}
-	case !l.over(q.Return):
+	case !l.mayHaveExpired(q.Return):
 		return outcome{next: s, refusal: "the lease's TTL has not elapsed"}
 	}
-	return outcome{next: s.ended(e.Lease)}
+	return outcome{next: s.deleteLease(e.Lease)}
 }
 
-// renew begins the time of a lease again. TTL 0 says that there is no such lease, or that its time is over.
+// renew restarts the TTL of a lease. A response with TTL 0 means that the lease does not exist or has expired.
 func (s *State) renew(r *pb.LeaseKeepAliveRequest, q Request, a Answer) outcome {
 	got, _ := a.Response.(*pb.LeaseKeepAliveResponse)
 	want := &pb.LeaseKeepAliveResponse{Header: proto.CloneOf(got.GetHeader()), ID: r.ID}
 	l, ok := s.leases.Get(leaseKey(r.ID))
-	if !ok || got != nil && got.TTL == 0 && l.over(q.Return) {
+	if !ok || got != nil && got.TTL == 0 && l.mayHaveExpired(q.Return) {
 		return outcome{next: s, response: want}
 	}
 	want.TTL = l.ttl
@@ -126,12 +129,12 @@ func (s *State) renew(r *pb.LeaseKeepAliveRequest, q Request, a Answer) outcome 
 	return outcome{next: s.withLease(r.ID, l), response: want}
 }
 
-// timeToLive tells what is left of a lease; -1 that there is no such lease, or that its time is over.
+// timeToLive returns the remaining TTL of a lease. A response with TTL -1 means that the lease does not exist or has expired.
 func (s *State) timeToLive(r *pb.LeaseTimeToLiveRequest, q Request, a Answer) outcome {
 	got, _ := a.Response.(*pb.LeaseTimeToLiveResponse)
 	want := &pb.LeaseTimeToLiveResponse{Header: proto.CloneOf(got.GetHeader()), ID: r.ID, TTL: -1}
 	l, ok := s.leases.Get(leaseKey(r.ID))
-	if !ok || got != nil && got.TTL == -1 && l.over(q.Return) {
+	if !ok || got != nil && got.TTL == -1 && l.mayHaveExpired(q.Return) {
 		return outcome{next: s, response: want}
 	}
 	want.TTL, want.GrantedTTL = l.ttl, l.ttl
@@ -143,7 +146,7 @@ func (s *State) timeToLive(r *pb.LeaseTimeToLiveRequest, q Request, a Answer) ou
 			want.Keys = append(want.Keys, []byte(key))
 		}
 		if sameSet(want.Keys, got.GetKeys()) {
-			want.Keys = got.GetKeys() // they come in any order
+			want.Keys = got.GetKeys() // the keys may be in any order
 		}
 	}
 	return outcome{next: s, response: want}
@@ -153,15 +156,15 @@ func sameSet(a, b [][]byte) bool {
 	if len(a) != len(b) {
 		return false
 	}
-	there := map[string]bool{}
+	remaining := map[string]bool{}
 	for _, key := range a {
-		there[string(key)] = true
+		remaining[string(key)] = true
 	}
 	for _, key := range b {
-		if !there[string(key)] {
+		if !remaining[string(key)] {
 			return false
 		}
-		delete(there, string(key))
+		delete(remaining, string(key))
 	}
 	return true
 }

@@ -18,7 +18,7 @@ import (
 	"quoin.dev/server/embed"
 )
 
-// member is a real one, which is asked over the network.
+// member is a real server that the test calls over gRPC.
 type member struct {
 	t      *testing.T
 	conn   *grpc.ClientConn
@@ -49,20 +49,20 @@ func startMember(t *testing.T) *member {
 	return &member{t: t, conn: conn, start: time.Now(), tokens: map[string]string{}}
 }
 
-// asked is a request with the answer that a member gave.
-type asked struct {
+// exchange is a request and the member's response to it.
+type exchange struct {
 	request model.Request
 	answer  model.Answer
 }
 
-func (m *member) ask(user string, request proto.Message) asked {
+func (m *member) send(user string, request proto.Message) exchange {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(m.t.Context(), 30*time.Second)
 	defer cancel()
 	if token := m.tokens[user]; token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, "token", token)
 	}
-	a := asked{request: model.Request{User: user, Message: request, Call: time.Since(m.start)}}
+	a := exchange{request: model.Request{User: user, Message: request, Call: time.Since(m.start)}}
 	response, err := m.call(ctx, request)
 	a.request.Return = time.Since(m.start)
 	switch {
@@ -76,7 +76,7 @@ func (m *member) ask(user string, request proto.Message) asked {
 	return a
 }
 
-// methods are those of the requests that the model knows.
+// methods maps the names of KV and Lease requests to their gRPC methods.
 var methods = map[string]string{
 	"RangeRequest": "KV/Range", "PutRequest": "KV/Put", "DeleteRangeRequest": "KV/DeleteRange", "TxnRequest": "KV/Txn", "CompactionRequest": "KV/Compact",
 	"LeaseGrantRequest": "Lease/LeaseGrant", "LeaseRevokeRequest": "Lease/LeaseRevoke", "LeaseTimeToLiveRequest": "Lease/LeaseTimeToLive",
@@ -111,7 +111,7 @@ func (m *member) call(ctx context.Context, request proto.Message) (proto.Message
 	return response, m.conn.Invoke(ctx, "/etcdserverpb."+method, request, response)
 }
 
-// responseTo is an empty message of the kind that answers a request.
+// responseTo returns an empty response of the type that belongs to a request.
 func responseTo(request proto.Message) proto.Message {
 	descriptor := request.ProtoReflect().Descriptor()
 	name := string(descriptor.FullName())

@@ -22,35 +22,35 @@ func registry(name string) (proto.Message, error) {
 	return kind.New().Interface(), nil
 }
 
-// dice draws requests about a few keys, so that they meet.
-type dice struct {
+// generator produces random requests over a few keys, so that they interact.
+type generator struct {
 	*rand.Rand
 	values   int
-	revision int64 // the last one that is known
+	revision int64 // the latest known revision
 }
 
-func (d *dice) key() []byte { return fmt.Appendf(nil, "k%d", d.IntN(5)) }
+func (d *generator) key() []byte { return fmt.Appendf(nil, "k%d", d.IntN(5)) }
 
-func (d *dice) value() []byte {
+func (d *generator) value() []byte {
 	if d.IntN(4) == 0 {
-		return []byte("same") // so that something is equal now and then
+		return []byte("same") // so that value comparisons sometimes succeed
 	}
 	d.values++
 	return fmt.Appendf(nil, "v%d", d.values)
 }
 
-func (d *dice) lease() int64 {
+func (d *generator) lease() int64 {
 	if d.IntN(2) == 0 {
 		return 0
 	}
 	return d.leaseID()
 }
 
-func (d *dice) leaseID() int64 { return int64(1 + d.IntN(3)) }
-func (d *dice) bool() bool     { return d.IntN(2) == 0 }
-func (d *dice) rarely() bool   { return d.IntN(8) == 0 }
+func (d *generator) leaseID() int64 { return int64(1 + d.IntN(3)) }
+func (d *generator) bool() bool     { return d.IntN(2) == 0 }
+func (d *generator) rarely() bool   { return d.IntN(8) == 0 }
 
-func (d *dice) end() []byte {
+func (d *generator) end() []byte {
 	switch d.IntN(4) {
 	case 0:
 		return []byte("\x00")
@@ -60,7 +60,7 @@ func (d *dice) end() []byte {
 	return nil
 }
 
-func (d *dice) put() *pb.PutRequest {
+func (d *generator) put() *pb.PutRequest {
 	r := &pb.PutRequest{Key: d.key(), Value: d.value(), Lease: d.lease(), PrevKv: d.bool()}
 	if d.rarely() {
 		r.IgnoreValue, r.Value = true, nil
@@ -77,11 +77,11 @@ func (d *dice) put() *pb.PutRequest {
 	return r
 }
 
-func (d *dice) delete() *pb.DeleteRangeRequest {
+func (d *generator) delete() *pb.DeleteRangeRequest {
 	return &pb.DeleteRangeRequest{Key: d.key(), RangeEnd: d.end(), PrevKv: d.bool()}
 }
 
-func (d *dice) rng() *pb.RangeRequest {
+func (d *generator) rng() *pb.RangeRequest {
 	r := &pb.RangeRequest{Key: d.key(), RangeEnd: d.end(), CountOnly: d.rarely(), KeysOnly: d.rarely()}
 	if d.IntN(3) == 0 {
 		r.Limit = d.Int64N(3)
@@ -105,7 +105,7 @@ func (d *dice) rng() *pb.RangeRequest {
 	return r
 }
 
-func (d *dice) compare() *pb.Compare {
+func (d *generator) compare() *pb.Compare {
 	c := &pb.Compare{Key: d.key(), RangeEnd: d.end(), Target: pb.Compare_CompareTarget(d.IntN(5)), Result: pb.Compare_CompareResult(d.IntN(4))}
 	switch c.Target {
 	case pb.Compare_VERSION:
@@ -122,7 +122,7 @@ func (d *dice) compare() *pb.Compare {
 	return c
 }
 
-func (d *dice) txn(depth int) *pb.TxnRequest {
+func (d *generator) txn(depth int) *pb.TxnRequest {
 	r := &pb.TxnRequest{}
 	for range d.IntN(3) {
 		r.Compare = append(r.Compare, d.compare())
@@ -136,7 +136,7 @@ func (d *dice) txn(depth int) *pb.TxnRequest {
 	return r
 }
 
-func (d *dice) op(depth int) *pb.RequestOp {
+func (d *generator) op(depth int) *pb.RequestOp {
 	switch n := d.IntN(6); {
 	case n < 2:
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: d.put()}}
@@ -149,7 +149,7 @@ func (d *dice) op(depth int) *pb.RequestOp {
 	}
 }
 
-func (d *dice) request() proto.Message {
+func (d *generator) request() proto.Message {
 	switch n := d.IntN(40); {
 	case n < 10:
 		return d.put()
@@ -172,59 +172,60 @@ func (d *dice) request() proto.Message {
 	}
 }
 
-// manage draws what root asks for, and what users do.
-func (d *dice) manage() (string, proto.Message) {
+// authRequest returns a random Auth request and its caller, which is usually root.
+func (d *generator) authRequest() (string, proto.Message) {
 	user, role := fmt.Sprintf("u%d", d.IntN(3)), fmt.Sprintf("r%d", d.IntN(3))
 	p := &authpb.Permission{PermType: authpb.Permission_Type(d.IntN(3)), Key: d.key(), RangeEnd: d.end()}
-	asks := "root"
+	caller := "root"
 	if d.IntN(6) == 0 {
-		asks = user
+		caller = user
 	}
 	switch d.IntN(20) {
 	case 0:
-		return asks, &pb.AuthUserAddRequest{Name: user, Password: "p" + user}
+		return caller, &pb.AuthUserAddRequest{Name: user, Password: "p" + user}
 	case 1:
-		if !d.rarely() { // the token of a user who is gone is worth nothing for long
-			return asks, &pb.AuthUserGetRequest{Name: user}
+		if !d.rarely() { // never delete a real user, whose token would become invalid
+			return caller, &pb.AuthUserGetRequest{Name: user}
 		}
-		return asks, &pb.AuthUserDeleteRequest{Name: "nobody"}
+		return caller, &pb.AuthUserDeleteRequest{Name: "nobody"}
 	case 2:
-		return asks, &pb.AuthRoleAddRequest{Name: role}
+		return caller, &pb.AuthRoleAddRequest{Name: role}
 	case 3:
-		return asks, &pb.AuthRoleDeleteRequest{Role: role}
+		return caller, &pb.AuthRoleDeleteRequest{Role: role}
 	case 4, 5, 6:
-		return asks, &pb.AuthUserGrantRoleRequest{User: user, Role: role}
+		return caller, &pb.AuthUserGrantRoleRequest{User: user, Role: role}
 	case 7:
-		return asks, &pb.AuthUserRevokeRoleRequest{Name: user, Role: role}
+		return caller, &pb.AuthUserRevokeRoleRequest{Name: user, Role: role}
 	case 8, 9, 10, 11:
-		return asks, &pb.AuthRoleGrantPermissionRequest{Name: role, Perm: p}
+		return caller, &pb.AuthRoleGrantPermissionRequest{Name: role, Perm: p}
 	case 12, 13:
-		return asks, &pb.AuthRoleRevokePermissionRequest{Role: role, Key: p.Key, RangeEnd: p.RangeEnd}
+		return caller, &pb.AuthRoleRevokePermissionRequest{Role: role, Key: p.Key, RangeEnd: p.RangeEnd}
 	case 14:
-		return asks, &pb.AuthRoleGetRequest{Role: role}
+		return caller, &pb.AuthRoleGetRequest{Role: role}
 	case 15:
-		return asks, &pb.AuthUserListRequest{}
+		return caller, &pb.AuthUserListRequest{}
 	case 16:
-		return asks, &pb.AuthRoleListRequest{}
+		return caller, &pb.AuthRoleListRequest{}
 	case 17:
 		return "", &pb.AuthenticateRequest{Name: user, Password: "p" + user + "x"[:d.IntN(2)]}
 	case 18:
-		return asks, &pb.AuthRoleDeleteRequest{Role: "root"}
+		return caller, &pb.AuthRoleDeleteRequest{Role: "root"}
 	default:
-		return asks, &pb.AuthStatusRequest{}
+		return caller, &pb.AuthStatusRequest{}
 	}
 }
 
-// history asks a member at random, and the model accepts every answer. It returns what was asked, with the states before.
-func history(t *testing.T, requests int, next func(d *dice) (string, proto.Message), setup func(ask func(user string, r proto.Message))) ([]asked, []*model.State) {
+// history sends random requests to a member and checks that the model accepts every response. It returns the exchanges and the state before
+// each one.
+func history(t *testing.T, requests int, next func(d *generator) (string, proto.Message), setup func(send func(user string, r proto.Message))) ([]exchange, []*model.State) {
 	m := startMember(t)
-	d := &dice{Rand: rand.New(rand.NewPCG(7, 11)), revision: 1}
+	d := &generator{Rand: rand.New(rand.NewPCG(7, 11)), revision: 1}
 	s := model.New()
-	var all []asked
+	var all []exchange
 	var states []*model.State
-	ask := func(user string, r proto.Message) {
+	send := func(user string, r proto.Message) {
 		t.Helper()
-		a := m.ask(user, r)
+		a := m.send(user, r)
 		if login, ok := a.answer.Response.(*pb.AuthenticateResponse); ok {
 			m.tokens[r.(*pb.AuthenticateRequest).Name] = login.Token
 		}
@@ -236,19 +237,19 @@ func history(t *testing.T, requests int, next func(d *dice) (string, proto.Messa
 		s, d.revision = after, after.Revision()
 	}
 	if setup != nil {
-		setup(ask)
+		setup(send)
 	}
 	for range requests {
 		user, r := next(d)
-		ask(user, r)
+		send(user, r)
 	}
 	return all, states
 }
 
-// What a real member answers is accepted, and each answer is refused when one thing of it is changed.
+// The model accepts every response of a real member, and rejects it if any one field is changed.
 func TestTheModelAgreesWithAMember(t *testing.T) {
-	all, states := history(t, 1200, func(d *dice) (string, proto.Message) { return "", d.request() }, nil)
-	refuseChanged(t, all, states)
+	all, states := history(t, 1200, func(d *generator) (string, proto.Message) { return "", d.request() }, nil)
+	checkVariantsRejected(t, all, states)
 	refusals := map[string]int{}
 	for _, a := range all {
 		if a.answer.Error != "" {
@@ -261,36 +262,36 @@ func TestTheModelAgreesWithAMember(t *testing.T) {
 }
 
 func TestTheModelAgreesWithAMemberAboutUsers(t *testing.T) {
-	setup := func(ask func(string, proto.Message)) {
-		ask("", &pb.AuthEnableRequest{})
-		ask("", &pb.AuthUserAddRequest{Name: "root", Password: "r"})
-		ask("", &pb.AuthEnableRequest{})
-		ask("", &pb.AuthRoleAddRequest{Name: "root"})
-		ask("", &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"})
+	setup := func(send func(string, proto.Message)) {
+		send("", &pb.AuthEnableRequest{})
+		send("", &pb.AuthUserAddRequest{Name: "root", Password: "r"})
+		send("", &pb.AuthEnableRequest{})
+		send("", &pb.AuthRoleAddRequest{Name: "root"})
+		send("", &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"})
 		for i := range 3 {
-			ask("", &pb.AuthUserAddRequest{Name: fmt.Sprintf("u%d", i), Password: fmt.Sprintf("pu%d", i)})
+			send("", &pb.AuthUserAddRequest{Name: fmt.Sprintf("u%d", i), Password: fmt.Sprintf("pu%d", i)})
 		}
-		ask("", &pb.AuthEnableRequest{})
-		ask("", &pb.AuthenticateRequest{Name: "root", Password: "r"})
+		send("", &pb.AuthEnableRequest{})
+		send("", &pb.AuthenticateRequest{Name: "root", Password: "r"})
 		for i := range 3 {
-			ask("", &pb.AuthenticateRequest{Name: fmt.Sprintf("u%d", i), Password: fmt.Sprintf("pu%d", i)})
+			send("", &pb.AuthenticateRequest{Name: fmt.Sprintf("u%d", i), Password: fmt.Sprintf("pu%d", i)})
 		}
-		ask("", &pb.PutRequest{Key: []byte("k0")})
+		send("", &pb.PutRequest{Key: []byte("k0")})
 	}
-	all, states := history(t, 800, func(d *dice) (string, proto.Message) {
+	all, states := history(t, 800, func(d *generator) (string, proto.Message) {
 		if d.IntN(3) == 0 {
-			return d.manage()
+			return d.authRequest()
 		}
 		for {
 			r := d.request()
 			switch r.(type) {
-			case *pb.LeaseKeepAliveRequest, *pb.LeaseTimeToLiveRequest: // not judged by who asks
+			case *pb.LeaseKeepAliveRequest, *pb.LeaseTimeToLiveRequest: // the model does not check authorization for these
 			default:
 				return fmt.Sprintf("u%d", d.IntN(3)), r
 			}
 		}
 	}, setup)
-	refuseChanged(t, all, states)
+	checkVariantsRejected(t, all, states)
 	denied := 0
 	for _, a := range all {
 		if a.answer.Error == "etcdserver: permission denied" {
@@ -302,7 +303,7 @@ func TestTheModelAgreesWithAMemberAboutUsers(t *testing.T) {
 	}
 }
 
-func refuseChanged(t *testing.T, all []asked, states []*model.State) {
+func checkVariantsRejected(t *testing.T, all []exchange, states []*model.State) {
 	t.Helper()
 	wrong := 0
 	for i, a := range all {
@@ -317,7 +318,7 @@ func refuseChanged(t *testing.T, all []asked, states []*model.State) {
 	}
 }
 
-// variants are an answer with one thing changed each.
+// variants returns copies of a response, each with one modification.
 func variants(a model.Answer) map[string]model.Answer {
 	changed := map[string]model.Answer{}
 	if a.Error != "" {
@@ -333,23 +334,23 @@ func variants(a model.Answer) map[string]model.Answer {
 	return changed
 }
 
-// unjudged are fields that no model can know, or that are looked up after the decision.
-var unjudged = map[string]bool{
+// uncheckedFields are the fields that the model cannot predict, or that the member reads after it has applied the request.
+var uncheckedFields = map[string]bool{
 	"cluster_id": true, "member_id": true, "raft_term": true,
 	"AuthenticateResponse.token": true, "LeaseTimeToLiveResponse.TTL": true,
 }
 
-// vary calls yield with a change for each field that is set, at every depth, and for each that is not set.
+// vary calls yield with a mutation for each scalar field and each nonempty list of m, and recurses into the messages that are set.
 func vary(m protoreflect.Message, path string, yield func(string, func(protoreflect.Message))) {
 	name := string(m.Descriptor().Name())
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
 		here := path + "." + string(f.Name())
-		if unjudged[string(f.Name())] || unjudged[name+"."+string(f.Name())] {
+		if uncheckedFields[string(f.Name())] || uncheckedFields[name+"."+string(f.Name())] {
 			continue
 		}
-		if f.Name() == "header" && looksUp(name) {
+		if f.Name() == "header" && hasLaterHeader(name) {
 			continue
 		}
 		switch {
@@ -385,7 +386,7 @@ func vary(m protoreflect.Message, path string, yield func(string, func(protorefl
 	}
 }
 
-// looksUp: the revision in the header of these answers is that of a later moment.
-func looksUp(name string) bool {
+// hasLaterHeader reports whether the header of the named response may carry a later revision than the one at which the request took effect.
+func hasLaterHeader(name string) bool {
 	return len(name) > 4 && name[:4] == "Auth" || name == "LeaseKeepAliveResponse" || name == "LeaseTimeToLiveResponse"
 }

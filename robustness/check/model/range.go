@@ -12,10 +12,10 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// openEnd as the end of a range stands for all keys that follow.
+// openEnd is the range end that selects all keys from the start key.
 const openEnd = "\x00"
 
-// Each calls f for the keys of a range in their order, until it is false. Without an end it is one key.
+// Each calls f for each key of a range in order, until f returns false. An empty end selects a single key.
 func Each(keys Keys, key, end []byte, f func(kv *mvccpb.KeyValue) bool) {
 	if len(end) == 0 {
 		if kv, ok := keys.Get(string(key)); ok {
@@ -28,7 +28,7 @@ func Each(keys Keys, key, end []byte, f func(kv *mvccpb.KeyValue) bool) {
 	})
 }
 
-// InRange tells whether a key is in a range.
+// InRange reports whether k is in the range from key to end.
 func InRange(k, key, end []byte) bool {
 	switch {
 	case len(end) == 0:
@@ -39,7 +39,7 @@ func InRange(k, key, end []byte) bool {
 	return bytes.Compare(k, key) >= 0 && bytes.Compare(k, end) < 0
 }
 
-// plainRange answers a range outside of a transaction.
+// plainRange runs a range request outside a transaction.
 func (s *State) plainRange(r *pb.RangeRequest, a Answer) outcome {
 	got, _ := a.Response.(*pb.RangeResponse)
 	keys := s.keys
@@ -60,14 +60,14 @@ func (s *State) plainRange(r *pb.RangeRequest, a Answer) outcome {
 	return outcome{next: s, response: want}
 }
 
-// Range is the answer to a range over these keys, without header. Where several answers are right, it is the one that was found,
-// if that is one of them.
+// Range returns the expected response to a range request over keys, without a header. If several responses are valid and found is one of
+// them, the result equals found.
 func Range(keys Keys, r *pb.RangeRequest, found *pb.RangeResponse) *pb.RangeResponse {
 	want := &pb.RangeResponse{}
 	var all []*mvccpb.KeyValue
 	Each(keys, r.Key, r.RangeEnd, func(kv *mvccpb.KeyValue) bool {
 		want.Count++
-		if passes(r, kv) {
+		if passesFilters(r, kv) {
 			all = append(all, kv)
 		}
 		return true
@@ -83,7 +83,7 @@ func Range(keys Keys, r *pb.RangeRequest, found *pb.RangeResponse) *pb.RangeResp
 	if r.Limit > 0 && int64(len(all)) > r.Limit {
 		cut, want.More = all[:r.Limit], true
 	}
-	if order != nil && alike(order, r.KeysOnly, cut, all, found.GetKvs()) {
+	if order != nil && equivalent(order, r.KeysOnly, cut, all, found.GetKvs()) {
 		cut = found.GetKvs()
 	}
 	for i, kv := range cut {
@@ -95,12 +95,12 @@ func Range(keys Keys, r *pb.RangeRequest, found *pb.RangeResponse) *pb.RangeResp
 	return want
 }
 
-func passes(r *pb.RangeRequest, kv *mvccpb.KeyValue) bool {
+func passesFilters(r *pb.RangeRequest, kv *mvccpb.KeyValue) bool {
 	return (r.MinModRevision == 0 || kv.ModRevision >= r.MinModRevision) && (r.MaxModRevision == 0 || kv.ModRevision <= r.MaxModRevision) &&
 		(r.MinCreateRevision == 0 || kv.CreateRevision >= r.MinCreateRevision) && (r.MaxCreateRevision == 0 || kv.CreateRevision <= r.MaxCreateRevision)
 }
 
-// orderOf is how the keys of an answer are sorted; nil for the order of the keys.
+// orderOf returns the sort order of a range request, or nil for ascending key order.
 func orderOf(r *pb.RangeRequest) func(a, b *mvccpb.KeyValue) int {
 	if r.SortTarget == pb.RangeRequest_KEY && r.SortOrder != pb.RangeRequest_DESCEND {
 		return nil
@@ -124,9 +124,9 @@ func orderOf(r *pb.RangeRequest) func(a, b *mvccpb.KeyValue) int {
 	}
 }
 
-// alike tells whether what was found is as good as cut, since sorting is not stable: keys that nothing sets apart may come in any order,
-// and any of them may be cut off.
-func alike(order func(a, b *mvccpb.KeyValue) int, keysOnly bool, cut, all, found []*mvccpb.KeyValue) bool {
+// equivalent reports whether found is as valid a result as cut. The server's sort is not stable, so keys that compare equal may appear in
+// any order, and the limit may drop any of them.
+func equivalent(order func(a, b *mvccpb.KeyValue) int, keysOnly bool, cut, all, found []*mvccpb.KeyValue) bool {
 	if len(found) != len(cut) {
 		return false
 	}
@@ -150,7 +150,7 @@ func alike(order func(a, b *mvccpb.KeyValue) int, keysOnly bool, cut, all, found
 	return true
 }
 
-// onlyKey is a key without its value. Whether its lease is shown depends on the version of the member.
+// onlyKey returns kv without its value. Whether the lease is included depends on the server version, so it may be 0 in found[i].
 func onlyKey(kv *mvccpb.KeyValue, found []*mvccpb.KeyValue, i int) *mvccpb.KeyValue {
 	lease := kv.Lease
 	if i < len(found) && found[i].Lease == 0 {

@@ -1,7 +1,7 @@
 // Package model is the reference model of the store: keys, leases and users as a pure function of a sequence of requests.
 //
-// It is written from etcd's documented semantics and shares no code with the member, so that a fault of one is not one of the other.
-// Nothing in it changes: a step returns another state, which shares with the one before what is equal. So a search may go back.
+// It is written from etcd's documented semantics and shares no code with the server, so that the two do not share bugs. States are
+// immutable: a step returns a new state that shares unchanged data with the previous one, which lets a search backtrack.
 package model
 
 import (
@@ -15,63 +15,63 @@ import (
 	"quoin.dev/quoin/robustness/check/persistent"
 )
 
-// Keys are those that exist at one revision.
+// Keys is the key space at one revision.
 type Keys = persistent.Map[*mvccpb.KeyValue]
 
-// State is a store at one moment.
+// State is the state of the store at one point in time.
 type State struct {
 	revision, compacted int64
 	keys                Keys
 	past                *version
-	// lookup finds the keys of past revisions where past does not have them.
+	// lookup returns the keys of earlier revisions that past does not have.
 	lookup func(revision int64) (Keys, bool)
 	leases persistent.Map[lease] // by leaseKey
 	auth   *auth
-	// print is a hash of everything that happened to keys, in its order, and leasePrint one of the leases there are.
-	print, leasePrint uint64
+	// fingerprint is a hash of the sequence of all key changes, and leaseFingerprint is a hash of the current leases.
+	fingerprint, leaseFingerprint uint64
 }
 
-// lease is one that was granted. Its keys are those that name it.
+// lease is a granted lease. Its keys are found by their Lease field.
 type lease struct {
 	ttl int64 // seconds, as granted
-	// renewed is when the last renewal that was answered was asked for. The lease lives for its TTL from then on, at least.
+	// renewed is when the last acknowledged renewal was sent. The lease lasts at least its TTL from then.
 	renewed time.Duration
 }
 
-// firstRevision is that of an empty store.
+// firstRevision is the revision of an empty store.
 const firstRevision = 1
 
-// New is an empty store.
+// New returns an empty store.
 func New() *State {
 	s := &State{revision: firstRevision, auth: newAuth()}
 	s.past = s.past.next(s.revision, s.keys)
 	return s
 }
 
-// At is a store that holds keys at a revision, whose leases are not known. past, if set, finds the keys of the revisions before.
+// At returns a store that holds keys at a revision and has no leases. If past is not nil, it supplies the keys of earlier revisions.
 func At(revision int64, keys Keys, past func(revision int64) (Keys, bool)) *State {
 	s := &State{revision: revision, keys: keys, lookup: past, auth: newAuth()}
 	s.past = s.past.next(revision, keys)
 	return s
 }
 
-// Revision is that of the last change.
+// Revision returns the revision of the last change.
 func (s *State) Revision() int64 { return s.revision }
 
-// Keys are those that exist.
+// Keys returns the current key space.
 func (s *State) Keys() Keys { return s.keys }
 
-// Equal tells whether two states can not be told apart by anything that comes.
+// Equal reports whether no future request can distinguish the two states. It compares their fingerprints.
 func (s *State) Equal(o *State) bool {
-	return s.revision == o.revision && s.compacted == o.compacted && s.print == o.print && s.leasePrint == o.leasePrint && s.auth.print == o.auth.print
+	return s.revision == o.revision && s.compacted == o.compacted && s.fingerprint == o.fingerprint && s.leaseFingerprint == o.leaseFingerprint && s.auth.fingerprint == o.auth.fingerprint
 }
 
-// Hash is equal for states that are.
+// Hash returns a hash that is the same for equal states.
 func (s *State) Hash() uint64 {
-	return mix(s.print, uint64(s.revision), uint64(s.compacted), s.leasePrint, s.auth.print)
+	return mix(s.fingerprint, uint64(s.revision), uint64(s.compacted), s.leaseFingerprint, s.auth.fingerprint)
 }
 
-// String shows what there is, in short.
+// String summarizes the revision and the first keys.
 func (s *State) String() string {
 	text := fmt.Sprintf("revision %d", s.revision)
 	n := 0
@@ -86,22 +86,22 @@ func (s *State) String() string {
 	return text
 }
 
-// changed is the state after a transaction that changed something.
+// changed returns the state after a transaction that changed keys.
 func (s *State) changed(keys Keys, events []*mvccpb.Event) *State {
 	next := *s
 	next.revision, next.keys = s.revision+1, keys
 	next.past = s.past.next(next.revision, keys)
 	for _, e := range events {
-		next.print = mix(next.print, uint64(e.Type), hash(e.Kv.Key), hash(e.Kv.Value), uint64(e.Kv.Lease))
+		next.fingerprint = mix(next.fingerprint, uint64(e.Type), hash(e.Kv.Key), hash(e.Kv.Value), uint64(e.Kv.Lease))
 	}
 	return &next
 }
 
-// withLease is the state in which there is a lease, as given.
+// withLease returns a copy of the state in which lease id is l.
 func (s *State) withLease(id int64, l lease) *State {
 	next := s.withoutLease(id)
 	next.leases = next.leases.With(leaseKey(id), l)
-	next.leasePrint ^= l.print(id)
+	next.leaseFingerprint ^= l.fingerprint(id)
 	return next
 }
 
@@ -109,16 +109,16 @@ func (s *State) withoutLease(id int64) *State {
 	next := *s
 	if last, ok := s.leases.Get(leaseKey(id)); ok {
 		next.leases = s.leases.Without(leaseKey(id))
-		next.leasePrint ^= last.print(id)
+		next.leaseFingerprint ^= last.fingerprint(id)
 	}
 	return &next
 }
 
-func (l lease) print(id int64) uint64 { return mix(uint64(id), uint64(l.ttl), uint64(l.renewed)) }
+func (l lease) fingerprint(id int64) uint64 { return mix(uint64(id), uint64(l.ttl), uint64(l.renewed)) }
 
 func leaseKey(id int64) string { return fmt.Sprintf("%016x", uint64(id)) }
 
-// keysAt are those that existed at a revision; false if that is not known any more.
+// keysAt returns the key space at a revision, and whether it is known.
 func (s *State) keysAt(revision int64) (Keys, bool) {
 	if v := s.past.at(revision); v != nil {
 		return v.keys, true
@@ -129,7 +129,7 @@ func (s *State) keysAt(revision int64) (Keys, bool) {
 	return Keys{}, false
 }
 
-// attached are the keys of a lease in their order.
+// attached returns the keys of a lease in order.
 func (s *State) attached(id int64) []string {
 	var keys []string
 	s.keys.From("", func(key string, kv *mvccpb.KeyValue) bool {
@@ -147,8 +147,8 @@ func (s *State) withAuth(a *auth) *State {
 	return &next
 }
 
-// version is the keys at a revision, with ways to those before: to the last one, and to one far back, so that any is found in
-// a logarithmic number of steps.
+// version is the key space at one revision. It links to the previous version and has a jump pointer to an older one, so that any version
+// can be found in a logarithmic number of steps.
 type version struct {
 	revision     int64
 	keys         Keys
@@ -168,7 +168,7 @@ func (v *version) next(revision int64, keys Keys) *version {
 	return n
 }
 
-// at is the version of a revision, nil if there is none.
+// at returns the latest version at or before a revision, or nil.
 func (v *version) at(revision int64) *version {
 	for v != nil && v.revision > revision {
 		if v.jump != nil && v.jump.revision >= revision {
@@ -186,7 +186,7 @@ func hash(b []byte) uint64 {
 	return h.Sum64()
 }
 
-// mix is a hash of numbers in their order.
+// mix hashes a sequence of numbers.
 func mix(numbers ...uint64) uint64 {
 	h := uint64(0x9e3779b97f4a7c15)
 	for _, n := range numbers {
@@ -197,35 +197,35 @@ func mix(numbers ...uint64) uint64 {
 	return h
 }
 
-// Request is what was asked for.
+// Request is the input of a step.
 type Request struct {
-	// User is who asked; empty for nobody.
+	// User is the authenticated user, or empty.
 	User string
 	// Message is a request of the KV, Lease or Auth service, an *Expire or a *Foreign.
 	Message any
-	// Call and Return are between which it happened.
+	// Call and Return bound the time at which the request took effect.
 	Call, Return time.Duration
 }
 
-// Answer is what is known of what came of it.
+// Answer is what is known about the result of a request.
 type Answer struct {
-	// Response is the answer, nil if there was an error or it is not known.
+	// Response is nil if the request failed or its response is unknown.
 	Response proto.Message
-	// Error is the message of the error.
+	// Error is the error message, if any.
 	Error string
-	// Revision is the one that it is known to have made, if there is no response.
+	// Revision is the revision that the request is known to have committed. It is used only if Response is nil.
 	Revision int64
-	// None says that nothing at all is known: it was done, or it was not.
+	// None means that nothing is known about the result, so the model accepts any.
 	None bool
 }
 
-// Expire is the end of a lease whose time is over. No client asks for it.
+// Expire is the expiry of a lease. No client requests it.
 type Expire struct{ Lease int64 }
 
-// Foreign are changes that are known to have been made, at one revision, by somebody whose request is not known.
+// Foreign holds the observed events of one revision whose request is unknown.
 type Foreign struct{ Events []*mvccpb.Event }
 
-// Granted is the state in which all leases exist that a request needs.
+// Granted returns a state in which all leases that a request refers to exist.
 func (s *State) Granted(request any) *State {
 	for _, id := range leasesOf(request) {
 		if _, ok := s.leases.Get(leaseKey(id)); !ok {

@@ -9,39 +9,39 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// outcome is what a request comes to.
+// outcome is the result of running a request on the model.
 type outcome struct {
 	next     *State
 	response proto.Message
-	refusal  string // message of the error, empty for none
+	refusal  string // the error message, or empty
 }
 
-// refused is an outcome that changes nothing.
+// refused returns the outcome of a request that fails and changes nothing.
 func (s *State) refused(why error) outcome { return outcome{next: s, refusal: text(why)} }
 
-// Step is the state after a request, if the answer can be right; else the error says what was expected and what was found.
+// Step returns the state after a request if a is a valid result of it. Otherwise the error states what was expected and what was found.
 func (s *State) Step(r Request, a Answer) (*State, error) {
 	first := s.run(r, a)
-	err := judge(first, a)
+	err := compareOutcome(first, a)
 	if err == nil {
 		return first.next, nil
 	}
-	// A lease without keys ends without a sign. So it may have ended before, if its time was over.
-	if without := s.expiring(r); without != nil {
-		if second := without.run(r, a); judge(second, a) == nil {
+	// The expiry of a lease without keys produces no event. If its TTL may have elapsed, it may have expired before this request.
+	if without := s.withoutExpired(r); without != nil {
+		if second := without.run(r, a); compareOutcome(second, a) == nil {
 			return second.next, nil
 		}
 	}
 	return nil, err
 }
 
-// Do is the state after a request of which no answer is known, and what must have been answered: a message, or an error.
+// Do runs a request without an observed result. It returns the next state and the expected response or error message.
 func (s *State) Do(r Request) (next *State, response proto.Message, refusal string) {
 	o := s.run(r, Answer{None: true})
 	return o.next, o.response, o.refusal
 }
 
-// run does what is asked for. What the member may choose is taken from the answer where it is a choice that it has.
+// run executes a request. Where a member may choose among valid responses, run takes the choice from a.
 func (s *State) run(r Request, a Answer) outcome {
 	if m, ok := r.Message.(proto.Message); ok {
 		if err := validate(m); err != nil {
@@ -75,12 +75,12 @@ func (s *State) run(r Request, a Answer) outcome {
 	case *Foreign:
 		return s.foreign(m)
 	case proto.Message:
-		return s.manage(m, a)
+		return s.applyAuth(m, a)
 	}
 	return outcome{next: s, refusal: fmt.Sprintf("the model does not support requests of type %T", r.Message)}
 }
 
-// Knows tells whether the model can judge answers to a request.
+// Knows reports whether the model supports a request.
 func Knows(m any) bool {
 	switch m.(type) {
 	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *pb.CompactionRequest,
@@ -95,8 +95,8 @@ func Knows(m any) bool {
 	return false
 }
 
-// judge holds what was found against what was expected.
-func judge(want outcome, got Answer) error {
+// compareOutcome returns an error if the observed result differs from the expected one.
+func compareOutcome(want outcome, got Answer) error {
 	switch {
 	case got.None:
 		return nil
@@ -125,7 +125,7 @@ func (o outcome) String() string {
 	return short(o.response)
 }
 
-// maxShown bounds how much of a message a finding shows.
+// maxShown limits how many bytes of a message a finding shows.
 const maxShown = 400
 
 func short(m proto.Message) string {
@@ -139,12 +139,12 @@ func short(m proto.Message) string {
 	return fmt.Sprintf("%s{%s}", m.ProtoReflect().Descriptor().Name(), text)
 }
 
-// header is the one that is expected: with this revision, and with what the model does not judge as it was found.
+// header returns the expected header: the given revision, with the fields that the model does not check copied from found.
 func header(found *pb.ResponseHeader, revision int64) *pb.ResponseHeader {
 	return &pb.ResponseHeader{ClusterId: found.GetClusterId(), MemberId: found.GetMemberId(), RaftTerm: found.GetRaftTerm(), Revision: revision}
 }
 
-// atLeast is the header of an answer whose revision was looked up later than it was decided.
+// atLeast returns the expected header of a response that may report the given revision or a later one.
 func atLeast(found *pb.ResponseHeader, revision int64) *pb.ResponseHeader {
 	return header(found, max(found.GetRevision(), revision))
 }

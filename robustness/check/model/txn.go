@@ -8,8 +8,8 @@ import (
 	"quoin.dev/api/mvccpb"
 )
 
-// decisions are the outcomes of all comparisons of a transaction, nested ones in the branches that are run included, in the order
-// in which running comes to them. All are made before anything is written.
+// decisions holds the comparison results of a transaction and of the nested transactions that it runs, in execution order. All comparisons
+// are evaluated before anything is written.
 type decisions []bool
 
 func (l *decisions) take() bool {
@@ -35,22 +35,22 @@ func branch(r *pb.TxnRequest, succeeded bool) []*pb.RequestOp {
 	return r.Failure
 }
 
-// holds tells whether a comparison is true of every key of its range. Where there is none, it is held against a key of which everything
-// is zero, and which has no value.
+// holds reports whether a comparison is true for every key in its range. An empty range is treated as one key whose fields are all zero,
+// except that a value comparison always fails.
 func holds(keys Keys, c *pb.Compare) bool {
 	found, all := false, true
 	Each(keys, c.Key, c.RangeEnd, func(kv *mvccpb.KeyValue) bool {
 		found = true
-		all = all && holdsOf(kv, c)
+		all = all && holdsForKey(kv, c)
 		return all
 	})
 	if !found {
-		return c.Target != pb.Compare_VALUE && holdsOf(&mvccpb.KeyValue{}, c)
+		return c.Target != pb.Compare_VALUE && holdsForKey(&mvccpb.KeyValue{}, c)
 	}
 	return all
 }
 
-func holdsOf(kv *mvccpb.KeyValue, c *pb.Compare) bool {
+func holdsForKey(kv *mvccpb.KeyValue, c *pb.Compare) bool {
 	order := 0
 	switch c.Target {
 	case pb.Compare_VERSION:
@@ -90,7 +90,7 @@ func (s *State) txn(r *pb.TxnRequest, a Answer) outcome {
 	return outcome{next: d.end(), response: want}
 }
 
-// checkTxn finds out whether everything that would be run can be, before anything is written.
+// checkTxn checks, before anything is written, that every operation in the chosen branches can run.
 func (d *draft) checkTxn(r *pb.TxnRequest, decided *decisions) error {
 	for _, op := range branch(r, decided.take()) {
 		var err error
@@ -131,13 +131,13 @@ func (d *draft) runOp(op *pb.RequestOp, decided *decisions, found *pb.ResponseOp
 		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: d.delete(o.RequestDeleteRange)}}
 	case *pb.RequestOp_RequestTxn:
 		nested := d.runTxn(o.RequestTxn, decided, found.GetResponseTxn())
-		nested.Header = &pb.ResponseHeader{} // it has no revision of its own
+		nested.Header = &pb.ResponseHeader{} // a nested transaction reports no revision
 		return &pb.ResponseOp{Response: &pb.ResponseOp_ResponseTxn{ResponseTxn: nested}}
 	}
 	return &pb.ResponseOp{}
 }
 
-// Writes tells whether a transaction may change something, and so goes through the log.
+// Writes reports whether a transaction contains anything but ranges, and therefore goes through the raft log.
 func Writes(r *pb.TxnRequest) bool {
 	for _, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
 		for _, op := range ops {
@@ -149,7 +149,7 @@ func Writes(r *pb.TxnRequest) bool {
 	return false
 }
 
-// Serializable tells whether a member may answer from what it has, without asking the others.
+// Serializable reports whether a member may serve a request from its local state, without a quorum.
 func Serializable(m any) bool {
 	switch r := m.(type) {
 	case *pb.RangeRequest:
@@ -167,7 +167,7 @@ func Serializable(m any) bool {
 	return false
 }
 
-// Holds tells whether all comparisons of a transaction are true of these keys.
+// Holds reports whether all comparisons of a transaction are true for keys.
 func Holds(keys Keys, r *pb.TxnRequest) bool {
 	for _, c := range r.Compare {
 		if !holds(keys, c) {

@@ -12,15 +12,15 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// maxOps is how many operations a transaction may have on one way through it.
+// maxOps limits the operations along one chain of nested transactions.
 const maxOps = 128
 
-// text is the message of an error as it is on the wire.
+// text returns the gRPC status message of an error.
 func text(err error) string { return status.Convert(err).Message() }
 
-// judged are the errors that say something about the store. All others say something about the cluster or the connection, and that
-// nothing was done.
-var judged = map[string]bool{}
+// modeledErrors holds the messages of the errors that depend only on the request and the state of the store. Any other rejection concerns
+// the cluster or the connection, and shows only that the request had no effect.
+var modeledErrors = map[string]bool{}
 
 func init() {
 	for _, err := range []error{
@@ -32,21 +32,21 @@ func init() {
 		rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCRoleNotGranted, rpctypes.ErrGRPCPermissionNotGranted,
 		rpctypes.ErrGRPCAuthNotEnabled, rpctypes.ErrGRPCInvalidAuthMgmt,
 	} {
-		judged[text(err)] = true
+		modeledErrors[text(err)] = true
 	}
 }
 
-// Judges tells whether an error can be right or wrong by what the store holds. That a user has no name says so only where none was
-// given: a token may be missing for other reasons.
+// Judges reports whether the model can verify that an error is correct. ErrGRPCUserEmpty counts only if the request had no user, because a
+// token may be missing for other reasons.
 func Judges(user, message string) bool {
-	return judged[message] || user == "" && message == text(rpctypes.ErrGRPCUserEmpty)
+	return modeledErrors[message] || user == "" && message == text(rpctypes.ErrGRPCUserEmpty)
 }
 
-// validate holds a request to the rules that need no store.
+// validate checks the rules for a request that do not depend on the state of the store.
 func validate(m proto.Message) error {
 	if r, ok := m.(*pb.TxnRequest); ok {
 		all, err := flatten(r, maxOps, nil)
-		if err == nil && clash(all) {
+		if err == nil && hasConflict(all) {
 			err = rpctypes.ErrGRPCDuplicateKey
 		}
 		return err
@@ -54,24 +54,24 @@ func validate(m proto.Message) error {
 	return validatePlain(m)
 }
 
-// validatePlain is about anything but a transaction.
+// validatePlain validates a request other than a transaction.
 func validatePlain(m proto.Message) error {
-	key, wrong := []byte(nil), error(nil)
+	key, invalid := []byte(nil), error(nil)
 	switch r := m.(type) {
 	case *pb.DeleteRangeRequest:
 		key = r.Key
 	case *pb.RangeRequest:
 		key = r.Key
 		if !known(r.SortOrder) || !known(r.SortTarget) {
-			wrong = rpctypes.ErrGRPCInvalidSortOption
+			invalid = rpctypes.ErrGRPCInvalidSortOption
 		}
 	case *pb.PutRequest:
 		key = r.Key
 		if r.IgnoreLease && r.Lease != 0 {
-			wrong = rpctypes.ErrGRPCLeaseProvided
+			invalid = rpctypes.ErrGRPCLeaseProvided
 		}
 		if r.IgnoreValue && len(r.Value) > 0 {
-			wrong = rpctypes.ErrGRPCValueProvided
+			invalid = rpctypes.ErrGRPCValueProvided
 		}
 	default:
 		return nil
@@ -79,24 +79,24 @@ func validatePlain(m proto.Message) error {
 	if len(key) == 0 {
 		return rpctypes.ErrGRPCEmptyKey
 	}
-	return wrong
+	return invalid
 }
 
 func known(e protoreflect.Enum) bool { return e.Descriptor().Values().ByNumber(e.Number()) != nil }
 
-// change is what an operation of a transaction writes, nested however deep: a put of key, or else a delete of what is from key to end.
+// change is a write in a transaction, at any nesting depth: a put of key, or a delete of the range from key to end.
 type change struct {
-	way      []turn
+	path     []pathStep
 	put      bool
 	key, end []byte
 }
 
-// turn is a part of the way to an operation: a branch of a transaction, and a place in it.
-type turn struct{ branch, place int }
+// pathStep is one level of the path to an operation: a branch of a transaction and an index in that branch.
+type pathStep struct{ branch, index int }
 
-// flatten lists everything that a transaction may write, and finds out whether each operation is in order by itself. It may have so many
-// operations on one way through it as are left.
-func flatten(r *pb.TxnRequest, left int, way []turn) (all []change, err error) {
+// flatten validates each operation of a transaction and returns all writes that the transaction may make. left is the remaining operation
+// budget for this chain of nested transactions.
+func flatten(r *pb.TxnRequest, left int, path []pathStep) (all []change, err error) {
 	left -= max(len(r.Compare), len(r.Success), len(r.Failure))
 	if left < 0 {
 		return nil, rpctypes.ErrGRPCTooManyOps
@@ -107,14 +107,14 @@ func flatten(r *pb.TxnRequest, left int, way []turn) (all []change, err error) {
 	for b, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
 		for n, op := range ops {
 			var some []change
-			here := append(slices.Clone(way), turn{b, n})
+			here := append(slices.Clone(path), pathStep{b, n})
 			switch o := op.Request.(type) {
 			case *pb.RequestOp_RequestRange:
 				err = validatePlain(o.RequestRange)
 			case *pb.RequestOp_RequestPut:
-				err, some = validatePlain(o.RequestPut), []change{{way: here, put: true, key: o.RequestPut.Key}}
+				err, some = validatePlain(o.RequestPut), []change{{path: here, put: true, key: o.RequestPut.Key}}
 			case *pb.RequestOp_RequestDeleteRange:
-				err, some = validatePlain(o.RequestDeleteRange), []change{{way: here, key: o.RequestDeleteRange.Key, end: o.RequestDeleteRange.RangeEnd}}
+				err, some = validatePlain(o.RequestDeleteRange), []change{{path: here, key: o.RequestDeleteRange.Key, end: o.RequestDeleteRange.RangeEnd}}
 			case *pb.RequestOp_RequestTxn:
 				some, err = flatten(o.RequestTxn, left, here)
 			default:
@@ -129,11 +129,11 @@ func flatten(r *pb.TxnRequest, left int, way []turn) (all []change, err error) {
 	return all, nil
 }
 
-// clash tells whether any two changes that may be made together are about one key, and a put is one of them.
-func clash(all []change) bool {
+// hasConflict reports whether a put and another change to the same key may both run.
+func hasConflict(all []change) bool {
 	for i, a := range all {
 		for _, b := range all[:i] {
-			if (a.put && b.covers(a.key) || b.put && a.covers(b.key)) && together(a.way, b.way) {
+			if (a.put && b.covers(a.key) || b.put && a.covers(b.key)) && bothMayRun(a.path, b.path) {
 				return true
 			}
 		}
@@ -141,13 +141,13 @@ func clash(all []change) bool {
 	return false
 }
 
-// covers tells whether a change is about a key. An open end is taken as it stands there, and so has no keys.
+// covers reports whether c writes key. As in etcd's check, openEnd is compared literally, so such a range contains no keys.
 func (c change) covers(key []byte) bool {
 	return bytes.Equal(key, c.key) && c.put || !c.put && string(c.end) != openEnd && InRange(key, c.key, c.end)
 }
 
-// together tells whether two operations may be run in one go: where their ways part they do so within a branch.
-func together(a, b []turn) bool {
+// bothMayRun reports whether two operations can run in the same execution, that is, whether their paths diverge within a branch.
+func bothMayRun(a, b []pathStep) bool {
 	for i := range min(len(a), len(b)) {
 		if a[i] != b[i] {
 			return a[i].branch == b[i].branch

@@ -6,10 +6,10 @@ import (
 	"hash/fnv"
 )
 
-// Map has strings as keys. The zero Map is empty.
+// Map is an immutable sorted map with string keys. The zero Map is empty.
 //
-// It is a treap: a search tree by key, and a heap by a number that is drawn from the key. So its shape depends on its keys alone,
-// its depth is that of a random tree, and a change copies the nodes on one path.
+// It is a treap: a search tree by key, and a heap by a priority that is a hash of the key. Its shape therefore depends only on its keys,
+// its depth is that of a random tree, and an update copies the nodes on one path.
 type Map[V any] struct{ root *node[V] }
 
 type node[V any] struct {
@@ -20,10 +20,10 @@ type node[V any] struct {
 	left, right *node[V]
 }
 
-// Len is the number of keys.
+// Len returns the number of keys.
 func (m Map[V]) Len() int { return m.root.count() }
 
-// Get finds the value of a key.
+// Get returns the value of a key, and whether the key exists.
 func (m Map[V]) Get(key string) (V, bool) {
 	for n := m.root; n != nil; {
 		switch cmp.Compare(key, n.key) {
@@ -35,21 +35,21 @@ func (m Map[V]) Get(key string) (V, bool) {
 			n = n.right
 		}
 	}
-	var none V
-	return none, false
+	var zero V
+	return zero, false
 }
 
-// With is the map in which a key has a value.
+// With returns a map in which key has the given value.
 func (m Map[V]) With(key string, value V) Map[V] {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(key))
 	return Map[V]{m.root.with(key, value, h.Sum64()*0x9e3779b97f4a7c15)}
 }
 
-// Without is the map without a key.
+// Without returns a map without key.
 func (m Map[V]) Without(key string) Map[V] { return Map[V]{m.root.without(key)} }
 
-// From calls f for each key from one on, in their order, until it is false.
+// From calls f in order for each key that is at least key, until f returns false.
 func (m Map[V]) From(key string, f func(key string, value V) bool) { m.root.from(key, f) }
 
 func (n *node[V]) count() int {
@@ -59,39 +59,39 @@ func (n *node[V]) count() int {
 	return n.size
 }
 
-// between is a copy of n with these children.
-func (n *node[V]) between(left, right *node[V]) *node[V] {
+// withChildren returns a copy of n with the given children.
+func (n *node[V]) withChildren(left, right *node[V]) *node[V] {
 	return &node[V]{n.key, n.value, n.priority, left.count() + right.count() + 1, left, right}
 }
 
 func (n *node[V]) with(key string, value V, priority uint64) *node[V] {
-	if n == nil || priority > n.priority { // then the key is not below, where no priority is higher
+	if n == nil || priority > n.priority { // the key is not in this subtree, whose priorities are all lower
 		left, right := n.split(key)
-		return (&node[V]{key: key, value: value, priority: priority}).between(left, right)
+		return (&node[V]{key: key, value: value, priority: priority}).withChildren(left, right)
 	}
 	switch cmp.Compare(key, n.key) {
 	case 0:
-		same := *n
-		same.value = value
-		return &same
+		updated := *n
+		updated.value = value
+		return &updated
 	case -1:
-		return n.between(n.left.with(key, value, priority), n.right)
+		return n.withChildren(n.left.with(key, value, priority), n.right)
 	default:
-		return n.between(n.left, n.right.with(key, value, priority))
+		return n.withChildren(n.left, n.right.with(key, value, priority))
 	}
 }
 
-// split parts the keys before one from those after it.
+// split divides the tree into the keys before key and the remaining ones.
 func (n *node[V]) split(key string) (before, after *node[V]) {
 	if n == nil {
 		return nil, nil
 	}
 	if n.key < key {
 		before, after = n.right.split(key)
-		return n.between(n.left, before), after
+		return n.withChildren(n.left, before), after
 	}
 	before, after = n.left.split(key)
-	return before, n.between(after, n.right)
+	return before, n.withChildren(after, n.right)
 }
 
 func (n *node[V]) without(key string) *node[V] {
@@ -102,13 +102,13 @@ func (n *node[V]) without(key string) *node[V] {
 	case 0:
 		return join(n.left, n.right)
 	case -1:
-		return n.between(n.left.without(key), n.right)
+		return n.withChildren(n.left.without(key), n.right)
 	default:
-		return n.between(n.left, n.right.without(key))
+		return n.withChildren(n.left, n.right.without(key))
 	}
 }
 
-// join is the reverse of split.
+// join is the inverse of split.
 func join[V any](before, after *node[V]) *node[V] {
 	switch {
 	case before == nil:
@@ -116,9 +116,9 @@ func join[V any](before, after *node[V]) *node[V] {
 	case after == nil:
 		return before
 	case before.priority > after.priority:
-		return before.between(before.left, join(before.right, after))
+		return before.withChildren(before.left, join(before.right, after))
 	default:
-		return after.between(join(before, after.left), after.right)
+		return after.withChildren(join(before, after.left), after.right)
 	}
 }
 

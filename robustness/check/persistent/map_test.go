@@ -10,41 +10,41 @@ import (
 	"quoin.dev/quoin/robustness/check/persistent"
 )
 
-// Every version of the map goes on saying what a plain map said when it was made.
+// Every version of the map keeps the contents that a built-in map had after the same updates.
 func TestVersionsStayAsTheyAre(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	type version struct {
-		m    persistent.Map[int]
-		twin map[string]int
+		m         persistent.Map[int]
+		reference map[string]int
 	}
-	versions := []version{{twin: map[string]int{}}}
+	versions := []version{{reference: map[string]int{}}}
 	for i := range 600 {
 		v := versions[len(versions)-1]
-		key, twin := fmt.Sprint(random.IntN(80)), maps.Clone(v.twin)
+		key, reference := fmt.Sprint(random.IntN(80)), maps.Clone(v.reference)
 		if random.IntN(3) == 0 {
-			delete(twin, key)
-			versions = append(versions, version{v.m.Without(key), twin})
+			delete(reference, key)
+			versions = append(versions, version{v.m.Without(key), reference})
 			continue
 		}
-		twin[key] = i
-		versions = append(versions, version{v.m.With(key, i), twin})
+		reference[key] = i
+		versions = append(versions, version{v.m.With(key, i), reference})
 	}
 	for i, v := range versions {
 		from := fmt.Sprint(i % 80)
 		var want, got []string
-		for _, key := range slices.Sorted(maps.Keys(v.twin)) {
+		for _, key := range slices.Sorted(maps.Keys(v.reference)) {
 			if key >= from {
-				want = append(want, fmt.Sprint(key, v.twin[key]))
+				want = append(want, fmt.Sprint(key, v.reference[key]))
 			}
-			if value, ok := v.m.Get(key); !ok || value != v.twin[key] {
-				t.Fatalf("version %d: %s is %d (%v), not %d", i, key, value, ok, v.twin[key])
+			if value, ok := v.m.Get(key); !ok || value != v.reference[key] {
+				t.Fatalf("version %d: %s is %d (%v), not %d", i, key, value, ok, v.reference[key])
 			}
 		}
 		v.m.From(from, func(key string, value int) bool {
 			got = append(got, fmt.Sprint(key, value))
 			return true
 		})
-		if !slices.Equal(got, want) || v.m.Len() != len(v.twin) {
+		if !slices.Equal(got, want) || v.m.Len() != len(v.reference) {
 			t.Fatalf("version %d, %d keys: from %s on %v, not %v", i, v.m.Len(), from, got, want)
 		}
 	}

@@ -14,31 +14,32 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// Log is the log of one member.
+// Log is the raft log that one member's WAL contains.
 type Log struct {
 	Member string
-	// ID is the member's in the cluster.
+	// ID is the member ID.
 	ID uint64
-	// First is the index of the first entry that is there; what is before it was purged, or came as a snapshot.
+	// First is the index of the first entry. Earlier entries were purged, or the member received them as a snapshot.
 	First uint64
-	// Entries are those from First on, without a hole.
+	// Entries are the contiguous entries starting at First.
 	Entries []Entry
-	// Committed is up to where the member knew entries to be committed.
+	// Committed is the last commit index that the member recorded.
 	Committed uint64
-	// marked are the members as of the last snapshot.
-	marked *raftpb.ConfState
+	// confState is the membership as of the last snapshot.
+	confState *raftpb.ConfState
 }
 
-// Entry is one of a log.
+// Entry is a raft log entry.
 type Entry struct {
 	Index, Term uint64
-	// Request is the one that it holds, in a form that equal requests have in common; empty for other entries.
+	// Request is a canonical encoding of the entry's request. It is empty unless that is a put, delete, transaction, lease grant or lease
+	// revocation.
 	Request string
-	// Change is one of the membership.
+	// Change is set if the entry is a membership change.
 	Change *raftpb.ConfChange
 }
 
-// Read reads the log in the data directory of a member that does not run.
+// Read reads the WAL in the data directory of a stopped member.
 func Read(dataDir string) (*Log, error) {
 	l := &Log{First: 1}
 	_, err := wal.Records(filepath.Join(dataDir, "member", "wal"), wal.Options{}, l.add)
@@ -50,7 +51,7 @@ func Read(dataDir string) (*Log, error) {
 
 func (l *Log) last() uint64 { return l.First + uint64(len(l.Entries)) - 1 }
 
-// add takes a record. An entry replaces what was at its index and after; a snapshot beyond the end replaces all.
+// add applies a WAL record. An entry replaces the entries at and after its index. A snapshot beyond the last entry replaces all of them.
 func (l *Log) add(r wal.Record) error {
 	switch {
 	case r.Metadata != nil:
@@ -63,7 +64,7 @@ func (l *Log) add(r wal.Record) error {
 		l.Committed = r.HardState.GetCommit()
 	case r.Mark != nil:
 		if r.Mark.ConfState != nil {
-			l.marked = r.Mark.ConfState
+			l.confState = r.Mark.ConfState
 		}
 		if r.Mark.Index > l.last() {
 			l.First, l.Entries = r.Mark.Index+1, nil
@@ -96,31 +97,31 @@ func (l *Log) addEntry(e *raftpb.Entry) error {
 		if err := proto.Unmarshal(e.GetData(), r); err != nil {
 			return err
 		}
-		entry.Request = formOf(r)
+		entry.Request = entryKey(r)
 	}
 	l.Entries = append(l.Entries, entry)
 	return nil
 }
 
-// formOf is the form of the request of an entry.
-func formOf(r *pb.InternalRaftRequest) string {
+// entryKey returns the requestKey of the request in an entry, or "" for request types that are not tracked.
+func entryKey(r *pb.InternalRaftRequest) string {
 	switch {
 	case r.Put != nil:
-		return form(r.Put)
+		return requestKey(r.Put)
 	case r.DeleteRange != nil:
-		return form(r.DeleteRange)
+		return requestKey(r.DeleteRange)
 	case r.Txn != nil:
-		return form(r.Txn)
+		return requestKey(r.Txn)
 	case r.LeaseGrant != nil:
-		return form(r.LeaseGrant)
+		return requestKey(r.LeaseGrant)
 	case r.LeaseRevoke != nil:
-		return form(r.LeaseRevoke)
+		return requestKey(r.LeaseRevoke)
 	}
 	return ""
 }
 
-// form is what equal requests have in common.
-func form(m proto.Message) string {
+// requestKey returns a canonical encoding of a request, which is the same for equal requests.
+func requestKey(m proto.Message) string {
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
 		return ""
@@ -128,11 +129,12 @@ func form(m proto.Message) string {
 	return string(m.ProtoReflect().Descriptor().Name()) + ":" + string(data)
 }
 
-// Voters are the logs of those that are voters in the end, by the log that goes furthest; none if that can not be told.
+// Voters returns the logs of the final voting members, according to the log with the highest commit index. It returns nil if the membership
+// cannot be determined.
 func Voters(logs []*Log) []*Log {
 	furthest := slices.MaxFunc(logs, func(a, b *Log) int { return int(int64(a.Committed) - int64(b.Committed)) })
 	voters := map[uint64]bool{}
-	for _, id := range furthest.marked.GetVoters() {
+	for _, id := range furthest.confState.GetVoters() {
 		voters[id] = true
 	}
 	for _, e := range furthest.Entries {
@@ -149,30 +151,30 @@ func Voters(logs []*Log) []*Log {
 	return out
 }
 
-// Count is where requests are in logs.
+// Count indexes the requests in a set of logs.
 type Count struct {
 	logs []*Log
-	// places are the entries with a request, by its form, in the order of their indexes and terms.
-	places map[string][]place
-	// begins is where the shortest log begins: what is before it may have been purged everywhere.
-	begins uint64
+	// positions holds the entries of each request by requestKey, in ascending order of the number of members that have them.
+	positions map[string][]position
+	// maxFirst is the highest first index of any log. Earlier entries are missing from at least one log.
+	maxFirst uint64
 }
 
-type place struct {
+type position struct {
 	index, term uint64
-	on          []string
+	members     []string
 }
 
-// Index finds out where all requests are.
+// Index indexes all requests in logs.
 func Index(logs []*Log) *Count {
-	c := &Count{logs: logs, places: map[string][]place{}}
+	c := &Count{logs: logs, positions: map[string][]position{}}
 	type key struct {
-		form        string
+		request     string
 		index, term uint64
 	}
 	at := map[key]int{}
 	for _, l := range logs {
-		c.begins = max(c.begins, l.First)
+		c.maxFirst = max(c.maxFirst, l.First)
 		for _, e := range l.Entries {
 			if e.Request == "" {
 				continue
@@ -180,35 +182,43 @@ func Index(logs []*Log) *Count {
 			k := key{e.Request, e.Index, e.Term}
 			i, ok := at[k]
 			if !ok {
-				i = len(c.places[e.Request])
+				i = len(c.positions[e.Request])
 				at[k] = i
-				c.places[e.Request] = append(c.places[e.Request], place{index: e.Index, term: e.Term})
+				c.positions[e.Request] = append(c.positions[e.Request], position{index: e.Index, term: e.Term})
 			}
-			c.places[e.Request][i].on = append(c.places[e.Request][i].on, l.Member)
+			c.positions[e.Request][i].members = append(c.positions[e.Request][i].members, l.Member)
 		}
 	}
-	// The places of one form are taken from the back: those on the most members come first.
-	for _, list := range c.places {
-		slices.SortStableFunc(list, func(a, b place) int { return len(a.on) - len(b.on) })
+	// Take consumes positions from the end, so the most widely replicated entry is used first.
+	for _, list := range c.positions {
+		slices.SortStableFunc(list, func(a, b position) int { return len(a.members) - len(b.members) })
 	}
 	return c
 }
 
-// Take finds a place of a request, and uses it up: two acknowledged requests need two entries. It returns the members that have it,
-// those whose logs begin behind it included. behind tells that it may have been in a part that no log has any more.
-func (c *Count) Take(request proto.Message) (on []string, behind bool) {
-	f := form(request)
-	list := c.places[f]
+// Retained reports whether a majority of the logs has an entry with request, and none has purged it. Then none has purged a later entry.
+func (c *Count) Retained(request proto.Message) bool {
+	return slices.ContainsFunc(c.positions[requestKey(request)], func(p position) bool {
+		return p.index >= c.maxFirst && 2*len(p.members) > len(c.logs)
+	})
+}
+
+// Take finds an entry that holds request and consumes it, because two acknowledged requests need two entries. It returns the members that
+// have the entry, including those whose logs start after it. maybePurged is true if no entry is left and at least one log has lost its
+// prefix, which may have held the request.
+func (c *Count) Take(request proto.Message) (members []string, maybePurged bool) {
+	f := requestKey(request)
+	list := c.positions[f]
 	if len(list) == 0 {
-		return nil, c.begins > 1
+		return nil, c.maxFirst > 1
 	}
 	p := list[len(list)-1]
-	c.places[f] = list[:len(list)-1]
-	on = slices.Clone(p.on)
+	c.positions[f] = list[:len(list)-1]
+	members = slices.Clone(p.members)
 	for _, l := range c.logs {
-		if l.First > p.index && !slices.Contains(on, l.Member) {
-			on = append(on, l.Member)
+		if l.First > p.index && !slices.Contains(members, l.Member) {
+			members = append(members, l.Member)
 		}
 	}
-	return on, false
+	return members, false
 }
