@@ -19,14 +19,14 @@ func many(least int) int {
 	return least + rand.IntN(least)
 }
 
-// age takes members that serve through many elections, or one of them through many restarts.
+// age puts serving members through many elections, or one of them through many restarts.
 func (w *world) age(members []*machine) {
 	if rand.IntN(4) == 0 {
 		anyOf(members...).crashLoop()
 		return
 	}
 	terms := many(35)
-	w.note("%d leader transfers", terms)
+	w.logAll("%d leader transfers", terms)
 	for deadline := w.now() + recoveryTimeout; terms > 0 && w.now() < deadline; terms-- {
 		transferAmong(members)
 	}
@@ -55,7 +55,7 @@ func transferAmong(members []*machine) {
 // crashLoop kills a member many times, each time shortly after it has started.
 func (m *machine) crashLoop() {
 	w, restarts := m.world, many(17)
-	w.note("%d restarts of %s", restarts, m.name)
+	w.logAll("%d restarts of %s", restarts, m.name)
 	for ; restarts > 0 && !w.failed(); restarts-- {
 		w.retry(m.name+" to start", recoveryTimeout, func() error {
 			return m.call(func(context.Context, *member.Member) error { return nil })

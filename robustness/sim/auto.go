@@ -16,7 +16,7 @@ const (
 	drainTimeout = 20 * time.Second
 	// convergeTimeout is how long a release may take to converge without faults. It covers a few scale-down waits and a rollout.
 	convergeTimeout = 10 * time.Minute
-	// limitTimeout is how long a release must have been at a limit until the operator reacts.
+	// limitTimeout is how long a release must stay at a limit before the operator reacts.
 	limitTimeout = 15 * time.Second
 )
 
@@ -56,7 +56,7 @@ var disruptions = map[string]func(s *statefulSet, ordinal int, d time.Duration){
 
 // loseNode replaces a pod and its volume without SIGTERM.
 func (s *statefulSet) loseNode(ordinal int, d time.Duration) {
-	s.machines[ordinal].forgetful, s.unschedulable[ordinal] = true, d
+	s.machines[ordinal].impaired, s.unschedulable[ordinal] = true, d
 	s.pods[ordinal].delete()
 	s.loseVolume(s.machines[ordinal])
 }
@@ -73,7 +73,7 @@ func (w *world) playAuto(p *plan.Plan) {
 	s := w.install()
 	repeat(syncInterval, func() {
 		s.sync()
-		s.audit.watch()
+		s.audit.check()
 	})
 	repeat(time.Second, func() { go s.audit.write() })
 	if w.setup.Chart.Impatient || s.converge() {
@@ -105,7 +105,7 @@ func (w *world) install() *statefulSet {
 	}
 	s := &statefulSet{world: w, replicas: w.setup.Members, pods: make([]*pod, listedMembers), unschedulable: make([]time.Duration, listedMembers)}
 	s.audit = newAudit(s)
-	w.machines[0].onLog = s.audit.firstLogged
+	w.machines[0].onLog = s.audit.onFirstMemberLog
 	w.network.absent = func(host string) bool {
 		return !slices.ContainsFunc(s.pods, func(p *pod) bool { return p != nil && p.scheduled && p.host == host })
 	}
@@ -128,7 +128,7 @@ func (s *statefulSet) play(step plan.Step) {
 			if disrupt := disruptions[step.Fault]; disrupt != nil {
 				running.Go(func() { disrupt(s, slices.Index(s.machines, m), time.Duration(step.For)) })
 			} else {
-				running.Go(func() { faults[step.Fault].run(m, strike{time.Duration(step.For), others}) })
+				running.Go(func() { faults[step.Fault].run(m, injection{time.Duration(step.For), others}) })
 			}
 		}
 		running.Wait()

@@ -20,7 +20,7 @@ const (
 	checkQuorum  = "quorum"
 )
 
-// maxOutage is how long writes may fail without faults while a majority of the voters runs.
+// maxOutage is how long writes may fail without faults while a majority of the voters is running.
 const maxOutage = 20 * time.Second
 
 func autoVerdicts() []history.Verdict {
@@ -31,21 +31,22 @@ func autoVerdicts() []history.Verdict {
 	}
 }
 
-// audit writes to a release and checks it.
+// audit writes keys to a release and checks its guarantees.
 type audit struct {
 	*statefulSet
 	written   keys
 	clusterID uint64
 	keysAt    map[int64]keys         // by revision
-	served    map[*machine]time.Time // the last successful probe
-	lostAt    map[*machine]time.Time // the last loss of a volume
+	served    map[*machine]time.Time // time of the last successful probe
+	lostAt    map[*machine]time.Time // time of the last volume loss
 	// voters (as sorted ordinals) and learners are the member list at the highest applied index.
 	voters    []int
 	learners  int
 	applied   uint64
-	exits     []exit    // the last one of each ordinal
-	lookedNew time.Time // when looksNew last held
+	exits     []exit    // the last exit of each ordinal
+	lookedNew time.Time // when looksNew was last true
 	quorate   bool      // a probe has succeeded since a majority was last down
+	quorateAt time.Time // when quorate last became true
 	faulty    bool      // a fault was injected
 	writable  time.Time // when a write last succeeded or was not expected to
 }
@@ -60,11 +61,11 @@ func newAudit(s *statefulSet) *audit {
 	}
 }
 
-func (m *machine) runs() bool { return m.process != nil && m.process.member != nil }
+func (m *machine) isRunning() bool { return m.process != nil && m.process.member != nil }
 
 // write writes a new key through any running member, even one that is terminating or not ready.
 func (a *audit) write() {
-	running := slices.DeleteFunc(a.members(), func(m *machine) bool { return !m.runs() })
+	running := slices.DeleteFunc(a.members(), func(m *machine) bool { return !m.isRunning() })
 	if len(running) == 0 {
 		return
 	}
@@ -95,7 +96,7 @@ func (a *audit) probe(m *machine) bool {
 	if a.clusterID = cmp.Or(a.clusterID, clusterID); clusterID != a.clusterID {
 		a.violation(checkHistory, "expected %s to serve cluster %x, found %x", m.name, a.clusterID, clusterID)
 	}
-	if missing := lacks(found, acknowledged); len(missing) > 0 {
+	if missing := missingKeys(found, acknowledged); len(missing) > 0 {
 		a.violation(checkDurable, "expected %s to serve every acknowledged write, found it without %d, such as %s", m.name, len(missing), missing[0])
 	}
 	if first, seen := a.keysAt[revision]; !seen {
@@ -103,7 +104,10 @@ func (a *audit) probe(m *machine) bool {
 	} else if !maps.Equal(first, found) {
 		a.violation(checkHistory, "expected %s to serve the same keys at revision %d as an earlier read, found others", m.name, revision)
 	}
-	m.forgetful, a.served[m], a.quorate = false, time.Now(), true
+	if !a.quorate {
+		a.quorateAt = time.Now()
+	}
+	m.impaired, a.served[m], a.quorate = false, time.Now(), true
 	return !s.Learner && len(s.Unwell) == 0
 }
 
@@ -132,12 +136,12 @@ func (a *audit) majority(of func(ordinal int) bool) bool {
 	return count(a.voters, of) > len(a.voters)/2
 }
 
-// watch runs after each pass of the controller.
-func (a *audit) watch() {
+// check runs after each pass of the controller, and verifies that a running majority accepts writes.
+func (a *audit) check() {
 	if a.looksNew() {
 		a.lookedNew = time.Now()
 	}
-	up := a.majority(func(i int) bool { return a.machines[i].runs() })
+	up := a.majority(func(i int) bool { return a.machines[i].isRunning() })
 	a.quorate = a.quorate && up
 	if a.faulty || !up {
 		a.writable = time.Now()
@@ -146,17 +150,21 @@ func (a *audit) watch() {
 	}
 }
 
-// drained checks that the quorum can do without a member that has decided to exit.
+// drained verifies that the cluster keeps its quorum without a member that has decided to exit.
 func (a *audit) drained(p *pod) {
 	waited := time.Since(p.signaled) >= a.setup.Chart.ScaleDownWait
 	a.stopped(p, waited)
 	var running [listedMembers]bool
 	for i, m := range a.machines {
-		running[i] = m.runs() && !m.process.stopping
+		running[i] = m.isRunning() && !m.process.stopping
 	}
 	runs := func(i int) bool { return running[i] }
 	stays := func(i int) bool { return running[i] && a.pods[i] != nil && !a.pods[i].terminating }
-	if a.faulty || !a.quorate {
+	// The first member exits if all are terminating, even while this one is deciding to rely on it.
+	reliedOnFirst := p.signaled.Before(a.exits[0].at) && time.Since(a.exits[0].at) < reportAge &&
+		a.majority(func(i int) bool { return i == 0 || runs(i) })
+	gaveUp := waited && time.Since(a.quorateAt) < reportAge // its wait ended before it could see the quorum again
+	if a.faulty || !a.quorate || gaveUp {
 		return
 	}
 	for _, m := range a.members() { // the last sample may precede a removal
@@ -169,7 +177,7 @@ func (a *audit) drained(p *pod) {
 	case a.majority(runs), !a.majority(func(i int) bool { return i == p.ordinal || runs(i) }), a.replicas == 0:
 	case len(a.voters) <= 2 && (p.ordinal < a.replicas || waited):
 		restartOfTwo.reach()
-	case !slices.ContainsFunc(a.voters, stays) && (p.ordinal == 0 || waited):
+	case !slices.ContainsFunc(a.voters, stays) && (p.ordinal == 0 || reliedOnFirst || waited):
 		allTerminating.reach()
 	default:
 		a.violation(checkQuorum, "expected %s to keep running for the quorum of the voters %v at size %d, found that it exited at %v",

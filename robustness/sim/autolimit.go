@@ -36,10 +36,12 @@ var limits = []limit{
 
 func (l limit) reach() { rare.New(LimitPrefix + string(l)).Reach() }
 
-// An exit is when a voter stopped counting for the quorum, and the limit that applies if a scale-down needs it.
+// An exit records when a voter stopped counting toward the quorum, and the limit that applies if a scale-down needs that voter.
 type exit struct {
 	at    time.Time
 	limit limit
+	// fault means that the voter could not announce it, so a peer may rely on that voter for another reportAge.
+	fault bool
 }
 
 // stopped records a graceful exit. waited means that the member delayed it for --scale-down-wait or longer.
@@ -56,16 +58,16 @@ func (a *audit) stopped(p *pod, waited bool) {
 	a.exits[p.ordinal] = e
 }
 
-// died records an exit by a fault, or by SIGTERM during the start.
+// died records an exit caused by a fault, or by SIGTERM during startup.
 func (a *audit) died(p *pod, starting bool) {
-	e := exit{time.Now(), killed}
+	e := exit{time.Now(), killed, !starting}
 	if starting || p.ordinal < a.replicas {
 		e.limit = alreadyDown
 	}
 	a.exits[p.ordinal] = e
 }
 
-// reportAge bounds the age of the reports on which a member decides.
+// reportAge bounds the age of the peer reports on which a member bases its decisions.
 const reportAge = 3 * time.Second
 
 // limit returns why the release cannot converge by itself, or "" if it must.
@@ -83,7 +85,7 @@ func (a *audit) limit() limit {
 	for _, i := range a.voters {
 		gone := i >= a.replicas && a.pods[i] == nil
 		if lost := a.lostAt[a.machines[i]]; !a.intact(i) && (!gone || lost.Before(a.exits[i].at)) {
-			exits = append(exits, exit{lost, emptied})
+			exits = append(exits, exit{lost, emptied, true})
 		} else if gone {
 			exits = append(exits, a.exits[i])
 		}
@@ -95,7 +97,7 @@ func (a *audit) limit() limit {
 	slices.SortStableFunc(exits, func(a, b exit) int { return a.at.Compare(b.at) })
 	last := exits[tolerated]
 	for _, e := range exits[:tolerated] {
-		if last.limit == "" && (e.limit == killed || e.limit == emptied) && last.at.Sub(e.at) < reportAge {
+		if last.limit == "" && e.fault && last.at.Sub(e.at) < reportAge {
 			return e.limit
 		}
 	}
@@ -113,8 +115,8 @@ func (a *audit) canLose(m *machine) bool {
 	return false
 }
 
-// firstLogged ends the checks if the first member bootstraps again, and could not know better.
-func (a *audit) firstLogged(message string) {
+// onFirstMemberLog disables the checks if the first member bootstraps a new cluster and had no way to detect the existing one.
+func (a *audit) onFirstMemberLog(message string) {
 	if a.unchecked || message != "found this member's cluster" || !a.looksNew() && time.Since(a.lookedNew) > reportAge {
 		return
 	}
@@ -125,17 +127,17 @@ func (a *audit) firstLogged(message string) {
 	}
 }
 
-func (a *audit) intact(ordinal int) bool { return !a.machines[ordinal].forgetful }
+func (a *audit) intact(ordinal int) bool { return !a.machines[ordinal].impaired }
 
-// looksNew reports whether the first member has lost its volume, and cannot tell the release from a new installation.
+// looksNew reports whether the first member has lost its volume, and cannot distinguish the release from a new installation.
 func (a *audit) looksNew() bool {
 	first := a.pods[0]
-	if first == nil || !first.forgetful || first.process == nil || first.size == 0 {
+	if first == nil || !first.impaired || first.process == nil || first.size == 0 {
 		return false
 	}
 	for i, m := range a.machines {
-		noticed := i < first.size || m.process != nil && a.network.connects(first.host, m.host)
-		if noticed && (m.runs() || m.disk.hasEntries()) {
+		visible := i < first.size || m.process != nil && a.network.connects(first.host, m.host)
+		if visible && (m.isRunning() || m.disk.hasEntries()) {
 			return false
 		}
 	}

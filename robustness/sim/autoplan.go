@@ -22,7 +22,7 @@ type Chart struct {
 	Impatient bool
 }
 
-// autoSetup has slow ticks and no client connections, because a seed covers minutes.
+// autoSetup returns the setup of scenario Auto. It has slow ticks and no client connections, because a seed covers minutes.
 func autoSetup(seed uint64) Setup {
 	r := rand.New(rand.NewPCG(seed, 3))
 	c := &Chart{

@@ -17,7 +17,7 @@ type container struct {
 	pod     *pod
 	audit   *audit
 	sigterm chan struct{}
-	// drained means that the member has decided to exit, and abandoned that SIGTERM came before it ran.
+	// drained means that the member has decided to exit. abandoned means that SIGTERM arrived before it had started.
 	drained, abandoned bool
 }
 
@@ -29,7 +29,7 @@ func (c *container) main() {
 	c.exit()
 }
 
-// runMember returns true if the member was removed and is stopped.
+// runMember runs the member, and reports whether it stopped because it was removed.
 func (c *container) runMember() (removed bool) {
 	o := c.memberOptions(c.fail)
 	var err error
@@ -67,7 +67,7 @@ func (c *container) runMember() (removed bool) {
 	return removed
 }
 
-// start returns nil if the start fails, or if SIGTERM comes first.
+// start starts the member. It returns nil if that fails, or if SIGTERM arrives first.
 func (c *container) start(o member.Options) *member.Member {
 	started := make(chan *member.Member, 1)
 	go func() {

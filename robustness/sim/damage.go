@@ -22,7 +22,7 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// The faults in this file damage files. They hit only where the damage can be detected and repaired, so every check still applies.
+// The faults in this file damage files. They apply only where the damage can be detected and repaired, so every check still holds.
 
 // majorityDamage is the kind of the fault that Setup.DamageMajority adds.
 const majorityDamage = "damage-majority"
@@ -35,18 +35,19 @@ var (
 	rareMajorityDamaged  = rare.New("sim: the databases of a majority were damaged")
 )
 
-func damageDatabase(m *machine, s strike) { damageFiles(m, s, damage.Database) }
-func damageWAL(m *machine, s strike)      { damageFiles(m, s, damage.WAL) }
+func damageDatabase(m *machine, s injection) { damageFiles(m, s, damage.Database) }
+func damageWAL(m *machine, s injection)      { damageFiles(m, s, damage.WAL) }
 
-// damageFiles damages a member that runs, is stopped or loses power. The member must repair itself, or refuse if it is alone.
-func damageFiles(m *machine, s strike, kind damage.Kind) {
+// damageFiles damages a member that is running, is stopped or loses power. The member must repair itself or, if it has no peers, refuse to
+// start.
+func damageFiles(m *machine, s injection, kind damage.Kind) {
 	if len(m.world.machines) == 1 {
-		m.damageAlone(s, kind)
+		m.damageSingle(s, kind)
 		m.awaitIntactWAL()
 		return
 	}
-	m.weaken(func() bool {
-		dir := m.remember()
+	m.impair(func() bool {
+		dir := m.saveBaseline()
 		if !m.awaitSynced() {
 			return false
 		}
@@ -63,8 +64,8 @@ func damageFiles(m *machine, s strike, kind damage.Kind) {
 	m.awaitIntactWAL()
 }
 
-// remember saves the contents that lost writes bring back.
-func (m *machine) remember() *filefault.Dir {
+// saveBaseline saves the current file contents, which a lost write later reverts to.
+func (m *machine) saveBaseline() *filefault.Dir {
 	m.world.settle()
 	dir := filefault.OpenSplit(m.disk.dir, m.disk.wal.PowerCut(nil), walDir)
 	must(dir.Remember())
@@ -79,7 +80,7 @@ func (m *machine) awaitSynced() bool {
 		return data
 	}
 	p, last, changes := m.process, read(), 0
-	for deadline := time.Now().Add(meetTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(preconditionTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		if m.world.settle(); p == nil || m.process != p {
 			return false
 		}
@@ -108,9 +109,10 @@ func (d *disk) writeBack(name string) {
 	must(errors.Join(err, f.Sync(), f.Close(), d.wal.SyncDir(walDir)))
 }
 
-// damage changes one file. recentIsUnsure spares what the WAL has gained since remember, because the member may not know that it was synced.
-func (m *machine) damage(dir *filefault.Dir, kind damage.Kind, recentIsUnsure bool) {
-	spec := filefault.Spec{Files: filefault.StateFiles, Remembered: recentIsUnsure}
+// damage damages one file. baselineOnly spares what the WAL has gained since saveBaseline, because the member may not know that it was
+// synced.
+func (m *machine) damage(dir *filefault.Dir, kind damage.Kind, baselineOnly bool) {
+	spec := filefault.Spec{Files: filefault.StateFiles, Remembered: baselineOnly}
 	if kind == damage.WAL {
 		spec.Files, m.swapped = filefault.LogFiles, true
 		m.disk.writeBack(wal.SyncedFile)
@@ -125,19 +127,19 @@ func (m *machine) damage(dir *filefault.Dir, kind damage.Kind, recentIsUnsure bo
 	m.logger.Info("sim: damaged a file", zap.Stringer("damage", done))
 }
 
-// damageRunning leaves it to the member to find the damage. If it has not when the fault ends, a restart must.
-func (m *machine) damageRunning(s strike, dir *filefault.Dir, kind damage.Kind) {
+// damageRunning damages a running member. If it has not detected the damage by the end of the fault, a restart must detect it.
+func (m *machine) damageRunning(s injection, dir *filefault.Dir, kind damage.Kind) {
 	p := m.process
 	running := p.member
 	m.damage(dir, kind, true)
 	time.Sleep(s.duration)
 	if m.process == p && p.member == running {
-		takeDown(m, strike{}, []func(){m.kill, m.stop}[rand.IntN(2)])
+		takeDown(m, injection{}, []func(){m.kill, m.stop}[rand.IntN(2)])
 	}
 }
 
 // takeDownAnd stops or kills the member or cuts its power, and calls f.
-func (m *machine) takeDownAnd(s strike, f func(powerFailed bool)) {
+func (m *machine) takeDownAnd(s injection, f func(powerFailed bool)) {
 	before := m.disk.powerCuts
 	takeDown(m, s, func() {
 		how := rand.IntN(3)
@@ -151,16 +153,16 @@ func (m *machine) takeDownAnd(s strike, f func(powerFailed bool)) {
 	})
 }
 
-// damageAlone damages a member without peers while it is down. If it refuses to start, it gets an intact copy back.
-func (m *machine) damageAlone(s strike, kind damage.Kind) {
+// damageSingle damages a member without peers while it is down. If it refuses to start, it gets an intact copy back.
+func (m *machine) damageSingle(s injection, kind damage.Kind) {
 	w := m.world
-	if m.forgetful || !w.reconfiguring.TryRLock() {
+	if m.impaired || !w.reconfiguring.TryRLock() {
 		return
 	}
 	defer w.reconfiguring.RUnlock()
-	m.forgetful = true
-	defer func() { m.forgetful = false }()
-	dir := m.remember()
+	m.impaired = true
+	defer func() { m.impaired = false }()
+	dir := m.saveBaseline()
 	if !m.awaitSynced() {
 		return
 	}
@@ -177,8 +179,9 @@ func (m *machine) damageAlone(s strike, kind damage.Kind) {
 	})
 }
 
-// refuses reports whether a start has failed because of damageAlone. It then checks the message, and puts the intact copy back.
-func (p *process) refuses(err error) bool {
+// checkRefusal reports whether a start failed because of damageSingle. If so, it verifies the message, and arranges to restore the intact
+// copy.
+func (p *process) checkRefusal(err error) bool {
 	m, found := p.machine, damage.As(err)
 	if m.spare == nil || found == nil {
 		return false
@@ -194,10 +197,10 @@ func (p *process) refuses(err error) bool {
 	return true
 }
 
-// awaitIntactWAL waits for the scrub. A start does not need the segments before its snapshot.
+// awaitIntactWAL waits until the scrub has set aside any damaged WAL segments. Startup does not need the segments before the snapshot.
 func (m *machine) awaitIntactWAL() {
 	m.world.retry("the scrub to set aside the damaged WAL segments of "+m.name, reconfigTimeout, func() error {
-		if m.world.settle(); !m.inCluster || m.forgetful { // another fault has begun, which waits too
+		if m.world.settle(); !m.inCluster || m.impaired { // another fault has started, and it will wait too
 			return nil
 		}
 		_, err := wal.Records(walDir, wal.Options{FS: m.disk.wal}, func(wal.Record) error { return nil })
@@ -209,13 +212,13 @@ func (m *machine) awaitIntactWAL() {
 }
 
 // unreadable makes reads of one kind of file fail, except through memory maps. The process may exit then.
-func unreadable(kind damage.Kind) func(*machine, strike) {
-	return func(m *machine, s strike) {
-		m.weaken(func() bool {
+func unreadable(kind damage.Kind) func(*machine, injection) {
+	return func(m *machine, s injection) {
+		m.impair(func() bool {
 			m.damaged[kind], m.swapped = true, m.swapped || kind == damage.WAL
 			m.disk.unreadable = kind
 			if rand.IntN(2) == 0 {
-				takeDown(m, strike{}, m.kill)
+				takeDown(m, injection{}, m.kill)
 			}
 			time.Sleep(s.duration)
 			m.disk.unreadable = ""
@@ -224,8 +227,8 @@ func unreadable(kind damage.Kind) func(*machine, strike) {
 	}
 }
 
-// damageMajority damages the databases of up to all members but one, after all other faults. They can repair without a quorum, provided
-// that their WALs continue the database of an intact member.
+// damageMajority damages the databases of up to all members but one, after all other faults. They can repair themselves without a quorum,
+// provided that their WALs reach back to the database of an intact member.
 func (w *world) damageMajority() {
 	all := w.members()
 	if len(all) == 1 || !w.awaitServing(all) {
@@ -238,11 +241,11 @@ func (w *world) damageMajority() {
 	for _, m := range all[intact:] {
 		record.Members = append(record.Members, m.name)
 		victims.Go(func() {
-			dir := m.remember()
+			dir := m.saveBaseline()
 			time.Sleep(500 * time.Millisecond)
 			m.holds++
 			defer func() { m.holds-- }()
-			m.takeDownAnd(strike{duration: 200 * time.Millisecond}, func(bool) {})
+			m.takeDownAnd(injection{duration: 200 * time.Millisecond}, func(bool) {})
 			needed := m.disk.snapshotIndex()
 			if slices.ContainsFunc(all[:intact], func(donor *machine) bool { return donor.applied >= needed }) {
 				rareMajorityDamaged.Reach()
@@ -269,13 +272,13 @@ func (d *disk) snapshotIndex() (index uint64) {
 	return index
 }
 
-// checkRepairs verifies that the process has found only damage that was injected. A repair would hide the bug behind any other.
+// checkRepairs verifies that the process has found only injected damage. A repair would hide the bug that caused any other damage.
 func (p *process) checkRepairs() {
 	m, status := p.machine, p.repairs.Status()
 	for _, kind := range []damage.Kind{damage.Database, damage.WAL} {
 		if status.Found[kind] > 0 && !m.damaged[kind] {
 			m.world.violation(checkJustified, "expected %s to find no damage in its %s, since none was injected; found a report of some in its log", m.name, kind)
-			m.damaged[kind] = true // once is enough
+			m.damaged[kind] = true // report it only once
 		}
 	}
 	if status.Repaired[damage.Database] > 0 {

@@ -30,7 +30,7 @@ func (q *quiet) passDays() {
 	for _, task := range periodicTasks {
 		q.setup.Flags = append(q.setup.Flags, task.flags...)
 	}
-	strikeAll("restart", q.healthy, strike{})
+	injectAll("restart", q.healthy, injection{})
 	started := q.now()
 	if !q.awaitServing(q.healthy) || !q.timeLapse(started, day+rand.N(2*day)) {
 		return

@@ -10,18 +10,18 @@ import (
 	"quoin.dev/pkg/rare"
 )
 
-// A disaster follows the rest of a run. The cluster lives through a few epochs, in each of which some members are down and the
-// others take writes. Then the power fails, every member gets a fate, and they start in any order. That may leave a cluster that
-// cannot heal, or that continues without some writes, so disasters have their own checks (disastercheck.go).
+// A disaster follows the rest of a run. The cluster goes through a few epochs, in each of which some members are down and the others accept
+// writes. Then the power fails, each member's volume is kept or replaced, and the members start in random order. That may leave a cluster
+// that cannot recover, or that continues without some writes, so disasters have their own checks (disastercheck.go).
 
 const (
-	// witnessTime is how long members need to exchange and save how far each has written.
-	witnessTime = 2500 * time.Millisecond
-	// aftermath is how long the members get, after the last one has started, to reach their final state.
-	aftermath = 12 * time.Second
+	// lineageExchangeTime is how long members need to exchange and persist how far each has written.
+	lineageExchangeTime = 2500 * time.Millisecond
+	// stabilizeTime is how long the members get, after the last one has started, to reach their final state.
+	stabilizeTime = 12 * time.Second
 )
 
-// Fates of a volume.
+// Values of volumeState.kind.
 const (
 	kept       = "kept"
 	wiped      = "wiped"
@@ -36,35 +36,35 @@ var (
 	rareStuck   = rare.New("sim: a cluster waited for an operator after a disaster")
 )
 
-// epoch is a time in which a fixed set of members was up, and what was saved at its end.
+// epoch is a period in which a fixed set of members was up, and the backups that were taken at its end.
 type epoch struct {
 	up       []*machine
-	written  keys // acknowledged until its end
+	written  keys // acknowledged by the end of the epoch
 	copies   map[*machine]volume
 	snapshot string
 }
 
-// fate is what a member starts with after the outage.
-type fate struct {
+// volumeState describes the volume that a member starts with after the outage.
+type volumeState struct {
 	kind string
-	// epoch is the last one that its volume or snapshot has seen; -1 for an empty volume.
+	// epoch is the last epoch that the volume or snapshot covers, or -1 for an empty volume.
 	epoch int
 	bump  uint64
 }
 
 type disaster struct {
-	ledger // of the writes before the outage
-	epochs []epoch
-	fates  map[*machine]fate
+	keyWriter    // the writes before the outage
+	epochs       []epoch
+	volumeStates map[*machine]volumeState
 }
 
 func (w *world) playDisaster() {
-	d := w.liveUntilOutage()
+	d := w.runUntilOutage()
 	if d == nil {
 		return
 	}
-	d.drawFates()
-	w.note("%s", d.describeFates())
+	d.drawVolumes()
+	w.logAll("%s", d.describeVolumes())
 	if rand.IntN(12) == 0 { // restarts that no peer sees must neither hide a loss nor look like one
 		m := anyOf(d.machines...)
 		release(m)
@@ -75,11 +75,11 @@ func (w *world) playDisaster() {
 	d.check()
 }
 
-// liveUntilOutage plays the epochs. It returns nil if a check has failed.
-func (w *world) liveUntilOutage() *disaster {
-	d := &disaster{ledger: w.newLedger(), fates: map[*machine]fate{}}
+// runUntilOutage runs the epochs. It returns nil if a check has failed.
+func (w *world) runUntilOutage() *disaster {
+	d := &disaster{keyWriter: w.newKeyWriter(), volumeStates: map[*machine]volumeState{}}
 	for last := 1 + rand.IntN(3); len(d.epochs) <= last; {
-		if !d.liveEpoch(len(d.epochs) == last) {
+		if !d.runEpoch(len(d.epochs) == last) {
 			return nil
 		}
 	}
@@ -87,8 +87,8 @@ func (w *world) liveUntilOutage() *disaster {
 	return d
 }
 
-// liveEpoch starts a quorum, at first all members, and writes. The last epoch ends in the outage, right after a write.
-func (d *disaster) liveEpoch(last bool) bool {
+// runEpoch starts a quorum (all members in the first epoch) and writes. The last epoch ends in the outage, right after a write.
+func (d *disaster) runEpoch(last bool) bool {
 	all := shuffled(d.machines)
 	size := len(all)
 	if len(d.epochs) > 0 {
@@ -109,7 +109,7 @@ func (d *disaster) liveEpoch(last bool) bool {
 	if !d.awaitServing(e.up) || !d.write(e.up) {
 		return false
 	}
-	time.Sleep(witnessTime)
+	time.Sleep(lineageExchangeTime)
 	if last {
 		if !d.write(e.up) {
 			return false
@@ -134,17 +134,17 @@ func (d *disaster) liveEpoch(last bool) bool {
 	return true
 }
 
-// drawFates swaps volumes. Each disaster uses few kinds of fates, so that members often share one.
-func (d *disaster) drawFates() {
+// drawVolumes replaces random volumes. Each disaster uses few kinds of volume state, so that members often share one.
+func (d *disaster) drawVolumes() {
 	kinds := []string{wiped, rolledBack, restored}
 	kinds = []string{kinds[rand.IntN(3)], kinds[rand.IntN(3)]}[:1+rand.IntN(2)]
 	victims := rand.Perm(len(d.machines))[:1+rand.IntN(len(d.machines))]
 	earlier := len(d.epochs) - 1
-	usual := fate{epoch: rand.IntN(earlier), bump: []uint64{0, 0, 1000}[rand.IntN(3)]}
+	common := volumeState{epoch: rand.IntN(earlier), bump: []uint64{0, 0, 1000}[rand.IntN(3)]}
 	for i, m := range d.machines {
-		f := usual
+		f := common
 		if rand.IntN(3) == 0 {
-			f = fate{epoch: rand.IntN(earlier), bump: []uint64{0, 1000}[rand.IntN(2)]}
+			f = volumeState{epoch: rand.IntN(earlier), bump: []uint64{0, 1000}[rand.IntN(2)]}
 		}
 		if f.kind = anyOf(kinds...); !slices.Contains(victims, i) {
 			f.kind = kept
@@ -153,17 +153,17 @@ func (d *disaster) drawFates() {
 	}
 }
 
-// assign gives a member the volume of a fate.
-func (d *disaster) assign(m *machine, f fate) {
+// assign gives a member the volume that f describes.
+func (d *disaster) assign(m *machine, f volumeState) {
 	latest := d.lastUp(m, len(d.epochs)-1)
 	switch f.kind {
 	case kept:
-		f = fate{kind: kept, epoch: latest}
+		f = volumeState{kind: kept, epoch: latest}
 	case wiped:
-		f = fate{kind: wiped, epoch: -1}
+		f = volumeState{kind: wiped, epoch: -1}
 		m.swapVolume(m.newVolume())
 	case rolledBack:
-		f = fate{kind: rolledBack, epoch: d.lastUp(m, f.epoch)}
+		f = volumeState{kind: rolledBack, epoch: d.lastUp(m, f.epoch)}
 		m.swapVolume(d.epochs[f.epoch].copies[m])
 		if f.epoch == latest {
 			f.kind = kept // it has been down ever since
@@ -171,7 +171,7 @@ func (d *disaster) assign(m *machine, f fate) {
 	case restored:
 		m.swapVolume(m.restoredVolume(d.epochs[f.epoch].snapshot, f.bump))
 	}
-	d.fates[m] = f
+	d.volumeStates[m] = f
 }
 
 // lastUp returns the last epoch up to limit in which a member was up.
@@ -197,7 +197,7 @@ func (d *disaster) startInAnyOrder() {
 		d.machines[i].holds = 0
 		time.Sleep(rand.N([]time.Duration{1, time.Second, 6 * time.Second}[rand.IntN(3)]))
 	}
-	time.Sleep(aftermath)
+	time.Sleep(stabilizeTime)
 	starting = false
 	clients.Wait()
 }

@@ -8,53 +8,54 @@ import (
 	"time"
 )
 
-// The checks of a disaster. The lab has the same for real processes.
+// The checks of a disaster. The lab has the same checks for real processes.
 const (
 	checkVotes    = "forgetful-vote"
 	checkHistory  = "one-history"
 	checkOnlyCopy = "only-copy"
 )
 
-func (d *disaster) find(check, format string, args ...any) {
-	d.violation(check, "%s; %s", fmt.Sprintf(format, args...), d.describeFates())
+func (d *disaster) report(check, format string, args ...any) {
+	d.violation(check, "%s; %s", fmt.Sprintf(format, args...), d.describeVolumes())
 }
 
-func (d *disaster) describeFates() string {
-	var fates []string
+func (d *disaster) describeVolumes() string {
+	var states []string
 	for _, m := range d.machines {
-		f := d.fates[m]
-		fates = append(fates, fmt.Sprintf("%s %s (epoch %d, bump %d)", m.name, f.kind, f.epoch, f.bump))
+		f := d.volumeStates[m]
+		states = append(states, fmt.Sprintf("%s %s (epoch %d, bump %d)", m.name, f.kind, f.epoch, f.bump))
 	}
-	return strings.Join(fates, ", ")
+	return strings.Join(states, ", ")
 }
 
-// check judges the state that the members have reached.
+// check verifies the final state of the members.
 func (d *disaster) check() {
 	served, serving := d.readAll()
-	missing := lacks(served, d.written)
+	missing := missingKeys(served, d.written)
 	switch {
 	case len(serving) == 0:
 		rareStuck.Reach()
 	case len(missing) == 0:
 		rareHealed.Reach()
-	case d.mayResume() && len(lacks(served, d.survivors())) == 0:
+	case d.mayResume() && len(missingKeys(served, d.survivingWrites())) == 0:
 		rareResumed.Reach()
-	case !d.unsuspectingQuorum():
-		d.find(checkVotes, "expected every quorum to include a member that can detect another's data loss, found %s serving without %v", serving[0].name, missing)
+	case !d.hasUnawareQuorum():
+		d.report(checkVotes, "expected every quorum to include a member that can detect another's data loss, found %s serving without %v",
+			serving[0].name, missing)
 	default:
 		rareForked.Reach()
 	}
 	if d.mustHeal() {
 		for _, m := range d.machines {
-			if !slices.Contains(serving, m) && d.fates[m].kind != restored {
+			if !slices.Contains(serving, m) && d.volumeStates[m].kind != restored {
 				_, _, err := m.read()
-				d.find("recovery", "expected the cluster to heal, found at %s: %v", m.name, err)
+				d.report("recovery", "expected the cluster to heal, found at %s: %v", m.name, err)
 			}
 		}
 	}
-	// Only the members that do not serve can have more.
-	if missing := lacks(served, d.survivors()); len(missing) > 0 {
-		d.rescue(serving, missing)
+	// Only the members that do not serve can have the missing writes.
+	if missing := missingKeys(served, d.survivingWrites()); len(missing) > 0 {
+		d.checkRecoverable(serving, missing)
 	}
 }
 
@@ -67,7 +68,7 @@ func (d *disaster) readAll() (served keys, serving []*machine) {
 			continue
 		}
 		if len(serving) > 0 && (at != revision || !maps.Equal(found, served)) {
-			d.find(checkHistory, "expected linearizable reads to agree, found %d keys up to revision %d at %s, and %d up to %d at %s",
+			d.report(checkHistory, "expected linearizable reads to agree, found %d keys up to revision %d at %s, and %d up to %d at %s",
 				len(served), revision, serving[0].name, len(found), at, m.name)
 		}
 		served, revision, serving = found, at, append(serving, m)
@@ -75,16 +76,16 @@ func (d *disaster) readAll() (served keys, serving []*machine) {
 	return served, serving
 }
 
-// lacks returns the wanted keys that are missing.
-func lacks(found, wanted keys) []string {
+// missingKeys returns the wanted keys that are not in found, sorted.
+func missingKeys(found, wanted keys) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(wanted)), func(key string) bool { return found[key] })
 }
 
-// survivors returns the acknowledged writes that are certain to be on some volume after the outage.
-func (d *disaster) survivors() keys {
+// survivingWrites returns the acknowledged writes that are certain to be on some volume after the outage.
+func (d *disaster) survivingWrites() keys {
 	newest, holders := -1, 0
 	last := len(d.epochs) - 1
-	for _, f := range d.fates {
+	for _, f := range d.volumeStates {
 		if f.epoch == last {
 			holders++
 		} else {
@@ -103,14 +104,14 @@ func (d *disaster) survivors() keys {
 	return d.epochs[newest].written
 }
 
-// rescue does what the manual says, for each member that does not serve: it forces a new cluster. Some member must have each key.
-func (d *disaster) rescue(serving []*machine, missing []string) {
+// checkRecoverable follows the manual and forces a new cluster on each member that does not serve. Each missing key must be on some member.
+func (d *disaster) checkRecoverable(serving []*machine, missing []string) {
 	for _, m := range d.machines {
 		m.holds = 1
 		m.kill()
 	}
 	for _, m := range d.machines {
-		if slices.Contains(serving, m) || d.fates[m].kind == wiped || len(missing) == 0 {
+		if slices.Contains(serving, m) || d.volumeStates[m].kind == wiped || len(missing) == 0 {
 			continue
 		}
 		m.holds, m.forced = 0, true
@@ -126,13 +127,13 @@ func (d *disaster) rescue(serving []*machine, missing []string) {
 		time.Sleep(restartDelay)
 	}
 	if len(missing) > 0 {
-		d.find(checkOnlyCopy, "expected acknowledged writes that a member still had to survive, found that no member has %v", missing)
+		d.report(checkOnlyCopy, "expected acknowledged writes that a member still had to survive, found that no member has %v", missing)
 	}
 }
 
-// unsuspectingQuorum reports whether a quorum exists that includes a member that has forgotten something, and in which nobody can
-// know that. Such a quorum may continue from what it has.
-func (d *disaster) unsuspectingQuorum() bool {
+// hasUnawareQuorum reports whether some quorum includes a member that has lost data, but no member that can detect the loss. Such a quorum
+// may continue from the data that it has.
+func (d *disaster) hasUnawareQuorum() bool {
 	for set := 1; set < 1<<len(d.machines); set++ {
 		var group []*machine
 		for i, m := range d.machines {
@@ -140,20 +141,20 @@ func (d *disaster) unsuspectingQuorum() bool {
 				group = append(group, m)
 			}
 		}
-		forgot := slices.ContainsFunc(group, func(m *machine) bool { return d.fates[m].kind != kept })
-		suspects := slices.ContainsFunc(group, func(a *machine) bool {
-			return slices.ContainsFunc(group, func(b *machine) bool { return d.canTell(a, b) })
+		lostData := slices.ContainsFunc(group, func(m *machine) bool { return d.volumeStates[m].kind != kept })
+		detected := slices.ContainsFunc(group, func(a *machine) bool {
+			return slices.ContainsFunc(group, func(b *machine) bool { return d.canDetect(a, b) })
 		})
-		if len(group) > len(d.machines)/2 && forgot && !suspects {
+		if len(group) > len(d.machines)/2 && lostData && !detected {
 			return true
 		}
 	}
 	return false
 }
 
-// canTell reports whether a witness can tell that it must not form a cluster with a member.
-func (d *disaster) canTell(witness, m *machine) bool {
-	own, other := d.fates[witness], d.fates[m]
+// canDetect reports whether witness can detect that it must not form a cluster with m.
+func (d *disaster) canDetect(witness, m *machine) bool {
+	own, other := d.volumeStates[witness], d.volumeStates[m]
 	if own.kind == restored || other.kind == restored {
 		return own != other
 	}
@@ -165,9 +166,9 @@ func (d *disaster) canTell(witness, m *machine) bool {
 	return false
 }
 
-// count returns how many members have a kind of fate.
+// count returns how many members have the given kind of volume state.
 func (d *disaster) count(kind string) (n int) {
-	for _, f := range d.fates {
+	for _, f := range d.volumeStates {
 		if f.kind == kind {
 			n++
 		}
@@ -184,6 +185,6 @@ func (d *disaster) mayResume() bool {
 // mustHeal reports whether a majority has kept its volumes or must resume, and no quorum can have started another history.
 func (d *disaster) mustHeal() bool {
 	// A member that ran until the outage may have seen a commit index that no remaining log reaches.
-	ranLast := slices.ContainsFunc(d.machines, func(m *machine) bool { return d.fates[m].epoch == len(d.epochs)-1 })
-	return (d.mayResume() && !ranLast || d.count(kept) > len(d.machines)/2) && !d.unsuspectingQuorum()
+	ranLast := slices.ContainsFunc(d.machines, func(m *machine) bool { return d.volumeStates[m].epoch == len(d.epochs)-1 })
+	return (d.mayResume() && !ranLast || d.count(kept) > len(d.machines)/2) && !d.hasUnawareQuorum()
 }

@@ -27,9 +27,9 @@ const (
 
 // disk is the storage of one machine.
 //
-// The WAL is on a vfs.Mem, which knows what a power loss leaves. bbolt maps its file into memory, so the database and the snapshots
-// are real files. Their system calls are intercepted instead: each pwrite saves the old sectors until the next sync, and a power loss
-// restores some of them. Creating, appending to and renaming those files is durable at once.
+// The WAL is on a vfs.Mem, which models what survives a power loss. bbolt maps its file into memory, so the database and the snapshots are
+// real files. Their system calls are intercepted instead: each pwrite saves the old sectors until the next sync, and a power loss restores
+// some of them. Creating, appending to and renaming those files is durable at once.
 type disk struct {
 	volume
 	unsynced map[uint64]*undoLog // by inode
@@ -39,14 +39,14 @@ type disk struct {
 	databaseDelay       time.Duration // added to the syncs of bbolt
 	databaseFrozenUntil time.Time
 	frozenUntil         time.Time
-	full, failing       int         // faults that are active
-	unreadable          damage.Kind // the files whose reads fail at times, if any
+	full, failing       int         // number of active faults
+	unreadable          damage.Kind // the kind of file whose reads fail intermittently, if any
 	powerCuts           int
-	segmentSyncs        int // that have started
+	segmentSyncs        int // number of WAL segment syncs started
 	// While stalling is positive, a sync of a background file lasts until stalledUntil.
 	stalling     int
 	stalledUntil time.Time
-	// syncing, if not nil, is closed at the next sync. Faults wait for it to hit while there are unsynced writes.
+	// syncing, if not nil, is closed at the next sync. Faults wait for it so that they occur while there are unsynced writes.
 	syncing chan struct{}
 }
 
@@ -128,7 +128,7 @@ func (p *process) awaitSync() error {
 	return syscall.EIO
 }
 
-// awaitUnsynced waits a moment for a sync to begin.
+// awaitUnsynced waits briefly for a sync to start.
 func (d *disk) awaitUnsynced() {
 	if d.syncing == nil {
 		d.syncing = make(chan struct{})

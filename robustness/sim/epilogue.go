@@ -32,19 +32,18 @@ const (
 
 const keyPrefix = "epilogue/"
 
-// keys is a set of keys.
 type keys map[string]bool
 
-// ledger writes the keys of an epilogue. Each is written once.
-type ledger struct {
+// keyWriter writes the keys of an epilogue. It writes each key once.
+type keyWriter struct {
 	*world
-	// written are the keys that write got acknowledged.
+	// written holds the keys whose writes were acknowledged.
 	written keys
 }
 
-func (w *world) newLedger() ledger { return ledger{w, keys{}} }
+func (w *world) newKeyWriter() keyWriter { return keyWriter{w, keys{}} }
 
-// playEpilogue expects all members to be down.
+// playEpilogue runs the epilogue, if there is one. All members must be down.
 func (w *world) playEpilogue() {
 	kind := w.setup.Epilogue
 	if kind == "" || w.failed() {
@@ -72,8 +71,8 @@ func (w *world) playEpilogue() {
 
 func (w *world) failed() bool { return len(w.violations) > 0 }
 
-// note writes to the server log of every member.
-func (w *world) note(format string, args ...any) {
+// logAll writes a message to the server log of every member.
+func (w *world) logAll(format string, args ...any) {
 	for _, m := range w.members() {
 		m.logger.Info("sim: " + fmt.Sprintf(format, args...))
 	}
@@ -87,7 +86,7 @@ func shuffled(machines []*machine) []*machine {
 	return all
 }
 
-// release lets members start that were held down.
+// release undoes holdDown, so that the members start again.
 func release(machines ...*machine) {
 	for _, m := range machines {
 		m.holds = 0
@@ -103,7 +102,7 @@ func holdDown(machines ...*machine) {
 }
 
 // write writes a few new keys through some of the given members.
-func (l ledger) write(through []*machine) bool {
+func (l keyWriter) write(through []*machine) bool {
 	for range 1 + rand.IntN(12) {
 		var key string
 		if !l.retry("a write", recoveryTimeout, func() (err error) {
@@ -118,11 +117,11 @@ func (l ledger) write(through []*machine) bool {
 }
 
 // expectServed verifies that each of the members serves all written keys.
-func (l ledger) expectServed(members []*machine) bool {
+func (l keyWriter) expectServed(members []*machine) bool {
 	for _, m := range members {
 		l.retry(m.name+" to serve", recoveryTimeout, func() error {
 			found, _, err := m.read()
-			if missing := lacks(found, l.written); err == nil && len(missing) > 0 {
+			if missing := missingKeys(found, l.written); err == nil && len(missing) > 0 {
 				l.violation(checkOnlyCopy, "expected %s to serve every write that its cluster acknowledged, found it without %v", m.name, missing)
 			}
 			return err
@@ -167,7 +166,7 @@ func (m *machine) propose(request *pb.InternalRaftRequest) error {
 	})
 }
 
-// status returns the zero value if the member does not respond.
+// status returns the member's status, or the zero value if it does not respond.
 func (m *machine) status() (s member.Status) {
 	_ = m.call(func(_ context.Context, running *member.Member) error {
 		s = running.Status()

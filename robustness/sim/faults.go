@@ -13,9 +13,9 @@ import (
 
 // fault is a kind of fault.
 type fault struct {
-	// run applies the fault to one victim, and returns when it is over.
-	run func(m *machine, s strike)
-	// single faults have one victim, whatever the plan says.
+	// run applies the fault to one victim, and returns when the fault is healed.
+	run func(m *machine, s injection)
+	// single faults have one victim, regardless of the plan.
 	single bool
 	// global faults may make the whole cluster unavailable, even if they hit only a minority.
 	global bool
@@ -23,14 +23,14 @@ type fault struct {
 	duringSync bool
 }
 
-// strike is one occurrence of a fault.
-type strike struct {
+// injection is one occurrence of a fault.
+type injection struct {
 	duration time.Duration
 	others   []*machine // the members that are not victims
 }
 
 // hold increments a counter while the fault lasts. Faults may overlap, so none of them just sets a flag.
-func (s strike) hold(counter *int) {
+func (s injection) hold(counter *int) {
 	*counter++
 	time.Sleep(s.duration)
 	*counter--
@@ -38,7 +38,7 @@ func (s strike) hold(counter *int) {
 
 var faults = map[string]fault{
 	"kill":       {run: kill},
-	"restart":    {run: func(m *machine, s strike) { takeDown(m, s, m.stop) }},
+	"restart":    {run: func(m *machine, s injection) { takeDown(m, s, m.stop) }},
 	"power-cut":  {run: powerCut},
 	"torn-write": {run: powerCut, duringSync: true},
 	"pause":      {run: pause},
@@ -54,8 +54,8 @@ var faults = map[string]fault{
 	"slow-disk":       {run: slowDisk, global: true},
 	"freeze-disk":     {run: freezeDisk},
 	"freeze-database": {run: freezeDatabase, global: true},
-	"full-disk":       {run: func(m *machine, s strike) { s.hold(&m.disk.full) }},
-	"failing-fsync":   {run: func(m *machine, s strike) { s.hold(&m.disk.failing) }},
+	"full-disk":       {run: func(m *machine, s injection) { s.hold(&m.disk.full) }},
+	"failing-fsync":   {run: func(m *machine, s injection) { s.hold(&m.disk.failing) }},
 
 	"wipe":     {run: wipe},
 	"rollback": {run: rollback},
@@ -90,12 +90,12 @@ func (w *world) inject(step plan.Step) {
 	}
 	i := len(w.record.Faults)
 	w.record.Faults = append(w.record.Faults, record)
-	strikeAll(step.Fault, victims, strike{time.Duration(step.For), others})
+	injectAll(step.Fault, victims, injection{time.Duration(step.For), others})
 	w.record.Faults[i].Healed = w.now()
 }
 
-// strikeAll applies a fault to all victims at once, and returns when it is over.
-func strikeAll(name string, victims []*machine, s strike) {
+// injectAll applies a fault to all victims at once, and returns when it is healed.
+func injectAll(name string, victims []*machine, s injection) {
 	var running sync.WaitGroup
 	for _, m := range victims {
 		running.Go(func() { faults[name].run(m, s) })
@@ -125,17 +125,17 @@ func (w *world) choose(role string, single bool) (victims, others []*machine) {
 	return all[:n], all[n:]
 }
 
-func takeDown(m *machine, s strike, end func()) {
+func takeDown(m *machine, s injection, end func()) {
 	m.holds++
 	end()
 	time.Sleep(s.duration)
 	m.holds--
 }
 
-func kill(m *machine, s strike) { takeDown(m, s, m.kill) }
+func kill(m *machine, s injection) { takeDown(m, s, m.kill) }
 
 // powerCut differs from a kill in two ways: unsynced writes are lost, and peers see silence instead of closed connections.
-func powerCut(m *machine, s strike) {
+func powerCut(m *machine, s injection) {
 	defer m.world.network.cut(m.host, clientHost)()
 	for _, other := range m.world.machines {
 		defer m.world.network.cut(m.host, other.host)()
@@ -151,7 +151,7 @@ func powerCutWithin(syncs int, m *machine) {
 	for range 1 + rand.IntN(syncs) {
 		m.disk.awaitUnsynced()
 	}
-	powerCut(m, strike{duration: restartDelay})
+	powerCut(m, injection{duration: restartDelay})
 }
 
 // powerCutAtBootstrap hits one of a member's first syncs. Few of those are of a WAL segment, so it often waits for one that is.
@@ -161,13 +161,13 @@ func powerCutAtBootstrap(m *machine) {
 		return
 	}
 	target := 1 + rand.IntN(3)
-	for end := m.world.now() + meetTimeout; m.disk.segmentSyncs < target && m.world.now() < end; {
+	for end := m.world.now() + preconditionTimeout; m.disk.segmentSyncs < target && m.world.now() < end; {
 		m.disk.awaitUnsynced()
 	}
-	powerCut(m, strike{duration: restartDelay})
+	powerCut(m, injection{duration: restartDelay})
 }
 
-func pause(m *machine, s strike) {
+func pause(m *machine, s injection) {
 	m.world.settle()
 	p := m.process
 	if p == nil {
@@ -181,7 +181,7 @@ func pause(m *machine, s strike) {
 	}
 }
 
-func stepClock(m *machine, s strike) {
+func stepClock(m *machine, s injection) {
 	step := func(by time.Duration) {
 		m.clockOffset += by
 		if m.process != nil {
@@ -196,7 +196,7 @@ func stepClock(m *machine, s strike) {
 }
 
 // isolate separates the victims from the other members. Clients still reach both sides.
-func isolate(m *machine, s strike) {
+func isolate(m *machine, s injection) {
 	for _, other := range s.others {
 		defer m.world.network.cut(m.host, other.host)()
 	}
@@ -204,13 +204,13 @@ func isolate(m *machine, s strike) {
 }
 
 // bridge is a partition in which one member reaches both sides.
-func bridge(m *machine, s strike) {
+func bridge(m *machine, s injection) {
 	s.others = s.others[min(1, len(s.others)):]
 	isolate(m, s)
 }
 
 // oneWay holds back either what the victim sends or what it receives.
-func oneWay(m *machine, s strike) {
+func oneWay(m *machine, s injection) {
 	n, incoming := m.world.network, rand.IntN(2) == 0
 	for _, other := range s.others {
 		r := route{m.host, other.host}
@@ -227,21 +227,21 @@ func extend(deadline time.Time, d time.Duration) time.Time {
 	return time.Now().Add(max(d, time.Until(deadline)))
 }
 
-func slowLink(m *machine, s strike) {
+func slowLink(m *machine, s injection) {
 	extra := rand.N(400 * time.Millisecond)
 	m.world.network.extra[m.host] += extra
 	time.Sleep(s.duration)
 	m.world.network.extra[m.host] -= extra
 }
 
-func loss(m *machine, s strike) {
+func loss(m *machine, s injection) {
 	m.world.network.lossy[m.host]++
 	time.Sleep(s.duration)
 	m.world.network.lossy[m.host]--
 }
 
 // reset keeps breaking connections, which loses the messages in flight.
-func reset(m *machine, s strike) {
+func reset(m *machine, s injection) {
 	w := m.world
 	for end := w.now() + s.duration; w.now() < end; time.Sleep(rand.N(500 * time.Millisecond)) {
 		other := w.machines[rand.IntN(len(w.machines))].host
@@ -252,20 +252,20 @@ func reset(m *machine, s strike) {
 	}
 }
 
-func slowDisk(m *machine, s strike) {
+func slowDisk(m *machine, s injection) {
 	extra := rand.N(300 * time.Millisecond)
 	m.disk.syncTime += extra
 	time.Sleep(s.duration)
 	m.disk.syncTime -= extra
 }
 
-func freezeDisk(m *machine, s strike) {
+func freezeDisk(m *machine, s injection) {
 	m.disk.frozenUntil = extend(m.disk.frozenUntil, s.duration)
 	time.Sleep(s.duration)
 }
 
 // freezeDatabase stalls only the syncs of bbolt, as if the WAL were on a disk of its own.
-func freezeDatabase(m *machine, s strike) {
+func freezeDatabase(m *machine, s injection) {
 	m.disk.databaseFrozenUntil = extend(m.disk.databaseFrozenUntil, s.duration)
 	time.Sleep(s.duration)
 }

@@ -13,15 +13,15 @@ import (
 	"quoin.dev/server/member"
 )
 
-// The faults in this file make a minority forget, among all other faults. They hit only where the loss can be noticed, so every
-// check still applies, and the cluster must heal by itself. disaster.go has no such limits.
+// The faults in this file make a minority lose data, concurrently with all other faults. They apply only where the loss can be detected, so
+// every check still holds, and the cluster must recover by itself. disaster.go has no such limits.
 
-// meetTimeout is how long a fault waits for its victim to be known to all members.
-const meetTimeout = 5 * time.Second
+// preconditionTimeout bounds how long a fault waits for its precondition, such as that all members know its victim.
+const preconditionTimeout = 5 * time.Second
 
 // wipe gives a member an empty volume.
-func wipe(m *machine, s strike) {
-	m.forget(func() bool {
+func wipe(m *machine, s injection) {
+	m.loseData(func() bool {
 		if !m.awaitKnown() {
 			return false
 		}
@@ -30,84 +30,84 @@ func wipe(m *machine, s strike) {
 	})
 }
 
-// rollback takes a copy of a member's volume, lets the member go on, and puts the copy back.
-func rollback(m *machine, s strike) {
-	m.forget(func() bool {
+// rollback copies a member's volume, lets the member continue, and then restores the copy.
+func rollback(m *machine, s injection) {
+	m.loseData(func() bool {
 		old := m.copyVolume()
-		takeDown(m, strike{}, m.kill)
+		takeDown(m, injection{}, m.kill)
 		time.Sleep(s.duration)
 		if !m.awaitKnown() {
 			return false
 		}
-		takeDown(m, strike{duration: rand.N(time.Second)}, func() { m.swapVolume(old) })
+		takeDown(m, injection{duration: rand.N(time.Second)}, func() { m.swapVolume(old) })
 		return true
 	})
 }
 
 // restoreOne restores a member from a snapshot while the others continue. It must stay out until the operator empties its volume.
-func restoreOne(m *machine, s strike) {
-	m.forget(func() bool {
+func restoreOne(m *machine, s injection) {
+	m.loseData(func() bool {
 		snapshot, err := m.saveSnapshot()
 		if err != nil || m.joined || !m.awaitKnown() {
 			return false
 		}
-		takeDown(m, strike{}, func() { m.swapVolume(m.restoredVolume(snapshot, 0)) })
+		takeDown(m, injection{}, func() { m.swapVolume(m.restoredVolume(snapshot, 0)) })
 		time.Sleep(s.duration)
-		takeDown(m, strike{}, func() { m.swapVolume(m.newVolume()) })
+		takeDown(m, injection{}, func() { m.swapVolume(m.newVolume()) })
 		return true
 	})
 }
 
-// forget is weaken for faults after which the victim may look like a new member.
-func (m *machine) forget(fault func() (hit bool)) {
-	founders := m.world.machines[:m.world.setup.Members]
-	// A majority of the founders would bootstrap again if they found each other first, however much the cluster has grown.
-	m.weaken(func() bool { return (m.joined || isMinority(founders)) && fault() })
+// loseData is like impair, for faults after which the victim may look like a new member.
+func (m *machine) loseData(fault func() (hit bool)) {
+	initial := m.world.machines[:m.world.setup.Members]
+	// A majority of the initial members would bootstrap again if they found each other first, however much the cluster has grown.
+	m.impair(func() bool { return (m.joined || impairedAreMinority(initial)) && fault() })
 }
 
-// weaken runs a fault if the intact members stay a majority, and waits until the victim votes again.
-func (m *machine) weaken(fault func() (hit bool)) {
+// impair runs a fault if the intact members remain a majority, and waits until the victim votes again.
+func (m *machine) impair(fault func() (hit bool)) {
 	w := m.world
-	if m.forgetful || !w.reconfiguring.TryRLock() {
+	if m.impaired || !w.reconfiguring.TryRLock() {
 		return
 	}
 	defer w.reconfiguring.RUnlock()
-	m.forgetful = true
-	defer func() { m.forgetful = false }()
-	if !m.inCluster || !isMinority(w.members()) || !fault() {
+	m.impaired = true
+	defer func() { m.impaired = false }()
+	if !m.inCluster || !impairedAreMinority(w.members()) || !fault() {
 		return
 	}
 	if m.joined {
-		m.listPeers() // those that it joined may all be gone
+		m.listPeers() // the members that it joined may all have been removed
 	}
 	w.retry(m.name+" to rejoin", reconfigTimeout, func() error {
 		return m.call(serves)
 	})
 }
 
-func isMinority(machines []*machine) bool {
-	forgetful := 0
+func impairedAreMinority(machines []*machine) bool {
+	impaired := 0
 	for _, m := range machines {
-		if m.forgetful {
-			forgetful++
+		if m.impaired {
+			impaired++
 		}
 	}
-	return 2*forgetful < len(machines)
+	return 2*impaired < len(machines)
 }
 
-// awaitKnown waits until every intact member has accepted a report of the member's present process.
+// awaitKnown waits until every intact member has accepted a report from the member's current process.
 func (m *machine) awaitKnown() bool {
-	for deadline := time.Now().Add(meetTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(preconditionTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		p := m.process
-		if p != nil && !slices.ContainsFunc(m.world.members(), func(other *machine) bool { return !other.forgetful && !p.knownTo[other] }) {
+		if p != nil && !slices.ContainsFunc(m.world.members(), func(other *machine) bool { return !other.impaired && !p.knownTo[other] }) {
 			return true
 		}
 	}
 	return false
 }
 
-// noteReports wraps the peer handler of a process to fill in process.knownTo.
-func (p *process) noteReports(handler http.Handler) http.Handler {
+// trackReports wraps the peer handler of a process to fill in process.knownTo.
+func (p *process) trackReports(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/quoin/lineage" {
 			handler.ServeHTTP(w, r)
@@ -116,7 +116,8 @@ func (p *process) noteReports(handler http.Handler) http.Handler {
 		response := &statusRecorder{ResponseWriter: w}
 		handler.ServeHTTP(response, r)
 		for _, m := range p.machine.world.machines {
-			if from := m.process; from != nil && !from.knownTo[p.machine] && response.status == 0 && !p.machine.forgetful && from.dialed(r.RemoteAddr) {
+			if from := m.process; from != nil && !from.knownTo[p.machine] && response.status == 0 && !p.machine.impaired &&
+				from.dialed(r.RemoteAddr) {
 				from.knownTo[p.machine] = true
 			}
 		}
@@ -131,7 +132,7 @@ func (p *process) dialed(address string) bool {
 	})
 }
 
-// statusRecorder notes the status of a response. It stays 0 for a plain success.
+// statusRecorder records the status of a response. The status stays 0 for an implicit 200 OK.
 type statusRecorder struct {
 	http.ResponseWriter
 	status int

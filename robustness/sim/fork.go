@@ -6,33 +6,33 @@ import (
 	"time"
 )
 
-// playFork gives a majority the same fate, and lets it serve before the others return. Nothing can prevent that second history, so
+// playFork gives a majority the same volume state, and lets it serve before the others return. Nothing can prevent that second history, so
 // the outcome is certain: the majority keeps serving, and the others keep their data and stay out. The cluster may age at any stage.
 func (w *world) playFork() {
-	d := w.liveUntilOutage()
+	d := w.runUntilOutage()
 	if d == nil {
 		return
 	}
 	all := shuffled(w.machines)
-	// Known limit: a member that is only behind may learn of a rollback from a diverged peer. It then accuses the majority, which
-	// stops serving. So the members that ran last are the ones that return.
+	// Known limit: a member that is only behind may learn of a rollback from a diverged peer. It then accuses the majority of that
+	// rollback, and the majority stops serving. So the members that ran last are the ones that return.
 	latest := len(d.epochs) - 1
 	slices.SortStableFunc(all, func(a, b *machine) int { return d.lastUp(a, latest) - d.lastUp(b, latest) })
 	majority, others := all[:len(all)/2+1], all[len(all)/2+1:]
-	shared := fate{kind: anyOf(wiped, rolledBack, rolledBack, restored), bump: anyOf[uint64](0, 0, 1000)}
+	shared := volumeState{kind: anyOf(wiped, rolledBack, rolledBack, restored), bump: anyOf[uint64](0, 0, 1000)}
 	for _, m := range majority {
 		d.assign(m, shared) // all members were up in epoch 0
 	}
 	// Without side files, a member has no evidence of a rollback.
 	bare := shared.kind != rolledBack && rand.IntN(2) == 0
 	for _, m := range others {
-		if d.assign(m, fate{kind: kept}); bare {
+		if d.assign(m, volumeState{kind: kept}); bare {
 			m.removeSideFiles()
 		}
 	}
-	w.note("%s; without side files: %v", d.describeFates(), bare)
+	w.logAll("%s; without side files: %v", d.describeVolumes(), bare)
 	release(majority...)
-	second := w.newLedger()
+	second := w.newKeyWriter()
 	for range anyOf(1, 10) { // the second history ends up shorter or longer than the first
 		if !w.awaitServing(majority) || !second.write(majority) {
 			return
@@ -43,13 +43,13 @@ func (w *world) playFork() {
 			w.age(majority)
 		}
 		release(others...)
-		time.Sleep(around(2 * witnessTime))
+		time.Sleep(around(2 * lineageExchangeTime))
 		if !second.write(majority) || !second.expectServed(majority) {
 			return
 		}
 		for _, m := range others {
 			// A member that has been down since the copies were taken is only behind.
-			if behind := shared.kind == rolledBack && d.fates[m].epoch == 0; !behind && !w.expectDiverged(m) {
+			if behind := shared.kind == rolledBack && d.volumeStates[m].epoch == 0; !behind && !w.expectDiverged(m) {
 				return
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"quoin.dev/pkg/rare"
 )
 
-// forcedAlone is the fate of a member that keeps its volume and starts with --force-new-cluster.
+// forcedAlone is the volume state of a member that keeps its volume and starts with --force-new-cluster.
 const forcedAlone = "forced"
 
 var rareRanAlone = rare.New("sim: the first member of a grown cluster acknowledged writes alone")
@@ -15,14 +15,14 @@ var rareRanAlone = rare.New("sim: the first member of a grown cluster acknowledg
 // playGrowth grows a cluster from one member, as kubeadm does. The flags of that member list only itself, so after it has lost its
 // volume it is a quorum until a peer reaches it.
 func (w *world) playGrowth() {
-	first, grown := w.machines[0], w.newLedger()
+	first, grown := w.machines[0], w.newKeyWriter()
 	release(first)
 	if !w.awaitServing(w.machines) || !grown.write(w.machines) {
 		return
 	}
 	early := first.copyVolume()
 	for range anyOf(2, 2, 3) {
-		addMember(first, strike{})
+		addMember(first, injection{})
 	}
 	peers := w.machines[1:]
 	if !w.awaitServing(w.machines) || !grown.write(w.machines) {
@@ -32,20 +32,20 @@ func (w *world) playGrowth() {
 		w.age(w.machines)
 		w.awaitServing(w.machines)
 	}
-	time.Sleep(witnessTime)
+	time.Sleep(lineageExchangeTime)
 	kind := anyOf(wiped, wiped, rolledBack, rolledBack, restored, forcedAlone)
 	w.replaceFirst(kind, early)
 
-	alone := w.newLedger()
+	alone := w.newKeyWriter()
 	stop := repeat(500*time.Millisecond, func() {
 		if key, err := first.put(); err == nil {
 			alone.written[key] = true
 		}
 	})
 	if rand.IntN(4) > 0 {
-		strikeAll(anyOf("isolate", "pause", "kill"), peers, strike{rand.N(5 * time.Second), []*machine{first}})
+		injectAll(anyOf("isolate", "pause", "kill"), peers, injection{rand.N(5 * time.Second), []*machine{first}})
 	}
-	time.Sleep(aftermath)
+	time.Sleep(stabilizeTime)
 	stop()
 	switch {
 	case kind != forcedAlone && !(grown.write(peers) && grown.expectServed(peers)):
@@ -56,10 +56,10 @@ func (w *world) playGrowth() {
 	}
 }
 
-// replaceFirst restarts the first member with a fate. early is its volume from before the cluster grew.
+// replaceFirst restarts the first member with the given kind of volume state. early is its volume from before the cluster grew.
 func (w *world) replaceFirst(kind string, early volume) {
 	first := w.machines[0]
-	w.note("%s is %s", first.name, kind)
+	w.logAll("%s is %s", first.name, kind)
 	w.mayFork = true
 	switch kind {
 	case wiped:
@@ -78,15 +78,15 @@ func (w *world) replaceFirst(kind string, early volume) {
 		first.forced = true
 		first.kill()
 		for _, m := range w.machines[1:] {
-			m.retiring, m.inCluster = true, false
+			m.removing, m.inCluster = true, false
 		}
 	}
 }
 
 // checkFirst verifies that the first member has either rejoined, or refuses permanently and keeps what it acknowledged.
-func (w *world) checkFirst(grown, alone ledger) {
+func (w *world) checkFirst(grown, alone keyWriter) {
 	first, peers := w.machines[0], w.machines[1:]
-	if found, _, err := first.read(); err == nil && len(lacks(found, grown.written)) == 0 {
+	if found, _, err := first.read(); err == nil && len(missingKeys(found, grown.written)) == 0 {
 		alone.expectServed(w.machines)
 		return
 	}
@@ -96,7 +96,7 @@ func (w *world) checkFirst(grown, alone ledger) {
 	if rand.IntN(2) == 0 {
 		holdDown(peers...)
 	}
-	strikeAll(anyOf("kill", "restart", "power-cut"), w.machines[:1], strike{})
+	injectAll(anyOf("kill", "restart", "power-cut"), w.machines[:1], injection{})
 	if !w.expectDiverged(first) || len(alone.written) == 0 {
 		return
 	}

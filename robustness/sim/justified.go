@@ -35,7 +35,7 @@ func (p *process) justifies(reason error) bool {
 	case errors.Is(reason, member.ErrRejoining):
 		return m.swapped
 	case errors.Is(reason, member.ErrDiverged):
-		return m.forgetful || w.mayFork
+		return m.impaired || w.mayFork
 	case errors.Is(reason, member.ErrDamaged):
 		return len(m.damaged) > 0
 	case errors.Is(reason, member.ErrDiffers), errors.Is(reason, member.ErrOtherCluster):

@@ -35,30 +35,30 @@ const (
 type machine struct {
 	world       *world
 	name        string
-	host        string // an IP address, so that nothing asks DNS
+	host        string // an IP address, to avoid DNS lookups
 	disk        *disk
 	logger      *zap.Logger
 	onLog       func(message string) // if set, runs in the goroutine that logs
 	clockOffset time.Duration
 
-	original *machine // of which this one is a clone, if any
+	original *machine // the machine that this one is a clone of, if any
 
 	inCluster bool
-	joined    bool   // added later, not a founder
-	retiring  bool   // its removal has been requested
+	joined    bool   // added later, not an initial member
+	removing  bool   // its removal has been requested
 	peers     string // --initial-cluster
 
-	volumes   int  // the number that it has had
-	swapped   bool // it has had another volume or a damaged WAL, so it may have forgotten something
-	forgetful bool // a fault that makes it forget or damages it is not over
-	forced    bool // --force-new-cluster
+	volumes  int  // number of volumes created
+	swapped  bool // its volume was replaced or its WAL damaged, so it may have lost data
+	impaired bool // a data loss or damage fault is in progress
+	forced   bool // --force-new-cluster
 
 	damaged map[damage.Kind]bool // at any time in this run
 	spare   *volume              // what a single member gets back if it refuses to start
 	applied uint64               // at the last sample
 
 	process *process // nil while it is down
-	holds   int      // faults that keep it down
+	holds   int      // number of faults that keep it down
 	exited  []history.Process
 }
 
@@ -120,7 +120,7 @@ func (m *machine) boot() {
 	}()
 }
 
-// listPeers sets --initial-cluster to the present members.
+// listPeers sets --initial-cluster to the current members.
 func (m *machine) listPeers() {
 	var peers []string
 	for _, other := range m.world.members() {
@@ -149,7 +149,7 @@ func (m *machine) config() *config.Config {
 	return cfg
 }
 
-// kill ends the process immediately, if there is one. Everything that it has written stays in the page cache.
+// kill terminates the process immediately, if there is one. Everything that it has written stays in the page cache.
 func (m *machine) kill() {
 	m.world.settle()
 	p := m.process

@@ -21,7 +21,7 @@ func (p *process) observe(serving context.Context, running *member.Member) {
 	w := p.machine.world
 	for range time.Tick(sampleInterval) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*sampleInterval)
-		answered := running.ReadIndex(ctx) == nil
+		responded := running.ReadIndex(ctx) == nil
 		cancel()
 		if serving.Err() != nil {
 			return
@@ -29,7 +29,7 @@ func (p *process) observe(serving context.Context, running *member.Member) {
 		s := running.Status()
 		p.machine.applied = s.Applied
 		state := history.State{
-			At: w.now(), Member: p.machine.name, Alive: true, Answered: answered, Role: "follower",
+			At: w.now(), Member: p.machine.name, Alive: true, Answered: responded, Role: "follower",
 			Leader: s.Leader, Term: s.Term, Revision: s.Revision, Committed: s.Commit, Applied: s.Applied, SizeBytes: s.DBSize,
 		}
 		p.leads = s.Leader == running.ID()
@@ -52,13 +52,13 @@ func (p *process) observe(serving context.Context, running *member.Member) {
 	}
 }
 
-// recordEnds records what each member holds, stops all of them, and saves their logs for the durability check.
-func (w *world) recordEnds() {
+// recordFinalStates records the final state of each member, stops all members, and exports their WALs for the durability check.
+func (w *world) recordFinalStates() {
 	// Leases may still expire, so try until all members are seen at the same revision.
 	w.retry("all members to reach the same revision", recoveryTimeout, func() error {
 		w.record.Ends = nil
 		for _, m := range w.members() {
-			end, err := m.end()
+			end, err := m.finalState()
 			if err != nil {
 				return fmt.Errorf("%s: %w", m.name, err)
 			}
@@ -79,7 +79,7 @@ func (w *world) recordEnds() {
 	}
 }
 
-func (m *machine) end() (history.End, error) {
+func (m *machine) finalState() (history.End, error) {
 	end := history.End{Member: m.name, DataDir: filepath.Base(m.disk.dir)}
 	err := m.call(func(ctx context.Context, running *member.Member) error {
 		if err := running.ReadIndex(ctx); err != nil {
@@ -106,9 +106,9 @@ func (w *world) reconfigured() bool {
 // resets the timers of the others, so half of all elections can fail.
 const outageWithoutPreVote = 20 * time.Second
 
-// checkOptions tells the checks during which faults the cluster need not be available.
+// checkOptions returns the options of the checks, including the faults during which the cluster may be unavailable.
 func (w *world) checkOptions() check.Options {
-	// The checks count a quorum among the founders, which is wrong once the membership has changed.
+	// The checks count a quorum among the initial members, which is wrong once the membership has changed.
 	changed := w.reconfigured()
 	o := check.Options{Dir: w.dir, Bounds: map[string]check.Bound{}, AutoCompaction: w.setup.QuotaMode}
 	for name, f := range faults {

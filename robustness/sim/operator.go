@@ -14,7 +14,7 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// This file holds what operators do to a cluster. Other faults may make these requests fail; the checks judge what they leave behind.
+// This file holds operator actions. Other faults may make these requests fail; the checks verify the resulting state.
 
 const (
 	maxMembers = 7
@@ -22,12 +22,12 @@ const (
 	reconfigTimeout = 2 * time.Minute
 )
 
-func defragment(m *machine, _ strike) {
+func defragment(m *machine, _ injection) {
 	_ = m.call(func(ctx context.Context, running *member.Member) error { return running.Defragment(ctx) })
 }
 
 // backup reads a snapshot like a slow client. One that is sent completely must be intact.
-func backup(m *machine, s strike) {
+func backup(m *machine, s injection) {
 	var data []byte
 	err := m.call(func(_ context.Context, running *member.Member) error {
 		db, err := running.OpenDatabase()
@@ -37,7 +37,7 @@ func backup(m *machine, s strike) {
 		defer db.Close()
 		select {
 		case <-time.After(s.duration):
-		case <-running.Removed(): // a server ends its streams before it stops the member, which waits for this reader
+		case <-running.Removed(): // a server closes its streams before it stops the member, which waits for this reader
 			return member.ErrStopped
 		}
 		data, err = io.ReadAll(db)
@@ -53,7 +53,7 @@ func backup(m *machine, s strike) {
 	}
 }
 
-func moveLeader(m *machine, _ strike) {
+func moveLeader(m *machine, _ injection) {
 	leader, _ := m.world.choose("leader", true)
 	_ = leader[0].call(func(ctx context.Context, running *member.Member) error {
 		all := running.Members()
@@ -65,7 +65,7 @@ func moveLeader(m *machine, _ strike) {
 }
 
 // addMember adds a learner, starts it and promotes it.
-func addMember(victim *machine, _ strike) {
+func addMember(victim *machine, _ injection) {
 	w := victim.world
 	if len(w.members()) == maxMembers || !w.reconfiguring.TryLock() {
 		return
@@ -96,14 +96,14 @@ func addMember(victim *machine, _ strike) {
 	}
 }
 
-// removeMember removes a founder. For a member that joined, a delayed retry of its addition could otherwise arrive after the removal.
-func removeMember(m *machine, _ strike) {
+// removeMember removes an initial member. For an added member, a delayed retry of its addition could arrive after the removal.
+func removeMember(m *machine, _ injection) {
 	w := m.world
 	if m.joined || len(w.members()) == 1 || !w.reconfiguring.TryLock() {
 		return
 	}
 	defer w.reconfiguring.Unlock()
-	m.retiring = true
+	m.removing = true
 	m.inCluster = !w.reconfigure("removed", m, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
 		if listed != nil {
 			_, err = at.RemoveMember(ctx, listed.ID)
@@ -114,7 +114,7 @@ func removeMember(m *machine, _ strike) {
 }
 
 // invalidChange updates or removes a member that does not exist.
-func invalidChange(m *machine, _ strike) {
+func invalidChange(m *machine, _ injection) {
 	id := rand.Uint64() | 1
 	err := m.call(func(ctx context.Context, at *member.Member) (err error) {
 		if rand.IntN(2) == 0 {

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// stallOneIn is how many preemptions there are for each that lasts up to maxStall, as on a busy machine.
+	// One in stallOneIn preemptions lasts up to maxStall, as on a busy machine.
 	stallOneIn = 20
 	maxStall   = 5 * time.Millisecond
 )
@@ -37,7 +37,7 @@ type process struct {
 	stopping   bool
 	sockets    []io.Closer
 	leads      bool              // at the last sample
-	pauses     int               // faults that keep it frozen
+	pauses     int               // number of faults that keep it frozen
 	diskFailed bool              // it got an injected error, so it may exit
 	knownTo    map[*machine]bool // the members that have saved its identity
 
@@ -62,7 +62,7 @@ func newProcess(m *machine) *process {
 	return p
 }
 
-// main runs the member. After damage it starts it again, as the real process does.
+// main runs the member, and restarts it after damage, as the real process does.
 func (p *process) main() {
 	p.logger.Info("sim: starting a process")
 	for p.runMember() {
@@ -71,7 +71,7 @@ func (p *process) main() {
 	}
 }
 
-// runMember returns true if the member has found damage and is stopped.
+// runMember runs the member, and reports whether it stopped to repair damage.
 func (p *process) runMember() (damaged bool) {
 	m := p.machine
 	serving, stopServing := context.WithCancel(context.Background())
@@ -90,7 +90,7 @@ func (p *process) runMember() (damaged bool) {
 		return false
 	}
 	p.member, m.spare = running, nil
-	go (&http.Server{Handler: p.noteReports(running.PeerHandler()), ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
+	go (&http.Server{Handler: p.trackReports(running.PeerHandler()), ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
 	go func() {
 		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, member.ErrStopped) {
 			fatal(err)
@@ -101,7 +101,7 @@ func (p *process) runMember() (damaged bool) {
 	go p.observe(serving, running)
 	select {
 	case <-running.Removed():
-		if !m.retiring {
+		if !m.removing {
 			p.fail(errors.New("it believes that it was removed"))
 		}
 		p.shutDown(running)
@@ -152,7 +152,7 @@ func (p *process) shutDown(running *member.Member) {
 func (p *process) fail(err error) {
 	p.logger.Info("sim: exiting", zap.Error(err))
 	p.failure = err
-	if p.machine.original == nil && !p.refuses(err) && !p.diskFailed && !p.mayFailToStart() {
+	if p.machine.original == nil && !p.checkRefusal(err) && !p.diskFailed && !p.mayFailToStart() {
 		p.machine.world.problem("expected %s to keep running, found: %v", p.machine.name, err)
 		p.machine.holds++
 	}
@@ -175,8 +175,8 @@ func (p *process) BeforeLock() {
 	}
 }
 
-// lockIsPrivate reports whether it is the member's own code that takes a lock. Libraries and the simulated devices have locks that all
-// processes share, and a process must not be killed while it holds one of those.
+// lockIsPrivate reports whether the member's own code is taking the lock. Libraries and the simulated devices have locks that all processes
+// share, and a process must not be killed while it holds one of those.
 func lockIsPrivate() bool {
 	const frames = 4 // this function, BeforeLock, simruntime's hook, Lock
 	pc, _, _, _ := runtime.Caller(frames)
@@ -184,7 +184,7 @@ func lockIsPrivate() bool {
 	return (strings.HasPrefix(name, "quoin.dev/server/") || strings.HasPrefix(name, "quoin.dev/storage/")) && !strings.Contains(name, "memnet")
 }
 
-// DialContext opens a connection that is closed when the process ends.
+// DialContext opens a connection that is closed when the process exits.
 func (p *process) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
 	return p.own(p.machine.world.network.dial(ctx, p.machine.host, address))
 }

@@ -16,7 +16,7 @@ const forever = 10_000 * time.Hour
 // quiet is a cluster without clients. Constant writes hide the states in which a cluster spends most of its life, such as a
 // compaction at the newest revision. No event loses data, so none justifies an alarm, a refusal or a repair.
 type quiet struct {
-	ledger
+	keyWriter
 	// healthy are the members without a permanent fault. They are a majority, and must serve after every event.
 	healthy []*machine
 }
@@ -30,11 +30,11 @@ var quietEvents = map[string]struct {
 	"compact":           {5, (*quiet).compact},
 	"move-leader":       {1, func(q *quiet) { transferAmong(q.healthy) }},
 	"restart-one":       {5, (*quiet).restartOne},
-	"strike-all":        {2, (*quiet).strikeAlike},
+	"strike-all":        {2, (*quiet).injectEverywhere},
 	"slow-disks":        {1, (*quiet).slowDisks},
 	"interrupt-defrag":  {2, (*quiet).interruptDefragmentation},
 	"remove-side-files": {1, (*quiet).upgrade},
-	"age":               {1, (*quiet).growOld},
+	"age":               {1, (*quiet).ageCluster},
 	"suspend":           {1, (*quiet).suspend},
 	"clone":             {1, (*quiet).clone},
 	"days":              {1, (*quiet).passDays},
@@ -42,12 +42,12 @@ var quietEvents = map[string]struct {
 }
 
 func (w *world) playQuiet() {
-	q := &quiet{w.newLedger(), w.members()}
+	q := &quiet{w.newKeyWriter(), w.members()}
 	release(q.healthy...)
 	if !w.awaitServing(q.healthy) || !q.write(q.healthy) {
 		return
 	}
-	time.Sleep(witnessTime) // a member that has just rejoined saves that
+	time.Sleep(lineageExchangeTime) // a member that has just rejoined needs time to persist that
 	for _, m := range q.healthy {
 		m.swapped = false
 	}
@@ -57,7 +57,7 @@ func (w *world) playQuiet() {
 	}
 	for range 2 + rand.IntN(6) {
 		name := anyOf(names...)
-		w.note("event %s", name)
+		w.logAll("event %s", name)
 		quietEvents[name].run(q)
 		if !q.expectServed(q.healthy) {
 			return
@@ -76,12 +76,12 @@ func (q *quiet) compact() {
 }
 
 func (q *quiet) restartOne() {
-	strikeAll(anyOf("kill", "restart", "power-cut"), shuffled(q.healthy)[:1], strike{duration: rand.N(2 * time.Second)})
+	injectAll(anyOf("kill", "restart", "power-cut"), shuffled(q.healthy)[:1], injection{duration: rand.N(2 * time.Second)})
 }
 
-func (q *quiet) strikeAlike() {
+func (q *quiet) injectEverywhere() {
 	name := anyOf("kill", "restart", "power-cut", "clock-step", "freeze-disk", "slow-link", "defragment")
-	strikeAll(name, q.healthy, strike{duration: rand.N(10 * time.Second)})
+	injectAll(name, q.healthy, injection{duration: rand.N(10 * time.Second)})
 }
 
 // slowDisks makes every sync of every member outlast the election timeout. No member can do better than another, so the leader must
@@ -106,7 +106,7 @@ func (q *quiet) slowDisks() {
 		}
 	}
 	elections, samples := q.healthy[0].status().Term-before, syncs*len(q.healthy)
-	q.note("slow disks caused %d elections, and %d of %d samples were not ready", elections, unready, samples)
+	q.logAll("slow disks caused %d elections, and %d of %d samples were not ready", elections, unready, samples)
 	if elections > maxElections && 4*unready > samples || 2*unready > samples {
 		q.violation(checkJustified, "expected a stable cluster while every sync takes %v, found %d elections, and %d of %d samples not ready",
 			delay, elections, unready, samples)
@@ -126,14 +126,14 @@ func (q *quiet) interruptDefragmentation() {
 		go anyOf(q.healthy...).propose(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: rand.Int64() | 1, TTL: 3600}})
 	})
 	time.Sleep(around(4 * delay))
-	go defragment(m, strike{})
+	go defragment(m, injection{})
 	time.Sleep(rand.N(4 * delay))
 	time.AfterFunc(delay, stop)
-	takeDown(m, strike{}, m.stop)
+	takeDown(m, injection{}, m.stop)
 	m.disk.databaseDelay = 0
 }
 
-// upgrade restarts all members on directories as etcd leaves them.
+// upgrade restarts all members on data directories without side files, as etcd leaves them.
 func (q *quiet) upgrade() {
 	if !q.allHealthy() {
 		return
@@ -146,8 +146,8 @@ func (q *quiet) upgrade() {
 	}
 }
 
-// growOld ages the cluster, often while one member is down.
-func (q *quiet) growOld() {
+// ageCluster ages the cluster, often while one member is down.
+func (q *quiet) ageCluster() {
 	up := shuffled(q.healthy)
 	if len(up)-1 > len(q.members())/2 && rand.IntN(2) == 0 {
 		holdDown(up[0])
@@ -162,7 +162,7 @@ func (q *quiet) growOld() {
 // suspend pauses all members for minutes, so that their timers expire at once.
 func (q *quiet) suspend() {
 	if q.allHealthy() {
-		strikeAll("pause", q.healthy, strike{duration: rand.N(5 * time.Minute)})
+		injectAll("pause", q.healthy, injection{duration: rand.N(5 * time.Minute)})
 	}
 }
 
@@ -172,7 +172,7 @@ func (q *quiet) clone() {
 		return
 	}
 	m := anyOf(q.healthy...)
-	time.Sleep(witnessTime)
+	time.Sleep(lineageExchangeTime)
 	c := &machine{
 		world: q.world, original: m, name: m.name, host: "127.0.2.1", peers: m.peers, joined: m.joined, swapped: true,
 		disk: newDisk("", q.setup.Sync), logger: m.logger.Named("clone"), damaged: maps.Clone(m.damaged),
@@ -205,8 +205,8 @@ func (q *quiet) breakMinority() {
 	}
 	name := anyOf(names...)
 	victims, others := q.choose(anyOf("leader", "follower", "minority"), false)
-	q.note("permanent %s of %d members, including %s", name, len(victims), victims[0].name)
+	q.logAll("permanent %s of %d members, including %s", name, len(victims), victims[0].name)
 	q.healthy = others
-	go strikeAll(name, victims, strike{forever, others})
+	go injectAll(name, victims, injection{forever, others})
 	q.write(q.healthy)
 }

@@ -9,7 +9,7 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// ResultFile is where a worker leaves its Result, in the directory of the run.
+// ResultFile is the file in the run directory to which a worker writes its Result.
 const ResultFile = "result.json"
 
 // Result summarizes one run.

@@ -12,7 +12,7 @@ import (
 	"quoin.dev/quoin/robustness/workload"
 )
 
-// Setup is the cluster and the load of a run. Limits are often tiny, so that rare paths become common.
+// Setup describes the cluster and the workload of a run. Limits are often tiny, so that rare paths become common.
 type Setup struct {
 	Members         int
 	Flags           []string
@@ -22,7 +22,7 @@ type Setup struct {
 	MemoryBytes int64
 	// Latency is the mean one-way delay of the network, and Sync the mean duration of an fsync.
 	Latency, Sync time.Duration
-	// YieldOneIn is how rarely a goroutine is preempted before it takes a lock.
+	// YieldOneIn preempts a goroutine before one in this many lock acquisitions.
 	YieldOneIn int
 	// FoundingPowerCut cuts the power of each member during one of its first syncs.
 	FoundingPowerCut bool
@@ -55,7 +55,7 @@ func (s Setup) sendsSnapshots() bool {
 	return s.Members >= 3 && (has("--snapshot-count=7") || has("--snapshot-count=30")) && !has("--snapshot-catchup-entries=50")
 }
 
-// smallQuotaBytes holds the current keys of any load, but not their history.
+// smallQuotaBytes holds the current keys of any workload, but not their history.
 const smallQuotaBytes = 512 << 10
 
 // Scenarios of a plan.
@@ -64,14 +64,14 @@ const (
 	Random = "sim"
 	// Auto runs members with --initial-cluster-state=auto in a model of the Helm chart's StatefulSet.
 	Auto = "sim-auto"
-	// Idle and Loaded are three members with default settings, without clients and with the lab's usual ones. They measure speed.
+	// Idle and Loaded are three members with default settings, without clients and with the lab's default workload. They measure speed.
 	Idle   = "sim-idle"
 	Loaded = "sim-loaded"
 )
 
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
-// SetupOf returns the setup of a plan. It does not depend on the steps, so shrinking leaves it alone.
+// SetupOf returns the setup of a plan. It does not depend on the steps, so shrinking does not change it.
 func SetupOf(p *plan.Plan) Setup {
 	s := Setup{Members: 3, Latency: time.Millisecond, Sync: time.Millisecond, WALSegmentBytes: 1 << 20, YieldOneIn: 1000}
 	switch p.Scenario {

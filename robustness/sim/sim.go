@@ -1,9 +1,9 @@
 // Package sim runs a cluster of real members, from the gRPC server down to bbolt, on a simulated clock, network and disk.
 //
-// A seed determines the configuration, the clients, the faults and the order in which goroutines run, so a failure can be replayed.
-// Each run needs its own operating system process, built with package simruntime; package campaign starts those.
+// A seed determines the configuration, the clients, the faults and the order in which goroutines run, so a failure can be replayed. Each
+// run needs its own operating system process, built with package simruntime; package campaign starts those.
 //
-// Only one goroutine runs at a time, and this package's own are never preempted. Its state therefore needs no locks.
+// Only one goroutine runs at a time, and this package's goroutines are never preempted. Its state therefore needs no locks.
 package sim
 
 import (
@@ -30,24 +30,24 @@ import (
 // recoveryTimeout is how long a cluster without faults may take until every member serves.
 const recoveryTimeout = time.Minute
 
-// world is one run.
+// world holds the state of one run.
 type world struct {
 	setup    Setup
 	dir      string
 	began    time.Time
 	network  *network
-	machines []*machine // removed ones included
+	machines []*machine // including removed members
 	load     *workload.Workload
 	record   *history.Record
-	// violations are those that the record does not show, such as a cluster that never recovers, by check.
+	// violations holds, by check, the violations that the record does not show, such as a cluster that never recovers.
 	violations map[string][]history.Finding
 	ended      bool // the record is complete
 	mayFork    bool // an epilogue has replaced volumes, so members may have different histories
 	unchecked  bool // the run has reached a limit beyond which no check applies
-	puts       int  // the keys that the epilogue has used
+	puts       int  // number of keys that the epilogue has used
 
 	settling      sync.Mutex   // synctest.Wait allows only one caller
-	reconfiguring sync.RWMutex // one membership change at a time, and none while a member forgets
+	reconfiguring sync.RWMutex // one membership change at a time, and none while a member is impaired
 }
 
 // Run plays a plan and returns the checked record. It keeps the members' files in dir. A process can call it only once.
@@ -133,7 +133,7 @@ func (w *world) play(p *plan.Plan) {
 	w.load.Stop()
 	w.record.Loaded = w.load.Loaded()
 	w.record.Operations, w.record.Watches = recorder.Operations(), recorder.Watches()
-	w.recordEnds()
+	w.recordFinalStates()
 	w.record.Duration, w.ended = w.now(), true
 }
 
@@ -160,7 +160,7 @@ func (w *world) startLoad(recorder *workload.Recorder) bool {
 
 func (w *world) now() time.Duration { return time.Since(w.began) }
 
-// settle waits until all other goroutines are blocked. None of them holds a lock that processes share then.
+// settle waits until all other goroutines are blocked. At that point, none of them holds a lock that processes share.
 func (w *world) settle() {
 	w.settling.Lock()
 	defer w.settling.Unlock()
@@ -205,7 +205,7 @@ func (w *world) awaitServing(members []*machine) bool {
 	})
 }
 
-// must ends the run if the simulator itself fails.
+// must panics if the simulator itself fails.
 func must(err error) {
 	if err != nil {
 		panic(fmt.Errorf("sim: %w", err))

@@ -25,7 +25,7 @@ const syncInterval = 250 * time.Millisecond
 type statefulSet struct {
 	*world
 	replicas int    // also the size in the ConfigMap
-	revision int    // of the pod template
+	revision int    // revision of the pod template
 	pods     []*pod // by ordinal; nil if there is none
 	// unschedulable is, by ordinal, how long the next pod stays pending.
 	unschedulable []time.Duration
@@ -36,7 +36,7 @@ type statefulSet struct {
 type pod struct {
 	*machine
 	ordinal, revision int
-	size              int // in its size file
+	size              int // the value in its size file
 	scheduled         bool
 	readySince        time.Time // zero if it is not ready
 	terminating       bool
@@ -56,7 +56,7 @@ func (p *pod) delete() {
 	}
 }
 
-// sleep returns false as soon as the pod is deleted.
+// sleep waits for d. It returns false as soon as the pod is deleted.
 func (p *pod) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -89,9 +89,9 @@ func (s *statefulSet) sync() {
 	}
 }
 
-// resize changes the replicas and the ConfigMap. Each kubelet delivers the file in its own time.
+// resize changes the replicas and the ConfigMap. Each kubelet delivers the size file after its own random delay.
 func (s *statefulSet) resize(replicas int) {
-	s.note("replicas: %d", replicas)
+	s.logAll("replicas: %d", replicas)
 	s.replicas = replicas
 	for _, p := range s.pods {
 		if p != nil && p.scheduled {
@@ -180,7 +180,7 @@ func (s *statefulSet) probe(p *pod, of *process) {
 func (s *statefulSet) loseVolume(m *machine) {
 	m.logger.Info("sim: replacing the volume")
 	m.swapVolume(m.newVolume())
-	m.forgetful, s.audit.lostAt[m] = true, time.Now()
+	m.impaired, s.audit.lostAt[m] = true, time.Now()
 }
 
 func count[T any](all []T, matches func(T) bool) (n int) {

@@ -36,7 +36,7 @@ func (m *machine) copyVolume() volume {
 	v := m.newVolume()
 	v.wal = m.disk.wal.PowerCut(func() bool { return true })
 	must(copyDir(v.dir, m.disk.dir))
-	must(os.RemoveAll(filepath.Join(v.dir, "member", "wal"))) // what exportWAL has left
+	must(os.RemoveAll(filepath.Join(v.dir, "member", "wal"))) // left by exportWAL
 	return v
 }
 

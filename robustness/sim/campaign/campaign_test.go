@@ -70,7 +70,7 @@ func TestShrinkKeepsTheFaultThatMatters(t *testing.T) {
 	}
 }
 
-// mutantSeeds is how many seeds the simulator may need to find a planted bug.
+// mutantSeeds is how many seeds the simulator may need to find a deliberate bug.
 const mutantSeeds = 2000
 
 // TestMutants logs how many seeds each mutant needs.
@@ -84,7 +84,7 @@ func TestMutants(t *testing.T) {
 			continue // each needs a build of its own
 		}
 		if m.Scenario == mutants.Campaign {
-			continue // it takes a flipped bit in one of few rows
+			continue // it needs a flipped bit in one of a few rows
 		}
 		t.Run(m.Name, func(t *testing.T) {
 			draw := sim.NewPlan

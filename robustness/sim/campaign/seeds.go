@@ -42,8 +42,8 @@ func (t *Totals) Unreached() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.Reached)), func(state string) bool { return t.Reached[state] > 0 })
 }
 
-// Search runs count seeds from first on, on all processors. It calls each after every run, one call at a time, and starts no more runs
-// once that has returned false.
+// Search runs count consecutive seeds, starting at first, on all CPUs. It calls each after every run, one call at a time, and starts no
+// more runs once each has returned false.
 func (w Worker) Search(
 	ctx context.Context, draw func(seed uint64) *plan.Plan, first uint64, count int, each func(seed uint64, r sim.Result, t *Totals) bool,
 ) (Totals, error) {

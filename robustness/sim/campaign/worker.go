@@ -21,13 +21,13 @@ import (
 	"quoin.dev/quoin/robustness/sim/simruntime"
 )
 
-// runTimeout bounds a run in real time. Most take less than a second; a busy loop stops the simulated clock and never ends.
+// runTimeout bounds a run in real time. Most take less than a second, but a busy loop stops the simulated clock and would run forever.
 const runTimeout = 3 * time.Minute
 
 // Worker is the path of a simulator binary.
 type Worker string
 
-// Build builds the simulator from the working tree, with a planted bug unless mutant is empty.
+// Build builds the simulator from the working tree, with a deliberate bug unless mutant is empty.
 func Build(ctx context.Context, mutant string) (Worker, error) {
 	root, err := build.Root()
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 //go:embed runtime.go.txt
 var scheduler string
 
-// added are new files of the standard library.
+// added holds the files that the overlay adds to the standard library.
 var added = map[string]string{
 	"runtime/sim.go": scheduler,
 	"context/sim.go": `package context

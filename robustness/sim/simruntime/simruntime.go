@@ -25,7 +25,7 @@ type Runtime interface {
 
 // Process is a group of goroutines with its own wall clock.
 type Process interface {
-	// Go starts a goroutine. It belongs to the process, and so do all that it starts, except callbacks of time.AfterFunc.
+	// Go starts a goroutine in the process. The goroutines that it starts belong to the process too, except time.AfterFunc callbacks.
 	Go(func())
 	// Freeze stops scheduling the process, like SIGSTOP.
 	Freeze()
