@@ -10,9 +10,9 @@ import (
 	"quoin.dev/quoin/robustness/scenario"
 )
 
-// HISTORY.md and the catalogue say the same about which scenario would show which fault.
+// ETCD_BUGS.md and the scenario catalogue must agree on which scenarios cover which known bug.
 func TestHistoryAndCatalogueAgree(t *testing.T) {
-	text, err := os.ReadFile("HISTORY.md")
+	text, err := os.ReadFile("ETCD_BUGS.md")
 	if err != nil {
 		t.Fatal(err)
 	}

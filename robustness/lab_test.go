@@ -38,7 +38,8 @@ var _ = Describe("a cluster under faults", func() {
 	}
 })
 
-// QUOIN_LAB_MIXED names a version of etcd, such as 3.5.37. The profile then runs a second time, in the middle of a migration from it.
+// QUOIN_LAB_MIXED names an etcd version, such as 3.5.37. The profile then runs a second time, on a cluster that is midway through a
+// migration from that version.
 var _ = Describe("a cluster of quoin and an older etcd under faults", func() {
 	version := os.Getenv("QUOIN_LAB_MIXED")
 	for _, job := range jobs(uint64(GinkgoRandomSeed())) {
@@ -56,10 +57,10 @@ var _ = Describe("a cluster of quoin and an older etcd under faults", func() {
 	}
 })
 
-// notMixed are the scenarios of the profile that need other members.
+// notMixed lists the scenarios of the profile that cannot run on such a mixed cluster.
 var notMixed = []string{"kill-single", "mixed-versions", "overload-reads", "wipe-outage"}
 
-// mixedServers builds quoin, with its proxy beside it, and etcd.
+// mixedServers builds quoin and etcd, and puts quoin's proxy in the same directory as quoin.
 func mixedServers(ctx context.Context, etcdVersion string) (servers []history.Binary) {
 	dir := GinkgoT().TempDir()
 	for _, pkg := range []string{build.Server, build.Proxy} {
@@ -101,7 +102,7 @@ func expectToPass(ctx context.Context, prefix string, o runner.Options) *history
 	return record
 }
 
-// jobs is the profile, or with QUOIN_LAB_SHARE=half one half of it, drawn from fresh.
+// jobs returns the profile for the seed fresh. With QUOIN_LAB_SHARE=half, it returns the half that the seed selects.
 func jobs(fresh uint64) []scenario.Job {
 	all := scenario.Profile(fresh)
 	if os.Getenv("QUOIN_LAB_SHARE") == "half" {
@@ -110,7 +111,7 @@ func jobs(fresh uint64) []scenario.Job {
 	return all
 }
 
-// hostOf is what the members of a run are on: every second run has the second choice, where there is one.
+// hostOf returns the host type for run n. Runs alternate between containers and namespaces if both are available.
 func hostOf(ctx context.Context, n int) string {
 	if host := os.Getenv("QUOIN_LAB_HOST"); host != "" {
 		return host

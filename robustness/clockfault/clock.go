@@ -1,8 +1,8 @@
 // Package clockfault shifts the wall clock of a single Go process, even a statically linked one in a container.
 //
-// There is one wall clock for a whole machine, and a program without libc leaves nothing to preload. So the program is built with a
-// time package whose Now adds an offset to the wall time (Overlay), which it finds in a file that this process writes to (Open). What
-// Go measures spans of time with is left alone: that clock does not jump on a real machine either.
+// A machine has only one wall clock, and LD_PRELOAD does not work on a binary without libc. The binary is therefore built with a patched
+// time package (see Overlay), whose Now adds an offset to the wall time. It reads the offset from a file that this process writes (see
+// Open). The monotonic clock is unchanged, because it does not jump on a real machine either.
 package clockfault
 
 import (
@@ -14,16 +14,16 @@ import (
 	"unsafe"
 )
 
-// Variable is the environment variable that tells a program which file its offset is in. Without it the clock is the usual one.
+// Variable is the environment variable that names a process's offset file. If it is unset, the process uses the real clock.
 const Variable = "QUOIN_LAB_CLOCK"
 
-// Clock is the offset of the wall clock of those programs that were started with its variable.
+// Clock controls the wall clock offset of the processes that were started with its Env.
 type Clock struct {
 	path string
 	page []byte
 }
 
-// Open makes the file of a clock, or opens one that is there, with the offset that it has.
+// Open opens or creates a clock file. An existing file keeps its offset.
 func Open(path string) (*Clock, error) {
 	c, err := open(path)
 	if err != nil {
@@ -48,19 +48,19 @@ func open(path string) (*Clock, error) {
 	return &Clock{path, page}, nil
 }
 
-// Env is the variable, with its value, that a program needs. It has to see the file under the same path.
+// Env returns the NAME=value pair that makes a process use this clock. The process must see the file at the same path.
 func (c *Clock) Env() string { return Variable + "=" + c.path }
 
-// Jump moves the clock, forwards or backwards, from one moment to the next.
+// Jump steps the clock forward by d, or backward if d is negative.
 func (c *Clock) Jump(d time.Duration) { atomic.AddInt64(c.offset(), int64(d)) }
 
-// Offset is how far the clock is ahead of that of the machine.
+// Offset returns how far the clock is ahead of the machine's clock.
 func (c *Clock) Offset() time.Duration { return time.Duration(atomic.LoadInt64(c.offset())) }
 
-// offset is the first word of the page; programs read it the same way.
+// offset points to the first word of the page, which the patched time package reads.
 func (c *Clock) offset() *int64 { return (*int64)(unsafe.Pointer(unsafe.SliceData(c.page))) }
 
-// Close lets go of the file. Programs keep the offset that the clock has.
+// Close unmaps the file. Processes that use the clock keep its current offset.
 func (c *Clock) Close() error {
 	if err := syscall.Munmap(c.page); err != nil {
 		return fmt.Errorf("clockfault: close %s: %w", c.path, err)

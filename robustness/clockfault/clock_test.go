@@ -17,7 +17,7 @@ import (
 	"quoin.dev/quoin/internal/build"
 )
 
-// watch prints the wall clock, and how long it has been running, whenever it reads a byte.
+// watch is a program that prints the wall clock and its own running time whenever it reads a byte.
 const watch = `package main
 
 import (
@@ -37,7 +37,7 @@ func main() {
 }
 `
 
-var builtIn string // directory of the program, if it was built
+var buildDir string // directory of the binary, if it was built
 
 // binary builds the program once for all tests.
 var binary = sync.OnceValues(func() (string, error) {
@@ -45,7 +45,7 @@ var binary = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	builtIn = dir
+	buildDir = dir
 	main, other, binary := filepath.Join(dir, "watch.go"), filepath.Join(dir, "other.go"), filepath.Join(dir, "watch")
 	overlay, err := Overlay(dir, map[string]string{filepath.Join(dir, "missing.go"): other})
 	if err != nil {
@@ -79,14 +79,14 @@ func compile(t *testing.T) string {
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if builtIn != "" {
-		_ = os.RemoveAll(builtIn)
+	if buildDir != "" {
+		_ = os.RemoveAll(buildDir)
 	}
 	os.Exit(code)
 }
 
-// run starts the program and returns a function that asks it for the time.
-func run(t *testing.T, cmd *exec.Cmd) (ask func() (wall time.Time, ran time.Duration)) {
+// run starts cmd and returns a function that queries its time.
+func run(t *testing.T, cmd *exec.Cmd) (query func() (wall time.Time, ran time.Duration)) {
 	t.Helper()
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -148,16 +148,16 @@ func TestClockJumpsAndSpansDoNot(t *testing.T) {
 			cmd := exec.Command(program)
 			cmd.Env = append(os.Environ(), clock.Env())
 			prepare(t, cmd, path)
-			ask := run(t, cmd)
-			begun := time.Now()
+			query := run(t, cmd)
+			start := time.Now()
 			for _, jump := range []time.Duration{0, time.Hour, -3 * time.Hour, 1500 * time.Millisecond, -1100 * time.Millisecond} {
 				clock.Jump(jump)
 				from := time.Now()
-				wall, ran := ask()
+				wall, ran := query()
 				if wall.Before(from.Add(clock.Offset()).Round(0)) || wall.After(time.Now().Add(clock.Offset()).Round(0)) {
 					t.Errorf("after a jump by %s its clock should be off by %s, and is by %s", jump, clock.Offset(), wall.Sub(from))
 				}
-				if ran < 0 || ran > time.Since(begun)+time.Minute {
+				if ran < 0 || ran > time.Since(start)+time.Minute {
 					t.Errorf("after a jump by %s it says that it has been running for %s", jump, ran)
 				}
 			}
@@ -166,9 +166,9 @@ func TestClockJumpsAndSpansDoNot(t *testing.T) {
 }
 
 func TestClockIsTheUsualOneWithoutTheVariable(t *testing.T) {
-	ask := run(t, exec.Command(compile(t)))
+	query := run(t, exec.Command(compile(t)))
 	from := time.Now()
-	if wall, _ := ask(); wall.Before(from.Round(0)) || wall.After(time.Now().Round(0)) {
+	if wall, _ := query(); wall.Before(from.Round(0)) || wall.After(time.Now().Round(0)) {
 		t.Errorf("its clock is off by %s", wall.Sub(from))
 	}
 }

@@ -16,9 +16,9 @@ import (
 //go:embed shift.go.txt
 var shift []byte
 
-// Overlay writes into a directory what `go build -overlay` needs to build programs with such a clock, and returns the file to name
-// there. base holds replacements of files that the build needs as well, which may be none. It uses the standard library of the go
-// command that is found, and fails when its Now is not as expected.
+// Overlay writes the files that build a binary with an adjustable clock to dir, and returns the file to pass to `go build -overlay`. base
+// holds other file replacements that the build needs, and may be nil. Overlay patches the standard library of the Go toolchain that it
+// finds, and fails if time.Now does not have the expected form.
 func Overlay(dir string, base map[string]string) (file string, err error) {
 	if file, err = overlay(dir, base); err != nil {
 		return "", fmt.Errorf("clockfault: overlay: %w", err)
@@ -53,12 +53,12 @@ func overlay(dir string, base map[string]string) (string, error) {
 	return build.WriteOverlay(dir, replace)
 }
 
-// edit makes Now ask for the shifted time. It is the only place that turns the clock of the runtime into a Time.
+// edit patches Now to use the shifted time. Now is the only function that converts the runtime's clock to a Time.
 func edit(source []byte) ([]byte, error) {
-	const asks, shifted = "func Now() Time {\n\tsec, nsec, mono := runtimeNow()\n", "func Now() Time {\n\tsec, nsec, mono := labNow()\n"
-	if n := bytes.Count(source, []byte("= runtimeNow()")); n != 1 || !bytes.Contains(source, []byte(asks)) {
+	const unshifted, shifted = "func Now() Time {\n\tsec, nsec, mono := runtimeNow()\n", "func Now() Time {\n\tsec, nsec, mono := labNow()\n"
+	if n := bytes.Count(source, []byte("= runtimeNow()")); n != 1 || !bytes.Contains(source, []byte(unshifted)) {
 		return nil, fmt.Errorf("expected Now to begin with a call of runtimeNow, the only one; found %d calls: "+
 			"adapt the edit to this version of Go", n)
 	}
-	return bytes.Replace(source, []byte(asks), []byte(shifted), 1), nil
+	return bytes.Replace(source, []byte(unshifted), []byte(shifted), 1), nil
 }

@@ -11,10 +11,10 @@ import (
 	"quoin.dev/quoin/internal/launch"
 )
 
-// askTimeout bounds one question to members.
-const askTimeout = 2 * time.Second
+// queryTimeout bounds one round of status requests to the members.
+const queryTimeout = 2 * time.Second
 
-// Leader is the member that leads. If several say so, it is the one with the highest term.
+// Leader waits until a member reports being the leader, and returns it. If several do, it returns the one with the highest term.
 func (c *Cluster) Leader(ctx context.Context) (*Member, error) {
 	for {
 		if leader := c.leader(ctx); leader != nil {
@@ -28,39 +28,39 @@ func (c *Cluster) Leader(ctx context.Context) (*Member, error) {
 	}
 }
 
-// leader asks all members at a time, so that one that does not answer holds up nothing but its own answer.
+// leader returns the current leader, or nil. It queries all members concurrently, so that an unresponsive one does not delay the others.
 func (c *Cluster) leader(ctx context.Context) *Member {
-	type answer struct {
+	type result struct {
 		member *Member
 		term   uint64
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	members := c.Members()
-	answers := make(chan answer, len(members))
+	results := make(chan result, len(members))
 	for _, m := range members {
 		go func() {
-			a := answer{}
-			_ = c.ask(func(one *client.Client) error {
-				status, err := one.Status(ctx, m.ClientURL)
+			r := result{}
+			_ = c.withClient(func(cli *client.Client) error {
+				status, err := cli.Status(ctx, m.ClientURL)
 				if err == nil && status.Leader == status.Header.MemberId {
-					a = answer{m, status.RaftTerm}
+					r = result{m, status.RaftTerm}
 				}
 				return err
 			}, m)
-			answers <- a
+			results <- r
 		}()
 	}
-	var best answer
+	var best result
 	for range members {
-		if a := <-answers; a.member != nil && a.term > best.term {
-			best = a
+		if r := <-results; r.member != nil && r.term > best.term {
+			best = r
 		}
 	}
 	return best.member
 }
 
-// Add makes a member and adds it to the cluster. It is not started yet. What fails is tried again until the context ends.
+// Add creates a member and adds it to the cluster, but does not start it. It retries the membership change until ctx is done.
 func (c *Cluster) Add(ctx context.Context, p Program, learner bool) (*Member, error) {
 	m, err := c.newMember(ctx, p)
 	if err != nil {
@@ -77,35 +77,34 @@ func (c *Cluster) Add(ctx context.Context, p Program, learner bool) (*Member, er
 	return m, nil
 }
 
-// Register adds a stopped member to the member list, and sets its flags so that it joins at its next start. It retries until the
-// context ends.
+// Register adds a stopped member to the member list, and sets its flags so that it joins at its next start. It retries until ctx is done.
 func (c *Cluster) Register(ctx context.Context, m *Member, learner bool) error {
 	var list []*client.Member
-	err := c.retry(ctx, func(ctx context.Context, one *client.Client) (err error) {
-		list, err = add(ctx, one, m.PeerURL, learner)
+	err := c.retry(ctx, func(ctx context.Context, cli *client.Client) (err error) {
+		list, err = add(ctx, cli, m.PeerURL, learner)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("add %s: %w", m.Name, err)
 	}
-	m.starting.Lock()
-	defer m.starting.Unlock()
+	m.startMu.Lock()
+	defer m.startMu.Unlock()
 	launch.Join(m.Member, list)
 	return nil
 }
 
-// add returns the members once the new one is among them. It may be already, when an earlier attempt was not answered.
-func add(ctx context.Context, one *client.Client, peerURL string, learner bool) ([]*client.Member, error) {
-	list, err := one.MemberList(ctx)
+// add adds the peer URL and returns the new member list. The list may already contain it if the response to an earlier attempt was lost.
+func add(ctx context.Context, cli *client.Client, peerURL string, learner bool) ([]*client.Member, error) {
+	list, err := cli.MemberList(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if find(list.Members, peerURL) != nil {
 		return list.Members, nil
 	}
-	change := one.MemberAdd
+	change := cli.MemberAdd
 	if learner {
-		change = one.MemberAddAsLearner
+		change = cli.MemberAddAsLearner
 	}
 	added, err := change(ctx, []string{peerURL})
 	if err != nil {
@@ -114,21 +113,21 @@ func add(ctx context.Context, one *client.Client, peerURL string, learner bool) 
 	return added.Members, nil
 }
 
-// Promote gives a learner its vote, as soon as it has caught up. What fails is tried again until the context ends.
+// Promote promotes a learner to a voting member as soon as it has caught up. It retries until ctx is done.
 func (c *Cluster) Promote(ctx context.Context, m *Member) error {
-	err := c.retry(ctx, func(ctx context.Context, one *client.Client) error {
-		list, err := one.MemberList(ctx)
+	err := c.retry(ctx, func(ctx context.Context, cli *client.Client) error {
+		list, err := cli.MemberList(ctx)
 		if err != nil {
 			return err
 		}
-		known := find(list.Members, m.PeerURL)
+		entry := find(list.Members, m.PeerURL)
 		switch {
-		case known == nil:
+		case entry == nil:
 			return fmt.Errorf("%s is not in the member list", m.PeerURL)
-		case !known.IsLearner:
+		case !entry.IsLearner:
 			return nil
 		}
-		_, err = one.MemberPromote(ctx, known.ID)
+		_, err = cli.MemberPromote(ctx, entry.ID)
 		return err
 	})
 	if err != nil {
@@ -137,19 +136,18 @@ func (c *Cluster) Promote(ctx context.Context, m *Member) error {
 	return nil
 }
 
-// Remove takes a member out of the cluster. Its process is left alone: it should end by itself. What fails is tried again until the
-// context ends.
+// Remove removes a member from the cluster. It does not stop the process, which should exit by itself. It retries until ctx is done.
 func (c *Cluster) Remove(ctx context.Context, m *Member) error {
-	err := c.retry(ctx, func(ctx context.Context, one *client.Client) error {
-		list, err := one.MemberList(ctx)
+	err := c.retry(ctx, func(ctx context.Context, cli *client.Client) error {
+		list, err := cli.MemberList(ctx)
 		if err != nil {
 			return err
 		}
-		known := find(list.Members, m.PeerURL)
-		if known == nil {
+		entry := find(list.Members, m.PeerURL)
+		if entry == nil {
 			return nil
 		}
-		_, err = one.MemberRemove(ctx, known.ID)
+		_, err = cli.MemberRemove(ctx, entry.ID)
 		return err
 	})
 	if err != nil {
@@ -162,13 +160,13 @@ func (c *Cluster) Remove(ctx context.Context, m *Member) error {
 	return nil
 }
 
-// retry asks the members that run until it succeeds or the context ends.
+// retry calls f with a client of the running members until f succeeds or ctx is done.
 func (c *Cluster) retry(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	for {
-		err := c.ask(func(one *client.Client) error {
+		err := c.withClient(func(cli *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 			defer cancel()
-			return f(ctx, one)
+			return f(ctx, cli)
 		}, c.Members()...)
 		if err == nil {
 			return nil
@@ -181,7 +179,7 @@ func (c *Cluster) retry(ctx context.Context, f func(context.Context, *client.Cli
 	}
 }
 
-// changeTimeout bounds one attempt to change the cluster; retryInterval is the pause before the next one.
+// changeTimeout bounds one attempt at a membership change, and retryInterval is the delay before the next attempt.
 const (
 	changeTimeout = 10 * time.Second
 	retryInterval = 200 * time.Millisecond

@@ -23,13 +23,13 @@ import (
 	"quoin.dev/quoin/robustness/node"
 )
 
-// Program is what a member runs.
+// Program is the binary that a member runs.
 type Program struct {
 	Name   string // such as "quoin" or "etcd 3.7.3"
 	Binary string // the path of a static binary
 }
 
-// Build says how quoin is built.
+// Build configures the build of quoin.
 type Build struct {
 	Race bool
 	Tags string
@@ -43,51 +43,51 @@ func Quoin(ctx context.Context, b Build) (Program, error) {
 	return Program{Name: "quoin", Binary: binary}, err
 }
 
-// Etcd builds the server of etcd at a version such as 3.7.3.
+// Etcd builds the etcd server at a version such as 3.7.3.
 func Etcd(ctx context.Context, version string) (Program, error) {
 	binary, err := build.Etcd(ctx, version)
 	return Program{Name: "etcd " + version, Binary: binary}, err
 }
 
-// Options of a new cluster.
+// Options configure a new cluster.
 type Options struct {
 	Host node.Host
-	// Dir is the directory of the run, which gets the logs and the data of the members.
+	// Dir is the run directory, which holds the members' logs and data directories.
 	Dir string
-	// Programs are those of the members, one each.
+	// Programs has one entry for each initial member.
 	Programs []Program
-	// Flags go to every member. They win over those that the cluster gives.
+	// Flags are passed to every member. They override the flags that the cluster sets.
 	Flags []string
-	// TLS lets clients and members talk by TLS alone, with certificates on both sides.
+	// TLS requires mutual TLS for all client and peer connections.
 	TLS bool
-	// Env goes to every member.
+	// Env holds environment variables for every member.
 	Env []string
-	// Dirs are more directories that the members see.
+	// Dirs are additional directories that are mounted for the members.
 	Dirs []string
-	// Disk, if set, puts a file system in front of the data directory of a member. It is called when the member is made, and again with
-	// another directory when its data are wiped, since that is like a new disk.
+	// Disk, if set, mounts a file system over a member's data directory. It is called when the member is created, and again with a new
+	// directory when its data is wiped, which models a replaced disk.
 	Disk func(name, backing string) (mountpoint string, err error)
 }
 
-// defaultFlags let elections take a second or two, and keep all files of the log, for the checks.
+// defaultFlags make elections take a second or two, and keep all WAL and snapshot files for the checks.
 var defaultFlags = []string{"--election-timeout=1000", "--heartbeat-interval=100", "--max-wals=0", "--max-snapshots=0"}
 
-// Access is who a client is, once authentication is on.
+// Access holds the credentials that a client uses once authentication is enabled.
 type Access struct{ User, Password string }
 
-// Cluster is members that know each other.
+// Cluster is a set of members that form one cluster.
 type Cluster struct {
 	options Options
 	certs   *certificates // nil without TLS
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	members []*Member
-	former  []*Member // those that were removed, and those that could not be added
-	made    int       // members so far, for their names
+	former  []*Member // members that were removed or could not be added
+	created int       // number of members created, used to name the next one
 	access  Access
 }
 
-// New makes a cluster whose members are not started yet.
+// New creates a cluster without starting its members.
 func New(ctx context.Context, o Options) (*Cluster, error) {
 	dir, err := filepath.Abs(o.Dir)
 	if err != nil {
@@ -120,10 +120,10 @@ func (c *Cluster) Start(ctx context.Context) error {
 	return group.Wait()
 }
 
-// closeTimeout bounds how long Close waits for the members to end.
+// closeTimeout bounds how long Close waits for the members to exit.
 const closeTimeout = 30 * time.Second
 
-// Close kills what still runs. The nodes, logs and data stay: the host and the directory of the run are not the cluster's.
+// Close kills all running members. It leaves the nodes, logs and data in place, because the caller owns the host and the run directory.
 func (c *Cluster) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
@@ -134,31 +134,31 @@ func (c *Cluster) Close() error {
 	return group.Wait()
 }
 
-// Members are those that belong to the cluster, whether they run or not.
+// Members returns the current members, whether or not they are running.
 func (c *Cluster) Members() []*Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.members)
 }
 
-// Former are those that do not belong to the cluster any more. They may still run.
+// Former returns the members that were removed or could not be added. They may still be running.
 func (c *Cluster) Former() []*Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.former)
 }
 
-// Endpoints are the client URLs of all members.
+// Endpoints returns the client URLs of all members.
 func (c *Cluster) Endpoints() []string { return launch.ClientURLs(c.Members()) }
 
-// Speak says as whom the cluster asks its members, as it must once authentication is on: as root.
+// Speak sets the credentials for the cluster's own requests to its members. Once authentication is enabled, these must be root's.
 func (c *Cluster) Speak(a Access) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.access = a
 }
 
-// TLSConfig is a copy of the settings with which clients connect, nil without TLS.
+// TLSConfig returns a copy of the client TLS configuration, or nil without TLS.
 func (c *Cluster) TLSConfig() *tls.Config {
 	if c.certs == nil {
 		return nil
@@ -174,14 +174,14 @@ func (c *Cluster) Client(a Access, members ...*Member) (*client.Client, error) {
 	if len(members) == 0 {
 		members = c.Members()
 	}
-	// Calls fail on purpose here; their errors are looked at, not logged.
+	// Calls are expected to fail here. Callers inspect the errors, so the client does not log them.
 	return client.New(client.Config{
 		Endpoints: launch.ClientURLs(members), TLS: c.TLSConfig(), Username: a.User, Password: a.Password, DialTimeout: dialTimeout, Logger: zap.NewNop(),
 	})
 }
 
-// ask connects as the one whom Speak has named to the members that run, and calls f.
-func (c *Cluster) ask(f func(*client.Client) error, members ...*Member) error {
+// withClient calls f with a client of the given members that are running and not paused. It uses the credentials set by Speak.
+func (c *Cluster) withClient(f func(*client.Client) error, members ...*Member) error {
 	c.mu.Lock()
 	access := c.access
 	c.mu.Unlock()
@@ -189,12 +189,12 @@ func (c *Cluster) ask(f func(*client.Client) error, members ...*Member) error {
 	if len(running) == 0 {
 		return errors.New("no running member to query")
 	}
-	one, err := c.Client(access, running...)
+	cli, err := c.Client(access, running...)
 	if err != nil {
 		return err
 	}
-	defer one.Close()
-	return f(one)
+	defer cli.Close()
+	return f(cli)
 }
 
 // removeContent empties a directory, which may be missing.

@@ -17,7 +17,7 @@ import (
 	"quoin.dev/quoin/robustness/node/namespaces"
 )
 
-// timeout bounds a test, without the time for building programs.
+// timeout bounds a test, excluding the time to build binaries.
 const timeout = 3 * time.Minute
 
 func inNamespaces(t *testing.T) node.Host {
@@ -63,7 +63,7 @@ func quoin(t *testing.T) Program {
 	return p
 }
 
-// start makes a cluster that is ready.
+// start creates a cluster and waits until it is ready.
 func start(t *testing.T, o Options) (context.Context, *Cluster) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
@@ -86,16 +86,16 @@ func start(t *testing.T, o Options) (context.Context, *Cluster) {
 	return ctx, c
 }
 
-// put repeats a write until it is acknowledged: there may be an election meanwhile.
+// put retries a write until it is acknowledged, because an election may be in progress.
 func put(ctx context.Context, t *testing.T, c *Cluster, value string, members ...*Member) {
 	t.Helper()
-	one, err := c.Client(Access{}, members...)
+	cli, err := c.Client(Access{}, members...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer one.Close()
+	defer cli.Close()
 	for {
-		_, err := one.Put(ctx, "key", value)
+		_, err := cli.Put(ctx, "key", value)
 		if err == nil {
 			return
 		}
@@ -107,16 +107,16 @@ func put(ctx context.Context, t *testing.T, c *Cluster, value string, members ..
 	}
 }
 
-// expect waits until a member has the value; a serializable read does not need the others.
+// expect waits until a member returns the value. A serializable read does not depend on the other members.
 func expect(ctx context.Context, t *testing.T, c *Cluster, value string, m *Member, opts ...client.OpOption) {
 	t.Helper()
-	one, err := c.Client(Access{}, m)
+	cli, err := c.Client(Access{}, m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer one.Close()
+	defer cli.Close()
 	for {
-		resp, err := one.Get(ctx, "key", opts...)
+		resp, err := cli.Get(ctx, "key", opts...)
 		if err == nil && len(resp.Kvs) == 1 && string(resp.Kvs[0].Value) == value {
 			return
 		}
@@ -128,8 +128,8 @@ func expect(ctx context.Context, t *testing.T, c *Cluster, value string, m *Memb
 	}
 }
 
-// survives puts through one member, kills the leader, and reads from the others.
-func survives(t *testing.T, o Options) {
+// testLeaderFailure writes through one member, kills the leader, and reads from the others.
+func testLeaderFailure(t *testing.T, o Options) {
 	ctx, c := start(t, o)
 	put(ctx, t, c, "before", c.Members()[0])
 	leader, err := c.Leader(ctx)
@@ -163,7 +163,7 @@ func TestThreeMembersOutliveTheirLeader(t *testing.T) {
 	for _, host := range []func(*testing.T) node.Host{inNamespaces, inContainers} {
 		t.Run("", func(t *testing.T) {
 			dir := t.TempDir()
-			survives(t, Options{Host: host(t), Dir: dir, Programs: []Program{p, p, p}})
+			testLeaderFailure(t, Options{Host: host(t), Dir: dir, Programs: []Program{p, p, p}})
 			for i := range 3 {
 				for _, name := range []string{fmt.Sprintf("m%d.log", i), fmt.Sprintf("m%d.data/member/wal", i)} {
 					if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
@@ -177,7 +177,7 @@ func TestThreeMembersOutliveTheirLeader(t *testing.T) {
 
 func TestTLS(t *testing.T) {
 	p := quoin(t)
-	survives(t, Options{Host: inContainers(t), Programs: []Program{p, p, p}, TLS: true})
+	testLeaderFailure(t, Options{Host: inContainers(t), Programs: []Program{p, p, p}, TLS: true})
 }
 
 func TestQuoinBesideEtcd(t *testing.T) {
@@ -205,7 +205,7 @@ func TestQuoinBesideEtcd(t *testing.T) {
 
 func TestLearnerThatIsPromotedAndRemoved(t *testing.T) {
 	p := quoin(t)
-	// Without the flag, members have to be connected for some seconds before the cluster may be changed.
+	// Without the flag, members must be connected for a few seconds before they accept a membership change.
 	ctx, c := start(t, Options{Host: inNamespaces(t), Programs: []Program{p, p}, Flags: []string{"--strict-reconfig-check=false"}})
 	put(ctx, t, c, "early")
 	m, err := c.Add(ctx, p, true)
@@ -288,12 +288,12 @@ func TestWipeIsANewDisk(t *testing.T) {
 	if err := m.Start(ctx); err != nil {
 		t.Fatal(err)
 	}
-	one, err := c.Client(Access{}, m)
+	cli, err := c.Client(Access{}, m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer one.Close()
-	if resp, err := one.Get(ctx, "key"); err != nil || len(resp.Kvs) != 0 {
+	defer cli.Close()
+	if resp, err := cli.Get(ctx, "key"); err != nil || len(resp.Kvs) != 0 {
 		t.Errorf("after Wipe: %v, %v", resp, err)
 	}
 }
@@ -310,7 +310,7 @@ func TestAMemberThatEndsEarlySaysWhy(t *testing.T) {
 	}
 }
 
-// What is known of a process tells a kill from an end of its own, also where one follows the other at once.
+// Lives distinguishes a kill from a spontaneous exit, even if the kill immediately follows the exit.
 func TestLivesTellHowProcessesEnded(t *testing.T) {
 	ctx, c := start(t, Options{Host: inNamespaces(t), Programs: []Program{quoin(t)}})
 	m := c.Members()[0]

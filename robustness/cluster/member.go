@@ -20,42 +20,42 @@ const (
 	peerPort   = 2380
 )
 
-// Member is one member, and the node that it is on. Its methods may be called from many goroutines; starts, stops and the like wait for
-// each other, except that Kill interrupts a Stop.
+// Member is one member and the node that it runs on. Its methods are safe for concurrent use. Lifecycle operations such as starts and stops
+// wait for each other, except that Kill interrupts a Stop.
 type Member struct {
-	// Name, ClientURL, PeerURL and LogFile never change. The lock of starts guards the other fields.
+	// Name, ClientURL, PeerURL and LogFile never change. startMu guards the other fields.
 	*launch.Member
 
 	cluster *Cluster
 	node    node.Node
 
-	starting sync.Mutex     // held while a process is started or the data are changed; taken before mu
-	ending   sync.WaitGroup // done when it is written down how the present process has ended
+	startMu      sync.Mutex     // held while a process starts or the data directory changes; taken before mu
+	exitRecorded sync.WaitGroup // done once the exit of the current process has been recorded
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	program Program
 	dataDir string
-	disks   int // how many data directories it has had
+	disks   int // number of data directories created
 	paused  bool
-	lives   []*Life // the last one is that of the present process
+	lives   []*Life // the last entry is the current process
 }
 
-// Life is one process of a member.
+// Life records one process of a member, from start to exit.
 type Life struct {
-	Started, Ended time.Time // Ended is zero while it runs
-	// Stopped and Killed: it was sent SIGTERM or SIGKILL. It may have ended before, by itself.
+	Started, Ended time.Time // Ended is zero while the process is running
+	// Stopped and Killed report whether the process was sent SIGTERM or SIGKILL. It may have exited by itself before the signal arrived.
 	Stopped, Killed bool
 	ExitCode        int   // -1 after a signal
-	LogFrom         int64 // where its log begins
+	LogFrom         int64 // offset of the process's output in the log file
 }
 
-// newMember makes a member with a node, a data directory and a log of its own.
+// newMember creates a member with its own node, data directory and log file.
 func (c *Cluster) newMember(ctx context.Context, p Program) (*Member, error) {
 	c.mu.Lock()
-	name := fmt.Sprint("m", c.made)
-	c.made++
+	name := fmt.Sprint("m", c.created)
+	c.created++
 	c.mu.Unlock()
-	m, err := c.place(ctx, name, p)
+	m, err := c.newNode(ctx, name, p)
 	if err != nil {
 		return nil, err
 	}
@@ -70,8 +70,8 @@ func (c *Cluster) newMember(ctx context.Context, p Program) (*Member, error) {
 	return m, m.newDisk(nil)
 }
 
-// place creates the node of a member or a proxy.
-func (c *Cluster) place(ctx context.Context, name string, p Program) (*Member, error) {
+// newNode creates the node of a member or a proxy.
+func (c *Cluster) newNode(ctx context.Context, name string, p Program) (*Member, error) {
 	n, err := c.options.Host.New(ctx, name)
 	if err != nil {
 		return nil, err
@@ -105,44 +105,44 @@ func (m *Member) newDisk(fill func(dir string) error) error {
 			return fmt.Errorf("data directory of %s: %w", m.Name, err)
 		}
 	}
-	seen := backing
+	mountpoint := backing
 	if m.cluster.options.Disk != nil {
 		var err error
-		if seen, err = m.cluster.options.Disk(m.Name, backing); err != nil {
+		if mountpoint, err = m.cluster.options.Disk(m.Name, backing); err != nil {
 			return fmt.Errorf("disk of %s: %w", m.Name, err)
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.dataDir, m.Dir, m.disks = backing, seen, m.disks+1
+	m.dataDir, m.Dir, m.disks = backing, mountpoint, m.disks+1
 	return nil
 }
 
-// Node is where it runs.
+// Node returns the node that the member runs on.
 func (m *Member) Node() node.Node { return m.node }
 
-// Program is what it runs, or will run at its next start.
+// Program returns the program that the member runs, or will run at its next start.
 func (m *Member) Program() Program {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.program
 }
 
-// Replace changes the program that runs from the next start on: an upgrade, or the way to another implementation.
+// Replace sets the program for future starts, to upgrade the member or migrate it to another implementation.
 func (m *Member) Replace(p Program) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.program = p
 }
 
-// DataDir is where its files are on the lab's machine, behind any Disk. Wipe and ReplaceData change it.
+// DataDir returns the data directory on the lab's machine, which backs any Options.Disk mount. Wipe and ReplaceData change it.
 func (m *Member) DataDir() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.dataDir
 }
 
-// Wipe takes all data from a member that does not run, as if its disk had been replaced.
+// Wipe deletes all data of a stopped member, as if its disk had been replaced.
 func (m *Member) Wipe() error {
 	old := m.DataDir()
 	if err := m.ReplaceData(nil); err != nil {
@@ -153,8 +153,8 @@ func (m *Member) Wipe() error {
 
 // ReplaceData gives a stopped member a new data directory and keeps the old one. The new one is empty unless fill is set.
 func (m *Member) ReplaceData(fill func(dir string) error) error {
-	m.starting.Lock()
-	defer m.starting.Unlock()
+	m.startMu.Lock()
+	defer m.startMu.Unlock()
 	if m.Running() {
 		return fmt.Errorf("replace the data directory of %s: it is running", m.Name)
 	}
@@ -163,12 +163,12 @@ func (m *Member) ReplaceData(fill func(dir string) error) error {
 
 // Launch starts the process and returns once it has a PID. The flags apply to this start only.
 func (m *Member) Launch(ctx context.Context, flags ...string) error {
-	m.starting.Lock()
-	defer m.starting.Unlock()
+	m.startMu.Lock()
+	defer m.startMu.Unlock()
 	if m.Running() {
 		return fmt.Errorf("start %s: it is already running", m.Name)
 	}
-	m.ending.Wait() // the node knows the exit code of one process only
+	m.exitRecorded.Wait() // the node keeps only the exit code of its latest process
 	m.mu.Lock()
 	m.Binary, m.paused = m.program.Binary, false
 	m.mu.Unlock()
@@ -176,17 +176,17 @@ func (m *Member) Launch(ctx context.Context, flags ...string) error {
 	if err := m.Member.Launch(ctx, flags...); err != nil {
 		return err
 	}
-	m.follow(&Life{Started: started, LogFrom: m.LogStart()})
+	m.trackExit(&Life{Started: started, LogFrom: m.LogStart()})
 	return nil
 }
 
-// follow writes down how the process that was started ends. The lock of starts is held.
-func (m *Member) follow(life *Life) {
+// trackExit adds the process that has just started, and records its exit in the background. The caller must hold startMu.
+func (m *Member) trackExit(life *Life) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lives = append(m.lives, life)
 	ended := m.node.Ended()
-	m.ending.Go(func() {
+	m.exitRecorded.Go(func() {
 		<-ended
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -194,12 +194,12 @@ func (m *Member) follow(life *Life) {
 	})
 }
 
-// Lives are all processes that it has had, after a start that is under way.
+// Lives returns all past and current processes of the member. It waits for any start that is in progress.
 func (m *Member) Lives() []Life {
-	m.starting.Lock()
-	defer m.starting.Unlock()
+	m.startMu.Lock()
+	defer m.startMu.Unlock()
 	if !m.Running() {
-		m.ending.Wait()
+		m.exitRecorded.Wait()
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -218,31 +218,33 @@ func (m *Member) Start(ctx context.Context) error {
 	return m.WaitReady(ctx)
 }
 
-// Paused tells whether it is held by Pause.
+// Paused reports whether the process is suspended by Pause.
 func (m *Member) Paused() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.paused
 }
 
-// Stop asks the process to end (SIGTERM), waits for it, and returns how long it took.
-func (m *Member) Stop(ctx context.Context) (time.Duration, error) { return m.end(ctx, syscall.SIGTERM) }
+// Stop sends SIGTERM, waits for the process to exit, and returns how long that took.
+func (m *Member) Stop(ctx context.Context) (time.Duration, error) {
+	return m.terminate(ctx, syscall.SIGTERM)
+}
 
-// Kill ends the process without warning (SIGKILL) and waits for it. It is no error if nothing runs.
+// Kill sends SIGKILL and waits for the process to exit. It returns nil if no process is running.
 func (m *Member) Kill(ctx context.Context) error {
-	_, err := m.end(ctx, syscall.SIGKILL)
+	_, err := m.terminate(ctx, syscall.SIGKILL)
 	return err
 }
 
-func (m *Member) end(ctx context.Context, s syscall.Signal) (time.Duration, error) {
+func (m *Member) terminate(ctx context.Context, s syscall.Signal) (time.Duration, error) {
 	begin := time.Now()
-	m.told(s)
+	m.recordSignal(s)
 	err := m.End(ctx, s)
 	return time.Since(begin), err
 }
 
-// told records that the current process is being sent a signal to exit.
-func (m *Member) told(s syscall.Signal) {
+// recordSignal records that the current process is being sent a signal to exit.
+func (m *Member) recordSignal(s syscall.Signal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.Running() && len(m.lives) > 0 {
@@ -251,7 +253,7 @@ func (m *Member) told(s syscall.Signal) {
 	}
 }
 
-// Pause stops the process where it is (SIGSTOP), and returns once it stands: to the others it looks like one that hangs.
+// Pause sends SIGSTOP and returns once the process is suspended. To its peers, the member appears to hang.
 func (m *Member) Pause(ctx context.Context) error {
 	if err := m.Signal(syscall.SIGSTOP); err != nil {
 		return err
@@ -262,7 +264,7 @@ func (m *Member) Pause(ctx context.Context) error {
 	return m.waitState(ctx, true)
 }
 
-// Resume ends a Pause, and returns once the process runs on.
+// Resume undoes Pause, and returns once the process is running again.
 func (m *Member) Resume(ctx context.Context) error {
 	if err := m.Signal(syscall.SIGCONT); err != nil {
 		return err
@@ -273,14 +275,14 @@ func (m *Member) Resume(ctx context.Context) error {
 	return m.waitState(ctx, false)
 }
 
-// waitState waits until the kernel says that the process stands, or that it does not.
-func (m *Member) waitState(ctx context.Context, stands bool) error {
+// waitState waits until the kernel reports the process as suspended or, if suspended is false, as no longer suspended.
+func (m *Member) waitState(ctx context.Context, suspended bool) error {
 	for {
 		pid := m.node.PID()
 		if pid == 0 {
 			return fmt.Errorf("%s has exited", m.Name)
 		}
-		if node.Stands(pid) == stands {
+		if node.Stands(pid) == suspended {
 			return nil
 		}
 		select {

@@ -19,7 +19,7 @@ func (c *Cluster) NewProxy(ctx context.Context, name string, p Program) (*Member
 	if c.certs != nil {
 		return nil, errors.New("the lab has no certificates for a proxy")
 	}
-	m, err := c.place(ctx, name, p)
+	m, err := c.newNode(ctx, name, p)
 	if err != nil {
 		return nil, err
 	}

@@ -12,16 +12,16 @@ import (
 	"quoin.dev/quoin/internal/launch"
 )
 
-// certificates are those of one cluster: an authority, a certificate for each member, and one for clients.
+// certificates holds the CA of one cluster, which issues a certificate for each member and one for clients.
 type certificates struct {
 	*certtest.Authority
 	client *tls.Config
 }
 
-// valid lets certificates hold for longer than any clock is put forward or back by a fault.
+// valid is a validity period that exceeds any clock jump that a fault injects, in both directions.
 var valid = certtest.Valid(time.Now().AddDate(-20, 0, 0), time.Now().AddDate(20, 0, 0))
 
-// newCertificates makes an authority and the certificate of clients in a directory.
+// newCertificates creates a CA and the client certificate in dir.
 func newCertificates(dir string) (*certificates, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("certificates: %w", err)

@@ -2,15 +2,15 @@ package diskfault
 
 import "sync/atomic"
 
-// budget is the memory that all journals share.
+// budget limits the memory that all undo journals of a disk share.
 type budget struct {
 	limit     int64
 	used      atomic.Int64
 	overflows atomic.Int64
 }
 
-// spend takes so much, and reports whether it was there.
-func (b *budget) spend(bytes int64) bool {
+// reserve adds bytes to the usage, even beyond the limit, and reports whether the usage is still within the limit.
+func (b *budget) reserve(bytes int64) bool {
 	if b.used.Add(bytes) <= b.limit {
 		return true
 	}
@@ -18,4 +18,4 @@ func (b *budget) spend(bytes int64) bool {
 	return false
 }
 
-func (b *budget) refund(bytes int64) { b.used.Add(-bytes) }
+func (b *budget) release(bytes int64) { b.used.Add(-bytes) }

@@ -3,7 +3,6 @@ package diskfault
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/onsi/gomega"
 	"go.etcd.io/bbolt"
 	"go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/sys/unix"
@@ -24,11 +24,11 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// What uses a disk in these tests is a process of its own: this test binary, with the name of one of the children in a variable.
+// These tests use a disk only from child processes. A child is this test binary, with childVariable set to a key of children.
 const childVariable = "QUOIN_LAB_CHILD"
 
 var children = map[string]func(dir string) error{
-	"everything": everything, "write": write, "read": read, "map": mapped, "bolt": bolt, "log": keepLog, "fsync": fsync, "fill": fill,
+	"everything": everything, "write": write, "read": read, "map": mapped, "bolt": bolt, "log": appendLog, "fsync": fsync, "fill": fill,
 	"try": try, "inherited": inherited,
 }
 
@@ -43,21 +43,21 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// patience is how long a test waits for what has to come.
-const patience = time.Minute
+// waitTimeout bounds each wait for an event that must happen.
+const waitTimeout = time.Minute
 
 // child is a process that uses the disk.
 type child struct {
-	t     *testing.T
-	cmd   *exec.Cmd
-	lines chan string
-	ended chan struct{}
-	in    io.Writer
+	t      *testing.T
+	cmd    *exec.Cmd
+	lines  chan string
+	exited chan struct{}
+	in     io.Writer
 }
 
 func start(t *testing.T, name, dir string, more ...string) *child {
 	t.Helper()
-	c := &child{t: t, cmd: exec.Command(os.Args[0], append([]string{dir}, more...)...), lines: make(chan string, 10_000), ended: make(chan struct{})}
+	c := &child{t: t, cmd: exec.Command(os.Args[0], append([]string{dir}, more...)...), lines: make(chan string, 10_000), exited: make(chan struct{})}
 	c.cmd.Env = append(os.Environ(), childVariable+"="+name)
 	out, err := c.cmd.StdoutPipe()
 	if err != nil {
@@ -76,13 +76,13 @@ func start(t *testing.T, name, dir string, more ...string) *child {
 		}
 		close(c.lines)
 		_ = c.cmd.Wait()
-		close(c.ended)
+		close(c.exited)
 	}()
 	t.Cleanup(func() { _ = c.cmd.Process.Kill() })
 	return c
 }
 
-// line is the next one that the child says.
+// line returns the child's next line of output.
 func (c *child) line() string {
 	c.t.Helper()
 	select {
@@ -91,31 +91,31 @@ func (c *child) line() string {
 			c.t.Fatal("the child has ended")
 		}
 		return line
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		c.t.Fatal("the child says nothing")
 	}
 	return ""
 }
 
-// tell writes a line to the child.
-func (c *child) tell(line string) {
+// send writes a line to the child's standard input.
+func (c *child) send(line string) {
 	c.t.Helper()
 	if _, err := fmt.Fprintln(c.in, line); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// wait waits until the child has ended, and returns what it has said since the last line.
-func (c *child) wait() (said []string) {
+// wait waits for the child to exit, and returns its remaining output.
+func (c *child) wait() (output []string) {
 	c.t.Helper()
-	for deadline := time.After(patience); ; {
+	for deadline := time.After(waitTimeout); ; {
 		select {
 		case line, ok := <-c.lines:
 			if !ok {
-				<-c.ended
-				return said
+				<-c.exited
+				return output
 			}
-			said = append(said, line)
+			output = append(output, line)
 		case <-deadline:
 			c.t.Fatal("the child does not end")
 		}
@@ -130,19 +130,19 @@ func (c *child) kill() []string {
 	return c.wait()
 }
 
-// run lets a child do its work.
+// run runs a child to completion and returns its output.
 func run(t *testing.T, name, dir string, more ...string) string {
 	t.Helper()
 	c := start(t, name, dir, more...)
-	said := strings.Join(c.wait(), "\n")
+	output := strings.Join(c.wait(), "\n")
 	if !c.cmd.ProcessState.Success() {
-		t.Fatalf("%s: %s", name, said)
+		t.Fatalf("%s: %s", name, output)
 	}
-	return said
+	return output
 }
 
-// mount makes a disk. It returns the directories where it is seen and where its files are.
-func mount(t *testing.T, o Options) (d *Disk, seen, backing string) {
+// mount mounts a disk, and returns it with its mountpoint and backing directory.
+func mount(t *testing.T, o Options) (d *Disk, mountpoint, backing string) {
 	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("mounting needs root")
@@ -172,95 +172,87 @@ func mount(t *testing.T, o Options) (d *Disk, seen, backing string) {
 // eventually waits for a condition.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	for !holds() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("it does not come: %s", what)
-		case <-time.After(time.Millisecond):
-		}
-	}
+	gomega.NewWithT(t).Eventually(holds, waitTimeout, time.Millisecond).Should(gomega.BeTrue(), what)
 }
 
-// everything does to a directory what there is to do, and says what came of it.
+// everything runs all kinds of file operations in a directory, and prints their results.
 func everything(dir string) error {
 	at := func(name string) string { return filepath.Join(dir, name) }
-	say := func(what string, err error, more ...any) {
+	report := func(what string, err error, more ...any) {
 		var errno syscall.Errno
 		errors.As(err, &errno)
 		fmt.Println(append([]any{what, int(errno)}, more...)...)
 	}
-	say("mkdir", os.Mkdir(at("sub"), 0o750))
-	say("mkdir again", os.Mkdir(at("sub"), 0o750))
-	say("write", os.WriteFile(at("sub/a"), []byte("hello"), 0o640))
+	report("mkdir", os.Mkdir(at("sub"), 0o750))
+	report("mkdir again", os.Mkdir(at("sub"), 0o750))
+	report("write", os.WriteFile(at("sub/a"), []byte("hello"), 0o640))
 	f, err := os.OpenFile(at("sub/a"), os.O_RDWR|os.O_APPEND, 0)
-	say("open", err)
+	report("open", err)
 	_, err = f.Write([]byte(" world"))
-	say("append", err)
-	say("preallocate", unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, 1<<20))
-	say("grow", unix.Fallocate(int(f.Fd()), 0, 0, 20))
-	say("cut", f.Truncate(8))
-	say("fdatasync", unix.Fdatasync(int(f.Fd())))
+	report("append", err)
+	report("preallocate", unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, 1<<20))
+	report("grow", unix.Fallocate(int(f.Fd()), 0, 0, 20))
+	report("cut", f.Truncate(8))
+	report("fdatasync", unix.Fdatasync(int(f.Fd())))
 	data, err := os.ReadFile(at("sub/a"))
-	say("read", err, string(data))
+	report("read", err, string(data))
 	hole, err := unix.Seek(int(f.Fd()), 0, unix.SEEK_HOLE)
-	say("seek", err, hole)
-	say("lock", unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB))
+	report("seek", err, hole)
+	report("lock", unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB))
 	g, err := os.Open(at("sub/a"))
-	say("open again", err)
-	say("lock again", unix.Flock(int(g.Fd()), unix.LOCK_EX|unix.LOCK_NB))
+	report("open again", err)
+	report("lock again", unix.Flock(int(g.Fd()), unix.LOCK_EX|unix.LOCK_NB))
 	_, err = g.Write([]byte("x"))
-	say("write to what is open for reading", err)
+	report("write to what is open for reading", err)
 	page, err := unix.Mmap(int(g.Fd()), 0, 8, unix.PROT_READ, unix.MAP_SHARED)
-	say("map", err, string(page))
+	report("map", err, string(page))
 	h, err := os.OpenFile(at("sub/a"), os.O_WRONLY, 0)
-	say("open for writing", err)
+	report("open for writing", err)
 	_, err = h.WriteAt([]byte("J"), 0)
-	say("write under the map", err, string(page))
-	say("unmap", unix.Munmap(page))
-	say("link", os.Link(at("sub/a"), at("b")))
-	say("symlink", os.Symlink("b", at("c")))
+	report("write under the map", err, string(page))
+	report("unmap", unix.Munmap(page))
+	report("link", os.Link(at("sub/a"), at("b")))
+	report("symlink", os.Symlink("b", at("c")))
 	target, err := os.Readlink(at("c"))
-	say("readlink", err, target)
+	report("readlink", err, target)
 	data, err = os.ReadFile(at("c"))
-	say("read by a link", err, string(data))
-	say("rename", os.Rename(at("b"), at("d")))
-	say("rename nothing", os.Rename(at("b"), at("d")))
-	say("write over", os.WriteFile(at("e"), []byte("other"), 0o600))
-	say("rename over", os.Rename(at("e"), at("d")))
-	say("rename exclusive", unix.Renameat2(unix.AT_FDCWD, at("c"), unix.AT_FDCWD, at("d"), unix.RENAME_NOREPLACE))
-	say("rename a directory", os.Rename(at("sub"), at("bus")))
-	say("rename over a directory", os.Rename(at("d"), at("bus")))
-	say("remove a directory with files", unix.Rmdir(at("bus")))
-	say("chmod", os.Chmod(at("d"), 0o444))
-	say("chtimes", os.Chtimes(at("d"), time.Unix(1, 2), time.Unix(3, 4)))
+	report("read by a link", err, string(data))
+	report("rename", os.Rename(at("b"), at("d")))
+	report("rename nothing", os.Rename(at("b"), at("d")))
+	report("write over", os.WriteFile(at("e"), []byte("other"), 0o600))
+	report("rename over", os.Rename(at("e"), at("d")))
+	report("rename exclusive", unix.Renameat2(unix.AT_FDCWD, at("c"), unix.AT_FDCWD, at("d"), unix.RENAME_NOREPLACE))
+	report("rename a directory", os.Rename(at("sub"), at("bus")))
+	report("rename over a directory", os.Rename(at("d"), at("bus")))
+	report("remove a directory with files", unix.Rmdir(at("bus")))
+	report("chmod", os.Chmod(at("d"), 0o444))
+	report("chtimes", os.Chtimes(at("d"), time.Unix(1, 2), time.Unix(3, 4)))
 	info, err := os.Stat(at("d"))
-	say("stat", err, info.Mode(), info.Size(), info.ModTime().UnixNano())
-	say("remove", os.Remove(at("bus/a")))
+	report("stat", err, info.Mode(), info.Size(), info.ModTime().UnixNano())
+	report("remove", os.Remove(at("bus/a")))
 	data = make([]byte, 8)
 	_, err = f.ReadAt(data, 0)
-	say("read what is removed", err, string(data))
-	say("rmdir", os.Remove(at("bus")))
-	say("remove nothing", os.Remove(at("bus")))
+	report("read what is removed", err, string(data))
+	report("rmdir", os.Remove(at("bus")))
+	report("remove nothing", os.Remove(at("bus")))
 	root, err := os.Open(dir)
-	say("open the directory", err)
-	say("sync the directory", root.Sync())
+	report("open the directory", err)
+	report("sync the directory", root.Sync())
 	names, err := root.Readdirnames(-1)
 	slices.Sort(names)
-	say("list", err, names)
-	say("close", errors.Join(f.Close(), g.Close(), h.Close(), root.Close()))
+	report("list", err, names)
+	report("close", errors.Join(f.Close(), g.Close(), h.Close(), root.Close()))
 	for i := range 300 {
 		if err := os.WriteFile(at(fmt.Sprintf("many%03d", i)), nil, 0o600); err != nil {
 			return err
 		}
 	}
 	entries, err := os.ReadDir(dir)
-	say("list many", err, len(entries))
+	report("list many", err, len(entries))
 	return nil
 }
 
-// write appends numbers to a file and says each when it is synced. With "unsynced" it does not sync what comes after the tenth.
+// write appends numbers to a file, and prints each one after syncing it. With the argument "unsynced", it syncs only the first ten.
 func write(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, "numbers"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -290,14 +282,14 @@ func write(dir string) error {
 	}
 }
 
-// read says what is in the file of numbers.
+// read prints the file of numbers.
 func read(dir string) error {
 	data, err := os.ReadFile(filepath.Join(dir, "numbers"))
 	fmt.Print(string(data))
 	return err
 }
 
-// mapped reads a page of a file by a map, when it is told to.
+// mapped maps a file, waits for input, and then reads one page through the mapping.
 func mapped(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, "page"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -318,7 +310,7 @@ func mapped(dir string) error {
 	return nil
 }
 
-// fsync calls fdatasync once, by hand, so that Go does not try again after a signal.
+// fsync calls fdatasync once as a raw system call, so that Go does not retry it after a signal.
 func fsync(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, "numbers"), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -334,7 +326,7 @@ func fsync(dir string) error {
 	return unix.Fdatasync(int(f.Fd()))
 }
 
-// fill writes to a file until there is no room, and says how much there was and is.
+// fill writes to a file until the disk is full. It prints the free space before, the bytes written, and the free space after.
 func fill(dir string) error {
 	var st unix.Statfs_t
 	path := filepath.Join(dir, "fill")
@@ -364,7 +356,7 @@ func fill(dir string) error {
 	return nil
 }
 
-// try does one call of a kind for each line it reads, and says the error.
+// try reads one Op per line, makes a call of that type, and prints the errno.
 func try(dir string) error {
 	at := func(name string) string { return filepath.Join(dir, name) }
 	f, err := os.OpenFile(at("file"), os.O_CREATE|os.O_RDWR, 0o600)
@@ -403,7 +395,7 @@ func try(dir string) error {
 	return nil
 }
 
-// inherited says how many devices of file systems it got from who started it.
+// inherited prints the number of /dev/fuse descriptors that it inherited from its parent.
 func inherited(string) error {
 	entries, err := os.ReadDir("/proc/self/fd")
 	devices := 0
@@ -416,14 +408,14 @@ func inherited(string) error {
 	return err
 }
 
-func ignore(err, usual error) error {
-	if errors.Is(err, usual) {
+func ignore(err, expected error) error {
+	if errors.Is(err, expected) {
 		return nil
 	}
 	return err
 }
 
-// bolt puts into a database for ever, and says what is committed.
+// bolt writes keys to a bbolt database forever, and prints the number of committed keys.
 func bolt(dir string) error {
 	db, err := bbolt.Open(filepath.Join(dir, "db"), 0o600, nil)
 	if err != nil {
@@ -462,8 +454,8 @@ func bolt(dir string) error {
 	}
 }
 
-// keepLog appends to a write-ahead log for ever, and says which entry is synced.
-func keepLog(dir string) error {
+// appendLog appends to a WAL forever, and prints the index of the last synced entry.
+func appendLog(dir string) error {
 	dir = filepath.Join(dir, "wal")
 	o := wal.Options{SegmentBytes: 64 << 10}
 	var last, term uint64

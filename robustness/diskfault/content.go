@@ -11,33 +11,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// content is what a file holds, and how to get back to what of it was synced.
+// content is the data of a file, with an undo journal that leads back to its last synced state.
 //
-// The mutex guards all fields, and is held over the calls to the backing file: what was there before a write is only known if
-// nobody else writes meanwhile.
+// The mutex guards all fields except users. It is held across calls to the backing file, because the data that a write replaces can only be
+// saved reliably if no other write runs concurrently.
 type content struct {
 	ino    uint64
 	budget *budget
 	space  *space
 
 	mu      sync.Mutex
-	file    *os.File // for reading and writing
-	users   int      // open files; guarded by the mutex of contents
-	last    uint64   // number of the newest change there ever was
-	changes []change // since the last sync, in their order
-	lost    []piece  // what a power cut brings back though a sync followed: the one after a sync that failed. In order, apart
+	file    *os.File // open for reading and writing
+	users   int      // number of open files; guarded by contents.mu
+	last    uint64   // sequence number of the latest change
+	changes []change // changes since the last sync, oldest first
+	lost    []piece  // old data that a power cut restores despite later syncs, because a sync failed; sorted and disjoint
 }
 
-// change is one write, or one change of the size.
+// change is one write or one size change.
 type change struct {
 	number     uint64
-	at, end    int64   // what a write covered; empty for a change of the size
-	before     []piece // what it replaced; the rest of that was zeros
+	at, end    int64   // the range written; empty for a size change
+	before     []piece // the data that it replaced; the gaps were zeros
 	sizeBefore int64
 	sizeAfter  int64
 }
 
-// piece is a part of a file.
+// piece is a range of a file's data.
 type piece struct {
 	at   int64
 	data []byte
@@ -45,7 +45,7 @@ type piece struct {
 
 func (p piece) end() int64 { return p.at + int64(len(p.data)) }
 
-const changeBytes = 128 // what a change costs besides what it replaced
+const changeBytes = 128 // memory cost of a change, excluding the data that it replaced
 
 func (c change) cost() int64 {
 	bytes := int64(changeBytes)
@@ -55,7 +55,7 @@ func (c change) cost() int64 {
 	return bytes
 }
 
-// touched is the part of the file whose content the change decided.
+// touched returns the range of the file whose content the change determined.
 func (c change) touched() (from, to int64) {
 	if c.at < c.end {
 		return c.at, c.end
@@ -63,7 +63,7 @@ func (c change) touched() (from, to int64) {
 	return c.sizeAfter, max(c.sizeBefore, c.sizeAfter)
 }
 
-// write is pwrite.
+// write implements pwrite.
 func (c *content) write(data []byte, at int64) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,7 +76,7 @@ func (c *content) write(data []byte, at int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := c.space.room(growth(st, at, end)); err != nil {
+	if err := c.space.checkFree(growth(st, at, end)); err != nil {
 		return 0, err
 	}
 	n, err := c.file.WriteAt(data, at)
@@ -88,7 +88,7 @@ func (c *content) write(data []byte, at int64) (int, error) {
 	return n, err
 }
 
-// resize is ftruncate.
+// resize implements ftruncate.
 func (c *content) resize(size int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +108,7 @@ func (c *content) resize(size int64) error {
 	return nil
 }
 
-// allocate is fallocate, of which it knows the kinds that leave the content as it is.
+// allocate implements fallocate. It supports only the modes that leave existing data unchanged.
 func (c *content) allocate(at, bytes int64, mode uint32) error {
 	if mode != 0 && mode != unix.FALLOC_FL_KEEP_SIZE {
 		return syscall.EOPNOTSUPP
@@ -120,7 +120,7 @@ func (c *content) allocate(at, bytes int64, mode uint32) error {
 		return err
 	}
 	end := at + bytes
-	if err := c.space.room(max(0, end-st.Blocks*blockUnit)); err != nil {
+	if err := c.space.checkFree(max(0, end-st.Blocks*blockUnit)); err != nil {
 		return err
 	}
 	if err := unix.Fallocate(int(c.file.Fd()), mode, at, bytes); err != nil {
@@ -138,14 +138,14 @@ func (c *content) stat() (*syscall.Stat_t, error) {
 	return st, syscall.Fstat(int(c.file.Fd()), st)
 }
 
-// account tells how many more blocks the file has than before.
+// account charges the change in the file's block count since before to the disk's free space.
 func (c *content) account(before *syscall.Stat_t) {
 	if st, err := c.stat(); err == nil {
-		c.space.take((st.Blocks - before.Blocks) * blockUnit)
+		c.space.addUsed((st.Blocks - before.Blocks) * blockUnit)
 	}
 }
 
-// saveBlock reads what a write is about to replace. Zeros need not be kept.
+// saveBlock reads the data that a write is about to replace. It returns nothing if the data is all zeros.
 func (c *content) saveBlock(from, to int64) ([]piece, error) {
 	if from >= to {
 		return nil, nil
@@ -161,7 +161,7 @@ func (c *content) saveBlock(from, to int64) ([]piece, error) {
 	return []piece{{from, data}}, nil
 }
 
-// saveTail reads what is about to be cut off, which may be a lot of nothing.
+// saveTail reads the data that a truncation is about to remove. It skips holes, which may be large.
 func (c *content) saveTail(from, to int64) (pieces []piece, err error) {
 	const chunkBytes = 64 << 10
 	for from < to {
@@ -186,24 +186,24 @@ func zeros(data []byte) bool {
 	return !slices.ContainsFunc(data, func(b byte) bool { return b != 0 })
 }
 
-// record remembers a change, or takes the file for synced when there is no memory left for it.
+// record journals a change. If that exceeds the memory budget, it treats the whole file as synced.
 func (c *content) record(n change) {
 	c.last++
 	n.number = c.last
 	c.changes = append(c.changes, n)
-	if !c.budget.spend(n.cost()) {
-		c.settleLocked(c.last)
+	if !c.budget.reserve(n.cost()) {
+		c.markDurableLocked(c.last)
 	}
 }
 
-// newest is the number of the newest change. A sync covers what there was when it was called.
+// newest returns the sequence number of the latest change. A sync covers only the changes that were made before it was called.
 func (c *content) newest() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.last
 }
 
-// unsynced is how many bytes a sync is about.
+// unsynced returns the number of bytes written since the last sync.
 func (c *content) unsynced() (bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,16 +213,16 @@ func (c *content) unsynced() (bytes int64) {
 	return bytes
 }
 
-// settle makes all changes up to a number durable.
-func (c *content) settle(number uint64) {
+// markDurable makes all changes up to and including a sequence number durable.
+func (c *content) markDurable(number uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.settleLocked(number)
+	c.markDurableLocked(number)
 }
 
-func (c *content) settleLocked(number uint64) {
+func (c *content) markDurableLocked(number uint64) {
 	for _, n := range c.upTo(number) {
-		c.found(n)
+		c.clearLost(n)
 	}
 	c.forget(number)
 }
@@ -235,7 +235,7 @@ func (c *content) upTo(number uint64) []change {
 func (c *content) forget(number uint64) {
 	old := c.upTo(number)
 	for _, n := range old {
-		c.budget.refund(n.cost())
+		c.budget.release(n.cost())
 	}
 	c.changes = slices.Delete(c.changes, 0, len(old))
 }

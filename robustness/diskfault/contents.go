@@ -8,8 +8,7 @@ import (
 	"sync"
 )
 
-// contents are those of files that are open for writing, or hold something that is not synced. The mutex guards the list; it is
-// taken before that of a content.
+// contents tracks the files that are open for writing or have unsynced changes. The mutex guards list, and is acquired before content.mu.
 type contents struct {
 	budget *budget
 	space  *space
@@ -18,8 +17,8 @@ type contents struct {
 	list []*content
 }
 
-// use returns what a file holds, for somebody who is going to write. He gives it back with done.
-func (l *contents) use(ino uint64, fd int) (*content, error) {
+// acquire returns the content of a file for writing. The caller must call release when it has finished.
+func (l *contents) acquire(ino uint64, fd int) (*content, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.list {
@@ -28,7 +27,7 @@ func (l *contents) use(ino uint64, fd int) (*content, error) {
 			return c, nil
 		}
 	}
-	file, err := os.OpenFile(itself(fd), os.O_RDWR, 0)
+	file, err := os.OpenFile(fdPath(fd), os.O_RDWR, 0)
 	if err != nil {
 		return nil, errors.Unwrap(err)
 	}
@@ -37,14 +36,14 @@ func (l *contents) use(ino uint64, fd int) (*content, error) {
 	return c, nil
 }
 
-func (l *contents) done(c *content) {
+func (l *contents) release(c *content) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c.users--
-	l.tidyLocked(c)
+	l.pruneLocked(c)
 }
 
-// find returns what a file holds if it has been written to.
+// find returns the content of a file, or nil if the file is not tracked.
 func (l *contents) find(ino uint64) *content {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,14 +55,14 @@ func (l *contents) find(ino uint64) *content {
 	return nil
 }
 
-// tidy lets go of contents that nobody uses and that hold nothing.
-func (l *contents) tidy(c *content) {
+// prune stops tracking c if it has no users and no unsynced changes.
+func (l *contents) prune(c *content) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.tidyLocked(c)
+	l.pruneLocked(c)
 }
 
-func (l *contents) tidyLocked(c *content) {
+func (l *contents) pruneLocked(c *content) {
 	if c.users > 0 || !c.clean() {
 		return
 	}
@@ -82,5 +81,5 @@ func (l *contents) close() {
 	l.list = nil
 }
 
-// itself is a path by which an open file can be opened again, whatever its names are now.
-func itself(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }
+// fdPath returns a path that reopens an open file, even if the file was renamed or removed.
+func fdPath(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }

@@ -8,48 +8,47 @@ import (
 	"slices"
 )
 
-// Keep says how much of what was not synced survives a power cut.
+// Keep selects how much unsynced data survives a power cut.
 type Keep int
 
 const (
 	// KeepNothing loses everything that was not synced.
 	KeepNothing Keep = iota
-	// KeepPrefix keeps, of each file, the first so many of its writes, and of all names the first so many changes.
+	// KeepPrefix keeps a random prefix of each file's writes, and a random prefix of all directory changes.
 	KeepPrefix
-	// KeepAny keeps, of each sector (512 bytes), any of the states that it has had since the sync, of the size of a file one of
-	// those, too, and of all names the first so many changes. Disks write in an order of their own, but whole sectors.
+	// KeepAny leaves each 512-byte sector in any state that it has had since the last sync, and likewise each file's size. It keeps a
+	// random prefix of all directory changes. This models disks, which reorder writes but write sectors atomically.
 	KeepAny
 )
 
 const sectorBytes = 512
 
-// Loss is what a power cut does.
+// Loss configures a power cut.
 type Loss struct {
 	Keep Keep
-	// Torn tears the first write of a file that is lost at the boundary of a sector: what is before it survives. With KeepAny all
-	// writes may be torn anyway.
+	// Torn tears the first lost write of each file at a sector boundary; the part before the boundary survives. With KeepAny, any write may
+	// be torn regardless of Torn.
 	Torn bool
 }
 
-// Cut is what a power cut has done.
+// Cut reports the effect of a power cut.
 type Cut struct {
-	Files  int   // that held something that was not synced
-	Writes int   // and changes of size that were lost
-	Torn   int   // of them in part
-	Bytes  int64 // of the writes that were lost, those in part included
-	Names  int   // changes of names that were lost
-	Kept   int   // writes and changes of names that survived without a sync
+	Files  int   // files that had unsynced changes
+	Writes int   // writes and size changes that were lost
+	Torn   int   // how many of Writes were lost only in part
+	Bytes  int64 // total size of the lost writes, including the torn ones
+	Names  int   // directory changes that were lost
+	Kept   int   // writes and directory changes that survived without a sync
 }
 
-// String is a proof that it bit.
+// String summarizes the cut, as evidence that the fault took effect.
 func (c Cut) String() string {
 	return fmt.Sprintf("lost %d writes (%d torn, %d bytes) in %d files and %d directory changes, kept %d that were not synced",
 		c.Writes, c.Torn, c.Bytes, c.Files, c.Names, c.Kept)
 }
 
-// PowerCut takes back what was not synced, all of it or a part that rng chooses. The processes that used the disk are dead by then;
-// files that some still has open are of no use to him any more. What is opened next is what the disk has, whatever the kernel
-// remembered.
+// PowerCut discards all unsynced changes, or a subset that rng chooses. The processes that used the disk should have exited; file handles
+// that are still open become invalid. Files that are opened later show the state of the disk, regardless of what the kernel had cached.
 func (d *Disk) PowerCut(rng *rand.Rand, loss Loss) (Cut, error) {
 	d.gate.Lock()
 	defer d.gate.Unlock()
@@ -62,14 +61,14 @@ func (d *Disk) PowerCut(rng *rand.Rand, loss Loss) (Cut, error) {
 	names, kept, namesErr := d.names.cut(rng, loss)
 	cut.Names, cut.Kept = names, cut.Kept+kept
 	after, usageErr := usage(d.options.Backing)
-	d.space.take(after - before)
+	d.space.addUsed(after - before)
 	if err := errors.Join(err, namesErr, usageErr); err != nil {
 		return cut, fmt.Errorf("diskfault: power cut: %w", err)
 	}
 	return cut, nil
 }
 
-// cut does what a power cut does to names.
+// cut applies a power cut to the directory changes.
 func (n *names) cut(rng *rand.Rand, loss Loss) (lost, kept int, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -80,7 +79,7 @@ func (n *names) cut(rng *rand.Rand, loss Loss) (lost, kept int, err error) {
 	return lost, kept, err
 }
 
-// cut does it to all files, in the order in which they were opened, so that the same seed does the same.
+// cut applies a power cut to all files. It visits them in the order in which they were opened, so that a seed always gives the same result.
 func (l *contents) cut(rng *rand.Rand, loss Loss) (cut Cut, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,12 +88,12 @@ func (l *contents) cut(rng *rand.Rand, loss Loss) (cut Cut, err error) {
 			cut.Files++
 			err = errors.Join(err, c.cut(rng, loss, &cut))
 		}
-		l.tidyLocked(c)
+		l.pruneLocked(c)
 	}
 	return cut, err
 }
 
-// cut does it to one file.
+// cut applies a power cut to one file.
 func (c *content) cut(rng *rand.Rand, loss Loss, cut *Cut) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -106,10 +105,10 @@ func (c *content) cut(rng *rand.Rand, loss Loss, cut *Cut) error {
 		return err
 	}
 	c.forget(c.last)
-	return c.bringBack()
+	return c.restoreLost()
 }
 
-// cutPrefix goes back to the first change that is lost, and does a part of it again if it is to be torn.
+// cutPrefix undoes the changes back to the first lost one, and reapplies part of that one if loss.Torn is set.
 func (c *content) cutPrefix(rng *rand.Rand, loss Loss, cut *Cut) error {
 	kept := 0
 	if loss.Keep == KeepPrefix {
@@ -117,7 +116,7 @@ func (c *content) cutPrefix(rng *rand.Rand, loss Loss, cut *Cut) error {
 	}
 	cut.Kept += kept
 	for _, n := range c.changes[:kept] {
-		c.found(n)
+		c.clearLost(n)
 	}
 	lost := c.changes[kept:]
 	var written []byte
@@ -135,7 +134,7 @@ func (c *content) cutPrefix(rng *rand.Rand, loss Loss, cut *Cut) error {
 	return c.tear(rng, piece{lost[0].at, written}, cut)
 }
 
-// tear keeps the first so many sectors of a write that is lost.
+// tear keeps a random number of leading sectors of a lost write.
 func (c *content) tear(rng *rand.Rand, write piece, cut *Cut) error {
 	parts := sectors(write)
 	if len(parts) < 2 {
@@ -144,12 +143,12 @@ func (c *content) tear(rng *rand.Rand, write piece, cut *Cut) error {
 	parts = parts[:1+rng.IntN(len(parts)-1)]
 	cut.Torn++
 	for _, p := range parts {
-		c.found(change{at: p.at, end: p.end()})
+		c.clearLost(change{at: p.at, end: p.end()})
 	}
 	return c.put(parts)
 }
 
-// undo takes one change back, the newest one, and returns what it has written.
+// undo reverts n, which must be the latest change still in effect, and returns the data that n wrote.
 func (c *content) undo(n change) (written []byte, err error) {
 	if n.at < n.end {
 		written = make([]byte, n.end-n.at)
@@ -177,7 +176,7 @@ func (c *content) put(pieces []piece) error {
 	return nil
 }
 
-// sectors cuts a piece where a disk may.
+// sectors splits a piece at sector boundaries.
 func sectors(p piece) (parts []piece) {
 	for len(p.data) > 0 {
 		n := min(int64(len(p.data)), sectorBytes-p.at%sectorBytes)
@@ -187,13 +186,13 @@ func sectors(p piece) (parts []piece) {
 	return parts
 }
 
-// bringBack writes what a failed sync has lost.
-func (c *content) bringBack() error {
+// restoreLost writes back the old data of the ranges that a failed sync dropped.
+func (c *content) restoreLost() error {
 	st, err := c.stat()
 	if err != nil {
 		return err
 	}
-	c.budget.refund(lengths(c.lost))
+	c.budget.release(lengths(c.lost))
 	lost := without(c.lost, st.Size, 1<<62)
 	c.lost = nil
 	return c.put(lost)

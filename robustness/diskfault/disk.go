@@ -1,20 +1,21 @@
 // Package diskfault is a fault-injecting FUSE file system. It fails, blocks or delays calls on request, and tracks which data a power
 // failure would lose.
 //
-// # What is on the disk
+// # Durability
 //
-// Every write goes through to the backing directory at once, and the file system remembers how to undo it until a sync follows. So
-// the backing directory is what a process sees, and what is remembered is the difference to what a disk would have after the power
-// was cut. A sync of a file makes what the file holds durable, and nothing else: its name needs a sync of its directory, and the name
-// of that directory one of the directory above. POSIX promises no more. Options.OneJournal is the friendlier way of ext4.
+// Every write goes to the backing directory immediately, and the file system keeps an undo record until the next sync. The backing
+// directory is therefore what a process sees, and the undo records lead back to what a disk would hold after a power cut. Syncing a file
+// makes only its data durable. Its name needs a sync of its directory, and that directory's name needs a sync of the parent. POSIX
+// guarantees no more. Options.OneJournal selects the more forgiving behavior of ext4.
 //
-// A rename is one change, also between two directories, and durable with a sync of either; what it builds on becomes durable with it.
-// Modes, owners and times of files are not remembered: they survive. So does everything that the backing directory held before.
+// A rename is atomic, even between two directories. A sync of either directory makes it durable, along with the changes that it depends on.
+// Changes of mode, owner and times are not journaled, so they always survive. So does everything that was in the backing directory before
+// the mount.
 //
-// # Rules for the lab
+// # Rules for callers
 //
-// The process that has mounted a disk never opens a file of it through the mount: the Go runtime would wait for itself. It looks at
-// the backing directory instead, which may be changed while nobody uses the disk.
+// The process that mounted a disk must never open a file through the mount, because the Go runtime would deadlock. It uses the backing
+// directory instead, which it may modify while no process uses the disk.
 package diskfault
 
 import (
@@ -34,27 +35,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Options say where a disk is and how it treats names.
+// Options configure a disk.
 type Options struct {
-	// Backing is a directory that holds the files. Beside it, as Backing + ".aside", is kept what a power cut may bring back.
+	// Backing is the directory that holds the files. Removed files that a power cut may restore are kept in Backing + ".aside".
 	Backing string
-	// Mountpoint is an empty directory where the files are seen.
+	// Mountpoint is the empty directory to mount the disk on.
 	Mountpoint string
-	// OneJournal makes all names durable with any sync, as file systems with one journal do. Without it a name is durable only after
-	// a sync of its directory.
+	// OneJournal makes all directory changes durable with any sync, as file systems with a single journal do. Without it, a change is
+	// durable only after a sync of its directory.
 	OneJournal bool
-	// JournalBytes bounds the memory for what is not synced yet: 0 stands for 256 MiB. What exceeds it is taken for synced, a file at
-	// a time, as if the kernel had found it time to write it; Overflows tells.
+	// JournalBytes bounds the memory for undo records. The default, 0, means 256 MiB. Beyond the limit, changes are treated as synced one
+	// file at a time, as if the kernel had written them back. Overflows counts these events.
 	JournalBytes int64
 }
 
 const defaultJournalBytes = 256 << 20
 
-// Disk is a mounted file system. Its methods may be called from many goroutines.
+// Disk is a mounted file system. It is safe for concurrent use.
 type Disk struct {
 	options Options
 	server  *fuse.Server
-	served  chan struct{} // closed when the last call has been answered
+	served  chan struct{} // closed when the server has responded to its last call
 
 	rules    rules
 	space    space
@@ -64,13 +65,13 @@ type Disk struct {
 	tree     tree
 	handles  handles
 
-	// gate is held, shared, while a call changes or reads the backing directory, and alone by a power cut. It is taken before every
-	// other lock, and never while a call waits because of a rule.
+	// gate is read-locked while a call reads or changes the backing directory, and write-locked by a power cut. It is acquired before all
+	// other locks, and is never held while a rule blocks or delays a call.
 	gate sync.RWMutex
-	// boots counts the power cuts. Files that were opened before the last one are no good any more.
+	// boots counts the power cuts. Handles that were opened before the latest one are invalid.
 	boots atomic.Uint64
 
-	closing   chan struct{} // closed when the disk is to be unmounted: nobody waits any more
+	closing   chan struct{} // closed at the start of Unmount, to wake all blocked calls
 	closeOnce sync.Once
 }
 
@@ -101,8 +102,8 @@ func (d *Disk) open() error {
 	if err := d.tree.open(d.options.Backing); err != nil {
 		return err
 	}
-	// No process may begin between the opening of the device and the note that it is not to be inherited: who had it as well would
-	// keep the file system from ending with this process.
+	// Prevent forks between opening /dev/fuse and marking it close-on-exec. A child that inherited the descriptor would keep the file
+	// system alive after this process exits.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	d.server, err = fuse.NewServer(&volume{fuse.NewDefaultRawFileSystem(), d}, d.options.Mountpoint, &fuse.MountOptions{
@@ -111,24 +112,24 @@ func (d *Disk) open() error {
 		Options:            []string{"default_permissions"},
 		DisableXAttrs:      true,
 		DisableReadDirPlus: true,
-		// The kernel drops what it has cached of a file when the file is opened, and asks for names and attributes each time. It must
-		// not drop pages for every write besides, which it would take for one of somebody else.
+		// The kernel drops a file's cached pages when the file is opened, and does not cache names or attributes. It must not also drop
+		// pages after every write, which it would mistake for an external modification.
 		ExplicitDataCacheControl: true,
-		// Replies to calls of processes that were killed meanwhile find nobody; nothing else would be logged.
+		// The only messages would be about failed replies to processes that were killed during a call.
 		Logger:       log.New(io.Discard, "", 0),
 		PanicHandler: func(what any) fuse.Status { panic(what) },
 	})
 	if err != nil {
 		return err
 	}
-	if err := keepDevices(); err != nil {
+	if err := setDevicesCloseOnExec(); err != nil {
 		return errors.Join(err, unix.Unmount(d.options.Mountpoint, unix.MNT_DETACH))
 	}
 	return nil
 }
 
-// keepDevices keeps processes that are started later from inheriting the devices of file systems, which the library does not.
-func keepDevices() error {
+// setDevicesCloseOnExec keeps child processes from inheriting /dev/fuse descriptors. The FUSE library does not do this.
+func setDevicesCloseOnExec() error {
 	const dir = "/proc/self/fd"
 	open, err := os.ReadDir(dir)
 	if err != nil {
@@ -143,7 +144,7 @@ func keepDevices() error {
 	return nil
 }
 
-// detachDead takes away the mount of a lab that has ended without doing so.
+// detachDead removes a stale mount that an earlier process left behind.
 func detachDead(mountpoint string) error {
 	if _, err := os.Stat(mountpoint); !errors.Is(err, syscall.ENOTCONN) {
 		return nil
@@ -151,14 +152,14 @@ func detachDead(mountpoint string) error {
 	return os.NewSyscallError("umount", unix.Unmount(mountpoint, unix.MNT_DETACH))
 }
 
-// Unmount heals everything and takes the file system away, also from processes that still use it. What was not synced stays in the
-// backing directory.
+// Unmount fails all blocked calls and unmounts the file system, even if processes still use it. Unsynced changes remain in the backing
+// directory.
 func (d *Disk) Unmount() error {
 	var err error
 	d.closeOnce.Do(func() {
 		close(d.closing)
 		if err = unix.Unmount(d.options.Mountpoint, 0); err != nil {
-			// Somebody uses it. What he calls from now on fails.
+			// The mount is busy. After a forced unmount, further calls from its users fail.
 			err = unix.Unmount(d.options.Mountpoint, unix.MNT_FORCE|unix.MNT_DETACH)
 		}
 		if err == nil {
@@ -171,7 +172,7 @@ func (d *Disk) Unmount() error {
 	return err
 }
 
-// release gives back what the disk holds of the backing directory.
+// release closes the disk's descriptors for the backing directory, and removes the aside directory.
 func (d *Disk) release() error {
 	d.handles.close()
 	d.contents.close()
@@ -182,5 +183,5 @@ func (d *Disk) release() error {
 	return d.names.close()
 }
 
-// Overflows is how often something was taken for synced because the memory for what is not had been used up.
+// Overflows returns how often unsynced changes were treated as synced because they exceeded Options.JournalBytes.
 func (d *Disk) Overflows() int64 { return d.budget.overflows.Load() }

@@ -39,7 +39,7 @@ func (v *volume) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.Lseek
 	return status(err)
 }
 
-// writable finds an open file that may be written to.
+// writable returns the content of a handle, or EBADF if the handle is not open for writing.
 func (d *Disk) writable(fh uint64) (*content, error) {
 	h, err := d.handle(fh)
 	if err == nil && h.content == nil {
@@ -76,10 +76,10 @@ func (v *volume) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.St
 	return status(c.allocate(int64(in.Offset), int64(in.Length), in.Mode))
 }
 
-// Flush comes when a file is closed; like Release it never waits.
+// Flush is called when a file is closed. Like Release, it never blocks.
 func (v *volume) Flush(<-chan struct{}, *fuse.FlushIn) fuse.Status { return fuse.OK }
 
-// Fsync makes durable what the file held when it was called; what came while it waited has no promise.
+// Fsync makes the changes that preceded the call durable. It does not cover changes that are made while a rule blocks it.
 func (v *volume) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	n, newest, bytes := v.tree.get(in.NodeId), uint64(0), int64(0)
 	c := v.contents.find(n.ino)
@@ -95,16 +95,16 @@ func (v *volume) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	}
 	defer v.gate.RUnlock()
 	if c != nil {
-		c.settle(newest)
-		v.contents.tidy(c)
+		c.markDurable(newest)
+		v.contents.prune(c)
 	}
 	if v.options.OneJournal {
-		return status(v.names.settleAll())
+		return status(v.names.markAllDurable())
 	}
 	return fuse.OK
 }
 
-// FsyncDir makes the names in a directory durable.
+// FsyncDir makes a directory's entries durable.
 func (v *volume) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	n := v.tree.get(in.NodeId)
 	if s := v.admit(cancel, &in.InHeader, FsyncDir, n, ""); !s.Ok() {
@@ -115,7 +115,7 @@ func (v *volume) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status 
 		return status(err)
 	}
 	if v.options.OneJournal {
-		return status(v.names.settleAll())
+		return status(v.names.markAllDurable())
 	}
-	return status(v.names.settle(n.ino))
+	return status(v.names.markDurable(n.ino))
 }

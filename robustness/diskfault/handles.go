@@ -10,16 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// handle is a file or directory that somebody has open.
+// handle is an open file or directory.
 type handle struct {
 	node    *node
-	boot    uint64   // of the disk when it was opened
+	boot    uint64   // value of Disk.boots when it was opened
 	file    *os.File // nil for a directory
 	content *content // nil if it is not open for writing
 	entries []fuse.DirEntry
 }
 
-// handles are those there are. The mutex guards both fields.
+// handles is the table of open handles. The mutex guards both fields.
 type handles struct {
 	mu   sync.Mutex
 	last uint64
@@ -62,7 +62,7 @@ func (h *handles) close() {
 	h.open = nil
 }
 
-// handle finds an open file. One from before a power cut is of no use.
+// handle looks up an open file or directory. It returns EIO for one that was opened before a power cut.
 func (d *Disk) handle(fh uint64) (*handle, error) {
 	h := d.handles.get(fh)
 	if h == nil {
@@ -74,18 +74,18 @@ func (d *Disk) handle(fh uint64) (*handle, error) {
 	return h, nil
 }
 
-// opened makes a handle of a file that is open, and takes the file over.
-func (d *Disk) opened(n *node, file *os.File, flags uint32) (uint64, error) {
+// newHandle registers a handle for an open file, and takes ownership of the file.
+func (d *Disk) newHandle(n *node, file *os.File, flags uint32) (uint64, error) {
 	h := &handle{node: n, boot: d.boots.Load(), file: file}
 	if flags&syscall.O_ACCMODE != syscall.O_RDONLY {
 		var err error
-		if h.content, err = d.contents.use(n.ino, n.fd); err != nil {
+		if h.content, err = d.contents.acquire(n.ino, n.fd); err != nil {
 			_ = file.Close()
 			return 0, err
 		}
 		if flags&syscall.O_TRUNC != 0 {
 			if err := h.content.resize(0); err != nil {
-				d.contents.done(h.content)
+				d.contents.release(h.content)
 				_ = file.Close()
 				return 0, err
 			}
@@ -100,11 +100,11 @@ func (v *volume) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut
 		return s
 	}
 	defer v.gate.RUnlock()
-	file, err := os.Open(itself(n.fd))
+	file, err := os.Open(fdPath(n.fd))
 	if err != nil {
 		return status(err)
 	}
-	out.Fh, err = v.opened(n, file, in.Flags)
+	out.Fh, err = v.newHandle(n, file, in.Flags)
 	return status(err)
 }
 
@@ -128,18 +128,18 @@ func (v *volume) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, 
 	file := os.NewFile(uintptr(fd), name)
 	n, err := v.tree.lookup(dir, name, &out.EntryOut)
 	if err == nil {
-		err = give(n, in.Owner, &out.EntryOut)
+		err = setOwner(n, in.Owner, &out.EntryOut)
 	}
 	if err != nil {
 		_ = file.Close()
 		return status(err)
 	}
-	out.Fh, err = v.opened(n, file, in.Flags)
+	out.Fh, err = v.newHandle(n, file, in.Flags)
 	return status(err)
 }
 
-// give makes a new file belong to who has made it.
-func give(n *node, owner fuse.Owner, out *fuse.EntryOut) error {
+// setOwner makes the creator of a new file its owner.
+func setOwner(n *node, owner fuse.Owner, out *fuse.EntryOut) error {
 	if out.Owner == owner {
 		return nil
 	}
@@ -147,14 +147,14 @@ func give(n *node, owner fuse.Owner, out *fuse.EntryOut) error {
 	return unix.Fchownat(n.fd, "", int(owner.Uid), int(owner.Gid), unix.AT_EMPTY_PATH)
 }
 
-// Release and ReleaseDir never wait: a process that ends closes its files, and could not end else.
+// Release and ReleaseDir never block, because a process cannot exit until its files are closed.
 func (v *volume) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 	h := v.handles.remove(in.Fh)
 	if h == nil {
 		return
 	}
 	if h.content != nil {
-		v.contents.done(h.content)
+		v.contents.release(h.content)
 	}
 	_ = h.file.Close()
 }

@@ -10,12 +10,12 @@ import (
 	"testing"
 )
 
-func (b *bench) write(path string, at int64, data string) {
+func (b *harness) write(path string, at int64, data string) {
 	b.t.Helper()
 	b.change(path, func(c *content) error { _, err := c.write([]byte(data), at); return err })
 }
 
-func (b *bench) expect(want map[string]string) {
+func (b *harness) expect(want map[string]string) {
 	b.t.Helper()
 	if got := b.files(); !maps.Equal(got, want) {
 		b.t.Errorf("the disk holds %q, expected %q", got, want)
@@ -23,7 +23,7 @@ func (b *bench) expect(want map[string]string) {
 }
 
 func TestNameNeedsASyncOfItsDirectory(t *testing.T) {
-	b := newBench(t, 1, 1<<30)
+	b := newHarness(t, 1, 1<<30)
 	b.create("a")
 	b.write("a", 0, "text")
 	b.syncFile("a")
@@ -39,7 +39,7 @@ func TestNameNeedsASyncOfItsDirectory(t *testing.T) {
 }
 
 func TestReplacedFileComesBack(t *testing.T) {
-	b := newBench(t, 1, 1<<30)
+	b := newHarness(t, 1, 1<<30)
 	for _, name := range []string{"old", "new"} {
 		b.create(name)
 		b.write(name, 0, name)
@@ -54,7 +54,7 @@ func TestReplacedFileComesBack(t *testing.T) {
 
 func TestRenameBetweenDirectoriesIsOneChange(t *testing.T) {
 	for _, synced := range []string{"", "from", "to"} {
-		b := newBench(t, 1, 1<<30)
+		b := newHarness(t, 1, 1<<30)
 		b.mkdir("from")
 		b.mkdir("to")
 		b.syncDir("")
@@ -73,7 +73,7 @@ func TestRenameBetweenDirectoriesIsOneChange(t *testing.T) {
 }
 
 func TestSyncCoversWhatANameBuildsOn(t *testing.T) {
-	b := newBench(t, 1, 1<<30)
+	b := newHarness(t, 1, 1<<30)
 	for _, name := range []string{"a", "b", "c"} {
 		b.mkdir(name)
 	}
@@ -87,7 +87,7 @@ func TestSyncCoversWhatANameBuildsOn(t *testing.T) {
 }
 
 func TestDirectoryComesBackWithItsFiles(t *testing.T) {
-	b := newBench(t, 1, 1<<30)
+	b := newHarness(t, 1, 1<<30)
 	b.mkdir("tmp")
 	b.create("tmp/x")
 	b.syncDir("tmp")
@@ -104,9 +104,9 @@ func TestDirectoryComesBackWithItsFiles(t *testing.T) {
 	b.expect(map[string]string{"tmp/": "", "tmp/x": "", "tmp/y": ""})
 }
 
-// What a failed sync has lost is lost, whatever is synced later; unless the same page is written again.
+// Data that a failed sync dropped stays lost despite later syncs, unless the same page is written again.
 func TestLaterSyncDoesNotHelpAfterOneThatFailed(t *testing.T) {
-	b := newBench(t, 1, 1<<30)
+	b := newHarness(t, 1, 1<<30)
 	b.create("a")
 	b.syncDir("")
 	b.write("a", 0, strings.Repeat("1", 3*pageBytes))
@@ -126,20 +126,20 @@ func TestLaterSyncDoesNotHelpAfterOneThatFailed(t *testing.T) {
 }
 
 func TestSyncCoversWhatWasThereWhenItWasCalled(t *testing.T) {
-	b := newBench(t, 1, 1<<30)
+	b := newHarness(t, 1, 1<<30)
 	b.create("a")
 	b.syncDir("")
 	b.write("a", 0, "before")
 	var called uint64
 	b.change("a", func(c *content) error { called = c.newest(); return nil })
 	b.write("a", 0, "after ")
-	b.change("a", func(c *content) error { c.settle(called); return nil })
+	b.change("a", func(c *content) error { c.markDurable(called); return nil })
 	b.cut(Loss{})
 	b.expect(map[string]string{"a": "before"})
 }
 
 func TestFullJournalTakesFilesForSynced(t *testing.T) {
-	b := newBench(t, 1, 4*pageBytes)
+	b := newHarness(t, 1, 4*pageBytes)
 	b.create("a")
 	b.syncDir("")
 	text := strings.Repeat("1", 3*pageBytes)
@@ -158,14 +158,14 @@ func TestFullJournalTakesFilesForSynced(t *testing.T) {
 }
 
 func TestTornWriteEndsAtASector(t *testing.T) {
-	b := newBench(t, 1, 1<<30)
+	b := newHarness(t, 1, 1<<30)
 	b.create("a")
 	b.syncDir("")
 	seen := map[int]bool{}
 	for range 100 {
 		b.change("a", func(c *content) error {
 			err := c.resize(0)
-			c.settle(c.newest())
+			c.markDurable(c.newest())
 			return err
 		})
 		b.write("a", 0, "synced")
@@ -188,7 +188,7 @@ func TestTornWriteEndsAtASector(t *testing.T) {
 func TestSeedDecides(t *testing.T) {
 	var before map[string]string
 	for range 3 {
-		b := newBench(t, 7, 1<<30)
+		b := newHarness(t, 7, 1<<30)
 		for range 300 {
 			b.step()
 		}
@@ -202,7 +202,7 @@ func TestSeedDecides(t *testing.T) {
 }
 
 func TestNothingLiesAsideAfterAll(t *testing.T) {
-	b := newBench(t, 3, 1<<30)
+	b := newHarness(t, 3, 1<<30)
 	for range 300 {
 		b.step()
 	}
@@ -214,7 +214,7 @@ func TestNothingLiesAsideAfterAll(t *testing.T) {
 	if len(aside()) == 0 {
 		t.Error("nothing lies aside while names are not synced")
 	}
-	b.must(b.disk.names.settleAll())
+	b.must(b.disk.names.markAllDurable())
 	if list := aside(); len(list) > 0 {
 		t.Errorf("%d things lie aside though all names are synced", len(list))
 	}
@@ -242,7 +242,7 @@ func TestPatterns(t *testing.T) {
 }
 
 func TestZerosAreNotKept(t *testing.T) {
-	b := newBench(t, 1, 1<<30)
+	b := newHarness(t, 1, 1<<30)
 	b.create("a")
 	b.change("a", func(c *content) error { return c.allocate(0, 64<<20, 0) })
 	b.write("a", 1000, "x")

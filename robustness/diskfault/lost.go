@@ -2,21 +2,22 @@ package diskfault
 
 import "slices"
 
-// pageBytes is what a kernel writes at once: what is written to a part of a page gets the rest of it to the disk as well.
+// pageBytes is the kernel's writeback unit: syncing a write to part of a page persists the whole page.
 const pageBytes = 4096
 
-// drop is what a failed sync does in a real kernel: the changes up to a number are over, but did not reach the disk. Sizes did.
+// drop models a failed sync in a real kernel: the changes up to a sequence number count as written, but their data did not reach the disk.
+// Size changes did.
 func (c *content) drop(number uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, n := range c.upTo(number) {
-		c.lose(n)
+		c.recordLost(n)
 	}
 	c.forget(number)
 }
 
-// lose remembers what a write has replaced, where nothing older is remembered.
-func (c *content) lose(n change) {
+// recordLost saves the data that a write replaced, except in ranges for which older data is already saved.
+func (c *content) recordLost(n change) {
 	if n.at == n.end {
 		return
 	}
@@ -35,15 +36,15 @@ func (c *content) lose(n change) {
 	slices.SortFunc(c.lost, func(a, b piece) int { return int(a.at - b.at) })
 }
 
-// found forgets what was lost in the pages of a change that reached the disk.
-func (c *content) found(n change) {
+// clearLost discards the saved old data in the pages that n touched, because n has reached the disk.
+func (c *content) clearLost(n change) {
 	if len(c.lost) == 0 {
 		return
 	}
 	from, to := n.touched()
 	before := lengths(c.lost)
 	c.lost = without(c.lost, from/pageBytes*pageBytes, (to+pageBytes-1)/pageBytes*pageBytes)
-	c.budget.refund(before - lengths(c.lost))
+	c.budget.release(before - lengths(c.lost))
 }
 
 func lengths(pieces []piece) (bytes int64) {
@@ -53,7 +54,7 @@ func lengths(pieces []piece) (bytes int64) {
 	return bytes
 }
 
-// without cuts a part out of pieces.
+// without returns pieces with the range [from, to) removed.
 func without(pieces []piece, from, to int64) (rest []piece) {
 	for _, p := range pieces {
 		if head := min(from, p.end()) - p.at; head > 0 {

@@ -23,15 +23,15 @@ import (
 	"quoin.dev/quoin/robustness/internal/filefault"
 )
 
-// repeats is how often a test does what it does at random: more often by QUOIN_LAB_REPEATS.
-func repeats(usual int) int {
+// repeats returns the number of iterations for a randomized test. QUOIN_LAB_REPEATS overrides the default.
+func repeats(fallback int) int {
 	if n, err := strconv.Atoi(os.Getenv("QUOIN_LAB_REPEATS")); err == nil {
 		return n
 	}
-	return usual
+	return fallback
 }
 
-// newMember prepares a cluster of one member with the given data directory, and does not start it.
+// newMember prepares a single-member cluster with the given data directory, and does not start it.
 func newMember(t *testing.T, dir string, flags ...string) *launch.Member {
 	t.Helper()
 	binary, err := build.UnderTest(t.Context(), build.Server)
@@ -44,7 +44,7 @@ func newMember(t *testing.T, dir string, flags ...string) *launch.Member {
 	return m
 }
 
-// startTimeout is generous: a member that comes back on a busy machine may have a segment of its log to look through and copy.
+// startTimeout is generous, because a member that restarts on a busy machine may have to scan and copy a WAL segment.
 const startTimeout = 2 * time.Minute
 
 func startMember(m *launch.Member) error {
@@ -60,11 +60,11 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// load puts keys from several clients, and remembers what was acknowledged. The mutex guards the map.
+// load puts keys from several clients, and records the acknowledged ones. The mutex guards the map.
 type load struct {
 	member *launch.Member
 	mu     sync.Mutex
-	next   [8]int // of each client; used by it alone
+	next   [8]int // next key number of each client; only that client uses it
 	acked  map[string]bool
 }
 
@@ -75,7 +75,7 @@ func (l *load) connect(t *testing.T) *client.Client {
 	return c
 }
 
-// start begins to put, until the returned function is called.
+// start puts keys until the returned function is called.
 func (l *load) start(t *testing.T) (stop func()) {
 	t.Helper()
 	c := l.connect(t)
@@ -107,7 +107,7 @@ func (l *load) count() int {
 	return len(l.acked)
 }
 
-// missing are the keys that were acknowledged and are not there.
+// missing returns the acknowledged keys that the member does not have.
 func (l *load) missing(t *testing.T) (keys []string) {
 	t.Helper()
 	c := l.connect(t)
@@ -116,12 +116,12 @@ func (l *load) missing(t *testing.T) (keys []string) {
 	defer cancel()
 	r, err := c.Get(ctx, "", client.WithPrefix(), client.WithKeysOnly())
 	must(t, err)
-	there := map[string]bool{}
+	present := map[string]bool{}
 	for _, kv := range r.Kvs {
-		there[string(kv.Key)] = true
+		present[string(kv.Key)] = true
 	}
 	for key := range l.acked {
-		if !there[key] {
+		if !present[key] {
 			keys = append(keys, key)
 		}
 	}
@@ -129,14 +129,14 @@ func (l *load) missing(t *testing.T) (keys []string) {
 	return keys
 }
 
-// etcd#14140, etcd#15069: the power goes while the member syncs, and what was not synced is lost, in whole or in parts.
+// etcd#14140, etcd#15069: the power fails during a sync, and all or part of the unsynced data is lost.
 func TestMemberKeepsWhatItAcknowledgedThroughPowerCuts(t *testing.T) {
 	for _, loss := range []Loss{{}, {Keep: KeepPrefix, Torn: true}, {Keep: KeepAny}} {
 		t.Run(fmt.Sprintf("%+v", loss), func(t *testing.T) {
 			t.Parallel()
-			d, seen, _ := mount(t, Options{})
+			d, mountpoint, _ := mount(t, Options{})
 			rng := rand.New(rand.NewPCG(1, uint64(loss.Keep)))
-			m := newMember(t, filepath.Join(seen, "m"), "--snapshot-count=100")
+			m := newMember(t, filepath.Join(mountpoint, "m"), "--snapshot-count=100")
 			l := &load{member: m, acked: map[string]bool{}}
 			var all Cut
 			must(t, startMember(m))
@@ -158,7 +158,7 @@ func TestMemberKeepsWhatItAcknowledgedThroughPowerCuts(t *testing.T) {
 				}
 			}
 			must(t, m.Stop())
-			if all.Writes == 0 && loss.Keep == KeepNothing { // the others may keep everything
+			if all.Writes == 0 && loss.Keep == KeepNothing { // the other modes may keep everything
 				t.Error("no cut has lost anything")
 			}
 			t.Logf("%d keys acknowledged, %d writes lost", l.count(), all.Writes)
@@ -166,23 +166,23 @@ func TestMemberKeepsWhatItAcknowledgedThroughPowerCuts(t *testing.T) {
 	}
 }
 
-// etcd#16596: the power goes on the very first start, before anything was acknowledged; the second start must found the cluster.
+// etcd#16596: the power fails during the first start, before any write was acknowledged. The second start must bootstrap the cluster.
 func TestMemberStartsAfterAPowerCutOnItsFirstStart(t *testing.T) {
-	d, seen, _ := mount(t, Options{})
+	d, mountpoint, _ := mount(t, Options{})
 	rng := rand.New(rand.NewPCG(1, 1))
 	losses := []Loss{{}, {Keep: KeepPrefix, Torn: true}, {Keep: KeepAny}}
 	ops := []Op{Write, Fsync, FsyncDir, Rename, Create, Allocate}
-	bitten := 0
+	hits := 0
 	for i := range repeats(3) {
 		loss, op, after := losses[i%3], ops[rng.IntN(len(ops))], rng.IntN(6)
-		m := newMember(t, filepath.Join(seen, fmt.Sprint("m", i)))
+		m := newMember(t, filepath.Join(mountpoint, fmt.Sprint("m", i)))
 		id := d.Set(Rule{Op: op, Freeze: true, After: after})
 		must(t, m.Launch(t.Context()))
 		eventually(t, "a call that waits, or a member that is ready", func() bool {
 			return d.Bit(id) > 0 || strings.Contains(m.Log(), launch.ReadyLine)
 		})
 		must(t, m.Kill())
-		bitten += d.Bit(id)
+		hits += d.Bit(id)
 		d.Clear(id)
 		cut, err := d.PowerCut(rng, loss)
 		must(t, err)
@@ -191,36 +191,36 @@ func TestMemberStartsAfterAPowerCutOnItsFirstStart(t *testing.T) {
 		}
 		must(t, m.Stop())
 	}
-	if bitten == 0 {
+	if hits == 0 {
 		t.Error("the power never went before the member was ready")
 	}
 }
 
-// etcd#11918, etcd#11924, etcd#11220: damage at rest is found, and said; or it does no harm.
+// etcd#11918, etcd#11924, etcd#11220: damage to data at rest is either detected and reported, or has no effect.
 func TestMemberFindsDamage(t *testing.T) {
-	_, seen, backing := mount(t, Options{})
+	_, mountpoint, backing := mount(t, Options{})
 	rng := rand.New(rand.NewPCG(1, 1))
-	m := newMember(t, filepath.Join(seen, "whole"), "--snapshot-count=50")
+	m := newMember(t, filepath.Join(mountpoint, "whole"), "--snapshot-count=50")
 	l := &load{member: m, acked: map[string]bool{}}
 	must(t, startMember(m))
 	stop := l.start(t)
 	eventually(t, "puts", func() bool { return l.count() > 200 })
 	stop()
 	must(t, m.Stop())
-	harms := []struct {
+	targets := []struct {
 		file filefault.File
 		kind filefault.Kind
 	}{
 		{filefault.WAL, filefault.FlipBit}, {filefault.Snapshot, filefault.FlipBit}, {filefault.Database, filefault.FlipBit},
 		{filefault.WAL, filefault.ZeroTail}, {filefault.WAL, filefault.Truncate},
 	}
-	for i := range repeats(len(harms)) {
-		harm, name := harms[i%len(harms)], fmt.Sprint("copy", i)
+	for i := range repeats(len(targets)) {
+		target, name := targets[i%len(targets)], fmt.Sprint("copy", i)
 		must(t, os.CopyFS(filepath.Join(backing, name), os.DirFS(filepath.Join(backing, "whole"))))
-		spec := filefault.Spec{Files: []filefault.File{harm.file}, Kinds: []filefault.Kind{harm.kind}}
+		spec := filefault.Spec{Files: []filefault.File{target.file}, Kinds: []filefault.Kind{target.kind}}
 		damage, err := filefault.Open(filepath.Join(backing, name)).Inject(rng, spec)
 		must(t, err)
-		m.Dir = filepath.Join(seen, name)
+		m.Dir = filepath.Join(mountpoint, name)
 		if err := startMember(m); err != nil {
 			if m.Running() || m.ExitCode() != 1 || strings.Contains(m.Log(), "goroutine ") || !strings.Contains(m.Log(), filepath.Base(damage.Path)) {
 				t.Errorf("%s: expected an end that names the file: %v", damage, err)
@@ -235,15 +235,15 @@ func TestMemberFindsDamage(t *testing.T) {
 	}
 }
 
-// A sync fails, and what it was about does not reach the disk, though the kernel shows it: the member ends, and one that is started
-// again must not build on what it reads. Then the power goes.
+// A sync fails, and its data does not reach the disk but stays visible in the page cache. The member exits, and after a restart it must not
+// assume that what it reads is durable. Then the power fails.
 func TestMemberKeepsWhatItAcknowledgedAfterAFailedSync(t *testing.T) {
 	for _, file := range []string{"*.wal", "db"} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
-			d, seen, _ := mount(t, Options{})
+			d, mountpoint, _ := mount(t, Options{})
 			rng := rand.New(rand.NewPCG(1, 1))
-			m := newMember(t, filepath.Join(seen, "m"), "--snapshot-count=100")
+			m := newMember(t, filepath.Join(mountpoint, "m"), "--snapshot-count=100")
 			l := &load{member: m, acked: map[string]bool{}}
 			must(t, startMember(m))
 			for range repeats(1) {

@@ -13,9 +13,9 @@ import (
 )
 
 func TestMountPassesEverythingThrough(t *testing.T) {
-	_, seen, backing := mount(t, Options{})
+	_, mountpoint, backing := mount(t, Options{})
 	want := run(t, "everything", t.TempDir())
-	if got := run(t, "everything", seen); got != want {
+	if got := run(t, "everything", mountpoint); got != want {
 		t.Errorf("on the disk:\n%s\nelsewhere:\n%s", got, want)
 	}
 	entries, err := os.ReadDir(backing)
@@ -24,21 +24,21 @@ func TestMountPassesEverythingThrough(t *testing.T) {
 	}
 }
 
-// A process that held the device, too, would keep the file system from ending with the lab, and wait for itself.
+// A child that inherited /dev/fuse would keep the file system alive after the lab exits, and deadlock on its own calls.
 func TestDeviceIsNotInherited(t *testing.T) {
-	_, seen, _ := mount(t, Options{})
-	if said := run(t, "inherited", seen); said != "0" {
-		t.Errorf("a process got %s devices", said)
+	_, mountpoint, _ := mount(t, Options{})
+	if output := run(t, "inherited", mountpoint); output != "0" {
+		t.Errorf("a process got %s devices", output)
 	}
 }
 
 func TestRulesBiteAndHeal(t *testing.T) {
-	d, seen, _ := mount(t, Options{})
-	c := start(t, "try", seen)
+	d, mountpoint, _ := mount(t, Options{})
+	c := start(t, "try", mountpoint)
 	c.line()
 	try := func(op Op, want syscall.Errno) {
 		t.Helper()
-		c.tell(string(op))
+		c.send(string(op))
 		if got := c.line(); got != strconv.Itoa(int(want)) {
 			t.Errorf("%s: errno %s, expected %d", op, got, want)
 		}
@@ -63,29 +63,29 @@ func TestRulesBiteAndHeal(t *testing.T) {
 	}
 	try(Fsync, 0)
 	large := d.Set(Rule{Op: Fsync, Bytes: 2, Err: syscall.EIO})
-	try(Write, 0) // of one byte
+	try(Write, 0) // writes one byte
 	try(Fsync, 0)
 	try(Write, 0)
 	try(Write, 0)
 	try(Fsync, syscall.EIO)
 	d.Clear(large)
 	slow := d.Set(Rule{Op: Fsync, Delay: 50 * time.Millisecond})
-	begun := time.Now()
+	began := time.Now()
 	try(Fsync, 0)
-	if took := time.Since(begun); took < 50*time.Millisecond || d.Bit(slow) != 1 {
+	if took := time.Since(began); took < 50*time.Millisecond || d.Bit(slow) != 1 {
 		t.Errorf("a slow fsync took %s", took)
 	}
 }
 
 func TestFullDisk(t *testing.T) {
-	d, seen, _ := mount(t, Options{})
+	d, mountpoint, _ := mount(t, Options{})
 	const free = 40 << 10
 	id, err := d.Limit(free)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := strings.Repeat(fmt.Sprintf("%d %d 0 true\n", free, free), 2)
-	if got := run(t, "fill", seen) + "\n"; got != want {
+	if got := run(t, "fill", mountpoint) + "\n"; got != want {
 		t.Errorf("free, written, free:\n%sexpected:\n%s", got, want)
 	}
 	if d.Bit(id) != 2 {
@@ -95,9 +95,9 @@ func TestFullDisk(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(t.TempDir(), "x"), nil, 0o600); err != nil {
 		t.Error(err)
 	}
-	c := start(t, "try", seen)
+	c := start(t, "try", mountpoint)
 	c.line()
-	c.tell(string(Write))
+	c.send(string(Write))
 	if got := c.line(); got != "0" {
 		t.Errorf("a write to the healed disk fails with %s", got)
 	}
@@ -106,8 +106,8 @@ func TestFullDisk(t *testing.T) {
 func TestFrozenDiskLetsProcessesDie(t *testing.T) {
 	for _, name := range []string{"write", "bolt", "log"} {
 		t.Run(name, func(t *testing.T) {
-			d, seen, _ := mount(t, Options{})
-			c := start(t, name, seen)
+			d, mountpoint, _ := mount(t, Options{})
+			c := start(t, name, mountpoint)
 			c.line()
 			id := d.Set(Rule{Freeze: true})
 			eventually(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
@@ -116,7 +116,7 @@ func TestFrozenDiskLetsProcessesDie(t *testing.T) {
 			if name == "write" {
 				return
 			}
-			if c = start(t, name, seen); c.line() == "" {
+			if c = start(t, name, mountpoint); c.line() == "" {
 				t.Error("it does not start again")
 			}
 			c.kill()
@@ -125,22 +125,22 @@ func TestFrozenDiskLetsProcessesDie(t *testing.T) {
 }
 
 func TestFrozenDiskLetsMappersDie(t *testing.T) {
-	d, seen, _ := mount(t, Options{})
-	c := start(t, "map", seen)
+	d, mountpoint, _ := mount(t, Options{})
+	c := start(t, "map", mountpoint)
 	c.line()
 	id := d.Set(Rule{Op: Read, Freeze: true})
-	c.tell("")
+	c.send("")
 	eventually(t, "a page that is read", func() bool { return d.Bit(id) > 0 })
 	c.kill()
 }
 
-// Signals that do not kill must not look like a fault of the disk: Go's runtime sends them to its threads all the time.
+// Nonfatal signals must not look like a disk fault, because the Go runtime sends them to its threads all the time.
 func TestFrozenDiskOutlastsSignals(t *testing.T) {
-	d, seen, _ := mount(t, Options{})
-	c := start(t, "fsync", seen)
+	d, mountpoint, _ := mount(t, Options{})
+	c := start(t, "fsync", mountpoint)
 	c.line()
 	id := d.Set(Rule{Op: Fsync, Freeze: true})
-	c.tell("")
+	c.send("")
 	eventually(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
 	for range 5 {
 		if err := c.cmd.Process.Signal(syscall.SIGURG); err != nil {
@@ -148,14 +148,14 @@ func TestFrozenDiskOutlastsSignals(t *testing.T) {
 		}
 	}
 	d.Clear(id)
-	if said := c.wait(); !c.cmd.ProcessState.Success() {
-		t.Errorf("it says %q", said)
+	if output := c.wait(); !c.cmd.ProcessState.Success() {
+		t.Errorf("it says %q", output)
 	}
 }
 
 func TestUnmountEndsWhatWaits(t *testing.T) {
-	d, seen, _ := mount(t, Options{})
-	c := start(t, "write", seen)
+	d, mountpoint, _ := mount(t, Options{})
+	c := start(t, "write", mountpoint)
 	c.line()
 	id := d.Set(Rule{Freeze: true})
 	eventually(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
@@ -167,35 +167,35 @@ func TestUnmountEndsWhatWaits(t *testing.T) {
 	}
 }
 
-// The next process sees what the disk has, and not what the kernel remembers of files that were read and mapped before.
+// The next process sees the state of the disk, not pages that the kernel cached from earlier reads and mappings.
 func TestPowerCutReachesTheNextProcess(t *testing.T) {
-	d, seen, _ := mount(t, Options{})
-	c := start(t, "write", seen, "unsynced")
+	d, mountpoint, _ := mount(t, Options{})
+	c := start(t, "write", mountpoint, "unsynced")
 	for c.line() != "done" {
 	}
-	if said := run(t, "read", seen); !strings.HasSuffix(said, "0000020") {
-		t.Fatalf("before the cut the file holds %q", said)
+	if output := run(t, "read", mountpoint); !strings.HasSuffix(output, "0000020") {
+		t.Fatalf("before the cut the file holds %q", output)
 	}
 	c.kill()
 	cut, err := d.PowerCut(rand.New(rand.NewPCG(1, 1)), Loss{})
 	if err != nil || cut.Writes != 11 || cut.Files != 1 || cut.Names != 0 {
 		t.Errorf("the cut lost %v: %v; expected 11 writes", cut, err)
 	}
-	if said := run(t, "read", seen); !strings.HasSuffix(said, "0000009") {
-		t.Errorf("after the cut the file holds %q", said)
+	if output := run(t, "read", mountpoint); !strings.HasSuffix(output, "0000009") {
+		t.Errorf("after the cut the file holds %q", output)
 	}
 }
 
 func TestPowerCutTakesOpenFilesAway(t *testing.T) {
-	d, seen, _ := mount(t, Options{})
-	c := start(t, "try", seen)
+	d, mountpoint, _ := mount(t, Options{})
+	c := start(t, "try", mountpoint)
 	c.line()
-	c.tell(string(Write))
+	c.send(string(Write))
 	c.line()
 	if _, err := d.PowerCut(rand.New(rand.NewPCG(1, 1)), Loss{}); err != nil {
 		t.Fatal(err)
 	}
-	c.tell(string(Write))
+	c.send(string(Write))
 	if got := c.line(); got != strconv.Itoa(int(syscall.EIO)) {
 		t.Errorf("a write to a file from before the cut: errno %s", got)
 	}
@@ -203,11 +203,11 @@ func TestPowerCutTakesOpenFilesAway(t *testing.T) {
 
 func TestOneJournalKeepsNames(t *testing.T) {
 	for _, one := range []bool{false, true} {
-		d, seen, backing := mount(t, Options{OneJournal: one})
-		c := start(t, "try", seen)
+		d, mountpoint, backing := mount(t, Options{OneJournal: one})
+		c := start(t, "try", mountpoint)
 		c.line()
 		for _, op := range []Op{Create, Mkdir, Fsync} {
-			c.tell(string(op))
+			c.send(string(op))
 			c.line()
 		}
 		c.kill()
@@ -223,12 +223,12 @@ func TestOneJournalKeepsNames(t *testing.T) {
 
 func TestFailedSyncDropsWhatWasWritten(t *testing.T) {
 	for _, drop := range []bool{false, true} {
-		d, seen, backing := mount(t, Options{OneJournal: true})
-		c := start(t, "try", seen)
+		d, mountpoint, backing := mount(t, Options{OneJournal: true})
+		c := start(t, "try", mountpoint)
 		c.line()
 		d.Set(Rule{Op: Fsync, Err: syscall.EIO, Drop: drop, Times: 1})
 		for _, op := range []Op{Write, Fsync, Fsync} {
-			c.tell(string(op))
+			c.send(string(op))
 			c.line()
 		}
 		c.kill()
@@ -242,27 +242,27 @@ func TestFailedSyncDropsWhatWasWritten(t *testing.T) {
 	}
 }
 
-// What bbolt and our write-ahead log have synced is there after any power cut, and nothing is damaged.
+// Everything that bbolt and quoin's WAL have synced survives any power cut, and nothing is corrupted.
 func TestDatabasesSurvivePowerCuts(t *testing.T) {
 	for _, name := range []string{"bolt", "log"} {
 		for _, loss := range []Loss{{}, {Torn: true}, {Keep: KeepPrefix, Torn: true}, {Keep: KeepAny}} {
 			t.Run(fmt.Sprintf("%s %+v", name, loss), func(t *testing.T) {
 				t.Parallel()
-				d, seen, _ := mount(t, Options{})
+				d, mountpoint, _ := mount(t, Options{})
 				rng := rand.New(rand.NewPCG(1, 1))
 				acknowledged, lost := 0, 0
 				for range 5 {
-					c := start(t, name, seen)
+					c := start(t, name, mountpoint)
 					found, err := strconv.Atoi(c.line())
 					if err != nil || found < acknowledged || found > acknowledged+1 {
 						t.Fatalf("found %d, %v; %d were acknowledged", found, err, acknowledged)
 					}
 					acknowledged = found
-					// The power goes within a sync.
+					// Cut the power during a sync.
 					id := d.Set(Rule{Op: Fsync, Freeze: true, After: rng.IntN(30)})
 					eventually(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
-					if said := c.kill(); len(said) > 0 {
-						if acknowledged, err = strconv.Atoi(said[len(said)-1]); err != nil {
+					if output := c.kill(); len(output) > 0 {
+						if acknowledged, err = strconv.Atoi(output[len(output)-1]); err != nil {
 							t.Fatal(err)
 						}
 					}
@@ -273,7 +273,7 @@ func TestDatabasesSurvivePowerCuts(t *testing.T) {
 					}
 					lost += cut.Writes
 				}
-				if lost == 0 && loss.Keep == KeepNothing { // the others may keep everything
+				if lost == 0 && loss.Keep == KeepNothing { // the other modes may keep everything
 					t.Error("no write was lost")
 				}
 			})

@@ -11,42 +11,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// names are the changes of directories that no sync has followed yet, and how to undo them.
+// names is the undo journal of unsynced directory changes.
 //
-// What has lost a name lies aside, under the number of its inode, so that it can get the name back: a file by another link, a
-// directory, which is empty, itself. The mutex guards all fields, and is held over the calls to the backing directory, so that the
-// order of the changes here is the one that happened.
+// An inode that loses a name is kept in the aside directory under its inode number, so that the name can be restored. A file gets a hard
+// link there, and a directory, which must be empty, is moved there. The mutex guards all fields. It is held across calls to the backing
+// directory, so that the journal has the changes in the order in which they happened.
 type names struct {
 	budget *budget
 	space  *space
 
 	mu      sync.Mutex
 	path    string
-	aside   int // directory of what lies aside
-	changes []renaming
-	dirs    map[uint64]int // the directories of the changes, open
+	aside   int // descriptor of the aside directory
+	changes []dirChange
+	dirs    map[uint64]int // descriptors of the changed directories, by inode number
 }
 
-// renaming is one change that a power cut undoes as a whole.
-type renaming struct{ entries []entry }
+// dirChange is one directory change, which a power cut undoes atomically.
+type dirChange struct{ entries []entry }
 
-// entry is what a name in a directory stood for.
+// entry is the state of a directory entry before a change.
 type entry struct {
 	dir    uint64
 	name   string
-	before *thing // nil: nothing
+	before *inode // nil if the entry did not exist
 }
 
-// thing is a file or a directory.
-type thing struct {
+// inode identifies a file or a directory.
+type inode struct {
 	ino     uint64
 	dir     bool
-	removed bool // a directory that has no name any more
+	removed bool // set for a directory that was removed
 }
 
 const (
-	nameBytes  = 256     // what a change of a name costs
-	namesLimit = 1 << 12 // changes that are remembered at most: a sync of one directory looks at all of them
+	nameBytes  = 256     // memory cost of a directory change
+	namesLimit = 1 << 12 // maximum number of journaled changes; each directory sync scans all of them
 )
 
 func openNames(path string, b *budget, s *space) (*names, error) {
@@ -68,15 +68,15 @@ func (n *names) close() error {
 	return errors.Join(err, unix.Close(n.aside), os.Remove(n.path))
 }
 
-// clear forgets all changes: what there is now is what there was all the time.
+// clear discards the journal, which makes the current state durable.
 func (n *names) clear() error {
-	n.budget.refund(int64(len(n.changes)) * nameBytes)
+	n.budget.release(int64(len(n.changes)) * nameBytes)
 	n.changes = nil
-	return n.tidy()
+	return n.prune()
 }
 
-// tidy lets go of what no change refers to.
-func (n *names) tidy() error {
+// prune closes the directory descriptors and deletes the aside entries that no change refers to.
+func (n *names) prune() error {
 	needed, dirs := map[string]bool{}, map[uint64]bool{}
 	for _, c := range n.changes {
 		for _, e := range c.entries {
@@ -92,11 +92,11 @@ func (n *names) tidy() error {
 			delete(n.dirs, ino)
 		}
 	}
-	there, err := os.ReadDir(n.path)
+	entries, err := os.ReadDir(n.path)
 	if err != nil {
 		return err
 	}
-	for _, e := range there {
+	for _, e := range entries {
 		if !needed[e.Name()] {
 			err = errors.Join(err, os.RemoveAll(n.path+"/"+e.Name()))
 		}
@@ -106,42 +106,42 @@ func (n *names) tidy() error {
 
 func asideName(ino uint64) string { return strconv.FormatUint(ino, 10) }
 
-// record remembers a change, or takes all of them for synced when there are too many.
+// record journals a change. If that exceeds the memory budget or namesLimit, it treats all changes as synced.
 func (n *names) record(entries ...entry) error {
-	n.changes = append(n.changes, renaming{entries})
-	if n.budget.spend(nameBytes) && len(n.changes) <= namesLimit {
+	n.changes = append(n.changes, dirChange{entries})
+	if n.budget.reserve(nameBytes) && len(n.changes) <= namesLimit {
 		return nil
 	}
 	return n.clear()
 }
 
-// settle makes the names in a directory durable, and what they build on: changes before them in a directory that a change between
-// two directories touched, and in directories that were removed.
-func (n *names) settle(dir uint64) error {
+// markDurable makes a directory's entries durable, along with the changes that they depend on: earlier changes in the other directory of a
+// cross-directory rename, and in directories that were removed.
+func (n *names) markDurable(dir uint64) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	settled := map[uint64]bool{dir: true}
-	var open []renaming
+	durable := map[uint64]bool{dir: true}
+	var pending []dirChange
 	for _, c := range slices.Backward(n.changes) {
-		if !slices.ContainsFunc(c.entries, func(e entry) bool { return settled[e.dir] }) {
-			open = append(open, c)
+		if !slices.ContainsFunc(c.entries, func(e entry) bool { return durable[e.dir] }) {
+			pending = append(pending, c)
 			continue
 		}
 		for _, e := range c.entries {
-			settled[e.dir] = true
+			durable[e.dir] = true
 			if e.before != nil && e.before.removed {
-				settled[e.before.ino] = true
+				durable[e.before.ino] = true
 			}
 		}
 	}
-	slices.Reverse(open)
-	n.budget.refund(int64(len(n.changes)-len(open)) * nameBytes)
-	n.changes = open
-	return n.tidy()
+	slices.Reverse(pending)
+	n.budget.release(int64(len(n.changes)-len(pending)) * nameBytes)
+	n.changes = pending
+	return n.prune()
 }
 
-// settleAll makes all names durable.
-func (n *names) settleAll() error {
+// markAllDurable makes all directory changes durable.
+func (n *names) markAllDurable() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.changes) == 0 {
@@ -150,7 +150,7 @@ func (n *names) settleAll() error {
 	return n.clear()
 }
 
-// entry is a name as it is now. What it stands for gets another name aside.
+// entry captures the current state of a directory entry. If the entry is a file, it also links the file into the aside directory.
 func (n *names) entry(dir *node, name string) (e entry, st *syscall.Stat_t, err error) {
 	if _, ok := n.dirs[dir.ino]; !ok {
 		fd, err := unix.FcntlInt(uintptr(dir.fd), unix.F_DUPFD_CLOEXEC, 0)
@@ -167,7 +167,7 @@ func (n *names) entry(dir *node, name string) (e entry, st *syscall.Stat_t, err 
 	if err != nil {
 		return entry{}, nil, err
 	}
-	e.before = &thing{ino: st.Ino, dir: st.Mode&syscall.S_IFMT == syscall.S_IFDIR}
+	e.before = &inode{ino: st.Ino, dir: st.Mode&syscall.S_IFMT == syscall.S_IFDIR}
 	if !e.before.dir {
 		err = unix.Linkat(dir.fd, name, n.aside, asideName(st.Ino), 0)
 		if err != nil && !errors.Is(err, unix.EEXIST) {
@@ -178,11 +178,11 @@ func (n *names) entry(dir *node, name string) (e entry, st *syscall.Stat_t, err 
 	return e, st, err
 }
 
-// gone tells that a name of a file was taken away. If that was its last one, besides the one aside, its room is free.
-func (n *names) gone(st *syscall.Stat_t) {
-	const it, aside = 1, 1
-	if st.Mode&syscall.S_IFMT == syscall.S_IFREG && st.Nlink == it+aside {
-		n.space.take(-st.Blocks * blockUnit)
+// unlinked accounts for the removal of a link to a file. If only the link in the aside directory remains, the file's space counts as free.
+func (n *names) unlinked(st *syscall.Stat_t) {
+	const removed, aside = 1, 1
+	if st.Mode&syscall.S_IFMT == syscall.S_IFREG && st.Nlink == removed+aside {
+		n.space.addUsed(-st.Blocks * blockUnit)
 	}
 }
 

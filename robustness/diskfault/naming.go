@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// add does something that gives a name to what is new, or has one already.
+// add calls do, which creates a directory entry for a new or existing inode, and journals the change.
 func (n *names) add(dir *node, name string, do func() error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -17,7 +17,7 @@ func (n *names) add(dir *node, name string, do func() error) error {
 		return err
 	}
 	if st != nil {
-		return errors.Join(syscall.EEXIST, n.tidy())
+		return errors.Join(syscall.EEXIST, n.prune())
 	}
 	if err := do(); err != nil {
 		return err
@@ -25,7 +25,7 @@ func (n *names) add(dir *node, name string, do func() error) error {
 	return n.record(e)
 }
 
-// remove takes the name of a file or symbolic link away.
+// remove unlinks a file or a symbolic link.
 func (n *names) remove(dir *node, name string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -41,11 +41,11 @@ func (n *names) remove(dir *node, name string) error {
 	if err := unix.Unlinkat(dir.fd, name, 0); err != nil {
 		return err
 	}
-	n.gone(st)
+	n.unlinked(st)
 	return n.record(e)
 }
 
-// removeDir puts an empty directory aside.
+// removeDir removes an empty directory by moving it to the aside directory.
 func (n *names) removeDir(dir *node, name string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -58,14 +58,14 @@ func (n *names) removeDir(dir *node, name string) error {
 	case !e.before.dir:
 		return syscall.ENOTDIR
 	}
-	if err := n.park(dir.fd, e); err != nil {
+	if err := n.moveAside(dir.fd, e); err != nil {
 		return err
 	}
 	return n.record(e)
 }
 
-// park moves a directory aside if it is empty.
-func (n *names) park(dir int, e entry) error {
+// moveAside moves a directory to the aside directory. It fails if the directory is not empty.
+func (n *names) moveAside(dir int, e entry) error {
 	if empty, err := emptyDir(dir, e.name); err != nil || !empty {
 		return errors.Join(err, syscall.ENOTEMPTY)
 	}
@@ -84,7 +84,7 @@ func emptyDir(dir int, name string) (bool, error) {
 	return len(list) == 0, nil
 }
 
-// rename gives what has a name another one, in place of what had that before.
+// rename renames an entry, and replaces the target if it exists.
 func (n *names) rename(from *node, name string, to *node, newName string, flags uint32) error {
 	if flags&^unix.RENAME_NOREPLACE != 0 {
 		return syscall.EINVAL
@@ -98,12 +98,12 @@ func (n *names) rename(from *node, name string, to *node, newName string, flags 
 	if st == nil {
 		return syscall.ENOENT
 	}
-	target, over, err := n.entry(to, newName)
+	target, replaced, err := n.entry(to, newName)
 	if err != nil {
 		return err
 	}
-	if over == nil || over.Ino == st.Ino {
-		if err := unix.Renameat2(from.fd, name, to.fd, newName, uint(flags)); err != nil || over != nil {
+	if replaced == nil || replaced.Ino == st.Ino {
+		if err := unix.Renameat2(from.fd, name, to.fd, newName, uint(flags)); err != nil || replaced != nil {
 			return err
 		}
 		return n.record(source, target)
@@ -111,11 +111,11 @@ func (n *names) rename(from *node, name string, to *node, newName string, flags 
 	if err := n.replace(from, source, to, target, flags); err != nil {
 		return err
 	}
-	n.gone(over)
+	n.unlinked(replaced)
 	return n.record(source, target)
 }
 
-// replace is a rename over something.
+// replace renames source over an existing target.
 func (n *names) replace(from *node, source entry, to *node, target entry, flags uint32) error {
 	switch {
 	case flags&unix.RENAME_NOREPLACE != 0:
@@ -125,7 +125,7 @@ func (n *names) replace(from *node, source entry, to *node, target entry, flags 
 	case source.before.dir && !target.before.dir:
 		return syscall.ENOTDIR
 	case target.before.dir:
-		if err := n.park(to.fd, target); err != nil {
+		if err := n.moveAside(to.fd, target); err != nil {
 			return err
 		}
 	}
@@ -136,7 +136,7 @@ func (n *names) replace(from *node, source entry, to *node, target entry, flags 
 	return err
 }
 
-// undo takes back the changes from a place in the list on, the newest first, and makes what is left durable.
+// undo reverts the changes at index from and later, newest first, and makes the remaining ones durable.
 func (n *names) undo(from int) (undone int, err error) {
 	for i := len(n.changes) - 1; i >= from; i-- {
 		entries := n.changes[i].entries
@@ -148,7 +148,7 @@ func (n *names) undo(from int) (undone int, err error) {
 	return undone, errors.Join(err, n.clear())
 }
 
-// restore makes a name stand for what it stood for.
+// restore returns a directory entry to its saved state.
 func (n *names) restore(e entry) error {
 	dir := n.dirs[e.dir]
 	st, err := statAt(dir, e.name)

@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// Op is a kind of call.
+// Op is a type of file system call.
 type Op string
 
-// The kinds of calls. Look is everything that only asks for names, attributes and free space. Close is not among them: it never
-// fails and never waits, so that a process can end whatever the disk does.
+// The types of calls. Look covers all calls that only query names, attributes or free space. There is no Op for close: it never fails or
+// blocks, so that a process can exit regardless of the state of the disk.
 const (
 	Any      Op = ""
 	Look     Op = "look"
@@ -34,44 +34,44 @@ const (
 	Attr     Op = "attr" // a change of mode, owner or times
 )
 
-// Rule is something that is wrong with the disk. The zero value of Op and Path stands for all calls.
+// Rule describes a disk fault. The zero values of Op and Path match all calls.
 type Rule struct {
 	Op Op
-	// Path is a pattern as in path.Match, for the last elements of the path: "*.wal" is any such file, "snap/db" any db in a snap.
-	// A rename has its old name here.
+	// Path is a path.Match pattern for the trailing elements of the path: "*.wal" matches such a file in any directory, and "snap/db"
+	// matches db in any directory named snap. A rename matches by its old name.
 	Path string
-	// After is how many calls that match pass first; Times how many are bitten then, 0 for all.
+	// After is the number of matching calls that pass before the rule takes effect. Times is the number that it then affects; 0 means all.
 	After, Times int
-	// Bytes lets only those syncs of a file match that are about so many bytes at least.
+	// Bytes restricts the rule to file syncs that cover at least this many unsynced bytes.
 	Bytes int64
 
-	// Delay is waited, and Freeze waits until the rule is cleared.
+	// Delay delays the call. Freeze blocks it until the rule is cleared.
 	Delay  time.Duration
 	Freeze bool
-	// Err is what the call fails with instead of doing anything.
+	// Err, if set, fails the call without executing it.
 	Err syscall.Errno
-	// Drop, with the Err of an Fsync, makes it the failure that a real kernel has: what was written before is shown from then on, and
-	// taken for written, but has not reached the disk, and a later sync does not help.
+	// Drop makes an Fsync that fails with Err behave as in a real kernel: the earlier writes stay visible and count as written, but they
+	// have not reached the disk, and a later sync does not persist them.
 	Drop bool
 }
 
-// rules are those in force. The mutex guards all fields but some.
+// rules is the set of active rules. The mutex guards all fields except nonEmpty.
 type rules struct {
-	mu    sync.Mutex
-	last  int
-	armed []*armed
-	bits  map[int]int // by id, also of rules that were cleared
+	mu     sync.Mutex
+	last   int
+	active []*activeRule
+	hits   map[int]int // number of affected calls by rule ID, including cleared rules
 
-	some atomic.Bool // whether there are any, for the many calls while there are none
+	nonEmpty atomic.Bool // lets calls skip the mutex in the common case that there are no rules
 }
 
-type armed struct {
+type activeRule struct {
 	Rule
 	id, seen int
-	healed   chan struct{}
+	cleared  chan struct{}
 }
 
-// Set makes a rule hold from now on and returns its id. It panics when the pattern is malformed.
+// Set activates a rule and returns its ID. It panics if the pattern is malformed.
 func (d *Disk) Set(r Rule) int {
 	if _, err := path.Match(r.Path, ""); err != nil {
 		panic(fmt.Sprintf("diskfault: invalid rule pattern %q: %v", r.Path, err))
@@ -79,74 +79,74 @@ func (d *Disk) Set(r Rule) int {
 	return d.rules.add(r)
 }
 
-// Clear ends a rule, and lets go on who waits because of it. It does nothing for an id that is none, or not any more.
+// Clear deactivates a rule or a limit, and wakes the calls that it blocks. It ignores an ID that is unknown or already cleared.
 func (d *Disk) Clear(id int) {
 	d.rules.remove(id)
-	d.space.lift(id)
+	d.space.clearLimit(id)
 }
 
-// Bit is how many calls the rule has bitten so far, also after its end.
+// Bit returns the number of calls that a rule or a limit has affected. The count remains available after Clear.
 func (d *Disk) Bit(id int) int {
 	d.rules.mu.Lock()
 	defer d.rules.mu.Unlock()
-	return d.rules.bits[id]
+	return d.rules.hits[id]
 }
 
 func (r *rules) add(rule Rule) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	id := r.newID()
-	r.armed = append(r.armed, &armed{Rule: rule, id: id, healed: make(chan struct{})})
-	r.some.Store(true)
+	r.active = append(r.active, &activeRule{Rule: rule, id: id, cleared: make(chan struct{})})
+	r.nonEmpty.Store(true)
 	return id
 }
 
-// newID needs the lock.
+// newID allocates a rule ID. The caller holds mu.
 func (r *rules) newID() int {
-	if r.bits == nil {
-		r.bits = map[int]int{}
+	if r.hits == nil {
+		r.hits = map[int]int{}
 	}
 	r.last++
-	r.bits[r.last] = 0
+	r.hits[r.last] = 0
 	return r.last
 }
 
 func (r *rules) remove(id int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.armed, func(a *armed) bool { return a.id == id })
+	i := slices.IndexFunc(r.active, func(a *activeRule) bool { return a.id == id })
 	if i < 0 {
 		return
 	}
-	close(r.armed[i].healed)
-	r.armed = slices.Delete(r.armed, i, i+1)
-	r.some.Store(len(r.armed) > 0)
+	close(r.active[i].cleared)
+	r.active = slices.Delete(r.active, i, i+1)
+	r.nonEmpty.Store(len(r.active) > 0)
 }
 
-// biting are the rules that bite a call, and counts that they do.
-func (r *rules) biting(c call) (list []*armed) {
+// triggered returns the rules that affect a call, and increments their hit counts.
+func (r *rules) triggered(c call) (list []*activeRule) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, a := range r.armed {
+	for _, a := range r.active {
 		if a.Op != Any && a.Op != c.op || c.bytes < a.Bytes || !matches(a.Path, c.path) {
 			continue
 		}
 		a.seen++
 		if a.seen > a.After && (a.Times == 0 || a.seen <= a.After+a.Times) {
-			r.bits[a.id]++
+			r.hits[a.id]++
 			list = append(list, a)
 		}
 	}
 	return list
 }
 
-func (r *rules) bite(id int) {
+func (r *rules) countHit(id int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.bits[id]++
+	r.hits[id]++
 }
 
-// matches holds a pattern against the last elements of a path.
+// matches reports whether pattern matches the trailing elements of a path.
 func matches(pattern, name string) bool {
 	if pattern == "" {
 		return true

@@ -2,25 +2,25 @@ package diskfault
 
 import "math/rand/v2"
 
-// touch is what a change did to one sector.
-type touch struct {
-	change int // its place among those that are not synced
+// sectorChange is the part of a change that falls into one sector.
+type sectorChange struct {
+	change int // index in content.changes
 	part   piece
 }
 
-// cutSectors goes back to the last sync, and from there on lets each sector go through some of what happened to it.
+// cutSectors reverts the file to its last synced state, and then reapplies a random prefix of each sector's changes.
 func (c *content) cutSectors(rng *rand.Rand, _ Loss, cut *Cut) error {
 	if len(c.changes) == 0 {
 		return nil
 	}
 	size, at := c.survivingSize(rng)
-	touches, err := c.undoAll()
+	sectorChanges, err := c.undoAll()
 	if err != nil {
 		return err
 	}
-	history := map[int64][]touch{}
-	var order []int64 // of the sectors, so that a seed always does the same
-	for _, t := range touches {
+	history := map[int64][]sectorChange{}
+	var order []int64 // fixed order of the sectors, so that a seed always gives the same result
+	for _, t := range sectorChanges {
 		sector := t.part.at / sectorBytes
 		if history[sector] == nil {
 			order = append(order, sector)
@@ -36,7 +36,7 @@ func (c *content) cutSectors(rng *rand.Rand, _ Loss, cut *Cut) error {
 				continue
 			}
 			kept[t.change] = true
-			c.found(change{at: t.part.at, end: t.part.end()})
+			c.clearLost(change{at: t.part.at, end: t.part.end()})
 			if err := c.put([]piece{t.part}); err != nil {
 				return err
 			}
@@ -44,14 +44,14 @@ func (c *content) cutSectors(rng *rand.Rand, _ Loss, cut *Cut) error {
 	}
 	for i, n := range c.changes {
 		if n.at == n.end && len(n.before) == 0 {
-			lost[i] = i >= at // a change of nothing but the size
+			lost[i] = i >= at // only the size changed
 		}
 		cut.count(n, kept[i], lost[i])
 	}
 	return c.file.Truncate(size)
 }
 
-// survivingSize chooses a size that the file has had, and tells which change came after it.
+// survivingSize picks one of the sizes that the file has had since the last sync, and returns it with the index of the next change.
 func (c *content) survivingSize(rng *rand.Rand) (size int64, at int) {
 	if at = rng.IntN(len(c.changes) + 1); at == 0 {
 		return c.changes[0].sizeBefore, 0
@@ -59,8 +59,8 @@ func (c *content) survivingSize(rng *rand.Rand) (size int64, at int) {
 	return c.changes[at-1].sizeAfter, at
 }
 
-// undoAll takes all changes back, and returns what they did, in their order and sector by sector. What was cut off became zeros.
-func (c *content) undoAll() (touches []touch, err error) {
+// undoAll reverts all changes and returns their data in order, split into sectors. A truncation counts as a write of zeros.
+func (c *content) undoAll() (sectorChanges []sectorChange, err error) {
 	written := make([][]piece, len(c.changes))
 	for i := len(c.changes) - 1; i >= 0; i-- {
 		n := c.changes[i]
@@ -78,13 +78,13 @@ func (c *content) undoAll() (touches []touch, err error) {
 	}
 	for i, parts := range written {
 		for _, p := range parts {
-			touches = append(touches, touch{i, p})
+			sectorChanges = append(sectorChanges, sectorChange{i, p})
 		}
 	}
-	return touches, nil
+	return sectorChanges, nil
 }
 
-// count adds what came of a change.
+// count adds the outcome of one change to c.
 func (c *Cut) count(n change, kept, lost bool) {
 	if !lost {
 		c.Kept++

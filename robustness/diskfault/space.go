@@ -8,21 +8,21 @@ import (
 	"syscall"
 )
 
-// blockUnit is what the blocks of a stat are counted in.
+// blockUnit is the unit of Stat_t.Blocks, in bytes.
 const blockUnit = 512
 
-// space is how much room the disk has. The mutex guards all fields.
+// space tracks the free space of the disk. The mutex guards all fields.
 type space struct {
 	mu      sync.Mutex
 	limited bool
-	left    int64 // bytes; below 0 by what the backing file system has rounded up
+	left    int64 // free bytes; may be negative because the backing file system rounds allocations up
 	total   int64
-	id      int // of the limit
+	id      int // rule ID of the limit
 	rules   *rules
 }
 
-// Limit leaves the disk so many free bytes from now on: a full disk is one with 0. What is removed and cut off makes room. It returns
-// an id for Clear, which ends it, and Bit, which counts what has found no room. Another limit replaces the one before.
+// Limit sets the disk's free space to freeBytes; 0 simulates a full disk. Removing or truncating files frees space. Limit returns an ID for
+// Clear, which removes the limit, and for Bit, which counts the calls that failed with ENOSPC. A new limit replaces the previous one.
 func (d *Disk) Limit(freeBytes int64) (id int, err error) {
 	used, err := usage(d.options.Backing)
 	if err != nil {
@@ -38,8 +38,8 @@ func (d *Disk) Limit(freeBytes int64) (id int, err error) {
 	return id, nil
 }
 
-// lift ends the limit with an id.
-func (s *space) lift(id int) {
+// clearLimit removes the limit if it has the given ID.
+func (s *space) clearLimit(id int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.id == id {
@@ -47,32 +47,32 @@ func (s *space) lift(id int) {
 	}
 }
 
-// room fails if there is no room for so many bytes.
-func (s *space) room(bytes int64) error {
+// checkFree returns ENOSPC if fewer than the given number of bytes are free.
+func (s *space) checkFree(bytes int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.limited || bytes <= 0 || bytes <= s.left {
 		return nil
 	}
-	s.rules.bite(s.id)
+	s.rules.countHit(s.id)
 	return syscall.ENOSPC
 }
 
-// take counts bytes that are used from now on, or less than 0 that are not any more.
-func (s *space) take(bytes int64) {
+// addUsed records that bytes were allocated or, if negative, freed.
+func (s *space) addUsed(bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.left -= bytes
 }
 
-// free is what a statfs says, if there is a limit.
+// free returns the values that statfs reports while there is a limit.
 func (s *space) free() (left, total int64, limited bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return max(0, s.left), s.total, s.limited
 }
 
-// growth is how much room a write needs at most: only what lies behind the end, unless the file has holes.
+// growth returns an upper bound on the space that a write allocates. Unless the file has holes, only the part beyond the allocated size counts.
 func growth(st *syscall.Stat_t, at, end int64) int64 {
 	if allocated := st.Blocks * blockUnit; allocated >= st.Size {
 		return end - max(at, allocated)
@@ -80,7 +80,7 @@ func growth(st *syscall.Stat_t, at, end int64) int64 {
 	return end - at
 }
 
-// usage is the room that the files of a directory take.
+// usage returns the space allocated to the files under dir.
 func usage(dir string) (bytes int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err != nil {

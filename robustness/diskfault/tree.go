@@ -9,21 +9,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// node is a file or directory that the kernel knows. It holds the inode of the backing directory open, so that the number of the
-// inode, which is that of the node, means nothing else meanwhile.
+// node is a file or directory that the kernel has looked up. Its node ID is the number of the backing inode. The node holds that inode
+// open, so that the number is not reused.
 type node struct {
 	id   uint64
 	ino  uint64
-	kind uint32 // as in a mode
-	fd   int    // good for addressing only (O_PATH)
+	kind uint32 // file type bits of the mode
+	fd   int    // opened with O_PATH, so not usable for I/O
 
-	// The rest is guarded by the mutex of the tree.
+	// tree.mu guards the fields below.
 	lookups uint64
 	parent  *node // nil for the root
 	name    string
 }
 
-// tree holds the nodes. The mutex guards the map and the places of the nodes.
+// tree holds the nodes. The mutex guards the map, and the lookup count, parent and name of each node.
 type tree struct {
 	mu    sync.Mutex
 	nodes map[uint64]*node
@@ -53,14 +53,14 @@ func (t *tree) close() {
 	t.nodes = nil
 }
 
-// get returns a node that the kernel speaks of, which it does only as long as it has not forgotten it.
+// get returns the node with the given ID. The kernel only uses IDs that it has not forgotten, so the node exists.
 func (t *tree) get(id uint64) *node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.nodes[id]
 }
 
-// lookup finds what has a name in a directory, and tells the kernel about it.
+// lookup resolves a name in a directory, and fills in the reply to the kernel.
 func (t *tree) lookup(dir *node, name string, out *fuse.EntryOut) (*node, error) {
 	fd, err := unix.Openat(dir.fd, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -71,14 +71,14 @@ func (t *tree) lookup(dir *node, name string, out *fuse.EntryOut) (*node, error)
 		_ = unix.Close(fd)
 		return nil, err
 	}
-	n := t.known(fd, &st, dir, name)
+	n := t.register(fd, &st, dir, name)
 	out.NodeId, out.Generation = n.id, 1
 	out.FromStat(&st)
 	return n, nil
 }
 
-// known is the node of an inode, and counts that the kernel hears of it.
-func (t *tree) known(fd int, st *syscall.Stat_t, dir *node, name string) *node {
+// register returns the node of an inode, creating it if necessary, and increments its lookup count. It takes ownership of fd.
+func (t *tree) register(fd int, st *syscall.Stat_t, dir *node, name string) *node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.nodes[st.Ino]
@@ -106,7 +106,7 @@ func (t *tree) forget(id, lookups uint64) {
 	}
 }
 
-// moved tells that what had a name in a directory has another one.
+// moved updates the parent and name of a node after a rename.
 func (t *tree) moved(from *node, name string, to *node, newName string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -117,8 +117,8 @@ func (t *tree) moved(from *node, name string, to *node, newName string) {
 	}
 }
 
-// path is where a node is, or where a name in a directory is, relative to the mountpoint. Of many names it is the last that was
-// heard of.
+// path returns the path of n, joined with name if that is not empty, relative to the mountpoint. For a node with several hard links, it
+// uses the name that was seen last.
 func (t *tree) path(n *node, name string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -132,5 +132,6 @@ func (t *tree) path(n *node, name string) string {
 	return name
 }
 
-// maxDepth ends the way up where a power cut has brought back an older shape of the tree, and the kernel has not asked yet.
+// maxDepth bounds the walk to the root. Parent pointers may be stale after a power cut has restored an older tree, until the kernel looks
+// the nodes up again.
 const maxDepth = 64

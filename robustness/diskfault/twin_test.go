@@ -14,24 +14,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The twin keeps whole copies: of each file and each directory, all states since the last sync.
+// The reference model keeps a full copy of every state that each file and directory has had since its last sync.
 
-type twinFile struct {
-	states [][]byte // the first one is synced, the last one is what is seen
-	writes []twinWrite
+type modelFile struct {
+	states [][]byte // the first is the synced state, the last is the visible one
+	writes []modelWrite
 }
 
-type twinWrite struct {
+type modelWrite struct {
 	at   int
-	data []byte // nil: a change of the size to at
+	data []byte // nil means that the file is resized to at
 }
 
-type twinDir struct{ states []map[string]any }
+type modelDir struct{ states []map[string]any }
 
-func (f *twinFile) now() []byte        { return f.states[len(f.states)-1] }
-func (d *twinDir) now() map[string]any { return d.states[len(d.states)-1] }
+func (f *modelFile) current() []byte        { return f.states[len(f.states)-1] }
+func (d *modelDir) current() map[string]any { return d.states[len(d.states)-1] }
 
-func (w twinWrite) apply(old []byte) []byte {
+func (w modelWrite) apply(old []byte) []byte {
 	end := w.at + len(w.data)
 	grown := make([]byte, max(len(old), end))
 	copy(grown, old)
@@ -42,24 +42,24 @@ func (w twinWrite) apply(old []byte) []byte {
 	return grown
 }
 
-func (f *twinFile) do(w twinWrite) {
-	f.states = append(f.states, w.apply(f.now()))
+func (f *modelFile) do(w modelWrite) {
+	f.states = append(f.states, w.apply(f.current()))
 	f.writes = append(f.writes, w)
 }
 
-func (f *twinFile) sync() { f.states, f.writes = [][]byte{f.now()}, nil }
-func (d *twinDir) sync()  { d.states = []map[string]any{d.now()} }
+func (f *modelFile) sync() { f.states, f.writes = [][]byte{f.current()}, nil }
+func (d *modelDir) sync()  { d.states = []map[string]any{d.current()} }
 
-func (d *twinDir) do(change func(map[string]any)) {
-	next := maps.Clone(d.now())
+func (d *modelDir) do(change func(map[string]any)) {
+	next := maps.Clone(d.current())
 	change(next)
 	d.states = append(d.states, next)
 }
 
-// could tells whether a file may hold data after a power cut.
-func (f *twinFile) could(data []byte, loss Loss) bool {
+// allows reports whether the file may contain data after a power cut.
+func (f *modelFile) allows(data []byte, loss Loss) bool {
 	if loss.Keep == KeepAny {
-		return f.couldBySector(data)
+		return f.allowsBySector(data)
 	}
 	is := func(state []byte) bool { return bytes.Equal(state, data) }
 	kept := f.states[:1]
@@ -74,17 +74,17 @@ func (f *twinFile) could(data []byte, loss Loss) bool {
 	return false
 }
 
-func (w twinWrite) torn(old []byte) (list [][]byte) {
+func (w modelWrite) torn(old []byte) (list [][]byte) {
 	for n := 1; n < len(w.data); n++ {
 		if (w.at+n)%512 == 0 {
-			list = append(list, twinWrite{at: w.at, data: w.data[:n]}.apply(old))
+			list = append(list, modelWrite{at: w.at, data: w.data[:n]}.apply(old))
 		}
 	}
 	return list
 }
 
-// couldBySector looks at each sector by itself: it must be as it was at some time, and the size must have been one at some time.
-func (f *twinFile) couldBySector(data []byte) bool {
+// allowsBySector reports whether the size and each sector of data, taken separately, match some state of the file.
+func (f *modelFile) allowsBySector(data []byte) bool {
 	if !slices.ContainsFunc(f.states, func(s []byte) bool { return len(s) == len(data) }) {
 		return false
 	}
@@ -101,19 +101,19 @@ func (f *twinFile) couldBySector(data []byte) bool {
 	return true
 }
 
-// bench runs the journals on a directory, without a mount.
-type bench struct {
+// harness runs the undo journals on a directory, without a mount.
+type harness struct {
 	t    *testing.T
 	dir  string
 	rng  *rand.Rand
 	disk *Disk
-	root *twinDir
+	root *modelDir
 }
 
-func newBench(t *testing.T, seed uint64, journalBytes int64) *bench {
+func newHarness(t *testing.T, seed uint64, journalBytes int64) *harness {
 	t.Helper()
 	base := t.TempDir()
-	b := &bench{t: t, dir: filepath.Join(base, "disk"), rng: rand.New(rand.NewPCG(seed, 0)), root: &twinDir{[]map[string]any{{}}}}
+	b := &harness{t: t, dir: filepath.Join(base, "disk"), rng: rand.New(rand.NewPCG(seed, 0)), root: &modelDir{[]map[string]any{{}}}}
 	b.disk = &Disk{options: Options{Backing: b.dir}}
 	b.disk.budget.limit = journalBytes
 	b.disk.contents.budget, b.disk.contents.space = &b.disk.budget, &b.disk.space
@@ -125,15 +125,15 @@ func newBench(t *testing.T, seed uint64, journalBytes int64) *bench {
 	return b
 }
 
-func (b *bench) must(err error) {
+func (b *harness) must(err error) {
 	b.t.Helper()
 	if err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-// with calls f with a node of a path.
-func (b *bench) with(path string, f func(n *node)) {
+// with calls f with the node for a path.
+func (b *harness) with(path string, f func(n *node)) {
 	b.t.Helper()
 	fd, err := unix.Open(filepath.Join(b.dir, path), unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	b.must(err)
@@ -143,18 +143,18 @@ func (b *bench) with(path string, f func(n *node)) {
 	f(&node{ino: st.Ino, fd: fd})
 }
 
-// change does something to the content of a file.
-func (b *bench) change(path string, f func(c *content) error) {
+// change calls f with the content of a file.
+func (b *harness) change(path string, f func(c *content) error) {
 	b.t.Helper()
 	b.with(path, func(n *node) {
-		c, err := b.disk.contents.use(n.ino, n.fd)
+		c, err := b.disk.contents.acquire(n.ino, n.fd)
 		b.must(err)
 		b.must(f(c))
-		b.disk.contents.done(c)
+		b.disk.contents.release(c)
 	})
 }
 
-func (b *bench) create(path string) {
+func (b *harness) create(path string) {
 	b.t.Helper()
 	dir, name := filepath.Split(path)
 	b.with(dir, func(n *node) {
@@ -168,7 +168,7 @@ func (b *bench) create(path string) {
 	})
 }
 
-func (b *bench) mkdir(path string) {
+func (b *harness) mkdir(path string) {
 	b.t.Helper()
 	dir, name := filepath.Split(path)
 	b.with(dir, func(n *node) {
@@ -176,7 +176,7 @@ func (b *bench) mkdir(path string) {
 	})
 }
 
-func (b *bench) rename(from, to string) {
+func (b *harness) rename(from, to string) {
 	b.t.Helper()
 	oldDir, oldName := filepath.Split(from)
 	newDir, newName := filepath.Split(to)
@@ -185,28 +185,28 @@ func (b *bench) rename(from, to string) {
 	})
 }
 
-func (b *bench) syncFile(path string) {
+func (b *harness) syncFile(path string) {
 	b.t.Helper()
 	b.change(path, func(c *content) error {
-		c.settle(c.newest())
+		c.markDurable(c.newest())
 		return nil
 	})
 }
 
-func (b *bench) syncDir(path string) {
+func (b *harness) syncDir(path string) {
 	b.t.Helper()
-	b.with(path, func(n *node) { b.must(b.disk.names.settle(n.ino)) })
+	b.with(path, func(n *node) { b.must(b.disk.names.markDurable(n.ino)) })
 }
 
-func (b *bench) cut(loss Loss) Cut {
+func (b *harness) cut(loss Loss) Cut {
 	b.t.Helper()
 	cut, err := b.disk.PowerCut(b.rng, loss)
 	b.must(err)
 	return cut
 }
 
-// files are the contents of all files, by path; directories end in a slash.
-func (b *bench) files() map[string]string {
+// files returns the contents of all files by path. Directory paths end in a slash.
+func (b *harness) files() map[string]string {
 	b.t.Helper()
 	all := map[string]string{}
 	b.must(filepath.WalkDir(b.dir, func(path string, e os.DirEntry, err error) error {
@@ -225,18 +225,18 @@ func (b *bench) files() map[string]string {
 	return all
 }
 
-// pick finds a directory or file of the twin at random, and says where it is.
-func (b *bench) pick(dir *twinDir, path string) (*twinDir, string) {
-	for _, name := range slices.Sorted(maps.Keys(dir.now())) {
-		if sub, ok := dir.now()[name].(*twinDir); ok && b.rng.IntN(3) == 0 {
+// pick returns a random directory of the model at or below dir, and its path.
+func (b *harness) pick(dir *modelDir, path string) (*modelDir, string) {
+	for _, name := range slices.Sorted(maps.Keys(dir.current())) {
+		if sub, ok := dir.current()[name].(*modelDir); ok && b.rng.IntN(3) == 0 {
 			return b.pick(sub, filepath.Join(path, name))
 		}
 	}
 	return dir, path
 }
 
-// step does something at random to the files and to the twin.
-func (b *bench) step() {
+// step applies a random operation to both the files and the model.
+func (b *harness) step() {
 	b.t.Helper()
 	dir, at := b.pick(b.root, "")
 	name := fmt.Sprint("n", b.rng.IntN(4))
@@ -246,37 +246,37 @@ func (b *bench) step() {
 		dir.sync()
 		return
 	}
-	switch there := dir.now()[name].(type) {
+	switch existing := dir.current()[name].(type) {
 	case nil:
 		b.stepNew(dir, name, path)
-	case *twinDir:
-		if b.rng.IntN(4) == 0 && len(there.now()) == 0 {
+	case *modelDir:
+		if b.rng.IntN(4) == 0 && len(existing.current()) == 0 {
 			b.with(at, func(n *node) { b.must(b.disk.names.removeDir(n, name)) })
 			dir.do(func(m map[string]any) { delete(m, name) })
 			return
 		}
 		b.stepRename(dir, at, name)
-	case *twinFile:
-		b.stepFile(dir, there, at, name)
+	case *modelFile:
+		b.stepFile(dir, existing, at, name)
 	}
 }
 
-func (b *bench) stepNew(dir *twinDir, name, path string) {
+func (b *harness) stepNew(dir *modelDir, name, path string) {
 	if b.rng.IntN(4) == 0 {
 		b.mkdir(path)
-		dir.do(func(m map[string]any) { m[name] = &twinDir{[]map[string]any{{}}} })
+		dir.do(func(m map[string]any) { m[name] = &modelDir{[]map[string]any{{}}} })
 		return
 	}
 	b.create(path)
-	dir.do(func(m map[string]any) { m[name] = &twinFile{states: [][]byte{{}}} })
+	dir.do(func(m map[string]any) { m[name] = &modelFile{states: [][]byte{{}}} })
 }
 
-func (b *bench) stepRename(dir *twinDir, at, name string) {
+func (b *harness) stepRename(dir *modelDir, at, name string) {
 	to := fmt.Sprint("n", b.rng.IntN(4))
-	_, fromDir := dir.now()[name].(*twinDir)
-	target := dir.now()[to]
-	toDir, isDir := target.(*twinDir)
-	if to == name || target == dir.now()[name] || target != nil && isDir != fromDir || isDir && len(toDir.now()) > 0 {
+	_, fromDir := dir.current()[name].(*modelDir)
+	target := dir.current()[to]
+	toDir, isDir := target.(*modelDir)
+	if to == name || target == dir.current()[name] || target != nil && isDir != fromDir || isDir && len(toDir.current()) > 0 {
 		return
 	}
 	b.rename(filepath.Join(at, name), filepath.Join(at, to))
@@ -286,7 +286,7 @@ func (b *bench) stepRename(dir *twinDir, at, name string) {
 	})
 }
 
-func (b *bench) stepFile(dir *twinDir, f *twinFile, at, name string) {
+func (b *harness) stepFile(dir *modelDir, f *modelFile, at, name string) {
 	path := filepath.Join(at, name)
 	switch n := b.rng.IntN(12); {
 	case n == 0:
@@ -296,13 +296,13 @@ func (b *bench) stepFile(dir *twinDir, f *twinFile, at, name string) {
 		b.stepRename(dir, at, name)
 	case n == 2:
 		to := fmt.Sprint("n", b.rng.IntN(4))
-		if dir.now()[to] != nil {
+		if dir.current()[to] != nil {
 			return
 		}
 		b.with(path, func(old *node) {
 			b.with(at, func(d *node) {
 				b.must(b.disk.names.add(d, to, func() error {
-					return unix.Linkat(unix.AT_FDCWD, itself(old.fd), d.fd, to, unix.AT_SYMLINK_FOLLOW)
+					return unix.Linkat(unix.AT_FDCWD, fdPath(old.fd), d.fd, to, unix.AT_SYMLINK_FOLLOW)
 				}))
 			})
 		})
@@ -313,25 +313,25 @@ func (b *bench) stepFile(dir *twinDir, f *twinFile, at, name string) {
 	case n == 5:
 		size := b.rng.IntN(5000)
 		b.change(path, func(c *content) error { return c.resize(int64(size)) })
-		if size != len(f.now()) {
-			f.do(twinWrite{at: size})
+		if size != len(f.current()) {
+			f.do(modelWrite{at: size})
 		}
 	case n == 6:
 		size := b.rng.IntN(5000)
 		b.change(path, func(c *content) error { return c.allocate(0, int64(size)+1, 0) })
-		if size+1 > len(f.now()) {
-			f.do(twinWrite{at: size + 1})
+		if size+1 > len(f.current()) {
+			f.do(modelWrite{at: size + 1})
 		}
 	default:
-		data := bytes.Repeat([]byte{byte(b.rng.IntN(4))}, 1+b.rng.IntN(3000)) // zeros among them
-		w := twinWrite{at: b.rng.IntN(3000), data: data}
+		data := bytes.Repeat([]byte{byte(b.rng.IntN(4))}, 1+b.rng.IntN(3000)) // sometimes zeros
+		w := modelWrite{at: b.rng.IntN(3000), data: data}
 		b.change(path, func(c *content) error { _, err := c.write(data, int64(w.at)); return err })
 		f.do(w)
 	}
 }
 
-// survivor finds the state of a directory that a power cut has left, with all below, and makes a twin of it.
-func (b *bench) survivor(loss Loss, dir *twinDir, path string, known map[uint64]any) (*twinDir, bool) {
+// matchDir looks for a state of dir that matches the directory tree after a power cut, and returns a new model of that tree.
+func (b *harness) matchDir(loss Loss, dir *modelDir, path string, known map[uint64]any) (*modelDir, bool) {
 	b.t.Helper()
 	entries, err := os.ReadDir(filepath.Join(b.dir, path))
 	b.must(err)
@@ -347,40 +347,40 @@ func (b *bench) survivor(loss Loss, dir *twinDir, path string, known map[uint64]
 		if !slices.Equal(slices.Sorted(maps.Keys(state)), names) {
 			continue
 		}
-		if found, ok := b.fits(loss, state, path, known); ok {
-			return &twinDir{[]map[string]any{found}}, true
+		if found, ok := b.matchEntries(loss, state, path, known); ok {
+			return &modelDir{[]map[string]any{found}}, true
 		}
 	}
 	return nil, false
 }
 
-// fits tells whether the things with the names are those of the state.
-func (b *bench) fits(loss Loss, state map[string]any, path string, known map[uint64]any) (map[string]any, bool) {
+// matchEntries reports whether the entries on disk match those of state, and returns their new models.
+func (b *harness) matchEntries(loss Loss, state map[string]any, path string, known map[uint64]any) (map[string]any, bool) {
 	found := map[string]any{}
-	for name, there := range state {
+	for name, existing := range state {
 		at := filepath.Join(path, name)
 		var st syscall.Stat_t
 		b.must(syscall.Stat(filepath.Join(b.dir, at), &st))
 		isDir, ok := st.Mode&syscall.S_IFMT == syscall.S_IFDIR, false
-		switch there := there.(type) {
-		case *twinDir:
+		switch existing := existing.(type) {
+		case *modelDir:
 			if !isDir {
 				return nil, false
 			}
-			if found[name], ok = b.survivor(loss, there, at, known); !ok {
+			if found[name], ok = b.matchDir(loss, existing, at, known); !ok {
 				return nil, false
 			}
-		case *twinFile:
+		case *modelFile:
 			if isDir {
 				return nil, false
 			}
 			data, err := os.ReadFile(filepath.Join(b.dir, at))
 			b.must(err)
-			if !there.could(data, loss) {
+			if !existing.allows(data, loss) {
 				return nil, false
 			}
 			if known[st.Ino] == nil {
-				known[st.Ino] = &twinFile{states: [][]byte{data}}
+				known[st.Ino] = &modelFile{states: [][]byte{data}}
 			}
 			found[name] = known[st.Ino]
 		}
@@ -391,7 +391,7 @@ func (b *bench) fits(loss Loss, state map[string]any, path string, known map[uin
 func TestPowerCutLeavesWhatWasSynced(t *testing.T) {
 	for _, loss := range []Loss{{}, {Torn: true}, {Keep: KeepPrefix}, {Keep: KeepPrefix, Torn: true}, {Keep: KeepAny}} {
 		t.Run(fmt.Sprintf("%+v", loss), func(t *testing.T) {
-			b := newBench(t, 1, 1<<30)
+			b := newHarness(t, 1, 1<<30)
 			var lost Cut
 			for range 30 {
 				for range 20 + b.rng.IntN(80) {
@@ -402,7 +402,7 @@ func TestPowerCutLeavesWhatWasSynced(t *testing.T) {
 				lost.Torn += cut.Torn
 				lost.Names += cut.Names
 				lost.Kept += cut.Kept
-				root, ok := b.survivor(loss, b.root, "", map[uint64]any{})
+				root, ok := b.matchDir(loss, b.root, "", map[uint64]any{})
 				if !ok {
 					t.Fatalf("%v, and the disk holds %q, as it could in no state since the last syncs", cut, b.files())
 				}

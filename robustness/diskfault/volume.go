@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// volume answers the calls of the kernel. What it does not know, such as extended attributes and device files, is not supported.
+// volume handles the kernel's FUSE requests. Features that it does not implement, such as extended attributes and device files, are
+// reported as unsupported.
 type volume struct {
 	fuse.RawFileSystem
 	*Disk
@@ -18,7 +19,7 @@ type volume struct {
 
 func (v *volume) String() string { return "quoinlab" }
 
-// status is what the kernel is told for an error.
+// status converts an error to a FUSE status.
 func status(err error) fuse.Status {
 	if err == nil {
 		return fuse.OK
@@ -87,17 +88,17 @@ func (v *volume) resize(n *node, in *fuse.SetAttrIn, size int64) error {
 			return err
 		}
 	}
-	c, err := v.contents.use(n.ino, n.fd)
+	c, err := v.contents.acquire(n.ino, n.fd)
 	if err != nil {
 		return err
 	}
-	defer v.contents.done(c)
+	defer v.contents.release(c)
 	return c.resize(size)
 }
 
 func setAttributes(n *node, in *fuse.SetAttrIn) error {
 	if mode, ok := in.GetMode(); ok {
-		if err := syscall.Chmod(itself(n.fd), mode); err != nil {
+		if err := syscall.Chmod(fdPath(n.fd), mode); err != nil {
 			return err
 		}
 	}
@@ -120,7 +121,7 @@ func setAttributes(n *node, in *fuse.SetAttrIn) error {
 	if modified {
 		times[1] = unix.NsecToTimespec(mtime.UnixNano())
 	}
-	return unix.UtimesNanoAt(unix.AT_FDCWD, itself(n.fd), times, 0)
+	return unix.UtimesNanoAt(unix.AT_FDCWD, fdPath(n.fd), times, 0)
 }
 
 func (v *volume) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
@@ -136,11 +137,11 @@ func (v *volume) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name
 func (v *volume) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
 	old := v.tree.get(in.Oldnodeid)
 	return v.make(cancel, &in.InHeader, Link, name, out, func(dir *node) error {
-		return unix.Linkat(unix.AT_FDCWD, itself(old.fd), dir.fd, name, unix.AT_SYMLINK_FOLLOW)
+		return unix.Linkat(unix.AT_FDCWD, fdPath(old.fd), dir.fd, name, unix.AT_SYMLINK_FOLLOW)
 	})
 }
 
-// make does something that adds a name to a directory. What is new belongs to who calls.
+// make calls do, which adds an entry to a directory. A new inode belongs to the caller.
 func (v *volume) make(cancel <-chan struct{}, in *fuse.InHeader, op Op, name string, out *fuse.EntryOut, do func(dir *node) error) fuse.Status {
 	dir := v.tree.get(in.NodeId)
 	if s := v.admit(cancel, in, op, dir, name); !s.Ok() {
@@ -151,8 +152,8 @@ func (v *volume) make(cancel <-chan struct{}, in *fuse.InHeader, op Op, name str
 		return status(err)
 	}
 	n, err := v.tree.lookup(dir, name, out)
-	if err == nil && (op == Mkdir || n.kind == syscall.S_IFLNK) { // the other links are to what somebody owns already
-		err = give(n, in.Owner, out)
+	if err == nil && (op == Mkdir || n.kind == syscall.S_IFLNK) { // the target of a hard link already has an owner
+		err = setOwner(n, in.Owner, out)
 	}
 	return status(err)
 }
@@ -221,7 +222,7 @@ func (v *volume) StatFs(cancel <-chan struct{}, in *fuse.InHeader, out *fuse.Sta
 
 // list reads a directory.
 func (v *volume) list(n *node) ([]fuse.DirEntry, error) {
-	entries, err := os.ReadDir(itself(n.fd))
+	entries, err := os.ReadDir(fdPath(n.fd))
 	if err != nil {
 		return nil, err
 	}

@@ -11,19 +11,19 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// call is one call of a process, as far as rules are concerned.
+// call describes a file system call for matching against rules.
 type call struct {
-	pid    uint32          // thread that has made it, 0 for the kernel itself
-	cancel <-chan struct{} // closed when a signal has come for it
+	pid    uint32          // ID of the calling thread, or 0 for the kernel itself
+	cancel <-chan struct{} // closed when a signal interrupts the call
 	op     Op
 	path   string
-	bytes  int64 // that a sync of a file is about
+	bytes  int64 // for a file sync, the number of unsynced bytes
 }
 
-// obey does what the rules say about a call. It returns the error that the call has to fail with, and whether a failed sync loses
-// what was written.
-func (d *Disk) obey(c call) (errno syscall.Errno, drop bool) {
-	for _, rule := range d.rules.biting(c) {
+// applyRules applies the matching rules to a call. It returns the error that the call must fail with, if any, and whether a failed sync
+// drops the unsynced data.
+func (d *Disk) applyRules(c call) (errno syscall.Errno, drop bool) {
+	for _, rule := range d.rules.triggered(c) {
 		if rule.Freeze || rule.Delay > 0 {
 			if errno := d.wait(c, rule); errno != 0 {
 				return errno, false
@@ -36,25 +36,25 @@ func (d *Disk) obey(c call) (errno syscall.Errno, drop bool) {
 	return 0, false
 }
 
-// dyingInterval is how often a call that waits looks whether its process is being killed. The kernel announces only the first
-// signal, and Go's runtime sends harmless ones all the time.
+// dyingInterval is how often an interrupted call checks whether its process is being killed. It has to poll, because the kernel reports
+// only the first signal, and the Go runtime sends nonfatal ones all the time.
 const dyingInterval = 10 * time.Millisecond
 
-// wait makes a call wait as a rule says. A signal does not end that, as it would not on a real disk, except one that kills the
-// process: the process could not end before the call has, and nobody could mend the disk by starting it again.
-func (d *Disk) wait(c call, rule *armed) syscall.Errno {
-	var over, look <-chan time.Time
+// wait blocks or delays a call as a rule specifies. As on a real disk, signals do not interrupt the wait. Fatal signals are the exception:
+// a process cannot exit until the call returns, so it could otherwise not be killed and restarted.
+func (d *Disk) wait(c call, rule *activeRule) syscall.Errno {
+	var expired, poll <-chan time.Time
 	if !rule.Freeze {
 		timer := time.NewTimer(rule.Delay)
 		defer timer.Stop()
-		over = timer.C
+		expired = timer.C
 	}
 	cancel := c.cancel
 	for {
 		select {
-		case <-rule.healed:
+		case <-rule.cleared:
 			return 0
-		case <-over:
+		case <-expired:
 			return 0
 		case <-d.closing:
 			return syscall.EIO
@@ -62,8 +62,8 @@ func (d *Disk) wait(c call, rule *armed) syscall.Errno {
 			cancel = nil
 			ticker := time.NewTicker(dyingInterval)
 			defer ticker.Stop()
-			look = ticker.C
-		case <-look:
+			poll = ticker.C
+		case <-poll:
 		}
 		if cancel == nil && dying(c.pid) {
 			return syscall.EINTR
@@ -71,7 +71,7 @@ func (d *Disk) wait(c call, rule *armed) syscall.Errno {
 	}
 }
 
-// dying tells whether a thread is gone, or has a SIGKILL waiting for it: a signal that ends a process comes to its threads as one.
+// dying reports whether a thread has exited or has a pending SIGKILL. The kernel delivers every fatal signal to a process's threads as SIGKILL.
 func dying(tid uint32) bool {
 	if tid == 0 {
 		return false
@@ -93,7 +93,7 @@ func dying(tid uint32) bool {
 	return false
 }
 
-// admit lets a call about a node through, or not. A call that was let through ends with d.gate.RUnlock.
+// admit applies the rules to a call on a node. If it returns OK, it has read-locked d.gate, and the caller must unlock it.
 func (d *Disk) admit(cancel <-chan struct{}, header *fuse.InHeader, op Op, n *node, name string) fuse.Status {
 	errno, _ := d.admitSync(cancel, header, op, n, name, 0)
 	return errno
@@ -101,8 +101,8 @@ func (d *Disk) admit(cancel <-chan struct{}, header *fuse.InHeader, op Op, n *no
 
 func (d *Disk) admitSync(cancel <-chan struct{}, header *fuse.InHeader, op Op, n *node, name string, bytes int64) (fuse.Status, bool) {
 	boot := d.boots.Load()
-	if d.rules.some.Load() {
-		errno, drop := d.obey(call{header.Pid, cancel, op, d.tree.path(n, name), bytes})
+	if d.rules.nonEmpty.Load() {
+		errno, drop := d.applyRules(call{header.Pid, cancel, op, d.tree.path(n, name), bytes})
 		if errno != 0 {
 			return fuse.Status(errno), drop
 		}
@@ -110,7 +110,7 @@ func (d *Disk) admitSync(cancel <-chan struct{}, header *fuse.InHeader, op Op, n
 	d.gate.RLock()
 	if boot != d.boots.Load() {
 		d.gate.RUnlock()
-		return fuse.EIO, false // the power went while it waited
+		return fuse.EIO, false // the power was cut while the call waited
 	}
 	return fuse.OK, false
 }

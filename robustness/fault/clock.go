@@ -21,7 +21,7 @@ func clockJump(_ context.Context, i *Injection) error {
 		}
 		before := clock.Offset()
 		clock.Jump(jump)
-		i.proof(func(context.Context) (string, error) {
+		i.addProof(func(context.Context) (string, error) {
 			if got := clock.Offset() - before; got != jump {
 				return "", fmt.Errorf("the clock of %s is %s off", m.Name, got)
 			}

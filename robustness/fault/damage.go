@@ -11,12 +11,13 @@ import (
 
 	"quoin.dev/client"
 
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/diskfault"
 	"quoin.dev/quoin/robustness/internal/filefault"
 )
 
-// damageKinds change stored data, or make it unreadable.
+// damageKinds corrupt stored data or make it unreadable.
 var damageKinds = []Kind{
 	{Name: "flip-wal", What: "kills the process and flips a bit in its write-ahead log", Needs: Needs{Disk: true}, inject: flip(filefault.WAL)},
 	{Name: "flip-db", What: "kills the process and flips a bit in its database", Needs: Needs{Disk: true}, inject: flip(filefault.Database)},
@@ -28,14 +29,14 @@ var damageKinds = []Kind{
 }
 
 const (
-	// lostWriteAge is how old the contents are that a lost write brings back.
+	// lostWriteAge is the age of the old contents that a lost write restores.
 	lostWriteAge = 500 * time.Millisecond
 	// repairTimeout bounds how long a damaged member may take to serve again.
 	repairTimeout = 30 * time.Second
 )
 
-// claimForDamage waits for the repair of earlier damage. When the fault is healed, the victims are restarted, which exposes damage
-// that they have not met yet, and must serve again.
+// claimForDamage waits until earlier damage is repaired, and then claims the victims. Healing the fault restarts them, which exposes damage
+// that they have not read yet, and waits for them to serve again.
 func (i *Injection) claimForDamage() {
 	i.timeout.Stop()
 	i.damaging.Lock()
@@ -60,7 +61,7 @@ func (i *Injection) claimForDamage() {
 	})
 }
 
-// awaitRepair waits until each member serves or has exited. One that does not come back is for the checks to find.
+// awaitRepair waits until each member serves or has exited. The checks report a member that does not recover.
 func (i *Injection) awaitRepair(ctx context.Context, members ...*cluster.Member) {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
@@ -68,7 +69,7 @@ func (i *Injection) awaitRepair(ctx context.Context, members ...*cluster.Member)
 		_ = m.WaitUntil(ctx, readInterval, func() error {
 			ctx, cancel := context.WithTimeout(ctx, readTimeout)
 			defer cancel()
-			return i.to(m, func(c *client.Client) error {
+			return i.withClient(m, func(c *client.Client) error {
 				_, err := c.Get(ctx, "repaired")
 				return err
 			})
@@ -87,30 +88,31 @@ func damage(files []filefault.File) func(context.Context, *Injection) error {
 				return err
 			}
 		}
-		sleep(ctx, lostWriteAge)
+		_ = sleep.For(ctx, lostWriteAge)
 		return i.each(func(m *cluster.Member) error {
-			moment, err := i.interrupt(ctx, m)
+			state, err := i.interrupt(ctx, m)
 			if err != nil {
 				return err
 			}
-			done, err := dirs[m].Inject(i.draws(), filefault.Spec{Files: files})
+			injected, err := dirs[m].Inject(i.newRand(), filefault.Spec{Files: files})
 			if err == nil {
-				i.proven("%s, %s: %v", m.Name, moment, done)
+				i.addProofText("%s, %s: %v", m.Name, state, injected)
 			}
 			return err
 		})
 	}
 }
 
-// interrupt draws the state in which a member is damaged. The files behind a fault-injecting disk must not change while it is in use.
-func (i *Injection) interrupt(ctx context.Context, m *cluster.Member) (moment string, err error) {
+// interrupt picks the state in which a member is damaged at random, and puts the member into it. A member with a fault-injecting disk is
+// never left running, because the backing files must not change while the disk is in use.
+func (i *Injection) interrupt(ctx context.Context, m *cluster.Member) (state string, err error) {
 	switch disk, draw := i.Disks[m.Name], i.random.IntN(4); {
 	case draw == 0:
 		_, err = m.Stop(ctx)
 		return "stopped", err
 	case disk != nil:
 		if err = m.Kill(ctx); err == nil {
-			_, err = disk.PowerCut(i.draws(), diskfault.Loss{Keep: diskfault.KeepAny})
+			_, err = disk.PowerCut(i.newRand(), diskfault.Loss{Keep: diskfault.KeepAny})
 		}
 		return "at a power cut", err
 	case draw == 1:
@@ -119,7 +121,7 @@ func (i *Injection) interrupt(ctx context.Context, m *cluster.Member) (moment st
 	return "running", nil
 }
 
-// unreadable restarts the victims, because a running member reads from the page cache.
+// unreadable fails one read of a file that matches pattern. It restarts the victims, because a running member reads from the page cache.
 func unreadable(pattern string) func(context.Context, *Injection) error {
 	return func(ctx context.Context, i *Injection) error {
 		i.claimForDamage()
@@ -131,13 +133,13 @@ func unreadable(pattern string) func(context.Context, *Injection) error {
 			if err := m.Kill(ctx); err != nil {
 				return err
 			}
-			i.bitten(m, d, []int{d.Set(diskfault.Rule{Op: diskfault.Read, Path: pattern, Err: syscall.EIO, Times: 1})})
+			i.trackRules(m, d, []int{d.Set(diskfault.Rule{Op: diskfault.Read, Path: pattern, Err: syscall.EIO, Times: 1})})
 			return m.Launch(ctx)
 		})
 	}
 }
 
-// flip damages a file of a stopped member of any implementation, and starts it. If it has refused to start, it gets its file back.
+// flip kills a member of any implementation, flips a bit in one of its files, and starts it. Healing the fault calls unflip.
 func flip(file filefault.File) func(context.Context, *Injection) error {
 	return func(ctx context.Context, i *Injection) error {
 		return i.each(func(m *cluster.Member) error {
@@ -147,18 +149,18 @@ func flip(file filefault.File) func(context.Context, *Injection) error {
 				return err
 			}
 			spec := filefault.Spec{Files: []filefault.File{file}, Kinds: []filefault.Kind{filefault.FlipBit}}
-			done, err := filefault.Open(m.DataDir()).Inject(i.draws(), spec)
+			injected, err := filefault.Open(m.DataDir()).Inject(i.newRand(), spec)
 			if err != nil {
 				return errors.Join(err, m.Launch(ctx))
 			}
-			whole, err := os.ReadFile(done.Path)
+			original, err := os.ReadFile(injected.Path)
 			if err != nil {
 				return err
 			}
-			whole[done.Offset] ^= done.Bit
-			i.detail("%v", done)
-			i.onHeal(func(ctx context.Context) error { return i.unflip(ctx, m, done, whole) })
-			i.proof(func(context.Context) (string, error) {
+			original[injected.Offset] ^= injected.Bit
+			i.detail("%v", injected)
+			i.onHeal(func(ctx context.Context) error { return i.unflip(ctx, m, injected, original) })
+			i.addProof(func(context.Context) (string, error) {
 				if m.Running() {
 					return fmt.Sprintf("%s started with a flipped bit in its %s", m.Name, file), nil
 				}
@@ -169,20 +171,20 @@ func flip(file filefault.File) func(context.Context, *Injection) error {
 	}
 }
 
-// unflip gives a member its file back, unless it runs with it or repairs it. etcd does not verify its database, so that is always
-// replaced; it may be older than the WAL.
-func (i *Injection) unflip(ctx context.Context, m *cluster.Member, done filefault.Damage, whole []byte) error {
+// unflip restores the original file, unless the member runs with the damaged one or has repaired it. etcd does not verify its database, so
+// that file is always restored; it may be older than the WAL.
+func (i *Injection) unflip(ctx context.Context, m *cluster.Member, injected filefault.Damage, original []byte) error {
 	repairs := strings.HasPrefix(m.Program().Name, "quoin")
 	if repairs {
 		i.awaitRepair(ctx, m)
 	}
-	if m.Running() && (repairs || done.File != filefault.Database) {
+	if m.Running() && (repairs || injected.File != filefault.Database) {
 		return nil
 	}
 	if err := m.Kill(ctx); err != nil {
 		return err
 	}
-	if err := os.WriteFile(done.Path, whole, 0o600); err != nil {
+	if err := os.WriteFile(injected.Path, original, 0o600); err != nil {
 		return err
 	}
 	return m.Launch(ctx)

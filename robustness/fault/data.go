@@ -8,77 +8,79 @@ import (
 	"strings"
 	"time"
 
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/check/waldir"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/history"
 )
 
 const (
-	// usualAgeMS is the usual age of a copy or a snapshot. Peers save each other's progress within about 2 s, so they all know more.
-	usualAgeMS = 3500
-	// staleFor is how long the stale members of an outage are down before the others.
+	// defaultAgeMS is the default age of a copy or a snapshot. Peers persist each other's progress within about 2 s, so they have all
+	// recorded a later state.
+	defaultAgeMS = 3500
+	// staleFor is how long before the other members the stale members of an outage go down.
 	staleFor = time.Second
 	// maxStartGap bounds the pause between two starts.
 	maxStartGap = 1200 * time.Millisecond
-	// exposure is how long members get to form a cluster that they must not form: a start, a comparison and two election timeouts.
-	exposure = 4 * time.Second
-	// recoveryTimeout bounds each wait for members that should serve or report something. What they fail to do is left to the checks.
+	// observationPeriod gives members enough time to form a cluster that they must not form: startup, a comparison and two election timeouts.
+	observationPeriod = 4 * time.Second
+	// recoveryTimeout bounds each wait for members to serve or to report a condition. The checks report members that fail to do so.
 	recoveryTimeout = 30 * time.Second
 )
 
 // dataKinds empty data directories or replace them with older data.
 var dataKinds = []Kind{
-	{Name: "wipe", What: "kills the targets and restarts them with empty data directories", Needs: Needs{Data: true}, inject: lose(wipe, false)},
+	{Name: "wipe", What: "kills the targets and restarts them with empty data directories", Needs: Needs{Data: true}, inject: injectLoss(wipe, false)},
 	{
 		Name: "wipe-outage", What: "wipes the targets during a full outage; the member with the latest writes starts last",
-		Needs: Needs{Data: true}, inject: lose(wipe, true),
+		Needs: Needs{Data: true}, inject: injectLoss(wipe, true),
 	},
 	{
-		Name: "rollback", What: "kills the targets and restarts them with older copies of their data directories", Usual: usualAgeMS, Unit: "ms",
-		Needs: Needs{Data: true}, inject: lose(rollback, false),
+		Name: "rollback", What: "kills the targets and restarts them with older copies of their data directories", Usual: defaultAgeMS, Unit: "ms",
+		Needs: Needs{Data: true}, inject: injectLoss(rollback, false),
 	},
 	{
-		Name: "rollback-outage", What: "rolls back the targets during a full outage; the member with the latest writes starts last", Usual: usualAgeMS, Unit: "ms",
-		Needs: Needs{Data: true}, inject: lose(rollback, true),
+		Name: "rollback-outage", What: "rolls back the targets during a full outage; the member with the latest writes starts last", Usual: defaultAgeMS, Unit: "ms",
+		Needs: Needs{Data: true}, inject: injectLoss(rollback, true),
 	},
 	{
-		Name: "restore", What: "restores the targets from an older snapshot, or all members from different snapshots", Usual: usualAgeMS, Unit: "ms",
-		Needs: Needs{Data: true}, inject: lose(restore, false),
+		Name: "restore", What: "restores the targets from an older snapshot, or all members from different snapshots", Usual: defaultAgeMS, Unit: "ms",
+		Needs: Needs{Data: true}, inject: injectLoss(restore, false),
 	},
 	{
 		Name: "restore-bumped", What: "restores the targets from one snapshot, some of them with --bump-revision",
-		Needs: Needs{Data: true}, inject: lose(restoreBumped, false),
+		Needs: Needs{Data: true}, inject: injectLoss(restoreBumped, false),
 	},
 }
 
 // loss is a fault that replaces the data directories of its victims.
 //
-// If the victims are a minority, the load continues and the cluster must keep all its promises. Otherwise it may fork, so the load is
-// held from before the loss until the operator has brought the original history back. The clients thus see one history in every case,
-// and all checks apply.
+// If the victims are a minority, the workload continues and the cluster must keep all its guarantees. Otherwise the history may fork, so
+// the workload is paused from before the loss until the operator has restored the original history. The clients thus see one history in
+// every case, and all checks apply.
 type loss struct {
 	*Injection
-	all, others []*cluster.Member // others are not victims; their order is drawn
+	all, others []*cluster.Member // others are the members that are not victims, in random order
 	// outage means that all members go down. The stale ones go down first, and so miss the latest writes.
 	outage bool
 	stale  []*cluster.Member
-	// keepers are the only members that have all acknowledged writes. There are none if a quorum has them, or no member.
-	keepers []*cluster.Member
+	// upToDate are the only members that have all acknowledged writes. It is empty if a quorum has these writes, or if no member does.
+	upToDate []*cluster.Member
 	// backup is a snapshot with all acknowledged writes. It is saved only if every member is a victim.
 	backup string
 	// rolledBack is set if the victims get older copies of their directories.
 	rolledBack bool
-	// restored is set if the victims get snapshots. outvoted are those of them that cannot be part of a quorum.
+	// restored is set if the victims are restored from snapshots. outvoted are the restored victims that cannot be part of a quorum.
 	restored bool
 	outvoted []*cluster.Member
 }
 
-// A method prepares what the victims get, while they still run. Its result fills the new data directory of a victim.
+// A method prepares the replacement data while the victims still run. The filler that it returns populates a victim's new data directory.
 type method func(context.Context, *loss) (filler, error)
 
 type filler func(ctx context.Context, m *cluster.Member, dir string) error
 
-func lose(prepare method, outage bool) func(context.Context, *Injection) error {
+func injectLoss(prepare method, outage bool) func(context.Context, *Injection) error {
 	return func(ctx context.Context, i *Injection) error {
 		l := &loss{Injection: i, all: i.Cluster.Members(), outage: outage}
 		if err := l.claimAll(); err != nil {
@@ -100,7 +102,7 @@ func lose(prepare method, outage bool) func(context.Context, *Injection) error {
 	}
 }
 
-// claimAll keeps other faults away until the cluster has recovered. Two losses of a minority must not add up to that of a quorum.
+// claimAll blocks other faults until the cluster has recovered. Two losses of a minority must not add up to the loss of a quorum.
 func (l *loss) claimAll() error {
 	for _, m := range l.all {
 		if name := m.Program().Name; !strings.HasPrefix(name, "quoin") {
@@ -119,10 +121,10 @@ func (l *loss) assignRoles() {
 	l.others = l.shuffled(without(l.all, l.Victims))
 	switch {
 	case l.quorumLost():
-		l.keepers = l.others
+		l.upToDate = l.others
 	case l.outage:
 		minority := (len(l.all) - 1) / 2
-		l.stale, l.keepers = l.others[:minority], l.others[minority:]
+		l.stale, l.upToDate = l.others[:minority], l.others[minority:]
 	default:
 		return
 	}
@@ -133,7 +135,7 @@ func (l *loss) assignRoles() {
 
 func (l *loss) quorumLost() bool { return len(l.others) <= len(l.all)/2 }
 
-// takeDown records what the keepers have, and kills the members that go down.
+// takeDown records the state of the up-to-date members, and kills the victims, or all members in an outage.
 func (l *loss) takeDown(ctx context.Context) error {
 	if err := l.makeStale(ctx); err != nil {
 		return err
@@ -144,7 +146,7 @@ func (l *loss) takeDown(ctx context.Context) error {
 		l.done = l.Now()
 	}
 	evidence := &history.Loss{Undetectable: l.quorumLost() && (l.outage || l.restored || len(l.others) == 0)}
-	for _, m := range l.keepers {
+	for _, m := range l.upToDate {
 		before := l.readEventually(ctx, m, 0)
 		if before.Error != "" {
 			return fmt.Errorf("read %s before the loss: %s", m.Name, before.Error)
@@ -179,10 +181,10 @@ func (l *loss) makeStale(ctx context.Context) error {
 	if err := killAll(ctx, l.stale); err != nil {
 		return err
 	}
-	first := l.readEventually(ctx, l.keepers[0], 0)
-	for first.Error == "" && sleep(ctx, staleFor) {
-		if now := l.read(ctx, l.keepers[0], 0); now.Revision > first.Revision {
-			l.proven("%s missed revisions %d to %d", namesOf(l.stale), first.Revision+1, now.Revision)
+	first := l.readEventually(ctx, l.upToDate[0], 0)
+	for first.Error == "" && sleep.For(ctx, staleFor) == nil {
+		if now := l.read(ctx, l.upToDate[0], 0); now.Revision > first.Revision {
+			l.addProofText("%s missed revisions %d to %d", namesOf(l.stale), first.Revision+1, now.Revision)
 			return nil
 		}
 	}
@@ -205,7 +207,7 @@ func (l *loss) replace(ctx context.Context, m *cluster.Member, fill filler) erro
 	if has >= had {
 		return fmt.Errorf("nothing was lost: the WAL ended at index %d and now ends at %d", had, has)
 	}
-	l.proven("the WAL of %s ended at index %d and now ends at %d", m.Name, had, has)
+	l.addProofText("the WAL of %s ended at index %d and now ends at %d", m.Name, had, has)
 	return nil
 }
 
@@ -227,35 +229,35 @@ func (l *loss) recover(ctx context.Context) error {
 		return err
 	}
 	if l.outage {
-		l.survey(ctx, exposure)
+		l.survey(ctx, observationPeriod)
 		if l.quorumLost() {
 			l.writeToFork(ctx)
 		}
-		if err := l.startAll(ctx, l.keepers); err != nil {
+		if err := l.startAll(ctx, l.upToDate); err != nil {
 			return err
 		}
 	}
 	if l.quorumLost() || l.restored {
-		l.survey(ctx, exposure)
+		l.survey(ctx, observationPeriod)
 		if l.resumes(ctx) {
 			l.detail("the cluster resumed from the longest log")
 			l.readCopies(ctx)
-		} else if err := l.operate(ctx); err != nil {
+		} else if err := l.repairManually(ctx); err != nil {
 			return err
 		}
 	}
 	if !l.quorumLost() {
-		l.healed = l.Now() // the checks of availability time the rest
+		l.healed = l.Now() // the availability checks time the rest of the recovery
 		l.readCopies(ctx)
 	}
 	l.surveyUntilAllServe(ctx)
 	return nil
 }
 
-// resumes reports whether a rolled-back majority has caught up with the keepers without an operator. After an outage it has usually
-// forked, so the lab does not wait for that.
+// resumes reports whether a rolled-back majority has caught up with the up-to-date members without an operator. After an outage the
+// majority has usually forked, so resumes checks only once.
 func (l *loss) resumes(ctx context.Context) bool {
-	if !l.rolledBack || len(l.keepers) == 0 {
+	if !l.rolledBack || len(l.upToDate) == 0 {
 		return false
 	}
 	timeout := recoveryTimeout / 2
@@ -270,12 +272,12 @@ func (l *loss) resumes(ctx context.Context) bool {
 	return resumed
 }
 
-// startAll starts members in an order and with pauses that are drawn from the seed. Half of the pauses are 0.
+// startAll starts members. The seed determines their order and the pauses between them. Half of the pauses are 0.
 func (l *loss) startAll(ctx context.Context, members []*cluster.Member) error {
 	members = l.shuffled(members)
 	for n, m := range members {
 		if n > 0 && l.random.IntN(2) == 0 {
-			between(ctx, l.random, 0, maxStartGap)
+			sleepBetween(ctx, l.random, 0, maxStartGap)
 		}
 		if err := m.Launch(ctx); err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/cluster"
 )
 
@@ -22,8 +23,8 @@ func wipe(context.Context, *loss) (filler, error) {
 	return func(context.Context, *cluster.Member, string) error { return nil }, nil
 }
 
-// rollback copies the directories while all victims are paused, as a snapshot of their virtual machines would. So no copy knows that
-// another one is out of date.
+// rollback copies the directories while all victims are paused, as a snapshot of their virtual machines would. As a result, no copy records
+// that another one is out of date.
 func rollback(ctx context.Context, l *loss) (filler, error) {
 	l.rolledBack = true
 	copies := map[*cluster.Member]string{}
@@ -41,7 +42,7 @@ func rollback(ctx context.Context, l *loss) (filler, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	sleep(ctx, l.age())
+	_ = sleep.For(ctx, l.age())
 	return func(_ context.Context, m *cluster.Member, dir string) error {
 		return os.Rename(filepath.Join(copies[m], "member"), filepath.Join(dir, "member"))
 	}, ctx.Err()
@@ -58,7 +59,7 @@ func restore(ctx context.Context, l *loss) (filler, error) {
 			return nil, err
 		}
 		files = append(files, file)
-		sleep(ctx, l.age()/2)
+		_ = sleep.For(ctx, l.age()/2)
 	}
 	variants := l.drawVariants(len(files) + 1)
 	return func(ctx context.Context, m *cluster.Member, dir string) error {
@@ -78,7 +79,7 @@ func restoreBumped(ctx context.Context, l *loss) (filler, error) {
 	}, err
 }
 
-// drawVariants assigns one of n ways to restore to each victim. If all members are victims, at least two of them differ. Otherwise all
+// drawVariants assigns one of n restore variants to each victim. If all members are victims, at least two of them differ. Otherwise all
 // victims get variant 0, and differ from the members that keep their data.
 func (l *loss) drawVariants(n int) map[*cluster.Member]int {
 	variants, count := map[*cluster.Member]int{}, make([]int, n)
@@ -98,14 +99,14 @@ func (l *loss) drawVariants(n int) map[*cluster.Member]int {
 	return variants
 }
 
-// saveSnapshot saves a snapshot that has all writes acknowledged so far, and returns its path.
+// saveSnapshot saves a snapshot that contains all writes acknowledged before the call, and returns its path.
 func (l *loss) saveSnapshot(ctx context.Context, name string) (string, error) {
 	m := l.Victims[0]
 	if r := l.readEventually(ctx, m, 0); r.Error != "" {
 		return "", fmt.Errorf("read %s before its snapshot: %s", m.Name, r.Error)
 	}
 	path := fmt.Sprintf("%s.%s.db", m.DataDir(), name)
-	return path, l.to(m, func(c *client.Client) error {
+	return path, l.withClient(m, func(c *client.Client) error {
 		snapshot, err := c.Snapshot(ctx)
 		if err != nil {
 			return err
@@ -119,7 +120,7 @@ func (l *loss) saveSnapshot(ctx context.Context, name string) (string, error) {
 	})
 }
 
-// restoreSnapshot runs quoinutl with the flags that the cluster was bootstrapped with, so the cluster ID and the member IDs stay.
+// restoreSnapshot runs quoinutl with the cluster's bootstrap flags, which preserves the cluster ID and the member IDs.
 func (l *loss) restoreSnapshot(ctx context.Context, m *cluster.Member, dir, file string, flags ...string) error {
 	var initial []string
 	for _, peer := range l.all {
@@ -151,7 +152,7 @@ func copyTree(from, to string) error {
 	})
 }
 
-// copySparse copies a file without writing its zeros. Most of a WAL segment is preallocated, and its member is paused meanwhile.
+// copySparse copies a file and skips blocks of zeros. Most of a WAL segment is preallocated, and the member is paused during the copy.
 func copySparse(from, to string) (err error) {
 	source, err := os.Open(from)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"quoin.dev/quoin/robustness/diskfault"
 )
 
-// diskKinds are faults of the file system that a member's data are on.
+// diskKinds are faults of the file system that holds a member's data.
 var diskKinds = []Kind{
 	{Name: "fsync-error", What: "fails fsync calls and discards the unsynced data", Needs: Needs{Disk: true}, inject: rule(diskfault.Rule{
 		Op: diskfault.Fsync, Err: syscall.EIO, Drop: true,
@@ -30,7 +30,7 @@ var diskKinds = []Kind{
 	},
 }
 
-// disk is that of a member.
+// disk returns the fault-injecting disk of m.
 func (i *Injection) disk(m *cluster.Member) (*diskfault.Disk, error) {
 	d, ok := i.Disks[m.Name]
 	if !ok {
@@ -39,7 +39,7 @@ func (i *Injection) disk(m *cluster.Member) (*diskfault.Disk, error) {
 	return d, nil
 }
 
-// rule sets rules on the disks of the victims. Members may end because of them; they are started again when all is well.
+// rule sets rules on the victims' disks. Members that exit because of them are restarted when the fault is healed.
 func rule(rules ...diskfault.Rule) func(context.Context, *Injection) error {
 	return func(ctx context.Context, i *Injection) error {
 		return i.each(func(m *cluster.Member) error {
@@ -48,20 +48,20 @@ func rule(rules ...diskfault.Rule) func(context.Context, *Injection) error {
 				return err
 			}
 			release := i.claim(m)
-			i.startAgain(m, release)
+			i.restartOnHeal(m, release)
 			var ids []int
 			for _, r := range rules {
 				ids = append(ids, d.Set(r))
 			}
-			i.bitten(m, d, ids)
+			i.trackRules(m, d, ids)
 			return nil
 		})
 	}
 }
 
-// bitten clears rules when the fault is healed, and proves that calls felt them.
-func (i *Injection) bitten(m *cluster.Member, d *diskfault.Disk, ids []int) {
-	i.proof(func(context.Context) (string, error) {
+// trackRules verifies that the rules with the given IDs affected at least one call, and clears them when the fault is healed.
+func (i *Injection) trackRules(m *cluster.Member, d *diskfault.Disk, ids []int) {
+	i.addProof(func(context.Context) (string, error) {
 		calls := 0
 		for _, id := range ids {
 			calls += d.Bit(id)
@@ -94,12 +94,12 @@ func fullDisk(_ context.Context, i *Injection) error {
 		if err != nil {
 			return err
 		}
-		i.startAgain(m, i.claim(m))
+		i.restartOnHeal(m, i.claim(m))
 		id, err := d.Limit(0)
 		if err != nil {
 			return err
 		}
-		i.bitten(m, d, []int{id})
+		i.trackRules(m, d, []int{id})
 		return nil
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/clockfault"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/diskfault"
@@ -23,36 +24,36 @@ import (
 	"quoin.dev/quoin/robustness/plan"
 )
 
-// World is what faults are done to.
+// World is the environment that faults are injected into.
 type World struct {
 	Cluster *cluster.Cluster
-	// Access is that of the lab itself.
+	// Access holds the credentials of the lab's own clients.
 	Access cluster.Access
 	Net    *netfault.Net
-	// Disks and Clocks are those of members by their names; a scenario without such faults has none.
+	// Disks and Clocks are keyed by member name. They are empty in a scenario without disk or clock faults.
 	Disks  map[string]*diskfault.Disk
 	Clocks map[string]*clockfault.Clock
-	// Now is the clock of the run.
+	// Now returns the time since the start of the run.
 	Now func() time.Duration
-	// Joined is told of members that a fault has added, as learners, and Left of those that it has removed.
+	// Joined is called for each learner that a fault adds, and Left for each member that it removes.
 	Joined, Left func(*cluster.Member)
-	// Program finds the program with a name, for faults that replace that of a member.
+	// Program looks up a server binary by name, for faults that replace a member's binary.
 	Program func(ctx context.Context, name string) (cluster.Program, error)
-	// HoldLoad disconnects the clients of the load and keeps them out until resume is called. Faults with Needs.Data use it.
+	// HoldLoad disconnects the workload's clients and blocks them until resume is called. Faults with Needs.Data use it.
 	HoldLoad func() (resume func())
 	// Utl is the path of quoinutl. Faults with Needs.Data use it if they restore a snapshot.
 	Utl string
 	// Overloaded receives the results of faults with Needs.Memory.
 	Overloaded func(fault string, m *cluster.Member, result greedy.Result)
 
-	damaging sync.Mutex // held from a damage until its repair, so that two never add up to a majority
+	damaging sync.Mutex // held from injecting damage until its repair, so that two damage faults never add up to a majority
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	busy     map[string]chan struct{}
 	learners map[string]bool
 }
 
-// claim waits until no other fault starts or ends processes of m, and returns what gives m back.
+// claim waits until no other fault starts or stops m's process, and returns a function that releases m.
 func (w *World) claim(m *cluster.Member) (release func()) {
 	w.mu.Lock()
 	if w.busy == nil {
@@ -68,30 +69,31 @@ func (w *World) claim(m *cluster.Member) (release func()) {
 	return func() { <-lock }
 }
 
-// Needs says what a fault is done with, beside processes. Data means that it replaces data directories, which only a cluster of
-// quoin members survives. Memory means that the members must have a memory limit, or the fault could exhaust the machine.
+// Needs lists what a fault requires in addition to process control. Disk and Clock are a fault-injecting disk and an adjustable clock. Data
+// means that the fault replaces data directories, which only a cluster of quoin members survives. Memory means that the members must have a
+// memory limit, or the fault could exhaust the machine.
 type Needs struct{ Disk, Clock, Data, Memory bool }
 
-// Kind is a kind of fault.
+// Kind is a fault type.
 type Kind struct {
 	Name string
-	// What says what it does to its victims, in a sentence.
+	// What describes the effect on the victims in one sentence.
 	What string
-	// Usual is the amount if a step names none, and Unit what it counts; "" if there is no amount.
+	// Usual is the default for a step's amount, and Unit is its unit. Unit is empty if the fault takes no amount.
 	Usual  int
 	Unit   string
 	Needs  Needs
 	inject func(context.Context, *Injection) error
 }
 
-// Kinds are all kinds, by name.
+// Kinds returns all fault types, sorted by name.
 func Kinds() []Kind {
 	all := slices.Concat(processKinds, networkKinds, diskKinds, damageKinds, dataKinds, clockKinds, serviceKinds, greedyKinds())
 	slices.SortFunc(all, func(a, b Kind) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 
-// Find returns the kind of that name.
+// Find returns the fault type with the given name.
 func Find(name string) (Kind, error) {
 	all := map[string]Kind{}
 	for _, k := range Kinds() {
@@ -104,7 +106,7 @@ func Find(name string) (Kind, error) {
 	return k, nil
 }
 
-// Injection is one fault that is there.
+// Injection is an active fault.
 type Injection struct {
 	*World
 	Kind    Kind
@@ -113,13 +115,13 @@ type Injection struct {
 	random  *rand.Rand
 	timeout *time.Timer // cancels the injection
 
-	added   []string // members that the fault itself has added, to be read once it is healed
+	added   []string // members that the fault added; read only after it is healed
 	details []string
-	heals   []func(context.Context) error // in the order of their injection
+	heals   []func(context.Context) error // in injection order; Heal runs them in reverse
 	proofs  []func(context.Context) (string, error)
-	// halfRecords is how many logs a power cut has left with a part of a record at their ends.
-	halfRecords int
-	// began and done are the begin and the end of the injection. A fault that goes on working after it has taken effect sets done itself.
+	// tornRecords counts the WALs that a power cut left with a torn record at the end.
+	tornRecords int
+	// began and done are the start and end times of the injection. A fault that continues to work after it has taken effect sets done itself.
 	began, done time.Duration
 	// healed is set by a fault that keeps observing the cluster after its last action.
 	healed time.Duration
@@ -129,7 +131,7 @@ type Injection struct {
 // injectTimeout bounds how long it may take to inject a fault.
 const injectTimeout = 30 * time.Second
 
-// claim restarts the timeout once it has the member. On a busy machine, faults can queue for longer than that.
+// claim stops the injection timeout while it waits for m, and then restarts it. On a busy machine, faults can queue for longer than the timeout.
 func (i *Injection) claim(m *cluster.Member) (release func()) {
 	i.timeout.Stop()
 	defer i.timeout.Reset(injectTimeout)
@@ -143,7 +145,7 @@ func sortedByName(members []*cluster.Member) []*cluster.Member {
 	return slices.SortedFunc(slices.Values(members), func(a, b *cluster.Member) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// Inject does what a step says. The fault may have been done in part when there is an error, and has to be healed then, too.
+// Inject injects the fault of a plan step. After an error, the fault may be partly in effect, so the caller must heal any non-nil Injection.
 func Inject(ctx context.Context, w *World, s plan.Step, random *rand.Rand) (*Injection, error) {
 	kind, err := Find(s.Fault)
 	if err != nil {
@@ -168,7 +170,7 @@ func Inject(ctx context.Context, w *World, s plan.Step, random *rand.Rand) (*Inj
 	return i, nil
 }
 
-// Heal takes the fault back and returns what is known of it. The proof is asked for first, while the fault is there.
+// Heal reverts the fault and returns its record. It first collects the evidence that the fault took effect, while the fault is still active.
 func (i *Injection) Heal(ctx context.Context) (history.Fault, error) {
 	record := history.Fault{Kind: i.Kind.Name, Began: i.began, Injected: i.done, Loss: i.loss}
 	var errs []error
@@ -187,7 +189,7 @@ func (i *Injection) Heal(ctx context.Context) (history.Fault, error) {
 			errs = append(errs, err)
 		}
 	}
-	record.Healed, record.HalfRecords, record.Detail = cmp.Or(i.healed, i.Now()), i.halfRecords, strings.Join(i.details, "; ")
+	record.Healed, record.HalfRecords, record.Detail = cmp.Or(i.healed, i.Now()), i.tornRecords, strings.Join(i.details, "; ")
 	for _, m := range i.Victims {
 		record.Members = append(record.Members, m.Name)
 	}
@@ -205,12 +207,12 @@ func (i *Injection) detail(format string, args ...any) {
 
 func (i *Injection) onHeal(f func(context.Context) error) { i.heals = append(i.heals, f) }
 
-func (i *Injection) proof(f func(context.Context) (string, error)) { i.proofs = append(i.proofs, f) }
+func (i *Injection) addProof(f func(context.Context) (string, error)) { i.proofs = append(i.proofs, f) }
 
-// proven is a proof that is there already.
-func (i *Injection) proven(format string, args ...any) {
+// addProofText records evidence that is already known at injection time.
+func (i *Injection) addProofText(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	i.proof(func(context.Context) (string, error) { return text, nil })
+	i.addProof(func(context.Context) (string, error) { return text, nil })
 }
 
 // background runs f until the fault is healed.
@@ -218,33 +220,21 @@ func (i *Injection) background(ctx context.Context, f func(context.Context) erro
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() { done <- f(ctx) }()
-	i.onHeal(func(healing context.Context) error {
+	i.onHeal(func(healCtx context.Context) error {
 		cancel()
 		select {
 		case err := <-done:
 			return err
-		case <-healing.Done():
-			return healing.Err()
+		case <-healCtx.Done():
+			return healCtx.Err()
 		}
 	})
 }
 
-// draws is a source of random numbers for one goroutine.
-func (i *Injection) draws() *rand.Rand { return rand.New(rand.NewPCG(i.random.Uint64(), 0)) }
+// newRand returns a random number generator for one goroutine, seeded from that of the injection.
+func (i *Injection) newRand() *rand.Rand { return rand.New(rand.NewPCG(i.random.Uint64(), 0)) }
 
-// between waits a while, drawn from random, unless ctx ends.
-func between(ctx context.Context, random *rand.Rand, least, most time.Duration) bool {
-	return sleep(ctx, least+time.Duration(random.Int64N(int64(most-least)+1)))
-}
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+// sleepBetween sleeps for a random duration from least to most, and returns false if ctx is done first.
+func sleepBetween(ctx context.Context, random *rand.Rand, least, most time.Duration) bool {
+	return sleep.For(ctx, least+time.Duration(random.Int64N(int64(most-least)+1))) == nil
 }

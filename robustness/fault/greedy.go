@@ -17,11 +17,11 @@ var GreedyStore = greedy.Store{Keys: 20_000}
 // greedyTimeout bounds a greedy fault that is never healed.
 const greedyTimeout = 24 * time.Hour
 
-// largeWrites limits the requests of each client that writes large values to about 150 MB a fault. The lab keeps the whole WAL and,
-// because compaction could cancel the watches that record it, the whole history.
+// largeWrites limits the loads that write large values to about 150 MB per fault. The lab keeps the whole WAL. It also keeps the whole
+// history, because compaction could cancel the watches that record it.
 var largeWrites = map[string]struct{ clients, requests int }{"big-put": {100, 1}, "rewrite": {1, 500}}
 
-// greedyKinds has one kind for each load of package greedy.
+// greedyKinds returns one fault type for each load of package greedy.
 func greedyKinds() (kinds []Kind) {
 	for _, load := range greedy.Loads() {
 		if limit, ok := largeWrites[load.Name]; ok {
@@ -52,7 +52,7 @@ func (i *Injection) overload(ctx context.Context, m *cluster.Member, load greedy
 		result, err = greedy.Run(ctx, greedy.Options{Endpoint: endpoint, Store: GreedyStore, Duration: greedyTimeout, KeepHistory: true}, load)
 	})
 	// The counts are complete only when the clients have stopped, so the proof also heals the fault.
-	i.proof(func(context.Context) (string, error) {
+	i.addProof(func(context.Context) (string, error) {
 		cancel()
 		running.Wait()
 		if err != nil {

@@ -13,8 +13,8 @@ import (
 )
 
 var networkKinds = []Kind{
-	{Name: "isolate", What: "partitions each target from all other members; clients can still reach it", inject: cut(around)},
-	{Name: "split", What: "partitions the cluster into the targets and the other members", inject: cut(apart)},
+	{Name: "isolate", What: "partitions each target from all other members; clients can still reach it", inject: cut(isolateLinks)},
+	{Name: "split", What: "partitions the cluster into the targets and the other members", inject: cut(splitLinks)},
 	{Name: "mute", What: "drops packets from the targets to other members (one-way partition)", inject: cut(outgoing)},
 	{Name: "deaf", What: "drops packets from other members to the targets (one-way partition)", inject: cut(incoming)},
 	{Name: "bridge", What: "partitions the cluster into two halves that can both reach only the target", inject: cut(bridge)},
@@ -33,11 +33,11 @@ var networkKinds = []Kind{
 	})},
 }
 
-// a topology says which links a fault is about.
+// A topology selects the links that a fault affects.
 type topology func(all, victims []*cluster.Member) []netfault.Link
 
-// around are both directions between each victim and everybody else, other victims included.
-func around(all, victims []*cluster.Member) []netfault.Link {
+// isolateLinks returns the links in both directions between each victim and every other member, including other victims.
+func isolateLinks(all, victims []*cluster.Member) []netfault.Link {
 	return slices.Concat(outgoing(all, victims), incoming(all, victims))
 }
 
@@ -60,8 +60,8 @@ func incoming(all, victims []*cluster.Member) []netfault.Link {
 	return links
 }
 
-// apart are both directions between each victim and those that are none.
-func apart(all, victims []*cluster.Member) (links []netfault.Link) {
+// splitLinks returns the links in both directions between the victims and the other members.
+func splitLinks(all, victims []*cluster.Member) (links []netfault.Link) {
 	for _, v := range victims {
 		for _, m := range all {
 			if !slices.Contains(victims, m) {
@@ -72,10 +72,10 @@ func apart(all, victims []*cluster.Member) (links []netfault.Link) {
 	return links
 }
 
-// bridge are both directions between two halves of those that are not the first victim.
+// bridge divides all members except the first victim into two halves, and returns the links between the halves in both directions.
 func bridge(all, victims []*cluster.Member) (links []netfault.Link) {
 	rest := slices.DeleteFunc(slices.Clone(all), func(m *cluster.Member) bool { return m == victims[0] })
-	return apart(rest, rest[:len(rest)/2])
+	return splitLinks(rest, rest[:len(rest)/2])
 }
 
 func cut(t topology) func(context.Context, *Injection) error {
@@ -84,34 +84,34 @@ func cut(t topology) func(context.Context, *Injection) error {
 	}
 }
 
-// links puts a condition on both directions between the victims and the others.
+// links applies a condition in both directions between each victim and every other member.
 func links(c func(amount int) netfault.Condition) func(context.Context, *Injection) error {
 	return func(_ context.Context, i *Injection) error {
 		i.detail("%d %s", i.Step.Amount, i.Kind.Unit)
-		return i.condition(around(i.Cluster.Members(), i.Victims), c(i.Step.Amount))
+		return i.condition(isolateLinks(i.Cluster.Members(), i.Victims), c(i.Step.Amount))
 	}
 }
 
-// condition makes links bad until the fault is healed, and proves that packets felt it. That is not required if another fault had
-// the victims down.
+// condition applies c to links until the fault is healed, and verifies that it affected traffic. No traffic is required if the victims were
+// down because of another fault.
 func (i *Injection) condition(links []netfault.Link, c netfault.Condition) error {
 	links = dedupe(links)
 	began := time.Now()
 	i.onHeal(func(context.Context) error { return i.Net.Clear(links...) })
-	i.proof(func(context.Context) (string, error) {
-		felt, err := i.felt(links)
-		if err == nil && felt.None() {
+	i.addProof(func(context.Context) (string, error) {
+		affected, err := i.affected(links)
+		if err == nil && affected.None() {
 			if !slices.ContainsFunc(i.Victims, func(m *cluster.Member) bool { return runningSince(m.Lives(), began) }) {
 				return fmt.Sprintf("no traffic crossed %d links, because the targets were down", len(links)), nil
 			}
 			err = fmt.Errorf("no traffic on %d links was affected", len(links))
 		}
-		return fmt.Sprintf("affected %s on %d links", felt, len(links)), err
+		return fmt.Sprintf("affected %s on %d links", affected, len(links)), err
 	})
 	return i.Net.Set(c, links...)
 }
 
-// runningSince reports whether one process has been running from t until now.
+// runningSince reports whether a single process has run continuously since t.
 func runningSince(lives []cluster.Life, t time.Time) bool {
 	return slices.ContainsFunc(lives, func(l cluster.Life) bool { return l.Ended.IsZero() && l.Started.Before(t) })
 }
@@ -121,8 +121,8 @@ func dedupe(links []netfault.Link) []netfault.Link {
 	return slices.Compact(links)
 }
 
-// felt is what the links have done something to since they are bad.
-func (i *Injection) felt(links []netfault.Link) (all netfault.Count, err error) {
+// affected returns the total traffic that the conditions on links have affected since they were set.
+func (i *Injection) affected(links []netfault.Link) (all netfault.Count, err error) {
 	for _, l := range links {
 		n, err := i.Net.Bit(l.From, l.To)
 		if err != nil {
@@ -134,10 +134,10 @@ func (i *Injection) felt(links []netfault.Link) (all netfault.Count, err error) 
 }
 
 func flap(ctx context.Context, i *Injection) error {
-	links, random := dedupe(around(i.Cluster.Members(), i.Victims)), i.draws()
+	links, random := dedupe(isolateLinks(i.Cluster.Members(), i.Victims)), i.newRand()
 	var times, packets atomic.Uint64
 	i.onHeal(func(context.Context) error { return i.Net.Clear(links...) })
-	i.proof(func(context.Context) (string, error) {
+	i.addProof(func(context.Context) (string, error) {
 		if packets.Load() == 0 {
 			return "", fmt.Errorf("no packet was dropped in %d partitions", times.Load())
 		}
@@ -148,17 +148,17 @@ func flap(ctx context.Context, i *Injection) error {
 			if err := i.Net.Set(netfault.Condition{Drop: true}, links...); err != nil {
 				return err
 			}
-			more := between(ctx, random, 100*time.Millisecond, 1500*time.Millisecond)
-			felt, err := i.felt(links)
+			more := sleepBetween(ctx, random, 100*time.Millisecond, 1500*time.Millisecond)
+			affected, err := i.affected(links)
 			if err != nil {
 				return err
 			}
-			packets.Add(felt.Packets)
+			packets.Add(affected.Packets)
 			times.Add(1)
 			if err := i.Net.Clear(links...); err != nil || !more {
 				return err
 			}
-			if !between(ctx, random, 100*time.Millisecond, 1000*time.Millisecond) {
+			if !sleepBetween(ctx, random, 100*time.Millisecond, 1000*time.Millisecond) {
 				return nil
 			}
 		}

@@ -27,9 +27,9 @@ func TestTopologies(t *testing.T) {
 		victims  []*cluster.Member
 		want     string
 	}{
-		{"one that is isolated", around, all[:1], "a>b a>c a>d a>e b>a c>a d>a e>a"},
-		{"two that are isolated are so from each other", around, all[:2], "a>b a>c a>d a>e b>a b>c b>d b>e c>a c>b d>a d>b e>a e>b"},
-		{"two that are apart stay together", apart, all[:2], "a>c a>d a>e b>c b>d b>e c>a c>b d>a d>b e>a e>b"},
+		{"one that is isolated", isolateLinks, all[:1], "a>b a>c a>d a>e b>a c>a d>a e>a"},
+		{"two that are isolated are so from each other", isolateLinks, all[:2], "a>b a>c a>d a>e b>a b>c b>d b>e c>a c>b d>a d>b e>a e>b"},
+		{"two that are apart stay together", splitLinks, all[:2], "a>c a>d a>e b>c b>d b>e c>a c>b d>a d>b e>a e>b"},
 		{"one that is not heard", outgoing, all[4:], "e>a e>b e>c e>d"},
 		{"one that does not hear", incoming, all[4:], "a>e b>e c>e d>e"},
 		{"one that both halves reach", bridge, all[2:3], "a>d a>e b>d b>e d>a d>b e>a e>b"},

@@ -7,19 +7,20 @@ import (
 	"strings"
 
 	"quoin.dev/client"
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/cluster"
 )
 
 const forceFlag = "--force-new-cluster"
 
-// operate does what the members' messages advise when the cluster cannot recover by itself.
-func (l *loss) operate(ctx context.Context) error {
+// repairManually follows the advice in the members' messages when the cluster cannot recover by itself.
+func (l *loss) repairManually(ctx context.Context) error {
 	switch {
 	case !l.quorumLost():
 		l.collectAdvice(ctx, l.outvoted)
 		return l.moveAside(ctx)
-	case len(l.keepers) > 0:
-		l.collectAdvice(ctx, l.keepers)
+	case len(l.upToDate) > 0:
+		l.collectAdvice(ctx, l.upToDate)
 		return l.forceNewCluster(ctx)
 	default:
 		l.collectAdvice(ctx, l.outvoted)
@@ -27,7 +28,8 @@ func (l *loss) operate(ctx context.Context) error {
 	}
 }
 
-// collectAdvice records the errors in the status of some members, once they name a way out or the wait has timed out.
+// collectAdvice records the errors in each member's status. It polls until they suggest --force-new-cluster, the member exits, or the wait
+// times out.
 func (l *loss) collectAdvice(ctx context.Context, members []*cluster.Member) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout/2)
 	defer cancel()
@@ -38,7 +40,7 @@ func (l *loss) collectAdvice(ctx context.Context, members []*cluster.Member) {
 			if status, err := l.status(ctx, m); err == nil {
 				advice = status.Errors
 			}
-			if slices.ContainsFunc(advice, func(text string) bool { return strings.Contains(text, forceFlag) }) || !m.Running() || !sleep(ctx, readInterval) {
+			if slices.ContainsFunc(advice, func(text string) bool { return strings.Contains(text, forceFlag) }) || !m.Running() || sleep.For(ctx, readInterval) != nil {
 				break
 			}
 		}
@@ -49,14 +51,14 @@ func (l *loss) collectAdvice(ctx context.Context, members []*cluster.Member) {
 func (l *loss) status(ctx context.Context, m *cluster.Member) (status *client.StatusResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	err = l.to(m, func(c *client.Client) error {
+	err = l.withClient(m, func(c *client.Client) error {
 		status, err = c.Status(ctx, m.ClientURL)
 		return err
 	})
 	return status, err
 }
 
-// moveAside restarts the victims with empty directories, so that they get the others' data.
+// moveAside restarts the victims with empty directories, so that they receive the other members' data.
 func (l *loss) moveAside(ctx context.Context) error {
 	l.detail("the operator moved the data of %s aside", namesOf(l.Victims))
 	if err := killAll(ctx, l.Victims); err != nil {
@@ -70,27 +72,27 @@ func (l *loss) moveAside(ctx context.Context) error {
 	return l.startAll(ctx, l.Victims)
 }
 
-// forceNewCluster makes a cluster of one keeper, and adds the other members to it with empty directories.
+// forceNewCluster restarts one up-to-date member as a single-member cluster, and adds the other members to it with empty directories.
 func (l *loss) forceNewCluster(ctx context.Context) error {
-	keeper := l.keepers[0]
-	l.detail("the operator restarted %s with %s and added the others again", keeper.Name, forceFlag)
-	l.loss.Copies = l.loss.Copies[:1] // the operator gives up the other ones
+	survivor := l.upToDate[0]
+	l.detail("the operator restarted %s with %s and added the others again", survivor.Name, forceFlag)
+	l.loss.Copies = l.loss.Copies[:1] // the operator discards the other copies
 	if err := killAll(ctx, l.all); err != nil {
 		return err
 	}
-	if err := keeper.Launch(ctx, forceFlag); err != nil {
+	if err := survivor.Launch(ctx, forceFlag); err != nil {
 		return err
 	}
 	l.readCopies(ctx)
-	for _, m := range l.shuffled(without(l.all, l.keepers[:1])) {
-		if err := l.addAgain(ctx, m); err != nil {
+	for _, m := range l.shuffled(without(l.all, l.upToDate[:1])) {
+		if err := l.rejoin(ctx, m); err != nil {
 			return fmt.Errorf("after %s: %w", forceFlag, err)
 		}
 	}
 	return nil
 }
 
-func (l *loss) addAgain(ctx context.Context, m *cluster.Member) error {
+func (l *loss) rejoin(ctx context.Context, m *cluster.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if err := m.ReplaceData(nil); err != nil {

@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// tearableBytes are more than two sectors: a sync of the log that is about so much can be torn.
+	// tearableBytes is the minimum size of a WAL sync that a torn power cut waits for. It spans more than two sectors, so the sync can be torn.
 	tearableBytes = 2 << 10
-	// tearableTimeout is how long a torn power cut waits for members that are ready, and then for such a sync. Without one it takes
-	// what there is.
+	// tearableTimeout bounds the wait for the members to be ready and then to issue such a sync. When it expires, the power is cut anyway.
 	tearableTimeout  = 10 * time.Second
 	tearableInterval = 2 * time.Millisecond
-	// togetherTimeout is how long the first of several logs is held for the others. Longer, and the hanging disks would be the harm.
-	togetherTimeout = 300 * time.Millisecond
+	// holdTimeout bounds how long the first blocked sync waits for those of the other victims. A longer wait would test hung disks instead
+	// of a power cut.
+	holdTimeout = 300 * time.Millisecond
 )
 
 func powerCut(ctx context.Context, i *Injection) error {
 	return i.each(func(m *cluster.Member) error { return i.cutPower(ctx, m, i.claim(m), diskfault.Loss{}) })
 }
 
-// tornPowerCut lets the power go while the logs of all victims are in the middle of a sync that may be torn. Victims that another
-// fault has ended are waited for, since one that starts has nothing new to write.
+// tornPowerCut cuts the power while every victim is in a WAL sync that can be torn. It first waits for victims that another fault has
+// stopped to become ready, because a starting member has nothing new to write.
 func tornPowerCut(ctx context.Context, i *Injection) error {
 	releases := map[*cluster.Member]func(){}
-	defer func() { // of those that were not cut off
+	defer func() { // release the members that did not reach cutPower
 		for _, release := range releases {
 			release()
 		}
@@ -39,12 +39,12 @@ func tornPowerCut(ctx context.Context, i *Injection) error {
 	for _, m := range i.inClaimOrder() {
 		releases[m] = i.claim(m)
 	}
-	waiting, cancel := context.WithTimeout(ctx, tearableTimeout)
+	waitCtx, cancel := context.WithTimeout(ctx, tearableTimeout)
 	defer cancel()
 	for _, m := range i.Victims {
-		_ = m.WaitReady(waiting) // one that does not come back is for the checks to find
+		_ = m.WaitReady(waitCtx) // the checks report a member that does not recover
 	}
-	syncs := map[*diskfault.Disk]int{} // rules that hold them
+	syncs := map[*diskfault.Disk]int{} // IDs of the rules that block the syncs
 	for _, m := range i.Victims {
 		d, err := i.disk(m)
 		if err != nil {
@@ -54,7 +54,7 @@ func tornPowerCut(ctx context.Context, i *Injection) error {
 		defer d.Clear(id)
 		syncs[d] = id
 	}
-	i.began = i.waitUntilHeld(waiting, syncs)
+	i.began = i.waitUntilHeld(waitCtx, syncs)
 	return i.each(func(m *cluster.Member) error {
 		release := releases[m]
 		delete(releases, m)
@@ -62,41 +62,41 @@ func tornPowerCut(ctx context.Context, i *Injection) error {
 	})
 }
 
-// flickeringPower lets the power come back for long enough to repair a log, and to write a little to it.
+// flickeringPower injects a torn power cut, restores the power for long enough to repair the WAL and append a little to it, and cuts it again.
 func flickeringPower(ctx context.Context, i *Injection) error {
 	if err := tornPowerCut(ctx, i); err != nil {
 		return err
 	}
-	// This comes before the members are started for good.
+	// Heal functions run in reverse order, so this one runs before the final restart.
 	i.onHeal(func(ctx context.Context) error {
 		for _, m := range i.Victims {
 			if err := m.Launch(ctx); err != nil {
 				return err
 			}
 		}
-		back := time.Duration(i.Step.Amount) * time.Millisecond
-		between(ctx, i.random, back, back)
+		uptime := time.Duration(i.Step.Amount) * time.Millisecond
+		sleepBetween(ctx, i.random, uptime, uptime)
 		for _, m := range i.Victims {
 			if err := m.Kill(ctx); err != nil {
 				return err
 			}
-			lost, err := i.Disks[m.Name].PowerCut(i.draws(), diskfault.Loss{})
+			lost, err := i.Disks[m.Name].PowerCut(i.newRand(), diskfault.Loss{})
 			if err != nil {
 				return err
 			}
-			i.detail("%s lost power again after %s, and %s", m.Name, back, lost)
+			i.detail("%s lost power again after %s, and %s", m.Name, uptime, lost)
 		}
 		return nil
 	})
 	return nil
 }
 
-// waitUntilHeld waits until each of some rules holds a call, but not for long once one does. It returns when the first one did, or ctx
-// has ended: the harm has begun then, and not before.
+// waitUntilHeld waits until every rule blocks a call, but at most holdTimeout after the first one does. It returns the start time of the
+// fault: when the first call was blocked or, if none was, when ctx was done.
 func (i *Injection) waitUntilHeld(ctx context.Context, rules map[*diskfault.Disk]int) (began time.Duration) {
 	ticker := time.NewTicker(tearableInterval)
 	defer ticker.Stop()
-	var late <-chan time.Time
+	var holdExpired <-chan time.Time
 	for {
 		held := 0
 		for d, id := range rules {
@@ -104,15 +104,15 @@ func (i *Injection) waitUntilHeld(ctx context.Context, rules map[*diskfault.Disk
 				held++
 			}
 		}
-		if held > 0 && late == nil {
-			late, began = time.After(togetherTimeout), i.Now()
+		if held > 0 && holdExpired == nil {
+			holdExpired, began = time.After(holdTimeout), i.Now()
 		}
 		if held == len(rules) {
 			return cmp.Or(began, i.Now())
 		}
 		select {
 		case <-ticker.C:
-		case <-late:
+		case <-holdExpired:
 			return began
 		case <-ctx.Done():
 			return cmp.Or(began, i.Now())
@@ -120,7 +120,7 @@ func (i *Injection) waitUntilHeld(ctx context.Context, rules map[*diskfault.Disk
 	}
 }
 
-// cutPower takes the power from one member, which is given back when it runs again.
+// cutPower cuts the power of one member. It calls release once the member is restarted, or at once if it cannot cut the power.
 func (i *Injection) cutPower(ctx context.Context, m *cluster.Member, release func(), loss diskfault.Loss) error {
 	d, err := i.disk(m)
 	if err != nil {
@@ -131,20 +131,20 @@ func (i *Injection) cutPower(ctx context.Context, m *cluster.Member, release fun
 		release()
 		return err
 	}
-	i.startAgain(m, release)
-	before, _ := tornRecord(m) // of a cut before this one, that the member had no time to repair
-	lost, err := d.PowerCut(i.draws(), loss)
+	i.restartOnHeal(m, release)
+	before, _ := tornRecord(m) // left by an earlier power cut, if the member had no time to repair it
+	lost, err := d.PowerCut(i.newRand(), loss)
 	if err != nil {
 		return err
 	}
-	i.proof(func(context.Context) (string, error) {
+	i.addProof(func(context.Context) (string, error) {
 		text := fmt.Sprintf("%s was killed, and %s", m.Name, lost)
 		torn, err := tornRecord(m)
 		switch {
 		case err != nil:
 			text += fmt.Sprintf("; its WAL cannot be read: %v", err)
 		case torn != nil && (before == nil || *torn != *before):
-			i.halfRecords++
+			i.tornRecords++
 			text += fmt.Sprintf("; its WAL ends in a torn record, at byte %d of %s", torn.Offset, filepath.Base(torn.Path))
 		}
 		return text, nil
@@ -152,7 +152,7 @@ func (i *Injection) cutPower(ctx context.Context, m *cluster.Member, release fun
 	return nil
 }
 
-// tornRecord finds the half of a record at the end of a member's log, nil if there is none.
+// tornRecord returns the torn record at the end of a member's WAL, or nil if there is none.
 func tornRecord(m *cluster.Member) (*wal.Torn, error) {
 	return wal.Records(filepath.Join(m.DataDir(), "member", "wal"), wal.Options{}, func(wal.Record) error { return nil })
 }

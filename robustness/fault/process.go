@@ -26,8 +26,8 @@ func kill(ctx context.Context, i *Injection) error {
 			release()
 			return err
 		}
-		i.proven("process %d of %s was killed (exit code %d)", pid, m.Name, m.Node().ExitCode())
-		i.startAgain(m, release)
+		i.addProofText("process %d of %s was killed (exit code %d)", pid, m.Name, m.Node().ExitCode())
+		i.restartOnHeal(m, release)
 		return nil
 	})
 }
@@ -40,14 +40,14 @@ func stop(ctx context.Context, i *Injection) error {
 			release()
 			return err
 		}
-		i.proven("%s exited %s after SIGTERM, with exit code %d", m.Name, took.Round(time.Millisecond), m.Node().ExitCode())
-		i.startAgain(m, release)
+		i.addProofText("%s exited %s after SIGTERM, with exit code %d", m.Name, took.Round(time.Millisecond), m.Node().ExitCode())
+		i.restartOnHeal(m, release)
 		return nil
 	})
 }
 
-// startAgain starts the process of m when the fault is healed, and gives m back.
-func (i *Injection) startAgain(m *cluster.Member, release func()) {
+// restartOnHeal starts m when the fault is healed, unless it is running, and then calls release.
+func (i *Injection) restartOnHeal(m *cluster.Member, release func()) {
 	i.onHeal(func(ctx context.Context) error {
 		defer release()
 		if m.Running() {
@@ -64,7 +64,7 @@ func pause(ctx context.Context, i *Injection) error {
 			release()
 			return err
 		}
-		i.proof(func(context.Context) (string, error) {
+		i.addProof(func(context.Context) (string, error) {
 			state, err := processState(m.Node().PID())
 			if err != nil {
 				return "", err
@@ -82,13 +82,13 @@ func pause(ctx context.Context, i *Injection) error {
 	})
 }
 
-// processState is the letter that the kernel gives to the state of a process.
+// processState returns the kernel's one-letter state of a process.
 func processState(pid int) (string, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return "", err
 	}
-	// The name of the program is in parentheses, and may hold some.
+	// The command name is enclosed in parentheses, and may itself contain parentheses.
 	_, rest, _ := strings.Cut(string(stat[strings.LastIndexByte(string(stat), ')'):]), " ")
 	state, _, _ := strings.Cut(rest, " ")
 	return state, nil
@@ -98,9 +98,9 @@ func restartStorm(ctx context.Context, i *Injection) error {
 	for _, m := range i.inClaimOrder() {
 		release := i.claim(m)
 		var starts atomic.Int64
-		random := i.draws()
+		random := i.newRand()
 		i.onHeal(func(context.Context) error { release(); return nil })
-		i.proof(func(context.Context) (string, error) {
+		i.addProof(func(context.Context) (string, error) {
 			if starts.Load() == 0 {
 				return "", fmt.Errorf("%s was not restarted", m.Name)
 			}
@@ -115,7 +115,7 @@ func restartStorm(ctx context.Context, i *Injection) error {
 					return err
 				}
 				starts.Add(1)
-				if !between(ctx, random, 20*time.Millisecond, 1200*time.Millisecond) {
+				if !sleepBetween(ctx, random, 20*time.Millisecond, 1200*time.Millisecond) {
 					return nil
 				}
 			}
@@ -124,7 +124,7 @@ func restartStorm(ctx context.Context, i *Injection) error {
 	return nil
 }
 
-// each does something to every victim, and stops at the first that fails.
+// each calls f for every victim in claim order, and stops at the first error.
 func (i *Injection) each(f func(*cluster.Member) error) error {
 	for _, m := range i.inClaimOrder() {
 		if err := f(m); err != nil {

@@ -13,29 +13,29 @@ import (
 )
 
 const (
-	// callTimeout bounds one call of the lab to a member.
+	// callTimeout bounds one request from the lab to a member.
 	callTimeout = 2 * time.Second
-	// removeTimeout bounds how long a cluster may take to let a member go.
+	// removeTimeout bounds the removal of a member.
 	removeTimeout = 20 * time.Second
 )
 
-// serviceKinds are what operators do to a cluster that works.
+// serviceKinds are maintenance operations that operators run on a healthy cluster.
 var serviceKinds = []Kind{
-	{Name: "move-leader", What: "repeatedly transfers leadership", inject: again("transferred leadership", moveLeader)},
-	{Name: "defragment", What: "repeatedly defragments the targets", inject: again("defragmented", defragment)},
-	{Name: "compact", What: "repeatedly compacts to just below the current revision", inject: again("compacted", compact)},
-	{Name: "backup", What: "repeatedly downloads snapshots from the targets", inject: again("downloaded a snapshot", backup)},
+	{Name: "move-leader", What: "repeatedly transfers leadership", inject: repeatedly("transferred leadership", moveLeader)},
+	{Name: "defragment", What: "repeatedly defragments the targets", inject: repeatedly("defragmented", defragment)},
+	{Name: "compact", What: "repeatedly compacts to just below the current revision", inject: repeatedly("compacted", compact)},
+	{Name: "backup", What: "repeatedly downloads snapshots from the targets", inject: repeatedly("downloaded a snapshot", backup)},
 	{Name: "upgrade", What: "stops the process and starts quoin on its data directory", inject: upgrade},
 	{Name: "membership", What: "adds a learner, promotes it and removes it again", inject: membership},
 }
 
-// again does one thing after the other, n of them before, until the fault is healed. What fails is tried again: members may be down.
-func again(done string, do func(ctx context.Context, i *Injection, n int) error) func(context.Context, *Injection) error {
+// repeatedly calls do until the fault is healed; n is the number of earlier calls. An error does not stop it, because members may be down.
+func repeatedly(done string, do func(ctx context.Context, i *Injection, n int) error) func(context.Context, *Injection) error {
 	return func(ctx context.Context, i *Injection) error {
 		var times atomic.Int64
 		var last atomic.Pointer[error]
-		random := i.draws()
-		i.proof(func(context.Context) (string, error) {
+		random := i.newRand()
+		i.addProof(func(context.Context) (string, error) {
 			if n := times.Load(); n > 0 {
 				return fmt.Sprintf("%s %d times", done, n), nil
 			}
@@ -46,15 +46,15 @@ func again(done string, do func(ctx context.Context, i *Injection, n int) error)
 		})
 		i.background(context.WithoutCancel(ctx), func(ctx context.Context) error {
 			for n := 0; ; n++ {
-				calling, cancel := context.WithTimeout(ctx, callTimeout)
-				err := do(calling, i, n)
+				callCtx, cancel := context.WithTimeout(ctx, callTimeout)
+				err := do(callCtx, i, n)
 				cancel()
 				if err == nil {
 					times.Add(1)
 				} else {
 					last.Store(&err)
 				}
-				if !between(ctx, random, 100*time.Millisecond, 600*time.Millisecond) {
+				if !sleepBetween(ctx, random, 100*time.Millisecond, 600*time.Millisecond) {
 					return nil
 				}
 			}
@@ -63,8 +63,8 @@ func again(done string, do func(ctx context.Context, i *Injection, n int) error)
 	}
 }
 
-// to calls something at one member.
-func (i *Injection) to(m *cluster.Member, call func(*client.Client) error) error {
+// withClient runs call with a client that is connected only to m.
+func (i *Injection) withClient(m *cluster.Member, call func(*client.Client) error) error {
 	c, err := i.Cluster.Client(i.Access, m)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func moveLeader(ctx context.Context, i *Injection, n int) error {
 	if err != nil {
 		return err
 	}
-	return i.to(leader, func(c *client.Client) error {
+	return i.withClient(leader, func(c *client.Client) error {
 		list, err := c.MemberList(ctx)
 		if err != nil {
 			return err
@@ -98,18 +98,18 @@ func moveLeader(ctx context.Context, i *Injection, n int) error {
 
 func defragment(ctx context.Context, i *Injection, n int) error {
 	m := i.Victims[n%len(i.Victims)]
-	return i.to(m, func(c *client.Client) error {
+	return i.withClient(m, func(c *client.Client) error {
 		_, err := c.Defragment(ctx, m.ClientURL)
 		return err
 	})
 }
 
-// keptRevisions is how far behind the head compactions stay, so that most watches and reads of the past go on.
+// keptRevisions is how far compactions stay behind the current revision, so that most watches and historical reads still succeed.
 const keptRevisions = 100
 
 func compact(ctx context.Context, i *Injection, n int) error {
 	m := i.Victims[n%len(i.Victims)]
-	return i.to(m, func(c *client.Client) error {
+	return i.withClient(m, func(c *client.Client) error {
 		head, err := c.Get(ctx, "head")
 		if err != nil {
 			return err
@@ -121,7 +121,7 @@ func compact(ctx context.Context, i *Injection, n int) error {
 
 func backup(ctx context.Context, i *Injection, n int) error {
 	m := i.Victims[n%len(i.Victims)]
-	return i.to(m, func(c *client.Client) error {
+	return i.withClient(m, func(c *client.Client) error {
 		snapshot, err := c.Snapshot(ctx)
 		if err != nil {
 			return err
@@ -135,15 +135,15 @@ func backup(ctx context.Context, i *Injection, n int) error {
 	})
 }
 
-// membership goes through the life of a member, as far as it gets until it is healed, and removes it in the end.
+// membership adds a learner, promotes it unless the fault is healed first, and then removes it.
 func membership(ctx context.Context, i *Injection) error {
 	joined := make(chan struct{})
 	program := i.Victims[0].Program()
-	i.Victims = nil                 // it is about nobody who was there before
-	var step atomic.Pointer[string] // what it waits for
+	i.Victims = nil                 // no existing member is affected
+	var step atomic.Pointer[string] // the failure to report if the current step does not complete
 	note := func(text string) { step.Store(&text) }
 	note("it was not added")
-	i.proof(func(context.Context) (string, error) {
+	i.addProof(func(context.Context) (string, error) {
 		select {
 		case <-joined:
 			return "a learner was added, promoted and removed", nil
@@ -156,28 +156,28 @@ func membership(ctx context.Context, i *Injection) error {
 		m, err := i.add(ctx, program)
 		if err != nil {
 			note(err.Error())
-			return nil // healed before there was a quorum: the proof is missing
+			return nil // healed before there was a quorum; the proof reports the failure
 		}
 		note(m.Name + " was not promoted")
 		promoted := i.Cluster.Promote(ctx, m) == nil
 		i.setLearner(m, !promoted)
 		note(m.Name + " was not removed")
-		removing, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
+		removeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 		defer cancel()
-		if err := i.Cluster.Remove(removing, m); err != nil {
+		if err := i.Cluster.Remove(removeCtx, m); err != nil {
 			return err
 		}
 		i.Left(m)
 		if promoted {
 			close(joined)
 		}
-		// It should end by itself; that it does is a test of its own.
-		return m.Kill(removing)
+		// A removed member should exit by itself, but a separate test covers that.
+		return m.Kill(removeCtx)
 	})
 	return nil
 }
 
-// add makes a learner and starts it.
+// add adds a learner and starts it.
 func (i *Injection) add(ctx context.Context, p cluster.Program) (*cluster.Member, error) {
 	m, err := i.Cluster.Add(ctx, p, true)
 	if err != nil {
@@ -189,7 +189,7 @@ func (i *Injection) add(ctx context.Context, p cluster.Program) (*cluster.Member
 	return m, m.Launch(ctx)
 }
 
-// upgrade replaces the program of the victims by quoin.
+// upgrade replaces the victims' binary with quoin.
 func upgrade(ctx context.Context, i *Injection) error {
 	program, err := i.Program(ctx, "quoin")
 	if err != nil {
@@ -203,8 +203,8 @@ func upgrade(ctx context.Context, i *Injection) error {
 			return err
 		}
 		m.Replace(program)
-		i.proven("%s ran %s, and now runs %s", m.Name, before, program.Name)
-		i.startAgain(m, release)
+		i.addProofText("%s ran %s, and now runs %s", m.Name, before, program.Name)
+		i.restartOnHeal(m, release)
 		return nil
 	})
 }

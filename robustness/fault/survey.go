@@ -14,6 +14,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/history"
 )
@@ -23,12 +24,12 @@ const (
 	readTimeout  = time.Second
 )
 
-// read reads all keys at one member, linearizably. Revision 0 means the current one.
+// read reads all keys from one member, linearizably. Revision 0 means the current one.
 func (l *loss) read(ctx context.Context, m *cluster.Member, revision int64) history.Reading {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	r := history.Reading{Member: m.Name, Call: l.Now(), Revision: revision}
-	err := l.to(m, func(c *client.Client) error {
+	err := l.withClient(m, func(c *client.Client) error {
 		response, err := c.Get(ctx, "\x00", client.WithFromKey(), client.WithRev(revision))
 		if err != nil {
 			return err
@@ -56,21 +57,21 @@ func (l *loss) readEventually(ctx context.Context, m *cluster.Member, revision i
 	for {
 		r := l.read(ctx, m, revision)
 		final := r.Error == "" || strings.Contains(r.Error, rpctypes.ErrCompacted.Error()) || strings.Contains(r.Error, rpctypes.ErrFutureRev.Error())
-		if final || !m.Running() || !sleep(ctx, readInterval) {
+		if final || !m.Running() || sleep.For(ctx, readInterval) != nil {
 			return r
 		}
 	}
 }
 
-// readCopies reads again what the keepers had before the loss.
+// readCopies rereads each up-to-date member at the revision that it had before the loss.
 func (l *loss) readCopies(ctx context.Context) {
 	for n := range l.loss.Copies {
 		c := &l.loss.Copies[n]
-		c.After = l.readEventually(ctx, l.keepers[n], c.Before.Revision)
+		c.After = l.readEventually(ctx, l.upToDate[n], c.Before.Revision)
 	}
 }
 
-// survey reads at all running members for some time.
+// survey repeatedly reads from all running members for the given duration.
 func (l *loss) survey(ctx context.Context, duration time.Duration) {
 	l.surveyUntil(ctx, duration, func([]history.Reading) bool { return false })
 }
@@ -93,26 +94,26 @@ func (l *loss) surveyUntil(ctx context.Context, timeout time.Duration, done func
 			reads.Go(func() { round[n] = l.read(ctx, m, 0) })
 		}
 		reads.Wait()
-		if readings = append(readings, round...); done(round) || l.Now() >= end || !sleep(ctx, readInterval) {
+		if readings = append(readings, round...); done(round) || l.Now() >= end || sleep.For(ctx, readInterval) != nil {
 			break
 		}
 	}
 	l.loss.Surveys = append(l.loss.Surveys, readings)
 }
 
-// writeToFork writes to the cluster that the victims have formed, if they have. Its raft log then either stays shorter than that of the
-// keepers, or becomes long enough for a snapshot to overwrite their data. The operator discards these writes.
+// writeToFork writes to the cluster that the victims have formed, if any. Its raft log then either stays shorter than that of the
+// up-to-date members, or grows long enough for a snapshot to overwrite their data. The operator discards these writes.
 func (l *loss) writeToFork(ctx context.Context) {
 	const fewWrites, writers = 12, 32
 	writes := int64(fewWrites)
 	if l.random.IntN(3) < 2 {
-		last, _ := lastIndex(l.keepers[0].DataDir()) // a WAL that cannot be read fails the keeper's start
+		last, _ := lastIndex(l.upToDate[0].DataDir()) // an unreadable WAL is reported when the member fails to start
 		writes += int64(last) + 200
 	}
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout/2)
 	defer cancel()
 	var sent, acknowledged atomic.Int64
-	err := l.to(l.Victims[0], func(c *client.Client) error {
+	err := l.withClient(l.Victims[0], func(c *client.Client) error {
 		var group errgroup.Group
 		for range writers {
 			group.Go(func() error {
@@ -127,7 +128,7 @@ func (l *loss) writeToFork(ctx context.Context) {
 		}
 		return group.Wait()
 	})
-	l.detail("%s acknowledged %d writes without %s", namesOf(l.Victims), acknowledged.Load(), namesOf(l.keepers))
+	l.detail("%s acknowledged %d writes without %s", namesOf(l.Victims), acknowledged.Load(), namesOf(l.upToDate))
 	if err != nil {
 		l.detail("a write failed: %v", err)
 	}

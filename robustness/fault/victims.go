@@ -11,17 +11,17 @@ import (
 	"quoin.dev/quoin/robustness/cluster"
 )
 
-// leaderTimeout bounds the search for a leader; a cluster that has none is harmed at random.
+// leaderTimeout bounds the search for a leader. If there is none, the victims are chosen at random.
 const leaderTimeout = 3 * time.Second
 
-// victims are the members that a step names.
+// victims resolves the victims of a step: "all" (the default), a role, or a comma-separated list of member names.
 func (w *World) victims(ctx context.Context, names string, random *rand.Rand) ([]*cluster.Member, error) {
 	all := w.Cluster.Members()
 	if names == "" || names == "all" {
 		return all, nil
 	}
 	if slices.Contains([]string{"leader", "follower", "minority", "majority"}, names) {
-		return w.part(ctx, names, random), nil
+		return w.selectByRole(ctx, names, random), nil
 	}
 	var some []*cluster.Member
 	for name := range strings.SplitSeq(names, ",") {
@@ -34,13 +34,13 @@ func (w *World) victims(ctx context.Context, names string, random *rand.Rand) ([
 	return some, nil
 }
 
-// part casts a part that is played by the members as they are now.
-func (w *World) part(ctx context.Context, name string, random *rand.Rand) []*cluster.Member {
+// selectByRole returns voting members for a role (leader, follower, minority or majority) in the current state of the cluster.
+func (w *World) selectByRole(ctx context.Context, name string, random *rand.Rand) []*cluster.Member {
 	voters := slices.DeleteFunc(slices.Clone(w.Cluster.Members()), w.isLearner)
 	random.Shuffle(len(voters), func(a, b int) { voters[a], voters[b] = voters[b], voters[a] })
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	// The leader, if there is one, stands first.
+	// Move the leader, if there is one, to the front.
 	if leader, err := w.Cluster.Leader(ctx); err == nil {
 		if at := slices.Index(voters, leader); at > 0 {
 			voters[0], voters[at] = voters[at], voters[0]
@@ -59,7 +59,7 @@ func (w *World) part(ctx context.Context, name string, random *rand.Rand) []*clu
 	}
 }
 
-// isLearner tells whether m has no vote, as far as the faults that add members know.
+// isLearner reports whether a fault has added m as a learner and has not promoted it.
 func (w *World) isLearner(m *cluster.Member) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

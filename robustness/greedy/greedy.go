@@ -13,6 +13,7 @@ import (
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/sleep"
 )
 
 // compactInterval keeps the history of the loads that rewrite large values far below the default quota.
@@ -102,7 +103,7 @@ func (r *run) runClients(ctx context.Context, loads []Load, shared *channel) {
 		r.tally.clients.Add(int64(l.Clients))
 		for n, try := range r.attempts(ctx, l, shared) {
 			clients.Go(func() {
-				if sleep(ctx, l.ramp*time.Duration(n)/time.Duration(l.Clients)) {
+				if sleep.For(ctx, l.ramp*time.Duration(n)/time.Duration(l.Clients)) == nil {
 					r.client(ctx, l, try)
 				}
 			})
@@ -159,7 +160,7 @@ func (r *run) client(ctx context.Context, l Load, try attempt) {
 		default:
 			delay, retries = backoff(retries), retries+1
 		}
-		if !sleep(ctx, delay) {
+		if sleep.For(ctx, delay) != nil {
 			return
 		}
 	}
@@ -168,7 +169,7 @@ func (r *run) client(ctx context.Context, l Load, try attempt) {
 // compact repeatedly discards the history. It ignores errors: if they persist, the puts fail at the quota.
 func (r *run) compact(ctx context.Context) {
 	ch := newChannel(ctx, r.Endpoint, new(tally))
-	for sleep(ctx, compactInterval) {
+	for sleep.For(ctx, compactInterval) == nil {
 		var head pb.RangeResponse
 		if ch.invoke(ctx, pb.KV_Range_FullMethodName, &pb.RangeRequest{Key: []byte(Prefix)}, &head) == nil {
 			_ = ch.invoke(ctx, pb.KV_Compact_FullMethodName, &pb.CompactionRequest{Revision: head.GetHeader().GetRevision()}, new(pb.CompactionResponse))

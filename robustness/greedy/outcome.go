@@ -1,7 +1,6 @@
 package greedy
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -101,15 +100,4 @@ func (t *tally) counts() Counts {
 func backoff(retries int) time.Duration {
 	d := 50 * time.Millisecond << min(retries, 5)
 	return d/2 + rand.N(d)
-}
-
-// sleep waits for d, and returns false if ctx is done.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d > 0 {
-		select {
-		case <-time.After(d):
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err() == nil
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/quoin/internal/sleep"
 )
 
 // Prefix starts every key that this package writes.
@@ -65,7 +66,7 @@ func putKeys(ctx context.Context, ch *channel, from, to int) error {
 		if err == nil {
 			return nil
 		}
-		if classify(err) != overloaded || !sleep(ctx, backoff(attempt)) {
+		if classify(err) != overloaded || sleep.For(ctx, backoff(attempt)) != nil {
 			return fmt.Errorf("write %s: %w", storeKey(from), err)
 		}
 	}

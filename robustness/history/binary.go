@@ -26,7 +26,7 @@ func (b Binary) String() string {
 	return fmt.Sprintf("%s %s (%s%s, sha256 %s)", b.Name, b.Version, b.Path, commit, b.SHA256)
 }
 
-// Lab is the build of quoin-lab that made a record.
+// Lab identifies the build of quoin-lab that produced a record.
 type Lab struct {
 	Version string `json:"version"`
 	Commit  string `json:"commit"`

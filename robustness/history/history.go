@@ -1,7 +1,7 @@
-// Package history defines the record of a run: client requests and responses, watch events, faults and member states. Checks and
-// reports read it, and it is stored as JSON.
+// Package history defines the record of a run: client requests and responses, watch events, faults and member states. Checks and reports
+// read it, and it is stored as JSON.
 //
-// All times are durations since the start of the run, by one monotonic clock.
+// All times are offsets from the start of the run, measured with a single monotonic clock.
 package history
 
 import (
@@ -12,16 +12,16 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// Record is one run.
+// Record is the history of one run.
 type Record struct {
 	Scenario string
 	Seed     uint64
-	// Host says what the members ran on: containers or namespaces.
+	// Host is what the members ran in: containers or namespaces.
 	Host    string
 	Started time.Time
-	// Duration is that of the whole run, Loaded the time at which the last client had ended.
+	// Duration is the length of the whole run. Loaded is when the last client of the workload finished.
 	Duration, Loaded time.Duration
-	// Stopping is when clients were told to make no more calls; 0 in older records.
+	// Stopping is when clients were told to stop sending requests. It is 0 in older records.
 	Stopping time.Duration `json:",omitempty"`
 
 	// Lab and Binaries identify the executables. ReplayFlags select the same servers in `quoin-lab replay`.
@@ -33,98 +33,99 @@ type Record struct {
 	Inconclusive string `json:",omitempty"`
 
 	Members    []Member
-	Operations []Operation // in the order of their calls
+	Operations []Operation // ordered by call time
 	Watches    []Watch
 	Faults     []Fault
-	Processes  []Process // of one member after the other, each in the order of their starts
-	States     []State   // in the order of their times
+	Processes  []Process // grouped by member, and ordered by start time within a member
+	States     []State   // ordered by time
 	Ends       []End
-	// Verdicts are those of the checks; empty before they have judged.
+	// Verdicts are the results of the checks. It is empty until the checks have run.
 	Verdicts []Verdict
-	// Proxies are the gRPC proxies that the load went through. Operations, watches and processes name them as they name members.
+	// Proxies are the gRPC proxies that the workload used. Operations, watches and processes refer to them by name, like members.
 	Proxies []Member `json:",omitempty"`
 }
 
-// Member is one that took part, at the start or later.
+// Member is a member that took part in the run, whether initial or added later.
 type Member struct {
 	Name string
-	// Program is what it ran, with its version, such as "quoin" or "etcd 3.7.3".
+	// Program is the server that the member ran, with its version, such as "quoin" or "etcd 3.7.3".
 	Program string
-	Learner bool // when it was added
+	Learner bool // whether it was added as a learner
 	Address string
-	// LogFile holds what all its processes said, relative to the directory of the run.
+	// LogFile is the server log of all the member's processes, relative to the run directory.
 	LogFile string
 }
 
-// Outcome is what a client knows of an operation once it has ended.
+// Outcome is what a client knows about an operation after the call returns.
 type Outcome string
 
 const (
-	// OK: it was answered.
+	// OK means that the client received a successful response.
 	OK Outcome = "ok"
-	// Refused: it was answered with an error that says that nothing was done.
+	// Refused means that the client received an error which guarantees that the operation had no effect.
 	Refused Outcome = "refused"
-	// Unknown: it may be done, or not, or later. It counts as under way until the end of the run.
+	// Unknown means that the operation may have taken effect, may take effect later, or may never do so. It counts as in flight until the
+	// end of the run.
 	Unknown Outcome = "unknown"
 )
 
-// Operation is one call of one client. A client makes one call after the other.
+// Operation is one call by one client. A client makes one call at a time.
 type Operation struct {
 	Client int
-	// Member is the one that was asked.
+	// Member is the member that the request was sent to.
 	Member string
-	// User is who asked, with authentication.
+	// User is the authenticated user, if any.
 	User string
 	Call time.Duration
-	// Return is when the answer or the error was there.
+	// Return is when the client received the response or error.
 	Return  time.Duration
 	Outcome Outcome
-	// Code and Error are those of a call that was not answered well: the name of the gRPC code, and the message.
+	// Code and Error are the gRPC code name and the message of a failed call.
 	Code, Error string
-	// Request is what was sent: one of the requests of the KV, Lease, Auth, Lock or Maintenance service.
+	// Request is a request of the KV, Lease, Auth, Lock or Maintenance service.
 	Request proto.Message
-	// Response is the answer, nil without one.
+	// Response is nil if the client received none.
 	Response proto.Message
 }
 
-// Watch is one watch on one stream to one member. A watch that goes on after its stream broke is another one.
+// Watch is one watch on one stream to one member. A watch that resumes after its stream broke is recorded as a new Watch.
 type Watch struct {
 	Client int
 	Member string
 	User   string
-	// Resumes is the index of the watch that this one goes on from, -1 for none.
+	// Resumes is the index of the watch that this one resumes, or -1.
 	Resumes int
 	Request *pb.WatchCreateRequest
 	Opened  time.Duration
-	// Heard is what the stream said of this watch, in its order. The answers to requests for progress that are for all watches of
-	// the stream (id -1) are among them.
+	// Heard holds the responses that the watch received, in order. It includes the progress notifications that address all watches of the
+	// stream (watch ID -1).
 	Heard []Heard
-	// Closed is when it ended, and Error why; an empty one says that the client ended it.
+	// Closed is when the watch stopped, and Error is the reason. Error is empty if the client closed the watch.
 	Closed time.Duration
 	Error  string
 }
 
-// Heard is one response of a watch.
+// Heard is a watch response and the time when it was received.
 type Heard struct {
 	At       time.Duration
 	Response *pb.WatchResponse
 }
 
-// Fault is something that was done to the cluster, and taken back.
+// Fault is a fault that was injected into the cluster, and usually healed later.
 type Fault struct {
 	// Kind is the name of the fault, such as "kill" or "isolate".
 	Kind string
-	// Members are those that it was done to.
+	// Members are the targets of the fault.
 	Members []string
-	// Detail says more in words, such as "100 ms more on each packet from m1 to m2".
+	// Detail describes the fault, such as "100 ms more on each packet from m1 to m2".
 	Detail string
-	// Began is the begin of the call that did it, 0 if that is not known.
+	// Began is when the call that injected the fault started, or 0 if that is unknown.
 	Began time.Duration
-	// Injected and Healed are the ends of the calls that did so. Healed is 0 while it lasts.
+	// Injected and Healed are when the calls that injected and healed the fault returned. Healed is 0 while the fault is active.
 	Injected, Healed time.Duration
-	// Proof says how it was seen to bite. A fault without one has spoiled the run.
+	// Proof is the evidence that the fault took effect. A fault without it makes the run inconclusive.
 	Proof string
-	// HalfRecords is how many logs a loss of power has left with a part of a record at their ends.
+	// HalfRecords is the number of WALs that a power failure left with a torn last record.
 	HalfRecords int `json:",omitempty"`
 	// Loss is set by the lab's faults that replace data directories. The simulator leaves it nil.
 	Loss *Loss `json:",omitempty"`
@@ -133,25 +134,25 @@ type Fault struct {
 // Process is one process of a member.
 type Process struct {
 	Member string
-	// Started is below 0 for one that was there before the load. Ended is 0 while it runs.
+	// Started is negative for a process that started before the workload. Ended is 0 while the process runs.
 	Started, Ended time.Duration
-	// Stopped and Killed: the lab has sent it SIGTERM or SIGKILL.
+	// Stopped and Killed report whether the lab sent the process SIGTERM and SIGKILL, respectively.
 	Stopped, Killed bool
-	// ExitCode is that of the end, -1 after a signal.
+	// ExitCode is -1 if a signal terminated the process.
 	ExitCode int
-	// LogFrom is where in the log file of the member its lines begin.
+	// LogFrom is the offset in the member's log file at which the output of this process starts.
 	LogFrom int64
 }
 
-// State is how a member was at a time.
+// State is a sample of a member's state.
 type State struct {
 	At     time.Duration
 	Member string
-	// Alive: its process was there. Paused: it did not run, by a signal.
+	// Alive reports whether the process existed, and Paused whether a signal had suspended it.
 	Alive, Paused bool
-	// Answered: since the state before, it has answered a read of the lab that the others have a part in.
+	// Answered reports whether the member has served one of the lab's probe reads, which need a quorum, since the previous sample.
 	Answered bool
-	// What follows is as the member said, and zero when it did not answer.
+	// The remaining fields come from the member's status. They are zero if it did not respond.
 	Role      string // leader, follower, learner
 	Leader    uint64
 	Term      uint64
@@ -162,55 +163,56 @@ type State struct {
 	Alarms    []string
 }
 
-// End is how a member was when everything was healed and quiet.
+// End is a member's final state, after all faults were healed and the workload stopped.
 type End struct {
 	Member   string
 	Revision int64
-	// CompactRevision is that of the hash.
+	// CompactRevision is the compacted revision that was reported with Hash.
 	CompactRevision int64
 	Hash            uint32
-	// HashRevision is the revision that all members were hashed at.
+	// HashRevision is the revision at which all members were hashed.
 	HashRevision int64
-	// Members are those that it lists, by name and in order; a learner has "(learner)" behind its name.
+	// Members is the member list that this member reports, as sorted names. A learner's name is followed by "(learner)".
 	Members []string
-	// DataDir is where its files are, relative to the directory of the run; empty when they were not kept.
+	// DataDir is the member's data directory, relative to the run directory. It is empty if the directory was not kept.
 	DataDir string
-	// Error says why the rest is not known.
+	// Error is why the other fields could not be collected.
 	Error string
 }
 
-// Verdict is that of one check.
+// Verdict is the result of one check.
 type Verdict struct {
 	Check string
-	// What says what it holds the record to, in one sentence.
+	// What states the guarantee that the check verifies, in one sentence.
 	What string
 	Took time.Duration
-	// Skipped says why it did not judge; empty if it did.
+	// Skipped is why the check was skipped, or empty if it ran.
 	Skipped string
-	// Judged says how much it looked at, such as "5120 operations of 8 clients".
+	// Judged describes how much was checked, such as "5120 operations of 8 clients".
 	Judged   string
 	Findings []Finding
 }
 
-// Passed tells whether the check judged and found nothing.
+// Passed reports whether the check ran and found no violation.
 func (v Verdict) Passed() bool { return v.Skipped == "" && len(v.Findings) == 0 }
 
-// Finding is one thing that must not be.
+// Finding is one violation.
 type Finding struct {
-	// Text says what was expected and what was found.
+	// Text states what was expected and what was found.
 	Text string
-	// At is when it showed.
+	// At is when the violation was observed.
 	At time.Duration
-	// Operations and Watches are indexes of those that show it.
+	// Operations and Watches are the indexes of the operations and watches that demonstrate the violation.
 	Operations, Watches []int
-	// Picture, if set, is an HTML page that shows more, relative to the directory of the run.
+	// Picture, if set, is the path of an HTML visualization, relative to the run directory.
 	Picture string
 }
 
-// CheckOfFaults is the name of the check that every fault bit. What it finds has spoiled the run, and says nothing of the cluster.
+// CheckOfFaults is the name of the check that verifies that every fault took effect. Its findings make the run inconclusive; they do not
+// indicate a bug in the cluster.
 const CheckOfFaults = "faults"
 
-// Failed tells whether a check has found something about the cluster.
+// Failed reports whether any check other than CheckOfFaults found a violation.
 func (r *Record) Failed() bool {
 	for _, v := range r.Verdicts {
 		if len(v.Findings) > 0 && v.Check != CheckOfFaults {

@@ -46,8 +46,8 @@ func TestARecordIsReadAsItWasWritten(t *testing.T) {
 		}
 		o.Request, o.Response = want.Request, want.Response
 	}
-	heard, want := got.Watches[0].Heard[0].Response, r.Watches[0].Heard[0].Response
-	if !proto.Equal(heard, want) || !proto.Equal(got.Watches[0].Request, r.Watches[0].Request) {
+	received, want := got.Watches[0].Heard[0].Response, r.Watches[0].Heard[0].Response
+	if !proto.Equal(received, want) || !proto.Equal(got.Watches[0].Request, r.Watches[0].Request) {
 		t.Errorf("watch: %v", got.Watches[0])
 	}
 	got.Watches = r.Watches

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// FileName is that of a record in the directory of its run.
+// FileName is the name of the record file in a run directory.
 const FileName = "record.json"
 
-// Write puts the record into the directory of a run, in one step.
+// Write atomically saves the record in a run directory.
 func (r *Record) Write(dir string) error {
 	data, err := json.Marshal(r)
 	if err != nil {
@@ -29,7 +29,7 @@ func (r *Record) Write(dir string) error {
 	return os.Rename(name+".new", name)
 }
 
-// Read gets the record out of the directory of a run.
+// Read loads the record from a run directory.
 func Read(dir string) (*Record, error) {
 	data, err := os.ReadFile(filepath.Join(dir, FileName))
 	if err != nil {
@@ -45,62 +45,62 @@ func Read(dir string) (*Record, error) {
 // plainOperation is an Operation without its methods.
 type plainOperation Operation
 
-// writtenOperation is an operation as JSON has it.
-type writtenOperation struct {
+// jsonOperation is the JSON form of an Operation.
+type jsonOperation struct {
 	*plainOperation
 	Request, Response *message `json:",omitempty"`
 }
 
-// message is a message with its name, in the JSON of protocol buffers.
+// message is a protobuf message in protojson encoding, with its type name.
 type message struct {
 	Type  protoreflect.FullName
 	Value json.RawMessage
 }
 
-// MarshalJSON writes the messages with their names.
+// MarshalJSON encodes the operation, including the type names of its request and response.
 func (o Operation) MarshalJSON() ([]byte, error) {
-	w := writtenOperation{plainOperation: (*plainOperation)(&o)}
+	w := jsonOperation{plainOperation: (*plainOperation)(&o)}
 	var err error
-	if w.Request, err = written(o.Request); err != nil {
+	if w.Request, err = encodeMessage(o.Request); err != nil {
 		return nil, err
 	}
-	if w.Response, err = written(o.Response); err != nil {
+	if w.Response, err = encodeMessage(o.Response); err != nil {
 		return nil, err
 	}
 	return json.Marshal(w)
 }
 
-// UnmarshalJSON reads what MarshalJSON wrote.
+// UnmarshalJSON decodes the output of MarshalJSON.
 func (o *Operation) UnmarshalJSON(data []byte) error {
-	w := writtenOperation{plainOperation: (*plainOperation)(o)}
+	w := jsonOperation{plainOperation: (*plainOperation)(o)}
 	err := json.Unmarshal(data, &w)
 	if err != nil {
 		return err
 	}
-	if o.Request, err = w.Request.read(); err != nil {
+	if o.Request, err = w.Request.decode(); err != nil {
 		return err
 	}
-	o.Response, err = w.Response.read()
+	o.Response, err = w.Response.decode()
 	return err
 }
 
-// registered is in front of the names under which the process knows the types. Records have those of the API.
-const registered = "quoin."
+// registryPrefix is the prefix under which the message types are registered in this process. Records use the API's names, without it.
+const registryPrefix = "quoin."
 
-func written(m proto.Message) (*message, error) {
+func encodeMessage(m proto.Message) (*message, error) {
 	if m == nil {
 		return nil, nil
 	}
 	value, err := protojson.Marshal(m)
-	name := strings.TrimPrefix(string(m.ProtoReflect().Descriptor().FullName()), registered)
+	name := strings.TrimPrefix(string(m.ProtoReflect().Descriptor().FullName()), registryPrefix)
 	return &message{protoreflect.FullName(name), value}, err
 }
 
-func (m *message) read() (proto.Message, error) {
+func (m *message) decode() (proto.Message, error) {
 	if m == nil {
 		return nil, nil
 	}
-	kind, err := protoregistry.GlobalTypes.FindMessageByName(registered + m.Type)
+	kind, err := protoregistry.GlobalTypes.FindMessageByName(registryPrefix + m.Type)
 	if err != nil {
 		return nil, err
 	}

@@ -20,14 +20,14 @@ import (
 	"quoin.dev/quoin/internal/build"
 )
 
-// listed is what `go list` says of a package.
-type listed struct {
+// listedPackage is the output of `go list` for one package.
+type listedPackage struct {
 	Dir, ImportPath, Export string
 	GoFiles                 []string
 }
 
-// TestEveryMutantCompiles: every patch fits the source, changes each file that it names, and leaves a package that compiles. The
-// types are checked, which is most of what a compiler refuses, against what is compiled of the other packages already.
+// TestEveryMutantCompiles checks that every patch applies, changes each file that it names, and leaves a package that compiles. It only
+// type-checks the package against the export data of its imports, which catches most compile errors.
 func TestEveryMutantCompiles(t *testing.T) {
 	mutants := all(t)
 	root, err := build.Root()
@@ -53,7 +53,7 @@ func TestEveryMutantCompiles(t *testing.T) {
 				}
 			}
 			for dir := range dirs {
-				if err := check(fset, imports, byDir[dir], replaced); err != nil {
+				if err := typeCheck(fset, imports, byDir[dir], replaced); err != nil {
 					t.Error(err)
 				}
 			}
@@ -61,8 +61,8 @@ func TestEveryMutantCompiles(t *testing.T) {
 	}
 }
 
-// compiled lists the packages that mutants are in, and all that those import, after the go command has compiled them.
-func compiled(t *testing.T, root string, mutants []Mutant) (byDir, byPath map[string]listed) {
+// compiled builds and lists the packages that the mutants patch, and all their dependencies.
+func compiled(t *testing.T, root string, mutants []Mutant) (byDir, byPath map[string]listedPackage) {
 	t.Helper()
 	args := []string{"list", "-export", "-deps", "-json=Dir,ImportPath,Export,GoFiles"}
 	for _, m := range mutants {
@@ -76,9 +76,9 @@ func compiled(t *testing.T, root string, mutants []Mutant) (byDir, byPath map[st
 	if err != nil {
 		t.Fatal(err)
 	}
-	byDir, byPath = map[string]listed{}, map[string]listed{}
+	byDir, byPath = map[string]listedPackage{}, map[string]listedPackage{}
 	for d := json.NewDecoder(strings.NewReader(string(out))); ; {
-		var p listed
+		var p listedPackage
 		if err := d.Decode(&p); errors.Is(err, io.EOF) {
 			return byDir, byPath
 		} else if err != nil {
@@ -88,7 +88,7 @@ func compiled(t *testing.T, root string, mutants []Mutant) (byDir, byPath map[st
 	}
 }
 
-func check(fset *token.FileSet, imports types.Importer, p listed, replaced map[string]string) error {
+func typeCheck(fset *token.FileSet, imports types.Importer, p listedPackage, replaced map[string]string) error {
 	var files []*ast.File
 	for _, name := range p.GoFiles {
 		file := filepath.Join(p.Dir, name)

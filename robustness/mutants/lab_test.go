@@ -19,20 +19,20 @@ import (
 )
 
 const (
-	// allVariable, set to all, lets the lab look for all mutants.
+	// allVariable is the environment variable that selects all mutants when it is set to "all".
 	allVariable = "QUOIN_LAB_MUTANTS"
-	// fewMutants is how many it looks for otherwise: those that it finds first.
+	// fewMutants is how many mutants are tested otherwise. They are the ones that the lab detects fastest.
 	fewMutants = 3
-	// leastLoad is how long members are under load at least; longer where it took longer to find the mutant before.
-	leastLoad = 6 * time.Second
-	// mostRuns is how many runs there are until one finds a mutant: some show for a moment only, which may be missed on a busy machine.
-	mostRuns = 3
+	// minLoad is the minimum duration of the workload. It is longer for a mutant that previously took longer to detect.
+	minLoad = 6 * time.Second
+	// maxRuns limits the attempts to detect a mutant. Some bugs are visible only briefly, and a busy machine may miss them.
+	maxRuns = 3
 	// runTimeout bounds one run, builds and checks included.
 	runTimeout = 20 * time.Minute
 )
 
-// TestTheLabCatchesItsMutants: each bug is found in members that have it, by the check that is named. What finds bugs that were
-// planted may find others.
+// TestTheLabCatchesItsMutants checks that the check named in each mutant's header detects the bug in real members. That is evidence that
+// the lab can also detect real bugs.
 func TestTheLabCatchesItsMutants(t *testing.T) {
 	all, err := mutants.All()
 	if err != nil {
@@ -48,17 +48,17 @@ func TestTheLabCatchesItsMutants(t *testing.T) {
 	}
 	for _, m := range all {
 		t.Run(m.Name, func(t *testing.T) {
-			for range mostRuns {
+			for range maxRuns {
 				if caught(t, m) {
 					return
 				}
 			}
-			t.Errorf("%s found nothing in %d runs", m.Check, mostRuns)
+			t.Errorf("%s found nothing in %d runs", m.Check, maxRuns)
 		})
 	}
 }
 
-// caught runs the scenario of a mutant and reports whether its check has found something.
+// caught runs a mutant's scenario and reports whether its check found a violation.
 func caught(t *testing.T, m mutants.Mutant) bool {
 	t.Helper()
 	if m.Scenario == mutants.Campaign {
@@ -69,9 +69,9 @@ func caught(t *testing.T, m mutants.Mutant) bool {
 		t.Fatal(err)
 	}
 	s := found[0]
-	// Some bugs show with the first fault, which a load has to have room for, and for some rest behind it.
+	// Some bugs appear with the first fault, so the workload must cover that fault and some time after it.
 	first := s.Plan(m.Seed).Steps[0]
-	s.Duration = min(s.Duration, max(2*m.Took, leastLoad, time.Duration(2*first.At+first.For)))
+	s.Duration = min(s.Duration, max(2*m.Took, minLoad, time.Duration(2*first.At+first.For)))
 	ctx, cancel := context.WithTimeout(t.Context(), runTimeout)
 	defer cancel()
 	record, err := runner.Run(ctx, runner.Options{
@@ -81,7 +81,7 @@ func caught(t *testing.T, m mutants.Mutant) bool {
 	if len(record.Verdicts) == 0 {
 		t.Fatal(err)
 	}
-	// Members with a bug may be in no state to be harmed or to come back, so an error alone does not count.
+	// A buggy member may make it impossible to inject or heal a fault, so an error alone does not count as detection.
 	var verdicts []string
 	for _, v := range record.Verdicts {
 		if v.Check == m.Check && len(v.Findings) > 0 {
@@ -94,7 +94,7 @@ func caught(t *testing.T, m mutants.Mutant) bool {
 	return false
 }
 
-// caughtByTrials runs the damage campaign until a trial has the outcome of a mutant.
+// caughtByTrials runs the damage campaign and reports whether a trial had the mutant's expected outcome.
 func caughtByTrials(t *testing.T, m mutants.Mutant) bool {
 	t.Helper()
 	const trials = 200
@@ -131,7 +131,7 @@ func runDir(t *testing.T, m mutants.Mutant) string {
 	return dir
 }
 
-// TestMutantsNameWhatThereIs: scenarios and checks.
+// TestMutantsNameWhatThereIs checks that the scenario and check of every mutant exist.
 func TestMutantsNameWhatThereIs(t *testing.T) {
 	all, err := mutants.All()
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package mutants contains deliberate bugs for quoin, which test whether the lab detects them.
 //
-// Each is a patch of a few lines against the source, NAME.patch, under a header that says what it breaks and who should notice:
+// Each mutant is a small patch to the source, NAME.patch. Its header states what it breaks and what should detect it:
 //
 //	Breaks: A follower answers a read before it has applied what the read has to see.
 //	Scenario: kill-one
@@ -9,8 +9,8 @@
 //	Took: 14s
 //	Unit-Tests: TestReadsWaitForTheIndex of src/server/member
 //
-// A lab that finds nothing says little by itself. One that finds all of these has shown that it looks in the right places; so whoever
-// adds a check or a scenario plants the bug that it is meant for. MUTANTS.md is the list with what the lab said.
+// A run without findings proves little unless the lab is known to detect real bugs. When you add a check or scenario, also add a mutant
+// with the bug that it is meant to detect. MUTANTS.md lists the mutants and the lab's results.
 package mutants
 
 import (
@@ -26,27 +26,28 @@ import (
 	"time"
 )
 
-// Campaign stands for `quoin-lab damage` in place of a scenario. Check is then the outcome of a trial, and Seed that of the first trial.
+// Campaign is the scenario name that stands for `quoin-lab damage`. Check is then the outcome of a trial, and Seed is the seed of the first
+// trial.
 const Campaign = "damage"
 
-// Simulator stands for `quoin-lab sim` in place of a scenario. Seed is then the first seed that found the mutant when it was added, and
-// Took is 0. The tests of package campaign look for these mutants.
+// Simulator is the scenario name that stands for `quoin-lab sim`. Seed is then the first seed that detected the mutant when it was added,
+// and Took is 0. The tests of package campaign cover these mutants.
 const Simulator = "sim"
 
 // Simulated reports whether the mutant's scenario is Simulator, or "sim-auto" for `quoin-lab sim --auto`.
 func (m Mutant) Simulated() bool { return strings.HasPrefix(m.Scenario, Simulator) }
 
-// Mutant is one planted bug.
+// Mutant is one deliberate bug.
 type Mutant struct {
 	Name string
-	// Breaks says in a sentence what is wrong.
+	// Breaks describes the bug in one sentence.
 	Breaks string
-	// Scenario is the one that shows it, with Seed; Check is the one that finds it.
+	// Scenario triggers the bug when it runs with Seed, and Check detects it.
 	Scenario, Check string
 	Seed            uint64
-	// Took is how long the lab needed, from the start of the load to the first finding.
+	// Took is the time from the start of the workload to the first finding.
 	Took time.Duration
-	// UnitTests says which tests beside the source find it as well, or "none".
+	// UnitTests names the unit tests that also detect the bug, or is "none".
 	UnitTests string
 
 	patch []byte
@@ -55,7 +56,7 @@ type Mutant struct {
 //go:embed *.patch
 var patches embed.FS
 
-// All returns the mutants by name.
+// All returns the mutants, sorted by name.
 func All() ([]Mutant, error) {
 	files, err := fs.Glob(patches, "*.patch")
 	if err != nil {
@@ -76,7 +77,7 @@ func All() ([]Mutant, error) {
 	return all, nil
 }
 
-// Find returns the mutant with a name.
+// Find returns the mutant with the given name.
 func Find(name string) (Mutant, error) {
 	all, err := All()
 	if err != nil {
@@ -92,7 +93,7 @@ func Find(name string) (Mutant, error) {
 	return Mutant{}, fmt.Errorf("unknown mutant %q; the mutants are %s", name, strings.Join(names, ", "))
 }
 
-// parse reads a patch file: fields as in a mail, an empty line, and a unified diff. Every field has to be there, and no other.
+// parse parses a patch file: a MIME-style header, an empty line and a unified diff. All fields are required, and unknown ones are an error.
 func parse(name string, data []byte) (Mutant, error) {
 	header, diff, found := bytes.Cut(data, []byte("\n\n"))
 	if !found {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// fewest is how many mutants there are at least.
-const fewest = 14
+// minMutants is the minimum number of mutants.
+const minMutants = 14
 
 func all(t *testing.T) []Mutant {
 	t.Helper()
@@ -19,8 +19,8 @@ func all(t *testing.T) []Mutant {
 
 func TestEveryMutantSaysWhatItIs(t *testing.T) {
 	mutants := all(t)
-	if len(mutants) < fewest {
-		t.Errorf("there are %d mutants, expected %d at least", len(mutants), fewest)
+	if len(mutants) < minMutants {
+		t.Errorf("there are %d mutants, expected %d at least", len(mutants), minMutants)
 	}
 	breaks, patches := map[string]string{}, map[string]string{}
 	for _, m := range mutants {

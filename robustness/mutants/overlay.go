@@ -15,20 +15,19 @@ import (
 	"quoin.dev/quoin/internal/build"
 )
 
-// plantTimeout bounds two short commands.
-const plantTimeout = time.Minute
+// applyTimeout bounds applying a patch.
+const applyTimeout = time.Minute
 
-// Overlay plants the bug into copies of the source files below dir, which it makes, and returns the file there that
-// `go build -overlay` takes. base are replacements that the build has already, by the absolute path of what they replace; the
-// result has them, too, and a file of both is patched as base has it. The working directory has to be in the repository. It is an
-// error if the patch does not fit the source any more.
+// Overlay applies the patch to copies of the source files under dir, which it creates, and returns the path of a file for `go build
+// -overlay`. base holds the build's existing replacements, keyed by the absolute path of the original file. The result includes them, and
+// the patch applies on top of them. The working directory must be inside the repository. Overlay fails if the patch no longer applies.
 func (m Mutant) Overlay(dir string, base map[string]string) (file string, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("mutants: apply %s: %w", m.Name, err)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(context.Background(), plantTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), applyTimeout)
 	defer cancel()
 	root, err := build.Root()
 	if err != nil {
@@ -65,10 +64,10 @@ func (m Mutant) Overlay(dir string, base map[string]string) (file string, err er
 	return build.WriteOverlay(dir, replace)
 }
 
-// patched matches the line of a diff that names the file as it will be. Mutants change files, they do not add or remove any.
+// patched matches the line of a diff that names the new file. Mutants only modify files; they do not add or remove any.
 var patched = regexp.MustCompile(`(?m)^\+\+\+ b/(\S+)$`)
 
-// Files are the source files that the bug is in, relative to the top of the repository.
+// Files returns the source files that the mutant patches, relative to the repository root.
 func (m Mutant) Files() []string {
 	var files []string
 	for _, match := range patched.FindAllSubmatch(m.patch, -1) {
@@ -77,11 +76,11 @@ func (m Mutant) Files() []string {
 	return files
 }
 
-// apply changes the copies. git takes a place whose lines all match, and nothing less.
+// apply patches the copies in tree. git requires all context lines to match.
 func (m Mutant) apply(ctx context.Context, tree string) error {
 	cmd := exec.CommandContext(ctx, "git", "apply", "-")
 	cmd.Dir, cmd.Stdin = tree, strings.NewReader(string(m.patch))
-	// A repository around the tree, or one that the environment names, would make git look there for the files.
+	// An enclosing repository, or one that the environment names, would make git resolve the paths against that repository.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") })
 	cmd.Env = append(cmd.Env, "GIT_CEILING_DIRECTORIES="+filepath.Dir(tree))
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -10,7 +10,7 @@ import (
 	"quoin.dev/quoin/internal/build"
 )
 
-// replacements plants a mutant and reads the file that tells the go command.
+// replacements applies a mutant and returns the replacements in its overlay file.
 func replacements(t *testing.T, m Mutant, dir string, base map[string]string) map[string]string {
 	t.Helper()
 	file, err := m.Overlay(dir, base)
@@ -37,7 +37,7 @@ func read(t *testing.T, file string) string {
 	return string(data)
 }
 
-// TestOverlayInsideOfTheRepository: git, which applies the patch, would look for the files elsewhere there.
+// TestOverlayInsideOfTheRepository checks that git patches the copies even if their directory is inside the repository.
 func TestOverlayInsideOfTheRepository(t *testing.T) {
 	dir, err := os.MkdirTemp(".", "overlay-")
 	if err != nil {

@@ -15,7 +15,7 @@ const (
 	tableBegin = "| mutant |"
 )
 
-// TestTable: MUTANTS.md says what the headers of the patches say.
+// TestTable checks that MUTANTS.md matches the headers of the patches.
 func TestTable(t *testing.T) {
 	text := read(t, listFile)
 	intro, old, found := strings.Cut(text, tableBegin)
@@ -34,7 +34,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// render makes the table, which ends the file.
+// render returns the table at the end of MUTANTS.md.
 func render(mutants []Mutant) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, tableBegin, "bug | scenario, seed | detected by | after | failing unit tests |")

@@ -11,25 +11,25 @@ import (
 	"github.com/google/nftables"
 )
 
-// A container has another namespace after each start.
+// A container gets a new network namespace at each start.
 func TestConditionsHoldInANewNamespace(t *testing.T) {
 	n, nodes, bridge := testNetOn(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	conditions := []Condition{{Drop: true}, {Delay: 50 * time.Millisecond}}
 	for _, c := range conditions {
 		must(t, n.Set(c, Link{"a", "b"}))
-		before := awaitBit(t, n, a, b)
+		before := awaitAffected(t, n, a, b)
 		bridge.unplug(t)
 		b.netns = bridge.plug(t, b.addr)
 		must(t, n.Attach("b", b.addr, b.netns))
-		if got := bit(t, n, a, b); got.Packets < before.Packets {
+		if got := affected(t, n, a, b); got.Packets < before.Packets {
 			t.Errorf("%s: bit %s, %s before the restart", c, got, before)
 		}
 		b.listen(t)
 		start := time.Now()
-		timeout := patience
+		timeout := waitTimeout
 		if c.Drop {
-			timeout = patience / 10
+			timeout = waitTimeout / 10
 		}
 		conn, err := a.dial(b, timeout)
 		switch took := time.Since(start); {
@@ -41,20 +41,20 @@ func TestConditionsHoldInANewNamespace(t *testing.T) {
 		if err == nil {
 			must(t, conn.Close())
 		}
-		if got := bit(t, n, a, b); got.Packets <= before.Packets {
+		if got := affected(t, n, a, b); got.Packets <= before.Packets {
 			t.Errorf("%s: bit %s, %s before the restart", c, got, before)
 		}
 	}
 }
 
-// awaitBit dials until a condition has bitten.
-func awaitBit(t *testing.T, n *Net, from, to *testNode) Count {
+// awaitAffected dials until the link's condition has affected traffic.
+func awaitAffected(t *testing.T, n *Net, from, to *testNode) Count {
 	t.Helper()
-	for start := time.Now(); time.Since(start) < patience; {
-		if conn, err := from.dial(to, briefly); err == nil {
+	for start := time.Now(); time.Since(start) < waitTimeout; {
+		if conn, err := from.dial(to, shortTimeout); err == nil {
 			must(t, conn.Close())
 		}
-		if got := bit(t, n, from, to); !got.None() {
+		if got := affected(t, n, from, to); !got.None() {
 			return got
 		}
 	}
@@ -62,8 +62,7 @@ func awaitBit(t *testing.T, n *Net, from, to *testNode) Count {
 	return Count{}
 }
 
-// A process that starts again in its namespace finds the conditions there: they are not taken away for a moment, and what waits is
-// not lost.
+// When a process restarts in the same namespace, the conditions stay in effect without a gap, and queued packets are not lost.
 func TestANamespaceThatStaysKeepsItsConditions(t *testing.T) {
 	n, nodes := testNet(t, "a", "b")
 	a, b := nodes[0], nodes[1]
@@ -76,7 +75,7 @@ func TestANamespaceThatStaysKeepsItsConditions(t *testing.T) {
 	if n.machines["b"].queue != queue {
 		t.Error("the queue is another one")
 	}
-	// The same namespace under another name or address is another machine.
+	// Attaching the same namespace under a different name or address creates a new machine.
 	must(t, n.Outside("b", b.addr))
 	if rules := rulesOf(t, b); rules != 0 {
 		t.Errorf("%d rules where no node is", rules)
@@ -87,7 +86,7 @@ func TestANamespaceThatStaysKeepsItsConditions(t *testing.T) {
 	}
 }
 
-// A condition may be there before the node is.
+// A condition may be set before its node is attached.
 func TestConditionsWaitForTheirNode(t *testing.T) {
 	n, nodes, bridge := testNetOn(t, "a")
 	a := nodes[0]
@@ -97,7 +96,7 @@ func TestConditionsWaitForTheirNode(t *testing.T) {
 	b.netns = bridge.plug(t, b.addr)
 	must(t, n.Attach("b", b.addr, b.netns))
 	listener := b.listen(t)
-	if _, err := a.dial(b, briefly); !isTimeout(err) {
+	if _, err := a.dial(b, shortTimeout); !isTimeout(err) {
 		t.Errorf("connected: %v", err)
 	}
 	if rules := rulesOf(t, a); rules != 1 {
@@ -180,7 +179,7 @@ func rulesOf(t *testing.T, node *testNode) int {
 	return count
 }
 
-// queuesOf counts the queues that somebody reads.
+// queuesOf counts the packet queues that have a reader.
 func queuesOf(t *testing.T, node *testNode) int {
 	t.Helper()
 	var text []byte

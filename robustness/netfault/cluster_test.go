@@ -13,7 +13,7 @@ import (
 	"quoin.dev/quoin/robustness/node/namespaces"
 )
 
-// startCluster makes three members of quoin, and a network that knows them.
+// startCluster starts three quoin members, and attaches them to a Net.
 func startCluster(t *testing.T) (context.Context, *cluster.Cluster, *netfault.Net) {
 	t.Helper()
 	if err := namespaces.Check(); err != nil {
@@ -22,7 +22,7 @@ func startCluster(t *testing.T) (context.Context, *cluster.Cluster, *netfault.Ne
 	host, err := namespaces.New()
 	check(t, err)
 	t.Cleanup(func() { check(t, host.Close()) })
-	quoin, err := cluster.Quoin(t.Context(), cluster.Build{}) // which may take longer than the test
+	quoin, err := cluster.Quoin(t.Context(), cluster.Build{}) // the build may take longer than the test's timeout
 	check(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	t.Cleanup(cancel)
@@ -63,14 +63,14 @@ func names(c *cluster.Cluster) []string {
 	return all
 }
 
-// A leader that is cut off can do nothing, the others go on, and it follows them again when it hears them.
+// An isolated leader cannot commit, the other members continue without it, and it rejoins them when the partition heals.
 func TestALeaderThatIsIsolatedIsReplaced(t *testing.T) {
 	ctx, c, n := startCluster(t)
 	old, err := c.Leader(ctx)
 	check(t, err)
 	check(t, n.Set(netfault.Condition{Drop: true}, netfault.Isolate(old.Name, names(c)...)...))
 	next := awaitOther(ctx, t, c, old)
-	putAtLast(ctx, t, c, next, "without you") // there may be another election first
+	putEventually(ctx, t, c, next, "without you") // there may be another election first
 	brief, stop := context.WithTimeout(ctx, 2*time.Second)
 	defer stop()
 	if err := put(brief, t, c, old, "alone"); err == nil {
@@ -82,12 +82,12 @@ func TestALeaderThatIsIsolatedIsReplaced(t *testing.T) {
 		}
 	}
 	check(t, n.ClearAll())
-	// What the old leader takes before it has heard of the new one is lost, so that it may need more than one attempt.
-	putAtLast(ctx, t, c, old, "together")
+	// A write that the old leader accepts before it learns of the new leader is lost, so this may take several attempts.
+	putEventually(ctx, t, c, old, "together")
 }
 
-// putAtLast repeats a write until it is acknowledged.
-func putAtLast(ctx context.Context, t *testing.T, c *cluster.Cluster, m *cluster.Member, value string) {
+// putEventually repeats a write until it is acknowledged.
+func putEventually(ctx context.Context, t *testing.T, c *cluster.Cluster, m *cluster.Member, value string) {
 	t.Helper()
 	for err := put(ctx, t, c, m, value); err != nil; err = put(ctx, t, c, m, value) {
 		if ctx.Err() != nil {
@@ -96,7 +96,7 @@ func putAtLast(ctx context.Context, t *testing.T, c *cluster.Cluster, m *cluster
 	}
 }
 
-// awaitOther waits until another member says that it leads.
+// awaitOther waits until a member other than old reports that it is the leader.
 func awaitOther(ctx context.Context, t *testing.T, c *cluster.Cluster, old *cluster.Member) *cluster.Member {
 	t.Helper()
 	for {
@@ -124,7 +124,7 @@ func leads(ctx context.Context, t *testing.T, c *cluster.Cluster, m *cluster.Mem
 	return err == nil && status.Leader == status.Header.MemberId
 }
 
-// A write takes as long as its way to a quorum and back.
+// A write takes at least one round trip to a quorum.
 func TestACommitWaitsForALateNetwork(t *testing.T) {
 	const delay = 100 * time.Millisecond
 	ctx, c, n := startCluster(t)

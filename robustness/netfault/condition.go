@@ -7,24 +7,23 @@ import (
 	"time"
 )
 
-// Condition is how a link is. The zero value is that of a good one.
+// Condition describes the faults on a link. The zero value is a healthy link.
 type Condition struct {
-	// Drop lets nothing through.
+	// Drop drops all packets.
 	Drop bool
-	// Reset answers every TCP packet with a reset, and ends all connections of the link when it is set.
+	// Reset responds to every TCP packet with a reset. Setting it also closes all existing connections on the link.
 	Reset bool
-	// DropOverBytes drops IP packets that are longer: what is short still gets through, as where a router on the path has a smaller
-	// MTU and does not tell. 0: no limit.
+	// DropOverBytes drops IP packets longer than this, like a router with a smaller MTU that sends no ICMP errors. 0 means no limit.
 	DropOverBytes int
-	// LossPercent of the packets are lost, at random.
+	// LossPercent is the percentage of packets that are dropped at random.
 	LossPercent int
-	// BytesPerSecond is what the link carries. What comes faster waits; what finds too much waiting is dropped. 0: no limit.
+	// BytesPerSecond limits the bandwidth. Excess packets are queued, and dropped if the queue is full. 0 means no limit.
 	BytesPerSecond int
-	// Delay is how much later packets arrive.
+	// Delay is the latency added to each packet.
 	Delay time.Duration
-	// Jitter is how far the delay of a packet may be from Delay, up and down.
+	// Jitter is the maximum deviation of a packet's delay from Delay, in either direction.
 	Jitter time.Duration
-	// Reorder lets packets overtake each other when their delays say so. Without it the order is kept.
+	// Reorder lets a packet with a shorter delay overtake earlier ones. Without it, the order is preserved.
 	Reorder bool
 }
 
@@ -46,11 +45,11 @@ func (c Condition) validate() error {
 	return nil
 }
 
-// String says it in words, such as "100ms late, 5 % lost".
+// String describes the condition, such as "5 % lost, delayed by 100ms".
 func (c Condition) String() string {
 	var words []string
-	add := func(yes bool, format string, args ...any) {
-		if yes {
+	add := func(enabled bool, format string, args ...any) {
+		if enabled {
 			words = append(words, fmt.Sprintf(format, args...))
 		}
 	}
@@ -68,21 +67,21 @@ func (c Condition) String() string {
 	return strings.Join(words, ", ")
 }
 
-// Count is what a condition has done something to.
+// Count is the traffic that a condition has affected.
 type Count struct {
 	Packets, Bytes uint64
-	// Connections are those that were ended when the condition was set.
+	// Connections is the number of connections that were closed when the condition was set.
 	Connections int
 }
 
-// None tells whether nothing was done.
+// None reports whether no traffic was affected.
 func (c Count) None() bool { return c == Count{} }
 
 func (c Count) plus(d Count) Count {
 	return Count{Packets: c.Packets + d.Packets, Bytes: c.Bytes + d.Bytes, Connections: c.Connections + d.Connections}
 }
 
-// String is as in "12 packets (3400 bytes)".
+// String formats the count, such as "12 packets (3400 bytes)".
 func (c Count) String() string {
 	text := fmt.Sprintf("%d packets (%d bytes)", c.Packets, c.Bytes)
 	if c.Connections > 0 {

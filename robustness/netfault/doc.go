@@ -1,38 +1,38 @@
 // Package netfault injects network faults between nodes: packet loss, resets, delay and bandwidth limits, separately for each direction.
 //
-// A node is a network namespace and an address in it. A link is a direction: the packets that one node sends to another. The
-// condition of a link is brought about where its packets arrive, in the namespace of the receiver, so that the sender learns no
-// more than it would from a cable that was cut; its kernel would tell it of packets that it drops itself. Only where the receiver
-// is outside, such as the lab with its clients, it is brought about where the packets leave.
+// A node is a network namespace with an address. A link is one direction: the packets that one node sends to another. A link's condition is
+// applied in the receiver's namespace, so that the sender learns no more than it would from a cut cable. (The sender's own kernel would
+// report the packets that it drops.) The condition is applied at the sender only if the receiver is not a node, such as the lab with its
+// clients.
 //
-// # Dropped, lost, refused
+// # Drops and resets
 //
-// Each namespace holds one table of nftables with two chains, for what arrives and for what leaves. When a condition changes, all
-// rules of the table are written anew from the conditions as they should be, in one batch that the kernel takes as a whole or not
-// at all. The rules know nothing of connections, so they hold for those that are there already as well as for new ones; and a
-// connection that has survived goes on when they are gone.
+// Each namespace has one nftables table with two chains, for incoming and outgoing packets. When a condition changes, all rules of the
+// table are rewritten from the desired conditions in one atomic batch. The rules are stateless, so they apply to existing connections as
+// well as new ones, and a connection that survives them resumes when they are removed.
 //
-// A refused packet is answered with a TCP reset. That ends the sender's connection but not the receiver's, and none that is idle.
-// So the sockets of the link are also destroyed in the receiver's namespace when the condition is set, which resets both ends.
+// A rejected packet gets a TCP reset in response. That closes the sender's end of the connection but not the receiver's, and does not
+// affect idle connections. Setting the condition therefore also destroys the link's sockets in the receiver's namespace, which resets both
+// ends.
 //
-// # Late, slow
+// # Delay and bandwidth limits
 //
-// Not every kernel has netem, and some do not have nftables' own way to a queue. But the NFQUEUE target of iptables can be had from
-// a rule of nftables. It hands packets to the lab, by a netlink socket in the namespace, and the kernel holds each of them until
-// the lab has said to let it go. The lab learns addresses and length only. A lane is what it knows of one link: when a packet that
-// comes now may go. The number of packets, their bytes, and the bytes that wait for a slow link are bounded; what is too much is
-// dropped. If the lab ends, so does the queue, and packets go on as if there had never been one.
+// Not every kernel has netem, and some lack the native queue expression of nftables. An nftables rule can, however, use the NFQUEUE target
+// of iptables. It passes packets to the lab through a netlink socket in the namespace, and the kernel holds each packet until the lab
+// issues a verdict. The lab sees only addresses and lengths. A lane is the shaping state of one link, and computes when each packet is
+// released. The number of held packets, their total size and the backlog of a slow link are bounded; excess packets are dropped. If the lab
+// exits, the queue closes and later packets bypass it.
 //
-// What the queue sees may be longer than a packet on a cable, since the kernel takes apart what TCP sends in one go only where the
-// device needs that, and no device does here. One loss can be 64 KiB.
+// The queue may see packets larger than the MTU, because the kernel segments large TCP sends only if the device requires it, and no device
+// here does. A single lost packet can therefore be 64 KiB.
 //
-// # Proof
+// # Verification
 //
-// Every rule and every lane counts what it has done something to. Net.Bit tells how much that was since the condition was set; a
-// fault of which that is nothing has not happened.
+// Every rule and every lane counts the traffic that it affects. Net.Bit returns the total since the condition was set. If it is zero, the
+// fault did not take effect.
 //
 // # Restarts
 //
-// The namespace of a container ends with its process. Net.Attach with the next namespace brings the conditions about in it, and
-// counting goes on.
+// A container's namespace is destroyed when its process exits. Calling Net.Attach with the new namespace applies the conditions there, and
+// preserves the counts.
 package netfault

@@ -17,52 +17,52 @@ func TestWhatIsDroppedIsDroppedInOneDirection(t *testing.T) {
 	fromC, atB2 := connect(t, c, b, listener)
 
 	must(t, n.Set(Condition{Drop: true}, Link{"a", "b"}))
-	fromA.say("lost")
-	atB.hearsNothing()
-	atB.say("there")
-	fromA.hears("there")
-	fromC.say("not me")
-	atB2.hears("not me")
-	if _, err := a.dial(b, briefly); !isTimeout(err) {
+	fromA.send("lost")
+	atB.expectNothing()
+	atB.send("there")
+	fromA.expect("there")
+	fromC.send("not me")
+	atB2.expect("not me")
+	if _, err := a.dial(b, shortTimeout); !isTimeout(err) {
 		t.Errorf("a new connection: %v", err)
 	}
-	if got := bit(t, n, a, b); got.Packets < 2 || got.Bytes == 0 {
+	if got := affected(t, n, a, b); got.Packets < 2 || got.Bytes == 0 {
 		t.Errorf("bit %s", got)
 	}
 
-	// The same connections go on.
+	// The existing connections resume.
 	must(t, n.Clear(Link{"a", "b"}))
-	atB.hears("lost")
-	after := bit(t, n, a, b)
-	fromA.say("back")
-	atB.hears("back")
-	if got := bit(t, n, a, b); got != after || got.None() {
+	atB.expect("lost")
+	after := affected(t, n, a, b)
+	fromA.send("back")
+	atB.expect("back")
+	if got := affected(t, n, a, b); got != after || got.None() {
 		t.Errorf("bit %s after healing, %s later", after, got)
 	}
 	_, _ = connect(t, a, b, listener)
 }
 
-// Counting goes on while other conditions change, and begins anew with a condition.
+// A link's count survives changes to other links, and is reset when its own condition is set.
 func TestCountsAreThoseOfTheCondition(t *testing.T) {
 	n, nodes := testNet(t, "a", "b", "c")
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	listener := b.listen(t)
 	_, _ = connect(t, a, b, listener)
 	must(t, n.Set(Condition{Drop: true}, Isolate("b", "a", "b", "c")...))
-	before := awaitBit(t, n, a, b)
-	if !bit(t, n, c, b).None() {
-		t.Fatalf("bit %s from a, %s from c", before, bit(t, n, c, b))
+	before := awaitAffected(t, n, a, b)
+	if !affected(t, n, c, b).None() {
+		t.Fatalf("bit %s from a, %s from c", before, affected(t, n, c, b))
 	}
 	must(t, n.Set(Condition{Drop: true}, Link{"a", "c"}))
-	if got := bit(t, n, a, b); got.Packets < before.Packets {
+	if got := affected(t, n, a, b); got.Packets < before.Packets {
 		t.Errorf("%s after another link was set, %s before", got, before)
 	}
 	must(t, n.Clear(Link{"c", "b"}))
 	must(t, n.Set(Condition{LossPercent: 100}, Link{"a", "b"}))
-	awaitBit(t, n, a, b)
+	awaitAffected(t, n, a, b)
 	must(t, n.ClearAll())
 	must(t, n.Set(Condition{Drop: true}, Link{"a", "b"}))
-	if got := bit(t, n, a, b); !got.None() {
+	if got := affected(t, n, a, b); !got.None() {
 		t.Errorf("begins at %s", got)
 	}
 }
@@ -72,28 +72,28 @@ func TestAResetEndsBothEndsAndRefuses(t *testing.T) {
 	a, b := nodes[0], nodes[1]
 	listener := b.listen(t)
 	fromA, atB := connect(t, a, b, listener)
-	fromA.say("hello")
-	atB.hears("hello")
+	fromA.send("hello")
+	atB.expect("hello")
 
-	// Neither end says anything.
+	// Both ends are idle.
 	must(t, n.Set(Condition{Reset: true}, Both("a", "b")...))
-	fromA.isReset()
-	atB.isReset()
-	if got := bit(t, n, a, b); got.Connections != 1 {
+	fromA.expectReset()
+	atB.expectReset()
+	if got := affected(t, n, a, b); got.Connections != 1 {
 		t.Errorf("bit %s", got)
 	}
-	before := bit(t, n, a, b)
-	if _, err := a.dial(b, patience); !errors.Is(err, unix.ECONNREFUSED) {
+	before := affected(t, n, a, b)
+	if _, err := a.dial(b, waitTimeout); !errors.Is(err, unix.ECONNREFUSED) {
 		t.Errorf("a new connection: %v", err)
 	}
-	if got := bit(t, n, a, b); got.Packets <= before.Packets {
+	if got := affected(t, n, a, b); got.Packets <= before.Packets {
 		t.Errorf("bit %s after a new connection, %s before", got, before)
 	}
 	must(t, n.ClearAll())
 	_, _ = connect(t, a, b, listener)
 }
 
-// A connection that comes about after all, before a condition, ends with its next packet.
+// A connection that survives the destruction of the link's sockets is reset by its next packet.
 func TestAResetRuleEndsAConnection(t *testing.T) {
 	n, nodes := testNet(t, "a", "b")
 	a, b := nodes[0], nodes[1]
@@ -103,8 +103,8 @@ func TestAResetRuleEndsAConnection(t *testing.T) {
 	n.links[Link{"a", "b"}] = &link{condition: Condition{Reset: true}}
 	must(t, n.write())
 	n.mu.Unlock()
-	fromA.say("x")
-	fromA.isReset()
+	fromA.send("x")
+	fromA.expectReset()
 }
 
 func TestShortPacketsGetThroughASmallMTU(t *testing.T) {
@@ -112,21 +112,21 @@ func TestShortPacketsGetThroughASmallMTU(t *testing.T) {
 	a, b := nodes[0], nodes[1]
 	fromA, atB := connect(t, a, b, b.listen(t))
 	must(t, n.Set(Condition{DropOverBytes: 500}, Link{"a", "b"}))
-	fromA.say("short")
-	atB.hears("short")
-	if got := bit(t, n, a, b); !got.None() {
+	fromA.send("short")
+	atB.expect("short")
+	if got := affected(t, n, a, b); !got.None() {
 		t.Errorf("bit %s of what is short", got)
 	}
 	long := strings.Repeat("long", 200)
-	fromA.say(long)
-	atB.hearsNothing()
-	atB.say(long)
-	fromA.hears(long)
-	if got := bit(t, n, a, b); got.None() {
+	fromA.send(long)
+	atB.expectNothing()
+	atB.send(long)
+	fromA.expect(long)
+	if got := affected(t, n, a, b); got.None() {
 		t.Error("did not bite")
 	}
 	must(t, n.ClearAll())
-	atB.hears(long)
+	atB.expect(long)
 }
 
 func TestAnOutsiderIsAnEndAsWell(t *testing.T) {
@@ -136,24 +136,24 @@ func TestAnOutsiderIsAnEndAsWell(t *testing.T) {
 	listener := a.listen(t)
 	fromLab, atA := connect(t, lab, a, listener)
 	for _, l := range Both("lab", "a") {
-		speaker, listener := fromLab, atA
+		sender, listener := fromLab, atA
 		if l.From == "a" {
-			speaker, listener = atA, fromLab
+			sender, listener = atA, fromLab
 		}
 		must(t, n.Set(Condition{Drop: true}, l))
-		speaker.say("lost")
-		listener.hearsNothing()
-		listener.say("other way")
-		speaker.hears("other way")
+		sender.send("lost")
+		listener.expectNothing()
+		listener.send("other way")
+		sender.expect("other way")
 		if got, err := n.Bit(l.From, l.To); err != nil || got.None() {
 			t.Errorf("%s: bit %s, %v", l, got, err)
 		}
 		must(t, n.Clear(l))
-		listener.hears("lost")
+		listener.expect("lost")
 	}
 	must(t, n.Set(Condition{Reset: true}, Link{"a", "lab"}))
-	fromLab.isReset()
-	atA.isReset()
+	fromLab.expectReset()
+	atA.expectReset()
 	if _, err := lab.dial(a, time.Second); err == nil {
 		t.Error("a new connection came about")
 	}

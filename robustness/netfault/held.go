@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// heldPacket is one that the kernel keeps until it is told what to do with it.
+// heldPacket is a packet that the kernel holds until it receives a verdict.
 type heldPacket struct {
 	id          uint32
 	lengthBytes int
@@ -13,7 +13,7 @@ type heldPacket struct {
 	lane        *lane
 }
 
-// held are the packets that wait, the one that may go first in front; of those that may go together, the one that came first.
+// held is a min-heap of queued packets, ordered by release time and then by arrival.
 type held struct {
 	packets []heldPacket
 	bytes   int
@@ -24,7 +24,7 @@ func (h *held) Len() int { return len(h.packets) }
 func (h *held) Less(i, j int) bool {
 	a, b := h.packets[i], h.packets[j]
 	if a.due.Equal(b.due) {
-		// The kernel counts its packets, and the count may start anew at 0.
+		// Packet IDs are sequential and may wrap around.
 		return int32(a.id-b.id) < 0
 	}
 	return a.due.Before(b.due)
@@ -46,7 +46,7 @@ func (h *held) add(p heldPacket) {
 	heap.Push(h, p)
 }
 
-// next is when the first may go.
+// next returns the earliest release time, or false if no packet is held.
 func (h *held) next() (time.Time, bool) {
 	if len(h.packets) == 0 {
 		return time.Time{}, false
@@ -54,7 +54,7 @@ func (h *held) next() (time.Time, bool) {
 	return h.packets[0].due, true
 }
 
-// takeDue removes those that may go by now, in their order, and returns their ids.
+// takeDue removes the packets that are due by now, and returns their IDs in release order.
 func (h *held) takeDue(now time.Time) []uint32 {
 	var ids []uint32
 	for len(h.packets) > 0 && !h.packets[0].due.After(now) {
@@ -65,8 +65,8 @@ func (h *held) takeDue(now time.Time) []uint32 {
 	return ids
 }
 
-// free lets the packets of lanes go at once that are no more.
-func (h *held) free(kept func(*lane) bool) {
+// expireUnless makes all packets due immediately, except those whose lane is kept.
+func (h *held) expireUnless(kept func(*lane) bool) {
 	for i := range h.packets {
 		if !kept(h.packets[i].lane) {
 			h.packets[i].due = time.Time{}

@@ -3,22 +3,22 @@ package netfault
 import "time"
 
 const (
-	// maxDelay keeps what is held small.
+	// maxDelay limits the amount of data that is held.
 	maxDelay = 10 * time.Second
-	// maxWaitingBytes may wait for a slow link, as in the buffer of a router. It has room for two of the longest packets.
+	// maxWaitingBytes bounds the backlog of a slow link, like a router's buffer. It fits two packets of the maximum size.
 	maxWaitingBytes = 128 << 10
 )
 
-// lane decides when the packets of one link may go. It has no clock and no dice.
+// lane computes the release times of one link's packets. It is deterministic: the time and random numbers are arguments.
 type lane struct {
 	condition Condition
-	// sent is when the slow link will have sent what it was given, last when the last packet arrives.
+	// sent is when the slow link will have transmitted its backlog, and last is the release time of the latest packet.
 	sent, last time.Time
 	count      Count
 }
 
-// due is when a packet that comes now arrives. Chance is from 0 to 1, and places it within the jitter. It is false if too much is
-// waiting: then the packet is to be dropped.
+// due returns the release time of a packet that arrives at now. chance, from 0 to 1, selects its delay within the jitter range. due returns
+// false if the backlog is full and the packet must be dropped.
 func (l *lane) due(now time.Time, lengthBytes int, chance float64) (time.Time, bool) {
 	l.count.Packets++
 	l.count.Bytes += uint64(lengthBytes)
@@ -27,7 +27,7 @@ func (l *lane) due(now time.Time, lengthBytes int, chance float64) (time.Time, b
 		if l.sent.Before(now) {
 			l.sent = now
 		}
-		if takes(l.sent.Sub(now), rate)+lengthBytes > maxWaitingBytes {
+		if bytesIn(l.sent.Sub(now), rate)+lengthBytes > maxWaitingBytes {
 			return time.Time{}, false
 		}
 		l.sent = l.sent.Add(time.Duration(float64(lengthBytes) / float64(rate) * float64(time.Second)))
@@ -43,7 +43,7 @@ func (l *lane) due(now time.Time, lengthBytes int, chance float64) (time.Time, b
 	return at, true
 }
 
-// takes is how many bytes a link of that rate sends in that time.
-func takes(d time.Duration, bytesPerSecond int) int {
+// bytesIn returns the number of bytes that a link with the given rate transmits in d.
+func bytesIn(d time.Duration, bytesPerSecond int) int {
 	return int(d.Seconds() * float64(bytesPerSecond))
 }

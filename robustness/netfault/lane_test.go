@@ -58,7 +58,7 @@ func TestASlowLaneTakesTimeForBytes(t *testing.T) {
 	}
 }
 
-// What is let go is in the order of the times, and of the ids where these are the same.
+// Packets are released in order of due time, with ties broken by ID.
 func TestHeldPacketsGoInTheirOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 100 {
@@ -89,7 +89,7 @@ func TestPacketsOfALaneThatGoesAreFree(t *testing.T) {
 	h.add(heldPacket{id: 1, due: noon, lane: stays})
 	h.add(heldPacket{id: 2, due: noon.Add(time.Hour), lane: goes})
 	h.add(heldPacket{id: 3, due: noon.Add(time.Minute), lane: goes})
-	h.free(func(l *lane) bool { return l == stays })
+	h.expireUnless(func(l *lane) bool { return l == stays })
 	if got := h.takeDue(noon.Add(-time.Second)); !reflect.DeepEqual(got, []uint32{2, 3}) {
 		t.Errorf("free are %v", got)
 	}

@@ -2,13 +2,13 @@ package netfault
 
 import "slices"
 
-// Link is a direction: the packets that leave From for To.
+// Link is one direction of traffic: the packets sent from From to To.
 type Link struct{ From, To string }
 
-// String is as in "m1 to m2".
+// String formats the link, such as "m1 to m2".
 func (l Link) String() string { return l.From + " to " + l.To }
 
-// OneWay are the links from each of some to each of others.
+// OneWay returns the links from each node in from to each other node in to.
 func OneWay(from, to []string) []Link {
 	var links []Link
 	for _, f := range from {
@@ -21,10 +21,10 @@ func OneWay(from, to []string) []Link {
 	return links
 }
 
-// Both are the two links between two.
+// Both returns the two links between a and b.
 func Both(a, b string) []Link { return []Link{{a, b}, {b, a}} }
 
-// Split are the links between groups: those of one group keep each other.
+// Split returns the links between different groups. It omits the links within a group.
 func Split(groups ...[]string) []Link {
 	var links []Link
 	for i, from := range groups {
@@ -37,20 +37,21 @@ func Split(groups ...[]string) []Link {
 	return links
 }
 
-// Isolate are the links between one and others. It may be among the others.
+// Isolate returns the links in both directions between one and others. others may include one.
 func Isolate(one string, others ...string) []Link {
 	return Split([]string{one}, others)
 }
 
-// Bridge are the links between two halves of the others, which only the one in the middle still connects. It may be among them.
+// Bridge returns the links between two halves of others. Cutting them leaves middle as the only node that reaches both halves. others may
+// include middle.
 func Bridge(middle string, others ...string) []Link {
 	rest := slices.DeleteFunc(slices.Clone(others), func(name string) bool { return name == middle })
 	half := len(rest) / 2
 	return Split(rest[:half], rest[half:])
 }
 
-// Ring are the links between those that are not neighbours, the last being one of the first. Of five, each keeps a majority, and
-// no two keep the same.
+// Ring arranges the nodes in a circle, and returns the links between those that are not neighbors. If these links are cut among five nodes,
+// each node still reaches a majority, but no two reach the same one.
 func Ring(names ...string) []Link {
 	var links []Link
 	for i, from := range names {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// show writes links as pairs of letters, sorted.
+// show formats links as sorted pairs of letters.
 func show(links []Link) string {
 	var pairs []string
 	for _, l := range links {

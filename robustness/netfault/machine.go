@@ -7,19 +7,19 @@ import (
 	"os"
 )
 
-// machine is one end of links.
+// machine is an endpoint of links: a node or an outside address.
 type machine struct {
 	name string
 	addr netip.Addr
-	// table is that of its namespace, which one that is outside does not have.
+	// table is the rule table in the machine's namespace. An outside address has none.
 	table ruleTable
-	// queue is there once a packet had to wait here. It stays, since what is in it would be lost.
+	// queue is opened when a link first needs shaping here. It then stays open, because closing it would lose the packets that it holds.
 	queue *queue
 }
 
 func (m *machine) isNode() bool { return m.table.netns != nil }
 
-// isIn tells whether a file is that of its namespace.
+// isIn reports whether netns is the machine's namespace.
 func (m *machine) isIn(netns *os.File) bool {
 	if !m.isNode() {
 		return false
@@ -32,8 +32,8 @@ func (m *machine) isIn(netns *os.File) bool {
 	return err == nil && os.SameFile(ours, theirs)
 }
 
-// write brings about what happens in its namespace. The queue comes first, so that no packet gets past it.
-func (m *machine) write(rules []rule, lanes map[way]Condition) error {
+// write applies rules and lanes in the machine's namespace. It sets up the queue first, so that no packet bypasses it.
+func (m *machine) write(rules []rule, lanes map[flow]Condition) error {
 	if !m.isNode() {
 		return nil
 	}
@@ -53,26 +53,26 @@ func (m *machine) write(rules []rule, lanes map[way]Condition) error {
 	return nil
 }
 
-// counts are what the rules have counted since they were written, by the texts of their links, and the queue, by addresses.
-func (m *machine) counts() (map[string]Count, map[way]Count, error) {
+// counts returns the rule counters by link name and the lane counters by address pair, both since the last write.
+func (m *machine) counts() (map[string]Count, map[flow]Count, error) {
 	if !m.isNode() {
 		return nil, nil, nil
 	}
-	byText, err := m.table.counts()
+	byName, err := m.table.counts()
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", m.name, err)
 	}
 	if m.queue == nil {
-		return byText, nil, nil
+		return byName, nil, nil
 	}
-	byWay, err := m.queue.counts()
+	byFlow, err := m.queue.counts()
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", m.name, err)
 	}
-	return byText, byWay, nil
+	return byName, byFlow, nil
 }
 
-// close takes back what was done in its namespace, and forgets that.
+// close removes the queue and the rules from the machine's namespace, and closes the namespace file.
 func (m *machine) close() error {
 	if !m.isNode() {
 		return nil

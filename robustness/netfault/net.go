@@ -12,29 +12,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Net is the network between nodes. Its methods may be called from many goroutines.
+// Net is the network between nodes. It is safe for concurrent use.
 type Net struct {
-	// mu guards all that follows, and is held while the kernel is asked: tables are written whole, so changes must reach the kernel
-	// in their order. Each exchange with it has a deadline.
+	// mu guards the fields below. It is held during requests to the kernel: each update rewrites a whole table, so updates must reach the
+	// kernel in order. Each request has a deadline.
 	mu       sync.Mutex
 	machines map[string]*machine
 	links    map[Link]*link
 }
 
-// link is what is known of a link that has or had a condition.
+// link is the state of a link that has or had a condition.
 type link struct {
 	condition Condition
-	// bitten is what the condition did before the rules were last written.
-	bitten Count
+	// affected is the traffic that the condition affected before the rules were last written.
+	affected Count
 }
 
-// New is a network without machines.
+// New returns a network without machines.
 func New() *Net {
 	return &Net{machines: map[string]*machine{}, links: map[Link]*link{}}
 }
 
-// Outside names an address that is not a node's, such as that which the lab and its clients have for nodes. There may be conditions
-// between it and nodes.
+// Outside registers an address that does not belong to a node, such as the one from which the lab and its clients reach the nodes.
+// Conditions may be set on links between it and nodes.
 func (n *Net) Outside(name string, addr netip.Addr) error {
 	if !addr.Unmap().Is4() {
 		return fmt.Errorf("%s has the address %s, which is not IPv4", name, addr)
@@ -44,8 +44,8 @@ func (n *Net) Outside(name string, addr netip.Addr) error {
 	return n.replace(&machine{name: name, addr: addr.Unmap()})
 }
 
-// Attach tells which namespace a node has now, and brings all conditions about in it. If it is the one that the node had, they stay
-// in force meanwhile. The caller keeps the file and may close it.
+// Attach sets a node's current namespace, and applies all conditions in it. If the namespace and address are unchanged, the conditions stay
+// in effect without a gap. The caller keeps ownership of netns and may close it.
 func (n *Net) Attach(name string, addr netip.Addr, netns *os.File) error {
 	if !addr.Unmap().Is4() {
 		return fmt.Errorf("%s has the address %s, which is not IPv4", name, addr)
@@ -65,9 +65,10 @@ func (n *Net) Attach(name string, addr netip.Addr, netns *os.File) error {
 	})
 }
 
-// replace puts a machine in the place of the one that had its name. What bites where may change for all.
+// replace replaces the machine that has m's name with m. It rewrites the rules of all machines, because conditions may now apply in a
+// different namespace.
 func (n *Net) replace(m *machine) error {
-	errs := []error{n.gather()}
+	errs := []error{n.collectCounts()}
 	old := n.machines[m.name]
 	n.machines[m.name] = m
 	errs = append(errs, n.write())
@@ -77,8 +78,7 @@ func (n *Net) replace(m *machine) error {
 	return errors.Join(errs...)
 }
 
-// Set puts links into a condition, in place of the one that they had. Counting begins anew for them. After an error the condition
-// may hold in part, until it is cleared.
+// Set replaces the condition of links, and resets their counts. After an error, the condition may be partly in effect until it is cleared.
 func (n *Net) Set(c Condition, links ...Link) error {
 	if err := c.validate(); err != nil {
 		return fmt.Errorf("condition of %v: %w", links, err)
@@ -86,29 +86,29 @@ func (n *Net) Set(c Condition, links ...Link) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range links {
-		if _, _, err := n.place(l); err != nil {
+		if _, _, err := n.locate(l); err != nil {
 			return err
 		}
 	}
-	gathered := n.gather()
+	collectErr := n.collectCounts()
 	for _, l := range links {
 		n.links[l] = &link{condition: c}
 	}
-	if err := errors.Join(gathered, n.write()); err != nil || !c.Reset {
+	if err := errors.Join(collectErr, n.write()); err != nil || !c.Reset {
 		return err
 	}
 	return n.sever(links)
 }
 
-// sever ends the connections of links.
+// sever resets the existing connections on links.
 func (n *Net) sever(links []Link) error {
 	for _, l := range links {
-		m, peer, err := n.place(l)
+		m, peer, err := n.locate(l)
 		if err != nil {
 			return err
 		}
 		count, err := sever(m.table.netns, peer)
-		n.links[l].bitten.Connections += count
+		n.links[l].affected.Connections += count
 		if err != nil {
 			return fmt.Errorf("reset %s: %w", l, err)
 		}
@@ -116,20 +116,20 @@ func (n *Net) sever(links []Link) error {
 	return nil
 }
 
-// Clear makes links good again. What was done to them can still be asked for.
+// Clear removes the conditions from links. Their counts remain available from Bit.
 func (n *Net) Clear(links ...Link) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	gathered := n.gather()
+	collectErr := n.collectCounts()
 	for _, l := range links {
 		if known := n.links[l]; known != nil {
 			known.condition = Condition{}
 		}
 	}
-	return errors.Join(gathered, n.write())
+	return errors.Join(collectErr, n.write())
 }
 
-// ClearAll makes all links good again.
+// ClearAll removes the conditions from all links.
 func (n *Net) ClearAll() error {
 	var links []Link
 	n.mu.Lock()
@@ -140,7 +140,7 @@ func (n *Net) ClearAll() error {
 	return n.Clear(links...)
 }
 
-// Bit is what the condition of a link has done since it was set, also after it was cleared.
+// Bit returns the traffic that a link's condition has affected since it was set. The count remains available after Clear.
 func (n *Net) Bit(from, to string) (Count, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -148,7 +148,7 @@ func (n *Net) Bit(from, to string) (Count, error) {
 	if known == nil {
 		return Count{}, fmt.Errorf("no condition was set on %s", Link{from, to})
 	}
-	total := known.bitten
+	total := known.affected
 	for _, m := range n.machines {
 		counts, err := n.counts(m)
 		if err != nil {
@@ -159,7 +159,7 @@ func (n *Net) Bit(from, to string) (Count, error) {
 	return total, nil
 }
 
-// Close makes all links good, and leaves nothing behind.
+// Close removes all conditions, and the tables and queues that implement them.
 func (n *Net) Close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -172,8 +172,8 @@ func (n *Net) Close() error {
 	return errors.Join(errs...)
 }
 
-// place finds where the packets of a link are caught, and the address that they come from or go to there.
-func (n *Net) place(l Link) (*machine, netip.Addr, error) {
+// locate returns the machine that intercepts a link's packets, and the address of the other end.
+func (n *Net) locate(l Link) (*machine, netip.Addr, error) {
 	from, to := n.machines[l.From], n.machines[l.To]
 	switch {
 	case l.From == l.To:
@@ -188,58 +188,58 @@ func (n *Net) place(l Link) (*machine, netip.Addr, error) {
 	return nil, netip.Addr{}, fmt.Errorf("neither end of %s is a node", l)
 }
 
-// way is a link by its addresses.
-func (n *Net) way(l Link) way {
-	return way{from: n.machines[l.From].addr, to: n.machines[l.To].addr}
+// flow returns the addresses of a link.
+func (n *Net) flow(l Link) flow {
+	return flow{from: n.machines[l.From].addr, to: n.machines[l.To].addr}
 }
 
-// counts are what was done in the namespace of a machine since its rules were written.
+// counts returns the traffic affected in a machine's namespace since its rules were last written.
 func (n *Net) counts(m *machine) (map[Link]Count, error) {
-	byText, byWay, err := m.counts()
+	byName, byFlow, err := m.counts()
 	if err != nil {
 		return nil, err
 	}
 	counts := make(map[Link]Count, len(n.links))
 	for l := range n.links {
-		counts[l] = byText[l.String()].plus(byWay[n.way(l)])
+		counts[l] = byName[l.String()].plus(byFlow[n.flow(l)])
 	}
 	return counts, nil
 }
 
-// gather adds what was counted to the links, before rules are written that count from 0. What can not be read is missing then, and
-// is no reason to leave rules as they are.
-func (n *Net) gather() error {
+// collectCounts adds the current counters to the links' totals, before a write resets them. Counters that it cannot read are lost; callers
+// still write the rules after such an error.
+func (n *Net) collectCounts() error {
 	var errs []error
 	for _, m := range n.machines {
 		counts, err := n.counts(m)
 		errs = append(errs, err)
 		for l, c := range counts {
-			n.links[l].bitten = n.links[l].bitten.plus(c)
+			n.links[l].affected = n.links[l].affected.plus(c)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// write brings about everywhere what should be.
+// write applies the desired conditions on all machines.
 func (n *Net) write() error {
 	rules := map[*machine][]rule{}
-	lanes := map[*machine]map[way]Condition{}
+	lanes := map[*machine]map[flow]Condition{}
 	for l, known := range n.links {
 		if known.condition == (Condition{}) {
 			continue
 		}
-		m, peer, err := n.place(l)
+		m, peer, err := n.locate(l)
 		if err != nil {
 			return err
 		}
-		for _, what := range known.condition.effects() {
-			rules[m] = append(rules[m], rule{link: l, peer: peer, leaving: m.name == l.From, what: what})
+		for _, exprs := range known.condition.effects() {
+			rules[m] = append(rules[m], rule{link: l, peer: peer, leaving: m.name == l.From, exprs: exprs})
 		}
 		if known.condition.shaped() {
 			if lanes[m] == nil {
-				lanes[m] = map[way]Condition{}
+				lanes[m] = map[flow]Condition{}
 			}
-			lanes[m][n.way(l)] = known.condition
+			lanes[m][n.flow(l)] = known.condition
 		}
 	}
 	var errs []error

@@ -17,20 +17,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patience is what a test gives to what must happen; briefly is how long it looks at what must not.
+// waitTimeout bounds a wait for an event that must happen. shortTimeout is how long a test watches for one that must not.
 const (
-	patience = 20 * time.Second
-	briefly  = 300 * time.Millisecond
+	waitTimeout  = 20 * time.Second
+	shortTimeout = 300 * time.Millisecond
 )
 
-// testNode is a namespace with an address on a bridge, which is in a namespace of its own. They go with the files.
+// testNode is a namespace with an address on a bridge, which has its own namespace. Closing their files destroys the namespaces.
 type testNode struct {
 	name  string
 	addr  netip.Addr
 	netns *os.File
 }
 
-// testNet makes nodes with these names, and attaches them.
+// testNet creates nodes with the given names, and attaches them to a new Net.
 func testNet(t *testing.T, names ...string) (*Net, []*testNode) {
 	n, nodes, _ := testNetOn(t, names...)
 	return n, nodes
@@ -72,14 +72,14 @@ func newBridge(t *testing.T) *testBridge {
 	return &testBridge{handle: handle, link: link}
 }
 
-// plug makes a namespace with that address.
+// plug creates a namespace with the given address, and connects it to the bridge.
 func (b *testBridge) plug(t *testing.T, addr netip.Addr) *os.File {
 	t.Helper()
 	namespace := newNamespace(t)
 	attributes := netlink.NewLinkAttrs()
 	b.ports++
 	attributes.Name = fmt.Sprint("port", b.ports)
-	// The others remember which hardware has the address. Docker derives it from the address as well.
+	// Peers cache the MAC address of an IP address, so derive one from the other, as Docker does.
 	ip := addr.As4()
 	port := &netlink.Veth{
 		LinkAttrs: attributes, PeerName: "eth0", PeerNamespace: netlink.NsFd(namespace.Fd()),
@@ -89,7 +89,7 @@ func (b *testBridge) plug(t *testing.T, addr netip.Addr) *os.File {
 	must(t, b.handle.LinkSetMaster(port, b.link))
 	must(t, b.handle.LinkSetUp(port))
 	t.Cleanup(func() {
-		// It is gone already if another was given its address.
+		// The port is already deleted if the test has reassigned its address.
 		_ = b.handle.LinkDel(port)
 	})
 	handle := handleOf(t, namespace)
@@ -104,7 +104,7 @@ func (b *testBridge) plug(t *testing.T, addr netip.Addr) *os.File {
 	return namespace
 }
 
-// unplug takes the newest namespace off.
+// unplug disconnects the newest namespace.
 func (b *testBridge) unplug(t *testing.T) {
 	port, err := b.handle.LinkByName(fmt.Sprint("port", b.ports))
 	must(t, err)
@@ -119,7 +119,7 @@ func handleOf(t *testing.T, namespace *os.File) *netlink.Handle {
 	return handle
 }
 
-// newNamespace makes one that nothing but the file holds.
+// newNamespace creates a network namespace that only the returned file keeps alive.
 func newNamespace(t *testing.T) *os.File {
 	t.Helper()
 	var file *os.File
@@ -134,7 +134,7 @@ func newNamespace(t *testing.T) *os.File {
 	return file
 }
 
-// inside calls f on a thread in a namespace. Sockets that it makes stay there.
+// inside calls f on a thread in a namespace. Sockets that f creates stay in that namespace.
 func inside(namespace *os.File, f func() error) error {
 	return onThread(func() error {
 		if err := unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
@@ -144,7 +144,7 @@ func inside(namespace *os.File, f func() error) error {
 	})
 }
 
-// onThread calls f on a thread that ends after it.
+// onThread calls f on a dedicated thread, which exits afterward.
 func onThread(f func() error) error {
 	done := make(chan error)
 	go func() {
@@ -168,7 +168,7 @@ func must(t *testing.T, err error) {
 
 const testPort = 2380
 
-// listen begins to listen on a node, on all addresses as servers do.
+// listen listens on all addresses of a node, as servers do.
 func (n *testNode) listen(t *testing.T) net.Listener {
 	t.Helper()
 	var listener net.Listener
@@ -190,60 +190,60 @@ func (n *testNode) dial(to *testNode, timeout time.Duration) (net.Conn, error) {
 	return conn, err
 }
 
-// end is one end of a connection that lines go over.
-type end struct {
+// connEnd is one end of a line-oriented connection.
+type connEnd struct {
 	t *testing.T
 	net.Conn
 	lines *bufio.Reader
 }
 
-// connect makes a connection between two nodes.
-func connect(t *testing.T, from, to *testNode, listener net.Listener) (*end, *end) {
+// connect opens a connection between two nodes, and returns both ends.
+func connect(t *testing.T, from, to *testNode, listener net.Listener) (*connEnd, *connEnd) {
 	t.Helper()
-	a, err := from.dial(to, patience)
+	a, err := from.dial(to, waitTimeout)
 	must(t, err)
-	must(t, listener.(*net.TCPListener).SetDeadline(time.Now().Add(patience)))
+	must(t, listener.(*net.TCPListener).SetDeadline(time.Now().Add(waitTimeout)))
 	b, err := listener.Accept()
 	must(t, err)
 	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
-	return &end{t, a, bufio.NewReader(a)}, &end{t, b, bufio.NewReader(b)}
+	return &connEnd{t, a, bufio.NewReader(a)}, &connEnd{t, b, bufio.NewReader(b)}
 }
 
-func (e *end) say(text string) {
+func (e *connEnd) send(text string) {
 	e.t.Helper()
-	must(e.t, e.SetWriteDeadline(time.Now().Add(patience)))
+	must(e.t, e.SetWriteDeadline(time.Now().Add(waitTimeout)))
 	_, err := io.WriteString(e, text+"\n")
 	must(e.t, err)
 }
 
-// hears waits for a line.
-func (e *end) hears(text string) {
+// expect reads a line, which must equal text.
+func (e *connEnd) expect(text string) {
 	e.t.Helper()
-	must(e.t, e.SetReadDeadline(time.Now().Add(patience)))
+	must(e.t, e.SetReadDeadline(time.Now().Add(waitTimeout)))
 	if got, err := e.lines.ReadString('\n'); err != nil || got != text+"\n" {
 		e.t.Fatalf("heard %d bytes, %v; want %d bytes", len(got), err, len(text)+1)
 	}
 }
 
-// hearsNothing waits for nothing to come.
-func (e *end) hearsNothing() {
+// expectNothing verifies that no data arrives within shortTimeout.
+func (e *connEnd) expectNothing() {
 	e.t.Helper()
-	must(e.t, e.SetReadDeadline(time.Now().Add(briefly)))
+	must(e.t, e.SetReadDeadline(time.Now().Add(shortTimeout)))
 	if got, err := e.lines.ReadString('\n'); got != "" || !isTimeout(err) {
 		e.t.Fatalf("heard %d bytes, %v; want nothing", len(got), err)
 	}
 }
 
-// isReset waits for the end by a reset.
-func (e *end) isReset() {
+// expectReset waits for the connection to be reset.
+func (e *connEnd) expectReset() {
 	e.t.Helper()
-	must(e.t, e.SetReadDeadline(time.Now().Add(patience)))
+	must(e.t, e.SetReadDeadline(time.Now().Add(waitTimeout)))
 	if got, err := e.lines.ReadString('\n'); !errors.Is(err, unix.ECONNRESET) && !errors.Is(err, unix.ECONNABORTED) {
 		e.t.Fatalf("heard %q, %v; want a reset", got, err)
 	}
 }
 
-func bit(t *testing.T, n *Net, from, to *testNode) Count {
+func affected(t *testing.T, n *Net, from, to *testNode) Count {
 	t.Helper()
 	count, err := n.Bit(from.name, to.name)
 	must(t, err)

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The messages of the kernel's linux/netfilter/nfnetlink_queue.h, as far as they are used here.
+// The subset of linux/netfilter/nfnetlink_queue.h that this package uses.
 const (
 	queuePacket  = netlink.HeaderType(unix.NFNL_SUBSYS_QUEUE << 8)
 	queueVerdict = netlink.HeaderType(unix.NFNL_SUBSYS_QUEUE<<8 | 1)
@@ -25,7 +25,7 @@ const (
 
 	commandBind    = 1
 	copyPacket     = 2
-	flagGSO        = 4 // hand over what TCP sends in one go as it is
+	flagGSO        = 4 // pass large TCP sends to the queue without segmenting them
 	packetHeader   = 1 // be32 id, be16 protocol, u8 hook
 	packetPayload  = 10
 	verdictHeader  = 2 // be32 verdict, be32 id
@@ -35,23 +35,23 @@ const (
 )
 
 const (
-	// queueNumber is that of the one queue that the lab uses in each namespace.
+	// queueNumber identifies the single queue that the lab uses in each namespace.
 	queueNumber = 0
-	// maxHeldPackets and maxHeldBytes bound what waits in one namespace.
+	// maxHeldPackets and maxHeldBytes bound the packets that are queued in one namespace.
 	maxHeldPackets = 8192
 	maxHeldBytes   = 64 << 20
-	// socketBytes holds the messages about packets that were not read yet.
+	// socketBytes is the size of the socket's receive buffer, which holds unread packet messages.
 	socketBytes = 4 << 20
 )
 
-// arrival is what the lab learns of a packet.
+// arrival is the metadata of a queued packet.
 type arrival struct {
 	id          uint32
 	from, to    netip.Addr
 	lengthBytes int
 }
 
-// dialQueue opens the queue of a namespace. The kernel sends a message for each packet to the socket, until that is closed.
+// dialQueue opens the packet queue of a namespace. The kernel sends a message for each packet until the socket is closed.
 func dialQueue(netns *os.File) (*netlink.Conn, error) {
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{NetNS: int(netns.Fd())})
 	if err != nil {
@@ -67,7 +67,7 @@ func configureQueue(conn *netlink.Conn) error {
 	if err := conn.SetReadBuffer(socketBytes); err != nil {
 		return err
 	}
-	// A message that finds no room costs a packet. To be told so, too, would only end the reader.
+	// If the receive buffer overflows, the kernel drops the packet. Also reporting ENOBUFS would only stop the reader.
 	if err := conn.SetOption(netlink.NoENOBUFS, true); err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func configureQueue(conn *netlink.Conn) error {
 	return nil
 }
 
-// queueMessage is one to the kernel: family, version and the number of the queue, and attributes.
+// queueMessage encodes a message to the kernel: the family, version and queue number, followed by attributes.
 func queueMessage(kind netlink.HeaderType, attributes func(*netlink.AttributeEncoder)) (netlink.Message, error) {
 	encoder := netlink.NewAttributeEncoder()
 	encoder.ByteOrder = binary.BigEndian
@@ -112,7 +112,7 @@ func queueMessage(kind netlink.HeaderType, attributes func(*netlink.AttributeEnc
 	}, nil
 }
 
-// verdicts are the messages that let packets go or end them.
+// verdicts returns the messages that accept or drop the given packets.
 func verdicts(verdict uint32, ids ...uint32) ([]netlink.Message, error) {
 	messages := make([]netlink.Message, 0, len(ids))
 	for _, id := range ids {
@@ -127,9 +127,9 @@ func verdicts(verdict uint32, ids ...uint32) ([]netlink.Message, error) {
 	return messages, nil
 }
 
-// parseArrival reads the message about a packet: its id, and what is in its IP header.
+// parseArrival extracts the ID and the IP header fields from a packet message.
 func parseArrival(message netlink.Message) (arrival, error) {
-	const generic = 4 // family, version, number of the queue
+	const generic = 4 // family, version, queue number
 	if message.Header.Type != queuePacket || len(message.Data) < generic {
 		return arrival{}, fmt.Errorf("a message of type %#x and %d bytes from a queue", message.Header.Type, len(message.Data))
 	}

@@ -14,18 +14,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// way is a link by its addresses.
-type way struct{ from, to netip.Addr }
+// flow identifies a link by its addresses.
+type flow struct{ from, to netip.Addr }
 
-// queue holds back the packets of one namespace. One goroutine learns of them, another lets them go.
+// queue delays the packets of one namespace. One goroutine receives them, and another releases them.
 type queue struct {
 	conn    *netlink.Conn
-	earlier chan struct{} // has room for one word: the first packet may go earlier than it was
-	ending  chan struct{}
+	wakeup  chan struct{} // capacity 1; signals that the earliest release time may have changed
+	closing chan struct{}
 	running sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows; it is not held while a message is sent
-	lanes map[way]*lane
+	mu    sync.Mutex // guards the fields below; not held while a message is sent
+	lanes map[flow]*lane
 	held  held
 	err   error
 }
@@ -38,16 +38,17 @@ func openQueue(netns *os.File) (*queue, error) {
 	if err := conn.SetDeadline(time.Time{}); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	q := &queue{conn: conn, earlier: make(chan struct{}, 1), ending: make(chan struct{}), lanes: map[way]*lane{}}
-	q.running.Go(q.learn)
+	q := &queue{conn: conn, wakeup: make(chan struct{}, 1), closing: make(chan struct{}), lanes: map[flow]*lane{}}
+	q.running.Go(q.receive)
 	q.running.Go(q.release)
 	return q, nil
 }
 
-// shape sets the lanes. One that stays remembers what it has sent, and begins to count anew. Packets of one that goes are free.
-func (q *queue) shape(conditions map[way]Condition) {
+// shape replaces the set of lanes. A lane that remains keeps its backlog and resets its count. The packets of a removed lane are released
+// immediately.
+func (q *queue) shape(conditions map[flow]Condition) {
 	q.mu.Lock()
-	lanes := make(map[way]*lane, len(conditions))
+	lanes := make(map[flow]*lane, len(conditions))
 	kept := map[*lane]bool{}
 	for w, c := range conditions {
 		l := q.lanes[w]
@@ -58,32 +59,32 @@ func (q *queue) shape(conditions map[way]Condition) {
 		lanes[w], kept[l] = l, true
 	}
 	q.lanes = lanes
-	q.held.free(func(l *lane) bool { return kept[l] })
+	q.held.expireUnless(func(l *lane) bool { return kept[l] })
 	q.mu.Unlock()
-	q.hurry()
+	q.wake()
 }
 
-// counts are those of all lanes since they were set. It fails if the queue has.
-func (q *queue) counts() (map[way]Count, error) {
+// counts returns the count of each lane since the last call of shape, and the queue's error if it has failed.
+func (q *queue) counts() (map[flow]Count, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	counts := make(map[way]Count, len(q.lanes))
+	counts := make(map[flow]Count, len(q.lanes))
 	for w, l := range q.lanes {
 		counts[w] = l.count
 	}
 	return counts, q.err
 }
 
-// learn hears of packets until the socket is closed.
-func (q *queue) learn() {
+// receive reads packet messages until the socket is closed.
+func (q *queue) receive() {
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	for {
 		messages, err := q.conn.Receive()
 		switch {
-		case q.isEnding():
+		case q.isClosing():
 			return
 		case errors.Is(err, unix.ENOENT):
-			// A packet that was to go is not there any more: its device is gone.
+			// A verdict referred to a packet that no longer exists, because its device was removed.
 			continue
 		case err != nil:
 			q.fail(fmt.Errorf("read from the packet queue: %w", err))
@@ -95,18 +96,18 @@ func (q *queue) learn() {
 				q.fail(err)
 				return
 			}
-			if verdict, now := q.place(a, time.Now(), random.Float64()); now {
+			if verdict, now := q.enqueue(a, time.Now(), random.Float64()); now {
 				q.send(verdict, a.id)
 			}
 		}
 	}
 }
 
-// place finds the place of a packet among those that wait, or says what is to be done with it now.
-func (q *queue) place(a arrival, now time.Time, chance float64) (verdict uint32, decided bool) {
+// enqueue schedules a packet for release, or returns a verdict that applies immediately.
+func (q *queue) enqueue(a arrival, now time.Time, chance float64) (verdict uint32, decided bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	l := q.lanes[way{a.from, a.to}]
+	l := q.lanes[flow{a.from, a.to}]
 	if l == nil {
 		return verdictAccept, true
 	}
@@ -119,46 +120,46 @@ func (q *queue) place(a arrival, now time.Time, chance float64) (verdict uint32,
 	}
 	q.held.add(heldPacket{id: a.id, lengthBytes: a.lengthBytes, due: due, lane: l})
 	if q.held.packets[0].id == a.id {
-		q.hurry()
+		q.wake()
 	}
 	return 0, false
 }
 
-// hurry tells release to look again.
-func (q *queue) hurry() {
+// wake makes release recompute its timer.
+func (q *queue) wake() {
 	select {
-	case q.earlier <- struct{}{}:
+	case q.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-// release lets packets go when their time has come.
+// release accepts packets as they become due.
 func (q *queue) release() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		q.mu.Lock()
 		ids := q.held.takeDue(time.Now())
-		next, some := q.held.next()
+		next, pending := q.held.next()
 		q.mu.Unlock()
 		q.send(verdictAccept, ids...)
-		if some {
+		if pending {
 			timer.Reset(time.Until(next))
 		}
 		select {
 		case <-timer.C:
-		case <-q.earlier:
-		case <-q.ending:
+		case <-q.wakeup:
+		case <-q.closing:
 			return
 		}
 	}
 }
 
-// send tells the kernel what to do with packets.
+// send sends a verdict for the given packets to the kernel.
 func (q *queue) send(verdict uint32, ids ...uint32) {
-	const atOnce = 256
-	for some := range slices.Chunk(ids, atOnce) {
-		messages, err := verdicts(verdict, some...)
+	const batchSize = 256
+	for batch := range slices.Chunk(ids, batchSize) {
+		messages, err := verdicts(verdict, batch...)
 		if err == nil {
 			_, err = q.conn.SendMessages(messages)
 		}
@@ -169,16 +170,16 @@ func (q *queue) send(verdict uint32, ids ...uint32) {
 	}
 }
 
-func (q *queue) isEnding() bool {
+func (q *queue) isClosing() bool {
 	select {
-	case <-q.ending:
+	case <-q.closing:
 		return true
 	default:
 		return false
 	}
 }
 
-// fail remembers why the queue does not work.
+// fail records the queue's first error.
 func (q *queue) fail(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -187,11 +188,11 @@ func (q *queue) fail(err error) {
 	}
 }
 
-// close lets all packets go, and ends the queue.
+// close releases all packets and closes the queue.
 func (q *queue) close() error {
-	close(q.ending)
+	close(q.closing)
 	q.mu.Lock()
-	q.held.free(func(*lane) bool { return false })
+	q.held.expireUnless(func(*lane) bool { return false })
 	ids := q.held.takeDue(time.Now())
 	q.mu.Unlock()
 	q.send(verdictAccept, ids...)

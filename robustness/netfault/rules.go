@@ -10,13 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rule does something to the packets that come from a peer, or, if leaving, go to it.
+// rule applies to the packets from a peer or, if leaving is set, to the packets sent to it.
 type rule struct {
 	link    Link
 	peer    netip.Addr
 	leaving bool
-	// what is the condition of the packet, then what counts it and ends its way.
-	what []expr.Any
+	// exprs are the rule's further matches, followed by its counter and action.
+	exprs []expr.Any
 }
 
 const (
@@ -25,11 +25,11 @@ const (
 	ipv4To         = 16
 	tcpFlags       = 13
 	tcpFlagReset   = 0x04
-	bypassQueue    = 1 // packets go on while nobody reads the queue
+	bypassQueue    = 1 // accept packets while no process reads the queue
 	targetRevision = 3
 )
 
-// expressions are the whole rule.
+// expressions returns the whole rule: the address match, followed by exprs.
 func (r rule) expressions() []expr.Any {
 	offset := uint32(ipv4From)
 	if r.leaving {
@@ -39,28 +39,28 @@ func (r rule) expressions() []expr.Any {
 	return append([]expr.Any{
 		&expr.Payload{DestRegister: register, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: 4},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: register, Data: peer[:]},
-	}, r.what...)
+	}, r.exprs...)
 }
 
-// effects are what the rules of a link do that is in this condition, in their order.
+// effects returns the expressions of each rule that implements the condition, in rule order.
 func (c Condition) effects() [][]expr.Any {
 	drop := []expr.Any{&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}}
 	var effects [][]expr.Any
-	add := func(yes bool, what ...expr.Any) {
-		if yes {
-			effects = append(effects, what)
+	add := func(enabled bool, exprs ...expr.Any) {
+		if enabled {
+			effects = append(effects, exprs)
 		}
 	}
 	add(c.Drop, drop...)
-	add(c.Reset, append(tcpButReset(), &expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST})...)
+	add(c.Reset, append(tcpExceptReset(), &expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST})...)
 	add(c.DropOverBytes > 0, append(longerThan(c.DropOverBytes), drop...)...)
-	add(c.LossPercent > 0, append(byChance(c.LossPercent), drop...)...)
+	add(c.LossPercent > 0, append(withProbability(c.LossPercent), drop...)...)
 	add(c.shaped(), toQueue())
 	return effects
 }
 
-// tcpButReset is every TCP packet that is not itself a reset: those must reach the other end.
-func tcpButReset() []expr.Any {
+// tcpExceptReset matches all TCP packets except resets, which must reach the other end.
+func tcpExceptReset() []expr.Any {
 	return []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: register},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: register, Data: []byte{unix.IPPROTO_TCP}},
@@ -74,11 +74,11 @@ func longerThan(limitBytes int) []expr.Any {
 	return append([]expr.Any{&expr.Meta{Key: expr.MetaKeyLEN, Register: register}}, compare(expr.CmpOpGt, limitBytes)...)
 }
 
-func byChance(percent int) []expr.Any {
+func withProbability(percent int) []expr.Any {
 	return append([]expr.Any{&expr.Numgen{Register: register, Modulus: 100, Type: unix.NFT_NG_RANDOM}}, compare(expr.CmpOpLt, percent)...)
 }
 
-// compare holds a number of this machine against another. The kernel compares bytes, so the high ones have to be in front.
+// compare compares a host-order number in the register with a constant. The kernel compares bytewise, so both must be big-endian.
 func compare(op expr.CmpOp, with int) []expr.Any {
 	return []expr.Any{
 		&expr.Byteorder{SourceRegister: register, DestRegister: register, Op: expr.ByteorderHton, Len: 4, Size: 4},
@@ -86,7 +86,7 @@ func compare(op expr.CmpOp, with int) []expr.Any {
 	}
 }
 
-// toQueue is the target that iptables has for it: number of the first queue, how many there are, and flags, padded to 8 bytes.
+// toQueue returns the iptables NFQUEUE target. Its data is the first queue number, the number of queues and the flags, padded to 8 bytes.
 func toQueue() expr.Any {
 	info := binary.NativeEndian.AppendUint16(nil, queueNumber)
 	info = binary.NativeEndian.AppendUint16(info, 1)

@@ -12,8 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sever destroys the TCP connections that the sockets of a namespace have with an address, and returns how many there were. The
-// kernel resets the other end.
+// sever destroys a namespace's TCP connections with an address, and returns their number. The kernel resets the other end.
 func sever(namespace *os.File, with netip.Addr) (int, error) {
 	handle, err := netlink.NewHandleAt(netns.NsHandle(namespace.Fd()), unix.NETLINK_INET_DIAG)
 	if err != nil {
@@ -21,7 +20,7 @@ func sever(namespace *os.File, with netip.Addr) (int, error) {
 	}
 	defer handle.Close()
 	severed := 0
-	// A socket that listens for both has connections of IPv4 among those of IPv6.
+	// A dual-stack listener's IPv4 connections are listed as IPv6 sockets.
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		sockets, err := handle.SocketDiagTCP(family)
 		if err != nil {
@@ -38,7 +37,7 @@ func sever(namespace *os.File, with netip.Addr) (int, error) {
 			case err == nil:
 				severed++
 			case errors.Is(err, unix.ENOENT), errors.Is(err, unix.EINVAL):
-				// It was closed meanwhile, or is about to be: the kernel does not destroy those. What it sends is answered with a reset.
+				// The socket is closed or closing, and the kernel does not destroy such sockets. Anything that it still sends gets a reset.
 			default:
 				return severed, fmt.Errorf("destroy the connection with %s port %d: %w", with, s.ID.DestinationPort, err)
 			}

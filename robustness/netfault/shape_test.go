@@ -12,19 +12,19 @@ import (
 	"time"
 )
 
-// attempts is how often a time is measured at most: what a busy machine adds is not what is meant.
+// attempts bounds the repetitions of a measurement, which filter out the delays of a busy machine.
 const attempts = 50
 
-// roundTrip is the shortest of a few, and of more while it is not below what it may be.
-func roundTrip(a, b *end, below time.Duration) time.Duration {
+// roundTrip returns the shortest of five round trips, or of up to attempts while none is shorter than below.
+func roundTrip(a, b *connEnd, below time.Duration) time.Duration {
 	a.t.Helper()
-	shortest := patience
+	shortest := waitTimeout
 	for i := 0; i < 5 || i < attempts && shortest >= below; i++ {
 		start := time.Now()
-		a.say("ping")
-		b.hears("ping")
-		b.say("pong")
-		a.hears("pong")
+		a.send("ping")
+		b.expect("ping")
+		b.send("pong")
+		a.expect("pong")
 		shortest = min(shortest, time.Since(start))
 	}
 	return shortest
@@ -45,7 +45,7 @@ func TestDelayedPacketsComeLaterInOneDirection(t *testing.T) {
 	if got := time.Since(start); got < delay {
 		t.Errorf("connected in %s", got)
 	}
-	if got := bit(t, n, a, b); got.Packets < 5 || got.Bytes < 5*40 {
+	if got := affected(t, n, a, b); got.Packets < 5 || got.Bytes < 5*40 {
 		t.Errorf("bit %s", got)
 	}
 	must(t, n.Set(Condition{Delay: delay}, Link{"b", "a"}))
@@ -56,26 +56,26 @@ func TestDelayedPacketsComeLaterInOneDirection(t *testing.T) {
 	if got := roundTrip(fromA, atB, delay/2); got >= delay/2 {
 		t.Errorf("round trip in %s after healing", got)
 	}
-	t.Logf("%s delayed", bit(t, n, a, b))
+	t.Logf("%s delayed", affected(t, n, a, b))
 }
 
-// What waits for a condition goes on when that is over.
+// Clearing a condition releases the packets that it holds.
 func TestHealingFreesWhatWaits(t *testing.T) {
 	n, nodes := testNet(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	fromA, atB := connect(t, a, b, b.listen(t))
 	must(t, n.Set(Condition{Delay: maxDelay}, Link{"a", "b"}))
 	start := time.Now()
-	fromA.say("x")
-	atB.hearsNothing()
+	fromA.send("x")
+	atB.expectNothing()
 	must(t, n.ClearAll())
-	atB.hears("x")
+	atB.expect("x")
 	if got := time.Since(start); got >= maxDelay {
 		t.Errorf("took %s", got)
 	}
 }
 
-// If the lab ends, nodes must not lose each other for ever.
+// If the lab exits, the nodes must not stay partitioned.
 func TestPacketsPassAQueueThatNobodyReads(t *testing.T) {
 	n, nodes := testNet(t, "a", "b")
 	a, b := nodes[0], nodes[1]
@@ -90,13 +90,13 @@ func TestPacketsPassAQueueThatNobodyReads(t *testing.T) {
 		if _, err := n.Bit("a", "b"); err != nil {
 			break
 		}
-		if time.Since(start) > patience {
+		if time.Since(start) > waitTimeout {
 			t.Fatal("the queue has failed, and nobody is told")
 		}
 	}
-	// It can not be closed again.
+	// The socket is already closed, so stop the queue without calling its close method.
 	n.machines["b"].queue = nil
-	close(q.ending)
+	close(q.closing)
 	q.running.Wait()
 }
 
@@ -107,7 +107,7 @@ func TestASlowLinkCarriesWhatItShould(t *testing.T) {
 	fromA, atB := connect(t, a, b, b.listen(t))
 	must(t, n.Set(Condition{BytesPerSecond: rate}, Link{"a", "b"}))
 	got := fastest(t, fromA, atB, amount, rate/2)
-	t.Logf("%.0f bytes/s, %s", got, bit(t, n, a, b))
+	t.Logf("%.0f bytes/s, %s", got, affected(t, n, a, b))
 	if got < rate/2 || got > rate*2 {
 		t.Errorf("%.0f bytes/s over a link of %d", got, rate)
 	}
@@ -117,7 +117,7 @@ func TestASlowLinkCarriesWhatItShould(t *testing.T) {
 	}
 }
 
-// A link with a delay carries much, as a long cable does, and loses nothing.
+// A delayed link has high throughput and loses no data, like a long cable.
 func TestMuchGoesThroughADelay(t *testing.T) {
 	const amount = 8 << 20
 	n, nodes := testNet(t, "a", "b")
@@ -125,15 +125,15 @@ func TestMuchGoesThroughADelay(t *testing.T) {
 	fromA, atB := connect(t, a, b, b.listen(t))
 	must(t, n.Set(Condition{Delay: 5 * time.Millisecond, Jitter: time.Millisecond, Reorder: true}, Both("a", "b")...))
 	got := throughput(t, fromA, atB, amount)
-	count := bit(t, n, a, b)
+	count := affected(t, n, a, b)
 	t.Logf("%.0f bytes/s, %s", got, count)
 	if count.Bytes < amount {
 		t.Errorf("bit %s of %d bytes", count, amount)
 	}
 }
 
-// fastest is the throughput of one transfer, and of more while it is not what it should be at least.
-func fastest(t *testing.T, a, b *end, amount int64, least float64) float64 {
+// fastest returns the best throughput of a few transfers. It stops as soon as one reaches least.
+func fastest(t *testing.T, a, b *connEnd, amount int64, least float64) float64 {
 	t.Helper()
 	var got float64
 	for i := 0; i < attempts/10 && got < least; i++ {
@@ -142,11 +142,11 @@ func fastest(t *testing.T, a, b *end, amount int64, least float64) float64 {
 	return got
 }
 
-func throughput(t *testing.T, a, b *end, amount int64) float64 {
+func throughput(t *testing.T, a, b *connEnd, amount int64) float64 {
 	t.Helper()
 	start := time.Now()
-	must(t, a.SetWriteDeadline(start.Add(3*patience)))
-	must(t, b.SetReadDeadline(start.Add(3*patience)))
+	must(t, a.SetWriteDeadline(start.Add(3*waitTimeout)))
+	must(t, b.SetReadDeadline(start.Add(3*waitTimeout)))
 	sent, received := make([]byte, amount), make([]byte, amount)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(sent)
 	wrote := make(chan error, 1)
@@ -163,11 +163,11 @@ func throughput(t *testing.T, a, b *end, amount int64) float64 {
 	return float64(amount) / time.Since(start).Seconds()
 }
 
-// quiet is how long nothing has come when no datagram is on its way any more.
-const quiet = 8 * time.Second
+// quietPeriod is how long the receiver waits before it concludes that no more datagrams are in flight.
+const quietPeriod = 8 * time.Second
 
-// numbers sends datagrams with numbers from one node to another, and returns those that arrived, in their order.
-func numbers(t *testing.T, from, to *testNode, amount int) []int {
+// sendNumbers sends numbered datagrams from one node to another, and returns the received numbers in arrival order.
+func sendNumbers(t *testing.T, from, to *testNode, amount int) []int {
 	t.Helper()
 	at := netip.AddrPortFrom(to.addr, testPort)
 	var sender, receiver *net.UDPConn
@@ -187,7 +187,7 @@ func numbers(t *testing.T, from, to *testNode, amount int) []int {
 	}
 	var got []int
 	for buffer := make([]byte, 4); len(got) < amount; {
-		must(t, receiver.SetReadDeadline(time.Now().Add(quiet)))
+		must(t, receiver.SetReadDeadline(time.Now().Add(quietPeriod)))
 		if _, err := receiver.Read(buffer); err != nil {
 			break
 		}
@@ -197,18 +197,18 @@ func numbers(t *testing.T, from, to *testNode, amount int) []int {
 }
 
 func TestLossTakesItsShare(t *testing.T) {
-	const amount = 200 // fits into the buffer of the receiver
+	const amount = 200 // fits into the receiver's socket buffer
 	n, nodes := testNet(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	must(t, n.Set(Condition{LossPercent: 50}, Link{"a", "b"}))
-	lost := amount - len(numbers(t, a, b, amount))
+	lost := amount - len(sendNumbers(t, a, b, amount))
 	if lost < amount*35/100 || lost > amount*65/100 {
 		t.Errorf("lost %d of %d", lost, amount)
 	}
-	if got := bit(t, n, a, b); got.Packets != uint64(lost) {
+	if got := affected(t, n, a, b); got.Packets != uint64(lost) {
 		t.Errorf("lost %d, bit %s", lost, got)
 	}
-	if got := len(numbers(t, b, a, amount)); got != amount {
+	if got := len(sendNumbers(t, b, a, amount)); got != amount {
 		t.Errorf("the other way, %d of %d arrived", got, amount)
 	}
 }
@@ -219,7 +219,7 @@ func TestOrderIsKeptUnlessToldOtherwise(t *testing.T) {
 	a, b := nodes[0], nodes[1]
 	for _, reorder := range []bool{false, true} {
 		must(t, n.Set(Condition{Delay: 20 * time.Millisecond, Jitter: 20 * time.Millisecond, Reorder: reorder}, Link{"a", "b"}))
-		got := numbers(t, a, b, amount)
+		got := sendNumbers(t, a, b, amount)
 		if len(got) != amount || slices.IsSorted(got) == reorder {
 			t.Errorf("%d of %d arrived, in order: %t, may be reordered: %t", len(got), amount, slices.IsSorted(got), reorder)
 		}

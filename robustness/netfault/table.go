@@ -11,16 +11,16 @@ import (
 	"github.com/mdlayher/netlink"
 )
 
-// kernelTimeout is for one exchange with the kernel, which does not take milliseconds.
+// kernelTimeout bounds one request to the kernel, which normally takes less than a millisecond.
 const kernelTimeout = 10 * time.Second
 
 func deadline() time.Time { return time.Now().Add(kernelTimeout) }
 
-// ruleTable is the table of nftables in one namespace.
+// ruleTable is the nftables table in one namespace.
 type ruleTable struct {
 	netns *os.File
-	// written tells whether it is there. It stays until it is deleted: the kernel drops all packets in the queue of a namespace
-	// when a chain goes.
+	// written is set while the table exists. The table stays until delete is called, even without rules, because removing a chain makes the
+	// kernel drop all queued packets of the namespace.
 	written bool
 }
 
@@ -45,7 +45,7 @@ func (t *ruleTable) conn() (*nftables.Conn, error) {
 	return conn, nil
 }
 
-// write replaces all rules at once. Their counters begin at 0.
+// write replaces all rules atomically, and resets their counters.
 func (t *ruleTable) write(rules []rule) error {
 	if !t.written && len(rules) == 0 {
 		return nil
@@ -75,7 +75,7 @@ func (t *ruleTable) write(rules []rule) error {
 	return nil
 }
 
-// counts are those of all rules since they were written, by the text of their links.
+// counts returns the rule counters since the last write, by link name.
 func (t *ruleTable) counts() (map[string]Count, error) {
 	counts := map[string]Count{}
 	if !t.written {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// Handles tells whether a process catches a signal.
+// Handles reports whether a process has installed a handler for s.
 func Handles(pid int, s syscall.Signal) bool {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

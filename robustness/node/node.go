@@ -10,11 +10,11 @@ import (
 	"quoin.dev/quoin/internal/launch"
 )
 
-// Host makes nodes that reach each other. Close ends and removes them all, and whatever else the host has made.
+// Host creates nodes that can reach each other. Close stops and removes all nodes, and everything else that the host created.
 type Host interface {
-	// Name is that of its kind: containers or namespaces.
+	// Name returns the kind of host: "containers" or "namespaces".
 	Name() string
-	// New makes a node with an address of its own, which it keeps; nothing runs on it yet.
+	// New creates a node with its own fixed address. It does not start a process.
 	New(ctx context.Context, name string) (Node, error)
 	Close() error
 }
@@ -22,14 +22,14 @@ type Host interface {
 // Command is what a node runs. Its binary must be static.
 type Command = launch.Command
 
-// Node runs at most one process at a time. Its methods may be called from many goroutines.
+// Node runs at most one process at a time. It is safe for concurrent use.
 type Node interface {
 	launch.Runner
 	Name() string
 	Addr() netip.Addr
-	// NetNS opens the network namespace. That of a container is a new one with each process; the caller closes it.
+	// NetNS opens the node's network namespace. The caller must close the file. A container gets a new namespace for each process.
 	NetNS() (*os.File, error)
-	// OnStart calls f for each start, when the network namespace is there and the program does not run yet. The file is not f's to
-	// keep or to close. An error of f is one of the start.
+	// OnStart registers f to run at each start, after the network namespace exists and before the command runs. f must not retain or close
+	// the file. If f returns an error, the start fails.
 	OnStart(f func(netns *os.File) error)
 }

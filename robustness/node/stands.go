@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// Stands tells whether every thread of a process is held by SIGSTOP, which takes a moment to reach them all.
+// Stands reports whether every thread of a process is stopped. SIGSTOP takes a moment to reach them all.
 func Stands(pid int) bool {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	if err != nil || len(threads) == 0 {
@@ -15,7 +15,7 @@ func Stands(pid int) bool {
 	}
 	for _, file := range threads {
 		data, err := os.ReadFile(file)
-		// The state is behind the name in brackets. A thread that has ended meanwhile does not run.
+		// The state follows the parenthesized name. A thread that has exited in the meantime counts as stopped.
 		if i := bytes.LastIndex(data, []byte(") ")); err == nil && (i < 0 || data[i+2] != 'T') {
 			return false
 		}

@@ -13,38 +13,39 @@ import (
 	"time"
 )
 
-// FileName is that of a plan in the directory of its run.
+// FileName is the name of the plan file in a run directory.
 const FileName = "plan.json"
 
-// Plan is a run before it has happened.
+// Plan describes a run in advance.
 type Plan struct {
 	Scenario string
-	// Seed is what the faults and the requests of the clients are drawn from.
+	// Seed determines the faults and the clients' requests.
 	Seed uint64
 	// Schedule selects another order of events for the same seed. Only the simulator uses it.
 	Schedule uint64 `json:",omitempty"`
-	// Duration is that of the load. Faults begin and end within it.
+	// Duration is the length of the workload. Faults are injected and healed within it.
 	Duration Duration
-	// OneJournal makes all names on disks that can fail durable with any sync, as ext4 does. Without it a name is durable after a
-	// sync of its directory, and POSIX promises no more.
+	// OneJournal makes any sync on a fault-injecting disk persist all directory entries, as ext4 does. Otherwise an entry is durable only
+	// after a sync of its directory, which is all that POSIX guarantees.
 	OneJournal bool   `json:",omitempty"`
-	Steps      []Step // in the order of their times
+	Steps      []Step // ordered by time
 }
 
 // Step is one fault.
 type Step struct {
-	// At is when it begins, after the load has begun; For is how long it stays. A fault of one moment has no For.
+	// At is when the fault is injected, relative to the start of the workload. For is how long it lasts, or 0 for an instantaneous fault.
 	At, For Duration
-	// Fault is the name of a kind of fault.
+	// Fault is the name of the fault kind.
 	Fault string
-	// Victims says which members: names (m0), or parts that are played when it begins: leader, follower, minority (less than a half,
-	// with the leader if there is a choice), majority, all. A follower is a voter that does not lead, drawn by the seed.
+	// Victims selects the target members, either by name (m0) or by their role at the time of injection: leader, follower, minority (fewer
+	// than half, including the leader if possible), majority or all. A follower is a voting member other than the leader, chosen by the
+	// seed.
 	Victims string `json:"Targets,omitempty"`
-	// Amount is how much of it: milliseconds of a delay, percent of a loss, bytes a second of a slow link. 0: what is usual.
+	// Amount is the intensity: milliseconds of delay, percent of packet loss, or bytes per second of a slow link. 0 selects the default.
 	Amount int `json:",omitempty"`
 }
 
-// String is one line, as in "kill leader for 2s".
+// String describes the step in one line, such as "kill leader for 2s".
 func (s Step) String() string {
 	text := s.Fault
 	if s.Victims != "" {
@@ -59,28 +60,28 @@ func (s Step) String() string {
 	return text
 }
 
-// Duration is one that people can read in JSON.
+// Duration is a time.Duration that is human-readable in JSON.
 type Duration time.Duration
 
-// String is as that of a time.Duration, to the millisecond.
+// String formats d like a time.Duration, rounded to milliseconds.
 func (d Duration) String() string { return time.Duration(d).Round(time.Millisecond).String() }
 
-// MarshalText writes it as Go does.
+// MarshalText encodes d in the format of time.Duration.String.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
 
-// UnmarshalText reads it as Go does.
+// UnmarshalText decodes d with time.ParseDuration.
 func (d *Duration) UnmarshalText(text []byte) error {
 	value, err := time.ParseDuration(string(text))
 	*d = Duration(value)
 	return err
 }
 
-// Sort puts the steps into the order of their times.
+// Sort orders the steps by time.
 func (p *Plan) Sort() {
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 }
 
-// End is when the last fault is healed.
+// End returns when the last fault is healed.
 func (p *Plan) End() time.Duration {
 	var end time.Duration
 	for _, s := range p.Steps {
@@ -89,17 +90,17 @@ func (p *Plan) End() time.Duration {
 	return end
 }
 
-// Only is the plan with some of its steps, by their places.
-func (p *Plan) Only(places []int) *Plan {
-	less := *p
-	less.Steps = nil
-	for _, i := range places {
-		less.Steps = append(less.Steps, p.Steps[i])
+// Only returns a copy of the plan that has only the steps with the given indexes.
+func (p *Plan) Only(indexes []int) *Plan {
+	subset := *p
+	subset.Steps = nil
+	for _, i := range indexes {
+		subset.Steps = append(subset.Steps, p.Steps[i])
 	}
-	return &less
+	return &subset
 }
 
-// String is one line for each step.
+// String returns a heading, followed by one line for each step.
 func (p *Plan) String() string {
 	head := fmt.Sprintf("%s, seed %d, workload for %s, %d faults", p.Scenario, p.Seed, p.Duration, len(p.Steps))
 	if p.OneJournal {
@@ -112,7 +113,7 @@ func (p *Plan) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// Write puts the plan into the directory of a run.
+// Write saves the plan in a run directory.
 func (p *Plan) Write(dir string) error {
 	data, err := json.MarshalIndent(p, "", "  ")
 	if err != nil {
@@ -121,7 +122,7 @@ func (p *Plan) Write(dir string) error {
 	return os.WriteFile(filepath.Join(dir, FileName), append(data, '\n'), 0o644)
 }
 
-// Read gets the plan out of a file, or out of the directory of a run.
+// Read loads a plan from a file or a run directory.
 func Read(path string) (*Plan, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, FileName)

@@ -28,7 +28,7 @@ func TestAPlanIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
-// Whichever steps are needed for the failure, only these are left.
+// Shrink keeps exactly the steps that the failure needs.
 func TestShrinkFindsTheStepsThatAreNeeded(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
@@ -40,9 +40,9 @@ func TestShrinkFindsTheStepsThatAreNeeded(t *testing.T) {
 		for range random.IntN(4) {
 			needed[random.IntN(len(p.Steps))] = true
 		}
-		asked, plans := 0, map[string]bool{}
+		runs, plans := 0, map[string]bool{}
 		small := plan.Shrink(p, 1000, func(p *plan.Plan) bool {
-			asked++
+			runs++
 			if plans[p.String()] {
 				t.Fatalf("asked twice about %s", p)
 			}
@@ -60,13 +60,13 @@ func TestShrinkFindsTheStepsThatAreNeeded(t *testing.T) {
 				t.Fatalf("step %d of %d is left, needed are %v", s.Amount, len(p.Steps), needed)
 			}
 		}
-		if len(small.Steps) != len(needed) || asked > 200 {
-			t.Fatalf("%d steps, after %d questions", len(small.Steps), asked)
+		if len(small.Steps) != len(needed) || runs > 200 {
+			t.Fatalf("%d steps, after %d questions", len(small.Steps), runs)
 		}
 	}
 }
 
-// One fault of many is found in about as many questions as it takes to halve them, and the load does not go on long after it.
+// Shrink finds one fault among many in a logarithmic number of runs, and stops the workload soon after that fault.
 func TestShrinkIsQuickWhereOneStepMatters(t *testing.T) {
 	const steps = 32
 	for needed := range steps {
@@ -74,13 +74,13 @@ func TestShrinkIsQuickWhereOneStepMatters(t *testing.T) {
 		for i := range steps {
 			p.Steps = append(p.Steps, plan.Step{At: plan.Duration(time.Duration(i) * time.Second), For: plan.Duration(time.Second), Amount: i})
 		}
-		asked := 0
+		runs := 0
 		small := plan.Shrink(p, 1000, func(p *plan.Plan) bool {
-			asked++
+			runs++
 			return slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Amount == needed })
 		})
-		if len(small.Steps) != 1 || small.Steps[0].Amount != needed || asked > 14 {
-			t.Errorf("step %d: after %d questions %s", needed, asked, small)
+		if len(small.Steps) != 1 || small.Steps[0].Amount != needed || runs > 14 {
+			t.Errorf("step %d: after %d questions %s", needed, runs, small)
 		}
 		if got, most := time.Duration(small.Duration), small.End()+5*time.Second; got > most {
 			t.Errorf("step %d: the load goes on for %s, the faults for %s", needed, got, small.End())
@@ -90,9 +90,9 @@ func TestShrinkIsQuickWhereOneStepMatters(t *testing.T) {
 
 func TestShrinkStopsInTime(t *testing.T) {
 	p := &plan.Plan{Steps: make([]plan.Step, 64)}
-	asked := 0
-	small := plan.Shrink(p, 5, func(*plan.Plan) bool { asked++; return false })
-	if asked != 5 || len(small.Steps) != 64 {
-		t.Errorf("%d questions, %d steps", asked, len(small.Steps))
+	runs := 0
+	small := plan.Shrink(p, 5, func(*plan.Plan) bool { runs++; return false })
+	if runs != 5 || len(small.Steps) != 64 {
+		t.Errorf("%d questions, %d steps", runs, len(small.Steps))
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// afterwards is how long the load of a shrunk plan goes on after the last fault was healed: what a fault has done may show late.
-const afterwards = 3 * time.Second
+// settleTime is how long the workload of a shrunk plan continues after the last fault is healed, because a fault's effect may appear late.
+const settleTime = 3 * time.Second
 
-// Shrink looks for a smaller plan that still fails: it leaves out all steps, then halves of them, then quarters, down to single ones,
-// and goes on with what is left whenever that fails, too. In the end it lets the load end soon after the last fault. It asks at most
-// tries times, never twice about one plan, and returns the smallest plan that failed.
+// Shrink searches for a smaller plan that still fails. It tries to remove all steps, then halves, then quarters, down to single steps, and
+// keeps each removal after which the plan still fails. Finally it tries to stop the workload soon after the last fault. It calls fails at
+// most tries times, never twice for the same plan, and returns the smallest plan that failed.
 func Shrink(p *Plan, tries int, fails func(*Plan) bool) *Plan {
 	s := shrinker{plan: p, tries: tries, fails: fails, passed: map[string]bool{}}
 	for i := range p.Steps {
@@ -27,22 +27,22 @@ func Shrink(p *Plan, tries int, fails func(*Plan) bool) *Plan {
 		}
 		size = max(1, min(size, len(s.kept)/2))
 	}
-	return s.shorter()
+	return s.shorten()
 }
 
 type shrinker struct {
 	plan   *Plan
-	kept   []int // the steps that are left, by their places in the plan
+	kept   []int // the indexes of the remaining steps
 	tries  int
 	fails  func(*Plan) bool
-	passed map[string]bool // steps with which the plan did not fail
+	passed map[string]bool // the sets of steps with which the plan did not fail
 }
 
-// pass tries to do without each run of size steps, and tells whether it could do without one.
+// pass tries to remove each chunk of size consecutive steps, and reports whether it removed any.
 func (s *shrinker) pass(size int) (smaller bool) {
 	for at := 0; at < len(s.kept) && s.tries > 0; {
 		rest := slices.Delete(slices.Clone(s.kept), at, min(at+size, len(s.kept)))
-		if s.asks(rest) {
+		if s.failsWith(rest) {
 			s.kept, smaller = rest, true
 		} else {
 			at += size
@@ -51,7 +51,7 @@ func (s *shrinker) pass(size int) (smaller bool) {
 	return smaller
 }
 
-func (s *shrinker) asks(steps []int) bool {
+func (s *shrinker) failsWith(steps []int) bool {
 	key := fmt.Sprint(steps)
 	if s.passed[key] {
 		return false
@@ -62,11 +62,11 @@ func (s *shrinker) asks(steps []int) bool {
 	return failed
 }
 
-// shorter is the plan with what is left, and with a shorter load if it still fails then.
-func (s *shrinker) shorter() *Plan {
+// shorten returns the plan with the remaining steps, and with a shorter workload if that still fails.
+func (s *shrinker) shorten() *Plan {
 	small := s.plan.Only(s.kept)
 	short := *small
-	short.Duration = Duration(small.End() + afterwards)
+	short.Duration = Duration(small.End() + settleTime)
 	if short.Duration < small.Duration && s.tries > 0 && s.fails(&short) {
 		return &short
 	}

@@ -8,42 +8,42 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// shortestGap is the least time without an acknowledged write that is shown as a gap.
+// shortestGap is the shortest period without an acknowledged write that is shown as a gap.
 const shortestGap = 500 * time.Millisecond
 
-// availability knows when writes were acknowledged, while they were asked for.
+// availability records when writes were acknowledged during the period in which clients sent them.
 type availability struct {
-	// marks are the times of all acknowledgements in order, with the first call of a write before them and the last one behind: a
-	// client that is not answered any more shows, one that asks no more does not.
+	// marks holds the sorted times of all acknowledgements, and of the first and last write calls. Writes that get no response therefore
+	// produce a gap, but the time after clients stop writing does not.
 	marks []time.Duration
-	// acked are the acknowledgements alone.
+	// acked holds only the times of the acknowledgements.
 	acked []time.Duration
-	// threshold is what makes a gap: the spacing of a slow load is none.
+	// threshold is the minimum length of a gap. It scales with the workload, so that the spacing of slow writes does not count.
 	threshold time.Duration
 }
 
-// gap is a time between two marks.
+// gap is the interval between two marks.
 type gap struct{ from, to time.Duration }
 
 func (g gap) length() time.Duration { return g.to - g.from }
 
 func newAvailability(r *history.Record) *availability {
 	var first, last time.Duration
-	asked := false
+	anyWrite := false
 	a := &availability{}
 	for _, o := range r.Operations {
 		if !isWrite(o) {
 			continue
 		}
-		if !asked {
-			first, asked = o.Call, true
+		if !anyWrite {
+			first, anyWrite = o.Call, true
 		}
 		first, last = min(first, o.Call), max(last, o.Call)
 		if o.Outcome == history.OK {
 			a.acked = append(a.acked, o.Return)
 		}
 	}
-	if !asked {
+	if !anyWrite {
 		return a
 	}
 	slices.Sort(a.acked)
@@ -53,15 +53,15 @@ func newAvailability(r *history.Record) *availability {
 	return a
 }
 
-// isWrite tells whether an operation asks for something that goes through the log because of its nature: a change of keys. A
-// transaction is one if it was answered with a change, or, without an answer, if it could have made one.
+// isWrite reports whether an operation is a request to change keys. A transaction counts if the branch that it took contains a write.
+// Without a response, either branch counts.
 func isWrite(o history.Operation) bool {
 	switch r := o.Request.(type) {
 	case *pb.PutRequest, *pb.DeleteRangeRequest:
 		return true
 	case *pb.TxnRequest:
-		if answer, ok := o.Response.(*pb.TxnResponse); ok && answer != nil {
-			if answer.Succeeded {
+		if response, ok := o.Response.(*pb.TxnResponse); ok && response != nil {
+			if response.Succeeded {
 				return changes(r.Success)
 			}
 			return changes(r.Failure)
@@ -80,7 +80,7 @@ func changes(ops []*pb.RequestOp) bool {
 	})
 }
 
-// median is that of the lengths between times in order.
+// median returns the median interval between sorted times.
 func median(times []time.Duration) time.Duration {
 	var lengths []time.Duration
 	for i := 1; i < len(times); i++ {
@@ -90,12 +90,12 @@ func median(times []time.Duration) time.Duration {
 	return percentile(lengths, 500)
 }
 
-// between are the gaps inside of a time, cut at its ends, that are at least so long.
-func (a *availability) between(from, to, least time.Duration) []gap {
+// between returns the gaps within [from, to], clipped to that interval, that are at least minLength long.
+func (a *availability) between(from, to, minLength time.Duration) []gap {
 	var gaps []gap
 	for i := 1; i < len(a.marks); i++ {
 		g := gap{max(from, a.marks[i-1]), min(to, a.marks[i])}
-		if g.length() > 0 && g.length() >= least {
+		if g.length() > 0 && g.length() >= minLength {
 			gaps = append(gaps, g)
 		}
 	}
@@ -110,7 +110,7 @@ func (a *availability) longest(from, to time.Duration) time.Duration {
 	return longest
 }
 
-// gaps are those of the whole run that count.
+// gaps returns the gaps of the whole run that reach the threshold.
 func (a *availability) gaps() []gap {
 	return a.between(0, a.end(), a.threshold)
 }
@@ -133,7 +133,7 @@ func (a *availability) unavailable() Unavailable {
 	return u
 }
 
-// faults tells for each fault how long writes were away because of it, as far as that can be told from outside.
+// faults summarizes each fault with the write outage that clients observed after its injection.
 func (a *availability) faults(list []history.Fault) []Fault {
 	faults := []Fault{}
 	for _, f := range list {
@@ -152,7 +152,7 @@ func (a *availability) faults(list []history.Fault) []Fault {
 	return faults
 }
 
-// until is where the time of a fault ends: at the next fault after it was healed.
+// until returns the end of the period that is attributed to f: the injection of the next fault after f was healed, or the last mark.
 func (a *availability) until(f history.Fault, list []history.Fault) time.Duration {
 	end := a.end()
 	if f.Healed == 0 {

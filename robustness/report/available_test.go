@@ -9,7 +9,7 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// puts are writes that are answered at once, at these milliseconds; a negative one is not answered.
+// puts returns writes that are acknowledged instantly at the given times in milliseconds. A negative time is a write of unknown outcome.
 func puts(times ...int) []history.Operation {
 	var list []history.Operation
 	for _, t := range times {
@@ -55,7 +55,7 @@ func TestAFaultIsChargedWithThePausesUntilTheNextOne(t *testing.T) {
 		{Injected: 2905 * time.Millisecond},
 	})
 	want := [][2]float64{{800, 1950}, {1900, 1900}, {6090, -1}}
-	// Between the second injection and the last write lie 1.9 s, and behind it a longer pause until the third.
+	// The first write after the second fault comes 1.9 s later. The longer outage at the end counts toward the third fault.
 	for i, f := range faults {
 		if [2]float64{f.LongestMS, f.RecoveredMS} != want[i] {
 			t.Errorf("fault %d: longest %v, recovered after %v; want %v", i+1, f.LongestMS, f.RecoveredMS, want[i])
@@ -67,9 +67,9 @@ func TestATransactionIsAWriteByTheBranchThatItTook(t *testing.T) {
 	write := []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{}}}}
 	nested := []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Failure: write}}}}
 	for _, c := range []struct {
-		request *pb.TxnRequest
-		answer  *pb.TxnResponse
-		want    bool
+		request  *pb.TxnRequest
+		response *pb.TxnResponse
+		want     bool
 	}{
 		{&pb.TxnRequest{Success: write}, &pb.TxnResponse{Succeeded: true}, true},
 		{&pb.TxnRequest{Success: write}, &pb.TxnResponse{}, false},
@@ -78,11 +78,11 @@ func TestATransactionIsAWriteByTheBranchThatItTook(t *testing.T) {
 		{&pb.TxnRequest{}, nil, false},
 	} {
 		o := history.Operation{Request: c.request}
-		if c.answer != nil {
-			o.Response = c.answer
+		if c.response != nil {
+			o.Response = c.response
 		}
 		if got := isWrite(o); got != c.want {
-			t.Errorf("%v answered with %v: %v", c.request, c.answer, got)
+			t.Errorf("%v answered with %v: %v", c.request, c.response, got)
 		}
 	}
 }

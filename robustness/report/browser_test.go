@@ -14,11 +14,11 @@ import (
 	"quoin.dev/quoin/robustness/report"
 )
 
-// TestInABrowser is one test, since a browser takes long to start.
+// TestInABrowser groups all browser tests, because a browser is slow to start.
 func TestInABrowser(t *testing.T) {
 	b := browser.Start(t, 10*time.Minute)
-	path := filepath.Join(reported(t, found(crafted(7, 5000))), report.PageName)
-	evil := filepath.Join(reported(t, hostileRecordWithLogs()), report.PageName)
+	path := filepath.Join(writeReport(t, withFindings(sampleRecord(7, 5000))), report.PageName)
+	evil := filepath.Join(writeReport(t, hostileRecordWithLogs()), report.PageName)
 	for name, test := range map[string]func(*browser.Browser, string){
 		"it shows the page": showsThePage, "keys and dragging zoom": zooms, "the filter keeps lines that match": filters, "pictures come when they are wanted": showsPictures,
 	} {
@@ -33,7 +33,7 @@ func showsThePage(b *browser.Browser, path string) {
 	t := b.T
 	b.Screen(1280, 900, false, "light")
 	b.Open("file://" + path)
-	quiet(b, path)
+	expectSelfContained(b, path)
 	if got := b.Text(`document.querySelector(".stamp").textContent`); !strings.Contains(got, "FAILED") {
 		t.Errorf("the verdict is %q", got)
 	}
@@ -68,7 +68,7 @@ func zooms(b *browser.Browser, path string) {
 	if got := b.Text(shown); got != whole {
 		t.Errorf("after 0 it shows %s instead of %s", got, whole)
 	}
-	// From a third to two thirds of the time line.
+	// Drag from one third to two thirds of the timeline.
 	b.Text(`document.getElementById("board").scrollIntoView()`)
 	var r struct{ Left, Width, Top float64 }
 	if err := json.Unmarshal([]byte(b.Text(`(() => { const r = document.querySelector(".rate .track").getBoundingClientRect(); return JSON.stringify({ left: r.left, width: r.width, top: r.top + 20 }) })()`)), &r); err != nil {
@@ -81,12 +81,12 @@ func zooms(b *browser.Browser, path string) {
 	if got := b.Text(shown); !strings.HasPrefix(got, "10.3") {
 		t.Errorf("after dragging it shows %s", got)
 	}
-	quiet(b, path)
+	expectSelfContained(b, path)
 }
 
 func showsPictures(b *browser.Browser, path string) {
 	b.Open("file://" + path)
-	quiet(b, path)
+	expectSelfContained(b, path)
 	b.Text(`document.querySelector("details.picture summary").click()`)
 	b.ReadUntil(func() bool { return len(b.Requests) >= 2 })
 	if want := "linearizable-k3.html"; !strings.HasSuffix(b.Requests[1], want) {
@@ -108,7 +108,7 @@ func filters(b *browser.Browser, path string) {
 func runsNothing(b *browser.Browser, path string) {
 	t := b.T
 	b.Open("file://" + path)
-	quiet(b, path)
+	expectSelfContained(b, path)
 	if got := b.Text(`document.title`); strings.HasPrefix(got, "owned") {
 		t.Error("a value of the record ran as a script")
 	}
@@ -119,48 +119,48 @@ func runsNothing(b *browser.Browser, path string) {
 	}
 }
 
-// fits opens every page on screens of all sorts: none is wider than its screen. Pictures of them, for people to look at, go to the
-// directory that QUOIN_LAB_SCREENSHOTS names.
+// fits checks on several screen sizes that no page is wider than the screen. If QUOIN_LAB_SCREENSHOTS is set, it saves screenshots in that
+// directory.
 func fits(b *browser.Browser) {
 	pictures := os.Getenv("QUOIN_LAB_SCREENSHOTS")
-	shoot := func(name string, whole bool) {
+	screenshot := func(name string, whole bool) {
 		if pictures != "" {
 			b.Shoot(filepath.Join(pictures, name+".png"), whole)
 		}
 	}
-	passed, failed := crafted(7, 5000), found(crafted(7, 5000))
+	passed, failed := sampleRecord(7, 5000), withFindings(sampleRecord(7, 5000))
 	for name, path := range map[string]string{
-		"passed": filepath.Join(reported(b.T, passed), report.PageName), "failed": filepath.Join(reported(b.T, failed), report.PageName),
-		"index": filepath.Join(indexed(b.T), report.IndexName),
+		"passed": filepath.Join(writeReport(b.T, passed), report.PageName), "failed": filepath.Join(writeReport(b.T, failed), report.PageName),
+		"index": filepath.Join(writeIndex(b.T), report.IndexName),
 	} {
-		for _, look := range []struct {
+		for _, screen := range []struct {
 			name          string
 			width, height int
 			phone         bool
 			scheme        string
 		}{{"desktop", 1280, 900, false, "light"}, {"dark", 1280, 900, false, "dark"}, {"phone", 390, 844, true, "light"}, {"wall", 2560, 1440, false, "dark"}} {
-			picture := name + "-" + look.name
-			b.Screen(look.width, look.height, look.phone, look.scheme)
+			picture := name + "-" + screen.name
+			b.Screen(screen.width, screen.height, screen.phone, screen.scheme)
 			b.Open("file://" + path)
-			shoot(picture, true)
+			screenshot(picture, true)
 			if name != "index" {
 				b.Text(`document.getElementById("board").focus({ preventScroll: true })`)
 				b.Press("n")
-				shoot(picture+"-top", false)
+				screenshot(picture+"-top", false)
 				b.Text(`document.getElementById("findings").scrollIntoView()`)
-				shoot(picture+"-findings", false)
+				screenshot(picture+"-findings", false)
 				b.Text(`document.querySelectorAll(".log").forEach((l) => l.open = true) || document.getElementById("logs").scrollIntoView()`)
-				shoot(picture+"-logs", false)
+				screenshot(picture+"-logs", false)
 			}
 			if wide := b.Text(`document.documentElement.scrollWidth > innerWidth`); wide == "true" {
-				b.T.Errorf("%s on a %s is wider than the screen", name, look.name)
+				b.T.Errorf("%s on a %s is wider than the screen", name, screen.name)
 			}
 		}
 	}
 }
 
-// quiet checks that the page has asked for nothing but itself, and that nothing complained.
-func quiet(b *browser.Browser, path string) {
+// expectSelfContained checks that the page requested nothing but itself and logged no console errors.
+func expectSelfContained(b *browser.Browser, path string) {
 	b.T.Helper()
 	if want := []string{"file://" + path}; !slices.Equal(b.Requests, want) {
 		b.T.Errorf("it loaded %q instead of %q", b.Requests, want)

@@ -7,29 +7,29 @@ import (
 	"time"
 )
 
-// chartHeight is the height of the drawings of charts, in their own units.
+// chartHeight is the height of a chart in SVG user units.
 const chartHeight = 100
 
-// chart is a drawing of a series: paths in milliseconds by units of height, and lines to read them by.
+// chart is an SVG plot of a series, with grid lines. The x coordinates of its paths are milliseconds, and y ranges up to chartHeight.
 type chart struct {
 	Paths []path
 	Lines []gridLine
-	// Description says in a sentence what is to be seen.
+	// Description summarizes the chart in one sentence.
 	Description string
 }
 
 type path struct{ Class, D string }
 
-// gridLine is one value of the axis.
+// gridLine marks one value on the y axis.
 type gridLine struct{ Y, Text string }
 
-// rateChart stacks what was refused and what is unknown upon what was answered well. Each is painted over the next.
+// rateChart stacks the rates of refused operations and of unknown outcomes on the rate of successful ones. The tallest area is drawn first.
 func rateChart(s *series) chart {
-	limit := roundUp(s.perSecond(s.most()))
+	limit := roundUp(s.perSecond(s.maxTotal()))
 	height := func(n int) float64 { return chartHeight * s.perSecond(n) / limit }
 	var ok, refused, all []float64
 	for _, b := range s.buckets {
-		// One call among hundreds must be seen: what is there has a height.
+		// A single failure among hundreds of operations must be visible, so nonzero counts have a minimum height.
 		a := height(b.ok)
 		r := a + visible(height(b.refused))
 		u := r + visible(height(b.unknown))
@@ -40,11 +40,11 @@ func rateChart(s *series) chart {
 	for _, part := range []float64{0.5, 1} {
 		c.Lines = append(c.Lines, lineAt(chartHeight*(1-part), fmt.Sprintf("%.4g/s", limit*part)))
 	}
-	c.Description = fmt.Sprintf("Operations completed per second, in steps of %s; at most %.4g per second.", s.width, s.perSecond(s.most()))
+	c.Description = fmt.Sprintf("Operations completed per second, in steps of %s; at most %.4g per second.", s.width, s.perSecond(s.maxTotal()))
 	return c
 }
 
-// visible is a height that is seen unless it is 0.
+// visible raises a nonzero height to the minimum that is visible.
 func visible(height float64) float64 {
 	if height > 0 {
 		return max(height, 2.5)
@@ -52,7 +52,7 @@ func visible(height float64) float64 {
 	return 0
 }
 
-// area is a path of steps down to the ground.
+// area returns the SVG path of a step function, closed along the x axis.
 func (s *series) area(heights []float64) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "M0 %d", chartHeight)
@@ -66,7 +66,7 @@ func (s *series) area(heights []float64) string {
 	return b.String()
 }
 
-// latencyChart draws percentiles on a logarithmic scale, with holes where nothing was answered.
+// latencyChart plots percentiles on a logarithmic scale, with gaps where no operation succeeded.
 func latencyChart(s *series) chart {
 	low, high := time.Duration(math.MaxInt64), time.Duration(0)
 	for _, b := range s.buckets {
@@ -94,7 +94,7 @@ func latencyChart(s *series) chart {
 	return c
 }
 
-// steps is a line of one height for each bucket that has an answer.
+// steps returns the SVG path of a step line through the buckets that have a successful operation.
 func (s *series) steps(y func(bucket) float64) string {
 	var b strings.Builder
 	drawing := false
@@ -114,7 +114,7 @@ func (s *series) steps(y func(bucket) float64) string {
 	return b.String()
 }
 
-// round shows a power of ten.
+// round formats a duration that is a power of ten.
 func round(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:
@@ -129,12 +129,12 @@ func lineAt(y float64, text string) gridLine {
 	return gridLine{Y: number(y), Text: text}
 }
 
-// decade is a power of ten seconds, between 10 µs and 1000 s.
+// decade returns the rounded base-10 logarithm of d in seconds, limited to the range from 10 µs to 1000 s.
 func decade(d time.Duration, round func(float64) float64) float64 {
 	return min(max(round(math.Log10(max(d.Seconds(), 1e-9))), -5), 3)
 }
 
-// roundUp is the next number that reads well, of which the half does, too.
+// roundUp rounds v up to a round number whose half is also round.
 func roundUp(v float64) float64 {
 	for step := 1.0; ; step *= 10 {
 		for _, m := range []float64{1, 2, 3, 4, 5, 6, 8} {

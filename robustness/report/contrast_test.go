@@ -12,23 +12,23 @@ import (
 func TestTextCanBeReadOnWhatItStandsOn(t *testing.T) {
 	light, dark, _ := strings.Cut(string(style), "prefers-color-scheme")
 	for name, css := range map[string]string{"light": light, "dark": dark} {
-		for ink, papers := range map[string]string{
+		for foreground, backgrounds := range map[string]string{
 			"ink": "paper card soft", "quiet": "paper card", "link": "paper card", "good": "paper card good-paper", "bad": "paper card bad-paper",
 			"meh": "paper card meh-paper", "card": "bad", "leader-ink": "leader", "follower-ink": "follower", "fault-ink": "fault card", "away-ink": "away-fill",
 		} {
-			for paper := range strings.FieldsSeq(papers) {
-				if ratio := contrast(luminance(t, css, ink), luminance(t, css, paper)); ratio < 4.5 {
-					t.Errorf("%s: %s on %s has a contrast of %.1f", name, ink, paper, ratio)
+			for background := range strings.FieldsSeq(backgrounds) {
+				if ratio := contrast(luminance(t, css, foreground), luminance(t, css, background)); ratio < 4.5 {
+					t.Errorf("%s: %s on %s has a contrast of %.1f", name, foreground, background, ratio)
 				}
 			}
 		}
 	}
 }
 
-// contrast is as the Web Content Accessibility Guidelines define it.
+// contrast returns the contrast ratio that the Web Content Accessibility Guidelines define.
 func contrast(a, b float64) float64 { return (max(a, b) + 0.05) / (min(a, b) + 0.05) }
 
-// luminance is that of the first colour of a name.
+// luminance returns the relative luminance of the first definition of a CSS color variable.
 func luminance(t *testing.T, css, name string) float64 {
 	t.Helper()
 	m := regexp.MustCompile(`--` + name + `: #([0-9a-f]{3,6});`).FindStringSubmatch(css)

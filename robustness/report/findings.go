@@ -8,28 +8,28 @@ import (
 	"quoin.dev/quoin/robustness/report/words"
 )
 
-// findingView is a finding with what the record says about it.
+// findingView is a finding with the operations and watches that it refers to.
 type findingView struct {
 	Finding
 	Number     int
 	At         string
 	Operations []operationRow
 	Watches    []watchRow
-	// MoreOperations and MoreWatches are not shown.
+	// MoreOperations and MoreWatches count those that are not shown.
 	MoreOperations, MoreWatches int
 }
 
-// operationRow is one call in words.
+// operationRow is an operation formatted for display.
 type operationRow struct {
 	Index, Client                    int
 	Member, User, Call, Return, Took string
 	Outcome, Request, Response       string
 	AtMS                             float64
-	// Left and Width are where its time lies among those of the rows.
+	// Left and Width position the operation on the time axis that the rows share.
 	Left, Width string
 }
 
-// watchRow is one watch in words.
+// watchRow is a watch formatted for display.
 type watchRow struct {
 	Index, Client                    int
 	Member, User, Opened, Closed     string
@@ -37,16 +37,16 @@ type watchRow struct {
 	AtMS                             float64
 }
 
-// findingViews are the first findings, with so many rows in all.
+// findingViews returns the first findings, within the limits on findings and rows.
 func findingViews(r *history.Record, s *Summary, l limits) []findingView {
 	var views []findingView
 	for i, f := range s.Findings[:min(len(s.Findings), l.findings)] {
-		at, _ := span2(f.AtMS, 0)
+		at, _ := fromMS(f.AtMS, 0)
 		v := findingView{Finding: f, Number: i + 1, At: clock(at)}
-		v.Operations = operationRows(r, f.Operations, min(l.rowsOfOne, l.rows))
+		v.Operations = operationRows(r, f.Operations, min(l.rowsPerFinding, l.rows))
 		l.rows -= len(v.Operations)
 		v.MoreOperations = len(f.Operations) - len(v.Operations)
-		v.Watches = watchRows(r, f.Watches, min(l.rowsOfOne, l.rows))
+		v.Watches = watchRows(r, f.Watches, min(l.rowsPerFinding, l.rows))
 		l.rows -= len(v.Watches)
 		v.MoreWatches = len(f.Watches) - len(v.Watches)
 		views = append(views, v)
@@ -54,11 +54,11 @@ func findingViews(r *history.Record, s *Summary, l limits) []findingView {
 	return views
 }
 
-func operationRows(r *history.Record, indexes []int, most int) []operationRow {
+func operationRows(r *history.Record, indexes []int, limit int) []operationRow {
 	var rows []operationRow
 	var first, last time.Duration
 	for _, i := range indexes {
-		if i < 0 || i >= len(r.Operations) || len(rows) == most {
+		if i < 0 || i >= len(r.Operations) || len(rows) == limit {
 			continue
 		}
 		o := r.Operations[i]
@@ -68,7 +68,7 @@ func operationRows(r *history.Record, indexes []int, most int) []operationRow {
 		first, last = min(first, o.Call), max(last, o.Return)
 		rows = append(rows, operationRow{
 			Index: i, Client: o.Client, Member: clean(o.Member), User: clean(o.User), Call: clock(o.Call), Return: clock(o.Return), Took: short(o.Return - o.Call),
-			Outcome: clean(string(o.Outcome)), Request: words.Request(o.Request), Response: answer(o), AtMS: ms(o.Call),
+			Outcome: clean(string(o.Outcome)), Request: words.Request(o.Request), Response: describeResult(o), AtMS: ms(o.Call),
 		})
 	}
 	at := scale{max(last-first, time.Microsecond)}
@@ -76,15 +76,15 @@ func operationRows(r *history.Record, indexes []int, most int) []operationRow {
 		o := r.Operations[rows[i].Index]
 		end := o.Return
 		if o.Outcome != history.OK && o.Outcome != history.Refused {
-			end = last // it may be done later
+			end = last // it may still take effect later
 		}
 		rows[i].Left, rows[i].Width = at.percent(o.Call-first), at.percent(end-o.Call)
 	}
 	return rows
 }
 
-// answer says what came back, be it an error.
-func answer(o history.Operation) string {
+// describeResult formats the response or error of an operation.
+func describeResult(o history.Operation) string {
 	if o.Outcome == history.OK {
 		return words.Response(o.Response)
 	}
@@ -94,10 +94,10 @@ func answer(o history.Operation) string {
 	return clean(o.Code + ": " + o.Error)
 }
 
-func watchRows(r *history.Record, indexes []int, most int) []watchRow {
+func watchRows(r *history.Record, indexes []int, limit int) []watchRow {
 	var rows []watchRow
 	for _, i := range indexes {
-		if i < 0 || i >= len(r.Watches) || len(rows) == most {
+		if i < 0 || i >= len(r.Watches) || len(rows) == limit {
 			continue
 		}
 		w := r.Watches[i]
@@ -121,7 +121,7 @@ func watchRows(r *history.Record, indexes []int, most int) []watchRow {
 				row.Last = words.Response(h.Response)
 			}
 		}
-		row.Heard = fmt.Sprintf("%s with %s", counted(len(w.Heard), "response", "responses"), counted(events, "event", "events"))
+		row.Heard = fmt.Sprintf("%s with %s", pluralize(len(w.Heard), "response", "responses"), pluralize(events, "event", "events"))
 		rows = append(rows, row)
 	}
 	return rows

@@ -11,21 +11,21 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// index is the page of many runs.
+// index is the template data of the page that lists several runs.
 type index struct {
 	Style             template.CSS
 	Policy            string
 	Runs              []indexRun
-	Checks            []string // names, in the order in which runs have them
+	Checks            []string // check names, in the order in which the runs list them
 	Verdict, Sentence string
 	Lab               history.Lab
 	Binaries          []history.Binary
 }
 
-// indexRun is one row.
+// indexRun is one row of the index.
 type indexRun struct {
 	Summary
-	Link string // empty if the run lies on another volume
+	Link string // empty if the run directory is on another volume
 	// Marks are the verdicts for index.Checks, empty where the run has no such check.
 	Marks []string
 }
@@ -36,7 +36,7 @@ func newIndex(dir string, runs []Summary) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// summarizeRuns sorts the runs that need attention first. Its links are relative to dir.
+// summarizeRuns builds the index, with the runs that need attention first. Its links are relative to dir.
 func summarizeRuns(dir string, runs []Summary) index {
 	p := index{Style: style, Policy: policy("")}
 	for _, s := range runs {
@@ -93,7 +93,7 @@ func (p *index) row(dir string, s Summary) indexRun {
 	return r
 }
 
-// relative is the way from one directory to another, however they are written.
+// relative returns the path from one directory to another. Each may be absolute or relative.
 func relative(from, to string) (string, error) {
 	from, err := filepath.Abs(from)
 	if err != nil {

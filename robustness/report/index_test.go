@@ -11,16 +11,16 @@ import (
 	"quoin.dev/quoin/robustness/report"
 )
 
-// indexed is the directory of an index of three runs, of which the second has failed.
-func indexed(t *testing.T) string {
+// writeIndex writes an index of three runs, of which the second failed, and returns its directory.
+func writeIndex(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
 	var runs []report.Summary
 	for i, name := range []string{"a b", "second", "third"} {
-		r := crafted(uint64(i), 300)
+		r := sampleRecord(uint64(i), 300)
 		r.Scenario = name
 		if name == "second" {
-			found(r)
+			withFindings(r)
 		}
 		if name == "third" {
 			r.Verdicts = r.Verdicts[:3]
@@ -45,9 +45,9 @@ func indexed(t *testing.T) string {
 }
 
 func TestTheIndexLeadsToEveryRunAndShowsFailuresFirst(t *testing.T) {
-	root := indexed(t)
+	root := writeIndex(t)
 	page := read(t, root, report.IndexName)
-	nested(t, page)
+	checkNesting(t, page)
 	var links []string
 	elements(t, page, func(n *html.Node) {
 		if n.Data == "a" {

@@ -9,7 +9,7 @@ import (
 	"quoin.dev/quoin/robustness/report/words"
 )
 
-// What JUnit's XML is read as by most programs: a suite for each run, a case for each check.
+// These types define the JUnit XML that most tools accept, with a suite for each run and a case for each check.
 type (
 	testSuites struct {
 		XMLName  xml.Name    `xml:"testsuites"`
@@ -84,7 +84,7 @@ func newSuite(s Summary) testSuite {
 	for _, c := range s.Checks {
 		suite.Cases = append(suite.Cases, newCase(s, c))
 	}
-	// Without a case of its own, a run that proves nothing would look like one that passed.
+	// Without a case of its own, an inconclusive or skipped run would look as if it had passed.
 	whole := testCase{Name: "run", ClassName: className(s), Time: "0.000"}
 	switch s.Verdict {
 	case Inconclusive:
@@ -120,7 +120,7 @@ func newCase(s Summary, c Check) testCase {
 				texts = append(texts, fmt.Sprintf("at %.3f s: %s", f.AtMS/1000, f.Text))
 			}
 		}
-		one.Failure = &problem{Message: counted(c.Findings, "finding", "findings"), Type: c.Name, Text: strings.Join(texts, "\n") + "\n" + s.Replay}
+		one.Failure = &problem{Message: pluralize(c.Findings, "finding", "findings"), Type: c.Name, Text: strings.Join(texts, "\n") + "\n" + s.Replay}
 		if len(texts) > 0 {
 			one.Failure.Message = words.Text(oneLine(texts[0]), 300)
 		}
@@ -131,5 +131,5 @@ func newCase(s Summary, c Check) testCase {
 	return one
 }
 
-// className groups the cases of a scenario; dots would make groups of their own.
+// className groups the cases of a scenario. It replaces dots, which would create further groups.
 func className(s Summary) string { return "lab." + strings.ReplaceAll(s.Scenario, ".", "_") }

@@ -9,7 +9,7 @@ import (
 	"quoin.dev/quoin/robustness/report"
 )
 
-// suites is JUnit's XML as the programs that read it see it, apart from ours.
+// suites is the JUnit XML as other tools read it. It is deliberately independent of the types that write it.
 type suites struct {
 	XMLName  xml.Name `xml:"testsuites"`
 	Tests    int      `xml:"tests,attr"`
@@ -80,7 +80,7 @@ func readSuites(t *testing.T, dir string) suites {
 }
 
 func TestEachCheckIsACase(t *testing.T) {
-	all := readSuites(t, reported(t, found(crafted(7, 500))))
+	all := readSuites(t, writeReport(t, withFindings(sampleRecord(7, 500))))
 	if all.Tests != 7 || all.Failures != 2 || all.Skipped != 1 {
 		t.Fatalf("%d tests, %d failures, %d skipped", all.Tests, all.Failures, all.Skipped)
 	}
@@ -91,12 +91,12 @@ func TestEachCheckIsACase(t *testing.T) {
 }
 
 func TestHostileValuesAreTextInXML(t *testing.T) {
-	if all := readSuites(t, reported(t, hostileRecordWithLogs())); all.Failures != 2 {
+	if all := readSuites(t, writeReport(t, hostileRecordWithLogs())); all.Failures != 2 {
 		t.Errorf("%+v", all)
 	}
 }
 
-// hostileRecordWithLogs is one whose logs have names that can be written.
+// hostileRecordWithLogs returns a hostile record whose log file names are valid.
 func hostileRecordWithLogs() *history.Record {
 	r := hostileRecord()
 	r.Members[0].LogFile = "m0.log"
@@ -105,9 +105,9 @@ func hostileRecordWithLogs() *history.Record {
 
 func TestARunWithoutChecksIsAnError(t *testing.T) {
 	for name, verdicts := range map[string][]history.Verdict{"none": nil, "all skipped": {{Check: "leases", Skipped: "no leases"}}} {
-		r := crafted(7, 100)
+		r := sampleRecord(7, 100)
 		r.Verdicts = verdicts
-		dir := reported(t, r)
+		dir := writeReport(t, r)
 		if all := readSuites(t, dir); all.Errors != 1 {
 			t.Errorf("%s: %+v", name, all)
 		}

@@ -6,36 +6,36 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// maxSpans bounds how often a member is shown to change.
+// maxSpans limits the number of spans that are shown for a member.
 const maxSpans = 1000
 
-// What a member is shown as.
+// The statuses that the timeline shows for a member.
 const (
 	leader   = "leader"
 	follower = "follower"
 	learner  = "learner"
-	// electing: it answers, and knows of no leader.
+	// electing means that the member responds but has no leader.
 	electing = "electing"
-	// silent: its process is there, and does not answer.
+	// silent means that the process exists but does not respond.
 	silent = "silent"
 	paused = "paused"
 	down   = "down"
 )
 
-// marks are letters for those who can not tell the colours.
+// marks label the statuses for readers who cannot distinguish the colors.
 var marks = map[string]string{leader: "L", follower: "F", learner: "N", electing: "E", silent: "?", paused: "P", down: "×"}
 
-// span is a time in which a member stayed the same.
+// span is a period in which a member's status and term did not change.
 type span struct {
 	from, to time.Duration
 	what     string
 	term     uint64
-	// raised says that the term is not that of the span before.
-	raised bool
+	// newTerm means that the term differs from the member's previous known term.
+	newTerm bool
 }
 
-// whatIs is what a state shows a member as.
-func whatIs(s history.State) string {
+// statusOf returns the status that the timeline shows for a state sample.
+func statusOf(s history.State) string {
 	switch {
 	case !s.Alive:
 		return down
@@ -49,7 +49,7 @@ func whatIs(s history.State) string {
 	return silent
 }
 
-// spans are the times of one member in order. Each lasts until the next state that says something else.
+// spans returns the spans of one member in order. Each lasts until the next sample with a different status or term.
 func spans(states []history.State, member string, end time.Duration) []span {
 	var list []span
 	var term uint64
@@ -57,9 +57,9 @@ func spans(states []history.State, member string, end time.Duration) []span {
 		if s.Member != member || s.At > end {
 			continue
 		}
-		next := span{from: s.At, what: whatIs(s), term: s.Term}
+		next := span{from: s.At, what: statusOf(s), term: s.Term}
 		if s.Term != 0 {
-			next.raised = term != 0 && s.Term != term
+			next.newTerm = term != 0 && s.Term != term
 			term = s.Term
 		}
 		if n := len(list); n > 0 {
@@ -74,17 +74,17 @@ func spans(states []history.State, member string, end time.Duration) []span {
 	if n := len(list); n > 0 {
 		list[n-1].to = end
 	}
-	return coarse(list, end/maxSpans)
+	return coarsen(list, end/maxSpans)
 }
 
-// coarse gives times that are too short to be seen to their neighbours, if there are too many.
-func coarse(list []span, least time.Duration) []span {
+// coarsen merges spans shorter than minLength into their predecessors if there are more than maxSpans.
+func coarsen(list []span, minLength time.Duration) []span {
 	if len(list) <= maxSpans {
 		return list
 	}
 	kept := list[:0]
 	for _, s := range list {
-		if n := len(kept); n > 0 && s.to-s.from < least {
+		if n := len(kept); n > 0 && s.to-s.from < minLength {
 			kept[n-1].to = s.to
 			continue
 		}

@@ -21,7 +21,7 @@ func TestSpansJoinStatesThatAreAlike(t *testing.T) {
 	}
 	var got []string
 	for _, s := range spans(states, "m0", 10*time.Second) {
-		got = append(got, fmt.Sprint(s.what, " ", s.from, "-", s.to, " ", s.raised))
+		got = append(got, fmt.Sprint(s.what, " ", s.from, "-", s.to, " ", s.newTerm))
 	}
 	want := "leader 0s-2s false, paused 2s-3s false, silent 3s-4s false, down 4s-5s false, electing 5s-6s true, learner 6s-10s false"
 	if strings.Join(got, ", ") != want {

@@ -44,7 +44,7 @@ func requestsByKind(operations []history.Operation) []Requests {
 	return list
 }
 
-// latency sorts what it is given.
+// latency computes the percentiles of took, which it sorts in place.
 func latency(took []time.Duration) Latency {
 	slices.Sort(took)
 	return Latency{
@@ -53,7 +53,7 @@ func latency(took []time.Duration) Latency {
 	}
 }
 
-// percentile is that of sorted times by nearest rank: the smallest of which so many thousandths are not greater.
+// percentile returns the nearest-rank percentile of sorted durations. The percentile is given in thousandths.
 func percentile(sorted []time.Duration, thousandths int) time.Duration {
 	if len(sorted) == 0 {
 		return 0

@@ -12,20 +12,20 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// Bounds of what is read and shown of logs.
+// Limits on reading and showing server logs.
 const (
-	maxLogBytes  = 64 << 20 // of one file
-	maxLineBytes = 64 << 10 // the rest of a line is left out
-	lineRunes    = 400      // shown of one line
+	maxLogBytes  = 64 << 20 // per file
+	maxLineBytes = 64 << 10 // the rest of a longer line is dropped
+	lineRunes    = 400      // shown per line
 	tailLines    = 25       // the end of a log is always shown
-	// What is near to a moment is at most so much before or behind it.
-	before, behind = time.Second, 3 * time.Second
+	// contextBefore and contextAfter are how much of the log is shown around an event.
+	contextBefore, contextAfter = time.Second, 3 * time.Second
 )
 
-// memberLog is what a member said when something happened.
+// memberLog is an excerpt of a member's server log.
 type memberLog struct {
 	Member, File string
-	// Problem says why there are no lines.
+	// Problem is why there are no lines.
 	Problem string
 	Lines   []logLine
 	All     int
@@ -36,13 +36,13 @@ type memberLog struct {
 type logLine struct {
 	At, Level, Text, Fields string
 	AtMS                    float64
-	// Skipped lines are between the one before and this one.
+	// Skipped is the number of omitted lines before this one.
 	Skipped int
 
 	number int
 }
 
-// readLogs reads the logs of all members. Each may fill its part of the lines.
+// readLogs reads the server logs of all members. Each member gets an equal share of the lines.
 func readLogs(dir string, r *history.Record, lines int) []memberLog {
 	var logs []memberLog
 	for _, m := range r.Members {
@@ -50,21 +50,22 @@ func readLogs(dir string, r *history.Record, lines int) []memberLog {
 		if l.File == "" {
 			l.Problem = "No log file was recorded."
 		} else {
-			l.read(filepath.Join(dir, l.File), newPicker(r.Started, whiles(r, m.Name), lines/len(r.Members)))
+			l.read(filepath.Join(dir, l.File), newPicker(r.Started, windows(r, m.Name), lines/len(r.Members)))
 		}
 		logs = append(logs, l)
 	}
 	return logs
 }
 
-// while is a time that somebody will want to read about.
-type while struct{ from, to time.Duration }
+// window is a period whose log lines are of interest.
+type window struct{ from, to time.Duration }
 
-func around(from, to time.Duration) while { return while{from - before, to + behind} }
+func around(from, to time.Duration) window { return window{from - contextBefore, to + contextAfter} }
 
-// whiles are the times of interest of a member: all of a fault of its own, the begin and the end of those of others, and findings.
-func whiles(r *history.Record, member string) []while {
-	var list []while
+// windows returns the periods of interest in a member's log: the whole duration of its own faults, the start and end of other faults, and
+// the times of findings.
+func windows(r *history.Record, member string) []window {
+	var list []window
 	for _, f := range r.Faults {
 		switch {
 		case f.Healed == 0:
@@ -96,7 +97,7 @@ func (l *memberLog) read(path string, p *picker) {
 		if err != nil {
 			break
 		}
-		p.see(line)
+		p.add(line)
 		for long && err == nil {
 			_, long, err = in.ReadLine()
 		}

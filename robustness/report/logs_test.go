@@ -13,11 +13,11 @@ func TestLogsShowWhatHappenedAroundAFault(t *testing.T) {
 	begin := time.Date(2026, 11, 28, 0, 0, 0, 0, time.UTC)
 	r := &history.Record{Started: begin, Faults: []history.Fault{{Kind: "kill", Members: []string{"m0"}, Injected: 20 * time.Second, Healed: 40 * time.Second}}}
 	shown := func(member string) (ats []string) {
-		p := newPicker(begin, whiles(r, member), 1000)
+		p := newPicker(begin, windows(r, member), 1000)
 		for s := range 300 {
-			p.see(fmt.Appendf(nil, `{"level":"info","ts":%q,"msg":"line %d"}`, begin.Add(time.Duration(s)*time.Second).Format(time.RFC3339), s))
+			p.add(fmt.Appendf(nil, `{"level":"info","ts":%q,"msg":"line %d"}`, begin.Add(time.Duration(s)*time.Second).Format(time.RFC3339), s))
 			if s == 100 {
-				p.see([]byte("panic: at last"))
+				p.add([]byte("panic: at last"))
 			}
 		}
 		for _, l := range p.lines() {

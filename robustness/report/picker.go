@@ -11,29 +11,29 @@ import (
 	"quoin.dev/quoin/robustness/report/words"
 )
 
-// picker chooses lines of a log while it goes by.
+// picker selects lines from a server log in a single pass.
 type picker struct {
 	started time.Time
-	whiles  []while
-	quota   []int // lines left for each of them
-	alarms  int   // lines left for what is bad at any time
-	most    int   // lines in all, without the end
+	windows []window
+	quota   []int // lines left for each window
+	alarms  int   // lines left for errors and crashes at any time
+	limit   int   // total lines, excluding the tail
 	kept    []logLine
 	tail    []logLine
 	seen    int
-	at      time.Duration // of the last line that had a time
+	at      time.Duration // the time of the last line that had a timestamp
 }
 
-func newPicker(started time.Time, whiles []while, most int) *picker {
-	most -= tailLines
-	p := &picker{started: started, whiles: whiles, alarms: max(most/4, 10), most: most}
-	for range whiles {
-		p.quota = append(p.quota, max(most*3/4/len(whiles), 3))
+func newPicker(started time.Time, windows []window, limit int) *picker {
+	limit -= tailLines
+	p := &picker{started: started, windows: windows, alarms: max(limit/4, 10), limit: limit}
+	for range windows {
+		p.quota = append(p.quota, max(limit*3/4/len(windows), 3))
 	}
 	return p
 }
 
-func (p *picker) see(line []byte) {
+func (p *picker) add(line []byte) {
 	p.seen++
 	if t, ok := timeOf(line); ok {
 		p.at = t.Sub(p.started)
@@ -49,12 +49,12 @@ func (p *picker) see(line []byte) {
 	p.tail = append(p.tail, logLine{number: p.seen, Text: string(line), AtMS: ms(p.at)})
 }
 
-// wanted takes the line out of a quota.
+// wanted reports whether to keep a line, and if so charges it to a quota.
 func (p *picker) wanted(line []byte) bool {
-	if len(p.kept) >= p.most {
+	if len(p.kept) >= p.limit {
 		return false
 	}
-	for i, w := range p.whiles {
+	for i, w := range p.windows {
 		if p.quota[i] > 0 && p.at >= w.from && p.at <= w.to {
 			p.quota[i]--
 			return true
@@ -68,15 +68,15 @@ func (p *picker) wanted(line []byte) bool {
 }
 
 func isAlarm(line []byte) bool {
-	for _, sign := range []string{`"level":"error"`, `"level":"panic"`, `"level":"fatal"`, `"level":"dpanic"`, "panic:", "fatal error:", "DATA RACE"} {
-		if bytes.Contains(line, []byte(sign)) {
+	for _, marker := range []string{`"level":"error"`, `"level":"panic"`, `"level":"fatal"`, `"level":"dpanic"`, "panic:", "fatal error:", "DATA RACE"} {
+		if bytes.Contains(line, []byte(marker)) {
 			return true
 		}
 	}
 	return false
 }
 
-// lines are what was kept, and the end.
+// lines returns the selected lines, followed by the tail of the log.
 func (p *picker) lines() []logLine {
 	list := p.kept
 	for _, l := range p.tail {
@@ -103,7 +103,7 @@ func (p *picker) parsed(line []byte) logLine {
 
 func offset(atMS float64) string { return fmt.Sprintf("%+.3f", atMS/1000) }
 
-// timeOf finds the time of a line without reading the rest of it.
+// timeOf extracts the timestamp of a line without parsing the rest.
 func timeOf(line []byte) (time.Time, bool) {
 	_, rest, ok := bytes.Cut(line, []byte(`"ts":"`))
 	if !ok {
@@ -117,7 +117,7 @@ func timeOf(line []byte) (time.Time, bool) {
 	return t, err == nil
 }
 
-// parse takes a line of zap apart; any other one is text.
+// parse parses a JSON line from zap. It treats any other line as plain text.
 func parse(line []byte) logLine {
 	var all map[string]json.RawMessage
 	if json.Unmarshal(line, &all) != nil {
@@ -136,7 +136,7 @@ func parse(line []byte) logLine {
 	return l
 }
 
-// text is a JSON string as text, anything else as it is written.
+// text unquotes a JSON string, and returns any other JSON value verbatim.
 func text(raw json.RawMessage) string {
 	var s string
 	if json.Unmarshal(raw, &s) == nil {

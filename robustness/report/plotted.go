@@ -6,7 +6,7 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// plotted is what the script of the page reads values from. Times are milliseconds.
+// plotted is the data that the page's script reads. Times are in milliseconds.
 type plotted struct {
 	Duration float64         `json:"duration"`
 	Bucket   float64         `json:"bucket"`
@@ -18,7 +18,7 @@ type plotted struct {
 	Members  []plottedMember `json:"members"`
 	Faults   []plottedFault  `json:"faults"`
 	Gaps     []Gap           `json:"gaps"`
-	// Stops are times that are worth a look.
+	// Stops are the times of faults and findings, which the reader can step through.
 	Stops []float64 `json:"stops"`
 }
 
@@ -40,9 +40,9 @@ type plottedFault struct {
 	Text string  `json:"text"`
 }
 
-func newPlotted(at scale, r *history.Record, s *Summary, kept map[string][]span, cut *series) plotted {
-	p := plotted{Duration: ms(at.duration), Bucket: ms(cut.width), Gaps: s.Unavailable.Gaps, Members: []plottedMember{}, Faults: []plottedFault{}, Stops: []float64{}}
-	for _, b := range cut.buckets {
+func newPlotted(at scale, r *history.Record, s *Summary, kept map[string][]span, data *series) plotted {
+	p := plotted{Duration: ms(at.duration), Bucket: ms(data.width), Gaps: s.Unavailable.Gaps, Members: []plottedMember{}, Faults: []plottedFault{}, Stops: []float64{}}
+	for _, b := range data.buckets {
 		p.OK, p.Refused, p.Unknown = append(p.OK, b.ok), append(p.Refused, b.refused), append(p.Unknown, b.unknown)
 		p.P50, p.P99 = append(p.P50, ms(b.p50.Round(10*time.Microsecond))), append(p.P99, ms(b.p99.Round(10*time.Microsecond)))
 	}

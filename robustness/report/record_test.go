@@ -14,23 +14,23 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// started is when crafted runs began.
+// started is the start time of the sample runs.
 var started = time.Date(2026, 11, 28, 2, 30, 0, 0, time.UTC)
 
-// The crafted run: a leader is killed and comes back, then the next one is cut off.
+// In the sample run, the leader is killed and restarted, and then the next leader is partitioned.
 const (
-	killed, back = 8 * time.Second, 12 * time.Second
-	cut, joined  = 18 * time.Second, 23 * time.Second
-	away         = 1300 * time.Millisecond // how long an election takes in it
+	killed, restarted   = 8 * time.Second, 12 * time.Second
+	partitioned, healed = 18 * time.Second, 23 * time.Second
+	electionTime        = 1300 * time.Millisecond
 )
 
-// crafted is a plausible run of three members over 30 s.
-func crafted(seed uint64, operations int) *history.Record {
+// sampleRecord returns a plausible 30 s run of three members.
+func sampleRecord(seed uint64, operations int) *history.Record {
 	r := &history.Record{
 		Scenario: "leader-loss", Seed: seed, Host: "containers", Started: started, Duration: 31 * time.Second, Loaded: 30 * time.Second,
 		Faults: []history.Fault{
-			{Kind: "kill", Members: []string{"m0"}, Detail: "SIGKILL to the process, started again later", Injected: killed, Healed: back, Proof: "process 4711 ended by signal 9 after 3 ms"},
-			{Kind: "isolate", Members: []string{"m1"}, Detail: "no packet passes between m1 and the others", Injected: cut, Healed: joined, Proof: "412 packets dropped by the rules of m1"},
+			{Kind: "kill", Members: []string{"m0"}, Detail: "SIGKILL to the process, started again later", Injected: killed, Healed: restarted, Proof: "process 4711 ended by signal 9 after 3 ms"},
+			{Kind: "isolate", Members: []string{"m1"}, Detail: "no packet passes between m1 and the others", Injected: partitioned, Healed: healed, Proof: "412 packets dropped by the rules of m1"},
 		},
 		States: states(),
 	}
@@ -54,16 +54,16 @@ func crafted(seed uint64, operations int) *history.Record {
 	return r
 }
 
-// leading is who leads and in which term, -1 for nobody.
-func leading(at time.Duration) (leader int, term uint64) {
+// leaderAt returns the index of the leader, or -1 if there is none, and the term.
+func leaderAt(at time.Duration) (leader int, term uint64) {
 	switch {
 	case at < killed:
 		return 0, 2
-	case at < killed+away:
+	case at < killed+electionTime:
 		return -1, 2
-	case at < cut:
+	case at < partitioned:
 		return 1, 3
-	case at < cut+away:
+	case at < partitioned+electionTime:
 		return -1, 3
 	}
 	return 2, 4
@@ -72,16 +72,16 @@ func leading(at time.Duration) (leader int, term uint64) {
 func states() []history.State {
 	var list []history.State
 	for at := time.Duration(0); at <= 31*time.Second; at += 100 * time.Millisecond {
-		leader, term := leading(at)
+		leader, term := leaderAt(at)
 		for i := range 3 {
 			s := history.State{At: at, Member: fmt.Sprintf("m%d", i), Alive: true, Role: "follower", Term: term, Leader: uint64(leader + 1)}
-			isolated := i == 1 && at >= cut && at < joined
+			isolated := i == 1 && at >= partitioned && at < healed
 			switch {
-			case i == 0 && at >= killed && at < back:
+			case i == 0 && at >= killed && at < restarted:
 				s = history.State{At: at, Member: s.Member}
-			case i == 0 && at >= back && at < back+400*time.Millisecond:
+			case i == 0 && at >= restarted && at < restarted+400*time.Millisecond:
 				s = history.State{At: at, Member: s.Member, Alive: true}
-			case isolated && at < cut+time.Second:
+			case isolated && at < partitioned+time.Second:
 				s.Role, s.Leader, s.Term = "leader", 2, 3
 			case isolated:
 				s.Leader, s.Term = 0, 3
@@ -94,7 +94,7 @@ func states() []history.State {
 	return list
 }
 
-// load makes operations and watches of eight clients.
+// load adds the operations of eight clients, and watches.
 func load(r *history.Record, random *rand.Rand, operations int) {
 	revision := int64(1)
 	pace := 30 * time.Second / time.Duration(operations)
@@ -112,12 +112,12 @@ func load(r *history.Record, random *rand.Rand, operations int) {
 		took := time.Duration(800+random.ExpFloat64()*900) * time.Microsecond
 		o := history.Operation{Client: i % 8, Member: fmt.Sprintf("m%d", i%3), Call: call, Return: call + took, Outcome: history.OK}
 		key, value := fmt.Appendf(nil, "k%d", random.IntN(6)), fmt.Appendf(nil, "c%d-%06d", i%8, i)
-		leader, _ := leading(call)
-		dead := o.Member == "m0" && call >= killed && call < back
+		leader, _ := leaderAt(call)
+		dead := o.Member == "m0" && call >= killed && call < restarted
 		switch {
 		case dead:
 			o.Outcome, o.Code, o.Error = history.Refused, "Unavailable", "connection error: dial tcp 172.18.0.2:2379: connect: connection refused"
-		case leader < 0 || o.Member == "m1" && call >= cut && call < joined:
+		case leader < 0 || o.Member == "m1" && call >= partitioned && call < healed:
 			o.Outcome, o.Code, o.Error, o.Return = history.Unknown, "DeadlineExceeded", "context deadline exceeded", call+900*time.Millisecond
 		case random.IntN(200) == 0:
 			o.Outcome, o.Code, o.Error = history.Refused, "ResourceExhausted", "etcdserver: too many requests"
@@ -149,37 +149,37 @@ func load(r *history.Record, random *rand.Rand, operations int) {
 		busy[i%8] = o.Return
 		r.Operations = append(r.Operations, o)
 	}
-	r.Watches = append(events, history.Watch{Client: 100, Member: "m0", Resumes: 0, Request: events[0].Request, Opened: back, Closed: back + time.Second, Error: "Unavailable: EOF"})
+	r.Watches = append(events, history.Watch{Client: 100, Member: "m0", Resumes: 0, Request: events[0].Request, Opened: restarted, Closed: restarted + time.Second, Error: "Unavailable: EOF"})
 }
 
-// found puts findings into a crafted run.
-func found(r *history.Record) *history.Record {
+// withFindings adds findings to a sample record.
+func withFindings(r *history.Record) *history.Record {
 	var near []int
 	for i, o := range r.Operations {
-		if o.Call > cut-30*time.Millisecond && len(near) < 12 {
+		if o.Call > partitioned-30*time.Millisecond && len(near) < 12 {
 			near = append(near, i)
 		}
 	}
 	r.Verdicts[0].Findings = []history.Finding{{
 		Text: "No order of the operations on k3 explains what the clients were told: client 5 read c2-003110 at revision 1714, after client 2 was told that c4-003132 replaced it at revision 1719.",
-		At:   cut + 40*time.Millisecond, Operations: near, Picture: "linearizable-k3.html",
+		At:   partitioned + 40*time.Millisecond, Operations: near, Picture: "linearizable-k3.html",
 	}}
 	r.Verdicts[1].Findings = []history.Finding{{
-		Text: "Watch 1 heard revision 1720 after 1722.", At: joined + 200*time.Millisecond, Watches: []int{1, 3},
+		Text: "Watch 1 heard revision 1720 after 1722.", At: healed + 200*time.Millisecond, Watches: []int{1, 3},
 	}, {
-		Text: "Watch 3 ended with no reason.", At: joined + 300*time.Millisecond, Watches: []int{3},
+		Text: "Watch 3 ended with no reason.", At: healed + 300*time.Millisecond, Watches: []int{3},
 	}}
 	return r
 }
 
-// writeLogs writes a log for each member, and the picture.
+// writeLogs writes a server log for each member, and the visualization.
 func writeLogs(t testing.TB, dir string, r *history.Record) {
 	t.Helper()
 	for _, m := range r.Members {
 		var b strings.Builder
 		for at := time.Duration(0); at < r.Duration; at += 60 * time.Millisecond {
 			level, message := "info", "took a snapshot of the log"
-			if at > cut && at < cut+time.Second {
+			if at > partitioned && at < partitioned+time.Second {
 				level, message = "warn", "lost connection to a member"
 			}
 			fmt.Fprintf(&b, `{"level":%q,"ts":%q,"caller":"raftnode/core.go:120","msg":%q,"local-member-id":"8e9e05c52164694d","index":%d}`+"\n",

@@ -1,6 +1,6 @@
 // Package report writes the results of runs as HTML, JSON, JUnit XML and Markdown.
 //
-// The page is one file. It loads nothing, works without scripts, and shows a bounded part of a run of any length.
+// The HTML page is a single file. It loads nothing, works without scripts, and has a bounded size however long the run is.
 package report
 
 import (
@@ -14,17 +14,17 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// Names of the files in the directory of a run.
+// Names of the files in a run directory.
 const (
 	PageName    = "report.html"
 	SummaryName = "report.json"
 	JUnitName   = "junit.xml"
-	// IndexName is the page of many runs, beside another file of JUnitName.
+	// IndexName is the page that lists several runs. Its directory also has a JUnitName file that covers all of them.
 	IndexName = "index.html"
 )
 
-// Write puts report.html, report.json and junit.xml into the directory of a run. The logs and pictures that the record names are
-// looked for there.
+// Write writes report.html, report.json and junit.xml to a run directory. It expects the server logs and visualizations that the record
+// names to be in that directory.
 func Write(dir string, r *history.Record) error {
 	s := Summarize(dir, r)
 	data, err := json.MarshalIndent(s, "", "  ")
@@ -42,7 +42,7 @@ func Write(dir string, r *history.Record) error {
 	return writeAll(dir, map[string][]byte{SummaryName: append(data, '\n'), PageName: page, JUnitName: units})
 }
 
-// Read gets the summary out of the directory of a run.
+// Read loads the summary from a run directory.
 func Read(dir string) (*Summary, error) {
 	data, err := os.ReadFile(filepath.Join(dir, SummaryName))
 	if err != nil {
@@ -58,7 +58,7 @@ func Read(dir string) (*Summary, error) {
 	return s, nil
 }
 
-// WriteIndex puts index.html and junit.xml of many runs into a directory. The page links to each run by its Dir, as seen from there.
+// WriteIndex writes index.html and junit.xml for several runs to dir. The page links to the Dir of each run by a relative path.
 func WriteIndex(dir string, runs []Summary) error {
 	page, err := newIndex(dir, runs)
 	if err != nil {
@@ -75,7 +75,7 @@ func WriteIndex(dir string, runs []Summary) error {
 	return writeAll(dir, map[string][]byte{IndexName: page, JUnitName: units})
 }
 
-// writeAll replaces each file in one step, so that nobody sees a part of one.
+// writeAll replaces each file atomically, so that readers never see a partial one.
 func writeAll(dir string, files map[string][]byte) error {
 	for name, data := range files {
 		path := filepath.Join(dir, name)

@@ -19,8 +19,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// reported writes the report of a run with its logs, and returns the directory.
-func reported(t testing.TB, r *history.Record) string {
+// writeReport writes the report of a run and its server logs, and returns the directory.
+func writeReport(t testing.TB, r *history.Record) string {
 	t.Helper()
 	dir := t.TempDir()
 	writeLogs(t, dir, r)
@@ -40,7 +40,7 @@ func read(t testing.TB, path ...string) []byte {
 }
 
 func TestTheSummaryIsAsItWas(t *testing.T) {
-	dir := reported(t, found(crafted(7, 5000)))
+	dir := writeReport(t, withFindings(sampleRecord(7, 5000)))
 	got := bytes.ReplaceAll(read(t, dir, report.SummaryName), []byte(dir), []byte("DIR"))
 	golden := filepath.Join("testdata", "summary.json")
 	if *update {
@@ -90,10 +90,10 @@ func attribute(n *html.Node, name string) string {
 }
 
 func TestThePageIsWellFormedAndLoadsNothing(t *testing.T) {
-	for name, r := range map[string]*history.Record{"passed": crafted(7, 5000), "failed": found(crafted(7, 5000)), "empty": {}} {
+	for name, r := range map[string]*history.Record{"passed": sampleRecord(7, 5000), "failed": withFindings(sampleRecord(7, 5000)), "empty": {}} {
 		t.Run(name, func(t *testing.T) {
-			page := read(t, reported(t, r), report.PageName)
-			nested(t, page)
+			page := read(t, writeReport(t, r), report.PageName)
+			checkNesting(t, page)
 			ids := map[string]bool{}
 			var targets []string
 			elements(t, page, func(n *html.Node) {
@@ -132,8 +132,8 @@ func TestThePageIsWellFormedAndLoadsNothing(t *testing.T) {
 	}
 }
 
-// nested checks that each end tag ends the element that began last.
-func nested(t *testing.T, page []byte) {
+// checkNesting checks that each end tag closes the most recently opened element.
+func checkNesting(t *testing.T, page []byte) {
 	t.Helper()
 	void := map[string]bool{"meta": true, "link": true, "br": true, "input": true}
 	var open []string
@@ -159,11 +159,11 @@ func nested(t *testing.T, page []byte) {
 	}
 }
 
-// hostile is what somebody might put where the lab expects words.
+// hostile is a string that tries to inject markup and scripts wherever the report shows text.
 const hostile = "</script></style></title><script>document.title='owned'</script><img src=x onerror=\"document.title='owned'\">' \" \xff\xfe\x00 \u202e javascript:alert(1) {{.}} ]]> -->"
 
 func hostileRecord() *history.Record {
-	r := found(crafted(7, 500))
+	r := withFindings(sampleRecord(7, 500))
 	r.Scenario, r.Host = hostile, hostile
 	for i := range r.Members {
 		r.Members[i].Program, r.Members[i].Address = hostile, hostile
@@ -200,7 +200,7 @@ func TestHostileValuesAreInert(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := read(t, dir, report.PageName)
-	nested(t, page)
+	checkNesting(t, page)
 	scripts := 0
 	elements(t, page, func(n *html.Node) {
 		switch {
@@ -223,7 +223,7 @@ func TestHostileValuesAreInert(t *testing.T) {
 }
 
 func TestALongRunHasASmallPage(t *testing.T) {
-	r := crafted(7, 70_000)
+	r := sampleRecord(7, 70_000)
 	if len(r.Operations) < 50_000 {
 		t.Fatalf("only %d operations", len(r.Operations))
 	}
@@ -243,7 +243,7 @@ func TestALongRunHasASmallPage(t *testing.T) {
 	if err := report.Write(dir, r); err != nil {
 		t.Fatal(err)
 	}
-	// It needs less than a second of one core; the rest is for machines that are busy.
+	// Writing takes less than a second of CPU time. The limit allows for busy machines.
 	if took := time.Since(begin); took > time.Minute {
 		t.Errorf("it took %s", took)
 	}

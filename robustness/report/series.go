@@ -7,25 +7,25 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// maxBuckets bounds how finely a long run is shown.
+// maxBuckets limits the resolution at which a long run is shown.
 const maxBuckets = 1200
 
-// bucket is what ended within a short time.
+// bucket aggregates the operations that returned within one interval.
 type bucket struct {
 	ok, refused, unknown int
-	// p50 and p99 are of what was answered well, 0 if nothing was.
+	// p50 and p99 are latency percentiles of the successful operations, or 0 if there are none.
 	p50, p99 time.Duration
 }
 
 func (b bucket) total() int { return b.ok + b.refused + b.unknown }
 
-// series is a run cut into buckets of one width.
+// series is a run divided into buckets of equal width.
 type series struct {
 	width   time.Duration
 	buckets []bucket
 }
 
-// newSeries makes buckets of 250 ms, or of twice that, and so on, so that there are not too many.
+// newSeries divides a run into buckets of 250 ms, doubling the width until there are at most maxBuckets.
 func newSeries(r *history.Record, duration time.Duration) *series {
 	s := &series{width: 250 * time.Millisecond}
 	for duration/s.width >= maxBuckets {
@@ -52,14 +52,14 @@ func newSeries(r *history.Record, duration time.Duration) *series {
 	return s
 }
 
-// perSecond is a count of one bucket as a rate.
+// perSecond converts a count in one bucket to a rate.
 func (s *series) perSecond(n int) float64 { return float64(n) / s.width.Seconds() }
 
-// most is the number of operations in the fullest bucket.
-func (s *series) most() int {
-	most := 0
+// maxTotal returns the number of operations in the fullest bucket.
+func (s *series) maxTotal() int {
+	largest := 0
 	for _, b := range s.buckets {
-		most = max(most, b.total())
+		largest = max(largest, b.total())
 	}
-	return most
+	return largest
 }

@@ -13,16 +13,16 @@ import (
 	"quoin.dev/quoin/robustness/report/words"
 )
 
-// Bounds of a summary.
+// Limits on the size of a summary.
 const (
 	maxFindings = 1000
 	maxErrors   = 100
 	maxGaps     = 200
-	textRunes   = 4000 // of one finding
-	cleanRunes  = 400  // of any other text
+	textRunes   = 4000 // for the text of a finding
+	cleanRunes  = 400  // for any other text
 )
 
-// Summarize puts a record into short. dir is the directory of the run, as the command that replays it is to name it.
+// Summarize returns the summary of a record. dir is the run directory, as it should appear in the replay command.
 func Summarize(dir string, r *history.Record) Summary {
 	s := Summary{
 		Format: Format, Scenario: clean(r.Scenario), Seed: r.Seed, Host: clean(r.Host), Started: r.Started,
@@ -39,7 +39,7 @@ func Summarize(dir string, r *history.Record) Summary {
 		Dir:    dir,
 	}
 	for _, v := range r.Verdicts {
-		s.judge(v)
+		s.addCheck(v)
 	}
 	s.Verdict, s.Sentence = s.verdict(r)
 	a := newAvailability(r)
@@ -63,7 +63,7 @@ func ReplayCommand(dir string, r *history.Record) string {
 	return command
 }
 
-func (s *Summary) judge(v history.Verdict) {
+func (s *Summary) addCheck(v history.Verdict) {
 	c := Check{
 		Name: clean(v.Check), What: clean(v.What), Verdict: Failed, Skipped: clean(v.Skipped), Judged: clean(v.Judged),
 		TookMS: ms(v.Took), Findings: len(v.Findings),
@@ -104,7 +104,7 @@ func (s *Summary) verdict(r *history.Record) (verdict, sentence string) {
 	case count[Failed] > 0: // only the check that the faults took effect
 		return Inconclusive, s.firstFinding()
 	case count[Passed] > 0:
-		return Passed, counted(count[Passed], "check", "checks") + " passed" + skipped + "."
+		return Passed, pluralize(count[Passed], "check", "checks") + " passed" + skipped + "."
 	}
 	return Inconclusive, "No check applied to this run" + skipped + "."
 }
@@ -151,7 +151,7 @@ func watches(list []history.Watch) Watches {
 	return w
 }
 
-// failures counts errors by what they say. Numbers and addresses in messages make no difference, the first message is shown.
+// failures counts errors by outcome, code and message. Messages that differ only in numbers or addresses are grouped under the first one.
 func failures(operations []history.Operation) []Error {
 	type key struct {
 		outcome       history.Outcome
@@ -175,16 +175,16 @@ func failures(operations []history.Operation) []Error {
 		e.FirstMS, e.LastMS = min(e.FirstMS, ms(o.Return)), max(e.LastMS, ms(o.Return))
 	}
 	slices.SortStableFunc(list, func(a, b *Error) int { return cmp.Compare(b.Count, a.Count) })
-	most := []Error{}
+	top := []Error{}
 	for _, e := range list[:min(len(list), maxErrors)] {
-		most = append(most, *e)
+		top = append(top, *e)
 	}
-	return most
+	return top
 }
 
 var numbers = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f]*`)
 
-// local is a path that stays inside of the directory of the run, or nothing.
+// local returns the cleaned path if it stays inside the run directory, and "" otherwise.
 func local(path string) string {
 	if !filepath.IsLocal(path) {
 		return ""
@@ -192,17 +192,17 @@ func local(path string) string {
 	return filepath.ToSlash(filepath.Clean(path))
 }
 
-// ms is a time in milliseconds, to the microsecond.
+// ms converts d to milliseconds, with microsecond precision.
 func ms(d time.Duration) float64 {
 	return float64(d.Round(time.Microsecond)) / float64(time.Millisecond)
 }
 
-// clean makes one harmless line of a text.
+// clean reduces s to one printable line of bounded length.
 func clean(s string) string { return words.Text(oneLine(s), cleanRunes) }
 
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// quoted is a word for a shell.
+// quoted quotes s for a shell, if necessary.
 func quoted(s string) string {
 	if regexp.MustCompile(`^[\w./:@%+,-]+$`).MatchString(s) {
 		return s
@@ -210,7 +210,7 @@ func quoted(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-func counted(n int, one, many string) string {
+func pluralize(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}

@@ -7,7 +7,7 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// Format is that of report.json. It grows when a field changes its meaning or goes away.
+// Format is the version of report.json. It increases when a field changes its meaning or is removed.
 const Format = 2
 
 // Verdicts of a run, and of a check.
@@ -15,31 +15,31 @@ const (
 	Passed  = "passed"
 	Failed  = "failed"
 	Skipped = "skipped"
-	// Inconclusive is a run that could not start or finish, in which a fault had no effect, or to which no check applied.
+	// Inconclusive is the verdict of a run that could not start or finish, in which a fault had no effect, or to which no check applied.
 	Inconclusive = "inconclusive"
 )
 
 // Setup is the scenario name under which a failure to start any run is reported.
 const Setup = "setup"
 
-// Summary is a run in short, for programs: what report.json holds. Times that end in _ms are milliseconds since the start of the
-// run, or lengths.
+// Summary is the machine-readable summary of a run, as stored in report.json. Fields that end in _ms are durations or offsets from the
+// start of the run, in milliseconds.
 type Summary struct {
 	Format int `json:"format"`
 	// Verdict is passed, failed, inconclusive or skipped.
 	Verdict string `json:"verdict"`
-	// Sentence says why, for people.
+	// Sentence is the human-readable reason for the verdict.
 	Sentence string `json:"message"`
 	Scenario string `json:"scenario"`
-	// Seed is a string, since it has more digits than the numbers of many programs.
+	// Seed is encoded as a string, because many JSON parsers cannot represent 64-bit integers.
 	Seed uint64 `json:"seed,string"`
-	// Host is what the members ran on: containers or namespaces.
+	// Host is what the members ran in: containers or namespaces.
 	Host    string    `json:"host"`
 	Started time.Time `json:"started"`
-	// DurationMS is that of the whole run, LoadedMS the time at which the last client had ended.
+	// DurationMS is the length of the whole run. LoadedMS is when the last client of the workload finished.
 	DurationMS float64 `json:"duration_ms"`
 	LoadedMS   float64 `json:"workload_ms"`
-	// Replay is the command that does the same again.
+	// Replay is the command that repeats the run.
 	Replay string `json:"replay"`
 
 	// Lab is the build of quoin-lab, and Binaries are the servers and companions that it ran.
@@ -47,25 +47,25 @@ type Summary struct {
 	Binaries []history.Binary `json:"binaries"`
 
 	Members []Member `json:"members"`
-	// Operations are all calls, Requests the same by kind, in the order of their numbers.
+	// Operations covers all calls. Requests breaks them down by kind, the most frequent first.
 	Operations Requests   `json:"operations"`
 	Requests   []Requests `json:"requests"`
 	Watches    Watches    `json:"watches"`
 	Faults     []Fault    `json:"faults"`
-	// Unavailable are the times without an acknowledged write, see Unavailable.
+	// Unavailable describes the periods without an acknowledged write.
 	Unavailable Unavailable `json:"unavailable"`
 	Checks      []Check     `json:"checks"`
-	// Findings are the first 1000 of all checks, FindingsInAll how many there are.
+	// Findings are the first 1000 findings of all checks, and FindingsInAll is the total number.
 	Findings      []Finding `json:"findings"`
 	FindingsInAll int       `json:"findings_total"`
-	// Errors are the 100 most frequent ways in which calls failed.
+	// Errors are the 100 most frequent errors.
 	Errors []Error `json:"errors"`
 
-	// Dir is the directory of the run. It is not in report.json, which lies in it.
+	// Dir is the run directory, which contains report.json. It is not stored in that file.
 	Dir string `json:"-"`
 }
 
-// Title names the run.
+// Title returns the name of the run.
 func (s Summary) Title() string {
 	if s.Scenario == Setup {
 		return Setup
@@ -73,34 +73,34 @@ func (s Summary) Title() string {
 	return fmt.Sprintf("%s, seed %d", s.Scenario, s.Seed)
 }
 
-// Member is one that took part.
+// Member is a member that took part in the run.
 type Member struct {
 	Name string `json:"name"`
-	// Program is what it ran, with its version.
+	// Program is the server that the member ran, with its version.
 	Program string `json:"server"`
 	Address string `json:"address"`
-	// Learner says that it was added as one.
+	// Learner reports whether the member was added as a learner.
 	Learner bool `json:"learner"`
-	// LogFile is relative to the directory of the run; empty if it is not in there.
+	// LogFile is relative to the run directory. It is empty if the log is not in that directory.
 	LogFile string `json:"log_file"`
-	// End is how it was when everything was healed and quiet; missing if nobody looked.
+	// End is the member's state after all faults were healed and the workload stopped. It is nil if the lab did not collect it.
 	End *End `json:"end,omitempty"`
 }
 
-// End is how a member was at the end of the run.
+// End is a member's state at the end of the run.
 type End struct {
 	Revision        int64 `json:"revision"`
 	CompactRevision int64 `json:"compact_revision"`
-	// Hash is that of HashKV at HashRevision.
+	// Hash is the result of HashKV at HashRevision.
 	Hash         uint32 `json:"hash"`
 	HashRevision int64  `json:"hash_revision"`
-	// Error says why the rest is not known.
+	// Error is why the other fields could not be collected.
 	Error string `json:"error,omitempty"`
 }
 
-// Requests are counts of calls: how they ended, and how long those took that were answered well.
+// Requests counts calls by outcome, and gives the latency of the successful ones.
 type Requests struct {
-	// Kind is the name of the request, such as "put"; "all" for all together.
+	// Kind is the name of the request, such as "put", or "all" for the total.
 	Kind    string  `json:"kind"`
 	Total   int     `json:"total"`
 	OK      int     `json:"ok"`
@@ -109,7 +109,7 @@ type Requests struct {
 	Latency Latency `json:"latency"`
 }
 
-// Latency are percentiles of what OK calls took, 0 if there was none. Each is the time of a call that happened (nearest rank).
+// Latency holds nearest-rank latency percentiles of the successful calls. They are 0 if no call succeeded.
 type Latency struct {
 	P50MS  float64 `json:"p50_ms"`
 	P90MS  float64 `json:"p90_ms"`
@@ -118,47 +118,47 @@ type Latency struct {
 	MaxMS  float64 `json:"max_ms"`
 }
 
-// Watches are counts of watches.
+// Watches counts the watches of a run.
 type Watches struct {
 	Total int `json:"total"`
-	// Resumed are those among them that went on from another one.
+	// Resumed is the number of watches that resumed an earlier one.
 	Resumed   int `json:"resumed"`
 	Responses int `json:"responses"`
 	Events    int `json:"events"`
-	// Failed are those that an error ended.
+	// Failed is the number of watches that closed with an error.
 	Failed int `json:"failed"`
 }
 
-// Fault is one that was done to the cluster.
+// Fault is a fault that was injected into the cluster.
 type Fault struct {
 	Kind       string   `json:"kind"`
 	Members    []string `json:"members"`
 	Detail     string   `json:"detail"`
 	InjectedMS float64  `json:"injected_ms"`
-	// HealedMS is 0 for one that lasts.
+	// HealedMS is 0 if the fault was never healed.
 	HealedMS float64 `json:"healed_ms"`
-	// Proof says how it was seen to bite; empty if it was not, and the run is spoiled.
+	// Proof is the evidence that the fault took effect. If it is empty, the run is inconclusive.
 	Proof string `json:"evidence"`
-	// LongestMS is the longest time without an acknowledged write, from its injection on, until the next fault after its healing, or
-	// until the load ended.
+	// LongestMS is the longest period without an acknowledged write. It covers the time from this fault's injection until the next fault
+	// after its healing, or until the workload stopped.
 	LongestMS float64 `json:"longest_unavailable_ms"`
-	// RecoveredMS is the time from its healing to the next acknowledged write, -1 if there was none.
+	// RecoveredMS is the time from healing to the next acknowledged write, or -1 if there was none.
 	RecoveredMS float64 `json:"recovered_ms"`
 }
 
-// Unavailable tells when no write was acknowledged while writes were asked for, as seen by all clients together.
+// Unavailable describes the periods in which clients sent writes but no client received an acknowledgement.
 type Unavailable struct {
-	// LongestMS is the longest time between two acknowledged writes, gap or not.
+	// LongestMS is the longest interval between two acknowledged writes, even if it is below the threshold.
 	LongestMS float64 `json:"longest_ms"`
-	// ThresholdMS is what makes a gap of such a time: 500, or ten times the median if that is more.
+	// ThresholdMS is the shortest interval that counts as a gap: 500, or ten times the median interval if that is more.
 	ThresholdMS float64 `json:"threshold_ms"`
 	// TotalMS is the sum of all gaps.
 	TotalMS float64 `json:"total_ms"`
-	// Gaps are the first 200.
+	// Gaps are the first 200 gaps.
 	Gaps []Gap `json:"gaps"`
 }
 
-// Gap is a time without an acknowledged write.
+// Gap is a period without an acknowledged write.
 type Gap struct {
 	FromMS float64 `json:"from_ms"`
 	ToMS   float64 `json:"to_ms"`
@@ -167,31 +167,31 @@ type Gap struct {
 // Check is one check and its verdict.
 type Check struct {
 	Name string `json:"name"`
-	// What says what it holds the run to.
+	// What states the guarantee that the check verifies.
 	What string `json:"description"`
 	// Verdict is passed, failed or skipped.
 	Verdict string `json:"verdict"`
-	// Skipped says why it did not judge.
+	// Skipped is why the check was skipped.
 	Skipped string `json:"skipped,omitempty"`
-	// Judged says how much it looked at.
+	// Judged describes how much was checked.
 	Judged   string  `json:"checked"`
 	TookMS   float64 `json:"took_ms"`
 	Findings int     `json:"findings"`
 }
 
-// Finding is one thing that must not be.
+// Finding is one violation.
 type Finding struct {
 	Check string  `json:"check"`
 	Text  string  `json:"text"`
 	AtMS  float64 `json:"at_ms"`
-	// Operations and Watches are indexes in record.json of those that show it.
+	// Operations and Watches are the indexes in record.json of the operations and watches that demonstrate the violation.
 	Operations []int `json:"operations,omitempty"`
 	Watches    []int `json:"watches,omitempty"`
-	// Picture is an HTML page relative to the directory of the run.
+	// Picture is the path of an HTML visualization, relative to the run directory.
 	Picture string `json:"visualization,omitempty"`
 }
 
-// Error is a way in which calls failed.
+// Error is a group of calls that failed with the same error.
 type Error struct {
 	// Outcome is refused or unknown.
 	Outcome string `json:"outcome"`

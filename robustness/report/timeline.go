@@ -10,24 +10,24 @@ import (
 	"quoin.dev/quoin/robustness/report/words"
 )
 
-// Bounds of the time line.
+// Limits of the timeline.
 const (
-	// plotPixels is the least width of the time line on any screen. It says how much room a label needs.
+	// plotPixels is the minimum width of the timeline on any screen. It determines how much of the time axis a label occupies.
 	plotPixels = 900
 	maxBars    = 200
 	maxRows    = 8
 	maxPins    = 100
 )
 
-// timeline is a run in pictures. Places are percents of the width; x in the drawings are milliseconds.
+// timeline is the graphical view of a run. Positions are percentages of the width, and SVG x coordinates are milliseconds.
 type timeline struct {
 	Width   int64
 	Ticks   []tick
 	Gaps    []bar
-	Loaded  string // where the load ends
+	Loaded  string // the position at which the workload stopped
 	Members []lane
 	Faults  []bar
-	// FaultRows is how many rows the faults need, so that their labels do not lie on each other.
+	// FaultRows is the number of rows that the faults need so that their labels do not overlap.
 	FaultRows int
 	Pins      []pin
 	Rate      chart
@@ -35,7 +35,7 @@ type timeline struct {
 	Data      plotted
 }
 
-// scale turns times into places.
+// scale converts times to positions.
 type scale struct{ duration time.Duration }
 
 func (s scale) percent(t time.Duration) string {
@@ -46,16 +46,16 @@ func (s scale) x(t time.Duration) int64 { return min(max(t, 0), s.duration).Mill
 
 type tick struct{ Left, Text string }
 
-// bar is something that lasts.
+// bar is an interval on the timeline.
 type bar struct {
 	Left, Width, Text, Title string
 	X, W                     int64
 	Row, Number              int
-	// Moment says that it is over at once, Open that it had no end.
+	// Moment means that the interval is too short to draw as a bar. Open means that it has no end.
 	Moment, Open bool
 }
 
-// pin is where findings showed, at most one every few pixels.
+// pin marks the time of one or more findings.
 type pin struct {
 	Left   string
 	Number int // of the first finding
@@ -63,7 +63,7 @@ type pin struct {
 	Title  string
 }
 
-// lane is one member.
+// lane is the timeline row of one member.
 type lane struct {
 	Name, Program, Description string
 	Spans                      []laneSpan
@@ -77,7 +77,7 @@ type laneSpan struct {
 }
 
 func newTimeline(r *history.Record, s *Summary) *timeline {
-	// A run without a length would have no places; one second does for it.
+	// The scale needs a nonzero duration, so show at least one second.
 	duration := max(r.Duration, r.Loaded, time.Second).Truncate(time.Millisecond) + time.Millisecond
 	at := scale{duration}
 	t := &timeline{Width: duration.Milliseconds(), Ticks: ticks(at)}
@@ -85,7 +85,7 @@ func newTimeline(r *history.Record, s *Summary) *timeline {
 		t.Loaded = at.percent(r.Loaded)
 	}
 	for _, g := range s.Unavailable.Gaps {
-		from, to := span2(g.FromMS, g.ToMS)
+		from, to := fromMS(g.FromMS, g.ToMS)
 		t.Gaps = append(t.Gaps, bar{
 			Left: at.percent(from), Width: at.percent(to - from), X: at.x(from), W: at.x(to) - at.x(from), Text: short(to - from),
 			Title: fmt.Sprintf("no write was acknowledged from %s to %s", clock(from), clock(to)),
@@ -98,18 +98,18 @@ func newTimeline(r *history.Record, s *Summary) *timeline {
 		kept[m.Name] = spans(r.States, m.Name, duration)
 		t.Members = append(t.Members, newLane(at, m, kept[m.Name], r.Faults))
 	}
-	cut := newSeries(r, duration)
-	t.Rate, t.Latency = rateChart(cut), latencyChart(cut)
-	t.Data = newPlotted(at, r, s, kept, cut)
+	buckets := newSeries(r, duration)
+	t.Rate, t.Latency = rateChart(buckets), latencyChart(buckets)
+	t.Data = newPlotted(at, r, s, kept, buckets)
 	return t
 }
 
-// span2 takes times back out of a summary.
-func span2(from, to float64) (time.Duration, time.Duration) {
+// fromMS converts two times from a summary's milliseconds back to durations.
+func fromMS(from, to float64) (time.Duration, time.Duration) {
 	return time.Duration(from * float64(time.Millisecond)), time.Duration(to * float64(time.Millisecond))
 }
 
-// ticks are about ten, at round times.
+// ticks returns about ten axis ticks at round times.
 func ticks(at scale) []tick {
 	step := time.Second / 10
 	for i := 0; at.duration/step > 10; i++ {
@@ -119,7 +119,7 @@ func ticks(at scale) []tick {
 	for t := time.Duration(0); t <= at.duration; t += step {
 		text := axisTime(t)
 		if t > at.duration*97/100 {
-			text = "" // it would be cut
+			text = "" // the label would be clipped
 		}
 		list = append(list, tick{at.percent(t), text})
 	}
@@ -130,7 +130,7 @@ func axisTime(t time.Duration) string {
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", t.Seconds()), ".0") + " s"
 }
 
-// faultBars puts each fault into the first row in which its label has room.
+// faultBars places each fault in the first row where its label fits, and returns the bars and the number of rows.
 func faultBars(at scale, faults []history.Fault) ([]bar, int) {
 	perPixel := at.duration / plotPixels
 	var free [maxRows]time.Duration
@@ -168,21 +168,21 @@ func endOf(at scale, f history.Fault) time.Duration {
 	return max(f.Healed, f.Injected)
 }
 
-// pins puts findings that are close to each other on one pin.
+// pins groups findings that are close together into one pin.
 func pins(at scale, findings []Finding) []pin {
-	type place struct {
+	type position struct {
 		t time.Duration
 		i int
 	}
-	var places []place
+	var positions []position
 	for i, f := range findings {
-		t, _ := span2(f.AtMS, 0)
-		places = append(places, place{t, i})
+		t, _ := fromMS(f.AtMS, 0)
+		positions = append(positions, position{t, i})
 	}
-	slices.SortStableFunc(places, func(a, b place) int { return int(a.t - b.t) })
+	slices.SortStableFunc(positions, func(a, b position) int { return int(a.t - b.t) })
 	var list []pin
 	var last time.Duration
-	for _, p := range places {
+	for _, p := range positions {
 		n := len(list)
 		if n > 0 && (p.t-last < at.duration/plotPixels*30 || n == maxPins) {
 			list[n-1].More++
@@ -196,7 +196,7 @@ func pins(at scale, findings []Finding) []pin {
 
 func newLane(at scale, m history.Member, list []span, faults []history.Fault) lane {
 	l := lane{Name: clean(m.Name), Program: clean(m.Program)}
-	var told []string
+	var descriptions []string
 	for _, s := range list {
 		text := s.what
 		if s.term != 0 {
@@ -206,14 +206,14 @@ func newLane(at scale, m history.Member, list []span, faults []history.Fault) la
 			Left: at.percent(s.from), Width: at.percent(s.to - s.from), What: s.what, Mark: marks[s.what], Text: text,
 			Title: fmt.Sprintf("%s: %s from %s to %s", l.Name, text, clock(s.from), clock(s.to)), X: at.x(s.from), W: at.x(s.to) - at.x(s.from),
 		})
-		if s.raised {
+		if s.newTerm {
 			l.Terms = append(l.Terms, at.x(s.from))
 		}
-		told = append(told, fmt.Sprintf("%s from %s", text, clock(s.from)))
+		descriptions = append(descriptions, fmt.Sprintf("%s from %s", text, clock(s.from)))
 	}
 	l.Description = "No state of this member was recorded."
-	if len(told) > 0 {
-		l.Description = strings.Join(told[:min(len(told), 30)], ", ") + "."
+	if len(descriptions) > 0 {
+		l.Description = strings.Join(descriptions[:min(len(descriptions), 30)], ", ") + "."
 	}
 	for i, f := range faults[:min(len(faults), maxBars)] {
 		if slices.Contains(f.Members, m.Name) {
@@ -223,10 +223,10 @@ func newLane(at scale, m history.Member, list []span, faults []history.Fault) la
 	return l
 }
 
-// clock is a time of the run.
+// clock formats a time of the run.
 func clock(t time.Duration) string { return fmt.Sprintf("%.3f s", t.Seconds()) }
 
-// short is a length for labels.
+// short formats a duration for a label.
 func short(d time.Duration) string {
 	switch {
 	case d < 10*time.Millisecond:

@@ -13,36 +13,36 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// endTimeout bounds how long members may take to be at the same revision once the load has ended, and to tell their hashes.
-const endTimeout = 30 * time.Second
+// finalStateTimeout bounds how long members may take to reach the same revision and report their hashes after the workload stops.
+const finalStateTimeout = 30 * time.Second
 
-// ends asks all members for their hashes at the newest revision that any of them has.
-func (r *run) ends(ctx context.Context) []history.End {
-	ctx, cancel := context.WithTimeout(ctx, endTimeout)
+// finalStates returns the final state of each member, with its hash at the highest revision that any member has.
+func (r *run) finalStates(ctx context.Context) []history.End {
+	ctx, cancel := context.WithTimeout(ctx, finalStateTimeout)
 	defer cancel()
 	members := r.world.Cluster.Members()
 	head := r.head(ctx, members)
 	ends := make([]history.End, len(members))
-	var asking sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, m := range members {
 		ends[i] = history.End{Member: m.Name, HashRevision: head}
 		if dir, err := filepath.Rel(r.o.Dir, m.DataDir()); err == nil {
 			ends[i].DataDir = dir
 		}
-		asking.Go(func() {
-			if err := r.endOf(ctx, m, &ends[i]); err != nil {
+		requests.Go(func() {
+			if err := r.readFinalState(ctx, m, &ends[i]); err != nil {
 				ends[i].Error = err.Error()
 			}
 		})
 	}
-	asking.Wait()
+	requests.Wait()
 	return ends
 }
 
-// head is the newest revision that any member has.
+// head returns the highest revision that any member has.
 func (r *run) head(ctx context.Context, members []*cluster.Member) (head int64) {
 	for _, m := range members {
-		_ = r.ask(m, func(c *client.Client) error {
+		_ = r.withClient(m, func(c *client.Client) error {
 			status, err := c.Status(ctx, m.ClientURL)
 			if err == nil {
 				head = max(head, status.Header.Revision)
@@ -53,9 +53,9 @@ func (r *run) head(ctx context.Context, members []*cluster.Member) (head int64) 
 	return head
 }
 
-// endOf waits until a member has the revision, and gets its hash.
-func (r *run) endOf(ctx context.Context, m *cluster.Member, end *history.End) error {
-	return r.ask(m, func(c *client.Client) error {
+// readFinalState fills in end. It waits until the member has reached end.HashRevision before it requests the hash.
+func (r *run) readFinalState(ctx context.Context, m *cluster.Member, end *history.End) error {
+	return r.withClient(m, func(c *client.Client) error {
 		list, err := c.MemberList(ctx)
 		if err != nil {
 			return err
@@ -91,8 +91,8 @@ func (r *run) endOf(ctx context.Context, m *cluster.Member, end *history.End) er
 	})
 }
 
-// ask calls something at one member.
-func (r *run) ask(m *cluster.Member, call func(*client.Client) error) error {
+// withClient invokes call with a client that is connected to one member.
+func (r *run) withClient(m *cluster.Member, call func(*client.Client) error) error {
 	c, err := r.world.Cluster.Client(r.world.Access, m)
 	if err != nil {
 		return err

@@ -17,21 +17,22 @@ import (
 // healTimeout bounds how long it may take to undo a fault. Rebuilding a cluster from one member takes longest.
 const healTimeout = 2 * time.Minute
 
-// player does what a plan says.
-type player struct {
+// injector injects and heals the faults of a plan.
+type injector struct {
 	world *fault.World
 	plan  *plan.Plan
-	start time.Duration // when the load began, by the clock of the run
-	say   func(format string, args ...any)
+	start time.Duration // when the workload started, on the run's clock
+	logf  func(format string, args ...any)
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	faults []history.Fault
 	errs   []error
 	active map[int]string
 }
 
-// play returns when all faults are healed. A fault that could not be done or has no proof is an error: the run shows nothing then.
-func (p *player) play(ctx context.Context) ([]history.Fault, error) {
+// run executes the plan, and returns when all faults are healed. It returns an error if a fault could not be injected or there is no proof
+// that it took effect, which makes the run inconclusive.
+func (p *injector) run(ctx context.Context) ([]history.Fault, error) {
 	p.active = map[int]string{}
 	var steps sync.WaitGroup
 	for n, s := range p.plan.Steps {
@@ -45,33 +46,33 @@ func (p *player) play(ctx context.Context) ([]history.Fault, error) {
 	return p.faults, ctx.Err()
 }
 
-func (p *player) step(ctx context.Context, n int, s plan.Step) {
+func (p *injector) step(ctx context.Context, n int, s plan.Step) {
 	if !p.wait(ctx, p.start+time.Duration(s.At)) {
 		return
 	}
 	injection, err := fault.Inject(ctx, p.world, s, rand.New(rand.NewPCG(p.plan.Seed, uint64(n)+2)))
 	if err != nil {
-		p.failed(err)
+		p.recordError(err)
 	}
 	if injection == nil {
 		return
 	}
-	p.note(n, injection)
+	p.markActive(n, injection)
 	p.wait(ctx, p.world.Now()+time.Duration(s.For))
-	healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTimeout)
+	healCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTimeout)
 	defer cancel()
-	record, err := injection.Heal(healing)
+	record, err := injection.Heal(healCtx)
 	if err != nil {
-		p.failed(err)
+		p.recordError(err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.faults = append(p.faults, record)
 	delete(p.active, n)
-	p.say("healed    %s: %s", s, record.Proof)
+	p.logf("healed    %s: %s", s, record.Proof)
 }
 
-func (p *player) note(n int, i *fault.Injection) {
+func (p *injector) markActive(n int, i *fault.Injection) {
 	names := ""
 	for _, m := range i.Victims {
 		names += " " + m.Name
@@ -79,18 +80,18 @@ func (p *player) note(n int, i *fault.Injection) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.active[n] = i.Kind.Name + names
-	p.say("injected  %s:%s", i.Step, names)
+	p.logf("injected  %s:%s", i.Step, names)
 }
 
-func (p *player) failed(err error) {
+func (p *injector) recordError(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.errs = append(p.errs, err)
-	p.say("error     %v", err)
+	p.logf("error     %v", err)
 }
 
-// now tells which faults are there.
-func (p *player) now() string {
+// activeFaults describes the active faults for the status line.
+func (p *injector) activeFaults() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	text := ""
@@ -100,7 +101,7 @@ func (p *player) now() string {
 	return text
 }
 
-func (p *player) wait(ctx context.Context, until time.Duration) bool {
+func (p *injector) wait(ctx context.Context, until time.Duration) bool {
 	timer := time.NewTimer(until - p.world.Now())
 	defer timer.Stop()
 	select {

@@ -16,14 +16,14 @@ func TestForgetLeavesTheRecord(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "plan.json"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := forget(dir); err != nil {
+	if err := removeData(dir); err != nil {
 		t.Fatal(err)
 	}
 	left, err := os.ReadDir(dir)
 	if err != nil || len(left) != 1 || left[0].Name() != "plan.json" {
 		t.Errorf("%v are left, %v", left, err)
 	}
-	if err := forget(filepath.Join(dir, "nowhere")); err != nil {
+	if err := removeData(filepath.Join(dir, "nowhere")); err != nil {
 		t.Error(err)
 	}
 }

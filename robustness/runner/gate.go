@@ -10,10 +10,10 @@ import (
 	"quoin.dev/quoin/internal/build"
 )
 
-// afterRecovery is how long the load continues at least after data was lost. The plan cannot tell how long the recovery takes.
+// afterRecovery is the minimum time that the workload continues after a data loss. The plan cannot predict how long recovery takes.
 const afterRecovery = 2 * time.Second
 
-// prepareDataFaults provides what faults need that replace data directories, if the plan has any.
+// prepareDataFaults sets up the gate and quoinutl if the plan has a fault that replaces data directories.
 func (r *run) prepareDataFaults(ctx context.Context) (err error) {
 	if !r.o.needsData() {
 		return nil
@@ -28,8 +28,8 @@ func (r *run) prepareDataFaults(ctx context.Context) (err error) {
 
 var errHeld = errors.New("the lab has paused the workload")
 
-// gate opens the connections of the load, so that a fault can keep all clients away from the cluster. It does not cover the
-// library clients of the load "counters", which dial by themselves.
+// gate dials the workload's connections, so that a fault can disconnect all clients from the cluster. It does not cover the library clients
+// of the "counters" workload, which dial by themselves.
 type gate struct {
 	mu    sync.Mutex // guards the fields below
 	held  bool

@@ -11,14 +11,14 @@ import (
 	"quoin.dev/quoin/robustness/node/namespaces"
 )
 
-// Hosts that members run on.
+// Values of Options.Host, which select where members run.
 const (
 	HostAuto       = "auto"
 	HostContainers = "containers"
 	HostNamespaces = "namespaces"
 )
 
-// CanRun returns why members cannot run on a host on this machine, or nil if they can. For auto, either host will do.
+// CanRun returns an error if this machine does not support the given host. For auto, either host suffices.
 func CanRun(ctx context.Context, host string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("the lab needs root to create network namespaces and inject faults: run it with sudo")
@@ -52,7 +52,7 @@ func openHost(ctx context.Context, host string) (node.Host, error) {
 	return namespaces.New()
 }
 
-// Clean removes what labs that do not run any more have left.
+// Clean removes the resources left behind by lab processes that are no longer running.
 func Clean(ctx context.Context) error {
 	var errs []error
 	if containers.Check(ctx) == nil {

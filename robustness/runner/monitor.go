@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// sampleEvery is how often members are asked how they are, and sampleTimeout how long an answer may take.
-	sampleEvery   = 250 * time.Millisecond
-	sampleTimeout = 200 * time.Millisecond
-	// probeEvery is how often members are asked for something that the others have a part in, and probeTimeout how long it may take.
-	probeEvery   = 400 * time.Millisecond
-	probeTimeout = time.Second
+	// sampleInterval is the time between status requests to a member, and sampleTimeout bounds each request.
+	sampleInterval = 250 * time.Millisecond
+	sampleTimeout  = 200 * time.Millisecond
+	// probeInterval is the time between linearizable reads, which need a quorum, and probeTimeout bounds each read.
+	probeInterval = 400 * time.Millisecond
+	probeTimeout  = time.Second
 )
 
-// monitor writes down how members are, from the outside.
+// monitor records the state of the members as seen through their client ports.
 type monitor struct {
 	cluster *cluster.Cluster
 	access  cluster.Access
@@ -32,7 +32,7 @@ type monitor struct {
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	known  map[string]bool
 	states []history.State
 }
@@ -42,11 +42,11 @@ func startMonitor(c *cluster.Cluster, access cluster.Access, now func() time.Dur
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	m.workers.Go(func() {
-		ticker := time.NewTicker(sampleEvery)
+		ticker := time.NewTicker(sampleInterval)
 		defer ticker.Stop()
 		for ctx.Err() == nil {
 			for _, member := range c.Members() {
-				m.follow(ctx, member)
+				m.track(ctx, member)
 			}
 			select {
 			case <-ticker.C:
@@ -57,8 +57,8 @@ func startMonitor(c *cluster.Cluster, access cluster.Access, now func() time.Dur
 	return m
 }
 
-// follow begins to ask a member that was not known.
-func (m *monitor) follow(ctx context.Context, member *cluster.Member) {
+// track starts sampling and probing a member, unless it is already tracked.
+func (m *monitor) track(ctx context.Context, member *cluster.Member) {
 	m.mu.Lock()
 	known := m.known[member.Name]
 	m.known[member.Name] = true
@@ -66,19 +66,19 @@ func (m *monitor) follow(ctx context.Context, member *cluster.Member) {
 	if known {
 		return
 	}
-	answered := new(atomic.Bool)
-	m.again(ctx, member, sampleEvery, func(conn *client.Client) { m.sample(ctx, member, conn, answered) })
-	m.again(ctx, member, probeEvery, func(conn *client.Client) {
+	responded := new(atomic.Bool)
+	m.poll(ctx, member, sampleInterval, func(conn *client.Client) { m.sample(ctx, member, conn, responded) })
+	m.poll(ctx, member, probeInterval, func(conn *client.Client) {
 		if member.Running() && !member.Paused() && probe(ctx, conn) == nil {
-			answered.Store(true)
+			responded.Store(true)
 		}
 	})
 }
 
-// again does something with a member until the context ends.
-func (m *monitor) again(ctx context.Context, member *cluster.Member, every time.Duration, do func(*client.Client)) {
+// poll periodically calls do with a client of the member, in the background, until ctx is done.
+func (m *monitor) poll(ctx context.Context, member *cluster.Member, interval time.Duration, do func(*client.Client)) {
 	m.workers.Go(func() {
-		ticker := time.NewTicker(every)
+		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
 		conn, err := m.cluster.Client(m.access, member)
 		if err != nil {
@@ -95,7 +95,7 @@ func (m *monitor) again(ctx context.Context, member *cluster.Member, every time.
 	})
 }
 
-// probe reads a key that need not be there.
+// probe performs a linearizable read of a key that need not exist.
 func probe(ctx context.Context, conn *client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -103,8 +103,8 @@ func probe(ctx context.Context, conn *client.Client) error {
 	return err
 }
 
-func (m *monitor) sample(ctx context.Context, member *cluster.Member, conn *client.Client, answered *atomic.Bool) {
-	state := history.State{At: m.now(), Member: member.Name, Alive: member.Running(), Paused: member.Paused(), Answered: answered.Swap(false)}
+func (m *monitor) sample(ctx context.Context, member *cluster.Member, conn *client.Client, responded *atomic.Bool) {
+	state := history.State{At: m.now(), Member: member.Name, Alive: member.Running(), Paused: member.Paused(), Answered: responded.Swap(false)}
 	if state.Alive && !state.Paused {
 		ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 		status, err := conn.Status(ctx, member.ClientURL)
@@ -131,7 +131,7 @@ func describe(state *history.State, status *pb.StatusResponse) {
 	state.Alarms = status.Errors
 }
 
-// stop ends the monitor and returns what it saw, by time.
+// stop stops the monitor and returns its samples, sorted by time.
 func (m *monitor) stop() []history.State {
 	m.cancel()
 	m.workers.Wait()

@@ -21,19 +21,19 @@ import (
 )
 
 const (
-	// buildTimeout bounds how long the programs may take to build, with an empty cache and a changed standard library.
+	// buildTimeout bounds building the binaries. It allows for an empty build cache and a patched standard library.
 	buildTimeout = 15 * time.Minute
-	// startTimeout bounds the start of a cluster, containers and images included.
+	// startTimeout bounds starting a cluster, including its containers and images.
 	startTimeout = 3 * time.Minute
-	// calmTimeout bounds how long a cluster may take to be well again when all faults are healed.
-	calmTimeout = 60 * time.Second
+	// recoveryTimeout bounds how long a cluster may take to recover after all faults are healed.
+	recoveryTimeout = 60 * time.Second
 )
 
-// run is one scenario that is played.
+// run is one execution of a scenario.
 type run struct {
 	o        Options
 	progress *progress
-	begin    time.Time // of the load
+	begin    time.Time // when the workload started
 	host     node.Host
 	world    *fault.World
 	disks    []*diskfault.Disk
@@ -43,16 +43,16 @@ type run struct {
 	gate     *gate        // nil unless a fault replaces data directories
 	limited  *limitedHost // the host, if the members have a memory limit
 
-	recording sync.Mutex // guards record.Binaries, to which concurrent faults add
+	binariesMu sync.Mutex // guards record.Binaries, which concurrent faults append to
 
 	proxies []*cluster.Member
-	direct  *workload.Workload // watches the members while the load goes through proxies; nil otherwise
+	direct  *workload.Workload // watches the members while the workload goes through proxies; nil otherwise
 }
 
-// now is the clock of the run.
+// now returns the time since the workload started, which is the run's clock.
 func (r *run) now() time.Duration { return time.Since(r.begin) }
 
-// prepare starts the cluster. What it returns has to be closed, with an error, too.
+// prepare starts the cluster. The caller must close the returned run, even if there is an error.
 func prepare(ctx context.Context, o Options, record *history.Record, p *progress) (*run, error) {
 	r := &run{o: o, record: record, progress: p}
 	r.world = &fault.World{Now: r.now, Disks: map[string]*diskfault.Disk{}, Clocks: map[string]*clockfault.Clock{}}
@@ -60,13 +60,13 @@ func prepare(ctx context.Context, o Options, record *history.Record, p *progress
 	if len(o.Servers) == 0 {
 		p.status("building the servers")
 	}
-	building, cancel := context.WithTimeout(ctx, buildTimeout)
+	buildCtx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
-	programs, err := r.programs(building)
+	programs, err := r.programs(buildCtx)
 	if err != nil {
 		return r, err
 	}
-	if err := r.prepareDataFaults(building); err != nil {
+	if err := r.prepareDataFaults(buildCtx); err != nil {
 		return r, err
 	}
 	ctx, cancel = context.WithTimeout(ctx, startTimeout)
@@ -76,7 +76,7 @@ func prepare(ctx context.Context, o Options, record *history.Record, p *progress
 	}
 	r.record.Host = r.host.Name()
 	p.line("%s on %s, seed %d: %s", o.Scenario.Name, r.host.Name(), o.Plan.Seed, o.Scenario.What)
-	if err := r.assemble(ctx, programs); err != nil {
+	if err := r.createCluster(ctx, programs); err != nil {
 		return r, err
 	}
 	p.status("starting %d members", len(programs))
@@ -84,17 +84,17 @@ func prepare(ctx context.Context, o Options, record *history.Record, p *progress
 		return r, err
 	}
 	for _, m := range r.world.Cluster.Members() {
-		r.joined(m, false)
+		r.recordMember(m, false)
 	}
 	if o.Scenario.Proxy {
 		p.status("starting the proxy")
-		return r, r.startProxy(building)
+		return r, r.startProxy(buildCtx)
 	}
 	return r, nil
 }
 
-// joined writes a member down that takes part.
-func (r *run) joined(m *cluster.Member, learner bool) {
+// recordMember adds a member to the record.
+func (r *run) recordMember(m *cluster.Member, learner bool) {
 	log, err := filepath.Rel(r.o.Dir, m.LogFile)
 	if err != nil {
 		log = m.LogFile
@@ -104,7 +104,7 @@ func (r *run) joined(m *cluster.Member, learner bool) {
 	})
 }
 
-// play loads the cluster, does the harm, and writes down how it all ended.
+// play runs the workload, injects the faults and records the outcome.
 func (r *run) play(ctx context.Context) error {
 	load, err := r.startLoad(ctx)
 	if err != nil {
@@ -117,19 +117,19 @@ func (r *run) play(ctx context.Context) error {
 		}
 	}
 	monitor := startMonitor(r.world.Cluster, r.world.Access, r.now)
-	p := &player{world: r.world, plan: r.o.Plan, start: r.now(), say: r.progress.line}
-	stopTelling := r.tell(load, monitor, p)
-	faults, spoiled := p.play(ctx)
+	p := &injector{world: r.world, plan: r.o.Plan, start: r.now(), logf: r.progress.line}
+	stopStatus := r.reportStatus(load, monitor, p)
+	faults, faultErr := p.run(ctx)
 	r.record.Faults = faults
 	if r.gate != nil {
 		p.wait(ctx, r.now()+afterRecovery)
 	}
 	p.wait(ctx, p.start+time.Duration(r.o.Plan.Duration))
-	stopTelling()
+	stopStatus()
 
 	r.progress.status("waiting for all members to recover")
-	if err := r.calm(ctx); err != nil {
-		r.progress.line("%v", err) // what is wrong is for the checks to say
+	if err := r.awaitRecovery(ctx); err != nil {
+		r.progress.line("%v", err) // the checks decide whether this is a failure
 	}
 	r.record.Stopping = r.now()
 	load.Stop()
@@ -137,7 +137,7 @@ func (r *run) play(ctx context.Context) error {
 		r.direct.Stop()
 	}
 	r.record.Loaded = load.Loaded()
-	r.record.Ends = r.ends(ctx)
+	r.record.Ends = r.finalStates(ctx)
 	r.record.States = monitor.stop()
 	r.record.Operations, r.record.Watches = r.recorder.Operations(), r.recorder.Watches()
 	r.stopMembers(ctx)
@@ -145,15 +145,15 @@ func (r *run) play(ctx context.Context) error {
 	r.record.Duration = r.now()
 	r.progress.line("%d operations, %d watches, %d faults in %s", len(r.record.Operations), len(r.record.Watches), len(faults), r.record.Duration.Round(time.Second))
 	if r.limited != nil {
-		return errors.Join(spoiled, r.limited.writeEvidence(r.o.Dir))
+		return errors.Join(faultErr, r.limited.writeEvidence(r.o.Dir))
 	}
-	return spoiled
+	return faultErr
 }
 
-// root is the user that the lab itself is, with authentication.
+// root holds the lab's own credentials when authentication is enabled.
 var root = cluster.Access{User: "root", Password: "root-secret"}
 
-// startLoad begins the time of the run, and starts the clients.
+// startLoad starts the run's clock and the clients.
 func (r *run) startLoad(ctx context.Context) (*workload.Workload, error) {
 	var kinds []workload.Kind
 	for _, name := range r.o.Scenario.Load {
@@ -188,7 +188,7 @@ func (r *run) startLoad(ctx context.Context) (*workload.Workload, error) {
 	}
 	load := workload.Start(ctx, o, kinds...)
 	r.world.Joined = func(m *cluster.Member) {
-		r.joined(m, true)
+		r.recordMember(m, true)
 		load.AddTarget(target(m))
 	}
 	r.world.Left = func(m *cluster.Member) { load.RemoveTarget(m.Name) }
@@ -200,9 +200,9 @@ func target(m *cluster.Member) workload.Target {
 	return workload.Target{Name: m.Name, Endpoint: address}
 }
 
-// stopMembers lets all of them write down what they have.
+// stopMembers stops the proxies and members gracefully, so that they flush their data.
 func (r *run) stopMembers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, calmTimeout)
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	for _, m := range slices.Concat(r.proxies, r.world.Cluster.Members()) {
 		if _, err := m.Stop(ctx); err != nil {
@@ -211,7 +211,7 @@ func (r *run) stopMembers(ctx context.Context) {
 	}
 }
 
-// processes are all that the members have had.
+// processes returns every process that the members, former members and proxies have run.
 func (r *run) processes() (all []history.Process) {
 	for _, m := range slices.Concat(r.world.Cluster.Members(), r.world.Cluster.Former(), r.proxies) {
 		for _, life := range m.Lives() {
@@ -227,8 +227,8 @@ func (r *run) processes() (all []history.Process) {
 	return all
 }
 
-// tell says once a second how things are, until the function that it returns is called.
-func (r *run) tell(load *workload.Workload, m *monitor, p *player) (stop func()) {
+// reportStatus prints a status line every second until stop is called.
+func (r *run) reportStatus(load *workload.Workload, m *monitor, p *injector) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -242,16 +242,17 @@ func (r *run) tell(load *workload.Workload, m *monitor, p *player) (stop func())
 				return
 			}
 			acknowledged := load.Acknowledged()
-			r.progress.status("%s  %d acknowledged/s, %d total%s", m.roles(), acknowledged-before, acknowledged, p.now())
+			r.progress.status("%s  %d acknowledged/s, %d total%s", m.roles(), acknowledged-before, acknowledged, p.activeFaults())
 			before = acknowledged
 		}
 	}()
 	return func() { cancel(); <-done }
 }
 
-// calm starts members that have ended, and waits until all of them are ready and answer: one whose process went on may hang.
-func (r *run) calm(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, calmTimeout)
+// awaitRecovery restarts members that have exited, and waits until all members are ready and serve reads. A member whose process kept
+// running may be hung.
+func (r *run) awaitRecovery(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	for _, m := range r.world.Cluster.Members() {
 		if !m.Running() {
@@ -266,30 +267,30 @@ func (r *run) calm(ctx context.Context) error {
 		}
 	}
 	for _, m := range r.world.Cluster.Members() {
-		if err := r.answers(ctx, m); err != nil {
+		if err := r.awaitRead(ctx, m); err != nil {
 			return fmt.Errorf("%s does not respond after recovery: %w", m.Name, err)
 		}
 	}
 	return nil
 }
 
-// answers waits until a member answers a read that the others have a part in.
-func (r *run) answers(ctx context.Context, m *cluster.Member) error {
-	return r.ask(m, func(c *client.Client) error {
+// awaitRead waits until a member serves a linearizable read.
+func (r *run) awaitRead(ctx context.Context, m *cluster.Member) error {
+	return r.withClient(m, func(c *client.Client) error {
 		for {
 			err := probe(ctx, c)
 			if err == nil || ctx.Err() != nil {
 				return err
 			}
 			select {
-			case <-time.After(probeEvery):
+			case <-time.After(probeInterval):
 			case <-ctx.Done():
 			}
 		}
 	})
 }
 
-// close removes what the run has made.
+// close releases the run's resources, and removes the data directories unless r.keep is set.
 func (r *run) close() {
 	if r.world.Cluster != nil {
 		r.world.Cluster.Close()
@@ -305,6 +306,6 @@ func (r *run) close() {
 		}
 	}
 	if !r.keep && r.world.Cluster != nil {
-		_ = forget(r.o.Dir)
+		_ = removeData(r.o.Dir)
 	}
 }

@@ -7,19 +7,19 @@ import (
 	"time"
 )
 
-// progress tells what happens.
+// progress prints the events and the status of a run.
 type progress struct {
 	w     io.Writer
 	live  bool
 	start time.Time
 
-	mu      sync.Mutex // guards what follows, and the writer
-	pending bool       // the last line is a status that may be written over
-	last    time.Time  // of a status that was written to no terminal
+	mu      sync.Mutex // guards w and the fields below
+	pending bool       // the last line is a status that may be overwritten
+	last    time.Time  // when the last status was printed
 }
 
-// statusEvery is how often a status is written where it can not be written over.
-const statusEvery = 5 * time.Second
+// statusInterval is the minimum time between status lines if the output is not a terminal, where they cannot be overwritten.
+const statusInterval = 5 * time.Second
 
 func newProgress(w io.Writer, live bool) *progress {
 	if w == nil {
@@ -28,7 +28,7 @@ func newProgress(w io.Writer, live bool) *progress {
 	return &progress{w: w, live: live, start: time.Now()}
 }
 
-// line says something that stays.
+// line prints a permanent line.
 func (p *progress) line(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -36,11 +36,11 @@ func (p *progress) line(format string, args ...any) {
 	fmt.Fprintf(p.w, "%6.1fs  %s\n", time.Since(p.start).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// status says how things are at the moment.
+// status prints the current status. On a terminal, the next output overwrites it.
 func (p *progress) status(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.live && time.Since(p.last) < statusEvery {
+	if !p.live && time.Since(p.last) < statusInterval {
 		return
 	}
 	p.clear()
@@ -53,7 +53,7 @@ func (p *progress) status(format string, args ...any) {
 	}
 }
 
-// clear takes a status back. The lock is held.
+// clear erases a pending status line. The caller must hold p.mu.
 func (p *progress) clear() {
 	if p.pending {
 		fmt.Fprint(p.w, "\r\x1b[K")

@@ -36,8 +36,8 @@ func (r *run) startProxy(ctx context.Context) error {
 	return p.Start(ctx)
 }
 
-// throughProxies points a load at the proxies. It keeps a direct watch on each member, so that the event log against which the proxies are
-// checked does not depend on them.
+// throughProxies points a workload at the proxies. It keeps a direct watch on each member, so that the event log against which the proxies
+// are checked does not depend on them.
 func (r *run) throughProxies(ctx context.Context, o workload.Options) workload.Options {
 	r.direct = workload.Start(ctx, o)
 	o.Targets = nil

@@ -60,7 +60,7 @@ func Run(ctx context.Context, o Options) (*history.Record, error) {
 	record := &history.Record{
 		Scenario: o.Scenario.Name, Seed: o.Plan.Seed, Started: time.Now(), Lab: binaries.Lab(), ReplayFlags: o.replayFlags(),
 	}
-	err := errors.Join(forget(o.Dir), os.MkdirAll(o.Dir, 0o755), o.Plan.Write(o.Dir))
+	err := errors.Join(removeData(o.Dir), os.MkdirAll(o.Dir, 0o755), o.Plan.Write(o.Dir))
 	if err == nil {
 		if record.Skipped = cmp.Or(o.skipReason(ctx), o.machineSkipReason(ctx)); record.Skipped == "" {
 			err = execute(ctx, o, record)
@@ -72,8 +72,8 @@ func Run(ctx context.Context, o Options) (*history.Record, error) {
 	if err != nil {
 		record.Inconclusive = err.Error()
 	}
-	if unwritten := errors.Join(record.Write(o.Dir), report.Write(o.Dir, record)); unwritten != nil {
-		err = errors.Join(err, unwritten)
+	if writeErr := errors.Join(record.Write(o.Dir), report.Write(o.Dir, record)); writeErr != nil {
+		err = errors.Join(err, writeErr)
 		record.Inconclusive = err.Error()
 	}
 	return record, err
@@ -119,10 +119,11 @@ func Judge(ctx context.Context, s scenario.Scenario, dir string, record *history
 	check.Run(ctx, record, o)
 }
 
-// forget removes the data directories of a run, with their copies and snapshots. The members of the next run would start from them.
-func forget(dir string) error {
-	left, err := filepath.Glob(filepath.Join(dir, "*.data*"))
-	for _, path := range left {
+// removeData removes the data directories of a run, with their copies and snapshots. Otherwise the next run's members would start from
+// them.
+func removeData(dir string) error {
+	paths, err := filepath.Glob(filepath.Join(dir, "*.data*"))
+	for _, path := range paths {
 		err = errors.Join(err, os.RemoveAll(path))
 	}
 	return err

@@ -18,7 +18,7 @@ import (
 	"quoin.dev/quoin/robustness/scenario"
 )
 
-// versions are those of etcd by the names that scenarios use.
+// versions maps the etcd names that scenarios use to etcd versions.
 var versions = map[string]string{scenario.Etcd: "3.7.5", scenario.Etcd36: "3.6.4"}
 
 // programs returns the server of each member.
@@ -76,8 +76,8 @@ func (r *run) companion(ctx context.Context, name string, build func() (string, 
 
 // use adds a binary to the record.
 func (r *run) use(b history.Binary) cluster.Program {
-	r.recording.Lock()
-	defer r.recording.Unlock()
+	r.binariesMu.Lock()
+	defer r.binariesMu.Unlock()
 	if !slices.Contains(r.record.Binaries, b) {
 		r.record.Binaries = append(r.record.Binaries, b)
 	}
@@ -102,7 +102,7 @@ func (r *run) buildServer(ctx context.Context, name string) (cluster.Program, er
 	return p, err
 }
 
-// overlay is the file that says which sources are replaced in a build, "" for none.
+// overlay writes the file for `go build -overlay` and returns its path, or "" if the build replaces no sources.
 func (r *run) overlay() (file string, err error) {
 	if r.o.Build.Mutant != "" {
 		m, err := mutants.Find(r.o.Build.Mutant)
@@ -131,7 +131,7 @@ func (r *run) overlay() (file string, err error) {
 	return clockfault.Overlay(dir, replaced)
 }
 
-// replacements are those that a file for `go build -overlay` names.
+// replacements returns the replacements listed in a file for `go build -overlay`.
 func replacements(file string) (map[string]string, error) {
 	if file == "" {
 		return nil, nil
@@ -145,11 +145,11 @@ func replacements(file string) (map[string]string, error) {
 	return overlay.Replace, err
 }
 
-// assemble makes the members, with networks, disks and clocks that can fail.
-func (r *run) assemble(ctx context.Context, programs []cluster.Program) error {
+// createCluster creates the members, with fault injection for the network and, if the scenario needs it, for disks and clocks.
+func (r *run) createCluster(ctx context.Context, programs []cluster.Program) error {
 	r.world.Net = netfault.New()
 	r.world.Program = r.program
-	host := &wiredHost{Host: r.host, net: r.world.Net}
+	host := &faultyHost{Host: r.host, net: r.world.Net}
 	o := cluster.Options{Host: host, Dir: r.o.Dir, Programs: programs, Flags: r.o.Scenario.Flags, TLS: r.o.Scenario.TLS}
 	if len(r.o.Servers) > 0 {
 		o.Env = binaries.Env()
@@ -160,14 +160,14 @@ func (r *run) assemble(ctx context.Context, programs []cluster.Program) error {
 	}
 	if r.o.Scenario.Clock {
 		host.clock = r.clock
-		o.Dirs = append(o.Dirs, r.clocks())
+		o.Dirs = append(o.Dirs, r.clockDir())
 	}
 	var err error
 	r.world.Cluster, err = cluster.New(ctx, o)
 	return err
 }
 
-// disk puts a file system that can fail in front of the data of a member.
+// disk mounts a fault-injecting file system over a member's data directory, and returns the mount point.
 func (r *run) disk(name, backing string) (string, error) {
 	mountpoint := backing + ".disk"
 	if err := os.MkdirAll(mountpoint, 0o700); err != nil {
@@ -182,15 +182,15 @@ func (r *run) disk(name, backing string) (string, error) {
 	return mountpoint, nil
 }
 
-// clocks is the directory of the clocks, which members see.
-func (r *run) clocks() string { return filepath.Join(r.o.Dir, "clocks") }
+// clockDir returns the directory of the clock files, which is mounted for the members.
+func (r *run) clockDir() string { return filepath.Join(r.o.Dir, "clocks") }
 
-// clock makes the clock of a member, which shows the right time until a fault sets it.
+// clock creates a member's clock file and returns its path. The clock is accurate until a fault changes it.
 func (r *run) clock(name string) (string, error) {
-	if err := os.MkdirAll(r.clocks(), 0o755); err != nil {
+	if err := os.MkdirAll(r.clockDir(), 0o755); err != nil {
 		return "", err
 	}
-	file := filepath.Join(r.clocks(), name)
+	file := filepath.Join(r.clockDir(), name)
 	c, err := clockfault.Open(file)
 	if err != nil {
 		return "", err

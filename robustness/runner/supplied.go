@@ -74,8 +74,8 @@ func (o Options) suppliedFlags(ctx context.Context) (flags []string, reason stri
 	return flags, ""
 }
 
-// suppliedMembers assigns a server to each member, in turn. A scenario about particular implementations gets those instead; missing
-// then names one that was not supplied.
+// suppliedMembers assigns the servers to the members round-robin. If the scenario requires particular implementations, it assigns those
+// instead, and missing names one that was not supplied.
 func (o Options) suppliedMembers() (members []history.Binary, missing string) {
 	particular := slices.ContainsFunc(o.Scenario.Members, func(name string) bool { return name != scenario.Quoin })
 	if !particular {

@@ -13,7 +13,7 @@ import (
 	"quoin.dev/quoin/robustness/scenario"
 )
 
-// fakeServer identifies a script that runs commands, in a directory with the given companions.
+// fakeServer writes a script that runs commands, in a directory with the given companions, and identifies it as a server.
 func fakeServer(t *testing.T, commands string, companions ...string) history.Binary {
 	t.Helper()
 	g := NewWithT(t)

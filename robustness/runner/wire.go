@@ -9,15 +9,15 @@ import (
 	"quoin.dev/quoin/robustness/node"
 )
 
-// wiredHost makes nodes whose links can fail, and whose clocks can if clock names their files.
-type wiredHost struct {
+// faultyHost creates nodes that support network faults and, if clock is set, clock faults. clock returns the path of a node's clock file.
+type faultyHost struct {
 	node.Host
 	net   *netfault.Net
 	clock func(name string) (file string, err error)
 }
 
-// New makes a node, which the network gets to know with each of its processes.
-func (h *wiredHost) New(ctx context.Context, name string) (node.Node, error) {
+// New creates a node, and attaches it to the network each time it starts a process.
+func (h *faultyHost) New(ctx context.Context, name string) (node.Node, error) {
 	n, err := h.Host.New(ctx, name)
 	if err != nil {
 		return nil, err
@@ -30,13 +30,13 @@ func (h *wiredHost) New(ctx context.Context, name string) (node.Node, error) {
 	return &clockedNode{n, file}, err
 }
 
-// clockedNode is a node whose processes read the file of a clock.
+// clockedNode is a node whose processes read a clock file.
 type clockedNode struct {
 	node.Node
 	file string
 }
 
-// Start starts a process that goes by the clock.
+// Start starts a process that uses the node's clock file.
 func (n *clockedNode) Start(ctx context.Context, c node.Command) error {
 	c.Env = append(c.Env, clockfault.Variable+"="+n.file)
 	return n.Node.Start(ctx, c)

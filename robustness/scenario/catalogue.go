@@ -2,16 +2,16 @@ package scenario
 
 import "time"
 
-// A few times that many scenarios share.
+// Durations that many scenarios share.
 const (
 	short = 500 * time.Millisecond
 	brief = time.Second
 	long  = 3 * time.Second
-	// beyond is longer than an election and than a short lease.
-	beyond = 5 * time.Second
+	// extended is longer than an election and longer than a short lease TTL.
+	extended = 5 * time.Second
 )
 
-// frequentSnapshots makes members snapshot all the time, and send them to those that are a little behind.
+// frequentSnapshots makes members take snapshots constantly, and send them to followers that lag even slightly.
 var frequentSnapshots = []string{"--snapshot-count=50", "--snapshot-catchup-entries=10"}
 
 func of(n int, program string) []string {
@@ -28,7 +28,7 @@ func processes() []Scenario {
 			Name: "kill-one", What: "random members are killed one at a time under a mixed workload",
 			Guards: []string{"etcd#13766", "etcd#14098"}, Quick: true,
 			Faults: func(d *Draw) {
-				d.series(series{least: short, most: long, rest: brief, fault: func() (string, string, int) { return "kill", d.anybody(), 0 }})
+				d.series(series{least: short, most: long, rest: brief, fault: func() (string, string, int) { return "kill", d.anyMember(), 0 }})
 			},
 		},
 		{
@@ -50,7 +50,7 @@ func processes() []Scenario {
 		{
 			Name: "restart-storm", What: "a member is killed and restarted continuously, including during startup",
 			Guards: []string{"etcd#11888", "etcd#18055"}, Flags: frequentSnapshots,
-			Faults: func(d *Draw) { d.throughout("restart-storm", d.anybody(), 0) },
+			Faults: func(d *Draw) { d.throughout("restart-storm", d.anyMember(), 0) },
 		},
 		{
 			Name: "rolling-restart", What: "members are restarted one at a time, as in a rolling upgrade",
@@ -64,14 +64,14 @@ func processes() []Scenario {
 		},
 		{
 			Name: "pause-leader", What: "the leader is paused for longer than an election timeout, then resumed",
-			Guards: []string{"etcd#20418", "etcd#741"}, Faults: repeated("pause", "leader", 2*brief, beyond, 2*brief), Quick: true,
+			Guards: []string{"etcd#20418", "etcd#741"}, Faults: repeated("pause", "leader", 2*brief, extended, 2*brief), Quick: true,
 		},
 		{
 			Name: "pause-anyone", What: "one or two members at a time are paused, briefly or for seconds",
 			Guards: []string{"etcd#20418"},
 			Faults: func(d *Draw) {
 				d.series(series{least: 100 * time.Millisecond, most: long, rest: brief, fault: func() (string, string, int) {
-					return "pause", d.one("leader", "follower", "majority"), 0
+					return "pause", d.pick("leader", "follower", "majority"), 0
 				}})
 			},
 		},
@@ -82,19 +82,19 @@ func networks() []Scenario {
 	return []Scenario{
 		{
 			Name: "isolate-leader", What: "the leader is partitioned from its peers, but not from clients",
-			Guards: []string{"etcd#741", "etcd#20418", "etcd#21375"}, Faults: repeated("isolate", "leader", 2*brief, beyond, 2*brief), Quick: true,
+			Guards: []string{"etcd#741", "etcd#20418", "etcd#21375"}, Faults: repeated("isolate", "leader", 2*brief, extended, 2*brief), Quick: true,
 		},
 		{
 			Name: "isolate-follower-snapshot", What: "a follower with open watches is partitioned until it needs a snapshot",
 			Guards: []string{"etcd#13933", "etcd#15271", "etcd#8411", "etcd#9281", "etcd#9775", "etcd#20221", "etcd#13205"}, Flags: frequentSnapshots,
-			Load: []string{"mixed", "watches", "leases"}, Faults: repeated("isolate", "follower", 2*brief, beyond, 2*brief), Quick: true,
+			Load: []string{"mixed", "watches", "leases"}, Faults: repeated("isolate", "follower", 2*brief, extended, 2*brief), Quick: true,
 		},
 		{
 			Name: "snapshot-kill", What: "a follower is partitioned, then killed while it installs a snapshot",
 			Guards: []string{"etcd#13933", "etcd#11888", "etcd#18055", "etcd#17247"}, Flags: frequentSnapshots,
 			Faults: func(d *Draw) {
 				for at := quiet; at+3*time.Second < d.End-quiet; at += 4500 * time.Millisecond {
-					victim := d.anybody()
+					victim := d.anyMember()
 					d.add(at, 2*time.Second, "isolate", victim, 0)
 					d.add(at+d.between(2*time.Second, 2400*time.Millisecond), 300*time.Millisecond, "kill", victim, 0)
 				}
@@ -102,32 +102,32 @@ func networks() []Scenario {
 		},
 		{
 			Name: "split-minority", What: "five members are partitioned, with the leader in the minority", Members: of(5, Quoin),
-			Guards: []string{"etcd#741"}, Faults: repeated("split", "minority", 2*brief, beyond, 2*brief),
+			Guards: []string{"etcd#741"}, Faults: repeated("split", "minority", 2*brief, extended, 2*brief),
 		},
 		{
 			Name: "split-majority", What: "five members are partitioned, with the leader in the majority, and the leader is killed", Members: of(5, Quoin),
 			Faults: func(d *Draw) {
-				d.series(series{least: 2 * brief, most: beyond, rest: 2 * brief, fault: func() (string, string, int) { return "split", "majority", 0 }})
+				d.series(series{least: 2 * brief, most: extended, rest: 2 * brief, fault: func() (string, string, int) { return "split", "majority", 0 }})
 				d.add(d.between(2*time.Second, 5*time.Second), short, "kill", "leader", 0)
 			},
 		},
 		{
 			Name: "one-way", What: "a one-way partition drops a member's incoming or outgoing peer traffic",
 			Faults: func(d *Draw) {
-				d.series(series{least: 2 * brief, most: beyond, rest: 2 * brief, fault: func() (string, string, int) {
-					return d.one("mute", "deaf"), d.one("leader", "leader", "follower"), 0
+				d.series(series{least: 2 * brief, most: extended, rest: 2 * brief, fault: func() (string, string, int) {
+					return d.pick("mute", "deaf"), d.pick("leader", "leader", "follower"), 0
 				}})
 			},
 			Quick: true,
 		},
 		{
 			Name: "bridge", What: "two halves of a five-member cluster can both reach only one member", Members: of(5, Quoin),
-			Faults: repeated("bridge", "follower", 2*brief, beyond, 2*brief),
+			Faults: repeated("bridge", "follower", 2*brief, extended, 2*brief),
 		},
 		{
 			Name: "flapping", What: "the leader or a follower is partitioned and reconnected several times a second", Guards: []string{"etcd#20271"},
 			Faults: func(d *Draw) {
-				d.series(series{least: 4 * brief, most: 6 * brief, rest: brief, fault: func() (string, string, int) { return "flap", d.one("leader", "follower"), 0 }})
+				d.series(series{least: 4 * brief, most: 6 * brief, rest: brief, fault: func() (string, string, int) { return "flap", d.pick("leader", "follower"), 0 }})
 			},
 		},
 		{
@@ -156,7 +156,7 @@ func disks() []Scenario {
 			Name: "power-cut-one", What: "members lose power and all unsynced data, one at a time",
 			Guards: []string{"etcd#14140", "etcd#15069", "etcd#13766"}, Disk: true, Quick: true,
 			Faults: func(d *Draw) {
-				d.series(series{least: short, most: 2 * brief, rest: 2 * brief, fault: func() (string, string, int) { return "power-cut", d.one("leader", "follower"), 0 }})
+				d.series(series{least: short, most: 2 * brief, rest: 2 * brief, fault: func() (string, string, int) { return "power-cut", d.pick("leader", "follower"), 0 }})
 			},
 		},
 		{
@@ -168,15 +168,15 @@ func disks() []Scenario {
 			Guards: []string{"etcd#11888", "etcd#14685"},
 			Faults: func(d *Draw) {
 				d.throughout("defragment", "all", 0)
-				d.series(series{least: short, most: brief, rest: 2 * brief, fault: func() (string, string, int) { return "power-cut", d.one("leader", "follower", "majority"), 0 }})
+				d.series(series{least: short, most: brief, rest: 2 * brief, fault: func() (string, string, int) { return "power-cut", d.pick("leader", "follower", "majority"), 0 }})
 			},
 		},
 		{
 			Name: "torn-writes", What: "members lose power during large writes, and only some unsynced sectors reach the disk", Disk: true, Duration: 30 * time.Second,
 			Guards: []string{"etcd#15069", "etcd#14098", "etcd#11220"}, Load: []string{"large", "mixed", "watches"},
 			Faults: func(d *Draw) {
-				d.series(series{least: 100 * time.Millisecond, most: short, rest: beyond, fault: func() (string, string, int) {
-					return "torn-power-cut", d.one("leader", "all", "follower"), 0
+				d.series(series{least: 100 * time.Millisecond, most: short, rest: extended, fault: func() (string, string, int) {
+					return "torn-power-cut", d.pick("leader", "all", "follower"), 0
 				}})
 			},
 		},
@@ -185,7 +185,7 @@ func disks() []Scenario {
 			Guards: []string{"etcd#15069", "etcd#11220"}, Load: []string{"large", "mixed", "watches"},
 			Faults: func(d *Draw) {
 				d.series(series{least: 100 * time.Millisecond, most: short, rest: long, fault: func() (string, string, int) {
-					return "flickering-power", d.one("all", "all", "majority", "follower"), 50 + d.IntN(1000)
+					return "flickering-power", d.pick("all", "all", "majority", "follower"), 50 + d.IntN(1000)
 				}})
 			},
 		},
@@ -200,30 +200,30 @@ func disks() []Scenario {
 		{
 			Name: "disk-full", What: "a member's disk is full", Disk: true, Ends: []string{"full-disk"},
 			Faults: func(d *Draw) {
-				d.series(series{least: 2 * brief, most: beyond, rest: 2 * brief, fault: func() (string, string, int) { return "full-disk", d.one("leader", "follower"), 0 }})
+				d.series(series{least: 2 * brief, most: extended, rest: 2 * brief, fault: func() (string, string, int) { return "full-disk", d.pick("leader", "follower"), 0 }})
 			},
 		},
 		{
 			Name: "slow-disk", What: "every fsync on the leader takes 200 ms", Disk: true, Gap: 10 * time.Second,
-			Faults: repeated("slow-fsync", "leader", beyond, 2*beyond, brief),
+			Faults: repeated("slow-fsync", "leader", extended, 2*extended, brief),
 		},
 		{
 			Name: "frozen-disk", What: "the leader's disk hangs, and another member must take over", Disk: true,
 			Guards: []string{"etcd#13527", "etcd#15247"}, Load: []string{"mixed", "leases"},
-			Faults: repeated("freeze-disk", "leader", beyond, 2*beyond, 2*brief), Quick: true,
+			Faults: repeated("freeze-disk", "leader", extended, 2*extended, 2*brief), Quick: true,
 		},
 		{
 			Name: "flipped-bits", Flags: []string{"--feature-gates=InitialCorruptCheck=true"}, What: "a bit flips in a stopped member's WAL or database; it must repair itself, refuse to start or serve correct data", Disk: true, Ends: []string{"flip-wal", "flip-db"},
 			Guards: []string{"etcd#11918", "bbolt#562"}, Allow: []string{"crc", "corrupt", "damaged"},
 			Faults: func(d *Draw) {
-				d.series(series{least: 2 * brief, most: long, rest: 2 * brief, fault: func() (string, string, int) { return d.one("flip-wal", "flip-db"), "follower", 0 }})
+				d.series(series{least: 2 * brief, most: long, rest: 2 * brief, fault: func() (string, string, int) { return d.pick("flip-wal", "flip-db"), "follower", 0 }})
 			},
 		},
 		{
 			Name: "flipped-snapshots", Flags: frequentSnapshots, What: "a bit flips in a stopped member's newest snapshot file; it must ignore the file or refuse to start", Disk: true,
 			Ends: []string{"flip-snap"}, Guards: []string{"etcd#11924"}, Allow: []string{"crc", "corrupt", "damaged"},
 			Faults: func(d *Draw) {
-				d.series(series{least: short, most: 2 * brief, rest: 2 * brief, fault: func() (string, string, int) { return "flip-snap", d.one("leader", "follower"), 0 }})
+				d.series(series{least: short, most: 2 * brief, rest: 2 * brief, fault: func() (string, string, int) { return "flip-snap", d.pick("leader", "follower"), 0 }})
 			},
 		},
 	}
@@ -239,12 +239,12 @@ func services() []Scenario {
 		{
 			Name: "membership-kill", What: "members are added, promoted and removed while others are killed",
 			Guards: []string{"etcd#20967", "etcd#20387", "etcd#20051", "etcd#19557"}, Duration: 40 * time.Second,
-			Ends: []string{"membership"}, // a member that was removed ends
+			Ends: []string{"membership"}, // a removed member exits
 			Faults: func(d *Draw) {
-				// Nobody is added before all members have known each other for five seconds.
+				// No member is added until all members have been connected for five seconds.
 				for at := quiet; at+17*time.Second < d.End-quiet; at += 18 * time.Second {
 					d.add(at, 17*time.Second, "membership", "all", 0)
-					d.add(at+d.between(4*time.Second, 8*time.Second), d.between(short, brief), "kill", d.anybody(), 0)
+					d.add(at+d.between(4*time.Second, 8*time.Second), d.between(short, brief), "kill", d.anyMember(), 0)
 				}
 			},
 		},
@@ -252,7 +252,7 @@ func services() []Scenario {
 			Name: "defragment-kill", What: "members are killed while they defragment", Guards: []string{"etcd#14685", "etcd#11613", "etcd#20271"},
 			Faults: func(d *Draw) {
 				d.throughout("defragment", "all", 0)
-				d.series(series{least: 200 * time.Millisecond, most: brief, rest: brief, fault: func() (string, string, int) { return "kill", d.anybody(), 0 }})
+				d.series(series{least: 200 * time.Millisecond, most: brief, rest: brief, fault: func() (string, string, int) { return "kill", d.anyMember(), 0 }})
 			},
 		},
 		{
@@ -260,7 +260,7 @@ func services() []Scenario {
 			Guards: []string{"etcd#17780", "etcd#8127", "etcd#18089", "etcd#19179", "etcd#18667", "etcd#17529"},
 			Faults: func(d *Draw) {
 				d.throughout("compact", "all", 0)
-				d.series(series{least: 200 * time.Millisecond, most: brief, rest: brief, fault: func() (string, string, int) { return "kill", d.anybody(), 0 }})
+				d.series(series{least: 200 * time.Millisecond, most: brief, rest: brief, fault: func() (string, string, int) { return "kill", d.anyMember(), 0 }})
 			},
 			Quick: true,
 		},
@@ -268,7 +268,7 @@ func services() []Scenario {
 			Name: "backup-pause", What: "snapshots are downloaded continuously while members are paused",
 			Faults: func(d *Draw) {
 				d.throughout("backup", "all", 0)
-				d.series(series{least: short, most: long, rest: brief, fault: func() (string, string, int) { return "pause", d.one("leader", "follower"), 0 }})
+				d.series(series{least: short, most: long, rest: brief, fault: func() (string, string, int) { return "pause", d.pick("leader", "follower"), 0 }})
 			},
 		},
 	}
@@ -281,15 +281,15 @@ func kinds() []Scenario {
 			Guards: []string{"etcd#9395", "etcd#10686", "etcd#20615", "etcd#12651", "etcd#15247", "etcd#14239"}, Load: []string{"leases", "mixed"},
 			Duration: 30 * time.Second,
 			Faults: func(d *Draw) {
-				d.series(series{least: brief, most: beyond, rest: 2 * brief, fault: func() (string, string, int) { return d.one("kill", "pause", "isolate"), "leader", 0 }})
+				d.series(series{least: brief, most: extended, rest: 2 * brief, fault: func() (string, string, int) { return d.pick("kill", "pause", "isolate"), "leader", 0 }})
 			},
 		},
 		{
 			Name: "locks", What: "lock holders write with fencing tokens while members are paused, partitioned and killed",
 			Guards: []string{"Jepsen 3.4.3 lock"}, Load: []string{"locks"},
 			Faults: func(d *Draw) {
-				d.series(series{least: brief, most: beyond, rest: brief, fault: func() (string, string, int) {
-					return d.one("pause", "isolate", "kill"), d.one("leader", "follower"), 0
+				d.series(series{least: brief, most: extended, rest: brief, fault: func() (string, string, int) {
+					return d.pick("pause", "isolate", "kill"), d.pick("leader", "follower"), 0
 				}})
 			},
 		},
@@ -297,15 +297,17 @@ func kinds() []Scenario {
 			Name: "counters", What: "transactions increment counters while connections fail; no increment may be lost or repeated",
 			Guards: []string{"Jepsen 14890", "etcd#8335"}, Load: []string{"counters"},
 			Faults: func(d *Draw) {
-				d.series(series{least: short, most: 2 * brief, rest: brief, fault: func() (string, string, int) { return d.one("kill", "reset", "isolate", "pause"), "leader", 0 }})
+				d.series(series{least: short, most: 2 * brief, rest: brief, fault: func() (string, string, int) { return d.pick("kill", "reset", "isolate", "pause"), "leader", 0 }})
 			},
 		},
 		{
 			Name: "auth", What: "users and roles change while members are killed and catch up from snapshots", Auth: true, Load: []string{"auth"},
 			Guards: []string{"etcd#14571", "etcd#14355", "etcd#11651", "etcd#13946"}, Quick: true,
-			Flags: append([]string{"--bcrypt-cost=4"}, frequentSnapshots...), // the cheapest: logins are not what is looked at
+			Flags: append([]string{"--bcrypt-cost=4"}, frequentSnapshots...), // the lowest cost: logins are not under test
 			Faults: func(d *Draw) {
-				d.series(series{least: brief, most: long, rest: brief, fault: func() (string, string, int) { return d.one("kill", "isolate", "stop"), d.one("leader", "follower"), 0 }})
+				d.series(series{least: brief, most: long, rest: brief, fault: func() (string, string, int) {
+					return d.pick("kill", "isolate", "stop"), d.pick("leader", "follower"), 0
+				}})
 			},
 		},
 		{
@@ -313,27 +315,27 @@ func kinds() []Scenario {
 			Guards: []string{"etcd#15220", "etcd#17529", "etcd#14110"}, Load: []string{"kubernetes"}, Duration: 30 * time.Second,
 			Faults: func(d *Draw) {
 				d.series(series{least: short, most: long, rest: 2 * brief, fault: func() (string, string, int) {
-					return d.one("kill", "stop", "pause", "isolate", "reset"), d.one("leader", "follower"), 0
+					return d.pick("kill", "stop", "pause", "isolate", "reset"), d.pick("leader", "follower"), 0
 				}})
 			},
 		},
 		{
 			Name: "tls", What: "all traffic uses mutual TLS while leaders are killed and partitioned", TLS: true,
 			Faults: func(d *Draw) {
-				d.series(series{least: brief, most: long, rest: 2 * brief, fault: func() (string, string, int) { return d.one("kill", "isolate"), "leader", 0 }})
+				d.series(series{least: brief, most: long, rest: 2 * brief, fault: func() (string, string, int) { return d.pick("kill", "isolate"), "leader", 0 }})
 			},
 		},
 		{
 			Name: "mixed-versions", What: "quoin and etcd 3.7 form one cluster, whose leader is killed, paused or partitioned", Members: []string{Quoin, Etcd, Quoin},
 			Quick: true,
 			Faults: func(d *Draw) {
-				d.series(series{least: brief, most: long, rest: 2 * brief, fault: func() (string, string, int) { return d.one("kill", "isolate", "pause"), "leader", 0 }})
+				d.series(series{least: brief, most: long, rest: 2 * brief, fault: func() (string, string, int) { return d.pick("kill", "isolate", "pause"), "leader", 0 }})
 			},
 		},
 		{
 			Name: "mixed-36", What: "quoin and etcd 3.6 form one cluster, as in an unfinished upgrade, whose leader is killed or partitioned", Members: []string{Quoin, Etcd36, Etcd36},
 			Faults: func(d *Draw) {
-				d.series(series{least: brief, most: long, rest: 2 * brief, fault: func() (string, string, int) { return d.one("kill", "isolate"), "leader", 0 }})
+				d.series(series{least: brief, most: long, rest: 2 * brief, fault: func() (string, string, int) { return d.pick("kill", "isolate"), "leader", 0 }})
 			},
 		},
 		{
@@ -348,8 +350,8 @@ func kinds() []Scenario {
 		{
 			Name: "clock-jumps", What: "members' clocks jump forward and backward by up to a day while leases are in use", Clock: true, Load: []string{"leases", "mixed"},
 			Faults: func(d *Draw) {
-				d.series(series{least: brief, most: beyond, rest: brief, fault: func() (string, string, int) {
-					return "clock-jump", d.one("leader", "follower", "all"), []int{-86400, -3600, -60, 60, 3600, 86400}[d.IntN(6)]
+				d.series(series{least: brief, most: extended, rest: brief, fault: func() (string, string, int) {
+					return "clock-jump", d.pick("leader", "follower", "all"), []int{-86400, -3600, -60, 60, 3600, 86400}[d.IntN(6)]
 				}})
 			},
 		},
@@ -358,13 +360,13 @@ func kinds() []Scenario {
 			Load: []string{"mixed", "watches", "leases"}, Gap: 20 * time.Second,
 			Faults: func(d *Draw) {
 				d.series(series{least: short, most: long, rest: brief, fault: func() (string, string, int) {
-					return d.one("kill", "stop", "pause", "power-cut", "torn-power-cut"), d.one("leader", "follower", "minority"), 0
+					return d.pick("kill", "stop", "pause", "power-cut", "torn-power-cut"), d.pick("leader", "follower", "minority"), 0
 				}})
-				d.series(series{least: brief, most: beyond, rest: 2 * brief, fault: func() (string, string, int) {
-					return d.one("isolate", "mute", "deaf", "split", "delay", "loss", "reset"), d.one("leader", "follower"), 0
+				d.series(series{least: brief, most: extended, rest: 2 * brief, fault: func() (string, string, int) {
+					return d.pick("isolate", "mute", "deaf", "split", "delay", "loss", "reset"), d.pick("leader", "follower"), 0
 				}})
-				d.series(series{least: 2 * beyond, most: 3 * beyond, rest: 2 * brief, fault: func() (string, string, int) {
-					return d.one("defragment", "move-leader", "backup"), "all", 0
+				d.series(series{least: 2 * extended, most: 3 * extended, rest: 2 * brief, fault: func() (string, string, int) {
+					return d.pick("defragment", "move-leader", "backup"), "all", 0
 				}})
 			},
 		},

@@ -2,12 +2,12 @@ package scenario
 
 import "time"
 
-// once is a single fault whose victims stay down for a moment. The rest of the load is for the recovery and for what follows it.
+// once injects a single fault whose victims stay down briefly. The rest of the run covers the recovery and the time after it.
 func once(victims string, faults ...string) func(*Draw) {
-	return func(d *Draw) { d.add(2*quiet, d.between(short/5, brief), d.one(faults...), victims, 0) }
+	return func(d *Draw) { d.add(2*quiet, d.between(short/5, brief), d.pick(faults...), victims, 0) }
 }
 
-// every repeats a fault at an interval that leaves time for the recovery. It takes the victims in turn.
+// every repeats a fault at an interval that leaves time for recovery. It cycles through the victims.
 func every(interval time.Duration, fault string, victims ...string) func(*Draw) {
 	return func(d *Draw) {
 		for n, at := 0, quiet; n == 0 || at+interval <= d.End; n, at = n+1, at+interval {
@@ -16,7 +16,7 @@ func every(interval time.Duration, fault string, victims ...string) func(*Draw) 
 	}
 }
 
-// losses are the scenarios in which data directories are emptied or replaced. They need clusters of quoin members only.
+// losses returns the scenarios in which data directories are emptied or replaced. All members must run quoin.
 func losses() []Scenario {
 	return []Scenario{
 		{
@@ -37,7 +37,7 @@ func losses() []Scenario {
 		},
 		{
 			Name: "rollback-outage", What: "after an outage, a stale member and a rolled-back one start before the only member with the latest writes",
-			Faults: func(d *Draw) { once(d.anybody(), "rollback-outage")(d) },
+			Faults: func(d *Draw) { once(d.anyMember(), "rollback-outage")(d) },
 		},
 		{
 			Name: "wipe-majority", What: "two of three members restart empty and bootstrap again; the intact one starts last and must keep its data",
@@ -57,7 +57,7 @@ func losses() []Scenario {
 		},
 		{
 			Name: "restore-one", What: "one member of a running cluster is restored from a snapshot, and must not serve until its directory is moved aside",
-			Faults: func(d *Draw) { once(d.anybody(), "restore", "restore", "restore-bumped")(d) },
+			Faults: func(d *Draw) { once(d.anyMember(), "restore", "restore", "restore-bumped")(d) },
 		},
 		{
 			Name: "restore-majority", What: "two of three members are restored from an older snapshot while the third runs, which must keep its data",

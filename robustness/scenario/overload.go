@@ -7,12 +7,12 @@ func inTurn(faults ...string) func(*Draw) {
 	return func(d *Draw) {
 		slot := max(d.End-2*quiet, time.Second) / time.Duration(len(faults))
 		for n, i := range d.Perm(len(faults)) {
-			d.add(quiet+time.Duration(n)*slot, slot*9/10, faults[i], d.one("leader", "follower"), 0)
+			d.add(quiet+time.Duration(n)*slot, slot*9/10, faults[i], d.pick("leader", "follower"), 0)
 		}
 	}
 }
 
-// overloads are the scenarios in which greedy clients compete with the workload for members with little memory. Only quoin passes them.
+// overloads returns the scenarios in which greedy clients compete with the workload for members with little memory. Only quoin passes them.
 func overloads() []Scenario {
 	const limit = 128 << 20
 	return []Scenario{

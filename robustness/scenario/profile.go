@@ -2,17 +2,17 @@ package scenario
 
 import "math/rand/v2"
 
-// Job is a run to do.
+// Job is a scenario and the seed to run it with.
 type Job struct {
 	Scenario Scenario
 	Seed     uint64
 }
 
-// fixedSeed is that of runs which are the same each time.
+// fixedSeed is the seed of runs that inject the same faults every time.
 const fixedSeed = 1
 
-// Profile is what continuous integration runs: every scenario that is quick, half of them with a fixed seed, half with one that is
-// drawn from fresh.
+// Profile returns the jobs of the CI profile: every scenario marked Quick, half of them with a fixed seed and half with a seed derived from
+// fresh.
 func Profile(fresh uint64) (jobs []Job) {
 	random := rand.New(rand.NewPCG(fresh, 0))
 	for _, s := range All() {
@@ -20,7 +20,7 @@ func Profile(fresh uint64) (jobs []Job) {
 			continue
 		}
 		seed := uint64(fixedSeed)
-		if len(jobs)/2%2 == 1 { // in pairs, so that each half of them has both
+		if len(jobs)/2%2 == 1 { // alternate in pairs, so that each result of Half has both kinds of seed
 			seed = random.Uint64N(maxSeed)
 		}
 		jobs = append(jobs, Job{s, seed})
@@ -28,8 +28,8 @@ func Profile(fresh uint64) (jobs []Job) {
 	return jobs
 }
 
-// Half returns every second job of a list, beginning with the first or the second as fresh is even or odd: two runs with different
-// halves play them all.
+// Half returns every second job, starting with the first if fresh is even and with the second if it is odd. The two halves together cover
+// all jobs.
 func Half(jobs []Job, fresh uint64) (half []Job) {
 	for i := int(fresh % 2); i < len(jobs); i += 2 {
 		half = append(half, jobs[i])
@@ -37,8 +37,8 @@ func Half(jobs []Job, fresh uint64) (half []Job) {
 	return half
 }
 
-// maxSeed keeps seeds short enough to be read out.
+// maxSeed keeps seeds short enough to read aloud.
 const maxSeed = 1_000_000
 
-// FreshSeed is one that was not drawn before, as far as can be.
+// FreshSeed returns a random nonzero seed.
 func FreshSeed() uint64 { return 1 + rand.Uint64N(maxSeed) }

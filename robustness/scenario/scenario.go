@@ -15,24 +15,24 @@ import (
 const (
 	Quoin  = "quoin"
 	Etcd   = "etcd"     // 3.7.5
-	Etcd36 = "etcd-3.6" // the newest 3.6 that the lab knows
+	Etcd36 = "etcd-3.6" // the newest 3.6 release that the lab supports
 )
 
-// Scenario is one story.
+// Scenario defines a cluster, a workload and the faults to inject.
 type Scenario struct {
 	Name string
-	// What tells it in a sentence.
+	// What describes the scenario in one sentence.
 	What string
-	// Guards names the faults of etcd's history that would show here, by their ids.
+	// Guards lists the IDs of known etcd bugs that the scenario would detect.
 	Guards []string
 
-	// Members are the programs of the members at the start.
+	// Members names the program of each initial member.
 	Members []string
-	// Flags are given to all of them.
+	// Flags are passed to every member.
 	Flags []string
-	// TLS secures both ports of all members. Auth turns authentication on. Disk and Clock make disks and clocks that can fail.
+	// TLS secures the client and peer ports of all members. Auth enables authentication. Disk and Clock enable disk and clock faults.
 	TLS, Auth, Disk, Clock bool
-	// Proxy sends the load through a gRPC proxy. It cannot be combined with TLS or with changes of membership.
+	// Proxy sends the workload through a gRPC proxy. It cannot be combined with TLS or with membership changes.
 	Proxy bool
 	// MemoryBytes limits the memory of each member, which greedy faults require; 0 is no limit. It cannot be combined with TLS, Auth or
 	// Proxy. With it, MaxFiles limits the open files of each member; 0 keeps the lab's limit.
@@ -41,22 +41,21 @@ type Scenario struct {
 
 	// Load names the kinds of workload.
 	Load []string
-	// Duration is that of the load.
+	// Duration is how long the workload runs.
 	Duration time.Duration
-	// Faults draws them from a source of random numbers; all must be healed by the end of the load.
+	// Faults generates the faults from a seeded random source. All must be healed before the workload stops.
 	Faults func(*Draw)
 
-	// Gap is the longest time without an acknowledged write that is allowed while a fault is there and after it was healed. 0: what
-	// the checks take for usual.
+	// Gap is the longest allowed time without an acknowledged write, during a fault and after it is healed. 0 selects the checks' default.
 	Gap time.Duration
-	// Ends are the kinds of faults at which a member may end itself, and Allow names parts of log lines that are no trouble here.
+	// Ends lists the kinds of faults that may make a member exit. Allow lists substrings of log lines that are expected in this scenario.
 	Ends  []string
 	Allow []string
-	// Quick puts it into the profile of continuous integration.
+	// Quick includes the scenario in the CI profile.
 	Quick bool
 }
 
-// All are all scenarios, in the order of the catalogue.
+// All returns all scenarios in catalogue order, with defaults filled in.
 func All() []Scenario {
 	all := slices.Concat(processes(), networks(), disks(), damages(), losses(), services(), kinds(), proxies(), overloads())
 	for i := range all {
@@ -67,16 +66,16 @@ func All() []Scenario {
 			all[i].Load = []string{"mixed", "watches"}
 		}
 		if all[i].Duration == 0 {
-			all[i].Duration = usualDuration
+			all[i].Duration = defaultDuration
 		}
 	}
 	return all
 }
 
-// usualDuration is long enough for some elections.
-const usualDuration = 20 * time.Second
+// defaultDuration is long enough for several elections.
+const defaultDuration = 20 * time.Second
 
-// Find returns the scenarios with these names; a name may end in * and then stands for all that begin so.
+// Find returns the scenarios with the given names. A trailing * in a name matches any suffix.
 func Find(names ...string) ([]Scenario, error) {
 	var found []Scenario
 	for _, name := range names {
@@ -94,7 +93,7 @@ func Find(names ...string) ([]Scenario, error) {
 	return found, nil
 }
 
-// Plan draws the faults of a run.
+// Plan generates the fault plan for a seed.
 func (s Scenario) Plan(seed uint64) *plan.Plan {
 	d := &Draw{Rand: rand.New(rand.NewPCG(seed, 1)), End: s.Duration, members: len(s.Members)}
 	if s.Faults != nil {
@@ -105,10 +104,10 @@ func (s Scenario) Plan(seed uint64) *plan.Plan {
 	return p
 }
 
-// Draw makes the steps of a plan.
+// Draw generates the steps of a plan from a random source.
 type Draw struct {
 	*rand.Rand
-	// End is that of the load.
+	// End is the time at which the workload stops.
 	End time.Duration
 
 	members int
@@ -116,30 +115,29 @@ type Draw struct {
 }
 
 const (
-	// quiet is how long the load goes on before the first fault, and after the last one.
+	// quiet is how long the workload runs before the first fault and after the last one.
 	quiet = 1500 * time.Millisecond
 )
 
-// between draws a time, to the millisecond, so that a plan reads well.
+// between returns a random duration from least to most. It uses whole milliseconds to keep plans readable.
 func (d *Draw) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(d.Int64N(int64(most-least)/int64(time.Millisecond)+1))*time.Millisecond
 }
 
-// one picks one of some words.
-func (d *Draw) one(words ...string) string { return words[d.IntN(len(words))] }
+// pick returns one of the words at random.
+func (d *Draw) pick(words ...string) string { return words[d.IntN(len(words))] }
 
-// anybody names one member.
-func (d *Draw) anybody() string { return fmt.Sprintf("m%d", d.IntN(d.members)) }
+// anyMember returns the name of a random member.
+func (d *Draw) anyMember() string { return fmt.Sprintf("m%d", d.IntN(d.members)) }
 
-// add adds one step.
 func (d *Draw) add(at, duration time.Duration, fault, victims string, amount int) {
 	d.steps = append(d.steps, plan.Step{At: plan.Duration(at), For: plan.Duration(duration), Fault: fault, Victims: victims, Amount: amount})
 }
 
-// one fault after the other, each there for some time, with some time between them.
+// series describes consecutive faults of random duration, separated by random pauses.
 type series struct {
-	least, most time.Duration // of a fault
-	rest        time.Duration // between two of them, at most; at least a third of it
+	least, most time.Duration // bounds on the duration of a fault
+	rest        time.Duration // maximum pause between two faults; the minimum is a third of it
 	fault       func() (fault, victims string, amount int)
 }
 
@@ -155,14 +153,14 @@ func (d *Draw) series(s series) {
 	}
 }
 
-// repeated is a series of one fault.
+// repeated returns a series that repeats one fault.
 func repeated(fault, victims string, least, most, rest time.Duration) func(*Draw) {
 	return func(d *Draw) {
 		d.series(series{least: least, most: most, rest: rest, fault: func() (string, string, int) { return fault, victims, 0 }})
 	}
 }
 
-// throughout is a fault that is there for most of the load.
+// throughout adds a fault that lasts for the whole workload, except for the quiet period at each end.
 func (d *Draw) throughout(fault, victims string, amount int) {
 	d.add(quiet, d.End-2*quiet, fault, victims, amount)
 }

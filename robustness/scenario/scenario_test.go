@@ -67,7 +67,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// The profile of continuous integration is bounded: it is part of every check.
+// The duration of the CI profile is bounded, because it runs for every change.
 func TestTheQuickProfileIsQuick(t *testing.T) {
 	var total time.Duration
 	for _, s := range scenario.All() {

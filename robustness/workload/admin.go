@@ -7,30 +7,30 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// admin is the client of root in an auth load: it gives and takes.
+// admin is the root client of the auth workload. It grants and revokes roles and permissions.
 type admin struct {
 	*client
 	users int
-	// changed is the password that the wanderer has, as far as is known.
-	changed string
-	losers  []loser // by their users
+	// knownPassword is the last known password of passwordUser.
+	knownPassword string
+	revoked       []revokedClient // indexed by user
 }
 
 func (a *admin) step() {
 	user := a.random.IntN(a.users)
 	switch n := a.random.IntN(20); {
 	case n < 4:
-		_ = a.giveRole(user)
+		_ = a.grantRole(user)
 	case n < 8:
-		a.take(user, sharedPrefix, func() error { return a.giveRole(user) }, func() error { return a.takeRole(user) })
+		a.grantAndRevoke(user, sharedPrefix, func() error { return a.grantRole(user) }, func() error { return a.revokeRole(user) })
 	case n < 11:
-		_ = a.givePermission(user, authpb.Permission_Type(a.random.IntN(3)), a.foreign(user))
+		_ = a.grantPermission(user, authpb.Permission_Type(a.random.IntN(3)), a.foreignPrefix(user))
 	case n < 13:
-		prefix := a.foreign(user)
-		give := func() error { return a.givePermission(user, authpb.Permission_READWRITE, prefix) }
-		a.take(user, prefix, give, func() error { return a.takePermission(user, prefix) })
+		prefix := a.foreignPrefix(user)
+		grant := func() error { return a.grantPermission(user, authpb.Permission_READWRITE, prefix) }
+		a.grantAndRevoke(user, prefix, grant, func() error { return a.revokePermission(user, prefix) })
 	case n < 15:
-		a.passing()
+		a.changeTemporary()
 	case n < 16:
 		a.changePassword()
 	case n < 17:
@@ -44,11 +44,11 @@ func (a *admin) step() {
 	}
 }
 
-// foreign is the prefix of the user after the next, which only root's changes let a user into.
-func (a *admin) foreign(user int) string { return userPrefix((user + 2) % a.users) }
+// foreignPrefix returns the prefix of the user after the next one. A user can access it only while root grants permission.
+func (a *admin) foreignPrefix(user int) string { return userPrefix((user + 2) % a.users) }
 
-// passing makes a role or a user that does not stay, or takes it away.
-func (a *admin) passing() {
+// changeTemporary adds or deletes a temporary role or user.
+func (a *admin) changeTemporary() {
 	name := fmt.Sprint("passing-", a.random.IntN(2))
 	switch a.random.IntN(4) {
 	case 0:
@@ -62,18 +62,18 @@ func (a *admin) passing() {
 	}
 }
 
-// changePassword gives the wanderer another password, and looks whether it is the one that counts.
+// changePassword changes the password of passwordUser, and then tries to authenticate with the old and the new password.
 func (a *admin) changePassword() {
-	former := a.changed
-	next := fmt.Sprintf("%s-%d", passwordOf(wanderer), a.client.step)
-	_, err := call(a.client, (*client).auth, pb.AuthClient.UserChangePassword, &pb.AuthUserChangePasswordRequest{Name: wanderer, Password: next})
+	former := a.knownPassword
+	next := fmt.Sprintf("%s-%d", passwordOf(passwordUser), a.client.step)
+	_, err := call(a.client, (*client).auth, pb.AuthClient.UserChangePassword, &pb.AuthUserChangePasswordRequest{Name: passwordUser, Password: next})
 	if err == nil {
-		a.changed = next
+		a.knownPassword = next
 	}
-	for _, password := range []string{former, a.changed} {
+	for _, password := range []string{former, a.knownPassword} {
 		if !a.next() {
 			return
 		}
-		_, _ = call(a.client, (*client).auth, pb.AuthClient.Authenticate, &pb.AuthenticateRequest{Name: wanderer, Password: password})
+		_, _ = call(a.client, (*client).auth, pb.AuthClient.Authenticate, &pb.AuthenticateRequest{Name: passwordUser, Password: password})
 	}
 }

@@ -6,24 +6,24 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// Auth lets users read and write where they may and where they may not, while root changes what they may. SetupAuth has to come first,
-// and the options have to name root.
+// Auth is a workload in which users read and write both permitted and forbidden keys, while root changes their permissions. It requires a
+// prior call to SetupAuth, and Options.User must be root.
 type Auth struct {
-	// Users is how many there are, each with one client; 0: 5. Rate is how many calls each makes a second; 0: 20. AdminRate is how
-	// many changes root makes a second; 0: 3.
+	// Users is the number of users, each with one client (default 5). Rate is the calls per second of each user (default 20). AdminRate is
+	// the changes per second that root makes (default 3).
 	Users           int
 	Rate, AdminRate float64
 }
 
-// Name is "auth".
+// Name returns "auth".
 func (Auth) Name() string { return "auth" }
 
 func (k Auth) users() int { return max(2, or(k.Users, 5)) }
 
-// authKeys is how many keys there are below each prefix.
+// authKeys is the number of keys under each prefix.
 const authKeys = 3
 
-func (k Auth) bodies() []body {
+func (k Auth) clientFuncs() []clientFunc {
 	all := paced(k.users(), or(k.Rate, 20), func(c *client, i int) {
 		u := &authUser{client: c, i: i, users: k.users()}
 		u.user, u.password = userName(i), passwordOf(userName(i))
@@ -32,8 +32,8 @@ func (k Auth) bodies() []body {
 		}
 	})
 	return append(all, paced(1, or(k.AdminRate, 3), func(c *client, _ int) {
-		a := &admin{client: c, users: k.users(), changed: passwordOf(wanderer), losers: losers(c, k.users())}
-		for _, l := range a.losers {
+		a := &admin{client: c, users: k.users(), knownPassword: passwordOf(passwordUser), revoked: newRevokedClients(c, k.users())}
+		for _, l := range a.revoked {
 			defer l.disconnect()
 		}
 		for c.next() {
@@ -42,14 +42,14 @@ func (k Auth) bodies() []body {
 	})...)
 }
 
-// authUser is a client of one user.
+// authUser is the client of one user.
 type authUser struct {
 	*client
 	i, users int
 }
 
-// place draws where to read or write: mostly what is the user's own, or else what is the neighbour's, everybody's, or another one's.
-func (u *authUser) place() string {
+// randomPrefix picks a prefix to access: most often the user's own, otherwise the next user's, the shared one, or that of any user.
+func (u *authUser) randomPrefix() string {
 	switch n := u.random.IntN(10); {
 	case n < 4:
 		return userPrefix(u.i)
@@ -62,7 +62,7 @@ func (u *authUser) place() string {
 	}
 }
 
-func (u *authUser) key() string { return fmt.Sprint(u.place(), "k", u.random.IntN(authKeys)) }
+func (u *authUser) key() string { return fmt.Sprint(u.randomPrefix(), "k", u.random.IntN(authKeys)) }
 
 func (u *authUser) step() {
 	switch n := u.random.IntN(16); {
@@ -75,13 +75,13 @@ func (u *authUser) step() {
 		r.Serializable = u.chance(4)
 		_, _ = u.read(r)
 	case n < 11:
-		_, _ = u.read(prefixRequest(u.place()))
+		_, _ = u.read(prefixRequest(u.randomPrefix()))
 	case n < 12:
-		_, _ = u.read(prefixRequest(authPrefix)) // more than anybody but root may
+		_, _ = u.read(prefixRequest(authPrefix)) // only root may read this whole range
 	case n < 13:
 		_, _ = u.remove(&pb.DeleteRangeRequest{Key: []byte(u.key()), PrevKv: u.chance(2)})
 	default:
-		// What it may not in the branch that is not taken counts as well, and so does what is nested.
+		// Permissions are also checked in the branch that is not taken, and in nested transactions.
 		r := guarded(u.key(), compareVersion(u.key(), u.random.Int64N(2)), putOp(putRequest(u.key(), u.value())))
 		if u.chance(2) {
 			r = &pb.TxnRequest{Success: []*pb.RequestOp{txnOp(r)}}

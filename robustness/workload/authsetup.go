@@ -11,41 +11,42 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/quoin/internal/sleep"
 )
 
 const (
 	rootName     = "root"
 	authPrefix   = "auth/"
 	sharedPrefix = authPrefix + "shared/"
-	// sharedRole is the role that users are given and lose.
+	// sharedRole is the role that root grants to users and revokes.
 	sharedRole = "role-shared"
-	// wanderer is the user whose password changes.
-	wanderer = "wanderer"
-	// setupTries is how often each step of a setup is made before it is given up.
+	// passwordUser is the user whose password changes.
+	passwordUser = "wanderer"
+	// setupTries is the maximum number of attempts at each setup step.
 	setupTries = 20
 	setupPause = 100 * time.Millisecond
 )
 
-// The names of the users of an auth load, and what is theirs.
+// Names, key prefixes and passwords of the users in the auth workload.
 func userName(i int) string         { return fmt.Sprintf("user-%d", i) }
 func roleName(i int) string         { return fmt.Sprintf("role-%d", i) }
 func userPrefix(i int) string       { return fmt.Sprintf("%sspace-%d/", authPrefix, i) }
 func passwordOf(name string) string { return name + "-secret" }
 
-// SetupAuth makes the users and roles of an auth load, makes root with the password of the options, and turns authentication on. All
-// of it is recorded as the calls of one client. What is there already is left as it is.
+// SetupAuth creates the users and roles of the auth workload, creates root with opts.Password, and enables authentication. It records all
+// of this as the calls of one client. Existing users and roles are not an error.
 //
-// Each user may read and write below a prefix of its own, and read below that of the next.
+// Each user may read and write under its own prefix, and read under the next user's prefix.
 func SetupAuth(ctx context.Context, opts Options, k Auth) error {
 	opts.WithoutLog, opts.Patient, opts.User = true, true, ""
-	w := begin(ctx, opts)
+	w := newWorkload(ctx, opts)
 	defer w.Stop()
 	for _, t := range opts.Targets {
 		w.AddTarget(t)
 	}
 	c := w.client(seedOf(opts.Seed, "setup of auth", 0))
 	defer c.disconnect()
-	status, err := once(c, pb.AuthClient.AuthStatus, &pb.AuthStatusRequest{})
+	status, err := retryCall(c, pb.AuthClient.AuthStatus, &pb.AuthStatusRequest{})
 	if err != nil {
 		return fmt.Errorf("workload: check whether authentication is enabled: %w", err)
 	}
@@ -53,9 +54,9 @@ func SetupAuth(ctx context.Context, opts Options, k Auth) error {
 		c.user, c.password = rootName, opts.Password
 	}
 	s := &setup{c: c}
-	s.everybody(opts.Password, k.users())
+	s.createAll(opts.Password, k.users())
 	if s.err == nil && !status.Enabled {
-		_, s.err = once(c, pb.AuthClient.AuthEnable, &pb.AuthEnableRequest{})
+		_, s.err = retryCall(c, pb.AuthClient.AuthEnable, &pb.AuthEnableRequest{})
 	}
 	if s.err != nil {
 		return fmt.Errorf("workload: set up users and roles: %w", s.err)
@@ -63,13 +64,13 @@ func SetupAuth(ctx context.Context, opts Options, k Auth) error {
 	return nil
 }
 
-// setup makes one call after the other until one fails.
+// setup makes a sequence of calls, and stops at the first error.
 type setup struct {
 	c   *client
 	err error
 }
 
-func (s *setup) everybody(rootPassword string, users int) {
+func (s *setup) createAll(rootPassword string, users int) {
 	s.user(rootName, rootPassword, rootName)
 	s.role(sharedRole)
 	s.permit(sharedRole, authpb.Permission_READWRITE, sharedPrefix)
@@ -78,45 +79,47 @@ func (s *setup) everybody(rootPassword string, users int) {
 		s.permit(roleName(i), authpb.Permission_READWRITE, userPrefix(i))
 		s.permit(roleName(i), authpb.Permission_READ, userPrefix((i+1)%users))
 	}
-	s.user(wanderer, passwordOf(wanderer), sharedRole)
+	s.user(passwordUser, passwordOf(passwordUser), sharedRole)
 }
 
-// user makes a user with a role.
+// user creates a role and a user who has it.
 func (s *setup) user(name, password, role string) {
 	s.role(role)
-	then(s, pb.AuthClient.UserAdd, &pb.AuthUserAddRequest{Name: name, Password: password, Options: &authpb.UserAddOptions{}})
-	then(s, pb.AuthClient.UserGrantRole, &pb.AuthUserGrantRoleRequest{User: name, Role: role})
+	setupCall(s, pb.AuthClient.UserAdd, &pb.AuthUserAddRequest{Name: name, Password: password, Options: &authpb.UserAddOptions{}})
+	setupCall(s, pb.AuthClient.UserGrantRole, &pb.AuthUserGrantRoleRequest{User: name, Role: role})
 }
 
-func (s *setup) role(name string) { then(s, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: name}) }
-
-func (s *setup) permit(role string, what authpb.Permission_Type, prefix string) {
-	then(s, pb.AuthClient.RoleGrantPermission, grantPermission(role, what, prefix))
+func (s *setup) role(name string) {
+	setupCall(s, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: name})
 }
 
-func grantPermission(role string, what authpb.Permission_Type, prefix string) *pb.AuthRoleGrantPermissionRequest {
+func (s *setup) permit(role string, permType authpb.Permission_Type, prefix string) {
+	setupCall(s, pb.AuthClient.RoleGrantPermission, grantPermissionRequest(role, permType, prefix))
+}
+
+func grantPermissionRequest(role string, permType authpb.Permission_Type, prefix string) *pb.AuthRoleGrantPermissionRequest {
 	return &pb.AuthRoleGrantPermissionRequest{
-		Name: role, Perm: &authpb.Permission{PermType: what, Key: []byte(prefix), RangeEnd: prefixEnd(prefix)},
+		Name: role, Perm: &authpb.Permission{PermType: permType, Key: []byte(prefix), RangeEnd: prefixEnd(prefix)},
 	}
 }
 
-// then makes a call unless one has failed.
-func then[Q, A proto.Message](s *setup, method func(pb.AuthClient, context.Context, Q, ...grpc.CallOption) (A, error), request Q) {
+// setupCall makes a call unless an earlier one has failed.
+func setupCall[Q, A proto.Message](s *setup, method func(pb.AuthClient, context.Context, Q, ...grpc.CallOption) (A, error), request Q) {
 	if s.err == nil {
-		_, s.err = once(s.c, method, request)
+		_, s.err = retryCall(s.c, method, request)
 	}
 }
 
-// once makes a call, and again if it was not answered. That it was done before is no error.
-func once[Q, A proto.Message](c *client, method func(pb.AuthClient, context.Context, Q, ...grpc.CallOption) (A, error), request Q) (answer A, err error) {
+// retryCall makes a call and retries it after an error. It treats a user or role that already exists as success.
+func retryCall[Q, A proto.Message](c *client, method func(pb.AuthClient, context.Context, Q, ...grpc.CallOption) (A, error), request Q) (resp A, err error) {
 	for range setupTries {
-		answer, err = call(c, (*client).auth, method, request)
-		if err == nil || says(err, rpctypes.ErrGRPCUserAlreadyExist) || says(err, rpctypes.ErrGRPCRoleAlreadyExist) {
-			return answer, nil
+		resp, err = call(c, (*client).auth, method, request)
+		if err == nil || matchesError(err, rpctypes.ErrGRPCUserAlreadyExist) || matchesError(err, rpctypes.ErrGRPCRoleAlreadyExist) {
+			return resp, nil
 		}
-		if !wait(c.calls, setupPause) {
+		if sleep.For(c.calls, setupPause) != nil {
 			break
 		}
 	}
-	return answer, err
+	return resp, err
 }

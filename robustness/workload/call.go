@@ -16,29 +16,29 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// How long clients wait for an answer. What is impatient ends a call in the middle; usual is about an election, and long lives
-// through one, and through the time that a member gives a request.
+// Request timeouts. shortTimeout often interrupts a call in flight. usualTimeout is about as long as an election. longTimeout outlasts both
+// an election and a member's own request timeout.
 const (
-	impatient     = 50 * time.Millisecond
-	usualPatience = 3 * time.Second
-	longPatience  = 12 * time.Second
+	shortTimeout = 50 * time.Millisecond
+	usualTimeout = 3 * time.Second
+	longTimeout  = 12 * time.Second
 )
 
-// deadline draws how long to wait for an answer.
-func (c *client) deadline() time.Duration {
+// nextTimeout returns the timeout of the next call: the client's fixed timeout if it has one, and otherwise a random one.
+func (c *client) nextTimeout() time.Duration {
 	switch n := c.random.IntN(32); {
-	case c.patience > 0:
-		return c.patience
+	case c.timeout > 0:
+		return c.timeout
 	case n == 0:
-		return c.between(time.Millisecond, impatient)
+		return c.between(time.Millisecond, shortTimeout)
 	case n < 24:
-		return usualPatience
+		return usualTimeout
 	default:
-		return longPatience
+		return longTimeout
 	}
 }
 
-// call makes one call of a service and records it. With a user who has no token, it gets one first.
+// call makes one RPC and records it. If the client has a user but no token, it authenticates first.
 func call[S any, Q, A proto.Message](
 	c *client, service func(*client) S, method func(S, context.Context, Q, ...grpc.CallOption) (A, error), request Q,
 ) (A, error) {
@@ -46,66 +46,66 @@ func call[S any, Q, A proto.Message](
 		var none A
 		return none, err
 	}
-	deadline := c.deadline()
-	ctx, cancel := context.WithTimeout(c.authorized(c.calls), deadline)
+	timeout := c.nextTimeout()
+	ctx, cancel := context.WithTimeout(c.authorized(c.calls), timeout)
 	defer cancel()
 	to := service(c)
 	sent := new(atomic.Bool)
 	op := history.Operation{Client: c.id, Member: c.target.Name, User: c.user, Request: request, Call: c.w.opts.Clock()}
-	answer, err := method(to, context.WithValue(ctx, sentKey{}, sent), request)
+	resp, err := method(to, context.WithValue(ctx, sentKey{}, sent), request)
 	op.Return = c.w.opts.Clock()
 	if err == nil {
-		op.Response = answer
+		op.Response = resp
 	}
 	c.record(op, err, sent.Load())
-	c.react(request, err, deadline)
-	return answer, err
+	c.handleError(request, err, timeout)
+	return resp, err
 }
 
-// record completes an operation by its error and keeps it.
+// record derives the outcome of an operation from its error, and adds the operation to the history.
 func (c *client) record(op history.Operation, err error, sent bool) {
 	op.Outcome = OutcomeOf(op.Request, err, sent)
 	if err != nil {
 		s := status.Convert(err)
 		op.Code, op.Error = s.Code().String(), s.Message()
-	} else if writes(op.Request) {
+	} else if isWrite(op.Request) {
 		c.w.acknowledged.Add(1)
 	}
 	c.w.opts.Recorder.operation(op)
 }
 
-// react does what a client does after an error: it goes to another member, or gets itself a new token.
-func (c *client) react(request proto.Message, err error, deadline time.Duration) {
+// handleError discards a stale token. After an error that suggests an unavailable member, it backs off and may switch members.
+func (c *client) handleError(request proto.Message, err error, timeout time.Duration) {
 	switch {
 	case err == nil:
-	case staleToken(err):
+	case isStaleToken(err):
 		c.token = ""
-	case deadline <= impatient: // that says nothing of the member
-	case refusal(err) && !says(err, rpctypes.ErrGRPCNotSupportedForLearner):
+	case timeout <= shortTimeout: // such a short timeout does not indicate a problem with the member
+	case isRefusal(err) && !matchesError(err, rpctypes.ErrGRPCNotSupportedForLearner):
 	default:
 		c.pause(c.between(20*time.Millisecond, 200*time.Millisecond))
 		if c.chance(2) {
-			c.move()
+			c.switchTarget()
 		}
 	}
 }
 
-// errNoToken: the user could not be authenticated; why is in the record.
+// errNoToken means that the user could not be authenticated. The record has the cause.
 var errNoToken = errors.New("workload: there is no token")
 
-// login gets a token for a user who has none.
+// login fetches a token if the client has a user but no token.
 func (c *client) login() error {
 	if c.user == "" || c.token != "" {
 		return nil
 	}
 	user := c.user
-	c.user = "" // nobody asks, until it is known who does
+	c.user = "" // Authenticate itself is anonymous
 	r, err := call(c, (*client).auth, pb.AuthClient.Authenticate, &pb.AuthenticateRequest{Name: user, Password: c.password})
 	c.user = user
 	switch {
 	case err == nil:
 		c.token = r.Token
-	case says(err, rpctypes.ErrGRPCAuthNotEnabled):
+	case matchesError(err, rpctypes.ErrGRPCAuthNotEnabled):
 		c.token = noToken
 	default:
 		return errNoToken
@@ -113,10 +113,10 @@ func (c *client) login() error {
 	return nil
 }
 
-// noToken is the token of a cluster without authentication.
+// noToken is a placeholder for the token if authentication is disabled.
 const noToken = "none"
 
-// authorized is a context that carries the token.
+// authorized returns a context that carries the client's token, if it has one.
 func (c *client) authorized(ctx context.Context) context.Context {
 	if c.user == "" || c.token == "" || c.token == noToken {
 		return ctx
@@ -124,19 +124,19 @@ func (c *client) authorized(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, c.token)
 }
 
-// writes tells whether a request goes through the log when it is answered well.
-func writes(request proto.Message) bool {
+// isWrite reports whether a request goes through the raft log if it succeeds.
+func isWrite(request proto.Message) bool {
 	switch r := request.(type) {
 	case *pb.PutRequest, *pb.DeleteRangeRequest, *pb.LeaseGrantRequest, *pb.LeaseRevokeRequest:
 		return true
 	case *pb.TxnRequest:
-		return changes(r.Success) || changes(r.Failure)
+		return hasWrite(r.Success) || hasWrite(r.Failure)
 	default:
 		return false
 	}
 }
 
-func changes(ops []*pb.RequestOp) bool {
+func hasWrite(ops []*pb.RequestOp) bool {
 	for _, op := range ops {
 		if op.GetRequestRange() == nil {
 			return true

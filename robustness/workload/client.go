@@ -8,35 +8,37 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"quoin.dev/quoin/internal/sleep"
 )
 
-// client is one client: one goroutine that makes one call after the other, to one member at a time.
+// client is a goroutine that makes sequential calls, to one member at a time.
 type client struct {
 	w  *Workload
 	id int
-	// calls is what its calls end with.
+	// calls is the parent context of the client's calls.
 	calls context.Context
 
-	// Every step draws from a source of its own, made of the seed and the number of the step. So an answer can change what a later
-	// step asks for, but not which kind of step it is.
+	// The random source is reseeded at every step, from the seed and the step number. So a response can change the contents of a later
+	// request, but not the kind of step.
 	seed, step uint64
 	source     *rand.PCG
 	random     *rand.Rand
 
-	rate     float64       // steps a second, 0: as fast as it can
-	due      time.Time     // when the next step is to be made
-	patience time.Duration // deadline of all calls, 0: drawn for each
-	written  int           // values that it has made up
+	rate    float64       // steps per second; 0 is unlimited
+	due     time.Time     // when the next step is due
+	timeout time.Duration // timeout of all calls; 0 picks a random one for each
+	written int           // number of values generated
 
 	target Target
-	pinned bool // it stays with its target
+	pinned bool // the client never switches targets
 	conn   *grpc.ClientConn
 
 	user, password, token string
 }
 
-// body is what a client does until next says that it is over.
-type body func(c *client)
+// clientFunc is the main loop of a client. It runs until next returns false.
+type clientFunc func(c *client)
 
 func (w *Workload) client(seed uint64) *client {
 	source := rand.NewPCG(seed, 0)
@@ -45,28 +47,28 @@ func (w *Workload) client(seed uint64) *client {
 		user: w.opts.User, password: w.opts.Password,
 	}
 	if w.opts.Patient {
-		c.patience = longPatience
+		c.timeout = longTimeout
 	}
 	return c
 }
 
-// seedOf gives each client of each kind a seed of its own, whatever other kinds there are.
+// seedOf derives the seed of the i-th client of a kind. The seed does not depend on which other kinds run.
 func seedOf(seed uint64, kind string, i int) uint64 {
 	h := fnv.New64a()
 	_, _ = fmt.Fprintf(h, "%d %s %d", seed, kind, i)
 	return h.Sum64()
 }
 
-func (c *client) run(b body) {
+func (c *client) run(f clientFunc) {
 	defer c.disconnect()
-	b(c)
+	f(c)
 }
 
-// next waits for the time of the next step. It is false when the load is over.
-func (c *client) next() bool { return c.pause(time.Until(c.turn())) }
+// next waits until the next step is due. It returns false once the workload has stopped.
+func (c *client) next() bool { return c.pause(time.Until(c.advance())) }
 
-// turn draws when the next step is to be made.
-func (c *client) turn() time.Time {
+// advance starts a new step, reseeds the random source, and returns when the step is due.
+func (c *client) advance() time.Time {
 	c.step++
 	c.source.Seed(c.seed, c.step)
 	now := time.Now()
@@ -74,54 +76,40 @@ func (c *client) turn() time.Time {
 		c.due = c.due.Add(time.Duration((0.5 + c.random.Float64()) / c.rate * float64(time.Second)))
 	}
 	if c.due.Before(now) {
-		c.due = now // what was missed is not made up for
+		c.due = now // do not catch up on missed steps
 	}
 	return c.due
 }
 
-// pause waits, and is false when the load is over or the record is full.
+// pause waits for d. It returns false if the workload has stopped or the recorder is full.
 func (c *client) pause(d time.Duration) bool {
 	if c.w.opts.Recorder.full() {
 		return false
 	}
-	return wait(c.w.load, d)
+	return sleep.For(c.w.load, d) == nil
 }
 
-func wait(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// between draws a duration.
+// between returns a random duration from least to most.
 func (c *client) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(c.random.Int64N(int64(most-least)+1))
 }
 
-// chance is true once in n times.
+// chance returns true with probability 1/n.
 func (c *client) chance(n int) bool { return c.random.IntN(n) == 0 }
 
-// value makes up a value that nobody else writes.
+// value returns a value that is unique across all clients.
 func (c *client) value() string {
 	c.written++
 	return fmt.Sprintf("c%d-%06d", c.id, c.written)
 }
 
-// lease makes up an ID that nobody else uses: that of the client in front of the number of its step.
+// lease returns a unique lease ID, with the client in the upper 32 bits and the step number in the lower 32 bits.
 func (c *client) lease() int64 { return int64(c.id+1)<<32 | int64(c.step&0xffffffff) }
 
-// connection is to the present target.
+// connection returns the connection to the current target, and creates it if necessary.
 func (c *client) connection() *grpc.ClientConn {
 	if c.target.Name == "" {
-		c.target = c.w.another(c.random, "")
+		c.target = c.w.otherTarget(c.random, "")
 	}
 	if c.conn == nil {
 		c.conn = connect(c.target.Endpoint, c.w.opts)
@@ -136,11 +124,11 @@ func (c *client) disconnect() {
 	}
 }
 
-// move goes to another member.
-func (c *client) move() {
+// switchTarget switches to another member, unless the client is pinned.
+func (c *client) switchTarget() {
 	if !c.pinned {
 		c.disconnect()
-		c.target = c.w.another(c.random, c.target.Name)
+		c.target = c.w.otherTarget(c.random, c.target.Name)
 		c.token = ""
 	}
 }

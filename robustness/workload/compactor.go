@@ -2,17 +2,17 @@ package workload
 
 import pb "quoin.dev/api/etcdserverpb"
 
-// Compactor compacts at a pace, some way behind the newest revision.
+// Compactor is a workload that compacts periodically, a fixed distance behind the current revision.
 type Compactor struct {
-	// Rate is how often it does so in a second; 0: 0.5. Behind is how many revisions it leaves; 0: 200.
+	// Rate is the compactions per second (default 0.5). Behind is the number of revisions to keep (default 200).
 	Rate   float64
 	Behind int64
 }
 
-// Name is "compactor".
+// Name returns "compactor".
 func (Compactor) Name() string { return "compactor" }
 
-func (k Compactor) bodies() []body {
+func (k Compactor) clientFuncs() []clientFunc {
 	// Each round is two calls.
 	return paced(1, 2*or(k.Rate, 0.5), func(c *client, _ int) {
 		for c.next() {

@@ -16,11 +16,11 @@ import (
 
 const (
 	maxResponseBytes = 64 << 20
-	// windowBytes is what a member may send before it is read: little, so that a slow reader is felt.
+	// windowBytes is the flow control window. It is small, so that a slow reader applies back pressure to the member.
 	windowBytes = 64 << 10
 )
 
-// connect makes a connection, which is opened by the first call.
+// connect creates a client connection, which dials on the first call.
 func connect(endpoint string, o Options) *grpc.ClientConn {
 	secure := insecure.NewCredentials()
 	if o.TLS != nil {
@@ -35,7 +35,7 @@ func connect(endpoint string, o Options) *grpc.ClientConn {
 		grpc.WithInitialWindowSize(windowBytes),
 		grpc.WithInitialConnWindowSize(windowBytes),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)),
-		// Members that come back are to be found soon, and 10 s is what gRPC allows at least.
+		// Reconnect quickly to members that restart. 10 s is the shortest keepalive interval that gRPC allows.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			MinConnectTimeout: 3 * time.Second,
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond},
@@ -43,16 +43,16 @@ func connect(endpoint string, o Options) *grpc.ClientConn {
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
 	)
 	if err != nil {
-		panic(fmt.Sprintf("workload: the endpoint %q: %v", endpoint, err)) // nothing is dialed yet: it is a mistake of the caller
+		panic(fmt.Sprintf("workload: the endpoint %q: %v", endpoint, err)) // nothing is dialed yet, so this is a bug in the caller
 	}
 	return conn
 }
 
-// sentKey is that of a context whose value, an *atomic.Bool, is set when something of the call may have left this process.
+// sentKey is the context key of an *atomic.Bool that is set once any part of the call may have left this process.
 type sentKey struct{}
 
-// sentHandler notices calls that get onto a connection. Those that never do have had no effect, whatever their error says; and there
-// is no other sign of it that can be relied on.
+// sentHandler detects calls that reach a connection. A call that never does has had no effect, whatever its error. There is no other
+// reliable way to know that.
 type sentHandler struct{}
 
 func (sentHandler) HandleRPC(ctx context.Context, s stats.RPCStats) {

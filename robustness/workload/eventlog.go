@@ -10,42 +10,41 @@ import (
 )
 
 const (
-	// progressEvery is how often a watch of everything asks how far it is, and silence after how long without any answer it looks for
-	// another connection.
-	progressEvery = time.Second
-	silence       = 8 * time.Second
-	// drainEvery is how often it asks at the end.
-	drainEvery = 100 * time.Millisecond
-	maxBackoff = time.Second
+	// progressInterval is how often an event log watch requests progress. After idleTimeout without any response, it reconnects.
+	progressInterval = time.Second
+	idleTimeout      = 8 * time.Second
+	// drainInterval is how often it requests progress after the workload has stopped.
+	drainInterval = 100 * time.Millisecond
+	maxBackoff    = time.Second
 )
 
-// everything is the watch that all changes are heard by.
-func everything(from int64) *pb.WatchCreateRequest {
+// watchAllRequest returns the request of an event log watch, which receives the changes to all keys.
+func watchAllRequest(from int64) *pb.WatchCreateRequest {
 	return &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: from, PrevKv: true}
 }
 
-// followEverything watches everything on one member from the first revision on, and goes on over every break, until the load is over
-// and it has heard of the last change, or the member is taken away.
-func (c *client) followEverything(retired <-chan struct{}) {
-	var last *watching
-	for backoff := drainEvery; ; {
-		if c.logged(last) {
+// recordEventLog watches all keys on one member from revision 1, and resumes after every interruption. It returns when the workload has
+// stopped and the watch has received the last change, or when the target is removed.
+func (c *client) recordEventLog(removed <-chan struct{}) {
+	var last *watchState
+	for backoff := drainInterval; ; {
+		if c.drained(last) {
 			return
 		}
-		w, ok := c.followOnce(last, retired)
+		w, ok := c.watchOnce(last, removed)
 		if !ok {
 			return
 		}
 		if w != nil {
 			last = w
-			if w.told > 0 {
-				backoff = drainEvery
+			if w.progress > 0 {
+				backoff = drainInterval
 			}
 		}
 		select {
 		case <-time.After(c.between(backoff/2, backoff)):
 			backoff = min(2*backoff, maxBackoff)
-		case <-retired:
+		case <-removed:
 			return
 		case <-c.calls.Done():
 			return
@@ -53,83 +52,86 @@ func (c *client) followEverything(retired <-chan struct{}) {
 	}
 }
 
-// logged tells whether the load is over and the watch has nothing more to hear. A member that never answered is not waited for.
-func (c *client) logged(last *watching) bool {
+// drained reports whether the workload has stopped and the watch has nothing left to receive. It does not wait for a member that has never
+// responded.
+func (c *client) drained(last *watchState) bool {
 	select {
 	case <-c.w.drain:
-		return last == nil || last.told >= c.w.last || c.w.opts.Recorder.full()
+		return last == nil || last.progress >= c.w.last || c.w.opts.Recorder.full()
 	default:
 		return false
 	}
 }
 
-// followOnce watches on one stream until it breaks, and returns the watch, nil if none was made. It is false when all is done.
-func (c *client) followOnce(last *watching, retired <-chan struct{}) (*watching, bool) {
+// watchOnce watches on one stream until it breaks, and returns the watch, or nil if it created none. It returns false if the caller should
+// stop.
+func (c *client) watchOnce(last *watchState, removed <-chan struct{}) (*watchState, bool) {
 	c.step++
 	c.source.Seed(c.seed, c.step)
 	s, err := c.openWatches()
 	if err != nil {
-		c.disconnect() // a connection that hangs is not waited for
+		c.disconnect() // do not wait for a connection that hangs
 		return nil, true
 	}
 	from := int64(1)
-	if last != nil { // by what it told, not by how far it said that it was
-		from = max(last.request.StartRevision, last.events+1, last.compacted)
+	if last != nil { // resume after the last event, not after the last progress notification
+		from = max(last.request.StartRevision, last.lastEvent+1, last.compacted)
 	}
-	w := newWatching(everything(from), last)
+	w := newWatchState(watchAllRequest(from), last)
 	if s.create(w) != nil {
 		s.close(nil)
 		return nil, true
 	}
-	done, why := s.listen(w, retired)
-	s.close(why)
+	done, cause := s.receiveEventLog(w, removed)
+	s.close(cause)
 	if w.canceled && strings.Contains(w.reason, rpctypes.ErrorDesc(rpctypes.ErrGRPCInvalidAuthToken)) {
 		c.token = ""
 	}
-	if why != nil {
+	if cause != nil {
 		c.disconnect()
 	}
 	return w, !done
 }
 
 var (
-	errSilence = errors.New("no response for " + silence.String())
-	errRetired = errors.New("the member was removed")
+	errIdle    = errors.New("no response for " + idleTimeout.String())
+	errRemoved = errors.New("the member was removed")
 	errFull    = errors.New("the record is full")
 	errDrained = errors.New("the last change was not received within " + drainTimeout.String())
 )
 
-// listen takes in what comes. It is done when there is nothing more to hear; why says what ended it otherwise, if it was this side.
-func (s *watchStream) listen(w *watching, retired <-chan struct{}) (done bool, why error) {
-	ticker := time.NewTicker(progressEvery)
+// receiveEventLog handles responses until the watch stops. done means that it must not be resumed. cause is the reason if the client gave
+// up.
+func (s *watchStream) receiveEventLog(w *watchState, removed <-chan struct{}) (done bool, cause error) {
+	ticker := time.NewTicker(progressInterval)
 	defer ticker.Stop()
-	quiet := time.NewTimer(silence)
-	defer quiet.Stop()
+	idle := time.NewTimer(idleTimeout)
+	defer idle.Stop()
 	drain := s.c.w.drain
-	var over <-chan time.Time
+	var drainDeadline <-chan time.Time
 	for s.err == nil && !w.canceled {
-		if s.c.logged(w) {
+		if s.c.drained(w) {
 			return true, nil
 		}
 		select {
-		case h := <-s.in:
-			s.take(h)
-			quiet.Reset(silence)
+		case res := <-s.in:
+			s.handle(res)
+			idle.Reset(idleTimeout)
 			if s.c.w.opts.Recorder.full() {
 				return true, errFull
 			}
 		case <-ticker.C:
-			s.askProgress()
-		case <-quiet.C:
-			return false, errSilence
+			s.requestProgress()
+		case <-idle.C:
+			return false, errIdle
 		case <-drain:
-			drain, over = nil, time.After(drainTimeout)
-			ticker.Reset(drainEvery)
-			s.askProgress()
-		case <-over:
+			drain, drainDeadline = nil, time.After(drainTimeout)
+			ticker.Reset(drainInterval)
+			s.requestProgress()
+		case <-drainDeadline:
 			return true, errDrained
-		case <-retired:
-			return true, errRetired
+		case <-removed:
+			return true, errRemoved
 		case <-s.c.calls.Done():
 			return true, s.c.calls.Err()
 		}

@@ -23,8 +23,8 @@ func TestTheLogGoesOnOverARestart(t *testing.T) {
 	eventually(t, "writes are acknowledged again", func() bool { return w.Acknowledged() >= reached })
 	eventually(t, "the log is read again", func() bool { return len(r.Watches()) >= 3 })
 	w.Stop()
-	consistent(t, r)
-	complete(t, r, m.Target)
+	checkConsistent(t, r)
+	checkComplete(t, r, m.Target)
 	chain := r.Watches()
 	if len(chain) < 3 || chain[0].Error == "" || chain[len(chain)-1].Error != "" {
 		t.Errorf("%d watches: %q … %q", len(chain), chain[0].Error, chain[len(chain)-1].Error)
@@ -35,7 +35,7 @@ func TestTheLogGoesOnOverARestart(t *testing.T) {
 }
 
 func TestClientsLeaveAMemberThatIsGone(t *testing.T) {
-	m, gone := startMember(t), nobody(t)
+	m, gone := startMember(t), unreachableTarget(t)
 	r := NewRecorder()
 	w := Start(t.Context(), Options{Seed: 1, Recorder: r, Targets: []Target{gone, m.Target}}, Mixed{Clients: 4})
 	defer w.Stop()
@@ -48,8 +48,8 @@ func TestClientsLeaveAMemberThatIsGone(t *testing.T) {
 	})
 	w.RemoveTarget(gone.Name)
 	w.Stop()
-	consistent(t, r)
-	complete(t, r, m.Target)
+	checkConsistent(t, r)
+	checkComplete(t, r, m.Target)
 }
 
 func TestTargetsComeAndGo(t *testing.T) {
@@ -59,19 +59,19 @@ func TestTargetsComeAndGo(t *testing.T) {
 	w := Start(t.Context(), Options{Recorder: r, Targets: []Target{m.Target}})
 	defer w.Stop()
 	w.AddTarget(late.Target)
-	heard := func() bool {
+	watched := func() bool {
 		return slices.ContainsFunc(r.Watches(), func(w history.Watch) bool { return w.Member == "late" })
 	}
-	eventually(t, "the new target is watched", heard)
+	eventually(t, "the new target is watched", watched)
 	w.RemoveTarget("late")
 	eventually(t, "the watch of what was taken away ends", func() bool {
-		return slices.ContainsFunc(r.Watches(), func(w history.Watch) bool { return strings.Contains(w.Error, errRetired.Error()) })
+		return slices.ContainsFunc(r.Watches(), func(w history.Watch) bool { return strings.Contains(w.Error, errRemoved.Error()) })
 	})
 	w.Stop()
-	consistent(t, r)
+	checkConsistent(t, r)
 }
 
-// A watch that comes too late goes on from where the past begins.
+// A watch whose start revision is compacted resumes at the compaction revision.
 func TestTheLogBeginsWhereThePastBegins(t *testing.T) {
 	m := startMember(t)
 	c, _ := oneClient(t, m.Target)

@@ -6,17 +6,17 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// informer is a client that lists and then watches from there, as the cache of an API server does.
+// informer is a client that lists and then watches from the list's revision, like the watch cache of a Kubernetes API server.
 type informer struct {
 	*client
-	// last is the watch that broke and that can be gone on with.
-	last *watching
+	// last is the interrupted watch to resume, or nil to list again.
+	last *watchState
 }
 
-// informerSteps is after how many steps an informer leaves its stream, and lists again at times.
+// informerSteps is the number of steps after which an informer closes its stream. It then sometimes lists again.
 const informerSteps = 60
 
-// round is one stream.
+// round lists if necessary, and watches on one stream.
 func (f *informer) round() {
 	r := prefixRequest(podPrefix)
 	request := &pb.WatchCreateRequest{Key: r.Key, RangeEnd: r.RangeEnd, PrevKv: true, ProgressNotify: true}
@@ -31,44 +31,44 @@ func (f *informer) round() {
 	}
 	s, err := f.openWatches()
 	if err != nil {
-		f.move()
+		f.switchTarget()
 		return
 	}
-	w := newWatching(request, f.last)
+	w := newWatchState(request, f.last)
 	if s.create(w) == nil {
 		f.follow(s, w)
 	}
 	broken := s.err != nil
 	s.close(nil)
 	if f.resume(w); broken {
-		f.move()
+		f.switchTarget()
 	}
 }
 
-// follow takes in what comes, and asks at times how far the watch is, as reads from a cache do.
-func (f *informer) follow(s *watchStream, w *watching) {
+// follow handles responses and occasionally requests progress, as consistent reads from a watch cache do.
+func (f *informer) follow(s *watchStream, w *watchState) {
 	for range informerSteps {
-		until := f.turn()
+		until := f.advance()
 		for s.err == nil && !w.canceled && s.pump(until) {
 		}
 		if s.err != nil || w.canceled || !f.pause(0) {
 			return
 		}
 		if f.chance(3) {
-			s.askProgress()
+			s.requestProgress()
 		}
 		if f.chance(15) {
-			f.pause(f.between(100*time.Millisecond, time.Second)) // a slow one
+			f.pause(f.between(100*time.Millisecond, time.Second)) // simulate a slow consumer
 		}
 	}
 }
 
-// resume decides whether the next round goes on from a watch: not from one that came too late, and not always.
-func (f *informer) resume(w *watching) {
+// resume decides whether the next round resumes w. It never resumes a canceled watch, such as a compacted one, and sometimes skips others.
+func (f *informer) resume(w *watchState) {
 	switch {
 	case w.canceled:
 		f.last, f.token = nil, ""
-	case w.index < 0: // the watch before is still the one to go on from
+	case w.index < 0: // w was never created, so the previous watch is still the one to resume
 	case f.chance(4):
 		f.last = nil
 	default:

@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// Kind is a sort of load. The zero value of each kind is what suits a small cluster; a field that is set says otherwise.
+// Kind is a type of workload. The zero value of each kind has defaults that suit a small cluster; nonzero fields override them.
 type Kind interface {
-	// Name is that by which Find finds it.
+	// Name returns the name that Find accepts.
 	Name() string
-	// bodies are what its clients do, one each.
-	bodies() []body
+	// clientFuncs returns one function for each client.
+	clientFuncs() []clientFunc
 }
 
-// kinds are all, as small clusters get them.
+// kinds lists all kinds, with their default settings.
 var kinds = []Kind{Mixed{}, Leases{}, Locks{}, Watches{}, Auth{}, Kubernetes{}, Counters{}, Large{}, Compactor{}, Subscribers{}}
 
-// Names are those of all kinds.
+// Names returns the names of all kinds.
 func Names() (names []string) {
 	for _, k := range kinds {
 		names = append(names, k.Name())
@@ -24,7 +24,7 @@ func Names() (names []string) {
 	return names
 }
 
-// Find finds a kind by its name.
+// Find returns the kind with the given name.
 func Find(name string) (Kind, error) {
 	for _, k := range kinds {
 		if k.Name() == name {
@@ -34,17 +34,17 @@ func Find(name string) (Kind, error) {
 	return nil, fmt.Errorf("workload: unknown type %q; the types are %s", name, strings.Join(Names(), ", "))
 }
 
-// or is a value, or what is used instead when it is not set.
-func or[T comparable](value, usual T) T {
+// or returns value, or fallback if value is the zero value.
+func or[T comparable](value, fallback T) T {
 	var none T
 	if value == none {
-		return usual
+		return fallback
 	}
 	return value
 }
 
-// paced is n clients that do the same, each so many steps a second.
-func paced(n int, rate float64, do func(c *client, i int)) (all []body) {
+// paced returns n clients that each run do at the given rate, in steps per second.
+func paced(n int, rate float64, do func(c *client, i int)) (all []clientFunc) {
 	for i := range n {
 		all = append(all, func(c *client) {
 			c.rate = rate

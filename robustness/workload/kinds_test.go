@@ -10,8 +10,8 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// What each kind has to have done well after a moment.
-var did = map[string][]string{
+// wantOutcomes lists the outcomes that each kind must produce within a short time.
+var wantOutcomes = map[string][]string{
 	"mixed":      {"PutRequest ok", "RangeRequest ok", "DeleteRangeRequest ok", "TxnRequest ok"},
 	"leases":     {"LeaseGrantRequest ok", "PutRequest ok", "LeaseKeepAliveRequest ok", "LeaseTimeToLiveRequest ok"},
 	"locks":      {"LeaseGrantRequest ok", "LockRequest ok", "UnlockRequest ok", "TxnRequest ok", "LeaseRevokeRequest ok"},
@@ -23,7 +23,7 @@ var did = map[string][]string{
 	"compactor":  {"RangeRequest ok", "CompactionRequest ok"},
 }
 
-// loadFor runs a load until enough was recorded.
+// loadFor runs a workload until enough returns true.
 func loadFor(t *testing.T, o Options, enough func(r *Recorder) bool, kinds ...Kind) *Recorder {
 	t.Helper()
 	o.Recorder = NewRecorder()
@@ -54,7 +54,7 @@ func TestEveryKind(t *testing.T) {
 				if err := SetupAuth(t.Context(), setUp, Auth{}); err != nil {
 					t.Fatal(err)
 				}
-				consistent(t, setUp.Recorder)
+				checkConsistent(t, setUp.Recorder)
 				o.User = rootName
 			case "watches", "subscribers":
 				load = append(load, Mixed{})
@@ -63,12 +63,12 @@ func TestEveryKind(t *testing.T) {
 			}
 			missing := ""
 			r := loadFor(t, o, func(r *Recorder) bool {
-				missing = missingOf(outcomes(r), did[name])
+				missing = missingOf(outcomes(r), wantOutcomes[name])
 				return missing == "" && len(r.Operations()) > 60
 			}, load...)
-			consistent(t, r)
+			checkConsistent(t, r)
 			if name != "compactor" {
-				complete(t, r, o.Targets[0])
+				checkComplete(t, r, o.Targets[0])
 			}
 			t.Log(missing, outcomes(r), len(r.Watches()), "watches")
 		})
@@ -84,12 +84,12 @@ func missingOf(have map[string]int, want []string) string {
 	return ""
 }
 
-// There must be no error of a request that a member takes for wrong: it would be a mistake of the load.
+// Members must not reject any request as invalid, which would be a bug in the workload.
 func TestTheMixedLoadIsValid(t *testing.T) {
 	o := Options{Seed: 3, Targets: []Target{startMember(t).Target}, Patient: true}
 	r := loadFor(t, o, func(r *Recorder) bool { return len(r.Operations()) >= 400 }, Mixed{Rate: 2000, Keys: 3})
-	consistent(t, r)
-	complete(t, r, o.Targets[0])
+	checkConsistent(t, r)
+	checkComplete(t, r, o.Targets[0])
 	for _, op := range r.Operations() {
 		if op.Code != "" && op.Code != "OutOfRange" && (op.Outcome != history.Refused || op.Error != "etcdserver: key not found") {
 			t.Fatalf("%v: %s %s", op.Request, op.Code, op.Error)
@@ -97,7 +97,7 @@ func TestTheMixedLoadIsValid(t *testing.T) {
 	}
 }
 
-// Watches of every form have to come up within some streams.
+// Every watch option must occur within a few streams.
 func TestWatchesOfEveryForm(t *testing.T) {
 	o := Options{Seed: 5, Targets: []Target{startMember(t).Target}}
 	forms := func(r *Recorder) (n [7]int) {
@@ -121,7 +121,7 @@ func TestWatchesOfEveryForm(t *testing.T) {
 		}
 		return true
 	}, Watches{Rate: 100}, Mixed{})
-	consistent(t, r)
+	checkConsistent(t, r)
 	progress := 0
 	for _, w := range r.Watches() {
 		for _, h := range w.Heard {
@@ -135,7 +135,7 @@ func TestWatchesOfEveryForm(t *testing.T) {
 	}
 }
 
-// Values have to be larger than sectors, and parts of two must not look like one.
+// Values must be larger than a sector, and a mix of two values must not look like a valid one.
 func TestLargeValuesSpreadOverSectors(t *testing.T) {
 	k := Large{Rate: 200, LeastBytes: 1 << 10, MostBytes: 16 << 10}
 	sizes := func(r *Recorder) (small, large int) {
@@ -164,7 +164,7 @@ func TestLargeValuesSpreadOverSectors(t *testing.T) {
 		small, large := sizes(r)
 		return small > 5 && large > 5
 	}, k)
-	consistent(t, r)
+	checkConsistent(t, r)
 }
 
 func TestFencedWritesNameTheirFence(t *testing.T) {
@@ -192,12 +192,12 @@ func TestFencedWritesNameTheirFence(t *testing.T) {
 
 func TestStopIsBounded(t *testing.T) {
 	r := NewRecorder()
-	w := Start(t.Context(), Options{Recorder: r, Targets: []Target{nobody(t)}}, Mixed{})
+	w := Start(t.Context(), Options{Recorder: r, Targets: []Target{unreachableTarget(t)}}, Mixed{})
 	eventually(t, "calls are made", func() bool { return len(r.Operations()) > 0 })
 	begin := time.Now()
 	w.Stop()
-	if took := time.Since(begin); took > stopGrace+drainTimeout+headPatience {
+	if took := time.Since(begin); took > stopGrace+drainTimeout+headTimeout {
 		t.Errorf("it took %v", took)
 	}
-	consistent(t, r)
+	checkConsistent(t, r)
 }

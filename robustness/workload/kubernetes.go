@@ -11,17 +11,16 @@ import (
 	"quoin.dev/api/mvccpb"
 )
 
-// Kubernetes does what an API server does to its store: objects are created, changed and deleted under the condition that they are as
-// they were read; lists are read in pages of one revision; informers list, and watch from there; events end with leases; and the past
-// is compacted every few seconds.
+// Kubernetes is a workload that mimics a Kubernetes API server. It creates, updates and deletes objects with optimistic concurrency, reads
+// paginated lists at one revision, runs informers that list and then watch, attaches events to leases, and compacts every few seconds.
 type Kubernetes struct {
-	// Writers is how many clients change objects; 0: 6. Informers is how many list and watch; 0: 2.
+	// Writers is the number of clients that change objects (default 6). Informers is the number that list and watch (default 2).
 	Writers, Informers int
-	// Rate is how many calls each writer makes a second; 0: 25. CompactRate is how often it is compacted in a second; 0: 0.25.
+	// Rate is the calls per second of each writer (default 25). CompactRate is the compactions per second (default 0.25).
 	Rate, CompactRate float64
 }
 
-// Name is "kubernetes".
+// Name returns "kubernetes".
 func (Kubernetes) Name() string { return "kubernetes" }
 
 const (
@@ -33,16 +32,16 @@ const (
 	pods       = 8 // in each namespace
 	pageLimit  = 5
 	maxPages   = 20
-	// An object has so many bytes.
-	leastBytes, mostBytes = 500, 2000
-	// eventTTL is how long events live, in seconds. A lease is that of so many events.
+	// These bound the size of an object.
+	minObjectBytes, maxObjectBytes = 500, 2000
+	// eventTTL is the lifetime of events, in seconds. eventsPerLease events share one lease.
 	eventTTL       = 10
 	eventsPerLease = 10
-	// retries is how often a change is tried again with what made it fail.
+	// retries is the maximum number of attempts at an update that conflicts.
 	retries = 3
 )
 
-func (k Kubernetes) bodies() []body {
+func (k Kubernetes) clientFuncs() []clientFunc {
 	all := paced(or(k.Writers, 6), or(k.Rate, 25), func(c *client, _ int) {
 		w := &apiServer{client: c, objects: map[string]*mvccpb.KeyValue{}}
 		for c.next() {
@@ -55,24 +54,24 @@ func (k Kubernetes) bodies() []body {
 			f.round()
 		}
 	})...)
-	return append(all, paced(1, 3*or(k.CompactRate, 0.25), func(c *client, _ int) { c.compactAsPlanned() })...)
+	return append(all, paced(1, 3*or(k.CompactRate, 0.25), func(c *client, _ int) { c.runCompactor() })...)
 }
 
-// apiServer is one client that changes objects, with what it knows of them. What it does not know is not there, as far as it can tell.
+// apiServer is one client that changes objects. It assumes that an object that is not in its cache does not exist.
 type apiServer struct {
 	*client
-	objects map[string]*mvccpb.KeyValue
-	events  int64 // the lease of events
-	used    int   // how many events it has
+	objects    map[string]*mvccpb.KeyValue
+	eventLease int64 // the lease that new events are attached to
+	used       int   // number of events attached to it
 }
 
 func (s *apiServer) step() {
 	key := fmt.Sprintf("%sns-%d/pod-%d", podPrefix, s.random.IntN(namespaces), s.random.IntN(pods))
 	switch n := s.random.IntN(20); {
 	case n < 10:
-		s.change(key, s.putObject)
+		s.update(key, s.putObject)
 	case n < 12:
-		s.change(key, deleteObject)
+		s.update(key, deleteObject)
 	case n < 15:
 		if a, err := s.read(getRequest(key)); err == nil {
 			s.learn(key, a)
@@ -80,26 +79,26 @@ func (s *apiServer) step() {
 	case n < 17:
 		_, _ = s.list(fmt.Sprintf("%sns-%d/", podPrefix, s.random.IntN(namespaces)))
 	default:
-		s.event()
+		s.createEvent()
 	}
 }
 
-// change makes a change of what it knows of an object, and again of what it is told when that was wrong.
-func (s *apiServer) change(key string, what func(key string, old *mvccpb.KeyValue) *pb.RequestOp) {
+// update changes an object based on its cached state. After a conflict, it retries with the state that the transaction returned.
+func (s *apiServer) update(key string, makeOp func(key string, old *mvccpb.KeyValue) *pb.RequestOp) {
 	for range retries {
 		old := s.objects[key]
-		op := what(key, old)
+		op := makeOp(key, old)
 		if op == nil {
 			return
 		}
-		a, err := s.txn(guarded(key, compareModRevision(key, old.GetModRevision()), op))
+		resp, err := s.txn(guarded(key, compareModRevision(key, old.GetModRevision()), op))
 		switch {
 		case err != nil:
 			return
-		case !a.Succeeded && len(a.Responses) > 0:
-			s.learn(key, a.Responses[0].GetResponseRange())
+		case !resp.Succeeded && len(resp.Responses) > 0:
+			s.learn(key, resp.Responses[0].GetResponseRange())
 		default:
-			s.changed(key, op, a.Header)
+			s.learnWrite(key, op, resp.Header)
 			return
 		}
 		if !s.next() {
@@ -119,63 +118,63 @@ func deleteObject(key string, old *mvccpb.KeyValue) *pb.RequestOp {
 	return deleteOp(&pb.DeleteRangeRequest{Key: []byte(key), PrevKv: true})
 }
 
-// object is a value like no other, of the size of an object.
+// object returns a unique value of the size of an object.
 func (s *apiServer) object() string {
 	name := s.value()
-	filling := bytes.Repeat([]byte{'.'}, leastBytes+s.random.IntN(mostBytes-leastBytes)-len(name))
-	return name + string(filling)
+	padding := bytes.Repeat([]byte{'.'}, minObjectBytes+s.random.IntN(maxObjectBytes-minObjectBytes)-len(name))
+	return name + string(padding)
 }
 
-func (s *apiServer) learn(key string, a *pb.RangeResponse) {
+func (s *apiServer) learn(key string, resp *pb.RangeResponse) {
 	delete(s.objects, key)
-	if len(a.GetKvs()) > 0 {
-		s.objects[key] = a.Kvs[0]
+	if len(resp.GetKvs()) > 0 {
+		s.objects[key] = resp.Kvs[0]
 	}
 }
 
-func (s *apiServer) changed(key string, op *pb.RequestOp, h *pb.ResponseHeader) {
+func (s *apiServer) learnWrite(key string, op *pb.RequestOp, h *pb.ResponseHeader) {
 	delete(s.objects, key)
 	if put := op.GetRequestPut(); put != nil {
 		s.objects[key] = &mvccpb.KeyValue{Key: put.Key, Value: put.Value, ModRevision: h.GetRevision()}
 	}
 }
 
-// event writes one that ends by itself.
-func (s *apiServer) event() {
-	if s.events == 0 || s.used >= eventsPerLease {
-		s.events, s.used = 0, 0
+// createEvent writes an event that expires with its lease.
+func (s *apiServer) createEvent() {
+	if s.eventLease == 0 || s.used >= eventsPerLease {
+		s.eventLease, s.used = 0, 0
 		id := s.lease()
 		if _, err := s.grant(id, eventTTL); err != nil || !s.next() {
 			return
 		}
-		s.events = id
+		s.eventLease = id
 	}
 	s.used++
 	name := s.value()
 	r := putRequest(fmt.Sprintf("%sns-%d/%s", eventsPath, s.random.IntN(namespaces), name), name)
-	r.Lease = s.events
+	r.Lease = s.eventLease
 	if _, err := s.txn(guarded(string(r.Key), compareModRevision(string(r.Key), 0), putOp(r))); err != nil {
-		s.events = 0 // it may be gone
+		s.eventLease = 0 // the lease may have expired
 	}
 }
 
-// list reads what has a prefix, in pages of the revision of the first, and returns that revision. It is false when it has not seen all.
+// list reads a prefix in pages, all at the revision of the first page, and returns that revision. all is false if the list is incomplete.
 func (c *client) list(prefix string) (revision int64, all bool) {
 	r := prefixRequest(prefix)
 	for range maxPages {
 		r.Limit = pageLimit
-		a, err := c.read(r)
+		resp, err := c.read(r)
 		if err != nil {
 			return 0, false
 		}
 		if revision == 0 {
-			revision = a.Header.GetRevision()
+			revision = resp.Header.GetRevision()
 		}
-		if !a.More || len(a.Kvs) == 0 {
+		if !resp.More || len(resp.Kvs) == 0 {
 			return revision, true
 		}
 		r = proto.CloneOf(r)
-		r.Key = append(bytes.Clone(a.Kvs[len(a.Kvs)-1].Key), 0)
+		r.Key = append(bytes.Clone(resp.Kvs[len(resp.Kvs)-1].Key), 0)
 		r.Revision = revision
 		if !c.next() {
 			return 0, false
@@ -184,25 +183,26 @@ func (c *client) list(prefix string) (revision int64, all bool) {
 	return 0, false
 }
 
-// compactAsPlanned lets one of several compact: whoever raises a counter that is compared compacts to where the head was last time.
-func (c *client) compactAsPlanned() {
-	var times, head int64
+// runCompactor elects one compactor per round: the client that increments the version of compactKey compacts to the revision of its
+// previous round.
+func (c *client) runCompactor() {
+	var version, head int64
 	for c.next() {
-		r := guarded(compactKey, compareVersion(compactKey, times), putOp(putRequest(compactKey, strconv.FormatInt(head, 10)+" "+c.value())))
-		a, err := c.txn(r)
+		r := guarded(compactKey, compareVersion(compactKey, version), putOp(putRequest(compactKey, strconv.FormatInt(head, 10)+" "+c.value())))
+		resp, err := c.txn(r)
 		if err != nil || !c.next() {
 			continue
 		}
-		if !a.Succeeded {
-			times = 0
-			if len(a.Responses) > 0 && len(a.Responses[0].GetResponseRange().GetKvs()) > 0 {
-				times = a.Responses[0].GetResponseRange().Kvs[0].Version
+		if !resp.Succeeded {
+			version = 0
+			if len(resp.Responses) > 0 && len(resp.Responses[0].GetResponseRange().GetKvs()) > 0 {
+				version = resp.Responses[0].GetResponseRange().Kvs[0].Version
 			}
 			continue
 		}
-		if times++; head > 0 {
+		if version++; head > 0 {
 			_, _ = c.compact(compactionAt(head))
 		}
-		head = a.Header.GetRevision()
+		head = resp.Header.GetRevision()
 	}
 }

@@ -6,22 +6,23 @@ import (
 	"strings"
 )
 
-// Large writes values of very different sizes, most of which do not fit into a sector of a disk: what a member writes at once can be
-// torn then. Values are repetitions of what only one client writes, so that parts of two never look like one.
+// Large is a workload that writes values of widely varying sizes. Most exceed a disk sector, so a member's writes can be torn. Each value
+// repeats a unique string, so a mix of two values never looks like a valid one.
 type Large struct {
-	// Clients is how many there are; 0: 2. Keys is how many keys they share; 0: 3. Rate is how many calls each makes a second; 0: 6.
+	// Clients is the number of clients (default 2). Keys is the number of keys that they share (default 3). Rate is the calls per second of
+	// each client (default 6).
 	Clients, Keys int
 	Rate          float64
-	// LeastBytes and MostBytes bound the sizes of values, none of which is likelier than twice of it; 0: 1 KiB and 100 KiB.
+	// LeastBytes and MostBytes bound the value sizes, which are distributed log-uniformly (defaults 1 KiB and 100 KiB).
 	LeastBytes, MostBytes int
 }
 
-// Name is "large".
+// Name returns "large".
 func (Large) Name() string { return "large" }
 
 const largePrefix = "large/"
 
-func (k Large) bodies() []body {
+func (k Large) clientFuncs() []clientFunc {
 	return paced(or(k.Clients, 2), or(k.Rate, 6), func(c *client, _ int) {
 		l := &large{client: c, keys: or(k.Keys, 3), least: or(k.LeastBytes, 1<<10), most: or(k.MostBytes, 100<<10)}
 		for c.next() {
@@ -40,16 +41,16 @@ func (l *large) step() {
 	key := fmt.Sprint(largePrefix, "k", l.random.IntN(l.keys))
 	switch n := l.random.IntN(10); {
 	case n < 7:
-		_, _ = l.put(putRequest(key, l.bulk()))
+		_, _ = l.put(putRequest(key, l.largeValue()))
 	case n < 8:
-		_, _ = l.txn(guarded(key, compareVersion(key, 0), putOp(putRequest(key, l.bulk()))))
+		_, _ = l.txn(guarded(key, compareVersion(key, 0), putOp(putRequest(key, l.largeValue()))))
 	default:
 		_, _ = l.read(getRequest(key))
 	}
 }
 
-// bulk makes up a value.
-func (l *large) bulk() string {
+// largeValue returns a unique value of random size.
+func (l *large) largeValue() string {
 	size := float64(l.least) * math.Pow(float64(l.most)/float64(l.least), l.random.Float64())
 	part := l.value() + " "
 	return strings.Repeat(part, int(size)/len(part)+1)

@@ -18,28 +18,28 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// library makes calls through the client that quoin ships, which knows all members that there were when it was made. It picks whom
-// to ask, and repeats what it takes for safe; so its calls are recorded as those of no member.
+// library makes calls through quoin's client library, configured with the members that existed at its creation. The library picks the
+// endpoint and retries the calls that it considers safe, so its calls are recorded without a member.
 type library struct {
 	from   *client
 	client *quoin.Client
 }
 
-// library opens that client; nil when the load ends before that has worked.
+// library creates the library client. It returns nil if the workload stops before that succeeds.
 func (c *client) library() *library {
 	settings := quoin.Config{
-		Username: c.user, Password: c.password, DialTimeout: usualPatience, Logger: zap.NewNop(),
+		Username: c.user, Password: c.password, DialTimeout: usualTimeout, Logger: zap.NewNop(),
 		DialOptions: []grpc.DialOption{grpc.WithStatsHandler(sentHandler{})},
 	}
-	for _, t := range c.w.all() {
+	for _, t := range c.w.currentTargets() {
 		settings.Endpoints = append(settings.Endpoints, t.Endpoint)
 	}
 	if c.w.opts.TLS != nil {
 		settings.GetTLS = func() *tls.Config { return c.w.opts.TLS() }
 	}
 	for c.next() {
-		if made, err := quoin.New(settings); err == nil {
-			return &library{c, made}
+		if cli, err := quoin.New(settings); err == nil {
+			return &library{c, cli}
 		}
 	}
 	return nil
@@ -48,10 +48,10 @@ func (c *client) library() *library {
 func (l *library) close() { _ = l.client.Close() }
 
 func (l *library) read(r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	return through(l, r, func(ctx context.Context) (*pb.RangeResponse, error) { return l.client.Get(ctx, string(r.Key)) })
+	return libraryCall(l, r, func(ctx context.Context) (*pb.RangeResponse, error) { return l.client.Get(ctx, string(r.Key)) })
 }
 
-// txn makes a transaction of the form of guarded.
+// txn sends a transaction, which must have the form that guarded returns.
 func (l *library) txn(r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	condition, put := r.Compare[0], r.Success[0].GetRequestPut()
 	key := string(condition.Key)
@@ -59,28 +59,28 @@ func (l *library) txn(r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	if condition.Target == pb.Compare_VALUE {
 		holds = quoin.Compare(quoin.Value(key), "=", string(condition.GetValue()))
 	}
-	return through(l, r, func(ctx context.Context) (*pb.TxnResponse, error) {
+	return libraryCall(l, r, func(ctx context.Context) (*pb.TxnResponse, error) {
 		return l.client.Txn(ctx).If(holds).Then(quoin.OpPut(key, string(put.Value))).Else(quoin.OpGet(key)).Commit()
 	})
 }
 
-// through makes one call and records it.
-func through[A proto.Message](l *library, request proto.Message, ask func(context.Context) (A, error)) (A, error) {
+// libraryCall makes one call through the library and records it.
+func libraryCall[A proto.Message](l *library, request proto.Message, invoke func(context.Context) (A, error)) (A, error) {
 	c := l.from
-	ctx, cancel := context.WithTimeout(c.calls, c.deadline())
+	ctx, cancel := context.WithTimeout(c.calls, c.nextTimeout())
 	defer cancel()
 	sent := new(atomic.Bool)
 	op := history.Operation{Client: c.id, User: c.user, Request: request, Call: c.w.opts.Clock()}
-	answer, err := ask(context.WithValue(ctx, sentKey{}, sent))
+	resp, err := invoke(context.WithValue(ctx, sentKey{}, sent))
 	op.Return = c.w.opts.Clock()
 	if err == nil {
-		op.Response = answer
+		op.Response = resp
 	}
 	c.record(op, wireError(err), sent.Load())
-	return answer, err
+	return resp, err
 }
 
-// wireError is an error of the library as it was on the wire.
+// wireError converts an error of the client library back to its gRPC status.
 func wireError(err error) error {
 	var known rpctypes.EtcdError
 	switch {

@@ -8,65 +8,65 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// loser is a client of one user that uses at once what was taken from the user. The other clients of the user come and go as they
-// like, and would hardly ever ask a member that has not heard of it yet.
-type loser struct{ *client }
+// revokedClient is a client that uses a user's permission immediately after root has revoked it. The user's other clients run
+// independently, and would rarely reach a member that has not yet applied the revocation.
+type revokedClient struct{ *client }
 
-// loserPatience is short, since root waits meanwhile.
-const loserPatience = time.Second
+// revokedTimeout is short, because root waits for the call.
+const revokedTimeout = time.Second
 
-// losers are one for each user.
-func losers(c *client, users int) (all []loser) {
+// newRevokedClients returns one client for each user.
+func newRevokedClients(c *client, users int) (all []revokedClient) {
 	for i := range users {
-		l := loser{c.w.client(seedOf(c.seed, "loser", i))}
-		l.user, l.password, l.patience = userName(i), passwordOf(userName(i)), loserPatience
+		l := revokedClient{c.w.client(seedOf(c.seed, "loser", i))}
+		l.user, l.password, l.timeout = userName(i), passwordOf(userName(i)), revokedTimeout
 		all = append(all, l)
 	}
 	return all
 }
 
-// prepare goes to another member than the given one, with a token.
-func (l loser) prepare(than string) {
-	l.turn()
-	if l.target.Name == "" || l.target.Name == than {
+// prepare connects to a member other than exclude, if there is one, and logs in.
+func (l revokedClient) prepare(exclude string) {
+	l.advance()
+	if l.target.Name == "" || l.target.Name == exclude {
 		l.disconnect()
-		l.target, l.token = l.w.another(l.random, than), ""
+		l.target, l.token = l.w.otherTarget(l.random, exclude), ""
 	}
-	_ = l.login() // without a token it tries again when it writes
+	_ = l.login() // on failure, write logs in again
 }
 
-// write tries to.
-func (l loser) write(prefix string) {
+// write attempts to write a key under prefix.
+func (l revokedClient) write(prefix string) {
 	key := fmt.Sprint(prefix, "k", l.random.IntN(authKeys))
 	_, _ = l.put(putRequest(key, l.value()))
 }
 
-// take gives something to a user and takes it away again, and lets the user try it as soon as that was answered well.
-func (a *admin) take(user int, prefix string, give, take func() error) {
-	l := a.losers[user]
+// grantAndRevoke grants access to a user and revokes it. As soon as the revocation succeeds, the user attempts a write.
+func (a *admin) grantAndRevoke(user int, prefix string, grant, revoke func() error) {
+	l := a.revoked[user]
 	l.prepare(a.target.Name)
-	_ = give() // the user may have it already
-	if take() == nil {
+	_ = grant() // the user may already have access
+	if revoke() == nil {
 		l.write(prefix)
 	}
 }
 
-func (a *admin) giveRole(user int) error {
+func (a *admin) grantRole(user int) error {
 	_, err := call(a.client, (*client).auth, pb.AuthClient.UserGrantRole, &pb.AuthUserGrantRoleRequest{User: userName(user), Role: sharedRole})
 	return err
 }
 
-func (a *admin) takeRole(user int) error {
+func (a *admin) revokeRole(user int) error {
 	_, err := call(a.client, (*client).auth, pb.AuthClient.UserRevokeRole, &pb.AuthUserRevokeRoleRequest{Name: userName(user), Role: sharedRole})
 	return err
 }
 
-func (a *admin) givePermission(user int, what authpb.Permission_Type, prefix string) error {
-	_, err := call(a.client, (*client).auth, pb.AuthClient.RoleGrantPermission, grantPermission(roleName(user), what, prefix))
+func (a *admin) grantPermission(user int, permType authpb.Permission_Type, prefix string) error {
+	_, err := call(a.client, (*client).auth, pb.AuthClient.RoleGrantPermission, grantPermissionRequest(roleName(user), permType, prefix))
 	return err
 }
 
-func (a *admin) takePermission(user int, prefix string) error {
+func (a *admin) revokePermission(user int, prefix string) error {
 	_, err := call(a.client, (*client).auth, pb.AuthClient.RoleRevokePermission, &pb.AuthRoleRevokePermissionRequest{
 		Role: roleName(user), Key: []byte(prefix), RangeEnd: prefixEnd(prefix),
 	})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/onsi/gomega"
 	"go.uber.org/zap"
 
 	"quoin.dev/api/rpctypes"
@@ -15,11 +16,11 @@ import (
 	"quoin.dev/server/embed"
 )
 
-// otherServer names the binary of a server that takes the flags of etcd: with it, members are processes of it instead of members in
-// this process, and a stop is a kill.
+// otherServer is the environment variable that names a server binary with etcd's flags. If it is set, members run as processes of that
+// binary instead of in this process, and stop kills them.
 const otherServer = "QUOIN_WORKLOAD_SERVER"
 
-// testMember is a member in this process, the only one of its cluster. It can be stopped and started again.
+// testMember is the only member of a cluster, by default in this process. It can be stopped and restarted.
 type testMember struct {
 	Target
 	dir     string
@@ -76,7 +77,7 @@ func (m *testMember) startProcess(t *testing.T, binary string) {
 	c, _ := oneClient(t, m.Target)
 	eventually(t, "the server answers", func() bool {
 		_, err := c.read(getRequest("k"))
-		return err == nil || says(err, rpctypes.ErrGRPCUserEmpty)
+		return err == nil || matchesError(err, rpctypes.ErrGRPCUserEmpty)
 	})
 }
 
@@ -90,8 +91,8 @@ func (m *testMember) stop() {
 	}
 }
 
-// nobody is a target that nobody listens at.
-func nobody(t *testing.T) Target {
+// unreachableTarget returns a target on whose port no process listens.
+func unreachableTarget(t *testing.T) Target {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -101,14 +102,8 @@ func nobody(t *testing.T) Target {
 	return Target{Name: "nobody", Endpoint: l.Addr().String()}
 }
 
-// eventually waits for something to become true.
+// eventually waits until holds returns true, and fails the test after a minute.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !holds() {
-		if time.Now().After(deadline) {
-			t.Fatal("waited in vain: " + what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	gomega.NewWithT(t).Eventually(holds, time.Minute, 5*time.Millisecond).Should(gomega.BeTrue(), what)
 }

@@ -7,20 +7,20 @@ import (
 	"quoin.dev/api/mvccpb"
 )
 
-// Mixed reads and writes a few keys in every way that there is, with values that are never written twice.
+// Mixed is a workload that reads and writes a few keys with a wide range of request options. It never writes the same value twice.
 type Mixed struct {
-	// Clients is how many there are; 0: 8. Keys is how many keys they share; 0: 8, at least 3. Rate is how many calls each makes a
-	// second; 0: 30.
+	// Clients is the number of clients (default 8). Keys is the number of keys that they share (default 8, minimum 3). Rate is the calls
+	// per second of each client (default 30).
 	Clients, Keys int
 	Rate          float64
 }
 
-// Name is "mixed".
+// Name returns "mixed".
 func (Mixed) Name() string { return "mixed" }
 
-func (k Mixed) bodies() []body {
+func (k Mixed) clientFuncs() []clientFunc {
 	return paced(or(k.Clients, 8), or(k.Rate, 30), func(c *client, _ int) {
-		m := &mixed{client: c, keys: max(mostOps, or(k.Keys, 8)), seen: map[string]*mvccpb.KeyValue{}}
+		m := &mixed{client: c, keys: max(maxOps, or(k.Keys, 8)), seen: map[string]*mvccpb.KeyValue{}}
 		for c.next() {
 			m.step()
 		}
@@ -29,14 +29,14 @@ func (k Mixed) bodies() []body {
 
 const (
 	mixedPrefix = "mixed/"
-	// mostOps is how many operations a branch of a transaction has. Each takes a key of its own: those that are changed twice in a
-	// transaction are refused.
-	mostOps = 3
-	// maxPast is how far back reads of the past look, in revisions.
+	// maxOps is the maximum number of operations in a transaction branch. Each uses a different key, because members reject a transaction
+	// that changes a key twice.
+	maxOps = 3
+	// maxPast is how many revisions back a historical read may go.
 	maxPast = 40
 )
 
-// mixed is one client of a mixed load, with what it has seen last: it makes comparisons that may hold.
+// mixed is one client of the mixed workload. It caches the last state that it saw of each key, so that its comparisons can succeed.
 type mixed struct {
 	*client
 	keys int
@@ -47,13 +47,13 @@ type mixed struct {
 func (m *mixed) step() {
 	switch n := m.random.IntN(20); {
 	case n < 5:
-		m.change()
+		m.putKey()
 	case n < 7:
-		m.forget()
+		m.deleteKeys()
 	case n < 12:
 		m.readOnce()
 	case n < 14:
-		m.present()
+		m.refresh()
 	default:
 		m.transaction()
 	}
@@ -61,7 +61,7 @@ func (m *mixed) step() {
 
 func (m *mixed) key() string { return fmt.Sprint(mixedPrefix, "k", m.random.IntN(m.keys)) }
 
-// learn remembers what a read has shown of its keys.
+// learn updates the cache from the result of a read.
 func (m *mixed) learn(r *pb.RangeRequest, kvs []*mvccpb.KeyValue) {
 	if r.CountOnly || r.KeysOnly || r.Revision != 0 {
 		return
@@ -74,10 +74,10 @@ func (m *mixed) learn(r *pb.RangeRequest, kvs []*mvccpb.KeyValue) {
 	}
 }
 
-func (m *mixed) know(h *pb.ResponseHeader) { m.head = max(m.head, h.GetRevision()) }
+func (m *mixed) learnRevision(h *pb.ResponseHeader) { m.head = max(m.head, h.GetRevision()) }
 
-// wrote remembers a value; what else there is to know of the key is as it was.
-func (m *mixed) wrote(r *pb.PutRequest, h *pb.ResponseHeader) {
+// learnPut updates the cache after a put. It derives the version and the create revision from the cached entry.
+func (m *mixed) learnPut(r *pb.PutRequest, h *pb.ResponseHeader) {
 	kv := &mvccpb.KeyValue{Key: r.Key, Value: r.Value, ModRevision: h.GetRevision(), Version: 1, CreateRevision: h.GetRevision()}
 	if old := m.seen[string(r.Key)]; old != nil {
 		kv.Version, kv.CreateRevision = old.Version+1, old.CreateRevision
@@ -85,23 +85,23 @@ func (m *mixed) wrote(r *pb.PutRequest, h *pb.ResponseHeader) {
 	m.seen[string(r.Key)] = kv
 }
 
-func (m *mixed) change() {
+func (m *mixed) putKey() {
 	r := putRequest(m.key(), m.value())
 	r.PrevKv = m.chance(3)
 	r.IgnoreLease = m.seen[string(r.Key)] != nil && m.chance(12)
-	if a, err := m.put(r); err == nil {
-		m.know(a.Header)
-		m.wrote(r, a.Header)
+	if resp, err := m.put(r); err == nil {
+		m.learnRevision(resp.Header)
+		m.learnPut(r, resp.Header)
 	}
 }
 
-func (m *mixed) forget() {
+func (m *mixed) deleteKeys() {
 	r := &pb.DeleteRangeRequest{Key: []byte(m.key()), PrevKv: m.chance(2)}
 	if m.chance(10) {
 		r.Key, r.RangeEnd = []byte(mixedPrefix), prefixEnd(mixedPrefix)
 	}
-	if a, err := m.remove(r); err == nil {
-		m.know(a.Header)
+	if resp, err := m.remove(r); err == nil {
+		m.learnRevision(resp.Header)
 		if len(r.RangeEnd) > 0 {
 			clear(m.seen)
 		}
@@ -110,33 +110,32 @@ func (m *mixed) forget() {
 }
 
 func (m *mixed) readOnce() {
-	r := m.interval()
+	r := m.randomRange()
 	r.Serializable = m.chance(4)
 	if m.chance(6) && m.head > 0 {
 		r.Revision = max(1, m.head-m.random.Int64N(maxPast))
 		if m.chance(20) {
-			r.Revision = m.head + 1_000_000 // there is no such revision
+			r.Revision = m.head + 1_000_000 // a future revision
 		}
 	}
-	if a, err := m.read(r); err == nil {
-		m.know(a.Header)
-		m.learn(r, a.Kvs)
+	if resp, err := m.read(r); err == nil {
+		m.learnRevision(resp.Header)
+		m.learn(r, resp.Kvs)
 	}
 }
 
-// present reads everything as it is, so that there is something to compare with.
-func (m *mixed) present() {
+// refresh reads all keys into the cache, so that transactions have current values to compare with.
+func (m *mixed) refresh() {
 	r := prefixRequest(mixedPrefix)
-	if a, err := m.read(r); err == nil {
-		m.know(a.Header)
+	if resp, err := m.read(r); err == nil {
+		m.learnRevision(resp.Header)
 		clear(m.seen)
-		m.learn(r, a.Kvs)
+		m.learn(r, resp.Kvs)
 	}
 }
 
-// interval is a read of one key or of several, in one of the ways that have one right answer: keys are never alike in what they are
-// sorted by.
-func (m *mixed) interval() *pb.RangeRequest {
+// randomRange returns a read of one or several keys. It has exactly one correct result, because the sort targets are never equal.
+func (m *mixed) randomRange() *pb.RangeRequest {
 	if m.chance(2) {
 		r := getRequest(m.key())
 		r.CountOnly = m.chance(16)

@@ -7,25 +7,25 @@ import (
 	"quoin.dev/api/mvccpb"
 )
 
-// transaction makes one of any form.
+// transaction sends a random transaction.
 func (m *mixed) transaction() {
-	r := m.branches()
+	r := m.readWriteTxn()
 	if m.chance(8) {
-		r = m.readOnly()
+		r = m.readOnlyTxn()
 	}
-	if a, err := m.txn(r); err == nil {
-		m.know(a.Header)
-		m.learnTxn(r, a, a.Header)
+	if resp, err := m.txn(r); err == nil {
+		m.learnRevision(resp.Header)
+		m.learnTxn(r, resp, resp.Header)
 	}
 }
 
-// readOnly is one that does not go through the log.
-func (m *mixed) readOnly() *pb.TxnRequest {
+// readOnlyTxn returns a read-only transaction, which does not go through the raft log.
+func (m *mixed) readOnlyTxn() *pb.TxnRequest {
 	r := &pb.TxnRequest{Compare: m.conditions()}
 	serializable := m.chance(3)
 	for range 1 + m.random.IntN(2) {
 		for _, branch := range []*[]*pb.RequestOp{&r.Success, &r.Failure} {
-			read := m.interval()
+			read := m.randomRange()
 			read.Serializable = serializable
 			*branch = append(*branch, rangeOp(read))
 		}
@@ -33,27 +33,27 @@ func (m *mixed) readOnly() *pb.TxnRequest {
 	return r
 }
 
-// branches is a transaction with conditions and changes, and perhaps others within.
-func (m *mixed) branches() *pb.TxnRequest {
+// readWriteTxn returns a transaction with random conditions and operations, which may include nested transactions.
+func (m *mixed) readWriteTxn() *pb.TxnRequest {
 	r := &pb.TxnRequest{Compare: m.conditions()}
-	r.Success = m.operations(m.shuffled(), 1+m.random.IntN(mostOps), 0)
+	r.Success = m.operations(m.shuffledKeys(), 1+m.random.IntN(maxOps), 0)
 	if m.chance(2) {
-		r.Failure = m.operations(m.shuffled(), 1+m.random.IntN(2), 0)
+		r.Failure = m.operations(m.shuffledKeys(), 1+m.random.IntN(2), 0)
 	} else {
 		r.Failure = []*pb.RequestOp{rangeOp(prefixRequest(mixedPrefix))}
 	}
 	return r
 }
 
-// shuffled are all keys, in any order.
-func (m *mixed) shuffled() (keys []string) {
+// shuffledKeys returns all keys in random order.
+func (m *mixed) shuffledKeys() (keys []string) {
 	for _, i := range m.random.Perm(m.keys) {
 		keys = append(keys, fmt.Sprint(mixedPrefix, "k", i))
 	}
 	return keys
 }
 
-// operations makes n operations. Each takes a key of its own to change, so that none is changed twice.
+// operations returns n random operations. Each writes a different key, so that no key is changed twice.
 func (m *mixed) operations(keys []string, n, depth int) (ops []*pb.RequestOp) {
 	for i := range n {
 		switch k := m.random.IntN(12); {
@@ -64,7 +64,7 @@ func (m *mixed) operations(keys []string, n, depth int) (ops []*pb.RequestOp) {
 		case k < 8:
 			ops = append(ops, deleteOp(&pb.DeleteRangeRequest{Key: []byte(keys[i]), PrevKv: m.chance(3)}))
 		case k < 10 || depth > 0 || len(keys) < n+2:
-			ops = append(ops, rangeOp(m.interval()))
+			ops = append(ops, rangeOp(m.randomRange()))
 		default:
 			inner := &pb.TxnRequest{Compare: m.conditions()}
 			inner.Success = m.operations(keys[n:n+1], 1, depth+1)
@@ -76,7 +76,7 @@ func (m *mixed) operations(keys []string, n, depth int) (ops []*pb.RequestOp) {
 	return ops
 }
 
-// conditions are none, one or two.
+// conditions returns up to two conditions.
 func (m *mixed) conditions() (all []*pb.Compare) {
 	for range m.random.IntN(3) {
 		all = append(all, m.condition())
@@ -84,7 +84,7 @@ func (m *mixed) conditions() (all []*pb.Compare) {
 	return all
 }
 
-// condition compares one property of a key with what it was last, as far as that is known, or of all keys with something.
+// condition returns a comparison of one field of a key with its cached value. Sometimes it applies the comparison to all keys.
 func (m *mixed) condition() *pb.Compare {
 	key := m.key()
 	c := m.comparison(key, m.seen[key])
@@ -97,10 +97,10 @@ func (m *mixed) condition() *pb.Compare {
 	return c
 }
 
-// comparison says of a key that it is as it was.
+// comparison returns a condition that a random field of the key equals that of kv.
 func (m *mixed) comparison(key string, kv *mvccpb.KeyValue) *pb.Compare {
 	if kv == nil {
-		kv = &mvccpb.KeyValue{} // as a key that is not there
+		kv = &mvccpb.KeyValue{} // compare as a key that does not exist
 	}
 	switch m.random.IntN(5) {
 	case 0:
@@ -116,22 +116,22 @@ func (m *mixed) comparison(key string, kv *mvccpb.KeyValue) *pb.Compare {
 	}
 }
 
-// learnTxn remembers what the operations of the branch that was taken have shown.
-func (m *mixed) learnTxn(r *pb.TxnRequest, a *pb.TxnResponse, h *pb.ResponseHeader) {
+// learnTxn updates the cache from the operations of the branch that was taken.
+func (m *mixed) learnTxn(r *pb.TxnRequest, resp *pb.TxnResponse, h *pb.ResponseHeader) {
 	ops := r.Success
-	if !a.Succeeded {
+	if !resp.Succeeded {
 		ops = r.Failure
 	}
-	for i := range min(len(ops), len(a.Responses)) { // a member that answers with less has a fault that the checks find
+	for i := range min(len(ops), len(resp.Responses)) { // too few responses are a server bug, which the checks report
 		switch {
 		case ops[i].GetRequestPut() != nil:
-			m.wrote(ops[i].GetRequestPut(), h)
+			m.learnPut(ops[i].GetRequestPut(), h)
 		case ops[i].GetRequestDeleteRange() != nil:
 			delete(m.seen, string(ops[i].GetRequestDeleteRange().Key))
 		case ops[i].GetRequestRange() != nil:
-			m.learn(ops[i].GetRequestRange(), a.Responses[i].GetResponseRange().GetKvs())
-		case ops[i].GetRequestTxn() != nil && a.Responses[i].GetResponseTxn() != nil:
-			m.learnTxn(ops[i].GetRequestTxn(), a.Responses[i].GetResponseTxn(), h)
+			m.learn(ops[i].GetRequestRange(), resp.Responses[i].GetResponseRange().GetKvs())
+		case ops[i].GetRequestTxn() != nil && resp.Responses[i].GetResponseTxn() != nil:
+			m.learnTxn(ops[i].GetRequestTxn(), resp.Responses[i].GetResponseTxn(), h)
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// Each error of the wire has to have a meaning here.
+// Every error of the gRPC API must have an entry in errorClasses.
 func TestEveryErrorHasAMeaning(t *testing.T) {
 	const source = "../../src/api/rpctypes/wire.go"
 	f, err := parser.ParseFile(token.NewFileSet(), source, nil, 0)
@@ -38,7 +38,7 @@ func TestEveryErrorHasAMeaning(t *testing.T) {
 			return true
 		}
 		texts++
-		if m, ok := meanings[text[1]]; !ok || m.why == "" {
+		if m, ok := errorClasses[text[1]]; !ok || m.reason == "" {
 			t.Errorf("%q has no meaning", text[1])
 		}
 		return true
@@ -84,14 +84,14 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// deaf is a member that takes calls and never answers.
-type deaf struct {
+// hangingServer accepts puts and never responds.
+type hangingServer struct {
 	pb.UnimplementedKVServer
-	asked chan struct{}
+	received chan struct{}
 }
 
-func (d deaf) Put(ctx context.Context, _ *pb.PutRequest) (*pb.PutResponse, error) {
-	d.asked <- struct{}{}
+func (d hangingServer) Put(ctx context.Context, _ *pb.PutRequest) (*pb.PutResponse, error) {
+	d.received <- struct{}{}
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
@@ -99,12 +99,12 @@ func (d deaf) Put(ctx context.Context, _ *pb.PutRequest) (*pb.PutResponse, error
 func oneClient(t *testing.T, target Target) (*client, *Recorder) {
 	t.Helper()
 	o := Options{Recorder: NewRecorder(), Targets: []Target{target}, WithoutLog: true}
-	w := begin(t.Context(), o)
+	w := newWorkload(t.Context(), o)
 	w.AddTarget(target)
 	t.Cleanup(w.Stop)
 	c := w.client(1)
 	t.Cleanup(c.disconnect)
-	c.patience = 30 * time.Second
+	c.timeout = 30 * time.Second
 	return c, o.Recorder
 }
 
@@ -113,13 +113,13 @@ func TestWhatAMemberWasKilledInIsUnknown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	member, server := deaf{asked: make(chan struct{})}, grpc.NewServer()
+	member, server := hangingServer{received: make(chan struct{})}, grpc.NewServer()
 	pb.RegisterKVServer(server, member)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	go func() {
-		<-member.asked
-		server.Stop() // closes connections at once
+		<-member.received
+		server.Stop() // closes connections immediately
 	}()
 	c, r := oneClient(t, Target{"m0", l.Addr().String()})
 	if _, err := c.put(putRequest("k", "v")); err == nil {
@@ -128,7 +128,7 @@ func TestWhatAMemberWasKilledInIsUnknown(t *testing.T) {
 	if err := <-served; err != nil {
 		t.Fatal(err)
 	}
-	// And now that it is gone, nothing reaches it. The end of the connection may be heard later than that of the call.
+	// Now that the server is down, no call reaches it. The client may notice the closed connection later than the failed call.
 	eventually(t, "a call is refused", func() bool {
 		_, _ = c.put(putRequest("k", "v"))
 		all := r.Operations()
@@ -140,20 +140,20 @@ func TestWhatAMemberWasKilledInIsUnknown(t *testing.T) {
 }
 
 func TestWhatNeverReachedAMemberIsRefused(t *testing.T) {
-	c, r := oneClient(t, nobody(t))
+	c, r := oneClient(t, unreachableTarget(t))
 	for range 5 {
 		_, _ = c.put(putRequest("k", "v"))
 		_, _ = c.renew(1)
 		_, _ = call(c, (*client).locks, v3lockpb.LockClient.Lock, &v3lockpb.LockRequest{Name: []byte("l")})
 	}
-	// A listener that never speaks: the call ends before there is a connection.
+	// This listener never completes a handshake, so the call times out before there is a connection.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
 	c.disconnect()
-	c.target, c.patience = Target{"silent", l.Addr().String()}, 50*time.Millisecond
+	c.target, c.timeout = Target{"silent", l.Addr().String()}, 50*time.Millisecond
 	_, _ = c.put(putRequest("k", "v"))
 	for _, op := range r.Operations() {
 		if op.Outcome != history.Refused {

@@ -10,8 +10,8 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// consistent holds a record to what the checks rely on.
-func consistent(t *testing.T, r *Recorder) {
+// checkConsistent verifies the invariants of a record that the checks rely on.
+func checkConsistent(t *testing.T, r *Recorder) {
 	t.Helper()
 	ends := map[int]history.Operation{}
 	for i, op := range r.Operations() {
@@ -42,7 +42,7 @@ func consistent(t *testing.T, r *Recorder) {
 	}
 }
 
-// logOf joins the events of the watches of everything on one member. No revision may be missing or told twice.
+// logOf concatenates the events of one member's event log watches. No revision may be missing or repeated.
 func logOf(t *testing.T, r *Recorder, member string) (events []*mvccpb.Event) {
 	t.Helper()
 	last := -1
@@ -65,7 +65,7 @@ func logOf(t *testing.T, r *Recorder, member string) (events []*mvccpb.Event) {
 	return events
 }
 
-// replayed is the state that events lead to.
+// replayed returns the state that results from applying the events.
 func replayed(events []*mvccpb.Event) map[string]*mvccpb.KeyValue {
 	state := map[string]*mvccpb.KeyValue{}
 	for _, e := range events {
@@ -76,22 +76,22 @@ func replayed(events []*mvccpb.Event) map[string]*mvccpb.KeyValue {
 	return state
 }
 
-// complete compares the log of a member with what is there.
-func complete(t *testing.T, r *Recorder, m Target) {
+// checkComplete compares a member's event log with its key-value store.
+func checkComplete(t *testing.T, r *Recorder, m Target) {
 	t.Helper()
-	// Leases may still run out: the log as far as it goes is compared with the state at that revision.
+	// Leases may still expire, so compare the log with the store at the log's last revision.
 	events := logOf(t, r, m.Name)
 	if len(events) == 0 {
 		t.Fatal("there are no events")
 	}
 	revision := events[len(events)-1].Kv.ModRevision
-	w := begin(t.Context(), Options{Recorder: NewRecorder(), Targets: []Target{m}, WithoutLog: true})
+	w := newWorkload(t.Context(), Options{Recorder: NewRecorder(), Targets: []Target{m}, WithoutLog: true})
 	defer w.Stop()
 	w.AddTarget(m)
 	c := w.client(0)
 	defer c.disconnect()
-	c.user, c.password, c.patience = rootName, "secret", longPatience
-	all := everything(0)
+	c.user, c.password, c.timeout = rootName, "secret", longTimeout
+	all := watchAllRequest(0)
 	request := getRequest(string(all.Key))
 	request.RangeEnd, request.Revision = all.RangeEnd, revision
 	a, err := c.read(request)
@@ -109,7 +109,7 @@ func complete(t *testing.T, r *Recorder, m Target) {
 	}
 }
 
-// outcomes counts operations by their kind and outcome.
+// outcomes counts operations by request type and outcome.
 func outcomes(r *Recorder) map[string]int {
 	n := map[string]int{}
 	for _, op := range r.Operations() {

@@ -13,27 +13,27 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// What a recorder takes at most. Clients end when it is full, watches end with an error that says so.
+// Capacity of a recorder. When it is full, clients stop, and event log watches close with errFull.
 const (
-	maxOperations = 500_000
-	maxHeard      = 1_000_000
+	maxOperations     = 500_000
+	maxWatchResponses = 1_000_000
 )
 
-// Recorder keeps what clients asked and heard. It may serve several loads of one run, one after the other or at once: it gives each
-// client a number of its own.
+// Recorder records the requests and responses of clients. Several workloads of one run may share it, sequentially or concurrently, because
+// it gives each client a unique ID.
 type Recorder struct {
-	mu         sync.Mutex // guards what follows, and what is in the watches
-	clients    int
-	operations []history.Operation
-	watches    []*history.Watch
-	heard      int
-	share      share
+	mu             sync.Mutex // guards the fields below and the contents of the watches
+	clients        int
+	operations     []history.Operation
+	watches        []*history.Watch
+	watchResponses int
+	interner       eventInterner
 }
 
-// NewRecorder returns an empty one.
-func NewRecorder() *Recorder { return &Recorder{share: newShare()} }
+// NewRecorder returns an empty Recorder.
+func NewRecorder() *Recorder { return &Recorder{interner: newEventInterner()} }
 
-// Operations are those that have ended, in the order of their calls: all, after the loads were stopped.
+// Operations returns the completed operations, sorted by call time. The list is complete once all workloads have stopped.
 func (r *Recorder) Operations() []history.Operation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -42,7 +42,7 @@ func (r *Recorder) Operations() []history.Operation {
 	return all
 }
 
-// Watches are those that a member has answered to.
+// Watches returns the watches whose create request received a response.
 func (r *Recorder) Watches() []history.Watch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -64,7 +64,7 @@ func (r *Recorder) newClient() int {
 func (r *Recorder) full() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.operations) >= maxOperations || r.heard >= maxHeard
+	return len(r.operations) >= maxOperations || r.watchResponses >= maxWatchResponses
 }
 
 func (r *Recorder) operation(op history.Operation) {
@@ -73,7 +73,7 @@ func (r *Recorder) operation(op history.Operation) {
 	r.operations = append(r.operations, op)
 }
 
-// watch begins to record a watch, and returns its place among all.
+// watch starts recording a watch, and returns its index.
 func (r *Recorder) watch(w history.Watch) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,15 +81,15 @@ func (r *Recorder) watch(w history.Watch) int {
 	return len(r.watches) - 1
 }
 
-// hear records a response to a watch.
-func (r *Recorder) hear(watch int, at time.Duration, response *pb.WatchResponse) {
+// watchResponse records a response to a watch.
+func (r *Recorder) watchResponse(watch int, at time.Duration, response *pb.WatchResponse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	dropGreedyValues(response.Events)
-	r.share.events(response.Events)
+	r.interner.intern(response.Events)
 	w := r.watches[watch]
 	w.Heard = append(w.Heard, history.Heard{At: at, Response: response})
-	r.heard++
+	r.watchResponses++
 }
 
 // dropGreedyValues keeps the values of greedy clients out of the record. They are large, and no recorded request reads them.
@@ -103,9 +103,9 @@ func dropGreedyValues(events []*mvccpb.Event) {
 	}
 }
 
-// end records why a watch has ended.
-func (r *Recorder) end(watch int, at time.Duration, why string) {
+// closeWatch records when and why a watch was closed.
+func (r *Recorder) closeWatch(watch int, at time.Duration, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.watches[watch].Closed, r.watches[watch].Error = at, why
+	r.watches[watch].Closed, r.watches[watch].Error = at, reason
 }

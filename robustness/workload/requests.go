@@ -10,7 +10,7 @@ func prefixRequest(prefix string) *pb.RangeRequest {
 	return &pb.RangeRequest{Key: []byte(prefix), RangeEnd: prefixEnd(prefix)}
 }
 
-// prefixEnd is the end of the keys with a prefix, which does not end in the highest byte.
+// prefixEnd returns the range end for a prefix. The last byte of the prefix must not be 0xff.
 func prefixEnd(prefix string) []byte {
 	end := []byte(prefix)
 	end[len(end)-1]++
@@ -61,7 +61,7 @@ func compareLease(key string, lease int64) *pb.Compare {
 	return &pb.Compare{Key: []byte(key), Target: pb.Compare_LEASE, TargetUnion: &pb.Compare_Lease{Lease: lease}}
 }
 
-// guarded is a transaction that makes a change if a condition holds, and reads the key otherwise.
+// guarded returns a transaction that applies change if the condition holds, and reads the key otherwise.
 func guarded(key string, condition *pb.Compare, change *pb.RequestOp) *pb.TxnRequest {
 	return &pb.TxnRequest{
 		Compare: []*pb.Compare{condition},

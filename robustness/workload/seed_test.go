@@ -11,8 +11,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// lonely are loads of one client each, so that its answers are the same on each new member.
-var lonely = []Kind{
+// singleClientKinds are workloads whose clients do not compete, so that they get the same responses from each new member.
+var singleClientKinds = []Kind{
 	Mixed{Clients: 1, Rate: 500}, Leases{Clients: 1, Rate: 500}, Locks{Clients: 1, Rate: 500},
 	Counters{Clients: 1, Rate: 500}, Auth{Users: 2, Rate: 200, AdminRate: 200},
 }
@@ -21,12 +21,12 @@ var lonely = []Kind{
 const compared = 40
 
 func TestTheSameSeedAsksForTheSame(t *testing.T) {
-	for _, kind := range lonely {
+	for _, kind := range singleClientKinds {
 		t.Run(kind.Name(), func(t *testing.T) {
 			t.Parallel()
 			first, second := requestsOf(t, 11, kind), requestsOf(t, 11, kind)
 			for client, requests := range first {
-				// Who the load itself does not count, as those who lose their rights, may have asked for less.
+				// Auxiliary clients, such as a revokedClient, do not count toward the target and may have sent fewer requests.
 				for i := range min(len(requests), len(second[client])) {
 					if !proto.Equal(requests[i], second[client][i]) {
 						t.Fatalf("client %d, request %d: %v, and then %v", client, i, requests[i], second[client][i])
@@ -49,11 +49,11 @@ func same(a, b map[int][]proto.Message) bool {
 	return true
 }
 
-// shortestLease is the least that a member grants.
+// shortestLease is the minimum TTL that a member grants.
 const shortestLease = 2 * time.Second
 
-// requestsOf are the first requests of each client of a load on a new member. What clients with leases ask for depends on whether these
-// have run out: of what took that long nothing can be told.
+// requestsOf returns the first requests of each client of a workload on a new member. The requests of clients with leases depend on whether
+// those have expired, so it retries a run that took longer than shortestLease.
 func requestsOf(t *testing.T, seed uint64, kind Kind) map[int][]proto.Message {
 	t.Helper()
 	for range 10 {
@@ -78,14 +78,14 @@ func firstRequests(t *testing.T, seed uint64, kind Kind) (all map[int][]proto.Me
 		}
 		o.User = rootName
 	}
-	clients := len(kind.bodies())
+	clients := len(kind.clientFuncs())
 	all = map[int][]proto.Message{}
 	loadFor(t, o, func(r *Recorder) bool {
 		clear(all)
 		enough := 0
 		for _, op := range r.Operations() {
 			if _, ok := op.Request.(*pb.AuthenticateRequest); ok {
-				continue // when a token ends does not depend on the seed
+				continue // token expiry does not depend on the seed
 			}
 			if len(all[op.Client]) < compared {
 				if all[op.Client] = append(all[op.Client], op.Request); len(all[op.Client]) == compared {
@@ -99,7 +99,7 @@ func firstRequests(t *testing.T, seed uint64, kind Kind) (all map[int][]proto.Me
 	return all, took
 }
 
-// With several clients, what a step compares with depends on the others, but not what kind of step it is.
+// With several clients, the values that a step compares depend on the other clients, but the kind of step does not.
 func TestTheKindsOfStepsDependOnTheSeedAlone(t *testing.T) {
 	kinds := func() map[int][]string {
 		all := map[int][]string{}

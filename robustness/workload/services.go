@@ -9,14 +9,14 @@ import (
 	"quoin.dev/api/v3lockpb"
 )
 
-// The services of the present member.
+// These methods return the service clients for the current target.
 func (c *client) kv() pb.KVClient            { return pb.NewKVClient(c.connection()) }
 func (c *client) leases() pb.LeaseClient     { return pb.NewLeaseClient(c.connection()) }
 func (c *client) auth() pb.AuthClient        { return pb.NewAuthClient(c.connection()) }
 func (c *client) locks() v3lockpb.LockClient { return v3lockpb.NewLockClient(c.connection()) }
 func (c *client) self() *client              { return c }
 
-// The calls that most kinds of load make.
+// Calls that most workloads share.
 
 func (c *client) read(r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	return call(c, (*client).kv, pb.KVClient.Range, r)
@@ -50,7 +50,7 @@ func (c *client) renew(id int64) (*pb.LeaseKeepAliveResponse, error) {
 	return call(c, (*client).self, (*client).keepAlive, &pb.LeaseKeepAliveRequest{ID: id})
 }
 
-// keepAlive renews a lease once, on a stream of its own.
+// keepAlive renews a lease once, on a new stream.
 func (c *client) keepAlive(ctx context.Context, request *pb.LeaseKeepAliveRequest, opts ...grpc.CallOption) (*pb.LeaseKeepAliveResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -59,7 +59,7 @@ func (c *client) keepAlive(ctx context.Context, request *pb.LeaseKeepAliveReques
 		return nil, err
 	}
 	if err := stream.Send(request); err != nil {
-		if _, failed := stream.Recv(); failed != nil { // Send only says that the stream has ended
+		if _, failed := stream.Recv(); failed != nil { // Send only reports that the stream is closed; Recv returns the cause
 			return nil, failed
 		}
 		return nil, err

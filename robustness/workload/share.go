@@ -6,35 +6,35 @@ import (
 	"quoin.dev/api/mvccpb"
 )
 
-// share lets watches that hear the same hold it once: each event is told by every member, and its previous value was a value before.
-// An event that differs from what was heard elsewhere stays as it is, so that nothing is hidden.
-type share struct {
-	heard map[place]*mvccpb.Event
-	bare  map[place]*mvccpb.Event // without the previous value
+// eventInterner deduplicates watch events to save memory: every member sends each event, and an event's PrevKv repeats an earlier Kv. An
+// event that differs from its counterpart on another watch is kept as is, so that no discrepancy is hidden.
+type eventInterner struct {
+	withPrevKV    map[eventID]*mvccpb.Event
+	withoutPrevKV map[eventID]*mvccpb.Event
 }
 
-// place names an event: one revision changes a key once.
-type place struct {
+// eventID identifies an event. A revision changes each key at most once.
+type eventID struct {
 	revision int64
 	key      string
 }
 
-func newShare() share {
-	return share{heard: map[place]*mvccpb.Event{}, bare: map[place]*mvccpb.Event{}}
+func newEventInterner() eventInterner {
+	return eventInterner{withPrevKV: map[eventID]*mvccpb.Event{}, withoutPrevKV: map[eventID]*mvccpb.Event{}}
 }
 
-// events replaces events by equal ones that are known already.
-func (s share) events(events []*mvccpb.Event) {
+// intern replaces events with equal ones that it has seen before.
+func (s eventInterner) intern(events []*mvccpb.Event) {
 	for i, e := range events {
 		if e.Kv == nil {
 			continue
 		}
-		known := s.bare
+		known := s.withoutPrevKV
 		if e.PrevKv != nil {
-			known = s.heard
-			s.previous(e)
+			known = s.withPrevKV
+			s.internPrevKV(e)
 		}
-		at := place{e.Kv.ModRevision, string(e.Kv.Key)}
+		at := eventID{e.Kv.ModRevision, string(e.Kv.Key)}
 		switch other := known[at]; {
 		case other == nil:
 			known[at] = e
@@ -44,9 +44,9 @@ func (s share) events(events []*mvccpb.Event) {
 	}
 }
 
-func (s share) previous(e *mvccpb.Event) {
-	at := place{e.PrevKv.ModRevision, string(e.PrevKv.Key)}
-	for _, known := range []map[place]*mvccpb.Event{s.heard, s.bare} {
+func (s eventInterner) internPrevKV(e *mvccpb.Event) {
+	at := eventID{e.PrevKv.ModRevision, string(e.PrevKv.Key)}
+	for _, known := range []map[eventID]*mvccpb.Event{s.withPrevKV, s.withoutPrevKV} {
 		if other := known[at]; other != nil && proto.Equal(other.Kv, e.PrevKv) {
 			e.PrevKv = other.Kv
 			return

@@ -10,68 +10,68 @@ import (
 	"quoin.dev/api/rpctypes"
 )
 
-// Watches listens in every way that there is to what other kinds of load do. It changes nothing itself.
+// Watches is a workload that watches the writes of other workloads, with a wide range of watch options. It writes nothing itself.
 type Watches struct {
-	// Clients is how many there are, each with one stream; 0: 4. Rate is how many steps each makes a second; 0: 8.
+	// Clients is the number of clients, each with one stream (default 4). Rate is the steps per second of each client (default 8).
 	Clients int
 	Rate    float64
-	// Prefixes are what is watched; empty: the keys of the mixed load, of leases and of locks.
+	// Prefixes are the key prefixes to watch. The default covers the mixed, leases and counters workloads, and the plain locks.
 	Prefixes []string
 }
 
-// Name is "watches".
+// Name returns "watches".
 func (Watches) Name() string { return "watches" }
 
 const (
-	// maxWatches is how many watches a client has open at a time.
+	// maxWatches is the maximum number of open watches per client.
 	maxWatches = 12
-	// A client stays on one stream for so many steps.
-	leastSteps, mostSteps = 20, 80
+	// These bound the number of steps that a client spends on one stream.
+	minSteps, maxSteps = 20, 80
 )
 
-func (k Watches) bodies() []body {
+func (k Watches) clientFuncs() []clientFunc {
 	prefixes := k.Prefixes
 	if len(prefixes) == 0 {
 		prefixes = []string{mixedPrefix, mixedPrefix, leasePrefix, plainLocks, counterPrefix}
 	}
 	return paced(or(k.Clients, 4), or(k.Rate, 8), func(c *client, _ int) {
-		l := &listener{client: c, prefixes: prefixes}
+		l := &watchClient{client: c, prefixes: prefixes}
 		for c.next() {
 			l.session()
 		}
 	})
 }
 
-// listener is one client that watches.
-type listener struct {
+// watchClient is one client of the watches workload.
+type watchClient struct {
 	*client
 	prefixes []string
-	head     int64 // the newest revision that it has heard of
+	head     int64 // the highest revision that the client has seen
 	keys     []string
-	// left are the watches of the stream before, which this one goes on with.
-	left []*watching
-	ids  int64
+	// toResume holds the watches of the previous stream that the next stream resumes.
+	toResume []*watchState
+	ids      int64
 }
 
-// session is one stream, until it breaks or the client has had enough of it.
-func (l *listener) session() {
-	if !l.look() {
+// session uses one stream until it breaks, or for a random number of steps.
+func (l *watchClient) session() {
+	if !l.refresh() {
 		return
 	}
 	s, err := l.openWatches()
 	if err != nil {
-		l.move()
+		l.switchTarget()
 		return
 	}
-	left := l.left
-	l.left, l.ids = nil, 0
-	for _, w := range left {
-		if s.create(newWatching(l.onward(w), w)) != nil {
+	toResume := l.toResume
+	l.toResume, l.ids = nil, 0
+	for _, w := range toResume {
+		if s.create(newWatchState(l.resumeRequest(w), w)) != nil {
 			break
 		}
 	}
-	for range leastSteps + l.random.IntN(mostSteps-leastSteps) {
-		if s.err != nil || !l.listen(s, l.turn()) {
+	for range minSteps + l.random.IntN(maxSteps-minSteps) {
+		if s.err != nil || !l.listen(s, l.advance()) {
 			break
 		}
 		l.step(s)
@@ -79,32 +79,32 @@ func (l *listener) session() {
 	broken := s.err != nil
 	for _, w := range s.close(nil) {
 		if broken || l.chance(2) {
-			l.left = append(l.left, w)
+			l.toResume = append(l.toResume, w)
 		}
 	}
 	if broken || l.chance(2) {
-		l.move()
+		l.switchTarget()
 	}
 }
 
-// look reads, so that there is a revision and some keys to begin with.
-func (l *listener) look() bool {
-	a, err := l.read(prefixRequest(l.prefixes[l.random.IntN(len(l.prefixes))]))
+// refresh reads a prefix to learn the current revision and some keys to watch.
+func (l *watchClient) refresh() bool {
+	resp, err := l.read(prefixRequest(l.prefixes[l.random.IntN(len(l.prefixes))]))
 	if err != nil {
 		return false
 	}
-	l.head = max(l.head, a.Header.GetRevision())
-	if len(a.Kvs) > 0 {
+	l.head = max(l.head, resp.Header.GetRevision())
+	if len(resp.Kvs) > 0 {
 		l.keys = nil
-		for _, kv := range a.Kvs {
+		for _, kv := range resp.Kvs {
 			l.keys = append(l.keys, string(kv.Key))
 		}
 	}
 	return true
 }
 
-// listen takes in what comes until a time. It is false when the load is over.
-func (l *listener) listen(s *watchStream, until time.Time) bool {
+// listen handles responses until the given time. It returns false if the workload has stopped or the recorder is full.
+func (l *watchClient) listen(s *watchStream, until time.Time) bool {
 	for s.err == nil && s.pump(until) {
 		if l.w.load.Err() != nil || l.w.opts.Recorder.full() {
 			return false
@@ -113,41 +113,41 @@ func (l *listener) listen(s *watchStream, until time.Time) bool {
 	return l.pause(0)
 }
 
-func (l *listener) step(s *watchStream) {
+func (l *watchClient) step(s *watchStream) {
 	for _, w := range s.open {
-		l.head = max(l.head, w.told)
+		l.head = max(l.head, w.progress)
 	}
 	switch n := l.random.IntN(20); {
 	case n < 8 && len(s.open) < maxWatches:
-		w := newWatching(l.request(), nil)
+		w := newWatchState(l.request(), nil)
 		if s.create(w) == nil && w.canceled && strings.Contains(w.reason, rpctypes.ErrorDesc(rpctypes.ErrGRPCInvalidAuthToken)) {
 			l.token = ""
 			s.err = errNoToken
 		}
 	case n < 11:
-		if w := l.pick(s); w != nil {
-			s.end(w)
+		if w := l.oldestOpen(s); w != nil {
+			s.cancelWatch(w)
 		}
 	case n < 14:
-		s.askProgress()
-	case n < 16: // does not read for a while
+		s.requestProgress()
+	case n < 16: // stop reading for a while
 		l.pause(l.between(50*time.Millisecond, 600*time.Millisecond))
 	}
 }
 
-// pick draws an open watch whose end was not asked for.
-func (l *listener) pick(s *watchStream) *watching {
-	var oldest *watching
+// oldestOpen returns the oldest open watch for which no cancellation was requested, or nil.
+func (l *watchClient) oldestOpen(s *watchStream) *watchState {
+	var oldest *watchState
 	for _, w := range s.open {
-		if !w.given && (oldest == nil || w.index < oldest.index) {
+		if !w.cancelRequested && (oldest == nil || w.index < oldest.index) {
 			oldest = w
 		}
 	}
 	return oldest
 }
 
-// request makes a watch of any form.
-func (l *listener) request() *pb.WatchCreateRequest {
+// request returns a watch request with random options.
+func (l *watchClient) request() *pb.WatchCreateRequest {
 	prefix := l.prefixes[l.random.IntN(len(l.prefixes))]
 	r := &pb.WatchCreateRequest{Key: []byte(prefix), RangeEnd: prefixEnd(prefix), PrevKv: l.chance(2), ProgressNotify: l.chance(3), Fragment: l.chance(4)}
 	switch {
@@ -157,7 +157,7 @@ func (l *listener) request() *pb.WatchCreateRequest {
 		r.Key, r.RangeEnd = []byte{0}, []byte{0}
 	}
 	switch n := l.random.IntN(8); {
-	case n < 3: // from now on
+	case n < 3: // start at the current revision
 	case n < 6:
 		r.StartRevision = max(1, l.head-l.random.Int64N(500))
 	case n < 7:
@@ -175,8 +175,8 @@ func (l *listener) request() *pb.WatchCreateRequest {
 	return r
 }
 
-// id is one that the stream does not have, or 0, so that the member picks it.
-func (l *listener) id() int64 {
+// id returns a watch ID that is unused on the stream, or 0 to let the member assign one.
+func (l *watchClient) id() int64 {
 	if l.chance(2) {
 		return 0
 	}
@@ -184,8 +184,8 @@ func (l *listener) id() int64 {
 	return 1_000 + l.ids
 }
 
-// onward is a request that goes on from a watch.
-func (l *listener) onward(w *watching) *pb.WatchCreateRequest {
+// resumeRequest returns a request that resumes w.
+func (l *watchClient) resumeRequest(w *watchState) *pb.WatchCreateRequest {
 	r := proto.CloneOf(w.request)
 	r.StartRevision, r.WatchId = w.next, l.id()
 	return r

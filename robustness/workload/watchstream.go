@@ -12,64 +12,64 @@ import (
 	"quoin.dev/quoin/robustness/history"
 )
 
-// createdTimeout is how long the answer to the creation of a watch may take.
+// createdTimeout bounds the wait for the response to a create request.
 const createdTimeout = 5 * time.Second
 
-// watchStream is one stream to the present member of a client, with its watches. It belongs to one goroutine.
+// watchStream is one stream to a client's current target, with its watches. It is owned by a single goroutine.
 type watchStream struct {
 	c      *client
 	stream pb.Watch_WatchClient
 	cancel context.CancelFunc
-	in     chan heard
+	in     chan recvResult
 	closed sync.WaitGroup
 
-	// creating is the watch whose creation is not answered yet: there is one at a time, so that it is clear which one an answer is for.
-	creating *watching
-	open     map[int64]*watching
-	err      error // why the stream has ended
+	// creating is the watch whose create request is outstanding. There is at most one, so that a response can be matched to its watch.
+	creating *watchState
+	open     map[int64]*watchState
+	err      error // why the stream was closed
 }
 
-// heard is a response, or the end of the stream.
-type heard struct {
+// recvResult is a response, or the error that closed the stream.
+type recvResult struct {
 	at       time.Duration
 	response *pb.WatchResponse
 	err      error
 }
 
-// watching is one watch.
-type watching struct {
+// watchState is the client-side state of one watch.
+type watchState struct {
 	request *pb.WatchCreateRequest
 	resumes int
 	opened  time.Duration
-	index   int // in the recorder, -1 before it is answered
+	index   int // index in the recorder; -1 until the create response arrives
 	id      int64
-	// next is the revision that a watch has to begin at to go on from this one; 0 if nothing is known yet.
+	// next is the start revision for a watch that resumes this one, or 0 if it is not known yet.
 	next int64
-	// told is the newest revision that this one is known to have told everything of, events that of its last event.
-	told, events int64
-	given        bool // its end was asked for
-	canceled     bool
-	// compacted is the revision before which there is nothing any more, of a watch that was too late.
+	// progress is the highest revision up to which the watch is known to be complete. lastEvent is the revision of its last event.
+	progress, lastEvent int64
+	cancelRequested     bool
+	canceled            bool
+	// compacted is the compaction revision, if the watch was canceled because of a compaction.
 	compacted int64
 	reason    string
 }
 
-// newWatching is a watch that goes on from another one, or from none (nil).
-func newWatching(r *pb.WatchCreateRequest, from *watching) *watching {
-	w := &watching{request: r, resumes: -1, index: -1, next: r.StartRevision}
+// newWatchState returns a watch that resumes from, or a fresh watch if from is nil.
+func newWatchState(r *pb.WatchCreateRequest, from *watchState) *watchState {
+	w := &watchState{request: r, resumes: -1, index: -1, next: r.StartRevision}
 	if from != nil {
 		w.resumes = from.index
 	}
 	return w
 }
 
-// openWatches opens a stream; nothing is sent yet.
+// openWatches opens a watch stream without sending any request.
 func (c *client) openWatches() (*watchStream, error) {
 	if err := c.login(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(c.authorized(c.calls))
-	// A member that does not answer does not keep the client here.
+	// An unresponsive member must not block the client here.
 	opening := time.AfterFunc(createdTimeout, cancel)
 	stream, err := pb.NewWatchClient(c.connection()).Watch(ctx)
 	if !opening.Stop() && err == nil {
@@ -79,17 +79,17 @@ func (c *client) openWatches() (*watchStream, error) {
 		cancel()
 		return nil, err
 	}
-	s := &watchStream{c: c, stream: stream, cancel: cancel, in: make(chan heard), open: map[int64]*watching{}}
+	s := &watchStream{c: c, stream: stream, cancel: cancel, in: make(chan recvResult), open: map[int64]*watchState{}}
 	s.closed.Go(func() { s.receive(ctx) })
 	return s, nil
 }
 
-// receive hands over what comes in. Nothing waits here but one response: a client that does not read lets the member wait.
+// receive forwards responses to s.in. It buffers only one, so that a client that does not read applies back pressure to the member.
 func (s *watchStream) receive(ctx context.Context) {
 	for {
 		r, err := s.stream.Recv()
 		select {
-		case s.in <- heard{s.c.w.opts.Clock(), r, err}:
+		case s.in <- recvResult{s.c.w.opts.Clock(), r, err}:
 		case <-ctx.Done():
 			return
 		}
@@ -99,8 +99,8 @@ func (s *watchStream) receive(ctx context.Context) {
 	}
 }
 
-// create makes a watch and waits until it is answered. An error ends the stream.
-func (s *watchStream) create(w *watching) error {
+// create creates a watch and waits for the response. After an error, the stream is unusable.
+func (s *watchStream) create(w *watchState) error {
 	w.opened, s.creating = s.c.w.opts.Clock(), w
 	s.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: w.request}})
 	deadline := time.Now().Add(createdTimeout)
@@ -115,29 +115,29 @@ func (s *watchStream) create(w *watching) error {
 	return s.err
 }
 
-// end asks for the end of a watch.
-func (s *watchStream) end(w *watching) {
-	w.given = true
+// cancelWatch requests the cancellation of a watch.
+func (s *watchStream) cancelWatch(w *watchState) {
+	w.cancelRequested = true
 	s.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: w.id}}})
 }
 
-// askProgress asks how far the watches of the stream are.
-func (s *watchStream) askProgress() {
+// requestProgress requests a progress notification for all watches of the stream.
+func (s *watchStream) requestProgress() {
 	s.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
 }
 
 func (s *watchStream) send(r *pb.WatchRequest) {
-	// An error only says that the stream has ended; why comes in.
+	// An error only means that the stream is closed. Recv returns the cause.
 	_ = s.stream.Send(r)
 }
 
-// pump takes in one response. It is false when there was none before the deadline, or the client is to end.
+// pump handles one response. It returns false if none arrives before the deadline, or if the client's calls are canceled.
 func (s *watchStream) pump(deadline time.Time) bool {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
 	select {
-	case h := <-s.in:
-		s.take(h)
+	case res := <-s.in:
+		s.handle(res)
 		return true
 	case <-timer.C:
 		return false
@@ -146,62 +146,62 @@ func (s *watchStream) pump(deadline time.Time) bool {
 	}
 }
 
-// take handles one response.
-func (s *watchStream) take(h heard) {
+// handle dispatches one response to its watches.
+func (s *watchStream) handle(res recvResult) {
 	switch {
-	case h.err != nil:
-		s.err = h.err
+	case res.err != nil:
+		s.err = res.err
 		return
-	case h.response.Created && s.creating != nil:
+	case res.response.Created && s.creating != nil:
 		w := s.creating
 		s.creating = nil
-		w.id = h.response.WatchId
+		w.id = res.response.WatchId
 		w.index = s.c.w.opts.Recorder.watch(history.Watch{
 			Client: s.c.id, Member: s.c.target.Name, User: s.c.user, Resumes: w.resumes, Request: w.request, Opened: w.opened,
 		})
-		s.note(w, h)
+		s.record(w, res)
 		if !w.canceled {
 			s.open[w.id] = w
 		}
-	case h.response.WatchId == allWatches:
+	case res.response.WatchId == allWatches:
 		for _, w := range s.open {
-			s.note(w, h)
+			s.record(w, res)
 		}
 	default:
-		if w := s.open[h.response.WatchId]; w != nil {
-			s.note(w, h)
+		if w := s.open[res.response.WatchId]; w != nil {
+			s.record(w, res)
 		}
 	}
 }
 
-// allWatches is the ID in answers to requests for progress.
+// allWatches is the watch ID of responses to progress requests.
 const allWatches = -1
 
-// note records a response to a watch, and ends the watch if it says so.
-func (s *watchStream) note(w *watching, h heard) {
-	r, recorder := h.response, s.c.w.opts.Recorder
-	recorder.hear(w.index, h.at, r)
+// record records a response and updates the watch. It closes the watch if the response cancels it.
+func (s *watchStream) record(w *watchState, res recvResult) {
+	r, recorder := res.response, s.c.w.opts.Recorder
+	recorder.watchResponse(w.index, res.at, r)
 	switch n := len(r.Events); {
 	case n > 0:
-		w.events = r.Events[n-1].Kv.ModRevision
-		w.told = w.events
-		if w.next = w.told + 1; r.Fragment {
-			w.next = w.told // the rest of this revision is on its way
+		w.lastEvent = r.Events[n-1].Kv.ModRevision
+		w.progress = w.lastEvent
+		if w.next = w.progress + 1; r.Fragment {
+			w.next = w.progress // the rest of this revision follows in the next fragment
 		}
 	case !r.Created && !r.Canceled:
-		w.told = max(w.told, r.Header.GetRevision())
-		w.next = max(w.next, w.told+1)
+		w.progress = max(w.progress, r.Header.GetRevision())
+		w.next = max(w.next, w.progress+1)
 	}
 	if !r.Canceled {
 		return
 	}
 	w.canceled, w.compacted, w.reason = true, r.CompactRevision, reasonOf(r)
 	delete(s.open, w.id)
-	why := w.reason
-	if w.given {
-		why = ""
+	reason := w.reason
+	if w.cancelRequested {
+		reason = ""
 	}
-	recorder.end(w.index, h.at, why)
+	recorder.closeWatch(w.index, res.at, reason)
 }
 
 func reasonOf(r *pb.WatchResponse) string {
@@ -215,19 +215,19 @@ func reasonOf(r *pb.WatchResponse) string {
 	}
 }
 
-// close ends the stream and returns the watches that were still open. Why it ended is what ended it before, or the given error;
-// none says that the client wanted it so.
-func (s *watchStream) close(why error) (ended []*watching) {
+// close closes the stream and returns the watches that were still open. It records any earlier stream error and cause as their error. If
+// both are nil, the client closed the stream voluntarily.
+func (s *watchStream) close(cause error) (ended []*watchState) {
 	s.cancel()
 	s.closed.Wait()
 	text := ""
-	if why = errors.Join(s.err, why); why != nil {
-		text = why.Error()
+	if cause = errors.Join(s.err, cause); cause != nil {
+		text = cause.Error()
 	}
 	for _, w := range s.open {
-		s.c.w.opts.Recorder.end(w.index, s.c.w.opts.Clock(), text)
+		s.c.w.opts.Recorder.closeWatch(w.index, s.c.w.opts.Clock(), text)
 		ended = append(ended, w)
 	}
-	slices.SortFunc(ended, func(a, b *watching) int { return a.index - b.index })
+	slices.SortFunc(ended, func(a, b *watchState) int { return a.index - b.index })
 	return ended
 }

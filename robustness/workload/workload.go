@@ -1,7 +1,7 @@
 // Package workload runs the lab's clients. They generate a seeded workload, and record their requests, responses and watch events.
 //
-// Clients speak to members over plain connections: nothing is repeated and nothing goes on by itself, so that the record holds what
-// was sent and what came back. What a client asks for next depends on the seed and on the answers that it got, on nothing else.
+// Clients use plain gRPC connections, without automatic retries or resumed watches, so that the record holds exactly what was sent and
+// received. A client's next request depends only on the seed and on the responses that it has received.
 package workload
 
 import (
@@ -16,147 +16,149 @@ import (
 )
 
 const (
-	// stopGrace is how long calls that are under way may go on when a load is stopped; then they are cut off.
+	// stopGrace is how long calls in flight may continue after a workload is stopped. Then they are canceled.
 	stopGrace = 5 * time.Second
-	// drainTimeout bounds waiting for the watches of everything to hear of the last change.
+	// drainTimeout bounds the wait for the event log watches to receive the last change.
 	drainTimeout = 10 * time.Second
-	// headPatience is how long one member is asked for the revision of the last change.
-	headPatience = 2 * time.Second
+	// headTimeout bounds the request to one member for the revision of the last change.
+	headTimeout = 2 * time.Second
 )
 
-// Target is a member that clients may ask.
+// Target is a member that clients may connect to.
 type Target struct {
 	Name string
 	// Endpoint is host:port.
 	Endpoint string
 }
 
-// Options say who asks whom. Targets and Recorder are required.
+// Options configure a workload. Targets and Recorder are required.
 type Options struct {
-	// Seed is what all choices are drawn from.
+	// Seed determines all random choices.
 	Seed    uint64
 	Targets []Target
-	// TLS, if set, is asked for the settings of each new connection.
+	// TLS, if set, returns the TLS configuration for each new connection.
 	TLS func() *tls.Config
-	// Dial, if set, opens connections instead of the operating system.
+	// Dial, if set, replaces the default dialer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Clock tells the time since the start of the run; nil: since Start.
+	// Clock returns the time since the start of the run. If it is nil, times are relative to the call of Start.
 	Clock    func() time.Duration
 	Recorder *Recorder
-	// User and Password are those of clients whose kind has none of its own. With authentication they are those of root. No user: none.
+	// User and Password are the credentials of clients whose kind defines none. With authentication, they must be root's. If User is empty,
+	// such clients do not authenticate.
 	User, Password string
-	// Patient lets all calls wait long. Otherwise some have deadlines that end them in the middle.
+	// Patient gives all calls a long timeout. Otherwise some calls have timeouts that interrupt them in flight.
 	Patient bool
-	// WithoutLog leaves the watches of everything out: another load with the same recorder has them.
+	// WithoutLog omits the event log watches, which watch all keys on each member. Set it if another workload with the same recorder has
+	// them.
 	WithoutLog bool
 }
 
-// Workload is a load that runs. Its methods may be called from any goroutine.
+// Workload is a running set of clients. Its methods are safe for concurrent use.
 type Workload struct {
 	opts         Options
 	acknowledged atomic.Int64
-	// load ends when clients are to make no further calls, calls when those under way are cut off, and whole when the watches of
-	// everything are done, too.
-	load, calls, whole          context.Context
-	endLoad, endCalls, endWhole context.CancelFunc
-	clients, logs               sync.WaitGroup
-	stop                        sync.Once
-	loaded                      atomic.Int64
-	// last is the revision that the watches of everything have to reach; it is set before drain is closed.
+	// These contexts are canceled in order: load stops new calls, calls aborts those in flight, and lifetime stops the event log watches.
+	load, calls, lifetime                   context.Context
+	cancelLoad, cancelCalls, cancelLifetime context.CancelFunc
+	clients, logs                           sync.WaitGroup
+	stop                                    sync.Once
+	loaded                                  atomic.Int64
+	// last is the revision that the event log watches must reach. It is set before drain is closed.
 	last  int64
 	drain chan struct{}
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	targets []Target
-	retired map[string]chan struct{} // closed when the target is taken away
+	removed map[string]chan struct{} // closed when the target is removed
 }
 
-// Start begins a load of some kinds. The end of ctx cuts it off; Stop ends it in order, and has to be called in any case.
+// Start starts a workload of the given kinds. Canceling ctx aborts it, and Stop shuts it down gracefully. The caller must call Stop in
+// either case.
 func Start(ctx context.Context, opts Options, kinds ...Kind) *Workload {
-	w := begin(ctx, opts)
+	w := newWorkload(ctx, opts)
 	for _, t := range opts.Targets {
 		w.AddTarget(t)
 	}
 	for _, k := range kinds {
-		for i, body := range k.bodies() {
+		for i, f := range k.clientFuncs() {
 			c := w.client(seedOf(opts.Seed, k.Name(), i))
-			w.clients.Go(func() { c.run(body) })
+			w.clients.Go(func() { c.run(f) })
 		}
 	}
 	return w
 }
 
-func begin(ctx context.Context, opts Options) *Workload {
+func newWorkload(ctx context.Context, opts Options) *Workload {
 	if opts.Clock == nil {
 		start := time.Now()
 		opts.Clock = func() time.Duration { return time.Since(start) }
 	}
-	w := &Workload{opts: opts, drain: make(chan struct{}), retired: map[string]chan struct{}{}}
-	w.whole, w.endWhole = context.WithCancel(ctx)
-	w.calls, w.endCalls = context.WithCancel(w.whole)
-	w.load, w.endLoad = context.WithCancel(w.calls)
+	w := &Workload{opts: opts, drain: make(chan struct{}), removed: map[string]chan struct{}{}}
+	w.lifetime, w.cancelLifetime = context.WithCancel(ctx)
+	w.calls, w.cancelCalls = context.WithCancel(w.lifetime)
+	w.load, w.cancelLoad = context.WithCancel(w.calls)
 	return w
 }
 
-// AddTarget tells the clients of one more member.
+// AddTarget makes another member available to the clients.
 func (w *Workload) AddTarget(t Target) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.retired[t.Name] != nil {
+	if w.removed[t.Name] != nil {
 		return
 	}
-	retired := make(chan struct{})
-	w.targets, w.retired[t.Name] = append(w.targets, t), retired
+	removed := make(chan struct{})
+	w.targets, w.removed[t.Name] = append(w.targets, t), removed
 	if w.opts.WithoutLog || w.load.Err() != nil {
 		return
 	}
 	c := w.client(seedOf(w.opts.Seed, "log of "+t.Name, 0))
-	c.target, c.pinned, c.calls = t, true, w.whole
-	w.logs.Go(func() { c.run(func(c *client) { c.followEverything(retired) }) })
+	c.target, c.pinned, c.calls = t, true, w.lifetime
+	w.logs.Go(func() { c.run(func(c *client) { c.recordEventLog(removed) }) })
 }
 
-// RemoveTarget takes a member away, such as one that has left the cluster. Calls to it that are under way go on.
+// RemoveTarget removes a target, such as a member that has left the cluster. It does not cancel calls in flight.
 func (w *Workload) RemoveTarget(name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if retired := w.retired[name]; retired != nil {
-		close(retired)
-		delete(w.retired, name)
+	if removed := w.removed[name]; removed != nil {
+		close(removed)
+		delete(w.removed, name)
 		w.targets = slices.DeleteFunc(w.targets, func(t Target) bool { return t.Name == name })
 	}
 }
 
-// Acknowledged is how many writes were answered well so far.
+// Acknowledged returns the number of writes that have succeeded.
 func (w *Workload) Acknowledged() int64 { return w.acknowledged.Load() }
 
-// Loaded is when the last client had ended; the watches of everything go on for a little longer. It is 0 before.
+// Loaded returns the time at which the last client stopped, or 0 before that. The event log watches run slightly longer.
 func (w *Workload) Loaded() time.Duration { return time.Duration(w.loaded.Load()) }
 
-// Stop ends the clients, lets the watches of everything hear of the last change, ends them and returns. It takes as long as a call
-// that is under way, at most stopGrace, and at most drainTimeout and headPatience for each member more when members do not answer.
+// Stop stops the clients, waits for the event log watches to receive the last change, and closes them. It waits up to stopGrace for calls
+// in flight. If members do not respond, it also waits up to headTimeout for each member, and then drainTimeout.
 func (w *Workload) Stop() {
 	w.stop.Do(func() {
-		w.endLoad()
-		cut := time.AfterFunc(stopGrace, w.endCalls)
+		w.cancelLoad()
+		abort := time.AfterFunc(stopGrace, w.cancelCalls)
 		w.clients.Wait()
-		cut.Stop()
+		abort.Stop()
 		w.loaded.Store(int64(w.opts.Clock()))
 		if !w.opts.WithoutLog {
 			w.last = w.head()
 		}
 		close(w.drain)
-		cut = time.AfterFunc(drainTimeout+time.Second, w.endWhole) // a watch that is there says earlier that it has waited in vain
+		abort = time.AfterFunc(drainTimeout+time.Second, w.cancelLifetime) // an open watch times out first, with errDrained
 		w.logs.Wait()
-		cut.Stop()
-		w.endWhole()
+		abort.Stop()
+		w.cancelLifetime()
 	})
 }
 
-// head asks the members in turn for the present revision, 0 if none tells.
+// head returns the current revision from the first member that responds, or 0 if none does.
 func (w *Workload) head() int64 {
-	for _, t := range w.all() {
+	for _, t := range w.currentTargets() {
 		c := w.client(seedOf(w.opts.Seed, "head", 0))
-		c.target, c.pinned, c.calls, c.patience = t, true, w.whole, headPatience
+		c.target, c.pinned, c.calls, c.timeout = t, true, w.lifetime, headTimeout
 		r, err := c.read(getRequest("head"))
 		c.disconnect()
 		if err == nil {
@@ -166,19 +168,19 @@ func (w *Workload) head() int64 {
 	return 0
 }
 
-func (w *Workload) all() []Target {
+func (w *Workload) currentTargets() []Target {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.targets)
 }
 
-// another draws a target that is not the given one, unless there is no other.
-func (w *Workload) another(random *rand.Rand, than string) Target {
+// otherTarget returns a random target other than exclude, unless there is no other.
+func (w *Workload) otherTarget(random *rand.Rand, exclude string) Target {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var others []Target
 	for _, t := range w.targets {
-		if t.Name != than {
+		if t.Name != exclude {
 			others = append(others, t)
 		}
 	}

@@ -26,7 +26,8 @@ import (
 	"quoin.dev/quoin/robustness/scenario"
 )
 
-// setupAttempts is how often a trial may fail before its damage. On a busy machine an election can interrupt the writes.
+// setupAttempts bounds the attempts at a trial that fails before it injects damage. On a busy machine, an election can interrupt the
+// writes.
 const setupAttempts = 3
 
 // damageCampaign holds the flags and the totals of `quoin-lab damage`.
@@ -37,7 +38,7 @@ type damageCampaign struct {
 	dir, mutant     string
 	verbose         bool
 
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below
 	out          io.Writer
 	totals       map[filefault.File]map[trial.Outcome]int
 	done, failed int
@@ -99,7 +100,7 @@ func (c *damageCampaign) run(cmd *cobra.Command) error {
 	trials, ctx := errgroup.WithContext(cmd.Context())
 	trials.SetLimit(c.parallel)
 	for i := 0; i < c.count && ctx.Err() == nil; i++ {
-		trials.Go(func() error { return c.play(ctx, c.seed+uint64(i)) })
+		trials.Go(func() error { return c.runTrial(ctx, c.seed+uint64(i)) })
 	}
 	err := cmp.Or(trials.Wait(), cmd.Context().Err())
 	c.printTotals(time.Since(began))
@@ -154,7 +155,7 @@ func (c *damageCampaign) build(ctx context.Context) error {
 	return err
 }
 
-func (c *damageCampaign) play(ctx context.Context, seed uint64) error {
+func (c *damageCampaign) runTrial(ctx context.Context, seed uint64) error {
 	for attempt := 1; ; attempt++ {
 		dir, err := os.MkdirTemp(c.dir, fmt.Sprint("seed-", seed, "-"))
 		if err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 func listCommand() *cobra.Command {
-	var asJSON, guards bool
+	var asJSON, etcdBugs bool
 	c := &cobra.Command{
 		Use: "list", Short: "List the scenarios", Args: cobra.NoArgs,
 		Long: "Lists the scenarios. Those marked with * are in the ci profile.",
@@ -22,31 +22,31 @@ func listCommand() *cobra.Command {
 			if asJSON {
 				return listJSON(c.OutOrStdout())
 			}
-			return list(c.OutOrStdout(), guards)
+			return list(c.OutOrStdout(), etcdBugs)
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	c.Flags().BoolVar(&guards, "etcd-bugs", false, "also list the known etcd bugs that each scenario targets")
+	c.Flags().BoolVar(&etcdBugs, "etcd-bugs", false, "also list the known etcd bugs that each scenario targets")
 	return c
 }
 
-func list(w io.Writer, guards bool) error {
+func list(w io.Writer, etcdBugs bool) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, s := range scenario.All() {
-		mark, more := " ", s.What
+		mark, description := " ", s.What
 		if s.Quick {
 			mark = "*"
 		}
-		if guards {
-			more += "\t" + strings.Join(s.Guards, ", ")
+		if etcdBugs {
+			description += "\t" + strings.Join(s.Guards, ", ")
 		}
-		fmt.Fprintf(table, "%s %s\t%s\n", mark, s.Name, more)
+		fmt.Fprintf(table, "%s %s\t%s\n", mark, s.Name, description)
 	}
 	return table.Flush()
 }
 
-// listed is a scenario as JSON.
-type listed struct {
+// scenarioJSON is the JSON representation of a scenario.
+type scenarioJSON struct {
 	Name     string   `json:"name"`
 	What     string   `json:"description"`
 	Guards   []string `json:"etcd_bugs,omitempty"`
@@ -57,9 +57,9 @@ type listed struct {
 }
 
 func listJSON(w io.Writer) error {
-	var all []listed
+	var all []scenarioJSON
 	for _, s := range scenario.All() {
-		all = append(all, listed{s.Name, s.What, s.Guards, s.Members, s.Load, s.Duration.String(), s.Quick})
+		all = append(all, scenarioJSON{s.Name, s.What, s.Guards, s.Members, s.Load, s.Duration.String(), s.Quick})
 	}
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
@@ -72,11 +72,11 @@ func faultsCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			table := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			for _, k := range fault.Kinds() {
-				usual := ""
+				defaultText := ""
 				if k.Unit != "" {
-					usual = fmt.Sprintf(" (default %d %s)", k.Usual, k.Unit)
+					defaultText = fmt.Sprintf(" (default %d %s)", k.Usual, k.Unit)
 				}
-				fmt.Fprintf(table, "%s\t%s%s\n", k.Name, k.What, usual)
+				fmt.Fprintf(table, "%s\t%s%s\n", k.Name, k.What, defaultText)
 			}
 			return table.Flush()
 		},

@@ -37,10 +37,10 @@ var (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	os.Exit(code(command().ExecuteContext(ctx)))
+	os.Exit(exitCode(command().ExecuteContext(ctx)))
 }
 
-func code(err error) int {
+func exitCode(err error) int {
 	switch {
 	case err == nil:
 		return 0
@@ -54,7 +54,7 @@ func code(err error) int {
 	}
 }
 
-// inconclusive prints an error that is not the fault of the command line.
+// inconclusive prints an error that is not a usage error, and returns errInconclusive.
 func inconclusive(c *cobra.Command, err error) error {
 	c.PrintErrln("quoin-lab:", err)
 	return errInconclusive

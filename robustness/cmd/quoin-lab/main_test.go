@@ -12,7 +12,7 @@ import (
 	"quoin.dev/quoin/robustness/scenario"
 )
 
-// run is what the command says and returns.
+// run executes the command, and returns its output and error.
 func run(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	c := command()
@@ -34,7 +34,7 @@ func TestListNamesEveryScenario(t *testing.T) {
 			t.Errorf("%s is not listed", s.Name)
 		}
 	}
-	var all []listed
+	var all []scenarioJSON
 	if out, err = run(t, "list", "--json"); err != nil || json.Unmarshal([]byte(out), &all) != nil || len(all) != len(scenario.All()) {
 		t.Errorf("%d scenarios in JSON, %v", len(all), err)
 	}
@@ -42,8 +42,8 @@ func TestListNamesEveryScenario(t *testing.T) {
 
 func TestWrongUsage(t *testing.T) {
 	for _, test := range []struct {
-		args []string
-		says string
+		args    []string
+		wantErr string
 	}{
 		{[]string{"run"}, "name a scenario"},
 		{[]string{"run", "no-such"}, `unknown scenario "no-such"`},
@@ -57,7 +57,7 @@ func TestWrongUsage(t *testing.T) {
 		{[]string{"report", t.TempDir()}, "record.json"},
 	} {
 		_, err := run(t, test.args...)
-		if err == nil || !strings.Contains(err.Error(), test.says) || code(err) != exitUsage {
+		if err == nil || !strings.Contains(err.Error(), test.wantErr) || exitCode(err) != exitUsage {
 			t.Errorf("%v: %v", test.args, err)
 		}
 	}
@@ -65,7 +65,7 @@ func TestWrongUsage(t *testing.T) {
 
 func TestExitCodes(t *testing.T) {
 	for err, want := range map[error]int{nil: 0, errFailed: exitFailed, errInconclusive: exitInconclusive, errors.New("other"): exitUsage} {
-		if got := code(err); got != want {
+		if got := exitCode(err); got != want {
 			t.Errorf("%v: %d", err, got)
 		}
 	}
@@ -114,7 +114,7 @@ func mustChoose(t *testing.T, seed uint64) jobs {
 	return todo
 }
 
-// A smaller plan that fails in another way is not what was looked for.
+// A smaller plan that fails a different check does not count as a reproduction.
 func TestInCommon(t *testing.T) {
 	found := func(checks ...string) *history.Record {
 		r := &history.Record{Verdicts: []history.Verdict{{Check: "watch-order"}}}
@@ -129,7 +129,7 @@ func TestInCommon(t *testing.T) {
 	}{
 		{found(), ""}, {found("available", "watch-order"), ""}, {found("logs", "durable"), "durable logs"}, {found("logs", "available"), "logs"},
 	} {
-		if got := strings.Join(inCommon(found("durable", "logs"), test.again), " "); got != test.want {
+		if got := strings.Join(commonFailures(found("durable", "logs"), test.again), " "); got != test.want {
 			t.Errorf("got %q, want %q", got, test.want)
 		}
 	}

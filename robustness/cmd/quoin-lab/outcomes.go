@@ -51,8 +51,8 @@ func (a *outcomes) printFindings(record *history.Record) {
 	}
 }
 
-// end writes the reports that cover all runs, and prints the totals. The last line names the page to open.
-func (a *outcomes) end() (verdict string, err error) {
+// finish writes the reports that cover all runs, and prints the totals. The last line names the page to open.
+func (a *outcomes) finish() (verdict string, err error) {
 	verdict, totals := report.Overall(a.summaries)
 	fmt.Fprintln(a.out, totals)
 	if err := report.WriteIndex(a.dir, a.summaries); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 func reportCommand() *cobra.Command {
-	var again bool
+	var recheck bool
 	c := &cobra.Command{
 		Use: "report DIR", Short: "Regenerate the reports of a run", Args: cobra.ExactArgs(1),
 		Long: "Regenerates the reports of a run from its recorded history. The exit code is that of the run.",
@@ -22,7 +22,7 @@ func reportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if again && len(record.Verdicts) > 0 { // a run without verdicts has no complete history
+			if recheck && len(record.Verdicts) > 0 { // a run without verdicts has no complete history
 				found, err := scenario.Find(record.Scenario)
 				if err != nil {
 					return err
@@ -42,7 +42,7 @@ func reportCommand() *cobra.Command {
 			return errorOf(report.Summarize(args[0], record).Verdict)
 		},
 	}
-	c.Flags().BoolVar(&again, "recheck", false, "run the checks again first")
+	c.Flags().BoolVar(&recheck, "recheck", false, "run the checks again first")
 	return c
 }
 

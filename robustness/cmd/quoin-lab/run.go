@@ -30,7 +30,7 @@ func runCommand() *cobra.Command {
 	var s settings
 	var seed uint64
 	var profile string
-	var change changes
+	var override overrides
 	var total time.Duration
 	c := &cobra.Command{
 		Use: "run [SCENARIO...]", Short: "Run scenarios by name, or a profile",
@@ -56,7 +56,7 @@ If GITHUB_STEP_SUMMARY names a file, a Markdown summary is appended to it.
 			if err != nil {
 				return err
 			}
-			return s.runAll(c, todo, change)
+			return s.runAll(c, todo, override)
 		},
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			var names []string
@@ -69,9 +69,9 @@ If GITHUB_STEP_SUMMARY names a file, a Markdown summary is appended to it.
 	s.flags(c)
 	c.Flags().Uint64Var(&seed, "seed", 0, "seed for the faults and requests (default: random)")
 	c.Flags().StringVar(&profile, "profile", "", "run a profile: ci or nightly")
-	c.Flags().BoolVar(&change.oneJournal, "one-journal", false, "in disk scenarios, let any fsync persist all directory entries, as ext4 does")
+	c.Flags().BoolVar(&override.oneJournal, "one-journal", false, "in disk scenarios, let any fsync persist all directory entries, as ext4 does")
 	c.Flags().DurationVar(&total, "for", 8*time.Hour, "with --profile nightly, start no run after this time")
-	c.Flags().DurationVar(&change.duration, "duration", 0, "duration of the workload (default: the scenario's)")
+	c.Flags().DurationVar(&override.duration, "duration", 0, "duration of the workload (default: the scenario's)")
 	return c
 }
 
@@ -118,30 +118,30 @@ func nightly(fresh func() uint64, total time.Duration) jobs {
 	}
 }
 
-// changes override settings of the scenarios. They are saved in the plan, so a replay uses them too.
-type changes struct {
+// overrides replace settings of the scenarios. They are saved in the plan, so a replay uses them too.
+type overrides struct {
 	duration   time.Duration
 	oneJournal bool
 }
 
-func (s *settings) runAll(c *cobra.Command, todo jobs, change changes) error {
+func (s *settings) runAll(c *cobra.Command, todo jobs, override overrides) error {
 	return s.session(c, func(all *outcomes) {
 		// A repeating profile does not retry a scenario that was skipped or could not start the first time.
 		runnable := map[string]bool{}
-		passedOver, scenarios := 0, len(scenario.All())
+		skipped, scenarios := 0, len(scenario.All())
 		for j := range todo {
 			if ok, tried := runnable[j.Scenario.Name]; tried && !ok {
-				if passedOver++; passedOver >= scenarios {
+				if skipped++; skipped >= scenarios {
 					return
 				}
 				continue
 			}
-			passedOver = 0
-			if change.duration > 0 {
-				j.Scenario.Duration = change.duration
+			skipped = 0
+			if override.duration > 0 {
+				j.Scenario.Duration = override.duration
 			}
 			p := j.Scenario.Plan(j.Seed)
-			p.OneJournal = change.oneJournal
+			p.OneJournal = override.oneJournal
 			runnable[j.Scenario.Name] = s.runOne(c.Context(), all, j.Scenario, p) || runnable[j.Scenario.Name]
 			if c.Context().Err() != nil {
 				return
@@ -156,22 +156,22 @@ func (s *settings) runOne(ctx context.Context, all *outcomes, sc scenario.Scenar
 	record, err := runner.Run(ctx, o)
 	all.add(o.Dir, record)
 	if s.shrink && record.Failed() {
-		s.shrinkIt(ctx, all, sc, p, record)
+		s.shrinkPlan(ctx, all, sc, p, record)
 	}
 	return record.Skipped == "" && !errors.Is(err, runner.ErrCluster)
 }
 
-// shrinkIt removes faults from a plan for as long as one of the same checks fails.
-func (s *settings) shrinkIt(ctx context.Context, all *outcomes, sc scenario.Scenario, p *plan.Plan, failed *history.Record) {
-	fmt.Fprintf(all.out, "searching for a smaller plan that fails the same check, in at most %d runs\n", s.tries)
+// shrinkPlan removes faults from a plan for as long as one of the same checks fails.
+func (s *settings) shrinkPlan(ctx context.Context, all *outcomes, sc scenario.Scenario, p *plan.Plan, failed *history.Record) {
+	fmt.Fprintf(all.out, "searching for a smaller plan that fails the same check, in at most %d runs\n", s.shrinkRuns)
 	runs := 0
-	small := plan.Shrink(p, s.tries, func(p *plan.Plan) bool {
+	small := plan.Shrink(p, s.shrinkRuns, func(p *plan.Plan) bool {
 		if ctx.Err() != nil {
 			return false
 		}
 		runs++
 		record, _ := runner.Run(ctx, s.options(sc, p)) // an inconclusive run does not count as a failure
-		same := inCommon(failed, record)
+		same := commonFailures(failed, record)
 		result := "not reproduced"
 		if len(same) > 0 {
 			result = "reproduced: " + strings.Join(same, ", ")
@@ -191,8 +191,8 @@ func (s *settings) shrinkIt(ctx context.Context, all *outcomes, sc scenario.Scen
 	fmt.Fprintf(all.out, "%s\nreplay: %s\n", small, report.ReplayCommand(dir, failed))
 }
 
-// inCommon returns the checks that failed in both runs.
-func inCommon(a, b *history.Record) (checks []string) {
+// commonFailures returns the checks that failed in both runs.
+func commonFailures(a, b *history.Record) (checks []string) {
 	for _, v := range a.Verdicts {
 		also := func(w history.Verdict) bool { return w.Check == v.Check && len(w.Findings) > 0 }
 		if len(v.Findings) > 0 && slices.ContainsFunc(b.Verdicts, also) {

@@ -26,7 +26,7 @@ type settings struct {
 	host, out, mutant    string
 	serverPaths, members []string
 	race, keep, shrink   bool
-	tries                int
+	shrinkRuns           int
 
 	servers []history.Binary // identified from serverPaths
 }
@@ -38,7 +38,7 @@ func (s *settings) flags(c *cobra.Command) {
 	f.StringVar(&s.host, "host", runner.HostAuto, "where members run: namespaces, containers (needs the checkout), or auto, which means namespaces with --server")
 	f.BoolVar(&s.keep, "keep", false, "keep the data directories even if a run passes")
 	f.BoolVar(&s.shrink, "shrink", false, "if a run fails, search for a smaller fault plan that also fails")
-	f.IntVar(&s.tries, "shrink-runs", 20, "maximum number of runs for --shrink")
+	f.IntVar(&s.shrinkRuns, "shrink-runs", 20, "maximum number of runs for --shrink")
 	f.StringSliceVar(&s.members, "members", nil, "servers to build and run: quoin, etcd, etcd-3.6 (needs the checkout)")
 	f.StringVar(&s.mutant, "mutant", "", "build quoin with a bug from robustness/MUTANTS.md (needs the checkout)")
 	f.BoolVar(&s.race, "race", false, "build quoin with the race detector (needs the checkout)")
@@ -59,14 +59,14 @@ func (s *settings) session(c *cobra.Command, runs func(*outcomes)) error {
 	for _, b := range s.servers {
 		fmt.Fprintln(all.out, "server:", b)
 	}
-	var unwritten error
+	var writeErr error
 	if cause == nil {
 		runs(all)
 	} else {
-		unwritten = s.reportSetup(all, cause)
+		writeErr = s.reportSetup(all, cause)
 	}
-	verdict, err := all.end()
-	if err = errors.Join(unwritten, err); err != nil {
+	verdict, err := all.finish()
+	if err = errors.Join(writeErr, err); err != nil {
 		return errors.Join(errorOf(verdict), inconclusive(c, fmt.Errorf("cannot write the reports: %w", err)))
 	}
 	return errorOf(verdict)

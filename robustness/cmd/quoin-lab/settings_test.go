@@ -51,7 +51,7 @@ func TestARunThatProvesNothingIsReportedEverywhere(t *testing.T) {
 			g := NewWithT(t)
 			outsideCheckout(t)
 			out, err := run(t, append([]string{"run", "--out=out"}, test.args...)...)
-			g.Expect(code(err)).To(Equal(exitInconclusive), out)
+			g.Expect(exitCode(err)).To(Equal(exitInconclusive), out)
 			g.Expect(out).To(ContainSubstring(test.reason))
 			g.Expect(os.ReadFile("out/" + report.JUnitName)).To(And(ContainSubstring(test.reason), ContainSubstring(`errors="1"`), ContainSubstring("lab.commit")))
 			g.Expect(os.ReadFile("summary.md")).To(And(ContainSubstring(test.reason), ContainSubstring("INCONCLUSIVE")))
@@ -71,7 +71,7 @@ func TestTheSimulatorNeedsTheCheckout(t *testing.T) {
 	g := NewWithT(t)
 	outsideCheckout(t)
 	out, err := run(t, "sim")
-	g.Expect(code(err)).To(Equal(exitInconclusive))
+	g.Expect(exitCode(err)).To(Equal(exitInconclusive))
 	g.Expect(out).To(ContainSubstring("the simulator needs Go and a checkout"))
 }
 

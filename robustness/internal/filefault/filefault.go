@@ -33,7 +33,7 @@ var patterns = map[File]string{
 	Database: "db", Checksums: "db.sums", Snapshot: "*.snap", WAL: "*.wal", Lineage: "lineage.?", SyncMark: "*.synced",
 }
 
-// The files whose loss costs a member only its state, and those that hold what it has promised to its peers. A type that is listed
+// StateFiles are the files whose loss costs a member only its state. LogFiles hold what it has promised to its peers. A type that is listed
 // more often is drawn more often.
 var (
 	StateFiles = []File{Database, Database, Database, Database, Database, Database, Checksums, Snapshot}
@@ -57,22 +57,22 @@ const (
 	Delete    Kind = "deleted"
 )
 
-// Kinds are all kinds. Those that are hardest to notice are listed, and so drawn, more often.
+// Kinds lists all kinds of damage. Those that are hardest to detect are listed, and therefore drawn, more often.
 var Kinds = []Kind{
 	FlipBit, FlipBit, FlipBit, FlipBit, FlipBit, FlipBit, ZeroBlock, ZeroBlock, SwapBlocks, SwapBlocks, LostWrite, LostWrite,
 	Revert, ZeroTail, Truncate, Empty, Delete,
 }
 
-// Spec limits what Inject draws.
+// Spec limits the damage that Inject chooses from.
 type Spec struct {
 	Files []File
-	// Kinds is all kinds if it is nil.
+	// Kinds defaults to all kinds if it is nil.
 	Kinds []Kind
-	// Remembered makes damage to the WAL begin in a part that existed at the last Remember.
+	// Remembered makes damage to the WAL start in a part that existed at the last Remember.
 	Remembered bool
 }
 
-// Damage describes what was done.
+// Damage describes the damage that Inject applied.
 type Damage struct {
 	File File
 	Kind Kind
@@ -103,7 +103,7 @@ func (d Damage) String() string {
 	return text
 }
 
-// ErrNoTarget reports that the directory has nothing that a Spec could change.
+// ErrNoTarget reports that the directory has no file that a Spec could damage.
 var ErrNoTarget = errors.New("filefault: nothing to damage")
 
 // Dir is a data directory. Its member may be running.
@@ -139,7 +139,7 @@ func (d *Dir) list(file File) (fsys vfs.FS, paths []string) {
 	return fsys, paths
 }
 
-// Remember saves the contents of all files, which lost writes bring back.
+// Remember saves the contents of all files, for LostWrite and Revert to restore.
 func (d *Dir) Remember() error {
 	clear(d.earlier)
 	for _, file := range slices.Sorted(maps.Keys(patterns)) {
@@ -155,7 +155,7 @@ func (d *Dir) Remember() error {
 	return nil
 }
 
-// read returns a file. Of a database or a WAL segment it omits the preallocated rest.
+// read returns the contents of a file. For a database or a WAL segment, it omits the preallocated tail.
 func read(fsys vfs.FS, file File, path string) ([]byte, error) {
 	f, err := vfs.Open(fsys, path)
 	if err != nil {
@@ -182,7 +182,7 @@ func trimZeros(data []byte) []byte { return bytes.TrimRight(data, "\x00") }
 
 func pick[T any](r *rand.Rand, choices []T) T { return choices[r.IntN(len(choices))] }
 
-// Inject draws one damage that changes a file, and makes it durable.
+// Inject applies random damage that changes one file, and makes the change durable.
 func (d *Dir) Inject(r *rand.Rand, s Spec) (Damage, error) {
 	const draws = 100
 	if s.Kinds == nil {

@@ -21,7 +21,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func holds(path string) []byte {
+func readFile(path string) []byte {
 	data, _ := os.ReadFile(path) // nil if it was deleted
 	return data
 }
@@ -57,14 +57,14 @@ func TestEveryDamageChangesWhatItSays(t *testing.T) {
 	fill(t, root, 1)
 	must(t, dir.Remember())
 	db, segment := fill(t, root, 2)
-	intact := map[string][]byte{db: holds(db), segment: holds(segment)}
+	intact := map[string][]byte{db: readFile(db), segment: readFile(segment)}
 	kinds := map[Kind]bool{}
 	for i := range 150 {
 		remembered := i%2 == 0
 		d, err := dir.Inject(r, Spec{Files: slices.Concat(StateFiles, LogFiles), Remembered: remembered})
 		must(t, err)
 		kinds[d.Kind] = true
-		got, want := holds(d.Path), intact[d.Path]
+		got, want := readFile(d.Path), intact[d.Path]
 		switch {
 		case bytes.Equal(got, want):
 			t.Errorf("%v: nothing has changed", d)
@@ -86,7 +86,7 @@ func TestExtentsAreTheLiveRows(t *testing.T) {
 	root := t.TempDir()
 	fill(t, root, 1)
 	db, _ := fill(t, root, 2)
-	data := holds(db)
+	data := readFile(db)
 	extents, _ := liveExtents(data)
 	live := map[string][]byte{}
 	for _, e := range extents {

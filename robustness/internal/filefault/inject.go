@@ -13,7 +13,7 @@ import (
 
 const sectorBytes, pageBytes = 512, 4096
 
-// target is one file, and the damage that is being drawn for it.
+// target is a file and the damage that is being chosen for it.
 type target struct {
 	Damage
 	fsys          vfs.FS
@@ -22,7 +22,7 @@ type target struct {
 	extents []extent
 }
 
-// extent is a range of a file that is not empty.
+// extent is a nonempty range of a file.
 type extent struct {
 	part          string
 	offset, bytes int64
@@ -53,7 +53,8 @@ func (t *target) inject(r *rand.Rand, remembered bool) (err error) {
 	return t.apply(r)
 }
 
-// place draws a byte that is in use. Small buckets are as likely as large ones, except that half of the draws go by size.
+// place picks a random byte that is in use. Half of the picks weight all parts equally, so that small buckets are as likely as large ones.
+// The other half weight each part by its number of extents.
 func (t *target) place(r *rand.Rand) (offset int64, part string) {
 	e := pick(r, t.extents)
 	if r.IntN(2) == 0 {
@@ -122,7 +123,7 @@ func (t *target) swap(r *rand.Rand) error {
 	return t.write(t.Other, a)
 }
 
-// loseWrite looks for a block in use that has changed since Remember.
+// loseWrite reverts a block that is in use and has changed since Remember.
 func (t *target) loseWrite(r *rand.Rand) error {
 	const draws = 50
 	for range draws {
@@ -137,7 +138,7 @@ func (t *target) loseWrite(r *rand.Rand) error {
 	return ErrNoTarget
 }
 
-// write returns ErrNoTarget if the file has those bytes already.
+// write overwrites data at offset. It returns ErrNoTarget if the file already has those bytes.
 func (t *target) write(offset int64, data []byte) error {
 	if bytes.HasPrefix(t.data[offset:], data) {
 		return ErrNoTarget

@@ -80,7 +80,7 @@ func (w *walker) page(part string, id int64, depth int) {
 		end = value + w.number(element+12, 4)
 		if w.number(element, 4)&bucketFlag != 0 && end <= int64(len(w.data)) {
 			bucket := "bucket " + string(w.data[key:value])
-			w.add(bucket, value, end-value) // a small bucket is stored right here
+			w.add(bucket, value, end-value) // a small bucket is stored inline
 			w.page(bucket, w.number(value, 8), depth+1)
 		}
 	}

@@ -20,7 +20,7 @@ func describe(kv *mvccpb.KeyValue) string {
 		kv.GetKey(), crc32.ChecksumIEEE(kv.GetValue()), kv.GetCreateRevision(), kv.GetModRevision(), kv.GetVersion(), kv.GetLease())
 }
 
-// compareAnonymous reads without a token. A member that is behind may answer, but only with what anybody could read at that time.
+// compareAnonymous reads without a token. A lagging member may respond, but only with a revision from before authentication was enabled.
 func (m *model) compareAnonymous(s *session) error {
 	r, err := pb.NewKVClient(s.conn).Range(s.ctx, &pb.RangeRequest{Key: everything, RangeEnd: everything, Serializable: true})
 	switch {

@@ -14,14 +14,14 @@ import (
 
 const (
 	root = "root"
-	// guardKey is written by every transaction, which compares it, so that a retry is applied at most once.
+	// guardKey is compared and written by every transaction, so that a retried transaction is applied at most once.
 	guardKey = "guard"
 	keySpace = 1500
-	// firstTTL outlasts any trial. Each lease has another TTL.
+	// firstTTL outlasts any trial. Each lease has a different TTL.
 	firstTTL = 3600
 )
 
-// model is what has been written.
+// model is the reference model of the data that has been written.
 type model struct {
 	random   *rand.Rand
 	revision int64
@@ -135,7 +135,8 @@ func (m *model) nextTxn() step {
 	return func(s *session) error { return errorOf(pb.NewKVClient(s.conn).Txn(s.ctx, txn)) }
 }
 
-// value is mostly short. Some span pages, and some hold sectors of zeros, which a reader of the WAL may take for a torn write.
+// value returns a random value, usually a short one. Some span pages, and some contain sectors of zeros, which a WAL reader may mistake for
+// a torn write.
 func (m *model) value() []byte {
 	switch m.random.IntN(200) {
 	case 0:

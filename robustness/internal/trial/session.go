@@ -31,7 +31,7 @@ const (
 	maxResponseBytes = 64 << 20
 )
 
-// session is one connection that is never reopened. After a linearizable read, every answer on it must be up to date.
+// session is one connection that is never reopened. After a linearizable read, every response on it must be up to date.
 type session struct {
 	member *launch.Member
 	conn   *grpc.ClientConn
@@ -68,10 +68,10 @@ func (t *trial) once(ctx context.Context, m *launch.Member, steps ...step) error
 	return nil
 }
 
-// denies reports whether an error makes a statement about the data, such as "user name not found". Others only ask for a retry.
+// denies reports whether an error makes a statement about the data, such as "user name not found". Other errors are retried.
 func denies(err error) bool {
-	answers := []codes.Code{codes.InvalidArgument, codes.NotFound, codes.PermissionDenied, codes.FailedPrecondition, codes.OutOfRange}
-	return slices.Contains(answers, status.Code(err))
+	definitive := []codes.Code{codes.InvalidArgument, codes.NotFound, codes.PermissionDenied, codes.FailedPrecondition, codes.OutOfRange}
+	return slices.Contains(definitive, status.Code(err))
 }
 
 func is(err, wire error) bool {
@@ -167,7 +167,7 @@ func readRows(path string) (found rows, err error) {
 	const maxRows = 1 << 20 // damaged pages may form a cycle
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
-		if cause := recover(); cause != nil { // bbolt panics at damage
+		if cause := recover(); cause != nil { // bbolt panics on damaged pages
 			err = fmt.Errorf("%v", cause)
 		}
 	}()

@@ -18,12 +18,12 @@ import (
 	"quoin.dev/quoin/robustness/internal/filefault"
 )
 
-// Outcome is what a damage led to.
+// Outcome classifies the result of damaging a member.
 type Outcome string
 
 // The outcomes.
 const (
-	// Harmless and Repaired: every answer was right, and the member serves. It has logged damage or lost data if it is Repaired.
+	// Harmless and Repaired: every response was correct, and the member serves. It has logged damage or lost data if it is Repaired.
 	Harmless Outcome = "harmless"
 	Repaired Outcome = "repaired"
 	// Refused: the member does not start, and names the file and `quoinutl salvage`. Unexplained: it does not name both.
@@ -41,7 +41,7 @@ var Outcomes = []Outcome{Harmless, Repaired, Refused, Unexplained, Stuck, WrongA
 // Options are the same for all trials of a campaign.
 type Options struct {
 	Binary string
-	// Scrubs says that the server has --scrub-interval.
+	// Scrubs is set if the server supports --scrub-interval.
 	Scrubs bool
 	// Victims of the Members are damaged. If they are not a minority of a cluster, their WALs are spared.
 	Members, Victims int
@@ -52,15 +52,15 @@ type Options struct {
 // Result is the result of one trial.
 type Result struct {
 	Outcome Outcome
-	// Damage says what was done, and Detail what was wrong afterwards.
+	// Damage describes the injected damage, and Detail what was wrong afterward.
 	Damage, Detail string
 	// File is the type of the first damaged file.
 	File filefault.File
-	// Failed is set if the outcome is not acceptable. Only a member without peers may refuse.
+	// Failed is set if the outcome is not acceptable. Only a member without peers may refuse to start.
 	Failed bool
 }
 
-// When the damage happens.
+// The states in which a member can be damaged.
 const (
 	stopped = "stopped"
 	killed  = "killed"
@@ -76,7 +76,7 @@ type trial struct {
 	exits   int
 }
 
-// verdict ends a trial early.
+// verdict is an error that ends a trial early with an outcome.
 type verdict struct {
 	outcome Outcome
 	detail  string
@@ -84,8 +84,8 @@ type verdict struct {
 
 func (v *verdict) Error() string { return string(v.outcome) + ": " + v.detail }
 
-// Run plays the trial of a seed in an empty directory. The seed determines the data and the draws of the damage; which bytes those hit
-// also depends on the timing of the server. An error means that the trial shows nothing.
+// Run runs the trial for a seed in an empty directory. The seed determines the data and the random choices of the damage; which bytes are
+// hit also depends on the server's timing. An error means that the trial is inconclusive.
 func Run(ctx context.Context, o Options, seed uint64, dir string) (Result, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -96,8 +96,8 @@ func Run(ctx context.Context, o Options, seed uint64, dir string) (Result, error
 	for _, m := range t.members {
 		err = errors.Join(err, m.Kill())
 	}
-	v, judged := errors.AsType[*verdict](err)
-	if t.damaged == nil || err != nil && !judged {
+	v, isVerdict := errors.AsType[*verdict](err)
+	if t.damaged == nil || err != nil && !isVerdict {
 		return result, err
 	}
 	if v = t.readLogs(v); ctx.Err() != nil {
@@ -112,7 +112,7 @@ func (t *trial) play(ctx context.Context, dir string, result *Result) error {
 	if err := t.start(ctx, dir); err != nil {
 		return err
 	}
-	moment := []string{stopped, killed, running, running}[t.random.IntN(4)]
+	state := []string{stopped, killed, running, running}[t.random.IntN(4)]
 	victims, names, err := t.chooseVictims(ctx)
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (t *trial) play(ctx context.Context, dir string, result *Result) error {
 	if err != nil {
 		return err
 	}
-	saved, err := t.prepare(ctx, victims, moment)
+	saved, err := t.prepare(ctx, victims, state)
 	if err != nil {
 		return err
 	}
@@ -131,10 +131,10 @@ func (t *trial) play(ctx context.Context, dir string, result *Result) error {
 		if err != nil {
 			return err
 		}
-		damages, names[i] = append(damages, d), fmt.Sprintf("%s, %s: %v", names[i], moment, d)
+		damages, names[i] = append(damages, d), fmt.Sprintf("%s, %s: %v", names[i], state, d)
 	}
 	t.damaged, result.File, result.Damage = damages, damages[0].File, strings.Join(names, "; ")
-	if moment == running {
+	if state == running {
 		if err := t.use(ctx, victims[0], saved); err != nil {
 			return err
 		}
@@ -187,7 +187,7 @@ func (t *trial) chooseVictims(ctx context.Context) (victims []*launch.Member, na
 	return victims[:t.Victims], names, nil
 }
 
-// populate writes two rounds of everything. In between it enables authentication, and remembers the files for lost writes.
+// populate writes two rounds of all types of data. Between them, it enables authentication and saves the files for lost writes.
 func (t *trial) populate(ctx context.Context, victims []*launch.Member) (dirs []*filefault.Dir, err error) {
 	if err := t.once(ctx, victims[0], t.written.writeRound, t.written.enableAuth); err != nil {
 		return nil, err
@@ -201,19 +201,19 @@ func (t *trial) populate(ctx context.Context, victims []*launch.Member) (dirs []
 	return dirs, t.once(ctx, victims[0], (*session).login, t.written.writeRound, t.written.compact, t.written.noteAuthRevision)
 }
 
-// prepare compares the intact cluster, saves a snapshot, and brings the victims into the state in which they are damaged.
-func (t *trial) prepare(ctx context.Context, victims []*launch.Member, moment string) (saved rows, err error) {
+// prepare verifies the intact cluster, saves a snapshot, and puts the victims into the state in which they are damaged.
+func (t *trial) prepare(ctx context.Context, victims []*launch.Member, state string) (saved rows, err error) {
 	for _, m := range t.members {
 		if err := t.until(ctx, m, (*session).login, t.written.compareKeys); err != nil {
 			return nil, err
 		}
 	}
 	err = t.until(ctx, victims[0], (*session).login, func(s *session) (err error) { saved, err = s.snapshot(); return err })
-	if err == nil && moment == killed && t.Victims*2 < t.Members {
-		err = t.write(ctx, victims[0]) // the database lags behind the WAL, and peers have not heard how far that reaches
+	if err == nil && state == killed && t.Victims*2 < t.Members {
+		err = t.write(ctx, victims[0]) // the database now lags behind the WAL, and peers do not know the WAL's last index yet
 	}
 	for _, m := range victims {
-		switch moment {
+		switch state {
 		case stopped:
 			err = errors.Join(err, m.Stop())
 		case killed:
@@ -230,7 +230,8 @@ func (t *trial) spec() filefault.Spec {
 	return filefault.Spec{Files: filefault.LogFiles}
 }
 
-// use does one of the things first that must not spread damage, and then compares.
+// use runs at most one random operation that must not spread damage (a snapshot, a defragmentation or a write), and then compares the
+// member with the model.
 func (t *trial) use(ctx context.Context, m *launch.Member, saved rows) (err error) {
 	switch t.random.IntN(4) {
 	case 0:
@@ -248,7 +249,7 @@ func (t *trial) use(ctx context.Context, m *launch.Member, saved rows) (err erro
 	return t.compare(ctx, m)
 }
 
-// restartAndCompare also exposes damage that a running member has not met.
+// restartAndCompare restarts the victims and compares them with the model. The restart exposes damage that a running member has not read.
 func (t *trial) restartAndCompare(ctx context.Context, victims []*launch.Member) error {
 	for _, m := range victims {
 		if err := m.Stop(); err != nil {
@@ -289,7 +290,7 @@ func (t *trial) until(ctx context.Context, m *launch.Member, steps ...step) erro
 	const interval = 20 * time.Millisecond
 	for deadline := time.Now().Add(t.Timeout); ; time.Sleep(interval) {
 		err := t.once(ctx, m, steps...)
-		if _, judged := errors.AsType[*verdict](err); err == nil || judged || ctx.Err() != nil {
+		if _, isVerdict := errors.AsType[*verdict](err); err == nil || isVerdict || ctx.Err() != nil {
 			return err
 		}
 		if err := t.supervise(ctx); err != nil {
@@ -315,7 +316,7 @@ func (t *trial) supervise(ctx context.Context) error {
 		}
 		lines := strings.Split(m.Tail(), "\n")
 		last := lines[len(lines)-1]
-		names := func(d filefault.Damage) bool { // a file that is gone may have left only its directory
+		names := func(d filefault.Damage) bool { // for a deleted file, the message may name only its directory
 			return strings.Contains(last, d.Path) || d.File == filefault.WAL && strings.Contains(last, filepath.Dir(d.Path))
 		}
 		if slices.ContainsFunc(t.damaged, names) && strings.Contains(last, "quoinutl salvage") {
@@ -331,7 +332,7 @@ var (
 	repairLine = regexp.MustCompile(`is damaged|lost its data`)
 )
 
-// readLogs completes the verdict, which is nil if every answer was right.
+// readLogs refines the verdict with the members' logs. v is nil if every response was correct.
 func (t *trial) readLogs(v *verdict) *verdict {
 	outcome := Harmless
 	for _, m := range t.members {

@@ -26,7 +26,7 @@ type Group struct {
 	v2  bool
 }
 
-// Check returns why this process cannot create a group, or nil if it can.
+// Check returns an error if this process cannot create a group.
 func Check() error {
 	g, err := New(1 << 30)
 	if err != nil {

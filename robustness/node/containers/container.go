@@ -21,22 +21,22 @@ import (
 	"quoin.dev/quoin/robustness/node/containers/order"
 )
 
-// container is a node.
+// container implements node.Node.
 type container struct {
 	host *Host
 	name string
 	addr netip.Addr
-	dir  string // holds the socket of the gate
+	dir  string // contains the gate's socket
 
-	starting sync.Mutex // held while a process is started, guards what follows, and is taken before mu
-	made     testcontainers.Container
+	starting sync.Mutex // held during Start; guards the fields below; acquired before mu
+	instance testcontainers.Container
 	image    string
 	dirs     []string
 	closed   bool
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	hooks    []func(*os.File) error
-	process  *os.Process // the last one
+	process  *os.Process // the most recent process
 	ended    chan struct{}
 	exitCode int
 }
@@ -52,7 +52,7 @@ func newContainer(h *Host, name string, addr netip.Addr, dir string) *container 
 func (c *container) Name() string     { return c.name }
 func (c *container) Addr() netip.Addr { return c.addr }
 
-// Start starts a process in the container, which it makes first if need be.
+// Start starts a process in the container. It creates the container first if necessary.
 func (c *container) Start(ctx context.Context, command node.Command) error {
 	c.starting.Lock()
 	defer c.starting.Unlock()
@@ -69,7 +69,7 @@ func (c *container) start(ctx context.Context, command node.Command) error {
 	if c.PID() != 0 {
 		return errors.New("a process is already running")
 	}
-	if err := c.provide(ctx, command); err != nil {
+	if err := c.ensureCreated(ctx, command); err != nil {
 		return err
 	}
 	gate, err := listen(c.dir)
@@ -81,32 +81,31 @@ func (c *container) start(ctx context.Context, command node.Command) error {
 		return errors.Join(err, c.remove(ctx))
 	}
 	if err := c.prepare(ctx, gate, command); err != nil {
-		return errors.Join(err, c.end(ctx))
+		return errors.Join(err, c.kill(ctx))
 	}
 	return nil
 }
 
-// provide makes the container, if the one that is there has another binary or other directories.
-func (c *container) provide(ctx context.Context, command node.Command) error {
-	image, err := c.host.images.of(ctx, command.Binary)
+// ensureCreated creates the container, unless the existing one has the same binary and directories.
+func (c *container) ensureCreated(ctx context.Context, command node.Command) error {
+	image, err := c.host.images.get(ctx, command.Binary)
 	if err != nil {
 		return err
 	}
-	if c.made != nil && c.image == image && slices.Equal(c.dirs, command.Dirs) {
+	if c.instance != nil && c.image == image && slices.Equal(c.dirs, command.Dirs) {
 		return nil
 	}
 	if err := c.remove(ctx); err != nil {
 		return err
 	}
-	made, err := c.host.provider.CreateContainer(ctx, c.request(image, command.Dirs))
+	instance, err := c.host.provider.CreateContainer(ctx, c.request(image, command.Dirs))
 	if err != nil {
 		return err
 	}
-	c.made, c.image, c.dirs = made, image, slices.Clone(command.Dirs)
+	c.instance, c.image, c.dirs = instance, image, slices.Clone(command.Dirs)
 	return nil
 }
 
-// request describes the container.
 func (c *container) request(image string, dirs []string) testcontainers.ContainerRequest {
 	mounts := []mount.Mount{{Type: mount.TypeBind, Source: c.dir, Target: order.Dir}}
 	for _, dir := range dirs {
@@ -117,8 +116,8 @@ func (c *container) request(image string, dirs []string) testcontainers.Containe
 		HostConfigModifier: func(h *engine.HostConfig) {
 			h.Mounts = mounts
 			h.NetworkMode = engine.NetworkMode(c.host.network.Name)
-			h.LogConfig = engine.LogConfig{Type: "none"} // the program writes to a file of the lab
-			// The detector of data races sets how its memory is laid out, which the usual filter of system calls forbids.
+			h.LogConfig = engine.LogConfig{Type: "none"} // the process writes directly to the lab's log file
+			// The race detector changes the address space layout with a system call that the default seccomp profile forbids.
 			h.SecurityOpt = []string{"seccomp=unconfined"}
 		},
 		EndpointSettingsModifier: func(all map[string]*network.EndpointSettings) {
@@ -129,33 +128,33 @@ func (c *container) request(image string, dirs []string) testcontainers.Containe
 	}
 }
 
-// remove removes the container that is there, if any.
+// remove removes the container if it exists.
 func (c *container) remove(ctx context.Context) error {
-	if c.made == nil {
+	if c.instance == nil {
 		return nil
 	}
-	_, err := c.host.provider.Client().ContainerRemove(ctx, c.made.GetContainerID(), client.ContainerRemoveOptions{Force: true})
+	_, err := c.host.provider.Client().ContainerRemove(ctx, c.instance.GetContainerID(), client.ContainerRemoveOptions{Force: true})
 	if err := ignoreMissing(err); err != nil {
 		return fmt.Errorf("remove the container: %w", err)
 	}
-	c.made = nil
+	c.instance = nil
 	return nil
 }
 
-// run starts the container, with the gate as its process, and lets somebody wait for the end.
+// run starts the container with the gate as its process, and a goroutine that waits for it to exit.
 func (c *container) run(ctx context.Context) error {
-	id := c.made.GetContainerID()
-	// From before the start, so that an end that comes at once is seen; and for as long as it takes, whatever the context of the start.
-	waiting, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	end := c.host.provider.Client().ContainerWait(waiting, id, client.ContainerWaitOptions{Condition: engine.WaitConditionNextExit})
-	if err := c.made.Start(ctx); err != nil {
+	id := c.instance.GetContainerID()
+	// Begin waiting before the start, so that an immediate exit is not missed. The wait must outlive ctx, which only bounds the start.
+	waitCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	exit := c.host.provider.Client().ContainerWait(waitCtx, id, client.ContainerWaitOptions{Condition: engine.WaitConditionNextExit})
+	if err := c.instance.Start(ctx); err != nil {
 		cancel()
 		return err
 	}
 	ended := make(chan struct{})
 	go func() {
 		defer cancel()
-		c.await(end, ended)
+		c.recordExit(exit, ended)
 	}()
 	info, err := c.host.provider.Client().ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 	if err != nil {
@@ -174,18 +173,18 @@ func (c *container) run(ctx context.Context) error {
 	return nil
 }
 
-// firstSignal is what an exit code of the engine begins at when a signal has ended the process.
-const firstSignal = 128
+// signalExitBase is the number that the engine adds to a signal number to form the exit code of a process that the signal killed.
+const signalExitBase = 128
 
-// await notes the end of a process.
-func (c *container) await(end client.ContainerWaitResult, ended chan struct{}) {
+// recordExit waits for the process to exit, records its exit code, and closes ended.
+func (c *container) recordExit(exit client.ContainerWaitResult, ended chan struct{}) {
 	code := -1
 	select {
-	case result := <-end.Result:
-		if result.StatusCode <= firstSignal {
+	case result := <-exit.Result:
+		if result.StatusCode <= signalExitBase {
 			code = int(result.StatusCode)
 		}
-	case <-end.Error: // the engine has gone; what is said now is a guess, and the next start fails
+	case <-exit.Error: // the engine is unreachable, so the exit is only assumed, and the next start fails
 	}
 	c.mu.Lock()
 	c.exitCode = code
@@ -193,7 +192,7 @@ func (c *container) await(end client.ContainerWaitResult, ended chan struct{}) {
 	close(ended)
 }
 
-// prepare calls the hooks, and then lets the gate become the program.
+// prepare calls the hooks, and then has the gate exec the node's binary.
 func (c *container) prepare(ctx context.Context, gate *gate, command node.Command) error {
 	conn, err := gate.accept(ctx, c.Ended())
 	if err != nil {
@@ -213,25 +212,25 @@ func (c *container) prepare(ctx context.Context, gate *gate, command node.Comman
 			return fmt.Errorf("prepare its network: %w", err)
 		}
 	}
-	if err := let(ctx, conn, command); err != nil {
+	if err := sendOrder(ctx, conn, command); err != nil {
 		return err
 	}
-	return c.ready(ctx, syscall.SIGTERM)
+	return c.waitForHandler(ctx, syscall.SIGTERM)
 }
 
-// ready waits until the program handles a signal, or has ended. The first process of a container gets no signal that it does not
-// handle, and one that comes before would be lost.
-func (c *container) ready(ctx context.Context, s syscall.Signal) error {
+// waitForHandler waits until the process has installed a handler for s or has exited. PID 1 of a container receives only the signals that
+// it handles, so an earlier signal would be lost.
+func (c *container) waitForHandler(ctx context.Context, s syscall.Signal) error {
 	ctx, cancel := context.WithTimeout(ctx, gateTimeout)
 	defer cancel()
-	again := time.NewTicker(time.Millisecond)
-	defer again.Stop()
+	ticker := time.NewTicker(time.Millisecond)
+	defer ticker.Stop()
 	for pid := c.PID(); pid != 0; pid = c.PID() {
 		if node.Handles(pid, s) {
 			return nil
 		}
 		select {
-		case <-again.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return fmt.Errorf("the program does not handle signal %q: %w", s, ctx.Err())
 		}
@@ -239,7 +238,7 @@ func (c *container) ready(ctx context.Context, s syscall.Signal) error {
 	return nil
 }
 
-// Signal fails with os.ErrProcessDone when nothing runs.
+// Signal returns an error that wraps os.ErrProcessDone if no process is running.
 func (c *container) Signal(s syscall.Signal) error {
 	c.mu.Lock()
 	process := c.process
@@ -277,7 +276,7 @@ func (c *container) ExitCode() int {
 	return c.exitCode
 }
 
-// NetNS is that of the present process.
+// NetNS opens the network namespace of the running process.
 func (c *container) NetNS() (*os.File, error) {
 	pid := c.PID()
 	if pid == 0 {
@@ -286,15 +285,15 @@ func (c *container) NetNS() (*os.File, error) {
 	return os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
 }
 
-// OnStart calls f while the gate runs.
+// OnStart registers f to run at each start, before the gate execs the node's binary.
 func (c *container) OnStart(f func(netns *os.File) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hooks = append(c.hooks, f)
 }
 
-// end kills the process and waits for its end.
-func (c *container) end(ctx context.Context) error {
+// kill kills the process and waits for it to exit.
+func (c *container) kill(ctx context.Context) error {
 	if err := c.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
@@ -306,10 +305,10 @@ func (c *container) end(ctx context.Context) error {
 	}
 }
 
-// close ends the process and removes the container.
+// close kills the process and removes the container.
 func (c *container) close(ctx context.Context) error {
 	c.starting.Lock()
 	defer c.starting.Unlock()
 	c.closed = true
-	return errors.Join(c.end(ctx), c.remove(ctx))
+	return errors.Join(c.kill(ctx), c.remove(ctx))
 }

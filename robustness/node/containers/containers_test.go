@@ -37,7 +37,7 @@ func newHost(t *testing.T) *Host {
 	return h
 }
 
-// start runs the probe of nodetest on a new node.
+// start runs nodetest's probe on a new node. It returns the node and a function that restarts the probe.
 func start(t *testing.T, h *Host, dirs ...string) (node.Node, func(context.Context) error) {
 	t.Helper()
 	binary, err := build.Static(t.Context(), build.Spec{Package: nodetest.Probe})
@@ -49,13 +49,13 @@ func start(t *testing.T, h *Host, dirs ...string) (node.Node, func(context.Conte
 		t.Fatal(err)
 	}
 	log := filepath.Join(t.TempDir(), "log")
-	again := func(ctx context.Context) error {
+	restart := func(ctx context.Context) error {
 		return n.Start(ctx, node.Command{Binary: binary, Args: []string{":8080"}, Dirs: dirs, LogFile: log})
 	}
-	if err := again(t.Context()); err != nil {
+	if err := restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return n, again
+	return n, restart
 }
 
 func TestHost(t *testing.T) {
@@ -72,7 +72,7 @@ func TestCleanTakesOnlyWhatNobodyHas(t *testing.T) {
 	if n.PID() != pid || syscall.Kill(pid, 0) != nil {
 		t.Error("Clean has removed a container of a lab that lives")
 	}
-	h.subnet.Release() // as if the lab had died
+	h.subnet.Release() // simulates a crash of the lab
 	if err := Clean(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestCleanTakesOnlyWhatNobodyHas(t *testing.T) {
 	h.network = nil
 }
 
-// A file system that the lab serves is one for the program, too, and so is the next one in its place when the program starts again.
+// The container sees a FUSE file system that the lab has mounted. After a restart, it sees the one that replaced it.
 func TestFileSystemsOfTheLab(t *testing.T) {
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		t.Skip("no FUSE: ", err)
@@ -94,19 +94,19 @@ func TestFileSystemsOfTheLab(t *testing.T) {
 	mountpoint := t.TempDir()
 	first, second := t.TempDir(), t.TempDir()
 	unmount := serve(t, first, mountpoint)
-	n, again := start(t, h, mountpoint)
+	n, restart := start(t, h, mountpoint)
 	write(t, n, mountpoint)
-	kill(t, n) // before the file system goes, which would wait for the container otherwise
+	kill(t, n) // otherwise the unmount would wait for the container
 	unmount()
-	found(t, first)
+	expectWritten(t, first)
 	unmount = serve(t, second, mountpoint)
-	if err := again(t.Context()); err != nil {
+	if err := restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	write(t, n, mountpoint)
 	kill(t, n)
 	unmount()
-	found(t, second)
+	expectWritten(t, second)
 }
 
 func kill(t *testing.T, n node.Node) {
@@ -121,7 +121,7 @@ func kill(t *testing.T, n node.Node) {
 	}
 }
 
-// serve shows a directory in another place, by FUSE.
+// serve mounts the directory backing at mountpoint with FUSE.
 func serve(t *testing.T, backing, mountpoint string) (unmount func()) {
 	t.Helper()
 	root, err := fs.NewLoopbackRoot(backing)
@@ -139,7 +139,7 @@ func serve(t *testing.T, backing, mountpoint string) (unmount func()) {
 	}
 }
 
-// write has the probe write a file, as soon as it answers.
+// write asks the probe to write a file in dir, and retries until the probe responds.
 func write(t *testing.T, n node.Node, dir string) {
 	t.Helper()
 	query := url.Values{"file": {filepath.Join(dir, "file")}, "text": {"here"}}.Encode()
@@ -156,11 +156,11 @@ func write(t *testing.T, n node.Node, dir string) {
 		if time.Now().After(deadline) {
 			t.Fatal(err)
 		}
-		time.Sleep(5 * time.Millisecond) // between two attempts
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
-func found(t *testing.T, dir string) {
+func expectWritten(t *testing.T, dir string) {
 	t.Helper()
 	if data, err := os.ReadFile(filepath.Join(dir, "file")); err != nil || string(data) != "here" {
 		t.Errorf("the program has written %q (error: %v)", data, err)

@@ -17,23 +17,23 @@ import (
 	"quoin.dev/quoin/robustness/node/subnet"
 )
 
-// label marks everything that the lab makes. For containers and networks its value is the number of the subnet: whoever has claimed that
-// lives.
+// label marks everything that the lab creates. On containers and networks, its value is the subnet number. Their lab is still running as
+// long as that subnet is claimed.
 const label = "quoin-lab"
 
-// imagesKept is how long images are kept that Clean finds unused, counted from when they were built.
-const imagesKept = 72 * time.Hour
+// imageRetention is the age, counted from the build, at which Clean removes an unused image.
+const imageRetention = 72 * time.Hour
 
-// quiet keeps the library from writing to the output of the lab, and from starting a reaper: an image that would have to be fetched,
-// and that would remove images which are to stay. It has to come before the first use of the library.
-var quiet = sync.OnceValue(func() error {
+// configureLibrary disables the logging and the reaper of testcontainers. The reaper's image would have to be pulled, and the reaper would
+// remove images that the lab reuses. It must be called before the first use of the library.
+var configureLibrary = sync.OnceValue(func() error {
 	log.SetDefault(log.NewNoopLogger())
 	return os.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true")
 })
 
 // connect connects to the container engine.
 func connect(ctx context.Context) (*testcontainers.DockerProvider, error) {
-	if err := quiet(); err != nil {
+	if err := configureLibrary(); err != nil {
 		return nil, err
 	}
 	p, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(log.NewNoopLogger()))
@@ -46,8 +46,8 @@ func connect(ctx context.Context) (*testcontainers.DockerProvider, error) {
 	return p, nil
 }
 
-// Check says why there can be no host here; nil if there can. The lab has to be on the machine of the engine, and root: it looks into the
-// network namespaces of the containers.
+// Check returns an error if this machine cannot run a Host. The lab enters the containers' network namespaces, so it must run as root on
+// the same machine as the engine.
 func Check(ctx context.Context) error {
 	if os.Geteuid() != 0 {
 		return errors.New("the lab's containers need root")
@@ -59,7 +59,7 @@ func Check(ctx context.Context) error {
 	return p.Close()
 }
 
-// Clean removes containers and networks that were left by labs which do not live any more, and images that were built some days ago.
+// Clean removes the containers and networks of labs that are no longer running, and unused images that are a few days old.
 func Clean(ctx context.Context) error {
 	p, err := connect(ctx)
 	if err != nil {
@@ -71,39 +71,39 @@ func Clean(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list containers of the lab: %w", err)
 	}
-	var all []error
+	var errs []error
 	for _, c := range list.Items {
-		all = append(all, unclaimed(c.Labels, func() error {
+		errs = append(errs, ifUnclaimed(c.Labels, func() error {
 			_, err := p.Client().ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
 			return ignoreMissing(err)
 		}))
 	}
 	networks, err := p.Client().NetworkList(ctx, client.NetworkListOptions{Filters: ours})
 	if err != nil {
-		return errors.Join(append(all, fmt.Errorf("list networks of the lab: %w", err))...)
+		return errors.Join(append(errs, fmt.Errorf("list networks of the lab: %w", err))...)
 	}
 	for _, n := range networks.Items {
-		all = append(all, unclaimed(n.Labels, func() error {
+		errs = append(errs, ifUnclaimed(n.Labels, func() error {
 			_, err := p.Client().NetworkRemove(ctx, n.ID, client.NetworkRemoveOptions{})
 			return ignoreMissing(err)
 		}))
 	}
 	_, err = p.Client().ImagePrune(ctx, client.ImagePruneOptions{
-		Filters: ours.Clone().Add("dangling", "false").Add("until", imagesKept.String()),
+		Filters: ours.Clone().Add("dangling", "false").Add("until", imageRetention.String()),
 	})
-	return errors.Join(append(all, ignoreMissing(err))...)
+	return errors.Join(append(errs, ignoreMissing(err))...)
 }
 
-// unclaimed calls f for what a lab has made that does not live.
-func unclaimed(labels map[string]string, f func() error) error {
+// ifUnclaimed calls f if the labels belong to a lab that is no longer running.
+func ifUnclaimed(labels map[string]string, f func() error) error {
 	n, err := strconv.Atoi(labels[label])
 	if err != nil {
-		return nil // not of a lab of ours, whatever it is
+		return nil // not created by a lab
 	}
 	return subnet.Unclaimed(n, f)
 }
 
-// ignoreMissing is for what somebody else has removed at the same time.
+// ignoreMissing ignores the errors that occur when another process removes the same object concurrently.
 func ignoreMissing(err error) error {
 	if errdefs.IsNotFound(err) || errdefs.IsConflict(err) {
 		return nil

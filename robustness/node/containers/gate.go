@@ -17,13 +17,13 @@ import (
 	"quoin.dev/quoin/robustness/node/containers/order"
 )
 
-// gate is the lab's side of the gate of a container, for one start.
+// gate is the lab's side of the connection to a container's gate process. It serves one start.
 type gate struct{ listener *net.UnixListener }
 
-// gateTimeout bounds how long a gate may take to ask, and to become the program.
+// gateTimeout bounds each wait during a start, such as for the gate to connect and to exec the node's binary.
 const gateTimeout = 30 * time.Second
 
-// listen waits for the gate in a directory that the container sees.
+// listen creates the gate's socket in dir, which is mounted in the container.
 func listen(dir string) (*gate, error) {
 	path := filepath.Join(dir, order.SocketName)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -38,7 +38,7 @@ func listen(dir string) (*gate, error) {
 
 func (g *gate) close() { _ = g.listener.Close() }
 
-// accept returns the connection of the gate. It gives up when the process has ended.
+// accept waits for the gate to connect. It fails if the process exits first.
 func (g *gate) accept(ctx context.Context, ended <-chan struct{}) (*net.UnixConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, gateTimeout)
 	defer cancel()
@@ -56,8 +56,8 @@ func (g *gate) accept(ctx context.Context, ended <-chan struct{}) (*net.UnixConn
 	return conn, nil
 }
 
-// let has the gate become the program, and returns once it has.
-func let(ctx context.Context, conn *net.UnixConn, c node.Command) error {
+// sendOrder sends the log file and the command to the gate, and waits until the gate has executed the command.
+func sendOrder(ctx context.Context, conn *net.UnixConn, c node.Command) error {
 	deadline := time.Now().Add(gateTimeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
 		deadline = d
@@ -83,10 +83,10 @@ func let(ctx context.Context, conn *net.UnixConn, c node.Command) error {
 	if err := conn.CloseWrite(); err != nil {
 		return err
 	}
-	// The connection ends when the program has taken the place of the gate. A gate that fails says why.
-	why, err := io.ReadAll(conn)
-	if len(why) > 0 {
-		return fmt.Errorf("the gate could not %s", why)
+	// A successful exec closes the connection. On failure, the gate first writes its error.
+	failure, err := io.ReadAll(conn)
+	if len(failure) > 0 {
+		return fmt.Errorf("the gate could not %s", failure)
 	}
 	return err
 }

@@ -1,7 +1,7 @@
-// Package containers runs nodes as containers. Their images are made from static binaries, so nothing is fetched from anywhere.
+// Package containers runs nodes as containers. It builds their images from static binaries and pulls nothing.
 //
-// The first program of a container is the gate, which becomes the program of the node when the lab says so. A container stays when its
-// program has ended, and is started again for the next one; it is made anew only for another binary or other directories.
+// A container's entry point is the gate, which execs the node's binary when the lab tells it to. The container is kept after its process
+// exits, and is restarted for the next one. It is recreated only if the binary or the directories change.
 package containers
 
 import (
@@ -24,22 +24,22 @@ import (
 	"quoin.dev/quoin/robustness/node/subnet"
 )
 
-// Host makes nodes on one network of the container engine.
+// Host creates nodes on one network of the container engine.
 type Host struct {
 	subnet   *subnet.Subnet
 	provider *testcontainers.DockerProvider
 	network  *testcontainers.DockerNetwork
 	images   *images
-	dir      string // for the sockets of the gates
+	dir      string // contains the gates' sockets
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	nodes  []*container
 	closed bool
 }
 
 var _ node.Host = (*Host)(nil)
 
-// New makes a host with a subnet of its own, once it has removed what dead labs have left.
+// New creates a host with its own subnet. It first removes what crashed labs have left behind.
 func New(ctx context.Context) (*Host, error) {
 	if err := Check(ctx); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func New(ctx context.Context) (*Host, error) {
 }
 
 func (h *Host) connect(ctx context.Context, gate string) (err error) {
-	if h.dir, err = os.MkdirTemp("", "quoin-lab-"); err != nil { // a short path, since that of a socket has a bound
+	if h.dir, err = os.MkdirTemp("", "quoin-lab-"); err != nil { // short, because the length of a socket path is limited
 		return err
 	}
 	if h.provider, err = connect(ctx); err != nil {
@@ -78,13 +78,13 @@ func (h *Host) connect(ctx context.Context, gate string) (err error) {
 
 func (h *Host) labels() map[string]string { return map[string]string{label: fmt.Sprint(h.subnet.N)} }
 
-// Name is that of this kind of host.
+// Name returns "containers".
 func (h *Host) Name() string { return "containers" }
 
-// Lab is the address under which nodes see the lab.
+// Lab returns the address at which nodes reach the lab.
 func (h *Host) Lab() netip.Addr { return h.subnet.Lab() }
 
-// New makes a node. Its container is made when it is started.
+// New creates a node. Its container is created at the first start.
 func (h *Host) New(_ context.Context, name string) (node.Node, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -107,7 +107,7 @@ func (h *Host) New(_ context.Context, name string) (node.Node, error) {
 // closeTimeout bounds Close.
 const closeTimeout = time.Minute
 
-// Close kills and removes all containers and the network. The images stay. It may be called twice.
+// Close kills and removes all containers, and removes the network. It keeps the images. It is idempotent.
 func (h *Host) Close() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -121,16 +121,16 @@ func (h *Host) Close() error {
 	for _, c := range h.nodes {
 		group.Go(func() error { return c.close(ctx) })
 	}
-	all := []error{group.Wait()}
+	errs := []error{group.Wait()}
 	if h.network != nil {
-		all = append(all, h.network.Remove(ctx))
+		errs = append(errs, h.network.Remove(ctx))
 	}
 	if h.provider != nil {
-		all = append(all, h.provider.Close())
+		errs = append(errs, h.provider.Close())
 	}
 	h.subnet.Release()
 	if h.dir != "" {
-		all = append(all, os.RemoveAll(h.dir))
+		errs = append(errs, os.RemoveAll(h.dir))
 	}
-	return errors.Join(all...)
+	return errors.Join(errs...)
 }

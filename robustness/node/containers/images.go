@@ -20,24 +20,24 @@ import (
 	"quoin.dev/quoin/robustness/node/containers/order"
 )
 
-// repository is the name of all images of the lab; their tags say what is in them.
+// repository is the name of all the lab's images. Their tags are content hashes.
 const repository = "quoin-lab"
 
-// images has an image made for each content of a binary.
+// images builds and caches one image for each distinct binary.
 type images struct {
 	provider *testcontainers.DockerProvider
 	gate     string
 
-	mu   sync.Mutex // held while an image is made, guards made
-	made map[string]string
+	mu    sync.Mutex // held while an image is built; guards names
+	names map[string]string
 }
 
 func newImages(p *testcontainers.DockerProvider, gate string) *images {
-	return &images{provider: p, gate: gate, made: map[string]string{}}
+	return &images{provider: p, gate: gate, names: map[string]string{}}
 }
 
-// of returns the name of the image with this binary.
-func (i *images) of(ctx context.Context, binary string) (string, error) {
+// get returns the name of the image that contains binary, and builds the image if necessary.
+func (i *images) get(ctx context.Context, binary string) (string, error) {
 	info, err := os.Stat(binary)
 	if err != nil {
 		return "", err
@@ -45,7 +45,7 @@ func (i *images) of(ctx context.Context, binary string) (string, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	key := fmt.Sprint(binary, info.Size(), info.ModTime().UnixNano())
-	if name, ok := i.made[key]; ok {
+	if name, ok := i.names[key]; ok {
 		return name, nil
 	}
 	tag, err := i.tag(binary)
@@ -60,14 +60,14 @@ func (i *images) of(ctx context.Context, binary string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("image with %s: %w", binary, err)
 	}
-	i.made[key] = name
+	i.names[key] = name
 	return name, nil
 }
 
-// dockerfile has the path of the gate put in.
+// dockerfile is a format string whose argument is the gate's path.
 const dockerfile = "FROM scratch\nCOPY gate program /\nENTRYPOINT [%q]\n"
 
-// tag is a hash of everything that is in an image.
+// tag returns a hash of the image's contents.
 func (i *images) tag(binary string) (string, error) {
 	program, err := build.Hash(binary)
 	if err != nil {
@@ -98,7 +98,7 @@ func (i *images) build(ctx context.Context, tag, binary string) error {
 	return err
 }
 
-// pack writes what the engine builds the image from.
+// pack writes the image's build context to archive.
 func (i *images) pack(archive *os.File, binary string) error {
 	w := tar.NewWriter(archive)
 	text := fmt.Sprintf(dockerfile, order.Gate)

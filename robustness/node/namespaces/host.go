@@ -1,8 +1,8 @@
-// Package namespaces runs nodes as plain processes, each in a network namespace of its own.
+// Package namespaces runs nodes as plain processes, each in its own network namespace.
 //
-// The nodes hang on a bridge, which has a namespace of its own as well: filters of the machine, such as those of a container engine,
-// do not reach into it. The lab is connected to the bridge by a pair of virtual interfaces. No namespace has a name, and one end of each
-// pair is in one of them, so the kernel removes everything when the lab ends, even by SIGKILL; so it does with the processes.
+// The nodes are attached to a bridge. The bridge has its own namespace too, so the machine's packet filters, such as a container engine's,
+// do not apply to it. A veth pair connects the lab to the bridge. All namespaces are anonymous, and every veth pair has an end in one of
+// them. The kernel therefore removes everything, and kills the processes, when the lab exits, even after SIGKILL.
 package namespaces
 
 import (
@@ -20,40 +20,40 @@ import (
 	"quoin.dev/quoin/robustness/node/subnet"
 )
 
-// Host makes nodes in network namespaces. It needs root.
+// Host creates nodes in network namespaces. It needs root.
 type Host struct {
-	subnet *subnet.Subnet
-	wires  *space // where the bridge is
+	subnet   *subnet.Subnet
+	bridgeNS *namespace // contains the bridge
 
-	mu     sync.Mutex // guards what follows
-	nodes  []*process
-	made   int // nodes so far, also those that could not be made: their addresses are not used again
-	closed bool
+	mu        sync.Mutex // guards the fields below
+	nodes     []*process
+	allocated int // addresses handed out, including those of nodes whose creation failed; they are never reused
+	closed    bool
 }
 
 var _ node.Host = (*Host)(nil)
 
-// Names of interfaces. Those of nodes and of the bridge are alone in their namespaces.
+// Interface names. The nodes and the bridge have their own namespaces, so their interface names cannot collide.
 const (
-	linkPrefix = "quoin-n" // and the number of the subnet: the lab's end of its pair
+	linkPrefix = "quoin-n" // followed by the subnet number; the lab's end of its veth pair
 	bridgeName = "bridge"
 	nodeLink   = "eth0"
 	firstPort  = "lab"
 )
 
-// Check says why there can be no host here; nil if there can.
+// Check returns an error if this machine cannot run a Host.
 func Check() error {
 	if os.Geteuid() != 0 {
 		return errors.New("network namespaces need root")
 	}
-	s, err := newSpace()
+	s, err := newNamespace()
 	if err != nil {
 		return err
 	}
 	return s.close()
 }
 
-// New makes a host with a subnet of its own.
+// New creates a host with its own subnet.
 func New() (*Host, error) {
 	if err := Check(); err != nil {
 		return nil, err
@@ -69,20 +69,20 @@ func New() (*Host, error) {
 	return h, nil
 }
 
-// connect makes the bridge and puts the lab on it.
+// connect creates the bridge and attaches the lab to it.
 func (h *Host) connect() error {
 	if err := removeLink(h.link()); err != nil {
 		return err
 	}
-	lab, err := os.Open(thread)
+	lab, err := os.Open(threadNetNSPath)
 	if err != nil {
 		return err
 	}
 	defer lab.Close()
-	if h.wires, err = newSpace(); err != nil {
+	if h.bridgeNS, err = newNamespace(); err != nil {
 		return err
 	}
-	err = h.wires.do(func() error {
+	err = h.bridgeNS.do(func() error {
 		bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridgeName}}
 		if err := netlink.LinkAdd(bridge); err != nil {
 			return fmt.Errorf("add bridge: %w", err)
@@ -90,46 +90,46 @@ func (h *Host) connect() error {
 		if err := netlink.LinkSetUp(bridge); err != nil {
 			return fmt.Errorf("set up bridge: %w", err)
 		}
-		return plug(firstPort, h.link(), lab)
+		return addVethPair(firstPort, h.link(), lab)
 	})
 	if err != nil {
 		return err
 	}
-	return address(h.link(), netip.PrefixFrom(h.subnet.Lab(), h.subnet.Prefix().Bits()))
+	return setUpLink(h.link(), netip.PrefixFrom(h.subnet.Lab(), h.subnet.Prefix().Bits()))
 }
 
 func (h *Host) link() string { return fmt.Sprint(linkPrefix, h.subnet.N) }
 
-// Name is that of this kind of host.
+// Name returns "namespaces".
 func (h *Host) Name() string { return "namespaces" }
 
-// Lab is the address under which nodes see the lab.
+// Lab returns the address at which nodes reach the lab.
 func (h *Host) Lab() netip.Addr { return h.subnet.Lab() }
 
-// New makes a node. Its network namespace is there at once, and stays until Close.
+// New creates a node and its network namespace, which exists until Close.
 func (h *Host) New(_ context.Context, name string) (node.Node, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		return nil, fmt.Errorf("new node %s: the host is closed", name)
 	}
-	addr, err := h.subnet.Node(h.made)
+	addr, err := h.subnet.Node(h.allocated)
 	if err != nil {
 		return nil, fmt.Errorf("new node %s: %w", name, err)
 	}
-	h.made++
-	s, err := newSpace()
+	h.allocated++
+	s, err := newNamespace()
 	if err != nil {
 		return nil, fmt.Errorf("new node %s: %w", name, err)
 	}
-	port := fmt.Sprint("port", h.made)
-	err = h.wires.do(func() error { return plug(port, nodeLink, s.netns) })
+	port := fmt.Sprint("port", h.allocated)
+	err = h.bridgeNS.do(func() error { return addVethPair(port, nodeLink, s.netns) })
 	if err == nil {
 		err = s.do(func() error {
-			if err := address("lo", netip.Prefix{}); err != nil {
+			if err := setUpLink("lo", netip.Prefix{}); err != nil {
 				return err
 			}
-			return address(nodeLink, netip.PrefixFrom(addr, h.subnet.Prefix().Bits()))
+			return setUpLink(nodeLink, netip.PrefixFrom(addr, h.subnet.Prefix().Bits()))
 		})
 	}
 	if err != nil {
@@ -140,7 +140,7 @@ func (h *Host) New(_ context.Context, name string) (node.Node, error) {
 	return p, nil
 }
 
-// Close kills all processes and removes the nodes and the bridge. It may be called twice.
+// Close kills all processes and removes the nodes and the bridge. It is idempotent.
 func (h *Host) Close() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -148,32 +148,32 @@ func (h *Host) Close() error {
 		return nil
 	}
 	h.closed = true
-	var all []error
+	var errs []error
 	for _, p := range h.nodes {
-		all = append(all, p.close())
+		errs = append(errs, p.close())
 	}
-	// The kernel ends a namespace in its own time; the link goes at once, so that the subnet can be used again.
-	all = append(all, removeLink(h.link()))
-	if h.wires != nil {
-		all = append(all, h.wires.close())
+	// The kernel destroys a namespace asynchronously. Remove the link now, so that the subnet can be reused.
+	errs = append(errs, removeLink(h.link()))
+	if h.bridgeNS != nil {
+		errs = append(errs, h.bridgeNS.close())
 	}
 	h.subnet.Release()
-	return errors.Join(all...)
+	return errors.Join(errs...)
 }
 
-// Clean removes links that a lab has left which does not live any more, should there be any.
+// Clean removes any links left behind by labs that are no longer running.
 func Clean() error {
 	links, err := netlink.LinkList()
 	if err != nil {
 		return fmt.Errorf("clean network links: %w", err)
 	}
-	var all []error
+	var errs []error
 	for _, l := range links {
 		var n int
 		name := l.Attrs().Name
 		if _, err := fmt.Sscanf(strings.TrimPrefix(name, linkPrefix), "%d", &n); err == nil && strings.HasPrefix(name, linkPrefix) {
-			all = append(all, subnet.Unclaimed(n, func() error { return removeLink(name) }))
+			errs = append(errs, subnet.Unclaimed(n, func() error { return removeLink(name) }))
 		}
 	}
-	return errors.Join(all...)
+	return errors.Join(errs...)
 }

@@ -17,12 +17,12 @@ import (
 	"quoin.dev/quoin/robustness/node"
 )
 
-// labVariable, when set, makes the test binary a lab that runs one process and waits for its end, and is the path of the log.
+// labVariable holds the path of a log file. If it is set, the test binary acts as a lab that starts one process and waits for it.
 const labVariable = "QUOIN_TEST_LAB"
 
 func TestMain(m *testing.M) {
 	if log := os.Getenv(labVariable); log != "" {
-		beLab(log)
+		runLab(log)
 	}
 	if len(os.Args) == 2 && os.Args[1] == "sleep" {
 		time.Sleep(time.Hour)
@@ -30,8 +30,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// beLab says the PID of its process and the name of its link.
-func beLab(log string) {
+// runLab starts a process, prints its PID and the name of the lab's link, and waits for the process to exit.
+func runLab(log string) {
 	h, err := New()
 	if err != nil {
 		panic(err)
@@ -72,7 +72,7 @@ func TestNothingOutlivesALabThatIsKilled(t *testing.T) {
 	if err := lab.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	_ = lab.Wait() // says that it was killed
+	_ = lab.Wait() // the error only reports the kill
 	deadline := time.Now().Add(20 * time.Second)
 	for {
 		_, linkErr := netlink.LinkByName(link)
@@ -82,6 +82,6 @@ func TestNothingOutlivesALabThatIsKilled(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatalf("process %d or link %s is there 20 s after the end of the lab", pid, link)
 		}
-		time.Sleep(5 * time.Millisecond) // between two looks
+		time.Sleep(5 * time.Millisecond)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// plug makes a pair of interfaces: the port, on the bridge of the present namespace, and the peer in another namespace.
-func plug(port, peer string, other *os.File) error {
+// addVethPair creates a veth pair. It attaches port to the bridge in the current namespace, and puts peer in the namespace other.
+func addVethPair(port, peer string, other *os.File) error {
 	veth := &netlink.Veth{
 		LinkAttrs: netlink.LinkAttrs{Name: port}, PeerName: peer, PeerNamespace: netlink.NsFd(int(other.Fd())),
 	}
@@ -31,8 +31,8 @@ func plug(port, peer string, other *os.File) error {
 	return nil
 }
 
-// address sets an interface up, with this address if it is one.
-func address(name string, prefix netip.Prefix) error {
+// setUpLink brings an interface up. If prefix is valid, it first assigns that address.
+func setUpLink(name string, prefix netip.Prefix) error {
 	link, err := netlink.LinkByName(name)
 	if err != nil {
 		return fmt.Errorf("find %s: %w", name, err)
@@ -49,7 +49,7 @@ func address(name string, prefix netip.Prefix) error {
 	return nil
 }
 
-// removeLink removes an interface if it is there, and so its peer.
+// removeLink removes an interface, if it exists, along with its peer.
 func removeLink(name string) error {
 	link, err := netlink.LinkByName(name)
 	if errors.As(err, new(netlink.LinkNotFoundError)) {

@@ -37,8 +37,8 @@ func TestTwoLabsDoNotMeet(t *testing.T) {
 func TestCleanTakesOnlyWhatNobodyHas(t *testing.T) {
 	h := newHost(t)
 	defer h.Close()
-	left := linkPrefix + "999"
-	if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: left}, PeerName: left + "p"}); err != nil {
+	stale := linkPrefix + "999"
+	if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: stale}, PeerName: stale + "p"}); err != nil {
 		t.Fatal(err)
 	}
 	if err := Clean(); err != nil {
@@ -47,7 +47,7 @@ func TestCleanTakesOnlyWhatNobodyHas(t *testing.T) {
 	if _, err := netlink.LinkByName(h.link()); err != nil {
 		t.Errorf("Clean has removed the link of a lab that lives: %v", err)
 	}
-	if link, err := netlink.LinkByName(left); err == nil {
+	if link, err := netlink.LinkByName(stale); err == nil {
 		t.Error("Clean has left the link of a lab that does not live")
 		_ = netlink.LinkDel(link)
 	}

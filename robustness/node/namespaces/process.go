@@ -15,30 +15,30 @@ import (
 	"quoin.dev/quoin/robustness/node"
 )
 
-// process is a node.
+// process implements node.Node.
 type process struct {
 	launch.Child
-	name  string
-	addr  netip.Addr
-	space *space
+	name      string
+	addr      netip.Addr
+	namespace *namespace
 
-	starting sync.Mutex // held while a process is started, guards closed, and is taken before mu
+	starting sync.Mutex // held during Start; guards closed; acquired before mu
 	closed   bool
 
 	mu    sync.Mutex // guards hooks
 	hooks []func(*os.File) error
 }
 
-// endTimeout bounds how long a killed process may take to end. One that hangs in a file system can take for ever.
-const endTimeout = 30 * time.Second
+// exitTimeout bounds the wait for a killed process to exit. A process that is blocked in a file system may never exit.
+const exitTimeout = 30 * time.Second
 
 var _ node.Node = (*process)(nil)
 
-func newProcess(name string, addr netip.Addr, s *space) *process {
-	p := &process{name: name, addr: addr, space: s}
+func newProcess(name string, addr netip.Addr, s *namespace) *process {
+	p := &process{name: name, addr: addr, namespace: s}
 	p.WorkDir, p.Within = "/", s.do
-	// Pdeathsig comes when the thread ends that started the process, so with the node or with the lab. In a group of its own, the
-	// process does not get the signals that a terminal sends to the lab.
+	// The kernel sends Pdeathsig when the thread that started the process exits, which happens when the node is closed or the lab exits. A
+	// separate process group shields the process from the signals that a terminal sends to the lab.
 	p.Attr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	return p
 }
@@ -46,7 +46,7 @@ func newProcess(name string, addr netip.Addr, s *space) *process {
 func (p *process) Name() string     { return p.name }
 func (p *process) Addr() netip.Addr { return p.addr }
 
-// Start starts a process that ends when the node is closed, or the lab ends.
+// Start starts a process. The process is killed when the node is closed or the lab exits.
 func (p *process) Start(ctx context.Context, c node.Command) error {
 	p.starting.Lock()
 	defer p.starting.Unlock()
@@ -78,14 +78,14 @@ func (p *process) prepare() error {
 	hooks := slices.Clone(p.hooks)
 	p.mu.Unlock()
 	for _, hook := range hooks {
-		if err := hook(p.space.netns); err != nil {
+		if err := hook(p.namespace.netns); err != nil {
 			return fmt.Errorf("prepare its network: %w", err)
 		}
 	}
 	return nil
 }
 
-func (p *process) NetNS() (*os.File, error) { return p.space.open() }
+func (p *process) NetNS() (*os.File, error) { return p.namespace.open() }
 
 func (p *process) OnStart(f func(netns *os.File) error) {
 	p.mu.Lock()
@@ -93,7 +93,7 @@ func (p *process) OnStart(f func(netns *os.File) error) {
 	p.hooks = append(p.hooks, f)
 }
 
-// close ends the process and the network namespace.
+// close kills the process and releases the network namespace.
 func (p *process) close() error {
 	p.starting.Lock()
 	defer p.starting.Unlock()
@@ -103,8 +103,8 @@ func (p *process) close() error {
 	}
 	select {
 	case <-p.Ended():
-	case <-time.After(endTimeout):
-		return fmt.Errorf("process %d of node %s did not exit within %s of SIGKILL", p.PID(), p.name, endTimeout)
+	case <-time.After(exitTimeout):
+		return fmt.Errorf("process %d of node %s did not exit within %s of SIGKILL", p.PID(), p.name, exitTimeout)
 	}
-	return p.space.close()
+	return p.namespace.close()
 }

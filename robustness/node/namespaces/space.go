@@ -8,46 +8,47 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// space is a network namespace with a thread that never leaves it. What has to be done inside is done by that thread; a process that
-// it starts is born there, and ends with it. The namespace has no name: once its thread, its processes and its file are gone, the
-// kernel removes it with all that is in it, also when the lab was killed.
-type space struct {
+// namespace is a network namespace with a dedicated thread that never leaves it. That thread runs all operations inside the namespace. A
+// process that it starts inherits the namespace, and is killed when the thread exits. The namespace is anonymous: once its thread and
+// processes have exited and its file is closed, the kernel removes it with all its contents, even if the lab was killed.
+type namespace struct {
 	netns *os.File
 	work  chan func()
 	ended chan struct{}
 }
 
-// thread is where the network namespace of the present thread can be opened.
-const thread = "/proc/thread-self/ns/net"
+// threadNetNSPath is the path of the calling thread's network namespace.
+const threadNetNSPath = "/proc/thread-self/ns/net"
 
-func newSpace() (*space, error) {
-	s := &space{work: make(chan func()), ended: make(chan struct{})}
-	born := make(chan error)
-	go s.live(born)
-	if err := <-born; err != nil {
+func newNamespace() (*namespace, error) {
+	s := &namespace{work: make(chan func()), ended: make(chan struct{})}
+	started := make(chan error)
+	go s.run(started)
+	if err := <-started; err != nil {
 		return nil, fmt.Errorf("new network namespace: %w", err)
 	}
 	return s, nil
 }
 
-// live is the thread.
-func (s *space) live(born chan<- error) {
-	runtime.LockOSThread() // and never unlocked, so that the thread ends with this function
+// run creates the namespace on a locked thread, sends the result to started, and then runs the functions from s.work.
+func (s *namespace) run(started chan<- error) {
+	runtime.LockOSThread() // left locked, so that the thread exits when this function returns
 	if unix.Gettid() == unix.Getpid() {
-		// The main thread stands for the process in /proc, and Go does not end it. While it is held here, another one is taken.
-		another := make(chan error)
-		go s.live(another)
-		err := <-another
+		// The main thread represents the process in /proc, and Go never terminates it. Keep it locked, so that the retry gets another
+		// thread.
+		retry := make(chan error)
+		go s.run(retry)
+		err := <-retry
 		runtime.UnlockOSThread()
-		born <- err
+		started <- err
 		return
 	}
 	defer close(s.ended)
 	err := unix.Unshare(unix.CLONE_NEWNET)
 	if err == nil {
-		s.netns, err = os.Open(thread)
+		s.netns, err = os.Open(threadNetNSPath)
 	}
-	born <- err
+	started <- err
 	if err != nil {
 		return
 	}
@@ -56,22 +57,22 @@ func (s *space) live(born chan<- error) {
 	}
 }
 
-// do has f done by the thread, and waits for it.
-func (s *space) do(f func() error) error {
+// do runs f on the namespace's thread and returns its error.
+func (s *namespace) do(f func() error) error {
 	result := make(chan error, 1)
 	s.work <- func() { result <- f() }
 	return <-result
 }
 
-// close ends the thread, and the processes that it started. Nothing may be done in the space any more.
-func (s *space) close() error {
+// close stops the thread, which kills the processes that it started. The namespace must not be used afterwards.
+func (s *namespace) close() error {
 	close(s.work)
 	<-s.ended
 	return s.netns.Close()
 }
 
-// open is the namespace as a file of its own.
-func (s *space) open() (*os.File, error) {
+// open returns a new file that refers to the namespace.
+func (s *namespace) open() (*os.File, error) {
 	fd, err := unix.FcntlInt(s.netns.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open network namespace: %w", err)

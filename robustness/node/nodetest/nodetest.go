@@ -25,14 +25,14 @@ import (
 const (
 	// timeout bounds every wait.
 	timeout = 30 * time.Second
-	// askTimeout bounds one question to a probe.
-	askTimeout = 10 * time.Second
+	// requestTimeout bounds one request to a probe.
+	requestTimeout = 10 * time.Second
 )
 
-// Probe is the package of the program that the test runs.
+// Probe is the import path of the command that the test runs on nodes.
 const Probe = "quoin.dev/quoin/robustness/node/nodetest/probe"
 
-// lab is what the parts of the test share.
+// lab is the state that the subtests share.
 type lab struct {
 	*testing.T
 	ctx    context.Context
@@ -42,7 +42,7 @@ type lab struct {
 	client *http.Client
 }
 
-// Test holds a kind of host to the contract of package node.
+// Test verifies that a Host implementation meets the contract of package node.
 func Test(t *testing.T, newHost func() node.Host) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*timeout)
 	defer cancel()
@@ -52,7 +52,7 @@ func Test(t *testing.T, newHost func() node.Host) {
 	}
 	host := newHost()
 	l := &lab{T: t, ctx: ctx, host: host, binary: binary, dir: t.TempDir(), client: &http.Client{
-		Timeout: askTimeout, Transport: &http.Transport{DisableKeepAlives: true},
+		Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true},
 	}}
 	defer l.close()
 	first, second := l.node("first"), l.node("second")
@@ -60,8 +60,8 @@ func Test(t *testing.T, newHost func() node.Host) {
 		t.Fatalf("nodes %s and %s have the addresses %s and %s", first.Name(), second.Name(), first.Addr(), second.Addr())
 	}
 	for name, part := range map[string]func(l *lab, first, second node.Node){
-		"traffic": traffic, "signals": signals, "early": early, "pause": pause, "exit codes": exitCodes, "log": log, "hooks": hooks, "namespace": namespace,
-		"mistakes": mistakes,
+		"traffic": traffic, "signals": signals, "early": earlySignal, "pause": pause, "exit codes": exitCodes, "log": log, "hooks": hooks, "namespace": namespace,
+		"mistakes": invalidCalls,
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := *l
@@ -73,7 +73,7 @@ func Test(t *testing.T, newHost func() node.Host) {
 	}
 }
 
-// close closes the host while a process runs, and looks for what is left.
+// close closes the host while a process is running, and verifies that nothing is left behind.
 func (l *lab) close() {
 	n := l.node("last")
 	l.start(n)
@@ -124,7 +124,7 @@ func (l *lab) node(name string) node.Node {
 	return n
 }
 
-// port is that of the probes.
+// port is the port on which the probes listen.
 const port = 8080
 
 func (l *lab) command(n node.Node, args ...string) node.Command {
@@ -136,7 +136,7 @@ func (l *lab) command(n node.Node, args ...string) node.Command {
 
 func (l *lab) log(n node.Node) string { return filepath.Join(l.dir, n.Name()+".log") }
 
-// start starts a probe and waits until it answers.
+// start starts a probe and waits until it responds.
 func (l *lab) start(n node.Node, args ...string) {
 	l.Helper()
 	begin := time.Now()
@@ -144,16 +144,16 @@ func (l *lab) start(n node.Node, args ...string) {
 		l.Fatal(err)
 	}
 	started := time.Since(begin)
-	l.until("the probe answers", func() error {
+	l.waitFor("the probe answers", func() error {
 		_, err := l.get(n, "/from")
 		return err
 	})
 	l.Logf("%s: started within %s, answered after %s", n.Name(), started.Round(time.Millisecond), time.Since(begin).Round(time.Millisecond))
 }
 
-// get asks the probe of a node. The parameters are pairs of a name and a value.
+// get sends a request to a node's probe and returns the response body. The parameters are name-value pairs.
 func (l *lab) get(n node.Node, path string, parameters ...string) (string, error) {
-	response, err := l.client.Get(at(n, path, parameters...))
+	response, err := l.client.Get(probeURL(n, path, parameters...))
 	if err != nil {
 		return "", err
 	}
@@ -165,8 +165,8 @@ func (l *lab) get(n node.Node, path string, parameters ...string) (string, error
 	return string(body), err
 }
 
-// at is a URL of the probe of a node.
-func at(n node.Node, path string, parameters ...string) string {
+// probeURL returns the URL of path on a node's probe.
+func probeURL(n node.Node, path string, parameters ...string) string {
 	query := url.Values{}
 	for pair := range slices.Chunk(parameters, 2) {
 		query.Set(pair[0], pair[1])
@@ -174,7 +174,7 @@ func at(n node.Node, path string, parameters ...string) string {
 	return fmt.Sprintf("http://%s:%d%s?%s", n.Addr(), port, path, query.Encode())
 }
 
-func (l *lab) until(what string, f func() error) {
+func (l *lab) waitFor(what string, f func() error) {
 	l.Helper()
 	deadline := time.Now().Add(timeout)
 	for {
@@ -185,7 +185,7 @@ func (l *lab) until(what string, f func() error) {
 		if time.Now().After(deadline) {
 			l.Fatalf("after %s, not so: %s: %v", timeout, what, err)
 		}
-		time.Sleep(5 * time.Millisecond) // between two looks
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
@@ -196,8 +196,8 @@ func (l *lab) signal(n node.Node, s syscall.Signal) {
 	}
 }
 
-// ended waits for the end of the process and returns its exit code.
-func (l *lab) ended(n node.Node) int {
+// waitExit waits for the process to exit and returns its exit code.
+func (l *lab) waitExit(n node.Node) int {
 	l.Helper()
 	select {
 	case <-n.Ended():
@@ -210,17 +210,17 @@ func (l *lab) ended(n node.Node) int {
 	return n.ExitCode()
 }
 
-// kill ends what runs, if anything does.
+// kill kills the node's process, if there is one, and waits for it to exit.
 func (l *lab) kill(n node.Node) {
 	l.Helper()
 	if err := n.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		l.Fatal(err)
 	}
-	l.ended(n)
+	l.waitExit(n)
 }
 
-// said are the lines of the log.
-func (l *lab) said(n node.Node) []string {
+// logLines returns the lines of a node's log.
+func (l *lab) logLines(n node.Node) []string {
 	l.Helper()
 	data, err := os.ReadFile(l.log(n))
 	if err != nil {

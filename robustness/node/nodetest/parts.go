@@ -12,11 +12,13 @@ import (
 	"quoin.dev/quoin/robustness/node"
 )
 
-// traffic: the lab reaches the nodes, and they reach each other under the addresses that they have.
+// traffic verifies that the lab reaches the nodes, and that they see each other's real addresses. It also checks the command's environment
+// and directories.
 func traffic(l *lab, first, second node.Node) {
+	l.Setenv("NOT_GIVEN", "inherited")
 	l.start(first)
 	l.start(second)
-	from, err := l.get(first, "/ask", "url", at(second, "/from"))
+	from, err := l.get(first, "/ask", "url", probeURL(second, "/from"))
 	if err != nil {
 		l.Fatal(err)
 	}
@@ -26,7 +28,7 @@ func traffic(l *lab, first, second node.Node) {
 	if colour, err := l.get(first, "/env", "name", "COLOUR"); err != nil || colour != "green" {
 		l.Errorf("a variable that was given is %q (error: %v)", colour, err)
 	}
-	if user, err := l.get(first, "/env", "name", "GOMODCACHE_OF_THE_LAB"); err != nil || user != "" {
+	if user, err := l.get(first, "/env", "name", "NOT_GIVEN"); err != nil || user != "" {
 		l.Errorf("a variable that was not given is %q (error: %v)", user, err)
 	}
 	file := filepath.Join(l.dir, "written")
@@ -38,16 +40,16 @@ func traffic(l *lab, first, second node.Node) {
 	}
 }
 
-// signals: a process that is told to end ends well, one that is killed does not; both can be followed by another one.
+// signals verifies that a process exits cleanly on SIGTERM but not on SIGKILL, and that the node can restart after either.
 func signals(l *lab, first, _ node.Node) {
 	l.start(first)
 	l.signal(first, syscall.SIGTERM)
-	if code := l.ended(first); code != 0 {
+	if code := l.waitExit(first); code != 0 {
 		l.Errorf("exit code %d after SIGTERM", code)
 	}
 	l.start(first)
 	l.signal(first, syscall.SIGKILL)
-	if code := l.ended(first); code != -1 {
+	if code := l.waitExit(first); code != -1 {
 		l.Errorf("exit code %d after SIGKILL", code)
 	}
 	addr := first.Addr()
@@ -57,22 +59,22 @@ func signals(l *lab, first, _ node.Node) {
 	}
 }
 
-// early: a signal is not lost when it comes before the program is ready for it.
-func early(l *lab, first, _ node.Node) {
+// earlySignal verifies that a signal is not lost if it is sent before the process has installed its handler.
+func earlySignal(l *lab, first, _ node.Node) {
 	for range 5 {
 		if err := first.Start(l.ctx, l.command(first)); err != nil {
 			l.Fatal(err)
 		}
 		l.signal(first, syscall.SIGTERM)
-		l.ended(first)
+		l.waitExit(first)
 	}
 }
 
-// pause: a process that is stopped does not answer and is not gone; killed, it ends all the same.
+// pause verifies that a stopped process stays alive without responding, and that it can be resumed or killed.
 func pause(l *lab, first, _ node.Node) {
 	l.start(first)
 	l.signal(first, syscall.SIGSTOP)
-	l.until("the process stands", func() error {
+	l.waitFor("the process stands", func() error {
 		if !node.Stands(first.PID()) {
 			return errors.New("it runs")
 		}
@@ -82,7 +84,7 @@ func pause(l *lab, first, _ node.Node) {
 	if _, err := l.get(first, "/from"); err == nil {
 		l.Error("a process that is stopped has answered")
 	}
-	l.client.Timeout = askTimeout
+	l.client.Timeout = requestTimeout
 	if first.PID() == 0 {
 		l.Error("a process that is stopped is gone")
 	}
@@ -92,23 +94,23 @@ func pause(l *lab, first, _ node.Node) {
 	}
 	l.signal(first, syscall.SIGSTOP)
 	l.signal(first, syscall.SIGKILL)
-	l.ended(first)
+	l.waitExit(first)
 }
 
-// exitCodes are those that the program chose.
+// exitCodes verifies that the node reports the exit code of its process.
 func exitCodes(l *lab, first, _ node.Node) {
 	for _, want := range []int{0, 1, 42} {
 		l.start(first)
-		_, _ = l.get(first, "/exit", "code", fmt.Sprint(want)) // breaks, since the process ends
-		if code := l.ended(first); code != want {
+		_, _ = l.get(first, "/exit", "code", fmt.Sprint(want)) // fails, because the process exits
+		if code := l.waitExit(first); code != want {
 			l.Errorf("exit code %d, want %d", code, want)
 		}
 	}
 }
 
-// log: the file goes on over starts, and has the last line before a SIGKILL.
+// log verifies that restarts append to the log file, and that the last line before a SIGKILL is not lost.
 func log(l *lab, _, second node.Node) {
-	before := len(l.saidSoFar(second))
+	before := len(l.logLinesIfAny(second))
 	var want []string
 	for i := range 3 {
 		l.start(second, fmt.Sprint(i))
@@ -119,20 +121,20 @@ func log(l *lab, _, second node.Node) {
 		l.kill(second)
 		want = append(want, fmt.Sprintf("probe begins [%d]", i), text)
 	}
-	if got := l.said(second)[before:]; strings.Join(got, "\n") != strings.Join(want, "\n") {
+	if got := l.logLines(second)[before:]; strings.Join(got, "\n") != strings.Join(want, "\n") {
 		l.Errorf("the log holds %q, want %q", got, want)
 	}
 }
 
-// saidSoFar is said, of a node that may not have run yet.
-func (l *lab) saidSoFar(n node.Node) []string {
+// logLinesIfAny is like logLines, but returns nil if the log is missing or empty.
+func (l *lab) logLinesIfAny(n node.Node) []string {
 	if info, err := os.Stat(l.log(n)); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return nil
 	}
-	return l.said(n)
+	return l.logLines(n)
 }
 
-// hooks: they run for each start, before the program, with the namespace that the program gets.
+// hooks verifies that hooks run at each start, before the command, and receive the command's network namespace.
 func hooks(l *lab, _, _ node.Node) {
 	n := l.node("hooked")
 	var seen []string
@@ -141,8 +143,8 @@ func hooks(l *lab, _, _ node.Node) {
 		if err == nil {
 			seen = append(seen, fmt.Sprint(info.Sys().(*syscall.Stat_t).Ino))
 		}
-		if begun := l.saidSoFar(n); len(begun) != len(seen)-1 {
-			err = errors.Join(err, fmt.Errorf("the program has begun: %q", begun))
+		if lines := l.logLinesIfAny(n); len(lines) != len(seen)-1 {
+			err = errors.Join(err, fmt.Errorf("the program has begun: %q", lines))
 		}
 		return err
 	})
@@ -162,7 +164,7 @@ func hooks(l *lab, _, _ node.Node) {
 	}
 }
 
-// inode stands for the network namespace of a process.
+// inode returns the inode number that identifies the network namespace of a node's process.
 func (l *lab) inode(n node.Node) uint64 {
 	l.Helper()
 	info, err := os.Stat(fmt.Sprintf("/proc/%d/ns/net", n.PID()))
@@ -172,7 +174,7 @@ func (l *lab) inode(n node.Node) uint64 {
 	return info.Sys().(*syscall.Stat_t).Ino
 }
 
-// namespace: each node has one of its own.
+// namespace verifies that each node has its own network namespace.
 func namespace(l *lab, first, second node.Node) {
 	seen := map[uint64]bool{}
 	for _, n := range []node.Node{first, second} {
@@ -199,8 +201,8 @@ func namespace(l *lab, first, second node.Node) {
 	}
 }
 
-// mistakes: what cannot be done is an error, and the node can be used after it.
-func mistakes(l *lab, first, _ node.Node) {
+// invalidCalls verifies that invalid calls return errors and leave the node usable.
+func invalidCalls(l *lab, first, _ node.Node) {
 	if err := first.Signal(syscall.SIGTERM); !errors.Is(err, os.ErrProcessDone) {
 		l.Errorf("a signal without a process: %v", err)
 	}

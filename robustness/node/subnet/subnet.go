@@ -16,19 +16,19 @@ type Subnet struct {
 	lock net.Listener
 }
 
-// count is how many subnets there are, and so how many hosts a machine can have at a time.
+// count is the number of subnets, and thus the maximum number of concurrent hosts on a machine.
 const count = 256
 
-// lastHost is the highest number of a node; 255 is the broadcast address.
+// lastHost is the highest last octet of a node's address; 255 is the broadcast address.
 const lastHost = 254
 
 // ErrNone is returned by Claim when every subnet is in use.
 var ErrNone = errors.New("every subnet of the lab is in use")
 
-// Claim takes a subnet that no lab has. The claim ends with Release, or with the process, however it ends.
+// Claim reserves a subnet that no other lab uses. The claim lasts until Release is called or the process exits for any reason.
 //
-// It is a socket with an abstract name: the kernel gives such a name to one process at a time, forgets it when that one ends,
-// and has a set of names for each network namespace, as it has addresses.
+// The claim is an abstract Unix socket. The kernel lets one process at a time bind such a name, and frees it when that process exits. Like
+// IP addresses, the names are scoped to a network namespace.
 func Claim() (*Subnet, error) {
 	first := rand.IntN(count)
 	for i := range count {
@@ -36,7 +36,7 @@ func Claim() (*Subnet, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case s != nil && s.foreign():
+		case s != nil && s.overlapsInterface():
 			s.Release()
 		case s != nil:
 			return s, nil
@@ -45,8 +45,8 @@ func Claim() (*Subnet, error) {
 	return nil, ErrNone
 }
 
-// Unclaimed claims the subnet N for a moment, calls f, and releases it. It does nothing if a lab that lives has the subnet. That is
-// how what dead labs have left is removed, and nothing else.
+// Unclaimed claims subnet n, calls f, and releases the subnet. It does nothing if a running lab holds the subnet, so f can safely remove
+// what a crashed lab has left behind.
 func Unclaimed(n int, f func() error) error {
 	s, err := claim(n)
 	if err != nil || s == nil {
@@ -56,7 +56,7 @@ func Unclaimed(n int, f func() error) error {
 	return f()
 }
 
-// claim returns nil if somebody has it.
+// claim reserves subnet n. It returns nil if the subnet is already claimed.
 func claim(n int) (*Subnet, error) {
 	l, err := net.Listen("unix", fmt.Sprintf("@quoin-lab-subnet-%d", n))
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -68,16 +68,16 @@ func claim(n int) (*Subnet, error) {
 	return &Subnet{N: n, lock: l}, nil
 }
 
-// Release lets others have it.
+// Release makes the subnet available to other labs.
 func (s *Subnet) Release() { _ = s.lock.Close() }
 
-// Prefix is the whole range.
+// Prefix returns the subnet's address range.
 func (s *Subnet) Prefix() netip.Prefix { return netip.PrefixFrom(s.addr(0), 24) }
 
-// Lab is the address of the lab itself.
+// Lab returns the lab's own address.
 func (s *Subnet) Lab() netip.Addr { return s.addr(1) }
 
-// Node is the address of the i-th node, from 0 on.
+// Node returns the address of node i, counting from 0.
 func (s *Subnet) Node(i int) (netip.Addr, error) {
 	if i < 0 || i+2 > lastHost {
 		return netip.Addr{}, fmt.Errorf("a host supports at most %d nodes", lastHost-1)
@@ -89,8 +89,8 @@ func (s *Subnet) addr(host byte) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 213, byte(s.N), host})
 }
 
-// foreign tells whether the machine has an address in the range: something that is no lab uses it.
-func (s *Subnet) foreign() bool {
+// overlapsInterface reports whether an interface of this machine overlaps the subnet, which means that something other than a lab uses it.
+func (s *Subnet) overlapsInterface() bool {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return false

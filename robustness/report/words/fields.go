@@ -9,7 +9,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// fields shows what is set in a message that has no words of its own. Headers are shown elsewhere, secrets never.
+// fields formats the populated fields of a message that has no dedicated formatter. It omits the header, passwords and tokens.
 func fields(m protoreflect.Message) string {
 	if !m.IsValid() {
 		return ""
@@ -32,23 +32,23 @@ func value(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 	case f.IsMap():
 		return fmt.Sprintf("(%d entries)", v.Map().Len())
 	case f.IsList():
-		return several(f, v.List())
+		return listValue(f, v.List())
 	}
-	return single(f, v)
+	return singleValue(f, v)
 }
 
-func several(f protoreflect.FieldDescriptor, l protoreflect.List) string {
+func listValue(f protoreflect.FieldDescriptor, l protoreflect.List) string {
 	var texts []string
-	for i := range min(l.Len(), listed) {
-		texts = append(texts, single(f, l.Get(i)))
+	for i := range min(l.Len(), maxListed) {
+		texts = append(texts, singleValue(f, l.Get(i)))
 	}
-	if l.Len() > listed {
-		texts = append(texts, fmt.Sprintf("%d more", l.Len()-listed))
+	if l.Len() > maxListed {
+		texts = append(texts, fmt.Sprintf("%d more", l.Len()-maxListed))
 	}
 	return "[" + strings.Join(texts, " ") + "]"
 }
 
-func single(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
+func singleValue(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 	switch f.Kind() {
 	case protoreflect.BytesKind:
 		return Bytes(v.Bytes())
@@ -64,7 +64,7 @@ func single(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 	return v.String()
 }
 
-// header is that of an answer, nil if it has none.
+// header returns the header of a response, or nil.
 func header(m protoreflect.Message) *pb.ResponseHeader {
 	f := m.Descriptor().Fields().ByName("header")
 	if f == nil || f.Kind() != protoreflect.MessageKind || !m.Has(f) {
@@ -74,10 +74,10 @@ func header(m protoreflect.Message) *pb.ResponseHeader {
 	return h
 }
 
-// revision is the head that a member told with its answer.
+// revision formats the revision in a response header.
 func revision(h *pb.ResponseHeader) string { return number("rev %d", h.GetRevision()) }
 
-// number is nothing for 0.
+// number formats n, or returns "" if n is 0.
 func number(format string, n int64) string {
 	if n == 0 {
 		return ""
@@ -85,24 +85,24 @@ func number(format string, n int64) string {
 	return fmt.Sprintf(format, n)
 }
 
-// word is nothing if it does not hold.
-func word(holds bool, text string) string {
-	if !holds {
+// optional returns text with a leading space if set is true, and "" otherwise.
+func optional(set bool, text string) string {
+	if !set {
 		return ""
 	}
 	return " " + text
 }
 
-// join puts commas between what there is.
+// join joins the nonempty parts with commas. It returns "done" if there are none.
 func join(parts ...string) string {
-	there := parts[:0]
+	nonEmpty := parts[:0]
 	for _, p := range parts {
 		if p != "" {
-			there = append(there, p)
+			nonEmpty = append(nonEmpty, p)
 		}
 	}
-	if len(there) == 0 {
+	if len(nonEmpty) == 0 {
 		return "done"
 	}
-	return strings.Join(there, ", ")
+	return strings.Join(nonEmpty, ", ")
 }

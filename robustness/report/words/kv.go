@@ -9,7 +9,7 @@ import (
 	"quoin.dev/api/mvccpb"
 )
 
-// Interval shows which keys are meant: one, a prefix ("k*"), an interval, all from one on, or all.
+// Interval formats a key range: a single key, a prefix ("k*"), a half-open interval, all keys from a start key, or all keys.
 func Interval(key, end []byte) string {
 	first := bytes.Equal(key, []byte{0}) || len(key) == 0
 	switch {
@@ -19,14 +19,14 @@ func Interval(key, end []byte) string {
 		return "all keys"
 	case bytes.Equal(end, []byte{0}):
 		return "[" + Bytes(key) + ", …)"
-	case bytes.Equal(end, after(key)):
+	case bytes.Equal(end, prefixEnd(key)):
 		return Bytes(key) + "*"
 	}
 	return "[" + Bytes(key) + ", " + Bytes(end) + ")"
 }
 
-// after is where the keys with a prefix end; nil if nothing comes behind them.
-func after(prefix []byte) []byte {
+// prefixEnd returns the end of the range of keys with a prefix, or nil if the range is unbounded.
+func prefixEnd(prefix []byte) []byte {
 	end := bytes.TrimRight(prefix, "\xff")
 	if len(end) == 0 {
 		return nil
@@ -44,18 +44,18 @@ func put(r *pb.PutRequest) string {
 	if r.Lease != 0 {
 		text += fmt.Sprintf(" on lease %x", r.Lease)
 	}
-	return text + word(r.IgnoreValue, "keeping its value") + word(r.IgnoreLease, "keeping its lease") + word(r.PrevKv, "with prev_kv")
+	return text + optional(r.IgnoreValue, "keeping its value") + optional(r.IgnoreLease, "keeping its lease") + optional(r.PrevKv, "with prev_kv")
 }
 
 func get(r *pb.RangeRequest) string {
-	text := word(r.KeysOnly, "keys of") + word(r.CountOnly, "number of") + " " + Interval(r.Key, r.RangeEnd)
+	text := optional(r.KeysOnly, "keys of") + optional(r.CountOnly, "number of") + " " + Interval(r.Key, r.RangeEnd)
 	text += number(" at rev %d", r.Revision) + number(", first %d", r.Limit)
 	if r.SortOrder != pb.RangeRequest_NONE {
 		text += fmt.Sprintf(", by %s %s", strings.ToLower(r.SortTarget.String()), strings.ToLower(r.SortOrder.String()))
 	}
 	text += number(", mod ≥ %d", r.MinModRevision) + number(", mod ≤ %d", r.MaxModRevision)
 	text += number(", create ≥ %d", r.MinCreateRevision) + number(", create ≤ %d", r.MaxCreateRevision)
-	return "get" + text + word(r.Serializable, "(serializable)")
+	return "get" + text + optional(r.Serializable, "(serializable)")
 }
 
 func txn(r *pb.TxnRequest) string {
@@ -115,18 +115,18 @@ func ops(list []*pb.RequestOp) string {
 	return strings.Join(texts, "; ")
 }
 
-func txnDone(r *pb.TxnResponse) string {
+func txnResponse(r *pb.TxnResponse) string {
 	var texts []string
 	for _, op := range r.Responses {
 		switch o := op.Response.(type) {
 		case *pb.ResponseOp_ResponsePut:
-			texts = append(texts, join("put", was(o.ResponsePut.GetPrevKv())))
+			texts = append(texts, join("put", previous(o.ResponsePut.GetPrevKv())))
 		case *pb.ResponseOp_ResponseRange:
-			texts = append(texts, found(o.ResponseRange))
+			texts = append(texts, rangeResult(o.ResponseRange))
 		case *pb.ResponseOp_ResponseDeleteRange:
-			texts = append(texts, join(fmt.Sprintf("%d deleted", o.ResponseDeleteRange.GetDeleted()), was(o.ResponseDeleteRange.GetPrevKvs()...)))
+			texts = append(texts, join(fmt.Sprintf("%d deleted", o.ResponseDeleteRange.GetDeleted()), previous(o.ResponseDeleteRange.GetPrevKvs()...)))
 		case *pb.ResponseOp_ResponseTxn:
-			texts = append(texts, "("+txnDone(o.ResponseTxn)+")")
+			texts = append(texts, "("+txnResponse(o.ResponseTxn)+")")
 		}
 	}
 	branch := "else"
@@ -139,7 +139,7 @@ func txnDone(r *pb.TxnResponse) string {
 	return join(branch, revision(r.Header))
 }
 
-func found(r *pb.RangeResponse) string {
+func rangeResult(r *pb.RangeResponse) string {
 	switch {
 	case len(r.GetKvs()) == 0 && r.GetCount() > 0:
 		return fmt.Sprintf("%d keys", r.Count)
@@ -151,7 +151,7 @@ func found(r *pb.RangeResponse) string {
 	return pairs(r.Kvs)
 }
 
-// KeyValue shows a key with its value and the revision it is from, which may be nil: "a=1@5", "none".
+// KeyValue formats a key with its value and mod revision, such as "a=1@5". It returns "none" for nil.
 func KeyValue(kv *mvccpb.KeyValue) string {
 	if kv == nil {
 		return "none"
@@ -159,19 +159,19 @@ func KeyValue(kv *mvccpb.KeyValue) string {
 	return pairs([]*mvccpb.KeyValue{kv})
 }
 
-// pairs shows keys with their values and the revisions they are from: "a=1@5, b=2@6".
+// pairs formats keys with their values and mod revisions, such as "a=1@5, b=2@6".
 func pairs(kvs []*mvccpb.KeyValue) string {
 	var texts []string
-	for _, kv := range kvs[:min(len(kvs), listed)] {
+	for _, kv := range kvs[:min(len(kvs), maxListed)] {
 		texts = append(texts, fmt.Sprintf("%s=%s@%d", Bytes(kv.Key), Bytes(kv.Value), kv.ModRevision))
 	}
-	if more := len(kvs) - listed; more > 0 {
+	if more := len(kvs) - maxListed; more > 0 {
 		texts = append(texts, fmt.Sprintf("%d more", more))
 	}
 	return strings.Join(texts, ", ")
 }
 
-func was(kvs ...*mvccpb.KeyValue) string {
+func previous(kvs ...*mvccpb.KeyValue) string {
 	if len(kvs) == 0 || kvs[0] == nil {
 		return ""
 	}

@@ -13,7 +13,7 @@ func watch(r *pb.WatchCreateRequest) string {
 	for _, f := range r.Filters {
 		text += " " + strings.ToLower(f.String())
 	}
-	return text + word(r.PrevKv, "with prev_kv") + word(r.ProgressNotify, "with progress") + word(r.Fragment, "in fragments")
+	return text + optional(r.PrevKv, "with prev_kv") + optional(r.ProgressNotify, "with progress") + optional(r.Fragment, "in fragments")
 }
 
 func events(r *pb.WatchResponse) string {
@@ -28,7 +28,7 @@ func events(r *pb.WatchResponse) string {
 	return changes(r.Events)
 }
 
-// Events says what was changed: "put a=1@5, delete b@5".
+// Events formats a list of events, such as "put a=1@5, delete b@5".
 func Events(list []*mvccpb.Event) string {
 	if len(list) == 0 {
 		return "nothing"
@@ -38,10 +38,10 @@ func Events(list []*mvccpb.Event) string {
 
 func changes(list []*mvccpb.Event) string {
 	var texts []string
-	for _, e := range list[:min(len(list), listed)] {
+	for _, e := range list[:min(len(list), maxListed)] {
 		texts = append(texts, event(e))
 	}
-	if more := len(list) - listed; more > 0 {
+	if more := len(list) - maxListed; more > 0 {
 		texts = append(texts, fmt.Sprintf("%d more events", more))
 	}
 	return strings.Join(texts, ", ")
@@ -59,11 +59,11 @@ func timeToLive(r *pb.LeaseTimeToLiveResponse) string {
 		return join("no such lease", revision(r.Header))
 	}
 	var keys []string
-	for _, k := range r.Keys[:min(len(r.Keys), listed)] {
+	for _, k := range r.Keys[:min(len(r.Keys), maxListed)] {
 		keys = append(keys, Bytes(k))
 	}
-	if len(r.Keys) > listed {
-		keys = append(keys, fmt.Sprintf("%d more", len(r.Keys)-listed))
+	if len(r.Keys) > maxListed {
+		keys = append(keys, fmt.Sprintf("%d more", len(r.Keys)-maxListed))
 	}
 	return join(fmt.Sprintf("%d s of %d s left", r.TTL, r.GrantedTTL), strings.Join(keys, " "), revision(r.Header))
 }

@@ -1,6 +1,6 @@
 // Package words formats requests and responses as short text for reports.
 //
-// Keys, values and texts are hostile: whatever is in them, one line of plain, bounded text comes out.
+// Keys, values and messages are untrusted input. Whatever they contain, the output is printable text of bounded length.
 package words
 
 import (
@@ -15,14 +15,14 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// Bounds of what is shown.
+// Limits on the output.
 const (
-	valueBytes = 40  // of one key or value
-	lineRunes  = 240 // of one request or answer
-	listed     = 4   // of the parts of a list
+	valueBytes = 40  // per key or value
+	lineRunes  = 240 // per request or response
+	maxListed  = 4   // elements per list
 )
 
-// Kind is the name of a request, such as "put" or "lease grant".
+// Kind returns the name of a request, such as "put" or "lease grant".
 func Kind(m proto.Message) string {
 	switch m.(type) {
 	case nil:
@@ -36,21 +36,21 @@ func Kind(m proto.Message) string {
 	return split(strings.TrimSuffix(name, "Request"))
 }
 
-// split makes "lease grant" out of "LeaseGrant".
+// split converts "LeaseGrant" to "lease grant".
 func split(name string) string {
 	var b strings.Builder
-	small := false
+	afterLower := false
 	for _, r := range name {
-		if unicode.IsUpper(r) && small {
+		if unicode.IsUpper(r) && afterLower {
 			b.WriteByte(' ')
 		}
-		small = !unicode.IsUpper(r)
+		afterLower = !unicode.IsUpper(r)
 		b.WriteRune(unicode.ToLower(r))
 	}
 	return b.String()
 }
 
-// Request says what is asked for: "put k=v".
+// Request formats a request, such as "put k=v".
 func Request(m proto.Message) string { return Text(request(m), lineRunes) }
 
 func request(m proto.Message) string {
@@ -62,11 +62,11 @@ func request(m proto.Message) string {
 	case *pb.RangeRequest:
 		return get(r)
 	case *pb.DeleteRangeRequest:
-		return "delete " + Interval(r.Key, r.RangeEnd) + word(r.PrevKv, "with prev_kv")
+		return "delete " + Interval(r.Key, r.RangeEnd) + optional(r.PrevKv, "with prev_kv")
 	case *pb.TxnRequest:
 		return txn(r)
 	case *pb.CompactionRequest:
-		return fmt.Sprintf("compact to rev %d", r.Revision) + word(r.Physical, "physically")
+		return fmt.Sprintf("compact to rev %d", r.Revision) + optional(r.Physical, "physically")
 	case *pb.LeaseGrantRequest:
 		return fmt.Sprintf("grant lease %x for %d s", r.ID, r.TTL)
 	case *pb.LeaseRevokeRequest:
@@ -79,7 +79,7 @@ func request(m proto.Message) string {
 	return strings.TrimSpace(Kind(m) + " " + fields(m.ProtoReflect()))
 }
 
-// Response says what is answered: "rev 17".
+// Response formats a response, such as "rev 17".
 func Response(m proto.Message) string { return Text(response(m), lineRunes) }
 
 func response(m proto.Message) string {
@@ -87,13 +87,13 @@ func response(m proto.Message) string {
 	case nil:
 		return "nothing"
 	case *pb.PutResponse:
-		return join(revision(r.Header), was(r.PrevKv))
+		return join(revision(r.Header), previous(r.PrevKv))
 	case *pb.RangeResponse:
-		return join(found(r), revision(r.Header))
+		return join(rangeResult(r), revision(r.Header))
 	case *pb.DeleteRangeResponse:
-		return join(fmt.Sprintf("%d deleted", r.Deleted), was(r.PrevKvs...), revision(r.Header))
+		return join(fmt.Sprintf("%d deleted", r.Deleted), previous(r.PrevKvs...), revision(r.Header))
 	case *pb.TxnResponse:
-		return txnDone(r)
+		return txnResponse(r)
 	case *pb.LeaseGrantResponse:
 		return join(fmt.Sprintf("lease %x for %d s", r.ID, r.TTL), Text(r.Error, valueBytes), revision(r.Header))
 	case *pb.LeaseKeepAliveResponse:
@@ -110,7 +110,7 @@ func response(m proto.Message) string {
 	return join(fields(message), revision(header(message)))
 }
 
-// Bytes shows a key or a value: as it is when it is short and plain, else quoted, and cut.
+// Bytes formats a key or value. It truncates a long one, and quotes one that is empty or has special characters.
 func Bytes(b []byte) string {
 	cut := b
 	if len(b) > valueBytes {
@@ -136,8 +136,8 @@ func plain(s string) bool {
 	return s != ""
 }
 
-// Text makes a text harmless for the eye: at most so many runes of valid UTF-8, with nothing in it that moves or hides others.
-// Line breaks and tabs stay.
+// Text makes s safe to display. It truncates s to the given number of runes, and replaces invalid UTF-8 and unprintable characters, which
+// could move or hide other text. It keeps newlines and tabs.
 func Text(s string, runes int) string {
 	var b strings.Builder
 	n := 0

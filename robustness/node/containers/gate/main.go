@@ -1,6 +1,6 @@
-// Command gate is the first program of a container of the lab. It asks the lab what to run, and becomes that. So the lab can prepare
-// the network of the container before the program runs, and the program writes to a file of the lab with nothing in between that
-// could lose a line.
+// Command gate is the entry point of the lab's containers. It receives a command from the lab and execs it. This lets the lab prepare the
+// container's network before the command runs. The command also writes directly to the lab's log file, with no relay that could lose a
+// line.
 package main
 
 import (
@@ -22,19 +22,19 @@ func main() {
 	os.Exit(order.GateFailed)
 }
 
-// run returns only if it fails. The lab hears of that by the connection, which a program that begins closes.
+// run returns only on failure, which it reports to the lab over the connection. A successful exec closes the connection.
 func run() error {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: order.Socket, Net: "unix"})
 	if err != nil {
 		return err
 	}
-	err = obey(conn)
+	err = execOrder(conn)
 	_, _ = io.WriteString(conn, err.Error())
 	return err
 }
 
-// obey becomes what the lab says, and returns only if it cannot.
-func obey(conn *net.UnixConn) error {
+// execOrder execs the command that the lab sends. It returns only on failure.
+func execOrder(conn *net.UnixConn) error {
 	log, err := receiveFile(conn)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func obey(conn *net.UnixConn) error {
 	return fmt.Errorf("exec %s: %w", order.Program, syscall.Exec(order.Program, append([]string{o.Name}, o.Args...), o.Env))
 }
 
-// receiveFile gets the file that comes with the first byte.
+// receiveFile receives the file descriptor that is attached to the first byte.
 func receiveFile(conn *net.UnixConn) (fd int, err error) {
 	oob := make([]byte, unix.CmsgSpace(4))
 	_, n, _, _, err := conn.ReadMsgUnix(make([]byte, 1), oob)

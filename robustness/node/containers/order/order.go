@@ -1,7 +1,7 @@
 // Package order defines the protocol between the lab and the gate, a container's entry point.
 package order
 
-// Paths in a container, and the exit code of a gate that could not become the program.
+// Paths in a container, and the gate's exit code if it cannot exec the command.
 const (
 	Program    = "/program"
 	Gate       = "/gate"
@@ -11,8 +11,8 @@ const (
 	GateFailed = 125
 )
 
-// Order is what the gate is to become. It comes behind one byte with the file of the log.
+// Order is the command that the gate execs. It is sent as JSON, after one byte that carries the log's file descriptor.
 type Order struct {
-	Name      string // what the program calls itself
+	Name      string // argv[0]
 	Args, Env []string
 }

@@ -1,4 +1,4 @@
-// Command probe is the program that tests of nodes run on them: an HTTP server that does what it is asked to.
+// Command probe is an HTTP server that tests run on nodes. Each of its endpoints performs one action inside the node.
 package main
 
 import (
@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// timeout bounds what the probe does for one request.
+// timeout bounds the probe's outgoing requests.
 const timeout = 5 * time.Second
 
 func main() {
@@ -34,15 +34,15 @@ func main() {
 		return "", os.WriteFile(r.FormValue("file"), []byte(r.FormValue("text")), 0o644)
 	})
 	handle("/from", func(r *http.Request) (string, error) { return r.RemoteAddr, nil })
-	handle("/ask", ask)
-	go endOnSignal()
+	handle("/ask", fetch)
+	go exitOnSignal()
 	if err := http.ListenAndServe(os.Args[1], nil); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func endOnSignal() {
+func exitOnSignal() {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM)
 	<-signals
@@ -52,17 +52,17 @@ func endOnSignal() {
 
 func handle(path string, f func(*http.Request) (string, error)) {
 	http.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-		answer, err := f(r)
+		body, err := f(r)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
-		_, _ = io.WriteString(w, answer)
+		_, _ = io.WriteString(w, body)
 	})
 }
 
-// ask gets a URL, as seen from this node.
-func ask(r *http.Request) (string, error) {
+// fetch requests a URL from this node and returns the response body.
+func fetch(r *http.Request) (string, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.FormValue("url"), nil)
