@@ -22,14 +22,14 @@ func TestReportOfGinkgo(t *testing.T) {
 	if err := c.read(strings.NewReader(report)); err != nil {
 		t.Fatal(err)
 	}
-	c.forgetSkips(0)
+	c.dropFilteredSkips(0)
 	if got := strings.Join(c.skips, ", "); c.skipped != 1 || got != "p [It] a skips: not here" {
 		t.Errorf("%d skipped: %q", c.skipped, got)
 	}
 	if got := strings.Join(c.failures, ", "); c.passed != 1 || c.failed != 2 || got != "p [It] a fails: expected 1 to be 2, p" {
 		t.Errorf("%d passed, %d failed: %q", c.passed, c.failed, got)
 	}
-	if got := line("p TestA", complaintOf("=== RUN   TestA\n    a_test.go:7: got 1\n    a_test.go:8: got "+strings.Repeat("é", 1000)+"\n--- FAIL")); len(got) > 600 ||
+	if got := summaryLine("p TestA", failureMessage("=== RUN   TestA\n    a_test.go:7: got 1\n    a_test.go:8: got "+strings.Repeat("é", 1000)+"\n--- FAIL")); len(got) > 600 ||
 		!strings.HasPrefix(got, "p TestA: a_test.go:7: got 1 a_test.go:8: got éé") {
 		t.Errorf("a complaint that is long: %q", got)
 	}

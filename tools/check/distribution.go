@@ -22,35 +22,35 @@ var (
 
 // builder is Bazel or Nix.
 type builder struct {
-	name  string
-	words []string // the command
-	// probe returns an error if the builder is not installed and cannot be. That is the only reason to skip it.
+	name string
+	argv []string
+	// probe returns an error if the builder is not installed and cannot be installed. That is the only reason to skip it.
 	probe func() error
 }
 
-// newBuilder returns the builder of that name. The variable may hold another command for it, such as a script in tools/offline.
+// newBuilder returns the named builder. The environment variable may override its command, for example with a script in tools/offline.
 func newBuilder(name, variable string) *builder {
-	b := &builder{name: name, words: strings.Fields(os.Getenv(variable))}
-	if len(b.words) == 0 {
-		b.words = []string{name}
+	b := &builder{name: name, argv: strings.Fields(os.Getenv(variable))}
+	if len(b.argv) == 0 {
+		b.argv = []string{name}
 	}
 	b.probe = sync.OnceValue(func() error {
-		if _, err := exec.LookPath(b.words[0]); err != nil {
+		if _, err := exec.LookPath(b.argv[0]); err != nil {
 			return fmt.Errorf("%w; install it, or set %s (see tools/offline)", err, variable)
 		}
-		// --version does not evaluate the repository, so a fault in it cannot turn into a skip.
-		return command(b.words[0], b.args("--version")...)
+		// --version does not evaluate the repository, so a bug in the repository cannot turn into a skip.
+		return command(b.argv[0], b.args("--version")...)
 	})
 	return b
 }
 
-func (b *builder) args(args ...string) []string { return slices.Concat(b.words[1:], args) }
+func (b *builder) args(args ...string) []string { return slices.Concat(b.argv[1:], args) }
 
-// available reports whether the builder can run, and otherwise records what is skipped.
-func (b *builder) available(c *counts, what string) bool {
+// available reports whether the builder can run. If it cannot, available records a skip under skipName.
+func (b *builder) available(c *counts, skipName string) bool {
 	err := b.probe()
 	if err != nil {
-		c.skip(what, err.Error())
+		c.skip(skipName, err.Error())
 	}
 	return err == nil
 }
@@ -60,7 +60,7 @@ var builderFailure = regexp.MustCompile(`(?m)^(//\S+ +(FAILED|TIMEOUT)|(ERROR|er
 
 // check runs the builder at normal priority, prints its output, and counts the result as one test.
 func (b *builder) check(c *counts, args ...string) {
-	out, err := exec.Command(b.words[0], b.args(args...)...).CombinedOutput()
+	out, err := exec.Command(b.argv[0], b.args(args...)...).CombinedOutput()
 	c.printf("%s", out)
 	if err != nil {
 		c.fail(b.name, fmt.Sprintf("%v: %s", err, bytes.Join(builderFailure.FindAll(out, -1), []byte(", "))))
@@ -76,7 +76,7 @@ const noServer = "--batch"
 // compileForBazel fills Bazel's cache for bazelTests, which reports any errors.
 func compileForBazel() {
 	if bazel.probe() == nil {
-		_ = command(bazel.words[0], bazel.args(noServer, "build", "--keep_going", "--experimental_convenience_symlinks=ignore", "//...")...)
+		_ = command(bazel.argv[0], bazel.args(noServer, "build", "--keep_going", "--experimental_convenience_symlinks=ignore", "//...")...)
 	}
 }
 
@@ -129,7 +129,7 @@ func distribution(c *counts, to level) error {
 	for _, b := range []*builder{bazel, nix} {
 		if b.available(c, "building with "+b.name) {
 			with += "," + b.name
-			identical = append(identical, "--"+b.name, strings.Join(b.words, " "))
+			identical = append(identical, "--"+b.name, strings.Join(b.argv, " "))
 		}
 	}
 	const name = "the same bytes from every builder"

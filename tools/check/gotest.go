@@ -19,13 +19,13 @@ type event struct {
 	Elapsed                       float64
 }
 
-// complaint is how a line begins that a test said with Error, Fatal or Log, or that ginkgo says of a failed spec.
-var complaint = regexp.MustCompile(`(?m)^[ \t]*([\w.-]+\.go:\d+: |\[FAILED\] )`)
+// failureStart matches the start of a line from a test's Error, Fatal or Log, or of Ginkgo's message for a failed spec.
+var failureStart = regexp.MustCompile(`(?m)^[ \t]*([\w.-]+\.go:\d+: |\[FAILED\] )`)
 
 // maxLineBytes bounds one line of test output.
 const maxLineBytes = 16 << 20
 
-// goTest runs go test and counts every test; the output of those that fail is printed, and one line per package.
+// goTest runs go test and counts the results. It prints the output of failed tests, and one line per package.
 func goTest(c *counts, dir string, args ...string) error {
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Dir = dir
@@ -41,15 +41,15 @@ func goTest(c *counts, dir string, args ...string) error {
 		return err
 	}
 	before := c.failed
-	unread := c.read(out)
+	readErr := c.read(out)
 	err = cmd.Wait()
 	if err != nil && c.failed == before {
 		return fmt.Errorf("go test %s: %w", strings.Join(args, " "), err)
 	}
-	return unread
+	return readErr
 }
 
-// read counts every test of a report.
+// read counts the results in a report in the format of `go test -json`.
 func (c *counts) read(report io.Reader) error {
 	outputs := map[string]*strings.Builder{}
 	lines := bufio.NewScanner(report)
@@ -57,16 +57,16 @@ func (c *counts) read(report io.Reader) error {
 	for lines.Scan() {
 		var e event
 		if json.Unmarshal(lines.Bytes(), &e) != nil {
-			c.printf("%s\n", lines.Text()) // not from a test: the toolchain has something to say
+			c.printf("%s\n", lines.Text()) // output of the toolchain, not of a test
 			continue
 		}
-		c.take(e, outputs)
+		c.record(e, outputs)
 	}
 	return lines.Err()
 }
 
-// take counts one event.
-func (c *counts) take(e event, outputs map[string]*strings.Builder) {
+// record processes one event. outputs holds the output of unfinished tests and packages, by name.
+func (c *counts) record(e event, outputs map[string]*strings.Builder) {
 	name := strings.TrimSuffix(e.Package+" "+e.Test, " ")
 	o := outputs[name]
 	if o == nil {
@@ -85,13 +85,13 @@ func (c *counts) take(e event, outputs map[string]*strings.Builder) {
 		}
 	case "skip":
 		if e.Test != "" {
-			c.skip(name, reasonOf(o.String()))
+			c.skip(name, skipReason(o.String()))
 		}
 	case "fail", "build-fail":
 		if e.Test == "" {
 			c.failUnfinished(e.Package, outputs)
 		}
-		c.fail(name, complaintOf(o.String()))
+		c.fail(name, failureMessage(o.String()))
 		c.printf("%s", o.String())
 		c.printf("FAIL %-60s %6.1fs\n", name, e.Elapsed)
 	default:
@@ -110,19 +110,19 @@ func (c *counts) failUnfinished(pkg string, outputs map[string]*strings.Builder)
 		output := outputs[name].String()
 		delete(outputs, name)
 		if strings.Contains(output, "=== PAUSE") && !strings.Contains(output, "=== CONT") {
-			continue // a parallel test that never got its turn
+			continue // a parallel test that was never resumed
 		}
 		c.fail(name, "did not finish "+strings.Join(testFrame.FindAllString(output, -1), " "))
 		c.printf("%s", output)
 	}
 }
 
-// testFrame finds the places in test files that a goroutine dump names.
+// testFrame matches the positions in test files in a goroutine dump.
 var testFrame = regexp.MustCompile(`\w+_test\.go:\d+`)
 
-// complaintOf is what a failed test said from its first complaint on: a line that names a place, or ginkgo's [FAILED].
-func complaintOf(output string) string {
-	at := complaint.FindStringIndex(output)
+// failureMessage returns a failed test's output from the first line that starts with a source position or with Ginkgo's [FAILED].
+func failureMessage(output string) string {
+	at := failureStart.FindStringIndex(output)
 	if at == nil {
 		return ""
 	}
@@ -131,8 +131,8 @@ func complaintOf(output string) string {
 
 const noReason = "no reason given"
 
-// reasonOf finds what a skipped test said, between the lines that tell where it was.
-func reasonOf(output string) string {
+// skipReason returns the message of a skipped test, ignoring the status lines around it.
+func skipReason(output string) string {
 	for _, line := range strings.Split(output, "\n") {
 		line = strings.TrimPrefix(strings.TrimSpace(line), "[SKIPPED] ")
 		if line != "" && !strings.HasPrefix(line, "===") && !strings.HasPrefix(line, "---") && !strings.HasPrefix(line, "> ") {

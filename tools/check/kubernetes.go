@@ -2,7 +2,7 @@ package main
 
 import "os"
 
-// These packages have parts of their own.
+// These packages are tested by their own parts.
 const (
 	chartPackage      = "quoin.dev/quoin/tools/chart"
 	kubernetesPackage = "quoin.dev/quoin/e2e/kubernetes"

@@ -21,23 +21,23 @@ import (
 	"time"
 )
 
-// level says how much is checked. Each level includes the ones before it.
+// level selects how much is checked. Each level includes the ones before it.
 type level int
 
 const (
-	quick   level = iota // every part of what ships, within 10 minutes on 2 processors
-	all                  // everything that may find a fault in a change
-	nightly              // what is slow and rarely finds anything
+	quick   level = iota // all shipped code, within 10 minutes on 2 cores
+	all                  // everything that is likely to find a bug in a change
+	nightly              // slow checks that rarely fail
 )
 
-// part is one thing to check.
+// part is a named group of checks.
 type part struct {
-	name, what string
-	from       level // the first level that runs it
-	run        func(*counts, level) error
+	name, description string
+	from              level // the first level that runs it
+	run               func(*counts, level) error
 }
 
-// inBackground are the parts that only compute. They run at the lowest priority, on the CPU time that the tests leave while they wait.
+// inBackground lists the CPU-bound parts. They run at the lowest priority, on the CPU time that waiting tests leave idle.
 var inBackground = []string{"lint", "workflows", "chart", "vulnerabilities"}
 
 // precompile fills the build cache of a part in the background, while the parts before it run.
@@ -63,8 +63,8 @@ var parts = []part{
 
 func main() {
 	list := flag.Bool("list", false, "list the parts and exit")
-	whole := flag.Bool("all", false, "run all parts and tests, except slow ones that rarely fail")
-	slow := flag.Bool("nightly", false, "run everything")
+	runAll := flag.Bool("all", false, "run all parts and tests, except slow ones that rarely fail")
+	runNightly := flag.Bool("nightly", false, "run everything")
 	strict := flag.Bool("strict", false, "fail if a test or part is skipped")
 	var allowedSkips *regexp.Regexp
 	flag.Func("allow-skip", "with --strict, accept skips whose name or reason matches this `regexp`", func(text string) (err error) {
@@ -85,9 +85,9 @@ func main() {
 	}
 	to := quick
 	switch {
-	case *slow:
+	case *runNightly:
 		to = nightly
-	case *whole || flag.NArg() > 0:
+	case *runAll || flag.NArg() > 0:
 		to = all
 	}
 	os.Exit(run(to, flag.Args(), *strict, allowedSkips))
@@ -99,7 +99,7 @@ func printParts(out io.Writer) {
 		if p.from == quick {
 			mark = "*"
 		}
-		fmt.Fprintf(out, "%s %-16s %s\n", mark, p.name, p.what)
+		fmt.Fprintf(out, "%s %-16s %s\n", mark, p.name, p.description)
 	}
 }
 
@@ -112,7 +112,7 @@ func run(to level, names []string, strict bool, allowedSkips *regexp.Regexp) int
 		}
 	}
 	total := &counts{out: os.Stdout}
-	begun := time.Now()
+	start := time.Now()
 	total.checkAll(slices.DeleteFunc(slices.Clone(parts), func(p part) bool {
 		return !slices.Contains(names, p.name) && (len(names) > 0 || p.from > to)
 	}), to)
@@ -125,7 +125,7 @@ func run(to level, names []string, strict bool, allowedSkips *regexp.Regexp) int
 	for _, f := range total.failures {
 		fmt.Println("failed:", f)
 	}
-	fmt.Printf("took %s\n", time.Since(begun).Round(time.Second))
+	fmt.Printf("took %s\n", time.Since(start).Round(time.Second))
 	fmt.Println(total.totals())
 	if file := os.Getenv(summaryVariable); file != "" {
 		if err := total.appendSummary(file, strings.Join(append([]string{"check"}, names...), " ")); err != nil {
@@ -139,7 +139,7 @@ func run(to level, names []string, strict bool, allowedSkips *regexp.Regexp) int
 	return 0
 }
 
-// checkAll runs parts in order, except those in the background, whose output comes last.
+// checkAll runs the parts in order. Background parts run concurrently with the others, and their output is printed last.
 func (c *counts) checkAll(chosen []part, to level) {
 	var output bytes.Buffer
 	background := &counts{out: &output}
@@ -179,9 +179,9 @@ func (c *counts) checkAll(chosen []part, to level) {
 	c.failures, c.skips = append(c.failures, background.failures...), append(c.skips, background.skips...)
 }
 
-// check runs one part, between two lines that name it.
+// check runs one part, and prints a header before it and its duration after it.
 func (c *counts) check(p part, to level) {
-	c.printf("== %s: %s\n", p.name, p.what)
+	c.printf("== %s: %s\n", p.name, p.description)
 	start := time.Now()
 	if err := p.run(c, to); err != nil {
 		c.fail(p.name, err.Error())
@@ -190,7 +190,7 @@ func (c *counts) check(p part, to level) {
 	c.printf("== %s took %s\n\n", p.name, time.Since(start).Round(time.Second))
 }
 
-// counts is the sum over some parts, and where they print.
+// counts accumulates the results of parts, and holds the writer for their output.
 type counts struct {
 	passed, failed, skipped int
 	failures, skips         []string
@@ -201,21 +201,21 @@ func (c *counts) printf(format string, args ...any) { fmt.Fprintf(c.out, format,
 
 func (c *counts) pass() { c.passed++ }
 
-func (c *counts) fail(name, said string) {
+func (c *counts) fail(name, message string) {
 	c.failed++
-	c.failures = append(c.failures, line(name, said))
+	c.failures = append(c.failures, summaryLine(name, message))
 }
 
 func (c *counts) skip(name, reason string) {
 	c.skipped++
-	c.skips = append(c.skips, line(name, reason))
+	c.skips = append(c.skips, summaryLine(name, reason))
 }
 
-// line is a name and what was said of it, cut to what a reader of many lines takes in.
-func line(name, said string) string {
-	const most = 500
-	if said = strings.Join(strings.Fields(said), " "); len(said) > most {
-		said = strings.ToValidUTF8(said[:most], "") + "…"
+// summaryLine formats a name and a message as one line. It truncates long messages to keep the summary readable.
+func summaryLine(name, message string) string {
+	const maxBytes = 500
+	if message = strings.Join(strings.Fields(message), " "); len(message) > maxBytes {
+		message = strings.ToValidUTF8(message[:maxBytes], "") + "…"
 	}
-	return strings.TrimSuffix(name+": "+said, ": ")
+	return strings.TrimSuffix(name+": "+message, ": ")
 }

@@ -13,17 +13,17 @@ import (
 	"time"
 )
 
-// shipped is every package of the modules that others use.
+// shipped matches every package of the published modules.
 var shipped = []string{
 	"quoin.dev/api/...", "quoin.dev/pkg/...", "quoin.dev/client/...", "quoin.dev/storage/...",
 	"quoin.dev/server/...", "quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...", "quoin.dev/backup/...",
 }
 
-// workspace is every package of every module of the workspace.
+// workspace matches every package of every module in the workspace.
 var workspace = append([]string{"./..."}, shipped...)
 
-// checked are the packages of the workspace that a level is about: what ships and what holds the repository to its rules, and from all
-// on the lab and the tools as well, whose many dependencies take long to compile.
+// checked returns the package patterns that a level covers. The quick level covers the shipped code and the repository's policy checks.
+// Higher levels add the lab and the tools, whose many dependencies are slow to compile.
 func checked(to level) []string {
 	if to >= all {
 		return workspace
@@ -39,7 +39,7 @@ func lowPriority(name string, args ...string) *exec.Cmd {
 	return exec.Command("nice", append([]string{"-n", "19", name}, args...)...)
 }
 
-// command runs a tool at low priority and returns an error with its output.
+// command runs a tool at low priority. If the tool fails, the error includes its output.
 func command(name string, args ...string) error {
 	cmd := lowPriority(name, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -119,7 +119,7 @@ func workflows(c *counts, _ level) error {
 	return nil
 }
 
-// vulnerabilities fails on a known vulnerability that our code reaches. Without the database nothing can be said.
+// vulnerabilities fails if our code reaches a known vulnerability. It is skipped if the vulnerability database is unreachable.
 func vulnerabilities(c *counts, _ level) error {
 	out, err := lowPriority("go", append([]string{"tool", "govulncheck"}, workspace...)...).CombinedOutput()
 	switch {
@@ -147,34 +147,34 @@ func unit(c *counts, to level) error {
 			return err
 		}
 	}
-	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(longest, a), slices.Index(longest, b)) })
-	// One package more than there are CPUs, because the longest ones mostly wait.
+	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(slowest, a), slices.Index(slowest, b)) })
+	// Run one more package than there are CPUs, because the slowest ones mostly wait.
 	return goTest(c, "", append([]string{noVet, fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}, packages...)...)
 }
 
-// nightlyOnly are the packages whose tests take minutes and rarely fail.
+// nightlyOnly lists the packages whose tests take minutes and rarely fail.
 var nightlyOnly = []string{
 	"quoin.dev/quoin/e2e/manual", "quoin.dev/quoin/e2e/platforms", "quoin.dev/quoin/tools/release/assemble", "quoin.dev/quoin/tools/release/modproxy",
 }
 
-// longest are the packages whose tests wait for minutes. The last one begins first, beside those that need the processors.
-var longest = []string{"quoin.dev/server/embed", "quoin.dev/client", "quoin.dev/server/member"}
+// slowest lists the packages whose tests wait for minutes. They start first, in reverse order, to overlap with the CPU-bound ones.
+var slowest = []string{"quoin.dev/server/embed", "quoin.dev/client", "quoin.dev/server/member"}
 
-// noVet is for the packages of the workspace: lint shows all of them to all that vet knows, and go test would do some of it again.
+// noVet stops go test from repeating some of the vet checks that lint runs on all workspace packages.
 const noVet = "-vet=off"
 
-// sideBySide is how many tests that mostly wait run at a time: as many as two processors bear.
-const sideBySide = 3
+// parallelism is the number of mostly idle tests that run concurrently. It is as many as two cores can sustain.
+const parallelism = 3
 
-// Labels of specs. Those without one run from all on.
+// Spec labels. Specs with neither label run at the levels all and nightly.
 const (
-	essential = "essential" // each time: they cover what nobody can do without
-	rarely    = "nightly"   // slow, and what they found they found long ago
+	essentialLabel = "essential" // runs at every level; covers the core features
+	nightlyLabel   = "nightly"   // slow, and has not found a bug for a long time
 )
 
 func endToEnd(c *counts, to level) error {
-	filter := map[level]string{quick: essential, all: "!" + rarely}[to]
-	if err := specs(c, "./e2e", filter, sideBySide, 40*time.Minute); err != nil || to == quick {
+	filter := map[level]string{quick: essentialLabel, all: "!" + nightlyLabel}[to]
+	if err := specs(c, "./e2e", filter, parallelism, 40*time.Minute); err != nil || to == quick {
 		return err
 	}
 	if to == nightly {
@@ -200,12 +200,12 @@ func endToEnd(c *counts, to level) error {
 	return goTest(c, "", append([]string{noVet, "-timeout=40m"}, others...)...)
 }
 
-// interop is a module of its own, which go.work does not know. Its tests wait most of the time.
+// interop tests e2e/interop, a separate module that is not in go.work. Its tests wait most of the time.
 func interop(c *counts, to level) error {
 	if _, err := os.Stat("e2e/interop/go.mod"); err != nil {
 		return err
 	}
-	args := []string{"-count=1", fmt.Sprint("-parallel=", sideBySide+1), "-timeout=45m"}
+	args := []string{"-count=1", fmt.Sprint("-parallel=", parallelism+1), "-timeout=45m"}
 	if to == all { // without ./backup, which takes four minutes
 		return goTest(c, "e2e/interop", append(args, ".", "./bothclients", "./migration", "./parity", "./randomkv")...)
 	}
@@ -218,7 +218,7 @@ func interop(c *counts, to level) error {
 	return goTest(c, "e2e/interop", append(args, "./...")...)
 }
 
-// robustness runs one package at a time: clusters that are harmed and timed must not compete with each other.
+// robustness tests one package at a time, because clusters under fault injection are timing-sensitive and must not compete.
 func robustness(c *counts, to level) error {
 	variables := map[string]string{"QUOIN_LAB_SHARE": "half"}
 	if to == nightly {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// concurrent are the modules in which a data race can lose data.
+// concurrent lists the modules in which a data race can lose data.
 var concurrent = []string{"quoin.dev/server/...", "quoin.dev/storage/..."}
 
 // compileForRace fills the build cache for race, which reports any errors.
@@ -21,7 +21,7 @@ func race(c *counts, to level) error {
 		c.skip("race detector", "it needs cgo and a C compiler")
 		return nil
 	}
-	packages, filter := concurrent, essential
+	packages, filter := concurrent, essentialLabel
 	if to == nightly {
 		packages, filter = shipped, ""
 	}
@@ -33,5 +33,5 @@ func race(c *counts, to level) error {
 		return err
 	}
 	defer os.Unsetenv(variable)
-	return specs(c, "./e2e", filter, sideBySide, time.Hour)
+	return specs(c, "./e2e", filter, parallelism, time.Hour)
 }

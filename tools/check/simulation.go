@@ -9,8 +9,8 @@ import (
 	"runtime"
 )
 
-// simulation runs seeds of the simulator. They follow from the committed source: every change gets fresh ones, and checking a commit
-// again gives the same verdict. The nightly run draws them at random.
+// simulation runs the simulator. The seeds are derived from the committed source, so every change gets fresh ones, and checking a commit
+// again gives the same result. The nightly run picks them at random.
 func simulation(c *counts, to level) error {
 	if runtime.GOOS != "linux" {
 		c.skip("simulation", "the simulator needs Linux")

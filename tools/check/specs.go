@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// specs runs a suite of ginkgo in some processes side by side, and counts every spec whose labels pass the filter; an empty one passes
-// all. The specs have to be of the kind that waits most of the time; the processes take them from one queue.
+// specs runs a Ginkgo suite in parallel processes, and counts every spec whose labels match filter. An empty filter matches all specs. The
+// processes take specs from one queue. The specs must spend most of their time waiting.
 func specs(c *counts, dir, filter string, processes int, timeout time.Duration) error {
 	reports, err := os.MkdirTemp("", "quoin-check-")
 	if err != nil {
@@ -25,7 +25,7 @@ func specs(c *counts, dir, filter string, processes int, timeout time.Duration) 
 		"--label-filter="+filter, dir)
 	out, failure := cmd.CombinedOutput()
 	report, err := os.Open(filepath.Join(reports, name))
-	if err != nil { // it did not come to that
+	if err != nil { // Ginkgo failed before it wrote the report
 		return fmt.Errorf("ginkgo %s: %w\n%s", dir, failure, out)
 	}
 	defer report.Close()
@@ -33,16 +33,16 @@ func specs(c *counts, dir, filter string, processes int, timeout time.Duration) 
 	if err := c.read(report); err != nil {
 		return err
 	}
-	c.forgetSkips(skipped) // of specs that the filter leaves out
-	// A failure of no spec is that of the suite, of which the report has no more than the name.
+	c.dropFilteredSkips(skipped)
+	// If no spec failed, the suite itself did. The report has only its name, so return Ginkgo's output.
 	if failed := len(c.failures) - before; failure != nil && failed <= 1 {
 		return fmt.Errorf("ginkgo %s: %w\n%s", dir, failure, out)
 	}
 	return nil
 }
 
-// forgetSkips takes back what was skipped without a reason, from the given one on.
-func (c *counts) forgetSkips(from int) {
+// dropFilteredSkips removes the skips without a reason from c.skips[from:]. Ginkgo reports specs that the filter excludes that way.
+func (c *counts) dropFilteredSkips(from int) {
 	kept := slices.DeleteFunc(c.skips[from:], func(s string) bool { return strings.HasSuffix(s, noReason) })
 	c.skipped -= len(c.skips) - from - len(kept)
 	c.skips = c.skips[:from+len(kept)]
