@@ -1,5 +1,5 @@
-// Command debugshell is the /bin/sh of the debug image: a POSIX shell with the usual small commands built in, in Go as
-// the rest, so that the image stays one set of bytes from one build.
+// Command debugshell is the debug image's /bin/sh: a POSIX shell with the common utilities built in. It is written in Go, so that the same
+// reproducible build produces the whole image.
 package main
 
 import (
@@ -37,17 +37,20 @@ func run(command string, args []string) error {
 	}
 	var script io.Reader = os.Stdin
 	name := ""
+	if len(args) > 0 {
+		name = args[0]
+		options = append(options, interp.Params(append([]string{"--"}, args[1:]...)...))
+	}
 	switch {
 	case command != "":
 		script = strings.NewReader(command)
 	case len(args) > 0:
-		f, err := os.Open(args[0])
+		f, err := os.Open(name)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		script, name = f, args[0]
-		options = append(options, interp.Params(append([]string{"--"}, args[1:]...)...))
+		script = f
 	case term.IsTerminal(int(os.Stdin.Fd())):
 		return interactive(options)
 	}
@@ -62,7 +65,7 @@ func run(command string, args []string) error {
 	return r.Run(context.Background(), prog)
 }
 
-// interactive runs statement by statement and goes on after one that failed.
+// interactive runs one statement at a time, and continues after a statement fails.
 func interactive(options []interp.RunnerOption) error {
 	r, err := interp.New(append(options, interp.Interactive(true))...)
 	if err != nil {
