@@ -9,7 +9,7 @@ updates:
       actions: {patterns: ["*"]}
 
   # All modules must use the same version of a dependency, so they are updated in one pull request. Before merging it, run
-  # `go run ./tools/release modules fix` and refresh release/nix/hashes.json (see CONTRIBUTING.md).
+  # `go run ./tools/release modules fix --nix DIR` (see CONTRIBUTING.md).
   - package-ecosystem: gomod
     directories: [/, /src/*, /e2e/interop]
     schedule: {interval: weekly}

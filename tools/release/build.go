@@ -22,7 +22,7 @@ import (
 	"quoin.dev/quoin/tools/release/spec"
 )
 
-// inputs are the flags that say what is built.
+// inputs holds the flags that select what to build.
 type inputs struct {
 	platforms, version, commit, builder string
 	allowDirty                          bool
@@ -128,7 +128,7 @@ func manpagesCommand() *cobra.Command {
 	return cmd
 }
 
-// release turns the flags into what is to be built, from the tree in the working directory.
+// release returns the release that the flags describe, for the tree in the working directory.
 func (in *inputs) release() (*spec.Release, error) {
 	root, err := os.Getwd()
 	if err != nil {
@@ -157,7 +157,7 @@ func (in *inputs) release() (*spec.Release, error) {
 		return nil, fmt.Errorf("--version %s: not a version like 1.2.3 or 1.2.3-rc.1", r.Version)
 	}
 	if in.commit != "" {
-		return r, in.named(r)
+		return r, in.setCommit(r)
 	}
 	commit, err := source.Read(root)
 	if err != nil {
@@ -172,8 +172,8 @@ func (in *inputs) release() (*spec.Release, error) {
 
 var commitName = regexp.MustCompile(`^[0-9a-f]{40}(` + source.Dirty + `)?$`)
 
-// named takes commit and time from the caller.
-func (in *inputs) named(r *spec.Release) error {
+// setCommit sets the commit from --commit and its time from SOURCE_DATE_EPOCH.
+func (in *inputs) setCommit(r *spec.Release) error {
 	if !commitName.MatchString(in.commit) {
 		return fmt.Errorf("--commit %s: not 40 hexadecimal digits", in.commit)
 	}

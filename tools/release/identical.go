@@ -19,7 +19,7 @@ func identicalCommand() *cobra.Command {
 		Use:   "identical",
 		Short: "Builds with go, Bazel and Nix, and proves that the bytes are the same",
 		Long: `Has each builder compile every program for the platforms, and prints one table of SHA-256 sums. It fails at a difference
-and names the first byte. Where Bazel and Nix can not reach their registries, scripts in tools/offline stand for them.`,
+and names the first byte. Where Bazel and Nix cannot reach their registries, the scripts in tools/offline replace them.`,
 		Example: `  go run ./tools/release identical
   go run ./tools/release identical --platforms all
   go run ./tools/release identical --with go,nix
@@ -67,7 +67,7 @@ and names the first byte. Where Bazel and Nix can not reach their registries, sc
 	return cmd
 }
 
-// buildersFor turns the flags into builders whose commands exist.
+// buildersFor returns the builders that the flags select, after checking that their commands exist.
 func buildersFor(with, bazel, nix, nixRoot string) ([]identical.Builder, error) {
 	var builders []identical.Builder
 	for _, name := range strings.Split(with, ",") {
@@ -75,17 +75,17 @@ func buildersFor(with, bazel, nix, nixRoot string) ([]identical.Builder, error) 
 		case "go":
 			builders = append(builders, identical.Go{})
 		case "bazel":
-			words, err := commandFor(name, bazel)
+			argv, err := commandFor(name, bazel)
 			if err != nil {
 				return nil, err
 			}
-			builders = append(builders, identical.Bazel{Command: words})
+			builders = append(builders, identical.Bazel{Command: argv})
 		case "nix":
-			words, err := commandFor(name, nix)
+			argv, err := commandFor(name, nix)
 			if err != nil {
 				return nil, err
 			}
-			builders = append(builders, identical.Nix{Command: words, Root: nixRoot})
+			builders = append(builders, identical.Nix{Command: argv, Root: nixRoot})
 		default:
 			return nil, fmt.Errorf("--with %s: there is no builder %q, only go, bazel and nix", with, name)
 		}
@@ -96,14 +96,14 @@ func buildersFor(with, bazel, nix, nixRoot string) ([]identical.Builder, error) 
 	return builders, nil
 }
 
-// commandFor splits the command of a builder, which must exist.
+// commandFor splits a builder's command into arguments, and checks that the executable exists.
 func commandFor(name, command string) ([]string, error) {
-	words := strings.Fields(command)
-	if len(words) == 0 {
+	argv := strings.Fields(command)
+	if len(argv) == 0 {
 		return nil, fmt.Errorf("--%s is empty", name)
 	}
-	if _, err := exec.LookPath(words[0]); err != nil {
+	if _, err := exec.LookPath(argv[0]); err != nil {
 		return nil, fmt.Errorf("%w: install it, name what stands for it with --%s (see tools/offline), or leave it out with --with", err, name)
 	}
-	return words, nil
+	return argv, nil
 }

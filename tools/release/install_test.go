@@ -22,7 +22,7 @@ import (
 	"quoin.dev/quoin/tools/release/sums"
 )
 
-// smallRelease is a release whose programs are scripts, signed; it returns the public key, too.
+// smallRelease returns a signed release whose binaries are shell scripts, and the path of its public key.
 func smallRelease(t *testing.T) (dir, public string) {
 	t.Helper()
 	g := NewWithT(t)
@@ -49,7 +49,7 @@ func smallRelease(t *testing.T) (dir, public string) {
 	return dir, public
 }
 
-// install runs the script against a release that is served as it would be.
+// install serves the release in dir over HTTP, and runs install.sh against it.
 func install(t *testing.T, dir, prefix string, more ...string) (string, error) {
 	t.Helper()
 	server := httptest.NewServer(http.StripPrefix("/v0.9.1/", http.FileServer(http.Dir(dir))))
@@ -114,10 +114,10 @@ func TestInstallScript(t *testing.T) {
 	g.Expect(filepath.Join(prefix, "bin", "quoin-backup")).To(BeARegularFile())
 	g.Expect(filepath.Join(prefix, "bin", "quoin-lab")).To(BeARegularFile())
 
-	// Nothing of a release that was changed gets as far as the prefix.
-	_, stranger := smallRelease(t)
+	// Nothing is installed if the signature or a checksum does not match.
+	_, otherKey := smallRelease(t)
 	fresh := filepath.Join(t.TempDir(), "usr")
-	out, err = install(t, dir, fresh, "--key", stranger)
+	out, err = install(t, dir, fresh, "--key", otherKey)
 	g.Expect(err).To(HaveOccurred())
 	g.Expect(out).To(ContainSubstring("SHA256SUMS is not signed by"))
 	archives, err := filepath.Glob(filepath.Join(dir, "*.tar.gz"))

@@ -17,7 +17,7 @@ func execute(args ...string) (string, error) {
 	return out.String(), err
 }
 
-// TestEveryCommandHasAnExample: --help shows how a command is used.
+// The --help of every command shows an example.
 func TestEveryCommandHasAnExample(t *testing.T) {
 	g := NewWithT(t)
 	var walk func(c *cobra.Command)

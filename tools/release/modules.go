@@ -1,12 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
+	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,8 +33,8 @@ func updateVersionsCommand() *cobra.Command {
 		Use:   "update-versions --version X",
 		Short: "Set the version of all modules",
 		Long: `Sets the version that the modules require of each other in every go.mod, in go.work, and as the version of the product
-and of the Helm chart. It regenerates the Kubernetes manifests, which builds Helm on first use.
-Commit the result, then run push-tags.`,
+and of the Helm chart, and in the file and image names of the manual. It regenerates the Kubernetes manifests, which builds
+Helm on first use. Commit the result, then run push-tags.`,
 		Example: "  go run ./tools/release modules update-versions --version 0.2.0",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -50,16 +50,38 @@ Commit the result, then run push-tags.`,
 			for _, name := range changed {
 				printer(cmd)("changed " + name)
 			}
+			if err := updateExamples(".", version); err != nil {
+				return err
+			}
 			if err := updateChart(cmd.Context(), version); err != nil {
 				return err
 			}
-			printer(cmd)("updated " + helmchart.MetadataFile + " and the manifests in release/kubernetes")
+			printer(cmd)("updated " + helmchart.MetadataFile + ", the manifests in release/kubernetes, and the examples in docs")
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&version, "version", "", "the version, as 0.2.0 or v0.2.0")
 	_ = cmd.MarkFlagRequired("version")
 	return cmd
+}
+
+// artifactName matches the start of a release's file or image name. Prose such as "quoin 0.1.0" is about one version, and stays.
+var artifactName = regexp.MustCompile(`(quoin[-_:.])\d+\.\d+\.\d+(-[a-z]+\.\d+)?`)
+
+// updateExamples sets the version in the artifact names of the manual and the manifests below root.
+func updateExamples(root, version string) error {
+	pages, _ := filepath.Glob(filepath.Join(root, "docs/*.md")) // the patterns are valid
+	manifests, _ := filepath.Glob(filepath.Join(root, "release/kubernetes/*.yaml"))
+	for _, name := range append(pages, manifests...) {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(name, artifactName.ReplaceAll(text, []byte("${1}"+version)), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // updateChart sets the chart's version, and renders the manifests that contain it.
@@ -74,10 +96,8 @@ func updateChart(ctx context.Context, version string) error {
 	if err := os.WriteFile(helmchart.MetadataFile, text, 0o644); err != nil {
 		return err
 	}
-	if out, err := exec.CommandContext(ctx, "go", "run", "./tools/chart").CombinedOutput(); err != nil {
-		return fmt.Errorf("go run ./tools/chart: %w\n%s", err, bytes.TrimSpace(out))
-	}
-	return nil
+	_, err = outputOf(ctx, "go", "run", "./tools/chart")
+	return err
 }
 
 func pushTagsCommand() *cobra.Command {
@@ -149,40 +169,6 @@ in a go.mod; every module in go.work; and nothing that go mod tidy would change.
 				return err
 			}
 			printer(cmd)(fmt.Sprintf("%d modules fit together at %s", len(w.Modules), version))
-			return nil
-		},
-	}
-}
-
-// fixes are the commands that bring a tree into the state that check wants, in this order.
-var fixes = [][]string{
-	{"go", "run", "./tools/protogen"},
-	{"go", "run", "./tools/tidy"},
-	{"go", "run", "./tools/buildfiles"},
-	{"go", "run", "./tools/release", "notices"},
-	{"go", "test", "./tools/policy", "-run", "TestDependencyLists", "-update"},
-}
-
-func fixModulesCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "fix",
-		Short:   "Format, generate and tidy all modules",
-		Long:    "Runs over all modules: the generators, go mod tidy with one version of each dependency, the BUILD files, the license notices, the lists of linked modules, gofmt.",
-		Example: "  go run ./tools/release modules fix",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			files, err := exec.CommandContext(cmd.Context(), "git", "ls-files", "--cached", "--others", "--exclude-standard", "--deduplicate", "*.go").Output()
-			if err != nil {
-				return fmt.Errorf("git ls-files: %w", err)
-			}
-			format := append([]string{"gofmt", "-w"}, strings.Fields(string(files))...)
-			for _, step := range append(fixes, format) {
-				printer(cmd)(strings.Join(step[:min(len(step), 4)], " "))
-				run := exec.CommandContext(cmd.Context(), step[0], step[1:]...)
-				if out, err := run.CombinedOutput(); err != nil {
-					return fmt.Errorf("%s: %w\n%s", strings.Join(step[:min(len(step), 4)], " "), err, bytes.TrimSpace(out))
-				}
-			}
 			return nil
 		},
 	}

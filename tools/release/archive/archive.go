@@ -1,5 +1,4 @@
-// Package archive writes tar and zip files whose bytes depend on nothing but their entries: sorted names, one time, fixed
-// owners and modes.
+// Package archive writes reproducible tar and zip files, with sorted names, a single timestamp, and fixed owners and modes.
 package archive
 
 import (
@@ -21,10 +20,10 @@ import (
 // Entry is one file, link or directory. A name that ends with a slash is a directory.
 type Entry struct {
 	Name string
-	Mode fs.FileMode // permission bits, and sticky
+	Mode fs.FileMode // permission bits and the sticky bit
 	Data []byte
-	File string // read instead of Data
-	Link string // a symbolic link to this
+	File string // if set, the path of a file to read instead of Data
+	Link string // if set, the target of a symbolic link
 	UID  int    // owner and group, in tar only
 }
 
@@ -35,14 +34,14 @@ func (e *Entry) content() ([]byte, error) {
 	return e.Data, nil
 }
 
-// sorted returns the entries by name, so that a directory precedes what it holds.
+// sorted returns the entries sorted by name, so that a directory precedes its contents.
 func sorted(entries []Entry) []Entry {
 	entries = slices.Clone(entries)
 	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
 	return entries
 }
 
-// Tar writes the entries.
+// Tar writes the entries as a tar archive, with the modification time t.
 func Tar(w io.Writer, t time.Time, entries []Entry) error {
 	tw := tar.NewWriter(w)
 	for _, e := range sorted(entries) {
@@ -73,7 +72,7 @@ func Tar(w io.Writer, t time.Time, entries []Entry) error {
 	return tw.Close()
 }
 
-// TarGz writes the entries, compressed. The gzip header holds neither name nor time.
+// TarGz is like Tar, but compresses the archive. The gzip header has no name or timestamp.
 func TarGz(w io.Writer, t time.Time, entries []Entry) error {
 	zw, err := gzip.NewWriterLevel(w, gzip.DefaultCompression)
 	if err != nil {
@@ -85,8 +84,8 @@ func TarGz(w io.Writer, t time.Time, entries []Entry) error {
 	return zw.Close()
 }
 
-// Zip writes the entries. Links are followed, since Windows has none that every user can make: the target becomes a second
-// copy.
+// Zip writes the entries as a zip archive. It replaces each link with a copy of its target, because not every Windows user can create
+// symbolic links.
 func Zip(w io.Writer, t time.Time, entries []Entry) error {
 	zw := zip.NewWriter(w)
 	zw.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) {
@@ -124,7 +123,7 @@ func Zip(w io.Writer, t time.Time, entries []Entry) error {
 	return zw.Close()
 }
 
-// Create writes an archive file; its name says which kind it is.
+// Create writes an archive file. The extension of name selects the format.
 func Create(name string, t time.Time, entries []Entry) error {
 	write := Tar
 	switch {

@@ -19,7 +19,7 @@ var entries = []archive.Entry{
 	{Name: "top/", Mode: 0o755},
 }
 
-// TestOrderAndZoneDoNotMatter: the bytes are a function of the set of entries and of the instant.
+// The output depends only on the set of entries and on the instant, not on their order or the time zone.
 func TestOrderAndZoneDoNotMatter(t *testing.T) {
 	g := NewWithT(t)
 	when := time.Unix(1_700_000_000, 0)

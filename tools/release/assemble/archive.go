@@ -28,10 +28,10 @@ import (
 	"quoin.dev/quoin/tools/release/spec"
 )
 
-// shells are those that the command line can write completions for, and where a user looks for the file.
+// shells maps each supported shell to the path pattern of its completion script.
 var shells = map[string]string{"bash": "bash/%s", "zsh": "zsh/_%s", "fish": "fish/%s.fish", "powershell": "powershell/%s.ps1"}
 
-// commandLines are the programs, under each of their names, and how to ask one for its completion in this process.
+// commandLines lists each binary's names, and a function that generates its completion script in this process.
 var commandLines = []struct {
 	names []string
 	run   func(name string, args []string, stdout, stderr io.Writer) int
@@ -57,8 +57,8 @@ var commandLines = []struct {
 	}},
 }
 
-// scripts are the paths of all completions, below the directory for them.
-func scripts() (paths []string) {
+// completionScripts returns the paths of all completion scripts, relative to the completions directory.
+func completionScripts() (paths []string) {
 	for _, file := range shells {
 		for _, line := range commandLines {
 			for _, name := range line.names {
@@ -69,7 +69,7 @@ func scripts() (paths []string) {
 	return paths
 }
 
-// Texts writes what the programs tell about themselves below stage: completions for shells and manual pages.
+// Texts writes the shell completions and man pages into stage.
 func Texts(r *spec.Release, stage string) error {
 	if err := manpage.Write(filepath.Join(stage, "man"), r.Version, r.Time); err != nil {
 		return err
@@ -77,7 +77,7 @@ func Texts(r *spec.Release, stage string) error {
 	return completions(filepath.Join(stage, "completions"))
 }
 
-// completions writes the scripts of all shells for all programs.
+// completions writes the completion scripts for every shell and binary.
 func completions(dir string) error {
 	for shell, file := range shells {
 		for _, line := range commandLines {
@@ -99,7 +99,7 @@ func completions(dir string) error {
 	return nil
 }
 
-// archive packs the programs of a platform with what belongs to them.
+// archive packs a platform's binaries with their supporting files.
 func (m *run) archive(p spec.Platform, name string, binaries map[string]string) error {
 	var entries []archive.Entry
 	add := func(to, from string) {
@@ -115,7 +115,7 @@ func (m *run) archive(p spec.Platform, name string, binaries map[string]string) 
 	add("LICENSE", filepath.Join(m.Root, "LICENSE"))
 	add(notices.Name, filepath.Join(m.Root, notices.File))
 	add("README.md", filepath.Join(m.Root, "README.md"))
-	for _, script := range scripts() {
+	for _, script := range completionScripts() {
 		add("completions/"+script, filepath.Join(m.stage, "completions", filepath.FromSlash(script)))
 	}
 	for _, page := range manpage.Files {
@@ -144,11 +144,11 @@ func (m *run) archive(p spec.Platform, name string, binaries map[string]string) 
 	if err := archive.Create(to, m.Time, entries); err != nil {
 		return err
 	}
-	m.made(sbom.Artifact{File: to, Binaries: paths(m.ProgramsFor(p), binaries)})
+	m.addArtifact(sbom.Artifact{File: to, Binaries: paths(m.ProgramsFor(p), binaries)})
 	return nil
 }
 
-// compile runs the compiler, or takes what another builder has compiled.
+// compile compiles the binaries, or copies them from m.Binaries if another builder has compiled them.
 func (m *run) compile(b spec.Build) (map[string]string, error) {
 	if m.Binaries == "" {
 		return compile.Run(m.ctx, m.Release, b)
@@ -171,7 +171,7 @@ func (m *run) compile(b spec.Build) (map[string]string, error) {
 	return binaries, nil
 }
 
-// dataModules are the modules whose data is in every image: the roots of trust.
+// dataModules returns the modules whose data is in every image: the root CA certificates.
 func (m *run) dataModules() ([]*debug.Module, error) {
 	const roots = notices.Roots
 	data, err := os.ReadFile(filepath.Join(m.Root, "go.mod"))
@@ -217,7 +217,7 @@ func copyFile(from, to string, mode os.FileMode) error {
 	return os.WriteFile(to, data, mode)
 }
 
-// emptyDir makes a directory, or accepts one that holds nothing.
+// emptyDir creates dir if necessary, and fails if it is not empty.
 func emptyDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"quoin.dev/quoin/tools/release/spec"
 )
 
-// TestArchiveLinks: a program that etcd does not have gets no link; one without a name would not unpack.
+// A binary without an etcd counterpart gets no link. A link with an empty name would make the archive fail to unpack.
 func TestArchiveLinks(t *testing.T) {
 	dir := t.TempDir()
 	r := &spec.Release{Root: "../../..", Version: "0.9.1", Time: time.Unix(1_700_000_000, 0)}

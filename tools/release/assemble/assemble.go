@@ -1,5 +1,5 @@
-// Package assemble makes a whole release: it compiles every program for every platform and puts the binaries into
-// archives, packages and images. It adds the Helm chart, a bill of materials for each artifact, a statement of provenance, and sums of all.
+// Package assemble builds a complete release. It compiles every binary for every platform, and packs the binaries into archives, packages
+// and images. It adds the Helm chart, an SBOM for each artifact, a provenance statement, and checksums of all files.
 package assemble
 
 import (
@@ -22,32 +22,32 @@ import (
 	"quoin.dev/quoin/tools/release/sums"
 )
 
-// Options of one run that do not change the bytes.
+// Options are the settings of a run that do not affect the artifacts' bytes.
 type Options struct {
-	Out string // must not hold anything yet
-	// Binaries, if set, holds PLATFORM/PROGRAM (with a dash in the platform) for everything that would be compiled, the
-	// programs with symbols in PLATFORM/debug. It lets another builder compile and this one only pack.
+	Out string // output directory; must be empty or not exist
+	// Binaries, if set, is a directory of binaries from another builder, which are packed instead of compiled. It contains OS-ARCH/PROGRAM
+	// for each binary, and OS-ARCH/debug/PROGRAM for those with symbols.
 	Binaries string
-	Jobs     int    // of the compiler; 0 leaves that to Go
-	Key      string // file of a private key that signs the sums; "" signs nothing
-	// Progress takes a line for each step.
+	Jobs     int    // parallel compiler jobs; 0 uses Go's default
+	Key      string // path of the private key that signs the checksums; "" disables signing
+	// Progress is called with one line for each step.
 	Progress func(line string)
 }
 
-// run is the state of one release being made.
+// run is the state of one release build.
 type run struct {
 	*spec.Release
 	Options
 	ctx       context.Context
-	stage     string // directory of what is compiled and generated on the way
+	stage     string // directory for intermediate files
 	artifacts []sbom.Artifact
 	layouts   map[image.Variant]layout
-	// data are the modules that images hold data of.
+	// data lists the modules whose data the images contain.
 	data  []*debug.Module
 	start time.Time
 }
 
-// Release makes the release in o.Out.
+// Release builds the release in o.Out.
 func Release(ctx context.Context, r *spec.Release, o Options) error {
 	if err := emptyDir(o.Out); err != nil {
 		return err
@@ -65,7 +65,7 @@ func Release(ctx context.Context, r *spec.Release, o Options) error {
 		return err
 	}
 	for i, p := range r.Platforms {
-		m.say("%d/%d %s", i+1, len(r.Platforms), p)
+		m.logf("%d/%d %s", i+1, len(r.Platforms), p)
 		if err := m.platform(p); err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func Release(ctx context.Context, r *spec.Release, o Options) error {
 	return m.finish()
 }
 
-// platform makes everything that holds programs of one platform only.
+// platform builds all artifacts that are specific to one platform.
 func (m *run) platform(p spec.Platform) error {
 	stage := filepath.Join(m.stage, p.Dash())
 	binaries, err := m.compile(spec.Build{Platform: p, Programs: m.ProgramsFor(p), Out: filepath.Join(stage, "bin"), Jobs: m.Jobs})
@@ -111,12 +111,12 @@ func (m *run) platform(p spec.Platform) error {
 		if err := os.Rename(filepath.Join(m.Out, file), published); err != nil {
 			return err
 		}
-		m.made(sbom.Artifact{File: published, Binaries: paths(m.Programs, binaries)})
+		m.addArtifact(sbom.Artifact{File: published, Binaries: paths(m.Programs, binaries)})
 	}
 	return m.images(p, binaries)
 }
 
-// modules packs the Go modules, so that programs can be made from them without a checkout.
+// modules packs the Go modules, so that users can build against them without a checkout.
 func (m *run) modules() error {
 	entries, err := modproxy.Entries(m.Root, m.Version, m.Time)
 	if err != nil {
@@ -130,7 +130,7 @@ func (m *run) modules() error {
 	if err != nil {
 		return err
 	}
-	m.made(sbom.Artifact{File: file, Modules: contents})
+	m.addArtifact(sbom.Artifact{File: file, Modules: contents})
 	return nil
 }
 
@@ -140,11 +140,11 @@ func (m *run) chart() error {
 	if err != nil {
 		return err
 	}
-	m.made(sbom.Artifact{File: file})
+	m.addArtifact(sbom.Artifact{File: file})
 	return nil
 }
 
-// finish writes what is about the artifacts.
+// finish adds install.sh, the SBOMs, the provenance, the checksums and their signature.
 func (m *run) finish() error {
 	if err := copyFile(filepath.Join(m.Root, "release", "install.sh"), filepath.Join(m.Out, "install.sh"), 0o755); err != nil {
 		return err
@@ -171,19 +171,19 @@ func (m *run) finish() error {
 			return err
 		}
 	}
-	m.say("%d artifacts, their SBOMs, the provenance and %s are in %s", len(m.artifacts), sums.File, m.Out)
+	m.logf("%d artifacts, their SBOMs, the provenance and %s are in %s", len(m.artifacts), sums.File, m.Out)
 	return nil
 }
 
-// made notes an artifact and tells its size.
-func (m *run) made(a sbom.Artifact) {
+// addArtifact records an artifact and reports its size.
+func (m *run) addArtifact(a sbom.Artifact) {
 	m.artifacts = append(m.artifacts, a)
 	if info, err := os.Stat(a.File); err == nil {
-		m.say("    %-44s %6.1f MB", filepath.Base(a.File), float64(info.Size())/1e6)
+		m.logf("    %-44s %6.1f MB", filepath.Base(a.File), float64(info.Size())/1e6)
 	}
 }
 
-func (m *run) say(format string, args ...any) {
+func (m *run) logf(format string, args ...any) {
 	if m.Progress != nil {
 		m.Progress(fmt.Sprintf("%5.0fs  ", time.Since(m.start).Seconds()) + fmt.Sprintf(format, args...))
 	}

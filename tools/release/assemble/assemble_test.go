@@ -29,7 +29,7 @@ import (
 
 const commit = "0123456789abcdef0123456789abcdef01234567"
 
-// smallTree is a copy of this repository whose release has one program, which makes the test a short one.
+// smallTree returns a copy of this repository whose release has only one binary, to keep the test fast.
 func smallTree(t *testing.T) string {
 	t.Helper()
 	g := NewWithT(t)
@@ -71,9 +71,9 @@ func build(t *testing.T, root string) string {
 	return out
 }
 
-// elsewhere makes this process look like one of another user on another machine in another country, whose settings of Go
-// would change the bytes if they were heeded.
-func elsewhere(t *testing.T) {
+// perturbEnvironment simulates another user, machine, locale and time zone. It also sets Go variables that would change the output if the
+// build honored them.
+func perturbEnvironment(t *testing.T) {
 	t.Helper()
 	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPATH"} {
 		out, err := exec.Command("go", "env", name).Output()
@@ -97,15 +97,15 @@ func elsewhere(t *testing.T) {
 	})
 }
 
-// TestTwoBuildsAreEqual: another directory, user, day, zone, umask and number of CPUs, the same bytes. The clock of the second
-// build is that of a test bubble, which begins with the year 2000.
+// The output must not depend on the directory, user, date, time zone, umask or number of CPUs. The second build runs in a synctest bubble,
+// whose clock starts in the year 2000.
 func TestTwoBuildsAreEqual(t *testing.T) {
 	first := build(t, smallTree(t))
 	t.Run("holds what was asked for", func(t *testing.T) { inspect(t, first) })
 	t.Run("again elsewhere", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g := NewWithT(t)
-			elsewhere(t)
+			perturbEnvironment(t)
 			second := build(t, smallTree(t))
 			g.Expect(time.Now().Year()).To(Equal(2000), "the day is another one")
 			g.Expect(verify.Compare(first, second, func(string) {})).To(Succeed())
@@ -161,7 +161,7 @@ func inspect(t *testing.T, dir string) {
 	g.Expect(content.String()).To(ContainSubstring("usr/share/doc/quoin/THIRD_PARTY_NOTICES.txt"))
 	g.Expect(content.String()).NotTo(ContainSubstring("bin/sh\x00"))
 
-	// The program knows what it is.
+	// The binary reports the release's version.
 	archive := filepath.Join(dir, artifacts[0])
 	to := t.TempDir()
 	out, err := exec.Command("tar", "-xzf", archive, "-C", to).CombinedOutput()
@@ -177,7 +177,7 @@ func inspect(t *testing.T, dir string) {
 	g.Expect(filepath.Join(bin, "..", "man", "man1", "quoinctl.1")).To(BeARegularFile())
 }
 
-// TestAReleaseIsAllThatIsInItsDirectory: sums over files of an older release would vouch for them.
+// The output directory must be empty, or the checksums would also cover files from an older release.
 func TestAReleaseIsAllThatIsInItsDirectory(t *testing.T) {
 	dir := t.TempDir()
 	g := NewWithT(t)

@@ -43,7 +43,7 @@ func (m *run) images(p spec.Platform, binaries map[string]string) error {
 	return m.addImage(image.Debug, debug, paths(programs, symbols))
 }
 
-// addImage keeps an image for its layout and, except for the debug image, writes its archive for Docker.
+// addImage adds an image to its variant's layout. Except for the debug image, it also writes the archive for Docker.
 func (m *run) addImage(v image.Variant, img *image.Image, binaries []string) error {
 	l := m.layouts[v]
 	m.layouts[v] = layout{append(l.images, img), append(l.binaries, binaries...)}
@@ -54,7 +54,7 @@ func (m *run) addImage(v image.Variant, img *image.Image, binaries []string) err
 	if err := img.WriteDocker(m.Release, file, v.LocalNames(m.Version)...); err != nil {
 		return err
 	}
-	m.made(sbom.Artifact{File: file, Binaries: binaries, Modules: m.data})
+	m.addArtifact(sbom.Artifact{File: file, Binaries: binaries, Modules: m.data})
 	return nil
 }
 
@@ -69,7 +69,7 @@ func (m *run) writeLayouts() error {
 		if err := image.WriteLayout(m.Release, file, v.Tag(m.Version), l.images); err != nil {
 			return err
 		}
-		m.made(sbom.Artifact{File: file, Binaries: l.binaries, Modules: m.data})
+		m.addArtifact(sbom.Artifact{File: file, Binaries: l.binaries, Modules: m.data})
 	}
 	return nil
 }

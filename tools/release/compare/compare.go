@@ -1,4 +1,4 @@
-// Package compare finds the first difference between two files, and looks into archives, packages and images to name it.
+// Package compare finds the first difference between two files. It descends into archives, packages and images to locate it.
 package compare
 
 import (
@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// maxDepth bounds how deep containers are opened: an image holds an archive of compressed archives of files.
+// maxDepth bounds the nesting of containers. An image, for example, is an archive of compressed archives of files.
 const maxDepth = 8
 
-// Files returns "" for two files of the same bytes, else where they differ first: the way through members of containers,
-// then what is there. The first is called the release, the second the rebuild.
+// Files returns "" if two files are identical. Otherwise it describes their first difference: the path through nested container members,
+// followed by what differs there. The description calls the first file the release and the second the rebuild.
 func Files(release, rebuild string) (string, error) {
 	a, err := os.ReadFile(release)
 	if err != nil {
@@ -25,7 +25,7 @@ func Files(release, rebuild string) (string, error) {
 	return Bytes(a, b), nil
 }
 
-// Bytes is Files for contents that are in memory.
+// Bytes is like Files, but compares contents in memory.
 func Bytes(release, rebuild []byte) string {
 	if bytes.Equal(release, rebuild) {
 		return ""
@@ -33,7 +33,7 @@ func Bytes(release, rebuild []byte) string {
 	return strings.Join(difference(release, rebuild, 0), " > ")
 }
 
-// difference returns the way to the first difference of two unequal contents.
+// difference returns the path to the first difference between a and b, which must not be equal.
 func difference(a, b []byte, depth int) []string {
 	format := formatOf(a)
 	if depth == maxDepth || format == nil || formatOf(b) != format {
@@ -58,7 +58,7 @@ func difference(a, b []byte, depth int) []string {
 			return append([]string{inA[i].name}, difference(inA[i].data, inB[i].data, depth+1)...)
 		}
 	}
-	// All members are equal: what differs is how the container holds them.
+	// All members are equal, so the difference is in the container's encoding.
 	return []string{format.name + " container, with equal members", firstByte(a, b)}
 }
 

@@ -59,7 +59,7 @@ func TestTheFirstDifferenceIsNamedThroughContainers(t *testing.T) {
 	}
 }
 
-// TestTheWayOfPackingCounts: equal members do not make equal files.
+// Archives with equal members still differ if they are compressed differently.
 func TestTheWayOfPackingCounts(t *testing.T) {
 	pack := func(level int) []byte {
 		var b bytes.Buffer
@@ -76,7 +76,7 @@ func TestTheWayOfPackingCounts(t *testing.T) {
 	NewWithT(t).Expect(compare.Bytes(pack(1), pack(9))).To(HavePrefix("gzip container, with equal members > byte "))
 }
 
-// TestDamagedContainersAreBytes: what can not be opened is compared as it is.
+// A container that cannot be opened is compared as raw bytes.
 func TestDamagedContainersAreBytes(t *testing.T) {
 	g := NewWithT(t)
 	g.Expect(compare.Bytes([]byte("\x1f\x8babc"), []byte("\x1f\x8babd"))).To(HavePrefix("byte 4 of 5 is"))

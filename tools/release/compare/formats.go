@@ -14,13 +14,13 @@ import (
 	"github.com/cavaliergopher/cpio"
 )
 
-// member is one part of a container; header is everything that is said about it besides its name.
+// member is one entry of a container. header describes all its metadata except the name.
 type member struct {
 	name, header string
 	data         []byte
 }
 
-// container is a format that can be opened.
+// container is a file format whose members can be extracted.
 type container struct {
 	name string
 	is   func(data []byte) bool
@@ -162,7 +162,7 @@ func openRPM(data []byte) ([]member, error) {
 		all = append(all, member{name: name, data: rest[:size]})
 		rest = rest[size:]
 	}
-	// What the headers say are sums of the payload, so the payload is the better place to look first.
+	// The headers contain checksums of the payload, so compare the payload first.
 	payload := member{name: "payload", data: rest}
 	return []member{payload, all[2], all[1], all[0]}, nil
 }

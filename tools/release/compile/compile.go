@@ -14,15 +14,15 @@ import (
 	"quoin.dev/quoin/tools/release/spec"
 )
 
-// passed are the variables of the caller that the go command needs and that do not get into the bytes: where caches and
-// proxies are.
-var passed = []string{
+// inheritedEnv lists the caller's environment variables that the go command needs and that do not affect its output, such as the locations
+// of caches and proxies.
+var inheritedEnv = []string{
 	"PATH", "HOME", "USERPROFILE", "LOCALAPPDATA", "SYSTEMROOT", "TMPDIR", "TEMP", "TMP", "XDG_CACHE_HOME",
 	"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR",
 }
 
-// settings are those of the go command that may stand in its own file, which the canonical environment turns off.
-var settings = []string{"GOCACHE", "GOMODCACHE", "GOPATH", "GOPROXY", "GOSUMDB", "GONOSUMDB", "GOPRIVATE"}
+// goEnvSettings lists the settings that may come from the go command's configuration file, which the canonical environment disables.
+var goEnvSettings = []string{"GOCACHE", "GOMODCACHE", "GOPATH", "GOPROXY", "GOSUMDB", "GONOSUMDB", "GOPRIVATE"}
 
 // Run compiles and returns the path of each program's binary, by name.
 func Run(ctx context.Context, r *spec.Release, b spec.Build) (map[string]string, error) {
@@ -37,7 +37,7 @@ func Run(ctx context.Context, r *spec.Release, b spec.Build) (map[string]string,
 	if err != nil {
 		return nil, err
 	}
-	// With a separator at its end, -o names a directory, and each binary is called as its package.
+	// With a trailing separator, -o names a directory, and each binary is named after its package.
 	out := b.Out
 	b.Out += string(filepath.Separator)
 	cmd := exec.CommandContext(ctx, "go", r.Args(b)...)
@@ -60,20 +60,20 @@ func Run(ctx context.Context, r *spec.Release, b spec.Build) (map[string]string,
 	return binaries, nil
 }
 
-// callerEnvironment is what is kept of the caller's environment.
+// callerEnvironment returns the part of the caller's environment that the build inherits.
 func callerEnvironment(ctx context.Context) ([]string, error) {
 	var env []string
-	for _, name := range passed {
+	for _, name := range inheritedEnv {
 		if v, ok := os.LookupEnv(name); ok {
 			env = append(env, name+"="+v)
 		}
 	}
-	out, err := exec.CommandContext(ctx, "go", append([]string{"env"}, settings...)...).Output()
+	out, err := exec.CommandContext(ctx, "go", append([]string{"env"}, goEnvSettings...)...).Output()
 	if err != nil {
 		return nil, fmt.Errorf("go env: %w", err)
 	}
 	lines := strings.Split(strings.TrimRight(string(out), "\r\n"), "\n")
-	for i, name := range settings {
+	for i, name := range goEnvSettings {
 		if i < len(lines) {
 			env = append(env, name+"="+strings.TrimSpace(lines[i]))
 		}

@@ -31,10 +31,10 @@ func target(r *spec.Release, p spec.Platform) string {
 	return "binaries"
 }
 
-// Go is the canonical command itself.
+// Go is the Builder that runs the canonical go command directly.
 type Go struct{}
 
-// Name is the head of its column.
+// Name implements Builder.
 func (Go) Name() string { return "go build" }
 
 // Build compiles into scratch.
@@ -47,15 +47,15 @@ func (Go) Build(ctx context.Context, r *spec.Release, scratch string) (string, e
 	return scratch, nil
 }
 
-// Bazel asks for //release:binaries_OS_ARCH or server_OS_ARCH.
+// Bazel is the Builder that builds //release:binaries_OS_ARCH or server_OS_ARCH.
 type Bazel struct {
-	Command []string // bazel, or what stands for it
+	Command []string // bazel, or a wrapper
 }
 
-// Name is the head of its column.
+// Name implements Builder.
 func (Bazel) Name() string { return "Bazel" }
 
-// Build has Bazel build, and links its output directories below scratch.
+// Build runs Bazel, and links its output directories into scratch.
 func (b Bazel) Build(ctx context.Context, r *spec.Release, scratch string) (string, error) {
 	var targets []string
 	for _, p := range r.Platforms {
@@ -73,7 +73,7 @@ func (b Bazel) Build(ctx context.Context, r *spec.Release, scratch string) (stri
 		if err != nil {
 			return "", err
 		}
-		// One directory, which holds that of the platform.
+		// The output is a single directory, which contains the platform's directory.
 		dir := filepath.Join(strings.TrimSpace(base), strings.TrimSpace(files), p.Dash())
 		if err := os.Symlink(dir, filepath.Join(scratch, p.Dash())); err != nil {
 			return "", err
@@ -82,16 +82,16 @@ func (b Bazel) Build(ctx context.Context, r *spec.Release, scratch string) (stri
 	return scratch, nil
 }
 
-// Nix asks the flake for binaries-OS-ARCH or server-OS-ARCH.
+// Nix is the Builder that builds the flake's binaries-OS-ARCH or server-OS-ARCH.
 type Nix struct {
-	Command []string // nix, or what stands for it
+	Command []string // nix, or a wrapper
 	Root    string   // directory that holds /nix/store, "/" unless the store is elsewhere
 }
 
-// Name is the head of its column.
+// Name implements Builder.
 func (Nix) Name() string { return "Nix" }
 
-// Build has Nix build, and links its output directories below scratch.
+// Build runs Nix, and links its output directories into scratch.
 func (n Nix) Build(ctx context.Context, r *spec.Release, scratch string) (string, error) {
 	for _, p := range r.Platforms {
 		out, err := output(ctx, r.Root, n.Command, "build", "--no-link", "--print-out-paths", ".#"+target(r, p)+"-"+p.Dash())
@@ -106,7 +106,7 @@ func (n Nix) Build(ctx context.Context, r *spec.Release, scratch string) (string
 	return scratch, nil
 }
 
-// output runs a builder; what it says on the way is shown only when it fails.
+// output runs a builder and returns its standard output. Its standard error appears only in the error, if it fails.
 func output(ctx context.Context, dir string, command []string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, command[0], append(command[1:len(command):len(command)], args...)...)
 	cmd.Dir = dir

@@ -1,4 +1,4 @@
-// Package identical has several builders compile the same programs, and compares what they made.
+// Package identical compiles the same binaries with several builders, and compares the results.
 package identical
 
 import (
@@ -17,23 +17,23 @@ import (
 
 // Builder compiles every program of a release for its platforms.
 type Builder interface {
-	// Name is the head of its column.
+	// Name returns the header of the builder's column in the table.
 	Name() string
-	// Build returns the directory that holds PLATFORM/PROGRAM for all of them; scratch is an empty one that it may take.
+	// Build returns a directory that contains PLATFORM/PROGRAM for every binary. It may use scratch, an empty directory.
 	Build(ctx context.Context, r *spec.Release, scratch string) (string, error)
 }
 
-// Row is what all builders made of one program for one platform.
+// Row holds every builder's output for one binary and platform.
 type Row struct {
 	Program  string
 	Platform spec.Platform
-	Sums     []string // SHA-256 in hexadecimal digits, in the order of the builders
+	Sums     []string // hex-encoded SHA-256, in the order of the builders
 	Files    []string
 }
 
-// Run lets each builder work in turn below dir, and returns a row for each program and platform.
+// Run runs the builders one at a time in subdirectories of dir, and returns a row for each binary and platform.
 func Run(ctx context.Context, r *spec.Release, builders []Builder, dir string, progress func(string)) ([]Row, error) {
-	made := make([]string, len(builders))
+	outDirs := make([]string, len(builders))
 	for i, b := range builders {
 		progress(b.Name() + " …")
 		scratch := filepath.Join(dir, fmt.Sprint(i))
@@ -41,7 +41,7 @@ func Run(ctx context.Context, r *spec.Release, builders []Builder, dir string, p
 			return nil, err
 		}
 		var err error
-		if made[i], err = b.Build(ctx, r, scratch); err != nil {
+		if outDirs[i], err = b.Build(ctx, r, scratch); err != nil {
 			return nil, fmt.Errorf("%s: %w", b.Name(), err)
 		}
 	}
@@ -49,7 +49,7 @@ func Run(ctx context.Context, r *spec.Release, builders []Builder, dir string, p
 	for _, p := range r.Platforms {
 		for _, program := range r.ProgramsFor(p) {
 			row := Row{Program: program.Name, Platform: p}
-			for _, dir := range made {
+			for _, dir := range outDirs {
 				file := filepath.Join(dir, p.Dash(), p.Binary(program.Name))
 				sum, err := sums.Of(file)
 				if err != nil {
@@ -63,19 +63,19 @@ func Run(ctx context.Context, r *spec.Release, builders []Builder, dir string, p
 	return rows, nil
 }
 
-// Print writes one table: a line for each program and platform, and a column for each builder that has "=" where its sum
-// is that of the first builder, else its own sum.
+// Print writes a table with a line for each binary and platform, and a column for each builder. A cell shows the builder's checksum, or "="
+// if it equals the first builder's.
 func Print(w io.Writer, builders []Builder, rows []Row) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	heads := []string{"PROGRAM", "PLATFORM"}
+	headers := []string{"PROGRAM", "PLATFORM"}
 	for i, b := range builders {
-		head := b.Name()
+		header := b.Name()
 		if i == 0 {
-			head = "SHA-256 (" + head + ")"
+			header = "SHA-256 (" + header + ")"
 		}
-		heads = append(heads, head)
+		headers = append(headers, header)
 	}
-	fmt.Fprintln(table, strings.Join(heads, "\t"))
+	fmt.Fprintln(table, strings.Join(headers, "\t"))
 	for _, row := range rows {
 		cells := []string{row.Program, row.Platform.String(), row.Sums[0]}
 		for _, sum := range row.Sums[1:] {
@@ -89,7 +89,7 @@ func Print(w io.Writer, builders []Builder, rows []Row) error {
 	return table.Flush()
 }
 
-// Check returns an error that names the first byte of each program on which two builders do not agree.
+// Check returns an error if the builders disagree. The error names the first differing byte of each affected binary.
 func Check(builders []Builder, rows []Row) error {
 	var differences []string
 	for _, row := range rows {

@@ -13,7 +13,7 @@ import (
 	"quoin.dev/quoin/tools/release/spec"
 )
 
-// fake writes one file for each program.
+// fake is a Builder that writes one file for each binary.
 type fake struct{ name, content string }
 
 func (f fake) Name() string { return f.name }
@@ -64,7 +64,7 @@ func TestTableAndVerdict(t *testing.T) {
 	g.Expect(last).To(HaveExactElements(Equal("quoinctl"), Equal("windows/amd64"), HaveLen(64), Equal("="), HaveLen(64)))
 }
 
-// TestABuilderThatLeavesAProgramOut is an error, not an empty row.
+// A missing binary is an error, not an empty row.
 func TestABuilderThatLeavesAProgramOut(t *testing.T) {
 	g := NewWithT(t)
 	r := &spec.Release{Platforms: []spec.Platform{{OS: "linux", Arch: "amd64"}}}
@@ -74,7 +74,7 @@ func TestABuilderThatLeavesAProgramOut(t *testing.T) {
 	g.Expect(err).To(MatchError(os.ErrNotExist))
 }
 
-// TestABuilderThatFails shows what it said.
+// The error includes the output of the builder that failed.
 func TestABuilderThatFails(t *testing.T) {
 	g := NewWithT(t)
 	r := &spec.Release{Platforms: []spec.Platform{{OS: "linux", Arch: "amd64"}}}

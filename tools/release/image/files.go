@@ -12,15 +12,15 @@ import (
 	"quoin.dev/quoin/tools/release/archive"
 )
 
-// userID is the nonroot user of distroless images; people's pod policies know the number.
+// userID is the nonroot user of distroless images. Users' pod policies refer to this number.
 const userID = 65532
 
 func dir(name string, mode fs.FileMode, owner int) archive.Entry {
 	return archive.Entry{Name: name, Mode: mode, UID: owner}
 }
 
-// base is what a program expects around it: users, roots of trust, and a place for temporary files. There is no shell and no
-// package manager.
+// base returns the files that a binary expects: users, root CA certificates and a temporary directory. There is no shell and no package
+// manager.
 func base() []archive.Entry {
 	file := func(name string, data []byte) archive.Entry {
 		return archive.Entry{Name: name, Mode: 0o644, Data: data}
@@ -38,7 +38,7 @@ func base() []archive.Entry {
 	}
 }
 
-// ownFiles are the directories for the data and the home of the variant's user.
+// ownFiles returns the data and home directories of the variant's user.
 func (v Variant) ownFiles() []archive.Entry {
 	if v != DropIn {
 		return []archive.Entry{dir("var/lib/quoin/", 0o700, userID)}
@@ -49,7 +49,7 @@ func (v Variant) ownFiles() []archive.Entry {
 	}
 }
 
-// licenses are quoin's license and those of its dependencies, from the tree at root.
+// licenses returns the licenses of quoin and its dependencies, from the tree at root.
 func licenses(root string) []archive.Entry {
 	const doc = "usr/share/doc/quoin/"
 	return []archive.Entry{
@@ -59,13 +59,13 @@ func licenses(root string) []archive.Entry {
 	}
 }
 
-// rootCertificates are Mozilla's, as the Go team publishes them in a module: pinned by go.sum as everything else. Roots
-// that are trusted only for certificates issued before some day are left out, since a PEM file can not say so.
+// rootCertificates returns Mozilla's root CAs from the Go team's module, which go.sum pins like any other dependency. It omits roots that
+// are trusted only for certificates issued before a certain date, because a PEM file cannot express that constraint.
 func rootCertificates() []byte {
 	var b bytes.Buffer
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {
-			_ = pem.Encode(&b, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}) // a Buffer takes everything
+			_ = pem.Encode(&b, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}) // writing to a Buffer cannot fail
 		}
 	}
 	return b.Bytes()

@@ -1,5 +1,4 @@
-// Package image makes OCI images of the programs: one multi-arch layout for registries, and an archive per platform that
-// `docker load` takes.
+// Package image builds OCI images of the binaries: a multi-platform layout for registries, and an archive per platform for `docker load`.
 package image
 
 import (
@@ -89,7 +88,7 @@ func programEntries(programs []spec.Program, binaries map[string]string) []archi
 	for _, p := range programs {
 		at := dir
 		if p.Name == "sh" {
-			at = "bin" // where everything that starts a shell looks for it
+			at = "bin" // callers expect /bin/sh
 			entries = append(entries, archive.Entry{Name: "bin/", Mode: 0o755})
 		}
 		entries = append(entries, archive.Entry{Name: path.Join(at, p.Name), Mode: 0o755, File: binaries[p.Name]})

@@ -31,7 +31,7 @@ func TestNames(t *testing.T) {
 	g.Expect(semver.Compare(image.DropIn.Tag("0.10.0"), image.DropIn.Tag("0.9.1"))).To(Equal(1), "kubeadm skips an upgrade to an older tag")
 }
 
-// unpacked is what Docker finds in an archive.
+// unpacked is the configuration and files that Docker loads from an archive.
 type unpacked struct {
 	user, workingDir string
 	command, env     []string
@@ -84,7 +84,7 @@ func TestDropInIsLaidOutLikeEtcd(t *testing.T) {
 	}
 }
 
-// TestDefaultHasNoneOfEtcdsDirectories checks what the server relies on: one that exists was mounted.
+// The server assumes that any of etcd's data directories that exists in the default image is a mounted volume.
 func TestDefaultHasNoneOfEtcdsDirectories(t *testing.T) {
 	g, u := NewWithT(t), roundTrip(t, image.Default)
 	g.Expect(u.user).To(Equal("65532:65532"))

@@ -25,15 +25,15 @@ const (
 // Variants lists all variants.
 var Variants = []Variant{Default, Debug, DropIn}
 
-// Repository is the name of the image before a registry gives it another one.
+// Repository is the image's local name, before it is pushed to a registry.
 const Repository = "quoin"
 
-// LayoutName is the file name of the multi-platform image.
+// LayoutName returns the file name of the multi-platform image.
 func (v Variant) LayoutName(release string) string {
 	return fmt.Sprintf("quoin-%s-image%s.oci.tar", release, v)
 }
 
-// DockerName is the file name of a platform's archive for `docker load`.
+// DockerName returns the file name of a platform's archive for `docker load`.
 func (v Variant) DockerName(release string, p spec.Platform) string {
 	return fmt.Sprintf("quoin-%s-%s%s.docker.tar", release, p.Dash(), v)
 }
@@ -47,11 +47,11 @@ func (v Variant) Repository(base string) string {
 	return base
 }
 
-// Tag returns the tag that names one release forever.
+// Tag returns the immutable tag of a release.
 //
-// That of DropIn is a semantic version that begins with the etcd version, because kubeadm and operators choose flags and upgrade paths
-// by it. The release follows as a prerelease, since a tag cannot contain the plus sign of build metadata. The usual substitute, an
-// underscore, makes some versions of kubeadm fall back to flags that etcd 3.7 has removed.
+// DropIn's tag is a semantic version that begins with the etcd version, because kubeadm and operators choose flags and upgrade paths by it.
+// The release follows as a prerelease, since a tag cannot contain the plus sign of build metadata. The usual substitute, an underscore,
+// makes some versions of kubeadm fall back to flags that etcd 3.7 has removed.
 func (v Variant) Tag(release string) string {
 	if v == DropIn {
 		return EtcdTag + "-quoin." + release
@@ -84,7 +84,7 @@ func (v Variant) LocalNames(release string) (names []string) {
 	return names
 }
 
-// configFile holds what the image runs and as whom.
+// configFile returns the path of the image configuration, which sets the command and the user.
 func (v Variant) configFile() string {
 	if v == DropIn {
 		return "release/image-etcd.json"

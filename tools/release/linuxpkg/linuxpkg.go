@@ -1,4 +1,4 @@
-// Package linuxpkg makes .deb and .rpm packages from release/nfpm.yaml.
+// Package linuxpkg builds .deb and .rpm packages from release/nfpm.yaml.
 package linuxpkg
 
 import (
@@ -15,15 +15,15 @@ import (
 	"quoin.dev/quoin/tools/release/spec"
 )
 
-// Formats are the kinds of packages.
+// Formats lists the package formats.
 var Formats = []string{"deb", "rpm"}
 
-// description is what nfpm reads; ${STAGE} in it is a directory with everything that was built, ${TOP} the source.
-const description = "release/nfpm.yaml"
+// configFile is nfpm's configuration. In it, ${STAGE} is the directory of build outputs, and ${TOP} is the source tree.
+const configFile = "release/nfpm.yaml"
 
-// Write makes the package of a platform in dir and returns its file name. Stage holds bin/, completions/ and man/.
+// Write builds a platform's package in dir and returns its file name. stage contains bin/, completions/ and man/.
 func Write(r *spec.Release, p spec.Platform, format, stage, dir string) (string, error) {
-	data, err := os.ReadFile(filepath.Join(r.Root, description))
+	data, err := os.ReadFile(filepath.Join(r.Root, configFile))
 	if err != nil {
 		return "", err
 	}
@@ -32,7 +32,7 @@ func Write(r *spec.Release, p spec.Platform, format, stage, dir string) (string,
 	}
 	c, err := nfpm.ParseWithEnvMapping(bytes.NewReader(data), func(name string) string { return values[name] })
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", description, err)
+		return "", fmt.Errorf("%s: %w", configFile, err)
 	}
 	info, err := c.Get(format)
 	if err != nil {
@@ -40,7 +40,7 @@ func Write(r *spec.Release, p spec.Platform, format, stage, dir string) (string,
 	}
 	info = nfpm.WithDefaults(info)
 	info.MTime = r.Time
-	// The time and the modes of a checkout must not get into the package.
+	// The checkout's timestamps and file modes must not leak into the package.
 	for _, content := range info.Contents {
 		if content.FileInfo == nil {
 			content.FileInfo = new(files.ContentFileInfo)
@@ -50,7 +50,7 @@ func Write(r *spec.Release, p spec.Platform, format, stage, dir string) (string,
 		case content.Type == "symlink":
 			content.FileInfo.Mode = 0o777
 		case content.FileInfo.Mode == 0:
-			content.FileInfo.Mode = 0o644 // else it would be that of the file here, which depends on the umask
+			content.FileInfo.Mode = 0o644 // the default is the source file's mode, which depends on the umask
 		}
 	}
 	for _, script := range []*string{&info.Scripts.PostInstall, &info.Scripts.PreRemove, &info.Scripts.PostRemove} {

@@ -1,6 +1,6 @@
-// Package manpage writes the manual pages of the programs, from the texts of --help.
+// Package manpage generates the binaries' man pages from their --help texts.
 //
-// The pages that cobra can make are not used: they take the texts for Markdown, in which <key> is nothing to read.
+// It does not use cobra's generator, which treats the texts as Markdown and so drops placeholders such as <key>.
 package manpage
 
 import (
@@ -20,10 +20,10 @@ import (
 	utl "quoin.dev/utl/command"
 )
 
-// Files are the pages below the directory for them, as man wants them.
+// Files lists the pages' paths in the directory layout that man expects.
 var Files = []string{"man8/quoin.8", "man1/quoinctl.1", "man1/quoinutl.1", "man8/quoin-proxy.8", "man8/quoin-backup.8"}
 
-// Write makes the pages of a version in dir.
+// Write writes the pages for a version into dir.
 func Write(dir, version string, date time.Time) error {
 	for _, file := range Files {
 		to := filepath.Join(dir, filepath.FromSlash(file))
@@ -53,7 +53,7 @@ func text(file, version string, date time.Time) string {
 	}
 }
 
-// server makes the page of quoin, whose --help has titles that end with a colon, and what belongs to them indented.
+// server returns quoin's page. In quoin's --help, section titles end with a colon, and section bodies are indented.
 func server(version string, date time.Time) string {
 	var help, about strings.Builder
 	config.WriteHelp(&help)
@@ -102,7 +102,7 @@ func server(version string, date time.Time) string {
 	return p.String()
 }
 
-// client makes the page of a program with subcommands.
+// client returns the page of a binary with subcommands.
 func client(root *cobra.Command, section int, version string, date time.Time, seeAlso, aboutOptions string) string {
 	p := newPage(root.Name(), section, version, date)
 	p.heading("Name")
@@ -131,7 +131,7 @@ func (p *page) command(cmd *cobra.Command) {
 	if cmd.Hidden {
 		return
 	}
-	if cmd.Runnable() && !cmd.HasSubCommands() { // a group runs only to say that it needs a command
+	if cmd.Runnable() && !cmd.HasSubCommands() { // a group is runnable only to report a missing subcommand
 		p.sub(strings.TrimSuffix(cmd.UseLine(), " [flags]"))
 		about := cmd.Long
 		if about == "" {

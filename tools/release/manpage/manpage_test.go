@@ -15,7 +15,7 @@ import (
 	utl "quoin.dev/utl/command"
 )
 
-// TestPagesHaveEveryCommandAndFlag asks groff for what a reader sees, if there is one.
+// TestPagesHaveEveryCommandAndFlag checks the rendered pages if groff is installed, and their source otherwise.
 func TestPagesHaveEveryCommandAndFlag(t *testing.T) {
 	want := map[string][]string{}
 	for _, group := range config.Reference() {

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// page is a manual page in the macros of man(7).
+// page is a man page written with the macros of man(7).
 type page struct{ strings.Builder }
 
 func newPage(name string, section int, version string, date time.Time) *page {
 	p := new(page)
 	fmt.Fprintf(p, ".TH %s %d %q %q\n", strings.ToUpper(name), section, date.UTC().Format(time.DateOnly), "quoin "+version)
-	// No hyphens and no stretched blanks: commands are copied from here.
+	// Disable hyphenation and justification, because readers copy commands from the page.
 	p.WriteString(".nh\n.ad l\n")
 	return p
 }
 
-// special are the characters that roff replaces, and what stands for them; a hyphen would become a typographic one.
-var special = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`)
+// roffEscaper escapes the characters that roff would interpret or replace. A hyphen, for example, would become a typographic one.
+var roffEscaper = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`)
 
-// escape makes text of one line what it is to the reader.
+// escape escapes one line of text so that roff renders it literally.
 func escape(text string) string {
-	text = special.Replace(text)
+	text = roffEscaper.Replace(text)
 	if strings.HasPrefix(text, ".") {
 		return `\&` + text
 	}
@@ -36,7 +36,7 @@ func (p *page) line(text string)    { p.WriteString(text + "\n") }
 func (p *page) heading(text string) { p.line(".SH " + strings.ToUpper(escape(text))) }
 func (p *page) sub(text string)     { p.line(".SS " + escape(text)) }
 
-// text writes paragraphs, which an empty line separates. Lines that are indented stay as they are.
+// text writes paragraphs that are separated by empty lines. Indented paragraphs are written verbatim.
 func (p *page) text(text string) {
 	for i, paragraph := range strings.Split(strings.Trim(text, "\n"), "\n\n") {
 		if i > 0 {
@@ -52,7 +52,7 @@ func (p *page) text(text string) {
 	}
 }
 
-// verbatim keeps lines as they are.
+// verbatim writes an indented block that roff does not reflow.
 func (p *page) verbatim(text string) {
 	p.line(".RS 4\n.nf")
 	for line := range strings.SplitSeq(strings.Trim(text, "\n"), "\n") {
@@ -61,7 +61,7 @@ func (p *page) verbatim(text string) {
 	p.line(".fi\n.RE")
 }
 
-// item explains a word, which has its font already.
+// item writes a tagged paragraph. word must already be escaped and formatted.
 func (p *page) item(word, text string) {
 	p.line(".TP\n" + word)
 	p.text(text)

@@ -24,10 +24,10 @@ import (
 	"quoin.dev/quoin/tools/release/archive"
 )
 
-// license is at the top of the repository, and belongs to each module.
+// license is the file in the repository root that is added to every module.
 const license = "LICENSE"
 
-// Modules are those that programs may require.
+// Modules returns the modules that other projects may require.
 func Modules(root string) (out []*workspace.Module, err error) {
 	w, err := workspace.Load(root)
 	if err != nil {
@@ -41,7 +41,7 @@ func Modules(root string) (out []*workspace.Module, err error) {
 	return out, nil
 }
 
-// Contents names the modules as a bill of materials does.
+// Contents returns the same modules as Modules, in the form that an SBOM needs.
 func Contents(root string) (out []*debug.Module, err error) {
 	modules, err := Modules(root)
 	for _, m := range modules {
@@ -50,8 +50,8 @@ func Contents(root string) (out []*debug.Module, err error) {
 	return out, err
 }
 
-// Entries returns the files of the proxy for a version without its leading v. The go command makes the same zip from the tag of a release,
-// so a module has one sum, wherever it comes from.
+// Entries returns the proxy's files for a version, which has no leading v. The go command builds the same zip from a release's tag, so a
+// module has the same checksum from either source.
 func Entries(root, version string, t time.Time) ([]archive.Entry, error) {
 	modules, err := Modules(root)
 	if err != nil {
@@ -112,10 +112,10 @@ func pack(root string, m *workspace.Module, version string, gomod []byte) ([]byt
 	return out.Bytes(), nil
 }
 
-// file is one that goes into a zip under another name.
+// file implements zip.File. It stores the file at the path from under name.
 type file struct {
 	name, from string
-	data       []byte // instead of what the file holds
+	data       []byte // if set, replaces the file's contents
 }
 
 func (f file) Path() string { return f.name }

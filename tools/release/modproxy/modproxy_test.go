@@ -23,7 +23,7 @@ const (
 	version = "0.9.1"
 )
 
-// unpacked is a directory with the modules, as an archive of a release leaves it.
+// unpacked returns a directory into which the release's module archive has been extracted.
 func unpacked(t *testing.T) string {
 	t.Helper()
 	g := NewWithT(t)
@@ -37,8 +37,7 @@ func unpacked(t *testing.T) string {
 	return dir
 }
 
-// run is the go command of somebody who has nothing of this repository but the directory. What others wrote comes from the modules that
-// this machine has.
+// run runs the go command as a user who has only the proxy directory and no checkout. Third-party modules come from the local module cache.
 func run(t *testing.T, proxy, dir string, args ...string) string {
 	t.Helper()
 	g := NewWithT(t)
@@ -75,7 +74,7 @@ func main() { println(client.GetPrefixRangeEnd("a")) }
 	g.Expect(run(t, proxy, program, "run", ".")).To(Equal("b\n"))
 }
 
-// TestSameAsFromATag: the go command packs a tag itself, and a module must not have two sums.
+// The go command builds its own zip from a tag, and both zips of a module must have the same checksum.
 func TestSameAsFromATag(t *testing.T) {
 	g := NewWithT(t)
 	root, err := filepath.Abs(top)

@@ -1,5 +1,5 @@
-// Package provenance states, in the terms of in-toto and SLSA, what a release was built from and how; verify reads it to
-// build the same again.
+// Package provenance writes and reads an in-toto statement with SLSA provenance, which records how and from what a release was built.
+// Package verify uses it to reproduce the build.
 package provenance
 
 import (
@@ -31,7 +31,7 @@ const (
 	suffix        = ".provenance.json"
 )
 
-// Write states the provenance of every file that is in dir, and returns the name of the statement.
+// Write writes the provenance statement for all files in dir, and returns its path.
 func Write(r *spec.Release, dir string, modules []*debug.Module) (string, error) {
 	names, err := sums.Files(dir)
 	if err != nil {
@@ -70,7 +70,7 @@ func Write(r *spec.Release, dir string, modules []*debug.Module) (string, error)
 	return name, os.WriteFile(name, data, 0o644)
 }
 
-// marshal writes stable JSON: protojson varies its white space from one program to the next on purpose.
+// marshal returns stable JSON. protojson deliberately varies its whitespace between binaries.
 func marshal(m proto.Message) ([]byte, error) {
 	data, err := protojson.Marshal(m)
 	if err != nil {
@@ -89,7 +89,7 @@ func predicateOf(r *spec.Release, modules []*debug.Module) (*slsa.Provenance, er
 	for _, p := range r.Platforms {
 		platforms = append(platforms, p.String())
 	}
-	// Everything that build was told, so that verify can tell it again.
+	// Record all build parameters, so that verify can repeat the build.
 	external, err := structpb.NewStruct(map[string]any{
 		"commit": r.Commit, "version": r.Version, "platforms": platforms, "builder": r.Builder, "time": r.Time.Unix(),
 	})

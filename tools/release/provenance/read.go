@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 )
 
-// Parameters are what a build was told.
+// Parameters are the inputs of a build.
 type Parameters struct {
 	Commit, Version, Builder string
 	Platforms                []string

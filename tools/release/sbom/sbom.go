@@ -1,5 +1,4 @@
-// Package sbom writes an SPDX document for an artifact, from the build information that the Go linker left in the
-// programs that the artifact holds.
+// Package sbom writes an SPDX document for an artifact, from the build information that the Go linker embeds in its binaries.
 package sbom
 
 import (
@@ -26,21 +25,21 @@ import (
 const (
 	ourPrefix = "quoin.dev/"
 	stdlib    = notices.Stdlib
-	// unknown is what SPDX wants where nothing is claimed.
-	unknown = "NOASSERTION"
-	// listed is the reference category that purls belong to.
-	listed = "PACKAGE-MANAGER"
+	// noAssertion is SPDX's value for a field that makes no claim.
+	noAssertion = "NOASSERTION"
+	// purlCategory is the external reference category of package URLs.
+	purlCategory = "PACKAGE-MANAGER"
 )
 
-// Artifact is one file of the release and the binaries that it holds, as paths.
+// Artifact holds the paths of one release file and of the binaries that it contains.
 type Artifact struct {
 	File     string
 	Binaries []string
-	// Modules are linked into no binary, but their data is in the artifact.
+	// Modules lists the modules that contribute data to the artifact without being linked into a binary.
 	Modules []*debug.Module
 }
 
-// Write writes the document beside the artifact, with .spdx.json behind its name, and returns that name.
+// Write writes the document next to the artifact, with the suffix .spdx.json, and returns its path.
 func Write(r *spec.Release, a Artifact) (string, error) {
 	data, err := os.ReadFile(a.File)
 	if err != nil {
@@ -63,8 +62,8 @@ func Write(r *spec.Release, a Artifact) (string, error) {
 	return name, os.WriteFile(name, b.Bytes(), 0o644)
 }
 
-// Modules are those that are linked into the binaries of an artifact or give it data, our own among them, and "stdlib"
-// with the version of Go; each once, sorted by path.
+// Modules returns the modules that are linked into an artifact's binaries or contribute data to it, deduplicated and sorted by path. They
+// include our own, and "stdlib" with the Go version.
 func Modules(a Artifact) ([]*debug.Module, error) {
 	modules := slices.Clone(a.Modules)
 	for _, b := range a.Binaries {
@@ -78,7 +77,7 @@ func Modules(a Artifact) ([]*debug.Module, error) {
 	return merged(modules), nil
 }
 
-// Dependencies are the modules of other people, each once.
+// Dependencies returns the third-party modules, deduplicated.
 func Dependencies(modules []*debug.Module) []*debug.Module {
 	return slices.DeleteFunc(merged(modules), func(m *debug.Module) bool {
 		return m.Path == stdlib || strings.HasPrefix(m.Path, ourPrefix)
@@ -131,7 +130,7 @@ func document(r *spec.Release, name string, sum [sha256.Size]byte, modules []*de
 	return doc
 }
 
-// modulePackage describes a Go module. Our own have no version in a workspace; theirs is that of the release.
+// modulePackage describes a Go module. Our own modules have no version in a workspace, so they get the release's.
 func modulePackage(r *spec.Release, m *debug.Module) *v2_3.Package {
 	version := m.Version
 	ours := strings.HasPrefix(m.Path, ourPrefix)
@@ -140,7 +139,7 @@ func modulePackage(r *spec.Release, m *debug.Module) *v2_3.Package {
 	}
 	p := newPackage("Module-"+identifier(m.Path), m.Path, version)
 	p.PackageExternalReferences = []*v2_3.PackageExternalReference{{
-		Category: listed, RefType: "purl", Locator: fmt.Sprintf("pkg:golang/%s@%s", m.Path, version),
+		Category: purlCategory, RefType: "purl", Locator: fmt.Sprintf("pkg:golang/%s@%s", m.Path, version),
 	}}
 	switch {
 	case ours:
@@ -159,11 +158,11 @@ func newPackage(id, name, version string) *v2_3.Package {
 		PackageName:               name,
 		PackageSPDXIdentifier:     common.ElementID(id),
 		PackageVersion:            version,
-		PackageDownloadLocation:   unknown,
+		PackageDownloadLocation:   noAssertion,
 		IsFilesAnalyzedTagPresent: true,
-		PackageLicenseConcluded:   unknown,
-		PackageLicenseDeclared:    unknown,
-		PackageCopyrightText:      unknown,
+		PackageLicenseConcluded:   noAssertion,
+		PackageLicenseDeclared:    noAssertion,
+		PackageCopyrightText:      noAssertion,
 	}
 }
 
@@ -177,5 +176,5 @@ func relate(doc *v2_3.Document, a common.ElementID, how string, b common.Element
 
 var notInIdentifiers = regexp.MustCompile(`[^A-Za-z0-9.-]+`)
 
-// identifier turns a module path into what an SPDX identifier may hold.
+// identifier replaces the characters of a module path that an SPDX identifier cannot contain.
 func identifier(path string) string { return notInIdentifiers.ReplaceAllString(path, "-") }

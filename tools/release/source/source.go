@@ -1,4 +1,4 @@
-// Package source knows which commit a tree is, and brings a commit into a directory of its own.
+// Package source identifies the commit of a source tree, and checks out a commit into a separate directory.
 package source
 
 import (
@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// Dirty ends the name of a commit whose tree was changed.
+// Dirty is the suffix of a commit's name if the tree has uncommitted changes.
 const Dirty = "-dirty"
 
-// ErrDirty says that the tree is not what its commit says.
+// ErrDirty reports that the tree has uncommitted changes.
 var ErrDirty = errors.New("the tree has changes that are not committed, so nobody could build the same: commit them, or use --allow-dirty for a trial")
 
 // Commit is the state of a tree.
@@ -25,7 +25,7 @@ type Commit struct {
 	Dirty bool
 }
 
-// Name is what is stamped into the programs.
+// Name returns the commit name that is stamped into the binaries.
 func (c Commit) Name() string {
 	if c.Dirty {
 		return c.Hash + Dirty
@@ -33,7 +33,7 @@ func (c Commit) Name() string {
 	return c.Hash
 }
 
-// Read asks git about the tree at root. It ignores SOURCE_DATE_EPOCH, which `nix develop` sets to 1980 for every commit.
+// Read returns the git state of the tree at root. It ignores SOURCE_DATE_EPOCH, which `nix develop` sets to 1980 for every commit.
 func Read(root string) (Commit, error) {
 	out, err := git(context.Background(), root, "show", "--no-patch", "--no-show-signature", "--format=%H %ct", "HEAD")
 	if err != nil {
@@ -51,7 +51,7 @@ func Read(root string) (Commit, error) {
 	return Commit{Hash: hash, Time: time.Unix(unix, 0).UTC(), Dirty: status != ""}, nil
 }
 
-// Checkout puts a commit of the repository at root into a new directory dir, without anything that is not committed.
+// Checkout checks out a commit of the repository at root into the new directory dir. Uncommitted changes are not copied.
 func Checkout(ctx context.Context, root, commit, dir string) error {
 	root, err := filepath.Abs(root)
 	if err != nil {

@@ -12,10 +12,10 @@ type Platform struct{ OS, Arch string }
 
 func (p Platform) String() string { return p.OS + "/" + p.Arch }
 
-// Dash is the platform in the name of a file.
+// Dash returns OS-ARCH, the form that file names use.
 func (p Platform) Dash() string { return p.OS + "-" + p.Arch }
 
-// Binary is the file name of a program there.
+// Binary returns a program's file name on the platform.
 func (p Platform) Binary(program string) string {
 	if p.OS == "windows" {
 		return program + ".exe"
@@ -28,11 +28,11 @@ type Build struct {
 	Platform Platform
 	Programs []Program
 	Debug    bool   // with symbols and DWARF
-	Jobs     int    // how many actions at once; 0 leaves that to Go
+	Jobs     int    // parallel build actions; 0 uses Go's default
 	Out      string // directory of the binaries
 }
 
-// Environment are the variables that the bytes depend on, NAME=value, sorted.
+// Environment returns the variables that affect the build's output, as sorted NAME=value pairs.
 func (r *Release) Environment(p Platform) []string {
 	env := maps.Clone(r.Table.Environment)
 	env["GOOS"], env["GOARCH"] = p.OS, p.Arch
@@ -44,8 +44,8 @@ func (r *Release) Environment(p Platform) []string {
 	return list
 }
 
-// Args are the arguments of the go command, to be run in Root with go.work in force: outside of the workspace the build
-// information is another one, and so are the bytes.
+// Args returns the arguments of the go command. It must run in Root with go.work enabled: outside the workspace, the embedded build
+// information differs, and so do the binaries.
 func (r *Release) Args(b Build) []string {
 	ldflags := r.Ldflags
 	if b.Debug {
@@ -63,7 +63,7 @@ func (r *Release) Args(b Build) []string {
 	return args
 }
 
-// Shell writes the canonical command as a line for a shell.
+// Shell returns the canonical command as a shell command line.
 func (r *Release) Shell(b Build) string {
 	words := append(r.Environment(b.Platform), "go")
 	for _, arg := range r.Args(b) {

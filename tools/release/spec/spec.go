@@ -1,5 +1,5 @@
-// Package spec says what a release consists of: the programs, the platforms, and the one command that compiles them. It
-// reads release/table.json, which Bazel and Nix read, too.
+// Package spec defines a release: its programs, its platforms, and the canonical command that compiles them. It reads release/table.json,
+// as do Bazel and Nix.
 package spec
 
 import (
@@ -13,20 +13,20 @@ import (
 	"time"
 )
 
-// tableFile is where the table stands, below the top of the repository.
+// tableFile is the table's path, relative to the repository root.
 const tableFile = "release/table.json"
 
 // Program is one main package that is shipped.
 type Program struct {
 	Name    string `json:"name"`
-	Package string `json:"package"` // as a pattern below the top, "./src/..."
+	Package string `json:"package"` // relative to the repository root, as in "./src/..."
 	// EtcdName is the name under which scripts written for etcd find the program; empty if etcd has no such program.
 	EtcdName string `json:"etcdName,omitempty"`
 }
 
 // Table is release/table.json.
 type Table struct {
-	// Go is the toolchain; another one makes other bytes.
+	// Go is the pinned toolchain version. Any other version produces different binaries.
 	Go        string    `json:"go"`
 	Programs  []Program `json:"programs"`
 	Platforms []string  `json:"platforms"`
@@ -41,15 +41,15 @@ type Table struct {
 	DebugLdflags []string `json:"debugLdflags"`
 }
 
-// Release is one run: the table, and everything that the bytes depend on besides the source.
+// Release describes one build: the table, and every other input that affects the output, apart from the source.
 type Release struct {
 	Table
 	Root      string     // the source tree
 	Version   string     // without a leading v
-	Commit    string     // 40 hexadecimal digits, followed by -dirty when the tree is not that commit
-	Time      time.Time  // of the commit: the only time that gets into a file
-	Builder   string     // URI of who builds, for the provenance
-	Platforms []Platform // a selection of those of the table
+	Commit    string     // 40 hexadecimal digits, followed by -dirty if the tree has uncommitted changes
+	Time      time.Time  // the commit time, which is the only timestamp in the output
+	Builder   string     // URI that identifies the builder in the provenance
+	Platforms []Platform // a subset of the table's platforms
 }
 
 // ReadTable reads the table of a source tree.

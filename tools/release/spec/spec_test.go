@@ -22,7 +22,7 @@ func table(t *testing.T) *spec.Table {
 	return table
 }
 
-// TestEveryProgramIsReleased: a new command below src is either in the table, or this test says that it is not.
+// Every command under src must be in the table.
 func TestEveryProgramIsReleased(t *testing.T) {
 	g := NewWithT(t)
 	dirs, err := filepath.Glob(filepath.Join(root, "src", "*", "cmd", "*"))
@@ -73,7 +73,7 @@ func TestSelect(t *testing.T) {
 	g.Expect(err).To(MatchError(ContainSubstring(`"plan9/amd64" is not a platform of a release; there are linux/amd64`)))
 }
 
-// TestAMisspeltTableIsRefused: a setting that nobody reads would change the bytes for nobody.
+// A misspelled setting must be an error, because it would otherwise be silently ignored.
 func TestAMisspeltTableIsRefused(t *testing.T) {
 	g := NewWithT(t)
 	dir := t.TempDir()

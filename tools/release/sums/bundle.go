@@ -13,8 +13,8 @@ import (
 // issuer signs the identity tokens of GitHub's workflows.
 const issuer = "https://token.actions.githubusercontent.com"
 
-// Identity is the signer of a version: the release workflow of a repository (https://github.com/OWNER/NAME) at that
-// version's tag. release/install.sh derives it in the same way.
+// Identity returns the signer of a version: the release workflow of a repository (https://github.com/OWNER/NAME) at that version's tag.
+// release/install.sh derives it in the same way.
 func Identity(repository, version string) string {
 	return strings.TrimSuffix(repository, "/") + "/.github/workflows/release.yml@refs/tags/v" + version
 }

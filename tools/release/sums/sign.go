@@ -15,8 +15,8 @@ import (
 	"strings"
 )
 
-// Sign signs SHA256SUMS with the private key in a PEM file (PKCS #8, ECDSA or Ed25519) and writes the signature beside it
-// as base64, as install.sh reads it. The same key gives the same signature.
+// Sign signs SHA256SUMS with the private key in a PEM file (PKCS #8, ECDSA or Ed25519). It writes the signature next to that list, in
+// base64, which install.sh expects. Signing is deterministic.
 func Sign(dir, keyFile string) error {
 	key, err := privateKey(keyFile)
 	if err != nil {
@@ -40,7 +40,7 @@ func sign(key crypto.Signer, data []byte) ([]byte, error) {
 		return key.Sign(nil, data, crypto.Hash(0))
 	case *ecdsa.PrivateKey:
 		sum := sha256.Sum256(data)
-		return key.Sign(nil, sum[:], crypto.SHA256) // without a source of randomness: RFC 6979
+		return key.Sign(nil, sum[:], crypto.SHA256) // a nil random source selects deterministic signing (RFC 6979)
 	}
 	return nil, fmt.Errorf("keys of type %T are not supported, only ECDSA and Ed25519", key)
 }
@@ -63,17 +63,17 @@ func Verify(dir, keyFile string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", Signature, err)
 	}
-	good := false
+	valid := false
 	switch key := key.(type) {
 	case ed25519.PublicKey:
-		good = ed25519.Verify(key, data, signature)
+		valid = ed25519.Verify(key, data, signature)
 	case *ecdsa.PublicKey:
 		sum := sha256.Sum256(data)
-		good = ecdsa.VerifyASN1(key, sum[:], signature)
+		valid = ecdsa.VerifyASN1(key, sum[:], signature)
 	default:
 		return fmt.Errorf("keys of type %T are not supported, only ECDSA and Ed25519", key)
 	}
-	if !good {
+	if !valid {
 		return errors.New(Signature + " is not a signature of " + File + " by this key")
 	}
 	return nil
@@ -95,7 +95,7 @@ func privateKey(file string) (crypto.Signer, error) {
 	}
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("%s: a %T can not sign", file, key)
+		return nil, fmt.Errorf("%s: a %T cannot sign", file, key)
 	}
 	return signer, nil
 }

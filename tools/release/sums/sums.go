@@ -1,4 +1,4 @@
-// Package sums writes and checks SHA256SUMS, the list that a download is checked against, and its signature.
+// Package sums writes and verifies SHA256SUMS, the checksum list of a release, and its signature.
 package sums
 
 import (
@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// File is the list, in the format of sha256sum.
+	// File is the checksum list, in the format of sha256sum.
 	File = "SHA256SUMS"
-	// Signature is beside it when a key was given.
+	// Signature is the list's signature. It exists only if the release was signed with a key.
 	Signature = File + ".sig"
 	// Bundle is the Sigstore signature that the release workflow adds.
 	Bundle = File + ".sigstore.json"
 )
 
-// Write lists every file of dir.
+// Write writes the checksum list for the files in dir.
 func Write(dir string) error {
 	names, err := Files(dir)
 	if err != nil {
@@ -40,7 +40,7 @@ func Write(dir string) error {
 	return os.WriteFile(filepath.Join(dir, File), b.Bytes(), 0o644)
 }
 
-// Files are the names in dir that the list covers, sorted.
+// Files returns the sorted names of the files in dir that the list covers.
 func Files(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -55,7 +55,7 @@ func Files(dir string) ([]string, error) {
 	return names, nil
 }
 
-// Of returns the SHA-256 of a file in hexadecimal digits.
+// Of returns the hex-encoded SHA-256 of a file.
 func Of(name string) (string, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -69,7 +69,7 @@ func Of(name string) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// Read returns the sums of a list, by name.
+// Read returns the checksums in dir's list, by file name.
 func Read(dir string) (map[string]string, error) {
 	data, err := os.ReadFile(filepath.Join(dir, File))
 	if err != nil {
@@ -86,7 +86,7 @@ func Read(dir string) (map[string]string, error) {
 	return list, nil
 }
 
-// Check compares every file of dir with the list, and the list with the files.
+// Check verifies that the list names exactly the files in dir, and that their checksums match.
 func Check(dir string) error {
 	list, err := Read(dir)
 	if err != nil {

@@ -50,7 +50,7 @@ func TestCheckFindsEveryChange(t *testing.T) {
 	}
 }
 
-// TestSha256sumReadsTheList: users check a download with the tool of their system.
+// Users verify a download with their system's sha256sum.
 func TestSha256sumReadsTheList(t *testing.T) {
 	tool, err := exec.LookPath("sha256sum")
 	if err != nil {
@@ -94,13 +94,13 @@ func TestSignatures(t *testing.T) {
 			g.Expect(sums.Sign(dir, private)).To(Succeed())
 			g.Expect(sums.Verify(dir, public)).To(Succeed())
 
-			// The same key gives the same signature, so that a signed release can be made again, too.
+			// Signing is deterministic, so that a signed release is reproducible too.
 			first, err := os.ReadFile(filepath.Join(dir, sums.Signature))
 			g.Expect(err).NotTo(HaveOccurred())
 			g.Expect(sums.Sign(dir, private)).To(Succeed())
 			g.Expect(os.ReadFile(filepath.Join(dir, sums.Signature))).To(Equal(first))
 
-			// The signature is no part of what it signs.
+			// The list does not include its own signature.
 			g.Expect(sums.Check(dir)).To(Succeed())
 			list, err := os.ReadFile(filepath.Join(dir, sums.File))
 			g.Expect(err).NotTo(HaveOccurred())
@@ -112,7 +112,7 @@ func TestSignatures(t *testing.T) {
 	}
 }
 
-// TestOpenSSLVerifies: cosign, openssl and install.sh read the same signature.
+// The signature must be in the format that cosign, openssl and install.sh read.
 func TestOpenSSLVerifies(t *testing.T) {
 	tool, err := exec.LookPath("openssl")
 	if err != nil {

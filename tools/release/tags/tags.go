@@ -14,12 +14,12 @@ import (
 	"quoin.dev/quoin/tools/release/source"
 )
 
-// Options of a push.
+// Options configure Push.
 type Options struct {
 	Remote string
-	// Key is what `git tag --local-user` takes; "" leaves the choice to git's own settings.
+	// Key is the argument of `git tag --local-user`. If it is empty, git's configuration selects the key.
 	Key string
-	// Push makes and pushes the tags; without it they are only named.
+	// Push creates and pushes the tags. If it is false, their names are only printed.
 	Push bool
 	Out  io.Writer
 }
@@ -45,7 +45,7 @@ func Push(ctx context.Context, w *workspace.Workspace, o Options) error {
 		names = append(names, m.TagPrefix()+version)
 	}
 	g := git{ctx, w.Root}
-	if err := g.unused(o.Remote, names); err != nil {
+	if err := g.checkUnused(o.Remote, names); err != nil {
 		return err
 	}
 	for i, m := range w.Released() {
@@ -98,18 +98,18 @@ func (g git) run(args ...string) (string, error) {
 	return string(out), nil
 }
 
-// unused fails when a tag exists here or there: the proxies of Go modules have seen it then, and it must never move.
-func (g git) unused(remote string, names []string) error {
+// checkUnused fails if a tag exists locally or on the remote. Go module proxies may have cached such a tag, so it must never move.
+func (g git) checkUnused(remote string, names []string) error {
 	local, err := g.run("tag", "--list")
 	if err != nil {
 		return err
 	}
-	there, err := g.run("ls-remote", "--tags", "--refs", remote)
+	remoteTags, err := g.run("ls-remote", "--tags", "--refs", remote)
 	if err != nil {
 		return err
 	}
 	taken := map[string]string{}
-	for _, field := range strings.Fields(there) {
+	for _, field := range strings.Fields(remoteTags) {
 		if name, ok := strings.CutPrefix(field, "refs/tags/"); ok {
 			taken[name] = "at " + remote
 		}
@@ -125,21 +125,21 @@ func (g git) unused(remote string, names []string) error {
 	return nil
 }
 
-// tagAll makes all tags, or none.
+// tagAll creates all tags, or none.
 func (g git) tagAll(modules []*workspace.Module, names []string, version, commit, key string) error {
 	for i, name := range names {
 		args := []string{"tag", "--sign", "--message", modules[i].Path + " " + version}
 		if key != "" {
 			args = append(args, "--local-user", key)
 		}
-		said, err := g.run(append(args, name, commit)...)
+		out, err := g.run(append(args, name, commit)...)
 		if err != nil {
 			return errors.Join(fmt.Errorf("the tag %s could not be signed: %w", name, err), g.remove(names[:i]))
 		}
-		// git 2.39 leaves a tag without a signature, and succeeds, when it can not read the SSH key.
+		// If git 2.39 cannot read the SSH key, it creates an unsigned tag and still succeeds.
 		tag, err := g.run("cat-file", "tag", name)
 		if err == nil && !strings.Contains(tag, "\n-----BEGIN ") {
-			err = fmt.Errorf("the tag %s could not be signed: %s", name, strings.TrimSpace(said))
+			err = fmt.Errorf("the tag %s could not be signed: %s", name, strings.TrimSpace(out))
 		}
 		if err != nil {
 			return errors.Join(err, g.remove(names[:i+1]))

@@ -37,7 +37,7 @@ func push(t *testing.T, dir string, really bool) (string, error) {
 	return out.String(), err
 }
 
-// signWithSSH makes a key and lets git sign with it; it returns what git needs to verify.
+// signWithSSH generates an SSH key, and configures git to sign and verify with it.
 func signWithSSH(t *testing.T, dir string) {
 	t.Helper()
 	if _, err := exec.LookPath("ssh-keygen"); err != nil {
@@ -67,7 +67,7 @@ func TestOneSignedTagForEveryModule(t *testing.T) {
 	w, err = workspace.Load(dir)
 	g.Expect(err).NotTo(HaveOccurred())
 
-	// What is not committed is not released.
+	// A tree with uncommitted changes is not released.
 	_, err = push(t, dir, true)
 	g.Expect(err).To(MatchError(source.ErrDirty))
 	trial.Commit(t, dir)
@@ -113,7 +113,7 @@ func TestOneSignedTagForEveryModule(t *testing.T) {
 	g.Expect(err).To(MatchError(ContainSubstring("exists already at origin")))
 }
 
-// TestAllOrNothing: when a signature or the push fails, no tag is left behind.
+// If signing or pushing fails, no tag is left behind.
 func TestAllOrNothing(t *testing.T) {
 	g := NewWithT(t)
 	dir, remote := clone(t)

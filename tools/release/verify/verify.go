@@ -1,4 +1,4 @@
-// Package verify builds a release again and compares every byte.
+// Package verify rebuilds a release and compares every byte.
 package verify
 
 import (
@@ -19,18 +19,18 @@ import (
 	"quoin.dev/quoin/tools/release/sums"
 )
 
-// Options of one verification.
+// Options configure Release.
 type Options struct {
 	Repository string // a clone that holds the commit of the release
 	// Source, if set, is a tree to build from as it is, instead of a checkout of the commit.
 	Source   string
-	Key      string // file of the public key that SHA256SUMS must be signed with; "" does not ask for a signature
+	Key      string // path of the public key that must have signed SHA256SUMS; "" does not check the signature
 	SignedBy string // URL of the repository whose workflow must have signed SHA256SUMS; "" does not check the bundle
 	Jobs     int
 	Progress func(line string)
 }
 
-// Release checks the sums of the release in dir, builds it again and compares. The error names the first difference.
+// Release verifies the checksums of the release in dir, rebuilds it, and compares the two. The error names the first difference.
 func Release(ctx context.Context, dir string, o Options) error {
 	if err := sums.Check(dir); err != nil {
 		return err
@@ -86,7 +86,7 @@ func signatures(ctx context.Context, dir, version string, o Options) error {
 	return nil
 }
 
-// build runs the release tool of the tree itself: how things are packed belongs to the source, too.
+// build runs the tree's own release tool, because the packaging code is part of the source too.
 func build(ctx context.Context, tree, out string, p *provenance.Parameters, o Options) error {
 	toolchain, err := toolchainOf(tree)
 	if err != nil {
@@ -97,7 +97,7 @@ func build(ctx context.Context, tree, out string, p *provenance.Parameters, o Op
 		"--builder", p.Builder, "--jobs", strconv.Itoa(o.Jobs), "--out", out)
 	cmd.Dir = tree
 	cmd.Env = append(os.Environ(), "GOTOOLCHAIN="+toolchain, "SOURCE_DATE_EPOCH="+strconv.FormatInt(p.Unix, 10))
-	cmd.Stdout = lines{o.Progress}
+	cmd.Stdout = lineWriter{o.Progress}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
@@ -124,18 +124,18 @@ func Compare(release, rebuilt string, progress func(string)) error {
 	if err != nil {
 		return err
 	}
-	again, err := sums.Files(rebuilt)
+	rebuiltNames, err := sums.Files(rebuilt)
 	if err != nil {
 		return err
 	}
-	for _, name := range again {
+	for _, name := range rebuiltNames {
 		if !slices.Contains(names, name) {
 			return fmt.Errorf("%s is only in the rebuild", name)
 		}
 	}
-	// The sums come last: they differ whenever something else does.
+	// Compare the checksum list last, because it differs whenever any other file does.
 	for _, name := range append(names, sums.File) {
-		if name != sums.File && !slices.Contains(again, name) {
+		if name != sums.File && !slices.Contains(rebuiltNames, name) {
 			return fmt.Errorf("%s is only in the release", name)
 		}
 		difference, err := compare.Files(filepath.Join(release, name), filepath.Join(rebuilt, name))
@@ -150,12 +150,12 @@ func Compare(release, rebuilt string, progress func(string)) error {
 	return nil
 }
 
-// lines hands on what is written to it, line by line; the writer writes whole lines.
-type lines struct{ take func(string) }
+// lineWriter calls emit for each line that is written to it. It expects each write to consist of whole lines.
+type lineWriter struct{ emit func(string) }
 
-func (l lines) Write(p []byte) (int, error) {
+func (l lineWriter) Write(p []byte) (int, error) {
 	for line := range strings.Lines(string(p)) {
-		l.take(strings.TrimRight(line, "\n"))
+		l.emit(strings.TrimRight(line, "\n"))
 	}
 	return len(p), nil
 }

@@ -17,7 +17,7 @@ import (
 	"quoin.dev/quoin/tools/release/verify"
 )
 
-// release makes a directory that looks like a release of a commit.
+// release creates a directory that looks like a release of commit.
 func release(t *testing.T, commit string) string {
 	t.Helper()
 	g := NewWithT(t)
@@ -81,7 +81,7 @@ func TestCompareNamesTheFile(t *testing.T) {
 	g.Expect(verify.Compare(b, a, quiet)).To(MatchError("artifact is only in the rebuild"))
 }
 
-// TestCheckout: what is verified is the commit, not what lies around it.
+// Verification uses the commit, and ignores uncommitted changes in the working tree.
 func TestCheckout(t *testing.T) {
 	g := NewWithT(t)
 	repository := trial.Repository(t, "../../..")

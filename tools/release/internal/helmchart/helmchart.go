@@ -20,7 +20,7 @@ const (
 	metadata = "Chart.yaml"
 )
 
-// MetadataFile is the chart's Chart.yaml, below the top of the repository.
+// MetadataFile is the path of the chart's Chart.yaml, relative to the repository root.
 const MetadataFile = dir + "/" + metadata
 
 // Write writes the archive into the directory out, and returns its path. It leaves out hidden files, such as those of editors.

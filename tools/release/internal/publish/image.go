@@ -62,8 +62,8 @@ func Images(ctx context.Context, dir string, o ImageOptions) error {
 	return nil
 }
 
-// moveEtcdTag points image.EtcdTag at a pushed release, unless the repository has a newer one for that tag. So a patch for an older
-// release downgrades nobody.
+// moveEtcdTag points image.EtcdTag at a pushed release, unless the repository has a newer one for that tag. This keeps a patch for an older
+// release from downgrading users.
 func moveEtcdTag(ctx context.Context, repository name.Repository, version string, out io.Writer) error {
 	var tags strings.Builder
 	if err := crane(ctx, &tags, "ls", repository.Name()); err != nil {
@@ -76,7 +76,7 @@ func moveEtcdTag(ctx context.Context, repository name.Repository, version string
 	return crane(ctx, out, "tag", repository.Tag(image.DropIn.Tag(version)).Name(), image.EtcdTag)
 }
 
-// newerRelease returns a release among the drop-in image's tags that has a better claim to image.EtcdTag than version, or "".
+// newerRelease returns a release among the drop-in image's tags that is newer than version and eligible for image.EtcdTag, or "".
 func newerRelease(tags []string, version string) string {
 	for _, tag := range tags {
 		other, ok := strings.CutPrefix(tag, image.DropIn.Tag(""))

@@ -13,7 +13,8 @@ import (
 	"quoin.dev/quoin/tools/release/spec"
 )
 
-// imageTests say how each image with an archive for Docker is run: the arguments before and after its name.
+// imageTests lists the `docker run` arguments for each image that has a Docker archive: options precede the image name, and command follows
+// it.
 var imageTests = []struct {
 	variant          image.Variant
 	options, command []string
@@ -48,7 +49,7 @@ func testImages(ctx context.Context, dir, scratch, version string, progress func
 	return nil
 }
 
-// testImage loads an archive, which creates the names, and passes args to `docker run`.
+// testImage loads an archive, which creates the given image names, and tests a container that `docker run` starts with args.
 func testImage(ctx context.Context, file string, names []string, version string, args []string) error {
 	if _, err := output(ctx, "docker", "load", "--input", file); err != nil {
 		return fmt.Errorf("%w\nuse --no-image on a machine without Docker", err)

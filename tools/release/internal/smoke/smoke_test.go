@@ -24,7 +24,8 @@ const (
 	goodClient = `echo hello`
 )
 
-// release returns a release whose server and client are shell scripts. The mismatched multi-platform images are of another commit.
+// release returns a release whose server and client are shell scripts. The multi-platform images of the mismatched variants are built from
+// another commit.
 func release(t *testing.T, server, client string, mismatched ...image.Variant) string {
 	t.Helper()
 	g := NewWithT(t)
