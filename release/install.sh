@@ -1,8 +1,8 @@
 #!/bin/sh
 # Installs the binaries of a quoin release, after verifying their checksum. It verifies a signature only with --signed-by or --key.
 #
-#   sh install.sh --url https://github.com/OWNER/quoin/releases/download/v0.1.0 --signed-by https://github.com/OWNER/quoin
-#   sh install.sh --url https://example.com/releases/0.1.0 --key release.pub --prefix /opt/quoin --etcd-names
+#   sh install.sh --url https://github.com/OWNER/quoin/releases/download/v0.2.0 --signed-by https://github.com/OWNER/quoin
+#   sh install.sh --url https://example.com/releases/0.2.0 --key release.pub --prefix /opt/quoin --etcd-names
 #
 # --url         URL of the release directory; file:///... also works
 # --version     version in the file names (default: the last part of the URL, without a leading v)

@@ -3,7 +3,7 @@ module quoin.dev/utl
 go 1.26.0
 
 require (
-	github.com/mattn/go-isatty v0.0.20
+	github.com/mattn/go-isatty v0.0.24
 	github.com/olekukonko/tablewriter v1.1.5
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.0.10
@@ -11,10 +11,10 @@ require (
 	go.etcd.io/raft/v3 v3.7.0
 	go.uber.org/zap v1.28.0
 	google.golang.org/protobuf v1.36.12
-	quoin.dev/api v0.1.0
-	quoin.dev/pkg v0.1.0
-	quoin.dev/server v0.1.0
-	quoin.dev/storage v0.1.0
+	quoin.dev/api v0.2.0
+	quoin.dev/pkg v0.2.0
+	quoin.dev/server v0.2.0
+	quoin.dev/storage v0.2.0
 )
 
 require (
@@ -24,8 +24,8 @@ require (
 	github.com/coreos/go-semver v0.3.1 // indirect
 	github.com/fatih/color v1.19.0 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
-	github.com/mattn/go-colorable v0.1.14 // indirect
-	github.com/mattn/go-runewidth v0.0.23 // indirect
+	github.com/mattn/go-colorable v0.1.16 // indirect
+	github.com/mattn/go-runewidth v0.0.33 // indirect
 	github.com/olekukonko/cat v0.0.0-20250911104152-50322a0618f6 // indirect
 	github.com/olekukonko/errors v1.2.0 // indirect
 	github.com/olekukonko/ll v0.1.6 // indirect
