@@ -24,6 +24,7 @@ var chartTitles = map[string][2]string{
 	"tool-txn":           {"transactions per second", "100 clients, 1 member"},
 	"tool-txn-trio":      {"transactions per second", "100 clients, 3 members"},
 	"tool-keepalive":     {"lease keepalives per second", "100 clients, 1 member"},
+	"put-10kb":           {"puts of 10 kB per second", "100 clients, 1 member"},
 	"relist":             {"pages of 5 MB per second", "32 clients, 1 member"},
 	"tool-watch":         {"watch events per second", "1,000 watchers, 1 member"},
 }

@@ -20,7 +20,8 @@ func TestLinks(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("there is no page: %v", err)
 	}
-	for _, page := range append(pages, filepath.Join(root, "README.md"), filepath.Join(root, "ARCHITECTURE.md"), filepath.Join(root, "CONTRIBUTING.md")) {
+	top, _ := filepath.Glob(filepath.Join(root, "*.md")) // the pattern is valid
+	for _, page := range append(pages, top...) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

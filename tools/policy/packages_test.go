@@ -55,13 +55,16 @@ func listPackages(t *testing.T) []pkg {
 	return all
 }
 
-// row matches a line of the package table in ARCHITECTURE.md: package, sentence, what it may import.
+// importTable lists the shipped packages, relative to the root.
+const importTable = "tools/policy/imports.md"
+
+// row matches a line of importTable: package, sentence, what it may import.
 var row = regexp.MustCompile("^\\| `([^`]+)` \\|.*\\|([^|]*)\\|$")
 
 // allowedImports reads the table.
 func allowedImports(t *testing.T) map[string][]string {
 	t.Helper()
-	f, err := os.Open(filepath.Join(root, "ARCHITECTURE.md"))
+	f, err := os.Open(filepath.Join(root, importTable))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +97,7 @@ func matches(name, path string) bool {
 	return name == path
 }
 
-// TestImports holds the imports of every shipped package to the table in ARCHITECTURE.md.
+// TestImports holds the imports of every shipped package to importTable.
 func TestImports(t *testing.T) {
 	allowed := allowedImports(t)
 	for _, p := range listPackages(t) {
@@ -109,13 +112,13 @@ func TestImports(t *testing.T) {
 			}
 		}
 		if name == "" {
-			t.Errorf("%s is not in the package table of ARCHITECTURE.md: add a row for it", path)
+			t.Errorf("%s is not in %s: add a row for it", path, importTable)
 			continue
 		}
 		for _, imported := range p.Imports {
 			imported, ours := strings.CutPrefix(imported, "quoin.dev/")
 			if ours && !matches(name, imported) && !anyMatches(allowed[name], imported) {
-				t.Errorf("%s imports %s, which its row in ARCHITECTURE.md does not allow", path, imported)
+				t.Errorf("%s imports %s, which its row in %s does not allow", path, imported, importTable)
 			}
 		}
 	}

@@ -51,8 +51,26 @@ var userFacingFiles = []string{
 }
 
 // TestWording keeps the phrases of avoid out of the manual, the packaged files and all strings of the programs.
-func TestWording(t *testing.T) {
-	texts := userFacingTexts(t)
+func TestWording(t *testing.T) { checkWording(t, userFacingTexts(t)) }
+
+// TestCommentWording keeps them out of the comments of the lab, and of the tools that test and release.
+func TestCommentWording(t *testing.T) {
+	texts := map[string]string{}
+	for _, top := range []string{"robustness", "tools/check", "tools/release"} {
+		for _, p := range parsePrograms(t, top) {
+			for _, f := range p.files {
+				for _, comment := range f.Comments {
+					texts[top+": "+p.dir] += comment.Text() + anything
+				}
+			}
+		}
+	}
+	checkWording(t, texts)
+}
+
+// checkWording reports the phrases of avoid in texts, whose keys name their places.
+func checkWording(t *testing.T, texts map[string]string) {
+	t.Helper()
 	for _, phrase := range avoid {
 		pattern := regexp.MustCompile(`(?im)\b(` + strings.ReplaceAll(phrase.pattern, " ", `\s+`) + `)`)
 		if !pattern.MatchString(phrase.example) {
