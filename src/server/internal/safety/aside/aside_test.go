@@ -76,3 +76,17 @@ func TestWhatIsReadableIsCopiedFromAnotherDisk(t *testing.T) {
 	w.Expect(path).NotTo(BeAnExistingFile())
 	w.Expect(os.ReadFile(filepath.Join(s.sets()[0].Path, "segment"))).To(Equal(append(make([]byte, copyBytes), "kept"...)))
 }
+
+func TestASegmentMayBePurgedWhileItIsMoved(t *testing.T) {
+	for _, during := range []vfs.Op{vfs.OpOpen, vfs.OpRemove} {
+		w, dir := NewWithT(t), t.TempDir()
+		s, purged, damaged := New(t.TempDir(), 3, zap.NewNop()), filepath.Join(dir, "purged"), filepath.Join(dir, "damaged")
+		w.Expect(os.WriteFile(purged, nil, fileMode)).To(Succeed())
+		w.Expect(os.WriteFile(damaged, nil, fileMode)).To(Succeed())
+		disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpRename, Err: syscall.EXDEV},
+			vfs.Rule{Op: during, Name: "purged", Do: func() { w.Expect(os.Remove(purged)).To(Succeed()) }})
+		w.Expect(Set{Path: filepath.Join(dir, "missing")}.Move(disk, damaged)).NotTo(Succeed(), "only the source may vanish")
+		w.Expect(s.Segments(found, disk, purged, damaged)).To(Succeed())
+		w.Expect(filepath.Join(s.sets()[0].Path, "damaged")).To(BeAnExistingFile())
+	}
+}

@@ -17,7 +17,14 @@ const copyBytes = 64 << 10
 // Move moves files of fsys into the set, durably and one at a time. It skips those that do not exist, and overwrites nothing.
 func (s Set) Move(fsys vfs.FS, paths ...string) error {
 	for _, path := range paths {
-		if err := s.move(fsys, path); err != nil {
+		err := s.move(fsys, path)
+		if errors.Is(err, fs.ErrNotExist) {
+			// A released WAL segment can be purged at any point of the move.
+			if _, err := fsys.Stat(path); errors.Is(err, fs.ErrNotExist) {
+				continue
+			}
+		}
+		if err != nil {
 			return fmt.Errorf("member: move %s aside: %w", path, err)
 		}
 	}
@@ -26,9 +33,7 @@ func (s Set) Move(fsys vfs.FS, paths ...string) error {
 
 func (s Set) move(fsys vfs.FS, path string) error {
 	info, err := fsys.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	target := s.unusedName(filepath.Base(path))
