@@ -107,7 +107,11 @@ func caughtByTrials(t *testing.T, m mutants.Mutant) bool {
 		t.Fatal(err)
 	}
 	for seed := m.Seed; seed < m.Seed+trials; seed++ {
-		r, err := trial.Run(t.Context(), o, seed, t.TempDir())
+		dir := t.TempDir()
+		r, err := trial.Run(t.Context(), o, seed, dir)
+		if err := os.RemoveAll(dir); err != nil { // the preallocated WALs of all trials would fill the disk
+			t.Fatal(err)
+		}
 		if err == nil && r.Outcome == trial.Outcome(m.Check) {
 			t.Logf("seed %d: %s: %s", seed, r.Damage, r.Detail)
 			return true
