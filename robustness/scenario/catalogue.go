@@ -303,7 +303,8 @@ func kinds() []Scenario {
 		{
 			Name: "auth", What: "users and roles change while members are killed and catch up from snapshots", Auth: true, Load: []string{"auth"},
 			Guards: []string{"etcd#14571", "etcd#14355", "etcd#11651", "etcd#13946"}, Quick: true,
-			Flags: append([]string{"--bcrypt-cost=4"}, frequentSnapshots...), // the lowest cost: logins are not under test
+			// Logins are not under test. The workload writes so little that a brief fault rarely outlasts the log of frequentSnapshots.
+			Flags: []string{"--bcrypt-cost=4", "--snapshot-count=5", "--snapshot-catchup-entries=2"},
 			Faults: func(d *Draw) {
 				d.series(series{least: brief, most: long, rest: brief, fault: func() (string, string, int) {
 					return d.pick("kill", "isolate", "stop"), d.pick("leader", "follower"), 0
