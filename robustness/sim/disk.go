@@ -62,22 +62,12 @@ func newDisk(dir string, syncTime time.Duration) *disk {
 
 // mount returns the file system of the WAL for a process.
 func (d *disk) mount(p *process) vfs.FS {
-	// A failed sync loses the unsynced writes of all files. Linux then also fails the next sync of a segment that lost some.
-	lostWrites := false
 	beforeSync := func() error {
 		err := p.awaitSync()
 		if err != nil {
 			d.wal.LoseWrites()
-			lostWrites = true
 		}
 		return err
-	}
-	reportLoss := func() error {
-		if !lostWrites {
-			return nil
-		}
-		lostWrites = false
-		return syscall.EIO
 	}
 	countSync := func() error {
 		d.segmentSyncs++
@@ -85,7 +75,7 @@ func (d *disk) mount(p *process) vfs.FS {
 	}
 	return vfs.NewFault(d.wal,
 		vfs.Rule{Op: vfs.OpSync, Name: "*.wal", Fail: countSync},
-		vfs.Rule{Op: vfs.OpSync, Fail: beforeSync}, vfs.Rule{Op: vfs.OpSync, Name: "*.wal", Fail: reportLoss},
+		vfs.Rule{Op: vfs.OpSync, Fail: beforeSync},
 		vfs.Rule{Op: vfs.OpSyncDir, Fail: p.awaitSync},
 		vfs.Rule{Op: vfs.OpWrite, Fail: p.checkSpace}, vfs.Rule{Op: vfs.OpPreallocate, Fail: p.checkSpace},
 		vfs.Rule{Op: vfs.OpRead, Fail: func() error { return p.checkReadable(damage.WAL) }})

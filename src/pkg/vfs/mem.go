@@ -29,6 +29,7 @@ type memNode struct {
 
 	content, synced memContent
 	dirty           map[int64]struct{} // pages that may differ between content and synced
+	losses          int                // number of times that dirty pages were lost
 	locked          *memFile
 }
 
@@ -93,7 +94,7 @@ func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 		n.truncate(0)
 	}
 	writable := flag&(os.O_RDWR|os.O_WRONLY) != 0
-	return &memFile{fsys: m, name: name, node: n, writable: writable}, nil
+	return &memFile{fsys: m, name: name, node: n, writable: writable, seenLosses: n.losses}, nil
 }
 
 // Rename implements FS; like rename(2) it replaces a file, and a directory only when that is empty.

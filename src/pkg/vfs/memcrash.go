@@ -74,11 +74,16 @@ func (m *Mem) Kill() {
 }
 
 // LoseWrites simulates how a kernel handles a failed fsync. All unsynced writes stay visible, but no later sync makes them
-// durable unless the same page is written again.
+// durable unless the same page is written again. As on Linux, each open file that lost writes fails its next sync with EIO.
 func (m *Mem) LoseWrites() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.root.each(func(n *memNode) { clear(n.dirty) })
+	m.root.each(func(n *memNode) {
+		if len(n.dirty) > 0 {
+			n.losses++
+			clear(n.dirty)
+		}
+	})
 }
 
 // each calls fn for n and every node reachable from it.

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 const (
@@ -102,6 +103,8 @@ type memFile struct {
 	writable bool
 	offset   int64 // of Read, Write and Seek; guarded by fsys.mu
 	closed   bool
+
+	seenLosses int // node.losses at the open or the last sync
 }
 
 // do runs fn under the lock of the file system unless the file is closed or fn writes to a read-only file.
@@ -201,6 +204,10 @@ func (f *memFile) Preallocate(size int64) error {
 
 func (f *memFile) Sync() error {
 	return f.do("sync", false, func() error {
+		if f.seenLosses != f.node.losses {
+			f.seenLosses = f.node.losses
+			return &fs.PathError{Op: "sync", Path: f.name, Err: syscall.EIO}
+		}
 		f.node.sync()
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -320,5 +321,29 @@ func TestWriteFile(t *testing.T) {
 	must(t, write(mem, "two"))
 	if got := get(t, mem.PowerCut(nil), "/f"); got != "two" {
 		t.Fatalf("after a cut %q", got)
+	}
+}
+
+func TestSyncReportsLostWritesOnce(t *testing.T) {
+	mem := NewMem()
+	clean, err := Create(mem, "/clean", 0o600)
+	must(t, err)
+	dirty, err := Create(mem, "/dirty", 0o600)
+	must(t, err)
+	_, err = io.WriteString(dirty, "lost")
+	must(t, err, mem.SyncDir("/"))
+	mem.LoseWrites()
+
+	if err := dirty.Sync(); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("first sync after the loss = %v, want EIO", err)
+	}
+	reopened, err := mem.OpenFile("/dirty", os.O_RDWR, 0)
+	must(t, err)
+	must(t, clean.Sync(), dirty.Sync(), reopened.Sync())
+	if got := get(t, mem, "/dirty"); got != "lost" {
+		t.Errorf("read %q before the power loss, want the written data", got)
+	}
+	if got := get(t, mem.PowerCut(nil), "/dirty"); got == "lost" {
+		t.Error("a later sync made the lost write durable")
 	}
 }
