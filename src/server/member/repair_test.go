@@ -498,6 +498,7 @@ func TestDamageInObsoleteSegmentsCostsNothing(t *testing.T) {
 		return o.Repairs
 	}
 	run(50)
+	cfg.Raft.SnapshotCount = 1000 // after two stops in the middle of a snapshot, a start reads the whole WAL
 	for _, harm := range []func(string){func(path string) { flipPrecious(t, path) }, func(path string) { noError(t, os.Remove(path)) }} {
 		segments := segmentsOf(cfg)
 		harm(segments[1])
