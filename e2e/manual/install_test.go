@@ -52,6 +52,7 @@ func newUser(t *testing.T) *user {
 	origin := t.TempDir()
 	u := &user{t: t, dir: top, env: append(os.Environ(), "GIT_ALLOW_PROTOCOL=file")}
 	u.run("git init --quiet --bare --initial-branch=main " + origin + "; git -C " + origin + " fetch --quiet --update-shallow " + top + " HEAD:main")
+	u.run("go list -deps -test $(go list -deps quoin.dev/client)") // downloads what go mod tidy needs for the tests of dependencies
 	cache := strings.TrimSpace(u.run("go env GOMODCACHE"))
 	u.dir = t.TempDir()
 	u.env = append(u.env, "GOPROXY=file://"+filepath.Join(cache, "cache", "download"),
