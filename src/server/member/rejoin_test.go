@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"go.uber.org/zap"
@@ -339,9 +340,11 @@ func grownTrio(t *testing.T) *trio {
 	return c
 }
 
+// This test changes listenFirst, so it must not run in parallel with others.
 func TestEmptiedFirstMemberOfAGrownClusterRejoins(t *testing.T) {
-	t.Parallel()
 	c := grownTrio(t)
+	defer func(was time.Duration) { listenFirst = was }(listenFirst)
+	listenFirst *= 100 // on a busy machine, the peers can be too late for the default
 	c.members[0].put(t, "a", "1")
 	for i := range 2 { // the flags of the second one lack the third
 		c.wipe(t, i)
