@@ -9,7 +9,7 @@ import (
 
 func TestReportOfGinkgo(t *testing.T) {
 	const report = `{"Action":"start","Package":"p"}
-{"Action":"output","Package":"p","Test":"[It] a skips","Output":"> Enter [It] skips - a_test.go:1\n[SKIPPED] not here\nIn [It] at: a_test.go:1\n"}
+{"Action":"output","Package":"p","Test":"[It] a skips","Output":"< Exit [BeforeEach] a\n> Enter [It] skips - a_test.go:1\n[SKIPPED] not here\nIn [It] at: a_test.go:1\n"}
 {"Action":"skip","Package":"p","Test":"[It] a skips","Elapsed":0.1}
 {"Action":"skip","Package":"p","Test":"[It] a does not pass the filter","Elapsed":0}
 {"Action":"pass","Package":"p","Test":"[It] a passes","Elapsed":0.1}

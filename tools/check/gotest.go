@@ -133,8 +133,11 @@ const noReason = "no reason given"
 
 // skipReason returns the message of a skipped test, ignoring the status lines around it.
 func skipReason(output string) string {
+	if _, reason, ok := strings.Cut(output, "[SKIPPED] "); ok { // Ginkgo
+		output = reason
+	}
 	for _, line := range strings.Split(output, "\n") {
-		line = strings.TrimPrefix(strings.TrimSpace(line), "[SKIPPED] ")
+		line = strings.TrimSpace(line)
 		if line != "" && !strings.HasPrefix(line, "===") && !strings.HasPrefix(line, "---") && !strings.HasPrefix(line, "> ") {
 			return line
 		}
