@@ -182,6 +182,9 @@ func FuzzMsgAppStream(f *testing.F) {
 				break
 			}
 			wire = enc.encode(wire, m)
+			if isLinkHeartbeat(m) {
+				m = linkHeartbeat // its frame has no other fields
+			}
 			messages = append(messages, m)
 		}
 		// Both ends stay in step even when the messages make no sense, as far as the sender believed in its own.
