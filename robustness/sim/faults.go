@@ -39,10 +39,12 @@ func (s injection) hold(counter *int) {
 var faults = map[string]fault{
 	"kill":       {run: kill},
 	"restart":    {run: func(m *machine, s injection) { takeDown(m, s, m.stop) }},
-	"power-cut":  {run: powerCut},
-	"torn-write": {run: powerCut, duringSync: true},
 	"pause":      {run: pause},
 	"clock-step": {run: stepClock},
+
+	"power-cut":        {run: powerCut},
+	"torn-write":       {run: powerCut, duringSync: true},
+	"flickering-power": {run: flickeringPower},
 
 	"isolate":   {run: isolate},
 	"bridge":    {run: bridge, global: true},
@@ -152,6 +154,14 @@ func powerCutWithin(syncs int, m *machine) {
 		m.disk.awaitUnsynced()
 	}
 	powerCut(m, injection{duration: restartDelay})
+}
+
+// flickeringPower cuts the power repeatedly, so that a member crashes during its recovery or its first appends after it.
+func flickeringPower(m *machine, s injection) {
+	end := m.world.now() + s.duration
+	for cuts := 0; cuts < 2 || m.world.now() < end; cuts++ {
+		powerCutWithin(20, m)
+	}
 }
 
 // powerCutAtBootstrap hits one of a member's first syncs. Few of those are of a WAL segment, so it often waits for one that is.
