@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/server/membership"
 )
 
 // quorumLostAfter is how long a member must have been without a leader until there is no quorum left to protect.
@@ -51,6 +53,9 @@ func (a *Agent) Drain(ctx context.Context) {
 			return
 		}
 		peers := a.ask(limited, m.Topology.Members())
+		if !slices.EqualFunc(peers, m.Topology.Members(), sameRole) {
+			continue // the quorum may have changed while the peers responded
+		}
 		disregardForeign(peers, m.ClusterID)
 		n := needOf(m.Topology.ID, peers, m.hasQuorum(), connected)
 		limit := a.limit(n, logged != notNeeded)
@@ -79,6 +84,8 @@ func (a *Agent) Drain(ctx context.Context) {
 		a.Logger.Warn("shutting down although the quorum needs this member", zap.Duration("max-shutdown-delay", a.MaxShutdownDelay))
 	}
 }
+
+func sameRole(p peer, m membership.Member) bool { return p.ID == m.ID && p.IsLearner == m.IsLearner }
 
 // limit returns how long a need delays the shutdown. delayed means that another need already has.
 func (a *Agent) limit(n need, delayed bool) time.Duration {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -34,6 +35,35 @@ func TestDrainWithoutQuorumWaitsForScaleDown(t *testing.T) {
 			})
 			a.Drain(t.Context())
 			NewWithT(t).Expect(time.Since(began)).To(BeNumerically("~", wait, pollInterval))
+		})
+	}
+}
+
+// The leader may promote a learner because of a report from before the signal.
+func TestDrainNoticesPromotionWhilePeersRespond(t *testing.T) {
+	for promoted, want := range map[bool]time.Duration{false: 0, true: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			a := agent(t, "m1", five)
+			a.SizeFile, a.MaxShutdownDelay, a.ScaleDownWait = "size", time.Hour, time.Minute
+			var cluster atomic.Pointer[membership.Cluster]
+			setLearner := func(learner bool) {
+				c, self := membership.New(store.Discard{}, membership.Options{}), a.listed[1]
+				self.IsLearner = learner
+				c.Seed([]membership.Member{a.listed[0], self})
+				cluster.Store(c)
+			}
+			setLearner(true)
+			a.Client = &http.Client{Transport: &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+				setLearner(!promoted)
+				return nil, syscall.ECONNREFUSED
+			}}}
+			a.Attach(&Member{
+				Topology: topology.View{ID: a.listed[1].ID, Cluster: cluster.Load, ActiveSince: func(uint64) time.Time { return time.Time{} }},
+				Applied:  func() uint64 { return 1 }, Ready: func() bool { return true }, Leaderless: func() time.Time { return time.Time{} },
+			})
+			began := time.Now()
+			a.Drain(t.Context())
+			NewWithT(t).Expect(time.Since(began)).To(BeNumerically("~", want, pollInterval))
 		})
 	}
 }
