@@ -19,17 +19,18 @@ func many(least int) int {
 	return least + rand.IntN(least)
 }
 
-// age puts serving members through many elections, or one of them through many restarts.
-func (w *world) age(members []*machine) {
+// age puts serving members through many elections, or one of them through many restarts. It reports which it did.
+func (w *world) age(members []*machine) (restarts bool) {
 	if rand.IntN(4) == 0 {
 		anyOf(members...).crashLoop()
-		return
+		return true
 	}
 	terms := many(35)
 	w.logAll("%d leader transfers", terms)
 	for deadline := w.now() + recoveryTimeout; terms > 0 && w.now() < deadline; terms-- {
 		transferAmong(members)
 	}
+	return false
 }
 
 // transferAmong moves leadership from one of the members to another, and gives the new leader time to commit an entry.

@@ -42,6 +42,8 @@ type epoch struct {
 	written  keys // acknowledged by the end of the epoch
 	copies   map[*machine]volume
 	snapshot string
+
+	manyRestarts, manyElections bool
 }
 
 // volumeState describes the volume that a member starts with after the outage.
@@ -104,7 +106,8 @@ func (d *disaster) runEpoch(last bool) bool {
 		}
 	}
 	if rand.IntN(24) == 0 && d.awaitServing(e.up) {
-		d.age(e.up)
+		e.manyRestarts = d.age(e.up)
+		e.manyElections = !e.manyRestarts
 	}
 	if !d.awaitServing(e.up) || !d.write(e.up) {
 		return false

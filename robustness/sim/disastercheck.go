@@ -182,9 +182,18 @@ func (d *disaster) mayResume() bool {
 	return d.count(kept) <= len(d.machines)/2 && d.count(kept)+d.count(rolledBack) == len(d.machines)
 }
 
+// hasUntraceableCopy reports whether a member was rolled back so far that its peers may list neither its terms nor its runs.
+func (d *disaster) hasUntraceableCopy() bool {
+	return slices.ContainsFunc(d.machines, func(m *machine) bool {
+		since := d.epochs[d.volumeStates[m].epoch+1:]
+		return d.volumeStates[m].kind == rolledBack && slices.ContainsFunc(since, func(e epoch) bool { return e.manyRestarts }) &&
+			slices.ContainsFunc(since, func(e epoch) bool { return e.manyElections })
+	})
+}
+
 // mustHeal reports whether a majority has kept its volumes or must resume, and no quorum can have started another history.
 func (d *disaster) mustHeal() bool {
 	// A member that ran until the outage may have seen a commit index that no remaining log reaches.
 	ranLast := slices.ContainsFunc(d.machines, func(m *machine) bool { return d.volumeStates[m].epoch == len(d.epochs)-1 })
-	return (d.mayResume() && !ranLast || d.count(kept) > len(d.machines)/2) && !d.hasUnawareQuorum()
+	return (d.mayResume() && !ranLast && !d.hasUntraceableCopy() || d.count(kept) > len(d.machines)/2) && !d.hasUnawareQuorum()
 }

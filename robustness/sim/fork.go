@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -44,6 +45,14 @@ func (w *world) playFork() {
 		}
 		release(others...)
 		time.Sleep(around(2 * lineageExchangeTime))
+		if d.hasUntraceableCopy() { // the majority may stop serving, but both histories must survive
+			time.Sleep(stabilizeTime)
+			written := maps.Clone(second.written)
+			maps.Copy(written, d.survivingWrites())
+			served, serving := d.readAll()
+			d.checkRecoverable(serving, missingKeys(served, written))
+			return
+		}
 		if !second.write(majority) || !second.expectServed(majority) {
 			return
 		}

@@ -351,6 +351,31 @@ func TestCopyOfASoleVoterDoesNotResume(t *testing.T) {
 	}
 }
 
+// The copy may have accepted writes since it was put back. If the longest log lists neither its term nor its runs, nothing would show that.
+func TestCopyResumesOnlyIfItCanBeCompared(t *testing.T) {
+	for _, c := range []struct {
+		elections, restarts int
+		resumes             bool
+	}{{1, 1, true}, {50, 1, true}, {1, 50, true}, {50, 50, false}} {
+		terms := []uint64{1, 2, 3}
+		m := start(t, 1, nil, terms...)
+		for i := range c.elections {
+			terms = append(terms, uint64(4+i))
+		}
+		intact, seen := start(t, 2, nil, terms...), m.state.Directory
+		for range c.restarts {
+			seen = seen.Restarted(m.position)
+		}
+		intact.state.Peers[1] = seen
+		intact.tell(t, m)
+		w := NewWithT(t)
+		w.Expect(m.state.Rejoining).To(BeTrue(), "%+v", c)
+		m.peers[2].report.Members = five[:2]
+		m.resume(five[:2])
+		w.Expect(m.state.Rejoining).To(Equal(!c.resumes), "%+v", c)
+	}
+}
+
 // Two of three initial members are emptied, and the third leads a cluster that has grown to five.
 func TestEmptiedInitialMembersDoNotServeASecondCluster(t *testing.T) {
 	w := NewWithT(t)

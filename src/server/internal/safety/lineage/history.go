@@ -108,12 +108,13 @@ func (h History) Last() uint64 { return h.end().Last }
 // End returns the last entry.
 func (h History) End() Position { return Position{h.end().Term, h.Last()} }
 
-// Committed returns the last committed entry.
-func (h History) Committed() Position { return History{Spans: h.upTo(h.Commit)}.End() }
+// Committed returns the span that ends at the last committed entry.
+func (h History) Committed() Span { return History{Spans: h.upTo(h.Commit)}.end() }
 
-// Holds reports whether the log is known to have an entry.
-func (h History) Holds(p Position) bool {
-	return slices.ContainsFunc(h.Spans, func(s Span) bool { return s.Term == p.Term && s.Last >= p.Index })
+// Holds reports whether the log is known to have all entries of a span. The last one alone proves nothing: a rolled-back quorum reuses
+// terms, from an earlier index.
+func (h History) Holds(span Span) bool {
+	return slices.ContainsFunc(h.Spans, func(s Span) bool { return s.Term == span.Term && s.First <= span.First && s.Last >= span.Last })
 }
 
 // Elected reports whether the log has an entry that a leader wrote.

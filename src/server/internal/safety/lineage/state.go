@@ -134,7 +134,7 @@ func wouldLose(a, b *State) error {
 			return errors.New("comes from a new bootstrap or restore, but the other member's comes from an older cluster")
 		}
 	}
-	if a.History.end().Term >= b.History.end().Term || b.History.Holds(a.History.End()) && !conflict(a.History.Spans, b.History.Spans) {
+	if a.History.end().Term >= b.History.end().Term || b.History.Holds(a.History.end()) && !conflict(a.History.Spans, b.History.Spans) {
 		return nil
 	}
 	// Raft drops entries that the leader lacks, because no quorum can have acknowledged them. That does not hold if a voter of that

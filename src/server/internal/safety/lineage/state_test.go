@@ -3,6 +3,7 @@ package lineage
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -96,6 +97,10 @@ func TestDiverged(t *testing.T) {
 		s.History.Restore(9, 1000)
 		return s
 	}
+	withoutTerm2 := func(s *State) *State {
+		s.History.Spans = slices.Delete(s.History.Spans, 1, 2)
+		return s
+	}
 	snapshot := Origin{Revision: 7, Hash: 1}
 	for name, c := range map[string]struct {
 		a, b *State
@@ -117,6 +122,10 @@ func TestDiverged(t *testing.T) {
 			knowing(member(2, 5, logOf("", 1, 2, 2, 3, 3)), 3, seen.Restarted(100)), "may have been acknowledged"},
 		"a forgetful voter, but nothing to lose": {knowing(member(1, 3, logOf("", 1, 2, 2)), 3, seen.At(200)),
 			knowing(member(2, 5, logOf("", 1, 2, 2, 3, 3)), 3, seen.Restarted(100)), ""},
+		"a reused term, after one that is no longer listed": {knowing(member(1, 4, logOf("a", 1, 2, 3, 3)), 3, seen.Restarted(100)),
+			knowing(withoutTerm2(member(2, 6, logOf("b", 1, 2, 2, 3, 3, 4))), 3, seen.At(200)), "may have been acknowledged"},
+		"a shared term, after one that is no longer listed": {knowing(member(1, 4, logOf("", 1, 2, 2, 3)), 3, seen.Restarted(100)),
+			knowing(withoutTerm2(member(2, 6, logOf("", 1, 2, 2, 3, 3, 4))), 3, seen.At(200)), ""},
 		"the tail of the forgetful member itself": {member(1, 3, logOf("", 1, 2, 2, 2)), knowing(member(2, 5, logOf("", 1, 2, 2, 3, 3)), 1, seen), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
