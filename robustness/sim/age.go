@@ -19,18 +19,19 @@ func many(least int) int {
 	return least + rand.IntN(least)
 }
 
-// age puts serving members through many elections, or one of them through many restarts. It reports which it did.
-func (w *world) age(members []*machine) (restarts bool) {
+// age puts serving members through many elections, or one of them through many restarts. It returns that one, or nil.
+func (w *world) age(members []*machine) (restarted *machine) {
 	if rand.IntN(4) == 0 {
-		anyOf(members...).crashLoop()
-		return true
+		restarted = anyOf(members...)
+		restarted.crashLoop()
+		return restarted
 	}
 	terms := many(35)
 	w.logAll("%d leader transfers", terms)
 	for deadline := w.now() + recoveryTimeout; terms > 0 && w.now() < deadline; terms-- {
 		transferAmong(members)
 	}
-	return false
+	return nil
 }
 
 // transferAmong moves leadership from one of the members to another, and gives the new leader time to commit an entry.

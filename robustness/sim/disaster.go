@@ -43,7 +43,8 @@ type epoch struct {
 	copies   map[*machine]volume
 	snapshot string
 
-	manyRestarts, manyElections bool
+	crashLooped   *machine
+	manyElections bool
 }
 
 // volumeState describes the volume that a member starts with after the outage.
@@ -106,8 +107,8 @@ func (d *disaster) runEpoch(last bool) bool {
 		}
 	}
 	if rand.IntN(24) == 0 && d.awaitServing(e.up) {
-		e.manyRestarts = d.age(e.up)
-		e.manyElections = !e.manyRestarts
+		e.crashLooped = d.age(e.up)
+		e.manyElections = e.crashLooped == nil
 	}
 	if !d.awaitServing(e.up) || !d.write(e.up) {
 		return false

@@ -182,11 +182,11 @@ func (d *disaster) mayResume() bool {
 	return d.count(kept) <= len(d.machines)/2 && d.count(kept)+d.count(rolledBack) == len(d.machines)
 }
 
-// hasUntraceableCopy reports whether a member was rolled back so far that its peers may list neither its terms nor its runs.
+// hasUntraceableCopy reports whether the peers of a rolled-back member may list neither the terms nor the runs of its copy.
 func (d *disaster) hasUntraceableCopy() bool {
 	return slices.ContainsFunc(d.machines, func(m *machine) bool {
 		since := d.epochs[d.volumeStates[m].epoch+1:]
-		return d.volumeStates[m].kind == rolledBack && slices.ContainsFunc(since, func(e epoch) bool { return e.manyRestarts }) &&
+		return d.volumeStates[m].kind == rolledBack && slices.ContainsFunc(since, func(e epoch) bool { return e.crashLooped == m }) &&
 			slices.ContainsFunc(since, func(e epoch) bool { return e.manyElections })
 	})
 }
