@@ -107,7 +107,7 @@ func (a *audit) probe(m *machine) bool {
 	if !a.quorate {
 		a.quorateAt = time.Now()
 	}
-	m.impaired, a.served[m], a.quorate = false, time.Now(), true
+	a.served[m], a.quorate = time.Now(), true
 	return !s.Learner && len(s.Unwell) == 0
 }
 

@@ -50,6 +50,13 @@ func (c *container) runMember() (removed bool) {
 		}
 	}()
 	go c.observe(serving, running)
+	go func() {
+		select {
+		case <-running.Ready(): // it has its data again, and peers may rely on it before the next probe
+			c.machine.impaired = false
+		case <-serving.Done():
+		}
+	}()
 	select {
 	case <-running.Removed():
 		removed = true
