@@ -8,7 +8,8 @@ import (
 )
 
 // playFork gives a majority the same volume state, and lets it serve before the others return. Nothing can prevent that second history, so
-// the outcome is certain: the majority keeps serving, and the others keep their data and stay out. The cluster may age at any stage.
+// the majority keeps serving, unless its copies are too old to compare, and the others keep their data and stay out. The cluster may age at
+// any stage.
 func (w *world) playFork() {
 	d := w.runUntilOutage()
 	if d == nil {

@@ -355,17 +355,28 @@ func TestCopyOfASoleVoterDoesNotResume(t *testing.T) {
 func TestCopyResumesOnlyIfItCanBeCompared(t *testing.T) {
 	for _, c := range []struct {
 		elections, restarts int
-		resumes             bool
-	}{{1, 1, true}, {50, 1, true}, {1, 50, true}, {50, 50, false}} {
+		absent, resumes     bool // an absent member makes both sides keep runs from long before the copy
+	}{
+		{1, 1, false, true}, {50, 0, false, true}, {50, 1, false, true}, {1, 50, false, true}, {50, 50, false, false},
+		{50, 1, true, true}, {50, 50, true, false},
+	} {
 		terms := []uint64{1, 2, 3}
 		m := start(t, 1, nil, terms...)
 		for i := range c.elections {
 			terms = append(terms, uint64(4+i))
 		}
-		intact, seen := start(t, 2, nil, terms...), m.state.Directory
-		for range c.restarts {
-			seen = seen.Restarted(m.position)
+		if c.absent {
+			m.state.Directory.Pins = map[uint64]uint64{4: 1}
 		}
+		for range 40 {
+			m.state.Directory = m.state.Directory.Restarted(m.position)
+		}
+		intact, seen := start(t, 2, nil, terms...), m.state.Directory.At(m.position+1)
+		for range c.restarts {
+			seen = seen.Restarted(m.position + 1)
+		}
+		m.state.Directory = m.state.Directory.Restarted(m.position)
+		m.process = m.state.Directory.Process()
 		intact.state.Peers[1] = seen
 		intact.tell(t, m)
 		w := NewWithT(t)

@@ -58,11 +58,10 @@ func (f *Fence) resume(members []membership.Member) {
 }
 
 // containedIn reports whether the sender has data, and another log holds all that it knows to be committed. That log may no longer
-// list the terms of an old copy; a shared run then shows where the copy is from, until the sender has resumed. Without either,
+// list the terms of an old copy; its runs then show where the copy is from, until the sender has resumed. Without either,
 // lineage.Diverged cannot tell whether the copy has accepted writes since it was put back.
 func (r *report) containedIn(other *report) bool {
-	related := other.History.Holds(r.History.Committed()) || other.Peers[r.MemberID].SharesRun(r.Directory) ||
-		r.Directory.Resumed.Floor == other.History.End()
+	related := other.History.Holds(r.History.Committed()) || other.Traces(&r.State) || r.Directory.Resumed.Floor == other.History.End()
 	return r.History.Elected() && r.Conflict == "" && related && other.History.Shares(r.History, r.History.Commit) &&
 		other.History.Last() >= r.Witnessed
 }

@@ -96,11 +96,6 @@ func (d Directory) continues(seen Directory) bool {
 	})
 }
 
-// SharesRun reports whether two observations are of one directory, and close enough for a fork between them to show.
-func (d Directory) SharesRun(other Directory) bool {
-	return d.ID == other.ID && d.hasRun(func(r Run) bool { return other.hasRun(func(o Run) bool { return o.ID == r.ID }) })
-}
-
 func (d Directory) hasRun(f func(Run) bool) bool {
 	return slices.ContainsFunc(d.Kept, f) || slices.ContainsFunc(d.Runs, f)
 }

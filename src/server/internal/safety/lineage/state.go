@@ -167,6 +167,14 @@ func (s *State) Outdates(report *State) bool {
 	return known && seen.continues(report.Directory) && seen.Process() != report.Directory.Process()
 }
 
+// Traces reports whether s knows enough of a running member's directory for a fork to show: a run that both share, and the first one
+// after a rollback. If s has dropped that one, the member's report only looks outdated.
+func (s *State) Traces(report *State) bool {
+	seen := s.Peers[report.MemberID]
+	shared := seen.hasRun(func(r Run) bool { return report.Directory.hasRun(func(o Run) bool { return o.ID == r.ID }) })
+	return seen.ID == report.Directory.ID && shared && !s.Outdates(report)
+}
+
 // Forgot returns what a witness knows that a member has forgotten, or nil. served says whether the witness has seen that member
 // publish its client URLs. current says that member is the live state, not a report that may be out of date.
 func Forgot(member, witness *State, served, current bool) error {
