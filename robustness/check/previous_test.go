@@ -54,6 +54,37 @@ func TestPreviousValueMissingBeforeACancel(t *testing.T) {
 	}
 }
 
+// Scenario one-way, seed 1, with etcd 3.5.37.
+func TestPreviousValueMissingAtTheStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		program   string
+		createdAt int64 // the overwrites have revisions 3 and 4
+		missing   []int
+		excused   bool
+	}{
+		"etcd":                     {"etcd 3.5.37", 4, []int{1, 2}, true},
+		"during the change":        {"etcd 3.5.37", 2, []int{1}, true},
+		"quoin":                    {"quoin", 4, []int{1}, false},
+		"an earlier event has one": {"etcd 3.5.37", 4, []int{2}, false},
+		"a later change":           {"etcd 3.5.37", 2, []int{1, 2}, false},
+	} {
+		s := newRecordBuilder(1)
+		s.Members[1].Program = c.program
+		w := s.watch("m1", &pb.WatchCreateRequest{Key: []byte("k"), PrevKv: true, StartRevision: 2})
+		for _, value := range []string{"a", "b", "c"} {
+			s.do(0, put("k", value))
+		}
+		heard := s.Watches[w].Heard
+		heard[0].Response.Header.Revision = c.createdAt
+		for _, overwrite := range c.missing {
+			heard[1+overwrite].Response.Events[0].PrevKv = nil
+		}
+		if v := runCheck(t, "watch-reliable", s.end(), check.Options{}); c.excused != (len(v.Findings) == 0) {
+			t.Errorf("%s: found %q", name, texts(v))
+		}
+	}
+}
+
 // created returns the first event that created a key in a watch with previous values. It clones the response, so the caller may modify the
 // event.
 func created(r *history.Record) *mvccpb.Event {

@@ -177,7 +177,7 @@ func (e *evidence) checkPiece(i int, w *history.Watch, p eventlog.Piece) *histor
 		case event.PrevKv != nil && known && !proto.Equal(event.PrevKv, last):
 			f := e.watchFinding(i, p.At, "expected the previous value of %q at revision %d to be %s, found %s", event.Kv.Key, p.Revision, words.KeyValue(last), words.KeyValue(event.PrevKv))
 			return &f
-		case event.PrevKv == nil && w.Request.GetPrevKv() && known && last != nil && !e.compactedBy(p.Revision-1, p.At) && !e.cancelingAtEtcd(w, p):
+		case event.PrevKv == nil && w.Request.GetPrevKv() && known && last != nil && !e.compactedBy(p.Revision-1, p.At) && !e.etcdMayOmitPrevKV(w, p):
 			f := e.watchFinding(i, p.At, "expected the previous value of %q at revision %d, %s, found none", event.Kv.Key, p.Revision, words.KeyValue(last))
 			return &f
 		}
@@ -185,21 +185,29 @@ func (e *evidence) checkPiece(i int, w *history.Watch, p eventlog.Piece) *histor
 	return nil
 }
 
-// cancelingAtEtcd reports whether an etcd member may have sent p after it received the client's cancel request. etcd sends the events that
-// are still queued at that point without previous values.
-func (e *evidence) cancelingAtEtcd(w *history.Watch, p eventlog.Piece) bool {
+// etcdMayOmitPrevKV reports whether an etcd member may have sent p while it created or canceled the watch. etcd adds previous values only
+// in between, but the watch already has, or still has, events in its queue.
+func (e *evidence) etcdMayOmitPrevKV(w *history.Watch, p eventlog.Piece) bool {
 	if !slices.ContainsFunc(e.Members, func(m history.Member) bool { return m.Name == w.Member && strings.HasPrefix(m.Program, "etcd") }) {
 		return false
+	}
+	// The response to the creation may not yet count a change whose events are already queued.
+	if p.Revision <= w.Heard[0].Response.GetHeader().GetRevision()+1 && !slices.ContainsFunc(w.Heard[:p.Response+1], hasPrevKV) {
+		return true
 	}
 	for _, h := range w.Heard[p.Response:] {
 		switch r := h.Response; {
 		case r.Canceled:
 			return r.CancelReason == "" && r.CompactRevision == 0
-		case slices.ContainsFunc(r.Events, func(event *mvccpb.Event) bool { return event.PrevKv != nil }):
+		case hasPrevKV(h):
 			return false
 		}
 	}
 	return false
+}
+
+func hasPrevKV(h history.Heard) bool {
+	return slices.ContainsFunc(h.Response.Events, func(event *mvccpb.Event) bool { return event.PrevKv != nil })
 }
 
 // compactedBy reports whether a revision may have been compacted by the given time.
