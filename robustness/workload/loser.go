@@ -2,18 +2,22 @@ package workload
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// revokedClient is a client that uses a user's permission immediately after root has revoked it. The user's other clients run
+// revokedClient is a client that uses a user's permission while root revokes it, and immediately afterward. The user's other clients run
 // independently, and would rarely reach a member that has not yet applied the revocation.
 type revokedClient struct{ *client }
 
 // revokedTimeout is short, because root waits for the call.
 const revokedTimeout = time.Second
+
+// raceWindow is about the time that a cluster takes to commit a request.
+const raceWindow = 4 * time.Millisecond
 
 // newRevokedClients returns one client for each user.
 func newRevokedClients(c *client, users int) (all []revokedClient) {
@@ -41,12 +45,21 @@ func (l revokedClient) write(prefix string) {
 	_, _ = l.put(putRequest(key, l.value()))
 }
 
-// grantAndRevoke grants access to a user and revokes it. As soon as the revocation succeeds, the user attempts a write.
+// grantAndRevoke grants access to a user and revokes it. The user attempts one write that may be admitted before the revocation but
+// logged after it, and another as soon as the revocation succeeds.
 func (a *admin) grantAndRevoke(user int, prefix string, grant, revoke func() error) {
 	l := a.revoked[user]
 	l.prepare(a.target.Name)
 	_ = grant() // the user may already have access
-	if revoke() == nil {
+	var racing sync.WaitGroup
+	racing.Go(func() {
+		if l.pause(l.between(0, raceWindow)) {
+			l.write(prefix)
+		}
+	})
+	err := revoke()
+	racing.Wait()
+	if err == nil {
 		l.write(prefix)
 	}
 }
