@@ -23,10 +23,10 @@ const (
 	allVariable = "QUOIN_LAB_MUTANTS"
 	// fewMutants is how many mutants are tested otherwise. They are the ones that the lab detects fastest.
 	fewMutants = 3
-	// minLoad is the minimum duration of the workload. It is longer for a mutant that previously took longer to detect.
+	// minLoad is the minimum duration of the first run's workload. It is longer for a mutant that previously took longer to detect.
 	minLoad = 6 * time.Second
 	// maxRuns limits the attempts to detect a mutant. Some bugs are visible only briefly, and a busy machine may miss them.
-	maxRuns = 3
+	maxRuns = 6
 	// runTimeout bounds one run, builds and checks included.
 	runTimeout = 20 * time.Minute
 )
@@ -48,8 +48,8 @@ func TestTheLabCatchesItsMutants(t *testing.T) {
 	}
 	for _, m := range all {
 		t.Run(m.Name, func(t *testing.T) {
-			for range maxRuns {
-				if caught(t, m) {
+			for run := range maxRuns {
+				if caught(t, m, run == 0) {
 					return
 				}
 			}
@@ -58,8 +58,8 @@ func TestTheLabCatchesItsMutants(t *testing.T) {
 	}
 }
 
-// caught runs a mutant's scenario and reports whether its check found a violation.
-func caught(t *testing.T, m mutants.Mutant) bool {
+// caught runs a mutant's scenario and reports whether its check found a violation. A short run skips the scenario's later faults.
+func caught(t *testing.T, m mutants.Mutant, short bool) bool {
 	t.Helper()
 	if m.Scenario == mutants.Campaign {
 		return caughtByTrials(t, m)
@@ -69,9 +69,11 @@ func caught(t *testing.T, m mutants.Mutant) bool {
 		t.Fatal(err)
 	}
 	s := found[0]
-	// Some bugs appear with the first fault, so the workload must cover that fault and some time after it.
-	first := s.Plan(m.Seed).Steps[0]
-	s.Duration = min(s.Duration, max(2*m.Took, minLoad, time.Duration(2*first.At+first.For)))
+	if short {
+		// Some bugs appear with the first fault, so the workload must cover that fault and some time after it.
+		first := s.Plan(m.Seed).Steps[0]
+		s.Duration = min(s.Duration, max(2*m.Took, minLoad, time.Duration(2*first.At+first.For)))
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), runTimeout)
 	defer cancel()
 	record, err := runner.Run(ctx, runner.Options{
