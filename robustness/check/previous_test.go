@@ -85,6 +85,21 @@ func TestPreviousValueMissingAtTheStart(t *testing.T) {
 	}
 }
 
+func TestPreviousValueMissingAfterAnUpgrade(t *testing.T) {
+	for upgraded, excused := range map[string]bool{"m0": true, "m1": false} {
+		s := newRecordBuilder(1)
+		s.Members[1].Program = "etcd 3.7.5"
+		s.do(0, put("k", "a"))
+		s.Faults = append(s.Faults, history.Fault{Kind: "upgrade", Members: []string{upgraded}, Injected: s.now - 1})
+		w := s.watch("m1", &pb.WatchCreateRequest{Key: []byte("k"), PrevKv: true})
+		s.do(0, put("k", "b"))
+		s.Watches[w].Heard[1].Response.Events[0].PrevKv = nil
+		if v := runCheck(t, "watch-reliable", s.end(), check.Options{}); excused != (len(v.Findings) == 0) {
+			t.Errorf("%s was upgraded: found %q", upgraded, texts(v))
+		}
+	}
+}
+
 // created returns the first event that created a key in a watch with previous values. It clones the response, so the caller may modify the
 // event.
 func created(r *history.Record) *mvccpb.Event {

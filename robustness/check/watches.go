@@ -188,7 +188,11 @@ func (e *evidence) checkPiece(i int, w *history.Watch, p eventlog.Piece) *histor
 // etcdMayOmitPrevKV reports whether an etcd member may have sent p while it created or canceled the watch. etcd adds previous values only
 // in between, but the watch already has, or still has, events in its queue.
 func (e *evidence) etcdMayOmitPrevKV(w *history.Watch, p eventlog.Piece) bool {
-	if !slices.ContainsFunc(e.Members, func(m history.Member) bool { return m.Name == w.Member && strings.HasPrefix(m.Program, "etcd") }) {
+	wasEtcd := slices.ContainsFunc(e.Members, func(m history.Member) bool { return m.Name == w.Member && strings.HasPrefix(m.Program, "etcd") })
+	upgraded := slices.ContainsFunc(e.Faults, func(f history.Fault) bool {
+		return f.Kind == "upgrade" && slices.Contains(f.Members, w.Member) && f.Injected < w.Opened
+	})
+	if !wasEtcd || upgraded {
 		return false
 	}
 	// The response to the creation may not yet count a change whose events are already queued.
