@@ -14,6 +14,9 @@ const (
 // frequentSnapshots makes members take snapshots constantly, and send them to followers that lag even slightly.
 var frequentSnapshots = []string{"--snapshot-count=50", "--snapshot-catchup-entries=10"}
 
+// staleReads is the load of scenarios in which a member may serve a stale read.
+var staleReads = []string{"mixed", "watches", "readers"}
+
 func of(n int, program string) []string {
 	members := make([]string, n)
 	for i := range members {
@@ -64,11 +67,11 @@ func processes() []Scenario {
 		},
 		{
 			Name: "pause-leader", What: "the leader is paused for longer than an election timeout, then resumed",
-			Guards: []string{"etcd#20418", "etcd#741"}, Faults: repeated("pause", "leader", 2*brief, extended, 2*brief), Quick: true,
+			Guards: []string{"etcd#20418", "etcd#741"}, Load: staleReads, Faults: repeated("pause", "leader", 2*brief, extended, 2*brief), Quick: true,
 		},
 		{
 			Name: "pause-anyone", What: "one or two members at a time are paused, briefly or for seconds",
-			Guards: []string{"etcd#20418"},
+			Guards: []string{"etcd#20418"}, Load: staleReads,
 			Faults: func(d *Draw) {
 				d.series(series{least: 100 * time.Millisecond, most: long, rest: brief, fault: func() (string, string, int) {
 					return "pause", d.pick("leader", "follower", "majority"), 0
@@ -82,7 +85,8 @@ func networks() []Scenario {
 	return []Scenario{
 		{
 			Name: "isolate-leader", What: "the leader is partitioned from its peers, but not from clients",
-			Guards: []string{"etcd#741", "etcd#20418", "etcd#21375"}, Faults: repeated("isolate", "leader", 2*brief, extended, 2*brief), Quick: true,
+			Guards: []string{"etcd#741", "etcd#20418", "etcd#21375"}, Load: staleReads,
+			Faults: repeated("isolate", "leader", 2*brief, extended, 2*brief), Quick: true,
 		},
 		{
 			Name: "isolate-follower-snapshot", What: "a follower with open watches is partitioned until it needs a snapshot",
@@ -102,7 +106,7 @@ func networks() []Scenario {
 		},
 		{
 			Name: "split-minority", What: "five members are partitioned, with the leader in the minority", Members: of(5, Quoin),
-			Guards: []string{"etcd#741"}, Faults: repeated("split", "minority", 2*brief, extended, 2*brief),
+			Guards: []string{"etcd#741"}, Load: staleReads, Faults: repeated("split", "minority", 2*brief, extended, 2*brief),
 		},
 		{
 			Name: "split-majority", What: "five members are partitioned, with the leader in the majority, and the leader is killed", Members: of(5, Quoin),

@@ -14,7 +14,7 @@ type Kind interface {
 }
 
 // kinds lists all kinds, with their default settings.
-var kinds = []Kind{Mixed{}, Leases{}, Locks{}, Watches{}, Auth{}, Kubernetes{}, Counters{}, Large{}, Compactor{}, Subscribers{}}
+var kinds = []Kind{Mixed{}, Leases{}, Locks{}, Watches{}, Auth{}, Kubernetes{}, Counters{}, Large{}, Compactor{}, Subscribers{}, Readers{}}
 
 // Names returns the names of all kinds.
 func Names() (names []string) {

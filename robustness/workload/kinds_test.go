@@ -21,6 +21,7 @@ var wantOutcomes = map[string][]string{
 	"counters":   {"TxnRequest ok", "RangeRequest ok"},
 	"large":      {"PutRequest ok", "RangeRequest ok", "TxnRequest ok"},
 	"compactor":  {"RangeRequest ok", "CompactionRequest ok"},
+	"readers":    {"RangeRequest ok"},
 }
 
 // loadFor runs a workload until enough returns true.
@@ -56,7 +57,7 @@ func TestEveryKind(t *testing.T) {
 				}
 				checkConsistent(t, setUp.Recorder)
 				o.User = rootName
-			case "watches", "subscribers":
+			case "watches", "subscribers", "readers":
 				load = append(load, Mixed{})
 			case "compactor":
 				load = []Kind{Mixed{Clients: 2}, Compactor{Rate: 20, Behind: 20}}
@@ -187,6 +188,25 @@ func TestFencedWritesNameTheirFence(t *testing.T) {
 	}
 	if written == 0 {
 		t.Error("nobody wrote")
+	}
+}
+
+func TestReadersStayWithAFailedMember(t *testing.T) {
+	failed := unreachableTarget(t)
+	o := Options{Seed: 1, Targets: []Target{startMember(t).Target, failed}}
+	r := loadFor(t, o, func(r *Recorder) bool {
+		reads := map[string]int{}
+		for _, op := range r.Operations() {
+			reads[op.Member]++
+		}
+		return reads[failed.Name] >= 10 && reads[o.Targets[0].Name] >= 10
+	}, Readers{Clients: 2, Rate: 100})
+	memberOf := map[int]string{}
+	for _, op := range r.Operations() {
+		if before, ok := memberOf[op.Client]; ok && before != op.Member {
+			t.Fatalf("client %d switched from %s to %s", op.Client, before, op.Member)
+		}
+		memberOf[op.Client] = op.Member
 	}
 }
 
