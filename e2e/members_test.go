@@ -425,6 +425,8 @@ var _ = Describe("a removed member", func() {
 		gone := others(c, leaderOf(ctx, c))[0]
 		left := others(c, gone)
 		remove(ctx, connect(c, left...), idOf(ctx, c, gone))
+		// The member learns of its removal after the client does. A write that it accepts in between has an unknown outcome, and fails.
+		Eventually(gone.Log, "60s", "10ms").Should(ContainSubstring("the member has been permanently removed from the cluster"))
 		for until := time.Now().Add(1500 * time.Millisecond); time.Now().Before(until); { // it stays for a second
 			Expect(second(connect(c, append([]*cluster.Member{gone}, left...)...).Put(ctx, "key", "value"))).To(Succeed())
 		}
