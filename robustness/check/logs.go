@@ -94,8 +94,9 @@ func (e *evidence) scanLog(ctx context.Context, m history.Member, visit func(lin
 	}
 }
 
-// ownLoss is the message with which a member reports that it lost its own data. lossReports also matches reports about a peer.
-const ownLoss = "this member lost its data"
+// ownLoss starts the error with which a member reports that it lost its own data. Later in an error, the same words quote a peer's
+// response. lossReports also matches reports about a peer.
+const ownLoss = `"error":"etcdserver: this member lost its data`
 
 var lossReports = []string{"lost its data", "history differs", "has a different history"}
 

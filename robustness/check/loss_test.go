@@ -125,6 +125,8 @@ func TestLostDataNeedsAFaultThatExplainsIt(t *testing.T) {
 	const (
 		own  = "etcdserver: this member lost its data and does not vote until it has caught up"
 		peer = "etcdserver: a peer has a different history"
+		// A member that asks a rejoining peer for a database logs the peer's refusal.
+		quoted = "http://127.0.1.2:2380: " + own
 	)
 	for _, c := range []struct {
 		text     string
@@ -138,6 +140,8 @@ func TestLostDataNeedsAFaultThatExplainsIt(t *testing.T) {
 		{own, fault("wipe", 4*time.Second, 5*time.Second, "m0"), 1},
 		{own, fault("rollback-outage", time.Second, 2*time.Second, "m0"), 0},
 		{peer, fault("restore", time.Second, 2*time.Second, "m1"), 0},
+		{quoted, fault("restore", time.Second, 2*time.Second, "m1"), 0},
+		{quoted, fault("power-cut", time.Second, 2*time.Second, "m1"), 1},
 	} {
 		r := &history.Record{
 			Started: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Members: []history.Member{{Name: "m0", LogFile: "m0.log"}}, Faults: []history.Fault{c.fault},
