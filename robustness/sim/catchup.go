@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
 )
 
 // catchUpTime is about how long a member needs to reconnect and install a snapshot.
@@ -24,10 +26,7 @@ func catchUp(m *machine, s injection) {
 			go defragment(m, s)
 		}
 	}
-	isolate(m, s)
-	for _, other := range s.others {
-		m.world.network.Break(m.host, other.host) // otherwise the entries in flight would still arrive
-	}
+	fallBehind(m, s)
 	rest := injection{duration: catchUpTime}
 	switch rand.IntN(6) {
 	case 0:
@@ -46,6 +45,34 @@ func catchUp(m *machine, s injection) {
 	}
 }
 
+// snapshotTwice makes a member need a second snapshot while the installation of the first waits for its disk.
+func (q *quiet) snapshotTwice() {
+	const outage = 4 * time.Second // enough for an election and more writes than the log keeps
+	up := shuffled(q.healthy)
+	m, s := up[0], injection{duration: outage, others: up[1:]}
+	if !q.setup.sendsSnapshots() || !q.allHealthy() || len(s.others) <= len(up)/2 {
+		return
+	}
+	// The leader prefers a snapshot only if the missed entries outweigh the database. Deleting an absent key grows just the log.
+	deletion := &pb.DeleteRangeRequest{Key: make([]byte, 8<<10)}
+	defer repeat(30*time.Millisecond, func() { _ = anyOf(s.others...).propose(&pb.InternalRaftRequest{DeleteRange: deletion}) })()
+	fallBehind(m, s)
+	if awaitLog(m, outage, func(message string) bool { return message == "applying snapshot" }) {
+		var stall sync.WaitGroup
+		stall.Go(func() { stallBackground(m, injection{duration: 2 * outage}) })
+		fallBehind(m, s)
+		stall.Wait()
+	}
+}
+
+// fallBehind isolates a member, and drops the messages that were sent to it meanwhile.
+func fallBehind(m *machine, s injection) {
+	isolate(m, s)
+	for _, other := range s.others {
+		m.world.network.Break(m.host, other.host) // otherwise the entries in flight would still arrive
+	}
+}
+
 // stallBackground stalls the syncs of snapshot files and database copies that start in the first second of the fault. Later syncs
 // overtake them.
 func stallBackground(m *machine, s injection) {
@@ -57,9 +84,16 @@ func stallBackground(m *machine, s injection) {
 // crashAtLog crashes a member while it logs one of its next messages that contain topic. Steps without a sync between them take no
 // simulated time, so a crash at a random instant almost never separates them.
 func crashAtLog(m *machine, s injection, topic string) {
+	if awaitLog(m, s.duration, func(message string) bool { return strings.Contains(message, topic) && rand.IntN(2) == 0 }) {
+		anyOf(kill, powerCut)(m, injection{duration: restartDelay})
+	}
+}
+
+// awaitLog reports whether a member logs a matching message in time. The goroutine that logs it pauses, so that the caller acts first.
+func awaitLog(m *machine, timeout time.Duration, matches func(message string) bool) bool {
 	logging := make(chan struct{})
 	m.onLog = func(message string) {
-		if !strings.Contains(message, topic) || rand.IntN(2) > 0 {
+		if !matches(message) {
 			return
 		}
 		select {
@@ -70,7 +104,8 @@ func crashAtLog(m *machine, s injection, topic string) {
 	}
 	select {
 	case <-logging:
-		anyOf(kill, powerCut)(m, injection{duration: restartDelay})
-	case <-time.After(s.duration):
+		return true
+	case <-time.After(timeout):
+		return false
 	}
 }

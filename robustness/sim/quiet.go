@@ -33,6 +33,7 @@ var quietEvents = map[string]struct {
 	"strike-all":        {2, (*quiet).injectEverywhere},
 	"slow-disks":        {1, (*quiet).slowDisks},
 	"interrupt-defrag":  {2, (*quiet).interruptDefragmentation},
+	"snapshot-twice":    {3, (*quiet).snapshotTwice},
 	"remove-side-files": {1, (*quiet).upgrade},
 	"age":               {1, (*quiet).ageCluster},
 	"suspend":           {1, (*quiet).suspend},
