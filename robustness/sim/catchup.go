@@ -60,6 +60,7 @@ func (q *quiet) snapshotTwice() {
 	if awaitLog(m, outage, func(message string) bool { return message == "applying snapshot" }) {
 		var stall sync.WaitGroup
 		stall.Go(func() { stallBackground(m, injection{duration: 2 * outage}) })
+		time.AfterFunc(outage/2, func() { transferAmong(s.others) }) // the sender of a snapshot keeps the entries that follow it
 		fallBehind(m, s)
 		stall.Wait()
 	}
