@@ -159,7 +159,10 @@ func (a *audit) drained(p *pod) {
 		running[i] = m.isRunning() && !m.process.stopping
 	}
 	runs := func(i int) bool { return running[i] }
-	stays := func(i int) bool { return running[i] && a.pods[i] != nil && !a.pods[i].terminating }
+	// A peer that has only just started may still have been starting in the last reports that this member read.
+	stays := func(i int) bool {
+		return running[i] && a.pods[i] != nil && !a.pods[i].terminating && time.Since(a.pods[i].runningSince) >= reportAge
+	}
 	// The first member exits if all are terminating, even while this one is deciding to rely on it.
 	reliedOnFirst := p.signaled.Before(a.exits[0].at) && time.Since(a.exits[0].at) < reportAge &&
 		a.majority(func(i int) bool { return i == 0 || runs(i) })

@@ -42,7 +42,7 @@ func (c *container) runMember() (removed bool) {
 		return false
 	}
 	port.Attach(running)
-	c.member = running
+	c.member, c.pod.runningSince = running, time.Now()
 	serving, stopServing := context.WithCancel(context.Background())
 	go func() {
 		if err := running.CompareFirst(serving); err != nil && serving.Err() == nil && !errors.Is(err, member.ErrStopped) {

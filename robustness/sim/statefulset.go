@@ -38,6 +38,7 @@ type pod struct {
 	ordinal, revision int
 	size              int // the value in its size file
 	scheduled         bool
+	runningSince      time.Time // when its member last completed its startup
 	readySince        time.Time // zero if it is not ready
 	terminating       bool
 	signaled          time.Time     // when its container got SIGTERM
