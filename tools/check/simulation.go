@@ -25,7 +25,7 @@ func simulation(c *counts, to level) error {
 		hash := fnv.New32a()
 		hash.Write(trees)
 		first := fmt.Sprint("--first=", hash.Sum32())
-		args, auto = []string{"--for=65s", first}, []string{"--for=20s", first}
+		args, auto = []string{"--seeds=200", first}, []string{"--seeds=150", first}
 	}
 	simulate(c, args)
 	simulate(c, append(auto, "--auto"))
