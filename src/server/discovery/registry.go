@@ -190,7 +190,7 @@ func (r Registry) founders(first []registration) (string, error) {
 	names := map[string]bool{}
 	texts := make([]string, len(first))
 	for i, one := range first {
-		texts[i] = one.text
+		texts[i] = strings.Trim(one.text, ", \t\r\n") // a stray comma is valid only at the ends of the list
 		if names[one.name] {
 			return "", fmt.Errorf("%w: two members are named %q; use a different --name on each member, and a new discovery token",
 				ErrTaken, one.name)

@@ -10,7 +10,8 @@ import (
 
 // FuzzReports: of what others wrote at a registry, a cluster comes that has as many members as reports were counted, or none does.
 func FuzzReports(f *testing.F) {
-	for _, values := range []string{"a=http://h:1\nb=http://h:2,b=https://i:3", "a=http://h:1\n a=http://h:2", "a=http://h:1\na=http://h:2", "\na\n=", "a=http://h:1,b=http://h:2"} {
+	for _, values := range []string{"a=http://h:1\nb=http://h:2,b=https://i:3", "a=http://h:1\n a=http://h:2", "a=http://h:1\na=http://h:2", "\na\n=", "a=http://h:1,b=http://h:2",
+		"a=http://h:1,\nb=http://h:2", "a=http://h:1\n ,b=http://h:2"} {
 		f.Add(values)
 	}
 	f.Fuzz(func(t *testing.T, values string) {
