@@ -7,8 +7,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
 	"text/template"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"quoin.dev/quoin/e2e/interop/lab"
 	"quoin.dev/quoin/internal/launch"
@@ -41,6 +45,19 @@ func (r *run) openPath(member string) string {
 	args := map[string][]string{"haproxy": {"-db", "-f"}, "nginx": {"-e", "stderr", "-p", dir, "-c"}}[proxy]
 	r.serve(address, r.find(proxy), append(args, file.Name())...)
 	return address
+}
+
+// truncatedByHAProxy reports whether err is a gRPC response that HAProxy 2 has ended early. 2.6.12 does that when large responses share
+// a connection, and 3.0.11 does not; see haproxy/haproxy#2388 for the likely cause. The path nginx-h2 detects a truncation by the member.
+func (c *testCase) truncatedByHAProxy(t *testing.T, err error) bool {
+	s := status.Convert(err)
+	if c.path != "haproxy-h2" || s.Code() != codes.Internal ||
+		s.Message() != "unexpected EOF" && s.Message() != "server closed the stream without sending trailers" {
+		return false
+	}
+	version, err := exec.Command((&run{t: t}).find("haproxy"), "-v").Output()
+	must(t, err)
+	return strings.Contains(string(version), " version 2.")
 }
 
 // find returns the path of a binary, or skips the case.
