@@ -19,6 +19,8 @@ func TestMemberIsReadyWhenItsSnapshotHasItsName(t *testing.T) {
 	c.start(t, 0, 1, 2)
 	leader := c.members[c.awaitLeader(t)]
 	late := (place(c, leader) + 1) % 3
+	// A member that does not know the cluster version catches up before it publishes, and would wait for the withheld snapshot.
+	w.Eventually(c.members[late].proposer.Dialect.Settled, "30s").Should(BeTrue())
 	c.stop(late)
 	for i := range 100 {
 		leader.put(t, "k", strconv.Itoa(i))
