@@ -104,14 +104,14 @@ func (c *deployed) etcdctl(i int, args ...string) string {
 		command = append(command, "--endpoints=https://127.0.0.1:2379",
 			"--cacert="+c.pki+"/ca.crt", "--cert="+c.pki+"/member.crt", "--key="+c.pki+"/member.key")
 	}
-	return c.eventually(c.containers[i], append(command, args...)...)
+	return c.execUntilSuccess(c.containers[i], append(command, args...)...)
 }
 
 // awaitReady waits until a member serves reads and passes the tool's probes.
 func (c *deployed) awaitReady(i int) {
 	c.etcdctl(i, "get", "ready")
 	for _, command := range c.execProbes {
-		c.eventually(c.containers[i], strings.Fields(command)...)
+		c.execUntilSuccess(c.containers[i], strings.Fields(command)...)
 	}
 	address := c.do("inspect", "--format", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", c.containers[i])
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}

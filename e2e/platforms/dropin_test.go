@@ -31,7 +31,7 @@ func TestDropInImage(t *testing.T) {
 			c := newSandbox(t).deploy(d, etcd)
 			c.etcdctl(0, "put", "writer", "etcd")
 			c.changeImage(dropIn)
-			c.Expect(c.eventually(c.containers[0], "etcd", "--version")).To(ContainSubstring("quoin Version"))
+			c.Expect(c.execUntilSuccess(c.containers[0], "etcd", "--version")).To(ContainSubstring("quoin Version"))
 			c.expectValue("writer", "etcd")
 			c.etcdctl(1, "put", "writer", "quoin")
 			c.changeImage(etcd)
@@ -47,11 +47,11 @@ func TestDropInImage(t *testing.T) {
 func testDefaultCommand(s *sandbox, etcd, dropIn string) {
 	volume := s.hostPath(0, 0o700)
 	container := s.start("--volume", volume+":/var/lib/etcd", etcd)
-	s.eventually(container, "etcdctl", "put", "writer", "etcd")
+	s.execUntilSuccess(container, "etcdctl", "put", "writer", "etcd")
 	s.stop(container)
 	s.Expect(filepath.Join(volume, "default.etcd", "member")).To(BeADirectory())
 	container = s.start("--volume", volume+":/var/lib/etcd", dropIn)
-	s.Expect(s.eventually(container, "etcdctl", "get", "writer")).To(Equal("writer\netcd"))
+	s.Expect(s.execUntilSuccess(container, "etcdctl", "get", "writer")).To(Equal("writer\netcd"))
 	s.Expect(s.do("top", container, "-eo", "pid,uid,args")).To(MatchRegexp(`(?m)^\s*\d+\s+0\s+/usr/local/bin/etcd$`))
 }
 
@@ -59,13 +59,13 @@ func testDefaultCommand(s *sandbox, etcd, dropIn string) {
 func testRestoreWithoutRoot(s *sandbox, dropIn string) {
 	options := append(strings.Fields(cozystackOptions), "--volume", s.hostPath(65532, fsGroupMode)+":/var/lib/etcd", dropIn)
 	container := s.start(options...)
-	s.eventually(container, "etcdctl", "put", "kept", "here")
-	s.eventually(container, "etcdctl", "snapshot", "save", "snapshot.db")
+	s.execUntilSuccess(container, "etcdctl", "put", "kept", "here")
+	s.execUntilSuccess(container, "etcdctl", "snapshot", "save", "snapshot.db")
 	s.stop(container)
 	out, err := s.run(slices.Concat(options, strings.Fields("/usr/local/bin/etcdutl snapshot restore snapshot.db --data-dir /var/lib/etcd/restored"))...)
 	s.Expect(err).NotTo(HaveOccurred(), out)
 	container = s.start(append(options, "etcd", "--data-dir=/var/lib/etcd/restored")...)
-	s.Expect(s.eventually(container, "etcdctl", "get", "kept")).To(Equal("kept\nhere"))
+	s.Expect(s.execUntilSuccess(container, "etcdctl", "get", "kept")).To(Equal("kept\nhere"))
 }
 
 const composeForEtcd = `

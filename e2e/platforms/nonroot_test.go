@@ -26,7 +26,7 @@ func TestDefaultImageBesideEtcdsData(t *testing.T) {
 	s := newSandbox(t)
 	volume := s.hostPath(0, 0o755)
 	container := s.start("--volume", volume+":/var/lib/etcd", etcd)
-	s.eventually(container, "etcdctl", "put", "writer", "etcd")
+	s.execUntilSuccess(container, "etcdctl", "put", "writer", "etcd")
 	s.stop(container)
 	refusal := ContainSubstring("refusing to start empty")
 
@@ -43,14 +43,14 @@ func TestDefaultImageBesideEtcdsData(t *testing.T) {
 
 	// Both remedies that the message names work.
 	container = s.start(mount, "--env=QUOIN_ETCD_DIRS=", quoin)
-	s.Expect(s.eventually(container, "quoinctl", "get", "writer")).To(BeEmpty())
+	s.Expect(s.execUntilSuccess(container, "quoinctl", "get", "writer")).To(BeEmpty())
 	s.Expect(exec.Command("chown", "-R", "65532:65532", volume).Run()).To(Succeed())
 	s.Expect(s.fails(mount, quoin)).To(And(refusal, ContainSubstring("--data-dir=/var/lib/etcd/default.etcd")))
 	container = s.start(mount, quoin, "quoin", "--data-dir=/var/lib/etcd/default.etcd")
-	s.Expect(s.eventually(container, "quoinctl", "get", "writer")).To(Equal("writer\netcd"))
+	s.Expect(s.execUntilSuccess(container, "quoinctl", "get", "writer")).To(Equal("writer\netcd"))
 
 	container = s.start("--volume", s.volume()+":/var/lib/etcd", quoin)
-	s.eventually(container, "quoinctl", "put", "writer", "quoin")
+	s.execUntilSuccess(container, "quoinctl", "put", "writer", "quoin")
 	s.Expect(s.do("logs", container)).To(ContainSubstring("an empty volume is mounted at one of etcd's paths"))
 }
 
@@ -60,10 +60,10 @@ func TestDefaultImageNamesItsUser(t *testing.T) {
 	s := newSandbox(t)
 	shared := s.hostPath(65532, fsGroupMode)
 	member := s.start("--volume", shared+":/shared", quoin)
-	s.eventually(member, "quoinctl", "snapshot", "save", "/shared/snapshot.db")
+	s.execUntilSuccess(member, "quoinctl", "snapshot", "save", "/shared/snapshot.db")
 	ofRoot := s.hostPath(0, 0o755)
 	asRoot := s.start("--user=0", "--volume", ofRoot+":/volume", quoin, "quoin", "--data-dir=/volume")
-	s.eventually(asRoot, "quoinctl", "put", "writer", "root")
+	s.execUntilSuccess(asRoot, "quoinctl", "put", "writer", "root")
 	s.stop(asRoot)
 
 	empty := "--volume=" + s.volume() + ":/volume --volume=" + shared + ":/shared"

@@ -92,8 +92,8 @@ func (s *sandbox) stop(container string) {
 	s.do("rm", container)
 }
 
-// eventually repeats a command in a container until it succeeds, and returns its output.
-func (s *sandbox) eventually(container string, command ...string) (out string) {
+// execUntilSuccess repeats a command in a container until it succeeds, and returns its output.
+func (s *sandbox) execUntilSuccess(container string, command ...string) (out string) {
 	s.t.Helper()
 	s.Eventually(func() (err error) {
 		out, err = docker(slices.Concat([]string{"exec", container}, command)...)

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/onsi/gomega"
 	"go.etcd.io/bbolt"
 	"go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/sys/unix"
@@ -167,12 +166,6 @@ func mount(t *testing.T, o Options) (d *Disk, mountpoint, backing string) {
 		}
 	})
 	return d, o.Mountpoint, o.Backing
-}
-
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	gomega.NewWithT(t).Eventually(holds, waitTimeout, time.Millisecond).Should(gomega.BeTrue(), what)
 }
 
 // everything runs all kinds of file operations in a directory, and prints their results.

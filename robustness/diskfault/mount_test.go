@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"quoin.dev/pkg/testwait"
 )
 
 func TestMountPassesEverythingThrough(t *testing.T) {
@@ -110,7 +112,7 @@ func TestFrozenDiskLetsProcessesDie(t *testing.T) {
 			c := start(t, name, mountpoint)
 			c.line()
 			id := d.Set(Rule{Freeze: true})
-			eventually(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
+			testwait.For(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
 			c.kill()
 			d.Clear(id)
 			if name == "write" {
@@ -130,7 +132,7 @@ func TestFrozenDiskLetsMappersDie(t *testing.T) {
 	c.line()
 	id := d.Set(Rule{Op: Read, Freeze: true})
 	c.send("")
-	eventually(t, "a page that is read", func() bool { return d.Bit(id) > 0 })
+	testwait.For(t, "a page that is read", func() bool { return d.Bit(id) > 0 })
 	c.kill()
 }
 
@@ -141,7 +143,7 @@ func TestFrozenDiskOutlastsSignals(t *testing.T) {
 	c.line()
 	id := d.Set(Rule{Op: Fsync, Freeze: true})
 	c.send("")
-	eventually(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
+	testwait.For(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
 	for range 5 {
 		if err := c.cmd.Process.Signal(syscall.SIGURG); err != nil {
 			t.Fatal(err)
@@ -158,7 +160,7 @@ func TestUnmountEndsWhatWaits(t *testing.T) {
 	c := start(t, "write", mountpoint)
 	c.line()
 	id := d.Set(Rule{Freeze: true})
-	eventually(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
+	testwait.For(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
 	if err := d.Unmount(); err != nil {
 		t.Fatal(err)
 	}
@@ -260,7 +262,7 @@ func TestDatabasesSurvivePowerCuts(t *testing.T) {
 					acknowledged = found
 					// Cut the power during a sync.
 					id := d.Set(Rule{Op: Fsync, Freeze: true, After: rng.IntN(30)})
-					eventually(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
+					testwait.For(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
 					if output := c.kill(); len(output) > 0 {
 						if acknowledged, err = strconv.Atoi(output[len(output)-1]); err != nil {
 							t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/robustness/history"
 )
 
@@ -15,13 +16,13 @@ func TestTheLogGoesOnOverARestart(t *testing.T) {
 	defer w.Stop()
 	for range 2 {
 		reached := w.Acknowledged() + 30
-		eventually(t, "writes are acknowledged", func() bool { return w.Acknowledged() >= reached })
+		testwait.For(t, "writes are acknowledged", func() bool { return w.Acknowledged() >= reached })
 		m.stop()
 		m.start(t)
 	}
 	reached := w.Acknowledged() + 30
-	eventually(t, "writes are acknowledged again", func() bool { return w.Acknowledged() >= reached })
-	eventually(t, "the log is read again", func() bool { return len(r.Watches()) >= 3 })
+	testwait.For(t, "writes are acknowledged again", func() bool { return w.Acknowledged() >= reached })
+	testwait.For(t, "the log is read again", func() bool { return len(r.Watches()) >= 3 })
 	w.Stop()
 	checkConsistent(t, r)
 	checkComplete(t, r, m.Target)
@@ -39,7 +40,7 @@ func TestClientsLeaveAMemberThatIsGone(t *testing.T) {
 	r := NewRecorder()
 	w := Start(t.Context(), Options{Seed: 1, Recorder: r, Targets: []Target{gone, m.Target}}, Mixed{Clients: 4})
 	defer w.Stop()
-	eventually(t, "all clients get answers", func() bool {
+	testwait.For(t, "all clients get answers", func() bool {
 		served := map[int]bool{}
 		for _, op := range r.Operations() {
 			served[op.Client] = served[op.Client] || op.Outcome == history.OK
@@ -62,9 +63,9 @@ func TestTargetsComeAndGo(t *testing.T) {
 	watched := func() bool {
 		return slices.ContainsFunc(r.Watches(), func(w history.Watch) bool { return w.Member == "late" })
 	}
-	eventually(t, "the new target is watched", watched)
+	testwait.For(t, "the new target is watched", watched)
 	w.RemoveTarget("late")
-	eventually(t, "the watch of what was taken away ends", func() bool {
+	testwait.For(t, "the watch of what was taken away ends", func() bool {
 		return slices.ContainsFunc(r.Watches(), func(w history.Watch) bool { return strings.Contains(w.Error, errRemoved.Error()) })
 	})
 	w.Stop()
@@ -86,7 +87,7 @@ func TestTheLogBeginsWhereThePastBegins(t *testing.T) {
 	r := NewRecorder()
 	w := Start(t.Context(), Options{Recorder: r, Targets: []Target{m.Target}})
 	defer w.Stop()
-	eventually(t, "the log goes on", func() bool { return len(r.Watches()) == 2 && len(r.Watches()[1].Heard) > 1 })
+	testwait.For(t, "the log goes on", func() bool { return len(r.Watches()) == 2 && len(r.Watches()[1].Heard) > 1 })
 	w.Stop()
 	all := r.Watches()
 	if all[0].Heard[1].Response.CompactRevision != 8 || !strings.Contains(all[0].Error, "compacted") || all[1].Resumes != 0 || all[1].Request.StartRevision != 8 {

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/onsi/gomega"
 	"go.uber.org/zap"
 
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
@@ -75,7 +75,7 @@ func (m *testMember) startProcess(t *testing.T, binary string) {
 		t.Fatal(err)
 	}
 	c, _ := oneClient(t, m.Target)
-	eventually(t, "the server answers", func() bool {
+	testwait.For(t, "the server answers", func() bool {
 		_, err := c.read(getRequest("k"))
 		return err == nil || matchesError(err, rpctypes.ErrGRPCUserEmpty)
 	})
@@ -100,10 +100,4 @@ func unreachableTarget(t *testing.T) Target {
 	}
 	defer l.Close()
 	return Target{Name: "nobody", Endpoint: l.Addr().String()}
-}
-
-// eventually waits until holds returns true, and fails the test after a minute.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	gomega.NewWithT(t).Eventually(holds, time.Minute, 5*time.Millisecond).Should(gomega.BeTrue(), what)
 }

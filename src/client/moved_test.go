@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/testwait"
 )
 
 // A member that was removed from its cluster may run on, cut off from the others: it tells of nothing more, and its connection
@@ -31,7 +32,7 @@ func TestWatchStaysWhileNoOtherEndpointIsReached(t *testing.T) {
 	m, c, d, ch := watchOne(t, client.Config{})
 	address := refusing(t)
 	c.SetEndpoints(address)
-	eventually(t, "the new endpoint is tried", func() bool { return c.Unreachable() != nil })
+	testwait.For(t, "the new endpoint is tried", func() bool { return c.Unreachable() != nil })
 	d.say(t, told(0, 8))
 	expect(t, ch, 8)
 	late := start(t, &member{}, listenOn(t, address))

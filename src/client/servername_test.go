@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/pkg/tlsfiles/certtest"
 )
 
@@ -135,12 +136,12 @@ func TestEachEndpointIsVerifiedByItsHost(t *testing.T) {
 		t.Errorf("asked for %q", got)
 	}
 	c.SetEndpoints("https://" + byName.address) // whose certificate does not name the address
-	eventually(t, "the member is refused by its address", func() bool {
+	testwait.For(t, "the member is refused by its address", func() bool {
 		err := c.Unreachable()
 		return err != nil && strings.Contains(err.Error(), "certificate for 127.0.0.1")
 	})
 	c.SetEndpoints("localhost:" + port)
-	eventually(t, "the member is reached by its name", func() bool { return rounds(t, c, 3, &byName.member)[0] == 3 })
+	testwait.For(t, "the member is reached by its name", func() bool { return rounds(t, c, 3, &byName.member)[0] == 3 })
 }
 
 func TestAuthorityOfTheProgram(t *testing.T) {

@@ -29,6 +29,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/pkg/tlsfiles/certtest"
 )
 
@@ -73,7 +74,7 @@ func trusting(t *testing.T, ca *certtest.Authority) *tls.Config {
 func errorAfterFailures(t *testing.T, c *client.Client) *client.UnreachableError {
 	t.Helper()
 	var why *client.UnreachableError
-	eventually(t, "each endpoint has failed", func() bool {
+	testwait.For(t, "each endpoint has failed", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		_, err := c.Get(ctx, "k")
@@ -211,7 +212,7 @@ func TestEndsThatAreNoFailureToConnect(t *testing.T) {
 		return ctx.Err()
 	}}, listen(t))
 	c = open(t, client.Config{Endpoints: []string{refusing(t)}}, slow)
-	eventually(t, "a member is connected", func() bool {
+	testwait.For(t, "a member is connected", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		_, err := c.Put(ctx, "k", "v")
@@ -246,12 +247,12 @@ func TestOutageIsLogged(t *testing.T) {
 		c.Watch(ctx, "k")
 	}()
 	began := func() int { return logs.FilterMessageSnippet("no member can be reached").Len() }
-	eventually(t, "the outage is logged", func() bool { return began() > 0 })
+	testwait.For(t, "the outage is logged", func() bool { return began() > 0 })
 	if why := fmt.Sprint(logs.All()[0].ContextMap()["error"]); !strings.Contains(why, "http://"+address+": connection refused") {
 		t.Errorf("logged %q", why)
 	}
 	start(t, &member{}, listenOn(t, address))
-	eventually(t, "its end is logged", func() bool { return logs.FilterMessageSnippet("reconnected to a member").Len() == 1 })
+	testwait.For(t, "its end is logged", func() bool { return logs.FilterMessageSnippet("reconnected to a member").Len() == 1 })
 	if began() != 1 {
 		t.Errorf("logged %d times", began())
 	}

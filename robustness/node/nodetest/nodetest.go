@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/node"
 )
@@ -144,7 +145,7 @@ func (l *lab) start(n node.Node, args ...string) {
 		l.Fatal(err)
 	}
 	started := time.Since(begin)
-	l.waitFor("the probe answers", func() error {
+	testwait.NoError(l, "the probe answers", func() error {
 		_, err := l.get(n, "/from")
 		return err
 	})
@@ -172,21 +173,6 @@ func probeURL(n node.Node, path string, parameters ...string) string {
 		query.Set(pair[0], pair[1])
 	}
 	return fmt.Sprintf("http://%s:%d%s?%s", n.Addr(), port, path, query.Encode())
-}
-
-func (l *lab) waitFor(what string, f func() error) {
-	l.Helper()
-	deadline := time.Now().Add(timeout)
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			l.Fatalf("after %s, not so: %s: %v", timeout, what, err)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
 }
 
 func (l *lab) signal(n node.Node, s syscall.Signal) {

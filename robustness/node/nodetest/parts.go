@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/robustness/node"
 )
 
@@ -74,7 +75,7 @@ func earlySignal(l *lab, first, _ node.Node) {
 func pause(l *lab, first, _ node.Node) {
 	l.start(first)
 	l.signal(first, syscall.SIGSTOP)
-	l.waitFor("the process stands", func() error {
+	testwait.NoError(l, "the process stands", func() error {
 		if !node.Stands(first.PID()) {
 			return errors.New("it runs")
 		}

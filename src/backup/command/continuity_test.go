@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 )
@@ -62,7 +63,7 @@ func (s *site) expectOnly(existed []string, args ...string) {
 // awaitNewest waits until the last of the states is restored by default. Meanwhile a restore may fail, but not invent a state.
 func (s *site) awaitNewest(existed []string, args ...string) {
 	s.t.Helper()
-	s.eventually("the newest state", func() bool {
+	testwait.For(s.t, "the newest state", func() bool {
 		got, ok := s.fetched(args...)
 		if ok && !slices.Contains(existed, got) {
 			s.t.Fatalf("the newest state never existed:\n%s", got)
@@ -134,7 +135,7 @@ func TestHistoryThatChangesBehindAProxyIsNotMixed(t *testing.T) {
 			existed := append(s.states(), other.states()...)
 			s.become(other)
 			if c.every == "1h" {
-				s.eventually("the watch to deliver", func() bool { return s.delivered.Load() >= 4 || len(s.list()) > 1 })
+				testwait.For(s.t, "the watch to deliver", func() bool { return s.delivered.Load() >= 4 || len(s.list()) > 1 })
 				stop()
 				s.expectOnly(existed)
 				stop = s.start()
@@ -152,7 +153,7 @@ func TestLastWritesBeforeAWipeAreStored(t *testing.T) {
 	stop := s.run("--every=1h")
 	before := s.txns.Load()
 	s.put(0, "a")
-	s.eventually("the write to be confirmed", func() bool { return s.txns.Load() > before })
+	testwait.For(s.t, "the write to be confirmed", func() bool { return s.txns.Load() > before })
 	want := s.states()[1]
 	s.become(empty)
 	stop()
@@ -199,7 +200,7 @@ func TestRestartAfterACompactionContinuesWithIncrements(t *testing.T) {
 	s.compact(3)
 	s.put(0, "c")
 	stop = s.start()
-	s.eventually("a trial restore", func() bool { return len(s.files("verification_*_1_4.json")) > 0 })
+	testwait.For(s.t, "a trial restore", func() bool { return len(s.files("verification_*_1_4.json")) > 0 })
 	stop()
 	if l := s.list(); len(l) != 1 || l[0].LastRevision != 5 {
 		t.Errorf("got %+v", l)

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"quoin.dev/pkg/testwait"
 )
 
 // TestMain keeps the S3 library away from this machine's credentials and from the metadata service.
@@ -91,16 +94,12 @@ func (s *site) list() (rows []listed) {
 
 func (s *site) await(ok func(listed) bool) {
 	s.t.Helper()
-	s.eventually("a matching copy", func() bool { return slices.ContainsFunc(s.list(), ok) })
-}
-
-func (s *site) eventually(what string, done func() bool) {
-	s.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("still waiting for %s with %+v", what, s.list())
+	testwait.NoError(s.t, "a matching copy", func() error {
+		if copies := s.list(); !slices.ContainsFunc(copies, ok) {
+			return fmt.Errorf("found %+v", copies)
 		}
-	}
+		return nil
+	})
 }
 
 func reaches(revision int64) func(listed) bool {

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/proxy/gateway"
 )
 
@@ -175,16 +176,6 @@ func who(t *testing.T, address string) string {
 	return name
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, true func() bool) {
-	t.Helper()
-	for end := time.Now().Add(deadline); !true(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("this did not happen: " + what)
-		}
-	}
-}
-
 // TestHalfClosed: a client may end what it sends and still wait for the answer.
 func TestHalfClosed(t *testing.T) {
 	address, _, _ := start(t, gateway.Options{Endpoints: []string{"http://" + serve(t, "a", "127.0.0.1:0").address() + "/"}})
@@ -234,7 +225,7 @@ func TestDeadMemberIsLeftOutUntilItIsBack(t *testing.T) {
 	a, b := serve(t, "a", "127.0.0.1:0"), serve(t, "b", "127.0.0.1:0")
 	address, log, _ := start(t, gateway.Options{Endpoints: []string{a.address(), b.address()}})
 	seen := map[string]bool{}
-	until(t, "both members are used", func() bool {
+	testwait.For(t, "both members are used", func() bool {
 		seen[who(t, address)] = true
 		return seen["a"] && seen["b"]
 	})
@@ -244,9 +235,9 @@ func TestDeadMemberIsLeftOutUntilItIsBack(t *testing.T) {
 			t.Fatalf("reached %q", got)
 		}
 	}
-	until(t, "the log says that a member is left out", func() bool { return log.FilterMessageSnippet("endpoint is unavailable").Len() == 1 })
+	testwait.For(t, "the log says that a member is left out", func() bool { return log.FilterMessageSnippet("endpoint is unavailable").Len() == 1 })
 	serve(t, "a again", a.address())
-	until(t, "the member is used again", func() bool { return who(t, address) == "a again" })
+	testwait.For(t, "the member is used again", func() bool { return who(t, address) == "a again" })
 	if log.FilterMessageSnippet("available again").Len() != 1 {
 		t.Errorf("the log is %v", log.All())
 	}
@@ -282,7 +273,7 @@ func TestAllMembersAreReplaced(t *testing.T) {
 		}
 	}
 	seen := map[string]bool{}
-	until(t, "all new members are used", func() bool {
+	testwait.For(t, "all new members are used", func() bool {
 		seen[who(t, address)] = true
 		return seen["a2"] && seen["b2"] && seen["c2"]
 	})
@@ -304,7 +295,7 @@ func TestClusterMoves(t *testing.T) {
 	_ = b.Close()
 	serve(t, "b", b.Addr().String())
 	names.set("cluster", "127.0.0.2")
-	until(t, "the member at the new address is reached", func() bool { return who(t, address) == "b" })
+	testwait.For(t, "the member at the new address is reached", func() bool { return who(t, address) == "b" })
 }
 
 // TestNameWithAnUnusedAddress: localhost is ::1 as well, where few members listen.
@@ -353,7 +344,7 @@ func TestNoGoroutineIsLeft(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
-	until(t, "the goroutines of all connections have ended", func() bool { return runtime.NumGoroutine() <= before })
+	testwait.For(t, "the goroutines of all connections have ended", func() bool { return runtime.NumGoroutine() <= before })
 }
 
 func TestTooManyConnections(t *testing.T) {
@@ -369,7 +360,7 @@ func TestTooManyConnections(t *testing.T) {
 		t.Errorf("the log is %v", log.All())
 	}
 	_ = first.Close()
-	until(t, "there is room again", func() bool { return who(t, address) == "a" })
+	testwait.For(t, "there is room again", func() bool { return who(t, address) == "a" })
 }
 
 // TestStop: a request that is under way gets its answer, and connections that nobody uses end at once.
@@ -402,7 +393,7 @@ func TestStop(t *testing.T) {
 		stop()
 		close(stopped)
 	}()
-	until(t, "the gateway listens no more", func() bool {
+	testwait.For(t, "the gateway listens no more", func() bool {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			_ = conn.Close()

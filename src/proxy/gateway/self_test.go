@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/proxy/gateway"
 )
 
@@ -57,10 +58,10 @@ func TestOwnAddressLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	names.list(service, &net.SRV{Target: "127.0.0.1.", Port: uint16(own.Port)})
-	until(t, "the log says that the endpoint is left out", func() bool { return log.FilterMessageSnippet("points to this gateway").Len() > 0 })
-	until(t, "no member is reached", func() bool { return who(t, address) == "" })
+	testwait.For(t, "the log says that the endpoint is left out", func() bool { return log.FilterMessageSnippet("points to this gateway").Len() > 0 })
+	testwait.For(t, "no member is reached", func() bool { return who(t, address) == "" })
 	names.list(service, &net.SRV{Target: "127.0.0.1.", Port: uint16(own.Port)}, &net.SRV{Target: "127.0.0.1.", Port: a.port()})
-	until(t, "the member is reached again", func() bool { return who(t, address) == "a" })
+	testwait.For(t, "the member is reached again", func() bool { return who(t, address) == "a" })
 	if n := log.FilterMessageSnippet("points to this gateway").Len(); n != 1 {
 		t.Errorf("the log says so %d times", n)
 	}

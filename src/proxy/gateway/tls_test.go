@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/pkg/tlsfiles"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/proxy/gateway"
@@ -134,7 +135,7 @@ func TestCertificatesAreVerifiedAgain(t *testing.T) {
 	_ = conn.Close()
 	_ = l.Close()
 	serve(t, "stranger", l.Addr().String())
-	until(t, "the stranger is not reached", func() bool { return who(t, address) == "" })
+	testwait.For(t, "the stranger is not reached", func() bool { return who(t, address) == "" })
 	if log.FilterMessageSnippet("endpoint is unavailable").Len() == 0 {
 		t.Errorf("the log is %v", log.All())
 	}

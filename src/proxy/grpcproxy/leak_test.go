@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/testwait"
 
 	"quoin.dev/proxy/internal/kit"
 )
@@ -43,5 +44,5 @@ func TestClientsLeaveNothingBehind(t *testing.T) {
 		visits.Wait()
 	}
 	const slack = 10
-	kit.Eventually(t, "the goroutines end", func() bool { return runtime.NumGoroutine() <= before+slack })
+	testwait.For(t, "the goroutines end", func() bool { return runtime.NumGoroutine() <= before+slack })
 }

@@ -14,6 +14,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/testwait"
 
 	"quoin.dev/proxy/internal/kit"
 )
@@ -47,8 +48,8 @@ func TestProxiesFindEachOther(t *testing.T) {
 	a, _ := start(t, address, register("a:1"))
 	b, _ := start(t, address, register("b:1"))
 	c := connect(t, a.Addr().String(), nil)
-	kit.Eventually(t, "all proxies are listed", func() bool { return slices.Equal(listed(t, c), []string{"a:1", "b:1", "c:1"}) })
-	kit.Eventually(t, "it is registered", func() bool { return len(a.members.registered()) == 3 }) // a proxy lists itself before that
+	testwait.For(t, "all proxies are listed", func() bool { return slices.Equal(listed(t, c), []string{"a:1", "b:1", "c:1"}) })
+	testwait.For(t, "it is registered", func() bool { return len(a.members.registered()) == 3 }) // a proxy lists itself before that
 	resp, err := direct.Get(testContext(t), "proxies/a:1")
 	if err != nil || len(resp.Kvs) != 1 || resp.Kvs[0].Lease == 0 {
 		t.Fatalf("registered %v, %v", resp, err)
@@ -57,7 +58,7 @@ func TestProxiesFindEachOther(t *testing.T) {
 		t.Errorf("registered %s, want %s", resp.Kvs[0].Value, want)
 	}
 	b.Stop(t.Context())
-	kit.Eventually(t, "a proxy that stops is taken out", func() bool { return slices.Equal(listed(t, c), []string{"a:1", "c:1"}) })
+	testwait.For(t, "a proxy that stops is taken out", func() bool { return slices.Equal(listed(t, c), []string{"a:1", "c:1"}) })
 	member.Stop()
 	a.Stop(t.Context()) // does not wait for the cluster
 }
@@ -101,7 +102,7 @@ func TestAllMembersAreReplaced(t *testing.T) {
 	synced := func() *observer.ObservedLogs { return logs.FilterMessage("auto-sync endpoints in use") }
 	awaitLogged := func(m *pb.Member) {
 		t.Helper()
-		kit.Eventually(t, "the proxy logs the URL of "+m.Name, func() bool { return synced().FilterField(zap.Strings("endpoints", m.ClientURLs)).Len() > 0 })
+		testwait.For(t, "the proxy logs the URL of "+m.Name, func() bool { return synced().FilterField(zap.Strings("endpoints", m.ClientURLs)).Len() > 0 })
 	}
 	awaitLogged(first)
 	c := connect(t, p.Addr().String(), nil)
@@ -109,11 +110,11 @@ func TestAllMembersAreReplaced(t *testing.T) {
 		next, leaveNext := join(name)
 		<-members
 		members <- []*pb.Member{next}
-		kit.Eventually(t, "the proxy knows the new member", func() bool { return reflect.DeepEqual(p.cluster.Endpoints(), next.ClientURLs) })
+		testwait.For(t, "the proxy knows the new member", func() bool { return reflect.DeepEqual(p.cluster.Endpoints(), next.ClientURLs) })
 		awaitLogged(next)
 		leave()
 		leave = leaveNext
-		kit.Eventually(t, "the new member answers", func() bool {
+		testwait.For(t, "the new member answers", func() bool {
 			status, err := c.Status(testContext(t), p.Addr().String())
 			return err == nil && status.Version == name
 		})

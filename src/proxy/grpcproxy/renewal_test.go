@@ -10,7 +10,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/proxy/internal/kit"
+	"quoin.dev/pkg/testwait"
 )
 
 // fakeLeases counts renewals and streams of them.
@@ -65,7 +65,7 @@ func TestOnlyClientsRenewLeases(t *testing.T) {
 		t.Errorf("3 renewals became %d", n)
 	}
 	_ = c.Close()
-	kit.Eventually(t, "the stream to the cluster ends with that of the client", func() bool { return cluster.open.Load() == 0 })
+	testwait.For(t, "the stream to the cluster ends with that of the client", func() bool { return cluster.open.Load() == 0 })
 
 	// A stream that wants a leader ends as at a member.
 	stream, err = pb.NewLeaseClient(connect(t, p.Addr().String(), nil).ActiveConnection()).LeaseKeepAlive(client.WithRequireLeader(testContext(t)))

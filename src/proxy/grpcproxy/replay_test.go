@@ -16,6 +16,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/ctl/command"
+	"quoin.dev/pkg/testwait"
 
 	"quoin.dev/proxy/internal/kit"
 )
@@ -127,7 +128,7 @@ func TestReplay(t *testing.T) {
 	p, _ := start(t, address, func(o *Options) {
 		o.Namespace, o.ResolverPrefix, o.ResolverTTL, o.AdvertiseURL = "ns/", "___grpc_proxy_endpoint", 60, ""
 	})
-	kit.Eventually(t, "the proxy is registered, which is the first write", func() bool { return len(p.members.registered()) == 1 })
+	testwait.For(t, "the proxy is registered, which is the first write", func() bool { return len(p.members.registered()) == 1 })
 	r := &replay{t: t, member: address, proxy: p.Addr().String(), dir: t.TempDir(), p: p}
 	for _, rec := range records {
 		name := strings.Join(rec.Argv[2:], " ")
@@ -144,7 +145,7 @@ func (r *replay) compare(t *testing.T, rec record) {
 		before := r.sentWatches()
 		interrupt = func(stdout *output) {
 			if slices.Contains(rec.Argv, "watch") {
-				kit.Eventually(t, "the watch is there", func() bool { return r.sentWatches() != before })
+				testwait.For(t, "the watch is there", func() bool { return r.sentWatches() != before })
 				r.run(record{Argv: []string{"--endpoints", r.proxy, "put", "a", "c"}}, nil)
 			}
 			lines := strings.Count(rec.Stdout, "\n")

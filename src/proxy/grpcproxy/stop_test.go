@@ -13,6 +13,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/pkg/testwait"
 
 	"quoin.dev/proxy/internal/kit"
 )
@@ -96,7 +97,7 @@ func TestWatchesMoveWhenTheProxyStops(t *testing.T) {
 func TestWithoutCluster(t *testing.T) {
 	p, _ := start(t, kit.ClosingAddress(t), func(o *Options) { o.Cluster.connectTimeout = time.Millisecond })
 	c := connect(t, p.Addr().String(), nil)
-	kit.Eventually(t, "the first connection attempt has failed", func() bool {
+	testwait.For(t, "the first connection attempt has failed", func() bool {
 		_, err := c.Put(testContext(t), "a", "1")
 		if status.Code(err) != codes.Unavailable {
 			t.Fatalf("got %v", err)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/mem"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/pkg/vtcodec"
 
 	"quoin.dev/proxy/internal/kit"
@@ -151,7 +152,7 @@ func startProxy(b *testing.B, member string) (address string, pid int) {
 		}
 		address = strings.TrimSpace(line)
 	}
-	kit.Eventually(b, "the proxy listens", func() bool {
+	testwait.For(b, "the proxy listens", func() bool {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			_ = conn.Close()

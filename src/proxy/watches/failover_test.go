@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/testwait"
 
 	"quoin.dev/proxy/internal/kit"
 )
@@ -84,7 +85,7 @@ func TestTheRevisionProbeNeedsNoCredentials(t *testing.T) {
 	s := newSetup(t, nil, nil)
 	want := s.put("a", "")
 	kit.EnableAuth(t, s.member, nil)
-	kit.Eventually(t, "the probe returns the revision", func() bool { return s.server.probeRevision().GetRevision() == want })
+	testwait.For(t, "the probe returns the revision", func() bool { return s.server.probeRevision().GetRevision() == want })
 }
 
 func TestStallDetector(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
-	"quoin.dev/proxy/internal/kit"
+	"quoin.dev/pkg/testwait"
 
 	"quoin.dev/server/config"
 )
@@ -39,7 +39,7 @@ func TestWatchersOnADeadWatchHearEverything(t *testing.T) {
 					t.Errorf("got events of revisions %v, want %v", got, want)
 				}
 			}
-			kit.Eventually(t, "one watch reaches the cluster", func() bool { n, _ := s.streams.count(); return n == 1 })
+			testwait.For(t, "one watch reaches the cluster", func() bool { n, _ := s.streams.count(); return n == 1 })
 		})
 	}
 }
@@ -187,7 +187,7 @@ func TestSlowReadersLoseNothing(t *testing.T) {
 			next++
 		}
 	}
-	kit.Eventually(t, "the slow one has joined the other again", func() bool { n, _ := s.streams.count(); return n == 1 })
+	testwait.For(t, "the slow one has joined the other again", func() bool { n, _ := s.streams.count(); return n == 1 })
 	s.put("a", "")
 	if r, err := slow.Recv(); err != nil || r.Events[0].Kv.ModRevision != last+1 {
 		t.Errorf("got %v, error %v", r, err)
@@ -241,7 +241,7 @@ func TestNothingIsLeft(t *testing.T) {
 		}
 		cancel()
 	}
-	kit.Eventually(t, "no watch is left at the cluster", func() bool {
+	testwait.For(t, "no watch is left at the cluster", func() bool {
 		n, _ := s.streams.count()
 		s.server.mu.Lock()
 		defer s.server.mu.Unlock()

@@ -133,8 +133,8 @@ func has(m *dto.Metric, labels []string) bool {
 	return true
 }
 
-// eventually waits until a metric of a member is as wanted.
-func eventually(t *testing.T, s *embed.Server, want any, name string, labels ...string) {
+// awaitMetric waits until a metric of a member is as wanted.
+func awaitMetric(t *testing.T, s *embed.Server, want any, name string, labels ...string) {
 	t.Helper()
 	match, ok := want.(OmegaMatcher)
 	if !ok {

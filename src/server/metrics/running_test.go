@@ -68,7 +68,7 @@ func TestOneMember(t *testing.T) {
 	fails(c.Revoke(ctx, granted.ID))
 
 	// What is counted at the end of a request or a stream comes a moment after the answer.
-	eventually(t, s, 1, "etcd_disk_backend_snapshot_duration_seconds")
+	awaitMetric(t, s, 1, "etcd_disk_backend_snapshot_duration_seconds")
 	after := scrape(t, s)
 	for _, want := range []struct {
 		more   float64
@@ -108,7 +108,7 @@ func TestOneMember(t *testing.T) {
 	} {
 		was := max(before.of(want.name, want.labels...), 0)
 		if after.of(want.name, want.labels...)-was < want.more {
-			eventually(t, s, BeNumerically(">=", was+want.more), want.name, want.labels...)
+			awaitMetric(t, s, BeNumerically(">=", was+want.more), want.name, want.labels...)
 			after = scrape(t, s)
 		}
 		w.Expect(after.of(want.name, want.labels...)-was).To(Equal(want.more), want.name+fmt.Sprint(want.labels))
@@ -155,19 +155,19 @@ func TestWatches(t *testing.T) {
 	for range 3 {
 		c.Watch(ctx, "k")
 	}
-	eventually(t, s, 3, "etcd_debugging_mvcc_watcher_total")
-	eventually(t, s, 1, "etcd_debugging_mvcc_watch_stream_total")
+	awaitMetric(t, s, 3, "etcd_debugging_mvcc_watcher_total")
+	awaitMetric(t, s, 1, "etcd_debugging_mvcc_watch_stream_total")
 	_, err := c.Put(t.Context(), "k", "v")
 	w.Expect(err).NotTo(HaveOccurred())
-	eventually(t, s, 3, "etcd_debugging_mvcc_events_total")
-	eventually(t, s, 0, "etcd_debugging_mvcc_pending_events_total")
-	eventually(t, s, 0, "quoin_watch_backlog_bytes")
-	eventually(t, s, 3, "etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds")
-	eventually(t, s, 3, "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds")
-	eventually(t, s, BeNumerically(">=", 3), "etcd_debugging_server_watch_send_loop_control_stream_duration_seconds")
+	awaitMetric(t, s, 3, "etcd_debugging_mvcc_events_total")
+	awaitMetric(t, s, 0, "etcd_debugging_mvcc_pending_events_total")
+	awaitMetric(t, s, 0, "quoin_watch_backlog_bytes")
+	awaitMetric(t, s, 3, "etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds")
+	awaitMetric(t, s, 3, "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds")
+	awaitMetric(t, s, BeNumerically(">=", 3), "etcd_debugging_server_watch_send_loop_control_stream_duration_seconds")
 	cancel()
-	eventually(t, s, 0, "etcd_debugging_mvcc_watcher_total")
-	eventually(t, s, 0, "etcd_debugging_mvcc_slow_watcher_total")
+	awaitMetric(t, s, 0, "etcd_debugging_mvcc_watcher_total")
+	awaitMetric(t, s, 0, "etcd_debugging_mvcc_slow_watcher_total")
 }
 
 // What is slow is counted, and what is refused.
@@ -181,9 +181,9 @@ func TestLimits(t *testing.T) {
 	c := connect(t, s)
 	_, err := c.Put(t.Context(), "k", strings.Repeat("v", 2000))
 	w.Expect(err).To(HaveOccurred())
-	eventually(t, s, 1, "quoin_requests_refused_total", "reason", "too_large")
-	eventually(t, s, BeNumerically(">", 0), "etcd_server_slow_apply_total")
-	eventually(t, s, 256<<10, "etcd_server_quota_backend_bytes")
+	awaitMetric(t, s, 1, "quoin_requests_refused_total", "reason", "too_large")
+	awaitMetric(t, s, BeNumerically(">", 0), "etcd_server_slow_apply_total")
+	awaitMetric(t, s, 256<<10, "etcd_server_quota_backend_bytes")
 	// Until the alarm is active, the log refuses as well, which is an answer.
 	w.Eventually(func() float64 {
 		for range 100 {
@@ -193,7 +193,7 @@ func TestLimits(t *testing.T) {
 		}
 		return scrape(t, s).of("quoin_requests_refused_total", "reason", "no_space")
 	}, "60s").Should(BeNumerically(">", 0))
-	eventually(t, s, 1, "etcd_debugging_server_alarms", "alarm_type", "NOSPACE", "server_id", membership.FormatID(s.Member.ID()))
+	awaitMetric(t, s, 1, "etcd_debugging_server_alarms", "alarm_type", "NOSPACE", "server_id", membership.FormatID(s.Member.ID()))
 }
 
 // Three members: who leads, the way between them, and a snapshot for the one that was away.
@@ -218,11 +218,11 @@ func TestThreeMembers(t *testing.T) {
 	id := func(i int) string { return membership.FormatID(servers[i].Member.ID()) }
 	first := scrape(t, servers[at]).of("etcd_server_leader_changes_seen_total")
 
-	eventually(t, servers[at], 3, "etcd_network_known_peers", "Local", id(at))
-	eventually(t, servers[at], 2, "etcd_network_active_peers", "Local", id(at))
-	eventually(t, servers[at], BeNumerically(">", 0), "etcd_network_peer_sent_bytes_total", "To", id(away))
-	eventually(t, servers[at], BeNumerically(">", 0), "etcd_network_peer_received_bytes_total", "From", id(away))
-	eventually(t, servers[at], 0, "quoin_raft_follower_lag_entries", "remote", id(other))
+	awaitMetric(t, servers[at], 3, "etcd_network_known_peers", "Local", id(at))
+	awaitMetric(t, servers[at], 2, "etcd_network_active_peers", "Local", id(at))
+	awaitMetric(t, servers[at], BeNumerically(">", 0), "etcd_network_peer_sent_bytes_total", "To", id(away))
+	awaitMetric(t, servers[at], BeNumerically(">", 0), "etcd_network_peer_received_bytes_total", "From", id(away))
+	awaitMetric(t, servers[at], 0, "quoin_raft_follower_lag_entries", "remote", id(other))
 	w.Expect(scrape(t, servers[other]).of("quoin_raft_follower_lag_entries")).To(BeEquivalentTo(-1), "only the leader knows")
 
 	gone := id(away)
@@ -232,21 +232,21 @@ func TestThreeMembers(t *testing.T) {
 		_, err := c.Put(t.Context(), "k", fmt.Sprint(i))
 		w.Expect(err).NotTo(HaveOccurred())
 	}
-	eventually(t, servers[at], 0, "etcd_network_active_peers", "Remote", gone)
-	eventually(t, servers[at], 1, "etcd_network_disconnected_peers_total", "Remote", gone)
-	eventually(t, servers[at], BeNumerically(">=", 100), "quoin_raft_follower_lag_entries", "remote", gone)
-	eventually(t, servers[at], BeNumerically(">", 0), "etcd_debugging_snap_save_total_duration_seconds")
+	awaitMetric(t, servers[at], 0, "etcd_network_active_peers", "Remote", gone)
+	awaitMetric(t, servers[at], 1, "etcd_network_disconnected_peers_total", "Remote", gone)
+	awaitMetric(t, servers[at], BeNumerically(">=", 100), "quoin_raft_follower_lag_entries", "remote", gone)
+	awaitMetric(t, servers[at], BeNumerically(">", 0), "etcd_debugging_snap_save_total_duration_seconds")
 	servers[away] = start(t, cfgs[away])[0]
-	eventually(t, servers[at], BeNumerically(">", 0), "etcd_network_snapshot_send_success", "To", gone)
-	eventually(t, servers[at], 0, "etcd_network_snapshot_send_inflights_total", "To", gone)
-	eventually(t, servers[away], BeNumerically(">", 0), "etcd_network_snapshot_receive_success", "From", id(at))
-	eventually(t, servers[away], BeNumerically(">", 0), "etcd_snap_db_save_total_duration_seconds")
-	eventually(t, servers[at], 0, "quoin_raft_follower_lag_entries", "remote", gone)
+	awaitMetric(t, servers[at], BeNumerically(">", 0), "etcd_network_snapshot_send_success", "To", gone)
+	awaitMetric(t, servers[at], 0, "etcd_network_snapshot_send_inflights_total", "To", gone)
+	awaitMetric(t, servers[away], BeNumerically(">", 0), "etcd_network_snapshot_receive_success", "From", id(at))
+	awaitMetric(t, servers[away], BeNumerically(">", 0), "etcd_snap_db_save_total_duration_seconds")
+	awaitMetric(t, servers[at], 0, "quoin_raft_follower_lag_entries", "remote", gone)
 
 	w.Eventually(func() error { return servers[at].Member.MoveLeader(t.Context(), servers[other].Member.ID()) }, "30s").Should(Succeed())
-	eventually(t, servers[at], 0, "etcd_server_is_leader")
-	eventually(t, servers[at], BeNumerically(">", first), "etcd_server_leader_changes_seen_total")
-	eventually(t, servers[other], 1, "etcd_server_is_leader")
+	awaitMetric(t, servers[at], 0, "etcd_server_is_leader")
+	awaitMetric(t, servers[at], BeNumerically(">", first), "etcd_server_leader_changes_seen_total")
+	awaitMetric(t, servers[other], 1, "etcd_server_is_leader")
 
 	holdAgainstReference(t, scrape(t, servers[at]))
 }
@@ -331,10 +331,10 @@ func TestEndsOfCertificates(t *testing.T) {
 	cfg[0].Security.ClientTLS = config.TLSFiles{CertFile: leaf.Cert, KeyFile: leaf.Key, TrustedCAFile: ca.CA()}
 	s := start(t, cfg...)[0]
 	const name = "quoin_tls_expiry_timestamp_seconds"
-	eventually(t, s, float64(leaf.NotAfter.Unix()), name, "use", "client", "kind", "certificate", "file", leaf.Cert, "subject", "CN=server")
-	eventually(t, s, float64(ca.Cert.NotAfter.Unix()), name, "use", "client", "kind", "authority", "subject", "CN=ca")
+	awaitMetric(t, s, float64(leaf.NotAfter.Unix()), name, "use", "client", "kind", "certificate", "file", leaf.Cert, "subject", "CN=server")
+	awaitMetric(t, s, float64(ca.Cert.NotAfter.Unix()), name, "use", "client", "kind", "authority", "subject", "CN=ca")
 	leaf = ca.Issue("server", certtest.Valid(time.Now(), time.Now().AddDate(0, 0, 7)))
-	eventually(t, s, float64(leaf.NotAfter.Unix()), name, "file", leaf.Cert)
+	awaitMetric(t, s, float64(leaf.NotAfter.Unix()), name, "file", leaf.Cert)
 }
 
 func TestMemoryAndConnections(t *testing.T) {
@@ -343,11 +343,11 @@ func TestMemoryAndConnections(t *testing.T) {
 	cfg.Limits.MemoryBudgetBytes = 1 << 30
 	s := start(t, cfg)[0]
 	w.Expect(connect(t, s).Put(t.Context(), "key", strings.Repeat("v", 100_000))).Error().NotTo(HaveOccurred())
-	eventually(t, s, 1<<30, "quoin_memory_budget_bytes")
-	eventually(t, s, BeNumerically("~", 105_000, 5000), "quoin_memory_used_bytes", "use", "raft_log")
+	awaitMetric(t, s, 1<<30, "quoin_memory_budget_bytes")
+	awaitMetric(t, s, BeNumerically("~", 105_000, 5000), "quoin_memory_used_bytes", "use", "raft_log")
 	for _, use := range []string{"data", "connections"} {
-		eventually(t, s, BeNumerically(">", 0), "quoin_memory_used_bytes", "use", use)
+		awaitMetric(t, s, BeNumerically(">", 0), "quoin_memory_used_bytes", "use", use)
 	}
-	eventually(t, s, 0, "quoin_memory_refused_requests_total")
-	eventually(t, s, BeNumerically(">=", 2), "quoin_connections", "endpoint", "client")
+	awaitMetric(t, s, 0, "quoin_memory_refused_requests_total")
+	awaitMetric(t, s, BeNumerically(">=", 2), "quoin_connections", "endpoint", "client")
 }

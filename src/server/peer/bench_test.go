@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/pkg/testwait"
 )
 
 // BenchmarkRoundTrip is an append of one entry and its acknowledgement over loopback, one at a time.
@@ -19,7 +21,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 		acked <- struct{}{}
 		return errTest
 	}
-	eventually(b, "all streams are up", func() bool { return connected(members) })
+	testwait.For(b, "all streams are up", func() bool { return connected(members) })
 	index := uint64(1)
 	for b.Loop() {
 		members[0].Send([]*raftpb.Message{appTo(1, 2, index, 1)})
@@ -36,7 +38,7 @@ func BenchmarkBurst(b *testing.B) {
 		<-room
 		return errTest
 	}
-	eventually(b, "all streams are up", func() bool { return connected(members) })
+	testwait.For(b, "all streams are up", func() bool { return connected(members) })
 	m := appTo(1, 2, 5, 16)
 	for _, e := range m.Entries {
 		e.Data = make([]byte, 256)

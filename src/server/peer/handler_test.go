@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/api/raftwire"
+	"quoin.dev/pkg/testwait"
 )
 
 // served is a member with id 610d6c7fe063adc2 that knows 255a794fb628c8c5 and has removed dead, behind a plain server.
@@ -265,7 +266,7 @@ func TestForbiddenPostMeansRemoved(t *testing.T) {
 	defer tr.Stop()
 	tr.AddRemote(5, []string{server.URL})
 	tr.Send([]*raftpb.Message{heartbeat(1, 5, 1), heartbeat(1, 5, 2)})
-	eventually(t, "the loss is reported", func() bool { return raft.lost(5) > 0 })
+	testwait.For(t, "the loss is reported", func() bool { return raft.lost(5) > 0 })
 	<-told
 	if len(told) != 0 {
 		t.Fatal("told twice")

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/onsi/gomega"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
@@ -196,12 +195,6 @@ func quiet(t testing.TB) *zap.Logger {
 		return zap.NewNop()
 	}
 	return zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
-}
-
-// eventually polls until the condition holds.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	gomega.NewWithT(t).Eventually(ok, 20*time.Second, 2*time.Millisecond).Should(gomega.BeTrue(), what)
 }
 
 func heartbeat(from, to, commit uint64) *raftpb.Message {

@@ -19,6 +19,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/pkg/testwait"
 )
 
 // counter is an Observer that adds up.
@@ -135,8 +137,8 @@ func TestTLSAndUnixSockets(t *testing.T) {
 		a := New(c)
 		a.AddPeer(2, []string{url})
 		b.AddPeer(1, []string{"http://127.0.0.1:1"})
-		eventually(t, scheme+" connects", func() bool { return !a.ActiveSince(2).IsZero() })
-		eventually(t, scheme+" brings a message", func() bool {
+		testwait.For(t, scheme+" connects", func() bool { return !a.ActiveSince(2).IsZero() })
+		testwait.For(t, scheme+" brings a message", func() bool {
 			b.Send([]*raftpb.Message{heartbeat(2, 1, 1)})
 			a.Send([]*raftpb.Message{heartbeat(1, 2, 1)})
 			return a.cfg.Raft.(*fakeRaft).count(raftpb.MsgHeartbeat) > 0 && raft.count(raftpb.MsgHeartbeat) > 0

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/pkg/testwait"
 )
 
 func TestQueueIsBoundedByBytes(t *testing.T) {
@@ -29,15 +31,15 @@ func TestHeartbeatsPassWhileAppendsWaitForCapacity(t *testing.T) {
 			}
 		}
 	})
-	eventually(t, "all streams are up", func() bool { return connected(members) })
+	testwait.For(t, "all streams are up", func() bool { return connected(members) })
 	from, to := members[0], members[1]
 	from.Send([]*raftpb.Message{appTo(from.local, to.local, 1, 1)})
 	<-waiting
 	from.Send([]*raftpb.Message{heartbeat(from.local, to.local, 1)})
-	eventually(t, "the heartbeat arrives", func() bool { return to.raft.count(raftpb.MsgHeartbeat) == 1 })
+	testwait.For(t, "the heartbeat arrives", func() bool { return to.raft.count(raftpb.MsgHeartbeat) == 1 })
 	if to.raft.count(raftpb.MsgApp) != 0 {
 		t.Error("the append did not wait")
 	}
 	close(capacity)
-	eventually(t, "the append arrives", func() bool { return to.raft.count(raftpb.MsgApp) == 1 })
+	testwait.For(t, "the append arrives", func() bool { return to.raft.count(raftpb.MsgApp) == 1 })
 }

@@ -12,6 +12,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"quoin.dev/pkg/testwait"
 )
 
 // TestCertificateOfAnAddressWithAZone: certificates hold addresses without the zone, which is about an interface of the caller.
@@ -50,9 +52,9 @@ func TestStreamsOverTLSEndInOrder(t *testing.T) {
 	peer := New(c)
 	defer peer.Stop()
 	peer.AddPeer(2, []string{server.URL})
-	eventually(t, "it connects", func() bool { return !peer.ActiveSince(2).IsZero() })
+	testwait.For(t, "it connects", func() bool { return !peer.ActiveSince(2).IsZero() })
 	member.Stop()
-	eventually(t, "its stream has ended", func() bool { return logs.FilterMessage("stream from peer is down").Len() > 0 })
+	testwait.For(t, "its stream has ended", func() bool { return logs.FilterMessage("stream from peer is down").Len() > 0 })
 	for _, line := range logs.All() {
 		if strings.Contains(fmt.Sprint(line.ContextMap()["error"]), "tls: ") {
 			t.Errorf("%s: %v", line.Message, line.ContextMap()["error"])

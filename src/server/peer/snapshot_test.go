@@ -15,6 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/pkg/testwait"
 )
 
 // pattern is what databases are made of; its length is prime, so that no block size hides a shift.
@@ -66,7 +68,7 @@ func TestSnapshotOf64MiBArrives(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	members[0].SendSnapshot(m, db, size)
-	eventually(t, "the snapshot is reported", func() bool { return len(members[0].raft.reports(2)) == 1 })
+	testwait.For(t, "the snapshot is reported", func() bool { return len(members[0].raft.reports(2)) == 1 })
 	runtime.ReadMemStats(&after)
 	if !members[0].raft.reports(2)[0] || db.closed.Load() != 1 {
 		t.Fatalf("reports %v, database closed %d times", members[0].raft.reports(2), db.closed.Load())
@@ -226,7 +228,7 @@ func TestSnapshotRefusedEarlyClosesTheDatabase(t *testing.T) {
 	defer tr.Stop()
 	tr.AddRemote(2, []string{server.URL})
 	tr.SendSnapshot(snapshotTo(2, 5), db, 1<<30)
-	eventually(t, "the failure is reported", func() bool { return len(raft.reports(2)) == 1 })
+	testwait.For(t, "the failure is reported", func() bool { return len(raft.reports(2)) == 1 })
 	if raft.reports(2)[0] || db.closed.Load() != 1 {
 		t.Fatalf("reports %v, database closed %d times", raft.reports(2), db.closed.Load())
 	}
@@ -249,14 +251,14 @@ func TestStopAbortsAReceivingSnapshot(t *testing.T) {
 	db := &database{left: 1 << 20, wait: more}
 	members[0].SendSnapshot(snapshotTo(2, 5), db, 1<<20)
 	more <- struct{}{}
-	eventually(t, "the receiver is at work", func() bool { return len(members[1].receiving) == 1 })
+	testwait.For(t, "the receiver is at work", func() bool { return len(members[1].receiving) == 1 })
 	before := time.Now()
 	members[1].Stop()
 	if took := time.Since(before); took > 4*time.Second { // less than any timeout there is
 		t.Errorf("Stop took %v", took)
 	}
 	close(more)
-	eventually(t, "the failure is reported", func() bool { return len(members[0].raft.reports(2)) == 1 })
+	testwait.For(t, "the failure is reported", func() bool { return len(members[0].raft.reports(2)) == 1 })
 	if members[0].raft.reports(2)[0] {
 		t.Error("reported as sent")
 	}

@@ -1,6 +1,10 @@
 package peer
 
-import "testing"
+import (
+	"testing"
+
+	"quoin.dev/pkg/testwait"
+)
 
 // TestMembersSayWhatTheyAre: one that says nothing, as etcd does, is known to be another one than one that has not answered.
 func TestMembersSayWhatTheyAre(t *testing.T) {
@@ -12,7 +16,7 @@ func TestMembersSayWhatTheyAre(t *testing.T) {
 	if _, known := members[0].Software(3); known {
 		t.Error("a stranger is known")
 	}
-	eventually(t, "all streams are up", func() bool { return connected(members) })
+	testwait.For(t, "all streams are up", func() bool { return connected(members) })
 	for i, want := range []string{"", "quoin/1.2.3"} {
 		if got, known := members[i].Software(uint64(2 - i)); !known || got != want {
 			t.Errorf("member %d says that it is %q, known %v, want %q", 2-i, got, known, want)

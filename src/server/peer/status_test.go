@@ -9,18 +9,20 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/testwait"
 )
 
 func TestLastFailure(t *testing.T) {
 	members := loopback(t, 2, nil)
-	eventually(t, "all streams are up", func() bool { return connected(members) })
+	testwait.For(t, "all streams are up", func() bool { return connected(members) })
 	if since, err := members[1].LastFailure(1); err != nil || !since.IsZero() {
 		t.Errorf("a connected peer has been down since %v: %v", since, err)
 	}
 	before := time.Now()
 	members[0].server.Close()
 	members[0].Stop()
-	eventually(t, "the refusal is recorded", func() bool {
+	testwait.For(t, "the refusal is recorded", func() bool {
 		since, err := members[1].LastFailure(1)
 		return errors.Is(err, syscall.ECONNREFUSED) && !since.Before(before)
 	})

@@ -18,6 +18,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/server/peer/memnet"
 )
 
@@ -105,7 +106,7 @@ func noLeaks(t testing.TB) {
 				strings.Contains(s, "testing.(") || strings.Contains(s, "testing.tRunner")
 		})
 	}
-	t.Cleanup(func() { eventually(t, "all goroutines have ended", func() bool { return len(ours()) == 0 }) })
+	t.Cleanup(func() { testwait.For(t, "all goroutines have ended", func() bool { return len(ours()) == 0 }) })
 }
 
 func connected(members []*member) bool {
@@ -125,7 +126,7 @@ func connected(members []*member) bool {
 
 func TestThreeMembersTalkOverLoopback(t *testing.T) {
 	members := loopback(t, 3, nil)
-	eventually(t, "all streams are up", func() bool { return connected(members) })
+	testwait.For(t, "all streams are up", func() bool { return connected(members) })
 	for i := range uint64(200) {
 		for _, from := range members {
 			var batch []*raftpb.Message
@@ -138,7 +139,7 @@ func TestThreeMembersTalkOverLoopback(t *testing.T) {
 		}
 	}
 	for _, m := range members {
-		eventually(t, "all messages are there", func() bool { return len(m.raft.received()) == 800 })
+		testwait.For(t, "all messages are there", func() bool { return len(m.raft.received()) == 800 })
 		next := map[uint64]uint64{}
 		for _, got := range m.raft.received() {
 			if got.GetType() != raftpb.MsgApp {

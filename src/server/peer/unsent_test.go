@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/pkg/testwait"
 )
 
 func proposal(from, to uint64, data string) *raftpb.Message {
@@ -30,16 +32,16 @@ func withoutConnection(t *testing.T) (*fakeRaft, *Transport) {
 // TestProposalThatFindsNoConnectionIsGivenBack, and nothing else is, since raft repeats it.
 func TestProposalThatFindsNoConnectionIsGivenBack(t *testing.T) {
 	members := loopback(t, 2, nil)
-	eventually(t, "all streams are up", func() bool { return connected(members) })
+	testwait.For(t, "all streams are up", func() bool { return connected(members) })
 	gone, left := members[0], members[1]
 	gone.server.Close()
 	gone.Stop()
 	p := left.directory.Load().peers[gone.local]
-	eventually(t, "the streams are down", func() bool { return !p.appWriter.attached.Load() && !p.messageWriter.attached.Load() })
+	testwait.For(t, "the streams are down", func() bool { return !p.appWriter.attached.Load() && !p.messageWriter.attached.Load() })
 	want := proposal(left.local, gone.local, "a")
 	left.Send([]*raftpb.Message{heartbeat(left.local, gone.local, 1), want})
-	eventually(t, "the proposal is given back", func() bool { return len(left.raft.unsentProposals()) > 0 })
-	eventually(t, "the heartbeat is lost, too", func() bool { return left.raft.lost(gone.local) > 0 })
+	testwait.For(t, "the proposal is given back", func() bool { return len(left.raft.unsentProposals()) > 0 })
+	testwait.For(t, "the heartbeat is lost, too", func() bool { return left.raft.lost(gone.local) > 0 })
 	if unsent := left.raft.unsentProposals(); len(unsent) != 1 || !proto.Equal(unsent[0], want) {
 		t.Errorf("given back: %v", unsent)
 	}
@@ -101,11 +103,11 @@ func TestProposalIsGivenBackWhenItsConnectionHasEnded(t *testing.T) {
 // TestProposalThatWasAnsweredBadlyIsNotGivenBack: it may be in the log all the same.
 func TestProposalThatWasAnsweredBadlyIsNotGivenBack(t *testing.T) {
 	members := loopback(t, 2, nil)
-	eventually(t, "all streams are up", func() bool { return connected(members) })
+	testwait.For(t, "all streams are up", func() bool { return connected(members) })
 	from, to := members[0], members[1]
 	to.raft.process = func(context.Context, *raftpb.Message) error { return errTest }
 	from.directory.Load().peers[to.local].pipeline.offer(proposal(from.local, to.local, "a"))
-	eventually(t, "the post has failed", func() bool { return from.raft.lost(to.local) > 0 })
+	testwait.For(t, "the post has failed", func() bool { return from.raft.lost(to.local) > 0 })
 	if unsent := from.raft.unsentProposals(); len(unsent) > 0 {
 		t.Errorf("given back: %v", unsent)
 	}

@@ -79,13 +79,3 @@ func connect(t testing.TB, target string, opts ...grpc.DialOption) *grpc.ClientC
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
-
-// Eventually polls a condition, and fails the test if it does not hold within Patience.
-func Eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(Patience); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting until: %s", what)
-		}
-	}
-}
