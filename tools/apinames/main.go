@@ -41,7 +41,7 @@ func main() {
 }
 
 func names(patterns []string) ([]string, error) {
-	loaded, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps}, patterns...)
+	loaded, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes}, patterns...)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,9 @@ func declared(o types.Object) []string {
 }
 
 func text(t types.Type) string {
-	return strings.TrimPrefix(types.TypeString(plain(t), func(p *types.Package) string { return p.Path() }), "func")
+	s := types.TypeString(plain(t), (*types.Package).Path)
+	// The spelling of the empty interface depends on the Go version.
+	return strings.ReplaceAll(strings.TrimPrefix(s, "func"), "interface{}", "any")
 }
 
 // plain returns a type without names of parameters.
