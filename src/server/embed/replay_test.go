@@ -40,7 +40,7 @@ type capture struct {
 }
 
 func (c *capture) String() string {
-	return strings.TrimSpace(fmt.Sprintf("%s %s %s %s %s", c.Listener, c.Method, c.Path, c.RequestBody, c.Note))
+	return strings.TrimSpace(fmt.Sprintf("%s %s %s %s %s", c.Listener, c.Method, c.Path, []byte(c.RequestBody), c.Note))
 }
 
 // otherwise are captures that quoin answers in another way, by what they say, with what it answers instead and why.

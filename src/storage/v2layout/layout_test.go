@@ -45,7 +45,8 @@ func TestDecode(t *testing.T) {
 			t.Errorf("%s: got %+v, want %+v", value, got, want)
 		}
 	}
-	if got := v2layout.Encode(v2layout.Record{Value: "<&>\xff"}); got != `{"value":"<&>\ufffd"}` {
+	// Go 1.26 escapes the replacement character, and later versions do not. Both are the same JSON string.
+	if got := v2layout.Encode(v2layout.Record{Value: "<&>\xff"}); got != `{"value":"<&>\ufffd"}` && got != "{\"value\":\"<&>\ufffd\"}" {
 		t.Errorf("encoded %s", got)
 	}
 }

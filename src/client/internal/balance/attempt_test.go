@@ -19,9 +19,10 @@ func TestReasonsOfTheNetwork(t *testing.T) {
 	for want, err := range map[string]error{
 		"unknown host: lookup db.example: no such host": dial(&net.DNSError{Err: "no such host", Name: "db.example", IsNotFound: true}),
 		"DNS lookup failed: lookup db: i/o timeout":     dial(&net.DNSError{Err: "i/o timeout", Name: "db", IsTimeout: true}),
-		"no route to host":                              dial(os.NewSyscallError("connect", syscall.EHOSTUNREACH)),
-		"i/o timeout":                                   dial(os.ErrDeadlineExceeded),
-		"tired":                                         errors.New("tired"),
+
+		"no route to host": dial(os.NewSyscallError("connect", syscall.EHOSTUNREACH)),
+		"i/o timeout":      dial(os.ErrDeadlineExceeded),
+		"tired":            errors.New("tired"),
 	} {
 		a := Attempt{Endpoint: endpoint.Endpoint{Network: "tcp", Address: "db:1"}, Err: fmt.Errorf("as gRPC wraps it: %w", err)}
 		if got := a.Reason(); got != want {
