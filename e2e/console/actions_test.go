@@ -6,6 +6,15 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
+
+	"github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/dom"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+
+	"quoin.dev/pkg/testwait"
+	"quoin.dev/quoin/internal/chromium"
 )
 
 // literal returns a JavaScript string.
@@ -19,9 +28,25 @@ func element(selector, text string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll(%s)].find(e => e.textContent.includes(%s) && e.checkVisibility())`, literal(selector), literal(text))
 }
 
+// wait polls until an expression is truthy. It ignores errors until the timeout, because the page may be loading.
+func (f *fixture) wait(expression string) {
+	f.T.Helper()
+	var ok bool
+	var err error
+	defer func() {
+		if !ok {
+			f.T.Logf("last error: %v. The page reads:\n%.1500s", err, f.Text("document.body.innerText"))
+		}
+	}()
+	testwait.For(f.T, fmt.Sprintf("%.500s", expression), func() bool {
+		ok, err = chromedp.Run(f.Tab, chromedp.Evaluate[bool]("!!("+expression+")"))
+		return ok
+	})
+}
+
 func (f *fixture) see(selector, text string) {
 	f.T.Helper()
-	f.Wait(element(selector, text), patience)
+	f.wait(element(selector, text))
 }
 
 func (f *fixture) number(expression string) int { return must(strconv.Atoi(f.Text(expression)))(f.T) }
@@ -48,12 +73,12 @@ func (f *fixture) visit(address string) {
 // click finds and clicks in one step, because a live page may replace the element at any time.
 func (f *fixture) click(selector, text string) {
 	f.T.Helper()
-	f.Wait("(e => !e.disabled && !e.closest('[data-state=loading]') && (e.click(), true))("+element(selector, text)+")", patience)
+	f.wait("(e => !e.disabled && !e.closest('[data-state=loading]') && (e.click(), true))(" + element(selector, text) + ")")
 }
 
 func (f *fixture) fill(name, value string) {
 	f.T.Helper()
-	f.Wait("("+element("main [name="+name+"]", "")+".value = "+literal(value)+", true)", patience)
+	f.wait("(" + element("main [name="+name+"]", "") + ".value = " + literal(value) + ", true)")
 }
 
 func (f *fixture) confirm() {
@@ -66,14 +91,15 @@ func (f *fixture) confirm() {
 // download clicks a button and returns the file that the browser saves.
 func (f *fixture) download(button, name string) string {
 	dir := f.T.TempDir()
-	done := false
-	f.OnEvent = func(method string, params json.RawMessage) {
-		var p struct{ State string }
-		done = done || method == "Browser.downloadProgress" && json.Unmarshal(params, &p) == nil && p.State == "completed"
-	}
-	f.Call("Browser.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": dir, "eventsEnabled": true}, nil)
+	var done atomic.Bool
+	f.check(chromedp.Listen(f.Tab, func(event any) {
+		if progress, ok := event.(*browser.EventDownloadProgress); ok && progress.State == "completed" {
+			done.Store(true)
+		}
+	}))
+	chromium.Call(f.Browser, browser.SetDownloadBehavior, browser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: dir, EventsEnabled: new(true)})
 	f.click("main button", button)
-	f.eventually("the download", func() bool { return f.count("main .error") > 0 || done })
+	testwait.For(f.T, "the download", func() bool { return f.count("main .error") > 0 || done.Load() })
 	return string(must(os.ReadFile(filepath.Join(dir, name)))(f.T))
 }
 
@@ -82,9 +108,8 @@ func (f *fixture) previewImport(content string) {
 	path := filepath.Join(f.T.TempDir(), "keys.jsonl")
 	f.check(os.WriteFile(path, []byte(content), 0o600))
 	f.visit("keys")
-	var input struct{ Result struct{ ObjectID string } }
-	f.Call("Runtime.evaluate", map[string]any{"expression": element("[type=file]", "")}, &input)
-	f.Call("DOM.setFileInputFiles", map[string]any{"objectId": input.Result.ObjectID, "files": []string{path}}, nil)
+	input := chromium.Call(f.Browser, runtime.Evaluate, runtime.EvaluateParams{Expression: element("[type=file]", "")})
+	chromium.Call(f.Browser, dom.SetFileInputFiles, dom.SetFileInputFilesParams{ObjectID: input.Result.ObjectID, Files: []string{path}})
 	f.click("main button", "Import")
 }
 

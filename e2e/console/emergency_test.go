@@ -6,8 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/emulation"
+
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/testwait"
+	"quoin.dev/quoin/internal/chromium"
 )
 
 func (f *fixture) raise(alarm pb.AlarmType, id uint64) {
@@ -23,7 +28,7 @@ func TestAlarmAndLostQuorum(t *testing.T) {
 		f.visit("users")
 		f.wantCount("#alerts p", 0)
 		f.raise(pb.AlarmType_NOSPACE, must(f.client.Status(f.ctx(), f.cluster.Members[0].ClientURL))(t).Header.MemberId)
-		f.eventually("m0 to apply the alarm", func() bool { return len(must(f.client.Status(f.ctx(), f.cluster.Members[0].ClientURL))(t).Errors) > 0 })
+		testwait.For(f.T, "m0 to apply the alarm", func() bool { return len(must(f.client.Status(f.ctx(), f.cluster.Members[0].ClientURL))(t).Errors) > 0 })
 		f.check(f.cluster.Members[1].Kill()) // now the alarm does not clear on its own
 		f.see("#alerts", "NOSPACE alarm on m0")
 	})
@@ -101,12 +106,16 @@ func TestWarningsAndCopyButtons(t *testing.T) {
 	}
 	f.run("looks", func(*testing.T) { f.audit("warning") })
 
-	f.Call("Browser.grantPermissions", map[string]any{"origin": f.origin, "permissions": []string{"clipboardReadWrite", "clipboardSanitizedWrite"}}, nil)
-	f.Call("Emulation.setFocusEmulationEnabled", map[string]any{"enabled": true}, nil)
+	for _, name := range []string{"clipboard-read", "clipboard-write"} {
+		chromium.Call(f.Browser, browser.SetPermission, browser.SetPermissionParams{
+			Origin: f.origin, Permission: &browser.PermissionDescriptor{Name: name}, Setting: "granted",
+		})
+	}
+	chromium.Call(f.Browser, emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true})
 	copies := func(selector, text, want string) {
 		f.T.Helper()
 		f.click(selector, text)
-		f.Wait("(navigator.clipboard.readText().then(text => window.pasted = text), window.pasted === "+want+")", patience)
+		f.wait("(navigator.clipboard.readText().then(text => window.pasted = text), window.pasted === " + want + ")")
 	}
 	f.run("copy", func(*testing.T) {
 		f.visit("key?key=" + configKey)

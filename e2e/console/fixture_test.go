@@ -14,15 +14,15 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/quoin/e2e/cluster"
-	"quoin.dev/quoin/internal/browser"
+	"quoin.dev/quoin/internal/chromium"
 )
 
-// patience is the deadline of every wait. It suits an overloaded machine.
+// patience is the timeout of requests and commands. It suits an overloaded machine.
 const patience = 90 * time.Second
 
 // A fixture is a cluster, a console for it, and a browser.
 type fixture struct {
-	*browser.Browser
+	*chromium.Browser
 	cluster  *cluster.Cluster
 	client   *client.Client
 	quoinctl string
@@ -52,7 +52,7 @@ func (f *fixture) check(err error) {
 
 // newFixture starts the browser and the members.
 func newFixture(t *testing.T, members int, flags ...string) *fixture {
-	f := &fixture{Browser: browser.Start(t, 15*time.Minute)}
+	f := &fixture{Browser: chromium.Start(t, 15*time.Minute)}
 	f.Screen(1200, 800, false, "light")
 	f.quoinctl = must(cluster.Build("quoin.dev/ctl/cmd/quoinctl"))(t)
 	f.cluster = must(cluster.New(cluster.Options{Members: members, Flags: append(flags, "--unsafe-no-fsync", "--bcrypt-cost=4")}))(t)
@@ -100,17 +100,18 @@ func (f *fixture) run(name string, test func(*testing.T)) {
 	parent := f.T
 	defer func() { f.T = parent }()
 	parent.Run(name, func(t *testing.T) {
-		f.T, f.Requests, f.Complaints = t, nil, nil
+		f.T = t
+		f.Reset()
 		test(t)
 		f.checkQuiet()
 	})
 }
 
 func (f *fixture) checkQuiet() {
-	for _, complaint := range f.Complaints {
-		f.T.Errorf("the browser logs %.500s", complaint)
+	for _, message := range f.TakeMessages() {
+		f.T.Errorf("the browser logs %.500s", message)
 	}
-	for _, url := range f.Requests {
+	for _, url := range f.Requests() {
 		if !slices.ContainsFunc(f.origins, func(origin string) bool { return strings.HasPrefix(url, origin+"/") }) {
 			f.T.Errorf("the page requests %.200s", url)
 		}
@@ -158,16 +159,6 @@ func (f *fixture) addUser(name, prefix string) {
 	must(f.client.RoleAdd(ctx, name))(t)
 	must(f.client.RoleGrantPermission(ctx, name, prefix, client.GetPrefixRangeEnd(prefix), client.PermReadWrite))(t)
 	must(f.client.UserGrantRole(ctx, name, name))(t)
-}
-
-// eventually polls a condition outside of the browser.
-func (f *fixture) eventually(what string, condition func() bool) {
-	f.T.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			f.T.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 // ctx returns the context for one call.

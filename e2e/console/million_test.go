@@ -8,7 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/heapprofiler"
+	"github.com/chromedp/cdproto/memory"
+	cdpruntime "github.com/chromedp/cdproto/runtime"
+
 	"quoin.dev/client"
+	"quoin.dev/quoin/internal/chromium"
 )
 
 // The million keys and their values have 114 MB, so nothing that keeps them fits these bounds.
@@ -34,17 +40,16 @@ func (f *fixture) putMany(n int) {
 // checkMemory bounds what the tab retains, including detached nodes, and the peak of quoinctl.
 func (f *fixture) checkMemory() {
 	f.T.Helper()
-	var tab struct{ Nodes, UsedSize int }
-	f.Call("HeapProfiler.collectGarbage", nil, nil)
-	f.Call("Memory.getDOMCounters", nil, &tab)
-	f.Call("Runtime.getHeapUsage", nil, &tab)
+	chromium.Call(f.Browser, heapprofiler.CollectGarbage, cdp.Empty{})
+	nodes := chromium.Call(f.Browser, memory.GetDOMCounters, cdp.Empty{}).Nodes
+	heapBytes := int(chromium.Call(f.Browser, cdpruntime.GetHeapUsage, cdp.Empty{}).UsedSize)
 	rssKiB := 0
 	if runtime.GOOS == "linux" && os.Getenv("QUOIN_E2E_RACE") == "" {
 		_, peak, _ := strings.Cut(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/status", f.pid)))(f.T)), "VmHWM:")
 		must(fmt.Sscan(peak, &rssKiB))(f.T)
 	}
-	f.T.Logf("%d DOM nodes, %d KiB of JavaScript heap, %d MiB peak RSS of quoinctl", tab.Nodes, tab.UsedSize>>10, rssKiB>>10)
-	if tab.Nodes > maxNodes || tab.UsedSize > maxHeapBytes || rssKiB<<10 > maxRSSBytes {
+	f.T.Logf("%d DOM nodes, %d KiB of JavaScript heap, %d MiB peak RSS of quoinctl", nodes, heapBytes>>10, rssKiB>>10)
+	if nodes > maxNodes || heapBytes > maxHeapBytes || rssKiB<<10 > maxRSSBytes {
 		f.T.Error("that is too much memory")
 	}
 }

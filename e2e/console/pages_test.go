@@ -7,7 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
+
 	"quoin.dev/client"
+	"quoin.dev/pkg/testwait"
 )
 
 var update = flag.Bool("update", false, "write the screenshots of docs/console.md")
@@ -73,7 +76,7 @@ func TestThreeMembers(t *testing.T) {
 	f.openConsole("--write")
 	f.checkQuiet()
 	f.run("charts", func(*testing.T) {
-		f.eventually("a rate above zero", func() bool {
+		testwait.For(f.T, "a rate above zero", func() bool {
 			f.put("load", "")
 			return f.Text(`/[1-9]/.test(document.querySelector("figure .legend")?.textContent)`) == "true"
 		})
@@ -126,8 +129,8 @@ func TestThreeMembers(t *testing.T) {
 
 func (f *fixture) illustrate(name string, height int, scheme string) {
 	if *update {
-		f.Screen(1100, height, false, scheme)
-		f.Shoot("../../docs/console-"+name+".png", false)
+		f.Screen(1100, int64(height), false, scheme)
+		f.Save("../../docs/console-"+name+".png", chromedp.CaptureScreenshot())
 	}
 }
 
@@ -157,7 +160,7 @@ func TestLatency(t *testing.T) {
 	f.check(m.Start())
 	f.openConsoleAt([]string{proxy})
 	f.see(".stamp", "healthy")
-	f.Wait("parseInt("+element("#members td", " ms")+".textContent) >= 200", patience)
+	f.wait("parseInt(" + element("#members td", " ms") + ".textContent) >= 200")
 	f.see("#banner", "read-only")
 	for _, p := range pages {
 		if p.name == "edit" {

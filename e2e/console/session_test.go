@@ -5,6 +5,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/chromedp/cdproto/cdp"
+	cdppage "github.com/chromedp/cdproto/page"
+	"github.com/chromedp/cdproto/storage"
+	"github.com/chromedp/chromedp"
+
+	"quoin.dev/quoin/internal/chromium"
 )
 
 // recordResponses keeps all that the page fetches. DevTools has no body for a stream that was cancelled.
@@ -22,7 +29,7 @@ func TestSession(t *testing.T) {
 	f := newFixture(t, 1)
 	pages := f.seed()
 	must(f.client.AuthEnable(f.ctx()))(t)
-	f.Call("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": recordResponses}, nil)
+	chromium.Call(f.Browser, cdppage.AddScriptToEvaluateOnNewDocument, cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: recordResponses})
 	f.openConsole("--write", "--user=root:"+password)
 	f.run("secrets", func(t *testing.T) {
 		for _, p := range pages {
@@ -33,13 +40,12 @@ func TestSession(t *testing.T) {
 		if received := f.Text("received"); strings.Contains(received, password) || !strings.Contains(received, "ETCDCTL_USER=root") {
 			t.Error("a response has the password, or was not recorded")
 		}
-		var history json.RawMessage
-		f.Call("Page.getNavigationHistory", nil, &history)
-		if urls := fmt.Sprint(f.Requests, string(history), f.Text("document.body.innerHTML")); strings.Contains(urls, f.Text("sessionStorage.token.trim()")) {
+		history := must(json.Marshal(chromium.Call(f.Browser, cdppage.GetNavigationHistory, cdp.Empty{})))(t)
+		if urls := fmt.Sprint(f.Requests(), string(history), f.Text("document.body.innerHTML")); strings.Contains(urls, f.Text("sessionStorage.token.trim()")) {
 			t.Error("the session is in a URL")
 		}
-		var jar struct{ Cookies []any }
-		if f.Call("Storage.getCookies", nil, &jar); len(jar.Cookies)+f.number("localStorage.length") > 0 {
+		jar := chromium.Call(f.Browser, storage.GetCookies, storage.GetCookiesParams{})
+		if len(jar.Cookies)+f.number("localStorage.length") > 0 {
 			t.Errorf("there are cookies (%v) or local storage", jar.Cookies)
 		}
 	})
@@ -50,7 +56,7 @@ func TestSession(t *testing.T) {
 		f.click("main button", "Open")
 		f.see(".error", "invalid, expired or already used")
 		f.audit("login")
-		f.Complaints = nil // about the status 401
+		f.TakeMessages() // about the status 401
 		must(fmt.Fprintln(f.stdin))(t)
 		_, code := f.readLink()
 		f.fill("code", code)
@@ -60,10 +66,10 @@ func TestSession(t *testing.T) {
 	f.run("reload and second tab", func(*testing.T) {
 		f.visit("key?key=" + configKey)
 		f.Text("window.stale = true")
-		f.Call("Page.reload", nil, nil)
-		f.Wait("!window.stale", patience)
+		f.Do(chromedp.Reload())
+		f.wait("!window.stale")
 		f.see("#value", "EUR")
-		defer f.NewTab()()
+		f.NewTab()
 		f.Open(f.origin + "/#/key?key=" + configKey)
 		f.see("#value", "EUR")
 	})

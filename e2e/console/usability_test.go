@@ -2,9 +2,17 @@ package console_test
 
 import (
 	_ "embed"
+	"encoding/json"
 	"flag"
 	"path/filepath"
 	"testing"
+
+	"github.com/chromedp/cdproto/accessibility"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"quoin.dev/pkg/testwait"
+	"quoin.dev/quoin/internal/chromium"
 )
 
 var screenshots = flag.String("screenshots", "", "write a screenshot of every page to this directory")
@@ -19,7 +27,7 @@ func (f *fixture) audit(name string) {
 	f.checkNames()
 	for _, s := range []struct {
 		name, scheme string
-		width        int
+		width        int64
 	}{{"narrow", "light", 380}, {"dark", "dark", 1200}, {"light", "light", 1200}} {
 		f.Screen(s.width, 800, false, s.scheme)
 		f.checkWidth()
@@ -27,7 +35,7 @@ func (f *fixture) audit(name string) {
 			f.T.Errorf("%s, %s: low contrast: %s", name, s.name, faint)
 		}
 		if *screenshots != "" {
-			f.Shoot(filepath.Join(*screenshots, name+"-"+s.name+".png"), false)
+			f.Save(filepath.Join(*screenshots, name+"-"+s.name+".png"), chromedp.CaptureScreenshot())
 		}
 	}
 }
@@ -42,17 +50,20 @@ func (f *fixture) checkWidth() {
 // checkNames reads the accessibility tree, as a screen reader does.
 func (f *fixture) checkNames() {
 	f.T.Helper()
-	var tree struct {
-		Nodes []struct{ Role, Name struct{ Value string } }
+	tree := chromium.Call(f.Browser, accessibility.GetFullAXTree, accessibility.GetFullAXTreeParams{})
+	text := func(v *accessibility.Value) (s string) {
+		if v != nil && len(v.Value) > 0 {
+			f.check(json.Unmarshal(v.Value, &s))
+		}
+		return s
 	}
-	f.Call("Accessibility.getFullAXTree", nil, &tree)
 	checked := 0
 	for _, n := range tree.Nodes {
-		switch n.Role.Value {
+		switch text(n.Role) {
 		case "button", "link", "textbox", "checkbox", "combobox", "spinbutton", "meter", "progressbar", "image", "heading",
 			"columnheader", "navigation", "dialog", "DisclosureTriangle":
-			if checked++; n.Name.Value == "" {
-				f.T.Errorf("a %s has no accessible name", n.Role.Value)
+			if checked++; text(n.Name) == "" {
+				f.T.Errorf("a %s has no accessible name", text(n.Role))
 			}
 		}
 	}
@@ -65,8 +76,8 @@ func (f *fixture) checkNames() {
 func (f *fixture) tabTo(selector, text string) {
 	f.T.Helper()
 	f.see(selector, text)
-	f.eventually("the focus on "+selector+" "+text, func() bool {
-		f.Press("Tab")
+	testwait.For(f.T, "the focus on "+selector+" "+text, func() bool {
+		f.Do(chromedp.KeyEvent(kb.Tab))
 		return f.Text("document.activeElement === "+element(selector, text)) == "true"
 	})
 	if f.Text("getComputedStyle(document.activeElement).outlineStyle") == "none" {
@@ -79,7 +90,7 @@ func TestKeyboard(t *testing.T) {
 	f.put("a/key", "")
 	f.put("b/key", "")
 	f.openConsole("--write")
-	activate := func(selector, text string) { t.Helper(); f.tabTo(selector, text); f.Press("Enter") }
+	activate := func(selector, text string) { t.Helper(); f.tabTo(selector, text); f.Do(chromedp.KeyEvent(kb.Enter)) }
 
 	f.see(".stamp", "")
 	activate("main button", "Pause")
@@ -88,21 +99,21 @@ func TestKeyboard(t *testing.T) {
 	f.see("main:focus h1", "Keys")
 	f.see("summary", "b/")
 	f.tabTo("summary", "a/")
-	f.Press("ArrowDown")
-	f.Press("ArrowRight")
+	f.Do(chromedp.KeyEvent(kb.ArrowDown))
+	f.Do(chromedp.KeyEvent(kb.ArrowRight))
 	activate("#tree a", "key")
 	f.see("main:focus h1", "b/key")
 	activate("main a", "Edit")
 	f.tabTo("textarea", "")
-	f.Press("x")
+	f.Do(chromedp.KeyEvent("x"))
 	activate("main button", "Review")
 	f.see("dialog ins", "x")
-	f.Press("Enter") // one too many must not confirm
+	f.Do(chromedp.KeyEvent(kb.Enter)) // one too many must not confirm
 	f.see("main button:focus", "Review")
 	if f.contents()["b/key"] != "" {
 		t.Fatal("the key has changed without a confirmation")
 	}
-	f.Press("Enter")
+	f.Do(chromedp.KeyEvent(kb.Enter))
 	activate("dialog button", "Confirm")
 	f.see("main:focus #value", "x")
 	f.see("[role=status]", "Done")

@@ -1,51 +1,17 @@
 package report_test
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"golang.org/x/net/html"
 
 	"quoin.dev/quoin/robustness/report"
+	"quoin.dev/quoin/robustness/report/internal/sample"
 )
 
-// writeIndex writes an index of three runs, of which the second failed, and returns its directory.
-func writeIndex(t *testing.T) string {
-	t.Helper()
-	root := t.TempDir()
-	var runs []report.Summary
-	for i, name := range []string{"a b", "second", "third"} {
-		r := sampleRecord(uint64(i), 300)
-		r.Scenario = name
-		if name == "second" {
-			withFindings(r)
-		}
-		if name == "third" {
-			r.Verdicts = r.Verdicts[:3]
-		}
-		dir := filepath.Join(root, name+"-1")
-		if err := os.Mkdir(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := report.Write(dir, r); err != nil {
-			t.Fatal(err)
-		}
-		s, err := report.Read(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		runs = append(runs, *s)
-	}
-	if err := report.WriteIndex(root, runs); err != nil {
-		t.Fatal(err)
-	}
-	return root
-}
-
 func TestTheIndexLeadsToEveryRunAndShowsFailuresFirst(t *testing.T) {
-	root := writeIndex(t)
+	root := sample.WriteIndex(t)
 	page := read(t, root, report.IndexName)
 	checkNesting(t, page)
 	var links []string

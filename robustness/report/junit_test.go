@@ -7,6 +7,7 @@ import (
 
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/report"
+	"quoin.dev/quoin/robustness/report/internal/sample"
 )
 
 // suites is the JUnit XML as other tools read it. It is deliberately independent of the types that write it.
@@ -80,7 +81,7 @@ func readSuites(t *testing.T, dir string) suites {
 }
 
 func TestEachCheckIsACase(t *testing.T) {
-	all := readSuites(t, writeReport(t, withFindings(sampleRecord(7, 500))))
+	all := readSuites(t, sample.WriteReport(t, sample.WithFindings(sample.Record(7, 500))))
 	if all.Tests != 7 || all.Failures != 2 || all.Skipped != 1 {
 		t.Fatalf("%d tests, %d failures, %d skipped", all.Tests, all.Failures, all.Skipped)
 	}
@@ -91,23 +92,16 @@ func TestEachCheckIsACase(t *testing.T) {
 }
 
 func TestHostileValuesAreTextInXML(t *testing.T) {
-	if all := readSuites(t, writeReport(t, hostileRecordWithLogs())); all.Failures != 2 {
+	if all := readSuites(t, sample.WriteReport(t, sample.HostileRecordWithLogs())); all.Failures != 2 {
 		t.Errorf("%+v", all)
 	}
 }
 
-// hostileRecordWithLogs returns a hostile record whose log file names are valid.
-func hostileRecordWithLogs() *history.Record {
-	r := hostileRecord()
-	r.Members[0].LogFile = "m0.log"
-	return r
-}
-
 func TestARunWithoutChecksIsAnError(t *testing.T) {
 	for name, verdicts := range map[string][]history.Verdict{"none": nil, "all skipped": {{Check: "leases", Skipped: "no leases"}}} {
-		r := sampleRecord(7, 100)
+		r := sample.Record(7, 100)
 		r.Verdicts = verdicts
-		dir := writeReport(t, r)
+		dir := sample.WriteReport(t, r)
 		if all := readSuites(t, dir); all.Errors != 1 {
 			t.Errorf("%s: %+v", name, all)
 		}

@@ -12,23 +12,12 @@ import (
 
 	"golang.org/x/net/html"
 
-	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/report"
+	"quoin.dev/quoin/robustness/report/internal/sample"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
-
-// writeReport writes the report of a run and its server logs, and returns the directory.
-func writeReport(t testing.TB, r *history.Record) string {
-	t.Helper()
-	dir := t.TempDir()
-	writeLogs(t, dir, r)
-	if err := report.Write(dir, r); err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
 
 func read(t testing.TB, path ...string) []byte {
 	t.Helper()
@@ -40,11 +29,11 @@ func read(t testing.TB, path ...string) []byte {
 }
 
 func TestTheSummaryIsAsItWas(t *testing.T) {
-	dir := writeReport(t, withFindings(sampleRecord(7, 5000)))
+	dir := sample.WriteReport(t, sample.WithFindings(sample.Record(7, 5000)))
 	got := bytes.ReplaceAll(read(t, dir, report.SummaryName), []byte(dir), []byte("DIR"))
 	golden := filepath.Join("testdata", "summary.json")
 	if *update {
-		write(t, golden, string(got))
+		sample.WriteFile(t, golden, string(got))
 	}
 	if want := read(t, golden); !bytes.Equal(got, want) {
 		t.Errorf("report.json differs from %s; -update writes it anew:\n%s", golden, got)
@@ -60,7 +49,7 @@ func TestTheSummaryIsAsItWas(t *testing.T) {
 
 func TestAFormatFromAnotherTimeIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, report.SummaryName), `{"format": 99}`)
+	sample.WriteFile(t, filepath.Join(dir, report.SummaryName), `{"format": 99}`)
 	if _, err := report.Read(dir); err == nil || !strings.Contains(err.Error(), "99") {
 		t.Error(err)
 	}
@@ -90,9 +79,9 @@ func attribute(n *html.Node, name string) string {
 }
 
 func TestThePageIsWellFormedAndLoadsNothing(t *testing.T) {
-	for name, r := range map[string]*history.Record{"passed": sampleRecord(7, 5000), "failed": withFindings(sampleRecord(7, 5000)), "empty": {}} {
+	for name, r := range map[string]*history.Record{"passed": sample.Record(7, 5000), "failed": sample.WithFindings(sample.Record(7, 5000)), "empty": {}} {
 		t.Run(name, func(t *testing.T) {
-			page := read(t, writeReport(t, r), report.PageName)
+			page := read(t, sample.WriteReport(t, r), report.PageName)
 			checkNesting(t, page)
 			ids := map[string]bool{}
 			var targets []string
@@ -159,42 +148,11 @@ func checkNesting(t *testing.T, page []byte) {
 	}
 }
 
-// hostile is a string that tries to inject markup and scripts wherever the report shows text.
-const hostile = "</script></style></title><script>document.title='owned'</script><img src=x onerror=\"document.title='owned'\">' \" \xff\xfe\x00 \u202e javascript:alert(1) {{.}} ]]> -->"
-
-func hostileRecord() *history.Record {
-	r := withFindings(sampleRecord(7, 500))
-	r.Scenario, r.Host = hostile, hostile
-	for i := range r.Members {
-		r.Members[i].Program, r.Members[i].Address = hostile, hostile
-	}
-	r.Members[0].LogFile = "../../" + hostile
-	for i := range r.Faults {
-		r.Faults[i].Kind, r.Faults[i].Detail, r.Faults[i].Proof = hostile, hostile, hostile
-		r.Faults[i].Members = append(r.Faults[i].Members, hostile)
-	}
-	for _, i := range r.Verdicts[0].Findings[0].Operations {
-		o := &r.Operations[i]
-		o.User, o.Request = hostile, &pb.PutRequest{Key: []byte(hostile), Value: []byte(hostile)}
-		o.Outcome, o.Code, o.Error = history.Refused, hostile, hostile
-	}
-	for i := range r.Verdicts {
-		v := &r.Verdicts[i]
-		v.Check, v.What, v.Judged = v.Check+hostile, hostile, hostile
-		for j := range v.Findings {
-			v.Findings[j].Text, v.Findings[j].Picture = hostile, "javascript:"+hostile
-		}
-	}
-	r.Verdicts[1].Findings[0].Operations = []int{-1, 1 << 40}
-	r.Verdicts[1].Findings[0].Watches = []int{-1, 1 << 40}
-	return r
-}
-
 func TestHostileValuesAreInert(t *testing.T) {
-	r := hostileRecord()
+	r := sample.HostileRecord()
 	dir := t.TempDir()
 	for _, m := range r.Members[1:] {
-		write(t, filepath.Join(dir, m.LogFile), hostile+"\n"+fmt.Sprintf(`{"level":%q,"ts":"x","msg":%q,%q:%q}`, hostile, hostile, hostile, hostile)+"\n")
+		sample.WriteFile(t, filepath.Join(dir, m.LogFile), sample.Hostile+"\n"+fmt.Sprintf(`{"level":%q,"ts":"x","msg":%q,%q:%q}`, sample.Hostile, sample.Hostile, sample.Hostile, sample.Hostile)+"\n")
 	}
 	if err := report.Write(dir, r); err != nil {
 		t.Fatal(err)
@@ -223,7 +181,7 @@ func TestHostileValuesAreInert(t *testing.T) {
 }
 
 func TestALongRunHasASmallPage(t *testing.T) {
-	r := sampleRecord(7, 70_000)
+	r := sample.Record(7, 70_000)
 	if len(r.Operations) < 50_000 {
 		t.Fatalf("only %d operations", len(r.Operations))
 	}
@@ -238,7 +196,7 @@ func TestALongRunHasASmallPage(t *testing.T) {
 		r.Faults = append(r.Faults, history.Fault{Kind: "kill", Members: []string{"m1"}, Injected: time.Duration(i) * 100 * time.Millisecond, Healed: time.Duration(i)*100*time.Millisecond + time.Second})
 	}
 	dir := t.TempDir()
-	writeLogs(t, dir, r)
+	sample.WriteLogs(t, dir, r)
 	begin := time.Now()
 	if err := report.Write(dir, r); err != nil {
 		t.Fatal(err)

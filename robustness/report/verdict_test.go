@@ -6,6 +6,7 @@ import (
 
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/report"
+	"quoin.dev/quoin/robustness/report/internal/sample"
 )
 
 func TestVerdictOfARun(t *testing.T) {
@@ -17,11 +18,11 @@ func TestVerdictOfARun(t *testing.T) {
 		"checks pass":               {func(*history.Record) {}, report.Passed},
 		"checks pass, run does not": {func(r *history.Record) { r.Inconclusive = "cannot inject" }, report.Inconclusive},
 		"a fault has no effect":     {func(r *history.Record) { r.Verdicts = append(r.Verdicts, noEffect) }, report.Inconclusive},
-		"a violation still counts":  {func(r *history.Record) { withFindings(r).Inconclusive = "cannot heal" }, report.Failed},
+		"a violation still counts":  {func(r *history.Record) { sample.WithFindings(r).Inconclusive = "cannot heal" }, report.Failed},
 	} {
-		r := sampleRecord(7, 500)
+		r := sample.Record(7, 500)
 		test.change(r)
-		all := readSuites(t, writeReport(t, r))
+		all := readSuites(t, sample.WriteReport(t, r))
 		got := report.Summarize("", r).Verdict
 		if got != test.want || (all.Failures > 0) != (got == report.Failed) || (all.Errors > 0) != (got == report.Inconclusive) {
 			t.Errorf("%s: %s with %d failures and %d errors, want %s", name, got, all.Failures, all.Errors, test.want)

@@ -1,12 +1,9 @@
-package report_test
+// Package sample provides records and reports of made-up runs for tests.
+package sample
 
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"strings"
-	"testing"
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
@@ -24,8 +21,8 @@ const (
 	electionTime        = 1300 * time.Millisecond
 )
 
-// sampleRecord returns a plausible 30 s run of three members.
-func sampleRecord(seed uint64, operations int) *history.Record {
+// Record returns a plausible 30 s run of three members.
+func Record(seed uint64, operations int) *history.Record {
 	r := &history.Record{
 		Scenario: "leader-loss", Seed: seed, Host: "containers", Started: started, Duration: 31 * time.Second, Loaded: 30 * time.Second,
 		Faults: []history.Fault{
@@ -152,8 +149,8 @@ func load(r *history.Record, random *rand.Rand, operations int) {
 	r.Watches = append(events, history.Watch{Client: 100, Member: "m0", Resumes: 0, Request: events[0].Request, Opened: restarted, Closed: restarted + time.Second, Error: "Unavailable: EOF"})
 }
 
-// withFindings adds findings to a sample record.
-func withFindings(r *history.Record) *history.Record {
+// WithFindings adds findings to a sample record.
+func WithFindings(r *history.Record) *history.Record {
 	var near []int
 	for i, o := range r.Operations {
 		if o.Call > partitioned-30*time.Millisecond && len(near) < 12 {
@@ -170,29 +167,4 @@ func withFindings(r *history.Record) *history.Record {
 		Text: "Watch 3 ended with no reason.", At: healed + 300*time.Millisecond, Watches: []int{3},
 	}}
 	return r
-}
-
-// writeLogs writes a server log for each member, and the visualization.
-func writeLogs(t testing.TB, dir string, r *history.Record) {
-	t.Helper()
-	for _, m := range r.Members {
-		var b strings.Builder
-		for at := time.Duration(0); at < r.Duration; at += 60 * time.Millisecond {
-			level, message := "info", "took a snapshot of the log"
-			if at > partitioned && at < partitioned+time.Second {
-				level, message = "warn", "lost connection to a member"
-			}
-			fmt.Fprintf(&b, `{"level":%q,"ts":%q,"caller":"raftnode/core.go:120","msg":%q,"local-member-id":"8e9e05c52164694d","index":%d}`+"\n",
-				level, started.Add(at).Format("2006-01-02T15:04:05.999999Z0700"), message, at/time.Millisecond)
-		}
-		write(t, filepath.Join(dir, m.LogFile), b.String())
-	}
-	write(t, filepath.Join(dir, "linearizable-k3.html"), "<!doctype html><title>picture</title><p>the picture of porcupine")
-}
-
-func write(t testing.TB, name, text string) {
-	t.Helper()
-	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
 }

@@ -1,4 +1,4 @@
-package report_test
+package browsertest
 
 import (
 	"encoding/json"
@@ -10,16 +10,20 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/quoin/internal/browser"
+	"github.com/chromedp/chromedp"
+
+	"quoin.dev/pkg/testwait"
+	"quoin.dev/quoin/internal/chromium"
 	"quoin.dev/quoin/robustness/report"
+	"quoin.dev/quoin/robustness/report/internal/sample"
 )
 
 // TestInABrowser groups all browser tests, because a browser is slow to start.
 func TestInABrowser(t *testing.T) {
-	b := browser.Start(t, 10*time.Minute)
-	path := filepath.Join(writeReport(t, withFindings(sampleRecord(7, 5000))), report.PageName)
-	evil := filepath.Join(writeReport(t, hostileRecordWithLogs()), report.PageName)
-	for name, test := range map[string]func(*browser.Browser, string){
+	b := chromium.Start(t, 10*time.Minute)
+	path := filepath.Join(sample.WriteReport(t, sample.WithFindings(sample.Record(7, 5000))), report.PageName)
+	evil := filepath.Join(sample.WriteReport(t, sample.HostileRecordWithLogs()), report.PageName)
+	for name, test := range map[string]func(*chromium.Browser, string){
 		"it shows the page": showsThePage, "keys and dragging zoom": zooms, "the filter keeps lines that match": filters, "pictures come when they are wanted": showsPictures,
 	} {
 		t.Run(name, func(t *testing.T) { b.T = t; test(b, path) })
@@ -29,7 +33,7 @@ func TestInABrowser(t *testing.T) {
 	b.T = t
 }
 
-func showsThePage(b *browser.Browser, path string) {
+func showsThePage(b *chromium.Browser, path string) {
 	t := b.T
 	b.Screen(1280, 900, false, "light")
 	b.Open("file://" + path)
@@ -47,24 +51,24 @@ func showsThePage(b *browser.Browser, path string) {
 	}
 }
 
-func zooms(b *browser.Browser, path string) {
+func zooms(b *chromium.Browser, path string) {
 	t := b.T
 	b.Screen(1280, 900, false, "light")
 	b.Open("file://" + path)
 	shown := `document.getElementById("range").textContent`
 	whole := b.Text(shown)
 	b.Text(`document.getElementById("board").focus()`)
-	b.Press("n")
+	b.Do(chromedp.KeyEvent("n"))
 	if got := b.Text(`document.getElementById("told").textContent`); !strings.Contains(got, "8.000 s") || !strings.Contains(got, "kill m0") {
 		t.Errorf("the first event reads %q", got)
 	}
-	b.Press("+")
-	b.Press("+")
+	b.Do(chromedp.KeyEvent("+"))
+	b.Do(chromedp.KeyEvent("+"))
 	zoomed := b.Text(shown)
 	if zoomed == whole {
 		t.Errorf("after two times plus it still shows %s", zoomed)
 	}
-	b.Press("0")
+	b.Do(chromedp.KeyEvent("0"))
 	if got := b.Text(shown); got != whole {
 		t.Errorf("after 0 it shows %s instead of %s", got, whole)
 	}
@@ -74,27 +78,24 @@ func zooms(b *browser.Browser, path string) {
 	if err := json.Unmarshal([]byte(b.Text(`(() => { const r = document.querySelector(".rate .track").getBoundingClientRect(); return JSON.stringify({ left: r.left, width: r.width, top: r.top + 20 }) })()`)), &r); err != nil {
 		t.Fatal(err)
 	}
-	b.Mouse("mousePressed", r.Left+r.Width/3, r.Top)
-	b.Mouse("mouseMoved", r.Left+r.Width/2, r.Top)
-	b.Mouse("mouseMoved", r.Left+r.Width*2/3, r.Top)
-	b.Mouse("mouseReleased", r.Left+r.Width*2/3, r.Top)
+	b.Do(chromedp.DragAndDropXY(r.Left+r.Width/3, r.Top, r.Left+r.Width*2/3, r.Top, 2))
 	if got := b.Text(shown); !strings.HasPrefix(got, "10.3") {
 		t.Errorf("after dragging it shows %s", got)
 	}
 	expectSelfContained(b, path)
 }
 
-func showsPictures(b *browser.Browser, path string) {
+func showsPictures(b *chromium.Browser, path string) {
 	b.Open("file://" + path)
 	expectSelfContained(b, path)
 	b.Text(`document.querySelector("details.picture summary").click()`)
-	b.ReadUntil(func() bool { return len(b.Requests) >= 2 })
-	if want := "linearizable-k3.html"; !strings.HasSuffix(b.Requests[1], want) {
-		b.T.Errorf("the picture is %s instead of %s", b.Requests[1], want)
+	testwait.For(b.T, "the picture is requested", func() bool { return len(b.Requests()) >= 2 })
+	if want := "linearizable-k3.html"; !strings.HasSuffix(b.Requests()[1], want) {
+		b.T.Errorf("the picture is %s instead of %s", b.Requests()[1], want)
 	}
 }
 
-func filters(b *browser.Browser, path string) {
+func filters(b *chromium.Browser, path string) {
 	t := b.T
 	b.Open("file://" + path)
 	b.Text(`(() => { const f = document.getElementById("filter"); f.value = "LOST connection"; f.dispatchEvent(new Event("input")) })()`)
@@ -105,7 +106,7 @@ func filters(b *browser.Browser, path string) {
 	}
 }
 
-func runsNothing(b *browser.Browser, path string) {
+func runsNothing(b *chromium.Browser, path string) {
 	t := b.T
 	b.Open("file://" + path)
 	expectSelfContained(b, path)
@@ -113,7 +114,7 @@ func runsNothing(b *browser.Browser, path string) {
 		t.Error("a value of the record ran as a script")
 	}
 	b.Text(`document.getElementById("board").focus()`)
-	b.Press("n")
+	b.Do(chromedp.KeyEvent("n"))
 	if got := b.Text(`document.getElementById("readout").children.length > 3`); got != "true" {
 		t.Error("the script of the page does not run")
 	}
@@ -121,36 +122,36 @@ func runsNothing(b *browser.Browser, path string) {
 
 // fits checks on several screen sizes that no page is wider than the screen. If QUOIN_LAB_SCREENSHOTS is set, it saves screenshots in that
 // directory.
-func fits(b *browser.Browser) {
+func fits(b *chromium.Browser) {
 	pictures := os.Getenv("QUOIN_LAB_SCREENSHOTS")
-	screenshot := func(name string, whole bool) {
+	screenshot := func(name string, capture chromedp.Action[[]byte]) {
 		if pictures != "" {
-			b.Shoot(filepath.Join(pictures, name+".png"), whole)
+			b.Save(filepath.Join(pictures, name+".png"), capture)
 		}
 	}
-	passed, failed := sampleRecord(7, 5000), withFindings(sampleRecord(7, 5000))
+	passed, failed := sample.Record(7, 5000), sample.WithFindings(sample.Record(7, 5000))
 	for name, path := range map[string]string{
-		"passed": filepath.Join(writeReport(b.T, passed), report.PageName), "failed": filepath.Join(writeReport(b.T, failed), report.PageName),
-		"index": filepath.Join(writeIndex(b.T), report.IndexName),
+		"passed": filepath.Join(sample.WriteReport(b.T, passed), report.PageName), "failed": filepath.Join(sample.WriteReport(b.T, failed), report.PageName),
+		"index": filepath.Join(sample.WriteIndex(b.T), report.IndexName),
 	} {
 		for _, screen := range []struct {
 			name          string
-			width, height int
+			width, height int64
 			phone         bool
 			scheme        string
 		}{{"desktop", 1280, 900, false, "light"}, {"dark", 1280, 900, false, "dark"}, {"phone", 390, 844, true, "light"}, {"wall", 2560, 1440, false, "dark"}} {
 			picture := name + "-" + screen.name
 			b.Screen(screen.width, screen.height, screen.phone, screen.scheme)
 			b.Open("file://" + path)
-			screenshot(picture, true)
+			screenshot(picture, chromedp.FullScreenshot(100))
 			if name != "index" {
 				b.Text(`document.getElementById("board").focus({ preventScroll: true })`)
-				b.Press("n")
-				screenshot(picture+"-top", false)
+				b.Do(chromedp.KeyEvent("n"))
+				screenshot(picture+"-top", chromedp.CaptureScreenshot())
 				b.Text(`document.getElementById("findings").scrollIntoView()`)
-				screenshot(picture+"-findings", false)
+				screenshot(picture+"-findings", chromedp.CaptureScreenshot())
 				b.Text(`document.querySelectorAll(".log").forEach((l) => l.open = true) || document.getElementById("logs").scrollIntoView()`)
-				screenshot(picture+"-logs", false)
+				screenshot(picture+"-logs", chromedp.CaptureScreenshot())
 			}
 			if wide := b.Text(`document.documentElement.scrollWidth > innerWidth`); wide == "true" {
 				b.T.Errorf("%s on a %s is wider than the screen", name, screen.name)
@@ -160,12 +161,12 @@ func fits(b *browser.Browser) {
 }
 
 // expectSelfContained checks that the page requested nothing but itself and logged no console errors.
-func expectSelfContained(b *browser.Browser, path string) {
+func expectSelfContained(b *chromium.Browser, path string) {
 	b.T.Helper()
-	if want := []string{"file://" + path}; !slices.Equal(b.Requests, want) {
-		b.T.Errorf("it loaded %q instead of %q", b.Requests, want)
+	if want := []string{"file://" + path}; !slices.Equal(b.Requests(), want) {
+		b.T.Errorf("it loaded %q instead of %q", b.Requests(), want)
 	}
-	if len(b.Complaints) > 0 {
-		b.T.Errorf("the console says %s", b.Complaints)
+	if messages := b.TakeMessages(); len(messages) > 0 {
+		b.T.Errorf("the console logged %s", messages)
 	}
 }
