@@ -1,8 +1,7 @@
 package interop
 
 import (
-	"context"
-	"fmt"
+	"errors"
 	"testing"
 	"time"
 
@@ -66,57 +65,55 @@ func TestSessionsOfEtcdsClient(t *testing.T) {
 	}
 }
 
-// TestSTMOfEtcdsClient measures, at etcd and at the server under test, what each level of isolation of etcd's transactional
-// memory does about another's write between its reads: what is expected here is what e2e/coordinate expects of quoin's client.
+// TestSTMOfEtcdsClient checks the isolation levels of etcd's STM against etcd and against the server under test.
 func TestSTMOfEtcdsClient(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []lab.Kind{lab.Etcd, lab.Subject(t)} {
-		c := lab.Client(t, lab.StartOne(t, kind))
-		for _, tc := range []struct {
-			between string
-			runs    [4]int
-			sees    [4]string
-		}{
-			{"a", [4]int{2, 2, 2, 1}, [4]string{"old", "old", "old", "old"}},
-			{"b", [4]int{2, 2, 1, 1}, [4]string{"old", "old", "new", "new"}},
-			{"w", [4]int{2, 1, 1, 1}, [4]string{"old", "old", "old", "old"}},
-		} {
-			for _, level := range isolations {
-				runs, saw := interleave(t, c, tc.between, level)
-				if runs != tc.runs[level] || saw != tc.sees[level] {
-					t.Errorf("%s, isolation %d, %s written between: %d runs, saw %s; expected %d, %s",
-						kind, level, tc.between, runs, saw, tc.runs[level], tc.sees[level])
-				}
-			}
-		}
+		t.Run(string(kind), func(t *testing.T) {
+			c, ctx := lab.Client(t, lab.StartOne(t, kind)), lab.Context(t)
+			put := func(key, value string) error { _, err := c.Put(ctx, key, value); return err }
+			expectIsolation(t, put, func(level int, body stmBody) error {
+				_, err := concurrency.NewSTM(c, func(stm concurrency.STM) error {
+					return body(func(key string) string { return stm.Get(key) }, func(key, value string) { stm.Put(key, value) })
+				}, concurrency.WithIsolation(isolations[level]))
+				return err
+			})
+		})
 	}
 }
 
-// interleave reads a and b and writes w in a transaction, while another writes one of them after the first read. It tells how
-// often the transaction ran, and what it saw of b in its first run.
-func interleave(t *testing.T, c *clientv3.Client, between string, level concurrency.Isolation) (runs int, saw string) {
+// stmBody is a transaction for the STM of either client.
+type stmBody func(get func(key string) string, set func(key, value string)) error
+
+// expectIsolation runs a transaction that reads a and b and writes w, and overwrites one of these keys after the first read. For each
+// isolation level, it checks how often the transaction runs and which value of b the first run reads.
+func expectIsolation(t *testing.T, put func(key, value string) error, transact func(level int, body stmBody) error) {
 	t.Helper()
-	ctx := deadline(t)
-	put := func(ctx context.Context, key, value string) error {
-		_, err := c.Put(ctx, "stm/"+key, value)
-		return err
-	}
-	for _, key := range []string{"a", "b", "w"} {
-		check(t, put(ctx, key, "old"))
-	}
-	_, err := concurrency.NewSTM(c, func(s concurrency.STM) error {
-		s.Get("stm/a")
-		if runs++; runs == 1 {
-			if err := put(ctx, between, "new"); err != nil {
-				return fmt.Errorf("the other one: %w", err)
+	for _, tc := range []struct {
+		overwritten string
+		runs        [4]int
+		reads       [4]string
+	}{
+		{"a", [4]int{2, 2, 2, 1}, [4]string{"old", "old", "old", "old"}},
+		{"b", [4]int{2, 2, 1, 1}, [4]string{"old", "old", "new", "new"}},
+		{"w", [4]int{2, 1, 1, 1}, [4]string{"old", "old", "old", "old"}},
+	} {
+		for level := range tc.runs {
+			check(t, errors.Join(put("a", "old"), put("b", "old"), put("w", "old")))
+			var reads []string
+			check(t, transact(level, func(get func(string) string, set func(string, string)) (err error) {
+				get("a")
+				if len(reads) == 0 {
+					err = put(tc.overwritten, "new")
+				}
+				reads = append(reads, get("b"))
+				set("w", "mine")
+				return err
+			}))
+			if len(reads) != tc.runs[level] || reads[0] != tc.reads[level] {
+				t.Errorf("isolation %d, %s overwritten: the runs read %q, want %d runs and %q first",
+					level, tc.overwritten, reads, tc.runs[level], tc.reads[level])
 			}
 		}
-		if b := s.Get("stm/b"); runs == 1 {
-			saw = b
-		}
-		s.Put("stm/w", "mine")
-		return nil
-	}, concurrency.WithIsolation(level))
-	check(t, err)
-	return runs, saw
+	}
 }

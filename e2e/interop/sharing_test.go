@@ -1,24 +1,25 @@
 package interop
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
 var clients = []lab.Kind{lab.Etcd, lab.Quoin}
 
-// TestClientsShareLocks has etcd's client and quoin's contend for the same names, at different members of one cluster, of
-// etcd and of the server under test. Each holds while the other waits, and each waits for its like.
+// TestClientsShareLocks has etcd's client and quoin's contend for the same locks and elections through different members. It covers
+// every combination of server, holder and waiter.
 func TestClientsShareLocks(t *testing.T) {
 	t.Parallel()
 	for _, server := range slices.Compact([]lab.Kind{lab.Etcd, lab.Subject(t)}) {
@@ -27,210 +28,183 @@ func TestClientsShareLocks(t *testing.T) {
 			members := lab.StartCluster(t, server, server, server).Members
 			for _, holder := range clients {
 				for _, waiter := range clients {
-					t.Run(fmt.Sprintf("%s-then-%s", holder, waiter), func(t *testing.T) {
-						s := &sharing{
-							t: t, m: members[2], name: fmt.Sprintf("%s/%s/", holder, waiter),
-							a: newParty(t, holder, members[0], 60), b: newParty(t, waiter, members[1], 60),
-						}
-						s.mutex()
-						s.rwmutex()
-						s.election()
-						s.death(holder, waiter, members)
+					name := fmt.Sprintf("%s-then-%s", holder, waiter)
+					t.Run(name, func(t *testing.T) {
+						a, b := newParty(t, holder, members[0], name, sessionTTL), newParty(t, waiter, members[1], name, sessionTTL)
+						awaitKeys := func(n int64) { t.Helper(); waitFor(t, members[2], name+"/", n) }
+						testSharedMutex(t, a, b, awaitKeys)
+						testSharedRWMutex(t, a, b, awaitKeys)
+						testSharedElection(t, a, b, awaitKeys)
+						testHolderCrash(t, newParty(t, holder, members[0], name, shortTTL), b, awaitKeys)
+						a.expectLeader(t, "waiter")
 					})
 				}
 			}
-			t.Run("all-at-once", func(t *testing.T) { contend(t, members) })
-			t.Run("in-turn", func(t *testing.T) { takeTurns(t, members) })
-			t.Run("keys", func(t *testing.T) { compareLayouts(t, members) })
+			t.Run("contention", func(t *testing.T) { testContention(t, members) })
+			t.Run("election-order", func(t *testing.T) { testElectionOrder(t, members) })
+			t.Run("key-layout", func(t *testing.T) { testKeyLayout(t, members) })
 		})
 	}
 }
 
-// sharing is two parties and a member at which their keys are seen.
-type sharing struct {
-	t    *testing.T
-	m    *lab.Member
-	name string
-	a, b party
-}
-
-// waitFor waits until a number of keys have a prefix.
+// waitFor waits until exactly n keys have a prefix.
 func waitFor(t *testing.T, m *lab.Member, prefix string, n int64) {
 	t.Helper()
-	ctx, client := deadline(t), pb.NewKVClient(m.Conn(t))
-	for {
-		r, err := client.Range(ctx, &pb.RangeRequest{
-			Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), CountOnly: true,
-		})
-		if err != nil {
-			t.Fatalf("waiting for %d keys below %s: %v", n, prefix, err)
-		}
-		if r.Count == n {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
+	kv := pb.NewKVClient(m.Conn(t))
+	request := &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), CountOnly: true}
+	testwait.For(t, fmt.Sprintf("%d keys have the prefix %s", n, prefix), func() bool {
+		return must[*pb.RangeResponse](t)(kv.Range(deadline(t), request)).Count == n
+	})
+}
+
+// expectErrorText compares errors by text, because each client has its own error values.
+func expectErrorText(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || err.Error() != want {
+		t.Errorf("got error %v, want %s", err, want)
 	}
 }
 
-func (s *sharing) mutex() {
-	t, name := s.t, s.name+"mutex"
-	t.Helper()
-	s.a.begin(t, "lock", name, "").must(t)
-	if _, err := s.b.begin(t, "trylock", name, "").result(t); err == nil || err.Error() != "mutex: Locked by another session" {
-		t.Errorf("a lock that is held: %v", err)
-	}
-	waiting := s.b.begin(t, "lock", name, "")
-	waitFor(t, s.m, name+"/", 2)
-	waiting.waits(t)
-	s.a.begin(t, "unlock", name, "").must(t)
-	waiting.must(t)
-	if _, err := s.a.begin(t, "trylock", name, "").result(t); err == nil || err.Error() != "mutex: Locked by another session" {
-		t.Errorf("a lock that the other one holds now: %v", err)
-	}
-	s.b.begin(t, "unlock", name, "").must(t)
-	s.a.begin(t, "trylock", name, "").must(t)
-	s.a.begin(t, "unlock", name, "").must(t)
-	waitFor(t, s.m, name+"/", 0)
+func testSharedMutex(t *testing.T, a, b *party, awaitKeys func(int64)) {
+	ctx := lab.Context(t)
+	check(t, a.mutex.Lock(ctx))
+	expectErrorText(t, b.mutex.TryLock(ctx), "mutex: Locked by another session")
+	waiting := async(func() error { return b.mutex.Lock(ctx) })
+	awaitKeys(2)
+	expectBlocked(t, waiting)
+	check(t, a.mutex.Unlock(ctx))
+	check(t, receive(t, waiting))
+	expectErrorText(t, a.mutex.TryLock(ctx), "mutex: Locked by another session")
+	check(t, b.mutex.Unlock(ctx))
+	check(t, a.mutex.TryLock(ctx))
+	check(t, a.mutex.Unlock(ctx))
+	awaitKeys(0)
 }
 
-func (s *sharing) rwmutex() {
-	t, name := s.t, s.name+"rwmutex"
-	t.Helper()
-	s.a.begin(t, "rlock", name, "").must(t)
-	s.b.begin(t, "rlock", name, "").must(t)
-	s.b.begin(t, "runlock", name, "").must(t)
-	writes := s.b.begin(t, "wlock", name, "")
-	waitFor(t, s.m, name+"/", 2)
-	writes.waits(t)
-	s.a.begin(t, "runlock", name, "").must(t)
-	writes.must(t)
-	reads := s.a.begin(t, "rlock", name, "")
-	waitFor(t, s.m, name+"/", 2)
-	reads.waits(t)
-	s.b.begin(t, "wunlock", name, "").must(t)
-	reads.must(t)
-	s.a.begin(t, "runlock", name, "").must(t)
-	s.a.begin(t, "wlock", name, "").must(t)
-	writes = s.b.begin(t, "wlock", name, "")
-	waitFor(t, s.m, name+"/", 2)
-	writes.waits(t)
-	s.a.begin(t, "wunlock", name, "").must(t)
-	writes.must(t)
-	s.b.begin(t, "wunlock", name, "").must(t)
-	waitFor(t, s.m, name+"/", 0)
-}
-
-func (s *sharing) election() {
-	t, name := s.t, s.name+"election"
-	t.Helper()
-	leads := func(by party, want string) {
+func testSharedRWMutex(t *testing.T, a, b *party, awaitKeys func(int64)) {
+	blocksUntil := func(acquire, release func() error) {
 		t.Helper()
-		if got := by.begin(t, "leader", name, "").must(t); got != want {
-			t.Errorf("%q leads, expected %q", got, want)
-		}
+		waiting := async(acquire)
+		awaitKeys(2)
+		expectBlocked(t, waiting)
+		check(t, release())
+		check(t, receive(t, waiting))
 	}
-	s.a.begin(t, "campaign", name, "first").must(t)
-	leads(s.b, "first")
-	second := s.b.begin(t, "campaign", name, "second")
-	waitFor(t, s.m, name+"/", 2)
-	s.a.begin(t, "proclaim", name, "first, still").must(t)
-	leads(s.b, "first, still")
-	second.waits(t)
-	s.a.begin(t, "resign", name, "").must(t)
-	second.must(t)
-	leads(s.a, "second")
-	if _, err := s.a.begin(t, "proclaim", name, "late").result(t); err == nil || err.Error() != "election: not leader" {
-		t.Errorf("a former leader proclaims: %v", err)
+	check(t, a.rw.RLock())
+	check(t, b.rw.RLock())
+	check(t, b.rw.RUnlock())
+	blocksUntil(b.rw.Lock, a.rw.RUnlock)
+	blocksUntil(a.rw.RLock, b.rw.Unlock)
+	check(t, a.rw.RUnlock())
+	check(t, a.rw.Lock())
+	blocksUntil(b.rw.Lock, a.rw.Unlock)
+	check(t, b.rw.Unlock())
+	awaitKeys(0)
+}
+
+func testSharedElection(t *testing.T, a, b *party, awaitKeys func(int64)) {
+	ctx := lab.Context(t)
+	check(t, a.election.Campaign(ctx, "first"))
+	b.expectLeader(t, "first")
+	second := async(func() error { return b.election.Campaign(ctx, "second") })
+	awaitKeys(2)
+	check(t, a.election.Proclaim(ctx, "updated"))
+	b.expectLeader(t, "updated")
+	expectBlocked(t, second)
+	check(t, a.election.Resign(ctx))
+	check(t, receive(t, second))
+	a.expectLeader(t, "second")
+	expectErrorText(t, a.election.Proclaim(ctx, "late"), "election: not leader")
+	check(t, b.election.Resign(ctx))
+	_, err := a.leader(ctx)
+	expectErrorText(t, err, "election: no leader")
+}
+
+// testHolderCrash checks that the waiter acquires both locks and wins the election when the holder's lease expires.
+func testHolderCrash(t *testing.T, holder, waiter *party, awaitKeys func(int64)) {
+	ctx := lab.Context(t)
+	check(t, holder.mutex.Lock(ctx))
+	check(t, holder.rw.Lock())
+	check(t, holder.election.Campaign(ctx, "holder"))
+	locking := async(func() error { return waiter.mutex.Lock(ctx) })
+	reading := async(waiter.rw.RLock)
+	campaigning := async(func() error { return waiter.election.Campaign(ctx, "waiter") })
+	awaitKeys(6)
+	holder.crash()
+	check(t, errors.Join(receive(t, locking), receive(t, reading), receive(t, campaigning)))
+}
+
+// testContention has four parties increment a counter under a mutex, and write and read a pair of keys under a read-write lock.
+func testContention(t *testing.T, members []*lab.Member) {
+	const parties, rounds = 4, 20
+	ctx := lab.Context(t)
+	var results []<-chan error
+	for i := range parties {
+		p := newParty(t, clients[i%2], members[i%len(members)], "contention", sessionTTL)
+		results = append(results, async(func() (err error) {
+			for n := 0; n < rounds && err == nil; n++ {
+				if err = p.mutex.Lock(ctx); err == nil {
+					_, err = p.increment(ctx, "counter")
+					err = errors.Join(err, p.mutex.Unlock(ctx))
+				}
+			}
+			return err
+		}), async(func() (err error) {
+			for n := 0; n < rounds/2 && err == nil; n++ {
+				err = errors.Join(p.writePair(ctx, "pair"), p.readPair(ctx, "pair"))
+			}
+			return err
+		}))
 	}
-	s.b.begin(t, "resign", name, "").must(t)
-	if _, err := s.a.begin(t, "leader", name, "").result(t); err == nil || err.Error() != "election: no leader" {
-		t.Errorf("after the last one: %v", err)
+	for _, result := range results {
+		check(t, receive(t, result))
+	}
+	r := must[*clientv3.GetResponse](t)(lab.Client(t, members[0]).Get(ctx, "counter"))
+	if len(r.Kvs) != 1 || string(r.Kvs[0].Value) != strconv.Itoa(parties*rounds) || r.Kvs[0].Version != parties*rounds {
+		t.Errorf("after %d increments the counter is %v", parties*rounds, r.Kvs)
 	}
 }
 
-// death lets a holder end without a farewell: the other one gets what it held, once its lease is over.
-func (s *sharing) death(holder, waiter lab.Kind, members []*lab.Member) {
-	t, name := s.t, s.name+"death"
-	t.Helper()
-	dying, heir := newParty(t, holder, members[0], shortTTL), newParty(t, waiter, members[1], 60)
-	dying.begin(t, "lock", name+"/mutex", "").must(t)
-	dying.begin(t, "wlock", name+"/rw", "").must(t)
-	dying.begin(t, "campaign", name+"/election", "dying").must(t)
-	var inherited []*deed
-	for verb, what := range map[string]string{"lock": "/mutex", "rlock": "/rw", "campaign": "/election"} {
-		inherited = append(inherited, heir.begin(t, verb, name+what, "heir"))
-	}
-	waitFor(t, s.m, name, 6)
-	dying.die(t)
-	for _, d := range inherited {
-		d.must(t)
-	}
-	if got := s.a.begin(t, "leader", name+"/election", "").must(t); got != "heir" {
-		t.Errorf("%q leads", got)
-	}
-}
-
-// contend has four parties count under one lock, and write and read two keys under one lock for writers and readers.
-func contend(t *testing.T, members []*lab.Member) {
-	const turns = 20
-	var deeds []*deed
-	for i := range 4 {
-		p := newParty(t, clients[i%2], members[i%len(members)], 60)
-		deeds = append(deeds, p.begin(t, "count", "contend", strconv.Itoa(turns)), p.begin(t, "pair", "contend-rw", strconv.Itoa(turns)))
-	}
-	for _, d := range deeds {
-		d.must(t)
-	}
-	r, err := pb.NewKVClient(members[0].Conn(t)).Range(deadline(t), &pb.RangeRequest{Key: []byte("contend.count")})
-	check(t, err)
-	if len(r.Kvs) != 1 || string(r.Kvs[0].Value) != strconv.Itoa(4*turns) || r.Kvs[0].Version != 4*turns {
-		t.Errorf("after %d turns the number is %v", 4*turns, r.Kvs)
-	}
-}
-
-// takeTurns has candidates of both clients lead in the order in which they came.
-func takeTurns(t *testing.T, members []*lab.Member) {
-	var parties []party
-	var campaigns []*deed
+// testElectionOrder checks that candidates of both clients win in the order of their campaigns.
+func testElectionOrder(t *testing.T, members []*lab.Member) {
+	ctx := lab.Context(t)
+	var parties []*party
+	var campaigns []<-chan error
 	for i := range 6 {
-		p := newParty(t, clients[i/2%2], members[i%len(members)], 60)
+		p := newParty(t, clients[i/2%2], members[i%len(members)], "order", sessionTTL)
 		parties = append(parties, p)
-		campaigns = append(campaigns, p.begin(t, "campaign", "turns", strconv.Itoa(i)))
-		waitFor(t, members[0], "turns/", int64(i+1))
+		campaigns = append(campaigns, async(func() error { return p.election.Campaign(ctx, strconv.Itoa(i)) }))
+		waitFor(t, members[0], "order/", int64(i+1))
 	}
 	for i, p := range parties {
-		campaigns[i].must(t)
-		if got := p.begin(t, "leader", "turns", "").must(t); got != strconv.Itoa(i) {
-			t.Errorf("%s leads, expected %d", got, i)
-		}
-		for _, later := range campaigns[i+1:] {
-			later.waits(t)
-		}
-		p.begin(t, "resign", "turns", "").must(t)
+		check(t, receive(t, campaigns[i]))
+		p.expectLeader(t, strconv.Itoa(i))
+		expectBlocked(t, campaigns[i+1:]...)
+		check(t, p.election.Resign(ctx))
 	}
 }
 
-// compareLayouts holds together the keys that both clients write, but for their leases and numbers of their choice.
-func compareLayouts(t *testing.T, members []*lab.Member) {
-	number := regexp.MustCompile(`[0-9]+$`)
-	for verb, value := range map[string]string{"lock": "", "rlock": "", "wlock": "", "campaign": "value"} {
+// testKeyLayout checks that both clients write the same keys, apart from lease IDs and unique suffixes.
+func testKeyLayout(t *testing.T, members []*lab.Member) {
+	ctx, c, number := lab.Context(t), lab.Client(t, members[2]), regexp.MustCompile(`[0-9]+$`)
+	for name, acquire := range map[string]func(*party) error{
+		"layout/lock":     func(p *party) error { return p.mutex.Lock(ctx) },
+		"layout/rlock":    func(p *party) error { return p.rw.RLock() },
+		"layout/wlock":    func(p *party) error { return p.rw.Lock() },
+		"layout/campaign": func(p *party) error { return p.election.Campaign(ctx, "value") },
+	} {
 		var layouts [2]string
-		for i, client := range clients {
-			p, name := newParty(t, client, members[i], 60), "layout/"+verb
-			p.begin(t, verb, name, value).must(t)
-			r, err := pb.NewKVClient(members[2].Conn(t)).Range(deadline(t), &pb.RangeRequest{
-				Key: []byte(name), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(name)),
-			})
-			check(t, err)
+		for i, kind := range clients {
+			check(t, acquire(newParty(t, kind, members[i], name, sessionTTL)))
+			r := must[*clientv3.GetResponse](t)(c.Get(ctx, name, clientv3.WithPrefix()))
 			for _, kv := range r.Kvs {
 				key := strings.ReplaceAll(string(kv.Key), fmt.Sprintf("%x", kv.Lease), "LEASE")
 				layouts[i] += fmt.Sprintf("%s=%q version %d, lease %v\n", number.ReplaceAllString(key, "NUMBER"), kv.Value, kv.Version, kv.Lease != 0)
 			}
-			_, err = pb.NewLeaseClient(members[2].Conn(t)).LeaseRevoke(deadline(t), &pb.LeaseRevokeRequest{ID: r.Kvs[0].Lease})
-			check(t, err)
+			must[*clientv3.LeaseRevokeResponse](t)(c.Revoke(ctx, clientv3.LeaseID(r.Kvs[0].Lease)))
 		}
 		if layouts[0] != layouts[1] {
-			t.Errorf("%s: etcd's client writes\n%squoin's\n%s", verb, layouts[0], layouts[1])
+			t.Errorf("%s: etcd's client writes\n%squoin's\n%s", name, layouts[0], layouts[1])
 		}
 	}
 }

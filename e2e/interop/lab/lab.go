@@ -1,7 +1,7 @@
 // Package lab builds the published etcd programs and quoin's, and runs clusters of either as real processes.
 //
 // It adds etcd's client and failing tests to package launch. Every process ends with its test, and data lives in the test's temporary
-// directory. Neither quoin's API nor its client is imported, since they register the same protos as etcd's.
+// directory.
 package lab
 
 import (
@@ -44,7 +44,6 @@ func Subject(t testing.TB) Kind {
 // ours are the programs of this repository.
 var ours = map[string]string{
 	"quoin": build.Server, "quoinctl": build.Ctl, "quoinutl": build.Utl, "quoin-backup": build.Backup,
-	"coordinate": "quoin.dev/quoin/e2e/coordinate",
 }
 
 // others are the programs of other projects.
