@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -30,21 +30,11 @@ func idOf(t *testing.T, m *lab.Member) uint64 {
 	return must[*pb.StatusResponse](t)(pb.NewMaintenanceClient(m.Conn(t)).Status(deadline(t), &pb.StatusRequest{})).Header.MemberId
 }
 
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within a minute: %s", what)
-		}
-	}
-}
-
 // damage changes a text in the database of a member that runs, once the last thing that was written is in the file.
 func damage(t *testing.T, m *lab.Member, last, from, to string) {
 	t.Helper()
 	var data []byte
-	eventually(t, m.Name+" has written everything", func() bool {
+	testwait.For(t, m.Name+" has written everything", func() bool {
 		before := data
 		data, _ = os.ReadFile(m.DB()) // maybe in the middle of a commit, unless it is the same as before
 		return bytes.Equal(data, before) && bytes.Contains(data, []byte(last)) && bytes.Contains(data, []byte(from))
@@ -85,7 +75,7 @@ func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 					for _, m := range cluster.Members {
 						if m.Kind == lab.Quoin {
 							compared := fmt.Sprintf(`"finished compaction hash check","compact-revision":%d,"number-of-peers-checked":2`, head-int64(round))
-							eventually(t, m.Name+" has compared "+compared, func() bool { return strings.Contains(m.Log(), compared) })
+							testwait.For(t, m.Name+" has compared "+compared, func() bool { return strings.Contains(m.Log(), compared) })
 						}
 					}
 				}
@@ -103,7 +93,7 @@ func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 					return
 				}
 				id := idOf(t, victim)
-				eventually(t, "the alarm is raised", func() bool {
+				testwait.For(t, "the alarm is raised", func() bool {
 					alarms := alarmsOf(t, cluster.Members[(damaged+1)%3])
 					return len(alarms) == 1 && alarms[0].MemberID == id && alarms[0].Alarm == pb.AlarmType_CORRUPT
 				})
@@ -116,7 +106,7 @@ func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 func expectRepairOrRefusal(t *testing.T, cluster *lab.Cluster, victim *lab.Member) {
 	t.Helper()
 	kv := pb.NewKVClient(victim.Conn(t))
-	eventually(t, victim.Name+" has found the damage, and serves or has exited", func() bool {
+	testwait.For(t, victim.Name+" has found the damage, and serves or has exited", func() bool {
 		found := strings.Contains(victim.Log(), victim.DB()+" is damaged")
 		r, err := kv.Range(deadline(t), &pb.RangeRequest{Key: []byte("victim")})
 		if err == nil && (len(r.Kvs) != 1 || string(r.Kvs[0].Value) != "this-was-right") {

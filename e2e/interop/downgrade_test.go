@@ -5,34 +5,31 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
-
-const versionTimeout = time.Minute
 
 // speak waits until members speak a version, and their files are for it.
 func speak(t *testing.T, want string, members ...*lab.Member) {
 	t.Helper()
 	for _, m := range members {
 		var got struct{ Etcdserver, Etcdcluster, Storage string }
-		for end := time.Now().Add(versionTimeout); got.Etcdcluster != want || got.Storage != want; time.Sleep(100 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%s (%s) speaks %+v after %v, expected %s", m.Name, m.Kind, got, versionTimeout, want)
-			}
+		testwait.NoError(t, fmt.Sprintf("%s (%s) reports version %s", m.Name, m.Kind, want), func() error {
 			response, err := http.Get(m.PeerURL + "/version")
 			if err != nil {
-				continue
+				return err
 			}
-			if err := json.NewDecoder(response.Body).Decode(&got); err != nil {
-				t.Fatal(err)
+			defer response.Body.Close()
+			check(t, json.NewDecoder(response.Body).Decode(&got))
+			if got.Etcdcluster != want || got.Storage != want {
+				return fmt.Errorf("got %+v", got)
 			}
-			response.Body.Close()
-		}
+			return nil
+		})
 		s := memberStatus(t, m)
 		// A server of 3.6 tells another version of itself than of its file.
 		if s.StorageVersion != want {
@@ -210,11 +207,7 @@ func TestDowngradeToTheVersionBefore(t *testing.T) {
 func awaitNoJob(t *testing.T, members ...*lab.Member) {
 	t.Helper()
 	for _, m := range members {
-		for end := time.Now().Add(versionTimeout); memberStatus(t, m).DowngradeInfo.GetEnabled(); time.Sleep(100 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%s (%s) still has a downgrade job after %v", m.Name, m.Kind, versionTimeout)
-			}
-		}
+		testwait.For(t, fmt.Sprintf("%s (%s) has no downgrade job", m.Name, m.Kind), func() bool { return !memberStatus(t, m).DowngradeInfo.GetEnabled() })
 	}
 }
 

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"os/exec"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -92,11 +92,10 @@ func awaitCopy(t *testing.T, source, copied *clientv3.Client) {
 		return all
 	}
 	want := fmt.Sprint(contents(source, "app/"))
-	var got string
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if got = fmt.Sprint(contents(copied, "copy/")); got == want {
-			return
+	testwait.NoError(t, "the mirror catches up", func() error {
+		if got := fmt.Sprint(contents(copied, "copy/")); got != want {
+			return fmt.Errorf("the copy is\n%s\nthe source\n%s", got, want)
 		}
-	}
-	t.Fatalf("the copy is\n%s\nthe source\n%s", got, want)
+		return nil
+	})
 }

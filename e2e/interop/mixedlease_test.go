@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -178,28 +179,22 @@ func renew(t *testing.T, ctx context.Context, m *lab.Member, id clientv3.LeaseID
 func awaitListed(t *testing.T, m *lab.Member, id clientv3.LeaseID, want bool) {
 	t.Helper()
 	ctx, client := deadline(t), pb.NewLeaseClient(m.Conn(t))
-	for {
+	testwait.For(t, fmt.Sprintf("%s lists lease %x: %v", m.Name, id, want), func() bool {
 		r, err := client.LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
 		check(t, err)
-		if slices.ContainsFunc(r.Leases, func(l *pb.LeaseStatus) bool { return l.ID == int64(id) }) == want {
-			return
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+		return slices.ContainsFunc(r.Leases, func(l *pb.LeaseStatus) bool { return l.ID == int64(id) }) == want
+	})
 }
 
 // awaitGone waits until a member has deleted a key.
 func awaitGone(t *testing.T, m *lab.Member, key string) {
 	t.Helper()
 	ctx, client := deadline(t), pb.NewKVClient(m.Conn(t))
-	for {
+	testwait.For(t, m.Name+" deletes "+key, func() bool {
 		r, err := client.Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true})
 		check(t, err)
-		if len(r.Kvs) == 0 {
-			return
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+		return len(r.Kvs) == 0
+	})
 }
 
 // TestRecordsOfLeasesDoNoHarm: a leader of quoin records what is left of leases. To a leader of etcd that would be all that a

@@ -7,6 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -54,7 +55,7 @@ func TestRecoveredLearnerOfEtcd(t *testing.T) {
 	lab.AddMember(t, voter, learner, true)
 	learner.StartLearner(t, lab.Etcd)
 	putKey(t, voter, "a")
-	eventually(t, "the learner has the key", func() bool {
+	testwait.For(t, "the learner has the key", func() bool {
 		got, err := pb.NewKVClient(learner.Conn(t)).Range(deadline(t), &pb.RangeRequest{Key: []byte("a"), Serializable: true})
 		return err == nil && got.Count == 1
 	})

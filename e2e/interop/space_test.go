@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -56,9 +56,7 @@ func TestKubernetesCompactsUnderNoSpaceInMixedClusters(t *testing.T) {
 		expectEqualMembers(t, c.Members, key, 1)
 	}
 
-	for limit := time.Now().Add(time.Minute); len(alarms()) > 1 && time.Now().Before(limit); {
-		time.Sleep(100 * time.Millisecond)
-	}
+	testwait.For(t, "at most one alarm remains", func() bool { return len(alarms()) <= 1 })
 	if left := alarms(); len(left) != 1 || left[0].MemberID != idOf(etcd) {
 		t.Errorf("expected only the alarm of etcd, found %v", left)
 	}

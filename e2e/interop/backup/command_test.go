@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -91,7 +92,7 @@ func (d *destination) expectCopies(n int) []fullCopy {
 // awaitVerified waits until there are at least n copies, and the newest has been compared with the cluster.
 func (d *destination) awaitVerified(n int) {
 	d.t.Helper()
-	await(d.t, fmt.Sprint("verified copy number ", n), func() bool {
+	testwait.For(d.t, fmt.Sprint("verified copy number ", n), func() bool {
 		if len(d.files("manifests/*/verification_*.json")) < n {
 			return false
 		}
@@ -155,7 +156,7 @@ func (d *daemon) metric(name string) float64 {
 
 func (d *daemon) awaitMetric(name string, least float64) {
 	d.t.Helper()
-	await(d.t, fmt.Sprintf("quoin_backup_%s to reach %.0f", name, least), func() bool { return d.metric(name) >= least })
+	testwait.For(d.t, fmt.Sprintf("quoin_backup_%s to reach %.0f", name, least), func() bool { return d.metric(name) >= least })
 }
 
 // awaitStored waits until the daemon reports that s is stored, and returns s.

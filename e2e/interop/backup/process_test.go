@@ -15,7 +15,6 @@ import (
 
 const (
 	waitTimeout  = 2 * time.Minute
-	pollInterval = 50 * time.Millisecond
 	logTailBytes = 6000
 )
 
@@ -28,15 +27,6 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(waitTimeout); !done(); time.Sleep(pollInterval) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v for %s", waitTimeout, what)
-		}
 	}
 }
 

@@ -3,6 +3,7 @@ package lab
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,12 +13,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/internal/launch"
 )
 
 const (
-	// waitTimeout bounds a wait for a member to start, to exit or to log something.
+	// waitTimeout bounds a wait for a member to start or to exit.
 	waitTimeout  = time.Minute
 	probeTimeout = 3 * time.Second
 )
@@ -193,11 +195,7 @@ func (m *Member) LogCount(text string) int { return strings.Count(m.Log(), text)
 // AwaitLog waits until Log contains a text.
 func (m *Member) AwaitLog(t testing.TB, text string) {
 	t.Helper()
-	for deadline := time.Now().Add(waitTimeout); m.LogCount(text) == 0; time.Sleep(launch.PollInterval) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s (%s) did not log %q within %v", m.Name, m.Kind, text, waitTimeout)
-		}
-	}
+	testwait.For(t, fmt.Sprintf("%s (%s) logs %q", m.Name, m.Kind, text), func() bool { return m.LogCount(text) > 0 })
 }
 
 // FreeAddress reserves a loopback address until the end of the test.

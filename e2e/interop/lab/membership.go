@@ -10,23 +10,17 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"quoin.dev/pkg/testwait"
 )
 
 // Succeeding repeats a call until it succeeds: a change of membership waits until members are connected for long enough, and
 // a promotion until the learner has caught up.
 func Succeeding[T any](t testing.TB, call func() (T, error)) T {
 	t.Helper()
-	end := time.Now().Add(time.Minute)
-	for {
-		v, err := call()
-		if err == nil {
-			return v
-		}
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+	var v T
+	testwait.NoError(t, "the call succeeds", func() (err error) { v, err = call(); return err })
+	return v
 }
 
 // AddMember adds m through at, prepares it to join, and returns its ID.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -129,11 +130,8 @@ func truncateLog(t *testing.T, m *lab.Member) {
 func startFromSnapshot(t *testing.T, m *lab.Member, kind lab.Kind) {
 	before := m.LogCount(appliedSnapshot)
 	m.Start(t, kind)
-	eventually(t, func() error {
-		if m.LogCount(appliedSnapshot) == before {
-			return fmt.Errorf("%s (%s) has not installed a snapshot", m.Name, kind)
-		}
-		return nil
+	testwait.For(t, fmt.Sprintf("%s (%s) installs a snapshot", m.Name, kind), func() bool {
+		return m.LogCount(appliedSnapshot) != before
 	})
 	m.Kill(t)
 	m.Start(t, kind)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 	"quoin.dev/quoin/internal/launch"
 )
@@ -66,7 +67,7 @@ func TestPatroniKeepsItsLeader(t *testing.T) {
 			t.Fatalf("on %s the leader is %s, want %s", kind, got, want)
 		}
 	}
-	eventually(t, func() error {
+	testwait.NoError(t, "the replica catches up", func() error {
 		if got, err := replica.query(t, "select count(*), pg_is_in_recovery() from swaps"); got != "6|t" {
 			return fmt.Errorf("the replica returned %q and error %v, want 6 rows in recovery", got, err)
 		}
@@ -114,11 +115,8 @@ func startPatroni(t *testing.T, name, bin string, c *lab.Cluster) patroni {
 func (p patroni) awaitLog(t *testing.T, text string) {
 	t.Helper()
 	before := strings.Count(p.Log(), text)
-	eventually(t, func() error {
-		if strings.Count(p.Log(), text) == before {
-			return fmt.Errorf("%s has not logged %q", p.Name, text)
-		}
-		return nil
+	testwait.For(t, fmt.Sprintf("%s logs %q", p.Name, text), func() bool {
+		return strings.Count(p.Log(), text) != before
 	})
 }
 

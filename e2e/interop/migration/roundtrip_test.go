@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
@@ -170,11 +171,8 @@ func (c *trip) addLearner(t *testing.T) {
 	lab.AddMember(t, first, c.learner, true)
 	expectHealthy(t, c.Members...) // The learner may ask any of them for the member list.
 	c.learner.StartLearner(t, first.Kind)
-	eventually(t, func() error {
-		if !slices.ContainsFunc(lab.MembersOf(t, first), func(m *pb.Member) bool { return m.Name == c.learner.Name }) {
-			return fmt.Errorf("%s has not published its name", c.learner.Name)
-		}
-		return nil
+	testwait.For(t, c.learner.Name+" publishes its name", func() bool {
+		return slices.ContainsFunc(lab.MembersOf(t, first), func(m *pb.Member) bool { return m.Name == c.learner.Name })
 	})
 }
 
@@ -222,11 +220,9 @@ func (c *trip) purgeWALs(t *testing.T) {
 	}
 	startAll(t, c.Cluster, kind)
 	for _, segment := range oldest {
-		eventually(t, func() error {
-			if _, err := os.Stat(segment); !os.IsNotExist(err) {
-				return fmt.Errorf("%s was not purged", segment)
-			}
-			return nil
+		testwait.For(t, segment+" is purged", func() bool {
+			_, err := os.Stat(segment)
+			return os.IsNotExist(err)
 		})
 	}
 }
