@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -121,22 +122,24 @@ func TestStrToPermissionType(t *testing.T) {
 	}
 }
 
-// A token ends while leases are renewed: the stream is opened with another one, and the lease lives on.
+// When a token expires, the keep-alive stream is reopened with a new one, and the lease survives.
 func TestKeepAliveObtainsAToken(t *testing.T) {
-	t.Parallel()
-	m := start(t, &member{}, listen(t))
-	c := open(t, client.Config{Username: "u", Password: "p", DialTimeout: time.Minute, BackoffWaitBetween: time.Millisecond}, m)
-	ch := keepAlive(t, c, t.Context(), 1)
-	for i := range 3 {
-		d := next(t, "stream", m.renewals)
-		if want := fmt.Sprint("token-", i+1); d.header("token") != want {
-			t.Errorf("token %q, want %q", d.header("token"), want)
+	synctest.Test(t, func(t *testing.T) {
+		network := memoryNetwork{}
+		m := start(t, &member{}, network.listen())
+		c := network.open(t, client.Config{Username: "u", Password: "p", DialTimeout: time.Minute, BackoffWaitBetween: time.Millisecond}, m)
+		ch := keepAlive(t, c, t.Context(), 1)
+		for i := range 3 {
+			d := next(t, "stream", m.renewals)
+			if want := fmt.Sprint("token-", i+1); d.header("token") != want {
+				t.Errorf("token %q, want %q", d.header("token"), want)
+			}
+			renews(t, d, 1, longTTL)
+			next(t, "response", ch)
+			d.request(t)
+			d.end(t, rpctypes.ErrGRPCInvalidAuthToken)
 		}
-		renews(t, d, 1, longTTL)
-		next(t, "answer", ch)
-		d.request(t)
-		d.end(t, rpctypes.ErrGRPCInvalidAuthToken)
-	}
+	})
 }
 
 func TestKeepAliveOnceObtainsAToken(t *testing.T) {

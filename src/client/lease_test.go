@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -87,163 +88,173 @@ func keepAlive(t *testing.T, c client.Lease, ctx context.Context, id client.Leas
 }
 
 func TestKeepAlive(t *testing.T) {
-	t.Parallel()
-	m := start(t, &member{}, listen(t))
-	c := open(t, client.Config{DialTimeout: time.Minute}, m)
-	begin := time.Now()
-	a := keepAlive(t, c, t.Context(), 1)
-	d := next(t, "stream", m.renewals)
-	if d.header("hasleader") != "true" {
-		t.Error("the stream does not ask for a leader")
-	}
-	renews(t, d, 1, longTTL)
-	if r := next(t, "answer", a); r.ID != 1 || r.TTL != longTTL || r.Revision != 7 {
-		t.Errorf("got %+v", r)
-	}
-	renews(t, d, 1, longTTL)
-	if after := time.Since(begin); after < longTTL*time.Second/3 || after > longTTL*time.Second {
-		t.Errorf("a lease of %d s was renewed after %v", longTTL, after)
-	}
-	next(t, "answer", a)
-	b := keepAlive(t, c, t.Context(), 2) // goes through the same stream
-	for d.request(t).ID != 2 {
-		d.say(t, &pb.LeaseKeepAliveResponse{ID: 1, TTL: longTTL})
-	}
-	d.say(t, &pb.LeaseKeepAliveResponse{ID: 2, TTL: 0})
-	closed(t, "the keep-alive of a lease that is gone", b)
-	if len(m.renewals) != 0 {
-		t.Error("a second stream was opened")
-	}
-}
-
-func TestKeepAliveOverBrokenStreams(t *testing.T) {
-	t.Parallel()
-	a, b := start(t, &member{}, listen(t)), start(t, &member{}, listen(t))
-	c := open(t, client.Config{DialTimeout: time.Minute, BackoffWaitBetween: time.Millisecond}, a, b)
-	ch := keepAlive(t, c, t.Context(), 1)
-	var at *member // that has the newest stream
-	either := func() *renewal {
-		t.Helper()
-		select {
-		case d := <-a.renewals:
-			at = a
-			return d
-		case d := <-b.renewals:
-			at = b
-			return d
-		case <-time.After(30 * time.Second):
-			t.Fatal("no stream")
+	synctest.Test(t, func(t *testing.T) {
+		network := memoryNetwork{}
+		m := start(t, &member{}, network.listen())
+		c := network.open(t, client.Config{DialTimeout: time.Minute}, m)
+		begin := time.Now()
+		a := keepAlive(t, c, t.Context(), 1)
+		d := next(t, "stream", m.renewals)
+		if d.header("hasleader") != "true" {
+			t.Error("the stream does not ask for a leader")
 		}
-		return nil
-	}
-	for _, end := range []func(d *renewal){
-		func(d *renewal) { d.end(t, rpctypes.ErrGRPCNoLeader) },
-		func(d *renewal) { d.end(t, status.Error(codes.Unknown, "not a primary lessor")) },
-		func(d *renewal) { d.end(t, nil) },
-		func(*renewal) { at.conns.cut() },
-		func(d *renewal) {
-			d.request(t) // and no answer
-			select {
-			case <-d.ctx.Done():
-			case <-within(t).Done():
-				t.Error("a stream without answers stays open")
-			}
-		},
-		func(d *renewal) {},
-	} {
-		d := either()
 		renews(t, d, 1, longTTL)
-		if r := next(t, "answer", ch); r.TTL != longTTL {
+		if r := next(t, "response", a); r.ID != 1 || r.TTL != longTTL || r.Revision != 7 {
 			t.Errorf("got %+v", r)
 		}
-		end(d)
-	}
-}
-
-func TestKeepAliveEndsWithTheTime(t *testing.T) {
-	t.Parallel()
-	l := listen(t)
-	m := start(t, &member{}, l)
-	c := open(t, client.Config{DialTimeout: time.Minute}, m)
-	ch := keepAlive(t, c, t.Context(), 1)
-	renews(t, next(t, "stream", m.renewals), 1, 1)
-	begin := time.Now()
-	next(t, "answer", ch)
-	m.server.Stop()
-	closed(t, "the keep-alive", ch)
-	if after := time.Since(begin); after > 15*time.Second { // a lease without an answer has the time to connect
-		t.Errorf("a lease of 1 s was given up after %v", after)
-	}
-
-	// Without any answer, the time to connect decides.
-	lease := client.NewLeaseFromLeaseClient(pb.NewLeaseClient(c.ActiveConnection()), nil, 100*time.Millisecond)
-	defer lease.Close()
-	closed(t, "the first keep-alive", keepAlive(t, lease, t.Context(), 1))
-}
-
-func TestContextEndsKeepAlive(t *testing.T) {
-	t.Parallel()
-	m := start(t, &member{}, listen(t))
-	c := open(t, client.Config{DialTimeout: time.Minute}, m)
-	ctx, cancel := context.WithCancel(t.Context())
-	a, b := keepAlive(t, c, ctx, 1), keepAlive(t, c, t.Context(), 1)
-	d := next(t, "stream", m.renewals)
-	renews(t, d, 1, longTTL)
-	next(t, "answer", a)
-	next(t, "answer", b)
-	cancel()
-	closed(t, "the keep-alive", a)
-	renews(t, d, 1, longTTL) // for the other one
-	next(t, "answer", b)
-
-	ctx, cancel = context.WithCancel(t.Context())
-	other := client.NewLease(c)
-	e := keepAlive(t, other, ctx, 2)
-	d = next(t, "stream", m.renewals)
-	renews(t, d, 2, longTTL)
-	next(t, "answer", e)
-	cancel()
-	closed(t, "the keep-alive", e)
-	select {
-	case <-d.ctx.Done():
-	case <-time.After(30 * time.Second):
-		t.Error("the stream of no lease stays open")
-	}
-	f := keepAlive(t, other, t.Context(), 2) // begins anew
-	renews(t, next(t, "stream", m.renewals), 2, longTTL)
-	next(t, "answer", f)
-	other.Close()
-	closed(t, "the keep-alive", f)
-	_, err := other.KeepAlive(t.Context(), 2)
-	var halted client.ErrKeepAliveHalted
-	if !errors.As(err, &halted) || !errors.Is(err, context.Canceled) {
-		t.Errorf("after Close: %v", err)
-	}
-}
-
-func TestSlowReaderOfKeepAlive(t *testing.T) {
-	t.Parallel()
-	core, logs := observer.New(zapcore.WarnLevel)
-	m := start(t, &member{}, listen(t))
-	c := open(t, client.Config{DialTimeout: time.Minute, Logger: zap.New(core)}, m)
-	fast, slow := keepAlive(t, c, t.Context(), 1), keepAlive(t, c, t.Context(), 1)
-	d := next(t, "stream", m.renewals)
-	const answers = client.LeaseResponseChSize + 2
-	for i := range answers {
-		d.request(t)
-		// A third of the time passes before the next question.
-		d.say(t, &pb.LeaseKeepAliveResponse{Header: header(int64(i)), ID: 1, TTL: 6})
-		next(t, "answer", fast)
-	}
-	keepAlive(t, c, t.Context(), 1) // waits until the last answer has been handed to both
-	for i := answers - client.LeaseResponseChSize; i < answers; i++ {
-		if r := next(t, "answer", slow); r.Revision != int64(i) {
-			t.Errorf("got answer %d, want %d", r.Revision, i)
+		renews(t, d, 1, longTTL)
+		if after := time.Since(begin); after < longTTL*time.Second/3 || after > longTTL*time.Second/2 {
+			t.Errorf("a lease of %d s was renewed after %v", longTTL, after)
 		}
-	}
-	if n := logs.FilterMessageSnippet("keepalive channel is full").Len(); n != 1 {
-		t.Errorf("%d warnings", n)
-	}
+		next(t, "response", a)
+		b := keepAlive(t, c, t.Context(), 2) // goes through the same stream
+		for d.request(t).ID != 2 {
+			d.say(t, &pb.LeaseKeepAliveResponse{ID: 1, TTL: longTTL})
+		}
+		d.say(t, &pb.LeaseKeepAliveResponse{ID: 2, TTL: 0})
+		closed(t, "the keep-alive of an expired lease", b)
+		if len(m.renewals) != 0 {
+			t.Error("a second stream was opened")
+		}
+	})
+}
+
+func TestKeepAliveSurvivesBrokenStreams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memoryNetwork{}
+		a, b := start(t, &member{}, network.listen()), start(t, &member{}, network.listen())
+		c := network.open(t, client.Config{DialTimeout: time.Minute, BackoffWaitBetween: time.Millisecond}, a, b)
+		ch := keepAlive(t, c, t.Context(), 1)
+		var at *member // that has the newest stream
+		either := func() *renewal {
+			t.Helper()
+			select {
+			case d := <-a.renewals:
+				at = a
+				return d
+			case d := <-b.renewals:
+				at = b
+				return d
+			case <-time.After(30 * time.Second):
+				t.Fatal("no stream")
+			}
+			return nil
+		}
+		for _, end := range []func(d *renewal){
+			func(d *renewal) { d.end(t, rpctypes.ErrGRPCNoLeader) },
+			func(d *renewal) { d.end(t, status.Error(codes.Unknown, "not a primary lessor")) },
+			func(d *renewal) { d.end(t, nil) },
+			func(*renewal) { at.conns.cut() },
+			func(d *renewal) {
+				d.request(t) // and do not respond
+				select {
+				case <-d.ctx.Done():
+				case <-within(t).Done():
+					t.Error("a stream without responses stays open")
+				}
+			},
+			func(d *renewal) {},
+		} {
+			d := either()
+			renews(t, d, 1, longTTL)
+			if r := next(t, "response", ch); r.TTL != longTTL {
+				t.Errorf("got %+v", r)
+			}
+			end(d)
+		}
+	})
+}
+
+func TestKeepAliveStopsWhenTheLeaseExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memoryNetwork{}
+		l := network.listen()
+		m := start(t, &member{}, l)
+		c := network.open(t, client.Config{DialTimeout: time.Minute}, m)
+		ch := keepAlive(t, c, t.Context(), 1)
+		renews(t, next(t, "stream", m.renewals), 1, 1)
+		begin := time.Now()
+		next(t, "response", ch)
+		m.server.Stop()
+		closed(t, "the keep-alive", ch)
+		if after := time.Since(begin); after > 2*time.Second {
+			t.Errorf("a lease of 1 s was given up after %v", after)
+		}
+
+		// Before the first response, the dial timeout applies.
+		lease := client.NewLeaseFromLeaseClient(pb.NewLeaseClient(c.ActiveConnection()), nil, 100*time.Millisecond)
+		defer lease.Close()
+		closed(t, "the first keep-alive", keepAlive(t, lease, t.Context(), 1))
+	})
+}
+
+func TestKeepAliveStopsWhenCanceled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memoryNetwork{}
+		m := start(t, &member{}, network.listen())
+		c := network.open(t, client.Config{DialTimeout: time.Minute}, m)
+		ctx, cancel := context.WithCancel(t.Context())
+		a, b := keepAlive(t, c, ctx, 1), keepAlive(t, c, t.Context(), 1)
+		d := next(t, "stream", m.renewals)
+		renews(t, d, 1, longTTL)
+		next(t, "response", a)
+		next(t, "response", b)
+		cancel()
+		closed(t, "the keep-alive", a)
+		renews(t, d, 1, longTTL) // for the other one
+		next(t, "response", b)
+
+		ctx, cancel = context.WithCancel(t.Context())
+		other := client.NewLease(c)
+		e := keepAlive(t, other, ctx, 2)
+		d = next(t, "stream", m.renewals)
+		renews(t, d, 2, longTTL)
+		next(t, "response", e)
+		cancel()
+		closed(t, "the keep-alive", e)
+		select {
+		case <-d.ctx.Done():
+		case <-time.After(30 * time.Second):
+			t.Error("the stream stays open without a lease")
+		}
+		f := keepAlive(t, other, t.Context(), 2) // opens a new stream
+		renews(t, next(t, "stream", m.renewals), 2, longTTL)
+		next(t, "response", f)
+		other.Close()
+		closed(t, "the keep-alive", f)
+		_, err := other.KeepAlive(t.Context(), 2)
+		var halted client.ErrKeepAliveHalted
+		if !errors.As(err, &halted) || !errors.Is(err, context.Canceled) {
+			t.Errorf("after Close: %v", err)
+		}
+	})
+}
+
+func TestKeepAliveDropsOldResponsesOfASlowReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memoryNetwork{}
+		core, logs := observer.New(zapcore.WarnLevel)
+		m := start(t, &member{}, network.listen())
+		c := network.open(t, client.Config{DialTimeout: time.Minute, Logger: zap.New(core)}, m)
+		fast, slow := keepAlive(t, c, t.Context(), 1), keepAlive(t, c, t.Context(), 1)
+		d := next(t, "stream", m.renewals)
+		const responses = client.LeaseResponseChSize + 2
+		for i := range responses {
+			d.request(t)
+			// The next renewal follows after a third of the TTL.
+			d.say(t, &pb.LeaseKeepAliveResponse{Header: header(int64(i)), ID: 1, TTL: 6})
+			next(t, "response", fast)
+		}
+		keepAlive(t, c, t.Context(), 1) // waits until the last response has been handed to both
+		for i := responses - client.LeaseResponseChSize; i < responses; i++ {
+			if r := next(t, "response", slow); r.Revision != int64(i) {
+				t.Errorf("got response %d, want %d", r.Revision, i)
+			}
+		}
+		if n := logs.FilterMessageSnippet("keepalive channel is full").Len(); n != 1 {
+			t.Errorf("%d warnings", n)
+		}
+	})
 }
 
 func TestKeepAliveOnce(t *testing.T) {

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"quoin.dev/client"
@@ -43,14 +44,17 @@ func TestWatchStaysWhileNoOtherEndpointIsReached(t *testing.T) {
 }
 
 func TestRenewalsLeaveARemovedEndpoint(t *testing.T) {
-	removed, stays := start(t, &member{}, listen(t)), start(t, &member{}, listen(t))
-	c := open(t, client.Config{DialTimeout: 30 * time.Second}, removed)
-	answers := keepAlive(t, c, t.Context(), 1)
-	d := next(t, "stream", removed.renewals)
-	renews(t, d, 1, longTTL)
-	next(t, "answer", answers)
-	c.SetEndpoints(stays.address)
-	renews(t, next(t, "stream", stays.renewals), 1, longTTL)
-	next(t, "answer", answers)
-	closed(t, "the stream to the removed endpoint", d.requests)
+	synctest.Test(t, func(t *testing.T) {
+		network := memoryNetwork{}
+		removed, stays := start(t, &member{}, network.listen()), start(t, &member{}, network.listen())
+		c := network.open(t, client.Config{DialTimeout: 30 * time.Second}, removed)
+		responses := keepAlive(t, c, t.Context(), 1)
+		d := next(t, "stream", removed.renewals)
+		renews(t, d, 1, longTTL)
+		next(t, "response", responses)
+		c.SetEndpoints(stays.address)
+		renews(t, next(t, "stream", stays.renewals), 1, longTTL)
+		next(t, "response", responses)
+		closed(t, "the stream to the removed endpoint", d.requests)
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -122,18 +123,20 @@ func TestLearnerTurnsAChangeAway(t *testing.T) {
 	}
 }
 
-func TestContextEndsRepetition(t *testing.T) {
-	t.Parallel()
-	m := start(t, &member{answer: func(context.Context, string) error { return rpctypes.ErrGRPCNoLeader }}, listen(t))
-	c := open(t, client.Config{}, m)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	if _, err := c.Get(ctx, "k"); !errors.Is(err, rpctypes.ErrNoLeader) && !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v", err)
-	}
-	if n := m.ranges.Load(); n < 2 || n > 20 {
-		t.Errorf("%d attempts in 5 s", n)
-	}
+func TestRetriesStopAtTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memoryNetwork{}
+		m := start(t, &member{answer: func(context.Context, string) error { return rpctypes.ErrGRPCNoLeader }}, network.listen())
+		c := network.open(t, client.Config{}, m)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if _, err := c.Get(ctx, "k"); !errors.Is(err, rpctypes.ErrNoLeader) && !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v", err)
+		}
+		if n := m.ranges.Load(); n < 2 || n > 20 {
+			t.Errorf("%d attempts in 5 s", n)
+		}
+	})
 }
 
 func TestTokenIsReplacedWhenRefused(t *testing.T) {
