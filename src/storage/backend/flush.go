@@ -106,8 +106,8 @@ func (b *Backend) flush() bool {
 		b.fail(damage.In(b.o.Path, fmt.Errorf("backend %s: flush up to raft index %d: %w", b.o.Path, j.applied.Index, err)), grow)
 		return false
 	}
+	b.sums.update(b.db.pages.File().State) // before publish, which lets Flush return
 	b.publish(j, tx, grow)
-	b.sums.update(b.db.pages.File().State)
 	b.mirror(j)
 	return true
 }
