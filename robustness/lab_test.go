@@ -30,9 +30,22 @@ func TestRobustness(t *testing.T) {
 // runTimeout bounds one run, builds and checks included.
 const runTimeout = 20 * time.Minute
 
+// essential lists the scenarios that CI runs for every change: a partition, a disk fault and a kill.
+var essential = []string{"isolate-leader", "power-cut-all", "kill-one"}
+
+var _ = It("has the essential scenarios in its profile", Label("essential"), func() {
+	for _, name := range essential {
+		Expect(scenario.Profile(1)).To(ContainElement(HaveField("Scenario.Name", name)))
+	}
+})
+
 var _ = Describe("a cluster under faults", func() {
 	for n, job := range jobs(uint64(GinkgoRandomSeed())) {
-		It(job.Scenario.Name+": "+job.Scenario.What, func(ctx SpecContext) {
+		var labels Labels
+		if slices.Contains(essential, job.Scenario.Name) {
+			labels = Label("essential")
+		}
+		It(job.Scenario.Name+": "+job.Scenario.What, labels, func(ctx SpecContext) {
 			expectToPass(ctx, "", runner.Options{Scenario: job.Scenario, Plan: job.Scenario.Plan(job.Seed), Host: hostOf(ctx, n)})
 		}, SpecTimeout(runTimeout))
 	}
@@ -114,6 +127,9 @@ func jobs(fresh uint64) []scenario.Job {
 // hostOf returns the host type for run n. Runs alternate between containers and namespaces if both are available.
 func hostOf(ctx context.Context, n int) string {
 	if host := os.Getenv("QUOIN_LAB_HOST"); host != "" {
+		if err := runner.CanRun(ctx, host); err != nil && host == runner.HostContainers {
+			Skip(err.Error())
+		}
 		return host
 	}
 	hosts := []string{runner.HostContainers, runner.HostNamespaces}

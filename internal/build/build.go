@@ -146,14 +146,13 @@ func (s Spec) command(ctx context.Context, toolchain Toolchain, output string) *
 	args := append([]string{"build", "-buildvcs=false", "-o", output}, s.Flags...)
 	env := slices.Clone(s.Env)
 	if s.Race {
-		args = append(args, "-race")
+		args, env = append(args, "-race"), append(env, "CGO_ENABLED=1")
 	}
 	switch {
 	case s.static && s.Race:
 		// Without these tags the C library would look up names and users, which it cannot do when it is linked statically.
 		s.Tags = strings.Trim(s.Tags+",netgo,osusergo", ",")
 		args = append(args, "-ldflags=-linkmode=external -extldflags=-static")
-		env = append(env, "CGO_ENABLED=1")
 	case s.static:
 		env = append(env, "CGO_ENABLED=0")
 	}

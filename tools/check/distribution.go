@@ -85,7 +85,7 @@ func bazelTests(c *counts, to level) error {
 	if !bazel.available(c, "bazel test") {
 		return nil
 	}
-	jobs := runtime.GOMAXPROCS(0) + 1 // as in unit
+	jobs := runtime.GOMAXPROCS(0) + 1 // some tests mostly wait
 	args := []string{
 		noServer, "test", "--keep_going", "--noshow_progress", "--test_summary=terse",
 		fmt.Sprint("--jobs=", jobs), fmt.Sprint("--local_resources=cpu=", jobs), "//...",

@@ -31,7 +31,10 @@ func goTest(c *counts, dir string, args ...string) error {
 	cmd.Dir = dir
 	cmd.Stderr = os.Stderr
 	if dir != "" {
-		cmd.Env = append(os.Environ(), "GOWORK=off")
+		cmd.Env = append(cmd.Environ(), "GOWORK=off")
+	}
+	if slices.Contains(args, "-race") {
+		cmd.Env = append(cmd.Environ(), raceEnv)
 	}
 	out, err := cmd.StdoutPipe()
 	if err != nil {

@@ -1,8 +1,9 @@
 // Command check runs the repository's linters and tests, and prints one line of totals at the end.
 //
-//	go run ./tools/check                  # before every commit; 10 minutes on 2 cores
-//	go run ./tools/check --all            # adds staticcheck, all specs, interoperability, the simulator, the race detector, Bazel and Nix
-//	go run ./tools/check --nightly        # adds the lab, the Helm chart, Kubernetes, other platforms, fuzzing, and slow tests that rarely fail
+//	go run ./tools/check --changed        # before a commit: lint and test what the uncommitted changes affect
+//	go run ./tools/check                  # the unit tests of every module, and real clusters
+//	go run ./tools/check --all            # adds lint, all specs, interoperability, the lab, the simulator, the race detector, Bazel and Nix
+//	go run ./tools/check --nightly        # adds the whole lab, the Helm chart, Kubernetes, other platforms, fuzzing, and slow tests
 //	go run ./tools/check unit lint        # some parts, as --all runs them
 //	go run ./tools/check --strict e2e     # fail if a test is skipped
 //	go run ./tools/check --list           # list the parts
@@ -10,6 +11,8 @@ package main
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -25,7 +28,7 @@ import (
 type level int
 
 const (
-	quick   level = iota // all shipped code, within 10 minutes on 2 cores
+	quick   level = iota // all shipped code, in a few minutes
 	all                  // everything that is likely to find a bug in a change
 	nightly              // slow checks that rarely fail
 )
@@ -44,7 +47,7 @@ var inBackground = []string{"lint", "workflows", "chart", "vulnerabilities"}
 var precompile = map[string]func(){"race": compileForRace, "bazel": compileForBazel}
 
 var parts = []part{
-	{"lint", "gofmt, go vet, staticcheck, up-to-date BUILD files, cross-compilation", quick, lint},
+	{"lint", "gofmt, go vet, staticcheck, up-to-date generated files, cross-compilation", all, lint},
 	{"unit", "the tests of every module of the workspace", quick, unit},
 	{"e2e", "real processes: one member, clusters, kills", quick, endToEnd},
 	{"interop", "etcd's client, command line and data directories against quoin", all, interop},
@@ -52,7 +55,8 @@ var parts = []part{
 	{"chart", "helm lint, the values schema and rendering of the Helm chart, up-to-date manifests", nightly, chart},
 	{"vulnerabilities", "govulncheck, where its database can be reached", all, vulnerabilities},
 	{"fuzz", "every fuzz target of the workspace, for a few seconds", nightly, fuzz},
-	{"robustness", "the lab: fault injection into clusters in containers and namespaces", nightly, robustness},
+	{"lab", "a partition, a disk fault and a kill, on clusters in containers", all, lab},
+	{"robustness", "the whole lab: fault injection into clusters in containers and namespaces", nightly, robustness},
 	{"simulation", "clusters on a simulated clock, network and disk, with fresh seeds", all, simulation},
 	{"race", "unit tests and end-to-end specs with the race detector", all, race},
 	{"kubernetes", "the Helm chart and the drop-in image on a real Kubernetes cluster", nightly, kubernetes},
@@ -63,6 +67,8 @@ var parts = []part{
 
 func main() {
 	list := flag.Bool("list", false, "list the parts and exit")
+	changed := flag.Bool("changed", false, "lint and test only what the uncommitted changes affect")
+	since := flag.String("since", "", "like --changed, for all changes since this `commit`")
 	runAll := flag.Bool("all", false, "run all parts and tests, except slow ones that rarely fail")
 	runNightly := flag.Bool("nightly", false, "run everything")
 	strict := flag.Bool("strict", false, "fail if a test or part is skipped")
@@ -73,7 +79,8 @@ func main() {
 	})
 	flag.Usage = func() {
 		out := flag.CommandLine.Output()
-		fmt.Fprint(out, "usage: go run ./tools/check [--all | --nightly] [--strict] [PART...]\n\nflags:\n")
+		fmt.Fprint(out, "usage: go run ./tools/check [--all | --nightly] [--strict] [PART...]\n"+
+			"       go run ./tools/check --changed | --since COMMIT\n\nflags:\n")
 		flag.PrintDefaults()
 		fmt.Fprint(out, "\nparts (* runs without flags, too):\n")
 		printParts(out)
@@ -90,7 +97,19 @@ func main() {
 	case *runAll || flag.NArg() > 0:
 		to = all
 	}
-	os.Exit(run(to, flag.Args(), *strict, allowedSkips))
+	if *changed {
+		*since = cmp.Or(*since, "HEAD")
+	}
+	chosen, err := choose(to, flag.Args(), *since)
+	if err = cmp.Or(err, configureBuilds()); err != nil {
+		fmt.Fprintln(os.Stderr, "check:", err)
+		os.Exit(2)
+	}
+	if len(chosen) == 0 {
+		fmt.Printf("Nothing has changed since %s. To check the last commit, pass --since HEAD~1.\n", *since)
+		return
+	}
+	os.Exit(run(chosen, to, *strict, allowedSkips))
 }
 
 func printParts(out io.Writer) {
@@ -103,19 +122,32 @@ func printParts(out io.Writer) {
 	}
 }
 
-// run checks the named parts, or all that belong to a level, and returns the exit code.
-func run(to level, names []string, strict bool, allowedSkips *regexp.Regexp) int {
+// choose returns the parts that check the changes since a commit, or the named parts, or all that belong to a level.
+func choose(to level, names []string, since string) ([]part, error) {
+	if _, err := os.Stat("go.work"); err != nil {
+		return nil, errors.New("run this command in the top directory of the repository")
+	}
+	if since != "" {
+		if to != quick {
+			return nil, errors.New("--changed and --since cannot be combined with --all, --nightly or the names of parts")
+		}
+		return changedParts(since)
+	}
 	for _, name := range names {
 		if !slices.ContainsFunc(parts, func(p part) bool { return p.name == name }) {
-			fmt.Fprintf(os.Stderr, "check: there is no part %q; see go run ./tools/check --list\n", name)
-			return 2
+			return nil, fmt.Errorf("there is no part %q; see go run ./tools/check --list", name)
 		}
 	}
+	return slices.DeleteFunc(slices.Clone(parts), func(p part) bool {
+		return !slices.Contains(names, p.name) && (len(names) > 0 || p.from > to)
+	}), nil
+}
+
+// run checks the parts, prints the totals and returns the exit code.
+func run(chosen []part, to level, strict bool, allowedSkips *regexp.Regexp) int {
 	total := &counts{out: os.Stdout}
 	start := time.Now()
-	total.checkAll(slices.DeleteFunc(slices.Clone(parts), func(p part) bool {
-		return !slices.Contains(names, p.name) && (len(names) > 0 || p.from > to)
-	}), to)
+	total.checkAll(chosen, to)
 	if strict {
 		total.failSkips(allowedSkips)
 	}
@@ -128,7 +160,7 @@ func run(to level, names []string, strict bool, allowedSkips *regexp.Regexp) int
 	fmt.Printf("took %s\n", time.Since(start).Round(time.Second))
 	fmt.Println(total.totals())
 	if file := os.Getenv(summaryVariable); file != "" {
-		if err := total.appendSummary(file, strings.Join(append([]string{"check"}, names...), " ")); err != nil {
+		if err := total.appendSummary(file, strings.Join(append([]string{"check"}, flag.Args()...), " ")); err != nil {
 			fmt.Fprintln(os.Stderr, "check: write the summary:", err)
 			return 1
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -31,134 +30,43 @@ func checked(to level) []string {
 	return append([]string{"./tools/policy", "./tools/check"}, shipped...)
 }
 
-// lowPriority returns a command that yields the CPU to tests, on systems that have nice.
-func lowPriority(name string, args ...string) *exec.Cmd {
-	if _, err := exec.LookPath("nice"); err != nil {
-		return exec.Command(name, args...)
-	}
-	return exec.Command("nice", append([]string{"-n", "19", name}, args...)...)
-}
-
-// command runs a tool at low priority. If the tool fails, the error includes its output.
-func command(name string, args ...string) error {
-	cmd := lowPriority(name, args...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w\n%s", strings.Join(cmd.Args, " "), err, bytes.TrimSpace(out))
-	}
-	return nil
-}
-
-func lint(c *counts, to level) error {
-	files, err := exec.Command("git", "ls-files", "*.go").Output()
-	if err != nil {
-		return fmt.Errorf("git ls-files: %w", err)
-	}
-	unformatted, err := exec.Command("gofmt", append([]string{"-l"}, strings.Fields(string(files))...)...).Output()
-	if err != nil {
-		return fmt.Errorf("gofmt: %w", err)
-	}
-	if len(unformatted) > 0 {
-		return fmt.Errorf("not formatted, run gofmt -w on:\n%s", unformatted)
-	}
-	c.pass()
-	if err := command("go", append([]string{"vet"}, checked(to)...)...); err != nil {
-		return err
-	}
-	c.pass()
-	if err := command("go", "run", "./tools/buildfiles", "-check"); err != nil {
-		return err
-	}
-	c.pass()
-	if to < all {
-		return nil
-	}
-	if err := command("go", append([]string{"tool", "staticcheck"}, workspace...)...); err != nil {
-		return err
-	}
-	c.pass()
-	if err := lintInterop(); err != nil {
-		return err
-	}
-	c.pass()
-	if to < nightly { // Each system compiles all dependencies again.
-		return nil
-	}
-	for _, system := range []string{"windows", "darwin"} {
-		if err := command("env", append([]string{"GOOS=" + system, "CGO_ENABLED=0", "go", "build"}, shipped...)...); err != nil {
-			return err
-		}
-		c.pass()
-	}
-	return nil
-}
-
-// lintInterop runs the same linters on e2e/interop, which is outside the workspace and has no tools of its own.
-func lintInterop() error {
-	staticcheck, err := exec.Command("go", "tool", "-n", "staticcheck").Output()
-	if err != nil {
-		return fmt.Errorf("go tool -n staticcheck: %w", err)
-	}
-	for _, linter := range [][]string{{"go", "vet"}, {strings.TrimSpace(string(staticcheck))}} {
-		cmd := lowPriority(linter[0], append(linter[1:], "./...")...)
-		cmd.Dir, cmd.Env = "e2e/interop", append(os.Environ(), "GOWORK=off")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("%s in %s: %w\n%s", cmd, cmd.Dir, err, bytes.TrimSpace(out))
-		}
-	}
-	return nil
-}
-
-// actionlint is not in go.mod, so that Bazel and Nix need not fetch its dependencies. The checksum database verifies it.
-const actionlint = "github.com/rhysd/actionlint/cmd/actionlint@v1.7.12"
-
-func workflows(c *counts, _ level) error {
-	if err := command("go", "run", actionlint); err != nil {
-		return err
-	}
-	c.pass()
-	return nil
-}
-
-// vulnerabilities fails if our code reaches a known vulnerability. It is skipped if the vulnerability database is unreachable.
-func vulnerabilities(c *counts, _ level) error {
-	out, err := lowPriority("go", append([]string{"tool", "govulncheck"}, workspace...)...).CombinedOutput()
-	switch {
-	case err == nil:
-		c.pass()
-		return nil
-	case bytes.Contains(out, []byte("fetching vulnerabilities")):
-		c.skip("govulncheck", "the vulnerability database cannot be reached from here")
-		return nil
-	}
-	return fmt.Errorf("govulncheck: %w\n%s", err, bytes.TrimSpace(out))
-}
-
 func unit(c *counts, to level) error {
-	list, err := exec.Command("go", append([]string{"list"}, checked(to)...)...).Output()
+	list, err := output("go", append([]string{"list", "-find"}, checked(to)...)...)
 	if err != nil {
-		return fmt.Errorf("go list: %w", err)
+		return err
 	}
-	packages := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
-		return strings.HasPrefix(p, "quoin.dev/quoin/e2e") || strings.HasPrefix(p, "quoin.dev/quoin/robustness") || p == chartPackage ||
-			to < nightly && slices.Contains(nightlyOnly, p)
-	})
 	if to == nightly {
 		if err := errors.Join(os.Setenv("QUOIN_SALVAGE_SEEDS", "200"), os.Setenv("QUOIN_FENCE_STEPS", "2")); err != nil { // the tests inherit them
 			return err
 		}
 	}
-	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(slowest, a), slices.Index(slowest, b)) })
-	// Run one more package than there are CPUs, because the slowest ones mostly wait.
-	return goTest(c, "", append([]string{noVet, fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}, packages...)...)
+	return unitTests(c, strings.Fields(list), to)
 }
+
+// hasUnitTests reports whether the part unit tests a package at a level.
+func hasUnitTests(pkg string, to level) bool {
+	suite := strings.HasPrefix(pkg, "quoin.dev/quoin/e2e") || strings.HasPrefix(pkg, "quoin.dev/quoin/robustness") || pkg == chartPackage
+	return !suite && (to == nightly || !slices.Contains(nightlyOnly, pkg))
+}
+
+// unitTests tests those of the packages that have unit tests.
+func unitTests(c *counts, packages []string, to level) error {
+	packages = slices.DeleteFunc(packages, func(p string) bool { return !hasUnitTests(p, to) })
+	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(slowest, a), slices.Index(slowest, b)) })
+	return goTest(c, "", append([]string{noVet, fmt.Sprint("-p=", concurrency()), fmt.Sprint("-parallel=", concurrency())}, packages...)...)
+}
+
+// concurrency returns how many packages, and parallel tests of each, run at a time: more than there are CPUs, because some tests mostly wait.
+func concurrency() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) + 3 }
 
 // nightlyOnly lists the packages whose tests take minutes and rarely fail.
 var nightlyOnly = []string{
-	"quoin.dev/quoin/e2e/manual", "quoin.dev/quoin/e2e/platforms", "quoin.dev/quoin/tools/release/assemble", "quoin.dev/quoin/tools/release/modproxy",
+	"quoin.dev/quoin/internal/chromium", "quoin.dev/quoin/e2e/manual", "quoin.dev/quoin/e2e/platforms",
+	"quoin.dev/quoin/tools/release/assemble", "quoin.dev/quoin/tools/release/modproxy",
 }
 
-// slowest lists the packages whose tests wait for minutes. They start first, in reverse order, to overlap with the CPU-bound ones.
-var slowest = []string{"quoin.dev/server/embed", "quoin.dev/client", "quoin.dev/server/member"}
+// slowest lists the packages whose tests take longest. They start first, in reverse order, so that none is left to run alone at the end.
+var slowest = []string{"quoin.dev/backup/command", "quoin.dev/ctl/command", "quoin.dev/server/member", "quoin.dev/server/embed"}
 
 // noVet stops go test from repeating some of the vet checks that lint runs on all workspace packages.
 const noVet = "-vet=off"
@@ -174,7 +82,7 @@ const (
 
 func endToEnd(c *counts, to level) error {
 	filter := map[level]string{quick: essentialLabel, all: "!" + nightlyLabel}[to]
-	if err := specs(c, "./e2e", filter, parallelism, 40*time.Minute); err != nil || to == quick {
+	if err := specs(c, suite{dir: "./e2e", filter: filter, processes: parallelism, timeout: 40 * time.Minute}); err != nil || to == quick {
 		return err
 	}
 	if to == nightly {
@@ -200,14 +108,17 @@ func endToEnd(c *counts, to level) error {
 	return goTest(c, "", append([]string{noVet, "-timeout=40m"}, others...)...)
 }
 
-// interop tests e2e/interop, a separate module that is not in go.work. Its tests wait most of the time.
+// interopDir is a separate module that is not in go.work.
+const interopDir = "e2e/interop"
+
+// interop tests that module. Its tests wait most of the time.
 func interop(c *counts, to level) error {
-	if _, err := os.Stat("e2e/interop/go.mod"); err != nil {
+	if _, err := os.Stat(interopDir + "/go.mod"); err != nil {
 		return err
 	}
-	args := []string{"-count=1", fmt.Sprint("-parallel=", parallelism+1), "-timeout=45m"}
+	args := []string{noVet, "-count=1", fmt.Sprint("-parallel=", parallelism+1), "-timeout=45m"}
 	if to == all { // without ./backup, which takes four minutes
-		return goTest(c, "e2e/interop", append(args, ".", "./bothclients", "./migration", "./parity", "./randomkv")...)
+		return goTest(c, interopDir, append(args, ".", "./bothclients", "./migration", "./parity", "./randomkv")...)
 	}
 	seed := cmp.Or(os.Getenv("PARITY_SEED"), time.Now().Format("060102")+"000") // new cases every day
 	// The tests inherit these.
@@ -215,7 +126,19 @@ func interop(c *counts, to level) error {
 		os.Setenv("PARITY_SEED", seed), os.Setenv("PARITY_CASES", "600")); err != nil {
 		return err
 	}
-	return goTest(c, "e2e/interop", append(args, "./...")...)
+	return goTest(c, interopDir, append(args, "./...")...)
+}
+
+// lab runs the lab's essential scenarios in containers, with fixed seeds.
+func lab(c *counts, _ level) error {
+	if runtime.GOOS != "linux" {
+		c.skip("lab", "it needs Linux")
+		return nil
+	}
+	return specs(c, suite{
+		dir: "./robustness", filter: essentialLabel, processes: 1, timeout: 20 * time.Minute,
+		env: []string{"QUOIN_LAB_HOST=containers"}, args: []string{"-test.run=^TestRobustness$", "-ginkgo.seed=1"},
+	})
 }
 
 // robustness tests one package at a time, because clusters under fault injection are timing-sensitive and must not compete.

@@ -1,8 +1,7 @@
 package main
 
 import (
-	"os"
-	"os/exec"
+	"fmt"
 	"runtime"
 	"time"
 )
@@ -10,14 +9,19 @@ import (
 // concurrent lists the modules in which a data race can lose data.
 var concurrent = []string{"quoin.dev/server/...", "quoin.dev/storage/..."}
 
+// raceEnv is what a build with the race detector needs.
+const raceEnv = "CGO_ENABLED=1"
+
 // compileForRace fills the build cache for race, which reports any errors.
 func compileForRace() {
-	_ = command("go", append([]string{"list", "-race", "-export", "-test", "-deps", "quoin.dev/ctl/cmd/...", "quoin.dev/utl/cmd/...", "quoin.dev/proxy/cmd/..."}, concurrent...)...)
+	_ = command("env", append([]string{
+		raceEnv, "go", "list", "-race", "-export", "-test", "-deps", "quoin.dev/ctl/cmd/...", "quoin.dev/utl/cmd/...", "quoin.dev/proxy/cmd/...",
+	}, concurrent...)...)
 }
 
 // race runs unit tests and end-to-end specs with the race detector: the most important ones, or all of them at night.
 func race(c *counts, to level) error {
-	if cgo, _ := exec.Command("go", "env", "CGO_ENABLED").Output(); runtime.GOOS != "darwin" && string(cgo) != "1\n" {
+	if runtime.GOOS != "darwin" && !hasCgo {
 		c.skip("race detector", "it needs cgo and a C compiler")
 		return nil
 	}
@@ -25,13 +29,8 @@ func race(c *counts, to level) error {
 	if to == nightly {
 		packages, filter = shipped, ""
 	}
-	if err := goTest(c, "", append([]string{noVet, "-race", "-timeout=30m"}, packages...)...); err != nil {
+	if err := goTest(c, "", append([]string{noVet, "-race", "-timeout=30m", fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}, packages...)...); err != nil {
 		return err
 	}
-	const variable = "QUOIN_E2E_RACE"
-	if err := os.Setenv(variable, "1"); err != nil { // the specs inherit it
-		return err
-	}
-	defer os.Unsetenv(variable)
-	return specs(c, "./e2e", filter, parallelism, time.Hour)
+	return specs(c, suite{dir: "./e2e", filter: filter, processes: parallelism, timeout: time.Hour, env: []string{"QUOIN_E2E_RACE=1"}})
 }

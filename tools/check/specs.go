@@ -11,22 +11,31 @@ import (
 	"time"
 )
 
-// specs runs a Ginkgo suite in parallel processes, and counts every spec whose labels match filter. An empty filter matches all specs. The
-// processes take specs from one queue. The specs must spend most of their time waiting.
-func specs(c *counts, dir, filter string, processes int, timeout time.Duration) error {
+// suite selects specs of a Ginkgo suite.
+type suite struct {
+	dir       string
+	filter    string // of labels; empty matches all specs
+	processes int    // they take specs from one queue, so the specs must spend most of their time waiting
+	timeout   time.Duration
+	env, args []string // more variables, and arguments of the test binary
+}
+
+// specs runs the selected specs, and counts each.
+func specs(c *counts, s suite) error {
 	reports, err := os.MkdirTemp("", "quoin-check-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(reports)
 	const name = "specs.json"
-	cmd := exec.Command("go", "run", "github.com/onsi/ginkgo/v2/ginkgo", "run", "--no-color", "--keep-going",
-		"--procs="+strconv.Itoa(processes), "--timeout="+timeout.String(), "--output-dir="+reports, "--gojson-report="+name,
-		"--label-filter="+filter, dir)
+	cmd := exec.Command("go", "run", "github.com/onsi/ginkgo/v2/ginkgo", "run", "--no-color", "--keep-going", "--vet=off",
+		"--procs="+strconv.Itoa(s.processes), "--timeout="+s.timeout.String(), "--output-dir="+reports, "--gojson-report="+name,
+		"--label-filter="+s.filter, s.dir, "--")
+	cmd.Args, cmd.Env = append(cmd.Args, s.args...), append(os.Environ(), s.env...)
 	out, failure := cmd.CombinedOutput()
 	report, err := os.Open(filepath.Join(reports, name))
 	if err != nil { // Ginkgo failed before it wrote the report
-		return fmt.Errorf("ginkgo %s: %w\n%s", dir, failure, out)
+		return fmt.Errorf("ginkgo %s: %w\n%s", s.dir, failure, out)
 	}
 	defer report.Close()
 	before, skipped := len(c.failures), len(c.skips)
@@ -36,7 +45,7 @@ func specs(c *counts, dir, filter string, processes int, timeout time.Duration) 
 	c.dropFilteredSkips(skipped)
 	// If no spec failed, the suite itself did. The report has only its name, so return Ginkgo's output.
 	if failed := len(c.failures) - before; failure != nil && failed <= 1 {
-		return fmt.Errorf("ginkgo %s: %w\n%s", dir, failure, out)
+		return fmt.Errorf("ginkgo %s: %w\n%s", s.dir, failure, out)
 	}
 	return nil
 }

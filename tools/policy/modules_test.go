@@ -26,21 +26,12 @@ func TestModulesFitTogether(t *testing.T) {
 	}
 }
 
-// TestTidy: go.mod and go.sum say exactly what is needed.
-func TestTidy(t *testing.T) { runTool(t, "./tools/tidy", "-check") }
-
-// TestGenerated: the generated code is what the .proto files say.
-func TestGenerated(t *testing.T) { runTool(t, "./tools/protogen", "-check") }
-
 // TestManual: the tables of the manual are what the server says about its settings.
-func TestManual(t *testing.T) { runTool(t, "./tools/manual", "-check") }
-
-func runTool(t *testing.T, args ...string) {
-	t.Helper()
-	cmd := exec.Command("go", append([]string{"run"}, args...)...)
+func TestManual(t *testing.T) {
+	cmd := exec.Command("go", "run", "./tools/manual", "-check")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("go run %s: %v\n%s", strings.Join(args, " "), err, out)
+		t.Errorf("%s: %v\n%s", cmd, err, out)
 	}
 }
 
