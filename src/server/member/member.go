@@ -62,6 +62,9 @@ type Options struct {
 	Fatal func(error)
 	// FS holds the write-ahead log, so that tests can inject disk faults. nil uses the operating system's.
 	FS vfs.FS
+	// DataFS does the same for the rest of the data directory: markers, snapshots, and the renames of the database. It must wrap the
+	// operating system's file system, because bbolt and some checks open the same paths directly. nil uses the operating system's.
+	DataFS vfs.FS
 	// Resolver is used for DNS lookups. nil uses the system's.
 	Resolver *net.Resolver
 	// Dialer opens the connections to other members. nil uses the operating system's network.
@@ -83,6 +86,12 @@ type Options struct {
 
 	spaceInterval time.Duration // lets tests shorten space.Options.Interval
 	loader        *store.Loader // shared by a repair and the start that follows it
+}
+
+// withFileSystems fills in the defaults of FS and DataFS.
+func (o Options) withFileSystems() Options {
+	o.FS, o.DataFS = cmp.Or(o.FS, vfs.OS()), cmp.Or(o.DataFS, vfs.OS())
+	return o
 }
 
 // Member is a running member.
@@ -172,7 +181,7 @@ func newMember(o Options) *Member {
 		logger:  o.Logger,
 		meter:   stats.New(),
 		repairs: o.Repairs,
-		aside:   aside.New(o.Config.MemberDir(), o.Config.Storage.MaxRepairs, o.Logger),
+		aside:   aside.New(o.DataFS, o.Config.MemberDir(), o.Config.Storage.MaxRepairs, o.Logger),
 		stopper: stopper.New(),
 		ready:   make(chan struct{}),
 		health:  health.New(o.Logger),

@@ -25,6 +25,7 @@ type (
 
 // open returns a member that is wired but does not run yet. It repairs damaged files first.
 func open(o Options) (*Member, error) {
+	o = o.withFileSystems()
 	o.loader = store.NewLoader()
 	for repairs := uint(0); ; {
 		if o.Auto != nil {
@@ -48,7 +49,7 @@ func open(o Options) (*Member, error) {
 			return nil, err
 		}
 		repairer := repair.Repairer{
-			Logger: m.logger, Tracker: m.repairs, Aside: m.aside, Client: m.peers.HTTP, WALOptions: m.walOptions(o), Loader: o.loader,
+			Logger: m.logger, Tracker: m.repairs, Aside: m.aside, Client: m.peers.HTTP, FS: o.DataFS, WALOptions: m.walOptions(o), Loader: o.loader,
 		}
 		repaired, err := repairer.Repair(o.Context, damaged)
 		m.peers.HTTP.CloseIdleConnections()

@@ -85,6 +85,7 @@ func (m *Member) wireStore(o Options) error {
 	m.store = store.New(store.Deps{
 		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, PendingBytes: cmp.Or(o.PendingBytes, m.shares.WriteBufferBytes),
 		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger), Loader: o.loader,
+		FS: o.DataFS,
 	})
 	m.store.Watches.LimitBuffer(m.shares.WatchBytes)
 	m.meter.Leases, m.meter.Watches = m.store.Clock.Meter(), m.store.Watches.Meter()
@@ -101,9 +102,6 @@ func (m *Member) awaitApplied(ctx context.Context, index uint64) error {
 
 func (m *Member) walOptions(o Options) wal.Options {
 	files := o.FS
-	if files == nil {
-		files = vfs.OS()
-	}
 	if m.cfg.Storage.UnsafeNoFsync {
 		files = vfs.NoSync(files)
 	}
@@ -118,7 +116,7 @@ func (m *Member) openDirectory(o Options) (err error) {
 	finder := join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}
 	finder.Auto = func(ownID uint64) (bootstrap.Identity, error) { return o.Auto.Find(o.Context, ownID) }
 	m.dir, err = datadir.Open(datadir.Deps{
-		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, WALOptions: walOptions, Aside: m.aside,
+		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, FS: o.DataFS, WALOptions: walOptions, Aside: m.aside,
 		FindIdentity: finder.Find,
 		PeerVersion:  func(url string) string { return m.peers.Version(o.Context, url).Server },
 		CheckCluster: func(id, clusterID uint64) error {

@@ -7,8 +7,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/pkg/vfs"
-
 	"quoin.dev/server/internal/cluster/autocluster"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/request/rootuser"
@@ -20,21 +18,19 @@ import (
 // reach it before the member runs.
 type AutoCluster = autocluster.Agent
 
-// NewAutoCluster returns the value for Options.Auto, which a PeerPort must serve. It uses Config, Logger, PeerTLS, FS and Dialer. It
-// fails if --initial-cluster is invalid or does not list the member.
+// NewAutoCluster returns the value for Options.Auto, which a PeerPort must serve. It uses Config, Logger, PeerTLS, FS, DataFS and Dialer.
+// It fails if --initial-cluster is invalid or does not list the member.
 func NewAutoCluster(o Options) (*AutoCluster, error) {
 	cfg, c := o.Config, o.Config.Cluster
-	if o.FS == nil {
-		o.FS = vfs.OS()
-	}
+	o = o.withFileSystems()
 	if o.Dialer == nil {
 		o.Dialer = peerhttp.NewDialer(cfg, zap.NewNop())
 	}
 	network := peer.Config{TLS: o.PeerTLS, Dialer: o.Dialer, DialTimeout: cfg.PeerDialTimeout()}
 	return autocluster.New(autocluster.Options{
 		Name: cfg.Name, InitialCluster: c.InitialCluster, Token: c.InitialClusterToken, SizeFile: c.SizeFile, Backup: c.BootstrapBackup,
-		MaxShutdownDelay: c.MaxShutdownDelay, ScaleDownWait: c.ScaleDownWait, DataDir: cfg.DataDir, WALDir: cfg.WALDir, WALFS: o.FS,
-		Client: &http.Client{Transport: peer.NewRoundTripper(network)}, Logger: o.Logger,
+		MaxShutdownDelay: c.MaxShutdownDelay, ScaleDownWait: c.ScaleDownWait, DataDir: cfg.DataDir, WALDir: cfg.WALDir,
+		FS: o.DataFS, WALFS: o.FS, Client: &http.Client{Transport: peer.NewRoundTripper(network)}, Logger: o.Logger,
 	})
 }
 

@@ -37,7 +37,7 @@ func (r *report) directories() {
 // contents checks the member's files as a start does.
 func (r *report) contents() {
 	const flag = "data-dir"
-	status, err := datadir.Check(r.cfg)
+	status, err := datadir.Check(vfs.OS(), r.cfg)
 	r.hasData = status.HasLog
 	if err != nil {
 		r.add(Problem, flag, "", "%v", err)

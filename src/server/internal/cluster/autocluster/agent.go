@@ -37,9 +37,9 @@ type Options struct {
 	Backup string
 	// MaxShutdownDelay and ScaleDownWait bound Drain.
 	MaxShutdownDelay, ScaleDownWait time.Duration
-	// DataDir is the data directory. WALDir is "" if the WAL is in there. WALFS holds the WAL.
+	// DataDir is the data directory. WALDir is "" if the WAL is in there. WALFS holds the WAL, and FS the other files.
 	DataDir, WALDir string
-	WALFS           vfs.FS
+	FS, WALFS       vfs.FS
 	Client          *http.Client // for other members
 	Logger          *zap.Logger
 }

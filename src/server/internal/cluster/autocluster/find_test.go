@@ -20,7 +20,8 @@ import (
 
 func agent(t *testing.T, name, initialCluster string) *Agent {
 	a, err := New(Options{
-		Name: name, InitialCluster: initialCluster, Token: "t", DataDir: t.TempDir(), WALFS: vfs.OS(), Client: http.DefaultClient, Logger: zap.NewNop(),
+		Name: name, InitialCluster: initialCluster, Token: "t", DataDir: t.TempDir(), FS: vfs.OS(), WALFS: vfs.OS(),
+		Client: http.DefaultClient, Logger: zap.NewNop(),
 	})
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	return a

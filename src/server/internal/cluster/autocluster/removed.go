@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ func (a *Agent) checkRemoved(ctx context.Context, m *Member) {
 
 // markRemoved makes the next Prepare wait. If it fails, the member starts, and learns of its removal again.
 func (a *Agent) markRemoved(id uint64) {
-	if err := layout.Removed.Write(vfs.OS(), a.memberDir(), []byte(membership.FormatID(id)+"\n")); err != nil {
+	if err := layout.Removed.Write(a.FS, a.memberDir(), []byte(membership.FormatID(id)+"\n")); err != nil {
 		a.Logger.Warn("failed to record that the member was removed", zap.Error(err))
 	}
 }
@@ -60,7 +59,7 @@ func (a *Agent) Prepare(ctx context.Context) error {
 		a.outdated = false
 		return a.setAside()
 	}
-	data, err := layout.Removed.Read(vfs.OS(), a.memberDir())
+	data, err := layout.Removed.Read(a.FS, a.memberDir())
 	if err != nil {
 		return nil // opening the directory explains any other error better
 	}
@@ -72,7 +71,7 @@ func (a *Agent) Prepare(ctx context.Context) error {
 		reason := "it was removed, and keeps its data until a cluster with a quorum responds"
 		switch {
 		case running != nil && running.ready() && slices.Contains(membership.IDs(running.report.Members), id):
-			return layout.Removed.Remove(vfs.OS(), a.memberDir()) // the notice came from a peer that had left the cluster
+			return layout.Removed.Remove(a.FS, a.memberDir()) // the notice came from a peer that had left the cluster
 		case a.position >= size:
 			reason = "it was removed; " + notIncluded(size)
 		case running != nil && running.ready():
@@ -86,16 +85,16 @@ func (a *Agent) Prepare(ctx context.Context) error {
 
 // setAside renames the member directory, if there is one. A separate WAL moves into it first, so a crash leaves the marker in place.
 func (a *Agent) setAside() error {
-	if _, err := os.Stat(a.memberDir()); errors.Is(err, fs.ErrNotExist) {
+	if _, err := a.FS.Stat(a.memberDir()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	to := filepath.Join(a.DataDir, layout.RemovedPrefix+time.Now().UTC().Format(asideTimeLayout))
 	err := a.moveWAL()
 	if err == nil {
-		err = os.Rename(a.memberDir(), to)
+		err = a.FS.Rename(a.memberDir(), to)
 	}
 	if err == nil {
-		err = vfs.OS().SyncDir(a.DataDir)
+		err = a.FS.SyncDir(a.DataDir)
 	}
 	if err != nil {
 		return fmt.Errorf("member: set the data of a removed member aside: %w", err)
@@ -112,11 +111,11 @@ func (a *Agent) moveWAL() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	set := aside.Set{Path: layout.WALDir(a.DataDir)}
+	set := aside.Set{FS: a.FS, Path: layout.WALDir(a.DataDir)}
 	if filepath.Clean(a.WALDir) == set.Path {
 		return nil
 	}
-	if err := vfs.MkdirAll(vfs.OS(), set.Path, dirMode); err != nil {
+	if err := vfs.MkdirAll(a.FS, set.Path, dirMode); err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -133,7 +132,7 @@ func (a *Agent) moveWAL() error {
 // pruneAside deletes the directories that were set aside, except the newest if it takes at most freeBytes. A container has no rm, and a
 // full volume would stop the member. The member must hold the cluster's data again.
 func (a *Agent) pruneAside(freeBytes int64) {
-	entries, _ := os.ReadDir(a.DataDir) // the member would fail without its directory
+	entries, _ := a.FS.ReadDir(a.DataDir) // the member would fail without its directory
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		stamp, ours := strings.CutPrefix(e.Name(), layout.RemovedPrefix)
 		_, err := time.Parse(asideTimeLayout, stamp)
@@ -141,7 +140,7 @@ func (a *Agent) pruneAside(freeBytes int64) {
 	})
 	for i, e := range entries {
 		if dir := filepath.Join(a.DataDir, e.Name()); i < len(entries)-1 || treeBytes(dir) > freeBytes {
-			err := os.RemoveAll(dir)
+			err := a.FS.RemoveAll(dir)
 			a.Logger.Info("deleting the data of a removed member", zap.String("dir", dir), zap.Error(err))
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -27,7 +26,7 @@ func (a *Agent) restore(ctx context.Context) error {
 		return fmt.Errorf("--bootstrap-from-backup: %w", err)
 	}
 	dir := filepath.Join(a.DataDir, layout.FromBackup)
-	if err := errors.Join(os.RemoveAll(dir), vfs.MkdirAll(vfs.OS(), a.DataDir, dirMode)); err != nil {
+	if err := errors.Join(a.FS.RemoveAll(dir), vfs.MkdirAll(a.FS, a.DataDir, dirMode)); err != nil {
 		return fmt.Errorf("--bootstrap-from-backup: %w", err)
 	}
 	cmd := exec.CommandContext(ctx, program, "restore", "--from="+a.Backup, "--data-dir="+dir, "--name="+a.Name,
@@ -45,11 +44,11 @@ func (a *Agent) installRestored() error {
 	if err := a.setAside(); err != nil {
 		return err
 	}
-	if err := os.Rename(filepath.Join(a.DataDir, layout.FromBackup, layout.Member), a.memberDir()); err != nil {
+	if err := a.FS.Rename(filepath.Join(a.DataDir, layout.FromBackup, layout.Member), a.memberDir()); err != nil {
 		return fmt.Errorf("--bootstrap-from-backup: %w", err)
 	}
-	return vfs.OS().SyncDir(a.DataDir)
+	return a.FS.SyncDir(a.DataDir)
 }
 
 // discardRestored deletes what is left of a restore. It is only a copy of the backup, and the next restore deletes it too.
-func (a *Agent) discardRestored() { _ = os.RemoveAll(filepath.Join(a.DataDir, layout.FromBackup)) }
+func (a *Agent) discardRestored() { _ = a.FS.RemoveAll(filepath.Join(a.DataDir, layout.FromBackup)) }

@@ -30,9 +30,10 @@ type Status struct {
 	Repairable *damage.Error
 }
 
-// Check returns the error with which a start would reject the directory's files. It writes nothing and contacts nobody.
-func Check(cfg *config.Config) (Status, error) {
-	s := &survey{cfg: cfg, walFS: vfs.OS(), lockWait: time.Millisecond, allSegments: true}
+// Check returns the error with which a start would reject the directory's files. It writes nothing and contacts nobody. fsys holds
+// the WAL too.
+func Check(fsys vfs.FS, cfg *config.Config) (Status, error) {
+	s := &survey{cfg: cfg, fsys: fsys, walFS: fsys, lockWait: time.Millisecond, allSegments: true}
 	err := s.run()
 	if err == nil {
 		err = s.diagnose(s.tryFiles())
@@ -42,7 +43,7 @@ func Check(cfg *config.Config) (Status, error) {
 	}
 	status := Status{HasLog: s.hasLog, SnapshotLost: s.snapshotLost, Copied: s.copied, Repairable: s.inObsolete, ClusterVersion: s.db.version}
 	if d, ok := errors.AsType[*Damage](err); ok && d.Remedy != Manual {
-		if err = aside.New(cfg.MemberDir(), cfg.Storage.MaxRepairs, zap.NewNop()).Admit(d.Found); err == nil {
+		if err = aside.New(fsys, cfg.MemberDir(), cfg.Storage.MaxRepairs, zap.NewNop()).Admit(d.Found); err == nil {
 			return Status{HasLog: true, Repairable: d.Found}, nil
 		}
 	}
@@ -55,7 +56,7 @@ func Check(cfg *config.Config) (Status, error) {
 // tryFiles finds what a start notices only when it opens the files: missing write permission, and damaged pages.
 func (s *survey) tryFiles() error {
 	paths := []string{s.db.path}
-	entries, _ := os.ReadDir(s.cfg.WALPath()) // run has reported any error
+	entries, _ := s.walFS.ReadDir(s.cfg.WALPath()) // run has reported any error
 	for _, e := range entries {
 		if wal.IsSegment(e.Name()) {
 			paths = append(paths, filepath.Join(s.cfg.WALPath(), e.Name()))

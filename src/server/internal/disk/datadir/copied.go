@@ -56,7 +56,7 @@ func (d *Dir) skipToDatabase(contents *wal.Contents) (wal.Mark, error) {
 	db := &d.found.db
 	mark := wal.Mark{Index: db.Index, Term: db.Term, ConfState: db.configuration()}
 	d.Snapshot = d.snapshotAt(mark)
-	if err := replaceLog(d.Config, d.WAL, contents.HardState, d.Snapshot); err != nil {
+	if err := replaceLog(d.FS, d.Config, d.WAL, contents.HardState, d.Snapshot); err != nil {
 		return mark, fmt.Errorf("member: continue the copied WAL at the database's index: %w", err)
 	}
 	contents.Entries, contents.HardState.Commit = nil, new(mark.Index)

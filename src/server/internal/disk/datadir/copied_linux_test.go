@@ -60,7 +60,7 @@ func TestShortLogInCopy(t *testing.T) {
 				modified = time.Now().Add(time.Second)
 			}
 			g.Expect(os.Chtimes(segment, modified, modified)).To(Succeed())
-			if _, err := Check(cfg); tt.starts {
+			if _, err := Check(vfs.OS(), cfg); tt.starts {
 				g.Expect(err).NotTo(HaveOccurred())
 			} else {
 				g.Expect(err).To(MatchError(ContainSubstring("was synced up to byte")))

@@ -38,6 +38,7 @@ type Deps struct {
 	Config     *config.Config
 	Logger     *zap.Logger
 	SnapMeter  *snap.Meter
+	FS         vfs.FS // holds all but the WAL; it must wrap the operating system's
 	WALOptions wal.Options
 	Aside      *aside.Store
 	// Store is opened by Open. The caller closes it, also after an error.
@@ -76,11 +77,11 @@ func Open(deps Deps) (*Dir, error) {
 	if err := d.completeForget(); err != nil {
 		return nil, explainDenied(err)
 	}
-	found := &survey{cfg: deps.Config, walFS: deps.WALOptions.FS}
+	found := &survey{cfg: deps.Config, fsys: deps.FS, walFS: deps.WALOptions.FS}
 	if err := found.run(); err != nil {
 		return nil, err
 	}
-	d.Existed, d.found, d.rejoin = found.hasLog, found, readRejoin(d.Config)
+	d.Existed, d.found, d.rejoin = found.hasLog, found, readRejoin(d.FS, d.Config)
 	found.dropRequests()
 	defer func() { d.found = nil }()
 	d.V2, d.V2Keys = found.v2, found.v2Keys
@@ -140,7 +141,7 @@ func (d *Dir) create() error {
 		return err
 	}
 	// An empty log matches no marker of `quoinutl recover`, so this deletes one that the new log might match later.
-	if _, err := forcenew.Marked(vfs.OS(), d.Config.MemberDir(), new(wal.Contents)); err != nil {
+	if _, err := forcenew.Marked(d.FS, d.Config.MemberDir(), new(wal.Contents)); err != nil {
 		return fmt.Errorf("member: %w", err)
 	}
 	d.Founders = founders
@@ -188,15 +189,15 @@ func (d *Dir) openStore() error {
 // openDirectory creates missing directories and opens the snapshot directory.
 func (d *Dir) openDirectory() error {
 	d.warnAboutPermissions()
-	if err := vfs.MkdirAll(vfs.OS(), d.Config.SnapDir(), dirMode); err != nil {
+	if err := vfs.MkdirAll(d.FS, d.Config.SnapDir(), dirMode); err != nil {
 		return explainDenied(fmt.Errorf("member: create the data directory: %w", err))
 	}
 	for _, dir := range []string{d.Config.MemberDir(), d.Config.SnapDir(), d.Config.WALPath()} {
-		if err := checkWritable(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := checkWritable(d.FS, dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{Logger: d.Logger, Meter: d.SnapMeter, Verifier: verifier{d.Store.Loader}})
+	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{FS: d.FS, Logger: d.Logger, Meter: d.SnapMeter, Verifier: verifier{d.Store.Loader}})
 	d.Snaps = snaps
 	return err
 }
@@ -215,7 +216,7 @@ func (v verifier) Verify(path string) error {
 
 // warnAboutPermissions warns if users other than the owner can enter the data directory (CVE-2020-15113).
 func (d *Dir) warnAboutPermissions() {
-	stat, err := os.Stat(d.Config.DataDir)
+	stat, err := d.FS.Stat(d.Config.DataDir)
 	if err != nil || runtime.GOOS == "windows" || stat.Mode().Perm()&^dirMode == 0 {
 		return
 	}
@@ -224,12 +225,12 @@ func (d *Dir) warnAboutPermissions() {
 }
 
 // checkWritable fails early, with the path in the message, if the directory belongs to another user.
-func checkWritable(dir string) error {
+func checkWritable(fsys vfs.FS, dir string) error {
 	name := filepath.Join(dir, ".touch")
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o600)
+	f, err := fsys.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("member: cannot write to the data directory: %w", vfs.ExplainAccess(err))
 	}
 	_ = f.Close()
-	return os.Remove(name)
+	return fsys.Remove(name)
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -49,7 +48,7 @@ func (d *Dir) discardIfReplaced() error {
 
 // discard deletes the database and then the log, so that a crash leaves a directory that is still blank.
 func (d *Dir) discard() error {
-	if err := os.Remove(d.found.db.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := d.FS.Remove(d.found.db.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	entries, err := d.WALOptions.FS.ReadDir(d.Config.WALPath())

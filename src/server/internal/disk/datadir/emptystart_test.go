@@ -58,9 +58,9 @@ func TestEmptyStartInTheImage(t *testing.T) {
 				return
 			}
 			refusal := MatchError(And(HavePrefix("member: refusing to start empty"), ContainSubstring("--data-dir="+filepath.Join(root, c.found)+" ")))
-			g.Expect(Open(Deps{Config: cfg, Logger: zap.NewNop(), WALOptions: wal.Options{FS: vfs.OS()}})).Error().To(refusal)
+			g.Expect(Open(Deps{Config: cfg, Logger: zap.NewNop(), FS: vfs.OS(), WALOptions: wal.Options{FS: vfs.OS()}})).Error().To(refusal)
 			g.Expect(cfg.MemberDir()).NotTo(BeADirectory())
-			_, err := Check(cfg)
+			_, err := Check(vfs.OS(), cfg)
 			g.Expect(err).To(refusal)
 		})
 	}

@@ -6,8 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/pkg/vfs"
-
 	"quoin.dev/server/config"
 	"quoin.dev/server/forcenew"
 	"quoin.dev/server/membership"
@@ -17,17 +15,17 @@ import (
 
 // forcesNow decides whether this start forces a new cluster: because of the flag, or as the first one after `quoinutl recover`.
 func (d *Dir) forcesNow(contents *wal.Contents) (bool, error) {
-	recovered, err := forcenew.Marked(vfs.OS(), d.Config.MemberDir(), contents)
+	recovered, err := forcenew.Marked(d.FS, d.Config.MemberDir(), contents)
 	if err != nil {
 		return false, fmt.Errorf("member: %w", err)
 	}
 	if !d.Config.Storage.ForceNewCluster {
-		if err := layout.Forced.Remove(vfs.OS(), d.Config.MemberDir()); err != nil {
+		if err := layout.Forced.Remove(d.FS, d.Config.MemberDir()); err != nil {
 			return false, fmt.Errorf("member: %w", err)
 		}
 		return recovered, nil
 	}
-	if recovered || !layout.Forced.Exists(vfs.OS(), d.Config.MemberDir()) {
+	if recovered || !layout.Forced.Exists(d.FS, d.Config.MemberDir()) {
 		return true, nil
 	}
 	d.Logger.Warn("ignoring --force-new-cluster because the previous start already applied it; "+
@@ -53,7 +51,7 @@ func (d *Dir) forceNewCluster(from wal.Mark, contents *wal.Contents) error {
 	if !d.Config.Storage.ForceNewCluster {
 		return nil
 	}
-	if err := layout.Forced.Write(vfs.OS(), d.Config.MemberDir(), nil); err != nil {
+	if err := layout.Forced.Write(d.FS, d.Config.MemberDir(), nil); err != nil {
 		return fmt.Errorf("member: --force-new-cluster: %w", err)
 	}
 	return nil

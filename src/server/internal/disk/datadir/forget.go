@@ -42,8 +42,8 @@ type rejoinRecord struct {
 func checksumLine(body []byte) []byte { return fmt.Appendf(nil, "%08x", crc32.ChecksumIEEE(body)) }
 
 // readRejoin returns nil unless layout.Rejoin is there and intact.
-func readRejoin(cfg *config.Config) *rejoinRecord {
-	data, _ := layout.Rejoin.Read(vfs.OS(), cfg.MemberDir())
+func readRejoin(fsys vfs.FS, cfg *config.Config) *rejoinRecord {
+	data, _ := layout.Rejoin.Read(fsys, cfg.MemberDir())
 	return parseRejoin(data)
 }
 
@@ -68,12 +68,12 @@ func (d *Damage) Forget(clusterID uint64, members []membership.Member) error {
 	if err != nil {
 		return err
 	}
-	return layout.Forget.Write(vfs.OS(), d.s.cfg.MemberDir(), fmt.Appendf(nil, "%s\n%s", checksumLine(body), body))
+	return layout.Forget.Write(d.s.fsys, d.s.cfg.MemberDir(), fmt.Appendf(nil, "%s\n%s", checksumLine(body), body))
 }
 
 // completeForget carries out what Forget has decided, if anything.
 func (d *Dir) completeForget() error {
-	data, err := layout.Forget.Read(vfs.OS(), d.Config.MemberDir())
+	data, err := layout.Forget.Read(d.FS, d.Config.MemberDir())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
 		return fmt.Errorf("member: check for an interrupted repair: %w", err)
 	}
@@ -89,7 +89,7 @@ func (d *Dir) completeForget() error {
 	if err != nil {
 		return err
 	}
-	if err := set.Move(vfs.OS(), databaseFiles(d.Config, true)...); err != nil {
+	if err := set.Move(d.FS, databaseFiles(d.FS, d.Config, true)...); err != nil {
 		return err
 	}
 	paths, err := d.walFiles()
@@ -103,7 +103,7 @@ func (d *Dir) completeForget() error {
 		return fmt.Errorf("member: replace the damaged WAL: %w", err)
 	}
 	d.Logger.Warn("moved the member's files aside; it does not vote until it has a snapshot from the leader", zap.String("dir", set.Path))
-	return rename(layout.Forget.Path(d.Config.MemberDir()), layout.Rejoin.Path(d.Config.MemberDir()))
+	return rename(d.FS, layout.Forget.Path(d.Config.MemberDir()), layout.Rejoin.Path(d.Config.MemberDir()))
 }
 
 // walFiles lists the WAL directory, except for preallocated segments, which hold nothing.
@@ -160,7 +160,7 @@ func (d *Dir) Forgot() string {
 
 // EndRejoin records that the member has its data back, from the next start on.
 func (d *Dir) EndRejoin() error {
-	if err := layout.Rejoin.Remove(vfs.OS(), d.Config.MemberDir()); err != nil {
+	if err := layout.Rejoin.Remove(d.FS, d.Config.MemberDir()); err != nil {
 		return fmt.Errorf("member: %w", err)
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/pkg/vfs"
+
 	"quoin.dev/server/config"
 	"quoin.dev/storage/layout"
 )
@@ -14,7 +16,7 @@ import (
 func TestUnreadableDecisionToForgetIsAnError(t *testing.T) {
 	w := NewWithT(t)
 	d := new(Dir)
-	d.Config = config.Default()
+	d.Config, d.FS = config.Default(), vfs.OS()
 	d.Config.DataDir = t.TempDir()
 	w.Expect(d.completeForget()).To(Succeed())
 	path := layout.Forget.Path(d.Config.MemberDir())

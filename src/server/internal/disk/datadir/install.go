@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ func (d *Damage) Stamp() string {
 			fmt.Fprintln(&stamp, info.Name(), info.Size(), info.ModTime().UnixNano())
 		}
 	}
-	note(os.Stat(dbPath(d.s.cfg)))
+	note(d.s.fsys.Stat(dbPath(d.s.cfg)))
 	for _, path := range d.s.segments() {
 		note(d.s.walFS.Stat(path))
 	}
@@ -80,8 +79,8 @@ func (s *survey) snapshotsAfter(index uint64) (paths []string) {
 }
 
 // databaseFiles lists the database with its checksums, after any that were received. With snapshots it begins with the .snap files.
-func databaseFiles(cfg *config.Config, snapshots bool) (paths []string) {
-	entries, _ := os.ReadDir(cfg.SnapDir())
+func databaseFiles(fsys vfs.FS, cfg *config.Config, snapshots bool) (paths []string) {
+	entries, _ := fsys.ReadDir(cfg.SnapDir())
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".snap.db") || snapshots && strings.HasSuffix(e.Name(), ".snap") {
 			paths = append(paths, filepath.Join(cfg.SnapDir(), e.Name()))
@@ -110,12 +109,12 @@ func (d *Damage) DropDatabase(set aside.Set) error {
 	if err := d.checkUnlocked(); err != nil {
 		return err
 	}
-	return set.Move(vfs.OS(), databaseFiles(d.s.cfg, true)...)
+	return set.Move(d.s.fsys, databaseFiles(d.s.fsys, d.s.cfg, true)...)
 }
 
 // Install replaces the database. A crash leaves the old one, none, or the new one, and in each case a WAL that is valid.
 func (d *Damage) Install(f Fetched, set aside.Set, o wal.Options) (err error) {
-	cfg, from, meta := d.s.cfg, d.s.from, f.Snapshot.GetMetadata()
+	fsys, cfg, from, meta := d.s.fsys, d.s.cfg, d.s.from, f.Snapshot.GetMetadata()
 	log, contents, err := d.s.openLog(o)
 	if err != nil {
 		return err
@@ -135,20 +134,20 @@ func (d *Damage) Install(f Fetched, set aside.Set, o wal.Options) (err error) {
 			return err
 		}
 	}
-	if err := set.Move(vfs.OS(), slices.Concat(d.s.snapshotsAfter(meta.GetIndex()), databaseFiles(cfg, false))...); err != nil {
+	if err := set.Move(fsys, slices.Concat(d.s.snapshotsAfter(meta.GetIndex()), databaseFiles(fsys, cfg, false))...); err != nil {
 		return err
 	}
 	if continues {
-		return rename(f.Path, dbPath(cfg))
+		return rename(fsys, f.Path, dbPath(cfg))
 	}
 	received := snap.ReceivedPath(cfg.SnapDir(), meta.GetIndex())
-	if err := rename(f.Path, received); err != nil {
+	if err := rename(fsys, f.Path, received); err != nil {
 		return err
 	}
-	if err := replaceLog(cfg, log, state, f.Snapshot); err != nil {
+	if err := replaceLog(fsys, cfg, log, state, f.Snapshot); err != nil {
 		return err
 	}
-	return rename(received, dbPath(cfg))
+	return rename(fsys, received, dbPath(cfg))
 }
 
 // hasEntry reports whether a log has the entry with an index and a term.
@@ -158,8 +157,8 @@ func hasEntry(from wal.Mark, entries []*raftpb.Entry, index, term uint64) bool {
 }
 
 // replaceLog records a snapshot in the order in which a member records one from the leader, so Open recovers from a crash alike.
-func replaceLog(cfg *config.Config, log *wal.WAL, state *raftpb.HardState, snapshot *raftpb.Snapshot) error {
-	snaps, err := snap.Open(cfg.SnapDir(), snap.Options{})
+func replaceLog(fsys vfs.FS, cfg *config.Config, log *wal.WAL, state *raftpb.HardState, snapshot *raftpb.Snapshot) error {
+	snaps, err := snap.Open(cfg.SnapDir(), snap.Options{FS: fsys})
 	if err != nil {
 		return err
 	}
@@ -194,9 +193,9 @@ func endRun(fsys vfs.FS, dir string, position uint64) error {
 }
 
 // rename renames a file durably within its directory.
-func rename(from, to string) error {
-	if err := os.Rename(from, to); err != nil {
+func rename(fsys vfs.FS, from, to string) error {
+	if err := fsys.Rename(from, to); err != nil {
 		return fmt.Errorf("member: %w", err)
 	}
-	return vfs.OS().SyncDir(filepath.Dir(to))
+	return fsys.SyncDir(filepath.Dir(to))
 }

@@ -11,7 +11,6 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/pkg/vfs"
 	"quoin.dev/server/internal/legacy"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/v2request"
@@ -38,7 +37,7 @@ func (s *survey) checkLegacy() (err error) {
 
 // snapshotFile returns the snapshot that the log starts at, or nil.
 func (s *survey) snapshotFile() *raftpb.Snapshot {
-	snapshot, _ := snap.ReadFile(vfs.OS(), snap.FilePath(s.cfg.SnapDir(), s.from))
+	snapshot, _ := snap.ReadFile(s.fsys, snap.FilePath(s.cfg.SnapDir(), s.from))
 	return snapshot
 }
 

@@ -12,6 +12,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
+	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
 	"quoin.dev/storage/backend"
@@ -85,7 +86,7 @@ func TestOldCluster(t *testing.T) {
 				b.Commit(backend.Applied{Index: tt.members + uint64(min(len(tt.log), 1)), Term: tt.term})
 				g.Expect(b.Close()).To(Succeed())
 			}
-			if _, err := Check(cfg); tt.refused {
+			if _, err := Check(vfs.OS(), cfg); tt.refused {
 				g.Expect(err).To(MatchError(ContainSubstring("cluster version below 3.4")))
 			} else {
 				g.Expect(err).NotTo(HaveOccurred())

@@ -3,14 +3,12 @@ package datadir
 import (
 	"encoding/json"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/pkg/clusterurl"
-	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/membership"
@@ -24,12 +22,12 @@ func (s *survey) listedMembers() []membership.Member {
 	if len(s.db.members) > 0 && s.db.Index >= s.from.Index {
 		return s.db.members
 	}
-	entries, _ := os.ReadDir(s.cfg.SnapDir())
+	entries, _ := s.fsys.ReadDir(s.cfg.SnapDir())
 	for _, e := range slices.Backward(entries) {
 		if filepath.Ext(e.Name()) != ".snap" {
 			continue
 		}
-		snapshot, err := snap.ReadFile(vfs.OS(), filepath.Join(s.cfg.SnapDir(), e.Name()))
+		snapshot, err := snap.ReadFile(s.fsys, filepath.Join(s.cfg.SnapDir(), e.Name()))
 		if err != nil {
 			continue
 		}
@@ -37,7 +35,7 @@ func (s *survey) listedMembers() []membership.Member {
 			return image.Members
 		}
 	}
-	if record := readRejoin(s.cfg); record != nil {
+	if record := readRejoin(s.fsys, s.cfg); record != nil {
 		return record.Members
 	}
 	return s.db.members
@@ -88,7 +86,7 @@ func (s *survey) idInDatabase() uint64 {
 
 // startsWithoutPeers reports whether the member will have no other voter or learner. The log must have been read.
 func (s *survey) startsWithoutPeers() bool {
-	return s.cfg.Storage.ForceNewCluster && !layout.Forced.Exists(vfs.OS(), s.cfg.MemberDir()) || len(s.membersInLog()) == 1
+	return s.cfg.Storage.ForceNewCluster && !layout.Forced.Exists(s.fsys, s.cfg.MemberDir()) || len(s.membersInLog()) == 1
 }
 
 // membersInLog estimates the sorted IDs of the voters and learners at the end of the log.

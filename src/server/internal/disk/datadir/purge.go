@@ -6,6 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/vfs"
+
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/wal"
 )
@@ -26,6 +28,10 @@ type Needed struct {
 
 // Purge deletes obsolete WAL segments and snapshots beyond --max-wals and --max-snapshots, until stop is closed.
 func (d *Dir) Purge(stop <-chan struct{}, needed func() Needed) {
+	snapFS := d.FS
+	if d.Config.Storage.UnsafeNoFsync {
+		snapFS = vfs.NoSync(snapFS)
+	}
 	for {
 		interval := purgeInterval
 		if d.ExtraWALBytes() > 0 {
@@ -39,7 +45,7 @@ func (d *Dir) Purge(stop <-chan struct{}, needed func() Needed) {
 		d.PurgeWAL(needed())
 		if keep := d.Config.Storage.MaxSnapshots; keep > 0 {
 			for _, suffix := range []string{".snap", ".snap.db"} {
-				gone, err := wal.Purge(d.Config.SnapDir(), suffix, max(int(keep), minKept), d.WALOptions)
+				gone, err := wal.Purge(d.Config.SnapDir(), suffix, max(int(keep), minKept), wal.Options{FS: snapFS})
 				d.logPurge(d.Config.SnapDir(), suffix, gone, err)
 			}
 		}

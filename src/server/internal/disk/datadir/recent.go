@@ -2,11 +2,8 @@ package datadir
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
-
-	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
@@ -35,12 +32,12 @@ func (s *survey) readRecent() bool {
 // newestSnapshots returns the positions of the two newest .snap files, newest first. The member may have stopped before it recorded
 // the newer one in the WAL. The empty state counts as the oldest.
 func (s *survey) newestSnapshots() (marks []wal.Mark) {
-	entries, _ := os.ReadDir(s.cfg.SnapDir()) // readLog deals with all errors
+	entries, _ := s.fsys.ReadDir(s.cfg.SnapDir()) // readLog deals with all errors
 	for _, e := range slices.Backward(entries) {
 		if filepath.Ext(e.Name()) != ".snap" {
 			continue
 		}
-		snapshot, err := snap.ReadFile(vfs.OS(), filepath.Join(s.cfg.SnapDir(), e.Name()))
+		snapshot, err := snap.ReadFile(s.fsys, filepath.Join(s.cfg.SnapDir(), e.Name()))
 		if err != nil {
 			return marks
 		}

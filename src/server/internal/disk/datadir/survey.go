@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -29,7 +28,7 @@ import (
 // --check-config share it. After an error its fields hold what could be read, from which diagnose derives the next step.
 type survey struct {
 	cfg         *config.Config
-	walFS       vfs.FS
+	fsys, walFS vfs.FS
 	lockWait    time.Duration // for the database; 0 is the backend's default
 	allSegments bool          // are checked, also those that a start does not need
 
@@ -188,7 +187,7 @@ func (s *survey) hasSnapshotFile(m wal.Mark) (bool, error) {
 	if m.Index == 0 {
 		return true, nil // the empty state needs none
 	}
-	snapshot, err := snap.ReadFile(vfs.OS(), snap.FilePath(s.cfg.SnapDir(), m))
+	snapshot, err := snap.ReadFile(s.fsys, snap.FilePath(s.cfg.SnapDir(), m))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, snap.ErrDamaged) {
 		return false, nil
 	}
@@ -201,7 +200,7 @@ func (s *survey) preferReceived() (err error) {
 		return nil
 	}
 	received := snap.ReceivedPath(s.cfg.SnapDir(), s.from.Index)
-	if _, err := os.Stat(received); errors.Is(err, fs.ErrNotExist) {
+	if _, err := s.fsys.Stat(received); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	s.db, err = readDatabase(received, s.lockWait)

@@ -28,8 +28,8 @@ func walDirSetting(cfg *config.Config) string {
 
 // lastWALDir returns the recorded setting, or "" if the file is missing or holds no setting. Otherwise a damaged file would look like
 // a changed flag, and prevent a repair.
-func lastWALDir(cfg *config.Config) string {
-	data, _ := layout.LastWALDir.Read(vfs.OS(), cfg.MemberDir())
+func lastWALDir(fsys vfs.FS, cfg *config.Config) string {
+	data, _ := layout.LastWALDir.Read(fsys, cfg.MemberDir())
 	if last := strings.TrimSpace(string(data)); last == defaultWALDir || filepath.IsAbs(last) {
 		return last
 	}
@@ -39,17 +39,17 @@ func lastWALDir(cfg *config.Config) string {
 // recordWALDir only logs a failure: without the file, a member merely refuses more repairs.
 func (d *Dir) recordWALDir() {
 	setting := walDirSetting(d.Config)
-	if lastWALDir(d.Config) == setting {
+	if lastWALDir(d.FS, d.Config) == setting {
 		return
 	}
-	if err := layout.LastWALDir.Write(vfs.OS(), d.Config.MemberDir(), []byte(setting+"\n")); err != nil {
+	if err := layout.LastWALDir.Write(d.FS, d.Config.MemberDir(), []byte(setting+"\n")); err != nil {
 		d.Logger.Warn("failed to record the location of the WAL", zap.Error(err))
 	}
 }
 
 // walDirChanged reports whether the member's WAL may be somewhere else.
 func (s *survey) walDirChanged() bool {
-	if last := lastWALDir(s.cfg); last != "" {
+	if last := lastWALDir(s.fsys, s.cfg); last != "" {
 		return last != walDirSetting(s.cfg)
 	}
 	return s.otherLog() != ""
@@ -60,5 +60,5 @@ func (s *survey) logWasHere() bool {
 	if s.stored != nil || s.cfg.WALDir != "" {
 		return s.stored != nil
 	}
-	return lastWALDir(s.cfg) != ""
+	return lastWALDir(s.fsys, s.cfg) != ""
 }

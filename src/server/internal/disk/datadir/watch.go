@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"quoin.dev/pkg/damage"
@@ -58,7 +57,7 @@ func (d *Dir) checkFiles() error {
 		return err
 	}
 	_, walDirErr := d.WALOptions.FS.Stat(d.Config.WALPath())
-	_, snapDirErr := os.Stat(d.Config.SnapDir())
+	_, snapDirErr := d.FS.Stat(d.Config.SnapDir())
 	switch {
 	case walDirErr != nil || snapDirErr != nil || !errors.Is(err, vfs.ErrGone):
 	case inLog == nil:

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quoin.dev/pkg/damage"
-	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/apply"
 	"quoin.dev/storage/backend"
@@ -41,7 +40,7 @@ func (s *Store) Replace(snaps *snap.Dir, snapshot *raftpb.Snapshot, prepare func
 	if err := s.backend.Abandon(); err != nil && damage.As(err) == nil {
 		return err
 	}
-	if err := renameDB(received, s.Path()); err != nil {
+	if err := s.renameDB(received); err != nil {
 		return err
 	}
 	if err := s.open(loaded); err != nil {
@@ -76,7 +75,7 @@ func (s *Store) CompleteReplace(snaps *snap.Dir, index uint64) error {
 	s.Loader.kept.Store(loaded) // for Open
 	rareInterruptedInstall.Reach()
 	s.Logger.Info("Recovering from snapshot backend", zap.Uint64("snapshot-index", index), zap.Uint64("consistent-index", consistent))
-	return renameDB(received, s.Path())
+	return s.renameDB(received)
 }
 
 // receivedDB finds and checks the database of the snapshot at index. After the rename there is no way back to the old one.
@@ -93,12 +92,12 @@ func (s *Store) receivedDB(snaps *snap.Dir, index uint64) (path string, loaded *
 	return path, loaded, nil
 }
 
-// renameDB replaces a database file atomically and durably.
-func renameDB(from, to string) error {
-	if err := os.Rename(from, to); err != nil {
+// renameDB replaces the database file atomically and durably.
+func (s *Store) renameDB(from string) error {
+	if err := s.FS.Rename(from, s.Path()); err != nil {
 		return fmt.Errorf("move the received database into place: %w", err)
 	}
-	return vfs.OS().SyncDir(filepath.Dir(to))
+	return s.FS.SyncDir(filepath.Dir(s.Path()))
 }
 
 // isBlank reports whether a database file is missing or empty. etcd creates it empty.

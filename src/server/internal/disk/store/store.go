@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/damage"
+	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/alarm"
 	"quoin.dev/server/apply"
@@ -37,6 +38,8 @@ type Deps struct {
 	Clock   *lease.Clock
 	Auth    *auth.Store
 	Watches *watch.Hub
+	// FS renames the database file and syncs its directory. bbolt opens the file directly.
+	FS vfs.FS
 	// Loader may come from an earlier Store, whose database was repaired. nil creates one.
 	Loader *Loader
 	// PendingBytes is passed to the backend.
@@ -104,6 +107,8 @@ func (s *Store) open(loaded *mvcc.Loaded) error {
 		Logger:        s.Logger,
 		OnFatal:       s.OnFatal,
 		Meter:         s.Meter.Backend,
+		Rename:        s.FS.Rename,
+		SyncDir:       s.FS.SyncDir,
 	})
 	if err != nil {
 		return err

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -36,6 +35,7 @@ const (
 
 // Store is the set-aside files of one member. Its methods may be called from any goroutine.
 type Store struct {
+	fsys       vfs.FS
 	path       string
 	maxRepairs uint
 	logger     *zap.Logger
@@ -45,12 +45,13 @@ type Store struct {
 }
 
 // New returns the Store in a member's directory. It creates nothing. maxRepairs is --max-repairs.
-func New(memberDir string, maxRepairs uint, logger *zap.Logger) *Store {
-	return &Store{path: filepath.Join(memberDir, layout.Damaged), maxRepairs: maxRepairs, logger: logger, keptBytes: maxKeptBytes}
+func New(fsys vfs.FS, memberDir string, maxRepairs uint, logger *zap.Logger) *Store {
+	return &Store{fsys: fsys, path: filepath.Join(memberDir, layout.Damaged), maxRepairs: maxRepairs, logger: logger, keptBytes: maxKeptBytes}
 }
 
 // Set is the directory of one repair.
 type Set struct {
+	FS    vfs.FS // holds Path
 	Path  string
 	begun time.Time
 	kind  damage.Kind
@@ -58,17 +59,17 @@ type Set struct {
 
 // sets lists the repairs, oldest first. It ignores anything else that is in the directory.
 func (s *Store) sets() (list []Set) {
-	entries, _ := os.ReadDir(s.path) // Begin reports a directory that cannot be used
+	entries, _ := s.fsys.ReadDir(s.path) // Begin reports a directory that cannot be used
 	for _, e := range entries {
 		stamp, kind, _ := strings.Cut(e.Name(), "-")
 		if begun, err := time.Parse(timeLayout, stamp); err == nil && e.IsDir() {
-			list = append(list, Set{filepath.Join(s.path, e.Name()), begun, damage.Kind(kind)})
+			list = append(list, Set{s.fsys, filepath.Join(s.path, e.Name()), begun, damage.Kind(kind)})
 		}
 	}
 	return list
 }
 
-func (s Set) finished() bool { return layout.Finished.Exists(vfs.OS(), s.Path) }
+func (s Set) finished() bool { return layout.Finished.Exists(s.FS, s.Path) }
 
 // recent tolerates a clock that was set back.
 func (s Set) recent() bool { return time.Since(s.begun).Abs() < window }
@@ -105,10 +106,10 @@ func (s *Store) Begin(kind damage.Kind, finding string) (Set, error) {
 			begun = begun.Add(time.Nanosecond)
 		}
 	}
-	set := Set{filepath.Join(s.path, begun.Format(timeLayout)+"-"+string(kind)), begun, kind}
-	err := vfs.MkdirAll(vfs.OS(), set.Path, dirMode)
+	set := Set{s.fsys, filepath.Join(s.path, begun.Format(timeLayout)+"-"+string(kind)), begun, kind}
+	err := vfs.MkdirAll(s.fsys, set.Path, dirMode)
 	if err == nil {
-		err = layout.Finding.Write(vfs.OS(), set.Path, []byte(finding+"\n"))
+		err = layout.Finding.Write(s.fsys, set.Path, []byte(finding+"\n"))
 	}
 	if err != nil {
 		return Set{}, fmt.Errorf("member: create a directory for damaged files: %w", err)
@@ -118,7 +119,7 @@ func (s *Store) Begin(kind damage.Kind, finding string) (Set, error) {
 
 // Finish counts the repair, and allows its files to be deleted.
 func (s Set) Finish() error {
-	if err := layout.Finished.Write(vfs.OS(), s.Path, nil); err != nil {
+	if err := layout.Finished.Write(s.FS, s.Path, nil); err != nil {
 		return fmt.Errorf("member: record a repair: %w", err)
 	}
 	return nil
@@ -205,7 +206,7 @@ func (s *Store) prune(limitBytes int64) {
 
 // files lists what was set aside.
 func (s Set) files() (paths []string, bytes int64) {
-	entries, _ := os.ReadDir(s.Path)
+	entries, _ := s.FS.ReadDir(s.Path)
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && e.Name() != string(layout.Finding) && e.Name() != string(layout.Finished) {
 			paths, bytes = append(paths, filepath.Join(s.Path, e.Name())), bytes+info.Size()
@@ -217,10 +218,10 @@ func (s Set) files() (paths []string, bytes int64) {
 // remove deletes files, and the whole directory once it no longer counts.
 func (s Set) remove(paths []string) (err error) {
 	if !s.recent() {
-		return os.RemoveAll(s.Path)
+		return s.FS.RemoveAll(s.Path)
 	}
 	for _, path := range paths {
-		if failed := os.Remove(path); !errors.Is(failed, fs.ErrNotExist) {
+		if failed := s.FS.Remove(path); !errors.Is(failed, fs.ErrNotExist) {
 			err = errors.Join(err, failed)
 		}
 	}

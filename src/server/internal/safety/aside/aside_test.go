@@ -31,7 +31,7 @@ func begin(w *WithT, s *Store) (Set, string) {
 func TestFinishedRepairsCountForADay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWithT(t)
-		s := New(t.TempDir(), 2, zap.NewNop())
+		s := New(vfs.OS(), t.TempDir(), 2, zap.NewNop())
 		s.keptBytes = 0
 		for range 2 {
 			interrupted, path := begin(w, s)
@@ -51,7 +51,7 @@ func TestFinishedRepairsCountForADay(t *testing.T) {
 
 func TestOnlyFilesOfFinishedRepairsAreDeleted(t *testing.T) {
 	w := NewWithT(t)
-	s := New(t.TempDir(), 3, zap.NewNop())
+	s := New(vfs.OS(), t.TempDir(), 3, zap.NewNop())
 	s.keptBytes = 150
 	_, older := begin(w, s)
 	s.Settle()
@@ -69,7 +69,7 @@ func TestOnlyFilesOfFinishedRepairsAreDeleted(t *testing.T) {
 
 func TestWhatIsReadableIsCopiedFromAnotherDisk(t *testing.T) {
 	w := NewWithT(t)
-	s, path := New(t.TempDir(), 3, zap.NewNop()), filepath.Join(t.TempDir(), "segment")
+	s, path := New(vfs.OS(), t.TempDir(), 3, zap.NewNop()), filepath.Join(t.TempDir(), "segment")
 	w.Expect(os.WriteFile(path, append([]byte("lost"), append(make([]byte, copyBytes-4), "kept"...)...), fileMode)).To(Succeed())
 	disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpRename, Err: syscall.EXDEV}, vfs.Rule{Op: vfs.OpRead, Times: 1, Err: syscall.EIO})
 	w.Expect(s.Segments(found, disk, path)).To(Succeed())
@@ -80,12 +80,12 @@ func TestWhatIsReadableIsCopiedFromAnotherDisk(t *testing.T) {
 func TestASegmentMayBePurgedWhileItIsMoved(t *testing.T) {
 	for _, during := range []vfs.Op{vfs.OpOpen, vfs.OpRemove} {
 		w, dir := NewWithT(t), t.TempDir()
-		s, purged, damaged := New(t.TempDir(), 3, zap.NewNop()), filepath.Join(dir, "purged"), filepath.Join(dir, "damaged")
+		s, purged, damaged := New(vfs.OS(), t.TempDir(), 3, zap.NewNop()), filepath.Join(dir, "purged"), filepath.Join(dir, "damaged")
 		w.Expect(os.WriteFile(purged, nil, fileMode)).To(Succeed())
 		w.Expect(os.WriteFile(damaged, nil, fileMode)).To(Succeed())
 		disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpRename, Err: syscall.EXDEV},
 			vfs.Rule{Op: during, Name: "purged", Do: func() { w.Expect(os.Remove(purged)).To(Succeed()) }})
-		w.Expect(Set{Path: filepath.Join(dir, "missing")}.Move(disk, damaged)).NotTo(Succeed(), "only the source may vanish")
+		w.Expect(Set{FS: vfs.OS(), Path: filepath.Join(dir, "missing")}.Move(disk, damaged)).NotTo(Succeed(), "only the source may vanish")
 		w.Expect(s.Segments(found, disk, purged, damaged)).To(Succeed())
 		w.Expect(filepath.Join(s.sets()[0].Path, "damaged")).To(BeAnExistingFile())
 	}

@@ -38,18 +38,18 @@ func (s Set) move(fsys vfs.FS, path string) error {
 	}
 	target := s.unusedName(filepath.Base(path))
 	// A rename fails if the WAL has its own disk, and fsys need not be the operating system's at all.
-	native, err := os.Stat(path)
+	native, err := s.FS.Stat(path)
 	renamed := err == nil && os.SameFile(info, native) && fsys.Rename(path, target) == nil
 	if !renamed {
 		fill := func(w io.Writer) error { return copyReadable(w, fsys, path, info.Size()) }
-		if err := vfs.WriteFile(vfs.OS(), target, filepath.Join(s.Path, "copy.part"), fileMode, fill); err != nil {
+		if err := vfs.WriteFile(s.FS, target, filepath.Join(s.Path, "copy.part"), fileMode, fill); err != nil {
 			return err
 		}
 		if err := fsys.Remove(path); err != nil {
 			return err
 		}
 	}
-	return errors.Join(vfs.OS().SyncDir(s.Path), fsys.SyncDir(filepath.Dir(path)))
+	return errors.Join(s.FS.SyncDir(s.Path), fsys.SyncDir(filepath.Dir(path)))
 }
 
 func (s Set) unusedName(name string) string {

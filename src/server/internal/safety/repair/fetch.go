@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quoin.dev/pkg/damage"
+	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/internal/disk/datadir"
 )
@@ -73,7 +74,7 @@ func (j *job) download(ctx context.Context, url, path string) (f datadir.Fetched
 	if err := j.checkPosition(f.Snapshot.GetMetadata()); err != nil {
 		return f, err
 	}
-	return f, save(path, body, h.Bytes, func(done int64) {
+	return f, save(j.FS, path, body, h.Bytes, func(done int64) {
 		stall.Reset(stallTimeout)
 		j.Tracker.Update(func(p *Progress) { p.DoneBytes, p.TotalBytes = done, h.Bytes })
 	})
@@ -94,8 +95,8 @@ func (j *job) checkPosition(meta *raftpb.SnapshotMetadata) error {
 }
 
 // save writes size bytes to a file and syncs it. It reports its progress.
-func save(path string, r io.Reader, size int64, progress func(doneBytes int64)) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+func save(fsys vfs.FS, path string, r io.Reader, size int64, progress func(doneBytes int64)) error {
+	file, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return diskError{err}
 	}

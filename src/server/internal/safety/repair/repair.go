@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -46,6 +45,7 @@ type Repairer struct {
 	Tracker    *Tracker
 	Aside      *aside.Store
 	Client     *http.Client // for other members
+	FS         vfs.FS       // holds the data directory, except for the WAL
 	WALOptions wal.Options
 	// Loader verifies a downloaded database. The next start should use it too.
 	Loader *store.Loader
@@ -124,10 +124,10 @@ func (j *job) attempt(ctx context.Context, stamp string) error {
 		return d.Forget(source.ClusterID, source.Members)
 	}
 	path := d.DownloadPath()
-	if err := vfs.MkdirAll(vfs.OS(), filepath.Dir(path), 0o700); err != nil {
+	if err := vfs.MkdirAll(j.FS, filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("member: create the data directory: %w", err)
 	}
-	defer os.Remove(path) // it is not there after an installation
+	defer j.FS.Remove(path) // it is not there after an installation
 	fetched, err := j.fetch(ctx, source.url, path)
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ func (j *job) findSource(ctx context.Context) (reply, error) {
 		}
 		return reply{}, &delay{waitingFor: forSource, reason: errors.New(describe(replies))}
 	}
-	_ = os.Remove(j.damage.DownloadPath()) // what a killed process has left takes space
+	_ = j.FS.Remove(j.damage.DownloadPath()) // what a killed process has left takes space
 	if err := j.Aside.MakeRoom(source.Bytes + reserveBytes); err != nil {
 		return reply{}, &delay{waitingFor: forSpace, reason: err}
 	}

@@ -8,6 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/vfs"
+
 	"quoin.dev/server/auth"
 	authtoken "quoin.dev/server/auth/token"
 	"quoin.dev/server/config"
@@ -26,6 +28,17 @@ func Open(t testing.TB) *store.Store {
 	if err := os.MkdirAll(cfg.SnapDir(), 0o700); err != nil {
 		t.Fatal(err)
 	}
+	s := New(t, vfs.OS(), cfg)
+	t.Cleanup(s.Close)
+	if err := s.Open(); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// New returns the store of a data directory. The caller opens and closes it.
+func New(t testing.TB, fsys vfs.FS, cfg *config.Config) *store.Store {
+	t.Helper()
 	options, err := authtoken.Parse(cfg.Security.AuthToken)
 	if err != nil {
 		t.Fatal(err)
@@ -35,13 +48,8 @@ func Open(t testing.TB) *store.Store {
 		t.Fatal(err)
 	}
 	t.Cleanup(tokens.Close)
-	s := store.New(store.Deps{
-		Config: cfg, Logger: zap.NewNop(), Meter: stats.New(), OnFatal: func(err error) { t.Error(err) },
+	return store.New(store.Deps{
+		Config: cfg, FS: fsys, Logger: zap.NewNop(), Meter: stats.New(), OnFatal: func(err error) { t.Error(err) },
 		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(tokens), Watches: watch.New(zap.NewNop()),
 	})
-	t.Cleanup(s.Close)
-	if err := s.Open(); err != nil {
-		t.Fatal(err)
-	}
-	return s
 }
