@@ -1,7 +1,8 @@
 // Package vfs is a small file system interface that lets tests of storage code simulate power loss and disk faults.
 //
-// There are four implementations. OS is the real file system. Mem tracks what would survive a power loss. Fault wraps another
-// FS and injects faults. NoSync wraps another FS and skips fsync. Names are paths as in package os.
+// There are five implementations. OS is the real file system. Mem tracks what would survive a power loss, and Volatile does so for
+// real files. Fault wraps another FS and injects faults. NoSync wraps another FS and skips fsync.
+// Names are paths as in package os.
 package vfs
 
 import (
