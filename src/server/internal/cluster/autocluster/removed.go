@@ -118,6 +118,13 @@ func (a *Agent) moveWAL() error {
 	if err := vfs.MkdirAll(a.FS, set.Path, dirMode); err != nil {
 		return err
 	}
+	// A killed process may not have synced the marker, or the removal of the last file.
+	if err := a.FS.SyncDir(a.memberDir()); err != nil {
+		return err
+	}
+	if err := a.WALFS.SyncDir(a.WALDir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	for _, e := range entries {
 		if e.IsDir() {
 			continue // such as lost+found

@@ -197,9 +197,23 @@ func (d *Dir) openDirectory() error {
 			return err
 		}
 	}
+	if err := d.syncMarkers(); err != nil {
+		return err
+	}
 	snaps, err := snap.Open(d.Config.SnapDir(), snap.Options{FS: d.FS, Logger: d.Logger, Meter: d.SnapMeter, Verifier: verifier{d.Store.Loader}})
 	d.Snaps = snaps
 	return err
+}
+
+// syncMarkers makes the markers durable, and the name of their directory. A process that was killed before its own sync leaves changes
+// that this one sees, but that a power cut would still undo. A directory that this user cannot read cannot be synced, and is skipped.
+func (d *Dir) syncMarkers() error {
+	for _, dir := range []string{d.Config.MemberDir(), d.Config.DataDir} {
+		if err := d.FS.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("member: %w", err)
+		}
+	}
+	return nil
 }
 
 // verifier checks databases from the leader.

@@ -51,6 +51,9 @@ func (d *Dir) discard() error {
 	if err := d.FS.Remove(d.found.db.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	if err := d.FS.SyncDir(d.Config.SnapDir()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	entries, err := d.WALOptions.FS.ReadDir(d.Config.WALPath())
 	for _, e := range slices.Backward(entries) {
 		if err == nil && wal.IsSegment(e.Name()) {

@@ -1,7 +1,9 @@
 package datadir
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"go.uber.org/zap"
@@ -25,8 +27,11 @@ func (d *Dir) forcesNow(contents *wal.Contents) (bool, error) {
 		}
 		return recovered, nil
 	}
-	if recovered || !layout.Forced.Exists(d.FS, d.Config.MemberDir()) {
+	// A disk error must not pass for a missing marker: forcing again would remove the members that were added since.
+	if _, err := d.FS.Stat(layout.Forced.Path(d.Config.MemberDir())); recovered || errors.Is(err, fs.ErrNotExist) {
 		return true, nil
+	} else if err != nil {
+		return false, fmt.Errorf("member: --force-new-cluster: %w", err)
 	}
 	d.Logger.Warn("ignoring --force-new-cluster because the previous start already applied it; "+
 		"remove the flag. To force a new cluster again, first start the member once without it", zap.String("data-dir", d.Config.DataDir))

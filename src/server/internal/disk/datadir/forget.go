@@ -85,6 +85,9 @@ func (d *Dir) completeForget() error {
 		return fmt.Errorf("member: a repair of %s was interrupted, and --wal-dir has changed since; set it to %s again",
 			d.Config.DataDir, record.WALDir)
 	}
+	if err := d.syncMarkers(); err != nil {
+		return err
+	}
 	set, err := d.Aside.Begin(damage.WAL, record.Finding)
 	if err != nil {
 		return err

@@ -97,16 +97,10 @@ func (s *Store) Admit(e *damage.Error) error {
 
 // Begin returns the directory for a repair. A repair that was interrupted continues in its own, and so counts once.
 func (s *Store) Begin(kind damage.Kind, finding string) (Set, error) {
-	sets, begun := s.sets(), time.Now().UTC()
-	for _, set := range sets {
-		if set.kind == kind && !set.finished() {
-			return set, nil
-		}
-		if set.begun.Equal(begun) {
-			begun = begun.Add(time.Nanosecond)
-		}
+	set := s.setFor(kind)
+	if layout.Finding.Exists(s.fsys, set.Path) {
+		return set, nil
 	}
-	set := Set{s.fsys, filepath.Join(s.path, begun.Format(timeLayout)+"-"+string(kind)), begun, kind}
 	err := vfs.MkdirAll(s.fsys, set.Path, dirMode)
 	if err == nil {
 		err = layout.Finding.Write(s.fsys, set.Path, []byte(finding+"\n"))
@@ -115,6 +109,20 @@ func (s *Store) Begin(kind damage.Kind, finding string) (Set, error) {
 		return Set{}, fmt.Errorf("member: create a directory for damaged files: %w", err)
 	}
 	return set, nil
+}
+
+// setFor returns the unfinished repair of a kind, or names a new one.
+func (s *Store) setFor(kind damage.Kind) Set {
+	sets, begun := s.sets(), time.Now().UTC()
+	for _, set := range sets {
+		if set.kind == kind && !set.finished() {
+			return set
+		}
+		if set.begun.Equal(begun) {
+			begun = begun.Add(time.Nanosecond)
+		}
+	}
+	return Set{s.fsys, filepath.Join(s.path, begun.Format(timeLayout)+"-"+string(kind)), begun, kind}
 }
 
 // Finish counts the repair, and allows its files to be deleted.
