@@ -51,6 +51,11 @@ func damageFiles(m *machine, s injection, kind damage.Kind) {
 		if !m.awaitSynced() {
 			return false
 		}
+		var cutting sync.WaitGroup
+		defer cutting.Wait()
+		if rand.IntN(2) == 0 {
+			cutting.Go(func() { powerCutAtMarker(m, s.duration+time.Second) })
+		}
 		if rand.IntN(2) == 0 {
 			m.damageRunning(s, dir, kind)
 		} else {
@@ -118,6 +123,7 @@ func (m *machine) damage(dir *filefault.Dir, kind damage.Kind, baselineOnly bool
 		m.disk.writeBack(wal.SyncedFile)
 	}
 	m.damaged[kind] = true
+	must(m.disk.data.Flush()) // a power cut must not replace the damaged file
 	dir.SetWAL(m.disk.wal)
 	done, err := dir.Inject(rand.New(rand.NewPCG(rand.Uint64(), 0)), spec)
 	if errors.Is(err, filefault.ErrNoTarget) {

@@ -29,9 +29,10 @@ const (
 //
 // The WAL is on a vfs.Mem, which models what survives a power loss. bbolt maps its file into memory, so the database and the snapshots are
 // real files. Their system calls are intercepted instead: each pwrite saves the old sectors until the next sync, and a power loss restores
-// some of them. Creating, appending to and renaming those files is durable at once.
+// some of them. A vfs.Volatile undoes the other unsynced changes of real files: creations, appends, renames and removals.
 type disk struct {
 	volume
+	data     *vfs.Volatile
 	unsynced map[uint64]*undoLog // by inode
 
 	syncTime            time.Duration
@@ -48,6 +49,8 @@ type disk struct {
 	stalledUntil time.Time
 	// syncing, if not nil, is closed at the next sync. Faults wait for it so that they occur while there are unsynced writes.
 	syncing chan struct{}
+	// marking, if not nil, is closed when the member next changes a marker.
+	marking chan struct{}
 }
 
 // undoLog holds the synced contents of the sectors of one file that were overwritten since.
@@ -56,8 +59,9 @@ type undoLog struct {
 	sectors map[int64][]byte // by offset
 }
 
-func newDisk(dir string, syncTime time.Duration) *disk {
-	return &disk{volume: volume{dir, vfs.NewMem()}, unsynced: map[uint64]*undoLog{}, syncTime: syncTime}
+func newDisk(v volume, syncTime time.Duration) *disk {
+	data := vfs.NewVolatile(vfs.OS(), v.dir+".undo")
+	return &disk{volume: v, data: data, unsynced: map[uint64]*undoLog{}, syncTime: syncTime}
 }
 
 // mount returns the file system of the WAL for a process.
@@ -207,6 +211,9 @@ func (d *disk) losePower() {
 		}
 		clear(undo.sectors)
 	}
+	lost, err := d.data.PowerCut(keep)
+	must(err)
+	countLost(lost)
 }
 
 // releaseLocks does what the kernel does when a process exits. The descriptors of a killed process are still open in ours.

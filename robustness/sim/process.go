@@ -119,7 +119,7 @@ func (p *process) runMember() (damaged bool) {
 func (p *process) memberOptions(fatal func(error)) member.Options {
 	m, setup := p.machine, p.machine.world.setup
 	return member.Options{
-		Config: m.config(), Logger: p.logger, Fatal: fatal, FS: m.disk.mount(p), Dialer: p, Repairs: &p.repairs,
+		Config: m.config(), Logger: p.logger, Fatal: fatal, FS: m.disk.mount(p), DataFS: m.disk.mountData(), Dialer: p, Repairs: &p.repairs,
 		WALSegmentBytes: setup.WALSegmentBytes, PendingBytes: setup.PendingBytes, MemoryBytes: setup.MemoryBytes,
 	}
 }

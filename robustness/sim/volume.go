@@ -45,6 +45,7 @@ func (m *machine) swapVolume(v volume) {
 	m.kill()
 	m.disk.volume = v
 	clear(m.disk.unsynced)
+	must(m.disk.data.Flush())
 	m.swapped = true
 }
 
