@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -188,4 +189,13 @@ func TestInterruptedDiscardLeavesNoDatabaseWithoutWAL(t *testing.T) {
 		}
 		m.start()
 	})
+}
+
+func TestStartSkipsOnlyDirectoriesThatCannotBeSynced(t *testing.T) {
+	for errno, skipped := range map[syscall.Errno]bool{syscall.EACCES: true, syscall.EINVAL: true, syscall.EROFS: true, syscall.EIO: false} {
+		d := Dir{Deps: Deps{Config: config.Default(), FS: vfs.NewFault(vfs.NewMem(), vfs.Rule{Op: vfs.OpSyncDir, Err: errno})}}
+		if err := d.syncMarkers(); (err == nil) != skipped {
+			t.Errorf("%v: got %v", errno, err)
+		}
+	}
 }

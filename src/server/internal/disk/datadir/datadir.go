@@ -9,7 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync/atomic"
+	"syscall"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -205,15 +207,22 @@ func (d *Dir) openDirectory() error {
 	return err
 }
 
-// syncMarkers makes the markers durable, and the name of their directory. A process that was killed before its own sync leaves changes
-// that this one sees, but that a power cut would still undo. A directory that this user cannot read cannot be synced, and is skipped.
+// syncMarkers makes the markers durable, and the names of the database and their directories. A process that was killed before its own
+// sync leaves changes that this one sees, but that a power cut would still undo.
 func (d *Dir) syncMarkers() error {
-	for _, dir := range []string{d.Config.MemberDir(), d.Config.DataDir} {
-		if err := d.FS.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrPermission) {
+	for _, dir := range []string{d.Config.SnapDir(), d.Config.MemberDir(), d.Config.DataDir} {
+		if err := d.FS.SyncDir(dir); err != nil && !cannotBeSynced(err) {
 			return fmt.Errorf("member: %w", err)
 		}
 	}
 	return nil
+}
+
+// cannotBeSynced reports whether a sync failed because the directory is missing, unreadable, or on a read-only file system. The data
+// directory may be either of the last two, if member is a volume of its own.
+func cannotBeSynced(err error) bool {
+	reasons := []error{fs.ErrNotExist, fs.ErrPermission, errors.ErrUnsupported, syscall.EINVAL, syscall.EROFS}
+	return slices.ContainsFunc(reasons, func(reason error) bool { return errors.Is(err, reason) })
 }
 
 // verifier checks databases from the leader.
