@@ -45,6 +45,9 @@ func changedParts(since string) ([]part, error) {
 					c.skip(p, "it has changed, but is part of a slow suite; run `go test "+p+"`")
 				}
 			}
+			if slices.ContainsFunc(affected, func(p string) bool { return !hasUnitTests(p, all) }) {
+				c.printf("The change also affects slow suites, which are not built here. `go vet work` compiles them.\n")
+			}
 			if slices.ContainsFunc(files, inInterop) {
 				c.skip(interopDir, "it has changed, but is a slow suite; run `go run ./tools/check interop`")
 			}
