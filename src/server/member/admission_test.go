@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	. "github.com/onsi/gomega"
 
@@ -15,10 +14,10 @@ import (
 
 // etcd#16287: the lag at which requests are refused is a setting, and what makes room is refused later.
 func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
+	t.Parallel()
 	w := NewWithT(t)
-	cfg := alone(t)
+	cfg := wallClockConfig(t)
 	cfg.Limits.MaxApplyLag = 10
-	cfg.Raft.ElectionTimeout = 20 * time.Second // requests wait in vain for so much longer
 	m := beginReady(t, cfg)
 	m.speaks(t, "3.7.0")
 	w.Expect(m.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 1000}})).To(Succeed())
@@ -35,7 +34,7 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 	for range 50 {
 		sent++
 		go func() { results <- m.do(t, putOf("k", 1)) }()
-		w.Eventually(func() bool { return m.node.Commit() >= m.store.Applied.Load()+uint64(sent) || len(results) > 0 }, "30s").Should(BeTrue())
+		w.Eventually(func() bool { return m.node.Commit() >= m.store.Applied.Load()+uint64(sent) || len(results) > 0 }, soon).Should(BeTrue())
 		if refused = len(results) > 0; refused {
 			break
 		}
@@ -46,22 +45,23 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 
 	revoked := make(chan error, 1)
 	go func() { revoked <- m.do(t, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 7}}) }()
-	w.Eventually(func() uint64 { return m.node.Commit() - m.store.Applied.Load() }, "30s").Should(BeNumerically(">=", sent))
+	w.Eventually(func() uint64 { return m.node.Commit() - m.store.Applied.Load() }, soon).Should(BeNumerically(">=", sent))
 	w.Expect(revoked).NotTo(Receive(), "it is in the log")
 	m.store.UnlockApply()
 	locked = false
-	w.Eventually(revoked, "30s").Should(Receive(BeNil()))
+	w.Eventually(revoked, soon).Should(Receive(BeNil()))
 	for range sent - 1 {
-		w.Eventually(results, "30s").Should(Receive(BeNil()))
+		w.Eventually(results, soon).Should(Receive(BeNil()))
 	}
 }
 
 // Under as many writes as there can be, a read and the end of a lease wait for what is under way, not for the end of writes.
 // What is counted is how many writes get through meanwhile, which does not depend on how fast the machine is.
 func TestWritesStarveNobody(t *testing.T) {
-	t.Run("alone", func(t *testing.T) { starveNobody(t, beginReady(t, alone(t))) })
-	t.Run("through a follower", func(t *testing.T) {
-		c := newTrio(t, longReign)
+	t.Parallel()
+	runSimulated(t, "alone", func(t *testing.T) { starveNobody(t, beginReady(t, alone(t))) })
+	runSimulated(t, "through a follower", func(t *testing.T) {
+		c := newTrio(t, nil)
 		c.start(t, 0, 1, 2)
 		starveNobody(t, c.members[(c.awaitLeader(t)+1)%3])
 	})
@@ -74,7 +74,7 @@ func starveNobody(t *testing.T, m *Member) {
 		w.Expect(m.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: id + 1, TTL: 1000}})).To(Succeed())
 	}
 	var written atomic.Int64
-	stop := make(chan struct{})
+	loaded, stop := make(chan struct{}), make(chan struct{})
 	ended := make(chan error, writers)
 	for i := range writers {
 		go func() {
@@ -89,7 +89,9 @@ func starveNobody(t *testing.T, m *Member) {
 					ended <- err
 					return
 				}
-				written.Add(1)
+				if written.Add(1) == 10*writers {
+					close(loaded)
+				}
 			}
 		}()
 	}
@@ -103,7 +105,11 @@ func starveNobody(t *testing.T, m *Member) {
 		slices.Sort(counts)
 		return counts[len(counts)/2]
 	}
-	w.Eventually(written.Load, "30s").Should(BeNumerically(">", 10*writers))
+	select { // Eventually needs the clock, which the writers of a single member stop
+	case <-loaded:
+	case err := <-ended:
+		t.Fatal(err)
+	}
 	reads := during(func(int) error { return m.ReadIndex(t.Context()) })
 	revokes := during(func(i int) error {
 		return m.do(t, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: int64(i + 1)}})

@@ -24,68 +24,60 @@ func (m *Member) alarm(ctx context.Context, action pb.AlarmRequest_AlarmAction, 
 // etcd#22705: alarms that all members raise and clear at once, while clients write, read and ask for them, leave the members alike, and in
 // service. Run it with -race.
 func TestAlarmsFromAllMembersUnderLoad(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	ctx := soonCtx(t)
-	var load, alarms sync.WaitGroup
-	done := make(chan struct{})
-	until := func(fn func(n int)) {
-		load.Go(func() {
-			for n := 0; ; n++ {
-				select {
-				case <-done:
-					return
-				default:
-					fn(n)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		ctx := soonCtx(t)
+		var alarms sync.WaitGroup
+		var stops []func()
+		load := func(f func(n int)) { stops = append(stops, repeat(t, f)) }
+		for i, m := range c.members {
+			load(func(n int) {
+				_, err := m.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: fmt.Append(nil, "k", i, n%7)}})
+				if err != nil && !errors.Is(err, apply.ErrNoSpace) && !errors.Is(err, apply.ErrCorrupt) && !errors.Is(err, ErrDiffers) {
+					t.Errorf("put: %v", err)
 				}
-			}
-		})
-	}
-	for i, m := range c.members {
-		until(func(n int) {
-			_, err := m.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: fmt.Append(nil, "k", i, n%7)}})
-			if err != nil && !errors.Is(err, apply.ErrNoSpace) && !errors.Is(err, apply.ErrCorrupt) && !errors.Is(err, ErrDiffers) {
-				t.Errorf("put: %v", err)
-			}
-		})
-		until(func(int) {
-			_ = m.Status()
-			_, _ = m.Health()
-			_ = m.Trusted()
-			if err := m.alarm(ctx, pb.AlarmRequest_GET, 0, pb.AlarmType_NONE); err != nil {
-				t.Errorf("list alarms: %v", err)
-			}
-		})
-		alarms.Go(func() {
-			for n := range 40 {
-				alarm := []pb.AlarmType{pb.AlarmType_NOSPACE, pb.AlarmType_CORRUPT}[n%2]
-				of := c.members[(i+n)%3].id
-				if err := errors.Join(m.alarm(ctx, pb.AlarmRequest_ACTIVATE, of, alarm), m.alarm(ctx, pb.AlarmRequest_DEACTIVATE, of, alarm)); err != nil {
-					t.Errorf("alarm: %v", err)
+			})
+			load(func(int) {
+				_ = m.Status()
+				_, _ = m.Health()
+				_ = m.Trusted()
+				if err := m.alarm(ctx, pb.AlarmRequest_GET, 0, pb.AlarmType_NONE); err != nil {
+					t.Errorf("list alarms: %v", err)
 				}
-			}
-		})
-	}
-	alarms.Wait()
-	close(done)
-	load.Wait()
-	w.Expect(c.members[0].alarm(ctx, pb.AlarmRequest_ACTIVATE, c.members[1].id, pb.AlarmType_CORRUPT)).To(Succeed())
-	for i, m := range c.members {
-		w.Expect(m.ReadIndex(ctx)).To(Succeed())
-		w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
-		w.Expect(m.Status().Alarms).To(HaveExactElements(HaveField("MemberID", c.members[1].id)))
-		w.Expect(m.Trusted() == nil).To(Equal(i != 1))
-		view := m.backend().View()
-		rows, err := schema.Alarms(view)
-		view.Close()
-		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(rows).To(HaveLen(1), "etcd#19557: what is in memory is in the rows")
-	}
-	w.Expect(c.members[0].alarm(ctx, pb.AlarmRequest_DEACTIVATE, c.members[1].id, pb.AlarmType_CORRUPT)).To(Succeed())
-	for _, m := range c.members {
-		w.Expect(m.ReadIndex(ctx)).To(Succeed()) // it has heard that the alarm is over
-		m.put(t, "after", "1")
-		w.Expect(m.Trusted()).To(Succeed())
-	}
+			})
+			alarms.Go(func() {
+				for n := range 40 {
+					alarm := []pb.AlarmType{pb.AlarmType_NOSPACE, pb.AlarmType_CORRUPT}[n%2]
+					of := c.members[(i+n)%3].id
+					if err := errors.Join(m.alarm(ctx, pb.AlarmRequest_ACTIVATE, of, alarm), m.alarm(ctx, pb.AlarmRequest_DEACTIVATE, of, alarm)); err != nil {
+						t.Errorf("alarm: %v", err)
+					}
+				}
+			})
+		}
+		alarms.Wait()
+		for _, stop := range stops {
+			stop()
+		}
+		w.Expect(c.members[0].alarm(ctx, pb.AlarmRequest_ACTIVATE, c.members[1].id, pb.AlarmType_CORRUPT)).To(Succeed())
+		for i, m := range c.members {
+			w.Expect(m.ReadIndex(ctx)).To(Succeed())
+			w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
+			w.Expect(m.Status().Alarms).To(HaveExactElements(HaveField("MemberID", c.members[1].id)))
+			w.Expect(m.Trusted() == nil).To(Equal(i != 1))
+			view := m.backend().View()
+			rows, err := schema.Alarms(view)
+			view.Close()
+			w.Expect(err).NotTo(HaveOccurred())
+			w.Expect(rows).To(HaveLen(1), "etcd#19557: what is in memory is in the rows")
+		}
+		w.Expect(c.members[0].alarm(ctx, pb.AlarmRequest_DEACTIVATE, c.members[1].id, pb.AlarmType_CORRUPT)).To(Succeed())
+		for _, m := range c.members {
+			w.Expect(m.ReadIndex(ctx)).To(Succeed()) // it has heard that the alarm is over
+			m.put(t, "after", "1")
+			w.Expect(m.Trusted()).To(Succeed())
+		}
+	})
 }

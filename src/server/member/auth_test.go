@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -89,8 +90,6 @@ func (m *Member) guardKeys(t testing.TB) {
 	}
 }
 
-func cheapPasswords(cfg *config.Config) { cfg.Security.BcryptCost = 4 }
-
 // TestMembersDecideAlike: what one member accepts all accept, whichever way it came to know the users.
 //
 //   - etcd#14571: a member that got a snapshot knows the users and roles in it.
@@ -99,191 +98,192 @@ func cheapPasswords(cfg *config.Config) { cfg.Security.BcryptCost = 4 }
 //   - etcd#13205, and leases in clusters with authentication in general: they end, on every member, and also when a member that got a
 //     snapshot leads.
 func TestMembersDecideAlike(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) {
-		cheapPasswords(cfg)
-		cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5
-	})
-	c.start(t, 0, 1, 2)
-	late := (c.awaitLeader(t) + 1) % 3
-	from := c.members[(late+1)%3]
-	c.stop(late)
-	from.guardKeys(t)
-	u, token := from.enter(t, "u")
-	root := from.access.Root()
-	for i := range 60 {
-		w.Expect(from.putAs(t.Context(), u, &pb.PutRequest{Key: []byte("a" + strconv.Itoa(i%7))})).To(Succeed())
-	}
-	for i, m := range c.members {
-		if i != late {
-			w.Eventually(func() uint64 { first, _ := m.dir.Log.FirstIndex(); return first }, "30s").Should(BeNumerically(">", 20), "the log is cut")
-		}
-	}
-	alike := func() {
-		t.Helper()
-		for _, m := range c.members { // from among them
-			w.Expect(m.ReadIndex(t.Context())).To(Succeed())
-		}
-		for _, m := range c.members {
-			w.Expect(m.Auth().Enabled()).To(BeTrue())
-			w.Expect(m.Auth().Revision()).To(Equal(from.Auth().Revision()))
-			w.Expect(m.hash(t)).To(Equal(from.hash(t)))
-			w.Expect(m.authRows(t)).To(Equal(from.authRows(t)))
-		}
-	}
-	c.start(t, late)
-	w.Expect(c.members[late].lastSnapshot()).To(BeNumerically(">=", 20))
-	alike()
-	for round := range 2 {
-		for _, m := range c.members {
-			who, fresh := m.enter(t, "u")
-			w.Expect(m.putAs(t.Context(), who, &pb.PutRequest{Key: []byte("a"), Value: []byte(fmt.Sprint(round))})).To(Succeed())
-			w.Expect(m.putAs(t.Context(), who, &pb.PutRequest{Key: []byte("b")})).To(MatchError(auth.ErrPermissionDenied))
-			for _, other := range c.members {
-				same, err := other.Identify(t.Context(), Credentials{Token: fresh})
-				w.Expect(err).NotTo(HaveOccurred(), "every member knows the token that one has made")
-				w.Expect(same).To(Equal(who))
-			}
-		}
-		alike()
-		_, err := c.members[late].ProposeFor(t.Context(), root, &pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: fmt.Sprint("role", round)}})
-		w.Expect(err).NotTo(HaveOccurred())
-		alike()
-		for i := range c.members {
-			c.stop(i)
-		}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) {
+			cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5
+		})
 		c.start(t, 0, 1, 2)
-		from = c.members[(late+1)%3]
-		alike()
-	}
-	_, err := c.members[0].Identify(t.Context(), Credentials{Token: token})
-	w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken), "simple tokens end with their member")
-
-	// A lease with a key that only root may write ends, whoever leads.
-	root = from.access.Root()
-	for n := range 3 {
-		leads := c.members[n]
-		w.Eventually(func() uint64 {
-			if leader := c.leader(); leader >= 0 && leader != n {
-				c.members[leader].node.TransferLeader(leads.id)
+		late := (c.awaitLeader(t) + 1) % 3
+		from := c.members[(late+1)%3]
+		c.stop(late)
+		from.guardKeys(t)
+		u, token := from.enter(t, "u")
+		root := from.access.Root()
+		for i := range 60 {
+			w.Expect(from.putAs(t.Context(), u, &pb.PutRequest{Key: []byte("a" + strconv.Itoa(i%7))})).To(Succeed())
+		}
+		for i, m := range c.members {
+			if i != late {
+				w.Eventually(func() uint64 { first, _ := m.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the log is cut")
 			}
-			return leads.node.Leader()
-		}, "60s", "100ms").Should(Equal(leads.id))
-		_, err := from.LeaseGrant(t.Context(), root, &pb.LeaseGrantRequest{ID: int64(n + 1), TTL: 5})
-		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(from.putAs(t.Context(), root, &pb.PutRequest{Key: []byte("z"), Value: []byte("1"), Lease: int64(n + 1)})).To(Succeed())
-	}
-	for _, m := range c.members {
-		w.Eventually(func() string { return m.get(t, "z") }, "30s").Should(BeEmpty())
-		w.Eventually(func() int { leases, _, _ := m.Leases(); return len(leases) }, "30s").Should(BeZero())
-	}
-	alike()
+		}
+		alike := func() {
+			t.Helper()
+			for _, m := range c.members { // from among them
+				w.Expect(m.ReadIndex(t.Context())).To(Succeed())
+			}
+			for _, m := range c.members {
+				w.Expect(m.Auth().Enabled()).To(BeTrue())
+				w.Expect(m.Auth().Revision()).To(Equal(from.Auth().Revision()))
+				w.Expect(m.hash(t)).To(Equal(from.hash(t)))
+				w.Expect(m.authRows(t)).To(Equal(from.authRows(t)))
+			}
+		}
+		c.start(t, late)
+		w.Expect(c.members[late].lastSnapshot()).To(BeNumerically(">=", 20))
+		alike()
+		for round := range 2 {
+			for _, m := range c.members {
+				who, fresh := m.enter(t, "u")
+				w.Expect(m.putAs(t.Context(), who, &pb.PutRequest{Key: []byte("a"), Value: []byte(fmt.Sprint(round))})).To(Succeed())
+				w.Expect(m.putAs(t.Context(), who, &pb.PutRequest{Key: []byte("b")})).To(MatchError(auth.ErrPermissionDenied))
+				for _, other := range c.members {
+					same, err := other.Identify(t.Context(), Credentials{Token: fresh})
+					w.Expect(err).NotTo(HaveOccurred(), "every member knows the token that one has made")
+					w.Expect(same).To(Equal(who))
+				}
+			}
+			alike()
+			_, err := c.members[late].ProposeFor(t.Context(), root, &pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: fmt.Sprint("role", round)}})
+			w.Expect(err).NotTo(HaveOccurred())
+			alike()
+			for i := range c.members {
+				c.stop(i)
+			}
+			c.start(t, 0, 1, 2)
+			from = c.members[(late+1)%3]
+			alike()
+		}
+		_, err := c.members[0].Identify(t.Context(), Credentials{Token: token})
+		w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken), "simple tokens end with their member")
+
+		// A lease with a key that only root may write ends, whoever leads.
+		root = from.access.Root()
+		for n := range 3 {
+			leads := c.members[n]
+			w.Eventually(func() uint64 {
+				if leader := c.leader(); leader >= 0 && leader != n {
+					c.members[leader].node.TransferLeader(leads.id)
+				}
+				return leads.node.Leader()
+			}, 2*soon, "100ms").Should(Equal(leads.id))
+			_, err := from.LeaseGrant(t.Context(), root, &pb.LeaseGrantRequest{ID: int64(n + 1), TTL: 5})
+			w.Expect(err).NotTo(HaveOccurred())
+			w.Expect(from.putAs(t.Context(), root, &pb.PutRequest{Key: []byte("z"), Value: []byte("1"), Lease: int64(n + 1)})).To(Succeed())
+		}
+		for _, m := range c.members {
+			w.Eventually(func() string { return m.get(t, "z") }, soon).Should(BeEmpty())
+			w.Eventually(func() int { leases, _, _ := m.Leases(); return len(leases) }, soon).Should(BeZero())
+		}
+		alike()
+	})
 }
 
 // TestMemberThatIsBehindAsksBeforeItRefuses: what was granted elsewhere, and acknowledged, counts here at once.
 func TestMemberThatIsBehindAsksBeforeItRefuses(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, cheapPasswords)
-	c.start(t, 0, 1, 2)
-	leads := c.members[c.awaitLeader(t)]
-	leads.guardKeys(t)
-	behind := c.members[(place(c, leads)+1)%3]
-	w.Expect(behind.ReadIndex(t.Context())).To(Succeed())
-	for n := range 20 {
-		key := []byte(fmt.Sprint("new", n))
-		_, err := leads.ProposeFor(t.Context(), leads.access.Root(), &pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{
-			Name: "r", Perm: &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: key},
-		}})
-		w.Expect(err).NotTo(HaveOccurred())
-		// The follower may not have applied the grant; the credentials say as much as the leader knows.
-		who := auth.Identity{User: "u", Revision: leads.Auth().Revision()}
-		w.Expect(behind.putAs(t.Context(), who, &pb.PutRequest{Key: key})).To(Succeed())
-	}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		leads := c.members[c.awaitLeader(t)]
+		leads.guardKeys(t)
+		behind := c.members[(c.indexOf(leads)+1)%3]
+		w.Expect(behind.ReadIndex(t.Context())).To(Succeed())
+		for n := range 20 {
+			key := []byte(fmt.Sprint("new", n))
+			_, err := leads.ProposeFor(t.Context(), leads.access.Root(), &pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{
+				Name: "r", Perm: &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: key},
+			}})
+			w.Expect(err).NotTo(HaveOccurred())
+			// The follower may not have applied the grant; the credentials say as much as the leader knows.
+			who := auth.Identity{User: "u", Revision: leads.Auth().Revision()}
+			w.Expect(behind.putAs(t.Context(), who, &pb.PutRequest{Key: key})).To(Succeed())
+		}
+	})
 }
 
 // TestRefusalsDoNotFillTheLog: who may not write does not make the disk of anybody busy either.
 func TestRefusalsDoNotFillTheLog(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	cheapPasswords(cfg)
-	m := beginReady(t, cfg)
-	m.speaks(t, "3.7.0") // that comes into the log, too
-	m.guardKeys(t)
-	before := m.Status().Commit
-	for range 50 {
-		w.Expect(m.putAs(t.Context(), auth.Identity{}, &pb.PutRequest{Key: []byte("a")})).To(MatchError(auth.ErrUserEmpty))
-	}
-	w.Expect(m.Status().Commit).To(Equal(before))
-	// Decided here by mistake, it is refused where it is applied.
-	_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
-	w.Expect(err).To(MatchError(auth.ErrUserEmpty))
-	w.Expect(m.get(t, "a")).To(BeEmpty())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m := beginReady(t, alone(t))
+		m.speaks(t, "3.7.0") // that comes into the log, too
+		m.guardKeys(t)
+		before := m.Status().Commit
+		for range 50 {
+			w.Expect(m.putAs(t.Context(), auth.Identity{}, &pb.PutRequest{Key: []byte("a")})).To(MatchError(auth.ErrUserEmpty))
+		}
+		w.Expect(m.Status().Commit).To(Equal(before))
+		// Decided here by mistake, it is refused where it is applied.
+		_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
+		w.Expect(err).To(MatchError(auth.ErrUserEmpty))
+		w.Expect(m.get(t, "a")).To(BeEmpty())
+	})
 }
 
 // A token whose entry is not applied here yet is waited for, no longer than its request.
 func TestTokenOfTheFutureIsWaitedFor(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	cheapPasswords(cfg)
-	m := beginReady(t, cfg)
-	m.guardKeys(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	_, err := m.Identify(ctx, Credentials{Token: "abcdefghijklmnop." + strconv.FormatUint(m.store.Applied.Load()+1_000, 10)})
-	w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m := beginReady(t, alone(t))
+		m.guardKeys(t)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		_, err := m.Identify(ctx, Credentials{Token: "abcdefghijklmnop." + strconv.FormatUint(m.store.Applied.Load()+1_000, 10)})
+		w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken))
+	})
 }
 
 // TestPasswordThatChangesMeanwhileDoesNotCount: it was right when it was checked, and another one when the entry was applied.
 func TestPasswordThatChangesMeanwhileDoesNotCount(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	cheapPasswords(cfg)
-	m := beginReady(t, cfg)
-	m.guardKeys(t)
-	stop := make(chan struct{})
-	changed := make(chan error, 1)
-	go func() {
-		var err error
-		for n := 0; err == nil; n++ {
-			select {
-			case <-stop:
-				changed <- nil
-				return
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m := beginReady(t, alone(t))
+		m.guardKeys(t)
+		stop := make(chan struct{})
+		changed := make(chan error, 1)
+		go func() {
+			var err error
+			for n := 0; err == nil; n++ {
+				select {
+				case <-stop:
+					changed <- nil
+					return
+				default:
+					err = m.ChangePassword(context.WithoutCancel(t.Context()), m.access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: []string{"password of u", "other"}[n%2]})
+				}
+			}
+			changed <- err
+		}()
+		for range 50 {
+			token, err := m.Authenticate(t.Context(), "u", "password of u")
+			switch {
+			case err == nil:
+				w.Expect(token).NotTo(BeEmpty())
+			case errors.Is(err, auth.ErrAuthFailed), errors.Is(err, auth.ErrAuthOldRevision):
 			default:
-				err = m.ChangePassword(context.WithoutCancel(t.Context()), m.access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: []string{"password of u", "other"}[n%2]})
+				t.Error(err)
 			}
 		}
-		changed <- err
-	}()
-	for range 50 {
-		token, err := m.Authenticate(t.Context(), "u", "password of u")
-		switch {
-		case err == nil:
-			w.Expect(token).NotTo(BeEmpty())
-		case errors.Is(err, auth.ErrAuthFailed), errors.Is(err, auth.ErrAuthOldRevision):
-		default:
-			t.Error(err)
-		}
-	}
-	close(stop)
-	w.Expect(<-changed).To(Succeed())
+		close(stop)
+		w.Expect(<-changed).To(Succeed())
+	})
 }
 
 // CVE-2021-28235: neither passwords, nor their hashes, nor tokens come into the log, at any level.
 func TestSecretsStayOutOfTheLog(t *testing.T) {
+	t.Parallel()
 	w := NewWithT(t)
 	core, seen := observer.New(zapcore.DebugLevel)
-	cfg := alone(t)
-	cheapPasswords(cfg)
+	cfg := wallClockConfig(t)
 	cfg.WarningApplyDuration = 1 // every request is too slow
-	m, err := Start(Options{Config: cfg, Logger: zap.New(core), Fatal: func(err error) { t.Error(err) }})
-	w.Expect(err).NotTo(HaveOccurred())
-	t.Cleanup(m.Stop)
-	w.Eventually(m.Ready(), "30s").Should(BeClosed())
+	m := startWith(t, Options{Config: cfg, Logger: zap.New(core)})
+	w.Eventually(m.Ready(), soon).Should(BeClosed())
 	m.guardKeys(t)
 	_, token := m.enter(t, "u")
 	w.Expect(m.ChangePassword(t.Context(), m.access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: "a newer password"})).To(Succeed())
-	_, err = m.Authenticate(t.Context(), "u", "a wrong password")
+	_, err := m.Authenticate(t.Context(), "u", "a wrong password")
 	w.Expect(err).To(MatchError(auth.ErrAuthFailed))
 	_, err = m.Identify(t.Context(), Credentials{Token: token})
 	w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken))
@@ -305,24 +305,27 @@ func TestSecretsStayOutOfTheLog(t *testing.T) {
 // TestUnknownUsersTakeAsLong: a clock does not tell which users there are.
 func TestUnknownUsersTakeAsLong(t *testing.T) {
 	w := NewWithT(t)
-	m := beginReady(t, alone(t))
+	cfg := wallClockConfig(t)
+	cfg.Security.BcryptCost = 8 // far more than the rest of a login costs
+	m := beginReady(t, cfg)
 	m.guardKeys(t)
-	fastest := func(user string) time.Duration {
-		least := time.Hour
-		for range 5 {
-			began := time.Now()
+	took := map[string][]time.Duration{}
+	for range 5 {
+		for _, user := range []string{"unknown", "u"} { // in turns, so that a change of load affects both
+			started := time.Now()
 			_, err := m.Authenticate(t.Context(), user, "wrong")
-			least = min(least, time.Since(began))
+			took[user] = append(took[user], time.Since(started))
 			w.Expect(err).To(MatchError(auth.ErrAuthFailed))
 		}
-		return least
 	}
-	w.Expect(fastest("stranger")).To(BeNumerically(">", fastest("u")/10))
+	w.Expect(slices.Min(took["unknown"])).To(BeNumerically(">", slices.Min(took["u"])/10))
 }
 
 // TestKeysThatAreMissing end the start with a reason.
 func TestKeysThatAreMissing(t *testing.T) {
-	cfg := alone(t)
-	cfg.Security.AuthToken = "jwt,sign-method=ES256,pub-key=/nonexistent/pub,priv-key=/nonexistent/key"
-	NewWithT(t).Expect(refused(t, cfg)).To(MatchError(ContainSubstring("/nonexistent/")))
+	simulate(t, func(t *testing.T) {
+		cfg := alone(t)
+		cfg.Security.AuthToken = "jwt,sign-method=ES256,pub-key=/nonexistent/pub,priv-key=/nonexistent/key"
+		NewWithT(t).Expect(refused(t, cfg)).To(MatchError(ContainSubstring("/nonexistent/")))
+	})
 }

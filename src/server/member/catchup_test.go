@@ -66,19 +66,20 @@ func (m *Member) purgeWAL() (extraBytes int64) {
 }
 
 func TestAbsentMemberCatchesUpFromTheWAL(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := withAbsentMember(t, 10_000)
-	for i := range 2 {
-		w.Expect(c.members[i].purgeWAL()).To(BeNumerically(">", 0))
-		c.stop(i)
-		c.startSmall(t, i)
-		w.Expect(c.members[i].purgeWAL()).To(BeNumerically(">", 0), "after a restart")
-	}
-	w.Expect(c.snapshotsToCatchUp(t)).To(BeZero())
-	for _, m := range c.members {
-		w.Eventually(m.purgeWAL, soon).Should(BeZero())
-	}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := withAbsentMember(t, 10_000)
+		for i := range 2 {
+			w.Expect(c.members[i].purgeWAL()).To(BeNumerically(">", 0))
+			c.stop(i)
+			c.startSmall(t, i)
+			w.Expect(c.members[i].purgeWAL()).To(BeNumerically(">", 0), "after a restart")
+		}
+		w.Expect(c.snapshotsToCatchUp(t)).To(BeZero())
+		for _, m := range c.members {
+			w.Eventually(m.purgeWAL, soon).Should(BeZero())
+		}
+	})
 }
 
 func TestAbsentMemberGetsASnapshot(t *testing.T) {
@@ -98,8 +99,7 @@ func TestAbsentMemberGetsASnapshot(t *testing.T) {
 			noError(t, os.WriteFile(paths[0], make([]byte, 2*smallSegments), 0o600))
 		}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			c := withAbsentMember(t, tt.valueBytes)
 			tt.prepare(t, c.members[0])
 			tt.prepare(t, c.members[1])
@@ -110,40 +110,41 @@ func TestAbsentMemberGetsASnapshot(t *testing.T) {
 
 // etcd acknowledges entries however many it has yet to apply. It gets no more of them than an etcd leader would send.
 func TestAbsentEtcdMemberGetsASnapshot(t *testing.T) {
-	t.Parallel()
-	c := withAbsentMember(t, 10_000)
-	c.stop(0)
-	c.stop(1)
-	for i := range c.members {
-		m, err := Start(repairOptions(t, c.cfgs[i]))
-		noError(t, err)
-		t.Cleanup(m.Stop)
-		c.members[i] = m
-		c.putProxyBefore(i, http.StatusNotFound, func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/quoin/") })
-	}
-	for _, m := range c.members {
-		NewWithT(t).Eventually(m.Ready(), soon).Should(BeClosed())
-	}
-	NewWithT(t).Expect(c.snapshotsUntilCaughtUp(t)).NotTo(BeZero())
+	simulate(t, func(t *testing.T) {
+		c := withAbsentMember(t, 10_000)
+		c.stop(0)
+		c.stop(1)
+		for i := range c.members {
+			m := startWith(t, repairOptions(t, c.cfgs[i]))
+			c.members[i] = m
+			c.putProxyBefore(i, http.StatusNotFound, func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/quoin/") })
+		}
+		for _, m := range c.members {
+			NewWithT(t).Eventually(m.Ready(), soon).Should(BeClosed())
+		}
+		NewWithT(t).Expect(c.snapshotsUntilCaughtUp(t)).NotTo(BeZero())
+	})
 }
 
 func TestWALIsNotKeptForAMemberThatIsBehindAllOfIt(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := withAbsentMember(t, 10_000)
-	m := c.members[c.awaitLeader(t)]
-	needed := m.neededWAL()
-	needed.MaxBytes = m.purgeWAL() / 2
-	m.dir.PurgeWAL(needed)
-	w.Expect(m.dir.ExtraWALBytes()).To(BeNumerically(">", 0))
-	w.Eventually(m.purgeWAL, soon).Should(BeZero(), "once the other follower has reported its position")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := withAbsentMember(t, 10_000)
+		m := c.members[c.awaitLeader(t)]
+		needed := m.neededWAL()
+		needed.MaxBytes = m.purgeWAL() / 2
+		m.dir.PurgeWAL(needed)
+		w.Expect(m.dir.ExtraWALBytes()).To(BeNumerically(">", 0))
+		w.Eventually(m.purgeWAL, soon).Should(BeZero(), "once the other follower has reported its position")
+	})
 }
 
 // A member that fills its disk soon after each start must not depend on the periodic purge.
 func TestStartPurgesTheWALButKeepsWhatAPeerMayNeed(t *testing.T) {
-	t.Parallel()
-	c := withAbsentMember(t, 10_000)
-	c.stop(0)
-	c.startSmall(t, 0)
-	NewWithT(t).Expect(c.members[0].dir.ExtraWALBytes()).To(BeNumerically(">", 0))
+	simulate(t, func(t *testing.T) {
+		c := withAbsentMember(t, 10_000)
+		c.stop(0)
+		c.startSmall(t, 0)
+		NewWithT(t).Expect(c.members[0].dir.ExtraWALBytes()).To(BeNumerically(">", 0))
+	})
 }

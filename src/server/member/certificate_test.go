@@ -28,13 +28,13 @@ func (m *Member) whileChanging(t *testing.T, change *pb.InternalRaftRequest, who
 		_, err := m.proposer.ProposeIn(ctx, proposal.AnyTerm, root, change)
 		changed <- err
 	}()
-	w.Eventually(m.node.Commit, "30s", "1ms").Should(Equal(commit + 1))
+	w.Eventually(m.node.Commit, soon, "1ms").Should(Equal(commit + 1))
 	go func() {
 		result, err := m.ProposeFor(ctx, who, r)
 		result.Err = err
 		outcomes <- result
 	}()
-	w.Eventually(m.node.Commit, "30s", "1ms").Should(Equal(commit + 2))
+	w.Eventually(m.node.Commit, soon, "1ms").Should(Equal(commit + 2))
 	m.store.UnlockApply()
 	w.Expect(<-changed).To(Succeed())
 	result := <-outcomes
@@ -45,9 +45,7 @@ func (m *Member) whileChanging(t *testing.T, change *pb.InternalRaftRequest, who
 func certified(t *testing.T) (m *Member, identify func() auth.Identity) {
 	t.Helper()
 	w := NewWithT(t)
-	cfg := alone(t)
-	cheapPasswords(cfg)
-	m = beginReady(t, cfg)
+	m = beginReady(t, wallClockConfig(t))
 	m.speaks(t, "3.7.0") // nothing else comes into the log by itself
 	m.guardKeys(t)
 	for id := range int64(2) {
@@ -70,6 +68,7 @@ func addUser(name string) *pb.InternalRaftRequest {
 // TestCertificatesOutliveChangesOfUsers: a user with a certificate has no token to renew, so a request that met a change of users or
 // roles is decided again here, and applied once.
 func TestCertificatesOutliveChangesOfUsers(t *testing.T) {
+	t.Parallel()
 	m, identify := certified(t)
 	for _, c := range []struct {
 		name      string
@@ -97,6 +96,7 @@ func TestCertificatesOutliveChangesOfUsers(t *testing.T) {
 
 // TestChangesOfUsersTakeEffectAtOnce: to decide again is not to let through what was revoked meanwhile.
 func TestChangesOfUsersTakeEffectAtOnce(t *testing.T) {
+	t.Parallel()
 	m, identify := certified(t)
 	put := func() *pb.InternalRaftRequest {
 		return &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a/put")}}

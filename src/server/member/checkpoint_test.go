@@ -25,39 +25,41 @@ func (a anonymous) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 // TestWhatIsLeftOfLeasesIsRecordedAmongKin: to a member of etcd that leads, what is recorded of a lease would be all that a
 // renewal gives. So it is taken back as soon as such a member comes.
 func TestWhatIsLeftOfLeasesIsRecordedAmongKin(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	m := c.members[c.awaitLeader(t)]
-	m.grant(t, 1, 1000, "part")
-	m.grant(t, 2, 2000, "whole")
-	_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
-		Checkpoints: []*pb.LeaseCheckpoint{{ID: 1, Remaining_TTL: 50}},
-	}})
-	w.Expect(err).NotTo(HaveOccurred())
-	leases := func(m *Member) func() []lease.Lease {
-		return func() []lease.Lease {
-			list, _, _ := m.Leases()
-			return list
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		m := c.members[c.awaitLeader(t)]
+		m.grant(t, 1, 1000, "part")
+		m.grant(t, 2, 2000, "whole")
+		_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
+			Checkpoints: []*pb.LeaseCheckpoint{{ID: 1, Remaining_TTL: 50}},
+		}})
+		w.Expect(err).NotTo(HaveOccurred())
+		leases := func(m *Member) func() []lease.Lease {
+			return func() []lease.Lease {
+				list, _, _ := m.Leases()
+				return list
+			}
 		}
-	}
-	w.Consistently(leases(m), "1s").Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000, RemainingTTL: 50}, lease.Lease{ID: 2, TTL: 2000}))
+		w.Consistently(leases(m), never).Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000, RemainingTTL: 50}, lease.Lease{ID: 2, TTL: 2000}))
 
-	stranger := (place(c, m) + 1) % 3
-	inner := c.members[stranger].PeerHandler()
-	var handler http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		inner.ServeHTTP(anonymous{w}, r)
+		stranger := (c.indexOf(m) + 1) % 3
+		inner := c.members[stranger].PeerHandler()
+		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			inner.ServeHTTP(anonymous{w}, r)
+		})
+		c.ports[stranger].serve(handler)
+		c.resetConnections(stranger)
+		for _, m := range c.members {
+			w.Eventually(leases(m), soon).Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000}, lease.Lease{ID: 2, TTL: 2000}))
+		}
+
+		// A member that disconnects is still known as what it was.
+		c.stop(stranger)
+		w.Consistently(func() bool {
+			name, known := m.transport.Software(c.members[stranger].id)
+			return known && name == ""
+		}, never).Should(BeTrue())
 	})
-	c.handlers[stranger].Store(&handler)
-	c.servers[stranger].CloseClientConnections()
-	for _, m := range c.members {
-		w.Eventually(leases(m), "30s").Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000}, lease.Lease{ID: 2, TTL: 2000}))
-	}
-
-	// A member that disconnects is still known as what it was.
-	c.stop(stranger)
-	w.Consistently(func() bool {
-		name, known := m.transport.Software(c.members[stranger].id)
-		return known && name == ""
-	}, "500ms").Should(BeTrue())
 }

@@ -14,32 +14,34 @@ import (
 )
 
 func TestWhatEachConditionAllows(t *testing.T) {
-	golden := [health.Conditions]string{
-		health.Damaged:       "damaged:",
-		health.Contradicted:  "diverged: backup",
-		health.Diverged:      "diverged: backup",
-		health.Rejoining:     "rejoining:",
-		health.Resuming:      "rejoining:",
-		health.Differs:       "differs: accept",
-		health.Disputed:      "unconfirmed:",
-		health.Bootstrapping: "other_cluster: repair backup",
-		health.OtherCluster:  "other_cluster: accept read write repair backup",
-		health.PeerScheme:    "peer_scheme: accept read write repair backup",
-		health.DiskStalled:   "disk_stalled: accept read write repair backup",
-		health.DiskHung:      "disk_stalled: accept read write repair backup",
-		health.Stopped:       "stopped: accept read write repair backup",
-	}
-	w := NewWithT(t)
-	m := beginReady(t, alone(t))
-	w.Expect(m.CompareFirst(t.Context())).To(Succeed())
-	w.Eventually(m.allowed, soon).WithArguments(t).Should(Equal("ready accept read write repair backup"))
-	for c := range health.Conditions {
-		w.Eventually(func() string { // the condition's detector may end it at any time
-			m.health.Set(c, errors.New("evidence"))
-			return m.allowed(t)
-		}, soon).Should(Equal(golden[c]), c.String())
-		m.health.Set(c, nil)
-	}
+	simulate(t, func(t *testing.T) {
+		golden := [health.Conditions]string{
+			health.Damaged:       "damaged:",
+			health.Contradicted:  "diverged: backup",
+			health.Diverged:      "diverged: backup",
+			health.Rejoining:     "rejoining:",
+			health.Resuming:      "rejoining:",
+			health.Differs:       "differs: accept",
+			health.Disputed:      "unconfirmed:",
+			health.Bootstrapping: "other_cluster: repair backup",
+			health.OtherCluster:  "other_cluster: accept read write repair backup",
+			health.PeerScheme:    "peer_scheme: accept read write repair backup",
+			health.DiskStalled:   "disk_stalled: accept read write repair backup",
+			health.DiskHung:      "disk_stalled: accept read write repair backup",
+			health.Stopped:       "stopped: accept read write repair backup",
+		}
+		w := NewWithT(t)
+		m := beginReady(t, alone(t))
+		w.Expect(m.CompareFirst(t.Context())).To(Succeed())
+		w.Eventually(m.allowed, soon).WithArguments(t).Should(Equal("ready accept read write repair backup"))
+		for c := range health.Conditions {
+			w.Eventually(func() string { // the condition's detector may end it at any time
+				m.health.Set(c, errors.New("evidence"))
+				return m.allowed(t)
+			}, soon).Should(Equal(golden[c]), c.String())
+			m.health.Set(c, nil)
+		}
+	})
 }
 
 // allowed returns the codes in the member's metrics, and the actions that succeed.
@@ -75,35 +77,36 @@ func (c *trio) behindProxy(t *testing.T, i, status int, blocks func(*http.Reques
 
 func (c *trio) putProxyBefore(i, status int, blocks func(*http.Request) bool) {
 	handler := c.members[i].PeerHandler()
-	var proxy http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	proxy := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if blocks(r) {
 			w.WriteHeader(status)
 		} else {
 			handler.ServeHTTP(w, r)
 		}
 	})
-	c.handlers[i].Store(&proxy)
+	c.ports[i].serve(proxy)
 }
 
 func TestMemberThatCannotCallItsPeersServes(t *testing.T) {
-	t.Parallel()
-	c := newTrio(t, nil)
-	c.launch(t, 0)
-	id := membership.FormatID(c.members[0].id)
-	for i := 1; i < 3; i++ {
-		c.behindProxy(t, i, http.StatusBadGateway, func(r *http.Request) bool {
-			return r.Header.Get("X-Server-From") == id || r.URL.Path == "/members/hashkv"
-		})
-	}
-	NewWithT(t).Eventually(c.members[0].Compared(), soon).Should(BeClosed())
-	c.members[0].put(t, "a", "1")
-	expectServes(t, c.members[0], "a", "1")
+	simulate(t, func(t *testing.T) {
+		c := newTrio(t, nil)
+		c.launch(t, 0)
+		id := membership.FormatID(c.members[0].id)
+		for i := 1; i < 3; i++ {
+			c.behindProxy(t, i, http.StatusBadGateway, func(r *http.Request) bool {
+				return r.Header.Get("X-Server-From") == id || r.URL.Path == "/members/hashkv"
+			})
+		}
+		NewWithT(t).Eventually(c.members[0].Compared(), soon).Should(BeClosed())
+		c.members[0].put(t, "a", "1")
+		expectServes(t, c.members[0], "a", "1")
+	})
 }
 
 func TestProxyThatPassesOnlyTheRoutesOfEtcd(t *testing.T) {
+	t.Parallel()
 	for _, status := range []int{http.StatusForbidden, http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable} {
-		t.Run(http.StatusText(status), func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, http.StatusText(status), func(t *testing.T) {
 			c := newTrio(t, nil)
 			for i := range c.members {
 				c.behindProxy(t, i, status, func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/quoin/") })

@@ -1,15 +1,12 @@
 package member
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
 	. "github.com/onsi/gomega"
-	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
 
@@ -40,36 +37,6 @@ func (c *trio) diverge(t *testing.T, victim int) {
 	}
 }
 
-// overwriteText changes a text in the database of a member, in place, as a bad disk does.
-func overwriteText(t testing.TB, cfg *config.Config, from, to string) {
-	t.Helper()
-	path := cfg.SnapDir() + "/db"
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	found := 0
-	for at := 0; ; found++ {
-		i := bytes.Index(data[at:], []byte(from))
-		if i < 0 {
-			break
-		}
-		at += i
-		if _, err := f.WriteAt([]byte(to), int64(at)); err != nil {
-			t.Fatal(err)
-		}
-		at++
-	}
-	if found == 0 {
-		t.Fatalf("%q is not in %s", from, path)
-	}
-}
-
 func (m *Member) compact(t testing.TB, revision int64) {
 	t.Helper()
 	if err := m.do(t, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}}); err != nil {
@@ -78,49 +45,52 @@ func (m *Member) compact(t testing.TB, revision int64) {
 }
 
 func TestDamageAtRestIsFoundBeforeServing(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	for i := range 20 {
-		c.members[0].put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
-	}
-	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "it is new")
-	c.stop(1)
-	c.start(t, 1)
-	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "it holds the same")
-	c.diverge(t, 1)
-	c.stop(1)
-	c.start(t, 1)
-	w.Expect(c.members[1].CompareFirst(t.Context())).To(MatchError(ErrDiffers))
-	c.stop(2)
-	c.start(t, 2)
-	w.Expect(c.members[2].CompareFirst(t.Context())).To(Succeed(), "another one is damaged, not this")
-	c.stop(1)
-	w.Expect(c.cfgs[1].Features.Set("InitialCorruptCheck=false")).To(Succeed())
-	c.start(t, 1)
-	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "nobody wants to know")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		for i := range 20 {
+			c.members[0].put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
+		}
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "it is new")
+		c.stop(1)
+		c.start(t, 1)
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "it holds the same")
+		c.diverge(t, 1)
+		c.stop(1)
+		c.start(t, 1)
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(MatchError(ErrDiffers))
+		c.stop(2)
+		c.start(t, 2)
+		w.Expect(c.members[2].CompareFirst(t.Context())).To(Succeed(), "another one is damaged, not this")
+		c.stop(1)
+		w.Expect(c.cfgs[1].Features.Set("InitialCorruptCheck=false")).To(Succeed())
+		c.start(t, 1)
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "nobody wants to know")
+	})
 }
 
 // With one hash against one, neither member is told that it is damaged, and the one that has just started serves no keys.
 func TestTieAtStartupAccusesNobody(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	c.diverge(t, 0)
-	for i := range c.members {
-		c.stop(i)
-	}
-	c.start(t, 0, 1)
-	for _, m := range c.members[:2] {
-		w.Eventually(m.NotFounded, soon).Should(MatchError(ErrUnconfirmed))
-		w.Expect(m.Read(func(*apply.State) error { return nil })).To(MatchError(ErrUnconfirmed))
-		w.Expect(m.Trusted()).To(Succeed())
-	}
-	c.start(t, 2)
-	w.Expect(c.members[0].CompareFirst(t.Context())).To(MatchError(ErrDiffers))
-	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
-	expectServes(t, c.members[1], "k", "value-is-right")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		c.diverge(t, 0)
+		for i := range c.members {
+			c.stop(i)
+		}
+		c.start(t, 0, 1)
+		for _, m := range c.members[:2] {
+			w.Eventually(m.NotFounded, soon).Should(MatchError(ErrUnconfirmed))
+			w.Expect(m.Read(func(*apply.State) error { return nil })).To(MatchError(ErrUnconfirmed))
+			w.Expect(m.Trusted()).To(Succeed())
+		}
+		c.start(t, 2)
+		w.Expect(c.members[0].CompareFirst(t.Context())).To(MatchError(ErrDiffers))
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
+		expectServes(t, c.members[1], "k", "value-is-right")
+	})
 }
 
 // startTie restarts members 0 and 1, of which one has diverged, and waits until both know that.
@@ -137,212 +107,210 @@ func (c *trio) startTie(t *testing.T) {
 
 // A copy of disputed data would outvote the member that may be right.
 func TestDisputeLastsWhileThePeerIsDown(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.startSmall(t, 0, 1, 2)
-	c.diverge(t, 0)
-	c.stop(2)
-	c.startTie(t)
-	c.stop(1)
-	w.Consistently(c.members[0].newRepairServer().Unfit, c.cfgs[0].RequestTimeout()).Should(MatchError(ErrUnconfirmed))
-	w.Expect(c.members[0].OpenDatabase()).Error().To(MatchError(ErrUnconfirmed))
-	c.startSmall(t, 1, 2)
-	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
-	w.Expect(c.members[1].newRepairServer().Unfit()).To(Succeed())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.startSmall(t, 0, 1, 2)
+		c.diverge(t, 0)
+		c.stop(2)
+		c.startTie(t)
+		c.stop(1)
+		w.Consistently(c.members[0].newRepairServer().Unfit, c.cfgs[0].RequestTimeout()).Should(MatchError(ErrUnconfirmed))
+		w.Expect(c.members[0].OpenDatabase()).Error().To(MatchError(ErrUnconfirmed))
+		c.startSmall(t, 1, 2)
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
+		w.Expect(c.members[1].newRepairServer().Unfit()).To(Succeed())
+	})
 }
 
 func TestDisputeOutlastsARestartUntilItIsDecided(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.startSmall(t, 0, 1, 2)
-	c.diverge(t, 0)
-	c.stop(2)
-	c.startTie(t)
-	c.stop(0)
-	restartAlone := func() error {
-		c.stop(1)
-		noError(t, c.startRepairing(t, 1).wait(t))
-		return c.members[1].NotFounded()
-	}
-	w.Expect(restartAlone()).To(MatchError(ErrUnconfirmed))
-	c.startSmall(t, 2)
-	w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
-	c.stop(2)
-	w.Expect(restartAlone()).To(Succeed())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.startSmall(t, 0, 1, 2)
+		c.diverge(t, 0)
+		c.stop(2)
+		c.startTie(t)
+		c.stop(0)
+		restartAlone := func() error {
+			c.stop(1)
+			noError(t, c.startRepairing(t, 1).wait(t))
+			return c.members[1].NotFounded()
+		}
+		w.Expect(restartAlone()).To(MatchError(ErrUnconfirmed))
+		c.startSmall(t, 2)
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
+		c.stop(2)
+		w.Expect(restartAlone()).To(Succeed())
+	})
 }
 
 // The third member would side with the leader, so the election would decide which data is right.
 func TestDisputedLeaderSendsNoSnapshot(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := preciousTrio(t)
-	c.diverge(t, 0)
-	c.stop(2)
-	c.fill(t, 0)
-	c.fill(t, 0)
-	c.startTie(t)
-	noError(t, c.startRepairing(t, 2).wait(t))
-	w.Consistently(c.members[2].Ready(), "3s").ShouldNot(BeClosed())
-	for _, m := range c.members[:2] {
-		w.Expect(m.NotFounded()).To(MatchError(ErrUnconfirmed))
-	}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := preciousTrio(t)
+		c.diverge(t, 0)
+		c.stop(2)
+		c.fill(t, 0)
+		c.fill(t, 0)
+		c.startTie(t)
+		noError(t, c.startRepairing(t, 2).wait(t))
+		w.Consistently(c.members[2].Ready(), never).ShouldNot(BeClosed())
+		for _, m := range c.members[:2] {
+			w.Expect(m.NotFounded()).To(MatchError(ErrUnconfirmed))
+		}
+	})
 }
 
 // The members that ran a compaction return its hash for that revision. One that was restarted has to compute another.
 func TestStartAfterACompactionOfTheLatestRevisionIsConfirmed(t *testing.T) {
-	t.Parallel()
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	c.members[1].put(t, "k", "1")
-	c.members[1].put(t, "k", "2")
-	c.members[1].compact(t, 3)
-	NewWithT(t).Eventually(c.members[1].store.CompactionHashes, soon).ShouldNot(BeEmpty())
-	c.stop(1)
-	c.start(t, 1)
-	NewWithT(t).Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
+	simulate(t, func(t *testing.T) {
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		c.members[1].put(t, "k", "1")
+		c.members[1].put(t, "k", "2")
+		c.members[1].compact(t, 3)
+		NewWithT(t).Eventually(c.members[1].store.CompactionHashes, soon).ShouldNot(BeEmpty())
+		c.stop(1)
+		c.start(t, 1)
+		NewWithT(t).Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
+	})
 }
 
 // A member that diverges while it runs finds out at its next compaction, by itself.
 func TestDamageIsFoundByACompaction(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	for i := range 20 {
-		c.members[0].put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
-	}
-	victim := c.awaitLeader(t)
-	m := c.members[victim]
-	c.diverge(t, victim)
-	m.compact(t, 23)
-	w.Eventually(m.Trusted, "30s").Should(MatchError(ErrDiffers))
-	alarm := fmt.Sprintf("%x CORRUPT", m.id)
-	for _, other := range c.members {
-		w.Eventually(func() []string { return other.raised(t) }, "30s").Should(Equal([]string{alarm}))
-	}
-	w.Eventually(c.leader, "30s").ShouldNot(Or(Equal(-1), Equal(victim)))
-	healthy := c.members[(victim+1)%3]
-	w.Expect(healthy.Trusted()).To(Succeed())
-	w.Expect(healthy.do(t, putOf("k", 1))).To(MatchError(apply.ErrCorrupt))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		for i := range 20 {
+			c.members[0].put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
+		}
+		victim := c.awaitLeader(t)
+		m := c.members[victim]
+		c.diverge(t, victim)
+		m.compact(t, 23)
+		w.Eventually(m.Trusted, soon).Should(MatchError(ErrDiffers))
+		alarm := fmt.Sprintf("%x CORRUPT", m.id)
+		for _, other := range c.members {
+			w.Eventually(func() []string { return other.raised(t) }, soon).Should(Equal([]string{alarm}))
+		}
+		w.Eventually(c.leader, soon).ShouldNot(Or(Equal(-1), Equal(victim)))
+		healthy := c.members[(victim+1)%3]
+		w.Expect(healthy.Trusted()).To(Succeed())
+		w.Expect(healthy.do(t, putOf("k", 1))).To(MatchError(apply.ErrCorrupt))
 
-	// What belongs to the alarm is there after a restart, and goes with it.
-	c.stop(victim)
-	c.start(t, victim)
-	m = c.members[victim]
-	w.Expect(m.Trusted()).To(MatchError(ErrDiffers))
-	m.disarm(t, pb.AlarmType_CORRUPT)
-	w.Expect(m.Trusted()).To(Succeed())
+		// What belongs to the alarm is there after a restart, and goes with it.
+		c.stop(victim)
+		c.start(t, victim)
+		m = c.members[victim]
+		w.Expect(m.Trusted()).To(MatchError(ErrDiffers))
+		m.disarm(t, pb.AlarmType_CORRUPT)
+		w.Expect(m.Trusted()).To(Succeed())
+	})
 }
 
 // A leader that sent its damaged database would form a majority with the receiver, and CORRUPT would name the only healthy member.
 func TestDamageDoesNotSpreadToAMajority(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
-	fatal := make(chan error, 1)
-	victim, err := Start(Options{Config: c.cfgs[0], Logger: zap.NewNop(), Fatal: func(err error) { fatal <- err }})
-	noError(t, err)
-	t.Cleanup(victim.Stop)
-	c.members[0] = victim
-	c.handlers[0].Store(new(victim.PeerHandler()))
-	c.start(t, 1, 2)
-	c.stop(2)
-	healthy := c.members[1]
-	w.Eventually(func() int { healthy.node.TransferLeader(victim.id); return c.leader() }, soon).Should(BeZero())
-	for i := range 100 {
-		victim.put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
-	}
-	w.Eventually(func() uint64 { first, _ := victim.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the log is cut")
-	w.Eventually(victim.takingSnapshot, soon).Should(BeFalse())
-	noError(t, victim.backend().Flush())
-	overwriteText(t, c.cfgs[0], "value-7-is-right", "value-7-is-wrong")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
+		fatal := make(chan error, 1)
+		victim := startWith(t, Options{Config: c.cfgs[0], Fatal: func(err error) { fatal <- err }})
+		c.attach(0, victim)
+		c.start(t, 1, 2)
+		c.stop(2)
+		healthy := c.members[1]
+		w.Eventually(func() int { healthy.node.TransferLeader(victim.id); return c.leader() }, soon).Should(BeZero())
+		for i := range 100 {
+			victim.put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
+		}
+		w.Eventually(func() uint64 { first, _ := victim.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the log is cut")
+		w.Eventually(victim.takingSnapshot, soon).Should(BeFalse())
+		noError(t, victim.backend().Flush())
+		overwriteText(t, dbOf(c.cfgs[0]), "value-7-is-right", "value-7-is-wrong")
 
-	receiver := begin(t, c.cfgs[2])
-	c.members[2] = receiver
-	c.handlers[2].Store(new(receiver.PeerHandler()))
-	w.Eventually(fatal, soon).Should(Receive(MatchError(ContainSubstring("is damaged"))))
-	c.stop(0)
-	w.Expect(receiver.CompareFirst(soonCtx(t))).To(Succeed())
-	w.Expect(receiver.get(t, "k7")).To(Equal("value-7-is-right"))
-	w.Expect(receiver.hash(t)).To(Equal(healthy.hash(t)))
-	w.Expect(healthy.raised(t)).To(BeEmpty())
+		receiver := begin(t, c.cfgs[2])
+		c.attach(2, receiver)
+		w.Eventually(fatal, soon).Should(Receive(MatchError(ContainSubstring("is damaged"))))
+		c.stop(0)
+		w.Expect(receiver.CompareFirst(soonCtx(t))).To(Succeed())
+		w.Expect(receiver.get(t, "k7")).To(Equal("value-7-is-right"))
+		w.Expect(receiver.hash(t)).To(Equal(healthy.hash(t)))
+		w.Expect(healthy.raised(t)).To(BeEmpty())
+	})
 }
 
 // A snapshot replaces what was wrong.
 func TestSnapshotRestoresTrust(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
-	c.start(t, 0, 1, 2)
-	m := c.members[(c.awaitLeader(t)+1)%3]
-	m.health.SetCorrupt(true)
-	c.isolate(place(c, m))
-	other := c.members[(place(c, m)+1)%3]
-	for i := range 200 {
-		for other.tryPut(t, fmt.Sprint("k", i), time.Second) == 0 {
-			continue // what was on the connections that were cut is lost
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
+		c.start(t, 0, 1, 2)
+		m := c.members[(c.awaitLeader(t)+1)%3]
+		m.health.SetCorrupt(true)
+		c.isolate(c.indexOf(m))
+		other := c.members[(c.indexOf(m)+1)%3]
+		for i := range 200 {
+			other.put(t, fmt.Sprint("k", i), "")
 		}
-	}
-	c.heal()
-	w.Eventually(m.Trusted, "30s").Should(Succeed())
-	w.Expect(m.reasons()).To(BeEmpty())
-}
-
-func place(c *trio, m *Member) int {
-	for i := range c.members {
-		if c.members[i] == m {
-			return i
-		}
-	}
-	return -1
+		c.heal()
+		w.Eventually(m.Trusted, soon).Should(Succeed())
+		w.Expect(m.reasons()).To(BeEmpty())
+	})
 }
 
 func TestReadsEndWithTrust(t *testing.T) {
-	w := NewWithT(t)
-	m := beginReady(t, alone(t))
-	ctx, cancel := m.WhileTrusted(t.Context())
-	defer cancel()
-	w.Expect(m.Read(func(*apply.State) error { return nil })).To(Succeed())
-	begun := make(chan struct{})
-	answer := make(chan error, 1)
-	goOn := make(chan struct{})
-	go func() {
-		answer <- m.Read(func(*apply.State) error {
-			close(begun)
-			<-goOn
-			return nil
-		})
-	}()
-	<-begun
-	m.health.SetCorrupt(true)
-	m.health.SetCorrupt(true)
-	close(goOn)
-	w.Expect(<-answer).To(MatchError(ErrDiffers), "it began before")
-	w.Eventually(ctx.Done(), "30s").Should(BeClosed())
-	w.Expect(context.Cause(ctx)).To(MatchError(ErrDiffers))
-	w.Expect(m.do(t, putOf("k", 1))).To(MatchError(ErrDiffers))
-	m.health.SetCorrupt(false)
-	w.Expect(m.do(t, putOf("k", 1))).To(Succeed())
-	ctx, cancel = m.WhileTrusted(t.Context())
-	defer cancel()
-	w.Consistently(ctx.Done(), 10*time.Millisecond).ShouldNot(BeClosed())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m := beginReady(t, alone(t))
+		ctx, cancel := m.WhileTrusted(t.Context())
+		defer cancel()
+		w.Expect(m.Read(func(*apply.State) error { return nil })).To(Succeed())
+		begun := make(chan struct{})
+		answer := make(chan error, 1)
+		goOn := make(chan struct{})
+		go func() {
+			answer <- m.Read(func(*apply.State) error {
+				close(begun)
+				<-goOn
+				return nil
+			})
+		}()
+		<-begun
+		m.health.SetCorrupt(true)
+		m.health.SetCorrupt(true)
+		close(goOn)
+		w.Expect(<-answer).To(MatchError(ErrDiffers), "it began before")
+		w.Eventually(ctx.Done(), soon).Should(BeClosed())
+		w.Expect(context.Cause(ctx)).To(MatchError(ErrDiffers))
+		w.Expect(m.do(t, putOf("k", 1))).To(MatchError(ErrDiffers))
+		m.health.SetCorrupt(false)
+		w.Expect(m.do(t, putOf("k", 1))).To(Succeed())
+		ctx, cancel = m.WhileTrusted(t.Context())
+		defer cancel()
+		w.Consistently(ctx.Done(), never).ShouldNot(BeClosed())
+	})
 }
 
 // The hash of another member is asked for in etcd's words.
 func TestAskHash(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	c.members[0].put(t, "a", "1")
-	w.Expect(c.members[1].ReadIndex(t.Context())).To(Succeed())
-	want := c.members[0].hash(t)
-	w.Expect(c.members[0].peerHash(false)(t.Context(), c.members[1].id, want.HashRevision)).To(Equal(want))
-	w.Expect(c.members[0].peerHash(true)(t.Context(), c.members[1].id, want.HashRevision)).To(Equal(want))
-	_, err := c.members[0].peerHash(true)(t.Context(), c.members[1].id, 1000)
-	w.Expect(err).To(MatchError(ContainSubstring("future revision")))
-	_, err = c.members[0].peerHash(true)(t.Context(), 12345, 1)
-	w.Expect(err).To(MatchError(ContainSubstring("no peer URL")))
-	c.stop(1)
-	_, err = c.members[0].peerHash(true)(t.Context(), c.members[1].id, 1)
-	w.Expect(err).To(MatchError(ContainSubstring("not there")))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		c.members[0].put(t, "a", "1")
+		w.Expect(c.members[1].ReadIndex(t.Context())).To(Succeed())
+		want := c.members[0].hash(t)
+		w.Expect(c.members[0].peerHash(false)(t.Context(), c.members[1].id, want.HashRevision)).To(Equal(want))
+		w.Expect(c.members[0].peerHash(true)(t.Context(), c.members[1].id, want.HashRevision)).To(Equal(want))
+		_, err := c.members[0].peerHash(true)(t.Context(), c.members[1].id, 1000)
+		w.Expect(err).To(MatchError(ContainSubstring("future revision")))
+		_, err = c.members[0].peerHash(true)(t.Context(), 12345, 1)
+		w.Expect(err).To(MatchError(ContainSubstring("no peer URL")))
+		c.stop(1)
+		_, err = c.members[0].peerHash(true)(t.Context(), c.members[1].id, 1)
+		w.Expect(err).To(MatchError(ContainSubstring("not running")))
+	})
 }

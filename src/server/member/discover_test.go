@@ -6,9 +6,9 @@ import (
 	"os"
 	"strconv"
 	"testing"
+	"testing/synctest"
 
 	. "github.com/onsi/gomega"
-	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/discovery/dnstest"
@@ -16,63 +16,65 @@ import (
 
 // TestFoundersInDNS lets three members find each other by SRV records, with nothing but the address of each in its flags.
 func TestFoundersInDNS(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	var records []net.SRV
-	for _, cfg := range c.cfgs {
-		own := &cfg.Cluster.InitialAdvertisePeerURLs[0]
-		port, err := strconv.ParseUint(own.Port(), 10, 16)
-		w.Expect(err).NotTo(HaveOccurred())
-		own.Host = net.JoinHostPort("localhost", own.Port())
-		records = append(records, net.SRV{Target: "localhost", Port: uint16(port)})
-		cfg.Cluster.InitialCluster, cfg.Discovery.SRV = "ignored", "quoin.test"
-	}
+	t.Parallel()
+	records := []net.SRV{{Target: "localhost", Port: 2000}, {Target: "localhost", Port: 2001}, {Target: "localhost", Port: 2002}}
+	// The server runs outside the bubble, whose clock its socket would stop.
 	dns, err := dnstest.Listen("127.0.0.1:0", dnstest.Zone{
 		SRV: map[string][]net.SRV{"_etcd-server._tcp.quoin.test": records}, Host: map[string]string{"localhost": "127.0.0.1"},
 	})
-	w.Expect(err).NotTo(HaveOccurred())
-	defer dns.Close()
-	options := func(cfg *config.Config) Options {
-		return Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { t.Error(err) }, Resolver: dns.Resolver()}
-	}
-	launch := func(i int) {
-		m, err := Start(options(c.cfgs[i]))
-		w.Expect(err).NotTo(HaveOccurred())
-		t.Cleanup(m.Stop)
-		handler := m.PeerHandler()
-		c.members[i] = m
-		c.handlers[i].Store(&handler)
-	}
-	for i := range c.cfgs {
-		launch(i)
-	}
-	for _, m := range c.members {
-		w.Eventually(m.Ready(), "30s").Should(BeClosed())
-		w.Expect(m.ClusterID()).To(Equal(c.members[0].ClusterID()))
-		w.Expect(m.Members()).To(HaveLen(3))
-		m.put(t, "from", m.cfg.Name)
-	}
-	// DNS is for a member without data: another start needs it no more.
-	c.stop(0)
-	c.cfgs[0].Discovery.SRV = "gone.test"
-	c.start(t, 0)
+	noError(t, err)
+	t.Cleanup(dns.Close)
+	// The first lookup creates global channels in package net, which must not belong to a bubble.
+	_, err = dns.Resolver().LookupHost(t.Context(), "localhost")
+	noError(t, err)
 
-	// They can be replaced by another cluster, one after the other.
-	before := c.members[0].ClusterID()
-	for i, cfg := range c.cfgs[:2] {
-		c.stop(i)
-		cfg.DataDir, cfg.Cluster.InitialClusterToken, cfg.Discovery.SRV = t.TempDir(), "another", "quoin.test"
-		launch(i)
-	}
-	for _, m := range c.members[:2] {
-		w.Eventually(m.Ready(), "30s").Should(BeClosed())
-		w.Expect(m.ClusterID()).NotTo(Equal(before))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		for i, cfg := range c.cfgs {
+			address := net.JoinHostPort("localhost", strconv.Itoa(int(records[i].Port)))
+			c.ports[i].alias(t, address)
+			cfg.Cluster.InitialAdvertisePeerURLs[0].Host = address
+			cfg.Cluster.InitialCluster, cfg.Discovery.SRV = "ignored", "quoin.test"
+		}
+		options := func(cfg *config.Config) Options {
+			return Options{Config: cfg, Resolver: dns.Resolver()}
+		}
+		launch := func(i int) {
+			m := startWith(t, options(c.cfgs[i]))
+			c.attach(i, m)
+		}
+		for i := range c.cfgs {
+			launch(i)
+		}
+		for _, m := range c.members {
+			w.Eventually(m.Ready(), soon).Should(BeClosed())
+			w.Expect(m.ClusterID()).To(Equal(c.members[0].ClusterID()))
+			w.Expect(m.Members()).To(HaveLen(3))
+			m.put(t, "from", m.cfg.Name)
+		}
+		// DNS is for a member without data: another start needs it no more.
+		c.stop(0)
+		c.cfgs[0].Discovery.SRV = "gone.test"
+		c.start(t, 0)
 
-	stranger := alone(t)
-	stranger.Discovery.SRV = "quoin.test"
-	stranger.Cluster.InitialAdvertisePeerURLs = []url.URL{{Scheme: "http", Host: "localhost:1"}}
-	_, err = Start(options(stranger))
-	w.Expect(err).To(MatchError(HavePrefix(`error setting up initial cluster: cannot find local etcd member "m0" in SRV records`)))
-	w.Expect(os.ReadDir(stranger.DataDir)).To(BeEmpty())
+		// They can be replaced by another cluster, one after the other.
+		before := c.members[0].ClusterID()
+		for i, cfg := range c.cfgs[:2] {
+			c.stop(i)
+			cfg.DataDir, cfg.Cluster.InitialClusterToken, cfg.Discovery.SRV = t.TempDir(), "another", "quoin.test"
+			launch(i)
+		}
+		for _, m := range c.members[:2] {
+			w.Eventually(m.Ready(), soon).Should(BeClosed())
+			w.Expect(m.ClusterID()).NotTo(Equal(before))
+		}
+
+		stranger := alone(t)
+		stranger.Discovery.SRV = "quoin.test"
+		stranger.Cluster.InitialAdvertisePeerURLs = []url.URL{{Scheme: "http", Host: "localhost:1"}}
+		_, err = Start(withDefaults(t, options(stranger)))
+		w.Expect(err).To(MatchError(HavePrefix(`error setting up initial cluster: cannot find local etcd member "m0" in SRV records`)))
+		w.Expect(os.ReadDir(stranger.DataDir)).To(BeEmpty())
+	})
 }

@@ -10,12 +10,10 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
-	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
 
-	"quoin.dev/server/config"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
@@ -24,7 +22,7 @@ import (
 // speaks waits until a member speaks a version, and its file says so.
 func (m *Member) speaks(t testing.TB, want string) {
 	t.Helper()
-	NewWithT(t).Eventually(func() [2]string { return [2]string{m.store.Cluster().Version(), m.store.StorageVersion()} }, "30s").
+	NewWithT(t).Eventually(func() [2]string { return [2]string{m.store.Cluster().Version(), m.store.StorageVersion()} }, soon).
 		Should(Equal([2]string{want, want}))
 }
 
@@ -36,198 +34,212 @@ func (m *Member) ask(method, path string) *httptest.ResponseRecorder {
 }
 
 func TestDowngradeAndBack(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	for _, m := range c.members {
-		m.put(t, "written by", m.cfg.Name)
-		m.speaks(t, "3.7.0")
-	}
-	_, follower := c.leading(t)
-	for target, want := range map[string]error{
-		"x": ErrDowngradeFormat, "": ErrDowngradeFormat, "3.7": ErrDowngradeTarget, "3.5": ErrDowngradeTarget, "3.8": ErrDowngradeTarget, "2.6": ErrDowngradeTarget,
-	} {
-		_, err := follower.EnableDowngrade(t.Context(), target)
-		w.Expect(err).To(MatchError(want), target)
-	}
-	w.Expect(follower.ValidateDowngrade(t.Context(), "3.6.1")).To(Equal("3.7"))
-	w.Expect(follower.CancelDowngrade(t.Context())).To(Equal("3.7"), "there is none, so it has ended")
-	w.Expect(follower.ask(http.MethodGet, "/downgrade/enabled").Body.String()).To(Equal("false"))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		for _, m := range c.members {
+			m.put(t, "written by", m.cfg.Name)
+			m.speaks(t, "3.7.0")
+		}
+		_, follower := c.leading(t)
+		for target, want := range map[string]error{
+			"x": ErrDowngradeFormat, "": ErrDowngradeFormat, "3.7": ErrDowngradeTarget, "3.5": ErrDowngradeTarget, "3.8": ErrDowngradeTarget, "2.6": ErrDowngradeTarget,
+		} {
+			_, err := follower.EnableDowngrade(t.Context(), target)
+			w.Expect(err).To(MatchError(want), target)
+		}
+		w.Expect(follower.ValidateDowngrade(t.Context(), "3.6.1")).To(Equal("3.7"))
+		w.Expect(follower.CancelDowngrade(t.Context())).To(Equal("3.7"), "there is none, so it has ended")
+		w.Expect(follower.ask(http.MethodGet, "/downgrade/enabled").Body.String()).To(Equal("false"))
 
-	w.Expect(follower.EnableDowngrade(t.Context(), "3.6.1")).To(Equal("3.7"))
-	if follower.store.Cluster().Version() == "3.7.0" { // the leader has a look every few seconds
-		_, err := follower.EnableDowngrade(t.Context(), "3.6")
-		w.Expect(err).To(Or(MatchError(ErrDowngradeRuns), MatchError(ErrDowngradeTarget)))
-	}
-	for i, m := range c.members {
-		m.speaks(t, "3.6.0")
-		w.Expect(m.Status().Downgrade).To(Equal(membership.Downgrade{Enabled: true, TargetVersion: "3.6.0"}))
-		w.Eventually(m.lastSnapshot, "30s").ShouldNot(BeZero(), "an older server would read the log from its beginning")
-		_, err := m.ValidateDowngrade(t.Context(), "3.6")
-		w.Expect(err).To(MatchError(ErrDowngradeTarget))
-		_, err = m.ValidateDowngrade(t.Context(), "3.5")
-		w.Expect(err).To(MatchError(ErrDowngradeRuns))
-		answer := m.ask(http.MethodGet, "/downgrade/enabled")
-		w.Expect(answer.Body.String()).To(Equal("true"))
-		w.Expect(answer.Header().Get(membership.ClusterIDHeader)).To(Equal(membership.FormatID(m.clusterID)))
-		w.Expect(m.ask(http.MethodPost, "/downgrade/enabled").Code).To(Equal(http.StatusMethodNotAllowed))
-		c.stop(i)
-		c.start(t, i)
-		c.members[i].put(t, "written later by", c.cfgs[i].Name)
-		c.members[i].speaks(t, "3.6.0")
-	}
+		w.Expect(follower.EnableDowngrade(t.Context(), "3.6.1")).To(Equal("3.7"))
+		if follower.store.Cluster().Version() == "3.7.0" { // the leader has a look every few seconds
+			_, err := follower.EnableDowngrade(t.Context(), "3.6")
+			w.Expect(err).To(Or(MatchError(ErrDowngradeRuns), MatchError(ErrDowngradeTarget)))
+		}
+		for i, m := range c.members {
+			m.speaks(t, "3.6.0")
+			w.Expect(m.Status().Downgrade).To(Equal(membership.Downgrade{Enabled: true, TargetVersion: "3.6.0"}))
+			w.Eventually(m.lastSnapshot, soon).ShouldNot(BeZero(), "an older server would read the log from its beginning")
+			_, err := m.ValidateDowngrade(t.Context(), "3.6")
+			w.Expect(err).To(MatchError(ErrDowngradeTarget))
+			_, err = m.ValidateDowngrade(t.Context(), "3.5")
+			w.Expect(err).To(MatchError(ErrDowngradeRuns))
+			answer := m.ask(http.MethodGet, "/downgrade/enabled")
+			w.Expect(answer.Body.String()).To(Equal("true"))
+			w.Expect(answer.Header().Get(membership.ClusterIDHeader)).To(Equal(membership.FormatID(m.clusterID)))
+			w.Expect(m.ask(http.MethodPost, "/downgrade/enabled").Code).To(Equal(http.StatusMethodNotAllowed))
+			c.stop(i)
+			c.start(t, i)
+			c.members[i].put(t, "written later by", c.cfgs[i].Name)
+			c.members[i].speaks(t, "3.6.0")
+		}
 
-	w.Expect(c.members[0].CancelDowngrade(t.Context())).To(Equal("3.6"))
-	for _, m := range c.members {
-		m.speaks(t, "3.7.0")
-		w.Expect(m.Status().Downgrade).To(Equal(membership.Downgrade{}))
-		w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
-	}
+		w.Expect(c.members[0].CancelDowngrade(t.Context())).To(Equal("3.6"))
+		for _, m := range c.members {
+			m.speaks(t, "3.7.0")
+			w.Expect(m.Status().Downgrade).To(Equal(membership.Downgrade{}))
+			w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
+		}
+	})
 }
 
 // A member may be killed right after it has lowered its version; it makes the snapshot up.
 func TestSnapshotForADowngradeIsMadeUp(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	m := beginReady(t, cfg)
-	m.speaks(t, "3.7.0")
-	entries := m.Status().Commit
-	w.Expect(m.CancelDowngrade(t.Context())).To(Equal("3.7"))
-	w.Expect(m.Status().Commit).To(Equal(entries), "what is not there needs no entry to end")
-	w.Expect(m.EnableDowngrade(t.Context(), "3.6")).To(Equal("3.7"))
-	m.speaks(t, "3.6.0")
-	m.Stop()
-	snapshots, err := filepath.Glob(filepath.Join(cfg.SnapDir(), "*.snap"))
-	w.Expect(err).NotTo(HaveOccurred())
-	for _, name := range snapshots { // as if it had not come so far
-		w.Expect(os.Remove(name)).To(Succeed())
-	}
-	m = beginReady(t, cfg)
-	w.Eventually(func() ([]string, error) { return filepath.Glob(filepath.Join(cfg.SnapDir(), "*.snap")) }, "30s").Should(HaveLen(1))
-	w.Eventually(m.takingSnapshot, "30s").Should(BeFalse())
-	last := m.lastSnapshot()
-	w.Expect(m.CancelDowngrade(t.Context())).To(Equal("3.6"))
-	m.speaks(t, "3.7.0")
-	m.Stop()
-	m = beginReady(t, cfg)
-	m.put(t, "a", "1")
-	w.Expect(m.lastSnapshot()).To(Equal(last), "without a downgrade there is no need")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		m := beginReady(t, cfg)
+		m.speaks(t, "3.7.0")
+		entries := m.Status().Commit
+		w.Expect(m.CancelDowngrade(t.Context())).To(Equal("3.7"))
+		w.Expect(m.Status().Commit).To(Equal(entries), "what is not there needs no entry to end")
+		w.Expect(m.EnableDowngrade(t.Context(), "3.6")).To(Equal("3.7"))
+		m.speaks(t, "3.6.0")
+		m.Stop()
+		snapshots, err := filepath.Glob(filepath.Join(cfg.SnapDir(), "*.snap"))
+		w.Expect(err).NotTo(HaveOccurred())
+		for _, name := range snapshots { // as if it had not come so far
+			w.Expect(os.Remove(name)).To(Succeed())
+		}
+		m = beginReady(t, cfg)
+		w.Eventually(func() ([]string, error) { return filepath.Glob(filepath.Join(cfg.SnapDir(), "*.snap")) }, soon).Should(HaveLen(1))
+		w.Eventually(m.takingSnapshot, soon).Should(BeFalse())
+		last := m.lastSnapshot()
+		w.Expect(m.CancelDowngrade(t.Context())).To(Equal("3.6"))
+		m.speaks(t, "3.7.0")
+		m.Stop()
+		m = beginReady(t, cfg)
+		m.put(t, "a", "1")
+		w.Expect(m.lastSnapshot()).To(Equal(last), "without a downgrade there is no need")
+	})
 }
 
 // The snapshot that is under way may be of a place before the entry that asks for one.
 func TestSnapshotThatIsWantedDuringAnother(t *testing.T) {
-	w := NewWithT(t)
-	m, logs := observed(t, alone(t))
-	m.speaks(t, "3.7.0")
-	m.store.LockApply() // a snapshot begins with the place of it, and waits for that here
-	m.snapshots.Force()
-	m.snapshots.MaybeTake()
-	m.snapshots.Force()
-	m.store.UnlockApply()
-	w.Eventually(func() int { return logs.FilterMessage("saved snapshot").Len() }, "30s").Should(Equal(2))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m, logs := observed(t, alone(t))
+		m.speaks(t, "3.7.0")
+		m.store.LockApply() // a snapshot begins with the place of it, and waits for that here
+		m.snapshots.Force()
+		m.snapshots.MaybeTake()
+		m.snapshots.Force()
+		m.store.UnlockApply()
+		w.Eventually(func() int { return logs.FilterMessage("saved snapshot").Len() }, soon).Should(Equal(2))
+	})
 }
 
 // An operator who reads that line starts the older version, which needs the snapshot.
 func TestSkippedSnapshotDoesNotAnnounceADowngrade(t *testing.T) {
-	w := NewWithT(t)
-	m, logs := observed(t, alone(t))
-	announced := func() int { return logs.FilterMessage("The server is ready to downgrade").Len() }
-	m.speaks(t, "3.7.0")
-	w.Expect(m.EnableDowngrade(t.Context(), "3.6")).To(Equal("3.7"))
-	w.Eventually(announced, "30s").Should(Equal(1))
-	m.store.LockApply()
-	m.snapshots.Force()
-	m.snapshots.MaybeTake()
-	_, db := m.store.Current()
-	w.Expect(db.Abandon()).To(Succeed()) // as when a snapshot from the leader arrives
-	db.Put(backend.Lease, []byte("never"), []byte("flushed"))
-	db.Commit(backend.Applied{})
-	m.store.UnlockApply()
-	m.Stop()
-	w.Expect(announced()).To(Equal(1))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m, logs := observed(t, alone(t))
+		announced := func() int { return logs.FilterMessage("The server is ready to downgrade").Len() }
+		m.speaks(t, "3.7.0")
+		w.Expect(m.EnableDowngrade(t.Context(), "3.6")).To(Equal("3.7"))
+		w.Eventually(announced, soon).Should(Equal(1))
+		m.store.LockApply()
+		m.snapshots.Force()
+		m.snapshots.MaybeTake()
+		_, db := m.store.Current()
+		w.Expect(db.Abandon()).To(Succeed()) // as when a snapshot from the leader arrives
+		db.Put(backend.Lease, []byte("never"), []byte("flushed"))
+		db.Commit(backend.Applied{})
+		m.store.UnlockApply()
+		m.Stop()
+		w.Expect(announced()).To(Equal(1))
+	})
 }
 
 // The members here can not become older. So the job is one whose target they have reached.
 func TestLeaderEndsADowngrade(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) { cfg.Cluster.DowngradeCheckTime = 20 * time.Millisecond })
-	c.start(t, 0, 1, 2)
-	m := c.members[0]
-	m.speaks(t, "3.7.0")
-	w.Expect(m.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.7.0"})).To(Succeed())
-	for _, m := range c.members {
-		w.Eventually(func() membership.Downgrade { return m.store.Cluster().Downgrade() }, "30s").Should(BeZero())
-	}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		m := c.members[0]
+		m.speaks(t, "3.7.0")
+		w.Expect(m.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.7.0"})).To(Succeed())
+		for _, m := range c.members {
+			w.Eventually(func() membership.Downgrade { return m.store.Cluster().Downgrade() }, soon).Should(BeZero())
+		}
+	})
 }
 
 // While one member is away nobody can say that all run the target.
 func TestDowngradeWaitsForAll(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	leader, follower := c.leading(t)
-	leader.speaks(t, "3.7.0")
-	for i, m := range c.members {
-		if m == follower {
-			c.stop(i)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		leader, follower := c.leading(t)
+		leader.speaks(t, "3.7.0")
+		for i, m := range c.members {
+			if m == follower {
+				c.stop(i)
+			}
 		}
-	}
-	w.Expect(leader.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.7.0"})).To(Succeed())
-	w.Expect(leader.versions.CompleteDowngrade(t.Context())).To(Succeed())
-	w.Expect(leader.store.Cluster().Downgrade().Enabled).To(BeTrue())
-	w.Expect(leader.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.6.0"})).To(Succeed())
-	w.Expect(leader.versions.Decide(t.Context())).To(Succeed())
-	w.Expect(leader.store.Cluster().Version()).To(Equal("3.7.0"))
+		w.Expect(leader.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.7.0"})).To(Succeed())
+		w.Expect(leader.versions.CompleteDowngrade(t.Context())).To(Succeed())
+		w.Expect(leader.store.Cluster().Downgrade().Enabled).To(BeTrue())
+		w.Expect(leader.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.6.0"})).To(Succeed())
+		w.Expect(leader.versions.Decide(t.Context())).To(Succeed())
+		w.Expect(leader.store.Cluster().Version()).To(Equal("3.7.0"))
+	})
 }
 
 // A cluster that goes on without a member, to a version that it can not speak, must not take it along.
 func TestMemberEndsBeforeAVersionThatItCanNotSpeak(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	for range 2 { // and it ends again when it is started again
-		gone := make(chan error, 1)
-		m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { gone <- err }})
-		w.Expect(err).NotTo(HaveOccurred())
-		t.Cleanup(m.Stop)
-		if m.store.Cluster().Version() == "" {
-			w.Eventually(m.Ready(), "30s").Should(BeClosed())
-			m.speaks(t, "3.7.0")
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			go func() {
-				_, _ = m.Propose(ctx, &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: "3.8.0"}})
-			}()
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		for range 2 { // and it ends again when it is started again
+			gone := make(chan error, 1)
+			m := startWith(t, Options{Config: cfg, Fatal: func(err error) { gone <- err }})
+			if m.store.Cluster().Version() == "" {
+				w.Eventually(m.Ready(), soon).Should(BeClosed())
+				m.speaks(t, "3.7.0")
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				go func() {
+					_, _ = m.Propose(ctx, &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: "3.8.0"}})
+				}()
+			}
+			var reason error
+			w.Eventually(gone, soon).Should(Receive(&reason))
+			w.Expect(reason).To(MatchError(ContainSubstring("3.8.0 is newer than this member's version 3.7.5; start the member with version 3.8 or later")))
+			w.Expect(m.store.Cluster().Version()).To(Equal("3.7.0"))
+			m.Stop()
 		}
-		var reason error
-		w.Eventually(gone, "30s").Should(Receive(&reason))
-		w.Expect(reason).To(MatchError(ContainSubstring("3.8.0 is newer than this member's version 3.7.5; start the member with version 3.8 or later")))
-		w.Expect(m.store.Cluster().Version()).To(Equal("3.7.0"))
-		m.Stop()
-	}
+	})
 }
 
 // etcd writes the storage version a moment after the cluster version, and may be stopped in between.
 func TestStorageVersionIsMadeUp(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	m := beginReady(t, cfg)
-	m.speaks(t, "3.7.0")
-	m.Stop()
-	b, err := backend.Open(backend.Options{Path: m.store.Path()})
-	w.Expect(err).NotTo(HaveOccurred())
-	schema.PutClusterVersion(b, "3.6.0")
-	schema.PutDowngrade(b, schema.Downgrade{TargetVersion: "3.6.0", Enabled: true})
-	b.Commit(backend.Applied{})
-	w.Expect(b.Close()).To(Succeed())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		m := beginReady(t, cfg)
+		m.speaks(t, "3.7.0")
+		m.Stop()
+		b, err := backend.Open(backend.Options{Path: m.store.Path()})
+		w.Expect(err).NotTo(HaveOccurred())
+		schema.PutClusterVersion(b, "3.6.0")
+		schema.PutDowngrade(b, schema.Downgrade{TargetVersion: "3.6.0", Enabled: true})
+		b.Commit(backend.Applied{})
+		w.Expect(b.Close()).To(Succeed())
 
-	m = beginReady(t, cfg)
-	m.Stop()
-	b, err = backend.Open(backend.Options{Path: m.store.Path(), ReadOnly: true})
-	w.Expect(err).NotTo(HaveOccurred())
-	defer b.Close()
-	view := b.View()
-	defer view.Close()
-	w.Expect(schema.StorageVersion(view)).To(Equal("3.6.0"))
+		m = beginReady(t, cfg)
+		m.Stop()
+		b, err = backend.Open(backend.Options{Path: m.store.Path(), ReadOnly: true})
+		w.Expect(err).NotTo(HaveOccurred())
+		defer b.Close()
+		view := b.View()
+		defer view.Close()
+		w.Expect(schema.StorageVersion(view)).To(Equal("3.6.0"))
+	})
 }
 
 func (m *Member) setDowngrade(ctx context.Context, r *membershippb.DowngradeInfoSetRequest) error {

@@ -8,24 +8,26 @@ import (
 
 // A member that has lost its volume and waits for its peers must not replace a backup with an empty one.
 func TestSnapshotNeedsALeaderOrData(t *testing.T) {
-	w := NewWithT(t)
-	open := func(m *Member) error {
-		db, err := m.OpenDatabase()
-		if err != nil {
-			return err
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		open := func(m *Member) error {
+			db, err := m.OpenDatabase()
+			if err != nil {
+				return err
+			}
+			return db.Close()
 		}
-		return db.Close()
-	}
-	c := newTrio(t, nil)
-	m := begin(t, c.cfgs[0])
-	w.Expect(open(m)).To(MatchError(ErrNoData))
-	w.Expect(m.snapshots.Status().Reading).To(BeZero())
-	m.Stop()
+		c := newTrio(t, nil)
+		m := begin(t, c.cfgs[0])
+		w.Expect(open(m)).To(MatchError(ErrNoData))
+		w.Expect(m.snapshots.Status().Reading).To(BeZero())
+		m.Stop()
 
-	c.start(t, 0, 1, 2)
-	w.Expect(open(c.members[0])).To(Succeed(), "an empty cluster can be backed up")
-	for i := range c.members {
-		c.stop(i)
-	}
-	w.Expect(open(begin(t, c.cfgs[0]))).To(Succeed(), "a member remembers that it had a leader")
+		c.start(t, 0, 1, 2)
+		w.Expect(open(c.members[0])).To(Succeed(), "an empty cluster can be backed up")
+		for i := range c.members {
+			c.stop(i)
+		}
+		w.Expect(open(begin(t, c.cfgs[0]))).To(Succeed(), "a member remembers that it had a leader")
+	})
 }

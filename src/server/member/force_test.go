@@ -3,7 +3,6 @@ package member
 import (
 	"fmt"
 	"os"
-	"slices"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -91,6 +90,7 @@ func (c *lost) expectAlone(t *testing.T, m *Member) {
 // etcd#12288, etcd#20896, etcd#20071: with a learner, with a raft snapshot in front, and from the log alone, exactly one
 // member is left; and it is one like any other then.
 func TestForcedToBeAlone(t *testing.T) {
+	t.Parallel()
 	for name, prepare := range map[string]struct {
 		adapt  func(*config.Config)
 		before func(*testing.T, *Member)
@@ -103,7 +103,7 @@ func TestForcedToBeAlone(t *testing.T) {
 			NewWithT(t).Expect(os.Remove(m.store.Path())).To(Succeed())
 		}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
 			c := loseCluster(t, prepare.adapt)
 			w.Expect(c.members[1].lastSnapshot() > 0).To(Equal(prepare.adapt != nil))
@@ -119,14 +119,12 @@ func TestForcedToBeAlone(t *testing.T) {
 			m = beginReady(t, c.cfgs[1]) // and without the flag
 			c.expectAlone(t, m)
 			w.Expect(m.get(t, "a")).To(Equal("1"))
-			handler := m.PeerHandler()
-			c.members[1] = m
-			c.handlers[1].Store(&handler)
+			c.attach(1, m)
 			n := newNewcomer(t, "m9")
 			_, all, err := m.AddMember(soonCtx(t), []string{n.url}, false)
 			w.Expect(err).NotTo(HaveOccurred())
 			n.start(t, all)
-			w.Eventually(n.Ready(), "30s").Should(BeClosed())
+			w.Eventually(n.Ready(), soon).Should(BeClosed())
 			n.put(t, "a", "2")
 			expectSameMembers(t, m, n.Member)
 			w.Expect(n.hash(t)).To(Equal(m.hash(t)))
@@ -138,7 +136,7 @@ func TestForcedToBeAlone(t *testing.T) {
 func appendTo(t *testing.T, m *Member, entries func(term, next uint64) []*raftpb.Entry) {
 	t.Helper()
 	w := NewWithT(t)
-	log, contents, err := wal.Open(m.cfg.WALPath(), wal.Mark{}, wal.Options{FS: vfs.OS()})
+	log, contents, err := wal.Open(m.cfg.WALPath(), wal.Mark{}, wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(log.Append(nil, entries(contents.HardState.GetTerm(), uint64(len(contents.Entries))+1))).To(Succeed())
 	w.Expect(log.Sync()).To(Succeed())
@@ -147,199 +145,215 @@ func appendTo(t *testing.T, m *Member, entries func(term, next uint64) []*raftpb
 
 // How far the log is committed is written later than its entries: the last of them may have been acknowledged.
 func TestForcingKeepsTheEndOfTheLog(t *testing.T) {
-	w := NewWithT(t)
-	c := loseCluster(t, nil)
-	appendTo(t, c.members[0], func(term, next uint64) (list []*raftpb.Entry) {
-		for i := range uint64(20) {
-			r := &pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: i + 1}, Put: &pb.PutRequest{Key: []byte("last"), Value: []byte(fmt.Sprint(i))}}
-			data, err := r.MarshalVT()
-			w.Expect(err).NotTo(HaveOccurred())
-			list = append(list, &raftpb.Entry{Index: new(next + i), Term: new(term), Data: data})
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := loseCluster(t, nil)
+		appendTo(t, c.members[0], func(term, next uint64) (list []*raftpb.Entry) {
+			for i := range uint64(20) {
+				r := &pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: i + 1}, Put: &pb.PutRequest{Key: []byte("last"), Value: []byte(fmt.Sprint(i))}}
+				data, err := r.MarshalVT()
+				w.Expect(err).NotTo(HaveOccurred())
+				list = append(list, &raftpb.Entry{Index: new(next + i), Term: new(term), Data: data})
+			}
+			return list
+		})
+		forced := *c.cfgs[0]
+		forced.Storage.ForceNewCluster = true
+		for _, cfg := range []*config.Config{&forced, &forced, c.cfgs[0]} {
+			m := beginReady(t, cfg)
+			c.expectAlone(t, m)
+			w.Expect(m.get(t, "last")).To(Equal("19"))
+			m.Stop()
 		}
-		return list
 	})
-	forced := *c.cfgs[0]
-	forced.Storage.ForceNewCluster = true
-	for _, cfg := range []*config.Config{&forced, &forced, c.cfgs[0]} {
-		m := beginReady(t, cfg)
-		c.expectAlone(t, m)
-		w.Expect(m.get(t, "last")).To(Equal("19"))
-		m.Stop()
-	}
 }
 
 // A crash in the middle leaves some of the changes, and nothing that commits them. The next forced start makes the others.
 func TestForcingIsFinishedAfterACrash(t *testing.T) {
-	w := NewWithT(t)
-	c := loseCluster(t, nil)
-	appendTo(t, c.members[0], func(term, next uint64) []*raftpb.Entry {
-		data, err := proto.Marshal(membership.RemoveChange(c.members[1].id))
-		w.Expect(err).NotTo(HaveOccurred())
-		return []*raftpb.Entry{{Index: new(next), Term: new(term), Type: raftpb.EntryConfChange.Enum(), Data: data}}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := loseCluster(t, nil)
+		appendTo(t, c.members[0], func(term, next uint64) []*raftpb.Entry {
+			data, err := proto.Marshal(membership.RemoveChange(c.members[1].id))
+			w.Expect(err).NotTo(HaveOccurred())
+			return []*raftpb.Entry{{Index: new(next), Term: new(term), Type: raftpb.EntryConfChange.Enum(), Data: data}}
+		})
+		c.force(t, 0)
 	})
-	c.force(t, 0)
 }
 
 // The data of a learner are as good as those of a voter.
 func TestForcedLearnerIsAVoter(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, lenient)
-	c.start(t, 0, 1, 2)
-	leader, _ := c.leading(t)
-	n := newNewcomer(t, "m3")
-	_, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	n.start(t, all)
-	w.Eventually(n.Ready(), "30s").Should(BeClosed())
-	leader.put(t, "a", "1")
-	expectSameMembers(t, leader, n.Member)
-	for i := range c.members {
-		c.stop(i)
-	}
-	n.Stop()
-	forced := *n.cfg
-	forced.Storage.ForceNewCluster = true
-	m := beginReady(t, &forced)
-	(&lost{trio: c}).expectAlone(t, m)
-	w.Expect(m.get(t, "a")).To(Equal("1"))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		c.start(t, 0, 1, 2)
+		leader, _ := c.leading(t)
+		n := newNewcomer(t, "m3")
+		_, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		n.start(t, all)
+		w.Eventually(n.Ready(), soon).Should(BeClosed())
+		leader.put(t, "a", "1")
+		expectSameMembers(t, leader, n.Member)
+		for i := range c.members {
+			c.stop(i)
+		}
+		n.Stop()
+		forced := *n.cfg
+		forced.Storage.ForceNewCluster = true
+		m := beginReady(t, &forced)
+		(&lost{trio: c}).expectAlone(t, m)
+		w.Expect(m.get(t, "a")).To(Equal("1"))
+	})
 }
 
 // A member may be all that is left before its log told it of itself; the member before it may have had its URLs.
 func TestForcedMemberThatItsLogDoesNotKnow(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	cfg.Storage.ForceNewCluster = true
-	w.Expect(os.MkdirAll(cfg.SnapDir(), 0o700)).To(Succeed())
-	log, err := wal.Create(cfg.WALPath(), identity(99, 7), wal.Options{FS: vfs.OS()})
-	w.Expect(err).NotTo(HaveOccurred())
-	data, err := proto.Marshal(membership.AddChange(membership.Member{ID: 5, Name: "before", PeerURLs: config.Strings(cfg.Cluster.InitialAdvertisePeerURLs)}))
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(log.Append(&raftpb.HardState{Term: new(uint64(1)), Commit: new(uint64(1))},
-		[]*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1)), Type: raftpb.EntryConfChange.Enum(), Data: data}})).To(Succeed())
-	w.Expect(log.Sync()).To(Succeed())
-	w.Expect(log.Close()).To(Succeed())
-	m := beginReady(t, cfg)
-	w.Expect(m.Members()).To(HaveExactElements(And(HaveField("ID", uint64(99)), HaveField("Name", "m0"))))
-	w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{5}))
-	expectSameMembers(t, m)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		cfg.Storage.ForceNewCluster = true
+		w.Expect(os.MkdirAll(cfg.SnapDir(), 0o700)).To(Succeed())
+		log, err := wal.Create(cfg.WALPath(), identity(99, 7), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+		w.Expect(err).NotTo(HaveOccurred())
+		data, err := proto.Marshal(membership.AddChange(membership.Member{ID: 5, Name: "before", PeerURLs: config.Strings(cfg.Cluster.InitialAdvertisePeerURLs)}))
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(log.Append(&raftpb.HardState{Term: new(uint64(1)), Commit: new(uint64(1))},
+			[]*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1)), Type: raftpb.EntryConfChange.Enum(), Data: data}})).To(Succeed())
+		w.Expect(log.Sync()).To(Succeed())
+		w.Expect(log.Close()).To(Succeed())
+		m := beginReady(t, cfg)
+		w.Expect(m.Members()).To(HaveExactElements(And(HaveField("ID", uint64(99)), HaveField("Name", "m0"))))
+		w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{5}))
+		expectSameMembers(t, m)
+	})
 }
 
 func TestRemovedMemberIsNotForced(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, lenient)
-	c.start(t, 0, 1, 2)
-	_, follower := c.leading(t)
-	_, err := follower.RemoveMember(soonCtx(t), follower.id)
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Eventually(func() bool { return follower.store.Cluster().IsRemoved(follower.id) }, "30s").Should(BeTrue())
-	follower.Stop()
-	cfg := *follower.cfg
-	cfg.Storage.ForceNewCluster = true
-	w.Expect(refused(t, &cfg)).To(MatchError(ContainSubstring("was removed from the cluster")))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		c.start(t, 0, 1, 2)
+		_, follower := c.leading(t)
+		_, err := follower.RemoveMember(soonCtx(t), follower.id)
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Eventually(func() bool { return follower.store.Cluster().IsRemoved(follower.id) }, soon).Should(BeTrue())
+		follower.Stop()
+		cfg := *follower.cfg
+		cfg.Storage.ForceNewCluster = true
+		w.Expect(refused(t, &cfg)).To(MatchError(ContainSubstring("was removed from the cluster")))
+	})
 }
 
 // A member that was forced to be alone hears nobody of its former cluster.
 func TestForcedMemberListensToNobody(t *testing.T) {
-	w := NewWithT(t)
-	c := loseCluster(t, nil)
-	m := c.force(t, 0)
-	w.Expect(m.dir.Accepts(c.members[1].id)).To(BeFalse())
-	w.Expect(m.dir.Accepts(12345)).To(BeFalse(), "one that was added after the end of this log")
-	term := m.node.Term()
-	w.Expect(events{m}.Process(t.Context(), &raftpb.Message{
-		Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(12345)), To: new(m.id), Term: new(term + 5),
-	})).To(Succeed())
-	w.Expect(m.node.Status().Term).To(Equal(&term))
-	m.put(t, "a", "1")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := loseCluster(t, nil)
+		m := c.force(t, 0)
+		w.Expect(m.dir.Accepts(c.members[1].id)).To(BeFalse())
+		w.Expect(m.dir.Accepts(12345)).To(BeFalse(), "one that was added after the end of this log")
+		term := m.node.Term()
+		w.Expect(events{m}.Process(t.Context(), &raftpb.Message{
+			Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(12345)), To: new(m.id), Term: new(term + 5),
+		})).To(Succeed())
+		w.Expect(m.node.Status().Term).To(Equal(&term))
+		m.put(t, "a", "1")
+	})
 }
 
 // A member that was forced to be alone while the others still run tells them that it has removed them. They know better.
 func TestForcedMemberDoesNotEndTheOthers(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, lenient)
-	var logged [3]*observer.ObservedLogs
-	for i := range c.cfgs {
-		var core zapcore.Core
-		core, logged[i] = observer.New(zap.WarnLevel)
-		m, err := Start(Options{Config: c.cfgs[i], Logger: zap.New(core), Fatal: func(err error) { t.Error(err) }})
-		w.Expect(err).NotTo(HaveOccurred())
-		t.Cleanup(m.Stop)
-		handler := m.PeerHandler()
-		c.members[i] = m
-		c.handlers[i].Store(&handler)
-	}
-	leader, follower := c.leading(t)
-	leader.put(t, "a", "1")
-	w.Expect(follower.ReadIndex(t.Context())).To(Succeed())
-	rogue := slices.Index(c.members[:], follower)
-	c.stop(rogue)
-	forced := *c.cfgs[rogue]
-	forced.Storage.ForceNewCluster = true
-	c.cfgs[rogue] = &forced
-	c.start(t, rogue)
-	for i, m := range c.members {
-		if i == rogue {
-			continue
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		var logged [3]*observer.ObservedLogs
+		for i := range c.cfgs {
+			var core zapcore.Core
+			core, logged[i] = observer.New(zap.WarnLevel)
+			m := startWith(t, Options{Config: c.cfgs[i], Logger: zap.New(core)})
+			c.attach(i, m)
 		}
-		w.Eventually(func() int { return logged[i].FilterMessageSnippet("ignoring a removal notice").Len() }, "30s").Should(BeNumerically(">", 0))
-		m.put(t, "a", "2")
-		w.Expect(m.Removed()).NotTo(BeClosed())
-		w.Expect(m.Members()).To(HaveLen(3))
-	}
-	w.Expect(c.members[rogue].get(t, "a")).To(Equal("1"))
+		leader, follower := c.leading(t)
+		leader.put(t, "a", "1")
+		w.Expect(follower.ReadIndex(t.Context())).To(Succeed())
+		rogue := c.indexOf(follower)
+		c.stop(rogue)
+		forced := *c.cfgs[rogue]
+		forced.Storage.ForceNewCluster = true
+		c.cfgs[rogue] = &forced
+		c.start(t, rogue)
+		for i, m := range c.members {
+			if i == rogue {
+				continue
+			}
+			w.Eventually(func() int { return logged[i].FilterMessageSnippet("ignoring a removal notice").Len() }, soon).Should(BeNumerically(">", 0))
+			m.put(t, "a", "2")
+			w.Expect(m.Removed()).NotTo(BeClosed())
+			w.Expect(m.Members()).To(HaveLen(3))
+		}
+		w.Expect(c.members[rogue].get(t, "a")).To(Equal("1"))
+	})
 }
 
 // A learner gets a vote by itself where that is wanted, once it has been connected for long enough.
 func TestLearnersArePromotedByThemselves(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) {
-		lenient(cfg)
-		cfg.Cluster.AutoPromoteLearners = true
-		cfg.Limits.MaxLearners = 2
-	})
-	c.start(t, 0, 1, 2)
-	leader, _ := c.leading(t)
-	never, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	n := newNewcomer(t, "m3")
-	n.cfg.Limits.MaxLearners = 2
-	added, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	for i := range all {
-		if all[i].ID == never.ID {
-			all[i].Name = "never"
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) {
+			lenient(cfg)
+			cfg.Cluster.AutoPromoteLearners = true
+			cfg.Limits.MaxLearners = 2
+		})
+		c.start(t, 0, 1, 2)
+		leader, _ := c.leading(t)
+		absent, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		n := newNewcomer(t, "m3")
+		n.cfg.Limits.MaxLearners = 2
+		added, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		for i := range all {
+			if all[i].ID == absent.ID {
+				all[i].Name = "never"
+			}
 		}
-	}
-	n.start(t, all)
-	w.Eventually(func() bool { return leader.store.Cluster().IsLearner(added.ID) }, "30s").Should(BeFalse())
-	w.Expect(leader.store.Cluster().IsLearner(never.ID)).To(BeTrue(), "etcd#15096")
+		n.start(t, all)
+		w.Eventually(func() bool { return leader.store.Cluster().IsLearner(added.ID) }, soon).Should(BeFalse())
+		w.Expect(leader.store.Cluster().IsLearner(absent.ID)).To(BeTrue(), "etcd#15096")
+	})
 }
 
 // TestForcedWithoutData: whoever forces a cluster wants to keep its data, so a wrong --data-dir must not go unnoticed.
 // TestForcedOnce: a flag that was left in the settings does not cut off the members that were added since.
 func TestForcedOnce(t *testing.T) {
-	w := NewWithT(t)
-	c := loseCluster(t, nil)
-	m := c.force(t, 0)
-	added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:3"}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	m.Stop()
-	again := *c.cfgs[0]
-	again.Storage.ForceNewCluster = true
-	m = beginReady(t, &again)
-	w.Expect(m.Members()).To(ConsistOf(HaveField("ID", m.id), HaveField("ID", added.ID)))
-	m.Stop()
-	m = beginReady(t, c.cfgs[0])
-	m.Stop()
-	c.force(t, 0).Stop()
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := loseCluster(t, nil)
+		m := c.force(t, 0)
+		added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:3"}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		m.Stop()
+		again := *c.cfgs[0]
+		again.Storage.ForceNewCluster = true
+		m = beginReady(t, &again)
+		w.Expect(m.Members()).To(ConsistOf(HaveField("ID", m.id), HaveField("ID", added.ID)))
+		m.Stop()
+		m = beginReady(t, c.cfgs[0])
+		m.Stop()
+		c.force(t, 0).Stop()
+	})
 }
 
 func TestForcedWithoutData(t *testing.T) {
-	cfg := alone(t)
-	cfg.Storage.ForceNewCluster = true
-	for _, warnings := range []int{1, 0} {
-		m, logs := observed(t, cfg)
-		NewWithT(t).Expect(logs.FilterMessageSnippet("--force-new-cluster has no effect").All()).To(HaveLen(warnings))
-		m.Stop()
-	}
+	simulate(t, func(t *testing.T) {
+		cfg := alone(t)
+		cfg.Storage.ForceNewCluster = true
+		for _, warnings := range []int{1, 0} {
+			m, logs := observed(t, cfg)
+			NewWithT(t).Expect(logs.FilterMessageSnippet("--force-new-cluster has no effect").All()).To(HaveLen(warnings))
+			m.Stop()
+		}
+	})
 }

@@ -25,7 +25,7 @@ func survivor(t *testing.T, changes ...*raftpb.ConfChange) *config.Config {
 	cfg := alone(t)
 	lenient(cfg)
 	w.Expect(os.MkdirAll(cfg.SnapDir(), 0o700)).To(Succeed())
-	log, err := wal.Create(cfg.WALPath(), identity(1, 7), wal.Options{FS: vfs.OS()})
+	log, err := wal.Create(cfg.WALPath(), identity(1, 7), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 	w.Expect(err).NotTo(HaveOccurred())
 	var entries []*raftpb.Entry
 	add := func(kind raftpb.EntryType, data []byte, err error) {
@@ -61,6 +61,7 @@ func survivor(t *testing.T, changes ...*raftpb.ConfChange) *config.Config {
 // etcd#22686: changes of membership that were under way when the cluster was lost do not ruin the member that goes on alone: it starts again and
 // again, and takes others in.
 func TestForcedWithUncommittedChanges(t *testing.T) {
+	t.Parallel()
 	other := func(id uint64, learner bool) *raftpb.ConfChange {
 		return membership.AddChange(membership.Member{ID: id, PeerURLs: []string{fmt.Sprint("http://127.0.0.1:", id)}, IsLearner: learner})
 	}
@@ -76,7 +77,7 @@ func TestForcedWithUncommittedChanges(t *testing.T) {
 		"all replaced":               {other(5, false), membership.RemoveChange(1), membership.RemoveChange(2), membership.RemoveChange(3)},
 		"this one removed and again": {membership.RemoveChange(1), other(6, true), membership.RemoveChange(1)},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
 			cfg := survivor(t, changes...)
 			forced := *cfg
@@ -106,17 +107,19 @@ func TestForcedWithUncommittedChanges(t *testing.T) {
 
 // The same behind a snapshot, where the log does not begin with its first entry.
 func TestForcedWithUncommittedRemovalBehindASnapshot(t *testing.T) {
-	w := NewWithT(t)
-	c := loseCluster(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
-	survivor := c.members[1]
-	w.Expect(survivor.lastSnapshot()).To(BeNumerically(">", 0))
-	appendTo(t, survivor, func(term, next uint64) []*raftpb.Entry {
-		data, err := proto.Marshal(membership.RemoveChange(survivor.id))
-		w.Expect(err).NotTo(HaveOccurred())
-		return []*raftpb.Entry{{Index: new(next), Term: new(term), Type: raftpb.EntryConfChange.Enum(), Data: data}}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := loseCluster(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
+		survivor := c.members[1]
+		w.Expect(survivor.lastSnapshot()).To(BeNumerically(">", 0))
+		appendTo(t, survivor, func(term, next uint64) []*raftpb.Entry {
+			data, err := proto.Marshal(membership.RemoveChange(survivor.id))
+			w.Expect(err).NotTo(HaveOccurred())
+			return []*raftpb.Entry{{Index: new(next), Term: new(term), Type: raftpb.EntryConfChange.Enum(), Data: data}}
+		})
+		c.force(t, 1).Stop()
+		m := beginReady(t, c.cfgs[1])
+		c.expectAlone(t, m)
+		m.put(t, "a", "1")
 	})
-	c.force(t, 1).Stop()
-	m := beginReady(t, c.cfgs[1])
-	c.expectAlone(t, m)
-	m.put(t, "a", "1")
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 
@@ -19,9 +18,9 @@ import (
 // withhold makes a member accept the peer requests below a path and never respond, as a frozen process does. If served is set, it
 // carries them out first. The channel receives a value for each request.
 func (c *trio) withhold(t *testing.T, m *Member, path string, served bool) <-chan struct{} {
-	i := slices.Index(c.members[:], m)
-	next, arrived := *c.handlers[i].Load(), make(chan struct{}, 100)
-	var handler http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	i := c.indexOf(m)
+	next, arrived := *c.ports[i].handler.Load(), make(chan struct{}, 100)
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, path) {
 			next.ServeHTTP(w, r)
 			return
@@ -32,43 +31,43 @@ func (c *trio) withhold(t *testing.T, m *Member, path string, served bool) <-cha
 		arrived <- struct{}{}
 		<-t.Context().Done()
 	})
-	c.handlers[i].Store(&handler)
+	c.ports[i].serve(handler)
 	return arrived
 }
 
 // A request that waits for the old leader would time out, and a lease would expire meanwhile.
 func TestForwardedRequestsFollowTheLeader(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	leader, follower := c.leading(t)
-	granted, err := follower.LeaseGrant(soonCtx(t), auth.Identity{}, &pb.LeaseGrantRequest{TTL: 100})
-	w.Expect(err).NotTo(HaveOccurred())
-	arrived, results := c.withhold(t, leader, "/leases", false), make(chan error, 2)
-	go func() {
-		_, err := follower.LeaseRenew(t.Context(), lease.ID(granted.ID))
-		results <- err
-	}()
-	go func() {
-		_, err := follower.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: granted.ID})
-		results <- err
-	}()
-	for range cap(results) {
-		w.Eventually(arrived, soon).Should(Receive())
-	}
-	w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
-	for range cap(results) {
-		w.Expect(<-results).To(Succeed())
-	}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		leader, follower := c.leading(t)
+		granted, err := follower.LeaseGrant(soonCtx(t), auth.Identity{}, &pb.LeaseGrantRequest{TTL: 100})
+		w.Expect(err).NotTo(HaveOccurred())
+		arrived, results := c.withhold(t, leader, "/leases", false), make(chan error, 2)
+		go func() {
+			_, err := follower.LeaseRenew(t.Context(), lease.ID(granted.ID))
+			results <- err
+		}()
+		go func() {
+			_, err := follower.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: granted.ID})
+			results <- err
+		}()
+		for range cap(results) {
+			w.Eventually(arrived, soon).Should(Receive())
+		}
+		w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
+		for range cap(results) {
+			w.Expect(<-results).To(Succeed())
+		}
+	})
 }
 
 // The old leader may have promoted the learner before it fell silent.
 func TestForwardedPromotionFollowsTheLeader(t *testing.T) {
 	t.Parallel()
 	for name, served := range map[string]bool{"the request is lost": false, "the response is lost": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, lenient)
 			c.start(t, 0, 1, 2)

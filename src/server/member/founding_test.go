@@ -36,27 +36,30 @@ func foundingTorn(t *testing.T, cfg *config.Config, entries int) {
 			Type: raftpb.EntryConfChange.Enum(), Term: new(uint64(1)), Index: new(uint64(i + 1)), Data: data,
 		})
 	}
-	log, err := wal.Create(cfg.WALPath(), identity(own, membership.ClusterID(membership.IDs(founders))), wal.Options{FS: vfs.OS()})
+	log, err := wal.Create(cfg.WALPath(), identity(own, membership.ClusterID(membership.IDs(founders))), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(log.Append(nil, written[:entries])).To(Succeed())
 	w.Expect(log.Close()).To(Succeed())
 }
 
 func TestFoundingWithoutItsHardStateIsCompleted(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	foundingTorn(t, cfg, 1)
-	m := beginReady(t, cfg)
-	m.put(t, "a", "1")
-	m.Stop()
-	m = beginReady(t, cfg)
-	w.Expect(m.get(t, "a")).To(Equal("1"))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		foundingTorn(t, cfg, 1)
+		m := beginReady(t, cfg)
+		m.put(t, "a", "1")
+		m.Stop()
+		m = beginReady(t, cfg)
+		w.Expect(m.get(t, "a")).To(Equal("1"))
+	})
 }
 
 // All members of a new cluster may lose power at once, and keep different parts of what they wrote.
 func TestFoundersThatLostPowerTogetherElect(t *testing.T) {
+	t.Parallel()
 	for _, left := range [][3]int{{3, 3, 3}, {1, 2, 3}} {
-		t.Run(fmt.Sprint(left), func(t *testing.T) {
+		runSimulated(t, fmt.Sprint(left), func(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, nil)
 			for i, cfg := range c.cfgs {
@@ -76,32 +79,34 @@ func TestFoundersThatLostPowerTogetherElect(t *testing.T) {
 // A member may publish its name through the leader before anything is in its own log. If it stops then, it comes back with an empty log
 // under an id that has served, and nothing is lost.
 func TestMemberStoppedBeforeItsFirstEntryComesBack(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, lenient)
-	c.start(t, 0, 1)
-	published := func(id uint64, name string) {
-		_, err := c.members[0].Propose(soonCtx(t), &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
-			Member_ID: id, MemberAttributes: &membershippb.Attributes{Name: name, ClientUrls: []string{"http://127.0.0.1:2"}},
-		}})
-		w.Expect(err).NotTo(HaveOccurred())
-	}
-
-	foundingTorn(t, c.cfgs[2], 0)
-	for _, one := range c.members[0].Members() {
-		if len(one.ClientURLs) == 0 {
-			published(one.ID, "m2")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		c.start(t, 0, 1)
+		published := func(id uint64, name string) {
+			_, err := c.members[0].Propose(soonCtx(t), &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
+				Member_ID: id, MemberAttributes: &membershippb.Attributes{Name: name, ClientUrls: []string{"http://127.0.0.1:2"}},
+			}})
+			w.Expect(err).NotTo(HaveOccurred())
 		}
-	}
-	c.start(t, 2)
 
-	n := newNewcomer(t, "m3")
-	added, all, err := c.members[0].AddMember(soonCtx(t), []string{n.url}, false)
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(os.MkdirAll(n.cfg.SnapDir(), 0o700)).To(Succeed())
-	log, err := wal.Create(n.cfg.WALPath(), identity(added.ID, c.members[0].clusterID), wal.Options{FS: vfs.OS()})
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(log.Close()).To(Succeed())
-	published(added.ID, "m3")
-	n.start(t, all)
-	w.Eventually(n.Ready(), "30s").Should(BeClosed())
+		foundingTorn(t, c.cfgs[2], 0)
+		for _, one := range c.members[0].Members() {
+			if len(one.ClientURLs) == 0 {
+				published(one.ID, "m2")
+			}
+		}
+		c.start(t, 2)
+
+		n := newNewcomer(t, "m3")
+		added, all, err := c.members[0].AddMember(soonCtx(t), []string{n.url}, false)
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(os.MkdirAll(n.cfg.SnapDir(), 0o700)).To(Succeed())
+		log, err := wal.Create(n.cfg.WALPath(), identity(added.ID, c.members[0].clusterID), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(log.Close()).To(Succeed())
+		published(added.ID, "m3")
+		n.start(t, all)
+		w.Eventually(n.Ready(), soon).Should(BeClosed())
+	})
 }

@@ -161,6 +161,7 @@ func serve(t *testing.T, cfg *config.Config) (*embed.Server, *grpc.ClientConn) {
 }
 
 func TestGoldenDirectoriesAreServed(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"single37", "single36"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -243,15 +244,20 @@ func (f *facts) checkHashes(t *testing.T, m pb.MaintenanceClient) {
 
 // TestGoldenDirectoryKeepsItsUsers: who could do what in etcd can do it here, and after another start (etcd#14355, etcd#13946).
 func TestGoldenDirectoryKeepsItsUsers(t *testing.T) {
+	t.Parallel()
 	w := NewWithT(t)
 	cfg, f := golden(t, "auth37")
 	for n := range 2 {
 		s, conn := serve(t, cfg)
 		kv, a := pb.NewKVClient(conn), pb.NewAuthClient(conn)
-		as := func(user string) context.Context {
+		tokens := map[string]string{}
+		for _, user := range []string{"alice", "bob", "root"} {
 			r, err := a.Authenticate(t.Context(), &pb.AuthenticateRequest{Name: user, Password: user + "-pw"})
 			w.Expect(err).NotTo(HaveOccurred())
-			return metadata.AppendToOutgoingContext(t.Context(), rpctypes.TokenFieldNameGRPC, r.Token)
+			tokens[user] = r.Token
+		}
+		as := func(user string) context.Context {
+			return metadata.AppendToOutgoingContext(t.Context(), rpctypes.TokenFieldNameGRPC, tokens[user])
 		}
 		_, err := kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("k00")})
 		w.Expect(err).To(MatchError(rpctypes.ErrGRPCUserEmpty))
@@ -283,6 +289,7 @@ func TestGoldenDirectoryKeepsItsUsers(t *testing.T) {
 
 // TestServedKeysSurviveARestart is the way of an operator: write, stop, start, read.
 func TestServedKeysSurviveARestart(t *testing.T) {
+	t.Parallel()
 	w := NewWithT(t)
 	loopback := []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
 	cfg := config.Default()

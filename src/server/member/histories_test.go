@@ -14,12 +14,6 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-func (c *trio) stopAll() {
-	for i := range c.members {
-		c.stop(i)
-	}
-}
-
 // removeLineage leaves a stopped member's directory as etcd would.
 func removeLineage(t *testing.T, cfg *config.Config) {
 	t.Helper()
@@ -42,45 +36,47 @@ func (c *trio) elect(t *testing.T, times int) {
 }
 
 func TestFirstMemberDoesNotServeASecondCluster(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := grownTrio(t)
-	c.members[0].put(t, "a", "1")
-	c.stopAll()
-	c.wipe(t, 0)
-	c.start(t, 0)
-	c.members[0].put(t, "a", "split")
-	c.start(t, 1, 2)
-	w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrDiverged))
-	expectServes(t, c.members[1], "a", "1")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := grownTrio(t)
+		c.members[0].put(t, "a", "1")
+		c.stopAll()
+		c.wipe(t, 0)
+		c.start(t, 0)
+		c.members[0].put(t, "a", "split")
+		c.start(t, 1, 2)
+		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrDiverged))
+		expectServes(t, c.members[1], "a", "1")
 
-	c.stopAll()
-	c.launch(t, 0)
-	w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrDiverged), "a restart is no evidence")
+		c.stopAll()
+		c.launch(t, 0)
+		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrDiverged), "a restart is no evidence")
 
-	c.stop(0)
-	c.cfgs[0].Storage.ForceNewCluster = true
-	c.start(t, 0, 1, 2)
-	w.Consistently(c.members[0].NotFounded, "2s").Should(Succeed(), "the operator has decided")
-	expectServes(t, c.members[0], "a", "split")
+		c.stop(0)
+		c.cfgs[0].Storage.ForceNewCluster = true
+		c.start(t, 0, 1, 2)
+		w.Consistently(c.members[0].NotFounded, never).Should(Succeed(), "the operator has decided")
+		expectServes(t, c.members[0], "a", "split")
+	})
 }
 
 func TestFirstMemberThatWasRestoredAloneServes(t *testing.T) {
-	t.Parallel()
-	c := grownTrio(t)
-	c.members[0].put(t, "a", "1")
-	c.stop(0)
-	restoreInto(t, c.cfgs[0], dbOf(c.cfgs[0]))
-	c.start(t, 0)
-	NewWithT(t).Eventually(c.members[0].NotFounded, soon).Should(Succeed(), "its old peers may report before it has elected itself")
-	NewWithT(t).Consistently(c.members[0].NotFounded, "2s").Should(Succeed())
-	expectServes(t, c.members[0], "a", "1")
+	simulate(t, func(t *testing.T) {
+		c := grownTrio(t)
+		c.members[0].put(t, "a", "1")
+		c.stop(0)
+		restoreInto(t, c.cfgs[0], dbOf(c.cfgs[0]))
+		c.start(t, 0)
+		NewWithT(t).Eventually(c.members[0].NotFounded, soon).Should(Succeed(), "its old peers may report before it has elected itself")
+		NewWithT(t).Consistently(c.members[0].NotFounded, never).Should(Succeed())
+		expectServes(t, c.members[0], "a", "1")
+	})
 }
 
 func TestDirectoryOfEtcdJoinsOnlyItsOwnHistory(t *testing.T) {
+	t.Parallel()
 	for _, others := range []string{"restored", "emptied", "of etcd too"} {
-		t.Run("the others are "+others, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, "the others are "+others, func(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 5, 1 })
 			c.start(t, 0, 1, 2)
@@ -114,59 +110,62 @@ func TestDirectoryOfEtcdJoinsOnlyItsOwnHistory(t *testing.T) {
 }
 
 func TestElectionsDoNotEraseADivergence(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	c.stopAll()
-	older := [2]string{t.TempDir(), t.TempDir()}
-	for i, dir := range older {
-		noError(t, os.CopyFS(dir, os.DirFS(c.cfgs[i].DataDir)))
-	}
-	c.start(t, 0, 1, 2)
-	c.members[2].put(t, "only", "copy")
-	c.stopAll()
-	c.cfgs[0].DataDir, c.cfgs[1].DataDir = older[0], older[1]
-	c.start(t, 0, 1)
-	c.elect(t, 45)
-	c.launch(t, 2)
-	w.Eventually(c.members[2].NotFounded, soon).Should(MatchError(ErrDiverged))
-	c.elect(t, 45)
-	w.Expect(c.members[2].NotFounded()).To(MatchError(ErrDiverged))
-	expectServes(t, c.members[0], "only", "")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		c.stopAll()
+		older := [2]string{t.TempDir(), t.TempDir()}
+		for i, dir := range older {
+			copyDir(t, c.cfgs[i].DataDir, dir)
+		}
+		c.start(t, 0, 1, 2)
+		c.members[2].put(t, "only", "copy")
+		c.stopAll()
+		c.cfgs[0].DataDir, c.cfgs[1].DataDir = older[0], older[1]
+		c.start(t, 0, 1)
+		c.elect(t, 45)
+		c.launch(t, 2)
+		w.Eventually(c.members[2].NotFounded, soon).Should(MatchError(ErrDiverged))
+		c.elect(t, 45)
+		w.Expect(c.members[2].NotFounded()).To(MatchError(ErrDiverged))
+		expectServes(t, c.members[0], "only", "")
+	})
 }
 
 func TestCopiesFromDifferentTimesResume(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	var rollBacks []func()
-	for i := range c.members {
-		c.members[i].put(t, "copy", fmt.Sprint(i))
-		rollBacks = append(rollBacks, c.backUp(t, i))
-		for _, m := range c.members[i+1:] {
-			w.Eventually(m.activeSince, soon).WithArguments(c.members[i].id).ShouldNot(BeZero(), "it has met the new process")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		var rollBacks []func()
+		for i := range c.members {
+			c.members[i].put(t, "copy", fmt.Sprint(i))
+			rollBacks = append(rollBacks, c.backUp(t, i))
+			for _, m := range c.members[i+1:] {
+				w.Eventually(m.activeSince, soon).WithArguments(c.members[i].id).ShouldNot(BeZero(), "it has met the new process")
+			}
 		}
-	}
-	for _, rollBack := range rollBacks {
-		rollBack()
-	}
-	c.launch(t, 2)
-	c.launch(t, 0)
-	w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrRejoining))
-	w.Consistently(c.members[2].node.Leader, "3s").Should(BeZero(), "the member that is down may have more")
-	c.launch(t, 1)
-	for _, m := range c.members {
-		expectServes(t, m, "copy", "2")
-	}
+		for _, rollBack := range rollBacks {
+			rollBack()
+		}
+		c.launch(t, 2)
+		c.launch(t, 0)
+		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrRejoining))
+		w.Consistently(c.members[2].node.Leader, never).Should(BeZero(), "the member that is down may have more")
+		c.launch(t, 1)
+		for _, m := range c.members {
+			expectServes(t, m, "copy", "2")
+		}
+	})
 }
 
 func TestHashOfAnUncheckedProcessIsIgnored(t *testing.T) {
-	t.Parallel()
-	c := grownTrio(t)
-	c.wipe(t, 0)
-	c.behindProxy(t, 0, http.StatusGatewayTimeout, func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/members") })
-	_, err := c.members[1].peerHash(true)(t.Context(), c.members[0].id, 0)
-	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("history check")))
+	simulate(t, func(t *testing.T) {
+		c := grownTrio(t)
+		c.wipe(t, 0)
+		c.behindProxy(t, 0, http.StatusGatewayTimeout, func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/members") })
+		_, err := c.members[1].peerHash(true)(t.Context(), c.members[0].id, 0)
+		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("history check")))
+	})
 }

@@ -51,55 +51,60 @@ func heldAt(t *testing.T, version string, edit func(*Member, *backend.Backend), 
 }
 
 func TestHoldEndsWithFinalize(t *testing.T) {
-	for _, version := range []string{legacy.Etcd34, legacy.Etcd35, "3.6.0"} {
-		w := NewWithT(t)
-		cfg := heldAt(t, version, nil)
-		cfg.Cluster.HoldVersion, cfg.Limits.MaxLearners = !legacy.Is(version), 2
-		m := beginReady(t, cfg)
-		w.Expect(m.versions.Decide(soonCtx(t))).To(Succeed())
-		w.Expect(m.ValidateDowngrade(soonCtx(t), "finalize")).To(Equal(version[:3]))
+	simulate(t, func(t *testing.T) {
+		for _, version := range []string{legacy.Etcd34, legacy.Etcd35, "3.6.0"} {
+			w := NewWithT(t)
+			cfg := heldAt(t, version, nil)
+			cfg.Cluster.HoldVersion, cfg.Limits.MaxLearners = !legacy.Is(version), 2
+			m := beginReady(t, cfg)
+			w.Expect(m.versions.Decide(soonCtx(t))).To(Succeed())
+			w.Expect(m.ValidateDowngrade(soonCtx(t), "finalize")).To(Equal(version[:3]))
 
-		learner, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
-		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(m.EnableDowngrade(soonCtx(t), "finalize")).Error().To(MatchError(ContainSubstring("does not respond")))
-		if legacy.Is(version) {
-			_, _, err = m.AddMember(soonCtx(t), []string{"http://127.0.0.1:3"}, true)
-			w.Expect(err).To(MatchError(membership.ErrTooManyLearners))
-			w.Expect(m.EnableDowngrade(soonCtx(t), "3.3")).Error().To(MatchError(ErrDowngradeTarget))
-		}
-		w.Expect(m.RemoveMember(soonCtx(t), learner.ID)).To(HaveLen(1))
-		w.Expect(m.Versions()).To(And(HaveField("Cluster", version), HaveField("Storage", schema.StorageVersionFor(version))))
-		w.Expect(m.StatusDetails(true)).To(ContainSubstring(`"holds_version":true`))
+			learner, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+			w.Expect(err).NotTo(HaveOccurred())
+			w.Expect(m.EnableDowngrade(soonCtx(t), "finalize")).Error().To(MatchError(ContainSubstring("does not respond")))
+			if legacy.Is(version) {
+				_, _, err = m.AddMember(soonCtx(t), []string{"http://127.0.0.1:3"}, true)
+				w.Expect(err).To(MatchError(membership.ErrTooManyLearners))
+				w.Expect(m.EnableDowngrade(soonCtx(t), "3.3")).Error().To(MatchError(ErrDowngradeTarget))
+			}
+			w.Expect(m.RemoveMember(soonCtx(t), learner.ID)).To(HaveLen(1))
+			w.Expect(m.Versions()).To(And(HaveField("Cluster", version), HaveField("Storage", schema.StorageVersionFor(version))))
+			w.Expect(m.StatusDetails(true)).To(ContainSubstring(`"holds_version":true`))
 
-		for range 2 {
-			w.Expect(m.EnableDowngrade(soonCtx(t), "finalize")).To(Equal("3.7"))
+			for range 2 {
+				w.Expect(m.EnableDowngrade(soonCtx(t), "finalize")).To(Equal("3.7"))
+			}
+			m.speaks(t, "3.7.0")
+			w.Expect(m.StatusDetails(true)).NotTo(ContainSubstring("holds_version"))
 		}
-		m.speaks(t, "3.7.0")
-		w.Expect(m.StatusDetails(true)).NotTo(ContainSubstring("holds_version"))
-	}
+	})
 }
 
 func TestOneFollowerHoldsVersion36(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, func(*config.Config) {})
-	c.cfgs[2].Cluster.HoldVersion = true
-	c.start(t, 0, 1)
-	leader := c.members[c.awaitLeader(t)]
-	w.Eventually(leader.Versions, "30s").Should(HaveField("Cluster", "3.0.0"))
-	_, err := leader.Propose(soonCtx(t), &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: "3.6.0"}})
-	w.Expect(err).NotTo(HaveOccurred())
-	c.start(t, 2)
-	w.Expect(leader.versions.Decide(soonCtx(t))).To(Succeed())
-	w.Expect(leader.Versions().Cluster).To(Equal("3.6.0"))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.cfgs[2].Cluster.HoldVersion = true
+		c.start(t, 0, 1)
+		leader := c.members[c.awaitLeader(t)]
+		w.Eventually(leader.Versions, soon).Should(HaveField("Cluster", "3.0.0"))
+		_, err := leader.Propose(soonCtx(t), &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: "3.6.0"}})
+		w.Expect(err).NotTo(HaveOccurred())
+		c.start(t, 2)
+		w.Expect(leader.versions.Decide(soonCtx(t))).To(Succeed())
+		w.Expect(leader.Versions().Cluster).To(Equal("3.6.0"))
 
-	c.stop(2)
-	c.cfgs[2].Cluster.HoldVersion = false
-	c.start(t, 2)
-	w.Expect(leader.versions.Decide(soonCtx(t))).To(Succeed())
-	w.Expect(leader.Versions().Cluster).To(Equal("3.7.0"))
+		c.stop(2)
+		c.cfgs[2].Cluster.HoldVersion = false
+		c.start(t, 2)
+		w.Expect(leader.versions.Decide(soonCtx(t))).To(Succeed())
+		w.Expect(leader.Versions().Cluster).To(Equal("3.7.0"))
+	})
 }
 
 func TestLegacyMembersComeFromTheLog(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string]func(*Member, *backend.Backend){
 		"a stale row":   func(_ *Member, b *backend.Backend) { schema.PutMember(b, membership.Member{ID: 7, Name: "stale"}) },
 		"a missing row": func(m *Member, b *backend.Backend) { b.Delete(backend.Members, []byte(membership.FormatID(m.id))) },
@@ -112,7 +117,7 @@ func TestLegacyMembersComeFromTheLog(t *testing.T) {
 			b.Commit(backend.Applied{Index: index, Term: 1, ConfState: &raftpb.ConfState{Learners: []uint64{m.id}}})
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
 			m := beginReady(t, heldAt(t, legacy.Etcd34, edit))
 			w.Expect(m.Members()).To(HaveExactElements(And(HaveField("ID", m.id), HaveField("IsLearner", false))))
@@ -123,65 +128,71 @@ func TestLegacyMembersComeFromTheLog(t *testing.T) {
 }
 
 func TestEntriesOfEtcd34(t *testing.T) {
-	added, _ := (&pb.InternalRaftRequest{AuthUserAdd: &pb.AuthUserAddRequest{Name: "old", Password: "old secret"}}).MarshalVT()
-	for _, version := range []string{legacy.Etcd34, legacy.Etcd35} {
-		w := NewWithT(t)
-		m := beginReady(t, heldAt(t, version, nil, added))
-		w.Expect(m.access.AddUser(soonCtx(t), auth.Identity{}, &pb.AuthUserAddRequest{Name: "new", Password: "new secret"})).To(Succeed())
-		view := m.backend().View()
-		users, err := schema.Users(view)
-		view.Close()
-		w.Expect(users, err).To(HaveLen(2))
-		for _, u := range users {
-			w.Expect(bcrypt.CompareHashAndPassword(u.Password, append(u.Name, " secret"...))).To(Succeed())
+	simulate(t, func(t *testing.T) {
+		added, _ := (&pb.InternalRaftRequest{AuthUserAdd: &pb.AuthUserAddRequest{Name: "old", Password: "old secret"}}).MarshalVT()
+		for _, version := range []string{legacy.Etcd34, legacy.Etcd35} {
+			w := NewWithT(t)
+			m := beginReady(t, heldAt(t, version, nil, added))
+			w.Expect(m.access.AddUser(soonCtx(t), auth.Identity{}, &pb.AuthUserAddRequest{Name: "new", Password: "new secret"})).To(Succeed())
+			view := m.backend().View()
+			users, err := schema.Users(view)
+			view.Close()
+			w.Expect(users, err).To(HaveLen(2))
+			for _, u := range users {
+				w.Expect(bcrypt.CompareHashAndPassword(u.Password, append(u.Name, " secret"...))).To(Succeed())
+			}
+			m.Stop()
+			log, err := wal.Read(m.cfg.WALPath(), wal.Mark{}, wal.Options{})
+			w.Expect(err).NotTo(HaveOccurred())
+			for _, text := range []string{"new secret", "/attributes"} {
+				logged := slices.ContainsFunc(log.Entries, func(e *raftpb.Entry) bool { return bytes.Contains(e.GetData(), []byte(text)) })
+				w.Expect(logged).To(Equal(version == legacy.Etcd34), "%q in the log at %s", text, version)
+			}
 		}
-		m.Stop()
-		log, err := wal.Read(m.cfg.WALPath(), wal.Mark{}, wal.Options{})
-		w.Expect(err).NotTo(HaveOccurred())
-		for _, text := range []string{"new secret", "/attributes"} {
-			logged := slices.ContainsFunc(log.Entries, func(e *raftpb.Entry) bool { return bytes.Contains(e.GetData(), []byte(text)) })
-			w.Expect(logged).To(Equal(version == legacy.Etcd34), "%q in the log at %s", text, version)
-		}
-	}
+	})
 }
 
 func TestRequestsThatOnlyOldPatchesApplyAreNotProposed(t *testing.T) {
-	w := NewWithT(t)
-	m := beginReady(t, heldAt(t, legacy.Etcd35, nil))
-	grant := func(key, end string) *pb.InternalRaftRequest {
-		perm := &authpb.Permission{Key: []byte(key), RangeEnd: []byte(end)}
-		return &pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{Name: "r", Perm: perm}}
-	}
-	nested := func(op *pb.RequestOp) *pb.InternalRaftRequest {
-		inner := &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: []*pb.RequestOp{op}}}
-		return &pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{{Request: inner}}}}
-	}
-	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("k")}}}
-	del := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte("k")}}}
-	for _, r := range []*pb.InternalRaftRequest{
-		{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "r"}}, grant("a", ""), grant("a", "b"), grant("b", "\x00"), nested(put),
-		{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: m.id, Alarm: pb.AlarmType_NOSPACE}}, nested(del),
-	} {
-		w.Expect(m.Propose(soonCtx(t), r)).Error().NotTo(HaveOccurred())
-	}
-	before := m.node.Commit()
-	for _, r := range []*pb.InternalRaftRequest{grant("", "\x00"), grant("b", "a"), grant("a", "a"), nested(put)} {
-		w.Expect(m.Propose(soonCtx(t), r)).Error().To(HaveOccurred())
-	}
-	w.Expect(m.node.Commit()).To(Equal(before))
-}
-
-func TestTokensOfEtcd34(t *testing.T) {
-	for version, behind := range map[string]uint64{legacy.Etcd34: 0, legacy.Etcd35: 1} {
+	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, heldAt(t, version, nil))
+		m := beginReady(t, heldAt(t, legacy.Etcd35, nil))
+		grant := func(key, end string) *pb.InternalRaftRequest {
+			perm := &authpb.Permission{Key: []byte(key), RangeEnd: []byte(end)}
+			return &pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{Name: "r", Perm: perm}}
+		}
+		nested := func(op *pb.RequestOp) *pb.InternalRaftRequest {
+			inner := &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: []*pb.RequestOp{op}}}
+			return &pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{{Request: inner}}}}
+		}
+		put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("k")}}}
+		del := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte("k")}}}
 		for _, r := range []*pb.InternalRaftRequest{
-			{AuthUserAdd: &pb.AuthUserAddRequest{Name: auth.Root, Password: "secret"}},
-			{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: auth.Root, Role: auth.Root}}, {AuthEnable: &pb.AuthEnableRequest{}},
+			{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "r"}}, grant("a", ""), grant("a", "b"), grant("b", "\x00"), nested(put),
+			{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: m.id, Alarm: pb.AlarmType_NOSPACE}}, nested(del),
 		} {
 			w.Expect(m.Propose(soonCtx(t), r)).Error().NotTo(HaveOccurred())
 		}
-		token, err := m.access.Authenticate(soonCtx(t), auth.Root, "secret")
-		w.Expect(token, err).To(HaveSuffix(".%d", m.store.Applied.Load()-behind))
-	}
+		before := m.node.Commit()
+		for _, r := range []*pb.InternalRaftRequest{grant("", "\x00"), grant("b", "a"), grant("a", "a"), nested(put)} {
+			w.Expect(m.Propose(soonCtx(t), r)).Error().To(HaveOccurred())
+		}
+		w.Expect(m.node.Commit()).To(Equal(before))
+	})
+}
+
+func TestTokensOfEtcd34(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		for version, behind := range map[string]uint64{legacy.Etcd34: 0, legacy.Etcd35: 1} {
+			w := NewWithT(t)
+			m := beginReady(t, heldAt(t, version, nil))
+			for _, r := range []*pb.InternalRaftRequest{
+				{AuthUserAdd: &pb.AuthUserAddRequest{Name: auth.Root, Password: "secret"}},
+				{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: auth.Root, Role: auth.Root}}, {AuthEnable: &pb.AuthEnableRequest{}},
+			} {
+				w.Expect(m.Propose(soonCtx(t), r)).Error().NotTo(HaveOccurred())
+			}
+			token, err := m.access.Authenticate(soonCtx(t), auth.Root, "secret")
+			w.Expect(token, err).To(HaveSuffix(".%d", m.store.Applied.Load()-behind))
+		}
+	})
 }

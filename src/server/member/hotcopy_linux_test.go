@@ -40,15 +40,18 @@ func withOlderSegment(t *testing.T, cfg *config.Config, olderDatabase bool) {
 func copyBoundLast(t *testing.T, cfg *config.Config) {
 	t.Helper()
 	segments, _ := filepath.Glob(filepath.Join(cfg.WALPath(), "*.wal"))
-	noError(t, os.Chtimes(segments[0], time.Time{}, time.Now().Add(-time.Second)))
+	info, err := os.Stat(segments[0])
+	noError(t, err)
+	noError(t, os.Chtimes(segments[0], time.Time{}, info.ModTime().Add(-time.Second)))
 	path := filepath.Join(cfg.WALPath(), wal.SyncedFile)
 	copyFile(t, path, path+".new")
 	noError(t, os.Rename(path+".new", path))
 }
 
 func TestCopyOfRunningMemberStarts(t *testing.T) {
+	t.Parallel()
 	for name, revision := range map[string]int64{"older database": 2, "newer database": 3} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
 			cfg := alone(t)
 			withOlderSegment(t, cfg, revision == 2)

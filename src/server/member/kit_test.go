@@ -1,72 +1,119 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	. "github.com/onsi/gomega"
 	"go.uber.org/zap"
+	"golang.org/x/crypto/bcrypt"
 
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 )
 
-// settings are those of a member in a new directory, with the given advertised peer URL. A busy machine that holds up a heartbeat
-// for a while must not make the members elect; a cluster that starts elects without waiting for that.
+const (
+	// soon bounds the wait for something that must happen.
+	soon = 30 * time.Second
+	// never is how long a test watches for something that must not happen. It exceeds the longest election timeout.
+	never = 3 * time.Second
+	// defaultSegments is the size of a WAL segment. The production size would preallocate 128 MB for each member.
+	defaultSegments = 256 << 10
+)
+
+// simulate runs a test in a synctest bubble, in parallel with others. The bubble's clock advances only while all its goroutines wait, so
+// a slow machine causes no timeout. A goroutine that waits for a mutex stops the clock, and so does an endless stream of requests to a
+// single member. The test fails if it leaks a goroutine.
+func simulate(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	t.Parallel()
+	synctest.Test(t, test)
+}
+
+// runSimulated is simulate for a subtest.
+func runSimulated(t *testing.T, name string, test func(*testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { simulate(t, test) })
+}
+
+// settings returns the configuration of a member with a new data directory and production timeouts.
 func settings(t testing.TB, name, peerURL string) *config.Config {
 	t.Helper()
 	u, err := url.Parse(peerURL)
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
 	cfg := config.Default()
 	cfg.Name, cfg.DataDir = name, t.TempDir()
 	cfg.Cluster.InitialAdvertisePeerURLs = []url.URL{*u}
 	cfg.Cluster.InitialCluster = name + "=" + peerURL
-	cfg.Raft.HeartbeatInterval, cfg.Raft.ElectionTimeout = 50*time.Millisecond, 2*time.Second
+	cfg.Security.BcryptCost = uint(bcrypt.MinCost)
+	withoutListeners(cfg)
 	return cfg
 }
 
-// alone are the settings of a cluster of one, whose peer URL nobody calls.
+// withoutListeners keeps a member from probing its advertised URLs, for which it would use the operating system's network.
+func withoutListeners(cfg *config.Config) { cfg.ListenPeerURLs, cfg.ListenClientURLs = nil, nil }
+
+// alone returns the configuration of a single-member cluster. Nothing listens on its peer URL.
 func alone(t testing.TB) *config.Config { return settings(t, "m0", "http://127.0.0.1:1") }
 
-// begin starts a member that the test has to stop, or the end of the test does.
-func begin(t testing.TB, cfg *config.Config) *Member {
-	t.Helper()
-	m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { t.Errorf("the member gave up: %v", err) }})
-	if err != nil {
-		t.Fatal(err)
+// wallClockConfig returns the configuration of a single member outside a bubble. Its requests outlast every wait of the test.
+func wallClockConfig(t testing.TB) *config.Config {
+	cfg := alone(t)
+	cfg.Raft.ElectionTimeout = soon
+	return cfg
+}
+
+// withDefaults connects a member to the test's network, and fills in the options that are not set. By default a fatal error fails the test.
+func withDefaults(t testing.TB, o Options) Options {
+	o.Dialer = networkOf(t).Host(o.Config.Cluster.InitialAdvertisePeerURLs[0].Host)
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
+	o.WALSegmentBytes = cmp.Or(o.WALSegmentBytes, defaultSegments)
+	if o.Fatal == nil {
+		o.Fatal = func(err error) { t.Errorf("the member failed: %v", err) }
 	}
+	return o
+}
+
+// startWith starts a member, and stops it at the end of the test.
+func startWith(t testing.TB, o Options) *Member {
+	t.Helper()
+	m, err := Start(withDefaults(t, o))
+	noError(t, err)
 	t.Cleanup(m.Stop)
 	return m
+}
+
+// begin is startWith with the default options.
+func begin(t testing.TB, cfg *config.Config) *Member {
+	t.Helper()
+	return startWith(t, Options{Config: cfg})
 }
 
 // beginReady is begin, and waits until the member serves.
 func beginReady(t testing.TB, cfg *config.Config) *Member {
 	t.Helper()
 	m := begin(t, cfg)
-	NewWithT(t).Eventually(m.Ready(), "30s").Should(BeClosed())
+	NewWithT(t).Eventually(m.Ready(), soon).Should(BeClosed())
 	return m
 }
 
 // refused starts a member that must not start, and returns why.
 func refused(t testing.TB, cfg *config.Config) error {
 	t.Helper()
-	m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(error) {}})
+	m, err := Start(withDefaults(t, Options{Config: cfg, Fatal: func(error) {}}))
 	if err == nil {
 		m.Stop()
 		t.Fatal("the member started")
@@ -77,7 +124,7 @@ func refused(t testing.TB, cfg *config.Config) error {
 // put goes through the log of m, once more when it was sent to a leader that leads no more.
 func (m *Member) put(t testing.TB, key, value string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
 	err := ErrTimeoutLeaderFail
 	for errors.Is(err, ErrTimeoutLeaderFail) && ctx.Err() == nil {
@@ -134,100 +181,6 @@ func (m *Member) hash(t testing.TB) mvcc.HashKV {
 	return h
 }
 
-// trio is three members in this process that reach each other over loopback.
-type trio struct {
-	cfgs     [3]*config.Config
-	members  [3]*Member
-	handlers [3]atomic.Pointer[http.Handler]
-	servers  [3]*httptest.Server
-	isolated atomic.Pointer[Member] // hears of nobody, and is not heard
-}
-
-// newTrio prepares three members; adapt may change their settings.
-func newTrio(t testing.TB, adapt func(*config.Config)) *trio {
-	t.Helper()
-	c := new(trio)
-	var urls, initial []string
-	for i := range c.handlers {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			handler, isolated := c.handlers[i].Load(), c.isolated.Load()
-			cut := isolated != nil && (isolated == c.members[i] || r.Header.Get("X-Server-From") == membership.FormatID(isolated.id))
-			if handler == nil || cut {
-				http.Error(w, "not there", http.StatusServiceUnavailable)
-				return
-			}
-			(*handler).ServeHTTP(w, r)
-		}))
-		t.Cleanup(func() {
-			server.CloseClientConnections()
-			server.Close()
-		})
-		c.servers[i] = server
-		urls = append(urls, server.URL)
-		initial = append(initial, fmt.Sprintf("m%d=%s", i, server.URL))
-	}
-	for i := range c.cfgs {
-		c.cfgs[i] = settings(t, fmt.Sprint("m", i), urls[i])
-		c.cfgs[i].Cluster.InitialCluster = strings.Join(initial, ",")
-		if adapt != nil {
-			adapt(c.cfgs[i])
-		}
-	}
-	return c
-}
-
-func (c *trio) start(t testing.TB, ids ...int) {
-	t.Helper()
-	for _, i := range ids {
-		c.members[i] = begin(t, c.cfgs[i])
-		handler := c.members[i].PeerHandler()
-		c.handlers[i].Store(&handler)
-	}
-	for _, i := range ids {
-		NewWithT(t).Eventually(c.members[i].Ready(), "30s").Should(BeClosed())
-	}
-}
-
-func (c *trio) stop(i int) {
-	c.members[i].Stop()
-	c.handlers[i].Store(nil)
-}
-
-// isolate cuts a member off while it runs, until heal.
-func (c *trio) isolate(i int) {
-	c.isolated.Store(c.members[i])
-	for _, s := range c.servers {
-		s.CloseClientConnections()
-	}
-}
-
-func (c *trio) heal() { c.isolated.Store(nil) }
-
-// leader is the place of the member that all running members see leading, -1 if they do not agree.
-func (c *trio) leader() int {
-	leads, known := -1, uint64(0)
-	for i, m := range c.members {
-		if c.handlers[i].Load() == nil {
-			continue
-		}
-		leader := m.node.Leader()
-		if leader == 0 || known != 0 && leader != known {
-			return -1
-		}
-		if known = leader; leader == m.id {
-			leads = i
-		}
-	}
-	return leads
-}
-
-// awaitLeader waits until the running members agree on a leader, and returns its place.
-func (c *trio) awaitLeader(t testing.TB) (leads int) {
-	t.Helper()
-	NewWithT(t).Eventually(func() int { leads = c.leader(); return leads }, "30s").ShouldNot(Equal(-1))
-	return leads
-}
-
 // identity is the metadata of a write-ahead log.
 func identity(member, cluster uint64) []byte {
 	data, err := (&pb.Metadata{NodeID: new(member), ClusterID: new(cluster)}).MarshalVT()
@@ -243,8 +196,6 @@ func hashJSON(h mvcc.HashKV) string {
 	return fmt.Sprintf(`{"header":{"revision":%d},"hash":%d,"compact_revision":%d,"hash_revision":%d}`, h.Revision, h.Hash, h.CompactRevision, h.HashRevision)
 }
 
-const soon, never = "30s", "50ms"
-
 func (m *Member) lastSnapshot() uint64 { return m.snapshots.Status().LastIndex }
 
 func (m *Member) backend() *backend.Backend {
@@ -253,3 +204,32 @@ func (m *Member) backend() *backend.Backend {
 }
 
 func (m *Member) takingSnapshot() bool { return m.snapshots.Status().Taking }
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func soonCtx(t testing.TB) context.Context {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), soon)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// repeat calls f in the background until stop is called or the test ends. It pauses between calls, so that the simulated clock advances
+// even if f never waits.
+func repeat(t testing.TB, f func(n int)) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for n := 0; ctx.Err() == nil; n++ {
+			f(n)
+			time.Sleep(latency)
+		}
+	})
+	t.Cleanup(running.Wait)
+	return func() { cancel(); running.Wait() }
+}

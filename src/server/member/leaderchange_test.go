@@ -42,16 +42,18 @@ func (m *Member) version(t *testing.T, key string) int64 {
 // A leader that is cut off puts requests into its log. They are not committed by the next one, and must not wait for their
 // timeout: this member proposes them again.
 func TestRequestsOfADeposedLeaderAreProposedAgain(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	old := c.awaitLeader(t)
-	c.isolate(old)
-	end := c.members[old].proposed(t, "a")
-	other := c.members[(old+1)%3]
-	w.Eventually(func() int64 { return other.tryPut(t, "b", time.Second) }, soon).ShouldNot(BeZero())
-	c.heal()
-	w.Eventually(end, soon).Should(Receive(BeNil()), "after its timeout it would be an error")
-	w.Expect(other.ReadIndex(t.Context())).To(Succeed())
-	w.Expect(other.version(t, "a")).To(Equal(int64(1)), "it was applied once")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		old := c.awaitLeader(t)
+		c.isolate(old)
+		end := c.members[old].proposed(t, "a")
+		other := c.members[(old+1)%3]
+		w.Eventually(func() int64 { return other.tryPut(t, "b", time.Second) }, soon).ShouldNot(BeZero())
+		c.heal()
+		w.Eventually(end, soon).Should(Receive(BeNil()), "after its timeout it would be an error")
+		w.Expect(other.ReadIndex(t.Context())).To(Succeed())
+		w.Expect(other.version(t, "a")).To(Equal(int64(1)), "it was applied once")
+	})
 }

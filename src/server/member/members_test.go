@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,27 +22,14 @@ import (
 // newcomer is a member that joins a running cluster; its peer port is there before it is.
 type newcomer struct {
 	*Member
-	cfg     *config.Config
-	url     string
-	handler atomic.Pointer[http.Handler]
+	*port
+	cfg *config.Config
 }
 
 func newNewcomer(t testing.TB, name string) *newcomer {
 	t.Helper()
-	n := new(newcomer)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		handler := n.handler.Load()
-		if handler == nil {
-			http.Error(w, "not there", http.StatusServiceUnavailable)
-			return
-		}
-		(*handler).ServeHTTP(w, r)
-	}))
-	t.Cleanup(func() {
-		server.CloseClientConnections()
-		server.Close()
-	})
-	n.url, n.cfg = server.URL, settings(t, name, server.URL)
+	n := &newcomer{port: listen(t, "127.0.0.1:1003")}
+	n.cfg = settings(t, name, n.url)
 	n.cfg.Cluster.InitialClusterState = config.ClusterStateExisting
 	lenient(n.cfg)
 	return n
@@ -61,15 +47,15 @@ func (n *newcomer) start(t testing.TB, members []membership.Member) {
 		parts = append(parts, name+"="+strings.Join(m.PeerURLs, ","+name+"="))
 	}
 	n.cfg.Cluster.InitialCluster = strings.Join(parts, ",")
-	NewWithT(t).Eventually(func() bool { return slices.ContainsFunc(members, reportsClusterVersion) }, "30s").Should(BeTrue())
+	reports := func(m membership.Member) bool { return reportsClusterVersion(t, m) }
+	NewWithT(t).Eventually(func() bool { return slices.ContainsFunc(members, reports) }, soon).Should(BeTrue())
 	n.Member = begin(t, n.cfg)
-	handler := n.PeerHandler()
-	n.handler.Store(&handler)
+	n.serve(n.PeerHandler())
 }
 
 // reportsClusterVersion is false for a moment after the first election, and no member can join then.
-func reportsClusterVersion(m membership.Member) bool {
-	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+func reportsClusterVersion(t testing.TB, m membership.Member) bool {
+	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: networkOf(t).Host("test").DialContext}}
 	response, err := client.Get(m.PeerURLs[0] + "/version")
 	if err != nil {
 		return false
@@ -82,25 +68,6 @@ func reportsClusterVersion(m membership.Member) bool {
 // lenient lets members be changed without the waits of --strict-reconfig-check.
 func lenient(cfg *config.Config) { cfg.Cluster.StrictReconfigCheck = false }
 
-func soonCtx(t testing.TB) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// leading waits until the running members of c agree on a leader, and returns it and a follower.
-func (c *trio) leading(t testing.TB) (leader, follower *Member) {
-	t.Helper()
-	leader = c.members[c.awaitLeader(t)]
-	for i, m := range c.members {
-		if m != leader && c.handlers[i].Load() != nil {
-			follower = m
-		}
-	}
-	return leader, follower
-}
-
 // expectSameMembers waits until all members list the same, in memory, in their rows and in raft.
 func expectSameMembers(t testing.TB, members ...*Member) {
 	t.Helper()
@@ -112,7 +79,7 @@ func expectSameMembers(t testing.TB, members ...*Member) {
 			}
 		}
 		return true
-	}, "30s").Should(BeTrue())
+	}, soon).Should(BeTrue())
 	want := members[0].Members()
 	for _, m := range members {
 		view := m.backend().View()
@@ -142,116 +109,121 @@ func expectSameMembers(t testing.TB, members ...*Member) {
 
 // A learner is added, started, promoted, moved to another URL and removed, each through another member than the leader.
 func TestMembersComeAndGo(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, lenient)
-	c.start(t, 0, 1, 2)
-	leader, follower := c.leading(t)
-	n := newNewcomer(t, "m3")
-	added, all, err := follower.AddMember(soonCtx(t), []string{n.url}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(all).To(HaveLen(4))
-	w.Expect(all).To(ContainElement(added))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		c.start(t, 0, 1, 2)
+		leader, follower := c.leading(t)
+		n := newNewcomer(t, "m3")
+		added, all, err := follower.AddMember(soonCtx(t), []string{n.url}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(all).To(HaveLen(4))
+		w.Expect(all).To(ContainElement(added))
 
-	_, err = follower.PromoteMember(soonCtx(t), added.ID)
-	w.Expect(err).To(MatchError(ErrLearnerNotReady), "etcd#15096: it was never started")
-	n.start(t, all)
-	w.Eventually(n.Ready(), "30s").Should(BeClosed())
-	w.Expect(n.ID()).To(Equal(added.ID))
-	w.Expect(n.IsLearner()).To(BeTrue())
-	expectSameMembers(t, leader, follower, n.Member)
+		_, err = follower.PromoteMember(soonCtx(t), added.ID)
+		w.Expect(err).To(MatchError(ErrLearnerNotReady), "etcd#15096: it was never started")
+		n.start(t, all)
+		w.Eventually(n.Ready(), soon).Should(BeClosed())
+		w.Expect(n.ID()).To(Equal(added.ID))
+		w.Expect(n.IsLearner()).To(BeTrue())
+		expectSameMembers(t, leader, follower, n.Member)
 
-	w.Eventually(func() error { _, err := follower.PromoteMember(soonCtx(t), added.ID); return err }, "30s").Should(Succeed())
-	w.Eventually(n.IsLearner, "30s").Should(BeFalse())
-	_, err = follower.PromoteMember(soonCtx(t), added.ID)
-	w.Expect(err).To(MatchError(membership.ErrNotLearner))
-	expectSameMembers(t, leader, follower, n.Member)
+		w.Eventually(func() error { _, err := follower.PromoteMember(soonCtx(t), added.ID); return err }, soon).Should(Succeed())
+		w.Eventually(n.IsLearner, soon).Should(BeFalse())
+		_, err = follower.PromoteMember(soonCtx(t), added.ID)
+		w.Expect(err).To(MatchError(membership.ErrNotLearner))
+		expectSameMembers(t, leader, follower, n.Member)
 
-	moved := strings.Replace(n.url, "127.0.0.1", "localhost", 1)
-	all, err = n.UpdateMember(soonCtx(t), added.ID, []string{moved})
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(all).To(ContainElement(HaveField("PeerURLs", []string{moved})))
-	expectSameMembers(t, leader, follower, n.Member)
-	leader.put(t, "a", "1")
+		moved := n.alias(t, "127.0.0.1:1004")
+		all, err = n.UpdateMember(soonCtx(t), added.ID, []string{moved})
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(all).To(ContainElement(HaveField("PeerURLs", []string{moved})))
+		expectSameMembers(t, leader, follower, n.Member)
+		leader.put(t, "a", "1")
 
-	all, err = n.RemoveMember(soonCtx(t), added.ID)
-	w.Expect(err).NotTo(HaveOccurred(), "it stays for its own answer")
-	w.Expect(all).To(HaveLen(3))
-	w.Eventually(n.Removed(), "30s").Should(BeClosed())
-	n.Stop()
-	expectSameMembers(t, c.members[:]...)
-	_, err = follower.RemoveMember(soonCtx(t), added.ID)
-	w.Expect(err).To(MatchError(membership.ErrIDRemoved))
-	_, err = follower.PromoteMember(soonCtx(t), added.ID)
-	w.Expect(err).To(MatchError(membership.ErrIDNotFound))
+		all, err = n.RemoveMember(soonCtx(t), added.ID)
+		w.Expect(err).NotTo(HaveOccurred(), "it stays for its own answer")
+		w.Expect(all).To(HaveLen(3))
+		w.Eventually(n.Removed(), soon).Should(BeClosed())
+		n.Stop()
+		expectSameMembers(t, c.members[:]...)
+		_, err = follower.RemoveMember(soonCtx(t), added.ID)
+		w.Expect(err).To(MatchError(membership.ErrIDRemoved))
+		_, err = follower.PromoteMember(soonCtx(t), added.ID)
+		w.Expect(err).To(MatchError(membership.ErrIDNotFound))
 
-	n.Member = begin(t, n.cfg) // it does not come back
-	w.Eventually(n.Removed(), "30s").Should(BeClosed())
+		n.Member = begin(t, n.cfg) // it does not come back
+		w.Eventually(n.Removed(), soon).Should(BeClosed())
+	})
 }
 
 // etcd#19557, etcd#21694: what a change did is still so after every member was restarted, with and without its database.
 func TestChangesOfMembershipSurviveRestarts(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) { lenient(cfg); cfg.Limits.MaxLearners = 2 })
-	c.start(t, 0, 1, 2)
-	leader, follower := c.leading(t)
-	n := newNewcomer(t, "m3")
-	n.cfg.Limits.MaxLearners = 2
-	voter, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	n.start(t, all)
-	w.Eventually(func() error { _, err := follower.PromoteMember(soonCtx(t), voter.ID); return err }, "30s").Should(Succeed())
-	learner, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	_, err = leader.UpdateMember(soonCtx(t), learner.ID, []string{"http://127.0.0.1:3"})
-	w.Expect(err).NotTo(HaveOccurred())
-	gone, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:4"}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	_, err = leader.RemoveMember(soonCtx(t), gone.ID)
-	w.Expect(err).NotTo(HaveOccurred())
-	expectSameMembers(t, append(c.members[:], n.Member)...)
-	want := leader.Members()
-
-	for i := range c.members {
-		c.stop(i)
-		c.start(t, i)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) { lenient(cfg); cfg.Limits.MaxLearners = 2 })
+		c.start(t, 0, 1, 2)
+		leader, follower := c.leading(t)
+		n := newNewcomer(t, "m3")
+		n.cfg.Limits.MaxLearners = 2
+		voter, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		n.start(t, all)
+		w.Eventually(func() error { _, err := follower.PromoteMember(soonCtx(t), voter.ID); return err }, soon).Should(Succeed())
+		learner, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		_, err = leader.UpdateMember(soonCtx(t), learner.ID, []string{"http://127.0.0.1:3"})
+		w.Expect(err).NotTo(HaveOccurred())
+		gone, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:4"}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		_, err = leader.RemoveMember(soonCtx(t), gone.ID)
+		w.Expect(err).NotTo(HaveOccurred())
 		expectSameMembers(t, append(c.members[:], n.Member)...)
-		w.Expect(c.members[i].Members()).To(Equal(want))
-		w.Expect(c.members[i].store.Cluster().IsLearner(learner.ID)).To(BeTrue())
-		w.Expect(c.members[i].store.Cluster().Removed()).To(Equal([]uint64{gone.ID}))
-	}
+		want := leader.Members()
+
+		for i := range c.members {
+			c.stop(i)
+			c.start(t, i)
+			expectSameMembers(t, append(c.members[:], n.Member)...)
+			w.Expect(c.members[i].Members()).To(Equal(want))
+			w.Expect(c.members[i].store.Cluster().IsLearner(learner.ID)).To(BeTrue())
+			w.Expect(c.members[i].store.Cluster().Removed()).To(Equal([]uint64{gone.ID}))
+		}
+	})
 }
 
 // The last voter stays, whatever the flags say: without it no member could apply anything any more.
 func TestLastVoterStays(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	m := beginReady(t, cfg)
-	_, err := m.RemoveMember(soonCtx(t), m.id)
-	w.Expect(err).To(MatchError(ErrNotEnoughStarted))
-	lenient(cfg)
-	_, err = m.RemoveMember(soonCtx(t), m.id)
-	w.Expect(err).To(MatchError(membership.ErrLastVoter))
-	m.put(t, "still", "here")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		m := beginReady(t, cfg)
+		_, err := m.RemoveMember(soonCtx(t), m.id)
+		w.Expect(err).To(MatchError(ErrNotEnoughStarted))
+		lenient(cfg)
+		_, err = m.RemoveMember(soonCtx(t), m.id)
+		w.Expect(err).To(MatchError(membership.ErrLastVoter))
+		m.put(t, "still", "here")
+	})
 }
 
 // While a leader is removed, through itself or another member, the cluster goes on without an election timeout.
 func TestLeaderIsRemovedWithoutAPause(t *testing.T) {
+	t.Parallel()
 	for _, through := range []string{"itself", "another member"} {
-		t.Run(through, func(t *testing.T) {
+		runSimulated(t, through, func(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, func(cfg *config.Config) {
 				lenient(cfg)
 				cfg.Raft.HeartbeatInterval, cfg.Raft.ElectionTimeout = 100*time.Millisecond, 40*time.Second
 			})
 			for i := range c.cfgs {
-				c.members[i] = begin(t, c.cfgs[i])
-				handler := c.members[i].PeerHandler()
-				c.handlers[i].Store(&handler)
+				c.launch(t, i)
 			}
 			w.Eventually(func() <-chan struct{} { // nobody wants to wait for the election timeout
 				c.members[0].node.Campaign()
 				return c.members[0].Ready()
-			}, "30s", "500ms").Should(BeClosed())
+			}, soon, "500ms").Should(BeClosed())
 			leader, follower := c.leading(t)
 			at := leader
 			if through != "itself" {
@@ -261,8 +233,8 @@ func TestLeaderIsRemovedWithoutAPause(t *testing.T) {
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(left).To(HaveLen(2))
 			// One that is forwarded to a leader on its way out may be lost, so it may have to be repeated.
-			w.Eventually(func() int64 { return follower.tryPut(t, "a", 3*time.Second) }, "30s").ShouldNot(BeZero())
-			w.Eventually(leader.Removed(), "30s").Should(BeClosed())
+			w.Eventually(func() int64 { return follower.tryPut(t, "a", 3*time.Second) }, soon).ShouldNot(BeZero())
+			w.Eventually(leader.Removed(), soon).Should(BeClosed())
 			w.Expect(follower.node.Leader()).NotTo(Equal(leader.id))
 		})
 	}
@@ -270,90 +242,98 @@ func TestLeaderIsRemovedWithoutAPause(t *testing.T) {
 
 // Changes that come at once wait for each other instead of being lost.
 func TestChangesOfMembershipAtOnce(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) { lenient(cfg); cfg.Limits.MaxLearners = 100 })
-	c.start(t, 0, 1, 2)
-	results := make(chan error, 12)
-	for i := range 12 {
-		go func() {
-			_, _, err := c.members[i%3].AddMember(soonCtx(t), []string{"http://127.0.0.1:" + string(rune('0'+i%10)) + string(rune('0'+i/10))}, true)
-			results <- err
-		}()
-	}
-	for range 12 {
-		w.Expect(<-results).To(Succeed())
-	}
-	w.Eventually(c.members[0].Members, "30s").Should(HaveLen(15))
-	expectSameMembers(t, c.members[:]...)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) { lenient(cfg); cfg.Limits.MaxLearners = 100 })
+		c.start(t, 0, 1, 2)
+		results := make(chan error, 12)
+		for i := range 12 {
+			go func() {
+				_, _, err := c.members[i%3].AddMember(soonCtx(t), []string{"http://127.0.0.1:" + string(rune('0'+i%10)) + string(rune('0'+i/10))}, true)
+				results <- err
+			}()
+		}
+		for range 12 {
+			w.Expect(<-results).To(Succeed())
+		}
+		w.Eventually(c.members[0].Members, soon).Should(HaveLen(15))
+		expectSameMembers(t, c.members[:]...)
+	})
 }
 
 // One who adds, removes and adds within a second means another member each time.
 func TestMemberIsAddedAgainInTheSameSecond(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	lenient(cfg)
-	m := beginReady(t, cfg)
-	seen := map[uint64]bool{}
-	for range 5 {
-		added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
-		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(seen[added.ID]).To(BeFalse())
-		seen[added.ID] = true
-		_, err = m.RemoveMember(soonCtx(t), added.ID)
-		w.Expect(err).NotTo(HaveOccurred())
-	}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		lenient(cfg)
+		m := beginReady(t, cfg)
+		seen := map[uint64]bool{}
+		for range 5 {
+			added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+			w.Expect(err).NotTo(HaveOccurred())
+			w.Expect(seen[added.ID]).To(BeFalse())
+			seen[added.ID] = true
+			_, err = m.RemoveMember(soonCtx(t), added.ID)
+			w.Expect(err).NotTo(HaveOccurred())
+		}
+	})
 }
 
 func TestMoveLeader(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, lenient)
-	c.start(t, 0, 1, 2)
-	leader, follower := c.leading(t)
-	w.Expect(follower.MoveLeader(soonCtx(t), leader.id)).To(MatchError(ErrNotLeader))
-	learner, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(leader.MoveLeader(soonCtx(t), learner.ID)).To(MatchError(ErrBadTransferee))
-	w.Expect(leader.MoveLeader(soonCtx(t), 77)).To(MatchError(ErrBadTransferee))
-	w.Expect(leader.MoveLeader(soonCtx(t), leader.id)).To(Succeed())
-	term := leader.node.Term()
-	w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
-	w.Expect(leader.node.Leader()).To(Equal(follower.id))
-	w.Expect(leader.node.Term()).To(Equal(term + 1))
-	w.Eventually(follower.node.Leader, "30s").Should(Equal(follower.id))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		c.start(t, 0, 1, 2)
+		leader, follower := c.leading(t)
+		w.Expect(follower.MoveLeader(soonCtx(t), leader.id)).To(MatchError(ErrNotLeader))
+		learner, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(leader.MoveLeader(soonCtx(t), learner.ID)).To(MatchError(ErrBadTransferee))
+		w.Expect(leader.MoveLeader(soonCtx(t), 77)).To(MatchError(ErrBadTransferee))
+		w.Expect(leader.MoveLeader(soonCtx(t), leader.id)).To(Succeed())
+		term := leader.node.Term()
+		w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
+		w.Expect(leader.node.Leader()).To(Equal(follower.id))
+		w.Expect(leader.node.Term()).To(Equal(term + 1))
+		w.Eventually(follower.node.Leader, soon).Should(Equal(follower.id))
 
-	c.stop(slices.Index(c.members[:], leader))
-	short, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	w.Expect(follower.MoveLeader(short, leader.id)).To(MatchError(ErrTransferTimeout))
-	follower.put(t, "it", "still leads")
+		c.stop(c.indexOf(leader))
+		short, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		w.Expect(follower.MoveLeader(short, leader.id)).To(MatchError(ErrTransferTimeout))
+		follower.put(t, "it", "still leads")
+	})
 }
 
 // Captured from etcd 3.7.3.
 func TestPromotionOverThePeerPort(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	lenient(cfg)
-	m := beginReady(t, cfg)
-	learner, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	for _, r := range []struct {
-		method, id, body string
-		code             int
-	}{
-		{"GET", "1", "Method Not Allowed\n", 405},
-		{"POST", "1", "membership: ID not found\n", 404},
-		{"POST", "abc", "member abc not found in cluster\n", 404},
-		{"POST", fmt.Sprint(m.id), "membership: can only promote a learner member\n", 412},
-		{"POST", fmt.Sprint(learner.ID), "etcdserver: can only promote a learner member which is in sync with leader\n", 412},
-	} {
-		answer := httptest.NewRecorder()
-		m.PeerHandler().ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), r.method, "/members/promote/"+r.id, nil))
-		w.Expect(answer.Code).To(Equal(r.code))
-		w.Expect(answer.Body.String()).To(Equal(r.body))
-		if r.method == "GET" {
-			w.Expect(answer.Header().Get("Allow")).To(Equal("POST"))
-			continue
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		lenient(cfg)
+		m := beginReady(t, cfg)
+		learner, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		for _, r := range []struct {
+			method, id, body string
+			code             int
+		}{
+			{"GET", "1", "Method Not Allowed\n", 405},
+			{"POST", "1", "membership: ID not found\n", 404},
+			{"POST", "abc", "member abc not found in cluster\n", 404},
+			{"POST", fmt.Sprint(m.id), "membership: can only promote a learner member\n", 412},
+			{"POST", fmt.Sprint(learner.ID), "etcdserver: can only promote a learner member which is in sync with leader\n", 412},
+		} {
+			answer := httptest.NewRecorder()
+			m.PeerHandler().ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), r.method, "/members/promote/"+r.id, nil))
+			w.Expect(answer.Code).To(Equal(r.code))
+			w.Expect(answer.Body.String()).To(Equal(r.body))
+			if r.method == "GET" {
+				w.Expect(answer.Header().Get("Allow")).To(Equal("POST"))
+				continue
+			}
+			w.Expect(answer.Header().Get("X-Etcd-Cluster-ID")).To(Equal(membership.FormatID(m.clusterID)))
 		}
-		w.Expect(answer.Header().Get("X-Etcd-Cluster-ID")).To(Equal(membership.FormatID(m.clusterID)))
-	}
+	})
 }

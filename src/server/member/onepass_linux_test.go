@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	. "github.com/onsi/gomega"
 )
@@ -22,12 +23,14 @@ func bytesRead(t *testing.T) (n float64) {
 
 // The count is that of the whole process, so this test must not run in parallel with others.
 func TestReceivedDatabaseIsReadOnce(t *testing.T) {
-	const rows, rowBytes = 200, 20_000
-	m := quiet(t)
-	for i := range rows {
-		m.put(t, fmt.Sprint(i), strings.Repeat("v", rowBytes))
-	}
-	before := bytesRead(t)
-	noError(t, m.install(t, received(t, m)))
-	NewWithT(t).Expect((bytesRead(t)-before)/(rows*rowBytes)).To(BeNumerically("~", 2.3, 0.4), "one pass to send it, and one to receive it")
+	synctest.Test(t, func(t *testing.T) {
+		const rows, rowBytes = 200, 20_000
+		m := quiet(t, alone(t))
+		for i := range rows {
+			m.put(t, fmt.Sprint(i), strings.Repeat("v", rowBytes))
+		}
+		before := bytesRead(t)
+		noError(t, m.install(t, received(t, m)))
+		NewWithT(t).Expect((bytesRead(t)-before)/(rows*rowBytes)).To(BeNumerically("~", 2.3, 0.4), "one pass to send it, and one to receive it")
+	})
 }

@@ -17,77 +17,73 @@ func (c *trio) replace(t *testing.T, i int, token string) {
 	c.launch(t, i)
 }
 
-// launch is start for one member that may have to wait for others.
-func (c *trio) launch(t *testing.T, i int) {
-	t.Helper()
-	c.members[i] = begin(t, c.cfgs[i])
-	handler := c.members[i].PeerHandler()
-	c.handlers[i].Store(&handler)
-}
-
 func TestClusterIsRebuiltInPlace(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	c.members[0].put(t, "in", "the old one")
-	old := c.members[2]
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		c.members[0].put(t, "in", "the old one")
+		old := c.members[2]
 
-	c.replace(t, 0, "new")
-	first := c.members[0]
-	waits := And(HaveLen(1), ContainElement(MatchError(And(HavePrefix(ErrOtherCluster.Error()), ContainSubstring(c.servers[1].URL), ContainSubstring(c.servers[2].URL)))))
-	reasons := func() []error { list, _ := c.members[0].Health(); return list }
-	w.Eventually(reasons, "30s").Should(waits)
-	old.put(t, "while", "one is replaced")
-	w.Expect(first.Ready()).NotTo(BeClosed())
-	w.Eventually(first.NotFounded, "30s").ShouldNot(Succeed(), "clients of the old cluster must not read the new one")
+		c.replace(t, 0, "new")
+		first := c.members[0]
+		waits := And(HaveLen(1), ContainElement(MatchError(And(HavePrefix(ErrOtherCluster.Error()), ContainSubstring(c.ports[1].url), ContainSubstring(c.ports[2].url)))))
+		reasons := func() []error { list, _ := c.members[0].Health(); return list }
+		w.Eventually(reasons, soon).Should(waits)
+		old.put(t, "while", "one is replaced")
+		w.Expect(first.Ready()).NotTo(BeClosed())
+		w.Eventually(first.NotFounded, soon).ShouldNot(Succeed(), "clients of the old cluster must not read the new one")
 
-	// One that is restarted while it waits goes on waiting.
-	c.stop(0)
-	c.launch(t, 0)
-	w.Eventually(reasons, "30s").Should(waits)
+		// One that is restarted while it waits goes on waiting.
+		c.stop(0)
+		c.launch(t, 0)
+		w.Eventually(reasons, soon).Should(waits)
 
-	c.replace(t, 1, "new")
-	for _, m := range c.members[:2] {
-		w.Eventually(m.Ready(), "30s").Should(BeClosed())
-		w.Eventually(func() []error { list, _ := m.Health(); return list }, "30s").Should(BeEmpty())
-		w.Eventually(m.NotFounded, "30s").Should(Succeed())
-	}
-	c.members[0].put(t, "in", "the new one")
-	w.Expect(old.get(t, "in")).To(Equal("the old one"))
-	w.Expect(old.Removed()).NotTo(BeClosed())
+		c.replace(t, 1, "new")
+		for _, m := range c.members[:2] {
+			w.Eventually(m.Ready(), soon).Should(BeClosed())
+			w.Eventually(func() []error { list, _ := m.Health(); return list }, soon).Should(BeEmpty())
+			w.Eventually(m.NotFounded, soon).Should(Succeed())
+		}
+		c.members[0].put(t, "in", "the new one")
+		w.Expect(old.get(t, "in")).To(Equal("the old one"))
+		w.Expect(old.Removed()).NotTo(BeClosed())
 
-	// Of the new cluster, a restart may find only the member that still belongs to the old one.
-	c.stop(0)
-	c.stop(1)
-	c.launch(t, 0)
-	w.Eventually(reasons, "30s").Should(HaveLen(1))
-	w.Expect(c.members[0].NotFounded()).To(Succeed())
-	c.launch(t, 1)
-	w.Eventually(c.members[0].Ready(), "30s").Should(BeClosed())
+		// Of the new cluster, a restart may find only the member that still belongs to the old one.
+		c.stop(0)
+		c.stop(1)
+		c.launch(t, 0)
+		w.Eventually(reasons, soon).Should(HaveLen(1))
+		w.Expect(c.members[0].NotFounded()).To(Succeed())
+		c.launch(t, 1)
+		w.Eventually(c.members[0].Ready(), soon).Should(BeClosed())
 
-	// The old directory can not come back: most of its members belong to another cluster.
-	c.stop(2)
-	w.Expect(refused(t, c.cfgs[2])).To(MatchError(ContainSubstring("belongs to cluster")))
-	c.replace(t, 2, "new")
-	w.Eventually(c.members[2].Ready(), "30s").Should(BeClosed())
-	w.Expect(c.members[2].ReadIndex(t.Context())).To(Succeed())
-	w.Expect(c.members[2].get(t, "in")).To(Equal("the new one"))
+		// The old directory can not come back: most of its members belong to another cluster.
+		c.stop(2)
+		w.Expect(refused(t, c.cfgs[2])).To(MatchError(ContainSubstring("belongs to cluster")))
+		c.replace(t, 2, "new")
+		w.Eventually(c.members[2].Ready(), soon).Should(BeClosed())
+		w.Expect(c.members[2].ReadIndex(t.Context())).To(Succeed())
+		w.Expect(c.members[2].get(t, "in")).To(Equal("the new one"))
+	})
 }
 
 // The cluster id follows from all founders, so members of a new cluster wait for each other if one has another list of them: telling of
 // the token alone would lead astray.
 func TestWhoWaitsIsToldAllThatMakesACluster(t *testing.T) {
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.cfgs[1].Cluster.InitialCluster += ",m3=http://127.0.0.1:3"
-	c.launch(t, 0)
-	m, logs := observed(t, c.cfgs[1])
-	w.Eventually(m.NotFounded, "30s").Should(MatchError(ErrOtherCluster))
-	warnings := func() []observer.LoggedEntry {
-		return logs.FilterMessage("no leader; waiting for peers that belong to another cluster").All()
-	}
-	w.Eventually(warnings, "30s").ShouldNot(BeEmpty())
-	for _, advice := range []string{"if-this-cluster-replaces-theirs", "if-not"} {
-		w.Expect(warnings()[0].ContextMap()).To(HaveKeyWithValue(advice, ContainSubstring("--initial-cluster and --initial-cluster-token")))
-	}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.cfgs[1].Cluster.InitialCluster += ",m3=http://127.0.0.1:3"
+		c.launch(t, 0)
+		m, logs := observed(t, c.cfgs[1])
+		w.Eventually(m.NotFounded, soon).Should(MatchError(ErrOtherCluster))
+		warnings := func() []observer.LoggedEntry {
+			return logs.FilterMessage("no leader; waiting for peers that belong to another cluster").All()
+		}
+		w.Eventually(warnings, soon).ShouldNot(BeEmpty())
+		for _, advice := range []string{"if-this-cluster-replaces-theirs", "if-not"} {
+			w.Expect(warnings()[0].ContextMap()).To(HaveKeyWithValue(advice, ContainSubstring("--initial-cluster and --initial-cluster-token")))
+		}
+	})
 }

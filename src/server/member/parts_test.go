@@ -24,13 +24,6 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // runWith starts a member, puts each value under the key "a", stops the member and returns the path of its database.
 func runWith(t *testing.T, cfg *config.Config, values ...string) string {
 	t.Helper()
@@ -38,16 +31,9 @@ func runWith(t *testing.T, cfg *config.Config, values ...string) string {
 	for _, value := range values {
 		m.put(t, "a", value)
 	}
-	NewWithT(t).Eventually(m.takingSnapshot, "30s").Should(BeFalse())
+	NewWithT(t).Eventually(m.takingSnapshot, soon).Should(BeFalse())
 	m.Stop()
 	return m.store.Path()
-}
-
-func copyFile(t *testing.T, from, to string) {
-	t.Helper()
-	data, err := os.ReadFile(from)
-	noError(t, err)
-	noError(t, os.WriteFile(to, data, 0o600))
 }
 
 // restoredFrom restores a database with the IDs that every cluster of one has in these tests.
@@ -106,19 +92,20 @@ func expectRejected(t *testing.T, cfg *config.Config, wanted ...string) error {
 }
 
 func TestRestoredDatabaseBesideAnOldLogIsRefused(t *testing.T) {
+	t.Parallel()
 	const wanted = "is from before the restore"
-	t.Run("on another disk", func(t *testing.T) {
+	runSimulated(t, "on another disk", func(t *testing.T) {
 		old := alone(t)
 		cfg := restoredFrom(t, runWith(t, old, "1"))
 		cfg.WALDir = old.WALPath()
 		expectRejected(t, cfg, wanted, filepath.Join(cfg.MemberDir(), "wal"))
 	})
-	t.Run("copied over db", func(t *testing.T) {
+	runSimulated(t, "copied over db", func(t *testing.T) {
 		cfg := alone(t)
 		copyFile(t, dbOf(restoredFrom(t, runWith(t, cfg, "1"))), dbOf(cfg))
 		expectRejected(t, cfg, wanted)
 	})
-	t.Run("of an earlier restore", func(t *testing.T) {
+	runSimulated(t, "of an earlier restore", func(t *testing.T) {
 		saved := runWith(t, alone(t), "1")
 		cfg := restoredFrom(t, saved)
 		runWith(t, cfg, "2")
@@ -128,19 +115,24 @@ func TestRestoredDatabaseBesideAnOldLogIsRefused(t *testing.T) {
 }
 
 func TestRestoredLogBesideAnOldDatabaseIsRefused(t *testing.T) {
-	cfg := alone(t)
-	cfg.WALDir = restoredFrom(t, runWith(t, cfg, "1")).WALPath()
-	err := expectRejected(t, cfg, "do not belong together", "--skip-hash-check", "--wal-dir "+cfg.WALDir)
-	NewWithT(t).Expect(err).NotTo(MatchError(ContainSubstring("rebuild")))
+	simulate(t, func(t *testing.T) {
+		cfg := alone(t)
+		cfg.WALDir = restoredFrom(t, runWith(t, cfg, "1")).WALPath()
+		err := expectRejected(t, cfg, "do not belong together", "--skip-hash-check", "--wal-dir "+cfg.WALDir)
+		NewWithT(t).Expect(err).NotTo(MatchError(ContainSubstring("rebuild")))
+	})
 }
 
 func TestRestoredLogDoesNotRebuildTheDatabase(t *testing.T) {
-	cfg := restoredFrom(t, runWith(t, alone(t), "1"))
-	noError(t, os.RemoveAll(cfg.SnapDir()))
-	expectRejected(t, cfg, "the database is missing", "restore the latest backup")
+	simulate(t, func(t *testing.T) {
+		cfg := restoredFrom(t, runWith(t, alone(t), "1"))
+		noError(t, os.RemoveAll(cfg.SnapDir()))
+		expectRejected(t, cfg, "the database is missing", "restore the latest backup")
+	})
 }
 
 func TestDatabaseOfAnotherClusterIsRefused(t *testing.T) {
+	t.Parallel()
 	for wanted, other := range map[string]func(*testing.T, *config.Config) string{
 		"no member in common": func(t *testing.T, cfg *config.Config) string {
 			cfg.Cluster.InitialClusterToken = "another"
@@ -149,7 +141,7 @@ func TestDatabaseOfAnotherClusterIsRefused(t *testing.T) {
 		"has term":                      func(t *testing.T, cfg *config.Config) string { runWith(t, cfg); return runWith(t, cfg, "1") },
 		"does not match the last write": func(t *testing.T, cfg *config.Config) string { return runWith(t, cfg, "x", "y", "z") },
 	} {
-		t.Run(wanted, func(t *testing.T) {
+		runSimulated(t, wanted, func(t *testing.T) {
 			cfg := alone(t)
 			own := runWith(t, cfg, "1", "2", "3", "4", "5", "6", "7", "8")
 			copyFile(t, other(t, alone(t)), own)
@@ -161,44 +153,50 @@ func TestDatabaseOfAnotherClusterIsRefused(t *testing.T) {
 }
 
 func TestBackupCopiedOverTheDatabaseIsRefused(t *testing.T) {
-	cfg := alone(t)
-	data, err := os.ReadFile(runWith(t, cfg, "1"))
-	noError(t, err)
-	runWith(t, cfg, "2")
-	sum := sha256.Sum256(data)
-	noError(t, os.WriteFile(dbOf(cfg), append(data, sum[:]...), 0o600))
-	expectRejected(t, cfg, "is a snapshot file that was copied into place", "quoinutl snapshot restore")
+	simulate(t, func(t *testing.T) {
+		cfg := alone(t)
+		data, err := os.ReadFile(runWith(t, cfg, "1"))
+		noError(t, err)
+		runWith(t, cfg, "2")
+		sum := sha256.Sum256(data)
+		noError(t, os.WriteFile(dbOf(cfg), append(data, sum[:]...), 0o600))
+		expectRejected(t, cfg, "is a snapshot file that was copied into place", "quoinutl snapshot restore")
 
-	sum[0]++ // as after etcd has run on the file
-	noError(t, os.WriteFile(dbOf(cfg), append(data, sum[:]...), 0o600))
-	NewWithT(t).Expect(beginReady(t, cfg).get(t, "a")).To(Equal("2"))
+		sum[0]++ // as after etcd has run on the file
+		noError(t, os.WriteFile(dbOf(cfg), append(data, sum[:]...), 0o600))
+		NewWithT(t).Expect(beginReady(t, cfg).get(t, "a")).To(Equal("2"))
+	})
 }
 
 func TestAdviceForADamagedLog(t *testing.T) {
-	overwrite := func(cfg *config.Config) {
-		noError(t, os.WriteFile(filepath.Join(cfg.WALPath(), "0000000000000000-0000000000000000.wal"), []byte("this is no segment"), 0o600))
-	}
-	w := NewWithT(t)
-	cfg := alone(t)
-	runWith(t, cfg, "1")
-	overwrite(cfg)
-	w.Expect(expectRejected(t, cfg, "only voting member", "quoinutl salvage --data-dir "+cfg.DataDir)).NotTo(MatchError(ContainSubstring("add it again")))
+	simulate(t, func(t *testing.T) {
+		overwrite := func(cfg *config.Config) {
+			noError(t, os.WriteFile(filepath.Join(cfg.WALPath(), "0000000000000000-0000000000000000.wal"), []byte("this is no segment"), 0o600))
+		}
+		w := NewWithT(t)
+		cfg := alone(t)
+		runWith(t, cfg, "1")
+		overwrite(cfg)
+		w.Expect(expectRejected(t, cfg, "only voting member", "quoinutl salvage --data-dir "+cfg.DataDir)).NotTo(MatchError(ContainSubstring("add it again")))
 
-	c := newTrio(t, nil)
-	c.start(t, 0, 1)
-	c.stop(0)
-	overwrite(c.cfgs[0])
-	c.cfgs[0].Storage.MaxRepairs = 0
-	expectRejected(t, c.cfgs[0], "move "+c.cfgs[0].DataDir+" aside", "rejoins by itself")
+		c := newTrio(t, nil)
+		c.start(t, 0, 1)
+		c.stop(0)
+		overwrite(c.cfgs[0])
+		c.cfgs[0].Storage.MaxRepairs = 0
+		expectRejected(t, c.cfgs[0], "move "+c.cfgs[0].DataDir+" aside", "rejoins by itself")
+	})
 }
 
 func TestUnreadableLogIsAPermissionProblem(t *testing.T) {
-	cfg := alone(t)
-	runWith(t, cfg, "1")
-	noError(t, os.Remove(dbOf(cfg))) // nothing else shows that the member has run
-	_, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(error) {}, FS: unreadable{vfs.OS()}})
-	NewWithT(t).Expect(err).To(MatchError(And(ContainSubstring("permission denied"), ContainSubstring("chown"), ContainSubstring(cfg.WALPath()))))
-	NewWithT(t).Expect(dbOf(cfg)).NotTo(BeAnExistingFile())
+	simulate(t, func(t *testing.T) {
+		cfg := alone(t)
+		runWith(t, cfg, "1")
+		noError(t, os.Remove(dbOf(cfg))) // nothing else shows that the member has run
+		_, err := Start(withDefaults(t, Options{Config: cfg, Fatal: func(error) {}, FS: unreadable{vfs.OS()}}))
+		NewWithT(t).Expect(err).To(MatchError(And(ContainSubstring("permission denied"), ContainSubstring("chown"), ContainSubstring(cfg.WALPath()))))
+		NewWithT(t).Expect(dbOf(cfg)).NotTo(BeAnExistingFile())
+	})
 }
 
 type unreadable struct{ vfs.FS }
@@ -208,16 +206,17 @@ func (unreadable) ReadDir(name string) ([]fs.DirEntry, error) {
 }
 
 func TestLostSnapshotFileIsRecreated(t *testing.T) {
+	t.Parallel()
 	for name, lose := range map[string]func(string) error{
 		"missing": os.Remove,
 		"empty":   func(path string) error { return os.Truncate(path, 0) },
 		"damaged": func(path string) error { return os.Truncate(path, 100) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
 			cfg := restoredFrom(t, runWith(t, alone(t), "1")) // its log cannot be replayed from the start
 			m := beginReady(t, cfg)
-			w.Eventually(m.lastSnapshot, "30s").Should(BeNumerically(">", 1))
+			w.Eventually(m.lastSnapshot, soon).Should(BeNumerically(">", 1))
 			_, err := m.proposer.ChangeMembers(soonCtx(t), membership.AddChange(membership.Member{ID: 77, PeerURLs: m.Members()[0].PeerURLs}))
 			w.Expect(err).To(MatchError(membership.ErrPeerURLExists), "a replay must not make it a voter")
 			m.put(t, "a", "2")
@@ -238,17 +237,20 @@ func TestLostSnapshotFileIsRecreated(t *testing.T) {
 }
 
 func TestInterruptedInstallIsCompletedWithoutItsSnapshotFile(t *testing.T) {
-	m, last := stopped(t)
-	receive(t, m, last+100)
-	noError(t, os.Remove(filepath.Join(m.cfg.SnapDir(), fmt.Sprintf("%016x-%016x.snap", m.node.Term(), last+100))))
-	NewWithT(t).Expect(beginReady(t, m.cfg).lastSnapshot()).To(Equal(last + 100))
+	simulate(t, func(t *testing.T) {
+		m, last := stopped(t)
+		receive(t, m, last+100)
+		noError(t, os.Remove(filepath.Join(m.cfg.SnapDir(), fmt.Sprintf("%016x-%016x.snap", m.node.Term(), last+100))))
+		NewWithT(t).Expect(beginReady(t, m.cfg).lastSnapshot()).To(Equal(last + 100))
+	})
 }
 
 func TestDataNearbyIsNamed(t *testing.T) {
+	t.Parallel()
 	for place, warns := range map[string]bool{
 		"data/default.etcd/member": true, "data/member/member": true, "data": true, "member": true, "sibling/member": false,
 	} {
-		t.Run(place, func(t *testing.T) {
+		runSimulated(t, place, func(t *testing.T) {
 			w := NewWithT(t)
 			cfg := alone(t)
 			log := filepath.Join(cfg.DataDir, place, "wal")
@@ -256,7 +258,7 @@ func TestDataNearbyIsNamed(t *testing.T) {
 			noError(t, os.MkdirAll(log, 0o700))
 			noError(t, os.WriteFile(filepath.Join(log, "0000000000000000-0000000000000000.wal"), nil, 0o600))
 			core, logs := observer.New(zap.WarnLevel)
-			m, err := Start(Options{Config: cfg, Logger: zap.New(core), Fatal: func(error) {}})
+			m, err := Start(withDefaults(t, Options{Config: cfg, Logger: zap.New(core), Fatal: func(error) {}}))
 			noError(t, err)
 			m.Stop()
 			w.Expect(logs.FilterField(zap.Strings("found", []string{log})).Len() == 1).To(Equal(warns))
@@ -266,20 +268,20 @@ func TestDataNearbyIsNamed(t *testing.T) {
 }
 
 func TestMemberStopsWhenItsFilesAreMoved(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows cannot move a directory with open files")
 	}
 	const segment = "member/wal/0000000000000000-0000000000000000.wal"
 	for part, isDamage := range map[string]bool{"member": false, "member/wal": false, "member/snap/db": true, segment: true} {
-		t.Run(part, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, part, func(t *testing.T) {
 			cfg, failed := alone(t), make(chan error, 1)
-			m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { failed <- err }})
+			m, err := Start(withDefaults(t, Options{Config: cfg, Fatal: func(err error) { failed <- err }}))
 			noError(t, err)
 			defer m.Stop()
 			path := filepath.Join(cfg.DataDir, part)
 			noError(t, os.Rename(path, path+".old"))
-			NewWithT(t).Eventually(failed, "30s").Should(Receive(&err))
+			NewWithT(t).Eventually(failed, soon).Should(Receive(&err))
 			NewWithT(t).Expect(err.Error()).To(ContainSubstring(path))
 			NewWithT(t).Expect(damage.As(err) != nil).To(Equal(isDamage))
 		})
@@ -288,17 +290,18 @@ func TestMemberStopsWhenItsFilesAreMoved(t *testing.T) {
 
 // A restart would find an empty directory, and create a new cluster in it.
 func TestSlowDeletionOfTheDirectoryIsNotDamage(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows cannot delete open files")
-	}
-	t.Parallel()
-	w := NewWithT(t)
-	m := beginReady(t, alone(t))
-	m.stopper.Stop() // ends the member's own watch
-	m.stopper.Wait()
-	noError(t, os.Remove(m.store.Path()))
-	var err error
-	m.dir.Watch(nil, func() { noError(t, os.RemoveAll(m.cfg.WALPath())) }, func(fatal error) { err = fatal })
-	w.Expect(err).To(MatchError(ContainSubstring("changed while the member was running")))
-	w.Expect(damage.As(err)).To(BeNil())
+	simulate(t, func(t *testing.T) {
+		if runtime.GOOS == "windows" {
+			t.Skip("Windows cannot delete open files")
+		}
+		w := NewWithT(t)
+		m := beginReady(t, alone(t))
+		m.stopper.Stop() // ends the member's own watch
+		m.stopper.Wait()
+		noError(t, os.Remove(m.store.Path()))
+		var err error
+		m.dir.Watch(nil, func() { noError(t, os.RemoveAll(m.cfg.WALPath())) }, func(fatal error) { err = fatal })
+		w.Expect(err).To(MatchError(ContainSubstring("changed while the member was running")))
+		w.Expect(damage.As(err)).To(BeNil())
+	})
 }

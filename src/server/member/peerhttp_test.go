@@ -26,7 +26,7 @@ func FuzzPeerRequests(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	m := beginReady(f, alone(f))
+	m := beginReady(f, wallClockConfig(f))
 	cluster := membership.FormatID(m.clusterID)
 	f.Add(http.MethodPost, "/leases", "", renew)
 	f.Add(http.MethodPost, "/leases/internal", "", ask)

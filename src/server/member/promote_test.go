@@ -3,72 +3,72 @@ package member
 import (
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/auth"
-	"quoin.dev/server/config"
 	"quoin.dev/server/membership"
 )
 
 func TestPeerPortChecksWhoPromotes(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) { lenient(cfg); cheapPasswords(cfg) })
-	c.start(t, 0, 1, 2)
-	leader, follower := c.leading(t)
-	leader.guardKeys(t)
-	_, root := follower.enter(t, auth.Root)
-	_, user := follower.enter(t, "u")
-	// A request that passes the check fails with 404, because there is no such learner.
-	post := func(token string) int {
-		request, response := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/members/promote/1", nil), httptest.NewRecorder()
-		if token != "" {
-			request.Header.Set("Authorization", token)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		c.start(t, 0, 1, 2)
+		leader, follower := c.leading(t)
+		leader.guardKeys(t)
+		_, root := follower.enter(t, auth.Root)
+		_, user := follower.enter(t, "u")
+		// A request that passes the check fails with 404, because there is no such learner.
+		post := func(token string) int {
+			request, response := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/members/promote/1", nil), httptest.NewRecorder()
+			if token != "" {
+				request.Header.Set("Authorization", token)
+			}
+			leader.PeerHandler().ServeHTTP(response, request)
+			return response.Code
 		}
-		leader.PeerHandler().ServeHTTP(response, request)
-		return response.Code
-	}
-	for token, want := range map[string]int{root: 404, "Bearer " + root: 404, user: 403, "invalid.1": 401, "": 401} {
-		w.Expect(post(token)).To(Equal(want), "token %q", token)
-	}
+		for token, want := range map[string]int{root: 404, "Bearer " + root: 404, user: 403, "invalid.1": 401, "": 401} {
+			w.Expect(post(token)).To(Equal(want), "token %q", token)
+		}
 
-	// etcd and the previous release forward some promotions without credentials.
-	i := slices.Index(c.members[:], follower)
-	next := *c.handlers[i].Load()
-	var older http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/members/promote/") {
-			http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
-			return
-		}
-		next.ServeHTTP(w, r)
+		// etcd and the previous release forward some promotions without credentials.
+		i := c.indexOf(follower)
+		next := *c.ports[i].handler.Load()
+		older := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasPrefix(r.URL.Path, "/members/promote/") {
+				http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
+				return
+			}
+			next.ServeHTTP(w, r)
+		})
+		c.ports[i].serve(older)
+		w.Expect(post("")).To(Equal(404))
+		w.Expect(post(user)).To(Equal(403))
+		c.stop(i)
+		w.Expect(post("")).To(Equal(401), "a member that is down has sent nothing")
 	})
-	c.handlers[i].Store(&older)
-	w.Expect(post("")).To(Equal(404))
-	w.Expect(post(user)).To(Equal(403))
-	c.stop(i)
-	w.Expect(post("")).To(Equal(401), "a member that is down has sent nothing")
 }
 
 func TestFollowerForwardsCredentials(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) { lenient(cfg); cheapPasswords(cfg) })
-	c.start(t, 0, 1, 2)
-	leader, follower := c.leading(t)
-	leader.guardKeys(t)
-	_, root := follower.enter(t, auth.Root)
-	_, user := follower.enter(t, "u")
-	for credentials, want := range map[Credentials]error{
-		{Token: root}:                        membership.ErrIDNotFound,
-		{CommonName: auth.Root}:              membership.ErrIDNotFound,
-		{Token: user, CommonName: auth.Root}: auth.ErrPermissionDenied,
-		{CommonName: "u"}:                    auth.ErrPermissionDenied,
-		{Token: "invalid.1"}:                 auth.ErrInvalidAuthToken,
-	} {
-		w.Expect(follower.PromoteMemberFor(soonCtx(t), credentials, 1)).Error().To(MatchError(want), "%+v", credentials)
-	}
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		c.start(t, 0, 1, 2)
+		leader, follower := c.leading(t)
+		leader.guardKeys(t)
+		_, root := follower.enter(t, auth.Root)
+		_, user := follower.enter(t, "u")
+		for credentials, want := range map[Credentials]error{
+			{Token: root}:                        membership.ErrIDNotFound,
+			{CommonName: auth.Root}:              membership.ErrIDNotFound,
+			{Token: user, CommonName: auth.Root}: auth.ErrPermissionDenied,
+			{CommonName: "u"}:                    auth.ErrPermissionDenied,
+			{Token: "invalid.1"}:                 auth.ErrInvalidAuthToken,
+		} {
+			w.Expect(follower.PromoteMemberFor(soonCtx(t), credentials, 1)).Error().To(MatchError(want), "%+v", credentials)
+		}
+	})
 }

@@ -39,25 +39,26 @@ func (f countingFile) Read(p []byte) (int, error)             { return f.count(f
 func (f countingFile) ReadAt(p []byte, at int64) (int, error) { return f.count(f.File.ReadAt(p, at)) }
 
 func TestStartReadsOnlyTheWALAfterItsSnapshotAndOnce(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	const segmentBytes = 1 << 20
-	files := &countingFS{FS: vfs.OS()}
-	o := repairOptions(t, alone(t))
-	o.FS, o.WALSegmentBytes = files, segmentBytes
-	m, err := Start(o)
-	noError(t, err)
-	t.Cleanup(m.Stop)
-	w.Eventually(m.Ready(), soon).Should(BeClosed())
-	m.put(t, "old", strings.Repeat("v", segmentBytes))
-	m.put(t, "new", strings.Repeat("v", segmentBytes*9/10))
-	m.snapshots.Force()
-	m.put(t, "last", "v")
-	w.Eventually(m.lastSnapshot, soon).ShouldNot(BeZero())
-	m.Stop()
-	files.bytes.Store(0)
-	m, err = Start(o)
-	noError(t, err)
-	m.Stop()
-	w.Expect(files.bytes.Load()).To(BeNumerically("~", segmentBytes, segmentBytes/10))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		const segmentBytes = 1 << 20
+		files := &countingFS{FS: vfs.OS()}
+		o := repairOptions(t, alone(t))
+		o.FS, o.WALSegmentBytes = files, segmentBytes
+		m, err := Start(o)
+		noError(t, err)
+		t.Cleanup(m.Stop)
+		w.Eventually(m.Ready(), soon).Should(BeClosed())
+		m.put(t, "old", strings.Repeat("v", segmentBytes))
+		m.put(t, "new", strings.Repeat("v", segmentBytes*9/10))
+		m.snapshots.Force()
+		m.put(t, "last", "v")
+		w.Eventually(m.lastSnapshot, soon).ShouldNot(BeZero())
+		m.Stop()
+		files.bytes.Store(0)
+		m, err = Start(o)
+		noError(t, err)
+		m.Stop()
+		w.Expect(files.bytes.Load()).To(BeNumerically("~", segmentBytes, segmentBytes/10))
+	})
 }

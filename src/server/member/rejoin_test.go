@@ -6,10 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	. "github.com/onsi/gomega"
-	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/cluster/peerhttp"
@@ -36,7 +34,7 @@ func (c *trio) backUp(t *testing.T, i int) (rollBack func()) {
 	original := c.cfgs[i].DataDir
 	c.stop(i)
 	c.cfgs[i].DataDir = filepath.Join(t.TempDir(), "continued")
-	NewWithT(t).Expect(os.CopyFS(c.cfgs[i].DataDir, os.DirFS(original))).To(Succeed())
+	copyDir(t, original, c.cfgs[i].DataDir)
 	c.start(t, i)
 	return func() {
 		c.stop(i)
@@ -58,7 +56,7 @@ func expectServes(t *testing.T, m *Member, key, value string) {
 func expectExit(t *testing.T, cfg *config.Config) error {
 	t.Helper()
 	fatal := make(chan error, 1)
-	m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { fatal <- err }})
+	m, err := Start(withDefaults(t, Options{Config: cfg, Fatal: func(err error) { fatal <- err }}))
 	if err != nil {
 		return err
 	}
@@ -67,13 +65,11 @@ func expectExit(t *testing.T, cfg *config.Config) error {
 	return err
 }
 
-func quickElections(cfg *config.Config) { cfg.Raft.ElectionTimeout = 10 * cfg.Raft.HeartbeatInterval }
-
 // etcd#10166, bitnami/charts#15783
 func TestForgetfulMemberRejoins(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"emptied", "rolled back", "without its lineage"} {
-		t.Run(how, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, how, func(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, nil)
 			c.start(t, 0, 1, 2)
@@ -105,11 +101,11 @@ func TestForgetfulMemberRejoins(t *testing.T) {
 
 // dragonboat#256, KAFKA-14077: the write is on member 0 alone, and the other two come up first.
 func TestForgetfulMemberDoesNotElectAStaleOne(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"emptied", "rolled back"} {
-		t.Run(how, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, how, func(t *testing.T) {
 			w := NewWithT(t)
-			c := newTrio(t, quickElections)
+			c := newTrio(t, nil)
 			c.start(t, 0, 1, 2)
 			forget := c.backUp(t, 1)
 			w.Eventually(c.members[2].activeSince, soon).WithArguments(c.members[1].id).ShouldNot(BeZero(), "it has met the new process")
@@ -137,40 +133,40 @@ func TestForgetfulMemberDoesNotElectAStaleOne(t *testing.T) {
 
 // Volumes that failed to mount come back.
 func TestOriginalDirectoriesAreAcceptedUntilAMemberHasRejoined(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, quickElections)
-	c.start(t, 0, 1, 2)
-	c.members[0].put(t, "a", "1")
-	putBack := []func(){c.wipe(t, 1), c.wipe(t, 2)}
-	for i := range putBack {
-		c.launch(t, i+1)
-		w.Eventually(c.members[i+1].NotFounded, soon).Should(MatchError(ErrRejoining))
-	}
-	c.stop(1)
-	forced := *c.cfgs[1]
-	forced.Storage.ForceNewCluster = true
-	w.Expect(refused(t, &forced)).To(MatchError(ContainSubstring("this member lost its data")))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		c.members[0].put(t, "a", "1")
+		putBack := []func(){c.wipe(t, 1), c.wipe(t, 2)}
+		for i := range putBack {
+			c.launch(t, i+1)
+			w.Eventually(c.members[i+1].NotFounded, soon).Should(MatchError(ErrRejoining))
+		}
+		c.stop(1)
+		forced := *c.cfgs[1]
+		forced.Storage.ForceNewCluster = true
+		w.Expect(refused(t, &forced)).To(MatchError(ContainSubstring("this member lost its data")))
 
-	putBack[0]()
-	c.launch(t, 1)
-	expectServes(t, c.members[2], "a", "1")
+		putBack[0]()
+		c.launch(t, 1)
+		expectServes(t, c.members[2], "a", "1")
 
-	// Now the original is the old copy.
-	c.members[2].put(t, "a", "2")
-	putBack[1]()
-	c.launch(t, 2)
-	expectServes(t, c.members[2], "a", "2")
+		// Now the original is the old copy.
+		c.members[2].put(t, "a", "2")
+		putBack[1]()
+		c.launch(t, 2)
+		expectServes(t, c.members[2], "a", "2")
+	})
 }
 
 // camunda#30290
 func TestIntactMemberKeepsItsDataFromAForgetfulMajority(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"emptied", "rolled back"} {
-		t.Run(how, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, how, func(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, func(cfg *config.Config) {
-				quickElections(cfg)
 				cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 5, 1
 			})
 			c.start(t, 0, 1, 2)
@@ -178,7 +174,7 @@ func TestIntactMemberKeepsItsDataFromAForgetfulMajority(t *testing.T) {
 			if how == "rolled back" {
 				for i := range c.members {
 					c.stop(i)
-					w.Expect(os.CopyFS(older[i], os.DirFS(c.cfgs[i].DataDir))).To(Succeed())
+					copyDir(t, c.cfgs[i].DataDir, older[i])
 				}
 				c.start(t, 0, 1, 2)
 			}
@@ -214,26 +210,27 @@ func TestIntactMemberKeepsItsDataFromAForgetfulMajority(t *testing.T) {
 }
 
 func TestSecondProcessDoesNotDisplaceAMember(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	old := c.cfgs[1].DataDir
-	c.backUp(t, 1)
-	for _, dir := range []string{t.TempDir(), old} {
-		second := *c.cfgs[1]
-		second.DataDir = dir
-		w.Expect(expectExit(t, &second)).To(MatchError(ContainSubstring("another process is running as this member")))
-	}
-	c.stop(0)
-	c.members[1].put(t, "needs", "its vote")
-	w.Expect(c.members[1].reasons()).To(BeEmpty())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		old := c.cfgs[1].DataDir
+		c.backUp(t, 1)
+		for _, dir := range []string{t.TempDir(), old} {
+			second := *c.cfgs[1]
+			second.DataDir = dir
+			w.Expect(expectExit(t, &second)).To(MatchError(ContainSubstring("another process is running as this member")))
+		}
+		c.stop(0)
+		c.members[1].put(t, "needs", "its vote")
+		w.Expect(c.members[1].reasons()).To(BeEmpty())
+	})
 }
 
 // asEtcd makes a member look like one that does not know package fence.
 func (c *trio) asEtcd(i int) {
 	handler := c.members[i].PeerHandler()
-	var front http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	front := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case peerhttp.LineagePath:
 			http.NotFound(w, r)
@@ -243,79 +240,82 @@ func (c *trio) asEtcd(i int) {
 			handler.ServeHTTP(w, r)
 		}
 	})
-	c.handlers[i].Store(&front)
+	c.ports[i].serve(front)
 }
 
 func TestForgetfulMemberExitsIfItMayNotRejoin(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	rollBack := c.backUp(t, 1)
-	c.members[1].put(t, "a", "1")
-	rollBack()
-	c.cfgs[1].Cluster.AutoRejoin = false
-	w.Expect(expectExit(t, c.cfgs[1])).To(MatchError(And(ContainSubstring("lacks entries that it has acknowledged"), ContainSubstring("--auto-rejoin"))))
-	c.wipe(t, 1)
-	w.Expect(expectExit(t, c.cfgs[1])).To(MatchError(ContainSubstring("has already been bootstrapped")))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		rollBack := c.backUp(t, 1)
+		c.members[1].put(t, "a", "1")
+		rollBack()
+		c.cfgs[1].Cluster.AutoRejoin = false
+		w.Expect(expectExit(t, c.cfgs[1])).To(MatchError(And(ContainSubstring("lacks entries that it has acknowledged"), ContainSubstring("--auto-rejoin"))))
+		c.wipe(t, 1)
+		w.Expect(expectExit(t, c.cfgs[1])).To(MatchError(ContainSubstring("has already been bootstrapped")))
 
-	c.cfgs[1].Cluster.AutoRejoin = true
-	c.stop(2)
-	c.asEtcd(0)
-	w.Expect(expectExit(t, c.cfgs[1])).To(MatchError(ContainSubstring("has already been bootstrapped")))
-	w.Expect(c.cfgs[1].DataDir).NotTo(BeADirectory())
+		c.cfgs[1].Cluster.AutoRejoin = true
+		c.stop(2)
+		c.asEtcd(0)
+		w.Expect(expectExit(t, c.cfgs[1])).To(MatchError(ContainSubstring("has already been bootstrapped")))
+		w.Expect(c.cfgs[1].DataDir).NotTo(BeADirectory())
+	})
 }
 
 // The flags of a founder still say "new" after it was replaced.
 func TestReplacedFounderTakesItsNewID(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, lenient)
-	c.start(t, 0, 1, 2)
-	c.members[0].put(t, "a", "1")
-	removed := c.members[1].id
-	c.wipe(t, 1)
-	leader := c.members[c.awaitLeader(t)]
-	_, err := leader.RemoveMember(soonCtx(t), removed)
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(refused(t, c.cfgs[1])).To(MatchError(ContainSubstring("was removed from cluster")))
-	w.Expect(c.cfgs[1].DataDir).NotTo(BeADirectory())
-
-	added, _, err := leader.AddMember(soonCtx(t), []string{c.servers[1].URL}, false)
-	w.Expect(err).NotTo(HaveOccurred())
-	for range 2 { // at first it joins, then it rejoins
-		c.launch(t, 1)
-		w.Expect(c.members[1].id).To(Equal(added.ID))
-		expectServes(t, c.members[1], "a", "1")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		c.start(t, 0, 1, 2)
+		c.members[0].put(t, "a", "1")
+		removed := c.members[1].id
 		c.wipe(t, 1)
-	}
+		leader := c.members[c.awaitLeader(t)]
+		_, err := leader.RemoveMember(soonCtx(t), removed)
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(refused(t, c.cfgs[1])).To(MatchError(ContainSubstring("was removed from cluster")))
+		w.Expect(c.cfgs[1].DataDir).NotTo(BeADirectory())
+
+		added, _, err := leader.AddMember(soonCtx(t), []string{c.ports[1].url}, false)
+		w.Expect(err).NotTo(HaveOccurred())
+		for range 2 { // at first it joins, then it rejoins
+			c.launch(t, 1)
+			w.Expect(c.members[1].id).To(Equal(added.ID))
+			expectServes(t, c.members[1], "a", "1")
+			c.wipe(t, 1)
+		}
+	})
 }
 
 // A founder that reaches no peer cannot know that it was removed.
 func TestRemovedIDDoesNotStayOnAFreshVolume(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, lenient)
-	c.start(t, 0, 1, 2)
-	removed := c.members[1].id
-	c.wipe(t, 1)
-	leader := c.members[c.awaitLeader(t)]
-	_, err := leader.RemoveMember(soonCtx(t), removed)
-	w.Expect(err).NotTo(HaveOccurred())
-	added, _, err := leader.AddMember(soonCtx(t), []string{c.servers[1].URL}, true)
-	w.Expect(err).NotTo(HaveOccurred())
-	leader.put(t, "a", "1")
-	c.stop(0)
-	c.stop(2)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, lenient)
+		c.start(t, 0, 1, 2)
+		removed := c.members[1].id
+		c.wipe(t, 1)
+		leader := c.members[c.awaitLeader(t)]
+		_, err := leader.RemoveMember(soonCtx(t), removed)
+		w.Expect(err).NotTo(HaveOccurred())
+		added, _, err := leader.AddMember(soonCtx(t), []string{c.ports[1].url}, true)
+		w.Expect(err).NotTo(HaveOccurred())
+		leader.put(t, "a", "1")
+		c.stop(0)
+		c.stop(2)
 
-	c.launch(t, 1)
-	w.Expect(c.members[1].id).To(Equal(removed))
-	c.start(t, 0, 2)
-	w.Eventually(c.members[1].Removed(), soon).Should(BeClosed())
-	c.stop(1)
-	c.launch(t, 1)
-	w.Expect(c.members[1].id).To(Equal(added.ID))
-	expectServes(t, c.members[1], "a", "1")
+		c.launch(t, 1)
+		w.Expect(c.members[1].id).To(Equal(removed))
+		c.start(t, 0, 2)
+		w.Eventually(c.members[1].Removed(), soon).Should(BeClosed())
+		c.stop(1)
+		c.launch(t, 1)
+		w.Expect(c.members[1].id).To(Equal(added.ID))
+		expectServes(t, c.members[1], "a", "1")
+	})
 }
 
 // grownTrio starts the first member as a cluster of one, as kubeadm does, so its flags never list the others.
@@ -324,31 +324,31 @@ func grownTrio(t *testing.T) *trio {
 	w := NewWithT(t)
 	c := newTrio(t, nil)
 	first, err := config.Parse([]string{
-		"--name=m0", "--data-dir=" + t.TempDir(), "--initial-cluster=m0=" + c.servers[0].URL, "--initial-advertise-peer-urls=" + c.servers[0].URL,
+		"--name=m0", "--data-dir=" + t.TempDir(), "--initial-cluster=m0=" + c.ports[0].url, "--initial-advertise-peer-urls=" + c.ports[0].url,
 		"--strict-reconfig-check=false",
 	}, func(string) (string, bool) { return "", false })
 	w.Expect(err).NotTo(HaveOccurred())
+	withoutListeners(first)
 	c.cfgs[0] = first
 	c.start(t, 0)
 	for i := 1; i < 3; i++ {
-		_, _, err := c.members[0].AddMember(soonCtx(t), []string{c.servers[i].URL}, false)
+		_, _, err := c.members[0].AddMember(soonCtx(t), []string{c.ports[i].url}, false)
 		w.Expect(err).NotTo(HaveOccurred())
 		c.cfgs[i].Cluster.InitialClusterState = config.ClusterStateExisting
-		c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("%s,m%d=%s", c.cfgs[i-1].Cluster.InitialCluster, i, c.servers[i].URL)
+		c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("%s,m%d=%s", c.cfgs[i-1].Cluster.InitialCluster, i, c.ports[i].url)
 		c.start(t, i)
 	}
 	return c
 }
 
-// This test changes listenFirst, so it must not run in parallel with others.
 func TestEmptiedFirstMemberOfAGrownClusterRejoins(t *testing.T) {
-	c := grownTrio(t)
-	defer func(was time.Duration) { listenFirst = was }(listenFirst)
-	listenFirst *= 100 // on a busy machine, the peers can be too late for the default
-	c.members[0].put(t, "a", "1")
-	for i := range 2 { // the flags of the second one lack the third
-		c.wipe(t, i)
-		c.launch(t, i)
-		expectServes(t, c.members[i], "a", "1")
-	}
+	simulate(t, func(t *testing.T) {
+		c := grownTrio(t)
+		c.members[0].put(t, "a", "1")
+		for i := range 2 { // the flags of the second one lack the third
+			c.wipe(t, i)
+			c.launch(t, i)
+			expectServes(t, c.members[i], "a", "1")
+		}
+	})
 }

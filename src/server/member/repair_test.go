@@ -30,41 +30,43 @@ import (
 )
 
 func TestDamagedDatabaseIsFetchedAndTheVoteKept(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := preciousTrio(t)
-	db, older := dbOf(c.cfgs[2]), filepath.Join(t.TempDir(), "older")
-	c.stop(2)
-	copyFile(t, db, older)
-	c.startSmall(t, 2)
-	for n, harm := range []func(){
-		func() { flipPrecious(t, db) },
-		func() { noError(t, os.Remove(db)) },
-		func() { noError(t, os.Truncate(db, 0)) },
-		func() { noError(t, os.Truncate(db, 10_000)) },
-		func() { copyFile(t, older, db) },
-	} {
-		c.fill(t, 0)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := preciousTrio(t)
+		db, older := dbOf(c.cfgs[2]), filepath.Join(t.TempDir(), "older")
 		c.stop(2)
-		harm()
-		if n%2 == 1 {
-			c.fill(t, 0) // the peers' databases are then ahead of its WAL
+		copyFile(t, db, older)
+		c.startSmall(t, 2)
+		for n, harm := range []func(){
+			func() { flipPrecious(t, db) },
+			func() { noError(t, os.Remove(db)) },
+			func() { noError(t, os.Truncate(db, 0)) },
+			func() { noError(t, os.Truncate(db, 10_000)) },
+			func() { copyFile(t, older, db) },
+		} {
+			c.fill(t, 0)
+			c.stop(2)
+			harm()
+			if n%2 == 1 {
+				c.fill(t, 0) // the peers' databases are then ahead of its WAL
+			}
+			r := c.startRepairing(t, 2)
+			w.Expect(r.wait(t)).To(Succeed(), "damage %d", n)
+			c.expectRepaired(t, 2, 0)
+			once := map[damage.Kind]uint64{damage.Database: 1}
+			w.Expect(r.Status()).To(And(HaveField("Found", once), HaveField("Repaired", once), HaveField("Current", BeNil())))
+			w.Expect(c.members[2].incarnation()).To(BeZero())
 		}
-		r := c.startRepairing(t, 2)
-		w.Expect(r.wait(t)).To(Succeed(), "damage %d", n)
-		c.expectRepaired(t, 2, 0)
-		once := map[damage.Kind]uint64{damage.Database: 1}
-		w.Expect(r.Status()).To(And(HaveField("Found", once), HaveField("Repaired", once), HaveField("Current", BeNil())))
-		w.Expect(c.members[2].incarnation()).To(BeZero())
-	}
-	w.Expect(setAside(c.cfgs[2], "db")).To(HaveLen(4))
-	c.stop(2)
-	c.startSmall(t, 2)
-	c.stop(1)
-	c.members[2].put(t, "needs", "its vote")
+		w.Expect(setAside(c.cfgs[2], "db")).To(HaveLen(4))
+		c.stop(2)
+		c.startSmall(t, 2)
+		c.stop(1)
+		c.members[2].put(t, "needs", "its vote")
+	})
 }
 
 func TestDamagedWALRejoins(t *testing.T) {
+	t.Parallel()
 	for name, harm := range map[string]func(*testing.T, *config.Config){
 		"flipped":           flipWAL,
 		"truncated":         func(t *testing.T, cfg *config.Config) { noError(t, os.Truncate(segmentsOf(cfg)[0], 512)) },
@@ -78,8 +80,7 @@ func TestDamagedWALRejoins(t *testing.T) {
 			flipDatabase(t, cfg)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
 			c := preciousTrio(t)
 			id := c.members[2].id
@@ -100,9 +101,9 @@ func TestDamagedWALRejoins(t *testing.T) {
 }
 
 func TestRepairOfTwoMembers(t *testing.T) {
+	t.Parallel()
 	for name, harm := range map[string]func(*testing.T, *config.Config){"database": flipDatabase, "WAL": flipWAL} {
-		t.Run("database and "+name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, "database and "+name, func(t *testing.T) {
 			c := preciousTrio(t)
 			c.stop(1)
 			c.stop(2)
@@ -118,92 +119,96 @@ func TestRepairOfTwoMembers(t *testing.T) {
 
 // The only intact database is older than the snapshots of the others, and its member cannot catch up without them.
 func TestRepairFromAPeerThatIsBehind(t *testing.T) {
-	t.Parallel()
-	c := preciousTrio(t)
-	c.stop(0)
-	c.fill(t, 1)
-	c.members[1].put(t, "later", "yes")
-	for i := 1; i < 3; i++ {
-		c.stop(i)
-		flipDatabase(t, c.cfgs[i])
-	}
-	c.launch(t, 0)
-	c.startSmall(t, 1, 2)
-	for _, m := range c.members {
-		expectServes(t, m, "later", "yes")
-	}
-	c.expectRepaired(t, 1, 0)
+	simulate(t, func(t *testing.T) {
+		c := preciousTrio(t)
+		c.stop(0)
+		c.fill(t, 1)
+		c.members[1].put(t, "later", "yes")
+		for i := 1; i < 3; i++ {
+			c.stop(i)
+			flipDatabase(t, c.cfgs[i])
+		}
+		c.launch(t, 0)
+		c.startSmall(t, 1, 2)
+		for _, m := range c.members {
+			expectServes(t, m, "later", "yes")
+		}
+		c.expectRepaired(t, 1, 0)
+	})
 }
 
 // The write is on the damaged member and on one that is down. The third must not become the source of the truth.
 func TestRepairOfAWALWaitsForAQuorum(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := preciousTrio(t)
-	c.stop(0)
-	c.members[2].put(t, "acknowledged", precious)
-	c.stop(1)
-	c.stop(2)
-	flipWAL(t, c.cfgs[2])
-	before := fileTimes(t, c.cfgs[2])
-	c.launch(t, 0)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := preciousTrio(t)
+		c.stop(0)
+		c.members[2].put(t, "acknowledged", precious)
+		c.stop(1)
+		c.stop(2)
+		flipWAL(t, c.cfgs[2])
+		before := fileTimes(t, c.cfgs[2])
+		c.launch(t, 0)
 
-	r := c.startRepairing(t, 2)
-	w.Eventually(r.waitingFor, soon).Should(ContainSubstring("quorum"))
-	r.cancel()
-	w.Expect(r.wait(t)).To(MatchError(context.Canceled))
-	w.Expect(fileTimes(t, c.cfgs[2])).To(Equal(before))
+		r := c.startRepairing(t, 2)
+		w.Eventually(r.waitingFor, soon).Should(ContainSubstring("quorum"))
+		r.cancel()
+		w.Expect(r.wait(t)).To(MatchError(context.Canceled))
+		w.Expect(fileTimes(t, c.cfgs[2])).To(Equal(before))
 
-	r = c.startRepairing(t, 2)
-	c.launch(t, 1)
-	noError(t, r.wait(t))
-	expectServes(t, c.members[2], "acknowledged", precious)
+		r = c.startRepairing(t, 2)
+		c.launch(t, 1)
+		noError(t, r.wait(t))
+		expectServes(t, c.members[2], "acknowledged", precious)
+	})
 }
 
 func TestRepairWaitsForAHealthyPeer(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := preciousTrio(t)
-	c.stop(1)
-	c.stop(2)
-	intact := filepath.Join(t.TempDir(), "db")
-	copyFile(t, dbOf(c.cfgs[2]), intact)
-	flipDatabase(t, c.cfgs[2])
-	before := fileTimes(t, c.cfgs[2])
-	w.Eventually(c.members[0].Compared(), soon).Should(BeClosed())
-	c.members[0].health.SetCorrupt(true)
-	w.Expect(datadir.Check(c.cfgs[2])).To(HaveField("Repairable.Path", dbOf(c.cfgs[2])))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := preciousTrio(t)
+		c.stop(1)
+		c.stop(2)
+		intact := filepath.Join(t.TempDir(), "db")
+		copyFile(t, dbOf(c.cfgs[2]), intact)
+		flipDatabase(t, c.cfgs[2])
+		before := fileTimes(t, c.cfgs[2])
+		w.Eventually(c.members[0].Compared(), soon).Should(BeClosed())
+		c.members[0].health.SetCorrupt(true)
+		w.Expect(datadir.Check(c.cfgs[2])).To(HaveField("Repairable.Path", dbOf(c.cfgs[2])))
 
-	r := c.startRepairing(t, 2)
-	w.Eventually(r.waitingFor, soon).Should(Equal("a healthy peer"))
-	w.Expect(fileTimes(t, c.cfgs[2])).To(Equal(before))
-	noError(t, os.Rename(intact, dbOf(c.cfgs[2])))
-	w.Expect(r.wait(t)).To(Succeed(), "it notices that the operator has put the file back")
-	w.Expect(setAside(c.cfgs[2], "*")).To(BeEmpty())
+		r := c.startRepairing(t, 2)
+		w.Eventually(r.waitingFor, soon).Should(Equal("a healthy peer"))
+		w.Expect(fileTimes(t, c.cfgs[2])).To(Equal(before))
+		noError(t, os.Rename(intact, dbOf(c.cfgs[2])))
+		w.Expect(r.wait(t)).To(Succeed(), "it notices that the operator has put the file back")
+		w.Expect(setAside(c.cfgs[2], "*")).To(BeEmpty())
+	})
 }
 
 func TestRepairWithStaleFlags(t *testing.T) {
-	t.Parallel()
-	c := newTrio(t, withSnapshots)
-	c.cfgs[0].Cluster.InitialCluster, c.cfgs[0].Cluster.StrictReconfigCheck = "m0="+c.servers[0].URL, false
-	c.startSmall(t, 0)
-	for i := 1; i < 3; i++ {
-		_, _, err := c.members[0].AddMember(soonCtx(t), []string{c.servers[i].URL}, false)
-		noError(t, err)
-		c.cfgs[i].Cluster.InitialClusterState = config.ClusterStateExisting
-		c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("%s,m%d=%s", c.cfgs[i-1].Cluster.InitialCluster, i, c.servers[i].URL)
-		c.startSmall(t, i)
-	}
-	for i := range 2 {
-		c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("m%d=%s", i, c.servers[i].URL)
-		c.fill(t, 2)
-		c.stop(i)
-		flipDatabase(t, c.cfgs[i])
-		flipWAL(t, c.cfgs[i])
-		closeUnstarted(mustOpen(t, repairOptions(t, c.cfgs[i]))) // the process exits before the snapshot arrives
-		c.startSmall(t, i)
-		c.expectRepaired(t, i, 2)
-	}
+	simulate(t, func(t *testing.T) {
+		c := newTrio(t, withSnapshots)
+		c.cfgs[0].Cluster.InitialCluster, c.cfgs[0].Cluster.StrictReconfigCheck = "m0="+c.ports[0].url, false
+		c.startSmall(t, 0)
+		for i := 1; i < 3; i++ {
+			_, _, err := c.members[0].AddMember(soonCtx(t), []string{c.ports[i].url}, false)
+			noError(t, err)
+			c.cfgs[i].Cluster.InitialClusterState = config.ClusterStateExisting
+			c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("%s,m%d=%s", c.cfgs[i-1].Cluster.InitialCluster, i, c.ports[i].url)
+			c.startSmall(t, i)
+		}
+		for i := range 2 {
+			c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("m%d=%s", i, c.ports[i].url)
+			c.fill(t, 2)
+			c.stop(i)
+			flipDatabase(t, c.cfgs[i])
+			flipWAL(t, c.cfgs[i])
+			closeUnstarted(mustOpen(t, repairOptions(t, c.cfgs[i]))) // the process exits before the snapshot arrives
+			c.startSmall(t, i)
+			c.expectRepaired(t, i, 2)
+		}
+	})
 }
 
 // mustOpen repairs and opens a member. It does not run, so its peers learn nothing about its directory.
@@ -226,7 +231,7 @@ func interruptRepairs(t *testing.T, cfg *config.Config, check func(*Member)) {
 	for step, cut := int32(0), true; cut; step++ {
 		copied := *cfg
 		copied.DataDir = filepath.Join(t.TempDir(), "copy")
-		noError(t, os.CopyFS(copied.DataDir, os.DirFS(cfg.DataDir)))
+		copyDir(t, cfg.DataDir, copied.DataDir)
 		var steps atomic.Int32
 		files := vfs.NewFault(vfs.NoSync(vfs.OS()))
 		for _, op := range []vfs.Op{vfs.OpSync, vfs.OpSyncDir, vfs.OpRename} {
@@ -247,116 +252,121 @@ func interruptRepairs(t *testing.T, cfg *config.Config, check func(*Member)) {
 }
 
 func TestInterruptedRepairOfADatabase(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := preciousTrio(t)
-	c.stop(2)
-	c.stop(1) // so that there is a new term
-	c.startSmall(t, 1)
-	leader := c.members[c.awaitLeader(t)]
-	term := leader.node.Term()
-	leader.node.TransferLeader(c.members[1-c.leader()].id)
-	w.Eventually(c.members[0].node.Term, soon).Should(BeNumerically(">", term))
-	c.fill(t, 0)
-	flipDatabase(t, c.cfgs[2])
-	interruptRepairs(t, c.cfgs[2], func(m *Member) {
-		state, _, _ := m.dir.Log.InitialState()
-		w.Expect(state.GetTerm()).To(BeNumerically(">", term))
-		w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
-		w.Expect(m.fence.State().Rejoining).To(BeFalse())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := preciousTrio(t)
+		c.stop(2)
+		c.stop(1) // so that there is a new term
+		c.startSmall(t, 1)
+		leader := c.members[c.awaitLeader(t)]
+		term := leader.node.Term()
+		leader.node.TransferLeader(c.members[1-c.leader()].id)
+		w.Eventually(c.members[0].node.Term, soon).Should(BeNumerically(">", term))
+		c.fill(t, 0)
+		flipDatabase(t, c.cfgs[2])
+		interruptRepairs(t, c.cfgs[2], func(m *Member) {
+			state, _, _ := m.dir.Log.InitialState()
+			w.Expect(state.GetTerm()).To(BeNumerically(">", term))
+			w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
+			w.Expect(m.fence.State().Rejoining).To(BeFalse())
+		})
 	})
 }
 
 func TestInterruptedRepairOfAWAL(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := preciousTrio(t)
-	c.stop(2)
-	flipWAL(t, c.cfgs[2])
-	interruptRepairs(t, c.cfgs[2], func(m *Member) {
-		w.Expect(m.fence.State()).To(And(HaveField("Rejoining", true), HaveField("Directory.Lost", true), HaveField("MemberID", c.members[2].id)))
-		w.Expect(m.dir.Founders).To(BeEmpty())
-		w.Expect(m.topology.Members()).To(HaveLen(3))
-		w.Expect(setAside(m.cfg, "*.wal")).NotTo(BeEmpty())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := preciousTrio(t)
+		c.stop(2)
+		flipWAL(t, c.cfgs[2])
+		interruptRepairs(t, c.cfgs[2], func(m *Member) {
+			w.Expect(m.fence.State()).To(And(HaveField("Rejoining", true), HaveField("Directory.Lost", true), HaveField("MemberID", c.members[2].id)))
+			w.Expect(m.dir.Founders).To(BeEmpty())
+			w.Expect(m.topology.Members()).To(HaveLen(3))
+			w.Expect(setAside(m.cfg, "*.wal")).NotTo(BeEmpty())
+		})
 	})
 }
 
 // A deposed leader has written entries that nobody else has, at indexes that the cluster has since committed.
 func TestRepairDropsAConflictingTail(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := preciousTrio(t)
-	deposed := c.awaitLeader(t)
-	term, other := c.members[deposed].node.Term(), (deposed+1)%3
-	c.stop(deposed)
-	c.members[other].put(t, "later", "yes")
-	marks, err := wal.Marks(c.cfgs[deposed].WALPath(), wal.Options{})
-	noError(t, err)
-	from := marks[len(marks)-1]
-	log, contents, err := wal.Open(c.cfgs[deposed].WALPath(), from, wal.Options{SegmentBytes: smallSegments})
-	noError(t, err)
-	last, lastTerm := from.Index+uint64(len(contents.Entries)), contents.HardState.GetTerm()
-	for n := range uint64(50) {
-		noError(t, log.Append(nil, []*raftpb.Entry{{Index: new(last + 1 + n), Term: new(lastTerm + 1), Data: []byte("never committed")}}))
-	}
-	noError(t, log.Close())
-	flipDatabase(t, c.cfgs[deposed])
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := preciousTrio(t)
+		deposed := c.awaitLeader(t)
+		term, other := c.members[deposed].node.Term(), (deposed+1)%3
+		c.stop(deposed)
+		c.members[other].put(t, "later", "yes")
+		marks, err := wal.Marks(c.cfgs[deposed].WALPath(), wal.Options{})
+		noError(t, err)
+		from := marks[len(marks)-1]
+		log, contents, err := wal.Open(c.cfgs[deposed].WALPath(), from, wal.Options{SegmentBytes: smallSegments})
+		noError(t, err)
+		last, lastTerm := from.Index+uint64(len(contents.Entries)), contents.HardState.GetTerm()
+		for n := range uint64(50) {
+			noError(t, log.Append(nil, []*raftpb.Entry{{Index: new(last + 1 + n), Term: new(lastTerm + 1), Data: []byte("never committed")}}))
+		}
+		noError(t, log.Close())
+		flipDatabase(t, c.cfgs[deposed])
 
-	m := mustOpen(t, repairOptions(t, c.cfgs[deposed]))
-	state, _, _ := m.dir.Log.InitialState()
-	w.Expect(state.GetTerm()).To(BeNumerically(">", term))
-	w.Expect(m.dir.Log.LastIndex()).To(Equal(m.store.ConsistentIndex()))
-	closeUnstarted(m)
-	c.startSmall(t, deposed)
-	c.expectRepaired(t, deposed, other)
-	w.Expect(c.members[deposed].incarnation()).To(BeZero())
+		m := mustOpen(t, repairOptions(t, c.cfgs[deposed]))
+		state, _, _ := m.dir.Log.InitialState()
+		w.Expect(state.GetTerm()).To(BeNumerically(">", term))
+		w.Expect(m.dir.Log.LastIndex()).To(Equal(m.store.ConsistentIndex()))
+		closeUnstarted(m)
+		c.startSmall(t, deposed)
+		c.expectRepaired(t, deposed, other)
+		w.Expect(c.members[deposed].incarnation()).To(BeZero())
+	})
 }
 
 func TestMistakesAreNotRepaired(t *testing.T) {
-	t.Parallel()
-	c := preciousTrio(t)
-	c.stop(2)
-	foreign := alone(t)
-	runWith(t, foreign, "1")
-	for wanted, mistake := range map[string]func(*config.Config){
-		"there is no WAL in": func(cfg *config.Config) { cfg.WALDir = t.TempDir() },
-		"set --wal-dir": func(cfg *config.Config) { // the flag is forgotten
-			own := *cfg
-			own.WALDir = filepath.Join(t.TempDir(), "wal")
-			noError(t, os.Rename(cfg.WALPath(), own.WALDir))
-			closeUnstarted(mustOpen(t, repairOptions(t, &own)))
-		},
-		"do not belong together":     func(cfg *config.Config) { cfg.WALDir = foreign.WALPath() },
-		"is an older copy":           func(cfg *config.Config) { copyFile(t, dbOf(foreign), dbOf(cfg)) },
-		"is from before the restore": func(cfg *config.Config) { copyFile(t, dbOf(restoredFrom(t, dbOf(cfg))), dbOf(cfg)) },
-		"copied into place": func(cfg *config.Config) {
-			data, err := os.ReadFile(dbOf(cfg))
-			noError(t, err)
-			sum := sha256.Sum256(data)
-			noError(t, os.WriteFile(dbOf(cfg), append(data, sum[:]...), 0o600))
-		},
-		"quoinutl salvage": func(cfg *config.Config) { cfg.Cluster.AutoRejoin = false; flipWAL(t, cfg) },
-		"repair is off":    func(cfg *config.Config) { cfg.Storage.MaxRepairs = 0; flipDatabase(t, cfg) },
-	} {
-		cfg := *c.cfgs[2]
-		cfg.DataDir = filepath.Join(t.TempDir(), "copy")
-		noError(t, os.CopyFS(cfg.DataDir, os.DirFS(c.cfgs[2].DataDir)))
-		mistake(&cfg)
-		expectRefusal(t, &cfg, wanted)
-	}
+	simulate(t, func(t *testing.T) {
+		c := preciousTrio(t)
+		c.stop(2)
+		foreign := alone(t)
+		runWith(t, foreign, "1")
+		for wanted, mistake := range map[string]func(*config.Config){
+			"there is no WAL in": func(cfg *config.Config) { cfg.WALDir = t.TempDir() },
+			"set --wal-dir": func(cfg *config.Config) { // the flag is forgotten
+				own := *cfg
+				own.WALDir = filepath.Join(t.TempDir(), "wal")
+				noError(t, os.Rename(cfg.WALPath(), own.WALDir))
+				closeUnstarted(mustOpen(t, repairOptions(t, &own)))
+			},
+			"do not belong together":     func(cfg *config.Config) { cfg.WALDir = foreign.WALPath() },
+			"is an older copy":           func(cfg *config.Config) { copyFile(t, dbOf(foreign), dbOf(cfg)) },
+			"is from before the restore": func(cfg *config.Config) { copyFile(t, dbOf(restoredFrom(t, dbOf(cfg))), dbOf(cfg)) },
+			"copied into place": func(cfg *config.Config) {
+				data, err := os.ReadFile(dbOf(cfg))
+				noError(t, err)
+				sum := sha256.Sum256(data)
+				noError(t, os.WriteFile(dbOf(cfg), append(data, sum[:]...), 0o600))
+			},
+			"quoinutl salvage": func(cfg *config.Config) { cfg.Cluster.AutoRejoin = false; flipWAL(t, cfg) },
+			"repair is off":    func(cfg *config.Config) { cfg.Storage.MaxRepairs = 0; flipDatabase(t, cfg) },
+		} {
+			cfg := *c.cfgs[2]
+			cfg.DataDir = filepath.Join(t.TempDir(), "copy")
+			copyDir(t, c.cfgs[2].DataDir, cfg.DataDir)
+			mistake(&cfg)
+			expectRefusal(t, &cfg, wanted)
+		}
+	})
 }
 
 // intercept puts a handler in front of the running members' own.
 func (c *trio) intercept(f func(w http.ResponseWriter, r *http.Request, next http.Handler)) {
-	for i := range c.handlers {
-		if next := c.handlers[i].Load(); next != nil {
+	for i := range c.ports {
+		if next := c.ports[i].handler.Load(); next != nil {
 			handler := http.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { f(w, r, *next) }))
-			c.handlers[i].Store(&handler)
+			c.ports[i].serve(handler)
 		}
 	}
 }
 
 func TestRepairIsRefusedIfNoPeerCanHelp(t *testing.T) {
+	t.Parallel()
 	for wanted, change := range map[string]func(*testing.T, *trio){
 		"runs etcd": func(_ *testing.T, c *trio) {
 			c.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -375,8 +385,7 @@ func TestRepairIsRefusedIfNoPeerCanHelp(t *testing.T) {
 			c.fill(t, 0)
 		},
 	} {
-		t.Run(wanted, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, wanted, func(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, func(cfg *config.Config) { withSnapshots(cfg); cfg.Cluster.StrictReconfigCheck = false })
 			c.startSmall(t, 0, 1, 2)
@@ -396,70 +405,73 @@ func TestRepairIsRefusedIfNoPeerCanHelp(t *testing.T) {
 }
 
 func TestRepairSurvivesBadDownloads(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := preciousTrio(t)
-	c.stop(2)
-	flipDatabase(t, c.cfgs[2])
-	var downloads atomic.Int32
-	c.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-		if r.URL.Path != repair.PathPrefix+"database" {
-			next.ServeHTTP(w, r)
-			return
-		}
-		sent := httptest.NewRecorder()
-		next.ServeHTTP(sent, r)
-		body := sent.Body.Bytes()
-		_, _ = w.Write([][]byte{body[:len(body)/2], flipped(body), body}[downloads.Add(1)-1])
-	})
-	noError(t, c.startRepairing(t, 2).wait(t))
-	c.expectRepaired(t, 2, 0)
-	w.Expect(downloads.Load()).To(BeEquivalentTo(3))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := preciousTrio(t)
+		c.stop(2)
+		flipDatabase(t, c.cfgs[2])
+		var downloads atomic.Int32
+		c.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if r.URL.Path != repair.PathPrefix+"database" {
+				next.ServeHTTP(w, r)
+				return
+			}
+			sent := httptest.NewRecorder()
+			next.ServeHTTP(sent, r)
+			body := sent.Body.Bytes()
+			_, _ = w.Write([][]byte{body[:len(body)/2], flipped(body), body}[downloads.Add(1)-1])
+		})
+		noError(t, c.startRepairing(t, 2).wait(t))
+		c.expectRepaired(t, 2, 0)
+		w.Expect(downloads.Load()).To(BeEquivalentTo(3))
 
-	response := httptest.NewRecorder()
-	c.members[0].PeerHandler().ServeHTTP(response, httptest.NewRequest(http.MethodPost, repair.PathPrefix+"database", bodyOf("{}")))
-	w.Expect(response.Code).To(Equal(http.StatusBadRequest))
+		response := httptest.NewRecorder()
+		c.members[0].PeerHandler().ServeHTTP(response, httptest.NewRequest(http.MethodPost, repair.PathPrefix+"database", bodyOf("{}")))
+		w.Expect(response.Code).To(Equal(http.StatusBadRequest))
+	})
 }
 
 func TestDamagedSnapshotIsRejectedAtReceipt(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	data, err := os.ReadFile(runWith(t, alone(t), precious))
-	noError(t, err)
-	m := beginReady(t, alone(t))
-	receive := func(data []byte) error {
-		_, err := m.dir.Snaps.SaveDB(bytes.NewReader(data), 100)
-		return err
-	}
-	err = receive(flipped(data))
-	w.Expect(err).To(MatchError(ContainSubstring("must be sent again")))
-	w.Expect(damage.As(err)).To(BeNil(), "this member's files are intact")
-	w.Expect(m.dir.Snaps.DBPath(100)).Error().To(MatchError(snap.ErrNoDB))
-	w.Expect(receive(data)).To(Succeed())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		data, err := os.ReadFile(runWith(t, alone(t), precious))
+		noError(t, err)
+		m := beginReady(t, alone(t))
+		receive := func(data []byte) error {
+			_, err := m.dir.Snaps.SaveDB(bytes.NewReader(data), 100)
+			return err
+		}
+		err = receive(flipped(data))
+		w.Expect(err).To(MatchError(ContainSubstring("must be sent again")))
+		w.Expect(damage.As(err)).To(BeNil(), "this member's files are intact")
+		w.Expect(m.dir.Snaps.DBPath(100)).Error().To(MatchError(snap.ErrNoDB))
+		w.Expect(receive(data)).To(Succeed())
+	})
 }
 
 func TestSoleMemberRebuildsUntilTheDiskCountsAsBad(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	cfg := alone(t)
-	withSnapshots(cfg)
-	cfg.Storage.MaxRepairs = 2
-	runWith(t, cfg, append(slices.Repeat([]string{"earlier"}, 15), precious)...)
-	for range cfg.Storage.MaxRepairs {
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		withSnapshots(cfg)
+		cfg.Storage.MaxRepairs = 2
+		runWith(t, cfg, append(slices.Repeat([]string{"earlier"}, 15), precious)...)
+		for range cfg.Storage.MaxRepairs {
+			flipDatabase(t, cfg)
+			m := beginReady(t, cfg)
+			w.Expect(m.get(t, "a")).To(Equal(precious))
+			m.Stop()
+		}
 		flipDatabase(t, cfg)
-		m := beginReady(t, cfg)
-		w.Expect(m.get(t, "a")).To(Equal(precious))
-		m.Stop()
-	}
-	flipDatabase(t, cfg)
-	expectRefusal(t, cfg, dbOf(cfg), "disk is probably bad", "quoinutl salvage --data-dir "+cfg.DataDir+" --output-dir")
+		expectRefusal(t, cfg, dbOf(cfg), "disk is probably bad", "quoinutl salvage --data-dir "+cfg.DataDir+" --output-dir")
+	})
 }
 
 // Until the first flush, only the WAL has the acknowledged writes. (simulator seed 7909)
 func TestSoleMemberThatLostItsWALBeforeTheFirstFlushDoesNotStartEmpty(t *testing.T) {
+	t.Parallel()
 	for _, dedicated := range []bool{false, true} {
-		t.Run(fmt.Sprint("dedicated WAL directory=", dedicated), func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, fmt.Sprint("dedicated WAL directory=", dedicated), func(t *testing.T) {
 			cfg := alone(t)
 			if dedicated {
 				cfg.WALDir = filepath.Join(t.TempDir(), "wal")
@@ -480,47 +492,49 @@ func TestSoleMemberThatLostItsWALBeforeTheFirstFlushDoesNotStartEmpty(t *testing
 }
 
 func TestDamageInObsoleteSegmentsCostsNothing(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	cfg := alone(t)
-	withSnapshots(cfg)
-	run := func(puts int) *RepairTracker {
-		o := repairOptions(t, cfg)
-		m, err := Start(o)
-		noError(t, err)
-		defer m.Stop()
-		for range puts {
-			m.put(t, "a", precious+strings.Repeat(".", smallSegments/8))
-			w.Eventually(m.takingSnapshot, soon).Should(BeFalse()) // only a saved snapshot makes segments obsolete
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		withSnapshots(cfg)
+		run := func(puts int) *RepairTracker {
+			o := repairOptions(t, cfg)
+			m, err := Start(o)
+			noError(t, err)
+			defer m.Stop()
+			for range puts {
+				m.put(t, "a", precious+strings.Repeat(".", smallSegments/8))
+				w.Eventually(m.takingSnapshot, soon).Should(BeFalse()) // only a saved snapshot makes segments obsolete
+			}
+			w.Eventually(m.Ready(), soon).Should(BeClosed())
+			w.Expect(m.get(t, "a")).To(HavePrefix(precious))
+			return o.Repairs
 		}
-		w.Eventually(m.Ready(), soon).Should(BeClosed())
-		w.Expect(m.get(t, "a")).To(HavePrefix(precious))
-		return o.Repairs
-	}
-	run(50)
-	cfg.Raft.SnapshotCount = 1000 // after two stops in the middle of a snapshot, a start reads the whole WAL
-	for _, harm := range []func(string){func(path string) { flipPrecious(t, path) }, func(path string) { noError(t, os.Remove(path)) }} {
-		segments := segmentsOf(cfg)
-		harm(segments[1])
-		w.Expect(run(0).Status().Repaired).To(BeEmpty(), "a start does not read them")
-		w.Expect(datadir.Check(cfg)).To(HaveField("Repairable.Kind", damage.WAL))
-		noError(t, os.WriteFile(filepath.Join(cfg.SnapDir(), "ffffffffffffffff-ffffffffffffffff.snap"), nil, 0o600)) // now it does
-		w.Expect(run(0).Status().Repaired).To(HaveKeyWithValue(damage.WAL, uint64(1)))
-		w.Expect(segmentsOf(cfg)[0]).To(Equal(segments[2]))
-	}
-	flipDatabase(t, cfg)
-	expectRefusal(t, cfg, dbOf(cfg), "only voting member", "quoinutl salvage") // the WAL no longer has the whole history
+		run(50)
+		cfg.Raft.SnapshotCount = 1000 // after two stops in the middle of a snapshot, a start reads the whole WAL
+		for _, harm := range []func(string){func(path string) { flipPrecious(t, path) }, func(path string) { noError(t, os.Remove(path)) }} {
+			segments := segmentsOf(cfg)
+			harm(segments[1])
+			w.Expect(run(0).Status().Repaired).To(BeEmpty(), "a start does not read them")
+			w.Expect(datadir.Check(cfg)).To(HaveField("Repairable.Kind", damage.WAL))
+			noError(t, os.WriteFile(filepath.Join(cfg.SnapDir(), "ffffffffffffffff-ffffffffffffffff.snap"), nil, 0o600)) // now it does
+			w.Expect(run(0).Status().Repaired).To(HaveKeyWithValue(damage.WAL, uint64(1)))
+			w.Expect(segmentsOf(cfg)[0]).To(Equal(segments[2]))
+		}
+		flipDatabase(t, cfg)
+		expectRefusal(t, cfg, dbOf(cfg), "only voting member", "quoinutl salvage") // the WAL no longer has the whole history
+	})
 }
 
 func TestDamagedLineageIsSurvived(t *testing.T) {
-	t.Parallel()
-	c := preciousTrio(t)
-	for _, names := range [][]string{wal.LineageFiles[:1], wal.LineageFiles[:]} {
-		c.stop(2)
-		for _, name := range names {
-			noError(t, os.WriteFile(filepath.Join(c.cfgs[2].WALPath(), name), []byte("damaged"), 0o600))
+	simulate(t, func(t *testing.T) {
+		c := preciousTrio(t)
+		for _, names := range [][]string{wal.LineageFiles[:1], wal.LineageFiles[:]} {
+			c.stop(2)
+			for _, name := range names {
+				noError(t, os.WriteFile(filepath.Join(c.cfgs[2].WALPath(), name), []byte("damaged"), 0o600))
+			}
+			c.startSmall(t, 2)
+			c.expectRepaired(t, 2, 0)
 		}
-		c.startSmall(t, 2)
-		c.expectRepaired(t, 2, 0)
-	}
+	})
 }

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
-	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/disk/datadir"
@@ -23,10 +22,7 @@ const precious = "a value that no other bytes resemble"
 const smallSegments = 64 << 10
 
 func repairOptions(t *testing.T, cfg *config.Config) Options {
-	return Options{
-		Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { t.Errorf("the member gave up: %v", err) },
-		Repairs: new(RepairTracker), Context: t.Context(), WALSegmentBytes: smallSegments,
-	}
+	return withDefaults(t, Options{Config: cfg, Repairs: new(RepairTracker), Context: t.Context(), WALSegmentBytes: smallSegments})
 }
 
 // withSnapshots makes a member take snapshots, so that its WAL does not simply replace a database.
@@ -52,9 +48,7 @@ func (c *trio) startRepairing(t *testing.T, i int) repairing {
 		defer close(ended)
 		var err error
 		if m, err = Start(o); err == nil {
-			handler := m.PeerHandler()
-			c.members[i] = m
-			c.handlers[i].Store(&handler)
+			c.attach(i, m)
 		}
 		r.result <- err
 	}()
@@ -108,7 +102,7 @@ func (c *trio) fill(t *testing.T, through int) {
 	}
 	c.members[through].put(t, "a", precious)
 	for i, m := range c.members {
-		if c.handlers[i].Load() != nil {
+		if c.ports[i].handler.Load() != nil {
 			noError(t, m.ReadIndex(t.Context()))
 			NewWithT(t).Eventually(m.lastSnapshot, soon).Should(BeNumerically(">", before))
 		}
@@ -118,10 +112,7 @@ func (c *trio) fill(t *testing.T, through int) {
 // flipPrecious flips a bit in every copy of the precious value in a file.
 func flipPrecious(t *testing.T, path string) {
 	t.Helper()
-	data, err := os.ReadFile(path)
-	noError(t, err)
-	noError(t, os.WriteFile(path, flipped(data), 0o600))
-	NewWithT(t).Expect(bytes.Contains(data, []byte(precious))).To(BeTrue(), "%s has the value", path)
+	overwriteText(t, path, precious, string(flipped([]byte(precious))))
 }
 
 func flipped(data []byte) []byte {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
-	"go.uber.org/zap"
 
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
@@ -31,77 +30,76 @@ func zeroWALSector(t *testing.T, cfg *config.Config) (path string) {
 }
 
 func TestScrubHealsTheWALOfASingleMemberUpToTheLimit(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	cfg := alone(t)
-	cfg.Storage.ScrubInterval, cfg.Storage.MaxRepairs = 10*time.Millisecond, 1
-	repairs, fatal := new(RepairTracker), make(chan error, 1)
-	m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Repairs: repairs, WALSegmentBytes: 64 << 10, Fatal: func(err error) { fatal <- err }})
-	noError(t, err)
-	t.Cleanup(m.Stop)
-	w.Eventually(m.Ready(), soon).Should(BeClosed())
-	fill := func(value string) {
-		for i := range 20 {
-			m.put(t, fmt.Sprint("k", i), value)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		cfg.Storage.ScrubInterval, cfg.Storage.MaxRepairs = 10*time.Millisecond, 1
+		repairs, fatal := new(RepairTracker), make(chan error, 1)
+		m := startWith(t, Options{Config: cfg, Repairs: repairs, WALSegmentBytes: 64 << 10, Fatal: func(err error) { fatal <- err }})
+		w.Eventually(m.Ready(), soon).Should(BeClosed())
+		fill := func(value string) {
+			for i := range 20 {
+				m.put(t, fmt.Sprint("k", i), value)
+			}
 		}
-	}
-	fill("first")
-	w.Eventually(func() map[damage.Kind]time.Time { return repairs.Status().Scrubbed }, soon).Should(HaveLen(2))
-	w.Expect(repairs.Status().Found).To(BeEmpty())
+		fill("first")
+		w.Eventually(func() map[damage.Kind]time.Time { return repairs.Status().Scrubbed }, soon).Should(HaveLen(2))
+		w.Expect(repairs.Status().Found).To(BeEmpty())
 
-	path := zeroWALSector(t, cfg)
-	w.Eventually(func() uint64 { return repairs.Status().Repaired[damage.WAL] }, soon).Should(BeEquivalentTo(1))
-	w.Expect(path).NotTo(BeAnExistingFile())
-	w.Expect(filepath.Glob(filepath.Join(cfg.MemberDir(), "damaged", "*", filepath.Base(path)+"*"))).To(HaveLen(1))
+		path := zeroWALSector(t, cfg)
+		w.Eventually(func() uint64 { return repairs.Status().Repaired[damage.WAL] }, soon).Should(BeEquivalentTo(1))
+		w.Expect(path).NotTo(BeAnExistingFile())
+		w.Expect(filepath.Glob(filepath.Join(cfg.MemberDir(), "damaged", "*", filepath.Base(path)+"*"))).To(HaveLen(1))
 
-	fill("second")
-	zeroWALSector(t, cfg)
-	w.Eventually(fatal, soon).Should(Receive(MatchError(ContainSubstring("The disk is probably bad"))))
-	m.Stop()
-	cfg.Storage.MaxRepairs++
-	w.Expect(beginReady(t, cfg).get(t, "k19")).To(Equal("second"))
+		fill("second")
+		zeroWALSector(t, cfg)
+		w.Eventually(fatal, soon).Should(Receive(MatchError(ContainSubstring("The disk is probably bad"))))
+		m.Stop()
+		cfg.Storage.MaxRepairs++
+		w.Expect(beginReady(t, cfg).get(t, "k19")).To(Equal("second"))
+	})
 }
 
 func TestScrubHealsTheWALOfAFollower(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	i := (c.awaitLeader(t) + 1) % 3
-	for n := range 20 {
-		c.members[i].put(t, fmt.Sprint("k", n), "value")
-	}
-	path := zeroWALSector(t, c.cfgs[i])
-	w.Expect(c.members[i].newScrubber().Pass(soonCtx(t))).To(Succeed())
-	w.Expect(path).NotTo(BeAnExistingFile())
-	c.stop(i)
-	c.start(t, i)
-	w.Expect(c.members[i].CompareFirst(soonCtx(t))).To(Succeed())
-	w.Expect(filepath.Glob(filepath.Join(c.cfgs[i].MemberDir(), "damaged", "*"))).To(HaveLen(1), "the start needed no repair")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		i := (c.awaitLeader(t) + 1) % 3
+		for n := range 20 {
+			c.members[i].put(t, fmt.Sprint("k", n), "value")
+		}
+		path := zeroWALSector(t, c.cfgs[i])
+		w.Expect(c.members[i].newScrubber().Pass(soonCtx(t))).To(Succeed())
+		w.Expect(path).NotTo(BeAnExistingFile())
+		c.stop(i)
+		c.start(t, i)
+		w.Expect(c.members[i].CompareFirst(soonCtx(t))).To(Succeed())
+		w.Expect(filepath.Glob(filepath.Join(c.cfgs[i].MemberDir(), "damaged", "*"))).To(HaveLen(1), "the start needed no repair")
+	})
 }
 
 func TestScrubWaitsForSpaceToHealTheWAL(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	cfg := alone(t)
-	beginReady(t, cfg).Stop()
-	cfg.Storage.ScrubInterval = 10 * time.Millisecond
-	disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpPreallocate, Name: "*.tmp", Err: syscall.ENOSPC})
-	repairs, fatal := new(RepairTracker), make(chan error, 1)
-	m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Repairs: repairs, FS: disk, WALSegmentBytes: 64 << 10, Fatal: func(err error) { fatal <- err }})
-	noError(t, err)
-	t.Cleanup(m.Stop)
-	w.Eventually(m.Ready(), soon).Should(BeClosed())
-	for i := range 20 {
-		m.put(t, fmt.Sprint("k", i), "value")
-	}
-	zeroWALSector(t, cfg)
-	w.Eventually(repairs.Status, soon).Should(HaveField("Found", Not(BeEmpty())))
-	w.Consistently(fatal, "300ms").ShouldNot(Receive())
-	m.put(t, "k", "while full")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		beginReady(t, cfg).Stop()
+		cfg.Storage.ScrubInterval = 100 * time.Millisecond
+		disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpPreallocate, Name: "*.tmp", Err: syscall.ENOSPC})
+		repairs, fatal := new(RepairTracker), make(chan error, 1)
+		m := startWith(t, Options{Config: cfg, Repairs: repairs, FS: disk, WALSegmentBytes: 64 << 10, Fatal: func(err error) { fatal <- err }})
+		w.Eventually(m.Ready(), soon).Should(BeClosed())
+		for i := range 20 {
+			m.put(t, fmt.Sprint("k", i), "value")
+		}
+		zeroWALSector(t, cfg)
+		w.Eventually(repairs.Status, soon).Should(HaveField("Found", Not(BeEmpty())))
+		w.Consistently(fatal, never).ShouldNot(Receive())
+		m.put(t, "k", "while full")
 
-	disk.Heal()
-	w.Eventually(func() uint64 { return repairs.Status().Repaired[damage.WAL] }, soon).Should(BeEquivalentTo(1))
-	m.Stop()
-	w.Expect(beginReady(t, cfg).get(t, "k")).To(Equal("while full"))
+		disk.Heal()
+		w.Eventually(func() uint64 { return repairs.Status().Repaired[damage.WAL] }, soon).Should(BeEquivalentTo(1))
+		m.Stop()
+		w.Expect(beginReady(t, cfg).get(t, "k")).To(Equal("while full"))
+	})
 }

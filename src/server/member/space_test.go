@@ -8,25 +8,12 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
-	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
 )
-
-// beginImpatient is beginReady for a member that manages its space fifty times as fast.
-func beginImpatient(t *testing.T, cfg *config.Config) *Member {
-	t.Helper()
-	m, err := Start(Options{
-		Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { t.Errorf("the member gave up: %v", err) }, spaceInterval: 20 * time.Millisecond,
-	})
-	noError(t, err)
-	t.Cleanup(m.Stop)
-	NewWithT(t).Eventually(m.Ready(), soon).Should(BeClosed())
-	return m
-}
 
 // fillWithHistory rewrites one key until the alarm is raised.
 func fillWithHistory(t *testing.T, m *Member) {
@@ -50,91 +37,95 @@ func claim(version int64) *pb.InternalRaftRequest {
 
 // etcd#9992, etcd#20115
 func TestAlarmClearsItself(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	cfg := alone(t)
-	cfg.Storage.QuotaBytes = smallQuota
-	m := beginImpatient(t, cfg)
-	fillWithHistory(t, m)
-	w.Consistently(m.Alarms, "400ms").ShouldNot(BeEmpty())
-	w.Expect(m.compactRevision()).To(BeEquivalentTo(-1), "history is dropped only in quota mode")
-	w.Expect(m.compactAt(t.Context(), m.Status().Revision)).To(Succeed())
-	w.Eventually(m.Alarms, soon).Should(BeEmpty(), "after a compaction")
-	w.Eventually(m.Status, soon).Should(HaveField("DBSize", BeNumerically("<", smallQuota/2)))
-
-	for name, change := range map[string]func(){
-		"the quota was raised":   func() { cfg.Storage.QuotaBytes += cfg.Storage.QuotaBytes },
-		"quota mode was enabled": func() { cfg.Compaction.Mode = config.CompactionModeQuota },
-	} {
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		cfg.Storage.QuotaBytes = smallQuota
+		m := beginReady(t, cfg)
 		fillWithHistory(t, m)
-		m.Stop()
-		change()
-		m = beginImpatient(t, cfg)
-		w.Eventually(m.Alarms, soon).Should(BeEmpty(), name)
-		m.put(t, "a", "1")
-		m.Stop()
-		cfg.Compaction.Mode = config.CompactionModePeriodic
-		m = beginImpatient(t, cfg)
-	}
+		w.Consistently(m.Alarms, 20*time.Second).ShouldNot(BeEmpty())
+		w.Expect(m.compactRevision()).To(BeEquivalentTo(-1), "history is dropped only in quota mode")
+		w.Expect(m.compactAt(t.Context(), m.Status().Revision)).To(Succeed())
+		w.Eventually(m.Alarms, soon).Should(BeEmpty(), "after a compaction")
+		w.Eventually(m.Status, soon).Should(HaveField("DBSize", BeNumerically("<", smallQuota/2)))
+
+		for name, change := range map[string]func(){
+			"the quota was raised":   func() { cfg.Storage.QuotaBytes += cfg.Storage.QuotaBytes },
+			"quota mode was enabled": func() { cfg.Compaction.Mode = config.CompactionModeQuota },
+		} {
+			fillWithHistory(t, m)
+			m.Stop()
+			change()
+			m = beginReady(t, cfg)
+			w.Eventually(m.Alarms, soon).Should(BeEmpty(), name)
+			m.put(t, "a", "1")
+			m.Stop()
+			cfg.Compaction.Mode = config.CompactionModePeriodic
+			m = beginReady(t, cfg)
+		}
+	})
 }
 
 // etcd#14595
 func TestKubernetesCanCompactUnderTheAlarm(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) { cfg.Storage.QuotaBytes = smallQuota })
-	c.start(t, 0, 1, 2)
-	for i := 0; c.members[0].do(t, putOf(fmt.Sprint("k", i), 64<<10)) == nil; i++ {
-	}
-	for _, m := range c.members {
-		w.Expect(m.raise(t.Context(), m.id, pb.AlarmType_NOSPACE)).To(Succeed())
-	}
-	for i, m := range c.members {
-		for _, succeeds := range []bool{true, false} {
-			result, err := m.Propose(t.Context(), claim(int64(i)))
-			w.Expect(err).NotTo(HaveOccurred())
-			w.Expect(result.Response.(*pb.TxnResponse).Succeeded).To(Equal(succeeds))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) { cfg.Storage.QuotaBytes = smallQuota })
+		c.start(t, 0, 1, 2)
+		for i := 0; c.members[0].do(t, putOf(fmt.Sprint("k", i), 64<<10)) == nil; i++ {
 		}
-		w.Expect(m.do(t, putOf("compact_rev_key", 1))).To(MatchError(apply.ErrNoSpace))
-		w.Eventually(m.Alarms, soon).Should(HaveLen(3))
-	}
-	for _, m := range c.members {
-		w.Expect(m.ReadIndex(t.Context())).To(Succeed())
-		w.Expect(m.get(t, "compact_rev_key")).To(Equal("12"))
-		w.Expect(m.hash(t)).To(Equal(c.members[2].hash(t)))
-	}
+		for _, m := range c.members {
+			w.Expect(m.raise(t.Context(), m.id, pb.AlarmType_NOSPACE)).To(Succeed())
+		}
+		for i, m := range c.members {
+			for _, succeeds := range []bool{true, false} {
+				result, err := m.Propose(t.Context(), claim(int64(i)))
+				w.Expect(err).NotTo(HaveOccurred())
+				w.Expect(result.Response.(*pb.TxnResponse).Succeeded).To(Equal(succeeds))
+			}
+			w.Expect(m.do(t, putOf("compact_rev_key", 1))).To(MatchError(apply.ErrNoSpace))
+			w.Eventually(m.Alarms, soon).Should(HaveLen(3))
+		}
+		for _, m := range c.members {
+			w.Expect(m.ReadIndex(t.Context())).To(Succeed())
+			w.Expect(m.get(t, "compact_rev_key")).To(Equal("12"))
+			w.Expect(m.hash(t)).To(Equal(c.members[2].hash(t)))
+		}
+	})
 }
 
 func TestQuotaModeNeverRejects(t *testing.T) {
-	t.Parallel()
-	const quota, valueBytes, writers = 1 << 20, 8 << 10, 6
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) {
-		cfg.Storage.QuotaBytes, cfg.Storage.UnsafeNoFsync, cfg.Compaction.Mode = quota, true, config.CompactionModeQuota
-	})
-	c.start(t, 0, 1, 2)
-	var writing sync.WaitGroup
-	for i := range writers {
-		writing.Go(func() {
-			for range 10 * quota / valueBytes / writers {
-				if err := c.members[i%3].do(t, putOf(fmt.Sprint("k", rand.IntN(quota*3/10/valueBytes)), valueBytes)); err != nil {
-					t.Error(err)
-					return
-				}
-			}
+	simulate(t, func(t *testing.T) {
+		const quota, valueBytes, writers = 1 << 20, 8 << 10, 6
+		w := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) {
+			cfg.Storage.QuotaBytes, cfg.Storage.UnsafeNoFsync, cfg.Compaction.Mode = quota, true, config.CompactionModeQuota
 		})
-	}
-	writing.Wait()
-	for _, m := range c.members {
-		w.Eventually(m.Status, soon).Should(HaveField("DBSizeInUse", BeNumerically("<", quota)))
-		w.Expect(m.Alarms()).To(BeEmpty())
-		w.Expect(m.compactRevision()).To(BeNumerically("<", m.Status().Revision), "some history is kept")
-	}
+		c.start(t, 0, 1, 2)
+		var writing sync.WaitGroup
+		for i := range writers {
+			writing.Go(func() {
+				for range 10 * quota / valueBytes / writers {
+					if err := c.members[i%3].do(t, putOf(fmt.Sprint("k", rand.IntN(quota*3/10/valueBytes)), valueBytes)); err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+		}
+		writing.Wait()
+		for _, m := range c.members {
+			w.Eventually(m.Status, soon).Should(HaveField("DBSizeInUse", BeNumerically("<", quota)))
+			w.Expect(m.Alarms()).To(BeEmpty())
+			w.Expect(m.compactRevision()).To(BeNumerically("<", m.Status().Revision), "some history is kept")
+		}
+	})
 }
 
 func TestTooLargeRequestRaisesNoAlarm(t *testing.T) {
-	t.Parallel()
-	cfg := alone(t)
-	cfg.Storage.QuotaBytes = smallQuota
-	NewWithT(t).Expect(beginReady(t, cfg).do(t, putOf("k", config.DefaultMaxRequestBytes))).To(MatchError(ErrRequestTooLarge))
+	simulate(t, func(t *testing.T) {
+		cfg := alone(t)
+		cfg.Storage.QuotaBytes = smallQuota
+		NewWithT(t).Expect(beginReady(t, cfg).do(t, putOf("k", config.DefaultMaxRequestBytes))).To(MatchError(ErrRequestTooLarge))
+	})
 }

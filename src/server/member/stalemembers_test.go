@@ -12,25 +12,27 @@ import (
 
 // etcd#20967: members of a former cluster, which an old version left in the database, are gone for good once there is a leader.
 func TestMembersOfAFormerClusterAreRemoved(t *testing.T) {
-	w := NewWithT(t)
-	cfg := alone(t)
-	m := beginReady(t, cfg)
-	m.put(t, "k", "v")
-	m.Stop()
-	b, err := backend.Open(backend.Options{Path: m.store.Path()})
-	w.Expect(err).NotTo(HaveOccurred())
-	for id := range uint64(2) {
-		schema.PutMember(b, membership.Member{ID: id + 7, Name: "before", PeerURLs: []string{"http://127.0.0.1:1"}})
-	}
-	schema.PutClusterVersion(b, "3.6.0")
-	b.Commit(backend.Applied{})
-	w.Expect(b.Close()).To(Succeed())
-	for range 2 {
-		m = beginReady(t, cfg)
-		m.speaks(t, "3.7.0")
-		w.Expect(m.Members()).To(HaveExactElements(HaveField("ID", m.id)))
-		w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{7, 8}))
-		expectSameMembers(t, m)
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg := alone(t)
+		m := beginReady(t, cfg)
+		m.put(t, "k", "v")
 		m.Stop()
-	}
+		b, err := backend.Open(backend.Options{Path: m.store.Path()})
+		w.Expect(err).NotTo(HaveOccurred())
+		for id := range uint64(2) {
+			schema.PutMember(b, membership.Member{ID: id + 7, Name: "before", PeerURLs: []string{"http://127.0.0.1:1"}})
+		}
+		schema.PutClusterVersion(b, "3.6.0")
+		b.Commit(backend.Applied{})
+		w.Expect(b.Close()).To(Succeed())
+		for range 2 {
+			m = beginReady(t, cfg)
+			m.speaks(t, "3.7.0")
+			w.Expect(m.Members()).To(HaveExactElements(HaveField("ID", m.id)))
+			w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{7, 8}))
+			expectSameMembers(t, m)
+			m.Stop()
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"quoin.dev/server/config"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 )
@@ -31,58 +32,60 @@ func received(t *testing.T, m *Member) *raftpb.Snapshot {
 // The log of a receiver ends at the place of the snapshot until it has got more: a start in between would find a database
 // that knows more than the log, and take the log for one that lost its end (etcd#14685).
 func TestSentDatabaseEndsAtItsPlace(t *testing.T) {
-	w := NewWithT(t)
-	m := beginReady(t, alone(t))
-	var writers sync.WaitGroup
-	stop := make(chan struct{})
-	for i := range 32 {
-		writers.Go(func() {
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-					m.put(t, fmt.Sprint("key", i), "value")
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m := beginReady(t, alone(t))
+		var writers sync.WaitGroup
+		stop := make(chan struct{})
+		for i := range 32 {
+			writers.Go(func() {
+				for {
+					select {
+					case <-stop:
+						return
+					default:
+						m.put(t, fmt.Sprint("key", i), "value")
+					}
 				}
-			}
-		})
-	}
-	for i := range 40 {
-		snapshot, out, err := m.store.Snapshot()
-		w.Expect(err).NotTo(HaveOccurred())
-		path := filepath.Join(t.TempDir(), fmt.Sprint(i))
-		f, err := os.Create(path)
-		w.Expect(err).NotTo(HaveOccurred())
-		_, err = io.Copy(f, out)
-		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(f.Close()).To(Succeed())
-		w.Expect(out.Close()).To(Succeed())
-		b, err := backend.Open(backend.Options{Path: path, ReadOnly: true})
-		w.Expect(err).NotTo(HaveOccurred())
-		index, term := b.Applied()
-		w.Expect(b.Close()).To(Succeed())
-		meta := snapshot.GetMetadata()
-		w.Expect([]uint64{index, term}).To(Equal([]uint64{meta.GetIndex(), meta.GetTerm()}))
-	}
-	close(stop)
-	writers.Wait()
+			})
+		}
+		for i := range 40 {
+			snapshot, out, err := m.store.Snapshot()
+			w.Expect(err).NotTo(HaveOccurred())
+			path := filepath.Join(t.TempDir(), fmt.Sprint(i))
+			f, err := os.Create(path)
+			w.Expect(err).NotTo(HaveOccurred())
+			_, err = io.Copy(f, out)
+			w.Expect(err).NotTo(HaveOccurred())
+			w.Expect(f.Close()).To(Succeed())
+			w.Expect(out.Close()).To(Succeed())
+			b, err := backend.Open(backend.Options{Path: path, ReadOnly: true})
+			w.Expect(err).NotTo(HaveOccurred())
+			index, term := b.Applied()
+			w.Expect(b.Close()).To(Succeed())
+			meta := snapshot.GetMetadata()
+			w.Expect([]uint64{index, term}).To(Equal([]uint64{meta.GetIndex(), meta.GetTerm()}))
+		}
+		close(stop)
+		writers.Wait()
+	})
 }
 
 // install installs a snapshot on a quiet member, and returns the error that would have ended it.
 func (m *Member) install(t *testing.T, snapshot *raftpb.Snapshot) (err error) {
 	t.Helper()
 	// Only the apply loop may use the applier. It is idle once it has reported the last committed entry to raft.
-	NewWithT(t).Eventually(func() bool { s := m.node.Status(); return s.Applied == s.HardState.GetCommit() }, "30s").Should(BeTrue())
+	NewWithT(t).Eventually(func() bool { s := m.node.Status(); return s.Applied == s.HardState.GetCommit() }, soon).Should(BeTrue())
 	m.applier.OnFatal = func(fatal error) { err = fatal }
 	m.applier.Install(snapshot)
 	return err
 }
 
 // quiet starts a member and waits until it has nothing left to write by itself.
-func quiet(t *testing.T) *Member {
+func quiet(t *testing.T, cfg *config.Config) *Member {
 	t.Helper()
-	m := beginReady(t, alone(t))
-	NewWithT(t).Eventually(m.store.StorageVersion, "30s").ShouldNot(BeEmpty())
+	m := beginReady(t, cfg)
+	NewWithT(t).Eventually(m.store.StorageVersion, soon).ShouldNot(BeEmpty())
 	m.put(t, "a", "1")
 	return m
 }
@@ -90,8 +93,9 @@ func quiet(t *testing.T) *Member {
 // A snapshot may arrive while another one is being received, one is being saved, and the database that it replaces is on
 // its way to a slow member: none of them may suffer, and none may hold it up (etcd#18055, etcd#20553).
 func TestInstallLeavesTheWorkOfOthers(t *testing.T) {
+	t.Parallel()
 	w := NewWithT(t)
-	m := quiet(t)
+	m := quiet(t, wallClockConfig(t))
 	snapshot := received(t, m)
 	_, out, err := m.store.Snapshot()
 	w.Expect(err).NotTo(HaveOccurred())
@@ -115,47 +119,53 @@ func TestInstallLeavesTheWorkOfOthers(t *testing.T) {
 
 // What a damaged transfer left must not take the place of a database that is whole.
 func TestDamagedDatabaseIsNotPutIntoPlace(t *testing.T) {
-	w := NewWithT(t)
-	m := quiet(t)
-	snapshot := received(t, m)
-	before, err := os.Stat(m.store.Path())
-	w.Expect(err).NotTo(HaveOccurred())
-	path, err := m.dir.Snaps.DBPath(snapshot.GetMetadata().GetIndex())
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(os.Truncate(path, 10_000)).To(Succeed())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m := quiet(t, alone(t))
+		snapshot := received(t, m)
+		before, err := os.Stat(m.store.Path())
+		w.Expect(err).NotTo(HaveOccurred())
+		path, err := m.dir.Snaps.DBPath(snapshot.GetMetadata().GetIndex())
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(os.Truncate(path, 10_000)).To(Succeed())
 
-	w.Expect(m.install(t, snapshot)).To(MatchError(backend.ErrCorrupt))
-	after, err := os.Stat(m.store.Path())
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(os.SameFile(before, after)).To(BeTrue())
+		w.Expect(m.install(t, snapshot)).To(MatchError(backend.ErrCorrupt))
+		after, err := os.Stat(m.store.Path())
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(os.SameFile(before, after)).To(BeTrue())
+	})
 }
 
 // A member that could not install a snapshot has a hole in its state: until its process ends it must not apply, since that
 // would let reads through.
 func TestNothingIsAppliedAfterAFailedInstall(t *testing.T) {
-	w := NewWithT(t)
-	m := quiet(t)
-	applied := m.store.Applied.Load()
-	w.Expect(m.install(t, &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(applied + 5), Term: new(uint64(1))}})).NotTo(Succeed())
-	m.applier.Apply([]*raftpb.Entry{{Index: new(applied + 6), Term: new(uint64(1))}})
-	w.Expect(m.store.Applied.Load()).To(Equal(applied))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m := quiet(t, alone(t))
+		applied := m.store.Applied.Load()
+		w.Expect(m.install(t, &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(applied + 5), Term: new(uint64(1))}})).NotTo(Succeed())
+		m.applier.Apply([]*raftpb.Entry{{Index: new(applied + 6), Term: new(uint64(1))}})
+		w.Expect(m.store.Applied.Load()).To(Equal(applied))
+	})
 }
 
 // A change of membership that is applied while the member stops must not reach the database without the configuration that
 // goes with it: its entry is applied at the next start instead.
 func TestMembershipChangeWhileStoppingIsLeftForTheNextStart(t *testing.T) {
-	w := NewWithT(t)
-	m := quiet(t)
-	applied := m.store.Applied.Load()
-	m.node.Stop()
-	data, err := proto.Marshal(membership.AddChange(membership.Member{ID: 7, PeerURLs: []string{"http://127.0.0.1:2"}, IsLearner: true}))
-	w.Expect(err).NotTo(HaveOccurred())
-	a := m.applier
-	a.Apply([]*raftpb.Entry{
-		{Index: new(applied + 1), Term: new(uint64(2)), Type: raftpb.EntryConfChange.Enum(), Data: data},
-		{Index: new(applied + 2), Term: new(uint64(2))},
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		m := quiet(t, alone(t))
+		applied := m.store.Applied.Load()
+		m.node.Stop()
+		data, err := proto.Marshal(membership.AddChange(membership.Member{ID: 7, PeerURLs: []string{"http://127.0.0.1:2"}, IsLearner: true}))
+		w.Expect(err).NotTo(HaveOccurred())
+		a := m.applier
+		a.Apply([]*raftpb.Entry{
+			{Index: new(applied + 1), Term: new(uint64(2)), Type: raftpb.EntryConfChange.Enum(), Data: data},
+			{Index: new(applied + 2), Term: new(uint64(2))},
+		})
+		index, _ := m.backend().Applied()
+		w.Expect(index).To(Equal(applied))
+		w.Expect(m.store.Applied.Load()).To(Equal(applied))
 	})
-	index, _ := m.backend().Applied()
-	w.Expect(index).To(Equal(applied))
-	w.Expect(m.store.Applied.Load()).To(Equal(applied))
 }

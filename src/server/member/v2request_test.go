@@ -8,7 +8,6 @@ import (
 
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"quoin.dev/server/config"
@@ -54,58 +53,62 @@ func after35(t *testing.T, last func(learner uint64) [][]byte) (cfg *config.Conf
 
 // etcd#22804: what etcd 3.5 wrote about the cluster means the same as in the form of newer versions. Reads and expiries mean nothing.
 func TestRequestsOfEtcd35(t *testing.T) {
-	w := NewWithT(t)
-	cfg, learner := after35(t, func(learner uint64) [][]byte {
-		return [][]byte{
-			v2Entry("PUT", "/0/version", "3.5.0"), v2Entry("QGET", "", ""), v2Entry("SYNC", "", ""),
-			v2Entry("PUT", fmt.Sprintf("/0/members/%x/attributes", learner), `{"name":"old","clientURLs":["http://127.0.0.1:3"]}`),
-			v2Entry("PUT", "/0/members/123/attributes", `{"name":"removed"}`),
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg, learner := after35(t, func(learner uint64) [][]byte {
+			return [][]byte{
+				v2Entry("PUT", "/0/version", "3.5.0"), v2Entry("QGET", "", ""), v2Entry("SYNC", "", ""),
+				v2Entry("PUT", fmt.Sprintf("/0/members/%x/attributes", learner), `{"name":"old","clientURLs":["http://127.0.0.1:3"]}`),
+				v2Entry("PUT", "/0/members/123/attributes", `{"name":"removed"}`),
+			}
+		})
+		for range 2 {
+			m := beginReady(t, cfg)
+			w.Expect([]string{m.store.Cluster().Version(), m.store.StorageVersion()}).To(Equal([]string{"3.5.0", ""}), "the learner cannot say that it knows more")
+			w.Expect(m.get(t, "k")).To(Equal("v"))
+			w.Expect(m.Members()).To(HaveLen(2))
+			now, _ := m.store.Cluster().Member(learner)
+			w.Expect(now).To(Equal(membership.Member{
+				ID: learner, Name: "old", PeerURLs: []string{"http://127.0.0.1:2"}, ClientURLs: []string{"http://127.0.0.1:3"}, IsLearner: true,
+			}))
+			m.Stop()
 		}
 	})
-	for range 2 {
-		m := beginReady(t, cfg)
-		w.Expect([]string{m.store.Cluster().Version(), m.store.StorageVersion()}).To(Equal([]string{"3.5.0", ""}), "the learner cannot say that it knows more")
-		w.Expect(m.get(t, "k")).To(Equal("v"))
-		w.Expect(m.Members()).To(HaveLen(2))
-		now, _ := m.store.Cluster().Member(learner)
-		w.Expect(now).To(Equal(membership.Member{
-			ID: learner, Name: "old", PeerURLs: []string{"http://127.0.0.1:2"}, ClientURLs: []string{"http://127.0.0.1:3"}, IsLearner: true,
-		}))
-		m.Stop()
-	}
 }
 
 func TestV2KeysNeedConsent(t *testing.T) {
-	for _, consent := range []string{"export", "flag"} {
-		w := NewWithT(t)
-		cfg := heldAt(t, legacy.Etcd35, nil, v2Entry("PUT", "/1/foo", "bar"), v2Entry("PUT", "/1/deleted", "x"), v2Entry("DELETE", "/1/deleted", ""))
-		export := filepath.Join(cfg.DataDir, layout.V2Keys)
-		for _, wrong := range []string{"", `{"key":"/foo","value":"older"}`, `{"key":"/foo","val`} {
-			w.Expect(os.WriteFile(export, []byte(wrong), 0o600)).To(Succeed())
-			w.Expect(refused(t, cfg)).To(MatchError(ContainSubstring("quoinutl export-v2")))
-		}
-		if cfg.Storage.DropV2 = consent == "flag"; consent == "export" {
-			w.Expect(os.WriteFile(export, []byte(`{"key":"/foo","value":"bar"}`), 0o600)).To(Succeed())
-		}
-		m := beginReady(t, cfg)
-		w.Eventually(m.lastSnapshot, "30s").Should(BeNumerically(">=", m.dir.V2.Checked))
-		m.Stop()
+	simulate(t, func(t *testing.T) {
+		for _, consent := range []string{"export", "flag"} {
+			w := NewWithT(t)
+			cfg := heldAt(t, legacy.Etcd35, nil, v2Entry("PUT", "/1/foo", "bar"), v2Entry("PUT", "/1/deleted", "x"), v2Entry("DELETE", "/1/deleted", ""))
+			export := filepath.Join(cfg.DataDir, layout.V2Keys)
+			for _, wrong := range []string{"", `{"key":"/foo","value":"older"}`, `{"key":"/foo","val`} {
+				w.Expect(os.WriteFile(export, []byte(wrong), 0o600)).To(Succeed())
+				w.Expect(refused(t, cfg)).To(MatchError(ContainSubstring("quoinutl export-v2")))
+			}
+			if cfg.Storage.DropV2 = consent == "flag"; consent == "export" {
+				w.Expect(os.WriteFile(export, []byte(`{"key":"/foo","value":"bar"}`), 0o600)).To(Succeed())
+			}
+			m := beginReady(t, cfg)
+			w.Eventually(m.lastSnapshot, soon).Should(BeNumerically(">=", m.dir.V2.Checked))
+			m.Stop()
 
-		cfg.Storage.DropV2 = false
-		w.Expect(os.Remove(export)).To(Succeed())
-		w.Expect(beginReady(t, cfg).get(t, "k")).To(Equal("v"), "only the first start needs the consent")
-	}
+			cfg.Storage.DropV2 = false
+			w.Expect(os.Remove(export)).To(Succeed())
+			w.Expect(beginReady(t, cfg).get(t, "k")).To(Equal("v"), "only the first start needs the consent")
+		}
+	})
 }
 
 func TestV2WriteStopsTheMember(t *testing.T) {
-	w := NewWithT(t)
-	cfg, ended := heldAt(t, legacy.Etcd35, nil), make(chan error, 1)
-	m, err := Start(Options{Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { ended <- err }})
-	w.Expect(err).NotTo(HaveOccurred())
-	t.Cleanup(m.Stop)
-	w.Eventually(m.ready, "30s").Should(BeClosed())
-	w.Expect(m.node.Propose(raftnode.Proposal{Data: v2Entry("PUT", "/1/foo", "bar")})).To(Succeed())
-	w.Eventually(ended, "30s").Should(Receive(MatchError(ContainSubstring(`v2 API key "/foo"`))))
-	m.Stop()
-	w.Expect(refused(t, cfg)).To(MatchError(ContainSubstring(`such as "/foo"`)))
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		cfg, ended := heldAt(t, legacy.Etcd35, nil), make(chan error, 1)
+		m := startWith(t, Options{Config: cfg, Fatal: func(err error) { ended <- err }})
+		w.Eventually(m.ready, soon).Should(BeClosed())
+		w.Expect(m.node.Propose(raftnode.Proposal{Data: v2Entry("PUT", "/1/foo", "bar")})).To(Succeed())
+		w.Eventually(ended, soon).Should(Receive(MatchError(ContainSubstring(`v2 API key "/foo"`))))
+		m.Stop()
+		w.Expect(refused(t, cfg)).To(MatchError(ContainSubstring(`such as "/foo"`)))
+	})
 }

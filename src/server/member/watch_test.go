@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"testing"
-	"time"
 
 	. "github.com/onsi/gomega"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -42,7 +41,7 @@ func (m *Member) watch(t testing.TB, key, end string, start int64) *watcher {
 // expect reads until the event at revision last, and fails unless every revision comes once and in order.
 func (w *watcher) expect(t testing.TB, last int64) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), soon)
 	defer cancel()
 	for w.next <= last {
 		r, err := w.stream.Next(ctx, nil)
@@ -70,27 +69,29 @@ func (w *watcher) expect(t testing.TB, last int64) {
 // TestWatchesOutliveASnapshot: etcd#15271, #8411, #9281, #9775. A member that was cut off is brought up to date by a snapshot
 // while it serves watches: those that were up to date, behind, and in the future go on without a gap and without repeating.
 func TestWatchesOutliveASnapshot(t *testing.T) {
-	g := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
-	c.start(t, 0, 1, 2)
-	from := c.members[c.awaitLeader(t)]
-	late := (place(c, from) + 1) % 3
-	m := c.members[late]
-	for i := range 5 {
-		from.put(t, "k", strconv.Itoa(i))
-	}
-	g.Expect(m.ReadIndex(t.Context())).To(Succeed())
-	live, past, future := m.watch(t, "k", "", 0), m.watch(t, "k", "", 2), m.watch(t, "k", "", 60)
-	past.expect(t, 4)
-	c.isolate(late)
-	for i := range 100 {
-		from.put(t, "k", fmt.Sprint("while it is away ", i))
-	}
-	before := m.lastSnapshot()
-	c.heal()
-	g.Eventually(m.lastSnapshot, "30s").Should(BeNumerically(">", before+50), "a snapshot came")
-	from.put(t, "k", "afterwards")
-	for _, w := range []*watcher{live, past, future} {
-		w.expect(t, 107)
-	}
+	simulate(t, func(t *testing.T) {
+		g := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
+		c.start(t, 0, 1, 2)
+		from := c.members[c.awaitLeader(t)]
+		late := (c.indexOf(from) + 1) % 3
+		m := c.members[late]
+		for i := range 5 {
+			from.put(t, "k", strconv.Itoa(i))
+		}
+		g.Expect(m.ReadIndex(t.Context())).To(Succeed())
+		live, past, future := m.watch(t, "k", "", 0), m.watch(t, "k", "", 2), m.watch(t, "k", "", 60)
+		past.expect(t, 4)
+		c.isolate(late)
+		for i := range 100 {
+			from.put(t, "k", fmt.Sprint("while it is away ", i))
+		}
+		before := m.lastSnapshot()
+		c.heal()
+		g.Eventually(m.lastSnapshot, soon).Should(BeNumerically(">", before+50), "a snapshot came")
+		from.put(t, "k", "afterwards")
+		for _, w := range []*watcher{live, past, future} {
+			w.expect(t, 107)
+		}
+	})
 }

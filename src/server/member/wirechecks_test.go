@@ -48,74 +48,76 @@ func rewriteRows(t *testing.T, cfg *config.Config, change func(schema.Writer)) {
 }
 
 func TestStateIsComparedAtStartup(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, nil)
-	c.start(t, 0, 1, 2)
-	leader := c.members[c.awaitLeader(t)]
-	i := (place(c, leader) + 1) % 3
-	w.Expect(leader.do(t, &pb.InternalRaftRequest{AuthUserAdd: &pb.AuthUserAddRequest{Name: "alice"}})).To(Succeed())
-	w.Expect(leader.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 600}})).To(Succeed())
-	w.Expect(c.members[i].ReadIndex(t.Context())).To(Succeed())
-	defer churn(leader)()
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		leader := c.members[c.awaitLeader(t)]
+		i := (c.indexOf(leader) + 1) % 3
+		w.Expect(leader.do(t, &pb.InternalRaftRequest{AuthUserAdd: &pb.AuthUserAddRequest{Name: "alice"}})).To(Succeed())
+		w.Expect(leader.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 600}})).To(Succeed())
+		w.Expect(c.members[i].ReadIndex(t.Context())).To(Succeed())
+		defer churn(leader)()
 
-	self, _ := leader.store.Cluster().Member(c.members[i].id)
-	moved := self
-	moved.PeerURLs = append([]string{"http://127.0.0.1:1"}, self.PeerURLs...)
-	alarm := &pb.AlarmMember{MemberID: 99, Alarm: 9}
-	harmless := func(rows schema.Writer) {
-		schema.PutUser(rows, &authpb.User{Name: []byte("alice"), Password: []byte("another salt")})
-		schema.PutLease(rows, &leasepb.Lease{ID: 7, TTL: 600, RemainingTTL: 300})
-		schema.PutMember(rows, self)
-		schema.DeleteAlarm(rows, alarm)
-	}
-	for n, step := range []struct {
-		change func(schema.Writer)
-		want   error
-	}{
-		{func(rows schema.Writer) {
-			schema.PutUser(rows, &authpb.User{Name: []byte("alice"), Roles: []string{"root"}})
-		}, ErrDiffers},
-		{func(rows schema.Writer) { schema.DeleteLease(rows, 7) }, ErrDiffers},
-		{func(rows schema.Writer) { schema.PutMember(rows, moved) }, ErrDiffers},
-		{func(rows schema.Writer) { schema.PutAlarm(rows, alarm) }, ErrDiffers},
-		{harmless, nil},
-	} {
-		c.stop(i)
-		rewriteRows(t, c.cfgs[i], func(rows schema.Writer) { harmless(rows); step.change(rows) })
-		c.start(t, i)
-		if err := c.members[i].CompareFirst(soonCtx(t)); step.want == nil {
-			w.Expect(err).NotTo(HaveOccurred())
-		} else {
-			w.Expect(err).To(MatchError(step.want), "step %d", n)
+		self, _ := leader.store.Cluster().Member(c.members[i].id)
+		moved := self
+		moved.PeerURLs = append([]string{"http://127.0.0.1:1"}, self.PeerURLs...)
+		alarm := &pb.AlarmMember{MemberID: 99, Alarm: 9}
+		harmless := func(rows schema.Writer) {
+			schema.PutUser(rows, &authpb.User{Name: []byte("alice"), Password: []byte("another salt")})
+			schema.PutLease(rows, &leasepb.Lease{ID: 7, TTL: 600, RemainingTTL: 300})
+			schema.PutMember(rows, self)
+			schema.DeleteAlarm(rows, alarm)
 		}
-	}
+		for n, step := range []struct {
+			change func(schema.Writer)
+			want   error
+		}{
+			{func(rows schema.Writer) {
+				schema.PutUser(rows, &authpb.User{Name: []byte("alice"), Roles: []string{"root"}})
+			}, ErrDiffers},
+			{func(rows schema.Writer) { schema.DeleteLease(rows, 7) }, ErrDiffers},
+			{func(rows schema.Writer) { schema.PutMember(rows, moved) }, ErrDiffers},
+			{func(rows schema.Writer) { schema.PutAlarm(rows, alarm) }, ErrDiffers},
+			{harmless, nil},
+		} {
+			c.stop(i)
+			rewriteRows(t, c.cfgs[i], func(rows schema.Writer) { harmless(rows); step.change(rows) })
+			c.start(t, i)
+			if err := c.members[i].CompareFirst(soonCtx(t)); step.want == nil {
+				w.Expect(err).NotTo(HaveOccurred())
+			} else {
+				w.Expect(err).To(MatchError(step.want), "step %d", n)
+			}
+		}
+	})
 }
 
 func TestStateIsComparedPeriodically(t *testing.T) {
-	t.Parallel()
-	w := NewWithT(t)
-	c := newTrio(t, func(cfg *config.Config) {
-		cfg.Storage.CorruptCheckTime, cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 10*time.Millisecond, 20, 5
-	})
-	c.start(t, 0, 1, 2)
-	leader := c.members[c.awaitLeader(t)]
-	i := (place(c, leader) + 1) % 3
-	defer churn(leader)()
-	advance := func() {
-		w.Eventually(leader.store.Applied.Load, soon).Should(BeNumerically(">", leader.store.Applied.Load()+100))
-	}
-	c.stop(i)
-	advance()
-	c.start(t, i)
-	w.Expect(c.members[i].CompareFirst(soonCtx(t))).To(Succeed())
-	advance()
-	w.Expect(leader.raised(t)).To(BeEmpty())
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, func(cfg *config.Config) {
+			cfg.Storage.CorruptCheckTime, cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 10*time.Millisecond, 20, 5
+		})
+		c.start(t, 0, 1, 2)
+		leader := c.members[c.awaitLeader(t)]
+		i := (c.indexOf(leader) + 1) % 3
+		defer churn(leader)()
+		advance := func() {
+			w.Eventually(leader.store.Applied.Load, soon).Should(BeNumerically(">", leader.store.Applied.Load()+100))
+		}
+		c.stop(i)
+		advance()
+		c.start(t, i)
+		w.Expect(c.members[i].CompareFirst(soonCtx(t))).To(Succeed())
+		advance()
+		w.Expect(leader.raised(t)).To(BeEmpty())
 
-	m := c.members[i]
-	m.store.LockApply()
-	w.Expect(m.View(func(s *apply.State) error { return s.Auth.AddRole("only here") })).To(Succeed())
-	m.store.UnlockApply()
-	w.Eventually(func() []string { return leader.raised(t) }, soon).Should(Equal([]string{fmt.Sprintf("%x CORRUPT", m.id)}))
-	w.Eventually(m.Trusted, soon).Should(MatchError(ErrDiffers))
+		m := c.members[i]
+		m.store.LockApply()
+		w.Expect(m.View(func(s *apply.State) error { return s.Auth.AddRole("only here") })).To(Succeed())
+		m.store.UnlockApply()
+		w.Eventually(func() []string { return leader.raised(t) }, soon).Should(Equal([]string{fmt.Sprintf("%x CORRUPT", m.id)}))
+		w.Eventually(m.Trusted, soon).Should(MatchError(ErrDiffers))
+	})
 }

@@ -18,8 +18,8 @@ import (
 )
 
 // listenFirst is how long an empty member that --initial-cluster lists alone waits to be contacted by a cluster that has grown from
-// it. Peers try every 100 ms. Only a test changes it.
-var listenFirst = 300 * time.Millisecond
+// it. Peers try every 100 ms.
+const listenFirst = 300 * time.Millisecond
 
 // checkForce rejects --force-new-cluster on a member that is waiting to get its data back. It would remove the members that have it.
 func (m *Member) checkForce(files vfs.FS) error {
