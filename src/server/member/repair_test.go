@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
@@ -180,6 +181,8 @@ func TestRepairWaitsForAHealthyPeer(t *testing.T) {
 		r := c.startRepairing(t, 2)
 		w.Eventually(r.waitingFor, soon).Should(Equal("a healthy peer"))
 		w.Expect(fileTimes(t, c.cfgs[2])).To(Equal(before))
+		// Bit rot changes neither size nor modification time, so a copy from `cp -p` has those of the damaged file.
+		noError(t, os.Chtimes(intact, time.Time{}, time.Unix(0, before[dbOf(c.cfgs[2])])))
 		noError(t, os.Rename(intact, dbOf(c.cfgs[2])))
 		w.Expect(r.wait(t)).To(Succeed(), "it notices that the operator has put the file back")
 		w.Expect(setAside(c.cfgs[2], "*")).To(BeEmpty())

@@ -33,19 +33,30 @@ type Fetched struct {
 // DownloadPath returns where a database may be downloaded to. The next start deletes a file that is left there.
 func (d *Damage) DownloadPath() string { return filepath.Join(d.s.cfg.SnapDir(), layout.Download) }
 
-// Stamp returns a text that changes when somebody replaces the database or the WAL. The Damage is then out of date.
-func (d *Damage) Stamp() string {
-	var stamp strings.Builder
+// Stamp identifies the files of the database and the WAL at one time.
+type Stamp []fs.FileInfo
+
+// Equal reports whether no file was modified or replaced between two stamps.
+func (s Stamp) Equal(other Stamp) bool {
+	return slices.EqualFunc(s, other, func(a, b fs.FileInfo) bool {
+		replaced := a.Sys() != nil && !os.SameFile(a, b) // only the operating system's files have an identity
+		return !replaced && a.Name() == b.Name() && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+	})
+}
+
+// Stamp returns the current stamp. Once it changes, the Damage is out of date.
+func (d *Damage) Stamp() Stamp {
+	var stamp Stamp
 	note := func(info fs.FileInfo, err error) {
 		if err == nil {
-			fmt.Fprintln(&stamp, info.Name(), info.Size(), info.ModTime().UnixNano())
+			stamp = append(stamp, info)
 		}
 	}
 	note(d.s.fsys.Stat(dbPath(d.s.cfg)))
 	for _, path := range d.s.segments() {
 		note(d.s.walFS.Stat(path))
 	}
-	return stamp.String()
+	return stamp
 }
 
 // Rewind lowers Reached to the previous snapshot from which the WAL can be replayed, if there is one, for a peer that is behind.

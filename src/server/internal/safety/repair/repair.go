@@ -106,14 +106,14 @@ func (r Repairer) Repair(ctx context.Context, d *datadir.Damage) (repaired bool,
 }
 
 // attempt repairs the files unless they differ from stamp.
-func (j *job) attempt(ctx context.Context, stamp string) error {
+func (j *job) attempt(ctx context.Context, stamp datadir.Stamp) error {
 	d := j.damage
 	if d.Remedy == datadir.Rebuild {
 		j.Logger.Info("rebuilding the database from the WAL")
 		return j.replace(d.DropDatabase)
 	}
 	source, err := j.findSource(ctx)
-	if d.Stamp() != stamp {
+	if !d.Stamp().Equal(stamp) {
 		return errChanged
 	}
 	if err != nil {
@@ -132,7 +132,7 @@ func (j *job) attempt(ctx context.Context, stamp string) error {
 	if err != nil {
 		return err
 	}
-	if d.Stamp() != stamp {
+	if !d.Stamp().Equal(stamp) {
 		return errChanged
 	}
 	return j.replace(func(set aside.Set) error { return d.Install(fetched, set, j.WALOptions) })
