@@ -11,22 +11,22 @@ import (
 	"quoin.dev/server/config"
 )
 
-// observed starts a member whose warnings the test sees.
-func observed(t *testing.T, cfg *config.Config) (*Member, *observer.ObservedLogs) {
+// startWithLogs starts a member, and records its log messages.
+func startWithLogs(t *testing.T, cfg *config.Config) (*Member, *observer.ObservedLogs) {
 	t.Helper()
 	core, logs := observer.New(zap.InfoLevel)
 	m := startWith(t, Options{Config: cfg, Logger: zap.New(core)})
 	return m, logs
 }
 
-func TestMemberThatHasMovedSaysSo(t *testing.T) {
+func TestChangedPeerURLIsLogged(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := settings(t, "m0", "http://127.0.0.1:1")
-		beginReady(t, cfg).Stop()
+		cfg := memberConfig(t, "m0", "http://127.0.0.1:1")
+		startReady(t, cfg).Stop()
 
 		cfg.Cluster.InitialAdvertisePeerURLs = []url.URL{{Scheme: "http", Host: "127.0.0.1:2"}}
-		m, logs := observed(t, cfg)
+		m, logs := startWithLogs(t, cfg)
 		const text = "--initial-advertise-peer-urls differs from this member's peer URLs in the member list; the flag is ignored after the first start"
 		w.Eventually(func() int { return logs.FilterMessage(text).Len() }, soon).Should(Equal(1))
 		fields := logs.FilterMessage(text).All()[0].ContextMap()
@@ -42,8 +42,8 @@ func TestMemberThatHasMovedSaysSo(t *testing.T) {
 	})
 }
 
-// When all members have moved, none can be told by the others: there is no leader.
-func TestClusterThatHasMovedIsToldAWayOut(t *testing.T) {
+// If all members have moved, there is no leader that could update their peer URLs.
+func TestChangedPeerURLWithoutALeaderLogsRecoverySteps(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
@@ -52,7 +52,7 @@ func TestClusterThatHasMovedIsToldAWayOut(t *testing.T) {
 			c.stop(i)
 		}
 		c.cfgs[0].Cluster.InitialAdvertisePeerURLs = []url.URL{{Scheme: "http", Host: "127.0.0.1:2"}}
-		_, logs := observed(t, c.cfgs[0])
+		_, logs := startWithLogs(t, c.cfgs[0])
 		moved := func() []observer.LoggedEntry {
 			return logs.FilterMessageSnippet("differs from this member's peer URLs").All()
 		}

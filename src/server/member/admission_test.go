@@ -12,16 +12,18 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// etcd#16287: the lag at which requests are refused is a setting, and what makes room is refused later.
+// etcd#16287: the apply lag at which requests are rejected is configurable, and lease revocations have a higher limit.
+//
+// This test uses the wall clock: the apply loop waits for a mutex, which would stop simulated time.
 func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 	t.Parallel()
 	w := NewWithT(t)
 	cfg := wallClockConfig(t)
 	cfg.Limits.MaxApplyLag = 10
-	m := beginReady(t, cfg)
-	m.speaks(t, "3.7.0")
+	m := startReady(t, cfg)
+	m.awaitVersion(t, "3.7.0")
 	w.Expect(m.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 1000}})).To(Succeed())
-	m.store.LockApply() // nothing is applied any more
+	m.store.LockApply() // blocks the apply loop
 	locked := true
 	defer func() {
 		if locked {
@@ -55,19 +57,19 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 	}
 }
 
-// Under as many writes as there can be, a read and the end of a lease wait for what is under way, not for the end of writes.
-// What is counted is how many writes get through meanwhile, which does not depend on how fast the machine is.
-func TestWritesStarveNobody(t *testing.T) {
+// Under full write load, a read or a lease revocation waits only for the writes in flight. The test counts the writes that complete
+// meanwhile, which does not depend on the machine's speed.
+func TestWritesDoNotStarveReadsOrRevocations(t *testing.T) {
 	t.Parallel()
-	runSimulated(t, "alone", func(t *testing.T) { starveNobody(t, beginReady(t, alone(t))) })
+	runSimulated(t, "alone", func(t *testing.T) { expectNoStarvation(t, startReady(t, singleConfig(t))) })
 	runSimulated(t, "through a follower", func(t *testing.T) {
 		c := newTrio(t, nil)
 		c.start(t, 0, 1, 2)
-		starveNobody(t, c.members[(c.awaitLeader(t)+1)%3])
+		expectNoStarvation(t, c.members[(c.awaitLeader(t)+1)%3])
 	})
 }
 
-func starveNobody(t *testing.T, m *Member) {
+func expectNoStarvation(t *testing.T, m *Member) {
 	const writers, tries = 64, 31
 	w := NewWithT(t)
 	for id := range int64(tries) {

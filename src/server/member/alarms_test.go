@@ -15,14 +15,13 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// alarm sends a request about alarms through the log, and takes a refusal of what is under an alarm for an answer.
+// alarm proposes an alarm request.
 func (m *Member) alarm(ctx context.Context, action pb.AlarmRequest_AlarmAction, of uint64, alarm pb.AlarmType) error {
 	_, err := m.Propose(ctx, &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: action, MemberID: of, Alarm: alarm}})
 	return err
 }
 
-// etcd#22705: alarms that all members raise and clear at once, while clients write, read and ask for them, leave the members alike, and in
-// service. Run it with -race.
+// etcd#22705: members stay consistent and available while all of them raise and clear alarms under load. Run it with -race.
 func TestAlarmsFromAllMembersUnderLoad(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -71,11 +70,11 @@ func TestAlarmsFromAllMembersUnderLoad(t *testing.T) {
 			rows, err := schema.Alarms(view)
 			view.Close()
 			w.Expect(err).NotTo(HaveOccurred())
-			w.Expect(rows).To(HaveLen(1), "etcd#19557: what is in memory is in the rows")
+			w.Expect(rows).To(HaveLen(1), "etcd#19557: the database matches the state in memory")
 		}
 		w.Expect(c.members[0].alarm(ctx, pb.AlarmRequest_DEACTIVATE, c.members[1].id, pb.AlarmType_CORRUPT)).To(Succeed())
 		for _, m := range c.members {
-			w.Expect(m.ReadIndex(ctx)).To(Succeed()) // it has heard that the alarm is over
+			w.Expect(m.ReadIndex(ctx)).To(Succeed()) // it has applied the deactivation
 			m.put(t, "after", "1")
 			w.Expect(m.Trusted()).To(Succeed())
 		}

@@ -23,8 +23,8 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// enter returns who a user is once the password was shown to this member.
-func (m *Member) enter(t testing.TB, user string) (auth.Identity, string) {
+// login authenticates a user, and returns the identity and the token.
+func (m *Member) login(t testing.TB, user string) (auth.Identity, string) {
 	t.Helper()
 	token, err := m.Authenticate(t.Context(), user, "password of "+user)
 	if err != nil {
@@ -37,7 +37,7 @@ func (m *Member) enter(t testing.TB, user string) (auth.Identity, string) {
 	return who, token
 }
 
-// authRows are all rows about users and roles, byte by byte.
+// authRows returns the raw database rows of users and roles.
 func (m *Member) authRows(t testing.TB) map[string]string {
 	t.Helper()
 	rows := map[string]string{}
@@ -61,14 +61,14 @@ func (m *Member) authRows(t testing.TB) map[string]string {
 	return rows
 }
 
-// putAs is a put of a user.
+// putAs proposes a put on behalf of a user.
 func (m *Member) putAs(ctx context.Context, who auth.Identity, r *pb.PutRequest) error {
 	_, err := m.ProposeFor(ctx, who, &pb.InternalRaftRequest{Put: r})
 	return err
 }
 
-// guardKeys lets the user u write from a to b, and switches authentication on.
-func (m *Member) guardKeys(t testing.TB) {
+// enableAuth creates root and a user u who may write the range [a, b), and enables authentication.
+func (m *Member) enableAuth(t testing.TB) {
 	t.Helper()
 	for _, user := range []string{auth.Root, "u"} {
 		if err := m.AddUser(t.Context(), auth.Identity{}, &pb.AuthUserAddRequest{Name: user, Password: "password of " + user}); err != nil {
@@ -90,14 +90,12 @@ func (m *Member) guardKeys(t testing.TB) {
 	}
 }
 
-// TestMembersDecideAlike: what one member accepts all accept, whichever way it came to know the users.
-//
-//   - etcd#14571: a member that got a snapshot knows the users and roles in it.
-//   - etcd#14355, etcd#13946: a member that was started again does.
-//   - etcd#11651: entries about users are not applied twice after a start, which the revision would tell.
-//   - etcd#13205, and leases in clusters with authentication in general: they end, on every member, and also when a member that got a
-//     snapshot leads.
-func TestMembersDecideAlike(t *testing.T) {
+// All members make the same authorization decisions:
+//   - etcd#14571: after receiving a snapshot.
+//   - etcd#14355, etcd#13946: after a restart.
+//   - etcd#11651: a restart does not apply auth entries twice, which would change the auth revision.
+//   - etcd#13205: leases expire on every member, even under a leader that has received a snapshot.
+func TestAuthStateIsTheSameOnAllMembers(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, func(cfg *config.Config) {
@@ -107,20 +105,20 @@ func TestMembersDecideAlike(t *testing.T) {
 		late := (c.awaitLeader(t) + 1) % 3
 		from := c.members[(late+1)%3]
 		c.stop(late)
-		from.guardKeys(t)
-		u, token := from.enter(t, "u")
+		from.enableAuth(t)
+		u, token := from.login(t, "u")
 		root := from.access.Root()
 		for i := range 60 {
 			w.Expect(from.putAs(t.Context(), u, &pb.PutRequest{Key: []byte("a" + strconv.Itoa(i%7))})).To(Succeed())
 		}
 		for i, m := range c.members {
 			if i != late {
-				w.Eventually(func() uint64 { first, _ := m.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the log is cut")
+				w.Eventually(func() uint64 { first, _ := m.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the raft log is compacted")
 			}
 		}
-		alike := func() {
+		expectSameState := func() {
 			t.Helper()
-			for _, m := range c.members { // from among them
+			for _, m := range c.members { // including from
 				w.Expect(m.ReadIndex(t.Context())).To(Succeed())
 			}
 			for _, m := range c.members {
@@ -132,10 +130,10 @@ func TestMembersDecideAlike(t *testing.T) {
 		}
 		c.start(t, late)
 		w.Expect(c.members[late].lastSnapshot()).To(BeNumerically(">=", 20))
-		alike()
+		expectSameState()
 		for round := range 2 {
 			for _, m := range c.members {
-				who, fresh := m.enter(t, "u")
+				who, fresh := m.login(t, "u")
 				w.Expect(m.putAs(t.Context(), who, &pb.PutRequest{Key: []byte("a"), Value: []byte(fmt.Sprint(round))})).To(Succeed())
 				w.Expect(m.putAs(t.Context(), who, &pb.PutRequest{Key: []byte("b")})).To(MatchError(auth.ErrPermissionDenied))
 				for _, other := range c.members {
@@ -144,21 +142,21 @@ func TestMembersDecideAlike(t *testing.T) {
 					w.Expect(same).To(Equal(who))
 				}
 			}
-			alike()
+			expectSameState()
 			_, err := c.members[late].ProposeFor(t.Context(), root, &pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: fmt.Sprint("role", round)}})
 			w.Expect(err).NotTo(HaveOccurred())
-			alike()
+			expectSameState()
 			for i := range c.members {
 				c.stop(i)
 			}
 			c.start(t, 0, 1, 2)
 			from = c.members[(late+1)%3]
-			alike()
+			expectSameState()
 		}
 		_, err := c.members[0].Identify(t.Context(), Credentials{Token: token})
-		w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken), "simple tokens end with their member")
+		w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken), "simple tokens do not survive a restart")
 
-		// A lease with a key that only root may write ends, whoever leads.
+		// A lease on a key that only root may write expires under every leader.
 		root = from.access.Root()
 		for n := range 3 {
 			leads := c.members[n]
@@ -176,18 +174,18 @@ func TestMembersDecideAlike(t *testing.T) {
 			w.Eventually(func() string { return m.get(t, "z") }, soon).Should(BeEmpty())
 			w.Eventually(func() int { leases, _, _ := m.Leases(); return len(leases) }, soon).Should(BeZero())
 		}
-		alike()
+		expectSameState()
 	})
 }
 
-// TestMemberThatIsBehindAsksBeforeItRefuses: what was granted elsewhere, and acknowledged, counts here at once.
-func TestMemberThatIsBehindAsksBeforeItRefuses(t *testing.T) {
+// A permission that another member has acknowledged takes effect immediately.
+func TestLaggingMemberCatchesUpBeforeDenying(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
 		c.start(t, 0, 1, 2)
 		leads := c.members[c.awaitLeader(t)]
-		leads.guardKeys(t)
+		leads.enableAuth(t)
 		behind := c.members[(c.indexOf(leads)+1)%3]
 		w.Expect(behind.ReadIndex(t.Context())).To(Succeed())
 		for n := range 20 {
@@ -196,38 +194,38 @@ func TestMemberThatIsBehindAsksBeforeItRefuses(t *testing.T) {
 				Name: "r", Perm: &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: key},
 			}})
 			w.Expect(err).NotTo(HaveOccurred())
-			// The follower may not have applied the grant; the credentials say as much as the leader knows.
+			// The follower may not have applied the grant. The identity has the leader's auth revision.
 			who := auth.Identity{User: "u", Revision: leads.Auth().Revision()}
 			w.Expect(behind.putAs(t.Context(), who, &pb.PutRequest{Key: key})).To(Succeed())
 		}
 	})
 }
 
-// TestRefusalsDoNotFillTheLog: who may not write does not make the disk of anybody busy either.
-func TestRefusalsDoNotFillTheLog(t *testing.T) {
+// An unauthorized client must not cause disk writes.
+func TestDeniedRequestsAreNotProposed(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
-		m.speaks(t, "3.7.0") // that comes into the log, too
-		m.guardKeys(t)
+		m := startReady(t, singleConfig(t))
+		m.awaitVersion(t, "3.7.0") // the version is a log entry too
+		m.enableAuth(t)
 		before := m.Status().Commit
 		for range 50 {
 			w.Expect(m.putAs(t.Context(), auth.Identity{}, &pb.PutRequest{Key: []byte("a")})).To(MatchError(auth.ErrUserEmpty))
 		}
 		w.Expect(m.Status().Commit).To(Equal(before))
-		// Decided here by mistake, it is refused where it is applied.
+		// A request that bypasses the first check is rejected when it is applied.
 		_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
 		w.Expect(err).To(MatchError(auth.ErrUserEmpty))
 		w.Expect(m.get(t, "a")).To(BeEmpty())
 	})
 }
 
-// A token whose entry is not applied here yet is waited for, no longer than its request.
-func TestTokenOfTheFutureIsWaitedFor(t *testing.T) {
+// A member waits for the entry that created a token, but only until the request's deadline.
+func TestWaitForAnUnappliedTokenEndsAtTheDeadline(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
-		m.guardKeys(t)
+		m := startReady(t, singleConfig(t))
+		m.enableAuth(t)
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		_, err := m.Identify(ctx, Credentials{Token: "abcdefghijklmnop." + strconv.FormatUint(m.store.Applied.Load()+1_000, 10)})
@@ -235,12 +233,12 @@ func TestTokenOfTheFutureIsWaitedFor(t *testing.T) {
 	})
 }
 
-// TestPasswordThatChangesMeanwhileDoesNotCount: it was right when it was checked, and another one when the entry was applied.
-func TestPasswordThatChangesMeanwhileDoesNotCount(t *testing.T) {
+// The password may change between its check and the application of the login entry.
+func TestLoginDuringPasswordChanges(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
-		m.guardKeys(t)
+		m := startReady(t, singleConfig(t))
+		m.enableAuth(t)
 		stop := make(chan struct{})
 		changed := make(chan error, 1)
 		go func() {
@@ -271,7 +269,9 @@ func TestPasswordThatChangesMeanwhileDoesNotCount(t *testing.T) {
 	})
 }
 
-// CVE-2021-28235: neither passwords, nor their hashes, nor tokens come into the log, at any level.
+// CVE-2021-28235: no log level reveals passwords, their hashes or tokens.
+//
+// This test uses the wall clock: in simulated time, no request is slow enough to be logged.
 func TestSecretsStayOutOfTheLog(t *testing.T) {
 	t.Parallel()
 	w := NewWithT(t)
@@ -280,8 +280,8 @@ func TestSecretsStayOutOfTheLog(t *testing.T) {
 	cfg.WarningApplyDuration = 1 // every request is too slow
 	m := startWith(t, Options{Config: cfg, Logger: zap.New(core)})
 	w.Eventually(m.Ready(), soon).Should(BeClosed())
-	m.guardKeys(t)
-	_, token := m.enter(t, "u")
+	m.enableAuth(t)
+	_, token := m.login(t, "u")
 	w.Expect(m.ChangePassword(t.Context(), m.access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: "a newer password"})).To(Succeed())
 	_, err := m.Authenticate(t.Context(), "u", "a wrong password")
 	w.Expect(err).To(MatchError(auth.ErrAuthFailed))
@@ -302,13 +302,15 @@ func TestSecretsStayOutOfTheLog(t *testing.T) {
 	w.Expect(lines).To(BeNumerically(">", 10))
 }
 
-// TestUnknownUsersTakeAsLong: a clock does not tell which users there are.
-func TestUnknownUsersTakeAsLong(t *testing.T) {
+// The duration of a failed login does not reveal whether the user exists.
+//
+// This test uses the wall clock: hashing takes no simulated time. It runs alone, so that other tests do not distort the result.
+func TestLoginTimingDoesNotRevealUsers(t *testing.T) {
 	w := NewWithT(t)
 	cfg := wallClockConfig(t)
 	cfg.Security.BcryptCost = 8 // far more than the rest of a login costs
-	m := beginReady(t, cfg)
-	m.guardKeys(t)
+	m := startReady(t, cfg)
+	m.enableAuth(t)
 	took := map[string][]time.Duration{}
 	for range 5 {
 		for _, user := range []string{"unknown", "u"} { // in turns, so that a change of load affects both
@@ -321,11 +323,11 @@ func TestUnknownUsersTakeAsLong(t *testing.T) {
 	w.Expect(slices.Min(took["unknown"])).To(BeNumerically(">", slices.Min(took["u"])/10))
 }
 
-// TestKeysThatAreMissing end the start with a reason.
-func TestKeysThatAreMissing(t *testing.T) {
+// The error names the missing file.
+func TestMissingJWTKeysFailTheStart(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Security.AuthToken = "jwt,sign-method=ES256,pub-key=/nonexistent/pub,priv-key=/nonexistent/key"
-		NewWithT(t).Expect(refused(t, cfg)).To(MatchError(ContainSubstring("/nonexistent/")))
+		NewWithT(t).Expect(startError(t, cfg)).To(MatchError(ContainSubstring("/nonexistent/")))
 	})
 }

@@ -12,9 +12,9 @@ import (
 func TestOldRevisionsAreCompacted(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Compaction.Period = 100 * time.Millisecond
-		m := beginReady(t, cfg)
+		m := startReady(t, cfg)
 		compacted := func() (revision int64) {
 			_ = m.View(func(s *apply.State) error {
 				revision = s.KV.CompactRevision()

@@ -24,15 +24,15 @@ import (
 func TestKeysSurviveARestart(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		m := beginReady(t, cfg)
+		cfg := singleConfig(t)
+		m := startReady(t, cfg)
 		id, cluster := m.ID(), m.ClusterID()
 		m.put(t, "a", "1")
 		m.put(t, "a", "2")
 		before := m.hash(t)
 		m.Stop()
 
-		m = beginReady(t, cfg)
+		m = startReady(t, cfg)
 		w.Expect(m.get(t, "a")).To(Equal("2"))
 		w.Expect(m.hash(t)).To(Equal(before))
 		w.Expect(m.ID()).To(Equal(id))
@@ -42,17 +42,17 @@ func TestKeysSurviveARestart(t *testing.T) {
 	})
 }
 
-// TestTheLogAloneIsEnough takes the database away, as a power cut before its first flush would.
-func TestTheLogAloneIsEnough(t *testing.T) {
+// A power cut before the first flush leaves no database.
+func TestDatabaseIsRebuiltFromTheWAL(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		m := beginReady(t, cfg)
+		cfg := singleConfig(t)
+		m := startReady(t, cfg)
 		m.put(t, "a", "1")
 		before := m.hash(t)
 		m.Stop()
 		w.Expect(os.Remove(m.store.Path())).To(Succeed())
-		m = beginReady(t, cfg)
+		m = startReady(t, cfg)
 		w.Expect(m.hash(t)).To(Equal(before))
 	})
 }
@@ -60,9 +60,9 @@ func TestTheLogAloneIsEnough(t *testing.T) {
 func TestRestartFromASnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 10, 5
-		m := beginReady(t, cfg)
+		m := startReady(t, cfg)
 		for range 30 {
 			m.put(t, "a", "1")
 		}
@@ -70,20 +70,20 @@ func TestRestartFromASnapshot(t *testing.T) {
 		w.Eventually(m.takingSnapshot, soon).Should(BeFalse())
 		before := m.hash(t)
 		m.Stop()
-		m = beginReady(t, cfg)
+		m = startReady(t, cfg)
 		w.Expect(m.lastSnapshot()).NotTo(BeZero())
 		w.Expect(m.hash(t)).To(Equal(before))
 		m.put(t, "b", "2")
 	})
 }
 
-// A change of membership that the list refuses is nothing to raft. A restart that replays the entry must come to the
-// same end, though it finds the list as it became later: else the member waits for the vote of somebody who is not there.
+// Raft ignores a membership change that the member list rejects. A replay must do the same, although it sees a later member list. Otherwise
+// the member would wait for the vote of a member that does not exist.
 func TestRefusedMembershipChangesStayRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		m := beginReady(t, cfg)
+		cfg := singleConfig(t)
+		m := startReady(t, cfg)
 		same := membership.Member{ID: 77, PeerURLs: m.Members()[0].PeerURLs}
 		_, err := m.proposer.ChangeMembers(soonCtx(t), membership.AddChange(same))
 		w.Expect(err).To(MatchError(membership.ErrPeerURLExists))
@@ -91,7 +91,7 @@ func TestRefusedMembershipChangesStayRefused(t *testing.T) {
 		m.Stop()
 
 		for range 2 {
-			m = beginReady(t, cfg)
+			m = startReady(t, cfg)
 			w.Expect(m.node.Status().Config.Voters.IDs()).To(Equal(map[uint64]struct{}{m.id: {}}))
 			w.Expect(m.get(t, "a")).To(Equal("1"))
 			m.put(t, "b", "2")
@@ -100,11 +100,10 @@ func TestRefusedMembershipChangesStayRefused(t *testing.T) {
 	})
 }
 
-// stopped returns the settings and identity of a member that has written something and was stopped, and the index of the
-// last entry.
-func stopped(t *testing.T) (*Member, uint64) {
+// stoppedMember returns a member that was stopped after some writes, and its applied index.
+func stoppedMember(t *testing.T) (*Member, uint64) {
 	t.Helper()
-	m := beginReady(t, alone(t))
+	m := startReady(t, singleConfig(t))
 	for _, value := range []string{"1", "2", "3"} {
 		m.put(t, "a", value)
 	}
@@ -112,7 +111,7 @@ func stopped(t *testing.T) (*Member, uint64) {
 	return m, m.store.Applied.Load()
 }
 
-// copyDB copies the database of a stopped member; the copy claims to go to index, if that is further.
+// copyDB copies the database of a stopped member, and raises the copy's consistent index to at least index.
 func copyDB(t *testing.T, m *Member, to string, index uint64) {
 	t.Helper()
 	w := NewWithT(t)
@@ -126,9 +125,9 @@ func copyDB(t *testing.T, m *Member, to string, index uint64) {
 	w.Expect(b.Close()).To(Succeed())
 }
 
-// receive leaves the directory of m as a member does that has received and recorded a snapshot at index, and was stopped
-// before its database was put into place.
-func receive(t *testing.T, m *Member, index uint64) {
+// interruptInstall leaves the directory of m as if it had recorded a received snapshot at index, and crashed before installing the
+// database.
+func interruptInstall(t *testing.T, m *Member, index uint64) {
 	t.Helper()
 	w := NewWithT(t)
 	dir, err := snap.Open(m.cfg.SnapDir(), snap.Options{})
@@ -184,136 +183,136 @@ func TestLeaderThatLostItsCommitIndexSendsASnapshot(t *testing.T) {
 func TestInterruptedInstallIsCompleted(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m, last := stopped(t)
-		receive(t, m, last+100)
-		w.Expect(os.Remove(m.store.Path())).To(Succeed()) // to see which database it takes
-		m = beginReady(t, m.cfg)
+		m, last := stoppedMember(t)
+		interruptInstall(t, m, last+100)
+		w.Expect(os.Remove(m.store.Path())).To(Succeed()) // shows which database the member uses
+		m = startReady(t, m.cfg)
 		w.Expect(m.get(t, "a")).To(Equal("3"))
 		w.Expect(m.lastSnapshot()).To(Equal(last + 100))
 		_, err := m.dir.Snaps.DBPath(last + 100)
 		w.Expect(err).To(MatchError(snap.ErrNoDB), "it is in place now")
 		m.put(t, "b", "1")
 		m.Stop()
-		m = beginReady(t, m.cfg)
+		m = startReady(t, m.cfg)
 		w.Expect(m.get(t, "b")).To(Equal("1"))
 	})
 }
 
-// etcd#13933: a database in place that is ahead of a received one must not be replaced by it.
+// etcd#13933: a received database must not replace a newer one.
 func TestCompletedInstallIsNotUndone(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m, last := stopped(t)
-		receive(t, m, last+100)
+		m, last := stoppedMember(t)
+		interruptInstall(t, m, last+100)
 		received, err := m.dir.Snaps.DBPath(last + 100)
 		w.Expect(err).NotTo(HaveOccurred())
 		left, err := os.ReadFile(received)
 		w.Expect(err).NotTo(HaveOccurred())
-		m = beginReady(t, m.cfg)
+		m = startReady(t, m.cfg)
 		m.put(t, "a", "newer")
 		m.Stop()
 		w.Expect(os.WriteFile(received, left, 0o600)).To(Succeed())
-		m = beginReady(t, m.cfg)
+		m = startReady(t, m.cfg)
 		w.Expect(m.get(t, "a")).To(Equal("newer"))
 	})
 }
 
-// A snapshot whose database is neither received nor in place is a directory that lost a file.
+// If a snapshot has neither a received nor an installed database, a file was lost.
 func TestSnapshotWithoutItsDatabaseIsRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m, last := stopped(t)
-		receive(t, m, last+100)
+		m, last := stoppedMember(t)
+		interruptInstall(t, m, last+100)
 		received, err := m.dir.Snaps.DBPath(last + 100)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(os.Remove(received)).To(Succeed())
-		w.Expect(refused(t, m.cfg)).To(MatchError(ContainSubstring(m.store.Path())))
+		w.Expect(startError(t, m.cfg)).To(MatchError(ContainSubstring(m.store.Path())))
 	})
 }
 
 func TestDatabaseAheadOfTheLogIsRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m, last := stopped(t)
+		m, last := stoppedMember(t)
 		copyDB(t, m, m.store.Path(), last+1)
-		w.Expect(refused(t, m.cfg)).To(MatchError(And(ContainSubstring("is at raft index"), ContainSubstring("do not belong together"))))
-		w.Expect(refused(t, m.cfg)).To(MatchError(ContainSubstring("do not belong together")), "again: the refusal has left nothing open")
+		w.Expect(startError(t, m.cfg)).To(MatchError(And(ContainSubstring("is at raft index"), ContainSubstring("do not belong together"))))
+		w.Expect(startError(t, m.cfg)).To(MatchError(ContainSubstring("do not belong together")), "again: the refusal has left nothing open")
 	})
 }
 
 func TestDatabaseWithoutALogIsRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m, _ := stopped(t)
+		m, _ := stoppedMember(t)
 		w.Expect(os.RemoveAll(m.cfg.WALPath())).To(Succeed())
-		w.Expect(refused(t, m.cfg)).To(MatchError(ContainSubstring("there is no WAL")))
+		w.Expect(startError(t, m.cfg)).To(MatchError(ContainSubstring("there is no WAL")))
 		m.cfg.WALDir = filepath.Join(t.TempDir(), "elsewhere")
-		w.Expect(refused(t, m.cfg)).To(MatchError(ContainSubstring("set --wal-dir to the directory that has its WAL")))
+		w.Expect(startError(t, m.cfg)).To(MatchError(ContainSubstring("set --wal-dir to the directory that has its WAL")))
 	})
 }
 
-// foundingStopped is a directory whose member stopped between creating its log and founding its cluster.
-func foundingStopped(t *testing.T) *config.Config {
+// interruptedBootstrap returns the configuration of a member that crashed between creating its WAL and bootstrapping.
+func interruptedBootstrap(t *testing.T) *config.Config {
 	t.Helper()
-	cfg := alone(t)
-	founders, err := membership.ParseInitialCluster(cfg.Cluster.InitialCluster, cfg.Cluster.InitialClusterToken)
+	cfg := singleConfig(t)
+	initial, err := membership.ParseInitialCluster(cfg.Cluster.InitialCluster, cfg.Cluster.InitialClusterToken)
 	w := NewWithT(t)
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(os.MkdirAll(cfg.SnapDir(), 0o700)).To(Succeed())
-	metadata := identity(founders[0].ID, membership.ClusterID(membership.IDs(founders)))
+	metadata := walMetadata(initial[0].ID, membership.ClusterID(membership.IDs(initial)))
 	log, err := wal.Create(cfg.WALPath(), metadata, wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(log.Close()).To(Succeed())
 	return cfg
 }
 
-func TestInterruptedFoundingIsContinued(t *testing.T) {
+func TestInterruptedBootstrapIsResumed(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := foundingStopped(t)
-		m := beginReady(t, cfg)
+		cfg := interruptedBootstrap(t)
+		m := startReady(t, cfg)
 		m.put(t, "a", "1")
 		w.Expect(m.get(t, "a")).To(Equal("1"))
 	})
 }
 
-func TestOtherFlagsAfterAnInterruptedFoundingAreRefused(t *testing.T) {
+func TestChangedFlagsAfterAnInterruptedBootstrapAreRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := foundingStopped(t)
+		cfg := interruptedBootstrap(t)
 		other := *cfg
 		other.Cluster.InitialClusterToken = "another"
-		w.Expect(refused(t, &other)).To(MatchError(And(ContainSubstring("was created for member"), ContainSubstring("use the original flags"))))
+		w.Expect(startError(t, &other)).To(MatchError(And(ContainSubstring("was created for member"), ContainSubstring("use the original flags"))))
 		other.Cluster.InitialCluster = "somebody=http://127.0.0.1:1"
-		w.Expect(refused(t, &other)).To(HaveOccurred())
-		beginReady(t, cfg) // the refusals changed nothing
+		w.Expect(startError(t, &other)).To(HaveOccurred())
+		startReady(t, cfg) // the refusals changed nothing
 	})
 }
 
 func TestDirectoryInUseIsRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
-		w.Expect(errors.Is(refused(t, m.cfg), backend.ErrLocked)).To(BeTrue())
+		m := startReady(t, singleConfig(t))
+		w.Expect(errors.Is(startError(t, m.cfg), backend.ErrLocked)).To(BeTrue())
 		m.put(t, "a", "1")
 	})
 }
 
-func TestStopTwiceIsStopOnce(t *testing.T) {
+func TestStopIsIdempotent(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		m.Stop()
 		m.Stop()
 		w.Expect(m.ReadIndex(t.Context())).To(MatchError(ErrStopped))
 	})
 }
 
-// TestStoppedMembersMayBeAsked: a peer port is closed after its member, and requests may be under way.
-func TestStoppedMembersMayBeAsked(t *testing.T) {
+// The peer port closes after the member stops, so requests may still arrive.
+func TestRequestsToAStoppedMember(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		m.Stop()
 		w.Expect(m.View(func(*apply.State) error { return nil })).To(MatchError(ErrStopped))
 		w.Expect(m.Status().StorageVersion).To(BeEmpty())
@@ -322,9 +321,9 @@ func TestStoppedMembersMayBeAsked(t *testing.T) {
 		_, err = m.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
 		w.Expect(err).To(MatchError(ErrStopped))
 		for path, code := range map[string]int{"/version": 200, "/members": 200, "/members/hashkv": 503} {
-			answer := httptest.NewRecorder()
-			m.PeerHandler().ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), "GET", path, bodyOf("{}")))
-			w.Expect(answer.Code).To(Equal(code), path)
+			response := httptest.NewRecorder()
+			m.PeerHandler().ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), "GET", path, bodyOf("{}")))
+			w.Expect(response.Code).To(Equal(code), path)
 		}
 	})
 }
@@ -332,16 +331,16 @@ func TestStoppedMembersMayBeAsked(t *testing.T) {
 func TestPeerEndpoints(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		m.put(t, "a", "1")
 		ask := func(method, path, body string, header ...string) *httptest.ResponseRecorder {
 			r := httptest.NewRequestWithContext(t.Context(), method, path, bodyOf(body))
 			for i := 0; i < len(header); i += 2 {
 				r.Header.Set(header[i], header[i+1])
 			}
-			answer := httptest.NewRecorder()
-			m.PeerHandler().ServeHTTP(answer, r)
-			return answer
+			response := httptest.NewRecorder()
+			m.PeerHandler().ServeHTTP(response, r)
+			return response
 		}
 		h := m.hash(t)
 		w.Expect(ask("GET", "/members/hashkv", "{}").Body.String()).To(MatchJSON(hashJSON(h)))

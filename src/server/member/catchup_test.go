@@ -39,7 +39,7 @@ func withAbsentMember(t *testing.T, valueBytes int) *trio {
 		NewWithT(t).Eventually(func() (uint64, error) {
 			m.put(t, "last", "v")
 			return m.dir.Log.FirstIndex()
-		}, soon).Should(BeNumerically(">", missed+25), "the log is cut")
+		}, soon).Should(BeNumerically(">", missed+25), "the raft log is compacted")
 	}
 	return c
 }

@@ -14,7 +14,7 @@ import (
 	"quoin.dev/server/internal/request/proposal"
 )
 
-// whileChanging proposes a request for who such that it is allowed before a change of users or roles is applied, and applied after it.
+// whileChanging proposes r for a user so that it is authorized before an auth change is applied, and applied after it.
 func (m *Member) whileChanging(t *testing.T, change *pb.InternalRaftRequest, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
 	t.Helper()
 	w := NewWithT(t)
@@ -41,13 +41,13 @@ func (m *Member) whileChanging(t *testing.T, change *pb.InternalRaftRequest, who
 	return result, result.Err
 }
 
-// certified is a member with a user u who may write from a to b, known by its certificate, and with keys and leases to work on.
-func certified(t *testing.T) (m *Member, identify func() auth.Identity) {
+// startWithCertificateUser starts a member with some keys and leases. identify returns user u as identified by a client certificate.
+func startWithCertificateUser(t *testing.T) (m *Member, identify func() auth.Identity) {
 	t.Helper()
 	w := NewWithT(t)
-	m = beginReady(t, wallClockConfig(t))
-	m.speaks(t, "3.7.0") // nothing else comes into the log by itself
-	m.guardKeys(t)
+	m = startReady(t, wallClockConfig(t))
+	m.awaitVersion(t, "3.7.0") // the last entry that the member proposes on its own
+	m.enableAuth(t)
 	for id := range int64(2) {
 		_, err := m.LeaseGrant(t.Context(), m.access.Root(), &pb.LeaseGrantRequest{ID: id + 1, TTL: 6000})
 		w.Expect(err).NotTo(HaveOccurred())
@@ -65,11 +65,12 @@ func addUser(name string) *pb.InternalRaftRequest {
 	return &pb.InternalRaftRequest{AuthUserAdd: &pb.AuthUserAddRequest{Name: name, Options: &authpb.UserAddOptions{NoPassword: true}}}
 }
 
-// TestCertificatesOutliveChangesOfUsers: a user with a certificate has no token to renew, so a request that met a change of users or
-// roles is decided again here, and applied once.
-func TestCertificatesOutliveChangesOfUsers(t *testing.T) {
+// A certificate user has no token to renew. So the member authorizes a request again after a concurrent auth change, and applies it once.
+//
+// This test uses the wall clock: the apply loop waits for a mutex, which would stop simulated time.
+func TestCertificateUserIsReauthorizedAfterAnAuthChange(t *testing.T) {
 	t.Parallel()
-	m, identify := certified(t)
+	m, identify := startWithCertificateUser(t)
 	for _, c := range []struct {
 		name      string
 		request   *pb.InternalRaftRequest
@@ -94,17 +95,19 @@ func TestCertificatesOutliveChangesOfUsers(t *testing.T) {
 	}
 }
 
-// TestChangesOfUsersTakeEffectAtOnce: to decide again is not to let through what was revoked meanwhile.
-func TestChangesOfUsersTakeEffectAtOnce(t *testing.T) {
+// The second authorization must deny what was revoked meanwhile.
+//
+// This test uses the wall clock: the apply loop waits for a mutex, which would stop simulated time.
+func TestAuthChangesApplyToRequestsInFlight(t *testing.T) {
 	t.Parallel()
-	m, identify := certified(t)
+	m, identify := startWithCertificateUser(t)
 	put := func() *pb.InternalRaftRequest {
 		return &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a/put")}}
 	}
 	w := NewWithT(t)
-	token, _ := m.enter(t, "u")
+	token, _ := m.login(t, "u")
 	_, err := m.whileChanging(t, addUser("other"), token, put())
-	w.Expect(err).To(MatchError(auth.ErrAuthOldRevision), "the client of a user with a token gets another one")
+	w.Expect(err).To(MatchError(auth.ErrAuthOldRevision), "a client with a token must log in again")
 
 	revoke := &pb.InternalRaftRequest{AuthUserRevokeRole: &pb.AuthUserRevokeRoleRequest{Name: "u", Role: "r"}}
 	_, err = m.whileChanging(t, revoke, identify(), put())

@@ -11,7 +11,7 @@ import (
 	"quoin.dev/server/lease"
 )
 
-// anonymous serves like a member that does not say what it is, as etcd does not.
+// anonymous omits the Server header, as etcd does.
 type anonymous struct{ http.ResponseWriter }
 
 func (a anonymous) WriteHeader(code int) {
@@ -22,9 +22,8 @@ func (a anonymous) WriteHeader(code int) {
 // Unwrap is for http.ResponseController.
 func (a anonymous) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
-// TestWhatIsLeftOfLeasesIsRecordedAmongKin: to a member of etcd that leads, what is recorded of a lease would be all that a
-// renewal gives. So it is taken back as soon as such a member comes.
-func TestWhatIsLeftOfLeasesIsRecordedAmongKin(t *testing.T) {
+// An etcd leader would renew a lease only to its checkpointed TTL. So checkpoints are cleared as soon as an etcd member connects.
+func TestLeaseCheckpointsAreClearedForAnEtcdPeer(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
@@ -44,21 +43,21 @@ func TestWhatIsLeftOfLeasesIsRecordedAmongKin(t *testing.T) {
 		}
 		w.Consistently(leases(m), never).Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000, RemainingTTL: 50}, lease.Lease{ID: 2, TTL: 2000}))
 
-		stranger := (c.indexOf(m) + 1) % 3
-		inner := c.members[stranger].PeerHandler()
+		foreign := (c.indexOf(m) + 1) % 3
+		inner := c.members[foreign].PeerHandler()
 		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			inner.ServeHTTP(anonymous{w}, r)
 		})
-		c.ports[stranger].serve(handler)
-		c.resetConnections(stranger)
+		c.ports[foreign].serve(handler)
+		c.resetConnections(foreign)
 		for _, m := range c.members {
 			w.Eventually(leases(m), soon).Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000}, lease.Lease{ID: 2, TTL: 2000}))
 		}
 
-		// A member that disconnects is still known as what it was.
-		c.stop(stranger)
+		// The leader remembers the software of a disconnected member.
+		c.stop(foreign)
 		w.Consistently(func() bool {
-			name, known := m.transport.Software(c.members[stranger].id)
+			name, known := m.transport.Software(c.members[foreign].id)
 			return known && name == ""
 		}, never).Should(BeTrue())
 	})

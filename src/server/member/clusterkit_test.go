@@ -99,7 +99,7 @@ func newTrio(t testing.TB, adapt func(*config.Config)) *trio {
 		initial = append(initial, fmt.Sprintf("m%d=%s", i, c.ports[i].url))
 	}
 	for i := range c.cfgs {
-		c.cfgs[i] = settings(t, fmt.Sprint("m", i), c.ports[i].url)
+		c.cfgs[i] = memberConfig(t, fmt.Sprint("m", i), c.ports[i].url)
 		c.cfgs[i].Cluster.InitialCluster = strings.Join(initial, ",")
 		if adapt != nil {
 			adapt(c.cfgs[i])
@@ -117,7 +117,7 @@ func (c *trio) attach(i int, m *Member) {
 // launch starts a member, and does not wait until it is ready.
 func (c *trio) launch(t testing.TB, i int) {
 	t.Helper()
-	c.attach(i, begin(t, c.cfgs[i]))
+	c.attach(i, startMember(t, c.cfgs[i]))
 }
 
 // start starts members, and waits until they are ready.
@@ -142,7 +142,7 @@ func (c *trio) stopAll() {
 	}
 }
 
-// leader is the place of the member that all running members see leading, -1 if they do not agree.
+// leader returns the index of the leader, or -1 if the running members do not agree on one.
 func (c *trio) leader() int {
 	leads, known := -1, uint64(0)
 	for i, m := range c.members {
@@ -160,15 +160,15 @@ func (c *trio) leader() int {
 	return leads
 }
 
-// awaitLeader waits until the running members agree on a leader, and returns its place.
+// awaitLeader waits until the running members agree on a leader, and returns its index.
 func (c *trio) awaitLeader(t testing.TB) (leads int) {
 	t.Helper()
 	NewWithT(t).Eventually(func() int { leads = c.leader(); return leads }, soon).ShouldNot(Equal(-1))
 	return leads
 }
 
-// leading waits until the running members of c agree on a leader, and returns it and a follower.
-func (c *trio) leading(t testing.TB) (leader, follower *Member) {
+// leaderAndFollower waits until the running members agree on a leader, and returns it and a follower.
+func (c *trio) leaderAndFollower(t testing.TB) (leader, follower *Member) {
 	t.Helper()
 	leader = c.members[c.awaitLeader(t)]
 	for i, m := range c.members {

@@ -31,7 +31,7 @@ func TestWhatEachConditionAllows(t *testing.T) {
 			health.Stopped:       "stopped: accept read write repair backup",
 		}
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		w.Expect(m.CompareFirst(t.Context())).To(Succeed())
 		w.Eventually(m.allowed, soon).WithArguments(t).Should(Equal("ready accept read write repair backup"))
 		for c := range health.Conditions {
@@ -71,7 +71,7 @@ func (m *Member) allowed(t *testing.T) string {
 // behindProxy starts a member whose peer port responds with a status to the requests that blocks selects.
 func (c *trio) behindProxy(t *testing.T, i, status int, blocks func(*http.Request) bool) {
 	t.Helper()
-	c.members[i] = begin(t, c.cfgs[i])
+	c.members[i] = startMember(t, c.cfgs[i])
 	c.putProxyBefore(i, status, blocks)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	. "github.com/onsi/gomega"
 
@@ -52,10 +51,10 @@ func TestDamageAtRestIsFoundBeforeServing(t *testing.T) {
 		for i := range 20 {
 			c.members[0].put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
 		}
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "it is new")
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "a new member")
 		c.stop(1)
 		c.start(t, 1)
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "it holds the same")
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "its data matches")
 		c.diverge(t, 1)
 		c.stop(1)
 		c.start(t, 1)
@@ -66,12 +65,12 @@ func TestDamageAtRestIsFoundBeforeServing(t *testing.T) {
 		c.stop(1)
 		w.Expect(c.cfgs[1].Features.Set("InitialCorruptCheck=false")).To(Succeed())
 		c.start(t, 1)
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "nobody wants to know")
+		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "the check is disabled")
 	})
 }
 
 // With one hash against one, neither member is told that it is damaged, and the one that has just started serves no keys.
-func TestTieAtStartupAccusesNobody(t *testing.T) {
+func TestTieAtStartupMarksNoMemberCorrupt(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
@@ -149,7 +148,7 @@ func TestDisputeOutlastsARestartUntilItIsDecided(t *testing.T) {
 func TestDisputedLeaderSendsNoSnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		c.diverge(t, 0)
 		c.stop(2)
 		c.fill(t, 0)
@@ -194,14 +193,14 @@ func TestDamageIsFoundByACompaction(t *testing.T) {
 		w.Eventually(m.Trusted, soon).Should(MatchError(ErrDiffers))
 		alarm := fmt.Sprintf("%x CORRUPT", m.id)
 		for _, other := range c.members {
-			w.Eventually(func() []string { return other.raised(t) }, soon).Should(Equal([]string{alarm}))
+			w.Eventually(func() []string { return other.alarmNames(t) }, soon).Should(Equal([]string{alarm}))
 		}
 		w.Eventually(c.leader, soon).ShouldNot(Or(Equal(-1), Equal(victim)))
 		healthy := c.members[(victim+1)%3]
 		w.Expect(healthy.Trusted()).To(Succeed())
 		w.Expect(healthy.do(t, putOf("k", 1))).To(MatchError(apply.ErrCorrupt))
 
-		// What belongs to the alarm is there after a restart, and goes with it.
+		// The member stays untrusted after a restart, until the alarm is disarmed.
 		c.stop(victim)
 		c.start(t, victim)
 		m = c.members[victim]
@@ -226,23 +225,23 @@ func TestDamageDoesNotSpreadToAMajority(t *testing.T) {
 		for i := range 100 {
 			victim.put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
 		}
-		w.Eventually(func() uint64 { first, _ := victim.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the log is cut")
+		w.Eventually(func() uint64 { first, _ := victim.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the raft log is compacted")
 		w.Eventually(victim.takingSnapshot, soon).Should(BeFalse())
 		noError(t, victim.backend().Flush())
 		overwriteText(t, dbOf(c.cfgs[0]), "value-7-is-right", "value-7-is-wrong")
 
-		receiver := begin(t, c.cfgs[2])
+		receiver := startMember(t, c.cfgs[2])
 		c.attach(2, receiver)
 		w.Eventually(fatal, soon).Should(Receive(MatchError(ContainSubstring("is damaged"))))
 		c.stop(0)
 		w.Expect(receiver.CompareFirst(soonCtx(t))).To(Succeed())
 		w.Expect(receiver.get(t, "k7")).To(Equal("value-7-is-right"))
 		w.Expect(receiver.hash(t)).To(Equal(healthy.hash(t)))
-		w.Expect(healthy.raised(t)).To(BeEmpty())
+		w.Expect(healthy.alarmNames(t)).To(BeEmpty())
 	})
 }
 
-// A snapshot replaces what was wrong.
+// A snapshot replaces the corrupt data.
 func TestSnapshotRestoresTrust(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -261,28 +260,28 @@ func TestSnapshotRestoresTrust(t *testing.T) {
 	})
 }
 
-func TestReadsEndWithTrust(t *testing.T) {
+func TestCorruptionFailsReadsInProgress(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		ctx, cancel := m.WhileTrusted(t.Context())
 		defer cancel()
 		w.Expect(m.Read(func(*apply.State) error { return nil })).To(Succeed())
 		begun := make(chan struct{})
-		answer := make(chan error, 1)
-		goOn := make(chan struct{})
+		response := make(chan error, 1)
+		resume := make(chan struct{})
 		go func() {
-			answer <- m.Read(func(*apply.State) error {
+			response <- m.Read(func(*apply.State) error {
 				close(begun)
-				<-goOn
+				<-resume
 				return nil
 			})
 		}()
 		<-begun
 		m.health.SetCorrupt(true)
 		m.health.SetCorrupt(true)
-		close(goOn)
-		w.Expect(<-answer).To(MatchError(ErrDiffers), "it began before")
+		close(resume)
+		w.Expect(<-response).To(MatchError(ErrDiffers), "it began before")
 		w.Eventually(ctx.Done(), soon).Should(BeClosed())
 		w.Expect(context.Cause(ctx)).To(MatchError(ErrDiffers))
 		w.Expect(m.do(t, putOf("k", 1))).To(MatchError(ErrDiffers))
@@ -294,8 +293,8 @@ func TestReadsEndWithTrust(t *testing.T) {
 	})
 }
 
-// The hash of another member is asked for in etcd's words.
-func TestAskHash(t *testing.T) {
+// Members request each other's hashes with etcd's protocol.
+func TestPeerHash(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)

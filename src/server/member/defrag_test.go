@@ -21,8 +21,8 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// rewritten fills the store with versions of some keys, compacts most of them away, and returns the hash.
-func rewritten(t *testing.T, m *Member) mvcc.HashKV {
+// fragment writes many revisions of some keys, compacts them, and returns the hash.
+func fragment(t *testing.T, m *Member) mvcc.HashKV {
 	t.Helper()
 	w := NewWithT(t)
 	var wg sync.WaitGroup
@@ -40,15 +40,15 @@ func rewritten(t *testing.T, m *Member) mvcc.HashKV {
 	result, err := m.Propose(t.Context(), &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: now, Physical: true}})
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Eventually(result.Physical, soon).Should(BeClosed())
-	m.put(t, "key0", "last") // the hash at the compacted revision is one of before
+	m.put(t, "key0", "last") // the hash at the compacted revision predates the compaction
 	return m.hash(t)
 }
 
 func TestDefragmentWhileServing(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
-		before := rewritten(t, m)
+		m := startReady(t, singleConfig(t))
+		before := fragment(t, m)
 		size := m.Status().DBSize
 		w.Expect(m.Defragment(t.Context())).To(Succeed())
 		w.Expect(m.Status().DBSize).To(BeNumerically("<", size/2))
@@ -56,34 +56,35 @@ func TestDefragmentWhileServing(t *testing.T) {
 		m.put(t, "key1", "new")
 		m.Stop()
 		w.Expect(m.Defragment(t.Context())).To(MatchError(ErrStopped))
-		m = beginReady(t, m.cfg)
+		m = startReady(t, m.cfg)
 		w.Expect(m.get(t, "key1")).To(Equal("new"))
 	})
 }
 
-// TestDefragmentGoesOnWithoutItsCaller: the deadline of a client is that of a small request.
-func TestDefragmentGoesOnWithoutItsCaller(t *testing.T) {
+// A client's deadline is usually too short for a defragmentation.
+func TestDefragmentContinuesAfterCancellation(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
-		rewritten(t, m)
+		m := startReady(t, singleConfig(t))
+		fragment(t, m)
 		size := m.Status().DBSize
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := m.Defragment(ctx); err != nil { // it may be quicker than that
+		if err := m.Defragment(ctx); err != nil { // it may finish before it sees the cancellation
 			w.Expect(err).To(MatchError(context.Canceled))
 		}
 		w.Eventually(func() int64 { return m.Status().DBSize }, soon).Should(BeNumerically("<", size/2))
 	})
 }
 
-// TestInstallDuringDefragmentation: a received snapshot replaces the database at any moment of one (etcd#20271, etcd#20553).
-// Reads of hashes go on or are answered from the new state.
+// etcd#20271, etcd#20553: a received snapshot may replace the database at any point of a defragmentation. Concurrent hash requests succeed.
+//
+// This test uses the wall clock: its loops must overlap the installation without pauses, which would stop simulated time.
 func TestInstallDuringDefragmentation(t *testing.T) {
 	t.Parallel()
 	w := NewWithT(t)
-	m := quiet(t, wallClockConfig(t))
-	rewritten(t, m)
+	m := startIdle(t, wallClockConfig(t))
+	fragment(t, m)
 	stop := make(chan struct{})
 	var others sync.WaitGroup
 	for _, f := range []func() error{
@@ -119,7 +120,7 @@ func TestInstallDuringDefragmentation(t *testing.T) {
 	}
 	want := m.hash(t)
 	for range 15 {
-		snapshot := received(t, m)
+		snapshot := receiveOwnSnapshot(t, m)
 		w.Expect(m.install(t, snapshot)).To(Succeed())
 		w.Expect(m.hash(t).Hash).To(Equal(want.Hash))
 		w.Eventually(func() []string {
@@ -134,15 +135,15 @@ func TestInstallDuringDefragmentation(t *testing.T) {
 	names, err := filepath.Glob(filepath.Join(m.cfg.SnapDir(), "db.tmp.*"))
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(names).To(BeEmpty())
-	m = beginReady(t, m.cfg)
+	m = startReady(t, m.cfg)
 	w.Expect(m.hash(t).Hash).To(Equal(want.Hash))
 }
 
-// TestHashDoesNotHoldUpAnInstall: the hash of a big store takes minutes; it ends with the state that it reads.
-func TestHashDoesNotHoldUpAnInstall(t *testing.T) {
+// Hashing a large store takes minutes, so closing the store cancels it.
+func TestHashDoesNotBlockAnInstall(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := quiet(t, alone(t))
+		m := startIdle(t, singleConfig(t))
 		w.Expect(m.View(func(s *apply.State) error {
 			s.KV.Close()
 			_, err := s.KV.HashKV(0)
@@ -161,9 +162,9 @@ func TestHashDoesNotHoldUpAnInstall(t *testing.T) {
 func TestDefragmentAtStart(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		m := beginReady(t, cfg)
-		rewritten(t, m)
+		cfg := singleConfig(t)
+		m := startReady(t, cfg)
+		fragment(t, m)
 		status := m.Status()
 		w.Eventually(func() int64 { status = m.Status(); return status.DBSize - status.DBSizeInUse }, soon).Should(BeNumerically(">", 1<<20))
 		m.Stop()
@@ -181,7 +182,7 @@ func TestDefragmentAtStart(t *testing.T) {
 		w.Expect(log).To(ContainSubstring("Skipping defragmentation"))
 		w.Expect(m.Status().DBSize).To(BeNumerically(">=", status.DBSize))
 		m.Stop()
-		// What a kill during a defragmentation leaves is removed first.
+		// The temporary file of an interrupted defragmentation is removed first.
 		leftover := filepath.Join(cfg.SnapDir(), "db.tmp.0123456789abcdef")
 		w.Expect(os.WriteFile(leftover, make([]byte, 100), 0o600)).To(Succeed())
 		m, log = startWith(1)

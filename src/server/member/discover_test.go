@@ -14,8 +14,8 @@ import (
 	"quoin.dev/server/discovery/dnstest"
 )
 
-// TestFoundersInDNS lets three members find each other by SRV records, with nothing but the address of each in its flags.
-func TestFoundersInDNS(t *testing.T) {
+// Three members find each other through SRV records. Each is configured only with its own address.
+func TestBootstrapFromSRVRecords(t *testing.T) {
 	t.Parallel()
 	records := []net.SRV{{Target: "localhost", Port: 2000}, {Target: "localhost", Port: 2001}, {Target: "localhost", Port: 2002}}
 	// The server runs outside the bubble, whose clock its socket would stop.
@@ -53,12 +53,12 @@ func TestFoundersInDNS(t *testing.T) {
 			w.Expect(m.Members()).To(HaveLen(3))
 			m.put(t, "from", m.cfg.Name)
 		}
-		// DNS is for a member without data: another start needs it no more.
+		// A member that has data does not need DNS.
 		c.stop(0)
 		c.cfgs[0].Discovery.SRV = "gone.test"
 		c.start(t, 0)
 
-		// They can be replaced by another cluster, one after the other.
+		// A new cluster can replace the members one at a time.
 		before := c.members[0].ClusterID()
 		for i, cfg := range c.cfgs[:2] {
 			c.stop(i)
@@ -70,11 +70,11 @@ func TestFoundersInDNS(t *testing.T) {
 			w.Expect(m.ClusterID()).NotTo(Equal(before))
 		}
 
-		stranger := alone(t)
-		stranger.Discovery.SRV = "quoin.test"
-		stranger.Cluster.InitialAdvertisePeerURLs = []url.URL{{Scheme: "http", Host: "localhost:1"}}
-		_, err = Start(withDefaults(t, options(stranger)))
+		foreign := singleConfig(t)
+		foreign.Discovery.SRV = "quoin.test"
+		foreign.Cluster.InitialAdvertisePeerURLs = []url.URL{{Scheme: "http", Host: "localhost:1"}}
+		_, err = Start(withDefaults(t, options(foreign)))
 		w.Expect(err).To(MatchError(HavePrefix(`error setting up initial cluster: cannot find local etcd member "m0" in SRV records`)))
-		w.Expect(os.ReadDir(stranger.DataDir)).To(BeEmpty())
+		w.Expect(os.ReadDir(foreign.DataDir)).To(BeEmpty())
 	})
 }

@@ -19,15 +19,15 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// speaks waits until a member speaks a version, and its file says so.
-func (m *Member) speaks(t testing.TB, want string) {
+// awaitVersion waits until the cluster version and the storage version are want.
+func (m *Member) awaitVersion(t testing.TB, want string) {
 	t.Helper()
 	NewWithT(t).Eventually(func() [2]string { return [2]string{m.store.Cluster().Version(), m.store.StorageVersion()} }, soon).
 		Should(Equal([2]string{want, want}))
 }
 
-// ask is a GET or another request on the peer port.
-func (m *Member) ask(method, path string) *httptest.ResponseRecorder {
+// peerRequest sends a request without a body to the peer handler.
+func (m *Member) peerRequest(method, path string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	m.PeerHandler().ServeHTTP(w, httptest.NewRequest(method, path, nil))
 	return w
@@ -40,9 +40,9 @@ func TestDowngradeAndBack(t *testing.T) {
 		c.start(t, 0, 1, 2)
 		for _, m := range c.members {
 			m.put(t, "written by", m.cfg.Name)
-			m.speaks(t, "3.7.0")
+			m.awaitVersion(t, "3.7.0")
 		}
-		_, follower := c.leading(t)
+		_, follower := c.leaderAndFollower(t)
 		for target, want := range map[string]error{
 			"x": ErrDowngradeFormat, "": ErrDowngradeFormat, "3.7": ErrDowngradeTarget, "3.5": ErrDowngradeTarget, "3.8": ErrDowngradeTarget, "2.6": ErrDowngradeTarget,
 		} {
@@ -50,79 +50,79 @@ func TestDowngradeAndBack(t *testing.T) {
 			w.Expect(err).To(MatchError(want), target)
 		}
 		w.Expect(follower.ValidateDowngrade(t.Context(), "3.6.1")).To(Equal("3.7"))
-		w.Expect(follower.CancelDowngrade(t.Context())).To(Equal("3.7"), "there is none, so it has ended")
-		w.Expect(follower.ask(http.MethodGet, "/downgrade/enabled").Body.String()).To(Equal("false"))
+		w.Expect(follower.CancelDowngrade(t.Context())).To(Equal("3.7"), "canceling without a downgrade succeeds")
+		w.Expect(follower.peerRequest(http.MethodGet, "/downgrade/enabled").Body.String()).To(Equal("false"))
 
 		w.Expect(follower.EnableDowngrade(t.Context(), "3.6.1")).To(Equal("3.7"))
-		if follower.store.Cluster().Version() == "3.7.0" { // the leader has a look every few seconds
+		if follower.store.Cluster().Version() == "3.7.0" { // the leader checks every few seconds
 			_, err := follower.EnableDowngrade(t.Context(), "3.6")
 			w.Expect(err).To(Or(MatchError(ErrDowngradeRuns), MatchError(ErrDowngradeTarget)))
 		}
 		for i, m := range c.members {
-			m.speaks(t, "3.6.0")
+			m.awaitVersion(t, "3.6.0")
 			w.Expect(m.Status().Downgrade).To(Equal(membership.Downgrade{Enabled: true, TargetVersion: "3.6.0"}))
 			w.Eventually(m.lastSnapshot, soon).ShouldNot(BeZero(), "an older server would read the log from its beginning")
 			_, err := m.ValidateDowngrade(t.Context(), "3.6")
 			w.Expect(err).To(MatchError(ErrDowngradeTarget))
 			_, err = m.ValidateDowngrade(t.Context(), "3.5")
 			w.Expect(err).To(MatchError(ErrDowngradeRuns))
-			answer := m.ask(http.MethodGet, "/downgrade/enabled")
-			w.Expect(answer.Body.String()).To(Equal("true"))
-			w.Expect(answer.Header().Get(membership.ClusterIDHeader)).To(Equal(membership.FormatID(m.clusterID)))
-			w.Expect(m.ask(http.MethodPost, "/downgrade/enabled").Code).To(Equal(http.StatusMethodNotAllowed))
+			response := m.peerRequest(http.MethodGet, "/downgrade/enabled")
+			w.Expect(response.Body.String()).To(Equal("true"))
+			w.Expect(response.Header().Get(membership.ClusterIDHeader)).To(Equal(membership.FormatID(m.clusterID)))
+			w.Expect(m.peerRequest(http.MethodPost, "/downgrade/enabled").Code).To(Equal(http.StatusMethodNotAllowed))
 			c.stop(i)
 			c.start(t, i)
 			c.members[i].put(t, "written later by", c.cfgs[i].Name)
-			c.members[i].speaks(t, "3.6.0")
+			c.members[i].awaitVersion(t, "3.6.0")
 		}
 
 		w.Expect(c.members[0].CancelDowngrade(t.Context())).To(Equal("3.6"))
 		for _, m := range c.members {
-			m.speaks(t, "3.7.0")
+			m.awaitVersion(t, "3.7.0")
 			w.Expect(m.Status().Downgrade).To(Equal(membership.Downgrade{}))
 			w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
 		}
 	})
 }
 
-// A member may be killed right after it has lowered its version; it makes the snapshot up.
-func TestSnapshotForADowngradeIsMadeUp(t *testing.T) {
+// A member may be killed right after it has lowered its version.
+func TestMissingDowngradeSnapshotIsTakenAtStart(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		m := beginReady(t, cfg)
-		m.speaks(t, "3.7.0")
+		cfg := singleConfig(t)
+		m := startReady(t, cfg)
+		m.awaitVersion(t, "3.7.0")
 		entries := m.Status().Commit
 		w.Expect(m.CancelDowngrade(t.Context())).To(Equal("3.7"))
-		w.Expect(m.Status().Commit).To(Equal(entries), "what is not there needs no entry to end")
+		w.Expect(m.Status().Commit).To(Equal(entries), "canceling without a downgrade writes no entry")
 		w.Expect(m.EnableDowngrade(t.Context(), "3.6")).To(Equal("3.7"))
-		m.speaks(t, "3.6.0")
+		m.awaitVersion(t, "3.6.0")
 		m.Stop()
 		snapshots, err := filepath.Glob(filepath.Join(cfg.SnapDir(), "*.snap"))
 		w.Expect(err).NotTo(HaveOccurred())
-		for _, name := range snapshots { // as if it had not come so far
+		for _, name := range snapshots { // as if it had been killed before the snapshot
 			w.Expect(os.Remove(name)).To(Succeed())
 		}
-		m = beginReady(t, cfg)
+		m = startReady(t, cfg)
 		w.Eventually(func() ([]string, error) { return filepath.Glob(filepath.Join(cfg.SnapDir(), "*.snap")) }, soon).Should(HaveLen(1))
 		w.Eventually(m.takingSnapshot, soon).Should(BeFalse())
 		last := m.lastSnapshot()
 		w.Expect(m.CancelDowngrade(t.Context())).To(Equal("3.6"))
-		m.speaks(t, "3.7.0")
+		m.awaitVersion(t, "3.7.0")
 		m.Stop()
-		m = beginReady(t, cfg)
+		m = startReady(t, cfg)
 		m.put(t, "a", "1")
 		w.Expect(m.lastSnapshot()).To(Equal(last), "without a downgrade there is no need")
 	})
 }
 
-// The snapshot that is under way may be of a place before the entry that asks for one.
-func TestSnapshotThatIsWantedDuringAnother(t *testing.T) {
+// The snapshot in progress may be at an index before the entry that requires one.
+func TestSnapshotForcedDuringAnotherIsTaken(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m, logs := observed(t, alone(t))
-		m.speaks(t, "3.7.0")
-		m.store.LockApply() // a snapshot begins with the place of it, and waits for that here
+		m, logs := startWithLogs(t, singleConfig(t))
+		m.awaitVersion(t, "3.7.0")
+		m.store.LockApply() // a snapshot needs this lock to read its position
 		m.snapshots.Force()
 		m.snapshots.MaybeTake()
 		m.snapshots.Force()
@@ -135,9 +135,9 @@ func TestSnapshotThatIsWantedDuringAnother(t *testing.T) {
 func TestSkippedSnapshotDoesNotAnnounceADowngrade(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m, logs := observed(t, alone(t))
+		m, logs := startWithLogs(t, singleConfig(t))
 		announced := func() int { return logs.FilterMessage("The server is ready to downgrade").Len() }
-		m.speaks(t, "3.7.0")
+		m.awaitVersion(t, "3.7.0")
 		w.Expect(m.EnableDowngrade(t.Context(), "3.6")).To(Equal("3.7"))
 		w.Eventually(announced, soon).Should(Equal(1))
 		m.store.LockApply()
@@ -153,14 +153,14 @@ func TestSkippedSnapshotDoesNotAnnounceADowngrade(t *testing.T) {
 	})
 }
 
-// The members here can not become older. So the job is one whose target they have reached.
-func TestLeaderEndsADowngrade(t *testing.T) {
+// These members cannot run an older version, so the downgrade targets their current one.
+func TestLeaderCompletesADowngrade(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
 		c.start(t, 0, 1, 2)
 		m := c.members[0]
-		m.speaks(t, "3.7.0")
+		m.awaitVersion(t, "3.7.0")
 		w.Expect(m.setDowngrade(t.Context(), &membershippb.DowngradeInfoSetRequest{Enabled: true, Ver: "3.7.0"})).To(Succeed())
 		for _, m := range c.members {
 			w.Eventually(func() membership.Downgrade { return m.store.Cluster().Downgrade() }, soon).Should(BeZero())
@@ -168,14 +168,14 @@ func TestLeaderEndsADowngrade(t *testing.T) {
 	})
 }
 
-// While one member is away nobody can say that all run the target.
+// While a member is down, the leader cannot know that all members run the target version.
 func TestDowngradeWaitsForAll(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
 		c.start(t, 0, 1, 2)
-		leader, follower := c.leading(t)
-		leader.speaks(t, "3.7.0")
+		leader, follower := c.leaderAndFollower(t)
+		leader.awaitVersion(t, "3.7.0")
 		for i, m := range c.members {
 			if m == follower {
 				c.stop(i)
@@ -190,17 +190,17 @@ func TestDowngradeWaitsForAll(t *testing.T) {
 	})
 }
 
-// A cluster that goes on without a member, to a version that it can not speak, must not take it along.
-func TestMemberEndsBeforeAVersionThatItCanNotSpeak(t *testing.T) {
+// A member must not apply a cluster version that is newer than its own.
+func TestUnsupportedClusterVersionIsFatal(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		for range 2 { // and it ends again when it is started again
+		cfg := singleConfig(t)
+		for range 2 { // it fails again after a restart
 			gone := make(chan error, 1)
 			m := startWith(t, Options{Config: cfg, Fatal: func(err error) { gone <- err }})
 			if m.store.Cluster().Version() == "" {
 				w.Eventually(m.Ready(), soon).Should(BeClosed())
-				m.speaks(t, "3.7.0")
+				m.awaitVersion(t, "3.7.0")
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				go func() {
@@ -217,12 +217,12 @@ func TestMemberEndsBeforeAVersionThatItCanNotSpeak(t *testing.T) {
 }
 
 // etcd writes the storage version a moment after the cluster version, and may be stopped in between.
-func TestStorageVersionIsMadeUp(t *testing.T) {
+func TestStorageVersionIsUpdatedAtStart(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		m := beginReady(t, cfg)
-		m.speaks(t, "3.7.0")
+		cfg := singleConfig(t)
+		m := startReady(t, cfg)
+		m.awaitVersion(t, "3.7.0")
 		m.Stop()
 		b, err := backend.Open(backend.Options{Path: m.store.Path()})
 		w.Expect(err).NotTo(HaveOccurred())
@@ -231,7 +231,7 @@ func TestStorageVersionIsMadeUp(t *testing.T) {
 		b.Commit(backend.Applied{})
 		w.Expect(b.Close()).To(Succeed())
 
-		m = beginReady(t, cfg)
+		m = startReady(t, cfg)
 		m.Stop()
 		b, err = backend.Open(backend.Options{Path: m.store.Path(), ReadOnly: true})
 		w.Expect(err).NotTo(HaveOccurred())

@@ -6,7 +6,7 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-func TestQuorumIsNoticed(t *testing.T) {
+func TestElectableNeedsAConnectedQuorum(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
@@ -17,6 +17,6 @@ func TestQuorumIsNoticed(t *testing.T) {
 		c.stop(1)
 		c.resetConnections(1)
 		w.Eventually(c.members[0].topology.Electable, soon).Should(BeFalse())
-		w.Expect(beginReady(t, alone(t)).topology.Electable()).To(BeFalse(), "one member needs no connection")
+		w.Expect(startReady(t, singleConfig(t)).topology.Electable()).To(BeFalse(), "one member needs no connection")
 	})
 }

@@ -18,7 +18,7 @@ func TestSnapshotNeedsALeaderOrData(t *testing.T) {
 			return db.Close()
 		}
 		c := newTrio(t, nil)
-		m := begin(t, c.cfgs[0])
+		m := startMember(t, c.cfgs[0])
 		w.Expect(open(m)).To(MatchError(ErrNoData))
 		w.Expect(m.snapshots.Status().Reading).To(BeZero())
 		m.Stop()
@@ -28,6 +28,6 @@ func TestSnapshotNeedsALeaderOrData(t *testing.T) {
 		for i := range c.members {
 			c.stop(i)
 		}
-		w.Expect(open(begin(t, c.cfgs[0]))).To(Succeed(), "a member remembers that it had a leader")
+		w.Expect(open(startMember(t, c.cfgs[0]))).To(Succeed(), "a member remembers that it had a leader")
 	})
 }

@@ -22,24 +22,24 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// lost is a cluster of three and a learner whose members have all stopped, and what it held.
-type lost struct {
+// lostCluster is a stopped cluster of three voters and a learner, with the hash of its keys.
+type lostCluster struct {
 	*trio
 	learner membership.Member
 	held    mvcc.HashKV
 }
 
-func loseCluster(t *testing.T, adapt func(*config.Config)) *lost {
+func loseCluster(t *testing.T, adapt func(*config.Config)) *lostCluster {
 	t.Helper()
 	w := NewWithT(t)
-	c := &lost{trio: newTrio(t, func(cfg *config.Config) {
-		lenient(cfg)
+	c := &lostCluster{trio: newTrio(t, func(cfg *config.Config) {
+		withoutReconfigCheck(cfg)
 		if adapt != nil {
 			adapt(cfg)
 		}
 	})}
 	c.start(t, 0, 1, 2)
-	leader, _ := c.leading(t)
+	leader, _ := c.leaderAndFollower(t)
 	for i := range 50 {
 		leader.put(t, fmt.Sprint("k", i%7), fmt.Sprint(i))
 	}
@@ -57,19 +57,19 @@ func loseCluster(t *testing.T, adapt func(*config.Config)) *lost {
 	return c
 }
 
-// force starts a member alone, and expects that it is, with everything that was committed.
-func (c *lost) force(t *testing.T, i int) *Member {
+// force starts a member with --force-new-cluster, and checks that it is the only member and has all committed data.
+func (c *lostCluster) force(t *testing.T, i int) *Member {
 	t.Helper()
 	w := NewWithT(t)
 	forced := *c.cfgs[i]
 	forced.Storage.ForceNewCluster = true
-	m := beginReady(t, &forced)
-	c.expectAlone(t, m)
+	m := startReady(t, &forced)
+	c.expectOnlyMember(t, m)
 	w.Expect(m.hash(t)).To(Equal(c.held))
 	return m
 }
 
-func (c *lost) expectAlone(t *testing.T, m *Member) {
+func (c *lostCluster) expectOnlyMember(t *testing.T, m *Member) {
 	t.Helper()
 	w := NewWithT(t)
 	w.Expect(m.Members()).To(HaveExactElements(HaveField("ID", m.id)))
@@ -87,9 +87,9 @@ func (c *lost) expectAlone(t *testing.T, m *Member) {
 	w.Expect(removed).To(ConsistOf(m.store.Cluster().Removed()))
 }
 
-// etcd#12288, etcd#20896, etcd#20071: with a learner, with a raft snapshot in front, and from the log alone, exactly one
-// member is left; and it is one like any other then.
-func TestForcedToBeAlone(t *testing.T) {
+// etcd#12288, etcd#20896, etcd#20071: exactly one member remains, even with a learner, a raft snapshot or no database. It can then restart
+// and add members.
+func TestForceNewClusterLeavesOneMember(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]struct {
 		adapt  func(*config.Config)
@@ -112,12 +112,12 @@ func TestForcedToBeAlone(t *testing.T) {
 			}
 			m := c.force(t, 1)
 			m.Stop()
-			m = c.force(t, 1) // again: nothing is left to do
+			m = c.force(t, 1) // the second time changes nothing
 			m.put(t, "a", "1")
 			m.Stop()
 
-			m = beginReady(t, c.cfgs[1]) // and without the flag
-			c.expectAlone(t, m)
+			m = startReady(t, c.cfgs[1]) // and without the flag
+			c.expectOnlyMember(t, m)
 			w.Expect(m.get(t, "a")).To(Equal("1"))
 			c.attach(1, m)
 			n := newNewcomer(t, "m9")
@@ -132,7 +132,7 @@ func TestForcedToBeAlone(t *testing.T) {
 	}
 }
 
-// appendTo writes to the log of a stopped member as a member does that is killed before it says what of it is committed.
+// appendTo appends entries to the WAL of a stopped member, without advancing the commit index.
 func appendTo(t *testing.T, m *Member, entries func(term, next uint64) []*raftpb.Entry) {
 	t.Helper()
 	w := NewWithT(t)
@@ -143,7 +143,7 @@ func appendTo(t *testing.T, m *Member, entries func(term, next uint64) []*raftpb
 	w.Expect(log.Close()).To(Succeed())
 }
 
-// How far the log is committed is written later than its entries: the last of them may have been acknowledged.
+// The commit index is written after the entries, so entries beyond it may have been acknowledged.
 func TestForcingKeepsTheEndOfTheLog(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -160,15 +160,15 @@ func TestForcingKeepsTheEndOfTheLog(t *testing.T) {
 		forced := *c.cfgs[0]
 		forced.Storage.ForceNewCluster = true
 		for _, cfg := range []*config.Config{&forced, &forced, c.cfgs[0]} {
-			m := beginReady(t, cfg)
-			c.expectAlone(t, m)
+			m := startReady(t, cfg)
+			c.expectOnlyMember(t, m)
 			w.Expect(m.get(t, "last")).To(Equal("19"))
 			m.Stop()
 		}
 	})
 }
 
-// A crash in the middle leaves some of the changes, and nothing that commits them. The next forced start makes the others.
+// A crash leaves some of the removals uncommitted in the WAL. The next forced start adds the rest.
 func TestForcingIsFinishedAfterACrash(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -182,13 +182,13 @@ func TestForcingIsFinishedAfterACrash(t *testing.T) {
 	})
 }
 
-// The data of a learner are as good as those of a voter.
+// A learner's data is as good as a voter's.
 func TestForcedLearnerIsAVoter(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
-		leader, _ := c.leading(t)
+		leader, _ := c.leaderAndFollower(t)
 		n := newNewcomer(t, "m3")
 		_, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
 		w.Expect(err).NotTo(HaveOccurred())
@@ -202,20 +202,20 @@ func TestForcedLearnerIsAVoter(t *testing.T) {
 		n.Stop()
 		forced := *n.cfg
 		forced.Storage.ForceNewCluster = true
-		m := beginReady(t, &forced)
-		(&lost{trio: c}).expectAlone(t, m)
+		m := startReady(t, &forced)
+		(&lostCluster{trio: c}).expectOnlyMember(t, m)
 		w.Expect(m.get(t, "a")).To(Equal("1"))
 	})
 }
 
-// A member may be all that is left before its log told it of itself; the member before it may have had its URLs.
-func TestForcedMemberThatItsLogDoesNotKnow(t *testing.T) {
+// The only survivor may not have received the entry that added it, and an earlier member may have had its URLs.
+func TestForcedMemberMissingFromItsOwnLog(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Storage.ForceNewCluster = true
 		w.Expect(os.MkdirAll(cfg.SnapDir(), 0o700)).To(Succeed())
-		log, err := wal.Create(cfg.WALPath(), identity(99, 7), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+		log, err := wal.Create(cfg.WALPath(), walMetadata(99, 7), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 		w.Expect(err).NotTo(HaveOccurred())
 		data, err := proto.Marshal(membership.AddChange(membership.Member{ID: 5, Name: "before", PeerURLs: config.Strings(cfg.Cluster.InitialAdvertisePeerURLs)}))
 		w.Expect(err).NotTo(HaveOccurred())
@@ -223,7 +223,7 @@ func TestForcedMemberThatItsLogDoesNotKnow(t *testing.T) {
 			[]*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1)), Type: raftpb.EntryConfChange.Enum(), Data: data}})).To(Succeed())
 		w.Expect(log.Sync()).To(Succeed())
 		w.Expect(log.Close()).To(Succeed())
-		m := beginReady(t, cfg)
+		m := startReady(t, cfg)
 		w.Expect(m.Members()).To(HaveExactElements(And(HaveField("ID", uint64(99)), HaveField("Name", "m0"))))
 		w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{5}))
 		expectSameMembers(t, m)
@@ -233,21 +233,21 @@ func TestForcedMemberThatItsLogDoesNotKnow(t *testing.T) {
 func TestRemovedMemberIsNotForced(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
-		_, follower := c.leading(t)
+		_, follower := c.leaderAndFollower(t)
 		_, err := follower.RemoveMember(soonCtx(t), follower.id)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Eventually(func() bool { return follower.store.Cluster().IsRemoved(follower.id) }, soon).Should(BeTrue())
 		follower.Stop()
 		cfg := *follower.cfg
 		cfg.Storage.ForceNewCluster = true
-		w.Expect(refused(t, &cfg)).To(MatchError(ContainSubstring("was removed from the cluster")))
+		w.Expect(startError(t, &cfg)).To(MatchError(ContainSubstring("was removed from the cluster")))
 	})
 }
 
-// A member that was forced to be alone hears nobody of its former cluster.
-func TestForcedMemberListensToNobody(t *testing.T) {
+// Raft messages from the former cluster must not change the term.
+func TestForcedMemberIgnoresFormerPeers(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := loseCluster(t, nil)
@@ -263,11 +263,11 @@ func TestForcedMemberListensToNobody(t *testing.T) {
 	})
 }
 
-// A member that was forced to be alone while the others still run tells them that it has removed them. They know better.
-func TestForcedMemberDoesNotEndTheOthers(t *testing.T) {
+// A forced member tells its former peers that they were removed. They ignore that while their cluster is running.
+func TestForcedMemberDoesNotStopFormerPeers(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		var logged [3]*observer.ObservedLogs
 		for i := range c.cfgs {
 			var core zapcore.Core
@@ -275,7 +275,7 @@ func TestForcedMemberDoesNotEndTheOthers(t *testing.T) {
 			m := startWith(t, Options{Config: c.cfgs[i], Logger: zap.New(core)})
 			c.attach(i, m)
 		}
-		leader, follower := c.leading(t)
+		leader, follower := c.leaderAndFollower(t)
 		leader.put(t, "a", "1")
 		w.Expect(follower.ReadIndex(t.Context())).To(Succeed())
 		rogue := c.indexOf(follower)
@@ -297,17 +297,17 @@ func TestForcedMemberDoesNotEndTheOthers(t *testing.T) {
 	})
 }
 
-// A learner gets a vote by itself where that is wanted, once it has been connected for long enough.
-func TestLearnersArePromotedByThemselves(t *testing.T) {
+// With automatic promotion, a learner becomes a voter once it has been connected for long enough.
+func TestLearnersArePromotedAutomatically(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, func(cfg *config.Config) {
-			lenient(cfg)
+			withoutReconfigCheck(cfg)
 			cfg.Cluster.AutoPromoteLearners = true
 			cfg.Limits.MaxLearners = 2
 		})
 		c.start(t, 0, 1, 2)
-		leader, _ := c.leading(t)
+		leader, _ := c.leaderAndFollower(t)
 		absent, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		n := newNewcomer(t, "m3")
@@ -325,9 +325,8 @@ func TestLearnersArePromotedByThemselves(t *testing.T) {
 	})
 }
 
-// TestForcedWithoutData: whoever forces a cluster wants to keep its data, so a wrong --data-dir must not go unnoticed.
-// TestForcedOnce: a flag that was left in the settings does not cut off the members that were added since.
-func TestForcedOnce(t *testing.T) {
+// A flag that is left in the configuration does not remove members that were added later.
+func TestForceNewClusterAppliesOnce(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := loseCluster(t, nil)
@@ -337,21 +336,22 @@ func TestForcedOnce(t *testing.T) {
 		m.Stop()
 		again := *c.cfgs[0]
 		again.Storage.ForceNewCluster = true
-		m = beginReady(t, &again)
+		m = startReady(t, &again)
 		w.Expect(m.Members()).To(ConsistOf(HaveField("ID", m.id), HaveField("ID", added.ID)))
 		m.Stop()
-		m = beginReady(t, c.cfgs[0])
+		m = startReady(t, c.cfgs[0])
 		m.Stop()
 		c.force(t, 0).Stop()
 	})
 }
 
-func TestForcedWithoutData(t *testing.T) {
+// The flag is meant to keep existing data, so a wrong --data-dir must not go unnoticed.
+func TestForceNewClusterWithoutDataWarns(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Storage.ForceNewCluster = true
 		for _, warnings := range []int{1, 0} {
-			m, logs := observed(t, cfg)
+			m, logs := startWithLogs(t, cfg)
 			NewWithT(t).Expect(logs.FilterMessageSnippet("--force-new-cluster has no effect").All()).To(HaveLen(warnings))
 			m.Stop()
 		}

@@ -17,15 +17,14 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// survivor is the directory of member 1 of a lost cluster of three. The changes are at the end of its log; it does not know whether they
-// were committed.
+// survivor returns the configuration of member 1 of a lost cluster of three. Its WAL has the changes beyond the commit index.
 func survivor(t *testing.T, changes ...*raftpb.ConfChange) *config.Config {
 	t.Helper()
 	w := NewWithT(t)
-	cfg := alone(t)
-	lenient(cfg)
+	cfg := singleConfig(t)
+	withoutReconfigCheck(cfg)
 	w.Expect(os.MkdirAll(cfg.SnapDir(), 0o700)).To(Succeed())
-	log, err := wal.Create(cfg.WALPath(), identity(1, 7), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+	log, err := wal.Create(cfg.WALPath(), walMetadata(1, 7), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 	w.Expect(err).NotTo(HaveOccurred())
 	var entries []*raftpb.Entry
 	add := func(kind raftpb.EntryType, data []byte, err error) {
@@ -58,8 +57,7 @@ func survivor(t *testing.T, changes ...*raftpb.ConfChange) *config.Config {
 	return cfg
 }
 
-// etcd#22686: changes of membership that were under way when the cluster was lost do not ruin the member that goes on alone: it starts again and
-// again, and takes others in.
+// etcd#22686: despite uncommitted membership changes in its WAL, a forced member can restart and add members.
 func TestForcedWithUncommittedChanges(t *testing.T) {
 	t.Parallel()
 	other := func(id uint64, learner bool) *raftpb.ConfChange {
@@ -87,7 +85,7 @@ func TestForcedWithUncommittedChanges(t *testing.T) {
 				if m != nil {
 					m.Stop()
 				}
-				m = beginReady(t, cfg)
+				m = startReady(t, cfg)
 				w.Expect(m.Members()).To(HaveExactElements(HaveField("ID", uint64(1))))
 				expectSameMembers(t, m)
 				w.Expect(m.get(t, "k")).To(Equal("last"))
@@ -98,14 +96,14 @@ func TestForcedWithUncommittedChanges(t *testing.T) {
 			w.Expect(all).To(HaveLen(2))
 			m.put(t, "k", "after")
 			m.Stop()
-			m = beginReady(t, cfg)
+			m = startReady(t, cfg)
 			w.Expect(m.Members()).To(HaveLen(2))
 			w.Expect(m.get(t, "k")).To(Equal("after"))
 		})
 	}
 }
 
-// The same behind a snapshot, where the log does not begin with its first entry.
+// After a snapshot, the raft log does not start at index 1.
 func TestForcedWithUncommittedRemovalBehindASnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -118,8 +116,8 @@ func TestForcedWithUncommittedRemovalBehindASnapshot(t *testing.T) {
 			return []*raftpb.Entry{{Index: new(next), Term: new(term), Type: raftpb.EntryConfChange.Enum(), Data: data}}
 		})
 		c.force(t, 1).Stop()
-		m := beginReady(t, c.cfgs[1])
-		c.expectAlone(t, m)
+		m := startReady(t, c.cfgs[1])
+		c.expectOnlyMember(t, m)
 		m.put(t, "a", "1")
 	})
 }

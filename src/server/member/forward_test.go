@@ -41,7 +41,7 @@ func TestForwardedRequestsFollowTheLeader(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
 		c.start(t, 0, 1, 2)
-		leader, follower := c.leading(t)
+		leader, follower := c.leaderAndFollower(t)
 		granted, err := follower.LeaseGrant(soonCtx(t), auth.Identity{}, &pb.LeaseGrantRequest{TTL: 100})
 		w.Expect(err).NotTo(HaveOccurred())
 		arrived, results := c.withhold(t, leader, "/leases", false), make(chan error, 2)
@@ -69,9 +69,9 @@ func TestForwardedPromotionFollowsTheLeader(t *testing.T) {
 	for name, served := range map[string]bool{"the request is lost": false, "the response is lost": true} {
 		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
-			c := newTrio(t, lenient)
+			c := newTrio(t, withoutReconfigCheck)
 			c.start(t, 0, 1, 2)
-			leader, follower := c.leading(t)
+			leader, follower := c.leaderAndFollower(t)
 			learner := c.addLearner(t, leader)
 			w.Expect(follower.ReadIndex(soonCtx(t))).To(Succeed())
 			arrived, result := c.withhold(t, leader, "/members/promote/", served), make(chan error, 1)

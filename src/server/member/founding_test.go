@@ -17,53 +17,53 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// foundingTorn makes the directory of a founder whose first write of the log ended behind so many entries: the hard state is missing.
-func foundingTorn(t *testing.T, cfg *config.Config, entries int) {
+// tornBootstrap creates the directory of an initial member whose first WAL write was torn after some entries, before the hard state.
+func tornBootstrap(t *testing.T, cfg *config.Config, entries int) {
 	t.Helper()
 	w := NewWithT(t)
-	founders, err := membership.ParseInitialCluster(cfg.Cluster.InitialCluster, cfg.Cluster.InitialClusterToken)
+	initial, err := membership.ParseInitialCluster(cfg.Cluster.InitialCluster, cfg.Cluster.InitialClusterToken)
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(os.MkdirAll(cfg.SnapDir(), 0o700)).To(Succeed())
 	var own uint64
 	var written []*raftpb.Entry
-	for i, founder := range founders {
-		if founder.Name == cfg.Name {
-			own = founder.ID
+	for i, member := range initial {
+		if member.Name == cfg.Name {
+			own = member.ID
 		}
-		data, err := proto.Marshal(membership.AddChange(founder))
+		data, err := proto.Marshal(membership.AddChange(member))
 		w.Expect(err).NotTo(HaveOccurred())
 		written = append(written, &raftpb.Entry{
 			Type: raftpb.EntryConfChange.Enum(), Term: new(uint64(1)), Index: new(uint64(i + 1)), Data: data,
 		})
 	}
-	log, err := wal.Create(cfg.WALPath(), identity(own, membership.ClusterID(membership.IDs(founders))), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+	log, err := wal.Create(cfg.WALPath(), walMetadata(own, membership.ClusterID(membership.IDs(initial))), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(log.Append(nil, written[:entries])).To(Succeed())
 	w.Expect(log.Close()).To(Succeed())
 }
 
-func TestFoundingWithoutItsHardStateIsCompleted(t *testing.T) {
+func TestBootstrapWithoutItsHardStateIsCompleted(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		foundingTorn(t, cfg, 1)
-		m := beginReady(t, cfg)
+		cfg := singleConfig(t)
+		tornBootstrap(t, cfg, 1)
+		m := startReady(t, cfg)
 		m.put(t, "a", "1")
 		m.Stop()
-		m = beginReady(t, cfg)
+		m = startReady(t, cfg)
 		w.Expect(m.get(t, "a")).To(Equal("1"))
 	})
 }
 
 // All members of a new cluster may lose power at once, and keep different parts of what they wrote.
-func TestFoundersThatLostPowerTogetherElect(t *testing.T) {
+func TestBootstrapSurvivesAPowerCutOnAllMembers(t *testing.T) {
 	t.Parallel()
 	for _, left := range [][3]int{{3, 3, 3}, {1, 2, 3}} {
 		runSimulated(t, fmt.Sprint(left), func(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, nil)
 			for i, cfg := range c.cfgs {
-				foundingTorn(t, cfg, left[i])
+				tornBootstrap(t, cfg, left[i])
 			}
 			c.start(t, 0, 1, 2)
 			c.members[0].put(t, "a", "1")
@@ -76,12 +76,12 @@ func TestFoundersThatLostPowerTogetherElect(t *testing.T) {
 	}
 }
 
-// A member may publish its name through the leader before anything is in its own log. If it stops then, it comes back with an empty log
-// under an id that has served, and nothing is lost.
+// A member may publish its name through the leader while its own WAL is empty. After a restart it has a used ID and no entries, but has
+// lost nothing.
 func TestMemberStoppedBeforeItsFirstEntryComesBack(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1)
 		published := func(id uint64, name string) {
 			_, err := c.members[0].Propose(soonCtx(t), &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
@@ -90,7 +90,7 @@ func TestMemberStoppedBeforeItsFirstEntryComesBack(t *testing.T) {
 			w.Expect(err).NotTo(HaveOccurred())
 		}
 
-		foundingTorn(t, c.cfgs[2], 0)
+		tornBootstrap(t, c.cfgs[2], 0)
 		for _, one := range c.members[0].Members() {
 			if len(one.ClientURLs) == 0 {
 				published(one.ID, "m2")
@@ -102,7 +102,7 @@ func TestMemberStoppedBeforeItsFirstEntryComesBack(t *testing.T) {
 		added, all, err := c.members[0].AddMember(soonCtx(t), []string{n.url}, false)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(os.MkdirAll(n.cfg.SnapDir(), 0o700)).To(Succeed())
-		log, err := wal.Create(n.cfg.WALPath(), identity(added.ID, c.members[0].clusterID), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+		log, err := wal.Create(n.cfg.WALPath(), walMetadata(added.ID, c.members[0].clusterID), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(log.Close()).To(Succeed())
 		published(added.ID, "m3")

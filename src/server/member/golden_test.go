@@ -29,10 +29,12 @@ import (
 	"quoin.dev/server/embed"
 )
 
-// The golden data directories were written by etcd 3.7.3 and 3.6.16; facts.json is what etcd's clients and tools read from
-// them. The log is stored up to its used length, and gets its zeros back here.
+// etcd 3.7.3 and 3.6.16 wrote the golden data directories, and facts.json is what etcd's clients and tools read from them. The WAL is
+// stored without its trailing zeros.
+//
+// These tests use the wall clock, because they run the whole server on real sockets.
 
-// segmentBytes is the size of a segment of the log as etcd leaves it.
+// segmentBytes is the size of etcd's WAL segments.
 const segmentBytes = 64_000_000
 
 // text is a byte string in the facts: plain, in hex, or the length and head of a long one.
@@ -205,7 +207,7 @@ func (f *facts) checkKeys(t *testing.T, kv pb.KVClient) {
 	}
 }
 
-// checkHistory reads every revision that was not compacted as it was made.
+// checkHistory reads each key at every revision that was not compacted.
 func (f *facts) checkHistory(t *testing.T, kv pb.KVClient) {
 	t.Helper()
 	w := NewWithT(t)
@@ -242,7 +244,7 @@ func (f *facts) checkHashes(t *testing.T, m pb.MaintenanceClient) {
 	}
 }
 
-// TestGoldenDirectoryKeepsItsUsers: who could do what in etcd can do it here, and after another start (etcd#14355, etcd#13946).
+// etcd#14355, etcd#13946: users keep the permissions that they had in etcd, also after a restart.
 func TestGoldenDirectoryKeepsItsUsers(t *testing.T) {
 	t.Parallel()
 	w := NewWithT(t)
@@ -287,7 +289,7 @@ func TestGoldenDirectoryKeepsItsUsers(t *testing.T) {
 	}
 }
 
-// TestServedKeysSurviveARestart is the way of an operator: write, stop, start, read.
+// This is TestKeysSurviveARestart through the gRPC API.
 func TestServedKeysSurviveARestart(t *testing.T) {
 	t.Parallel()
 	w := NewWithT(t)

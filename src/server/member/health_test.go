@@ -12,11 +12,11 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// onDisk starts a member alone whose write-ahead log is on fs, and returns where its reason to give up appears.
-func onDisk(t *testing.T, fs vfs.FS) (*Member, <-chan error) {
+// startOnFS starts a single member on fs. The channel receives its fatal error.
+func startOnFS(t *testing.T, fs vfs.FS) (*Member, <-chan error) {
 	t.Helper()
 	fatal := make(chan error, 1)
-	m := startWith(t, Options{Config: alone(t), FS: fs, Fatal: func(err error) { fatal <- err }})
+	m := startWith(t, Options{Config: singleConfig(t), FS: fs, Fatal: func(err error) { fatal <- err }})
 	NewWithT(t).Eventually(m.Ready(), soon).Should(BeClosed())
 	return m, fatal
 }
@@ -31,7 +31,7 @@ func TestStuckDiskIsReported(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		fault := vfs.NewFault(vfs.OS())
-		m, _ := onDisk(t, fault)
+		m, _ := startOnFS(t, fault)
 		w.Eventually(m.reasons, soon).Should(BeEmpty(), "the disk may have been slow at the start")
 		_, changed := m.Health()
 		gate := make(chan struct{})
@@ -52,14 +52,14 @@ func TestStuckDiskIsReported(t *testing.T) {
 	})
 }
 
-// A failed write or sync ends the member: what it wrote may or may not be there, and a second try could say that all is well.
-func TestFailedDiskEndsTheMember(t *testing.T) {
+// A failed write or sync is fatal: the data may be lost, and a retry could falsely succeed.
+func TestDiskErrorIsFatal(t *testing.T) {
 	t.Parallel()
 	for _, op := range []vfs.Op{vfs.OpSync, vfs.OpWrite} {
 		runSimulated(t, string(op), func(t *testing.T) {
 			w := NewWithT(t)
 			fault := vfs.NewFault(vfs.OS())
-			m, fatal := onDisk(t, fault)
+			m, fatal := startOnFS(t, fault)
 			m.put(t, "before", "1")
 			broken := errors.New("broken")
 			fault.Add(vfs.Rule{Op: op, Err: broken})
@@ -73,8 +73,8 @@ func TestFailedDiskEndsTheMember(t *testing.T) {
 	}
 }
 
-// A leader that should not lead for a reason of its own hands over, and takes part in everything else.
-func TestUnfitLeaderHandsOver(t *testing.T) {
+// An unhealthy leader transfers the leadership, and continues as a follower.
+func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
@@ -88,12 +88,12 @@ func TestUnfitLeaderHandsOver(t *testing.T) {
 	})
 }
 
-// The watchdog hears of a log that is stuck, and of a core that does not answer.
+// The watchdog's probe detects a blocked WAL write and an unresponsive raft loop.
 func TestProbe(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		fault := vfs.NewFault(vfs.OS())
-		m, _ := onDisk(t, fault)
+		m, _ := startOnFS(t, fault)
 		w.Expect(m.Probe(t.Context(), time.Minute)).To(Succeed())
 		w.Expect(m.Condition()).To(HavePrefix("leader, term "))
 		gate := make(chan struct{})

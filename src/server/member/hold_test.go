@@ -26,10 +26,10 @@ import (
 func heldAt(t *testing.T, version string, edit func(*Member, *backend.Backend), requests ...[]byte) *config.Config {
 	t.Helper()
 	w := NewWithT(t)
-	cfg := alone(t)
-	lenient(cfg)
-	m := beginReady(t, cfg)
-	m.speaks(t, "3.7.0")
+	cfg := singleConfig(t)
+	withoutReconfigCheck(cfg)
+	m := startReady(t, cfg)
+	m.awaitVersion(t, "3.7.0")
 	m.put(t, "k", "v")
 	m.Stop()
 	appendTo(t, m, func(term, next uint64) (entries []*raftpb.Entry) {
@@ -56,7 +56,7 @@ func TestHoldEndsWithFinalize(t *testing.T) {
 			w := NewWithT(t)
 			cfg := heldAt(t, version, nil)
 			cfg.Cluster.HoldVersion, cfg.Limits.MaxLearners = !legacy.Is(version), 2
-			m := beginReady(t, cfg)
+			m := startReady(t, cfg)
 			w.Expect(m.versions.Decide(soonCtx(t))).To(Succeed())
 			w.Expect(m.ValidateDowngrade(soonCtx(t), "finalize")).To(Equal(version[:3]))
 
@@ -75,7 +75,7 @@ func TestHoldEndsWithFinalize(t *testing.T) {
 			for range 2 {
 				w.Expect(m.EnableDowngrade(soonCtx(t), "finalize")).To(Equal("3.7"))
 			}
-			m.speaks(t, "3.7.0")
+			m.awaitVersion(t, "3.7.0")
 			w.Expect(m.StatusDetails(true)).NotTo(ContainSubstring("holds_version"))
 		}
 	})
@@ -119,7 +119,7 @@ func TestLegacyMembersComeFromTheLog(t *testing.T) {
 	} {
 		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
-			m := beginReady(t, heldAt(t, legacy.Etcd34, edit))
+			m := startReady(t, heldAt(t, legacy.Etcd34, edit))
 			w.Expect(m.Members()).To(HaveExactElements(And(HaveField("ID", m.id), HaveField("IsLearner", false))))
 			w.Expect(m.store.Cluster().Removed()).To(BeEmpty())
 			expectSameMembers(t, m)
@@ -132,7 +132,7 @@ func TestEntriesOfEtcd34(t *testing.T) {
 		added, _ := (&pb.InternalRaftRequest{AuthUserAdd: &pb.AuthUserAddRequest{Name: "old", Password: "old secret"}}).MarshalVT()
 		for _, version := range []string{legacy.Etcd34, legacy.Etcd35} {
 			w := NewWithT(t)
-			m := beginReady(t, heldAt(t, version, nil, added))
+			m := startReady(t, heldAt(t, version, nil, added))
 			w.Expect(m.access.AddUser(soonCtx(t), auth.Identity{}, &pb.AuthUserAddRequest{Name: "new", Password: "new secret"})).To(Succeed())
 			view := m.backend().View()
 			users, err := schema.Users(view)
@@ -155,7 +155,7 @@ func TestEntriesOfEtcd34(t *testing.T) {
 func TestRequestsThatOnlyOldPatchesApplyAreNotProposed(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, heldAt(t, legacy.Etcd35, nil))
+		m := startReady(t, heldAt(t, legacy.Etcd35, nil))
 		grant := func(key, end string) *pb.InternalRaftRequest {
 			perm := &authpb.Permission{Key: []byte(key), RangeEnd: []byte(end)}
 			return &pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{Name: "r", Perm: perm}}
@@ -184,7 +184,7 @@ func TestTokensOfEtcd34(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		for version, behind := range map[string]uint64{legacy.Etcd34: 0, legacy.Etcd35: 1} {
 			w := NewWithT(t)
-			m := beginReady(t, heldAt(t, version, nil))
+			m := startReady(t, heldAt(t, version, nil))
 			for _, r := range []*pb.InternalRaftRequest{
 				{AuthUserAdd: &pb.AuthUserAddRequest{Name: auth.Root, Password: "secret"}},
 				{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: auth.Root, Role: auth.Root}}, {AuthEnable: &pb.AuthEnableRequest{}},

@@ -19,7 +19,7 @@ func withOlderSegment(t *testing.T, cfg *config.Config, olderDatabase bool) {
 	t.Helper()
 	db := filepath.Join(t.TempDir(), "db")
 	copyFile(t, runWith(t, cfg), db)
-	m := beginReady(t, cfg)
+	m := startReady(t, cfg)
 	m.put(t, "a", "1")
 	end := int64(uint32(m.dir.WAL.Position()))
 	m.put(t, "a", "2")
@@ -53,13 +53,13 @@ func TestCopyOfRunningMemberStarts(t *testing.T) {
 	for name, revision := range map[string]int64{"older database": 2, "newer database": 3} {
 		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
-			cfg := alone(t)
+			cfg := singleConfig(t)
 			withOlderSegment(t, cfg, revision == 2)
 			expectRejected(t, cfg, "was synced up to byte")
 			copyBoundLast(t, cfg)
 			w.Expect(datadir.Check(cfg)).To(HaveField("Repairable", BeNil()))
 			for i := range int64(2) {
-				m := beginReady(t, cfg)
+				m := startReady(t, cfg)
 				w.Expect(m.Revision()).To(Equal(revision + i))
 				m.put(t, "a", "3")
 				m.Stop()

@@ -49,8 +49,8 @@ func runSimulated(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { simulate(t, test) })
 }
 
-// settings returns the configuration of a member with a new data directory and production timeouts.
-func settings(t testing.TB, name, peerURL string) *config.Config {
+// memberConfig returns the configuration of a member with a new data directory and production timeouts.
+func memberConfig(t testing.TB, name, peerURL string) *config.Config {
 	t.Helper()
 	u, err := url.Parse(peerURL)
 	noError(t, err)
@@ -66,12 +66,12 @@ func settings(t testing.TB, name, peerURL string) *config.Config {
 // withoutListeners keeps a member from probing its advertised URLs, for which it would use the operating system's network.
 func withoutListeners(cfg *config.Config) { cfg.ListenPeerURLs, cfg.ListenClientURLs = nil, nil }
 
-// alone returns the configuration of a single-member cluster. Nothing listens on its peer URL.
-func alone(t testing.TB) *config.Config { return settings(t, "m0", "http://127.0.0.1:1") }
+// singleConfig returns the configuration of a single-member cluster. Nothing listens on its peer URL.
+func singleConfig(t testing.TB) *config.Config { return memberConfig(t, "m0", "http://127.0.0.1:1") }
 
 // wallClockConfig returns the configuration of a single member outside a bubble. Its requests outlast every wait of the test.
 func wallClockConfig(t testing.TB) *config.Config {
-	cfg := alone(t)
+	cfg := singleConfig(t)
 	cfg.Raft.ElectionTimeout = soon
 	return cfg
 }
@@ -96,22 +96,22 @@ func startWith(t testing.TB, o Options) *Member {
 	return m
 }
 
-// begin is startWith with the default options.
-func begin(t testing.TB, cfg *config.Config) *Member {
+// startMember is startWith with the default options.
+func startMember(t testing.TB, cfg *config.Config) *Member {
 	t.Helper()
 	return startWith(t, Options{Config: cfg})
 }
 
-// beginReady is begin, and waits until the member serves.
-func beginReady(t testing.TB, cfg *config.Config) *Member {
+// startReady starts a member, and waits until it is ready.
+func startReady(t testing.TB, cfg *config.Config) *Member {
 	t.Helper()
-	m := begin(t, cfg)
+	m := startMember(t, cfg)
 	NewWithT(t).Eventually(m.Ready(), soon).Should(BeClosed())
 	return m
 }
 
-// refused starts a member that must not start, and returns why.
-func refused(t testing.TB, cfg *config.Config) error {
+// startError returns the error of a start that must fail.
+func startError(t testing.TB, cfg *config.Config) error {
 	t.Helper()
 	m, err := Start(withDefaults(t, Options{Config: cfg, Fatal: func(error) {}}))
 	if err == nil {
@@ -121,7 +121,7 @@ func refused(t testing.TB, cfg *config.Config) error {
 	return err
 }
 
-// put goes through the log of m, once more when it was sent to a leader that leads no more.
+// put writes a key. Like a client, it repeats a request that was lost in a leader change.
 func (m *Member) put(t testing.TB, key, value string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), soon)
@@ -135,7 +135,7 @@ func (m *Member) put(t testing.TB, key, value string) {
 	}
 }
 
-// tryPut returns the revision of a put, 0 if it has not got through after timeout, or is lost.
+// tryPut returns the revision of a put, or 0 if it timed out or was lost.
 func (m *Member) tryPut(t testing.TB, key string, timeout time.Duration) int64 {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
@@ -152,7 +152,7 @@ func (m *Member) tryPut(t testing.TB, key string, timeout time.Duration) int64 {
 	return result.Response.(*pb.PutResponse).Header.Revision
 }
 
-// get reads what m holds by itself, "" if nothing.
+// get reads a key from the local store. It returns "" for a missing key.
 func (m *Member) get(t testing.TB, key string) (value string) {
 	t.Helper()
 	err := m.View(func(s *apply.State) error {
@@ -168,7 +168,7 @@ func (m *Member) get(t testing.TB, key string) (value string) {
 	return value
 }
 
-// hash is the checksum of all keys and the revision it was taken at.
+// hash returns the hash of all keys at the current revision.
 func (m *Member) hash(t testing.TB) mvcc.HashKV {
 	t.Helper()
 	var h mvcc.HashKV
@@ -181,8 +181,8 @@ func (m *Member) hash(t testing.TB) mvcc.HashKV {
 	return h
 }
 
-// identity is the metadata of a write-ahead log.
-func identity(member, cluster uint64) []byte {
+// walMetadata encodes the IDs in a WAL's header.
+func walMetadata(member, cluster uint64) []byte {
 	data, err := (&pb.Metadata{NodeID: new(member), ClusterID: new(cluster)}).MarshalVT()
 	if err != nil {
 		panic(err)

@@ -14,8 +14,8 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// proposed is the end of a put that goes on by itself.
-func (m *Member) proposed(t *testing.T, key string) <-chan error {
+// putAsync starts a put. The channel receives its result.
+func (m *Member) putAsync(t *testing.T, key string) <-chan error {
 	end := make(chan error, 1)
 	ctx := soonCtx(t)
 	go func() {
@@ -25,7 +25,7 @@ func (m *Member) proposed(t *testing.T, key string) <-chan error {
 	return end
 }
 
-// version is how often a key was put since it is there.
+// version returns the number of puts since a key was created.
 func (m *Member) version(t *testing.T, key string) int64 {
 	t.Helper()
 	var kv mvccpb.KeyValue
@@ -39,8 +39,7 @@ func (m *Member) version(t *testing.T, key string) int64 {
 	return kv.Version
 }
 
-// A leader that is cut off puts requests into its log. They are not committed by the next one, and must not wait for their
-// timeout: this member proposes them again.
+// A partitioned leader appends requests that the next leader does not commit. It proposes them again before they time out.
 func TestRequestsOfADeposedLeaderAreProposedAgain(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -48,7 +47,7 @@ func TestRequestsOfADeposedLeaderAreProposedAgain(t *testing.T) {
 		c.start(t, 0, 1, 2)
 		old := c.awaitLeader(t)
 		c.isolate(old)
-		end := c.members[old].proposed(t, "a")
+		end := c.members[old].putAsync(t, "a")
 		other := c.members[(old+1)%3]
 		w.Eventually(func() int64 { return other.tryPut(t, "b", time.Second) }, soon).ShouldNot(BeZero())
 		c.heal()

@@ -17,7 +17,7 @@ import (
 	"quoin.dev/server/lease"
 )
 
-// grant makes a lease with a key on it.
+// grant creates a lease, and attaches a key to it.
 func (m *Member) grant(t testing.TB, id, ttl int64, key string) {
 	t.Helper()
 	if _, err := m.LeaseGrant(t.Context(), auth.Identity{}, &pb.LeaseGrantRequest{ID: id, TTL: ttl}); err != nil {
@@ -28,10 +28,10 @@ func (m *Member) grant(t testing.TB, id, ttl int64, key string) {
 	}
 }
 
-func TestLeasesEndByThemselves(t *testing.T) {
+func TestLeasesExpire(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		m.grant(t, 1, 5, "short")
 		m.grant(t, 2, 1000, "long")
 		w.Eventually(func() string { return m.get(t, "short") }, soon).Should(BeEmpty())
@@ -48,7 +48,7 @@ func TestLeasesEndByThemselves(t *testing.T) {
 	})
 }
 
-// TestLeasesThroughAFollower: who does not lead asks the leader.
+// A follower forwards lease requests to the leader.
 func TestLeasesThroughAFollower(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -67,7 +67,7 @@ func TestLeasesThroughAFollower(t *testing.T) {
 		w.Expect(r.Keys).To(HaveLen(1))
 		_, err = follower.LeaseRevoke(t.Context(), auth.Identity{}, &pb.LeaseRevokeRequest{ID: -5})
 		w.Expect(err).NotTo(HaveOccurred())
-		// etcd#20615: nobody renews what was revoked before.
+		// etcd#20615: no member renews a revoked lease.
 		for _, m := range c.members {
 			_, err := m.LeaseRenew(t.Context(), -5)
 			w.Expect(err).To(MatchError(lease.ErrNotFound))
@@ -75,8 +75,7 @@ func TestLeasesThroughAFollower(t *testing.T) {
 	})
 }
 
-// TestLeasesOutliveTheirLeader: the next leader gives every lease its time, and what was left of it when that is known
-// (etcd#9395, etcd#20273).
+// etcd#9395, etcd#20273: a new leader gives each lease its checkpointed TTL, or else its full TTL.
 func TestLeasesOutliveTheirLeader(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -100,7 +99,7 @@ func TestLeasesOutliveTheirLeader(t *testing.T) {
 		w.Expect(left(1)).To(BeNumerically("~", 100, 2))
 		w.Expect(left(2)).To(BeNumerically("<=", 51))
 
-		// A renewal gives the whole time back, for the leaders to come, too.
+		// A renewal restores the full TTL, and clears the checkpoint.
 		ttl, err := other.LeaseRenew(t.Context(), 2)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(ttl).To(BeEquivalentTo(1000))
@@ -111,9 +110,8 @@ func TestLeasesOutliveTheirLeader(t *testing.T) {
 	})
 }
 
-// TestARevokeOfAnotherTermGoesNowhere: etcd#15247. A leader that was deposed while it slept must not end leases that are
-// renewed elsewhere.
-func TestARevokeOfAnotherTermGoesNowhere(t *testing.T) {
+// etcd#15247: a leader that was deposed while it was paused must not revoke leases that the new leader renews.
+func TestRevocationFromAnotherTermIsDropped(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
@@ -140,11 +138,11 @@ func TestARevokeOfAnotherTermGoesNowhere(t *testing.T) {
 	})
 }
 
-// TestManyLeasesEndTogether, more of them than may be on their way at once, and writes go on.
-func TestManyLeasesEndTogether(t *testing.T) {
+// More leases expire than may be revoked concurrently. Writes continue meanwhile.
+func TestManyLeasesExpireTogether(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		const leases, granters = 4200, 64
 		var all sync.WaitGroup
 		for g := range int64(granters) {
@@ -166,7 +164,7 @@ func TestManyLeasesEndTogether(t *testing.T) {
 	})
 }
 
-// endless is a body that goes on for ever; it counts what was read of it.
+// endless is an infinite request body that counts the bytes read.
 type endless struct{ read int }
 
 func (e *endless) Read(p []byte) (int, error) {
@@ -175,16 +173,16 @@ func (e *endless) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestEndlessQuestions: etcd#22147. Of a question that goes on for ever no more is read than any question has.
-func TestEndlessQuestions(t *testing.T) {
+// etcd#22147: the peer port reads only a bounded part of an infinite body.
+func TestPeerRequestBodiesAreLimited(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		for _, path := range []string{"/leases", "/leases/internal"} {
 			var body endless
-			answer := httptest.NewRecorder()
-			m.PeerHandler().ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, io.NopCloser(&body)))
-			w.Expect(answer.Code).To(Equal(http.StatusRequestEntityTooLarge), path)
+			response := httptest.NewRecorder()
+			m.PeerHandler().ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, io.NopCloser(&body)))
+			w.Expect(response.Code).To(Equal(http.StatusRequestEntityTooLarge), path)
 			w.Expect(body.read).To(BeNumerically("<=", 128<<10), path)
 		}
 	})

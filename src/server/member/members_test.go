@@ -19,7 +19,7 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// newcomer is a member that joins a running cluster; its peer port is there before it is.
+// newcomer is a member that joins a running cluster. Its peer port opens before it starts.
 type newcomer struct {
 	*Member
 	*port
@@ -29,9 +29,9 @@ type newcomer struct {
 func newNewcomer(t testing.TB, name string) *newcomer {
 	t.Helper()
 	n := &newcomer{port: listen(t, "127.0.0.1:1003")}
-	n.cfg = settings(t, name, n.url)
+	n.cfg = memberConfig(t, name, n.url)
 	n.cfg.Cluster.InitialClusterState = config.ClusterStateExisting
-	lenient(n.cfg)
+	withoutReconfigCheck(n.cfg)
 	return n
 }
 
@@ -49,7 +49,7 @@ func (n *newcomer) start(t testing.TB, members []membership.Member) {
 	n.cfg.Cluster.InitialCluster = strings.Join(parts, ",")
 	reports := func(m membership.Member) bool { return reportsClusterVersion(t, m) }
 	NewWithT(t).Eventually(func() bool { return slices.ContainsFunc(members, reports) }, soon).Should(BeTrue())
-	n.Member = begin(t, n.cfg)
+	n.Member = startMember(t, n.cfg)
 	n.serve(n.PeerHandler())
 }
 
@@ -65,10 +65,10 @@ func reportsClusterVersion(t testing.TB, m membership.Member) bool {
 	return json.NewDecoder(response.Body).Decode(&v) == nil && v.Cluster != "not_decided"
 }
 
-// lenient lets members be changed without the waits of --strict-reconfig-check.
-func lenient(cfg *config.Config) { cfg.Cluster.StrictReconfigCheck = false }
+// withoutReconfigCheck disables --strict-reconfig-check, which delays membership changes.
+func withoutReconfigCheck(cfg *config.Config) { cfg.Cluster.StrictReconfigCheck = false }
 
-// expectSameMembers waits until all members list the same, in memory, in their rows and in raft.
+// expectSameMembers waits until the members have the same member list, and checks it against their databases and raft configurations.
 func expectSameMembers(t testing.TB, members ...*Member) {
 	t.Helper()
 	w := NewWithT(t)
@@ -92,7 +92,7 @@ func expectSameMembers(t testing.TB, members ...*Member) {
 			}
 			return 1
 		})
-		w.Expect(rows).To(Equal(want), "etcd#19557: what is in memory is in the rows")
+		w.Expect(rows).To(Equal(want), "etcd#19557: the database matches the state in memory")
 		voters, learners := map[uint64]struct{}{}, map[uint64]struct{}{}
 		for _, one := range want {
 			if one.IsLearner {
@@ -107,13 +107,13 @@ func expectSameMembers(t testing.TB, members ...*Member) {
 	}
 }
 
-// A learner is added, started, promoted, moved to another URL and removed, each through another member than the leader.
-func TestMembersComeAndGo(t *testing.T) {
+// A learner is added, started, promoted, updated and removed, each time through a follower.
+func TestMemberLifecycle(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
-		leader, follower := c.leading(t)
+		leader, follower := c.leaderAndFollower(t)
 		n := newNewcomer(t, "m3")
 		added, all, err := follower.AddMember(soonCtx(t), []string{n.url}, true)
 		w.Expect(err).NotTo(HaveOccurred())
@@ -142,7 +142,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		leader.put(t, "a", "1")
 
 		all, err = n.RemoveMember(soonCtx(t), added.ID)
-		w.Expect(err).NotTo(HaveOccurred(), "it stays for its own answer")
+		w.Expect(err).NotTo(HaveOccurred(), "it responds before it stops")
 		w.Expect(all).To(HaveLen(3))
 		w.Eventually(n.Removed(), soon).Should(BeClosed())
 		n.Stop()
@@ -152,18 +152,18 @@ func TestMembersComeAndGo(t *testing.T) {
 		_, err = follower.PromoteMember(soonCtx(t), added.ID)
 		w.Expect(err).To(MatchError(membership.ErrIDNotFound))
 
-		n.Member = begin(t, n.cfg) // it does not come back
+		n.Member = startMember(t, n.cfg) // a restart does not undo the removal
 		w.Eventually(n.Removed(), soon).Should(BeClosed())
 	})
 }
 
-// etcd#19557, etcd#21694: what a change did is still so after every member was restarted, with and without its database.
-func TestChangesOfMembershipSurviveRestarts(t *testing.T) {
+// etcd#19557, etcd#21694: the member list is the same after a rolling restart.
+func TestMembershipChangesSurviveRestarts(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, func(cfg *config.Config) { lenient(cfg); cfg.Limits.MaxLearners = 2 })
+		c := newTrio(t, func(cfg *config.Config) { withoutReconfigCheck(cfg); cfg.Limits.MaxLearners = 2 })
 		c.start(t, 0, 1, 2)
-		leader, follower := c.leading(t)
+		leader, follower := c.leaderAndFollower(t)
 		n := newNewcomer(t, "m3")
 		n.cfg.Limits.MaxLearners = 2
 		voter, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
@@ -192,39 +192,39 @@ func TestChangesOfMembershipSurviveRestarts(t *testing.T) {
 	})
 }
 
-// The last voter stays, whatever the flags say: without it no member could apply anything any more.
-func TestLastVoterStays(t *testing.T) {
+// No flag allows it, because a cluster without voters cannot commit anything.
+func TestLastVoterCannotBeRemoved(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		m := beginReady(t, cfg)
+		cfg := singleConfig(t)
+		m := startReady(t, cfg)
 		_, err := m.RemoveMember(soonCtx(t), m.id)
 		w.Expect(err).To(MatchError(ErrNotEnoughStarted))
-		lenient(cfg)
+		withoutReconfigCheck(cfg)
 		_, err = m.RemoveMember(soonCtx(t), m.id)
 		w.Expect(err).To(MatchError(membership.ErrLastVoter))
 		m.put(t, "still", "here")
 	})
 }
 
-// While a leader is removed, through itself or another member, the cluster goes on without an election timeout.
+// The cluster does not wait for an election timeout after its leader is removed.
 func TestLeaderIsRemovedWithoutAPause(t *testing.T) {
 	t.Parallel()
 	for _, through := range []string{"itself", "another member"} {
 		runSimulated(t, through, func(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, func(cfg *config.Config) {
-				lenient(cfg)
+				withoutReconfigCheck(cfg)
 				cfg.Raft.HeartbeatInterval, cfg.Raft.ElectionTimeout = 100*time.Millisecond, 40*time.Second
 			})
 			for i := range c.cfgs {
 				c.launch(t, i)
 			}
-			w.Eventually(func() <-chan struct{} { // nobody wants to wait for the election timeout
+			w.Eventually(func() <-chan struct{} { // avoids waiting for the election timeout
 				c.members[0].node.Campaign()
 				return c.members[0].Ready()
 			}, soon, "500ms").Should(BeClosed())
-			leader, follower := c.leading(t)
+			leader, follower := c.leaderAndFollower(t)
 			at := leader
 			if through != "itself" {
 				at = follower
@@ -232,7 +232,7 @@ func TestLeaderIsRemovedWithoutAPause(t *testing.T) {
 			left, err := at.RemoveMember(soonCtx(t), leader.id)
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(left).To(HaveLen(2))
-			// One that is forwarded to a leader on its way out may be lost, so it may have to be repeated.
+			// A put that is forwarded to the departing leader may be lost.
 			w.Eventually(func() int64 { return follower.tryPut(t, "a", 3*time.Second) }, soon).ShouldNot(BeZero())
 			w.Eventually(leader.Removed(), soon).Should(BeClosed())
 			w.Expect(follower.node.Leader()).NotTo(Equal(leader.id))
@@ -240,11 +240,11 @@ func TestLeaderIsRemovedWithoutAPause(t *testing.T) {
 	}
 }
 
-// Changes that come at once wait for each other instead of being lost.
-func TestChangesOfMembershipAtOnce(t *testing.T) {
+// Concurrent changes are serialized, not dropped.
+func TestConcurrentMembershipChanges(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, func(cfg *config.Config) { lenient(cfg); cfg.Limits.MaxLearners = 100 })
+		c := newTrio(t, func(cfg *config.Config) { withoutReconfigCheck(cfg); cfg.Limits.MaxLearners = 100 })
 		c.start(t, 0, 1, 2)
 		results := make(chan error, 12)
 		for i := range 12 {
@@ -261,13 +261,13 @@ func TestChangesOfMembershipAtOnce(t *testing.T) {
 	})
 }
 
-// One who adds, removes and adds within a second means another member each time.
+// A member that is added again gets a new ID, although IDs derive from the time in seconds.
 func TestMemberIsAddedAgainInTheSameSecond(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		lenient(cfg)
-		m := beginReady(t, cfg)
+		cfg := singleConfig(t)
+		withoutReconfigCheck(cfg)
+		m := startReady(t, cfg)
 		seen := map[uint64]bool{}
 		for range 5 {
 			added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
@@ -283,9 +283,9 @@ func TestMemberIsAddedAgainInTheSameSecond(t *testing.T) {
 func TestMoveLeader(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
-		leader, follower := c.leading(t)
+		leader, follower := c.leaderAndFollower(t)
 		w.Expect(follower.MoveLeader(soonCtx(t), leader.id)).To(MatchError(ErrNotLeader))
 		learner, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
@@ -310,9 +310,9 @@ func TestMoveLeader(t *testing.T) {
 func TestPromotionOverThePeerPort(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		lenient(cfg)
-		m := beginReady(t, cfg)
+		cfg := singleConfig(t)
+		withoutReconfigCheck(cfg)
+		m := startReady(t, cfg)
 		learner, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		for _, r := range []struct {
@@ -325,15 +325,15 @@ func TestPromotionOverThePeerPort(t *testing.T) {
 			{"POST", fmt.Sprint(m.id), "membership: can only promote a learner member\n", 412},
 			{"POST", fmt.Sprint(learner.ID), "etcdserver: can only promote a learner member which is in sync with leader\n", 412},
 		} {
-			answer := httptest.NewRecorder()
-			m.PeerHandler().ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), r.method, "/members/promote/"+r.id, nil))
-			w.Expect(answer.Code).To(Equal(r.code))
-			w.Expect(answer.Body.String()).To(Equal(r.body))
+			response := httptest.NewRecorder()
+			m.PeerHandler().ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), r.method, "/members/promote/"+r.id, nil))
+			w.Expect(response.Code).To(Equal(r.code))
+			w.Expect(response.Body.String()).To(Equal(r.body))
 			if r.method == "GET" {
-				w.Expect(answer.Header().Get("Allow")).To(Equal("POST"))
+				w.Expect(response.Header().Get("Allow")).To(Equal("POST"))
 				continue
 			}
-			w.Expect(answer.Header().Get("X-Etcd-Cluster-ID")).To(Equal(membership.FormatID(m.clusterID)))
+			w.Expect(response.Header().Get("X-Etcd-Cluster-ID")).To(Equal(membership.FormatID(m.clusterID)))
 		}
 	})
 }

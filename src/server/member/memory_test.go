@@ -18,9 +18,9 @@ func withLittleMemory(cfg *config.Config) { cfg.Limits.MemoryBudgetBytes = memli
 func TestRaftLogStaysWithinTheMemoryBudget(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		withLittleMemory(cfg)
-		m := beginReady(t, cfg)
+		m := startReady(t, cfg)
 		for range 100 {
 			m.put(t, "key", strings.Repeat("v", 300_000))
 			first, _ := m.dir.Log.FirstIndex()
@@ -46,7 +46,7 @@ func TestFollowerCatchesUpFromALogThatExceedsTheMemoryBudget(t *testing.T) {
 		for i := range 30 {
 			c.members[leader].put(t, fmt.Sprint("key", i), strings.Repeat("v", 300_000))
 		}
-		w.Expect(c.members[leader].dir.Log.FirstIndex()).To(BeNumerically(">", 15), "the log is cut")
+		w.Expect(c.members[leader].dir.Log.FirstIndex()).To(BeNumerically(">", 15), "the raft log is compacted")
 		c.start(t, behind)
 		w.Eventually(func() int { return len(c.members[behind].get(t, "key29")) }, soon).Should(Equal(300_000))
 		w.Expect(c.members[behind].hash(t)).To(Equal(c.members[leader].hash(t)))

@@ -25,12 +25,12 @@ func bytesRead(t *testing.T) (n float64) {
 func TestReceivedDatabaseIsReadOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rows, rowBytes = 200, 20_000
-		m := quiet(t, alone(t))
+		m := startIdle(t, singleConfig(t))
 		for i := range rows {
 			m.put(t, fmt.Sprint(i), strings.Repeat("v", rowBytes))
 		}
 		before := bytesRead(t)
-		noError(t, m.install(t, received(t, m)))
+		noError(t, m.install(t, receiveOwnSnapshot(t, m)))
 		NewWithT(t).Expect((bytesRead(t)-before)/(rows*rowBytes)).To(BeNumerically("~", 2.3, 0.4), "one pass to send it, and one to receive it")
 	})
 }

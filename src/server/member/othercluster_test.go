@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// replace starts a member of a trio anew, as a founder of another cluster, and does not wait for it.
+// replace launches member i with an empty directory, as an initial member of another cluster.
 func (c *trio) replace(t *testing.T, i int, token string) {
 	t.Helper()
 	c.stop(i)
@@ -34,7 +34,7 @@ func TestClusterIsRebuiltInPlace(t *testing.T) {
 		w.Expect(first.Ready()).NotTo(BeClosed())
 		w.Eventually(first.NotFounded, soon).ShouldNot(Succeed(), "clients of the old cluster must not read the new one")
 
-		// One that is restarted while it waits goes on waiting.
+		// It keeps waiting after a restart.
 		c.stop(0)
 		c.launch(t, 0)
 		w.Eventually(reasons, soon).Should(waits)
@@ -49,7 +49,7 @@ func TestClusterIsRebuiltInPlace(t *testing.T) {
 		w.Expect(old.get(t, "in")).To(Equal("the old one"))
 		w.Expect(old.Removed()).NotTo(BeClosed())
 
-		// Of the new cluster, a restart may find only the member that still belongs to the old one.
+		// A restarted member of the new cluster may reach only the member of the old one.
 		c.stop(0)
 		c.stop(1)
 		c.launch(t, 0)
@@ -58,9 +58,9 @@ func TestClusterIsRebuiltInPlace(t *testing.T) {
 		c.launch(t, 1)
 		w.Eventually(c.members[0].Ready(), soon).Should(BeClosed())
 
-		// The old directory can not come back: most of its members belong to another cluster.
+		// The old directory is refused, because a majority of its members belong to another cluster.
 		c.stop(2)
-		w.Expect(refused(t, c.cfgs[2])).To(MatchError(ContainSubstring("belongs to cluster")))
+		w.Expect(startError(t, c.cfgs[2])).To(MatchError(ContainSubstring("belongs to cluster")))
 		c.replace(t, 2, "new")
 		w.Eventually(c.members[2].Ready(), soon).Should(BeClosed())
 		w.Expect(c.members[2].ReadIndex(t.Context())).To(Succeed())
@@ -68,15 +68,14 @@ func TestClusterIsRebuiltInPlace(t *testing.T) {
 	})
 }
 
-// The cluster id follows from all founders, so members of a new cluster wait for each other if one has another list of them: telling of
-// the token alone would lead astray.
-func TestWhoWaitsIsToldAllThatMakesACluster(t *testing.T) {
+// The cluster ID depends on the initial members as well as on the token, so the warning must name both flags.
+func TestClusterIDMismatchWarningNamesBothFlags(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
 		c.cfgs[1].Cluster.InitialCluster += ",m3=http://127.0.0.1:3"
 		c.launch(t, 0)
-		m, logs := observed(t, c.cfgs[1])
+		m, logs := startWithLogs(t, c.cfgs[1])
 		w.Eventually(m.NotFounded, soon).Should(MatchError(ErrOtherCluster))
 		warnings := func() []observer.LoggedEntry {
 			return logs.FilterMessage("no leader; waiting for peers that belong to another cluster").All()

@@ -27,7 +27,7 @@ import (
 // runWith starts a member, puts each value under the key "a", stops the member and returns the path of its database.
 func runWith(t *testing.T, cfg *config.Config, values ...string) string {
 	t.Helper()
-	m := beginReady(t, cfg)
+	m := startReady(t, cfg)
 	for _, value := range values {
 		m.put(t, "a", value)
 	}
@@ -39,7 +39,7 @@ func runWith(t *testing.T, cfg *config.Config, values ...string) string {
 // restoredFrom restores a database with the IDs that every cluster of one has in these tests.
 func restoredFrom(t *testing.T, db string) *config.Config {
 	t.Helper()
-	return restoreInto(t, alone(t), db)
+	return restoreInto(t, singleConfig(t), db)
 }
 
 // restoreInto gives a member a new data directory, restored from a database.
@@ -81,7 +81,7 @@ func expectRejected(t *testing.T, cfg *config.Config, wanted ...string) error {
 	t.Helper()
 	w := NewWithT(t)
 	before := changeTimes(t, cfg)
-	err := refused(t, cfg)
+	err := startError(t, cfg)
 	for _, text := range wanted {
 		w.Expect(err.Error()).To(ContainSubstring(text))
 	}
@@ -95,18 +95,18 @@ func TestRestoredDatabaseBesideAnOldLogIsRefused(t *testing.T) {
 	t.Parallel()
 	const wanted = "is from before the restore"
 	runSimulated(t, "on another disk", func(t *testing.T) {
-		old := alone(t)
+		old := singleConfig(t)
 		cfg := restoredFrom(t, runWith(t, old, "1"))
 		cfg.WALDir = old.WALPath()
 		expectRejected(t, cfg, wanted, filepath.Join(cfg.MemberDir(), "wal"))
 	})
 	runSimulated(t, "copied over db", func(t *testing.T) {
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		copyFile(t, dbOf(restoredFrom(t, runWith(t, cfg, "1"))), dbOf(cfg))
 		expectRejected(t, cfg, wanted)
 	})
 	runSimulated(t, "of an earlier restore", func(t *testing.T) {
-		saved := runWith(t, alone(t), "1")
+		saved := runWith(t, singleConfig(t), "1")
 		cfg := restoredFrom(t, saved)
 		runWith(t, cfg, "2")
 		copyFile(t, dbOf(restoredFrom(t, saved)), dbOf(cfg))
@@ -116,7 +116,7 @@ func TestRestoredDatabaseBesideAnOldLogIsRefused(t *testing.T) {
 
 func TestRestoredLogBesideAnOldDatabaseIsRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.WALDir = restoredFrom(t, runWith(t, cfg, "1")).WALPath()
 		err := expectRejected(t, cfg, "do not belong together", "--skip-hash-check", "--wal-dir "+cfg.WALDir)
 		NewWithT(t).Expect(err).NotTo(MatchError(ContainSubstring("rebuild")))
@@ -125,7 +125,7 @@ func TestRestoredLogBesideAnOldDatabaseIsRefused(t *testing.T) {
 
 func TestRestoredLogDoesNotRebuildTheDatabase(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		cfg := restoredFrom(t, runWith(t, alone(t), "1"))
+		cfg := restoredFrom(t, runWith(t, singleConfig(t), "1"))
 		noError(t, os.RemoveAll(cfg.SnapDir()))
 		expectRejected(t, cfg, "the database is missing", "restore the latest backup")
 	})
@@ -142,19 +142,19 @@ func TestDatabaseOfAnotherClusterIsRefused(t *testing.T) {
 		"does not match the last write": func(t *testing.T, cfg *config.Config) string { return runWith(t, cfg, "x", "y", "z") },
 	} {
 		runSimulated(t, wanted, func(t *testing.T) {
-			cfg := alone(t)
+			cfg := singleConfig(t)
 			own := runWith(t, cfg, "1", "2", "3", "4", "5", "6", "7", "8")
-			copyFile(t, other(t, alone(t)), own)
+			copyFile(t, other(t, singleConfig(t)), own)
 			expectRejected(t, cfg, wanted, "To rebuild the database from the WAL, move "+cfg.SnapDir()+" aside")
 			noError(t, os.Rename(cfg.SnapDir(), cfg.SnapDir()+".old"))
-			NewWithT(t).Expect(beginReady(t, cfg).get(t, "a")).To(Equal("8"))
+			NewWithT(t).Expect(startReady(t, cfg).get(t, "a")).To(Equal("8"))
 		})
 	}
 }
 
 func TestBackupCopiedOverTheDatabaseIsRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		data, err := os.ReadFile(runWith(t, cfg, "1"))
 		noError(t, err)
 		runWith(t, cfg, "2")
@@ -164,7 +164,7 @@ func TestBackupCopiedOverTheDatabaseIsRefused(t *testing.T) {
 
 		sum[0]++ // as after etcd has run on the file
 		noError(t, os.WriteFile(dbOf(cfg), append(data, sum[:]...), 0o600))
-		NewWithT(t).Expect(beginReady(t, cfg).get(t, "a")).To(Equal("2"))
+		NewWithT(t).Expect(startReady(t, cfg).get(t, "a")).To(Equal("2"))
 	})
 }
 
@@ -174,7 +174,7 @@ func TestAdviceForADamagedLog(t *testing.T) {
 			noError(t, os.WriteFile(filepath.Join(cfg.WALPath(), "0000000000000000-0000000000000000.wal"), []byte("this is no segment"), 0o600))
 		}
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		runWith(t, cfg, "1")
 		overwrite(cfg)
 		w.Expect(expectRejected(t, cfg, "only voting member", "quoinutl salvage --data-dir "+cfg.DataDir)).NotTo(MatchError(ContainSubstring("add it again")))
@@ -190,7 +190,7 @@ func TestAdviceForADamagedLog(t *testing.T) {
 
 func TestUnreadableLogIsAPermissionProblem(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		runWith(t, cfg, "1")
 		noError(t, os.Remove(dbOf(cfg))) // nothing else shows that the member has run
 		_, err := Start(withDefaults(t, Options{Config: cfg, Fatal: func(error) {}, FS: unreadable{vfs.OS()}}))
@@ -214,8 +214,8 @@ func TestLostSnapshotFileIsRecreated(t *testing.T) {
 	} {
 		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
-			cfg := restoredFrom(t, runWith(t, alone(t), "1")) // its log cannot be replayed from the start
-			m := beginReady(t, cfg)
+			cfg := restoredFrom(t, runWith(t, singleConfig(t), "1")) // its log cannot be replayed from the start
+			m := startReady(t, cfg)
 			w.Eventually(m.lastSnapshot, soon).Should(BeNumerically(">", 1))
 			_, err := m.proposer.ChangeMembers(soonCtx(t), membership.AddChange(membership.Member{ID: 77, PeerURLs: m.Members()[0].PeerURLs}))
 			w.Expect(err).To(MatchError(membership.ErrPeerURLExists), "a replay must not make it a voter")
@@ -227,7 +227,7 @@ func TestLostSnapshotFileIsRecreated(t *testing.T) {
 			}
 			for _, lost := range []bool{true, false} {
 				w.Expect(datadir.Check(cfg)).To(HaveField("SnapshotLost", lost))
-				m = beginReady(t, cfg)
+				m = startReady(t, cfg)
 				w.Expect(m.get(t, "a")).To(Equal("2"))
 				w.Expect(m.node.Status().Config.Voters.IDs()).To(HaveLen(1))
 				m.Stop()
@@ -238,21 +238,21 @@ func TestLostSnapshotFileIsRecreated(t *testing.T) {
 
 func TestInterruptedInstallIsCompletedWithoutItsSnapshotFile(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		m, last := stopped(t)
-		receive(t, m, last+100)
+		m, last := stoppedMember(t)
+		interruptInstall(t, m, last+100)
 		noError(t, os.Remove(filepath.Join(m.cfg.SnapDir(), fmt.Sprintf("%016x-%016x.snap", m.node.Term(), last+100))))
-		NewWithT(t).Expect(beginReady(t, m.cfg).lastSnapshot()).To(Equal(last + 100))
+		NewWithT(t).Expect(startReady(t, m.cfg).lastSnapshot()).To(Equal(last + 100))
 	})
 }
 
-func TestDataNearbyIsNamed(t *testing.T) {
+func TestNearbyDataDirectoryIsLogged(t *testing.T) {
 	t.Parallel()
 	for place, warns := range map[string]bool{
 		"data/default.etcd/member": true, "data/member/member": true, "data": true, "member": true, "sibling/member": false,
 	} {
 		runSimulated(t, place, func(t *testing.T) {
 			w := NewWithT(t)
-			cfg := alone(t)
+			cfg := singleConfig(t)
 			log := filepath.Join(cfg.DataDir, place, "wal")
 			cfg.DataDir = filepath.Join(cfg.DataDir, "data")
 			noError(t, os.MkdirAll(log, 0o700))
@@ -275,7 +275,7 @@ func TestMemberStopsWhenItsFilesAreMoved(t *testing.T) {
 	const segment = "member/wal/0000000000000000-0000000000000000.wal"
 	for part, isDamage := range map[string]bool{"member": false, "member/wal": false, "member/snap/db": true, segment: true} {
 		runSimulated(t, part, func(t *testing.T) {
-			cfg, failed := alone(t), make(chan error, 1)
+			cfg, failed := singleConfig(t), make(chan error, 1)
 			m, err := Start(withDefaults(t, Options{Config: cfg, Fatal: func(err error) { failed <- err }}))
 			noError(t, err)
 			defer m.Stop()
@@ -295,7 +295,7 @@ func TestSlowDeletionOfTheDirectoryIsNotDamage(t *testing.T) {
 			t.Skip("Windows cannot delete open files")
 		}
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		m.stopper.Stop() // ends the member's own watch
 		m.stopper.Wait()
 		noError(t, os.Remove(m.store.Path()))

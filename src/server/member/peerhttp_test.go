@@ -16,7 +16,8 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// FuzzPeerRequests: whatever comes to the peer port beside raft's messages is answered, and never with a failure of this member.
+// FuzzPeerRequests checks that no request to the peer port causes a server error. It uses the wall clock, because all inputs share one
+// member, and a bubble cannot span them.
 func FuzzPeerRequests(f *testing.F) {
 	renew, err := (&pb.LeaseKeepAliveRequest{ID: 1}).MarshalVT()
 	if err != nil {
@@ -26,7 +27,7 @@ func FuzzPeerRequests(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	m := beginReady(f, wallClockConfig(f))
+	m := startReady(f, wallClockConfig(f))
 	cluster := membership.FormatID(m.clusterID)
 	f.Add(http.MethodPost, "/leases", "", renew)
 	f.Add(http.MethodPost, "/leases/internal", "", ask)
@@ -40,15 +41,15 @@ func FuzzPeerRequests(f *testing.F) {
 	f.Add(http.MethodGet, "/downgrade/enabled", "", []byte{})
 	handler := m.PeerHandler()
 	f.Fuzz(func(t *testing.T, method, path, clusterID string, body []byte) {
-		if strings.HasPrefix(path, "/raft") { // has targets of its own
+		if strings.HasPrefix(path, "/raft") { // has its own fuzz targets
 			return
 		}
 		r := (&http.Request{Method: method, URL: &url.URL{Path: path}, Header: http.Header{}, Body: io.NopCloser(bytes.NewReader(body))}).WithContext(t.Context())
 		r.Header.Set(membership.ClusterIDHeader, clusterID)
-		answer := httptest.NewRecorder()
-		handler.ServeHTTP(answer, r)
-		if answer.Code >= http.StatusInternalServerError {
-			t.Errorf("%s %q with %q: %d %s", method, path, body, answer.Code, answer.Body)
+		response := httptest.NewRecorder()
+		handler.ServeHTTP(response, r)
+		if response.Code >= http.StatusInternalServerError {
+			t.Errorf("%s %q with %q: %d %s", method, path, body, response.Code, response.Body)
 		}
 	})
 }

@@ -12,15 +12,15 @@ import (
 	"quoin.dev/server/membership"
 )
 
-func TestPeerPortChecksWhoPromotes(t *testing.T) {
+func TestPeerPortAuthorizesPromotions(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
-		leader, follower := c.leading(t)
-		leader.guardKeys(t)
-		_, root := follower.enter(t, auth.Root)
-		_, user := follower.enter(t, "u")
+		leader, follower := c.leaderAndFollower(t)
+		leader.enableAuth(t)
+		_, root := follower.login(t, auth.Root)
+		_, user := follower.login(t, "u")
 		// A request that passes the check fails with 404, because there is no such learner.
 		post := func(token string) int {
 			request, response := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/members/promote/1", nil), httptest.NewRecorder()
@@ -55,12 +55,12 @@ func TestPeerPortChecksWhoPromotes(t *testing.T) {
 func TestFollowerForwardsCredentials(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
-		leader, follower := c.leading(t)
-		leader.guardKeys(t)
-		_, root := follower.enter(t, auth.Root)
-		_, user := follower.enter(t, "u")
+		leader, follower := c.leaderAndFollower(t)
+		leader.enableAuth(t)
+		_, root := follower.login(t, auth.Root)
+		_, user := follower.login(t, "u")
 		for credentials, want := range map[Credentials]error{
 			{Token: root}:                        membership.ErrIDNotFound,
 			{CommonName: auth.Root}:              membership.ErrIDNotFound,

@@ -11,8 +11,8 @@ import (
 	"quoin.dev/server/config"
 )
 
-// A member publishes its name as soon as it hears the leader, which may be before it gets a snapshot. The snapshot then has the name
-// already, and the entry is never applied here: the member proposed it again only after the timeout of the request.
+// A member may publish its name before it receives a snapshot. The snapshot then contains the name, and the member never applies the entry.
+// It must not wait for the request to time out.
 func TestMemberIsReadyWhenItsSnapshotHasItsName(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -26,17 +26,17 @@ func TestMemberIsReadyWhenItsSnapshotHasItsName(t *testing.T) {
 		for i := range 100 {
 			leader.put(t, "k", strconv.Itoa(i))
 		}
-		w.Eventually(func() uint64 { first, _ := leader.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the log is cut")
+		w.Eventually(func() uint64 { first, _ := leader.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the raft log is compacted")
 
 		c.cfgs[late].Name = "renamed"
-		c.cfgs[late].Raft.ElectionTimeout = time.Minute // that of requests is longer than this test may take
-		m := begin(t, c.cfgs[late])
-		front := http.HandlerFunc(func(answer http.ResponseWriter, r *http.Request) {
+		c.cfgs[late].Raft.ElectionTimeout = time.Minute // makes the request timeout longer than the wait below
+		m := startMember(t, c.cfgs[late])
+		front := http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
 			if known, _ := leader.store.Cluster().Member(m.id); r.URL.Path == "/raft/snapshot" && known.Name != "renamed" {
-				http.Error(answer, "not before the name is published", http.StatusServiceUnavailable)
+				http.Error(response, "not before the name is published", http.StatusServiceUnavailable)
 				return
 			}
-			m.PeerHandler().ServeHTTP(answer, r)
+			m.PeerHandler().ServeHTTP(response, r)
 		})
 		c.ports[late].serve(front)
 		w.Eventually(m.Ready(), soon).Should(BeClosed())

@@ -15,7 +15,7 @@ import (
 	"quoin.dev/server/config"
 )
 
-// do sends one request through the log and returns how it ended.
+// do proposes a request, and returns its error.
 func (m *Member) do(t testing.TB, r *pb.InternalRaftRequest) error {
 	t.Helper()
 	_, err := m.Propose(t.Context(), r)
@@ -26,7 +26,7 @@ func putOf(key string, bytes int) *pb.InternalRaftRequest {
 	return &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte(strings.Repeat("x", bytes))}}
 }
 
-func (m *Member) raised(t testing.TB) (list []string) {
+func (m *Member) alarmNames(t testing.TB) (list []string) {
 	t.Helper()
 	for _, a := range m.Status().Alarms {
 		list = append(list, fmt.Sprintf("%x %s", a.MemberID, a.Alarm))
@@ -44,25 +44,25 @@ func (m *Member) disarm(t testing.TB, a pb.AlarmType) {
 
 const smallQuota = 512 << 10
 
-func TestFullDatabaseRefusesWhatGrowsIt(t *testing.T) {
+func TestFullDatabaseRejectsGrowth(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Storage.QuotaBytes = smallQuota
-		m := beginReady(t, cfg)
+		m := startReady(t, cfg)
 		var err error
 		n := 0
 		for ; err == nil && n < 100; n++ {
 			err = m.do(t, putOf(fmt.Sprint("k", n), 16<<10))
 		}
 		w.Expect(err).To(MatchError(apply.ErrNoSpace))
-		w.Expect(n).To(BeNumerically(">", 10), "there was room for these")
+		w.Expect(n).To(BeNumerically(">", 10), "the first puts fit")
 		full := fmt.Sprintf("%x NOSPACE", m.id)
-		w.Eventually(func() []string { return m.raised(t) }, soon).Should(Equal([]string{full}))
+		w.Eventually(func() []string { return m.alarmNames(t) }, soon).Should(Equal([]string{full}))
 
 		check := func() {
 			t.Helper()
-			// A put that is small enough for what is left is refused, too: all members agree on the alarm, not on a size.
+			// Even a put that would fit is rejected: members agree on the alarm, not on the size.
 			w.Expect(m.do(t, putOf("small", 1))).To(MatchError(apply.ErrNoSpace))
 			w.Expect(m.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 5, TTL: 100}})).To(MatchError(apply.ErrNoSpace))
 			nested := &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{
@@ -74,33 +74,32 @@ func TestFullDatabaseRefusesWhatGrowsIt(t *testing.T) {
 		}
 		check()
 		m.Stop()
-		m = beginReady(t, cfg)
-		w.Expect(m.raised(t)).To(Equal([]string{full}), "after a restart")
+		m = startReady(t, cfg)
+		w.Expect(m.alarmNames(t)).To(Equal([]string{full}), "after a restart")
 		check()
 		w.Expect(m.do(t, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: 10}})).To(Succeed())
 
-		// The alarm comes back for as long as there is no room.
+		// The alarm is raised again while the database is full.
 		m.disarm(t, pb.AlarmType_NOSPACE)
-		w.Expect(m.raised(t)).To(BeEmpty())
+		w.Expect(m.alarmNames(t)).To(BeEmpty())
 		w.Expect(m.do(t, putOf("large", smallQuota))).To(MatchError(apply.ErrNoSpace))
-		w.Eventually(func() []string { return m.raised(t) }, soon).Should(Equal([]string{full}))
+		w.Eventually(func() []string { return m.alarmNames(t) }, soon).Should(Equal([]string{full}))
 		m.Stop()
 
 		cfg.Storage.QuotaBytes = -1
-		m = beginReady(t, cfg)
+		m = startReady(t, cfg)
 		m.disarm(t, pb.AlarmType_NOSPACE)
-		w.Expect(m.do(t, putOf("large", smallQuota))).To(Succeed(), "a negative quota is none")
+		w.Expect(m.do(t, putOf("large", smallQuota))).To(Succeed(), "a negative quota is unlimited")
 	})
 }
 
-// Requests that come at once all see room. What does not fit any more is applied like on every other member, and the
-// alarm comes then.
-func TestQuotaIsHeldAgainstWhatIsApplied(t *testing.T) {
+// Concurrent requests all pass the quota check. Those that exceed the quota are still applied, as on every member, and raise the alarm.
+func TestQuotaIsCheckedWhenApplying(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Storage.QuotaBytes = smallQuota
-		m := beginReady(t, cfg)
+		m := startReady(t, cfg)
 		var puts sync.WaitGroup
 		for i := range 64 {
 			puts.Go(func() {
@@ -110,12 +109,12 @@ func TestQuotaIsHeldAgainstWhatIsApplied(t *testing.T) {
 			})
 		}
 		puts.Wait()
-		w.Eventually(func() []string { return m.raised(t) }, soon).Should(HaveLen(1))
+		w.Eventually(func() []string { return m.alarmNames(t) }, soon).Should(HaveLen(1))
 		w.Expect(m.do(t, putOf("small", 1))).To(MatchError(apply.ErrNoSpace))
 	})
 }
 
-// The member with the smallest quota stops all of them, whichever member is asked, and a snapshot carries the alarm.
+// The smallest quota blocks writes through all members, and a snapshot includes the alarm.
 func TestSmallestQuotaStopsTheCluster(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -126,14 +125,14 @@ func TestSmallestQuotaStopsTheCluster(t *testing.T) {
 		c.awaitLeader(t)
 		w.Expect(c.members[1].do(t, putOf("large", smallQuota))).To(Succeed())
 		full := []string{fmt.Sprintf("%x NOSPACE", c.members[0].id)}
-		w.Eventually(func() []string { return c.members[1].raised(t) }, soon).Should(Equal(full))
+		w.Eventually(func() []string { return c.members[1].alarmNames(t) }, soon).Should(Equal(full))
 		for range 50 {
 			w.Expect(c.members[1].do(t, putOf("small", 1))).To(MatchError(apply.ErrNoSpace))
 		}
 		w.Eventually(func() uint64 { return c.members[c.awaitLeader(t)].lastSnapshot() }, soon).Should(BeNumerically(">", 20))
 		c.start(t, 2)
 		w.Expect(c.members[2].ReadIndex(t.Context())).To(Succeed())
-		w.Expect(c.members[2].raised(t)).To(Equal(full))
+		w.Expect(c.members[2].alarmNames(t)).To(Equal(full))
 		w.Expect(c.members[2].do(t, putOf("small", 1))).To(MatchError(apply.ErrNoSpace))
 	})
 }

@@ -43,7 +43,7 @@ func TestStartReadsOnlyTheWALAfterItsSnapshotAndOnce(t *testing.T) {
 		w := NewWithT(t)
 		const segmentBytes = 1 << 20
 		files := &countingFS{FS: vfs.OS()}
-		o := repairOptions(t, alone(t))
+		o := repairOptions(t, singleConfig(t))
 		o.FS, o.WALSegmentBytes = files, segmentBytes
 		m, err := Start(o)
 		noError(t, err)

@@ -52,7 +52,7 @@ func expectServes(t *testing.T, m *Member, key, value string) {
 	w.Expect(m.get(t, key)).To(Equal(value))
 }
 
-// expectExit starts a member that must give up, and returns why.
+// expectExit starts a member that must fail, and returns the error.
 func expectExit(t *testing.T, cfg *config.Config) error {
 	t.Helper()
 	fatal := make(chan error, 1)
@@ -146,7 +146,7 @@ func TestOriginalDirectoriesAreAcceptedUntilAMemberHasRejoined(t *testing.T) {
 		c.stop(1)
 		forced := *c.cfgs[1]
 		forced.Storage.ForceNewCluster = true
-		w.Expect(refused(t, &forced)).To(MatchError(ContainSubstring("this member lost its data")))
+		w.Expect(startError(t, &forced)).To(MatchError(ContainSubstring("this member lost its data")))
 
 		putBack[0]()
 		c.launch(t, 1)
@@ -264,11 +264,11 @@ func TestForgetfulMemberExitsIfItMayNotRejoin(t *testing.T) {
 	})
 }
 
-// The flags of a founder still say "new" after it was replaced.
-func TestReplacedFounderTakesItsNewID(t *testing.T) {
+// The flags of an initial member still say "new" after it was replaced.
+func TestReplacedInitialMemberUsesItsNewID(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
 		c.members[0].put(t, "a", "1")
 		removed := c.members[1].id
@@ -276,7 +276,7 @@ func TestReplacedFounderTakesItsNewID(t *testing.T) {
 		leader := c.members[c.awaitLeader(t)]
 		_, err := leader.RemoveMember(soonCtx(t), removed)
 		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(refused(t, c.cfgs[1])).To(MatchError(ContainSubstring("was removed from cluster")))
+		w.Expect(startError(t, c.cfgs[1])).To(MatchError(ContainSubstring("was removed from cluster")))
 		w.Expect(c.cfgs[1].DataDir).NotTo(BeADirectory())
 
 		added, _, err := leader.AddMember(soonCtx(t), []string{c.ports[1].url}, false)
@@ -290,11 +290,11 @@ func TestReplacedFounderTakesItsNewID(t *testing.T) {
 	})
 }
 
-// A founder that reaches no peer cannot know that it was removed.
+// An initial member that reaches no peer cannot know that it was removed.
 func TestRemovedIDDoesNotStayOnAFreshVolume(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, lenient)
+		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
 		removed := c.members[1].id
 		c.wipe(t, 1)

@@ -12,18 +12,18 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// etcd#22652: the leader of two is removed, sees one voter, and then nobody any more. Reads through it must not show less than what the
-// other one, which leads now, has acknowledged before.
+// etcd#22652: the leader of two members is removed, sees a single voter, and is then partitioned. Its reads must not miss writes that the
+// new leader has acknowledged.
 func TestReadsThroughARemovedLeaderAreNotStale(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, func(cfg *config.Config) {
-			lenient(cfg)
+			withoutReconfigCheck(cfg)
 			cfg.Raft.ElectionTimeout = 2 * time.Second
-			cfg.Raft.HeartbeatInterval = 500 * time.Millisecond // a removed leader stays for one, if it does not step down
+			cfg.Raft.HeartbeatInterval = 500 * time.Millisecond // a removed leader that does not step down leads for one more heartbeat
 		})
 		c.start(t, 0, 1, 2)
-		leader, follower := c.leading(t)
+		leader, follower := c.leaderAndFollower(t)
 		leads := 0
 		for i, m := range c.members {
 			if m == leader {

@@ -33,13 +33,13 @@ import (
 func TestDamagedDatabaseIsFetchedAndTheVoteKept(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		db, older := dbOf(c.cfgs[2]), filepath.Join(t.TempDir(), "older")
 		c.stop(2)
 		copyFile(t, db, older)
 		c.startSmall(t, 2)
-		for n, harm := range []func(){
-			func() { flipPrecious(t, db) },
+		for n, corrupt := range []func(){
+			func() { flipCanary(t, db) },
 			func() { noError(t, os.Remove(db)) },
 			func() { noError(t, os.Truncate(db, 0)) },
 			func() { noError(t, os.Truncate(db, 10_000)) },
@@ -47,7 +47,7 @@ func TestDamagedDatabaseIsFetchedAndTheVoteKept(t *testing.T) {
 		} {
 			c.fill(t, 0)
 			c.stop(2)
-			harm()
+			corrupt()
 			if n%2 == 1 {
 				c.fill(t, 0) // the peers' databases are then ahead of its WAL
 			}
@@ -68,7 +68,7 @@ func TestDamagedDatabaseIsFetchedAndTheVoteKept(t *testing.T) {
 
 func TestDamagedWALRejoins(t *testing.T) {
 	t.Parallel()
-	for name, harm := range map[string]func(*testing.T, *config.Config){
+	for name, corrupt := range map[string]func(*testing.T, *config.Config){
 		"flipped":           flipWAL,
 		"truncated":         func(t *testing.T, cfg *config.Config) { noError(t, os.Truncate(segmentsOf(cfg)[0], 512)) },
 		"deleted directory": func(t *testing.T, cfg *config.Config) { noError(t, os.RemoveAll(cfg.WALPath())) },
@@ -83,10 +83,10 @@ func TestDamagedWALRejoins(t *testing.T) {
 	} {
 		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
-			c := preciousTrio(t)
+			c := canaryTrio(t)
 			id := c.members[2].id
 			c.stop(2)
-			harm(t, c.cfgs[2])
+			corrupt(t, c.cfgs[2])
 			r := c.startRepairing(t, 2)
 			noError(t, r.wait(t))
 			c.expectRepaired(t, 2, 0)
@@ -103,13 +103,13 @@ func TestDamagedWALRejoins(t *testing.T) {
 
 func TestRepairOfTwoMembers(t *testing.T) {
 	t.Parallel()
-	for name, harm := range map[string]func(*testing.T, *config.Config){"database": flipDatabase, "WAL": flipWAL} {
+	for name, corrupt := range map[string]func(*testing.T, *config.Config){"database": flipDatabase, "WAL": flipWAL} {
 		runSimulated(t, "database and "+name, func(t *testing.T) {
-			c := preciousTrio(t)
+			c := canaryTrio(t)
 			c.stop(1)
 			c.stop(2)
 			flipDatabase(t, c.cfgs[1])
-			harm(t, c.cfgs[2])
+			corrupt(t, c.cfgs[2])
 			second, first := c.startRepairing(t, 2), c.startRepairing(t, 1)
 			noError(t, errors.Join(first.wait(t), second.wait(t)))
 			c.expectRepaired(t, 1, 0)
@@ -121,7 +121,7 @@ func TestRepairOfTwoMembers(t *testing.T) {
 // The only intact database is older than the snapshots of the others, and its member cannot catch up without them.
 func TestRepairFromAPeerThatIsBehind(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		c.stop(0)
 		c.fill(t, 1)
 		c.members[1].put(t, "later", "yes")
@@ -142,9 +142,9 @@ func TestRepairFromAPeerThatIsBehind(t *testing.T) {
 func TestRepairOfAWALWaitsForAQuorum(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		c.stop(0)
-		c.members[2].put(t, "acknowledged", precious)
+		c.members[2].put(t, "acknowledged", canary)
 		c.stop(1)
 		c.stop(2)
 		flipWAL(t, c.cfgs[2])
@@ -160,14 +160,14 @@ func TestRepairOfAWALWaitsForAQuorum(t *testing.T) {
 		r = c.startRepairing(t, 2)
 		c.launch(t, 1)
 		noError(t, r.wait(t))
-		expectServes(t, c.members[2], "acknowledged", precious)
+		expectServes(t, c.members[2], "acknowledged", canary)
 	})
 }
 
 func TestRepairWaitsForAHealthyPeer(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		c.stop(1)
 		c.stop(2)
 		intact := filepath.Join(t.TempDir(), "db")
@@ -257,7 +257,7 @@ func interruptRepairs(t *testing.T, cfg *config.Config, check func(*Member)) {
 func TestInterruptedRepairOfADatabase(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		c.stop(2)
 		c.stop(1) // so that there is a new term
 		c.startSmall(t, 1)
@@ -279,7 +279,7 @@ func TestInterruptedRepairOfADatabase(t *testing.T) {
 func TestInterruptedRepairOfAWAL(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		c.stop(2)
 		flipWAL(t, c.cfgs[2])
 		interruptRepairs(t, c.cfgs[2], func(m *Member) {
@@ -295,7 +295,7 @@ func TestInterruptedRepairOfAWAL(t *testing.T) {
 func TestRepairDropsAConflictingTail(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		deposed := c.awaitLeader(t)
 		term, other := c.members[deposed].node.Term(), (deposed+1)%3
 		c.stop(deposed)
@@ -323,11 +323,11 @@ func TestRepairDropsAConflictingTail(t *testing.T) {
 	})
 }
 
-func TestMistakesAreNotRepaired(t *testing.T) {
+func TestOperatorErrorsAreNotRepaired(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		c.stop(2)
-		foreign := alone(t)
+		foreign := singleConfig(t)
 		runWith(t, foreign, "1")
 		for wanted, mistake := range map[string]func(*config.Config){
 			"there is no WAL in": func(cfg *config.Config) { cfg.WALDir = t.TempDir() },
@@ -395,8 +395,8 @@ func TestRepairIsRefusedIfNoPeerCanHelp(t *testing.T) {
 			c.fill(t, 0)
 			c.stop(2)
 			change(t, c)
-			for _, harm := range []func(*testing.T, *config.Config){flipDatabase, flipWAL} {
-				harm(t, c.cfgs[2])
+			for _, corrupt := range []func(*testing.T, *config.Config){flipDatabase, flipWAL} {
+				corrupt(t, c.cfgs[2])
 				before := fileTimes(t, c.cfgs[2])
 				err := c.startRepairing(t, 2).wait(t)
 				w.Expect(fmt.Sprint(err)).To(And(ContainSubstring(wanted), ContainSubstring("quoinutl salvage")))
@@ -410,7 +410,7 @@ func TestRepairIsRefusedIfNoPeerCanHelp(t *testing.T) {
 func TestRepairSurvivesBadDownloads(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		c.stop(2)
 		flipDatabase(t, c.cfgs[2])
 		var downloads atomic.Int32
@@ -437,9 +437,9 @@ func TestRepairSurvivesBadDownloads(t *testing.T) {
 func TestDamagedSnapshotIsRejectedAtReceipt(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		data, err := os.ReadFile(runWith(t, alone(t), precious))
+		data, err := os.ReadFile(runWith(t, singleConfig(t), canary))
 		noError(t, err)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		receive := func(data []byte) error {
 			_, err := m.dir.Snaps.SaveDB(bytes.NewReader(data), 100)
 			return err
@@ -455,14 +455,14 @@ func TestDamagedSnapshotIsRejectedAtReceipt(t *testing.T) {
 func TestSoleMemberRebuildsUntilTheDiskCountsAsBad(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		withSnapshots(cfg)
 		cfg.Storage.MaxRepairs = 2
-		runWith(t, cfg, append(slices.Repeat([]string{"earlier"}, 15), precious)...)
+		runWith(t, cfg, append(slices.Repeat([]string{"earlier"}, 15), canary)...)
 		for range cfg.Storage.MaxRepairs {
 			flipDatabase(t, cfg)
-			m := beginReady(t, cfg)
-			w.Expect(m.get(t, "a")).To(Equal(precious))
+			m := startReady(t, cfg)
+			w.Expect(m.get(t, "a")).To(Equal(canary))
 			m.Stop()
 		}
 		flipDatabase(t, cfg)
@@ -475,7 +475,7 @@ func TestSoleMemberThatLostItsWALBeforeTheFirstFlushDoesNotStartEmpty(t *testing
 	t.Parallel()
 	for _, dedicated := range []bool{false, true} {
 		runSimulated(t, fmt.Sprint("dedicated WAL directory=", dedicated), func(t *testing.T) {
-			cfg := alone(t)
+			cfg := singleConfig(t)
 			if dedicated {
 				cfg.WALDir = filepath.Join(t.TempDir(), "wal")
 			}
@@ -483,13 +483,13 @@ func TestSoleMemberThatLostItsWALBeforeTheFirstFlushDoesNotStartEmpty(t *testing
 			m := mustOpen(t, repairOptions(t, cfg))
 			copyFile(t, dbOf(cfg), unflushed)
 			closeUnstarted(m)
-			runWith(t, cfg, precious)
+			runWith(t, cfg, canary)
 			copyFile(t, unflushed, dbOf(cfg))
 			noError(t, os.Remove(segmentsOf(cfg)[0]))
 			expectRefusal(t, cfg, cfg.WALPath(), "quoinutl salvage")
 
 			noError(t, errors.Join(os.RemoveAll(cfg.WALPath()), os.RemoveAll(cfg.SnapDir())))
-			beginReady(t, cfg) // an operator who deletes both wants an empty member
+			startReady(t, cfg) // an operator who deletes both wants an empty member
 		})
 	}
 }
@@ -497,7 +497,7 @@ func TestSoleMemberThatLostItsWALBeforeTheFirstFlushDoesNotStartEmpty(t *testing
 func TestDamageInObsoleteSegmentsCostsNothing(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		withSnapshots(cfg)
 		run := func(puts int) *RepairTracker {
 			o := repairOptions(t, cfg)
@@ -505,18 +505,18 @@ func TestDamageInObsoleteSegmentsCostsNothing(t *testing.T) {
 			noError(t, err)
 			defer m.Stop()
 			for range puts {
-				m.put(t, "a", precious+strings.Repeat(".", smallSegments/8))
+				m.put(t, "a", canary+strings.Repeat(".", smallSegments/8))
 				w.Eventually(m.takingSnapshot, soon).Should(BeFalse()) // only a saved snapshot makes segments obsolete
 			}
 			w.Eventually(m.Ready(), soon).Should(BeClosed())
-			w.Expect(m.get(t, "a")).To(HavePrefix(precious))
+			w.Expect(m.get(t, "a")).To(HavePrefix(canary))
 			return o.Repairs
 		}
 		run(50)
 		cfg.Raft.SnapshotCount = 1000 // after two stops in the middle of a snapshot, a start reads the whole WAL
-		for _, harm := range []func(string){func(path string) { flipPrecious(t, path) }, func(path string) { noError(t, os.Remove(path)) }} {
+		for _, corrupt := range []func(string){func(path string) { flipCanary(t, path) }, func(path string) { noError(t, os.Remove(path)) }} {
 			segments := segmentsOf(cfg)
-			harm(segments[1])
+			corrupt(segments[1])
 			w.Expect(run(0).Status().Repaired).To(BeEmpty(), "a start does not read them")
 			w.Expect(datadir.Check(cfg)).To(HaveField("Repairable.Kind", damage.WAL))
 			noError(t, os.WriteFile(filepath.Join(cfg.SnapDir(), "ffffffffffffffff-ffffffffffffffff.snap"), nil, 0o600)) // now it does
@@ -530,7 +530,7 @@ func TestDamageInObsoleteSegmentsCostsNothing(t *testing.T) {
 
 func TestDamagedLineageIsSurvived(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := preciousTrio(t)
+		c := canaryTrio(t)
 		for _, names := range [][]string{wal.LineageFiles[:1], wal.LineageFiles[:]} {
 			c.stop(2)
 			for _, name := range names {

@@ -15,8 +15,8 @@ import (
 	"quoin.dev/server/internal/disk/datadir"
 )
 
-// precious is the value that the tests of repairs damage.
-const precious = "a value that no other bytes resemble"
+// canary is the value that the repair tests corrupt on disk.
+const canary = "a value that no other bytes resemble"
 
 // smallSegments keeps the WAL files of these tests quick to read and copy.
 const smallSegments = 64 << 10
@@ -84,8 +84,8 @@ func (c *trio) startSmall(t *testing.T, ids ...int) {
 	}
 }
 
-// preciousTrio returns a running cluster in which every member has a snapshot, and has the precious value under the key "a".
-func preciousTrio(t *testing.T) *trio {
+// canaryTrio returns a running cluster in which every member has a snapshot, and has the canary value under the key "a".
+func canaryTrio(t *testing.T) *trio {
 	t.Helper()
 	c := newTrio(t, withSnapshots)
 	c.startSmall(t, 0, 1, 2)
@@ -93,14 +93,14 @@ func preciousTrio(t *testing.T) *trio {
 	return c
 }
 
-// fill writes through one member until all that run have a new snapshot. Its last write is the precious value.
+// fill writes through one member until all that run have a new snapshot. Its last write is the canary value.
 func (c *trio) fill(t *testing.T, through int) {
 	t.Helper()
 	before := c.members[through].store.Applied.Load()
 	for n := range 12 {
 		c.members[through].put(t, "filler", fmt.Sprint(n))
 	}
-	c.members[through].put(t, "a", precious)
+	c.members[through].put(t, "a", canary)
 	for i, m := range c.members {
 		if c.ports[i].handler.Load() != nil {
 			noError(t, m.ReadIndex(t.Context()))
@@ -109,14 +109,14 @@ func (c *trio) fill(t *testing.T, through int) {
 	}
 }
 
-// flipPrecious flips a bit in every copy of the precious value in a file.
-func flipPrecious(t *testing.T, path string) {
+// flipCanary flips a bit in every copy of the canary value in a file.
+func flipCanary(t *testing.T, path string) {
 	t.Helper()
-	overwriteText(t, path, precious, string(flipped([]byte(precious))))
+	overwriteText(t, path, canary, string(flipped([]byte(canary))))
 }
 
 func flipped(data []byte) []byte {
-	return bytes.ReplaceAll(data, []byte(precious), []byte("c"+precious[1:]))
+	return bytes.ReplaceAll(data, []byte(canary), []byte("c"+canary[1:]))
 }
 
 func segmentsOf(cfg *config.Config) []string {
@@ -124,11 +124,11 @@ func segmentsOf(cfg *config.Config) []string {
 	return paths
 }
 
-func flipDatabase(t *testing.T, cfg *config.Config) { flipPrecious(t, dbOf(cfg)) }
+func flipDatabase(t *testing.T, cfg *config.Config) { flipCanary(t, dbOf(cfg)) }
 
 func flipWAL(t *testing.T, cfg *config.Config) {
 	segments := segmentsOf(cfg)
-	flipPrecious(t, segments[len(segments)-1])
+	flipCanary(t, segments[len(segments)-1])
 }
 
 // setAside returns the files with a name that repairs have kept.
@@ -140,7 +140,7 @@ func setAside(cfg *config.Config, name string) []string {
 // expectRepaired waits until a member serves the same data as another one.
 func (c *trio) expectRepaired(t *testing.T, i, like int) {
 	t.Helper()
-	expectServes(t, c.members[i], "a", precious)
+	expectServes(t, c.members[i], "a", canary)
 	noError(t, c.members[like].ReadIndex(t.Context()))
 	NewWithT(t).Expect(c.members[i].hash(t)).To(Equal(c.members[like].hash(t)))
 }
@@ -166,6 +166,6 @@ func expectRefusal(t *testing.T, cfg *config.Config, wanted ...string) {
 	for _, text := range wanted {
 		w.Expect(fmt.Sprint(checked)).To(ContainSubstring(text))
 	}
-	w.Expect(refused(t, cfg).Error()).To(Equal(checked.Error()))
+	w.Expect(startError(t, cfg).Error()).To(Equal(checked.Error()))
 	w.Expect(fileTimes(t, cfg)).To(Equal(before))
 }

@@ -9,12 +9,12 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// etcd#19557: etcd before 3.5.20 left a member that was promoted a learner in its row. Raft knows better.
-func TestPromotionThatIsNotInTheRow(t *testing.T) {
+// etcd#19557: etcd before 3.5.20 did not store a promotion in the database. Raft's configuration takes precedence.
+func TestPromotionMissingFromTheDatabase(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		m := beginReady(t, cfg)
+		cfg := singleConfig(t)
+		m := startReady(t, cfg)
 		m.put(t, "k", "v")
 		m.Stop()
 		b, err := backend.Open(backend.Options{Path: m.store.Path()})
@@ -25,7 +25,7 @@ func TestPromotionThatIsNotInTheRow(t *testing.T) {
 		b.Commit(backend.Applied{})
 		w.Expect(b.Close()).To(Succeed())
 		for range 2 {
-			m = beginReady(t, cfg)
+			m = startReady(t, cfg)
 			w.Expect(m.IsLearner()).To(BeFalse())
 			expectSameMembers(t, m)
 			m.Stop()

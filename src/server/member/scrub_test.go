@@ -32,7 +32,7 @@ func zeroWALSector(t *testing.T, cfg *config.Config) (path string) {
 func TestScrubHealsTheWALOfASingleMemberUpToTheLimit(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Storage.ScrubInterval, cfg.Storage.MaxRepairs = 10*time.Millisecond, 1
 		repairs, fatal := new(RepairTracker), make(chan error, 1)
 		m := startWith(t, Options{Config: cfg, Repairs: repairs, WALSegmentBytes: 64 << 10, Fatal: func(err error) { fatal <- err }})
@@ -56,7 +56,7 @@ func TestScrubHealsTheWALOfASingleMemberUpToTheLimit(t *testing.T) {
 		w.Eventually(fatal, soon).Should(Receive(MatchError(ContainSubstring("The disk is probably bad"))))
 		m.Stop()
 		cfg.Storage.MaxRepairs++
-		w.Expect(beginReady(t, cfg).get(t, "k19")).To(Equal("second"))
+		w.Expect(startReady(t, cfg).get(t, "k19")).To(Equal("second"))
 	})
 }
 
@@ -82,8 +82,8 @@ func TestScrubHealsTheWALOfAFollower(t *testing.T) {
 func TestScrubWaitsForSpaceToHealTheWAL(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		beginReady(t, cfg).Stop()
+		cfg := singleConfig(t)
+		startReady(t, cfg).Stop()
 		cfg.Storage.ScrubInterval = 100 * time.Millisecond
 		disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpPreallocate, Name: "*.tmp", Err: syscall.ENOSPC})
 		repairs, fatal := new(RepairTracker), make(chan error, 1)
@@ -100,6 +100,6 @@ func TestScrubWaitsForSpaceToHealTheWAL(t *testing.T) {
 		disk.Heal()
 		w.Eventually(func() uint64 { return repairs.Status().Repaired[damage.WAL] }, soon).Should(BeEquivalentTo(1))
 		m.Stop()
-		w.Expect(beginReady(t, cfg).get(t, "k")).To(Equal("while full"))
+		w.Expect(startReady(t, cfg).get(t, "k")).To(Equal("while full"))
 	})
 }

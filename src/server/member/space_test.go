@@ -39,9 +39,9 @@ func claim(version int64) *pb.InternalRaftRequest {
 func TestAlarmClearsItself(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Storage.QuotaBytes = smallQuota
-		m := beginReady(t, cfg)
+		m := startReady(t, cfg)
 		fillWithHistory(t, m)
 		w.Consistently(m.Alarms, 20*time.Second).ShouldNot(BeEmpty())
 		w.Expect(m.compactRevision()).To(BeEquivalentTo(-1), "history is dropped only in quota mode")
@@ -56,12 +56,12 @@ func TestAlarmClearsItself(t *testing.T) {
 			fillWithHistory(t, m)
 			m.Stop()
 			change()
-			m = beginReady(t, cfg)
+			m = startReady(t, cfg)
 			w.Eventually(m.Alarms, soon).Should(BeEmpty(), name)
 			m.put(t, "a", "1")
 			m.Stop()
 			cfg.Compaction.Mode = config.CompactionModePeriodic
-			m = beginReady(t, cfg)
+			m = startReady(t, cfg)
 		}
 	})
 }
@@ -124,8 +124,8 @@ func TestQuotaModeNeverRejects(t *testing.T) {
 
 func TestTooLargeRequestRaisesNoAlarm(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		cfg := alone(t)
+		cfg := singleConfig(t)
 		cfg.Storage.QuotaBytes = smallQuota
-		NewWithT(t).Expect(beginReady(t, cfg).do(t, putOf("k", config.DefaultMaxRequestBytes))).To(MatchError(ErrRequestTooLarge))
+		NewWithT(t).Expect(startReady(t, cfg).do(t, putOf("k", config.DefaultMaxRequestBytes))).To(MatchError(ErrRequestTooLarge))
 	})
 }

@@ -10,12 +10,12 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// etcd#20967: members of a former cluster, which an old version left in the database, are gone for good once there is a leader.
+// etcd#20967: old versions left members of a former cluster in the database. The leader removes them permanently.
 func TestMembersOfAFormerClusterAreRemoved(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg := alone(t)
-		m := beginReady(t, cfg)
+		cfg := singleConfig(t)
+		m := startReady(t, cfg)
 		m.put(t, "k", "v")
 		m.Stop()
 		b, err := backend.Open(backend.Options{Path: m.store.Path()})
@@ -27,8 +27,8 @@ func TestMembersOfAFormerClusterAreRemoved(t *testing.T) {
 		b.Commit(backend.Applied{})
 		w.Expect(b.Close()).To(Succeed())
 		for range 2 {
-			m = beginReady(t, cfg)
-			m.speaks(t, "3.7.0")
+			m = startReady(t, cfg)
+			m.awaitVersion(t, "3.7.0")
 			w.Expect(m.Members()).To(HaveExactElements(HaveField("ID", m.id)))
 			w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{7, 8}))
 			expectSameMembers(t, m)

@@ -17,8 +17,8 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// received stores what m would send as a snapshot the way its receiver does, and returns the snapshot.
-func received(t *testing.T, m *Member) *raftpb.Snapshot {
+// receiveOwnSnapshot stores a snapshot of m as if m had received it, and returns it.
+func receiveOwnSnapshot(t *testing.T, m *Member) *raftpb.Snapshot {
 	t.Helper()
 	w := NewWithT(t)
 	snapshot, out, err := m.store.Snapshot()
@@ -29,12 +29,12 @@ func received(t *testing.T, m *Member) *raftpb.Snapshot {
 	return snapshot
 }
 
-// The log of a receiver ends at the place of the snapshot until it has got more: a start in between would find a database
-// that knows more than the log, and take the log for one that lost its end (etcd#14685).
-func TestSentDatabaseEndsAtItsPlace(t *testing.T) {
+// etcd#14685: the receiver's WAL ends at the snapshot's index. If the database were ahead of it, a restart would conclude that the WAL was
+// truncated.
+func TestSentDatabaseMatchesTheSnapshotIndex(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := beginReady(t, alone(t))
+		m := startReady(t, singleConfig(t))
 		var writers sync.WaitGroup
 		stop := make(chan struct{})
 		for i := range 32 {
@@ -71,7 +71,7 @@ func TestSentDatabaseEndsAtItsPlace(t *testing.T) {
 	})
 }
 
-// install installs a snapshot on a quiet member, and returns the error that would have ended it.
+// install installs a snapshot on an idle member, and returns the fatal error, if any.
 func (m *Member) install(t *testing.T, snapshot *raftpb.Snapshot) (err error) {
 	t.Helper()
 	// Only the apply loop may use the applier. It is idle once it has reported the last committed entry to raft.
@@ -81,22 +81,24 @@ func (m *Member) install(t *testing.T, snapshot *raftpb.Snapshot) (err error) {
 	return err
 }
 
-// quiet starts a member and waits until it has nothing left to write by itself.
-func quiet(t *testing.T, cfg *config.Config) *Member {
+// startIdle starts a member, and waits until it proposes no more entries of its own.
+func startIdle(t *testing.T, cfg *config.Config) *Member {
 	t.Helper()
-	m := beginReady(t, cfg)
+	m := startReady(t, cfg)
 	NewWithT(t).Eventually(m.store.StorageVersion, soon).ShouldNot(BeEmpty())
 	m.put(t, "a", "1")
 	return m
 }
 
-// A snapshot may arrive while another one is being received, one is being saved, and the database that it replaces is on
-// its way to a slow member: none of them may suffer, and none may hold it up (etcd#18055, etcd#20553).
-func TestInstallLeavesTheWorkOfOthers(t *testing.T) {
+// etcd#18055, etcd#20553: an installation neither disturbs nor waits for a snapshot that is being received, or one that is being sent to a
+// slow member.
+//
+// This test uses the wall clock: closing bbolt waits for the open reader on a mutex, which would stop simulated time.
+func TestInstallDoesNotDisturbOtherTransfers(t *testing.T) {
 	t.Parallel()
 	w := NewWithT(t)
-	m := quiet(t, wallClockConfig(t))
-	snapshot := received(t, m)
+	m := startIdle(t, wallClockConfig(t))
+	snapshot := receiveOwnSnapshot(t, m)
 	_, out, err := m.store.Snapshot()
 	w.Expect(err).NotTo(HaveOccurred())
 	unfinished := filepath.Join(m.cfg.SnapDir(), "tmp-9-0000000000000063.snap.db.part")
@@ -112,17 +114,17 @@ func TestInstallLeavesTheWorkOfOthers(t *testing.T) {
 	m.put(t, "a", "2")
 	m.Stop()
 
-	m = beginReady(t, m.cfg)
+	m = startReady(t, m.cfg)
 	w.Expect(unfinished).NotTo(BeAnExistingFile())
 	w.Expect(m.get(t, "a")).To(Equal("2"))
 }
 
-// What a damaged transfer left must not take the place of a database that is whole.
-func TestDamagedDatabaseIsNotPutIntoPlace(t *testing.T) {
+// A database that was damaged in transfer must not replace an intact one.
+func TestDamagedDatabaseIsNotInstalled(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := quiet(t, alone(t))
-		snapshot := received(t, m)
+		m := startIdle(t, singleConfig(t))
+		snapshot := receiveOwnSnapshot(t, m)
 		before, err := os.Stat(m.store.Path())
 		w.Expect(err).NotTo(HaveOccurred())
 		path, err := m.dir.Snaps.DBPath(snapshot.GetMetadata().GetIndex())
@@ -136,12 +138,11 @@ func TestDamagedDatabaseIsNotPutIntoPlace(t *testing.T) {
 	})
 }
 
-// A member that could not install a snapshot has a hole in its state: until its process ends it must not apply, since that
-// would let reads through.
+// A failed installation leaves a gap in the state. Applying later entries would let reads see that state.
 func TestNothingIsAppliedAfterAFailedInstall(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := quiet(t, alone(t))
+		m := startIdle(t, singleConfig(t))
 		applied := m.store.Applied.Load()
 		w.Expect(m.install(t, &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(applied + 5), Term: new(uint64(1))}})).NotTo(Succeed())
 		m.applier.Apply([]*raftpb.Entry{{Index: new(applied + 6), Term: new(uint64(1))}})
@@ -149,12 +150,12 @@ func TestNothingIsAppliedAfterAFailedInstall(t *testing.T) {
 	})
 }
 
-// A change of membership that is applied while the member stops must not reach the database without the configuration that
-// goes with it: its entry is applied at the next start instead.
+// A membership change must not reach the database without its raft configuration. Once raft has stopped, the entry is left for the next
+// start.
 func TestMembershipChangeWhileStoppingIsLeftForTheNextStart(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		m := quiet(t, alone(t))
+		m := startIdle(t, singleConfig(t))
 		applied := m.store.Applied.Load()
 		m.node.Stop()
 		data, err := proto.Marshal(membership.AddChange(membership.Member{ID: 7, PeerURLs: []string{"http://127.0.0.1:2"}, IsLearner: true}))

@@ -14,7 +14,7 @@ import (
 	"quoin.dev/server/config"
 )
 
-func TestThreeMembersHoldTheSame(t *testing.T) {
+func TestThreeMembersReplicateWrites(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, nil)
@@ -40,7 +40,7 @@ func TestThreeMembersHoldTheSame(t *testing.T) {
 	})
 }
 
-// etcd#13933: a member that got a snapshot, and stops at once, has to come back with it.
+// etcd#13933: a member that stops right after receiving a snapshot restarts from it.
 func TestMemberIsBroughtUpToDateBySnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -54,7 +54,7 @@ func TestMemberIsBroughtUpToDateBySnapshot(t *testing.T) {
 		}
 		for i, m := range c.members {
 			if i != late {
-				w.Eventually(func() uint64 { first, _ := m.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the log is cut")
+				w.Eventually(func() uint64 { first, _ := m.dir.Log.FirstIndex(); return first }, soon).Should(BeNumerically(">", 20), "the raft log is compacted")
 			}
 		}
 		for range 2 {
@@ -71,7 +71,7 @@ func TestMemberIsBroughtUpToDateBySnapshot(t *testing.T) {
 	})
 }
 
-// etcd#21375, etcd#20418: while leadership moves all the time, no read may show less than what was acknowledged before.
+// etcd#21375, etcd#20418: no read is stale during repeated leadership transfers.
 func TestReadsWhileLeadershipMoves(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -82,7 +82,7 @@ func TestReadsWhileLeadershipMoves(t *testing.T) {
 			if leads := c.leader(); leads >= 0 {
 				c.members[leads].node.TransferLeader(c.members[(leads+1+n%2)%3].id)
 			}
-			// A proposal that is forwarded to a leader on its way out may be lost, so this one may have to be repeated.
+			// A put that is forwarded to the departing leader may be lost.
 			for revision := int64(0); revision == 0; acknowledged = max(acknowledged, revision) {
 				revision = c.members[n%3].tryPut(t, "n", 200*time.Millisecond)
 			}
@@ -100,7 +100,7 @@ func TestReadsWhileLeadershipMoves(t *testing.T) {
 	})
 }
 
-// A member without a quorum says so in the words of etcd, and serves what it can by itself.
+// A member without a quorum returns etcd's errors, and still serves local reads.
 func TestWithoutAQuorum(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -124,6 +124,7 @@ func TestWithoutAQuorum(t *testing.T) {
 	})
 }
 
+// This test inspects all goroutines of the process, so it must not run in parallel with others.
 func TestStoppedMembersLeaveNothingRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWithT(t)

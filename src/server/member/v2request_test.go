@@ -17,7 +17,7 @@ import (
 	"quoin.dev/storage/layout"
 )
 
-// v2Entry is what etcd 3.5 writes for a request of the v2 API: all numbers are there, also those that are 0.
+// v2Entry encodes a v2 API request as etcd 3.5 does, including the fields that are zero.
 func v2Entry(method, path, value string) []byte {
 	data := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), 7001)
 	for i, text := range []string{method, path, value} {
@@ -29,15 +29,15 @@ func v2Entry(method, path, value string) []byte {
 	return data
 }
 
-// after35 is the directory of a member that was killed while it was one of etcd 3.5: the last entries of its log are not in the database.
-// There is a learner beside it, which nobody has started.
+// after35 returns the configuration of a killed etcd 3.5 member, whose last entries are only in the WAL. Its cluster has a learner that
+// never started.
 func after35(t *testing.T, last func(learner uint64) [][]byte) (cfg *config.Config, learner uint64) {
 	t.Helper()
 	w := NewWithT(t)
-	cfg = alone(t)
-	lenient(cfg)
-	m := beginReady(t, cfg)
-	m.speaks(t, "3.7.0")
+	cfg = singleConfig(t)
+	withoutReconfigCheck(cfg)
+	m := startReady(t, cfg)
+	m.awaitVersion(t, "3.7.0")
 	m.put(t, "k", "v")
 	added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 	w.Expect(err).NotTo(HaveOccurred())
@@ -51,7 +51,7 @@ func after35(t *testing.T, last func(learner uint64) [][]byte) (cfg *config.Conf
 	return cfg, added.ID
 }
 
-// etcd#22804: what etcd 3.5 wrote about the cluster means the same as in the form of newer versions. Reads and expiries mean nothing.
+// etcd#22804: etcd 3.5's v2 requests for the cluster version and member attributes are applied. Reads and expirations are ignored.
 func TestRequestsOfEtcd35(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -63,8 +63,8 @@ func TestRequestsOfEtcd35(t *testing.T) {
 			}
 		})
 		for range 2 {
-			m := beginReady(t, cfg)
-			w.Expect([]string{m.store.Cluster().Version(), m.store.StorageVersion()}).To(Equal([]string{"3.5.0", ""}), "the learner cannot say that it knows more")
+			m := startReady(t, cfg)
+			w.Expect([]string{m.store.Cluster().Version(), m.store.StorageVersion()}).To(Equal([]string{"3.5.0", ""}), "the learner's version is unknown")
 			w.Expect(m.get(t, "k")).To(Equal("v"))
 			w.Expect(m.Members()).To(HaveLen(2))
 			now, _ := m.store.Cluster().Member(learner)
@@ -84,18 +84,18 @@ func TestV2KeysNeedConsent(t *testing.T) {
 			export := filepath.Join(cfg.DataDir, layout.V2Keys)
 			for _, wrong := range []string{"", `{"key":"/foo","value":"older"}`, `{"key":"/foo","val`} {
 				w.Expect(os.WriteFile(export, []byte(wrong), 0o600)).To(Succeed())
-				w.Expect(refused(t, cfg)).To(MatchError(ContainSubstring("quoinutl export-v2")))
+				w.Expect(startError(t, cfg)).To(MatchError(ContainSubstring("quoinutl export-v2")))
 			}
 			if cfg.Storage.DropV2 = consent == "flag"; consent == "export" {
 				w.Expect(os.WriteFile(export, []byte(`{"key":"/foo","value":"bar"}`), 0o600)).To(Succeed())
 			}
-			m := beginReady(t, cfg)
+			m := startReady(t, cfg)
 			w.Eventually(m.lastSnapshot, soon).Should(BeNumerically(">=", m.dir.V2.Checked))
 			m.Stop()
 
 			cfg.Storage.DropV2 = false
 			w.Expect(os.Remove(export)).To(Succeed())
-			w.Expect(beginReady(t, cfg).get(t, "k")).To(Equal("v"), "only the first start needs the consent")
+			w.Expect(startReady(t, cfg).get(t, "k")).To(Equal("v"), "only the first start needs the consent")
 		}
 	})
 }
@@ -109,6 +109,6 @@ func TestV2WriteStopsTheMember(t *testing.T) {
 		w.Expect(m.node.Propose(raftnode.Proposal{Data: v2Entry("PUT", "/1/foo", "bar")})).To(Succeed())
 		w.Eventually(ended, soon).Should(Receive(MatchError(ContainSubstring(`v2 API key "/foo"`))))
 		m.Stop()
-		w.Expect(refused(t, cfg)).To(MatchError(ContainSubstring(`such as "/foo"`)))
+		w.Expect(startError(t, cfg)).To(MatchError(ContainSubstring(`such as "/foo"`)))
 	})
 }

@@ -19,7 +19,7 @@ import (
 // watcher is one watch of a member.
 type watcher struct {
 	stream *watch.Stream
-	next   int64 // revision that has to come next
+	next   int64 // the next expected revision
 }
 
 func (m *Member) watch(t testing.TB, key, end string, start int64) *watcher {
@@ -66,8 +66,8 @@ func (w *watcher) expect(t testing.TB, last int64) {
 	}
 }
 
-// TestWatchesOutliveASnapshot: etcd#15271, #8411, #9281, #9775. A member that was cut off is brought up to date by a snapshot
-// while it serves watches: those that were up to date, behind, and in the future go on without a gap and without repeating.
+// etcd#15271, #8411, #9281, #9775: a partitioned member catches up from a snapshot while it serves watches. Current, lagging and future
+// watches continue without gaps or duplicates.
 func TestWatchesOutliveASnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		g := NewWithT(t)

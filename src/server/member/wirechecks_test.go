@@ -111,13 +111,13 @@ func TestStateIsComparedPeriodically(t *testing.T) {
 		c.start(t, i)
 		w.Expect(c.members[i].CompareFirst(soonCtx(t))).To(Succeed())
 		advance()
-		w.Expect(leader.raised(t)).To(BeEmpty())
+		w.Expect(leader.alarmNames(t)).To(BeEmpty())
 
 		m := c.members[i]
 		m.store.LockApply()
 		w.Expect(m.View(func(s *apply.State) error { return s.Auth.AddRole("only here") })).To(Succeed())
 		m.store.UnlockApply()
-		w.Eventually(func() []string { return leader.raised(t) }, soon).Should(Equal([]string{fmt.Sprintf("%x CORRUPT", m.id)}))
+		w.Eventually(func() []string { return leader.alarmNames(t) }, soon).Should(Equal([]string{fmt.Sprintf("%x CORRUPT", m.id)}))
 		w.Eventually(m.Trusted, soon).Should(MatchError(ErrDiffers))
 	})
 }
