@@ -10,7 +10,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -84,8 +83,7 @@ type Options struct {
 	// Auto is required with --initial-cluster-state=auto, and nil otherwise.
 	Auto *AutoCluster
 
-	spaceInterval time.Duration // lets tests shorten space.Options.Interval
-	loader        *store.Loader // shared by a repair and the start that follows it
+	loader *store.Loader // shared by a repair and the start that follows it
 }
 
 // withFileSystems fills in the defaults of FS and DataFS.

@@ -65,7 +65,7 @@ func (m *Member) wire(o Options) error {
 	m.wireFence()
 	m.wireServices()
 	m.wireChecks()
-	m.wireSpace(o)
+	m.wireSpace()
 	m.donor = m.newRepairServer()
 	return nil
 }

@@ -27,14 +27,14 @@ func (m *Member) newQuota() *quota.Quota {
 	})
 }
 
-func (m *Member) wireSpace(o Options) {
+func (m *Member) wireSpace() {
 	m.space = space.New(space.Deps{
 		ID: m.id, Logger: m.logger, Stopper: m.stopper, Store: m.store, Quota: m.quota,
 		Leads:   m.leads,
 		Serving: func() bool { return m.node.Leader() != 0 && m.health.Check(health.ServeKeys) == nil },
 		Others:  m.topology.Others, Ask: m.peerSpace, Compact: m.compactAt, Disarm: m.disarmNoSpace,
 	}, space.Options{
-		AutoDefrag: m.cfg.Storage.AutoDefrag, DropHistory: m.cfg.Compaction.Mode == config.CompactionModeQuota, Interval: o.spaceInterval,
+		AutoDefrag: m.cfg.Storage.AutoDefrag, DropHistory: m.cfg.Compaction.Mode == config.CompactionModeQuota,
 	})
 }
 
