@@ -9,6 +9,8 @@ import (
 	. "github.com/onsi/gomega"
 	"golang.org/x/sys/unix"
 
+	"quoin.dev/pkg/vfs"
+
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/disk/datadir"
 	"quoin.dev/storage/wal"
@@ -57,7 +59,7 @@ func TestCopyOfRunningMemberStarts(t *testing.T) {
 			withOlderSegment(t, cfg, revision == 2)
 			expectRejected(t, cfg, "was synced up to byte")
 			copyBoundLast(t, cfg)
-			w.Expect(datadir.Check(cfg)).To(HaveField("Repairable", BeNil()))
+			w.Expect(datadir.Check(vfs.OS(), cfg)).To(HaveField("Repairable", BeNil()))
 			for i := range int64(2) {
 				m := startReady(t, cfg)
 				w.Expect(m.Revision()).To(Equal(revision + i))

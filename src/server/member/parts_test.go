@@ -85,7 +85,7 @@ func expectRejected(t *testing.T, cfg *config.Config, wanted ...string) error {
 	for _, text := range wanted {
 		w.Expect(err.Error()).To(ContainSubstring(text))
 	}
-	_, checked := datadir.Check(cfg)
+	_, checked := datadir.Check(vfs.OS(), cfg)
 	w.Expect(checked).To(MatchError(err.Error()))
 	w.Expect(changeTimes(t, cfg)).To(Equal(before))
 	return err
@@ -226,7 +226,7 @@ func TestLostSnapshotFileIsRecreated(t *testing.T) {
 				noError(t, lose(file))
 			}
 			for _, lost := range []bool{true, false} {
-				w.Expect(datadir.Check(cfg)).To(HaveField("SnapshotLost", lost))
+				w.Expect(datadir.Check(vfs.OS(), cfg)).To(HaveField("SnapshotLost", lost))
 				m = startReady(t, cfg)
 				w.Expect(m.get(t, "a")).To(Equal("2"))
 				w.Expect(m.node.Status().Config.Voters.IDs()).To(HaveLen(1))

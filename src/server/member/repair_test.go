@@ -176,7 +176,7 @@ func TestRepairWaitsForAHealthyPeer(t *testing.T) {
 		before := fileTimes(t, c.cfgs[2])
 		w.Eventually(c.members[0].Compared(), soon).Should(BeClosed())
 		c.members[0].health.SetCorrupt(true)
-		w.Expect(datadir.Check(c.cfgs[2])).To(HaveField("Repairable.Path", dbOf(c.cfgs[2])))
+		w.Expect(datadir.Check(vfs.OS(), c.cfgs[2])).To(HaveField("Repairable.Path", dbOf(c.cfgs[2])))
 
 		r := c.startRepairing(t, 2)
 		w.Eventually(r.waitingFor, soon).Should(Equal("a healthy peer"))
@@ -518,7 +518,7 @@ func TestDamageInObsoleteSegmentsCostsNothing(t *testing.T) {
 			segments := segmentsOf(cfg)
 			corrupt(segments[1])
 			w.Expect(run(0).Status().Repaired).To(BeEmpty(), "a start does not read them")
-			w.Expect(datadir.Check(cfg)).To(HaveField("Repairable.Kind", damage.WAL))
+			w.Expect(datadir.Check(vfs.OS(), cfg)).To(HaveField("Repairable.Kind", damage.WAL))
 			noError(t, os.WriteFile(filepath.Join(cfg.SnapDir(), "ffffffffffffffff-ffffffffffffffff.snap"), nil, 0o600)) // now it does
 			w.Expect(run(0).Status().Repaired).To(HaveKeyWithValue(damage.WAL, uint64(1)))
 			w.Expect(segmentsOf(cfg)[0]).To(Equal(segments[2]))

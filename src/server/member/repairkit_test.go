@@ -11,6 +11,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/pkg/vfs"
+
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/disk/datadir"
 )
@@ -162,7 +164,7 @@ func expectRefusal(t *testing.T, cfg *config.Config, wanted ...string) {
 	t.Helper()
 	w := NewWithT(t)
 	before := fileTimes(t, cfg)
-	_, checked := datadir.Check(cfg)
+	_, checked := datadir.Check(vfs.OS(), cfg)
 	for _, text := range wanted {
 		w.Expect(fmt.Sprint(checked)).To(ContainSubstring(text))
 	}
