@@ -32,7 +32,7 @@ func TestWhatEachConditionAllows(t *testing.T) {
 		}
 		w := NewWithT(t)
 		m := startReady(t, singleConfig(t))
-		w.Expect(m.CompareFirst(t.Context())).To(Succeed())
+		w.Expect(m.CompareFirst(soonCtx(t))).To(Succeed())
 		w.Eventually(m.allowed, soon).WithArguments(t).Should(Equal("ready accept read write repair backup"))
 		for c := range health.Conditions {
 			w.Eventually(func() string { // the condition's detector may end it at any time

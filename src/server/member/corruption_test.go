@@ -17,7 +17,7 @@ import (
 func (c *trio) diverge(t *testing.T, victim int) {
 	t.Helper()
 	for _, m := range c.members {
-		noError(t, m.CompareFirst(t.Context()))
+		noError(t, m.CompareFirst(soonCtx(t)))
 		noError(t, m.ReadIndex(t.Context()))
 	}
 	for i, m := range c.members {
@@ -51,21 +51,21 @@ func TestDamageAtRestIsFoundBeforeServing(t *testing.T) {
 		for i := range 20 {
 			c.members[0].put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
 		}
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "a new member")
+		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed(), "a new member")
 		c.stop(1)
 		c.start(t, 1)
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "its data matches")
+		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed(), "its data matches")
 		c.diverge(t, 1)
 		c.stop(1)
 		c.start(t, 1)
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(MatchError(ErrDiffers))
+		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(MatchError(ErrDiffers))
 		c.stop(2)
 		c.start(t, 2)
-		w.Expect(c.members[2].CompareFirst(t.Context())).To(Succeed(), "another one is damaged, not this")
+		w.Expect(c.members[2].CompareFirst(soonCtx(t))).To(Succeed(), "another one is damaged, not this")
 		c.stop(1)
 		w.Expect(c.cfgs[1].Features.Set("InitialCorruptCheck=false")).To(Succeed())
 		c.start(t, 1)
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed(), "the check is disabled")
+		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed(), "the check is disabled")
 	})
 }
 
@@ -86,8 +86,8 @@ func TestTieAtStartupMarksNoMemberCorrupt(t *testing.T) {
 			w.Expect(m.Trusted()).To(Succeed())
 		}
 		c.start(t, 2)
-		w.Expect(c.members[0].CompareFirst(t.Context())).To(MatchError(ErrDiffers))
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
+		w.Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(ErrDiffers))
+		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
 		expectServes(t, c.members[1], "k", "value-is-right")
 	})
 }
@@ -117,7 +117,7 @@ func TestDisputeLastsWhileThePeerIsDown(t *testing.T) {
 		w.Consistently(c.members[0].newRepairServer().Unfit, c.cfgs[0].RequestTimeout()).Should(MatchError(ErrUnconfirmed))
 		w.Expect(c.members[0].OpenDatabase()).Error().To(MatchError(ErrUnconfirmed))
 		c.startSmall(t, 1, 2)
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
+		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
 		w.Expect(c.members[1].newRepairServer().Unfit()).To(Succeed())
 	})
 }
@@ -138,7 +138,7 @@ func TestDisputeOutlastsARestartUntilItIsDecided(t *testing.T) {
 		}
 		w.Expect(restartAlone()).To(MatchError(ErrUnconfirmed))
 		c.startSmall(t, 2)
-		w.Expect(c.members[1].CompareFirst(t.Context())).To(Succeed())
+		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
 		c.stop(2)
 		w.Expect(restartAlone()).To(Succeed())
 	})
