@@ -26,16 +26,17 @@ var failureStart = regexp.MustCompile(`(?m)^[ \t]*([\w.-]+\.go:\d+: |\[FAILED\] 
 const maxLineBytes = 16 << 20
 
 // goTest runs go test and counts the results. It prints the output of failed tests, and one line per package.
-func goTest(c *counts, dir string, args ...string) error {
+func goTest(c *counts, dir string, args ...string) error { return goTestWith(c, nil, dir, args...) }
+
+// goTestWith is goTest with more environment variables.
+func goTestWith(c *counts, env []string, dir string, args ...string) error {
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Dir = dir
 	cmd.Stderr = os.Stderr
 	if dir != "" {
-		cmd.Env = append(cmd.Environ(), "GOWORK=off")
+		env = append(env, "GOWORK=off")
 	}
-	if slices.Contains(args, "-race") {
-		cmd.Env = append(cmd.Environ(), raceEnv)
-	}
+	cmd.Env = append(cmd.Environ(), env...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err

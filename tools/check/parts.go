@@ -53,7 +53,8 @@ func hasUnitTests(pkg string, to level) bool {
 func unitTests(c *counts, packages []string, to level) error {
 	packages = slices.DeleteFunc(packages, func(p string) bool { return !hasUnitTests(p, to) })
 	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(slowest, a), slices.Index(slowest, b)) })
-	return goTest(c, "", append([]string{noVet, fmt.Sprint("-p=", concurrency()), fmt.Sprint("-parallel=", concurrency())}, packages...)...)
+	args := []string{noVet, fmt.Sprint("-p=", concurrency()), fmt.Sprint("-parallel=", concurrency())}
+	return goTestWith(c, memoryTempDir(), "", append(args, packages...)...)
 }
 
 // concurrency returns how many packages, and parallel tests of each, run at a time: more than there are CPUs, because some tests mostly wait.
