@@ -12,7 +12,7 @@ import (
 // proxyLabel makes the clients of a spec reach their cluster through gRPC proxies. -ginkgo.label-filter=proxy runs all such specs.
 const proxyLabel = "proxy"
 
-// Labels for the run of a spec through the proxy: one spec of each area runs with every check, the others at night.
+// Labels for the run of a spec through the proxy: a few specs run with every check, the others at night.
 var (
 	proxyEssential = append(Label(proxyLabel), essential...)
 	proxyNightly   = Label(proxyLabel, "nightly")

@@ -31,13 +31,16 @@ var _ = Describe("the command line", func() {
 		}
 	}
 
-	itAlsoProxied("answers as recorded: keys, transactions, watches, leases, locks and elections", proxyNightly, essential, func() {
+	It("prints what etcdctl printed for keys", essential, func() {
+		replay(func(string) {}, transcript.KV)
+	})
+	itAlsoProxied("answers as recorded: keys, transactions, watches, leases, locks and elections", proxyNightly, func() {
 		replay(func(string) {}, transcript.KV, transcript.Txn, transcript.Watch, transcript.Lease, transcript.LockElect)
 	})
 	It("answers as recorded: endpoints, members and everything around", func() {
 		replay(func(string) {}, transcript.Misc)
 	})
-	itAlsoProxied("answers as recorded: users, roles and permissions, and what they refuse", proxyEssential, essential, func() {
+	itAlsoProxied("answers as recorded: users, roles and permissions, and what they refuse", Label(proxyLabel), essential, func() {
 		replay(func(string) {}, transcript.Auth)
 	})
 	It("answers as recorded: a cluster, its members and its leader, its version, and no quorum", func() {
