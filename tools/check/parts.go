@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -31,7 +32,11 @@ func checked(to level) []string {
 }
 
 func unit(c *counts, to level) error {
-	list, err := output("go", append([]string{"list", "-find"}, checked(to)...)...)
+	// On a first run, listing the packages downloads their dependencies. Compile much of the standard library meanwhile.
+	var compiling sync.WaitGroup
+	compiling.Go(func() { _, _ = output("go", "build", "net/http/httptest", "html/template", "testing") }) // go test reports any error
+	list, err := output("go", append([]string{"list"}, checked(to)...)...)
+	compiling.Wait()
 	if err != nil {
 		return err
 	}
@@ -54,8 +59,11 @@ func unitTests(c *counts, packages []string, to level) error {
 	packages = slices.DeleteFunc(packages, func(p string) bool { return !hasUnitTests(p, to) })
 	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(slowest, a), slices.Index(slowest, b)) })
 	args := []string{noVet, fmt.Sprint("-p=", concurrency()), fmt.Sprint("-parallel=", concurrency())}
-	return goTestWith(c, memoryTempDir(), "", append(args, packages...)...)
+	return goTestWith(c, unitTestEnv(), "", append(args, packages...)...)
 }
+
+// unitTestEnv returns the variables that make unit tests cheaper. Real members, in the other parts, run without them.
+func unitTestEnv() []string { return append(memoryTempDir(), lessGC) }
 
 // concurrency returns how many packages, and parallel tests of each, run at a time: more than there are CPUs, because some tests mostly wait.
 func concurrency() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) + 3 }
@@ -83,7 +91,11 @@ const (
 
 func endToEnd(c *counts, to level) error {
 	filter := map[level]string{quick: essentialLabel, all: "!" + nightlyLabel}[to]
-	if err := specs(c, suite{dir: "./e2e", filter: filter, processes: parallelism, timeout: 40 * time.Minute}); err != nil || to == quick {
+	processes := parallelism
+	if to == quick {
+		processes++ // the essential specs are light
+	}
+	if err := specs(c, suite{dir: "./e2e", filter: filter, processes: processes, timeout: 40 * time.Minute}); err != nil || to == quick {
 		return err
 	}
 	if to == nightly {

@@ -30,7 +30,7 @@ func race(c *counts, to level) error {
 		packages, filter = shipped, ""
 	}
 	args := []string{noVet, "-race", "-timeout=30m", fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}
-	if err := goTestWith(c, append(memoryTempDir(), raceEnv), "", append(args, packages...)...); err != nil {
+	if err := goTestWith(c, append(unitTestEnv(), raceEnv), "", append(args, packages...)...); err != nil {
 		return err
 	}
 	return specs(c, suite{dir: "./e2e", filter: filter, processes: parallelism, timeout: time.Hour, env: []string{"QUOIN_E2E_RACE=1"}})

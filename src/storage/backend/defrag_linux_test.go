@@ -95,6 +95,7 @@ func TestOpenFileIsNotShrunk(t *testing.T) {
 }
 
 func TestReplacedFileShrinksAfterItsLastSnapshot(t *testing.T) {
+	useDisk(t)
 	probe, err := os.Create(t.TempDir() + "/probe")
 	check(t, err)
 	defer probe.Close()

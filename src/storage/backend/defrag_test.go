@@ -447,6 +447,7 @@ func TestReadersOutliveTheirFile(t *testing.T) {
 }
 
 func TestFilesShrinkBitByBit(t *testing.T) {
+	useDisk(t)
 	w := gomega.NewWithT(t)
 	b := open(t, Options{})
 	f, err := os.Create(filepath.Join(t.TempDir(), "file"))
@@ -492,4 +493,11 @@ func TestDefragmentOnASmallDisk(t *testing.T) {
 	_, after, err := b.Defragment(t.Context())
 	check(t, err)
 	w.Expect(after.Bytes).To(gomega.BeNumerically("<=", free))
+}
+
+// useDisk moves the test's temporary directory to a disk if tools/check has put it in memory.
+func useDisk(t *testing.T) {
+	if os.TempDir() == "/dev/shm" {
+		t.Setenv("TMPDIR", "/var/tmp")
+	}
 }

@@ -27,6 +27,9 @@ func cachedBytes(t *testing.T, f *os.File, sizeBytes int) (cached int) {
 
 func TestDirectoryKeepsCopiesOutOfThePageCache(t *testing.T) {
 	const sizeBytes = 4 * writebackLagBytes
+	if os.TempDir() == "/dev/shm" { // as under tools/check
+		t.Setenv("TMPDIR", "/var/tmp")
+	}
 	root := t.TempDir()
 	var stat unix.Statfs_t
 	if check(t, unix.Statfs(root, &stat)); stat.Type != unix.EXT4_SUPER_MAGIC && stat.Type != unix.XFS_SUPER_MAGIC {
