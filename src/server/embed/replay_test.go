@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -174,7 +175,7 @@ func (r *replay) send(t *testing.T, c *capture) (answer, error) {
 	}
 	request, err := http.NewRequestWithContext(ctx, c.Method, r.base(c.Listener)+r.translate(c.Path, false), strings.NewReader(r.translate(string(body), false)))
 	if err != nil {
-		t.Fatal(err)
+		return answer{}, err
 	}
 	for name, value := range c.RequestHeader {
 		request.Header.Set(name, r.translate(value, false))
@@ -388,28 +389,44 @@ func TestHTTPIsThatOfEtcd(t *testing.T) {
 	var captures []*capture
 	w.Expect(json.Unmarshal(file, &captures)).To(Succeed())
 	r := newReplay(t, captures)
-	for _, c := range captures {
+	lost := slices.IndexFunc(captures, func(c *capture) bool { return c.Note == "quorum lost" })
+	for _, c := range captures[:lost] {
 		r.loaded = r.loaded || c.Note == "after load"
-		if c.Note == "quorum lost" {
-			for _, s := range r.others {
-				s.Stop()
-			}
-			w.Eventually(r.target.Member.HasLeader, "30s").Should(BeFalse())
-		}
 		got, err := r.send(t, c)
-		if c.Status == 0 {
-			w.Expect(err).To(MatchError(context.DeadlineExceeded), "%s", c)
-			continue
-		}
-		if err != nil && c.Note != "undecodable message" { // the connection ends behind the headers, in etcd as well
-			t.Errorf("%s: %v", c, err)
-			continue
-		}
-		if other, ok := otherwise[c.String()]; ok {
-			w.Expect(got.status).To(Equal(other.status), other.why)
-			w.Expect(got.body).To(MatchJSON(other.body), other.why)
-			continue
-		}
+		r.check(t, c, got, err)
+	}
+
+	for _, s := range r.others {
+		s.Stop()
+	}
+	w.Eventually(r.target.Member.HasLeader, "30s").Should(BeFalse())
+	// Without a quorum, requests change nothing, and some wait for a timeout. So they are sent together.
+	captures = captures[lost:]
+	responses, errs := make([]answer, len(captures)), make([]error, len(captures))
+	var sending sync.WaitGroup
+	for i, c := range captures {
+		sending.Go(func() { responses[i], errs[i] = r.send(t, c) })
+	}
+	sending.Wait()
+	for i, c := range captures {
+		r.check(t, c, responses[i], errs[i])
+	}
+}
+
+// check compares the result of send with the capture.
+func (r *replay) check(t *testing.T, c *capture, got answer, err error) {
+	t.Helper()
+	w := NewWithT(t)
+	other, differs := otherwise[c.String()]
+	switch {
+	case c.Status == 0:
+		w.Expect(err).To(MatchError(context.DeadlineExceeded), "%s", c)
+	case err != nil && c.Note != "undecodable message": // as in etcd, that connection closes after the headers
+		t.Errorf("%s: %v", c, err)
+	case differs:
+		w.Expect(got.status).To(Equal(other.status), other.why)
+		w.Expect(got.body).To(MatchJSON(other.body), other.why)
+	default:
 		if list := r.compare(c, got); len(list) > 0 {
 			t.Errorf("%s:\n\t%s", c, strings.Join(list, "\n\t"))
 		}
