@@ -40,7 +40,7 @@ var _ = Describe("the command line", func() {
 	It("answers as recorded: endpoints, members and everything around", func() {
 		replay(func(string) {}, transcript.Misc)
 	})
-	itAlsoProxied("answers as recorded: users, roles and permissions, and what they refuse", Label(proxyLabel), essential, func() {
+	itAlsoProxied("answers as recorded: users, roles and permissions, and what they refuse", Label(proxyLabel), func() {
 		replay(func(string) {}, transcript.Auth)
 	})
 	It("answers as recorded: a cluster, its members and its leader, its version, and no quorum", func() {

@@ -51,7 +51,7 @@ func changedParts(since string) ([]part, error) {
 			if slices.ContainsFunc(files, inInterop) {
 				c.skip(interopDir, "it has changed, but is a slow suite; run `go run ./tools/check interop`")
 			}
-			return unitTests(c, append(affected, policyPackage), all)
+			return unitTests(c, append(affected, policyPackage), quick)
 		}},
 	}, nil
 }

@@ -9,9 +9,6 @@ import (
 	"strings"
 )
 
-// lessGC trades memory for CPU time in a Go program.
-const lessGC = "GOGC=400"
-
 // configureBuilds sets the environment of all go commands that the parts and their tests run. Compiling and linking take more than half
 // of a run's CPU time.
 func configureBuilds() error {
@@ -22,7 +19,7 @@ func configureBuilds() error {
 	// Stack traces need no DWARF. The standard library keeps it, because `go run` has already compiled much of it for this program.
 	flags := "-gcflags=all=-dwarf=false -gcflags=std= "
 	if _, err := exec.LookPath("env"); err == nil {
-		flags += "'-toolexec=env " + lessGC + "' " // only for the compiler, the linker and vet
+		flags += "'-toolexec=env GOGC=400' " // only for the compiler, the linker and vet
 	}
 	cgo, err := output("go", "env", "CGO_ENABLED")
 	hasCgo = cgo == "1"

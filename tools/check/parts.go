@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// shipped matches every package of the published modules.
+// shipped matches every package of the published modules. Those whose tests never wait come last, so that no CPU idles at the end of a run.
 var shipped = []string{
-	"quoin.dev/api/...", "quoin.dev/pkg/...", "quoin.dev/client/...", "quoin.dev/storage/...",
-	"quoin.dev/server/...", "quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...", "quoin.dev/backup/...",
+	"quoin.dev/server/...", "quoin.dev/proxy/...", "quoin.dev/backup/...", "quoin.dev/ctl/...", "quoin.dev/utl/...",
+	"quoin.dev/storage/...", "quoin.dev/client/...", "quoin.dev/pkg/...", "quoin.dev/api/...",
 }
 
 // workspace matches every package of every module in the workspace.
@@ -55,15 +55,30 @@ func hasUnitTests(pkg string, to level) bool {
 }
 
 // unitTests tests those of the packages that have unit tests.
-func unitTests(c *counts, packages []string, to level) error {
+func unitTests(c *counts, packages []string, to level) (err error) {
 	packages = slices.DeleteFunc(packages, func(p string) bool { return !hasUnitTests(p, to) })
 	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(slowest, a), slices.Index(slowest, b)) })
 	args := []string{noVet, fmt.Sprint("-p=", concurrency()), fmt.Sprint("-parallel=", concurrency())}
-	return goTestWith(c, unitTestEnv(), "", append(args, packages...)...)
+	// The flag is part of the key of cached results. So only the packages that read it run again at a higher level.
+	var short, full []string
+	for _, p := range packages {
+		if to == nightly || to == all && slices.Contains(withLongTests, p) {
+			full = append(full, p)
+		} else {
+			short = append(short, p)
+		}
+	}
+	if len(short) > 0 {
+		err = goTestWith(c, unitTestEnv(), "", slices.Concat(args, []string{"-short"}, short)...)
+	}
+	if len(full) > 0 {
+		err = errors.Join(err, goTestWith(c, unitTestEnv(), "", slices.Concat(args, full)...))
+	}
+	return err
 }
 
 // unitTestEnv returns the variables that make unit tests cheaper. Real members, in the other parts, run without them.
-func unitTestEnv() []string { return append(memoryTempDir(), lessGC) }
+func unitTestEnv() []string { return append(memoryTempDir(), "GOGC=200") }
 
 // concurrency returns how many packages, and parallel tests of each, run at a time: more than there are CPUs, because some tests mostly wait.
 func concurrency() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) + 3 }
@@ -74,8 +89,11 @@ var nightlyOnly = []string{
 	"quoin.dev/quoin/tools/release/assemble", "quoin.dev/quoin/tools/release/modproxy",
 }
 
+// withLongTests lists the packages that skip tests under -short. CI's --strict reports one that is missing here.
+var withLongTests = []string{"quoin.dev/server/embed", "quoin.dev/server/internal/safety/fence", "quoin.dev/ctl/internal/valueview"}
+
 // slowest lists the packages whose tests take longest. They start first, in reverse order, so that none is left to run alone at the end.
-var slowest = []string{"quoin.dev/backup/command", "quoin.dev/ctl/command", "quoin.dev/server/member", "quoin.dev/server/embed"}
+var slowest = []string{"quoin.dev/server/member", "quoin.dev/server/embed"}
 
 // noVet stops go test from repeating some of the vet checks that lint runs on all workspace packages.
 const noVet = "-vet=off"

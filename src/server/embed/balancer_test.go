@@ -77,6 +77,9 @@ func TestBalancerSendsHTTPAfterGRPC(t *testing.T) {
 
 // Fault 113: the bodies of waiting requests must not use up the connection's window.
 func TestBalancerSendsLargePutsAtOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; with -short, TestBalancerWithHeadOfLineBlocking sends large puts")
+	}
 	for name, put := range map[string]func(*balancer) string{
 		"gRPC": func(b *balancer) string { return b.call(pb.KV_Put_FullMethodName, framed(largePut)) },
 		"JSON": func(b *balancer) string {

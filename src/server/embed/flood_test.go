@@ -146,6 +146,9 @@ func puts(t *testing.T, kv pb.KVClient, n int) []time.Duration {
 // before, are served. How much longer their requests take is printed. CVE-2026-73500 is
 // the connections that say nothing.
 func TestOthersAreServed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; with -short, other tests check the limits on connections, headers and streams")
+	}
 	s := startServing(t, settings(t))
 	before := connect(t, s.ClientAddrs()[0].String())
 	const n = 30

@@ -64,6 +64,9 @@ func TestWatchMessageIsOneChunk(t *testing.T) {
 
 // The third upload waits for memory, while the others take longer than a stalled one may.
 func TestSteadyUploadsAreNotReset(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; with -short, package budget tests which calls count as stalled")
+	}
 	t.Parallel()
 	w, cfg := NewWithT(t), settings(t)
 	cfg.Limits.MemoryBudgetBytes = 128 << 20

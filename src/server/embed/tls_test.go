@@ -177,6 +177,9 @@ func TestMemberWithCertificatesOfItsOwn(t *testing.T) {
 // CVE-2026-73500: thousands of connections that say nothing cost a bounded number of goroutines and descriptors, and others are
 // served beside them.
 func TestManySilentConnections(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; with -short, package gate tests the bound")
+	}
 	w := NewWithT(t)
 	ca := certtest.New(t, "ca")
 	s := startServing(t, secured(t, ca))

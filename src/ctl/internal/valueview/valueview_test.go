@@ -84,6 +84,9 @@ func TestHostileValues(t *testing.T) {
 		"many containers":    {envelope("v1", "Pod", bytesField(2, fill(bytesField(2, bytesField(1, "twelve bytes"))))), Kubernetes},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if testing.Short() && (name == "wide JSON" || name == "many containers") {
+				t.Skip("slow; with -short, the other wide values test the limits")
+			}
 			start := time.Now()
 			if got := checkValue(t, []byte(c.value))[0]; got != c.best {
 				t.Errorf("best format is %s, want %s", got, c.best)

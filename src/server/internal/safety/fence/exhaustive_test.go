@@ -35,6 +35,9 @@ func TestAllOrders(t *testing.T) {
 
 // A rolled-back member helps a deposed leader to commit. The next leader contradicts that entry, but cannot commit its own.
 func TestConflictLastsUnderALeaderThatCannotCommit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; with -short, TestAllOrders searches one step deep")
+	}
 	if found := (&search{steps: 2, fates: "kept copy0 kept"}).run(t, nil); found != "" {
 		t.Fatal(found)
 	}
