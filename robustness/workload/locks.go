@@ -7,7 +7,6 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/v3lockpb"
-	"quoin.dev/pkg/testwait"
 )
 
 // Locks is a workload in which clients compete for locks. The holder of a lock makes writes that are conditional on still holding it.
@@ -85,7 +84,7 @@ func (l *locker) acquireService(name string) (lock, bool) {
 	if !l.next() {
 		return lock{}, false
 	}
-	r, err := testwait.NoError(l, name)
+	r, err := l.waitFor(name)
 	if err != nil || !l.next() {
 		return lock{}, false
 	}
