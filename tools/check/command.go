@@ -18,8 +18,8 @@ func configureBuilds() error {
 	}
 	// Stack traces need no DWARF. The standard library keeps it, because `go run` has already compiled much of it for this program.
 	flags := "-gcflags=all=-dwarf=false -gcflags=std= "
-	if _, err := exec.LookPath("env"); err == nil {
-		flags += "'-toolexec=env GOGC=400' " // only for the compiler, the linker and vet
+	if env, err := exec.LookPath("env"); err == nil && !strings.ContainsAny(env, " '") {
+		flags += "'-toolexec=" + env + " GOGC=400' " // only for the compiler, the linker and vet
 	}
 	cgo, err := output("go", "env", "CGO_ENABLED")
 	hasCgo = cgo == "1"
