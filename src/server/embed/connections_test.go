@@ -48,7 +48,8 @@ func TestLeakingClientLocksNobodyOut(t *testing.T) {
 	for range s.limits.clients {
 		leak()
 	}
-	w.Eventually(leak, "30s").Should(BeNumerically(">", 20))
+	// A connection can be replaced only after up to 0.6 s of silence. Once the leak has gone on at this rate for a whole round, most are older.
+	w.Eventually(leak, "60s", "10ms").Should(BeNumerically(">", s.limits.clients))
 	w.Expect(s.limits.client.Stats().Open).To(BeNumerically("<=", s.limits.clients))
 
 	for _, url := range []string{"http://" + s.MetricsAddrs()[0].String() + "/readyz", "http://" + s.PeerAddrs()[0].String() + "/version"} {
