@@ -82,7 +82,8 @@ func Published(ctx context.Context, pkg, version string) (Spec, error) {
 	if err != nil {
 		return Spec{}, err
 	}
-	s := Spec{Package: pkg, Dir: filepath.Join(cache, "modules", pkg, version), Env: []string{"GOWORK=off", "GOFLAGS=-mod=mod"}}
+	flags := os.Getenv("GOFLAGS") + " -mod=mod" // with the caller's, so that compiled packages are shared
+	s := Spec{Package: pkg, Dir: filepath.Join(cache, "modules", pkg, version), Env: []string{"GOWORK=off", "GOFLAGS=" + flags}}
 	if err := os.MkdirAll(s.Dir, 0o755); err != nil {
 		return s, err
 	}

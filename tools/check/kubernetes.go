@@ -4,8 +4,9 @@ import "os"
 
 // These packages are tested by their own parts.
 const (
-	chartPackage      = "quoin.dev/quoin/tools/chart"
-	kubernetesPackage = "quoin.dev/quoin/e2e/kubernetes"
+	chartPackage        = "quoin.dev/quoin/tools/chart"
+	chartArchivePackage = "quoin.dev/quoin/tools/release/internal/helmchart"
+	kubernetesPackage   = "quoin.dev/quoin/e2e/kubernetes"
 )
 
 // chart lints and renders the Helm chart. The go command cannot cache the result, because it does not see the files that Helm reads.
@@ -14,7 +15,7 @@ func chart(c *counts, _ level) error {
 	if err := command("go", "test", noVet, "-count=1", "-timeout=40m", "-run=^TestLint$", chartPackage); err != nil {
 		return err
 	}
-	return goTest(c, "", noVet, "-count=1", "-parallel=1", chartPackage)
+	return goTest(c, "", noVet, "-count=1", "-parallel=1", chartPackage, chartArchivePackage)
 }
 
 // kubernetes runs the suite on a real cluster. The suite skips itself, with the reason, on a machine that cannot run one.

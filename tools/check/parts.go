@@ -50,7 +50,8 @@ func unit(c *counts, to level) error {
 
 // hasUnitTests reports whether the part unit tests a package at a level.
 func hasUnitTests(pkg string, to level) bool {
-	suite := strings.HasPrefix(pkg, "quoin.dev/quoin/e2e") || strings.HasPrefix(pkg, "quoin.dev/quoin/robustness") || pkg == chartPackage
+	suite := strings.HasPrefix(pkg, "quoin.dev/quoin/e2e") || strings.HasPrefix(pkg, "quoin.dev/quoin/robustness") ||
+		pkg == chartPackage || pkg == chartArchivePackage
 	return !suite && (to == nightly || !slices.Contains(nightlyOnly, pkg))
 }
 
