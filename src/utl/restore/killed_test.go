@@ -47,7 +47,7 @@ func TestKilled(t *testing.T) {
 func kill(t *testing.T, snapshot, dir string, lines int) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestKilled$")
-	cmd.Env = append(os.Environ(), victimDir+"="+dir, victimDir+"_FROM="+snapshot)
+	cmd.Env = append(os.Environ(), victimDir+"="+dir, victimDir+"_FROM="+snapshot, "TMPDIR="+t.TempDir()) // it cannot clean up
 	out, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())
