@@ -13,7 +13,7 @@ import (
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
-// watchLog is what a watch has delivered so far.
+// watchLog is what a watch has delivered.
 type watchLog struct {
 	revisions []int64 // one per event
 	last      client.WatchResponse
