@@ -17,8 +17,8 @@ import (
 	"quoin.dev/server/raftnode"
 )
 
-// listenFirst is how long an empty member that --initial-cluster lists alone waits to be contacted by a cluster that has grown from
-// it. Peers try every 100 ms.
+// listenFirst is the least time that an empty member that --initial-cluster lists alone waits to be contacted by a cluster that has
+// grown from it. Peers try every 100 ms.
 const listenFirst = 300 * time.Millisecond
 
 // checkForce rejects --force-new-cluster on a member that is waiting to get its data back. It would remove the members that have it.
@@ -38,9 +38,12 @@ func (m *Member) checkForce(files vfs.FS) error {
 }
 
 func (m *Member) openFence() (err error) {
-	o := fence.Options{DataDir: m.cfg.DataDir, AutoRejoin: m.cfg.Cluster.AutoRejoin}
+	o := fence.Options{
+		DataDir: m.cfg.DataDir, AutoRejoin: m.cfg.Cluster.AutoRejoin,
+		ElectionTimeout: m.cfg.Raft.ElectionTimeout, RequestTimeout: m.cfg.RequestTimeout(),
+	}
 	if len(m.dir.Founders) == 1 && m.cfg.Explicit("initial-cluster") {
-		o.Listen = listenFirst
+		o.Listen = max(listenFirst, 3*m.cfg.Raft.HeartbeatInterval)
 	}
 	if m.dir.Forgot() != "" {
 		o.Forgot = errors.New("its WAL was damaged")

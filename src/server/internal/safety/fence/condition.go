@@ -60,7 +60,7 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 	left := len(voters)
 	for _, id := range slices.Sorted(maps.Keys(f.peers)) {
 		switch p := f.peers[id]; {
-		case time.Since(p.heard) > staleAfter && (p.diverged == nil || hasLeader || peerURLs(voters, id) == nil):
+		case !f.heardLately(p) && (p.diverged == nil || hasLeader || peerURLs(voters, id) == nil):
 			// The silence of a peer ends a note about it, but no refusal.
 		case p.diverged != nil:
 			byReason[p.diverged.Error()] = append(byReason[p.diverged.Error()], describe(members, id))

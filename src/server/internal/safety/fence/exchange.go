@@ -24,17 +24,24 @@ const (
 	exchangeInterval = time.Second
 	// retryInterval is the pause after a failed attempt. It is that of the raft streams.
 	retryInterval = 100 * time.Millisecond
-	// exchangeTimeout is how long a peer may stay silent before it counts as down. A response that comes later still counts.
-	exchangeTimeout = time.Second
-	// responseTimeout bounds an attempt. The receiver may have to sync a file and to call back.
-	responseTimeout = 5 * time.Second
-	// staleAfter is the age at which a report no longer says anything about the present.
-	staleAfter = 3 * exchangeInterval
 	// maxReportBytes is enough for hundreds of members.
 	maxReportBytes = 1 << 20
 	// maxPeers bounds the senders that are tracked.
 	maxPeers = 128
 )
+
+// silenceTimeout is how long a peer may stay silent before it counts as down. A response that comes later still counts.
+func (f *Fence) silenceTimeout() time.Duration {
+	return max(exchangeInterval, f.options.ElectionTimeout)
+}
+
+// heardLately reports whether what was last heard of a peer still describes the present.
+func (f *Fence) heardLately(p *peer) bool {
+	return time.Since(p.heard) < exchangeInterval+2*f.silenceTimeout()
+}
+
+// fresh reports whether a peer has a report that describes the present.
+func (f *Fence) fresh(p *peer) bool { return p.report != nil && f.heardLately(p) }
 
 // report is what members send each other.
 type report struct {
@@ -132,7 +139,7 @@ func (f *Fence) decodeReport(body io.Reader) (*report, error) {
 // ServeHTTP receives a report and responds with this member's.
 func (f *Fence) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(responseTimeout)) // a test's recorder has no deadlines
+	_ = control.SetReadDeadline(time.Now().Add(f.options.RequestTimeout)) // a test's recorder has no deadlines
 	r, err := f.decodeReport(request.Body)
 	if err == nil {
 		_ = control.SetReadDeadline(time.Time{})
@@ -169,7 +176,7 @@ func (f *Fence) checkSender(ctx context.Context, r *report) error {
 	f.mu.Lock()
 	p, full := f.peers[r.MemberID], len(f.peers) >= maxPeers
 	known := p != nil && p.report != nil && p.report.Directory.Process() == r.Directory.Process()
-	connected := p != nil && p.admission != nil && !p.unreachable && time.Since(p.heard) < staleAfter
+	connected := p != nil && p.admission != nil && !p.unreachable && f.heardLately(p)
 	f.mu.Unlock()
 	switch {
 	case p == nil && full:
@@ -179,7 +186,7 @@ func (f *Fence) checkSender(ctx context.Context, r *report) error {
 	}
 	urls := peerURLs(f.Members(), r.MemberID)
 	for _, url := range urls {
-		ctx, cancel := context.WithTimeout(ctx, exchangeTimeout/time.Duration(len(urls))) // one that hangs must not hide the next
+		ctx, cancel := context.WithTimeout(ctx, f.silenceTimeout()/time.Duration(len(urls))) // one that hangs must not hide the next
 		roster, err := f.Peers.Members(ctx, url)
 		cancel()
 		if err != nil || roster.ClusterID != f.clusterID {
@@ -206,7 +213,7 @@ func peerURLs(members []membership.Member, id uint64) []string {
 
 // exchange sends a report to one URL of a peer, and judges by the response.
 func (f *Fence) exchange(ctx context.Context, id uint64, url string) error {
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	ctx, cancel := context.WithTimeout(ctx, f.options.RequestTimeout)
 	defer cancel()
 	body, err := f.reportFor(ctx, id)
 	if err != nil {

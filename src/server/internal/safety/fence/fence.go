@@ -42,6 +42,8 @@ type Options struct {
 	DataDir string
 	// AutoRejoin lets a lost member rejoin. Without it the member exits.
 	AutoRejoin bool
+	// ElectionTimeout is raft's. RequestTimeout bounds one exchange, in which the receiver may sync a file and call back.
+	ElectionTimeout, RequestTimeout time.Duration
 	// Listen is how long a blank member waits to be contacted before it votes. A cluster that has grown from this member alone is
 	// not in its flags, so it cannot ask.
 	Listen time.Duration
@@ -130,9 +132,6 @@ type peer struct {
 	// served identifies its last request for a snapshot, unless that transfer has failed.
 	served uint64
 }
-
-// fresh reports whether the peer has a report that describes the present.
-func (p *peer) fresh() bool { return p != nil && p.report != nil && time.Since(p.heard) < staleAfter }
 
 // admission is the permission of one process.
 type admission struct {

@@ -12,8 +12,9 @@ import (
 	"quoin.dev/server/internal/cluster/peerhttp"
 )
 
-// admitTimeout is how long a connection waits for the exchange of reports that decides about it.
-const admitTimeout = 2 * exchangeTimeout
+// admitTimeout is how long a connection waits for the exchange of reports that decides about it. The exchange continues, and a
+// later connection uses its result.
+const admitTimeout = 2 * exchangeInterval
 
 var (
 	errFenced     = errors.New("this member is currently excluded from the cluster")

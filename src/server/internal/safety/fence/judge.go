@@ -119,7 +119,7 @@ func (f *Fence) vindicated(voters []membership.Member) bool {
 	sharing, leads := 1, false
 	for id, p := range f.peers {
 		switch {
-		case !p.fresh():
+		case !f.fresh(p):
 		case p.diverged != nil || !p.report.History.Holds(f.state.History.Committed()):
 			if p.report.Leads { // even if it has yet to commit the entries that differ
 				return false

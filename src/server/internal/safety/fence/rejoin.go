@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -68,7 +67,7 @@ func (f *Fence) advanceRejoin(members []membership.Member) error {
 // etcdAmong describes a voter that does not take part in this protocol, or returns "".
 func (f *Fence) etcdAmong(members []membership.Member) (obstacle string) {
 	for _, m := range members {
-		if p := f.peers[m.ID]; p != nil && p.etcd && !m.IsLearner && time.Since(p.heard) < staleAfter {
+		if p := f.peers[m.ID]; p != nil && p.etcd && !m.IsLearner && f.heardLately(p) {
 			obstacle = describe(members, m.ID) + " runs etcd or an older quoin, or a proxy blocks its paths below /quoin/"
 		}
 	}
@@ -103,7 +102,7 @@ func (f *Fence) cause() error {
 // recent returns the reports that describe the present, of the peers that this member could join, by ID.
 func (f *Fence) recent() (reports []*report) {
 	for _, id := range slices.Sorted(maps.Keys(f.peers)) {
-		if p := f.peers[id]; p.fresh() && p.diverged == nil && !p.report.Rejoining {
+		if p := f.peers[id]; f.fresh(p) && p.diverged == nil && !p.report.Rejoining {
 			reports = append(reports, p.report)
 		}
 	}
@@ -170,7 +169,7 @@ func (f *Fence) serveRejoins() {
 		if p.report == nil || p.admission == nil || p.admission.process != p.report.Directory.Process() {
 			continue
 		}
-		if r := p.report.Rejoin; r != nil && r.Leader == f.id && r.Term == f.term && r.ID != p.served && time.Since(p.heard) < staleAfter {
+		if r := p.report.Rejoin; r != nil && r.Leader == f.id && r.Term == f.term && r.ID != p.served && f.heardLately(p) {
 			p.served = r.ID
 			f.Stopper.Go(func() { f.serveRejoin(id, *r) })
 		}
@@ -179,7 +178,7 @@ func (f *Fence) serveRejoins() {
 
 // serveRejoin sends a snapshot once a quorum has confirmed this leader and the requested index is applied.
 func (f *Fence) serveRejoin(id uint64, r request) {
-	ctx, cancel := context.WithTimeout(f.Stopper.Context(), responseTimeout)
+	ctx, cancel := context.WithTimeout(f.Stopper.Context(), f.options.RequestTimeout)
 	defer cancel()
 	err := f.Reads.Wait(ctx)
 	if err == nil {

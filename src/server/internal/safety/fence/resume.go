@@ -27,7 +27,7 @@ func (f *Fence) resume(members []membership.Member) {
 	longest := &report{State: f.state, Members: members, Term: f.term, Reached: f.process}
 	reports := map[uint64]*report{f.id: longest}
 	for _, id := range slices.Sorted(maps.Keys(f.peers)) {
-		if p := f.peers[id]; p.fresh() && p.diverged == nil {
+		if p := f.peers[id]; f.fresh(p) && p.diverged == nil {
 			if reports[id] = p.report; longest.History.End().Before(p.report.History.End()) {
 				longest = p.report
 			}

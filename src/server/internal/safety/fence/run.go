@@ -56,7 +56,7 @@ func (f *Fence) Run() {
 
 // settle lets this member vote once every peer has responded or is down. A blank member waits again if a peer that was down starts.
 func (f *Fence) settle(members []membership.Member) {
-	waited, timeout := time.Since(f.started), exchangeTimeout
+	waited, timeout := time.Since(f.started), f.silenceTimeout()
 	blank := f.state.Blank()
 	if f.settled && !blank || blank && waited < f.options.Listen {
 		return
@@ -67,7 +67,7 @@ func (f *Fence) settle(members []membership.Member) {
 		switch p := f.peers[m.ID]; {
 		case p == nil:
 		case p.starting && blank:
-			pending, timeout = true, startingTimeout
+			pending, timeout = true, max(timeout, startingTimeout)
 		case !p.contacted:
 			pending = true
 		}
