@@ -1,25 +1,18 @@
 package sim
 
 import (
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"time"
 )
 
 // playFork gives a majority the same volume state, and lets it serve before the others return. Nothing can prevent that second history, so
-// the majority keeps serving, unless its copies are too old to compare, and the others keep their data and stay out. The cluster may age at
-// any stage.
+// the majority keeps serving, and the others keep their data and stay out. The cluster may age at any stage.
 func (w *world) playFork() {
 	d := w.runUntilOutage()
 	if d == nil {
 		return
 	}
 	all := shuffled(w.machines)
-	// Known limit: a member that is only behind may learn of a rollback from a diverged peer. It then accuses the majority of that
-	// rollback, and the majority stops serving. So the members that ran last are the ones that return.
-	latest := len(d.epochs) - 1
-	slices.SortStableFunc(all, func(a, b *machine) int { return d.lastUp(a, latest) - d.lastUp(b, latest) })
 	majority, others := all[:len(all)/2+1], all[len(all)/2+1:]
 	shared := volumeState{kind: anyOf(wiped, rolledBack, rolledBack, restored), bump: anyOf[uint64](0, 0, 1000)}
 	for _, m := range majority {
@@ -45,15 +38,10 @@ func (w *world) playFork() {
 			w.age(majority)
 		}
 		release(others...)
-		time.Sleep(around(2 * lineageExchangeTime))
-		if d.hasUntraceableCopy() { // the majority may stop serving, but both histories must survive
-			time.Sleep(stabilizeTime)
-			written := maps.Clone(second.written)
-			maps.Copy(written, d.survivingWrites())
-			served, serving := d.readAll()
-			d.checkRecoverable(serving, missingKeys(served, written))
-			return
+		if rand.IntN(2) == 0 { // the others meet each other first
+			injectAll("pause", majority, injection{duration: lineageExchangeTime})
 		}
+		time.Sleep(around(2 * lineageExchangeTime))
 		if !second.write(majority) || !second.expectServed(majority) {
 			return
 		}

@@ -77,11 +77,11 @@ func (p *process) runMember() (damaged bool) {
 	serving, stopServing := context.WithCancel(context.Background())
 	defer stopServing()
 	fatal := func(err error) {
-		if damage.As(err) == nil {
+		if damage.As(err) == nil && !errors.Is(err, member.ErrStartOver) {
 			p.fail(err)
 			return
 		}
-		p.logger.Info("sim: found damage", zap.Error(err))
+		p.logger.Info("sim: stopping the member", zap.Error(err))
 		stopServing()
 	}
 	running, err := member.Start(p.memberOptions(fatal))

@@ -41,7 +41,7 @@ func unit(c *counts, to level) error {
 		return err
 	}
 	if to == nightly {
-		if err := errors.Join(os.Setenv("QUOIN_SALVAGE_SEEDS", "200"), os.Setenv("QUOIN_FENCE_STEPS", "2")); err != nil { // the tests inherit them
+		if err := errors.Join(os.Setenv("QUOIN_SALVAGE_SEEDS", "200"), os.Setenv("QUOIN_FENCE_STEPS", "3")); err != nil { // the tests inherit them
 			return err
 		}
 	}
@@ -60,6 +60,9 @@ func unitTests(c *counts, packages []string, to level) (err error) {
 	packages = slices.DeleteFunc(packages, func(p string) bool { return !hasUnitTests(p, to) })
 	slices.SortStableFunc(packages, func(a, b string) int { return -cmp.Compare(slices.Index(slowest, a), slices.Index(slowest, b)) })
 	args := []string{noVet, fmt.Sprint("-p=", concurrency()), fmt.Sprint("-parallel=", concurrency())}
+	if to == nightly {
+		args = append(args, "-timeout=2h") // for the exhaustive search of package fence
+	}
 	// The flag is part of the key of cached results. So only the packages that read it run again at a higher level.
 	var short, full []string
 	for _, p := range packages {

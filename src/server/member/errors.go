@@ -1,6 +1,8 @@
 package member
 
 import (
+	"errors"
+
 	"quoin.dev/server/corrupt"
 	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/internal/cluster/clusterversion"
@@ -45,6 +47,9 @@ var (
 	// ErrUnconfirmed means that a peer has other data, and too few members respond to tell which is right. It clears when they do.
 	ErrUnconfirmed = corrupt.ErrUnconfirmed
 )
+
+// ErrStartOver is a fatal error after which the caller should stop the member and start it again.
+var ErrStartOver = errors.New("member: this member lost its data and bootstrapped before its cluster reached it; it rejoins at its next start")
 
 // Errors of membership changes.
 var (

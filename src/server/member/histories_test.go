@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 
@@ -44,8 +45,9 @@ func TestFirstMemberDoesNotServeASecondCluster(t *testing.T) {
 		c.wipe(t, 0)
 		c.start(t, 0)
 		c.members[0].put(t, "a", "split")
-		c.start(t, 1, 2)
-		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrDiverged))
+		c.launch(t, 1)
+		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrDiverged), "the witness needs no quorum")
+		c.start(t, 2)
 		expectServes(t, c.members[1], "a", "1")
 
 		c.stopAll()
@@ -131,6 +133,43 @@ func TestElectionsDoNotEraseADivergence(t *testing.T) {
 		w.Expect(c.members[2].NotFounded()).To(MatchError(ErrDiverged))
 		expectServes(t, c.members[0], "only", "")
 	})
+}
+
+// The witness has seen later runs of both copies, but no later entry.
+func TestWitnessOfARollbackJoinsTheQuorumThatHasServedSince(t *testing.T) {
+	t.Parallel()
+	for _, restarted := range []bool{false, true} {
+		runSimulated(t, fmt.Sprint("restarted=", restarted), func(t *testing.T) {
+			c := newTrio(t, nil)
+			c.start(t, 0, 1, 2)
+			c.members[2].put(t, "a", "old")
+			expectServes(t, c.members[0], "a", "old")
+			c.stopAll()
+			for i := range 2 {
+				older := t.TempDir()
+				copyDir(t, c.cfgs[i].DataDir, older)
+				for _, j := range []int{i, 2} {
+					c.behindProxy(t, j, http.StatusGatewayTimeout, func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/raft") })
+				}
+				time.Sleep(5 * time.Second)
+				NewWithT(t).Expect(c.members[2].fence.State().Peers[c.members[i].id].Runs).To(HaveLen(2))
+				c.stopAll()
+				c.cfgs[i].DataDir = older
+			}
+			c.start(t, 0, 1)
+			c.members[0].put(t, "a", "new")
+			if restarted {
+				c.stopAll()
+				c.launch(t, 0)
+				c.launch(t, 1)
+			}
+			c.launch(t, 2)
+			for _, m := range c.members {
+				expectServes(t, m, "a", "new")
+				NewWithT(t).Expect(m.fence.State().Directory.Incarnation).To(BeZero(), "it was never fenced")
+			}
+		})
+	}
 }
 
 func TestCopiesFromDifferentTimesResume(t *testing.T) {

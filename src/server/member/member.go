@@ -229,6 +229,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		func() { m.budget.Run(ctx) },
 		m.fence.Run,
 		func() { m.publisher.Run(m.ready) },
+		m.recordServed,
 		m.settleRepairs,
 		m.versions.Run,
 		m.reconfig.AutoPromote,

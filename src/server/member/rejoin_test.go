@@ -352,3 +352,24 @@ func TestEmptiedFirstMemberOfAGrownClusterRejoins(t *testing.T) {
 		}
 	})
 }
+
+func TestEmptiedFirstMemberRejoinsWhenItsPeersComeLate(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := grownTrio(t)
+		c.members[0].put(t, "a", "1")
+		c.stopAll()
+		c.wipe(t, 0)
+		failed := make(chan error, 1)
+		c.attach(0, startWith(t, Options{Config: c.cfgs[0], Fatal: func(err error) { failed <- err }}))
+		w.Eventually(c.members[0].Ready(), soon).Should(BeClosed())
+		c.launch(t, 1)
+		w.Eventually(failed, soon).Should(Receive(MatchError(ErrStartOver)))
+		c.stop(0)
+		c.launch(t, 0)
+		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrRejoining))
+		c.launch(t, 2)
+		expectServes(t, c.members[0], "a", "1")
+		w.Expect(c.members[0].repairs.Status().Found).To(BeEmpty(), "nothing was damaged")
+	})
+}

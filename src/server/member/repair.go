@@ -83,13 +83,12 @@ func (m *Member) settleRepairs() {
 		return
 	}
 	m.aside.Settle()
-	if m.dir.Forgot() == "" {
-		return
-	}
 	if err := m.dir.EndRejoin(); err != nil {
 		m.logger.Warn("failed to record a repair", zap.Error(err))
 	}
-	m.repairs.Repaired()
+	if m.dir.Forgot() != "" {
+		m.repairs.Repaired()
+	}
 }
 
 // newRepairServer returns the handler through which damaged peers get this member's database.

@@ -1,6 +1,8 @@
 package member
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -72,8 +74,38 @@ func (m *Member) wireFence() {
 		IsPeer:       func(id uint64) bool { return m.dir.Accepts(id) && !m.store.Cluster().IsRemoved(id) },
 		Backlogged:   func() bool { return m.monitor.Backlogged() },
 		SendSnapshot: func(message *raftpb.Message) { m.snapshots.Send(message) },
+		OnSplit:      m.abandonIfUnused,
 		OnFatal:      m.fatal,
 	}
+}
+
+// recordServed tells the fence when the member has become part of a quorum.
+func (m *Member) recordServed() {
+	if m.stopper.Await(context.Background(), m.ready) == nil {
+		m.fence.SetServed()
+	}
+}
+
+// abandonIfUnused gives up a cluster of one that this member has bootstrapped by accident, if no client has changed it. So a peer
+// that comes later than listenFirst still makes the member rejoin.
+func (m *Member) abandonIfUnused(cluster []membership.Member) {
+	if !m.cfg.Cluster.AutoRejoin || !m.unused() {
+		return
+	}
+	var err error
+	if m.node.Stop(); m.unused() { // a write may have been in flight
+		err = m.dir.Abandon(m.id, m.clusterID, cluster)
+	}
+	m.fatal(cmp.Or(err, ErrStartOver))
+}
+
+func (m *Member) unused() bool {
+	m.store.LockApply()
+	defer m.store.UnlockApply()
+	s, _ := m.store.Current()
+	revision, err := m.store.Revision()
+	return err == nil && revision == lineage.Empty.Revision && s.Leases.Len() == 0 && len(s.Members.Members()) == 1 &&
+		len(s.Auth.View().Users())+len(s.Auth.View().Roles()) == 0
 }
 
 // activeSince returns since when a peer has been connected. A rejoining one counts as down, since no quorum can rely on it.

@@ -16,7 +16,7 @@ import (
 const pausePoll = 500 * time.Millisecond
 
 // errStartOver makes the process stop the member and start it again.
-var errStartOver = errors.New("the member was removed or paused")
+var errStartOver = errors.New("the member was removed or paused, or has to rejoin")
 
 func (p *process) auto() bool { return p.cfg.Cluster.InitialClusterState == config.ClusterStateAuto }
 

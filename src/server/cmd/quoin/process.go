@@ -150,6 +150,10 @@ func (p *process) serve(ctx context.Context, server *embed.Server) error {
 		p.log.Info("quoinutl has requested a pause; stopping the member")
 		return errStartOver
 	case err := <-server.Failed():
+		if errors.Is(err, member.ErrStartOver) {
+			p.log.Warn("restarting the member", zap.Error(err))
+			return errStartOver
+		}
 		return err
 	}
 	return nil

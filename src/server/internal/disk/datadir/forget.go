@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -61,14 +62,23 @@ func (d *Damage) Forget(clusterID uint64, members []membership.Member) error {
 	if err := d.checkUnlocked(); err != nil {
 		return err
 	}
-	body, err := json.Marshal(rejoinRecord{
+	return rejoinRecord{
 		MemberID: d.Claim.MemberID, ClusterID: clusterID, Incarnation: d.Claim.Directory.Incarnation, Members: members,
 		WALDir: walDirSetting(d.s.cfg), Finding: d.Found.Finding(),
-	})
+	}.write(d.s.fsys, d.s.cfg)
+}
+
+// Abandon is like Forget, for an intact directory that holds nothing of value. Raft must have stopped.
+func (d *Dir) Abandon(memberID, clusterID uint64, members []membership.Member) error {
+	return rejoinRecord{MemberID: memberID, ClusterID: clusterID, Members: members, WALDir: walDirSetting(d.Config)}.write(d.FS, d.Config)
+}
+
+func (r rejoinRecord) write(fsys vfs.FS, cfg *config.Config) error {
+	body, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	return layout.Forget.Write(d.s.fsys, d.s.cfg.MemberDir(), fmt.Appendf(nil, "%s\n%s", checksumLine(body), body))
+	return layout.Forget.Write(fsys, cfg.MemberDir(), fmt.Appendf(nil, "%s\n%s", checksumLine(body), body))
 }
 
 // completeForget carries out what Forget has decided, if anything.
@@ -88,7 +98,7 @@ func (d *Dir) completeForget() error {
 	if err := d.syncMarkers(); err != nil {
 		return err
 	}
-	set, err := d.Aside.Begin(damage.WAL, record.Finding)
+	set, err := d.Aside.Begin(damage.WAL, cmp.Or(record.Finding, "the member bootstrapped an empty second cluster"))
 	if err != nil {
 		return err
 	}
@@ -163,6 +173,9 @@ func (d *Dir) Forgot() string {
 
 // EndRejoin records that the member has its data back, from the next start on.
 func (d *Dir) EndRejoin() error {
+	if d.rejoin == nil {
+		return nil
+	}
 	if err := layout.Rejoin.Remove(d.FS, d.Config.MemberDir()); err != nil {
 		return fmt.Errorf("member: %w", err)
 	}

@@ -55,10 +55,7 @@ type report struct {
 	Acked map[uint64]uint64 `json:"acked,omitempty"`
 	// Replaced is Fence.replaced. Seen echoes it from the receiver's last report.
 	Replaced uint64 `json:"replaced,omitempty"`
-	Seen     struct {
-		Process  uint64 `json:"process"`
-		Replaced uint64 `json:"replaced"`
-	} `json:"seen"`
+	Seen     seen   `json:"seen"`
 	// Reached is the receiver's process that last responded at its peer URL.
 	Reached uint64 `json:"reached,omitempty"`
 	// Disputed means that the sender is in the condition health.Disputed.
@@ -67,6 +64,12 @@ type report struct {
 	Backlogged bool `json:"backlogged,omitempty"`
 	// Rejoin asks the leader for a snapshot.
 	Rejoin *request `json:"rejoin,omitempty"`
+}
+
+// seen is the value of Fence.replaced in a process.
+type seen struct {
+	Process  uint64 `json:"process"`
+	Replaced uint64 `json:"replaced"`
 }
 
 // name returns the sender's name and ID, for messages.
@@ -99,8 +102,8 @@ func (f *Fence) newReport(id uint64) *report {
 		r.Rejoin = f.rejoin
 	}
 	if p := f.peers[id]; p != nil {
-		if r.Reached = p.reached; p.report != nil && p.admission != nil {
-			r.Seen.Process, r.Seen.Replaced = p.report.Directory.Process(), p.report.Replaced
+		if r.Reached = p.reached; p.admission != nil {
+			r.Seen = p.seen
 		}
 	}
 	f.mu.Unlock()

@@ -11,7 +11,7 @@
 //
 // A lost member exchanges no raft messages. It keeps its member ID, so the quorum never shrinks, and the leader's snapshot
 // (rejoin.go) restores everything that it has ever acknowledged. If rollbacks leave no quorum, resume.go applies. Peers without
-// this protocol, such as etcd, are trusted as before.
+// this protocol, such as etcd, are trusted as before. README.md explains the protocol by example.
 package fence
 
 import (
@@ -70,6 +70,8 @@ type Deps struct {
 	Backlogged func() bool
 	// SendSnapshot starts a transfer. The caller reports its result to SnapshotSent.
 	SendSnapshot func(*raftpb.Message)
+	// OnSplit is called, in its own goroutine, when this member turns out to have bootstrapped beside the cluster that it belongs to.
+	OnSplit func(members []membership.Member)
 	// OnFatal is called when the member cannot continue.
 	OnFatal func(error)
 }
@@ -110,6 +112,9 @@ type Fence struct {
 	rejoin             *request
 	restoring          bool // the snapshot that rejoin asks for has arrived
 	notes              []error
+	// splitFrom is the member list for OnSplit, and splitReported is set once that has been called.
+	splitFrom     []membership.Member
+	splitReported bool
 }
 
 // peer is what this process knows about another member.
@@ -125,6 +130,8 @@ type peer struct {
 	etcd, unreachable, starting bool
 	// reached is the process that last responded at its peer URL.
 	reached uint64
+	// seen is the last of its reports from which this member has learned about third members.
+	seen seen
 	// diverged and forgot are the verdicts that keep it out.
 	diverged, forgot error
 	// admission lets a process exchange raft messages with this member. It is nil if none may.
@@ -266,6 +273,17 @@ func (f *Fence) SetTied(tied bool) {
 	}
 	f.mu.Unlock()
 	_ = f.flush(f.Stopper.Context(), false)
+}
+
+// SetServed records that a quorum has committed a proposal of this process, and that it is applied here.
+func (f *Fence) SetServed() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.state.Rejoining {
+		f.state.Directory = f.state.Directory.Serving()
+		f.edits++
+		f.pokeAll()
+	}
 }
 
 // CheckPeers returns an error if a voting peer would keep another member from rejoining.

@@ -43,7 +43,11 @@ func (f *Fence) receive(r *report) {
 	p.report, p.heard, p.contacted, p.etcd, p.starting, p.forgot = r, time.Now(), true, false, false, nil
 	own := f.current()
 	defer own.Pin(&r.State)
-	if p.diverged = diverged(own, members, r); p.diverged != nil {
+	if p.diverged = diverged(own, members, r); p.diverged == nil && own.KeepApart(&r.State) {
+		p.diverged = lineage.Diverged(own, &r.State)
+		f.edits++
+	}
+	if p.diverged != nil {
 		p.dismiss()
 		f.judgeSplit(r, members)
 		return
@@ -61,6 +65,10 @@ func (f *Fence) receive(r *report) {
 		f.learned(own.LearnLost(&r.State))
 		return
 	}
+	if lineage.Outlived(&r.State, own) {
+		own.Peers[r.MemberID] = r.Directory
+		f.learned(lineage.Replaced)
+	}
 	if own.Outdates(&r.State) {
 		return
 	}
@@ -68,6 +76,9 @@ func (f *Fence) receive(r *report) {
 		return
 	}
 	f.learned(own.Learn(&r.State, func(id uint64) bool { return !removed[id] }))
+	if !own.Behind(&r.State) {
+		p.seen = seen{r.Directory.Process(), r.Replaced}
+	}
 	if f.state.Conflict == "" && !own.Peers[r.MemberID].Lost {
 		f.admit(p, r.Directory.Process())
 	}
@@ -102,15 +113,20 @@ func diverged(own *lineage.State, members []membership.Member, r *report) error 
 	return nil
 }
 
-// judgeSplit fences this member if a diverged peer leads a cluster that has grown from it. Having forgotten the members that were
-// added, this one has a quorum of its own, and both would serve.
+// judgeSplit fences this member if a diverged peer belongs to a cluster that has grown from it. Having forgotten the members that were
+// added, this one has a quorum of its own, and both would serve. Unless the peer leads, that quorum must be a minority of the peer's
+// voters: one that has added members of its own has replaced the old cluster.
 func (f *Fence) judgeSplit(r *report, members []membership.Member) {
 	_, met := r.Peers[f.id]
-	grown := slices.ContainsFunc(votersOf(r.Members), func(m membership.Member) bool {
+	theirs := votersOf(r.Members)
+	grown := slices.ContainsFunc(theirs, func(m membership.Member) bool {
 		return peerURLs(members, m.ID) == nil && (met || m.ID == r.MemberID)
 	})
-	if r.Leads && peerURLs(r.Members, f.id) != nil && grown && lineage.Accidental(&f.state, &r.State) {
-		f.contradict(fmt.Sprintf("%s leads the cluster that this member belonged to before it lost its data and started a second one", r.name()), true)
+	ours := slices.DeleteFunc(votersOf(members), func(m membership.Member) bool { return !hasServed(members, m.ID) })
+	minority := len(ours) <= len(theirs)/2 && !slices.ContainsFunc(ours, func(m membership.Member) bool { return peerURLs(theirs, m.ID) == nil })
+	if (r.Leads || minority) && peerURLs(r.Members, f.id) != nil && grown && lineage.Accidental(&f.state, &r.State) {
+		f.contradict(fmt.Sprintf("%s is in the cluster that this member belonged to before it lost its data and started a second one", r.name()), true)
+		f.splitFrom = r.Members
 	}
 }
 
@@ -165,7 +181,9 @@ func (f *Fence) judgeSelf(r *report) {
 	if r.Blank() && !own.Blank() {
 		return // what it has seen may belong to another history
 	}
-	if err := lineage.Forgot(own, &r.State, hasServed(r.Members, f.id), true); err != nil {
+	// A leader of this history that rejects this member has a quorum without it.
+	stands := lineage.Outlived(own, &r.State) && !(r.Leads && r.History.Follows(own.History))
+	if err := lineage.Forgot(own, &r.State, hasServed(r.Members, f.id), true); err != nil && !stands {
 		f.lose(fmt.Errorf("%w, according to %s", err, r.name()))
 		return
 	}

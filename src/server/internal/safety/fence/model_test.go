@@ -4,6 +4,7 @@ package fence
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -19,8 +20,25 @@ import (
 	"quoin.dev/server/raftnode"
 )
 
-// The model runs three real fences around a minimal raft, in which an election or a round of replication is one step. It has one
+// The model runs up to five real fences around a minimal raft, in which an election or a round of replication is one step. It has one
 // goroutine, so the race detector would only slow it down.
+
+const maxNodes = 5
+
+// set has a bit for each node, by its index.
+type set uint8
+
+func (s set) has(n *node) bool { return s&n.bit() != 0 }
+func (s set) size() int        { return bits.OnesCount8(uint8(s)) }
+
+func (s set) String() (text string) {
+	for i := range maxNodes {
+		if s&(1<<i) != 0 {
+			text += fmt.Sprint(i + 1)
+		}
+	}
+	return "{" + text + "}"
+}
 
 // write identifies a log entry. The empty entries of leaders, and the bootstrap, are 0.
 type write int
@@ -39,7 +57,7 @@ type volume struct {
 	stored       *lineage.State
 	// version counts the changes, and seen holds the version at which each peer was last met. Only the checks read them.
 	version int
-	seen    [3]int
+	seen    [maxNodes]int
 }
 
 func newVolume(origin lineage.Origin) volume {
@@ -66,8 +84,13 @@ type node struct {
 	f     *Fence
 	id    uint64
 	leads bool
-	match [3]uint64
+	match [maxNodes]uint64
+	// members is the whole cluster. started is the last write before this process, or -1 once it has served.
+	members []membership.Member
+	started write
 }
+
+func (n *node) bit() set { return 1 << (n.id - 1) }
 
 func (n *node) Leader() uint64 {
 	if n.leads {
@@ -79,7 +102,10 @@ func (n *node) Leader() uint64 {
 func (n *node) Status() (s raft.Status) {
 	if n.leads {
 		s.RaftState, s.HardState = raft.StateLeader, &raftpb.HardState{Term: new(n.term)}
-		s.Progress = map[uint64]tracker.Progress{1: {Match: n.match[0]}, 2: {Match: n.match[1]}, 3: {Match: n.match[2]}}
+		s.Progress = map[uint64]tracker.Progress{}
+		for i, m := range n.members {
+			s.Progress[m.ID] = tracker.Progress{Match: n.match[i]}
+		}
 	}
 	return s
 }
@@ -94,7 +120,7 @@ func (n *node) attach(f *Fence) {
 	n.f, f.settled, f.position = f, true, func() uint64 { return n.position }
 	f.Deps = Deps{
 		Logger: noLog, Health: healthy, Applied: new(applied.Index), Node: n, Backlogged: func() bool { return false },
-		Members: func() []membership.Member { return three }, IsPeer: func(uint64) bool { return true },
+		Members: func() []membership.Member { return n.members }, IsPeer: func(uint64) bool { return true },
 	}
 }
 
@@ -106,8 +132,8 @@ func (n *node) saved() volume {
 }
 
 // start runs a new process on a volume, whose log is compacted up to the commit index.
-func (n *node) start(v volume) {
-	*n = node{volume: v, id: n.id}
+func (w *world) start(n *node, v volume) {
+	*n = node{volume: v, id: n.id, members: n.members, started: w.writes}
 	n.version++
 	log := raft.NewMemoryStorage()
 	_ = log.ApplySnapshot(snapshot(0, v.log[v.commit-1].term, v.commit).GetSnapshot())
@@ -141,6 +167,11 @@ func (n *node) persist(m *raftpb.Message) {
 	n.position, n.version = n.position+1, n.version+1
 	m.Term, m.Commit = new(n.term), new(n.commit)
 	n.f.Appending(m)
+	// Any write after the start stands for the entry in which the member publishes its client URLs.
+	if n.started >= 0 && n.log[n.commit-1].write > n.started && !n.f.state.Rejoining {
+		n.started = -1
+		n.f.SetServed()
+	}
 }
 
 func (n *node) follow(term uint64) {
@@ -152,18 +183,21 @@ func (n *node) follow(term uint64) {
 
 // world is a cluster with the facts that the checks need.
 type world struct {
-	nodes    [3]*node
-	isolated uint64 // a member that is down or cut off, or 0
-	writes   write
-	acked    []write
+	nodes  []*node
+	cutOff set // the minority side of a partition
+	writes write
+	acked  []write
 	// blind means that a quorum has lost data and cannot know it.
-	blind     bool
+	blind bool
+	// serving is the last quorum whose members have all served one history.
+	serving   set
 	flaw      flaw
 	violation string
 }
 
 func (w *world) clone() *world {
 	c := *w
+	c.nodes = slices.Clone(w.nodes)
 	for i, n := range w.nodes {
 		c.nodes[i] = n.clone()
 	}
@@ -176,7 +210,18 @@ func (w *world) violate(format string, args ...any) {
 	}
 }
 
-func (w *world) reaches(a, b *node) bool { return a != b && a.id != w.isolated && b.id != w.isolated }
+func (w *world) reaches(a, b *node) bool { return a != b && w.cutOff.has(a) == w.cutOff.has(b) }
+
+func (w *world) isQuorum(s set) bool { return s.size() > len(w.nodes)/2 }
+
+func (w *world) those(f func(*node) bool) (s set) {
+	for _, n := range w.nodes {
+		if f(n) {
+			s |= n.bit()
+		}
+	}
+	return s
+}
 
 // linked returns the members with which n exchanges raft messages.
 func (w *world) linked(n *node) (peers []*node) {
@@ -195,7 +240,12 @@ func (w *world) linked(n *node) (peers []*node) {
 
 // exchange delivers reports, and lets members rejoin, until no verdict changes.
 func (w *world) exchange() {
-	edits := func() uint64 { return w.nodes[0].f.edits + w.nodes[1].f.edits + w.nodes[2].f.edits }
+	edits := func() (sum uint64) {
+		for _, n := range w.nodes {
+			sum += n.f.edits
+		}
+		return sum
+	}
 	for round, again := 0, true; again; round++ {
 		before := edits()
 		for _, from := range w.nodes {
@@ -209,6 +259,7 @@ func (w *world) exchange() {
 				}
 			}
 		}
+		w.checkQuorumStands()
 		for _, n := range w.nodes {
 			w.rejoin(n)
 		}
@@ -220,7 +271,7 @@ func (w *world) exchange() {
 }
 
 func (w *world) rejoin(n *node) {
-	if err := n.f.advanceRejoin(three); err != nil {
+	if err := n.f.advanceRejoin(n.members); err != nil {
 		w.violate("member %d exits: %v", n.id, err)
 	}
 	if w.flaw != nil {
@@ -239,7 +290,7 @@ func (w *world) rejoin(n *node) {
 	}
 	if r.Index <= leader.commit && w.sendSnapshot(leader, n, r.Index) {
 		n.f.Applied.Advance(n.commit)
-		_ = n.f.advanceRejoin(three) // it cannot fail after the snapshot
+		_ = n.f.advanceRejoin(n.members) // it cannot fail after the snapshot
 	}
 }
 
@@ -249,8 +300,8 @@ func (w *world) elect(n *node) bool {
 	for _, p := range w.linked(n) {
 		term = max(term, p.term+1)
 	}
-	wins := func(request, response raftpb.MessageType) (won bool) {
-		m := message(request, n.id, term)
+	wins := func(request, response raftpb.MessageType) bool {
+		votes, m := n.bit(), message(request, n.id, term)
 		m.LogTerm, m.Index = new(n.end().Term), new(n.end().Index)
 		for _, p := range w.linked(n) {
 			if !p.f.Allows(m) {
@@ -259,16 +310,18 @@ func (w *world) elect(n *node) bool {
 			if request == raftpb.MsgVote {
 				p.follow(term)
 			}
-			won = won || !n.end().Before(p.end()) && n.f.Allows(message(response, p.id, term))
+			if !n.end().Before(p.end()) && n.f.Allows(message(response, p.id, term)) {
+				votes |= p.bit()
+			}
 		}
-		return won
+		return w.isQuorum(votes)
 	}
 	if n.f.Role() != raftnode.Voter || !wins(raftpb.MsgPreVote, raftpb.MsgPreVoteResp) {
 		return false
 	}
 	n.follow(term)
 	if wins(raftpb.MsgVote, raftpb.MsgVoteResp) {
-		n.leads, n.match = true, [3]uint64{}
+		n.leads, n.match = true, [maxNodes]uint64{}
 		n.append(0)
 		w.write(n)
 	}
@@ -299,7 +352,7 @@ func (w *world) deposes(p, leader *node) bool {
 	return !leader.leads
 }
 
-// replicate sends the leader's log, and commits it if one follower has it. Followers learn of that in the next round.
+// replicate sends the leader's log, and commits it if a quorum has it. Followers learn of that in the next round.
 func (w *world) replicate(leader *node) {
 	for _, p := range w.linked(leader) {
 		if w.deposes(p, leader) {
@@ -309,10 +362,13 @@ func (w *world) replicate(leader *node) {
 			leader.match[p.id-1] = leader.end().Index
 		}
 	}
-	if slices.Contains(leader.match[:], leader.end().Index) {
+	if holders := w.those(func(n *node) bool { return n == leader || leader.match[n.id-1] == leader.end().Index }); w.isQuorum(holders) {
 		leader.commit = leader.end().Index
 		leader.persist(new(raftpb.Message))
 		w.checkCommit(leader)
+		if served := holders & w.those(func(n *node) bool { return n.started < 0 }); w.isQuorum(served) {
+			w.serving = served
+		}
 		w.acked = append(slices.Clip(w.acked), leader.log[leader.commit-1].write)
 	}
 }

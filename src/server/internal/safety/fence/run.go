@@ -34,6 +34,10 @@ func (f *Fence) Run() {
 		err := f.advanceRejoin(members)
 		f.serveRejoins()
 		shown = f.show(shown, f.condition(members))
+		if cluster := f.splitFrom; cluster != nil && !f.splitReported {
+			f.splitReported = true
+			f.Stopper.Go(func() { f.OnSplit(cluster) })
+		}
 		wait := exchangeInterval
 		if !f.settled || f.restoring {
 			wait = settlePoll

@@ -29,6 +29,10 @@ type Directory struct {
 	Lost bool `json:"lost,omitempty"`
 	// Resumed is the last time that the member got its vote back without a leader.
 	Resumed Resume `json:"resumed,omitzero"`
+	// Served is the number of the last run in which a quorum committed a proposal of this member, or 0; see served.go.
+	Served uint64 `json:"served,omitempty"`
+	// Apart lists the IDs of the peers' directories that have the history from which this one was rolled back.
+	Apart []uint64 `json:"apart,omitempty"`
 }
 
 // Resume records that a rolled-back majority continued from the longest log.
@@ -103,11 +107,17 @@ func (d Directory) hasRun(f func(Run) bool) bool {
 // forked reports whether two observations cannot both be of a directory that has only moved forward.
 func forked(a, b Directory) bool { return !a.continues(b) && !b.continues(a) }
 
-// merge combines two observations of one member. If they contradict each other, it keeps own and marks it as lost.
+// merge combines two observations of one member. If they contradict each other, it keeps own, and marks it as lost unless either
+// has served since. Then they may belong to two histories, and only the member's own report can tell.
 func merge(own, other Directory) Directory {
 	newer := own
-	if other.continues(own) {
-		newer = other
+	switch {
+	case other.continues(own):
+		if newer = other; own.ID == other.ID {
+			newer.Served = max(own.Served, other.Served)
+		}
+	case forked(own, other) && (own.servedSince(other) || other.servedSince(own)):
+		return own
 	}
 	if own.Incarnation == other.Incarnation {
 		newer.Lost = own.Lost || other.Lost || forked(own, other)

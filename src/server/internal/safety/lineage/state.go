@@ -92,6 +92,10 @@ func Diverged(a, b *State) error {
 		return errors.New("the peer and this member committed different entries at the same raft index")
 	case otherLeader: // raft would take these entries for equal, committed or not
 		return errors.New("the peer and this member have entries from different leaders of one raft term")
+	case a.staysApart(b):
+		return errors.New("this member's cluster was rolled back and has served since, but the peer has data from before the rollback")
+	case b.staysApart(a):
+		return errors.New("the peer's cluster was rolled back and has served since, but this member has data from before the rollback")
 	}
 	if err := wouldLose(a, b); err != nil {
 		return fmt.Errorf("this member's data %w", err)
@@ -125,7 +129,8 @@ var ErrRestoredAlone = errors.New("was restored from a snapshot, but the other m
 
 // wouldLose returns an error if a would lose data by following b, although their committed entries agree.
 func wouldLose(a, b *State) error {
-	if seen, known := b.Peers[a.MemberID]; known && !accepts(seen, a.Directory) {
+	seen, known := b.Peers[a.MemberID]
+	if known && !accepts(seen, a.Directory) {
 		if a.JustRestored() {
 			return ErrRestoredAlone
 		}
@@ -134,7 +139,8 @@ func wouldLose(a, b *State) error {
 			return errors.New("comes from a new bootstrap or restore, but the other member's comes from an older cluster")
 		}
 	}
-	if a.History.end().Term >= b.History.end().Term || b.History.Holds(a.History.end()) && !conflict(a.History.Spans, b.History.Spans) {
+	held := b.History.Holds(a.History.end()) || known && a.Directory.unusedCopy(seen) // b may no longer list the terms of an old copy
+	if a.History.end().Term >= b.History.end().Term || held && !conflict(a.History.Spans, b.History.Spans) {
 		return nil
 	}
 	// Raft drops entries that the leader lacks, because no quorum can have acknowledged them. That does not hold if a voter of that
@@ -219,6 +225,7 @@ const (
 // that were removed.
 //
 // A member without a history of its own may be in contact with two, so it neither takes nor gives anything about third members.
+// So may one that is behind; see Behind.
 func (s *State) Learn(peer *State, member func(id uint64) bool) Change {
 	maps.DeleteFunc(s.Peers, func(id uint64, _ Directory) bool { return !member(id) })
 	if _, known := s.Peers[peer.MemberID]; !known && s.Blank() && peer.adopted() {
@@ -229,6 +236,9 @@ func (s *State) Learn(peer *State, member func(id uint64) bool) Change {
 		return change
 	}
 	s.History.Learn(peer.History)
+	if s.Behind(peer) {
+		return change
+	}
 	for id, d := range peer.Peers {
 		if id != s.MemberID && member(id) {
 			change = max(change, s.observe(id, d))
@@ -236,6 +246,10 @@ func (s *State) Learn(peer *State, member func(id uint64) bool) Change {
 	}
 	return change
 }
+
+// Behind reports whether a peer has a more up-to-date log. What that peer has seen of others belongs to its history, so s takes it
+// over only with the log. Otherwise s could carry evidence to members that have diverged from the peer, but not from s.
+func (s *State) Behind(peer *State) bool { return s.History.End().Before(peer.History.End()) }
 
 // LearnLost records that a peer has found its own directory lost, if that is the one that s knows. Any other directory was never
 // accepted here, and the known one may still come back.
