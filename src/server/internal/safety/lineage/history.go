@@ -211,12 +211,15 @@ func firstConflict(a, b []Span) int {
 
 // compareLeaders reports whether two logs are known to have a term with the same leader, and one with different leaders.
 func compareLeaders(a, b []Span) (same, different bool) {
-	for _, s := range a {
-		for _, o := range b {
-			if s.Term == o.Term && s.First == o.First && s.Sum != 0 && o.Sum != 0 {
-				same, different = same || s.Sum == o.Sum, different || s.Sum != o.Sum
+	var endA, endB int // of the last common term
+	for i, s := range a {
+		for j, o := range b {
+			if s.Term == o.Term {
+				same = same || s.First == o.First && s.Sum != 0 && s.Sum == o.Sum
+				endA, endB = i+1, j+1
 			}
 		}
 	}
-	return same, different
+	// Logs that have entries of one leader agree up to those.
+	return same, conflict(a[:endA], b[:endB])
 }

@@ -110,6 +110,7 @@ func TestDiverged(t *testing.T) {
 		"an uncommitted tail":  {member(1, 3, logOf("", 1, 2, 2, 2)), member(2, 5, logOf("", 1, 2, 2, 3, 3)), ""},
 		"a committed tail":     {member(1, 4, logOf("", 1, 2, 2, 2)), member(2, 5, logOf("", 1, 2, 2, 3, 3)), "committed different entries"},
 		"bootstrapped twice":   {member(1, 3, logOf("a", 1, 2, 2)), member(2, 4, logOf("b", 1, 2, 2, 2)), "committed different entries"},
+		"a term began twice":   {member(1, 2, logOf("", 1, 2, 2, 3)), member(2, 2, logOf("", 1, 2, 3, 3)), "different leaders"},
 		"one is blank":         {member(1, 1, logOf("", 1)), restored(member(2, 2, logOf("", 1, 2)), snapshot), ""},
 		"the same snapshot":    {restored(member(1, 1, logOf("", 1)), snapshot), restored(member(2, 2, logOf("", 1, 2)), snapshot), ""},
 		"different snapshots":  {restored(member(1, 1, logOf("", 1)), snapshot), restored(member(2, 1, logOf("", 1)), Origin{7, 2}), "starts from"},
