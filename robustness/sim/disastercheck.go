@@ -193,7 +193,5 @@ func (d *disaster) hasUntraceableCopy() bool {
 
 // mustHeal reports whether a majority has kept its volumes or must resume, and no quorum can have started another history.
 func (d *disaster) mustHeal() bool {
-	// A member that ran until the outage may have seen a commit index that no remaining log reaches.
-	ranLast := slices.ContainsFunc(d.machines, func(m *machine) bool { return d.volumeStates[m].epoch == len(d.epochs)-1 })
-	return (d.mayResume() && !ranLast && !d.hasUntraceableCopy() || d.count(kept) > len(d.machines)/2) && !d.hasUnawareQuorum()
+	return (d.mayResume() && !d.hasUntraceableCopy() || d.count(kept) > len(d.machines)/2) && !d.hasUnawareQuorum()
 }

@@ -95,7 +95,6 @@ func (f *Fence) checkHeartbeat(m *raftpb.Message) bool {
 	if m.GetCommit() <= f.state.History.Last() && (m.GetCommit() == 0 || m.GetTerm() == f.term) {
 		return true
 	}
-	f.state.Witnessed = max(f.state.Witnessed, m.GetCommit())
 	f.lose(fmt.Errorf("%w: it acknowledged raft index %d in term %d to the leader, but its raft log ends at index %d in term %d",
 		lineage.ErrRolledBack, m.GetCommit(), m.GetTerm(), f.state.History.Last(), f.term))
 	return false

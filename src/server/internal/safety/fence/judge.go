@@ -52,9 +52,6 @@ func (f *Fence) receive(r *report) {
 		f.judgeSplit(r, members)
 		return
 	}
-	if own.History.Elected() {
-		own.Witnessed = max(own.Witnessed, r.History.Commit)
-	}
 	if own.Conflict != "" && f.vindicated(votersOf(members)) {
 		own.Conflict = "" // the peers have their original data back
 		f.edits++

@@ -16,8 +16,8 @@ import (
 //  1. Whatever this member has acknowledged, and that still exists, is in the most up-to-date log. So it elects no log before that.
 //  2. No process is in a later term than the highest one reported. So it votes only after that term, and follows no earlier leader.
 //
-// It still waits for an operator if a voter is empty, or if anybody has seen commits that the longest log lacks. The right volumes
-// may only have failed to mount.
+// It still waits for an operator if a voter is empty, since its volume may only have failed to mount. It also waits if a damaged WAL
+// had commits that the longest log lacks, since they may be salvaged.
 
 // resume gives a rolled-back member its vote back, if the above holds. The caller holds mu.
 func (f *Fence) resume(members []membership.Member) {

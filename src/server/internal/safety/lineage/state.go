@@ -22,7 +22,7 @@ type State struct {
 	// VotedUpTo is the term in which the member last rejoined. It may have voted in any term up to this one.
 	VotedUpTo uint64               `json:"votedUpTo,omitempty"`
 	Peers     map[uint64]Directory `json:"peers"`
-	// Witnessed is the highest commit index that a peer with the same history has reported.
+	// Witnessed is a commit index that the member had reached before damage shortened its WAL.
 	Witnessed uint64 `json:"witnessed,omitempty"`
 	// Tracked means that this record is as old as the log, so etcd did not create the directory.
 	Tracked bool `json:"tracked,omitempty"`
