@@ -1,5 +1,9 @@
 // Package readindex makes reads linearizable: it waits until this member has applied everything that was committed when the read
-// arrived (raft thesis, section 6.4). Reads that arrive while a request to the leader is in flight share the next request.
+// arrived (raft thesis, section 6.4). Reads that arrive between two requests to the leader share the second one.
+//
+// A response is valid for every read that arrived before its request was sent. So it releases its own batch and the earlier ones, however
+// late it is, and never a later one. No token is used twice (etcd#20418). A near leader gets one request at a time. A distant one gets
+// several, so that a read waits for about one round trip instead of two.
 package readindex
 
 import (
@@ -15,12 +19,8 @@ import (
 	"quoin.dev/server/internal/base/stats"
 )
 
-const (
-	// retryInterval is how long a read index request may stay unanswered before it is sent again.
-	retryInterval = 500 * time.Millisecond
-	// responsesBuffered bounds the responses that wait for Run. Further ones are dropped, and their requests retried.
-	responsesBuffered = 64
-)
+// responsesBuffered bounds the responses that wait for Run. Further ones are dropped, and their requests retried.
+const responsesBuffered = 64
 
 // Node is the part of raftnode.Node that a Barrier uses.
 type Node interface {
@@ -49,6 +49,7 @@ type Barrier struct {
 	wake      chan struct{} // capacity 1: next has readers
 	responses chan raft.ReadState
 	stopped   chan struct{} // closed when Run has returned
+	flight    flight        // used only by Run
 
 	mu   sync.Mutex // guards next
 	next *batch
@@ -112,29 +113,85 @@ func (b *Barrier) Wait(ctx context.Context) error {
 // Run serves batches until stop is closed. timeout bounds the wait for the leader, and then the wait for the applier.
 func (b *Barrier) Run(stop <-chan struct{}, timeout time.Duration) {
 	defer close(b.stopped)
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
 	for {
+		wake := b.wake
+		if !b.schedule(timer, timeout) {
+			wake = nil
+		}
 		select {
 		case <-stop:
 			return
-		case <-b.wake:
+		case <-wake:
+			if reads := b.closeBatch(); reads != nil {
+				b.send(reads)
+			}
+		case response := <-b.responses:
+			if i := b.flight.find(response.RequestCtx); i >= 0 {
+				b.flight.observe(b.flight.requests[i].sent, time.Now())
+				b.flight.remove(i+1, func(reads *batch) { b.await(reads, response.Index, timeout) })
+			}
+		case <-b.LeaderChanged:
+			if len(b.flight.requests) > 0 { // etcd#21375
+				b.flight.forgetTokens()
+				b.send(b.closeBatch())
+			}
+		case <-timer.C:
+			b.expireOrRetry(timeout)
 		}
-		b.mu.Lock()
-		reads := b.next
-		if reads.readers == 0 {
-			b.mu.Unlock()
-			continue // the previous batch included these readers
-		}
-		b.next = &batch{done: make(chan struct{})}
-		b.mu.Unlock()
-
-		index, err := b.index(stop, timeout)
-		if err != nil {
-			b.Meter.FailedReads.Inc()
-			reads.end(err)
-			continue
-		}
-		b.await(reads, index, timeout)
 	}
+}
+
+// schedule sets timer to the next time that something is due, and reports whether a new batch may be sent now.
+func (b *Barrier) schedule(timer *time.Timer, timeout time.Duration) (maySend bool) {
+	requests := b.flight.requests
+	if len(requests) == 0 {
+		timer.Stop()
+		return true
+	}
+	age, due := time.Since(requests[len(requests)-1].sent), b.flight.spacing()
+	if maySend = age >= due; maySend {
+		due = retryInterval
+	}
+	timer.Reset(min(due-age, timeout-time.Since(requests[0].sent)))
+	return maySend
+}
+
+// expireOrRetry fails the oldest batch or sends another request, if either is due. A request must be in flight.
+func (b *Barrier) expireOrRetry(timeout time.Duration) {
+	switch requests := b.flight.requests; {
+	case time.Since(requests[0].sent) >= timeout:
+		b.Meter.FailedReads.Inc()
+		b.flight.remove(1, func(reads *batch) { reads.end(errs.ErrTimeout) })
+	case time.Since(requests[len(requests)-1].sent) >= retryInterval:
+		b.Meter.SlowReadIndexes.Inc()
+		b.send(b.closeBatch())
+	}
+}
+
+// closeBatch returns the reads that have no request yet, or nil. Later reads join a new batch.
+func (b *Barrier) closeBatch() *batch {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	reads := b.next
+	if reads.readers == 0 {
+		return nil
+	}
+	b.next = &batch{done: make(chan struct{})}
+	return reads
+}
+
+// send requests a read index for reads, which may be nil, and for all earlier batches.
+func (b *Barrier) send(reads *batch) {
+	select {
+	case <-b.LeaderChanged: // this request already goes to the new leader
+		b.flight.forgetTokens()
+	default:
+	}
+	token := binary.BigEndian.AppendUint64(nil, b.NextID())
+	b.flight.requests = append(b.flight.requests, request{token: token, sent: time.Now(), reads: reads})
+	b.Node.ReadIndex(token)
 }
 
 // await ends a batch once index is applied. The timeout matters when the disk is stalled and nothing is applied.
@@ -153,49 +210,10 @@ func (b *Barrier) await(reads *batch, index uint64, timeout time.Duration) {
 	})
 }
 
-// index requests the read index until the leader responds. Each attempt has its own token and accepts only its own response.
-// An earlier response may predate the read, for example after a pause or a leader change (etcd#20418, etcd#21375).
-func (b *Barrier) index(stop <-chan struct{}, timeout time.Duration) (uint64, error) {
-	drain(b.LeaderChanged)
-	deadline := time.NewTimer(timeout)
-	defer deadline.Stop()
-	retry := time.NewTicker(retryInterval)
-	defer retry.Stop()
-	for {
-		token := binary.BigEndian.AppendUint64(nil, b.NextID())
-		b.Node.ReadIndex(token)
-	attempt:
-		for {
-			select {
-			case a := <-b.responses:
-				if string(a.RequestCtx) == string(token) {
-					return a.Index, nil
-				}
-			case <-retry.C:
-				b.Meter.SlowReadIndexes.Inc()
-				break attempt
-			case <-b.LeaderChanged:
-				break attempt
-			case <-deadline.C:
-				return 0, errs.ErrTimeout
-			case <-stop:
-				return 0, errs.ErrStopped
-			}
-		}
-	}
-}
-
 // Respond is called by the raft core with the response to a read index request. It does not block.
 func (b *Barrier) Respond(a raft.ReadState) {
 	select {
 	case b.responses <- a:
-	default:
-	}
-}
-
-func drain(c <-chan struct{}) {
-	select {
-	case <-c:
 	default:
 	}
 }

@@ -139,8 +139,7 @@ func TestReadersShareTheNextQuestion(t *testing.T) {
 	})
 }
 
-// etcd#20418: an answer to an attempt before, late after a pause or from a leader that was, does not count, although it
-// comes from the same reader.
+// etcd#20418: a response counts only for reads that arrived before its request was sent.
 func TestAnswersToOtherAttemptsAreIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWithT(t)
@@ -157,9 +156,13 @@ func TestAnswersToOtherAttemptsAreIgnored(t *testing.T) {
 		w.Eventually(a.questions, soon).Should(Receive(&second), "no answer: it asks again")
 		w.Expect(second).NotTo(Equal(first), "with a token of its own")
 		a.reply(first, 1)
+		w.Eventually(result, soon).Should(Receive(BeNil()), "a late response counts")
+
+		result = a.read(t.Context())
+		w.Eventually(a.questions, soon).Should(Receive())
+		a.reply(first, 1)
+		a.reply(second, 1)
 		w.Consistently(result, never).ShouldNot(Receive())
-		a.reply(second, 10)
-		w.Eventually(result, soon).Should(Receive(BeNil()))
 	})
 }
 
