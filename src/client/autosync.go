@@ -18,7 +18,7 @@ import (
 	"quoin.dev/client/internal/endpoint"
 )
 
-// syncTimeout bounds one automatic synchronisation of the endpoints.
+// syncTimeout bounds one request of an automatic synchronisation of the endpoints.
 const syncTimeout = 5 * time.Second
 
 var (
@@ -35,18 +35,18 @@ func (c *Client) autoSync() {
 			return
 		case <-ticker.C:
 		}
-		ctx, cancel := context.WithTimeout(c.ctx, syncTimeout)
-		if err := c.syncIfReachable(ctx); err != nil && c.ctx.Err() == nil {
+		if err := c.syncIfReachable(c.ctx); err != nil && c.ctx.Err() == nil {
 			c.lg.Info("failed to auto-sync endpoints", zap.Error(err))
 		}
-		cancel()
 	}
 }
 
 // syncIfReachable switches to the advertised endpoints only if the client can reach the cluster through them. Members behind a
 // load balancer or in containers may advertise internal addresses.
 func (c *Client) syncIfReachable(ctx context.Context) error {
-	eps, cluster, err := c.advertised(ctx)
+	listing, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	eps, cluster, err := c.advertised(listing)
 	if err != nil || sameEndpoints(eps, c.Endpoints()) {
 		return err
 	}
@@ -63,6 +63,8 @@ func (c *Client) syncIfReachable(ctx context.Context) error {
 // http://localhost:2379 by default, which may be an unrelated server on this host. It keeps unresponsive endpoints, since they
 // may come up later.
 func (c *Client) probeEndpoints(ctx context.Context, eps []string, cluster uint64) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.connectTimeout()+syncTimeout)
+	defer cancel()
 	results := make([]error, len(eps))
 	var probes sync.WaitGroup
 	for i, ep := range eps {

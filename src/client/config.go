@@ -21,7 +21,8 @@ type Config struct {
 	// keeps its endpoints if no advertised URL responds. It falls back to the configured ones when all others are unreachable.
 	AutoSyncInterval time.Duration `json:"auto-sync-interval"`
 
-	// DialTimeout bounds each connection attempt, and the token request in New. 0 = 5 s for an attempt, no timeout for the token.
+	// DialTimeout bounds opening a connection, the wait for the member's first response on it, and the token request in New. A whole
+	// attempt, with DNS and TLS, may take four times as long. 0 = 5 s for connections, no timeout for the token.
 	DialTimeout time.Duration `json:"dial-timeout"`
 
 	// DialKeepAliveTime is the idle time after which the client pings a member. 0 = 30 s, negative = never. Lowering it below 10

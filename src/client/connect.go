@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -45,12 +47,25 @@ const (
 	connWindowBytes   = 16 << 20
 )
 
+// connectSteps counts the DNS lookup and the handshakes of TCP, TLS and HTTP/2.
+const connectSteps = 4
+
+// dialTimeout bounds one step of a connection attempt.
+func (c *Client) dialTimeout() time.Duration {
+	return or(max(c.cfg.DialTimeout, 0), defaultConnectTimeout)
+}
+
+// connectTimeout bounds an attempt that makes progress.
+func (c *Client) connectTimeout() time.Duration {
+	return connectSteps * min(c.dialTimeout(), time.Hour)
+}
+
 func (c *Client) connect(to *balance.Endpoints) (*grpc.ClientConn, error) {
 	opts := []grpc.DialOption{
 		grpc.WithUserAgent(rpctypes.UserAgent),
 		grpc.WithResolvers(to),
-		grpc.WithContextDialer(dial),
-		grpc.WithTransportCredentials(balance.NewCredentials(to, c.tlsSettings())),
+		grpc.WithContextDialer(c.dial),
+		grpc.WithTransportCredentials(balance.NewCredentials(to, c.tlsSettings(), c.dialTimeout())),
 		grpc.WithPerRPCCredentials(c.creds),
 		grpc.WithDefaultCallOptions(
 			grpc.ForceCodecV2(vtcodec.Codec{}),
@@ -60,7 +75,7 @@ func (c *Client) connect(to *balance.Endpoints) (*grpc.ClientConn, error) {
 		),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: connectBackoff, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxConnectBackoff},
-			MinConnectTimeout: or(c.cfg.DialTimeout, defaultConnectTimeout),
+			MinConnectTimeout: c.connectTimeout(),
 		}),
 		// Fixed windows disable gRPC's bandwidth estimation, which sends a ping for most responses.
 		grpc.WithInitialWindowSize(streamWindowBytes),
@@ -88,12 +103,16 @@ func (c *Client) tlsSettings() func() *tls.Config {
 }
 
 // dial opens the connection for an address in the form of endpoint.Endpoint.DialTarget.
-func dial(ctx context.Context, address string) (net.Conn, error) {
+func (c *Client) dial(ctx context.Context, address string) (net.Conn, error) {
 	network := "tcp"
 	if path, ok := strings.CutPrefix(address, "unix:"); ok {
 		network, address = "unix", path
 	}
-	return (&net.Dialer{}).DialContext(ctx, network, address)
+	conn, err := (&net.Dialer{Timeout: c.dialTimeout()}).DialContext(ctx, network, address)
+	if lookup, ok := errors.AsType[*net.DNSError](err); ok && lookup.IsTimeout {
+		return new(net.Dialer).DialContext(ctx, network, address) // slow DNS gets the rest of the attempt
+	}
+	return conn, err
 }
 
 func newLogger(cfg *zap.Config) (*zap.Logger, error) {

@@ -63,7 +63,7 @@ func (k *keepAlive) responseTimeout(first time.Duration) time.Duration {
 
 // NewLease returns a Lease on c's connection. It runs until it or the client is closed.
 func NewLease(c *Client) Lease {
-	return NewLeaseFromLeaseClient(pb.NewLeaseClient(c.conn), c, or(c.cfg.DialTimeout, defaultConnectTimeout)+time.Second)
+	return NewLeaseFromLeaseClient(pb.NewLeaseClient(c.conn), c, c.dialTimeout()+time.Second)
 }
 
 // NewLeaseFromLeaseClient returns a Lease over a generated client. c, which may be nil, supplies the retry settings.

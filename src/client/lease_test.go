@@ -126,6 +126,7 @@ func TestKeepAliveSurvivesBrokenStreams(t *testing.T) {
 		c := network.open(t, client.Config{DialTimeout: time.Minute, BackoffWaitBetween: time.Millisecond}, a, b)
 		ch := keepAlive(t, c, t.Context(), 1)
 		var at *member // that has the newest stream
+		var silent *renewal
 		either := func() *renewal {
 			t.Helper()
 			select {
@@ -147,13 +148,15 @@ func TestKeepAliveSurvivesBrokenStreams(t *testing.T) {
 			func(*renewal) { at.conns.cut() },
 			func(d *renewal) {
 				d.request(t) // and do not respond
+				silent = d
+			},
+			func(*renewal) {
 				select {
-				case <-d.ctx.Done():
+				case <-silent.ctx.Done():
 				case <-within(t).Done():
 					t.Error("a stream without responses stays open")
 				}
 			},
-			func(d *renewal) {},
 		} {
 			d := either()
 			renews(t, d, 1, longTTL)

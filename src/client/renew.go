@@ -17,6 +17,26 @@ type renewer struct {
 	stream pb.Lease_LeaseKeepAliveClient // nil while there is none
 	timer  *time.Timer
 	next   time.Time // when the timer goes off
+	late   lateStream
+	// resumed is when a late stream last responded. Its other responses are overdue too, and get time to follow.
+	resumed time.Time
+}
+
+// lateStream is a stream with an overdue response. Its member may only be slow, so it stays open next to its replacement. The first
+// of the two that responds is kept, and the other is closed.
+type lateStream struct {
+	stream pb.Lease_LeaseKeepAliveClient // nil = none
+	events chan streamEvent[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]
+	cancel context.CancelFunc
+	token  string
+	sentAt map[*keepAlive]time.Time // of its requests in flight
+}
+
+func (s *lateStream) close() {
+	if s.stream != nil {
+		s.cancel()
+		*s = lateStream{}
+	}
 }
 
 // renewLoop renews leases until there are none.
@@ -49,7 +69,11 @@ func (r *renewer) renewDue() bool {
 	if scan.idle {
 		return false
 	}
-	if scan.timedOut {
+	if scan.timedOut && now.Sub(r.resumed) >= minResponseTimeout {
+		if r.late.stream == nil {
+			r.late = lateStream{stream: r.stream, events: r.conn.events, cancel: r.conn.cancel, token: r.conn.token, sentAt: r.l.resetInFlight()}
+			r.conn.cancel = nil
+		}
 		r.reconnect(errKeepAliveTimeout)
 	}
 	r.setTimer(now.Add(max(scan.wait, minScanInterval)))
@@ -74,16 +98,39 @@ func (r *renewer) wait() bool {
 		case a.opened != nil:
 			r.stream, r.conn.token = a.opened, a.token
 		default:
+			r.late.close()
 			r.conn.tokenAccepted()
 			if due := r.l.handleResponse(a.msg); !due.IsZero() && due.Before(r.next) {
 				r.setTimer(due)
 			}
 			return false
 		}
+	case a := <-r.late.events:
+		if a.err != nil {
+			r.late.close()
+			return false
+		}
+		r.resumeLate()
+		r.l.handleResponse(a.msg)
 	case <-r.ctx.Done():
 		r.l.dropAll()
 	}
 	return true
+}
+
+// resumeLate returns to the late stream. Its responses count from when their own requests were sent.
+func (r *renewer) resumeLate() {
+	late := r.late
+	r.late, r.resumed = lateStream{}, time.Now()
+	r.conn.close()
+	r.conn.tokenAccepted()
+	r.stream, r.conn.events, r.conn.cancel, r.conn.token = late.stream, late.events, late.cancel, late.token
+	r.l.resetInFlight()
+	r.l.mu.Lock()
+	defer r.l.mu.Unlock()
+	for k, sentAt := range late.sentAt {
+		k.sentAt = sentAt
+	}
 }
 
 // reconnect opens a new stream whatever the error, since a lease is worth renewing until its deadline.
@@ -164,15 +211,18 @@ func (l *lessor) handleResponse(r *pb.LeaseKeepAliveResponse) (due time.Time) {
 	return k.due
 }
 
-// resetInFlight marks the requests that were lost with a broken stream as due again.
-func (l *lessor) resetInFlight() {
+// resetInFlight marks the requests that were lost with a broken stream as due again, and returns when they were sent.
+func (l *lessor) resetInFlight() map[*keepAlive]time.Time {
+	sentAt := map[*keepAlive]time.Time{}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, k := range l.keepAlives {
 		if !k.sentAt.IsZero() {
+			sentAt[k] = k.sentAt
 			k.sentAt, k.due = time.Time{}, time.Time{}
 		}
 	}
+	return sentAt
 }
 
 func (l *lessor) dropAll() {

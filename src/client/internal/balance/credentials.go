@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"time"
 
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -19,19 +20,22 @@ type Credentials struct {
 	plain                            credentials.TransportCredentials
 	settings                         func() *tls.Config
 	endpoints                        *Endpoints
+	timeout                          time.Duration
 }
 
-// NewCredentials returns credentials for connections to the endpoints. They call settings for each handshake with TLS.
-func NewCredentials(endpoints *Endpoints, settings func() *tls.Config) Credentials {
+// NewCredentials returns credentials for connections to the endpoints. They call settings for each handshake with TLS. timeout bounds
+// the wait for the server's first byte.
+func NewCredentials(endpoints *Endpoints, settings func() *tls.Config, timeout time.Duration) Credentials {
 	// Set no ServerName here: gRPC rejects one that differs from the authority given to grpc.WithAuthority.
-	return Credentials{credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS12}), insecure.NewCredentials(), settings, endpoints}
+	return Credentials{credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS12}), insecure.NewCredentials(), settings, endpoints, timeout}
 }
 
 // ClientHandshake implements credentials.TransportCredentials. The member's certificate must match the first of these that is
 // set: the config's ServerName, the authority from grpc.WithAuthority, the endpoint's host.
 func (c Credentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	e, _ := credentials.ClientHandshakeInfoFromContext(ctx).Attributes.Value(endpointKey{}).(endpoint.Endpoint)
-	conn = countReceived(ctx, conn)
+	_ = conn.SetReadDeadline(time.Now().Add(c.timeout)) // without it, the deadline of ctx applies
+	conn = countReceived(ctx, &awaitedConn{Conn: conn})
 	if e.Security != endpoint.TLS {
 		return c.plain.ClientHandshake(ctx, authority, conn)
 	}
@@ -58,7 +62,22 @@ func (c Credentials) Info() credentials.ProtocolInfo {
 
 // Clone implements credentials.TransportCredentials.
 func (c Credentials) Clone() credentials.TransportCredentials {
-	return Credentials{c.TransportCredentials.Clone(), c.plain.Clone(), c.settings, c.endpoints}
+	return Credentials{c.TransportCredentials.Clone(), c.plain.Clone(), c.settings, c.endpoints, c.timeout}
+}
+
+// awaitedConn clears its read deadline once the server has responded.
+type awaitedConn struct {
+	net.Conn
+	responded bool
+}
+
+func (c *awaitedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 && !c.responded {
+		c.responded = true
+		_ = c.SetReadDeadline(time.Time{})
+	}
+	return n, err
 }
 
 // handshakeError is the failure of a TLS handshake.

@@ -10,7 +10,7 @@ import (
 // gRPC makes the :scheme of requests out of the protocol; proxies refuse https on a connection without TLS.
 func TestProtocolFollowsTheEndpoints(t *testing.T) {
 	endpoints := NewEndpoints([]endpoint.Endpoint{{Security: endpoint.Plain}})
-	c := NewCredentials(endpoints, func() *tls.Config { return nil }).Clone()
+	c := NewCredentials(endpoints, func() *tls.Config { return nil }, 0).Clone()
 	if got := c.Info().SecurityProtocol; got != "insecure" {
 		t.Errorf("without TLS: %q", got)
 	}
