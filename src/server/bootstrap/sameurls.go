@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// lookupTimeout bounds the lookup of the host names that SameURLs compares.
+// lookupTimeout bounds the lookup of each host name that SameURLs compares.
 const lookupTimeout = 5 * time.Second
 
 // SameURLs reports whether two lists of URLs currently point to the same endpoints. It ignores order and trailing slashes, and a
@@ -22,8 +22,6 @@ func SameURLs(ctx context.Context, lookup func(context.Context, string) ([]strin
 	if len(a) != len(b) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
 	left := make([][]string, len(b))
 	for i, u := range b {
 		left[i] = resolvedForms(ctx, lookup, u)
@@ -62,6 +60,8 @@ func resolvedForms(ctx context.Context, lookup func(context.Context, string) ([]
 	}
 	addresses := []string{u.Hostname()}
 	if _, err := netip.ParseAddr(u.Hostname()); err != nil {
+		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+		defer cancel()
 		if addresses, err = lookup(ctx, u.Hostname()); err != nil {
 			return forms
 		}

@@ -23,7 +23,7 @@ type Resolver interface {
 	LookupHost(ctx context.Context, host string) ([]string, error)
 }
 
-// lookupTimeout bounds the total time of all DNS lookups.
+// lookupTimeout bounds the lookup of one service, or the comparison of two hosts.
 const lookupTimeout = 30 * time.Second
 
 func logger(l *zap.Logger) *zap.Logger {

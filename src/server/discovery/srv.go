@@ -33,8 +33,6 @@ var services = []struct{ name, scheme string }{{"etcd-server-ssl", "https"}, {"e
 // Founders includes a record even if its host does not resolve yet. etcd drops it, and so forms a cluster from only the hosts that
 // resolve at that moment.
 func (s SRV) Founders(ctx context.Context, self Self) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
 	var founders []string
 	var failed []error
 	own, others := false, 0
@@ -43,7 +41,9 @@ func (s SRV) Founders(ctx context.Context, self Self) (string, error) {
 		if s.Name != "" {
 			name += "-" + s.Name
 		}
-		_, records, err := s.Resolver.LookupSRV(ctx, name, "tcp", s.Domain)
+		limited, cancel := context.WithTimeout(ctx, lookupTimeout)
+		_, records, err := s.Resolver.LookupSRV(limited, name, "tcp", s.Domain)
+		cancel()
 		if err != nil {
 			failed = append(failed, fmt.Errorf("error querying DNS SRV records for _%s %w", name, err))
 			continue
@@ -100,6 +100,8 @@ func (s SRV) sameHost(ctx context.Context, a, b url.URL) bool {
 	if strings.EqualFold(a.Hostname(), b.Hostname()) {
 		return true
 	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
 	of, err := s.Resolver.LookupHost(ctx, a.Hostname())
 	if err != nil {
 		return false
