@@ -14,6 +14,7 @@ import (
 	"quoin.dev/pkg/transport"
 
 	"quoin.dev/server/gate"
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/limits/connlimit"
 )
 
@@ -91,7 +92,7 @@ func (s *Server) listenAll() (err error) {
 		how  listenOptions
 		to   *[]net.Listener
 	}{
-		{s.cfg.ListenPeerURLs, s.listenOptions("peer", s.certs.Peer(), peerGateTimeout, s.limits.peer), &s.peers},
+		{s.cfg.ListenPeerURLs, s.listenOptions("peer", s.certs.Peer(), timeouts.Scale(peerGateTimeout, s.cfg.Raft.ElectionTimeout), s.limits.peer), &s.peers},
 		{s.cfg.ListenClientURLs, clients, &s.clients.grpc},
 		{s.cfg.ListenClientHTTPURLs, clients, &s.clients.http},
 		{s.cfg.ListenMetricsURLs, metrics, &s.clients.metrics},

@@ -260,7 +260,7 @@ func (m *Member) run(resolver *net.Resolver) {
 // Stop shuts the member down: it transfers leadership if it can, stops acknowledging requests, and flushes the database.
 func (m *Member) Stop() {
 	m.stopOnce.Do(func() {
-		m.leadership.HandOver(context.Background(), m.id)
+		m.leadership.Resign()
 		m.stopper.Stop()
 		m.transport.Stop()
 		m.node.Stop()

@@ -30,7 +30,8 @@ func NewAutoCluster(o Options) (*AutoCluster, error) {
 	return autocluster.New(autocluster.Options{
 		Name: cfg.Name, InitialCluster: c.InitialCluster, Token: c.InitialClusterToken, SizeFile: c.SizeFile, Backup: c.BootstrapBackup,
 		MaxShutdownDelay: c.MaxShutdownDelay, ScaleDownWait: c.ScaleDownWait, DataDir: cfg.DataDir, WALDir: cfg.WALDir,
-		FS: o.DataFS, WALFS: o.FS, Client: &http.Client{Transport: peer.NewRoundTripper(network)}, Logger: o.Logger,
+		ElectionTimeout: cfg.Raft.ElectionTimeout,
+		FS:              o.DataFS, WALFS: o.FS, Client: &http.Client{Transport: peer.NewRoundTripper(network)}, Logger: o.Logger,
 	})
 }
 

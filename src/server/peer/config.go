@@ -82,7 +82,7 @@ type Config struct {
 	// Dialer is the network to dial through; nil = the operating system's.
 	Dialer Dialer
 
-	// DialTimeout bounds connecting, TLS included; 0 = 2 s. etcd takes 1 s plus the election timeout.
+	// DialTimeout bounds connecting and then the TLS handshake, but not DNS; 0 = 2 s. etcd takes 1 s plus the election timeout.
 	DialTimeout time.Duration
 	// ReadTimeout is how long a stream may be silent before it counts as broken; 0 = 5 s. A third of it is the period
 	// of the link heartbeats, so all members of a cluster should have about the same.

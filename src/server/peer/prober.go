@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/server/internal/base/timeouts"
 )
 
 const (
@@ -57,7 +60,9 @@ func (b *prober) run() {
 
 func (b *prober) probe() {
 	start := time.Now()
-	reply, err := b.sendProbe()
+	// The time to connect would count as distance and as clock drift.
+	connected := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { start = time.Now() }}
+	reply, err := b.sendProbe(httptrace.WithClientTrace(b.p.ctx, connected))
 	now := time.Now()
 	rtt := now.Sub(start)
 	if err != nil {
@@ -77,9 +82,9 @@ func (b *prober) probe() {
 	}
 }
 
-// sendProbe sends one probe and waits at most one interval for the response.
-func (b *prober) sendProbe() (probeReply, error) {
-	ctx, cancel := context.WithTimeout(b.p.ctx, b.interval)
+// sendProbe sends one probe and waits for the response.
+func (b *prober) sendProbe(ctx context.Context) (probeReply, error) {
+	ctx, cancel := timeouts.AfterLookup(ctx, max(b.interval, b.p.t.cfg.DialTimeout))
 	defer cancel()
 	base := b.p.urls.current()
 	req := b.p.t.client.request(ctx, http.MethodGet, base, pathProbing, nil)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/limits/rawconn"
 )
 
@@ -31,7 +32,7 @@ func NewRoundTripper(c Config) *RoundTripper {
 func newRoundTripper(c Config, readTimeout time.Duration) *RoundTripper {
 	over := func(network string) *http.Transport {
 		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, c.DialTimeout)
+			ctx, cancel := timeouts.AfterLookup(ctx, c.DialTimeout)
 			defer cancel()
 			conn, err := c.Dialer.DialContext(ctx, network, address)
 			if err != nil {
@@ -42,10 +43,14 @@ func newRoundTripper(c Config, readTimeout time.Duration) *RoundTripper {
 		return &http.Transport{
 			DialContext: dial,
 			DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+				start := time.Now()
 				conn, err := dial(ctx, network, address)
 				if err != nil {
 					return nil, err
 				}
+				// If DNS was slow here, it probably is for the peer, which looks up the names in this member's certificate.
+				ctx, cancel := context.WithTimeout(ctx, c.DialTimeout+time.Since(start))
+				defer cancel()
 				return c.handshake(ctx, conn, address)
 			},
 			// HTTP/2 would put both streams and the posts on one connection, and etcd does not speak it here.
@@ -74,8 +79,6 @@ func (c Config) handshake(ctx context.Context, conn net.Conn, address string) (n
 		settings = settings.Clone()
 		settings.ServerName, _, _ = strings.Cut(host, "%") // addresses in certificates have no IPv6 zone
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.DialTimeout)
-	defer cancel()
 	secure := tls.Client(conn, settings)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()

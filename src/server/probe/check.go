@@ -7,8 +7,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/internal/base/timeouts"
 )
 
 // check is one health check. Concurrent callers share a single execution, so a hung member blocks only one goroutine per check,
@@ -18,6 +21,8 @@ type check struct {
 	// quiet marks a check that etcd does not have. It is listed only when it fails.
 	quiet bool
 	fn    func(ctx context.Context) error
+	// election scales the timeout of a check that waits for other members.
+	election time.Duration
 
 	mu       sync.Mutex // guards inFlight; never held while fn runs
 	inFlight *execution // nil while idle
@@ -28,8 +33,12 @@ type execution struct {
 	err  error
 }
 
-// run starts the check or joins the execution in flight. It gives up when ctx is done.
+func (c *check) timeout() time.Duration { return timeouts.Scale(checkTimeout, c.election) }
+
+// run starts the check or joins the execution in flight. It gives up after the timeout, or when ctx is done.
 func (c *check) run(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout())
+	defer cancel()
 	c.mu.Lock()
 	a := c.inFlight
 	if a == nil {
@@ -47,7 +56,7 @@ func (c *check) run(ctx context.Context) error {
 }
 
 func (c *check) execute(a *execution) {
-	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout())
 	defer cancel()
 	err := c.fn(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -105,6 +114,9 @@ func newChecks(m Member) *checks {
 			return nil
 		}},
 		selfReported: &check{name: "member", quiet: true, fn: func(context.Context) error { return selfReportedError(m) }},
+	}
+	if configured, ok := m.(interface{ ElectionTimeout() time.Duration }); ok {
+		c.latest.election = configured.ElectionTimeout()
 	}
 	learner := &check{name: "non_learner", fn: func(context.Context) error {
 		if m.IsLearner() {

@@ -14,14 +14,12 @@ import (
 // has a leader, completes a read, and reports no problem itself. With serializable=true, only local checks run. The response gives
 // the reason for the first failure.
 func (c *checks) serveHealth(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), checkTimeout)
-	defer cancel()
 	query := r.URL.Query()
 	body := struct {
 		Health string `json:"health"`
 		Reason string `json:"reason"`
 	}{Health: "true"}
-	if body.Reason = c.unhealthy(ctx, query["exclude"], query.Get("serializable") == "true"); body.Reason != "" {
+	if body.Reason = c.unhealthy(r.Context(), query["exclude"], query.Get("serializable") == "true"); body.Reason != "" {
 		body.Health = "false"
 	}
 	c.observer.Health(body.Reason == "")

@@ -42,7 +42,8 @@ type Observer interface {
 	Check(of, name string, good bool)
 }
 
-// Register adds /health, /livez and /readyz to a server.
+// Register adds /health, /livez and /readyz to a server. If m has a method ElectionTimeout() time.Duration, the timeout of the
+// linearizable read grows with its result.
 func Register(mux *http.ServeMux, m Member, o Observer) {
 	c := newChecks(m)
 	c.observer = o
@@ -77,9 +78,7 @@ func onlyGet(next http.HandlerFunc) http.HandlerFunc {
 
 // serve responds with one line per check if the request is verbose or a check fails, and with "ok" otherwise.
 func (c *checks) serve(w http.ResponseWriter, r *http.Request, path string, list []*check) {
-	ctx, cancel := context.WithTimeout(r.Context(), checkTimeout)
-	defer cancel()
-	results := runAll(ctx, list)
+	results := runAll(r.Context(), list)
 	var body strings.Builder
 	failed := false
 	for i, one := range list {

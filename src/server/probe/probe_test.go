@@ -213,3 +213,30 @@ func TestAnswersComeWhateverHangs(t *testing.T) {
 		}
 	}
 }
+
+// distant is a member whose linearizable reads take 2 s.
+type distant struct {
+	*patient
+	election time.Duration
+}
+
+func (d distant) ElectionTimeout() time.Duration { return d.election }
+
+func (distant) ReadLatest(ctx context.Context) error {
+	select {
+	case <-time.After(2 * time.Second):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+func TestLinearizableCheckFollowsTheElectionTimeout(t *testing.T) {
+	for election, want := range map[time.Duration]int{time.Second: http.StatusServiceUnavailable, 10 * time.Second: http.StatusOK} {
+		synctest.Test(t, func(t *testing.T) {
+			mux, r := http.NewServeMux(), httptest.NewRecorder()
+			Register(mux, distant{new(patient), election}, nobody{})
+			mux.ServeHTTP(r, httptest.NewRequest(http.MethodGet, "/readyz/linearizable_read", nil))
+			NewWithT(t).Expect(r.Code).To(Equal(want))
+		})
+	}
+}

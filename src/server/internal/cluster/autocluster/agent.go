@@ -37,6 +37,8 @@ type Options struct {
 	Backup string
 	// MaxShutdownDelay and ScaleDownWait bound Drain.
 	MaxShutdownDelay, ScaleDownWait time.Duration
+	// ElectionTimeout scales the timeouts that depend on other members.
+	ElectionTimeout time.Duration
 	// DataDir is the data directory. WALDir is "" if the WAL is in there. WALFS holds the WAL, and FS the other files.
 	DataDir, WALDir string
 	FS, WALFS       vfs.FS

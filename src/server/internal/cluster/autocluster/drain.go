@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/membership"
 )
 
@@ -49,7 +50,7 @@ func (a *Agent) Drain(ctx context.Context) {
 		a.mu.Lock()
 		a.stopping, a.holding = true, holding
 		a.mu.Unlock()
-		if a.ScaleDownWait == 0 && logged == notNeeded && !m.hasQuorum() {
+		if a.ScaleDownWait == 0 && logged == notNeeded && !a.hasQuorum(m) {
 			return
 		}
 		peers := a.ask(limited, m.Topology.Members())
@@ -57,7 +58,7 @@ func (a *Agent) Drain(ctx context.Context) {
 			continue // the quorum may have changed while the peers responded
 		}
 		disregardForeign(peers, m.ClusterID)
-		n := needOf(m.Topology.ID, peers, m.hasQuorum(), connected)
+		n := needOf(m.Topology.ID, peers, a.hasQuorum(m), connected)
 		limit := a.limit(n, logged != notNeeded)
 		if limit >= a.MaxShutdownDelay {
 			certain = time.Now()
@@ -101,9 +102,9 @@ func (a *Agent) limit(n need, delayed bool) time.Duration {
 	return min(a.ScaleDownWait, a.MaxShutdownDelay)
 }
 
-func (m *Member) hasQuorum() bool {
+func (a *Agent) hasQuorum(m *Member) bool {
 	since := m.Leaderless()
-	return since.IsZero() || time.Since(since) < quorumLostAfter
+	return since.IsZero() || time.Since(since) < timeouts.Scale(quorumLostAfter, a.ElectionTimeout)
 }
 
 // needOf returns notNeeded if the other voters have a quorum without the given one. Of the members that are shutting down, those that

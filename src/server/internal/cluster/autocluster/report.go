@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/membership"
 )
@@ -16,7 +17,7 @@ import (
 // Path is where the peer port serves a Report.
 const Path = "/quoin/membership"
 
-// askTimeout bounds one round of requests.
+// askTimeout bounds the request for one report.
 const askTimeout = 2 * time.Second
 
 // State is the phase of a member's process.
@@ -97,8 +98,6 @@ func (p peer) stopping() bool  { return p.report != nil && p.report.Stopping }
 
 // ask gets the reports of all given members at once.
 func (a *Agent) ask(ctx context.Context, members []membership.Member) []peer {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	peers := make([]peer, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
@@ -107,13 +106,7 @@ func (a *Agent) ask(ctx context.Context, members []membership.Member) []peer {
 			p.report = a.report()
 			continue
 		}
-		asking.Go(func() {
-			for _, u := range m.PeerURLs {
-				if p.report, p.err = a.fetch(ctx, u); p.err == nil {
-					return
-				}
-			}
-		})
+		asking.Go(func() { p.report, p.err = peerhttp.AnyURL(ctx, m.PeerURLs, a.fetch) })
 	}
 	asking.Wait()
 	return peers
@@ -121,6 +114,8 @@ func (a *Agent) ask(ctx context.Context, members []membership.Member) []peer {
 
 // fetch returns the report of the process at a peer URL. Any member that responds gets one, because it may have data.
 func (a *Agent) fetch(ctx context.Context, peerURL string) (*Report, error) {
+	ctx, cancel := timeouts.AfterLookup(ctx, timeouts.Scale(askTimeout, a.ElectionTimeout))
+	defer cancel()
 	r, query := new(Report), url.Values{"from": {a.Name}}
 	if m := a.attached(); m != nil {
 		query.Set("id", membership.FormatID(m.Topology.ID))

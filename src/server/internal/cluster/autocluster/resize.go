@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/membership"
 )
@@ -104,7 +105,7 @@ func (a *Agent) resize(ctx context.Context, m *Member, failing *failure) {
 		name = a.listed[s.target.position].Name
 	}
 	log := a.Logger.With(zap.String("step", string(s.action)), zap.String("member-name", name))
-	switch this, err := fmt.Sprint(s.action, name), m.take(ctx, s); {
+	switch this, err := fmt.Sprint(s.action, name), a.take(ctx, m, s); {
 	case err == nil:
 		log.Info("took a step toward the desired cluster size")
 		*failing = failure{}
@@ -116,8 +117,8 @@ func (a *Agent) resize(ctx context.Context, m *Member, failing *failure) {
 	}
 }
 
-func (m *Member) take(ctx context.Context, s step) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+func (a *Agent) take(ctx context.Context, m *Member, s step) error {
+	ctx, cancel := context.WithTimeout(ctx, timeouts.Scale(stepTimeout, a.ElectionTimeout))
 	defer cancel()
 	switch s.action {
 	case add:
@@ -136,7 +137,7 @@ func (a *Agent) candidates(members []membership.Member) (list []membership.Membe
 	defer a.mu.Unlock()
 	for position, l := range a.listed {
 		isMember := slices.ContainsFunc(members, func(m membership.Member) bool { return a.positionOf(m) == position })
-		if !isMember && time.Since(a.asked[position]) < askedWithin {
+		if !isMember && time.Since(a.asked[position]) < timeouts.Scale(askedWithin, a.ElectionTimeout) {
 			list = append(list, l)
 		}
 	}

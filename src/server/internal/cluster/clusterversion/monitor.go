@@ -14,6 +14,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/request/proposal"
@@ -23,6 +24,9 @@ import (
 
 // versionInterval is how often the leader asks all members for their versions.
 const versionInterval = 4 * time.Second
+
+// versionTimeout bounds one round of those requests.
+const versionTimeout = 2 * time.Second
 
 // Manager changes the cluster version.
 type Manager struct {
@@ -101,6 +105,8 @@ func (m *Manager) setVersion(ctx context.Context, now, next string) error {
 // serverVersions returns the server version of each member, or nil for one that is unreachable, and whether any has
 // --hold-cluster-version.
 func (m *Manager) serverVersions(ctx context.Context, members []membership.Member) (versions []*membership.Minor, holdRequested bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeouts.Scale(versionTimeout, m.Config.Raft.ElectionTimeout))
+	defer cancel()
 	reports := make([]peerhttp.VersionReport, len(members))
 	var asking sync.WaitGroup
 	for i, member := range members {

@@ -3,6 +3,7 @@ package leadership
 import (
 	"context"
 	"errors"
+	"net/http/httptrace"
 	"slices"
 	"time"
 
@@ -63,12 +64,26 @@ func (c *Controller) attempt(ctx context.Context, at *tenure, call Call) error {
 		return call.Local(ctx)
 	}
 	err := errs.ErrNotLeader
-	for _, u := range c.Topology.PeerURLs(at.leader) {
-		if err = call.Remote(ctx, u); call.decided(err) || ctx.Err() != nil {
+	urls := c.Topology.PeerURLs(at.leader)
+	for i, u := range urls {
+		if i == len(urls)-1 {
+			return call.Remote(ctx, u)
+		}
+		if err = c.tryURL(ctx, call, u); call.decided(err) || ctx.Err() != nil {
 			break
 		}
 	}
 	return err
+}
+
+// tryURL gives up on a URL that yields no connection within the dial timeout, so that a DNS lookup cannot use up the time of the next URL.
+// net/http completes the dial, and a later call uses the connection.
+func (c *Controller) tryURL(ctx context.Context, call Call, peerURL string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	late := time.AfterFunc(c.Config.PeerDialTimeout(), cancel)
+	defer late.Stop()
+	return call.Remote(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { late.Stop() }}), peerURL)
 }
 
 // TimeoutError returns the most specific error for a request that arrived at start and timed out. Clients see the same from etcd.

@@ -10,6 +10,7 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/membership"
 )
@@ -73,11 +74,19 @@ func (c *Controller) HandOver(ctx context.Context, from uint64) {
 	if c.Node.Leader() != from || target == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeouts.Scale(handOverTimeout, c.Config.Raft.ElectionTimeout))
 	defer cancel()
 	if !c.transfer(ctx, target, func(leader uint64) bool { return leader != 0 && leader != from }) {
 		c.Logger.Warn("leadership transfer took too long")
 	}
+}
+
+// Resign is HandOver for this member when it stops. The process must exit promptly, so the wait does not grow with the election
+// timeout. A transfer that has begun completes without this member, and otherwise the peers notice its exit.
+func (c *Controller) Resign() {
+	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	defer cancel()
+	c.HandOver(ctx, c.ID)
 }
 
 // successor picks the next leader: this member if possible, otherwise the voter with the oldest connection, or 0 if none is up.

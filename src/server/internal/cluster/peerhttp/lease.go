@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/leasepb"
@@ -22,8 +21,6 @@ const (
 	protobufType       = "application/protobuf"
 	// leaseResponseBytes bounds a response, which may list many keys.
 	leaseResponseBytes = 256 << 20
-	// leaseWait bounds how long a forwarded request waits here. Its sender retries.
-	leaseWait = time.Second
 )
 
 // vtMessage is a message with generated marshalling.
@@ -34,13 +31,13 @@ type vtMessage interface {
 
 // handleLeases registers the lease requests that followers forward to the leader.
 func (s *Server) handleLeases(mux *http.ServeMux) {
-	mux.HandleFunc(leasesPath, leaseHandler(func() vtMessage { return new(pb.LeaseKeepAliveRequest) },
+	mux.HandleFunc(leasesPath, s.leaseHandler(func() vtMessage { return new(pb.LeaseKeepAliveRequest) },
 		func(ctx context.Context, in vtMessage) (vtMessage, error) {
 			id := in.(*pb.LeaseKeepAliveRequest).ID
 			ttl, err := s.Renew(ctx, lease.ID(id))
 			return &pb.LeaseKeepAliveResponse{ID: id, TTL: ttl}, err
 		}))
-	mux.HandleFunc(leasesInternalPath, leaseHandler(func() vtMessage { return new(leasepb.LeaseInternalRequest) },
+	mux.HandleFunc(leasesInternalPath, s.leaseHandler(func() vtMessage { return new(leasepb.LeaseInternalRequest) },
 		func(ctx context.Context, in vtMessage) (vtMessage, error) {
 			r := in.(*leasepb.LeaseInternalRequest).LeaseTimeToLiveRequest
 			if r == nil {
@@ -55,7 +52,7 @@ func (s *Server) handleLeases(mux *http.ServeMux) {
 }
 
 // leaseHandler decodes a request, calls serve and encodes its response or error.
-func leaseHandler(request func() vtMessage, serve func(context.Context, vtMessage) (vtMessage, error)) http.HandlerFunc {
+func (s *Server) leaseHandler(request func() vtMessage, serve func(context.Context, vtMessage) (vtMessage, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost {
 			http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
@@ -76,7 +73,7 @@ func leaseHandler(request func() vtMessage, serve func(context.Context, vtMessag
 			http.Error(w, "error unmarshalling request", http.StatusBadRequest)
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), leaseWait)
+		ctx, cancel := context.WithTimeout(r.Context(), s.RequestTimeout)
 		defer cancel()
 		response, err := serve(ctx, in)
 		switch {

@@ -5,13 +5,9 @@ import (
 	"io"
 	"net/http"
 	"strconv"
-	"time"
 
 	"quoin.dev/server/membership"
 )
-
-// versionTimeout bounds the attempts to get the version of one member.
-const versionTimeout = 2 * time.Second
 
 // Versions is the body of GET /version.
 type Versions struct {
@@ -31,8 +27,6 @@ type VersionReport struct {
 
 // Version returns the report of the member with these peer URLs. It is zero if none responds.
 func (c Client) Version(ctx context.Context, urls ...string) VersionReport {
-	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
-	defer cancel()
 	report, _ := AnyURL(ctx, urls, func(ctx context.Context, url string) (r VersionReport, _ error) {
 		response, err := c.Open(ctx, Request{URL: url, Path: "/version"})
 		if err != nil {

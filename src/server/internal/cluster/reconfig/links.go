@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/leadership"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
@@ -107,7 +108,7 @@ func (l *Links) drain(id uint64) {
 // everyone. So this member stays if a quorum still serves it and its log has no such removal.
 func (l *Links) ReportRemoved(by uint64) {
 	l.Stopper.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), confirmTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), timeouts.Scale(confirmTimeout, l.Config.Raft.ElectionTimeout))
 		defer cancel()
 		if err := l.Reads.Wait(ctx); err == nil && !l.Topology.Cluster().IsRemoved(l.ID) {
 			l.Logger.Warn("ignoring a removal notice that the quorum does not confirm; the peer that sent it has left this cluster: "+

@@ -23,6 +23,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/disk/store"
@@ -40,6 +41,8 @@ type Options struct {
 	DropHistory bool
 	// Interval is the time between two checks while no write waits. The longer delays are multiples of it. 0 = 1 s.
 	Interval time.Duration
+	// ElectionTimeout scales the time that a peer has to respond.
+	ElectionTimeout time.Duration
 }
 
 // Store is the part of store.Store that a Manager uses.
@@ -186,7 +189,7 @@ func (p peer) down() bool { return p.err != nil && !errors.Is(p.err, peerhttp.Er
 
 // poll gets the reports of all other members at once.
 func (m *Manager) poll() []peer {
-	ctx, cancel := context.WithTimeout(m.Stopper.Context(), peerTimeout)
+	ctx, cancel := context.WithTimeout(m.Stopper.Context(), timeouts.Scale(peerTimeout, m.o.ElectionTimeout))
 	defer cancel()
 	others := m.Others()
 	peers := make([]peer, len(others))

@@ -20,6 +20,7 @@ import (
 
 	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/membership"
 )
 
@@ -225,8 +226,9 @@ func dial(ctx context.Context, raw string) error {
 	if err != nil || strings.HasPrefix(u.Scheme, "unix") || u.Port() == "" {
 		return nil
 	}
-	dialer := net.Dialer{Timeout: dialTimeout}
-	conn, err := dialer.DialContext(ctx, "tcp", u.Host)
+	ctx, cancel := timeouts.AfterLookup(ctx, dialTimeout)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/leadership"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
@@ -57,7 +58,7 @@ func (c *Checker) CheckDirectory() error {
 	if !c.clusterHasServed() {
 		return nil // just founded or restored, so it may have to wait for its peers
 	}
-	others, own := c.queryPeers(context.Background())
+	others, own := c.queryPeers(context.Background(), queryTimeout) // not scaled: a peer that is down would delay the start
 	voters := len(c.Topology.Voters())
 	if own > 0 || len(others) == 0 || voters-len(others) > voters/2 {
 		return nil
@@ -73,8 +74,8 @@ func (c *Checker) clusterHasServed() bool {
 }
 
 // queryPeers asks the disconnected voters for their cluster ids. It returns the foreign ones, sorted by URL, and the number of the others.
-func (c *Checker) queryPeers(ctx context.Context) (others []foreignPeer, own int) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+func (c *Checker) queryPeers(ctx context.Context, timeout time.Duration) (others []foreignPeer, own int) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var (
 		mu     sync.Mutex // guards others and own
@@ -156,7 +157,7 @@ func (c *Checker) queryUntil(ctx context.Context, elected <-chan struct{}) error
 		case <-ctx.Done():
 		}
 	}()
-	if others, _ := c.queryPeers(ctx); ctx.Err() == nil {
+	if others, _ := c.queryPeers(ctx, timeouts.Scale(queryTimeout, c.Config.Raft.ElectionTimeout)); ctx.Err() == nil {
 		return c.describe(others)
 	}
 	return nil
