@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/safety/tiebreak"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -26,8 +27,8 @@ const (
 const latestRevision = 0
 
 // Initial compares this member with its peers before it serves requests. It returns nil once a majority of the voters has the same
-// data, and ErrDiffers once a majority agrees on other data. Anything else, such as a tie or a peer that does not respond, decides
-// nothing: Initial then tries again until ctx ends.
+// data, and ErrDiffers once a majority agrees on other data. Anything else, such as a peer that does not respond or a tie that no
+// earlier revision breaks, decides nothing: Initial then tries again until ctx ends.
 func (c *Checker) Initial(ctx context.Context) error {
 	if err := c.initialKeys(ctx); err != nil || c.h.State == nil {
 		return err
@@ -62,8 +63,11 @@ func (c *Checker) initialKeys(ctx context.Context) error {
 			c.log(t.comparison, t.revision)
 			return ErrDiffers
 		case t.opposing > 0:
-			c.undecided(true, "its hash at revision %d differs from a peer's, and too few members respond to decide which is correct. "+
+			c.undecided(true, "its hash at revision %d differs from a peer's, and no majority shows which is correct. "+
 				"Start the members that are down before you change any data directory", t.revision)
+			if c.breakTie(ctx, t, patience) {
+				return nil
+			}
 		case time.Since(begun) > c.o.Patience/3:
 			c.undecided(false, "only %d of %d voting members could be compared. Start the members that are down, then run `quoinctl status`",
 				t.agreeing, t.voters)
@@ -85,6 +89,26 @@ func (c *Checker) initialKeys(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// breakTie reports whether voters that are behind confirm this member's keys. If they outvote it, it only stops leading: until they have
+// caught up, the others need its hash and its vote.
+func (c *Checker) breakTie(ctx context.Context, t votes, timeout time.Duration) bool {
+	if t.agreeing+len(t.opponents) == t.voters {
+		return false
+	}
+	vote := tiebreak.Vote{Self: c.h.ID, Voters: c.voters(), Opponents: t.opponents, Own: c.running.own, Ask: c.running.ask, Timeout: timeout}
+	switch vote.Decide(ctx) {
+	case tiebreak.Upheld:
+		c.log(t.comparison, t.revision)
+		c.h.Logger.Info("initial corruption check passed at the revision of a member that is behind")
+		return true
+	case tiebreak.Outvoted:
+		if c.h.Differs != nil {
+			c.h.Differs()
+		}
+	}
+	return false
 }
 
 // nextRevision returns the revision of the next round. It stays the same if possible, so that slow peers can reach it.
@@ -119,6 +143,7 @@ type votes struct {
 	revision    int64
 	// agreeing have this member's data. opposing is the largest group that agrees on other data.
 	voters, agreeing, opposing int
+	opponents                  []uint64 // all voters with other data
 }
 
 func (c *Checker) untilVotersAgree(v *comparison) bool {
@@ -138,6 +163,7 @@ func (c *Checker) count(v *comparison, ahead func(mvcc.HashKV) bool) votes {
 		case responded && (same || ahead(h)):
 			group := [2]int64{int64(h.Hash), h.CompactRevision}
 			groups[group]++
+			t.opponents = append(t.opponents, id)
 			t.opposing = max(t.opposing, groups[group])
 		}
 	}

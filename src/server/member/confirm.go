@@ -28,7 +28,8 @@ type confirmation struct {
 // resumeDispute restores the condition of a member that stopped during a tie.
 func (m *Member) resumeDispute() {
 	if m.fence.State().Tied {
-		m.health.Set(health.Disputed, fmt.Errorf("%w: it differed from a peer's before the restart. Start the members that are down", ErrUnconfirmed))
+		m.health.Set(health.Disputed, fmt.Errorf("%w: it differed from a peer's before the restart. Start the members that are down. %s",
+			ErrUnconfirmed, m.disputeAdvice()))
 	}
 }
 
@@ -59,9 +60,11 @@ func (m *Member) confirm(ctx context.Context) {
 
 // onUndecided is corrupt.Host.Undecided.
 func (m *Member) onUndecided(reason error, disputed bool) {
-	if m.setUndecided(reason, disputed); disputed {
-		m.fence.SetTied(true)
+	if disputed {
+		m.fence.SetTied(true) // first, so that no restart ends a dispute that was reported
+		reason = fmt.Errorf("%w. %s", reason, m.disputeAdvice())
 	}
+	m.setUndecided(reason, disputed)
 }
 
 // setUndecided acts on a round of the comparison that found no majority. Silence is no evidence: it neither starts nor ends a dispute.

@@ -100,7 +100,6 @@ func (c *trio) startTie(t *testing.T) {
 	c.startSmall(t, 0, 1)
 	for _, m := range c.members[:2] {
 		NewWithT(t).Eventually(m.NotFounded, soon).Should(MatchError(ErrUnconfirmed))
-		NewWithT(t).Eventually(m.fence.State, soon).Should(HaveField("Tied", true))
 	}
 }
 
@@ -108,8 +107,7 @@ func (c *trio) startTie(t *testing.T) {
 func TestDisputeLastsWhileThePeerIsDown(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, nil)
-		c.startSmall(t, 0, 1, 2)
+		c := canaryTrio(t)
 		c.diverge(t, 0)
 		c.stop(2)
 		c.startTie(t)
@@ -125,8 +123,7 @@ func TestDisputeLastsWhileThePeerIsDown(t *testing.T) {
 func TestDisputeOutlastsARestartUntilItIsDecided(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, nil)
-		c.startSmall(t, 0, 1, 2)
+		c := canaryTrio(t)
 		c.diverge(t, 0)
 		c.stop(2)
 		c.startTie(t)
@@ -141,24 +138,6 @@ func TestDisputeOutlastsARestartUntilItIsDecided(t *testing.T) {
 		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
 		c.stop(2)
 		w.Expect(restartAlone()).To(Succeed())
-	})
-}
-
-// The third member would side with the leader, so the election would decide which data is right.
-func TestDisputedLeaderSendsNoSnapshot(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		w := NewWithT(t)
-		c := canaryTrio(t)
-		c.diverge(t, 0)
-		c.stop(2)
-		c.fill(t, 0)
-		c.fill(t, 0)
-		c.startTie(t)
-		noError(t, c.startRepairing(t, 2).wait(t))
-		w.Consistently(c.members[2].Ready(), never).ShouldNot(BeClosed())
-		for _, m := range c.members[:2] {
-			w.Expect(m.NotFounded()).To(MatchError(ErrUnconfirmed))
-		}
 	})
 }
 

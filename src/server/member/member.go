@@ -149,6 +149,7 @@ type Member struct {
 	checker      *corrupt.Checker
 	clusterCheck *clustercheck.Checker
 	confirmation confirmation
+	withheld     sync.Map // the IDs of the followers whose last snapshot was withheld
 	addresses    *addrcheck.Checker
 }
 

@@ -13,11 +13,14 @@ func (m *Member) wireCatchup() {
 	m.catchup = &catchup.Sender{
 		Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), Stopper: m.stopper, Node: m.node, Log: m.dir.Log, WAL: m.dir.WAL,
 		Heartbeat: m.cfg.Raft.HeartbeatInterval, InflightBytes: m.shares.PeerBytes,
-		MaxBytes: m.maxCatchupBytes, Send: m.transport.Send, SendSnapshot: m.snapshots.Send,
+		MaxBytes: m.maxCatchupBytes, Send: m.transport.Send, SendSnapshot: m.sendUndisputed,
 	}
 }
 
 func (m *Member) maxCatchupBytes(follower, index uint64) int64 {
+	if m.withholdsDatabase(follower) {
+		return math.MaxInt64 // entries keep the follower's copy independent, so that it can settle the dispute
+	}
 	_, isQuoin := m.fence.Committed(follower)
 	return m.snapshots.MaxCatchupBytes(index, isQuoin)
 }

@@ -61,7 +61,7 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 		AskState:    m.peerState,
 		ReadIndex:   m.reads.Wait,
 		Leads:       m.leads,
-		Differs:     func() { m.health.SetCorrupt(true) },
+		Differs:     m.onDiffers,
 		Undecided:   m.onUndecided,
 		Disputed:    func() bool { return m.fence.State().Tied },
 		Alarm: func(ctx context.Context, member uint64) error {

@@ -1,0 +1,89 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"quoin.dev/pkg/human"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/safety/tiebreak"
+	"quoin.dev/server/membership"
+	"quoin.dev/storage/mvcc"
+)
+
+// sendUndisputed sends a raft snapshot unless another voter disputes this member's keys. The copy would replace the data that can settle
+// the dispute, and then decide it. The condition Disputed does not suffice: only a member that starts enters it, and not at once.
+func (m *Member) sendUndisputed(message *raftpb.Message) {
+	m.stopper.Go(func() {
+		to, begun := message.GetTo(), time.Now()
+		switch m.compareForSnapshot(to) {
+		case tiebreak.Tied:
+			if _, again := m.withheld.Swap(to, true); !again {
+				m.logger.Warn("withholding a snapshot because a voting member has another hash; trying entries from the WAL",
+					zap.String("remote-peer-id", membership.FormatID(to)), zap.String("next-step", m.disputeAdvice()))
+			}
+			m.stopper.Sleep(max(m.cfg.Raft.ElectionTimeout, time.Since(begun))) // raft would retry after one heartbeat
+			m.snapshots.Node.ReportSnapshot(to, false)
+			return
+		case tiebreak.Outvoted:
+			m.onDiffers()
+		}
+		m.withheld.Delete(to)
+		m.snapshots.Send(message)
+	})
+}
+
+// compareForSnapshot compares hashes with the connected quoin voters. An etcd member would have to read its whole database.
+func (m *Member) compareForSnapshot(receiver uint64) tiebreak.Verdict {
+	voters := m.topology.Voters()
+	asked := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool {
+		_, isQuoin := m.fence.Committed(id)
+		return !isQuoin || m.activeSince(id).IsZero()
+	})
+	if !m.cfg.Features.Enabled(config.FeatureInitialCorruptCheck) || m.health.Check(health.SendToPeer) != nil ||
+		!slices.ContainsFunc(asked, func(id uint64) bool { return id != receiver }) {
+		return tiebreak.Uncontested
+	}
+	return tiebreak.Vote{
+		Self: m.id, Voters: voters, Witness: receiver, Own: m.store.RunningHashKV, Timeout: m.cfg.RequestTimeout(),
+		Ask: func(ctx context.Context, id uint64, revision int64) (mvcc.HashKV, error) {
+			if !slices.Contains(asked, id) {
+				return mvcc.HashKV{}, errors.ErrUnsupported
+			}
+			return m.peerHash(true)(ctx, id, revision)
+		},
+	}.Decide(m.stopper.Context())
+}
+
+// withholdsDatabase reports whether a follower cannot expect a snapshot.
+func (m *Member) withholdsDatabase(follower uint64) bool {
+	_, withheld := m.withheld.Load(follower)
+	return withheld || m.health.Check(health.SendToPeer) != nil
+}
+
+// onDiffers takes this member out of service because a majority has other data. After a restart it needs a confirmation.
+func (m *Member) onDiffers() {
+	m.health.SetCorrupt(true)
+	m.fence.SetTied(true)
+}
+
+// disputeAdvice says how to end a dispute that no member can settle.
+func (m *Member) disputeAdvice() string {
+	step, command := "stop all members and run", "quoinutl recover --data-dir "+human.ShellPath(m.cfg.DataDir, "")
+	if m.cfg.WALDir != "" {
+		command += " --wal-dir " + human.ShellPath(m.cfg.WALDir, "")
+	}
+	if m.cfg.Cluster.InitialClusterState == config.ClusterStateAuto {
+		command += " --pause"
+		step = "stop the other members, move their data directories aside, and run"
+	}
+	return fmt.Sprintf("If this lasts while all members are up, choose one member's data to keep. To keep this one's, %s `%s` here", step, command)
+}
