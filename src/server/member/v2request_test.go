@@ -1,13 +1,18 @@
 package member
 
 import (
+	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
 
 	. "github.com/onsi/gomega"
+	"go.etcd.io/bbolt"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"quoin.dev/server/config"
@@ -81,6 +86,7 @@ func TestV2KeysNeedConsent(t *testing.T) {
 		for _, consent := range []string{"export", "flag"} {
 			w := NewWithT(t)
 			cfg := heldAt(t, legacy.Etcd35, nil, v2Entry("PUT", "/1/foo", "bar"), v2Entry("PUT", "/1/deleted", "x"), v2Entry("DELETE", "/1/deleted", ""))
+			openAsEtcd(t, cfg)
 			export := filepath.Join(cfg.DataDir, layout.V2Keys)
 			for _, wrong := range []string{"", `{"key":"/foo","value":"older"}`, `{"key":"/foo","val`} {
 				w.Expect(os.WriteFile(export, []byte(wrong), 0o600)).To(Succeed())
@@ -100,15 +106,59 @@ func TestV2KeysNeedConsent(t *testing.T) {
 	})
 }
 
-func TestV2WriteStopsTheMember(t *testing.T) {
+// openAsEtcd commits a transaction without quoin's checksums, as every start of etcd does.
+func openAsEtcd(t *testing.T, cfg *config.Config) {
+	t.Helper()
+	db, err := bbolt.Open(dbOf(cfg), 0o600, &bbolt.Options{NoFreelistSync: true})
+	noError(t, err)
+	noError(t, db.Update(func(*bbolt.Tx) error { return nil }))
+	noError(t, db.Close())
+}
+
+func expectV2Warning(t *testing.T, logs *observer.ObservedLogs) {
+	t.Helper()
+	NewWithT(t).Expect(logs.FilterMessageSnippet("does not store v2 keys").FilterField(zap.String("key", "/foo")).All()).NotTo(BeEmpty())
+}
+
+func TestV2WriteLeavesTheMemberServing(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		cfg, ended := heldAt(t, legacy.Etcd35, nil), make(chan error, 1)
-		m := startWith(t, Options{Config: cfg, Fatal: func(err error) { ended <- err }})
+		cfg := heldAt(t, legacy.Etcd35, nil)
+		core, logs := observer.New(zap.WarnLevel)
+		m := startWith(t, Options{Config: cfg, Logger: zap.New(core)})
 		w.Eventually(m.ready, soon).Should(BeClosed())
 		w.Expect(m.node.Propose(raftnode.Proposal{Data: v2Entry("PUT", "/1/foo", "bar")})).To(Succeed())
-		w.Eventually(ended, soon).Should(Receive(MatchError(ContainSubstring(`v2 API key "/foo"`))))
+		m.put(t, "k", "later")
+		expectV2Warning(t, logs)
 		m.Stop()
-		w.Expect(startError(t, cfg)).To(MatchError(ContainSubstring(`such as "/foo"`)))
+		m = startReady(t, cfg)
+		w.Expect(m.dir.V2Keys).To(Equal(1))
+		expectServes(t, m, "k", "later")
+	})
+}
+
+func TestV2KeyInASnapshotLeavesTheMemberServing(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := canaryTrio(t)
+		c.stop(2)
+		for _, m := range c.members[:2] {
+			m.snapshots.Transmit = func(message *raftpb.Message, db io.ReadCloser, size int64) {
+				var image struct {
+					Root struct{ Children map[string]json.RawMessage }
+				}
+				if err := json.Unmarshal(message.Snapshot.Data, &image); err != nil {
+					t.Error(err)
+				}
+				image.Root.Children["1"] = []byte(`{"Path":"/1","Children":{"foo":{"Path":"/1/foo","Value":"bar"}}}`)
+				message.Snapshot.Data, _ = json.Marshal(image)
+				m.transport.SendSnapshot(message, db, size)
+			}
+		}
+		c.fill(t, 0)
+		c.fill(t, 0)
+		core, logs := observer.New(zap.WarnLevel)
+		c.attach(2, startWith(t, Options{Config: c.cfgs[2], Logger: zap.New(core)}))
+		c.expectRepaired(t, 2, 0)
+		expectV2Warning(t, logs)
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"go.uber.org/zap"
+
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
 
@@ -167,7 +169,8 @@ func (m *Member) wireApplier() {
 	m.applier = applier.New(applier.Deps{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, Node: m.node,
 		Store: m.store, Snaps: m.dir.Snaps, WAL: m.dir.WAL, Quota: m.quota, Health: m.health,
-		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.publisher.SnapshotInstalled, V2: m.dir.V2,
+		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.publisher.SnapshotInstalled,
+		V2: legacy.V2Warner{Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute))},
 	}, m.dir.Snapshot)
 }
 

@@ -22,3 +22,6 @@ func Peek(path string, lockWait time.Duration, f func(v *View, at Revision, newe
 	}
 	return f(v, b.lastKey, newest)
 }
+
+// Sealed is Backend.Sealed for the file behind a view.
+func (v *View) Sealed() bool { return v.b.sealed }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
 
 	"quoin.dev/pkg/human"
 	"quoin.dev/storage/layout"
@@ -17,7 +18,8 @@ import (
 	"quoin.dev/storage/v2request"
 )
 
-// V2Guard keeps a member from discarding keys of the v2 API, as its next snapshot would, unless they are exported or given up.
+// V2Guard keeps a member from taking over a directory of etcd with v2 keys, which its next snapshot would discard, unless
+// they are exported or given up.
 type V2Guard struct {
 	DataDir, WALDir string // WALDir is empty for the default
 	Drop            bool
@@ -43,13 +45,26 @@ func (g V2Guard) Check(image []byte, entries []*raftpb.Entry) (int, error) {
 	return len(keys), nil
 }
 
-// CheckWrite returns an error unless the entry at index, which changes a key, may be skipped.
-func (g V2Guard) CheckWrite(r v2request.Request, index uint64) error {
-	path, isKey := strings.CutPrefix(r.Path, "/1/")
-	if g.Drop || index <= g.Checked || !isKey || r.Method == "DELETE" {
-		return nil
+// V2Warner tells the operator about v2 keys that reach a running member. It must not stop over them, because all quoin members would.
+type V2Warner struct{ Logger *zap.Logger }
+
+// Request reports a request that is skipped, if it writes a key.
+func (w V2Warner) Request(r v2request.Request) {
+	if path, isKey := strings.CutPrefix(r.Path, "/1/"); isKey && r.Method != "DELETE" {
+		w.warn("/" + path)
 	}
-	return g.refuse("a client has written the v2 API key %q through an etcd member", "/"+path)
+}
+
+// Snapshot reports the first key in a snapshot's image.
+func (w V2Warner) Snapshot(image []byte) {
+	if keys, _ := v2request.Keys(image, nil); len(keys) > 0 {
+		w.warn(keys[0].Path)
+	}
+}
+
+func (w V2Warner) warn(key string) {
+	w.Logger.Warn("quoin does not store v2 keys; ignoring one that was written through an etcd member", zap.String("key", key),
+		zap.String("next-step", "stop the v2 clients; to keep their keys, stop an etcd member and run `quoinutl export-v2` on its data directory"))
 }
 
 func (g V2Guard) exportPath() string { return filepath.Join(g.DataDir, layout.V2Keys) }

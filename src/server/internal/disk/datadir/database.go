@@ -24,6 +24,8 @@ import (
 type database struct {
 	path   string
 	exists bool // the file is there and not empty
+	// unsealed means that the file has no checksums, as after any transaction of etcd.
+	unsealed bool
 	backend.Applied
 	// damaged means that only Index and served are set, and that they may be wrong.
 	damaged        bool
@@ -75,6 +77,7 @@ func (db *database) read(v *backend.View, at backend.Revision, newest []byte) (e
 		return err
 	}
 	db.version, db.storageVersion = schema.ClusterVersion(v), schema.StorageVersion(v)
+	db.unsealed = !v.Sealed()
 	db.served = newest != nil || db.version != ""
 	db.refusesPuts = len(alarms) > 0 || schema.AuthEnabled(v)
 	db.revision, db.compacted = at.Main, max(compaction.Scheduled, compaction.Finished)

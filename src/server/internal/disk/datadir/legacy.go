@@ -17,8 +17,8 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// checkLegacy rejects a directory of etcd 3.5 or older that this member must not take over.
-func (s *survey) checkLegacy() (err error) {
+// checkLegacy rejects a directory of etcd 3.5 or older that this member must not take over. unsealed describes its database.
+func (s *survey) checkLegacy(unsealed bool) (err error) {
 	if s.db.storageVersion != "" {
 		return nil
 	}
@@ -28,6 +28,8 @@ func (s *survey) checkLegacy() (err error) {
 			"It is unchanged, so start etcd on it again. Then run all members with etcd 3.4, upgrading one minor version at a time, "+
 			"or save a snapshot and restore it on all members with `quoinutl snapshot restore`", s.cfg.DataDir)
 	}
+	// If quoin ran here last, any keys arrived after it took over, and the etcd members have them. A rollback leaves quoin's files in place.
+	s.v2.Drop = s.v2.Drop || s.usedByQuoin() && !unsealed
 	s.v2.Checked = s.lastIndex()
 	if s.v2Keys, err = s.v2.Check(s.snapshotFile().GetData(), s.log.Entries); err != nil {
 		return fmt.Errorf("member: %w", err)

@@ -85,10 +85,11 @@ func (s *survey) inspect() (err error) {
 	if s.logErr != nil {
 		return s.logErr
 	}
+	unsealed := s.db.unsealed // a received database tells only who sent it
 	if err := s.preferReceived(); err != nil {
 		return err
 	}
-	if err := s.checkLegacy(); err != nil {
+	if err := s.checkLegacy(unsealed); err != nil {
 		return err
 	}
 	return s.checkParts()

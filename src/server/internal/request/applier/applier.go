@@ -73,7 +73,7 @@ type Deps struct {
 	Proposer  Proposer
 	Snapshots Snapshots
 	Links     Links
-	V2        legacy.V2Guard
+	V2        legacy.V2Warner
 	// Installed is called after a snapshot was installed.
 	Installed func()
 	// OnFatal is called when the member cannot apply any more.
@@ -238,7 +238,8 @@ func (a *Applier) requestOf(e *raftpb.Entry) *pb.InternalRaftRequest {
 	}
 	r, err = old.Translate()
 	if _, changesKey := errors.AsType[*v2request.KeysError](err); changesKey {
-		err = a.V2.CheckWrite(old, e.GetIndex())
+		a.V2.Request(old)
+		return nil
 	}
 	if err != nil {
 		a.halted = true

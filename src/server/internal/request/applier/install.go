@@ -30,9 +30,7 @@ func (a *Applier) Install(snapshot *raftpb.Snapshot) {
 
 func (a *Applier) install(snapshot *raftpb.Snapshot) error {
 	meta := snapshot.GetMetadata()
-	if _, err := a.V2.Check(snapshot.GetData(), nil); err != nil {
-		return err
-	}
+	a.V2.Snapshot(snapshot.GetData())
 	err := a.Store.Replace(a.Snaps, snapshot, func(state *apply.State) {
 		a.Snapshots.Reset(meta.GetIndex(), state.Members)
 		a.Links.Sync(state.Members.Members())
