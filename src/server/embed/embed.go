@@ -262,7 +262,7 @@ func (s *Server) serveClients() {
 	select {
 	case <-s.Member.Ready():
 		// An undecided comparison must not keep operators from asking for the status.
-		if !s.await(s.Member.Compared()) || s.Member.NotFounded() == nil && s.Member.Trusted() != nil && !s.initialCorruptCheck() {
+		if !s.await(s.Member.Compared()) || s.failedCorruptCheck() {
 			return
 		}
 	case <-time.After(readyTimeout):
@@ -282,7 +282,7 @@ func (s *Server) serveClients() {
 		return
 	}
 	// A member that cannot compare its data serves, but still exits if a later comparison fails.
-	if s.Member.NotFounded() == nil && s.Member.Trusted() == nil || s.initialCorruptCheck() {
+	if s.Member.ServesKeys() == nil || s.initialCorruptCheck() {
 		// Test harnesses such as Testcontainers wait for one of these lines of etcd.
 		s.logger.Info("ready to serve client requests")
 		s.logger.Info("grpc service status changed", zap.String("service", ""), zap.String("status", "SERVING"))
@@ -298,6 +298,18 @@ func (s *Server) await(event <-chan struct{}) bool {
 	case <-s.stopping:
 		return false
 	}
+}
+
+// failedCorruptCheck is like initialCorruptCheck, but does not wait, and reports whether the check has failed.
+func (s *Server) failedCorruptCheck() bool {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	err := s.Member.CompareFirst(ended)
+	if err == nil || errors.Is(err, context.Canceled) {
+		return false
+	}
+	s.fail(err)
+	return true
 }
 
 // initialCorruptCheck waits until the member's data is compared with its peers', and reports whether it may serve.

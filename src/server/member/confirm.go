@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -17,9 +16,6 @@ import (
 
 // confirmation is the state of the comparison with the peers that follows every start.
 type confirmation struct {
-	// compared is closed once requests need not wait any more: the comparison is decided, disputed or not possible.
-	compared chan struct{}
-	compare  sync.Once
 	// decided is closed after err is set.
 	decided chan struct{}
 	err     error
@@ -52,46 +48,39 @@ func (m *Member) confirm(ctx context.Context) {
 		m.fence.SetTied(c.err != nil) // data that was outvoted needs a confirmation too
 		m.health.Set(health.Disputed, nil)
 	} else {
-		m.setUndecided(fmt.Errorf("%w: %w", ErrUnconfirmed, c.err), true)
+		m.dispute(fmt.Errorf("%w: %w", ErrUnconfirmed, c.err))
 	}
-	c.compare.Do(func() { close(c.compared) })
 	close(c.decided)
+	m.health.SetCompared()
 }
 
-// onUndecided is corrupt.Host.Undecided.
+// onUndecided acts on a round of the comparison that found no majority. Silence is no evidence: it neither starts nor ends a dispute.
 func (m *Member) onUndecided(reason error, disputed bool) {
 	if disputed {
 		m.fence.SetTied(true) // first, so that no restart ends a dispute that was reported
-		reason = fmt.Errorf("%w. %s", reason, m.disputeAdvice())
+		m.dispute(fmt.Errorf("%w. %s", reason, m.disputeAdvice()))
 	}
-	m.setUndecided(reason, disputed)
+	if m.health.SetCompared() && !disputed {
+		m.logger.Warn("failed to compare this member's hash with a majority; serving requests and retrying", zap.Error(reason))
+	}
 }
 
-// setUndecided acts on a round of the comparison that found no majority. Silence is no evidence: it neither starts nor ends a dispute.
-func (m *Member) setUndecided(reason error, disputed bool) {
-	c := &m.confirmation
-	if disputed && m.health.Set(health.Disputed, reason) {
+func (m *Member) dispute(reason error) {
+	if m.health.Set(health.Disputed, reason) {
 		m.logger.Warn("this member rejects key-value requests until a majority confirms its data; it still votes", zap.Error(reason))
 	}
-	c.compare.Do(func() {
-		if !disputed {
-			m.logger.Warn("failed to compare this member's hash with a majority; serving requests and retrying", zap.Error(reason))
-		}
-		close(c.compared)
-	})
 }
 
-// awaitCompared holds a request back while the comparison runs. Errors: those of a request that times out, and that of ctx.
+// awaitCompared holds a request back until it is known whether the member serves keys. Errors: those of a request that times out, and
+// that of ctx.
 func (m *Member) awaitCompared(ctx context.Context) error {
-	select {
-	case <-m.confirmation.compared:
+	if !m.health.Undecided(health.ServeKeys) {
 		return nil
-	default:
 	}
 	begun := time.Now()
 	limited, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout())
 	defer cancel()
-	err := m.stopper.Await(limited, m.confirmation.compared)
+	err := m.stopper.Await(limited, m.health.Compared())
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return m.leadership.TimeoutError(begun)
 	}
@@ -99,11 +88,16 @@ func (m *Member) awaitCompared(ctx context.Context) error {
 }
 
 // Compared is closed once the comparison that CompareFirst waits for is decided, or has turned out to need members that are down.
-func (m *Member) Compared() <-chan struct{} { return m.confirmation.compared }
+func (m *Member) Compared() <-chan struct{} { return m.health.Compared() }
 
 // CompareFirst waits until a majority has confirmed the data that the member started with. After ErrDiffers it must not serve.
-// Other errors: ErrStopped, that of ctx, and those of the disk.
+// Other errors: ErrStopped, that of ctx, and those of the disk. An existing result is returned even if ctx has ended.
 func (m *Member) CompareFirst(ctx context.Context) error {
+	select {
+	case <-m.confirmation.decided:
+		return m.confirmation.err
+	default:
+	}
 	if err := m.stopper.Await(ctx, m.confirmation.decided); err != nil {
 		return err
 	}

@@ -15,16 +15,19 @@ import (
 // ErrStopped.
 func (m *Member) Health() (reasons []error, changed <-chan struct{}) { return m.health.Reasons() }
 
-// Trusted returns ErrDiffers if this member's data differs from its peers' and must not be served.
+// Trusted returns ErrDiffers if this member's data differs from its peers'. It is for reports; ServesKeys says what is allowed.
 func (m *Member) Trusted() error { return m.health.Reason(health.Differs) }
+
+// ServesKeys returns why this member must not return keys, events or leases, or nil.
+func (m *Member) ServesKeys() error { return m.health.Check(health.ServeKeys) }
 
 // WhileTrusted returns a child of ctx that is canceled when the member stops serving keys, with ErrDiffers or an error of NotFounded.
 func (m *Member) WhileTrusted(ctx context.Context) (context.Context, context.CancelFunc) {
 	return m.health.WhileServing(ctx)
 }
 
-// NotFounded returns an error while this member must not serve keys, because it is not known to hold its cluster's data:
-// ErrDamaged, ErrOtherCluster, ErrRejoining, ErrDiverged or ErrUnconfirmed.
+// NotFounded returns an error while this member accepts only status and maintenance requests, because it is not known to hold its
+// cluster's data: ErrDamaged, ErrOtherCluster, ErrRejoining, ErrDiverged or ErrUnconfirmed.
 func (m *Member) NotFounded() error { return m.health.Check(health.Accept) }
 
 // CatchingUp reports whether the member has lost its data and is getting it from the leader. It votes again when that is over.

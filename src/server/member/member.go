@@ -186,7 +186,7 @@ func newMember(o Options) *Member {
 		health:  health.New(o.Logger),
 		tracker: leadership.NewTracker(o.Logger, o.Config.Raft.ElectionTimeout),
 
-		confirmation: confirmation{compared: make(chan struct{}), decided: make(chan struct{})},
+		confirmation: confirmation{decided: make(chan struct{})},
 	}
 	m.fatal = func(err error) {
 		failed.Do(func() {

@@ -52,15 +52,12 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	opened := time.Now() // time.Since reads one clock, time.Now two
 	for {
 		reply, err := stream.Next(ctx, nil)
-		if err == nil {
-			err = s.m.Trusted()
-		}
-		if err == nil {
+		if err != nil {
+			err = context.Cause(ctx)
+		} else if err = s.m.ServesKeys(); err == nil { // ctx is canceled a little later
 			begun := time.Since(opened)
 			err = sender.send(&reply)
 			s.meter.Watch.sent(&reply, time.Since(opened)-begun)
-		} else {
-			err = context.Cause(ctx)
 		}
 		switch {
 		case err == nil:

@@ -19,7 +19,6 @@ import (
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
-	"quoin.dev/server/corrupt"
 	"quoin.dev/server/internal/base/applied"
 	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/internal/base/stats"
@@ -128,9 +127,9 @@ func (p *Proposer) attempt(ctx context.Context, term uint64, who auth.Identity, 
 	}
 	o, err := p.Await(ctx, request)
 	p.traceProposal(ctx, request, &o)
-	if ReturnsKeys(r) && p.Health.Reason(health.Differs) != nil {
+	if denied := p.Health.Check(health.ServeKeys); denied != nil && ReturnsKeys(r) {
 		o.Result.Reads.Release()
-		return apply.Result{}, corrupt.ErrDiffers // the outcome is unknown, as after a timeout
+		return apply.Result{}, denied // the outcome is unknown, as after a timeout
 	}
 	return o.Result, err
 }

@@ -19,9 +19,9 @@ func (f *Fence) Role() raftnode.Role {
 
 func (f *Fence) role() raftnode.Role {
 	switch {
-	case f.state.Conflict != "", f.state.Rejoining && !f.restored():
+	case !f.may(health.Vote) && (f.state.Conflict != "" || f.state.Rejoining && !f.restored()):
 		return raftnode.Fenced
-	case !f.may(health.Vote), !f.settled:
+	case !f.may(health.Vote), f.Health.Check(health.Vote) != nil, !f.settled:
 		return raftnode.Follower
 	}
 	return raftnode.Voter

@@ -11,7 +11,7 @@ const (
 	Accept
 	// ServeKeys is returning keys, events and leases.
 	ServeKeys
-	// Vote is granting votes.
+	// Vote is granting votes and campaigning.
 	Vote
 	// Lead is staying the leader while another member can lead.
 	Lead

@@ -23,12 +23,17 @@ type State struct {
 	logger  *zap.Logger
 	mu      sync.Mutex // serializes changes
 	current atomic.Pointer[findings]
+
+	compared chan struct{}
+	compare  sync.Once
 }
 
 // findings is an immutable version of a State.
 type findings struct {
-	reasons [Conditions]error // nil if the condition does not hold
-	changed chan struct{}     // closed when the version is replaced
+	reasons [Conditions]error  // nil if the condition does not hold
+	allows  [Conditions]Action // the rows of the table; only Pin changes them
+	pinned  bool
+	changed chan struct{} // closed when the version is replaced
 	// serving is canceled while ServeKeys is denied.
 	serving     context.Context
 	stopServing context.CancelCauseFunc
@@ -36,7 +41,7 @@ type findings struct {
 
 func (f *findings) check(a Action) error {
 	for c := range Conditions {
-		if f.reasons[c] != nil && !c.Allows(a) {
+		if f.reasons[c] != nil && f.allows[c]&a != a {
 			return f.reasons[c]
 		}
 	}
@@ -45,7 +50,10 @@ func (f *findings) check(a Action) error {
 
 // New returns a healthy State.
 func New(logger *zap.Logger) *State {
-	h, f := &State{logger: logger}, &findings{changed: make(chan struct{})}
+	h, f := &State{logger: logger, compared: make(chan struct{})}, &findings{changed: make(chan struct{})}
+	for c := range Conditions {
+		f.allows[c] = table[c].allows
+	}
 	f.serving, f.stopServing = context.WithCancelCause(context.Background())
 	h.current.Store(f)
 	return h
@@ -62,19 +70,34 @@ func (h *State) Set(c Condition, reason error, replaces ...Condition) bool {
 		reasons[other] = nil
 	}
 	reasons[c] = reason
-	if slices.EqualFunc(reasons[:], last.reasons[:], func(a, b error) bool { return a == b || fmt.Sprint(a) == fmt.Sprint(b) }) {
+	if last.pinned || slices.EqualFunc(reasons[:], last.reasons[:], func(a, b error) bool { return a == b || fmt.Sprint(a) == fmt.Sprint(b) }) {
 		return false
 	}
 	next := *last
-	next.reasons, next.changed = reasons, make(chan struct{})
+	next.reasons = reasons
+	h.publish(next)
+	return true
+}
+
+// Pin is for tests of the table. It makes c the only condition, with the cells in flip inverted, and ignores the detectors from then on.
+func (h *State) Pin(c Condition, reason error, flip Action) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	next := *h.current.Load()
+	clear(next.reasons[:])
+	next.reasons[c], next.allows[c], next.pinned = reason, table[c].allows^flip, true
+	h.publish(next)
+}
+
+// publish replaces the current findings. The caller holds mu.
+func (h *State) publish(next findings) {
+	next.changed = make(chan struct{})
 	if err := next.check(ServeKeys); err != nil {
 		next.stopServing(err)
 	} else if next.serving.Err() != nil {
 		next.serving, next.stopServing = context.WithCancelCause(context.Background())
 	}
-	h.current.Store(&next)
-	close(last.changed)
-	return true
+	close(h.current.Swap(&next).changed)
 }
 
 // report is Set for a condition whose reason is always the same. It logs a change.
@@ -96,6 +119,29 @@ func (h *State) SetDamaged() { h.Set(Damaged, ErrDamaged) }
 // Check returns why the member may not take an action, or nil.
 func (h *State) Check(a Action) error { return h.current.Load().check(a) }
 
+// SetCompared records that the comparison at startup has shown whether the member is Disputed, or has found too few peers for that.
+// It returns true the first time.
+func (h *State) SetCompared() (first bool) {
+	h.compare.Do(func() {
+		first = true
+		close(h.compared)
+	})
+	return first
+}
+
+// Compared is closed by SetCompared.
+func (h *State) Compared() <-chan struct{} { return h.compared }
+
+// Undecided reports whether the comparison at startup may still deny an action.
+func (h *State) Undecided(a Action) bool {
+	select {
+	case <-h.compared:
+		return false
+	default:
+		return h.current.Load().allows[Disputed]&a != a
+	}
+}
+
 // Reason returns the evidence for a condition, or nil if it does not hold.
 func (h *State) Reason(c Condition) error { return h.current.Load().reasons[c] }
 
@@ -103,7 +149,7 @@ func (h *State) Reason(c Condition) error { return h.current.Load().reasons[c] }
 func (h *State) Reasons() (reasons []error, changed <-chan struct{}) {
 	f := h.current.Load()
 	for c := range Conditions {
-		if f.reasons[c] != nil && !c.Allows(Ready) {
+		if f.reasons[c] != nil && f.allows[c]&Ready == 0 {
 			reasons = append(reasons, f.reasons[c])
 		}
 	}
