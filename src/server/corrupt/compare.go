@@ -3,6 +3,7 @@ package corrupt
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -35,32 +36,41 @@ func comparable(mine, theirs mvcc.HashKV) bool {
 	return mine.CompactRevision == theirs.CompactRevision && (theirs.HashRevision == 0 || mine.HashRevision == theirs.HashRevision)
 }
 
-// compareHashes compares the local hash with those of the peers that responded. members is the size of the cluster.
-func compareHashes(members int, self uint64, mine mvcc.HashKV, answers map[uint64]mvcc.HashKV) *comparison {
-	v := &comparison{localHash: mine, peerHashes: answers}
-	groups := map[uint32][]uint64{mine.Hash: {self}}
+// compareHashes compares the local hash with those of the peers that responded. Only voters form a majority, or prevent one.
+func compareHashes(voters []uint64, self uint64, mine mvcc.HashKV, answers map[uint64]mvcc.HashKV) *comparison {
+	hashes := map[uint64]uint32{self: mine.Hash}
 	for id, h := range answers {
 		if comparable(mine, h) {
-			v.compared++
-			groups[h.Hash] = append(groups[h.Hash], id)
+			hashes[id] = h.Hash
 		}
 	}
-	if len(groups) == 1 {
-		return v
+	return &comparison{localHash: mine, peerHashes: answers, compared: len(hashes) - 1, diverged: outvoted(voters, hashes)}
+}
+
+// outvoted returns the members whose value differs from that of a majority of the voters, in ascending order. If voters differ and there
+// is no majority, it returns unknownMember.
+func outvoted[V uint32 | State](voters []uint64, values map[uint64]V) (ids []uint64) {
+	votes := map[V]int{}
+	for _, id := range voters {
+		if value, responded := values[id]; responded {
+			votes[value]++
+		}
 	}
-	most := false
-	for _, ids := range groups {
-		if len(ids) > members/2 {
-			most = true
+	for value, n := range votes {
+		if n <= len(voters)/2 {
 			continue
 		}
-		v.diverged = append(v.diverged, ids...)
+		for _, id := range slices.Sorted(maps.Keys(values)) {
+			if values[id] != value {
+				ids = append(ids, id)
+			}
+		}
+		return ids
 	}
-	if !most {
-		v.diverged = []uint64{unknownMember}
+	if len(votes) > 1 {
+		return []uint64{unknownMember}
 	}
-	slices.Sort(v.diverged)
-	return v
+	return nil
 }
 
 // stopCondition reports whether a comparison can stop waiting for more responses.
@@ -88,22 +98,22 @@ func (c *Checker) compare(ctx context.Context, revision int64, with hasher, pati
 	late := time.AfterFunc(max(patience, time.Since(begun)), cancel)
 	defer late.Stop()
 	got := map[uint64]mvcc.HashKV{}
-	v := compareHashes(len(others)+1, c.h.ID, mine, got)
+	v := compareHashes(c.voters(), c.h.ID, mine, got)
 	for range others {
 		if done(v) {
 			break
 		}
 		if a := <-answers; a.err == nil {
 			got[a.id] = a.hash
-			v = compareHashes(len(others)+1, c.h.ID, mine, got)
+			v = compareHashes(c.voters(), c.h.ID, mine, got)
 		}
 	}
 	return v, nil
 }
 
 // collectHashes requests the hash at revision from members and calls take for each successful response.
-func (c *Checker) collectHashes(ctx context.Context, members []uint64, revision int64, take func(uint64, mvcc.HashKV)) {
-	ctx, cancel := context.WithTimeout(ctx, c.o.Patience)
+func (c *Checker) collectHashes(ctx context.Context, members []uint64, revision int64, timeout time.Duration, take func(uint64, mvcc.HashKV)) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answers := c.requestHashes(ctx, c.running, members, revision)
 	for range members {

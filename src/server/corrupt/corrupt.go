@@ -11,6 +11,7 @@ package corrupt
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -161,7 +162,7 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 			missing = append(missing, id)
 		}
 	}
-	c.collectHashes(ctx, missing, newest.hash.HashRevision, func(id uint64, h mvcc.HashKV) {
+	c.collectHashes(ctx, missing, newest.hash.HashRevision, c.o.Patience<<newest.tries, func(id uint64, h mvcc.HashKV) {
 		if comparable(newest.hash, h) {
 			newest.peerHashes[id] = h
 		}
@@ -170,7 +171,7 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 	if newest.tries++; len(newest.peerHashes) < len(others) && newest.tries < triesPerMember {
 		newest.due = now.Add(c.o.CompactionInterval)
 	}
-	v := compareHashes(len(others)+1, c.h.ID, newest.hash, newest.peerHashes)
+	v := compareHashes(c.voters(), c.h.ID, newest.hash, newest.peerHashes)
 	if len(v.diverged) == 0 {
 		if v.compared == len(others) {
 			c.compared = now
@@ -178,6 +179,19 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 		c.h.Logger.Info("finished compaction hash check", zap.Int64("compact-revision", newest.hash.HashRevision),
 			zap.Int("number-of-peers-checked", v.compared))
 		return
+	}
+	// The missing hashes may form a majority. A follower may be the only member that cannot get them.
+	if v.diverged[0] == unknownMember && slices.ContainsFunc(c.voters(), func(id uint64) bool {
+		_, responded := newest.peerHashes[id]
+		return !responded && id != c.h.ID
+	}) {
+		if newest.tries < triesPerMember {
+			newest.due = now.Add(min(c.o.CompactionInterval, c.o.Patience))
+		}
+		if newest.tries < triesPerMember || !c.h.Leads() {
+			c.log(v, newest.hash.HashRevision)
+			return
+		}
 	}
 	c.reportMismatch(ctx, v, newest.hash.HashRevision)
 }

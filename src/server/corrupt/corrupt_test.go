@@ -116,7 +116,7 @@ func TestJudge(t *testing.T) {
 	old := same(1)
 	old.HashRevision = 0 // before etcd 3.6
 	for name, c := range map[string]struct {
-		members  int
+		members  int           // that vote
 		answers  []mvcc.HashKV // of members 2, 3, …; this one has 1
 		compared int
 		wrong    []uint64
@@ -132,6 +132,8 @@ func TestJudge(t *testing.T) {
 		"two of five differ, each in its own way": {5, []mvcc.HashKV{same(2), same(1), same(3), same(1)}, 4, []uint64{2, 4}},
 		"two of four is not most":                 {4, []mvcc.HashKV{same(2), same(2), same(1)}, 3, []uint64{unknownMember}},
 		"another compaction in between":           {3, []mvcc.HashKV{other, same(1)}, 1, nil},
+		"learners do not outvote a voter":         {1, []mvcc.HashKV{same(2), same(2)}, 2, []uint64{2, 3}},
+		"a learner causes no tie":                 {3, []mvcc.HashKV{same(1), same(2), same(2)}, 3, []uint64{3, 4}},
 		"nothing comparable":                      {2, []mvcc.HashKV{other}, 0, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -139,7 +141,7 @@ func TestJudge(t *testing.T) {
 			for i, h := range c.answers {
 				answers[uint64(i+2)] = h
 			}
-			v := compareHashes(c.members, 1, same(1), answers)
+			v := compareHashes([]uint64{1, 2, 3, 4, 5}[:c.members], 1, same(1), answers)
 			w := NewWithT(t)
 			w.Expect(v.compared).To(Equal(c.compared))
 			w.Expect(v.diverged).To(Equal(c.wrong))
@@ -305,4 +307,21 @@ func TestSingleMemberHashesNothingAtStartup(t *testing.T) {
 	h.Others = func() []uint64 { return nil }
 	h.Hash = func(int64) (mvcc.HashKV, error) { return mvcc.HashKV{}, errors.New("hashed") }
 	NewWithT(t).Expect(New(h, Options{}).Initial(t.Context())).To(Succeed())
+}
+
+func TestTieWaitsForAMissingHash(t *testing.T) {
+	for _, c := range []struct {
+		leads, arrives bool
+		alarms         []uint64
+	}{{true, true, []uint64{2}}, {true, false, []uint64{unknownMember}}, {false, false, nil}} {
+		play(t, func() *world { return three(1, 2, 1) }, compactions, func(g *GomegaWithT, w *world) {
+			w.set(func() { w.leads, w.compactions = c.leads, []mvcc.HashKV{same(1)}; delete(w.hashes, 3) })
+			w.pass(3 * time.Second)
+			if c.arrives {
+				w.set(func() { w.hashes[3] = same(1) })
+			}
+			w.pass(time.Minute)
+			g.Expect(w.alarms).To(Equal(c.alarms))
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -43,6 +44,7 @@ func (s State) differences(other State) (parts []string) {
 }
 
 // stateGrace is how long a member that could start waits for further peers, if its majority includes some that compare only keys.
+// On slow links it waits as long again as that majority took.
 const stateGrace = 500 * time.Millisecond
 
 // stateRound is what the members reported for one raft index.
@@ -83,12 +85,13 @@ func (v stateVotes) confirmed() bool {
 }
 
 // collectStates requests the state at index from all peers. With starting, it returns as soon as the voters confirm the local one.
-func (c *Checker) collectStates(ctx context.Context, index uint64, starting bool) (*stateRound, error) {
+func (c *Checker) collectStates(ctx context.Context, index uint64, timeout time.Duration, starting bool) (*stateRound, error) {
 	own, err := c.h.State(index)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.o.Patience)
+	begun := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	type response struct {
 		id    uint64
@@ -109,7 +112,7 @@ func (c *Checker) collectStates(ctx context.Context, index uint64, starting bool
 		if v := r.count(c.h.ID, c.voters()); starting && v.majority(v.agreeing) {
 			break
 		} else if starting && v.confirmed() && grace == nil {
-			grace = time.After(stateGrace)
+			grace = time.After(max(stateGrace, time.Since(begun)))
 		}
 		select {
 		case <-grace:
@@ -127,12 +130,16 @@ func (c *Checker) collectStates(ctx context.Context, index uint64, starting bool
 
 // initialState is the part of Initial that compares states.
 func (c *Checker) initialState(ctx context.Context) error {
-	begun, index := time.Now(), c.h.Applied()
+	begun, index, timeout := time.Now(), c.h.Applied(), c.o.Patience
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		if voters := c.voters(); len(voters) == 1 && voters[0] == c.h.ID {
 			return nil
 		}
-		r, err := c.collectStates(ctx, index, true)
+		round := time.Now()
+		r, err := c.collectStates(ctx, index, timeout, true)
+		if time.Since(round) >= timeout {
+			timeout = c.longer(timeout)
+		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -166,33 +173,22 @@ func (c *Checker) initialState(ctx context.Context) error {
 	}
 }
 
+// longer returns the timeout of the round after one that timed out. The bound keeps a silent peer from delaying the next round for long.
+func (c *Checker) longer(timeout time.Duration) time.Duration { return min(2*timeout, 4*c.o.Patience) }
+
 // checkState is the leader's periodic comparison of states.
 func (c *Checker) checkState(ctx context.Context) {
-	r, err := c.collectStates(ctx, c.h.Applied(), false)
+	r, err := c.collectStates(ctx, c.h.Applied(), c.o.Patience, false)
 	if err != nil || ctx.Err() != nil {
 		return
 	}
 	c.logStates(r)
-	members := append(c.h.Others(), c.h.ID)
-	if r.count(c.h.ID, members).opposing == 0 {
-		return
+	states := map[uint64]State{}
+	for id, s := range r.states {
+		states[id] = s.binding()
 	}
-	var diverged []uint64
-	decided := false
-	for _, id := range members {
-		if _, responded := r.states[id]; !responded {
-			continue
-		}
-		if v := r.count(id, members); v.majority(v.agreeing) {
-			decided = true
-		} else {
-			diverged = append(diverged, id)
-		}
-	}
-	if !decided {
-		diverged = []uint64{unknownMember}
-	}
-	c.raise(ctx, diverged)
+	voters := slices.DeleteFunc(slices.Clone(c.voters()), func(id uint64) bool { return r.abstained[id] })
+	c.raise(ctx, outvoted(voters, states))
 }
 
 // logStates logs how each peer differs from this member.

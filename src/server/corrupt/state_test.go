@@ -11,7 +11,7 @@ import (
 )
 
 // stateHost has equal keys everywhere. Each letter of members is one member, starting with this one: a and b and c are states, A is a
-// with another advisory part, e is an etcd member, - is down, ? never responds, and f has forgotten the first index.
+// with another advisory part, e is an etcd member, - is down, ? never responds, s is a slow a, and f has forgotten the first index.
 func stateHost(w *world, members string) Host {
 	h, applied := w.host(), uint64(0)
 	var others []uint64
@@ -29,6 +29,13 @@ func stateHost(w *world, members string) Host {
 		case letter == '?':
 			<-ctx.Done()
 			return State{}, ctx.Err()
+		case letter == 's':
+			select {
+			case <-time.After(patience + time.Second):
+				return State{Leases: 'a'}, nil
+			case <-ctx.Done():
+				return State{}, ctx.Err()
+			}
 		case letter == 'f' && index == 1:
 			return State{}, ErrStateForgotten
 		case letter == 'f', letter == 'A':
@@ -86,4 +93,12 @@ func TestStateComparison(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSlowPeerGetsMoreTimeForItsState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		NewWithT(t).Expect(New(stateHost(three(1, 1, 1), "as-"), Options{Patience: patience}).Initial(ctx)).To(Succeed())
+	})
 }

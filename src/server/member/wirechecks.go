@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
 	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/safety/clustercheck"
 	"quoin.dev/server/internal/safety/health"
@@ -73,44 +73,32 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 
 // peerHash returns a function that gets the hash at a revision from another member.
 func (m *Member) peerHash(running bool) func(context.Context, uint64, int64) (mvcc.HashKV, error) {
-	return func(ctx context.Context, member uint64, revision int64) (h mvcc.HashKV, err error) {
-		err = m.askPeer(ctx, member, func(url string) (err error) {
-			h, err = m.peers.HashKV(ctx, url, m.clusterID, revision, running)
-			return err
+	return func(ctx context.Context, member uint64, revision int64) (mvcc.HashKV, error) {
+		return askPeer(ctx, m, member, func(ctx context.Context, url string) (mvcc.HashKV, error) {
+			return m.peers.HashKV(ctx, url, m.clusterID, revision, running)
 		})
-		return h, err
 	}
 }
 
 // peerState gets the state at a raft index from another member.
-func (m *Member) peerState(ctx context.Context, member, index uint64) (s corrupt.State, err error) {
-	err = m.askPeer(ctx, member, func(url string) (err error) {
-		s, err = m.peers.State(ctx, url, m.clusterID, index)
-		return err
+func (m *Member) peerState(ctx context.Context, member, index uint64) (corrupt.State, error) {
+	return askPeer(ctx, m, member, func(ctx context.Context, url string) (corrupt.State, error) {
+		return m.peers.State(ctx, url, m.clusterID, index)
 	})
-	return s, err
 }
 
-// askPeer calls ask with the peer URLs of a member until one succeeds. Otherwise it returns the errors of all.
-func (m *Member) askPeer(ctx context.Context, member uint64, ask func(url string) error) error {
+// askPeer calls ask with the peer URLs of a member. It returns the first success, or the errors of all.
+func askPeer[T any](ctx context.Context, m *Member, member uint64, ask func(ctx context.Context, url string) (T, error)) (none T, _ error) {
 	if !m.fence.Votes(member) {
-		return fmt.Errorf("member: %x is excluded from the cluster because it is rejoining or has diverged", member)
+		return none, fmt.Errorf("member: %x is excluded from the cluster because it is rejoining or has diverged", member)
 	}
-	var failed []error
-	for _, url := range m.topology.PeerURLs(member) {
-		err := ask(url)
-		if err == nil {
-			err = m.checkResponder(ctx, member, url)
+	return peerhttp.AnyURL(ctx, m.topology.PeerURLs(member), func(ctx context.Context, url string) (T, error) {
+		response, err := ask(ctx, url)
+		if err != nil {
+			return none, err
 		}
-		if err == nil {
-			return nil
-		}
-		failed = append(failed, err)
-	}
-	if len(failed) == 0 {
-		return fmt.Errorf("member: %x has no peer URL", member)
-	}
-	return errors.Join(failed...)
+		return response, m.checkResponder(ctx, member, url)
+	})
 }
 
 // checkResponder returns an error unless the process at a peer URL is part of this cluster. One that has just come up with another
