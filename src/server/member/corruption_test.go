@@ -156,11 +156,11 @@ func TestStartAfterACompactionOfTheLatestRevisionIsConfirmed(t *testing.T) {
 	})
 }
 
-// A member that diverges while it runs finds out at its next compaction, by itself.
+// A member that diverges while it runs finds out at its next compaction, by itself. With etcd's gate it raises the alarm.
 func TestDamageIsFoundByACompaction(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, nil)
+		c := newTrio(t, func(cfg *config.Config) { noError(t, cfg.Features.Set("CompactHashCheck=true")) })
 		c.start(t, 0, 1, 2)
 		for i := range 20 {
 			c.members[0].put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))

@@ -46,7 +46,11 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 	if !m.cfg.Explicit("corrupt-check-time") && o.FullInterval == 0 {
 		o.FullInterval, o.FullWhenIdle = idleCompareInterval, true
 	}
-	return corrupt.New(corrupt.Host{
+	return corrupt.New(m.corruptionHost(), o)
+}
+
+func (m *Member) corruptionHost() corrupt.Host {
+	return corrupt.Host{
 		ID:          m.id,
 		Others:      m.topology.Others,
 		Voters:      m.topology.Voters,
@@ -64,11 +68,9 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 		Differs:     m.onDiffers,
 		Undecided:   m.onUndecided,
 		Disputed:    func() bool { return m.fence.State().Tied },
-		Alarm: func(ctx context.Context, member uint64) error {
-			return m.raise(ctx, member, pb.AlarmType_CORRUPT)
-		},
-		Logger: m.logger,
-	}, o)
+		Alarm:       m.raiseCorrupt,
+		Logger:      m.logger,
+	}
 }
 
 // peerHash returns a function that gets the hash at a revision from another member.

@@ -103,5 +103,6 @@ func (m *Member) PeerHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", server.Handler())
 	mux.Handle(http.MethodPost+" "+repair.PathPrefix, m.donor)
+	mux.HandleFunc(http.MethodPost+" "+recheckPath, m.serveRecheck)
 	return mux
 }

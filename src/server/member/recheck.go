@@ -1,0 +1,75 @@
+package member
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/cluster/peerhttp"
+)
+
+// recheckPath makes a member compare its data with its peers'. It acts only on its own result.
+const recheckPath = "/quoin/recheck"
+
+type recheckResponse struct {
+	Member uint64 `json:"member"`
+	// Fenced means that the member serves no keys, and will not after a restart unless a majority confirms its data.
+	Fenced bool `json:"fenced"`
+}
+
+// raiseCorrupt is corrupt.Host.Alarm. The alarm blocks the writes of the majority too, so it is not raised for a member that has taken
+// itself out of service.
+func (m *Member) raiseCorrupt(ctx context.Context, member uint64) error {
+	if !m.prefersAlarm() && (member == m.id || m.fencesItself(ctx, member)) {
+		return nil
+	}
+	return m.raise(ctx, member, pb.AlarmType_CORRUPT)
+}
+
+// prefersAlarm reports whether the operator has enabled one of the checks with which etcd raises the alarm, or has disabled the one that
+// keeps a member out of service after a restart.
+func (m *Member) prefersAlarm() bool {
+	return m.cfg.Features[config.FeatureCompactHashCheck] || m.cfg.Storage.CorruptCheckTime > 0 ||
+		!m.cfg.Features.Enabled(config.FeatureInitialCorruptCheck)
+}
+
+// fencesItself asks a peer to recheck its data. etcd and older releases cannot.
+func (m *Member) fencesItself(ctx context.Context, member uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, m.recheckTimeout()+m.cfg.RequestTimeout())
+	defer cancel()
+	r, err := askPeer(ctx, m, member, func(ctx context.Context, url string) (r recheckResponse, err error) {
+		err = m.peers.JSON(ctx, peerhttp.Request{Method: http.MethodPost, URL: url, Path: recheckPath}, &r)
+		return r, err
+	})
+	return err == nil && r.Member == member && r.Fenced
+}
+
+func (m *Member) serveRecheck(w http.ResponseWriter, r *http.Request) {
+	m.recheck(r.Context())
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(recheckResponse{m.id, m.ServesKeys() != nil && m.fence.State().Tied && !m.prefersAlarm()})
+}
+
+// recheckTimeout allows for one round of hashes and one of states.
+func (m *Member) recheckTimeout() time.Duration { return 2 * m.cfg.RequestTimeout() }
+
+// recheck repeats the comparison of the start. Only a majority against this member has an effect.
+func (m *Member) recheck(ctx context.Context) {
+	if m.ServesKeys() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.recheckTimeout())
+	defer cancel()
+	defer context.AfterFunc(m.stopper.Context(), cancel)()
+	host := m.corruptionHost()
+	host.Undecided = nil
+	if errors.Is(corrupt.New(host, corrupt.Options{Patience: m.cfg.RequestTimeout()}).Initial(ctx), ErrDiffers) {
+		m.onDiffers()
+	}
+}
