@@ -150,8 +150,12 @@ func (an *analyzer) reportCorrupt(id uint64, name string, m *Line) {
 		an.addReason(Unavailable, "%s for %s, which may hold the only copy of some data. Keep its data directory, and follow the advice "+
 			"that it reports. Then run %s.", blocked, name, disarm)
 	default:
-		an.addReason(Unavailable, "%s: the data on %s is inconsistent with its peers. Stop it, move its data directory aside, and start it "+
-			"again. It rejoins automatically if all members run quoin; otherwise run %s and add it again before you start it. Then run %s.",
-			blocked, name, an.command("member", "remove", an.facts.argument(&m.Member)), disarm)
+		an.addReason(Unavailable, "%s: the data on %s is inconsistent with its peers. %s Then run %s.", blocked, name, an.rebuildAdvice(m), disarm)
 	}
+}
+
+// rebuildAdvice says how to replace the data of a member that a majority has outvoted.
+func (an *analyzer) rebuildAdvice(m *Line) string {
+	return fmt.Sprintf("Stop it, move its data directory aside, and start it again. It rejoins automatically if all members run quoin; "+
+		"otherwise run %s and add it again before you start it.", an.command("member", "remove", an.facts.argument(&m.Member)))
 }

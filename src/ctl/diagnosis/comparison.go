@@ -46,6 +46,14 @@ const (
 const divergenceAdvice = "Stop the clients and save a snapshot of each member, as in %s. Choose the snapshot to keep. Then stop all " +
 	"members, move their data directories aside, and restore all members from that one file."
 
+// disputeAdvice replaces it while members refuse to send a snapshot. Their errors have the command for their directories.
+const disputeAdvice = "Start any members that are down. If the dispute lasts, choose the member whose data to keep, and run " +
+	"`quoinutl recover` there, as shown below."
+
+func (f Facts) hasDispute() bool {
+	return slices.ContainsFunc(f.Members, func(m Member) bool { return m.disputed() && !m.differs() })
+}
+
 // checkData compares the members' revisions and hashes. A comparison that was not possible leaves the verdict alone, and adds a note.
 func (an *analyzer) checkData() {
 	var hashed []Member
@@ -56,6 +64,9 @@ func (an *analyzer) checkData() {
 	}
 	r := an.report
 	switch difference := an.difference(hashed); {
+	case difference != "" && an.facts.hasDispute():
+		r.Comparison = Different
+		an.addReason(Unavailable, "The members' data is inconsistent (%s). %s", difference, disputeAdvice)
 	case difference != "":
 		r.Comparison = Different
 		an.addReason(Unavailable, "The members' data is inconsistent (%s). "+divergenceAdvice, difference,

@@ -48,6 +48,8 @@ func facts(text string) (f diagnosis.Facts) {
 				s.Errors = append(s.Errors, "etcdserver: this member's history differs from its peers': keep it")
 			case "peerdiffers":
 				s.Errors = append(s.Errors, fmt.Sprint("etcdserver: a peer has a different history: seen by ", i))
+			case "differs":
+				s.Errors = append(s.Errors, "etcdserver: this member's data is inconsistent with its peers; use another endpoint")
 			case "unconfirmed":
 				s.Errors = append(s.Errors, "etcdserver: this member's data is not confirmed by a majority: wait")
 			case "peerlost":

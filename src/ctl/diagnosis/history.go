@@ -5,12 +5,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	pb "quoin.dev/api/etcdserverpb"
 )
 
 // How the errors begin that members report about lost data and different histories. Details and the next step follow.
 const (
 	rejoiningText   = "etcdserver: this member lost its data and does not vote until it has caught up"
 	divergedText    = "etcdserver: this member's history differs from its peers'"
+	differsText     = "etcdserver: this member's data is inconsistent with its peers"
+	disputedText    = "etcdserver: this member's data is not confirmed by a majority"
 	peerDiffersText = "etcdserver: a peer has a different history"
 	peerLostText    = "etcdserver: a peer lost its data and does not vote"
 )
@@ -29,9 +33,11 @@ func (m *Member) is(code, text string) bool {
 
 func (m *Member) rejoining() bool { return m.is("rejoining", rejoiningText) }
 func (m *Member) diverged() bool  { return m.is("diverged", divergedText) }
+func (m *Member) differs() bool   { return m.is("differs", differsText) }
+func (m *Member) disputed() bool  { return m.is("unconfirmed", disputedText) }
 
-// Excluded reports whether the member says that it is rejoining or has diverged. It then does not vote, and neither its data nor
-// its member list represents the cluster.
+// Excluded reports whether the member says that it is rejoining or has diverged. Neither its data nor its member list then
+// represents the cluster. It may still vote: see docs/conditions.md.
 func (m *Member) Excluded() bool { return m.rejoining() || m.diverged() }
 
 // reporters returns the members that report an error.
@@ -50,6 +56,12 @@ func (an *analyzer) checkHistoryError(m *Line, text string) bool {
 	switch {
 	case is(divergedText):
 		an.addReason(AtRisk, "%s reports: %s", m.name(), text)
+	case is(differsText) && !an.facts.hasAlarm(pb.AlarmType_CORRUPT):
+		step := an.rebuildAdvice(m)
+		if r := an.report; r.Working <= r.Quorum && !m.Listed.GetIsLearner() {
+			step = "It cannot be replaced until the others have a quorum without it. Start the members that are down."
+		}
+		an.addReason(AtRisk, "%s serves no keys, because its data is inconsistent with its peers. %s", m.name(), step)
 	case is(rejoiningText):
 		an.addReason(Degraded, "%s reports: %s", m.name(), text)
 	case is(peerDiffersText) || is(peerLostText):

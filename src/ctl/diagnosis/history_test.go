@@ -27,10 +27,16 @@ func TestLostDataAndDifferentHistories(t *testing.T) {
 			members: "l,peerdiffers f,peerdiffers new", summary: "at risk: 2 of 3", role: "unstarted",
 			once: []string{"a peer has a different history"}, never: []string{"Start it", "remove"},
 		},
+		{members: "l f f,differs", summary: "at risk: 3 of 3", role: "follower", once: []string{"move its data directory aside"}, never: []string{"disarm"}},
+		{members: "l down f,differs", summary: "at risk: 2 of 3", role: "follower", once: []string{"cannot be replaced"}},
+		{
+			members: "l,unconfirmed f,unconfirmed f,behind", read: "refused", summary: "unavailable", role: "follower",
+			once: []string{"quoinutl recover"}, never: []string{"election"},
+		},
 		{members: "l f f,unconfirmed", summary: "degraded: 3 of 3", role: "follower", once: []string{"not confirmed"}},
 		{
 			members: "lost,rejoining,later lost,peerlost lost,rejoining", read: "deadline", role: "rejoining",
-			summary: "unavailable: no quorum; 3 of 3 voting members are reachable, but 1 can vote and 2 are needed",
+			summary: "unavailable: no quorum; 3 of 3 voting members are reachable, but 1 has the cluster's data and 2 are needed",
 			once:    []string{"original volumes", "on m2, which has the most data", force},
 		},
 		{
@@ -94,7 +100,7 @@ func TestComparison(t *testing.T) {
 func TestRepairingMember(t *testing.T) {
 	for _, c := range []struct{ members, read, step, summary, reason string }{
 		{"l f down", "", "downloading a database from a peer, 1 MB of 2 MB", "at risk: 2 of 3", "1 MB of 2 MB. It returns on its own."},
-		{"lost down down", "deadline", "waiting for a quorum", "unavailable: no quorum; 2 of 3 voting members are reachable, but 1 can vote",
+		{"lost down down", "deadline", "waiting for a quorum", "unavailable: no quorum; 2 of 3 voting members are reachable, but 1 has the cluster's data",
 			"a quorum. Keep its data directory"},
 	} {
 		f := facts(c.members)

@@ -33,7 +33,7 @@ func (an *analyzer) describeOutage() string {
 	case an.reachable < r.Quorum:
 		return fmt.Sprintf("no quorum; %s, %s", reachable, needed)
 	case an.eligible < r.Quorum:
-		return fmt.Sprintf("no quorum; %s, but %d can vote and %s", reachable, an.eligible, needed)
+		return fmt.Sprintf("no quorum; %s, but %d %s the cluster's data and %s", reachable, an.eligible, plural(an.eligible, "has", "have"), needed)
 	case r.Leader == 0:
 		return fmt.Sprintf("no leader; %s, %s for a quorum", reachable, needed)
 	}

@@ -46,7 +46,7 @@ func (m replica) sample(ctx context.Context) *client.StatusResponse {
 func (p *Prober) replicas(f *diagnosis.Facts) (replicas []replica) {
 	for _, m := range f.Members {
 		corrupt := slices.ContainsFunc(f.Alarms, func(a *pb.AlarmMember) bool { return a.Alarm == pb.AlarmType_CORRUPT && a.MemberID == m.Listed.ID })
-		if m.Status == nil || m.Excluded() || corrupt {
+		if m.Status == nil || m.Excluded() || corrupt || m.Conditions != nil && (*m.Conditions)["differs"] {
 			continue
 		}
 		if c, err := p.connect(p.target(m.Endpoint)); err == nil {
