@@ -149,7 +149,8 @@ type Member struct {
 	checker      *corrupt.Checker
 	clusterCheck *clustercheck.Checker
 	confirmation confirmation
-	withheld     sync.Map // the IDs of the followers whose last snapshot was withheld
+	suspect      chan struct{} // capacity 1: a token means that a recheck is due
+	withheld     sync.Map      // the IDs of the followers whose last snapshot was withheld
 	addresses    *addrcheck.Checker
 }
 
@@ -183,6 +184,7 @@ func newMember(o Options) *Member {
 		aside:   aside.New(o.DataFS, o.Config.MemberDir(), o.Config.Storage.MaxRepairs, o.Logger),
 		stopper: stopper.New(),
 		ready:   make(chan struct{}),
+		suspect: make(chan struct{}, 1),
 		health:  health.New(o.Logger),
 		tracker: leadership.NewTracker(o.Logger, o.Config.Raft.ElectionTimeout),
 
@@ -242,6 +244,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.runCompactor,
 		func() { m.confirm(ctx) },
 		func() { m.checker.Run(ctx) },
+		func() { m.recheckWhenSuspect(ctx) },
 		m.runScrub,
 		m.syncWALBound,
 		func() { m.dir.Purge(ctx.Done(), m.neededWAL) },

@@ -6,6 +6,12 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/membershippb"
+
+	"quoin.dev/server/internal/legacy"
+	"quoin.dev/server/raftnode"
 )
 
 func TestMemberThatDiffersDoesNotBlockTheMajority(t *testing.T) {
@@ -48,5 +54,24 @@ func TestAlarmIsForMembersThatKeepServing(t *testing.T) {
 		noError(t, leader.raiseCorrupt(t.Context(), victim.id))
 		noError(t, leader.raiseCorrupt(t.Context(), 0))
 		w.Expect(leader.Alarms()).To(HaveLen(2))
+	})
+}
+
+func TestTransactionThatOldReleasesMayApplyCausesARecheck(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		m := c.members[1]
+		m.awaitVersion(t, "3.7.0")
+		c.diverge(t, 0)
+		noError(t, m.do(t, &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: legacy.Etcd35}}))
+		noError(t, m.raise(t.Context(), m.id, pb.AlarmType_NOSPACE))
+		put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("k")}}}
+		data, err := (&pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{put}}}).MarshalVT()
+		noError(t, err)
+		noError(t, m.node.Propose(raftnode.Proposal{Data: data}))
+		w.Eventually(c.members[0].ServesKeys, soon).Should(MatchError(ErrDiffers))
+		w.Expect(m.ServesKeys()).To(Succeed())
 	})
 }

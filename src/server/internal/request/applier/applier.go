@@ -74,6 +74,8 @@ type Deps struct {
 	Snapshots Snapshots
 	Links     Links
 	V2        legacy.V2Warner
+	// TxnFailed is called with the error of each transaction that fails. It must not block, and may be nil.
+	TxnFailed func(error)
 	// Installed is called after a snapshot was installed.
 	Installed func()
 	// OnFatal is called when the member cannot apply any more.
@@ -211,6 +213,8 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 	}
 	if result.Err == nil {
 		a.Quota.Applied(r, a.backend)
+	} else if r.Txn != nil && a.TxnFailed != nil {
+		a.TxnFailed(result.Err)
 	}
 	begun := a.began
 	a.observe(e, stats.KindOf(r), result.Err)
