@@ -126,7 +126,7 @@ func (an *analyzer) quorumAdvice() string {
 	const checkPeers = "server logs and the network between the members."
 	r := an.report
 	if an.facts.hasDispute() && r.Working >= r.Quorum {
-		return "The members dispute each other's data. " + disputeAdvice
+		return "The members dispute each other's data. " + an.facts.disputeAdvice()
 	}
 	if r.Working >= r.Quorum && !an.explained {
 		return "An election may be in progress. If the failure persists, check the " + checkPeers

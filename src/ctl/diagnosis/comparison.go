@@ -46,9 +46,21 @@ const (
 const divergenceAdvice = "Stop the clients and save a snapshot of each member, as in %s. Choose the snapshot to keep. Then stop all " +
 	"members, move their data directories aside, and restore all members from that one file."
 
-// disputeAdvice replaces it while members refuse to send a snapshot. Their errors have the command for their directories.
-const disputeAdvice = "Start any members that are down. If the dispute lasts, choose the member whose data to keep, and run " +
-	"`quoinutl recover` there, as shown below."
+// disputeAdvice replaces it while members refuse to send a snapshot.
+func (f Facts) disputeAdvice() string {
+	var choices []string
+	for _, m := range f.Members {
+		if m.Status != nil && !m.Excluded() && !m.differs() && (m.disputed() || m.Listed.GetID() == f.leader()) {
+			choices = append(choices, f.recoverLine(m.setup())+" on "+m.name())
+		}
+	}
+	stop := "stop all members"
+	if f.automatic() {
+		stop = "stop the others, move their data directories aside"
+	}
+	return fmt.Sprintf("Start any members that are down. If the dispute lasts, choose the one member whose data to keep, %s, and run %s.",
+		stop, strings.Join(choices, " or "))
+}
 
 func (f Facts) hasDispute() bool {
 	return slices.ContainsFunc(f.Members, func(m Member) bool { return m.disputed() && !m.differs() })
@@ -66,7 +78,7 @@ func (an *analyzer) checkData() {
 	switch difference := an.difference(hashed); {
 	case difference != "" && an.facts.hasDispute():
 		r.Comparison = Different
-		an.addReason(Unavailable, "The members' data is inconsistent (%s). %s", difference, disputeAdvice)
+		an.addReason(Unavailable, "The members' data is inconsistent (%s). %s", difference, an.facts.disputeAdvice())
 	case difference != "":
 		r.Comparison = Different
 		an.addReason(Unavailable, "The members' data is inconsistent (%s). "+divergenceAdvice, difference,

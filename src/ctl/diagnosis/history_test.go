@@ -31,7 +31,7 @@ func TestLostDataAndDifferentHistories(t *testing.T) {
 		{members: "l down f,differs", summary: "at risk: 2 of 3", role: "follower", once: []string{"cannot be replaced"}},
 		{
 			members: "l,unconfirmed f,unconfirmed f,behind", read: "refused", summary: "unavailable", role: "follower",
-			once: []string{"quoinutl recover"}, never: []string{"election"},
+			once: []string{"`quoinutl recover --data-dir DATA_DIR` on m1 or", "on m2."}, never: []string{"election"},
 		},
 		{members: "l f f,unconfirmed", summary: "degraded: 3 of 3", role: "follower", once: []string{"not confirmed"}},
 		{

@@ -45,6 +45,10 @@ func (f Facts) recoverCommand(m *Member) string {
 	} else if slices.ContainsFunc(f.observers(), func(m Member) bool { return m.setup().WALDir != "" }) {
 		s.WALDir = "WAL_DIR"
 	}
+	return f.recoverLine(s) + " on " + where
+}
+
+func (f Facts) recoverLine(s *Setup) string {
 	command := "quoinutl recover --data-dir " + cmdline.Word(cmp.Or(s.DataDir, "DATA_DIR"))
 	if s.WALDir != "" {
 		command += " --wal-dir " + cmdline.Word(s.WALDir)
@@ -52,7 +56,7 @@ func (f Facts) recoverCommand(m *Member) string {
 	if f.automatic() {
 		command += " --pause"
 	}
-	return "`" + command + "` on " + where
+	return "`" + command + "`"
 }
 
 // recoverAdvice continues a sentence with the steps that force a new cluster from a survivor, which may be nil.
