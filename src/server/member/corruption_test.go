@@ -227,7 +227,8 @@ func TestSnapshotRestoresTrust(t *testing.T) {
 		c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
 		c.start(t, 0, 1, 2)
 		m := c.members[(c.awaitLeader(t)+1)%3]
-		m.health.SetCorrupt(true)
+		noError(t, m.CompareFirst(soonCtx(t)))
+		m.onDiffers()
 		c.isolate(c.indexOf(m))
 		other := c.members[(c.indexOf(m)+1)%3]
 		for i := range 200 {
@@ -236,6 +237,7 @@ func TestSnapshotRestoresTrust(t *testing.T) {
 		c.heal()
 		w.Eventually(m.Trusted, soon).Should(Succeed())
 		w.Expect(m.reasons()).To(BeEmpty())
+		w.Eventually(m.fence.State, soon).Should(HaveField("Tied", false))
 	})
 }
 

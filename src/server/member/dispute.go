@@ -75,6 +75,14 @@ func (m *Member) onDiffers() {
 	m.fence.SetTied(true)
 }
 
+// onInstalled follows a snapshot, which has replaced any data that was outvoted. A dispute ends only through its comparison.
+func (m *Member) onInstalled() {
+	if m.fence.State().Tied && m.ServesKeys() == nil {
+		m.fence.SetTied(false)
+	}
+	m.publisher.SnapshotInstalled()
+}
+
 // disputeAdvice says how to end a dispute that no member can settle.
 func (m *Member) disputeAdvice() string {
 	step, command := "stop all members and run", "quoinutl recover --data-dir "+human.ShellPath(m.cfg.DataDir, "")

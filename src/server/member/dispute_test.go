@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 
@@ -104,4 +105,18 @@ func TestDisputeWithoutEvidenceNeedsTheOperator(t *testing.T) {
 		expectServes(t, c.members[1], "k", "value-is-right")
 		c.members[1].put(t, "k", "written")
 	})
+}
+
+func TestDisputeIsSettledWhenAllStartTogether(t *testing.T) {
+	t.Parallel()
+	for _, roundTrip := range []time.Duration{2 * latency, 200 * time.Millisecond} {
+		runSimulated(t, roundTrip.String(), func(t *testing.T) {
+			c := laggingTrio(t, true, false)
+			c.stopAll()
+			c.network.Delay(roundTrip / 2)
+			c.startSmall(t, 0, 1, 2)
+			NewWithT(t).Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(ErrDiffers))
+			expectServes(t, c.members[1], "k", "value-is-right")
+		})
+	}
 }

@@ -169,7 +169,7 @@ func (m *Member) wireApplier() {
 	m.applier = applier.New(applier.Deps{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, Node: m.node,
 		Store: m.store, Snaps: m.dir.Snaps, WAL: m.dir.WAL, Quota: m.quota, Health: m.health,
-		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.publisher.SnapshotInstalled,
+		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.onInstalled,
 		V2: legacy.V2Warner{Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute))}, TxnFailed: m.onTxnFailed,
 	}, m.dir.Snapshot)
 }
