@@ -126,6 +126,9 @@ func (an *analyzer) quorumAdvice() string {
 	const checkPeers = "server logs and the network between the members."
 	r := an.report
 	if an.facts.hasDispute() && r.Working >= r.Quorum {
+		if r.Comparison == Different { // checkData has given the advice
+			return "Resolve the inconsistency first."
+		}
 		return "The members dispute each other's data. " + an.facts.disputeAdvice()
 	}
 	if r.Working >= r.Quorum && !an.explained {
