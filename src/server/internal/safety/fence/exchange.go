@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/internal/safety/lineage"
@@ -216,7 +217,7 @@ func peerURLs(members []membership.Member, id uint64) []string {
 
 // exchange sends a report to one URL of a peer, and judges by the response.
 func (f *Fence) exchange(ctx context.Context, id uint64, url string) error {
-	ctx, cancel := context.WithTimeout(ctx, f.options.RequestTimeout)
+	ctx, cancel := timeouts.AfterLookup(ctx, f.options.RequestTimeout)
 	defer cancel()
 	body, err := f.reportFor(ctx, id)
 	if err != nil {
