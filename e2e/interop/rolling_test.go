@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"os"
 	"testing"
 
 	"quoin.dev/quoin/e2e/interop/lab"
@@ -13,23 +14,7 @@ func TestRollingReplacement(t *testing.T) {
 	subject := lab.Subject(t)
 	t.Run("on the same directories", func(t *testing.T) {
 		t.Parallel()
-		c := lab.StartCluster(t, lab.Etcd, lab.Etcd, lab.Etcd)
-		w := lab.StartWrites(t, "rolling/", 0, c.Members)
-		for _, kind := range []lab.Kind{subject, lab.Etcd} {
-			for i, m := range c.Members {
-				w.Reach(t, 100)
-				if i == 1 {
-					m.Kill(t)
-				} else {
-					m.Stop(t)
-				}
-				w.Reach(t, 50) // the others go on
-				m.Start(t, kind)
-				w.Reach(t, 50)
-				lab.LeaderOf(t, c.Members...)
-			}
-		}
-		verifyWrites(t, w, c.Members)
+		rollInPlace(t, lab.Etcd, subject)
 	})
 	t.Run("by new members", func(t *testing.T) {
 		t.Parallel()
@@ -64,6 +49,36 @@ func TestRollingReplacement(t *testing.T) {
 		w.Reach(t, 100)
 		verifyWrites(t, w, all)
 	})
+}
+
+func TestRollingUpgradeFromTheLatestRelease(t *testing.T) {
+	if os.Getenv("INTEROP_OTHERS") == "" {
+		t.Skip("INTEROP_OTHERS is not set")
+	}
+	t.Parallel()
+	rollInPlace(t, lab.Released, lab.Quoin)
+}
+
+// rollInPlace restarts each member of a cluster with another binary, and then with the original one, while clients write.
+func rollInPlace(t *testing.T, from, to lab.Kind) {
+	t.Helper()
+	c := lab.StartCluster(t, from, from, from)
+	w := lab.StartWrites(t, "rolling/", 0, c.Members)
+	for _, kind := range []lab.Kind{to, from} {
+		for i, m := range c.Members {
+			w.Reach(t, 100)
+			if i == 1 {
+				m.Kill(t)
+			} else {
+				m.Stop(t)
+			}
+			w.Reach(t, 50) // the others go on
+			m.Start(t, kind)
+			w.Reach(t, 50)
+			lab.LeaderOf(t, c.Members...)
+		}
+	}
+	verifyWrites(t, w, c.Members)
 }
 
 // verifyWrites ends a load and compares the members with it, and with each other.

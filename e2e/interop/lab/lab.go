@@ -24,8 +24,9 @@ const (
 	Etcd36 Kind = "etcd36" // the minor version before, to which a cluster can be downgraded
 
 	Etcd35       Kind = "etcd-3.5.37"
-	Etcd35Oldest Kind = "etcd-3.5.5" // the oldest 3.5 that may share a cluster with quoin
-	Etcd34       Kind = "etcd-3.4"   // the distribution's package
+	Etcd35Oldest Kind = "etcd-3.5.5"     // the oldest 3.5 that may share a cluster with quoin
+	Released     Kind = "quoin-released" // the latest release, from Git's history
+	Etcd34       Kind = "etcd-3.4"       // the distribution's package
 )
 
 // Subject is the server under test: quoin, or what INTEROP_SERVER names. With etcd the suite checks itself.
@@ -58,6 +59,13 @@ var others = map[string]func() (string, error){
 	string(Etcd35):       other(build.EtcdServer, "v3.5.37"),
 	string(Etcd35Oldest): other(build.EtcdServer, "v3.5.5"),
 	string(Etcd34):       sync.OnceValues(packagedEtcd34),
+	string(Released): sync.OnceValues(func() (string, error) {
+		s, err := build.Released(context.Background(), build.Server)
+		if err != nil {
+			return "", err
+		}
+		return build.Native(context.Background(), s)
+	}),
 }
 
 // other returns a function that builds a package once. An empty version means the one that this module requires.
@@ -88,7 +96,7 @@ func Binary(t testing.TB, name string) string {
 		t.Fatalf("there is no program %q", name)
 	}
 	path, err := others[name]()
-	if err != nil && os.Getenv("CI") == "" || errors.Is(err, errNoPackage) {
+	if err != nil && os.Getenv("CI") == "" || errors.Is(err, errNoPackage) || errors.Is(err, build.ErrNoHistory) {
 		t.Skip(err)
 	}
 	must(t, err)

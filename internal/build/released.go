@@ -1,0 +1,47 @@
+package build
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// LatestRelease is the commit of the latest release.
+const LatestRelease = "dea698f"
+
+// ErrNoHistory means that the checkout is shallow, or not a Git repository.
+var ErrNoHistory = errors.New("this checkout lacks the commit " + LatestRelease)
+
+// Released returns the spec of a package of this repository at LatestRelease. Its Dir is the root of that source, in the cache.
+func Released(ctx context.Context, pkg string) (Spec, error) {
+	root, rootErr := Root()
+	cache, cacheErr := Cache()
+	if err := errors.Join(rootErr, cacheErr); err != nil {
+		return Spec{}, err
+	}
+	s := Spec{Package: pkg, Dir: filepath.Join(cache, "source-"+LatestRelease)}
+	s.Env = []string{"GOWORK=" + filepath.Join(s.Dir, "go.work")}
+	if err := os.MkdirAll(s.Dir, 0o755); err != nil {
+		return s, err
+	}
+	unlock, err := lock(ctx, s.Dir)
+	if err != nil {
+		return s, err
+	}
+	defer unlock()
+	archive, complete := s.Dir+".tar", s.Dir+".complete"
+	if _, err := os.Stat(complete); err == nil {
+		return s, nil
+	}
+	defer os.Remove(archive)
+	if out, err := exec.CommandContext(ctx, "git", "-C", root, "archive", "-o", archive, LatestRelease).CombinedOutput(); err != nil {
+		return s, fmt.Errorf("%w: %s", ErrNoHistory, out)
+	}
+	if out, err := exec.CommandContext(ctx, "tar", "-xf", archive, "-C", s.Dir).CombinedOutput(); err != nil {
+		return s, fmt.Errorf("unpack %s: %w: %s", archive, err, out)
+	}
+	return s, os.WriteFile(complete, nil, 0o644)
+}
