@@ -50,6 +50,7 @@ func open(o Options) (*Member, error) {
 		}
 		repairer := repair.Repairer{
 			Logger: m.logger, Tracker: m.repairs, Aside: m.aside, Client: m.peers.HTTP, FS: o.DataFS, WALOptions: m.walOptions(o), Loader: o.loader,
+			Timeout: m.cfg.RequestTimeout(),
 		}
 		repaired, err := repairer.Repair(o.Context, damaged)
 		m.peers.HTTP.CloseIdleConnections()
@@ -96,6 +97,6 @@ func (m *Member) newRepairServer() *repair.Server {
 	return &repair.Server{
 		Logger: m.logger, Running: m.stopper.Context(), Applied: m.store.Applied, Reads: m.reads, Node: m.node, Fence: m.fence,
 		Members: m.fence.Members, IsPeer: m.fence.IsPeer, Size: m.store.SizeAhead, Open: m.snapshots.OpenForPeer,
-		Unfit: func() error { return m.health.Check(health.SendToPeer) },
+		Timeout: m.cfg.RequestTimeout(), Unfit: func() error { return m.health.Check(health.SendToPeer) },
 	}
 }

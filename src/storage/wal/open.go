@@ -72,13 +72,14 @@ func (w *WAL) open(segments []segment, from Mark, p *Preview) (c *Contents, err 
 	w.metadata = c.Metadata
 	w.state, w.last, w.offset = t.state, t.last, t.offset
 	w.enc.crc = t.crc
-	if t.torn != nil {
-		if err := w.saveBrokenCopy(t.torn); err != nil {
-			return nil, fmt.Errorf("wal: copy %s before its repair: %w", t.torn.path, err)
-		}
+	if err := w.removeSpares(); err != nil { // first, because the next steps need space
+		return nil, fmt.Errorf("wal: remove a preallocated segment: %w", err)
+	}
+	if err := w.keepTail(t, synced); err != nil {
+		return nil, fmt.Errorf("wal: copy %s before its repair: %w", w.file.Name(), err)
 	}
 	w.openSyncedFile()
-	if err := errors.Join(w.rewriteSegment(synced), w.clearTail(t), w.removeSpares(), w.syncDirs()); err != nil {
+	if err := errors.Join(w.rewriteSegment(synced), w.clearTail(t), w.syncDirs()); err != nil {
 		return nil, fmt.Errorf("wal: prepare %s for writing: %w", w.file.Name(), errors.Join(err, w.bound.close()))
 	}
 	w.noteSynced()
@@ -135,6 +136,25 @@ func (w *WAL) clearTail(t tail) error {
 	}
 	w.dirty = false
 	return w.file.Sync()
+}
+
+// keepTail copies the newest segment if it ends in a torn record. Without a synced position, any data after the end may have been
+// acknowledged, and is kept too.
+func (w *WAL) keepTail(t tail, synced position) error {
+	if t.torn == nil && synced == (position{}) && t.last > 0 && !vfs.SkipsSync(w.options.FS) {
+		info, err := w.file.Stat()
+		if err != nil {
+			return err
+		}
+		if empty, err := (&scanner{file: w.file}).zeros(t.offset, info.Size()); empty || err != nil {
+			return err
+		}
+		t.torn = &tornError{path: w.file.Name(), offset: t.offset}
+	}
+	if t.torn == nil {
+		return nil
+	}
+	return w.saveBrokenCopy(t.torn)
 }
 
 // saveBrokenCopy makes a sparse copy of the newest segment before it is repaired.

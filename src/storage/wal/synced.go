@@ -26,6 +26,31 @@ const SyncedFile = "0.synced"
 // syncedBytes is the size of SyncedFile: sequence number, offset, log and a CRC-32C of these, all little-endian.
 const syncedBytes = 8 + 8 + 4 + 4
 
+// While the log is open, the file continues with a stamp: a CRC-32C of the position and of the file's own creation time, which no copy
+// preserves, and a CRC-32C of the position and that first sum. Older releases neither read nor update it.
+const stampedBytes = syncedBytes + 4 + 4
+
+// stamp returns the sum of the position in b, the content of SyncedFile, and of more.
+func stamp(b, more []byte) uint32 {
+	return crc32.Update(crc32.Checksum(b[:20], castagnoli), castagnoli, more)
+}
+
+// creationBytes encodes the creation time of a file. It returns nil if that is unknown.
+func creationBytes(path string) []byte {
+	if created := creationTime(path); !created.IsZero() {
+		return binary.LittleEndian.AppendUint64(nil, uint64(created.UnixNano()))
+	}
+	return nil
+}
+
+// copiedWhileOpen reports whether SyncedFile has the stamp of another file.
+func copiedWhileOpen(dir string, fsys vfs.FS) bool {
+	path, le := filepath.Join(dir, SyncedFile), binary.LittleEndian
+	b, _ := vfs.ReadFile(fsys, path)
+	created := creationBytes(path)
+	return len(b) == stampedBytes && created != nil && le.Uint32(b[28:]) == stamp(b, b[24:28]) && le.Uint32(b[24:]) != stamp(b, created)
+}
+
 // position is a place in a log. The zero value precedes every record.
 type position struct {
 	seq    uint64
@@ -74,7 +99,8 @@ func (s *scanner) checkSynced(err error) error {
 type syncedFile struct {
 	file    vfs.File
 	log     uint32
-	buf     [syncedBytes]byte
+	created []byte // see creationBytes
+	buf     [stampedBytes]byte
 	changed atomic.Bool // since the last sync
 
 	syncing sync.Mutex
@@ -90,18 +116,22 @@ func (w *WAL) openSyncedFile() {
 		w.options.Logger.Warn("cannot record how far the WAL is synced; damage to its newest segment may pass for a torn write", zap.Error(err))
 		return
 	}
-	w.bound.file, w.bound.log = f, logID(w.metadata)
+	w.bound.file, w.bound.log, w.bound.created = f, logID(w.metadata), creationBytes(f.Name())
 }
 
 func (f *syncedFile) write(seq uint64, offset int64) {
 	if f.file == nil {
 		return
 	}
-	b, le := f.buf[:], binary.LittleEndian
+	b, le := f.buf[:syncedBytes], binary.LittleEndian
 	le.PutUint64(b, seq)
 	le.PutUint64(b[8:], uint64(offset))
 	le.PutUint32(b[16:], f.log)
 	le.PutUint32(b[20:], crc32.Checksum(b[:20], castagnoli))
+	if f.created != nil {
+		b = le.AppendUint32(b, stamp(b, f.created))
+		b = le.AppendUint32(b, stamp(b, b[24:]))
+	}
 	_, _ = f.file.WriteAt(b, 0) // a failure leaves an older position or an invalid one, and both are safe
 	f.changed.Store(true)
 }
@@ -111,6 +141,9 @@ func (f *syncedFile) close() error {
 	defer f.syncing.Unlock()
 	if f.file == nil {
 		return nil
+	}
+	if f.created != nil {
+		_ = f.file.Truncate(syncedBytes) // the stamp also stays after a crash
 	}
 	err := f.file.Close()
 	f.file = nil

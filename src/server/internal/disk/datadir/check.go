@@ -41,7 +41,7 @@ func Check(fsys vfs.FS, cfg *config.Config) (Status, error) {
 	if errors.Is(err, backend.ErrLocked) {
 		return Status{HasLog: true, InUse: true}, nil
 	}
-	status := Status{HasLog: s.hasLog, SnapshotLost: s.snapshotLost, Copied: s.copied, Repairable: s.inObsolete, ClusterVersion: s.db.version}
+	status := Status{HasLog: s.hasLog, SnapshotLost: s.snapshotLost, Copied: s.short, Repairable: s.inObsolete, ClusterVersion: s.db.version}
 	if d, ok := errors.AsType[*Damage](err); ok && d.Remedy != Manual {
 		if err = aside.New(fsys, cfg.MemberDir(), cfg.Storage.MaxRepairs, zap.NewNop()).Admit(d.Found); err == nil {
 			return Status{HasLog: true, Repairable: d.Found}, nil

@@ -39,9 +39,14 @@ type Damage struct {
 	Reached struct{ Index, Term uint64 }
 	// Peers are the URLs of the other members according to the files. Hints are any others in the flags, which may be stale.
 	Peers, Hints []string
+	// Voters has the URLs of each other voting member, if the WAL is intact or Short.
+	Voters [][]string
+	// Short means that RollBack can take the place of Rejoin, and Copied that the files are a copy of a running member's.
+	Short, Copied bool
 
 	cause error
 	s     *survey
+	short *survey // see survey.asShort
 }
 
 func (d *Damage) Error() string { return d.Found.Error() }
@@ -155,8 +160,7 @@ func (s *survey) idsBesideDatabase() (ids []uint64) {
 
 // logIsElected reports whether the log, which must have been read, has an entry or a snapshot of a leader.
 func (s *survey) logIsElected() bool {
-	n := len(s.log.Entries)
-	return s.from.Term > foundingTerm || n > 0 && s.log.Entries[n-1].GetTerm() > foundingTerm
+	return s.lastTerm() > foundingTerm
 }
 
 func (s *survey) newDamage(found *damage.Error, cause error) *Damage {
@@ -172,8 +176,27 @@ func (s *survey) newDamage(found *damage.Error, cause error) *Damage {
 	case !s.db.damaged:
 		d.Reached.Index, d.Reached.Term = s.db.Index, s.db.Term
 	}
+	d.Voters = s.voterURLs(d.Claim.MemberID)
+	if d.Remedy == Rejoin && s.hasLog && !s.short {
+		if short := s.asShort(); short != nil && short.mayRollBack() {
+			d.short, d.Short, d.Copied = short, true, wal.IsCopy(s.cfg.WALPath(), s.walFS)
+			d.Peers, d.Hints = short.peerURLs(d.Claim.MemberID)
+			d.Voters = short.voterURLs(d.Claim.MemberID)
+		}
+	}
 	d.Found.NextStep = s.afterDamage()
 	return d
+}
+
+// MayRebuild reports whether DropDatabase can take the place of Fetch. It reads the whole WAL. Unlike a sole member's, that need not
+// reach the old database: the peers notice what it lacks.
+func (d *Damage) MayRebuild() bool {
+	s := d.s
+	if s.readOlderMarks(); len(s.marks) == 0 || s.marks[0].Index > 0 {
+		return false
+	}
+	_, err := wal.Read(s.cfg.WALPath(), wal.Mark{}, s.walOptions())
+	return err == nil
 }
 
 func (s *survey) remedy(kind damage.Kind) Remedy {

@@ -41,8 +41,8 @@ func (s *survey) listedMembers() []membership.Member {
 	return s.db.members
 }
 
-// peerURLs returns where the files expect the other members, and any other URLs in --initial-cluster.
-func (s *survey) peerURLs(self uint64) (peers, hints []string) {
+// memberURLs returns where the files expect each member.
+func (s *survey) memberURLs() map[uint64][]string {
 	urls := map[uint64][]string{}
 	for _, m := range s.listedMembers() {
 		urls[m.ID] = m.PeerURLs
@@ -59,6 +59,23 @@ func (s *survey) peerURLs(self uint64) (peers, hints []string) {
 			}
 		}
 	}
+	return urls
+}
+
+// voterURLs returns the URLs of each other voter at the end of the log.
+func (s *survey) voterURLs(self uint64) (voters [][]string) {
+	urls := s.memberURLs()
+	for _, id := range s.votersInLog() {
+		if id != self {
+			voters = append(voters, urls[id])
+		}
+	}
+	return voters
+}
+
+// peerURLs returns where the files expect the other members, and any other URLs in --initial-cluster.
+func (s *survey) peerURLs(self uint64) (peers, hints []string) {
+	urls := s.memberURLs()
 	own := slices.Concat(urls[self], config.Strings(s.cfg.Cluster.InitialAdvertisePeerURLs))
 	founders, _ := clusterurl.ParseFounders(s.cfg.Cluster.InitialCluster)
 	delete(founders, s.cfg.Name)

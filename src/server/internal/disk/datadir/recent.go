@@ -60,9 +60,20 @@ func (s *survey) readOlderMarks() {
 }
 
 // openLog opens the WAL at s.from.
-func (s *survey) openLog(o wal.Options) (*wal.WAL, *wal.Contents, error) {
-	if s.preview != nil {
-		return s.preview.Open(o)
+func (s *survey) openLog(o wal.Options) (log *wal.WAL, contents *wal.Contents, err error) {
+	if err := s.dropBound(); err != nil {
+		return nil, nil, err
 	}
-	return wal.Open(s.cfg.WALPath(), s.from, o)
+	if s.preview != nil {
+		log, contents, err = s.preview.Open(o)
+	} else {
+		log, contents, err = wal.Open(s.cfg.WALPath(), s.from, o)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.checkLineage(log.Position()); err != nil {
+		return nil, nil, errors.Join(err, log.Close())
+	}
+	return log, contents, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
 
@@ -22,8 +23,9 @@ func (d *Dir) recover() error {
 		return d.found.diagnose(err)
 	}
 	d.Dropped = d.dropObsolete()
-	if err := d.dropCopiedBound(); err != nil {
-		return fmt.Errorf("member: %w", err)
+	if d.found.short && d.found.startsWithoutPeers() {
+		d.Logger.Warn("the data directory was copied while the member was running, and may lack its last writes",
+			zap.String("data-dir", d.Config.DataDir), zap.Uint64("wal-index", d.found.lastIndex()), zap.Uint64("database-index", d.found.db.Index))
 	}
 	contents, err := d.recoverLog(from)
 	if err != nil {

@@ -44,7 +44,7 @@ type survey struct {
 	obsolete   []string
 	inObsolete *damage.Error
 	logErr     error          // why there is no log
-	copied     bool           // see acceptCopy
+	short      bool           // see acceptShort
 	dropped    bool           // see dropRequests
 	stored     *lineage.State // read only if something is wrong; nil if there is none
 
@@ -54,7 +54,7 @@ type survey struct {
 
 func (s *survey) walOptions() wal.Options {
 	hidden := s.obsolete
-	if s.copied {
+	if s.short {
 		hidden = append(slices.Clone(hidden), s.syncedPath())
 	}
 	return wal.Options{FS: hiding{s.walFS, hidden}}
@@ -78,7 +78,7 @@ func (s *survey) inspect() (err error) {
 	if s.allSegments || !s.readRecent() {
 		s.logErr = s.readLog()
 	}
-	s.acceptCopy()
+	s.acceptShort()
 	if dbErr != nil {
 		return dbErr
 	}

@@ -47,9 +47,9 @@ func (j *job) post(ctx context.Context, url, path string) (io.ReadCloser, error)
 	return response.Body, nil
 }
 
-// ask requests an offer from all peers at once. The replies of Damage.Peers come first.
+// ask requests an offer from all peers at once. The replies of Damage.Peers come first. A leader's offer ends the wait for the others.
 func (j *job) ask(ctx context.Context) []reply {
-	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*j.Timeout) // for the connection, and for the peer's read
 	defer cancel()
 	urls := slices.Concat(j.damage.Peers, j.damage.Hints)
 	replies := make([]reply, len(urls))
@@ -61,6 +61,9 @@ func (j *job) ask(ctx context.Context) []reply {
 			if r.url, r.err = url, err; err == nil {
 				defer body.Close()
 				r.err = json.NewDecoder(io.LimitReader(body, maxMessageBytes)).Decode(&r.offer)
+			}
+			if r.err == nil && r.Leads && j.failures[url] == 0 {
+				cancel()
 			}
 		})
 	}
@@ -95,6 +98,16 @@ func (j *job) hopeless(replies []reply) bool {
 		}
 	}
 	return true
+}
+
+// allVotersWait reports whether every other voter is up, and has responded that it cannot help yet.
+func (j *job) allVotersWait(replies []reply) bool {
+	for _, urls := range j.damage.Voters {
+		if !slices.ContainsFunc(replies, func(r reply) bool { return slices.Contains(urls, r.url) && !r.silent() && !r.final() }) {
+			return false
+		}
+	}
+	return len(j.damage.Voters) > 0
 }
 
 // describe lists why each peer has made no offer.

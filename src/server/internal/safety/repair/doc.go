@@ -15,5 +15,12 @@
 // has forgotten; package fence makes that safe. Its files may be the only copy of a write until a peer has completed a linearizable
 // read without it, and has thereby reached all that they are known to hold. Nothing changes before that.
 //
+// If all voters are up and none can help, they may be waiting for this member, which then does with what there is:
+//
+//   - A WAL that only lacks its end is used as a rolled-back one; datadir/copied.go has the argument. A copy of a running member does
+//     not wait for the voters first.
+//   - A database is rebuilt if the WAL goes back to the bootstrap. Otherwise a rolled-back peer may send its own, which holds only
+//     committed entries like any other.
+//
 // Files are moved aside, and none is deleted until the member is repaired.
 package repair

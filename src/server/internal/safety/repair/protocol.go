@@ -25,9 +25,6 @@ const (
 	maxMessageBytes = 1 << 20
 	// stallTimeout is how long either side of a transfer waits for the next bytes.
 	stallTimeout = 15 * time.Second
-	// quorumTimeout bounds a peer's linearizable read, and offerTimeout the whole call.
-	quorumTimeout = 2 * time.Second
-	offerTimeout  = quorumTimeout + time.Second
 	// chunkBytes is the unit of a transfer.
 	chunkBytes = 256 << 10
 )
@@ -40,6 +37,8 @@ type request struct {
 	Term  uint64 `json:"term"`
 	// Rejoins asks the peer to confirm that there is a quorum to rejoin.
 	Rejoins bool `json:"rejoins,omitempty"`
+	// Stuck means that all voters are up and none has made an offer, so that the database of a rolled-back one will do.
+	Stuck bool `json:"stuck,omitempty"`
 }
 
 // offer says that a peer can help.

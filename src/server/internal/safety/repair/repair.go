@@ -47,6 +47,8 @@ type Repairer struct {
 	Client     *http.Client // for other members
 	FS         vfs.FS       // holds the data directory, except for the WAL
 	WALOptions wal.Options
+	// Timeout is the request timeout.
+	Timeout time.Duration
 	// Loader verifies a downloaded database. The next start should use it too.
 	Loader *store.Loader
 }
@@ -59,6 +61,9 @@ type job struct {
 	// failures counts failed downloads by URL, and badCopies those among them that arrived damaged.
 	failures  map[string]int
 	badCopies int
+	// allWaiting is since when allVotersWait has held, or zero. incomplete means that the WAL cannot rebuild the database.
+	allWaiting time.Time
+	incomplete bool
 
 	waitingFor string
 	warned     time.Time
@@ -109,14 +114,15 @@ func (r Repairer) Repair(ctx context.Context, d *datadir.Damage) (repaired bool,
 func (j *job) attempt(ctx context.Context, stamp datadir.Stamp) error {
 	d := j.damage
 	if d.Remedy == datadir.Rebuild {
-		j.Logger.Info("rebuilding the database from the WAL")
-		return j.replace(d.DropDatabase)
+		return j.rebuild()
 	}
 	source, err := j.findSource(ctx)
 	if !d.Stamp().Equal(stamp) {
 		return errChanged
 	}
-	if err != nil {
+	if later, ok := errors.AsType[*delay](err); ok && later.waitingFor != forSpace && ctx.Err() == nil {
+		return j.withoutSource(later)
+	} else if err != nil {
 		return err
 	}
 	if d.Remedy == datadir.Rejoin {
@@ -138,13 +144,47 @@ func (j *job) attempt(ctx context.Context, stamp datadir.Stamp) error {
 	return j.replace(func(set aside.Set) error { return d.Install(fetched, set, j.WALOptions) })
 }
 
+func (j *job) rebuild() error {
+	j.Logger.Info("rebuilding the database from the WAL")
+	return j.replace(j.damage.DropDatabase)
+}
+
+// withoutSource continues from the member's own files if the peers may be waiting for it. Otherwise it returns later.
+func (j *job) withoutSource(later *delay) error {
+	switch d := j.damage; {
+	case d.Short && (d.Copied || j.request.Stuck):
+		j.Logger.Warn("the WAL lacks its end and there is no quorum to rejoin; starting as a rolled-back member, without a vote",
+			zap.Bool("copy-of-running-member", d.Copied))
+		return d.RollBack()
+	case d.Remedy == datadir.Fetch && j.request.Stuck && !j.incomplete:
+		if j.incomplete = !d.MayRebuild(); !j.incomplete {
+			return j.rebuild()
+		}
+	}
+	return later
+}
+
+// noteRefusals decides whether the job is stuck, after no peer has made an offer. Peers that start together get time for an election.
+func (j *job) noteRefusals(asked time.Time, replies []reply) {
+	if !j.allVotersWait(replies) {
+		j.allWaiting = time.Time{}
+	} else if j.allWaiting.IsZero() {
+		j.allWaiting = asked
+	}
+	j.request.Stuck = !j.allWaiting.IsZero() && time.Since(j.allWaiting) >= j.Timeout
+}
+
 // findSource returns a peer whose database this member can take and has room for.
 func (j *job) findSource(ctx context.Context) (reply, error) {
+	asked := time.Now()
 	replies := j.ask(ctx)
 	if i := slices.IndexFunc(replies, func(r reply) bool { return r.code() == http.StatusGone }); i >= 0 {
 		return reply{}, j.giveUp("%v. To use this machine again, move its data aside and add it with `quoinctl member add`", replies[i].err)
 	}
 	source, ok := j.choose(replies)
+	if !ok {
+		j.noteRefusals(asked, replies)
+	}
 	switch {
 	case ok:
 	case j.hopeless(replies):

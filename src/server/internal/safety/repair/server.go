@@ -36,6 +36,8 @@ type Server struct {
 	Logger *zap.Logger
 	// Running ends transfers when it is canceled.
 	Running context.Context
+	// Timeout bounds a linearizable read.
+	Timeout time.Duration
 	Applied *applied.Index
 	Reads   readindex.Waiter
 	Node    interface{ Status() raft.Status }
@@ -103,7 +105,7 @@ func (s *Server) admit(ctx context.Context, r *request) error {
 	if err := s.Unfit(); err != nil {
 		return err
 	}
-	if own.Rejoining || !own.History.Elected() {
+	if own.Rejoining && (r.Rejoins || !r.Stuck) || !own.History.Elected() {
 		return errors.New("it has no data from a leader yet")
 	}
 	if err := lineage.Diverged(&r.State, &own); err != nil {
@@ -126,7 +128,7 @@ func (s *Server) admit(ctx context.Context, r *request) error {
 
 // confirmQuorum returns nil if the cluster works without the requester, and has all that the requester knows to be committed.
 func (s *Server) confirmQuorum(ctx context.Context, r *request) error {
-	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	if s.Reads.Wait(ctx) != nil {
 		return errors.New("it has no quorum")
