@@ -19,7 +19,7 @@ func TestWhatEachConditionAllows(t *testing.T) {
 			health.Damaged:       "damaged:",
 			health.Contradicted:  "diverged: backup",
 			health.Diverged:      "diverged: backup",
-			health.Rejoining:     "rejoining:",
+			health.Rejoining:     "rejoining: repair",
 			health.Resuming:      "rejoining:",
 			health.Differs:       "differs: accept",
 			health.Disputed:      "unconfirmed:",

@@ -52,7 +52,7 @@ var table = [Conditions]struct {
 	Damaged:       {"damaged", "a file is damaged", Vote},
 	Contradicted:  {"diverged", "the cluster has another history", SendToClient},
 	Diverged:      {"diverged", "too few peers share its history", Vote | Lead | SendToClient},
-	Rejoining:     {"rejoining", "it lost data", 0},
+	Rejoining:     {"rejoining", "it lost data", SendToPeer},
 	Resuming:      {"rejoining", "a majority was rolled back", Vote},
 	Differs:       {"differs", "a majority has another hash", Accept | Vote},
 	Disputed:      {"unconfirmed", "a peer has another hash", Vote | Lead},
