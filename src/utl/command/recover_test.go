@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -19,6 +20,7 @@ import (
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/schema"
 	"quoin.dev/storage/wal"
 	"quoin.dev/utl/command"
 	"quoin.dev/utl/storefile"
@@ -205,5 +207,45 @@ func TestRecoverKeepsACopyAndActsOnce(t *testing.T) {
 	must(t, json.Unmarshal([]byte(got.stdout), &report))
 	if copies, _ := filepath.Glob("b/before-recover-*"); got.exit != 0 || report.Recovered || !report.AlreadyAlone || len(copies) != 1 {
 		t.Errorf("the second run: got %+v and the copies %q", got, copies)
+	}
+}
+
+func TestRecoverFromACopyOfARunningMember(t *testing.T) {
+	t.Chdir(t.TempDir())
+	stopped{id: 1, terms: []uint64{2, 2}}.create(t, "running")
+	log, _, err := wal.Open("running/member/wal", wal.Mark{}, wal.Options{SegmentBytes: 16 << 10})
+	must(t, err)
+	defer log.Close()
+	for dir, last := range map[string]int{"older-db": 5, "newer-db": 9} {
+		stopped{id: 1, terms: []uint64{2, 2}}.create(t, dir)
+		must(t, log.Append(nil, []*raftpb.Entry{{Index: new(uint64(6)), Term: new(uint64(2))}}))
+		must(t, log.Sync())
+		bound := filepath.Join("member", "wal", wal.SyncedFile)
+		must(t, os.WriteFile(filepath.Join(dir, bound), []byte(readFile(t, filepath.Join("running", bound))), 0o600))
+		walDir := filepath.Join(dir, "member", "wal")
+		segments, _ := filepath.Glob(filepath.Join(walDir, "*.wal"))
+		must(t, os.Chtimes(segments[0], time.Time{}, time.Now().Add(-time.Hour)))
+		if !wal.IsCopy(walDir, vfs.OS()) {
+			t.Skip("the file system has no creation times")
+		}
+		var from wal.Mark
+		if last > 5 {
+			from = wal.Mark{Index: uint64(last), Term: 3}
+			db, err := backend.Open(backend.Options{Path: storefile.InDataDir(dir)})
+			must(t, err)
+			for id := range uint64(3) {
+				schema.PutMember(db, schema.Member{ID: id + 1, PeerURLs: []string{fmt.Sprintf("http://node%d:2380", id+1)}})
+			}
+			db.Commit(backend.Applied{Index: from.Index, Term: from.Term})
+			must(t, db.Close())
+		}
+		if got := recoverWith("--no-copy --data-dir " + dir); got.exit != 0 {
+			t.Fatalf("%s: got %+v", dir, got)
+		}
+		after, err := wal.Read(walDir, from, wal.Options{})
+		must(t, err)
+		if commit := after.HardState.GetCommit(); commit != uint64(last+2) {
+			t.Errorf("%s: the log is committed up to %d", dir, commit)
+		}
 	}
 }

@@ -129,17 +129,26 @@ func (r *Recovery) Run(ctx context.Context) error {
 // force writes the plan to the survivor's files.
 func (s *survivor) force(logger *zap.Logger) (err error) {
 	files := ownedLike(s.dir.member())
-	log, contents, err := wal.Open(s.dir.walPath(), s.from, wal.Options{FS: files, Logger: logger})
+	if s.copied {
+		logger = zap.NewNop() // the WAL would warn about the hidden file
+	}
+	log, contents, err := wal.Open(s.dir.walPath(), s.onDisk.from, wal.Options{FS: s.walFS(files), Logger: logger})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
 	// The lock on the database keeps members out, but not a second recovery.
-	if endOf(s.from, contents) != s.end || contents.HardState.GetCommit() != s.log.HardState.GetCommit() {
+	if endOf(s.onDisk.from, contents) != s.onDisk.end || contents.HardState.GetCommit() != s.onDisk.commit {
 		return errors.New("another process has changed it")
+	}
+	if err := s.skipToDatabase(files, log); err != nil {
+		return err
 	}
 	if err := s.plan.Mark(files, s.dir.member()); err != nil {
 		return err
 	}
-	return s.plan.Write(log)
+	if err := s.plan.Write(log); err != nil {
+		return err
+	}
+	return s.dropBound(files)
 }

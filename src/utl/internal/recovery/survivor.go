@@ -39,6 +39,13 @@ type survivor struct {
 	from wal.Mark
 	log  *wal.Contents
 	end  Position
+	// copied is wal.IsCopy. onDisk differs from the above after preferDatabase.
+	copied bool
+	onDisk struct {
+		from   wal.Mark
+		end    Position
+		commit uint64
+	}
 
 	// From the database.
 	applied  backend.Applied
@@ -75,7 +82,8 @@ func openSurvivor(dir Dir, o Options) (_ *survivor, err error) {
 	case err != nil:
 		return nil, storefile.Explain(db, err, o.Logger)
 	}
-	if err := s.readLog(); errors.Is(err, fs.ErrPermission) {
+	s.copied = wal.IsCopy(dir.walPath(), vfs.OS())
+	if err := s.readLog(math.MaxUint64); errors.Is(err, fs.ErrPermission) {
 		return nil, storefile.Explain(dir.walPath(), err, o.Logger)
 	} else if err != nil {
 		return nil, s.damaged(err)
@@ -83,6 +91,12 @@ func openSurvivor(dir Dir, o Options) (_ *survivor, err error) {
 	if err := s.readDatabase(db, o); err != nil {
 		return nil, err
 	}
+	if s.copied && s.applied.Index < s.from.Index {
+		if err := s.readLog(s.applied.Index); err != nil {
+			return nil, s.damaged(err)
+		}
+	}
+	s.preferDatabase()
 	if err := s.checkParts(); err != nil {
 		return nil, err
 	}
@@ -132,18 +146,21 @@ func checkDir(dir Dir) error {
 	return nil
 }
 
-// readLog reads the WAL from its newest snapshot on.
-func (s *survivor) readLog() error {
-	marks, err := wal.Marks(s.dir.walPath(), wal.Options{})
+// readLog reads the WAL from its newest snapshot on. Like a member, it passes over one after the database's index if that has no file,
+// as in a copy that lists the directory first.
+func (s *survivor) readLog(applied uint64) error {
+	o := wal.Options{FS: s.walFS(vfs.OS())}
+	s.from = wal.Mark{}
+	marks, err := wal.Marks(s.dir.walPath(), o)
 	if err != nil {
 		return err
 	}
 	for _, m := range marks {
-		if m.Index >= s.from.Index {
+		if m.Index >= s.from.Index && (m.Index <= applied || exists(snap.FilePath(filepath.Dir(storefile.InDataDir(s.dir.Data)), m))) {
 			s.from = m
 		}
 	}
-	if s.log, err = wal.Read(s.dir.walPath(), s.from, wal.Options{}); err != nil {
+	if s.log, err = wal.Read(s.dir.walPath(), s.from, o); err != nil {
 		return err
 	}
 	var ids pb.Metadata
@@ -151,6 +168,7 @@ func (s *survivor) readLog() error {
 		return fmt.Errorf("cannot decode the member ID in the WAL: %w", err)
 	}
 	s.id, s.cluster, s.end = ids.GetNodeID(), ids.GetClusterID(), endOf(s.from, s.log)
+	s.onDisk.from, s.onDisk.end, s.onDisk.commit = s.from, s.end, s.log.HardState.GetCommit()
 	return nil
 }
 
