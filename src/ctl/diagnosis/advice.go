@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -137,7 +138,7 @@ func (an *analyzer) quorumAdvice() string {
 	if an.facts.lacksAddresses() {
 		return "The members that responded do not have the client URLs of the others; list all members in --endpoints."
 	}
-	if advice := an.lostDataAdvice(); advice != "" {
+	if advice := cmp.Or(an.stuckRepairAdvice(), an.lostDataAdvice()); advice != "" {
 		return advice
 	}
 	running, waiting, survivors := 0, false, []Line(nil)

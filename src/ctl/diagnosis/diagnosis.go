@@ -344,6 +344,8 @@ func (an *analyzer) checkCluster() {
 	switch {
 	case len(an.facts.Leaderless) > 0:
 		an.reportLeaderless()
+	case r.Voters == 0 && awaitsPeers(an.facts.Read):
+		an.addReason(Unavailable, "%s %s", an.facts.Read, salvageAdvice)
 	case r.Voters == 0:
 		an.addReason(Unavailable, "%s", an.facts.Read)
 	case an.facts.Read != "":

@@ -113,3 +113,14 @@ func TestRepairingMember(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersThatWaitForEachOthersRepair(t *testing.T) {
+	const waiting = rpctypes.RepairingText + " in its WAL: waiting for a quorum of the other members"
+	f := facts("lost down down")
+	f.Read, f.Members[1].Trouble, f.Members[2].Trouble = "deadline", waiting, waiting
+	for want, f := range map[string]diagnosis.Facts{"quoinutl recover --data-dir": f, "quoinutl salvage --data-dir": {Read: waiting}} {
+		if got := diagnosis.Judge(f).Reasons[0]; !strings.Contains(got, want) {
+			t.Errorf("no %q in %s", want, got)
+		}
+	}
+}
