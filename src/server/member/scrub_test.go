@@ -103,3 +103,20 @@ func TestScrubWaitsForSpaceToHealTheWAL(t *testing.T) {
 		w.Expect(startReady(t, cfg).get(t, "k")).To(Equal("while full"))
 	})
 }
+
+func TestSnapshotWaitsForSpace(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpWrite, Name: "*.snap.part", Err: syscall.ENOSPC})
+		fatal := make(chan error, 1)
+		m := startWith(t, Options{Config: singleConfig(t), DataFS: disk, Fatal: func(err error) { fatal <- err }})
+		w.Eventually(m.Ready(), soon).Should(BeClosed())
+		m.snapshots.Force()
+		m.put(t, "k", "v")
+		w.Consistently(fatal, never).ShouldNot(Receive())
+		m.put(t, "k", "while full")
+		w.Expect(m.lastSnapshot()).To(BeZero())
+		disk.Heal()
+		w.Eventually(m.lastSnapshot, soon).ShouldNot(BeZero())
+	})
+}

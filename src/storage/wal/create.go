@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"go.uber.org/zap"
+
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/pkg/volumeroot"
 )
@@ -96,6 +98,25 @@ func (w *WAL) head(enc *encoder) {
 	}
 }
 
+// cutRetries is how often a postponed cut is tried while the segment grows by its usual size. A failing allocation may take all free space
+// for a moment.
+const cutRetries = 16
+
+// cutFull starts the next segment. If that cannot be allocated, the full one keeps growing.
+func (w *WAL) cutFull() error {
+	next := w.spare.take()
+	if next.noSpace && exhausted(next.err) {
+		w.options.Logger.Warn("cannot allocate the next WAL segment; continuing in the current one", zap.Error(next.err))
+		w.retryAt = w.offset + w.options.SegmentBytes/cutRetries
+		return nil
+	}
+	if err := w.cut(next); err != nil {
+		return err
+	}
+	w.spare.begin()
+	return nil
+}
+
 // cut truncates the newest segment to its used length and starts the next one. The new segment is renamed into place only once
 // its header records are durable, so a crash at any point leaves the log's contents unchanged.
 func (w *WAL) cut(next spareFile) error {
@@ -117,7 +138,7 @@ func (w *WAL) cut(next spareFile) error {
 	}
 	w.enc.crc = enc.crc
 	w.hold(segment{segmentPath(w.dir, w.seq+1, w.last+1), w.seq + 1, w.last + 1}, f)
-	w.file, w.offset = f, int64(len(enc.buf))
+	w.file, w.offset, w.retryAt = f, int64(len(enc.buf)), 0
 	w.seq++
 	return nil
 }

@@ -154,7 +154,12 @@ func (w *WAL) keepTail(t tail, synced position) error {
 	if t.torn == nil {
 		return nil
 	}
-	return w.saveBrokenCopy(t.torn)
+	err := w.saveBrokenCopy(t.torn)
+	if exhausted(err) && synced != (position{}) { // the record was never acknowledged
+		_ = w.options.FS.Remove(t.torn.path + brokenSuffix)
+		return nil
+	}
+	return err
 }
 
 // saveBrokenCopy makes a sparse copy of the newest segment before it is repaired.

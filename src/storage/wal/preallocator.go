@@ -10,15 +10,12 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// preallocator keeps one full-size file ready, so that starting a new segment does not wait for the file system. It alternates
-// between two names, because the previous file keeps its name until it is renamed.
+// preallocator keeps one full-size file ready, so that starting a new segment does not wait for the file system. WAL.writing guards it.
 type preallocator struct {
-	dir     string
-	options Options
-	ready   chan spareFile
-	stop    chan struct{}
-	done    chan struct{}
-	err     error // from discarding the last file; read it after done is closed
+	dir      string
+	options  Options
+	prepared int            // files so far; it alternates between two names, as etcd does
+	next     chan spareFile // nil unless a file is ready or being prepared
 }
 
 var spareNames = [2]string{"0.tmp", "1.tmp"}
@@ -33,37 +30,39 @@ type spareFile struct {
 }
 
 func newPreallocator(dir string, o Options) *preallocator {
-	p := &preallocator{dir: dir, options: o, ready: make(chan spareFile), stop: make(chan struct{}), done: make(chan struct{})}
-	go p.run()
+	p := &preallocator{dir: dir, options: o}
+	p.begin()
 	return p
 }
 
-// take returns the prepared file, locked.
-func (p *preallocator) take() spareFile {
-	s := <-p.ready
-	if s.noSpace {
-		s = <-p.ready // retry with a newly prepared file: space may have been freed
-	}
-	return s
+// begin prepares a file in the background. The previous one must have been taken.
+func (p *preallocator) begin() {
+	next, name := make(chan spareFile, 1), filepath.Join(p.dir, spareNames[p.prepared%2])
+	p.next, p.prepared = next, p.prepared+1
+	go func() { next <- p.prepare(name) }()
 }
 
-func (p *preallocator) run() {
-	defer close(p.done)
-	for i := 0; ; i++ {
-		s := p.prepare(filepath.Join(p.dir, spareNames[i%2]))
-		select {
-		case p.ready <- s:
-		case <-p.stop:
-			p.err = p.discard(s)
-			return
+// take returns a file, locked. It prepares one unless begin has succeeded in that.
+func (p *preallocator) take() spareFile {
+	defer func() { p.next = nil }()
+	if p.next != nil {
+		if s := <-p.next; !s.noSpace {
+			return s
 		}
 	}
+	p.begin()
+	return <-p.next
+}
+
+// exhausted reports whether an operation has failed for a lack of space or descriptors, which may pass.
+func exhausted(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
 func (p *preallocator) prepare(name string) spareFile {
 	f, err := vfs.Create(p.options.FS, name, filePerm)
 	if err != nil {
-		return spareFile{name: name, err: err, noSpace: errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)}
+		return spareFile{name: name, err: err, noSpace: exhausted(err)}
 	}
 	err = f.TryLock()
 	if err == nil {
@@ -91,12 +90,13 @@ func (p *preallocator) discard(s spareFile) error {
 	return err
 }
 
-// close stops the goroutine and removes its file.
+// close removes the prepared file.
 func (p *preallocator) close() error {
-	close(p.stop)
-	<-p.done
-	if p.err != nil {
-		return fmt.Errorf("wal: remove the preallocated segment: %w", p.err)
+	if p.next == nil {
+		return nil
+	}
+	if err := p.discard(<-p.next); err != nil {
+		return fmt.Errorf("wal: remove the preallocated segment: %w", err)
 	}
 	return nil
 }

@@ -92,7 +92,8 @@ const scrubReadBytes = 64 << 10
 var ErrNoSpace = errors.New("wal: no space for a new segment")
 
 // Cut syncs and starts a new segment, and returns the index at which that begins. A snapshot at that index or later makes all earlier
-// segments obsolete. Errors other than ErrNoSpace are final like those of Append.
+// segments obsolete. Errors other than ErrNoSpace are final like those of Append. It preallocates no further segment, because that snapshot
+// may need the space.
 func (w *WAL) Cut() (first uint64, err error) {
 	w.writing.Lock()
 	defer w.writing.Unlock()

@@ -27,6 +27,7 @@ type WAL struct {
 	file    vfs.File // the newest segment, locked
 	seq     uint64   // of the newest segment
 	offset  int64    // where the next frame goes
+	retryAt int64    // offset before which a postponed cut is not tried again
 	dirty   bool     // written since the last sync
 	last    uint64   // index of the last entry, or of a snapshot past it
 	state   hardState
@@ -126,8 +127,8 @@ func (w *WAL) sync() error {
 		w.dirty = false
 		w.options.Meter.Fsync.Since(begun)
 	}
-	if w.offset >= w.options.SegmentBytes {
-		if err := w.cut(w.spare.take()); err != nil {
+	if w.offset >= max(w.options.SegmentBytes, w.retryAt) {
+		if err := w.cutFull(); err != nil {
 			return w.fail(err)
 		}
 	}

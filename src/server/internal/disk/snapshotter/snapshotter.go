@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -139,7 +140,7 @@ func (s *Snapshotter) take() error {
 	if err != nil {
 		return err
 	}
-	if err := s.Snaps.Save(snapshot); err != nil {
+	if err := s.save(snapshot); err != nil {
 		return err
 	}
 	recorded := make(chan error, 1)
@@ -165,6 +166,25 @@ func (s *Snapshotter) take() error {
 		s.Logger.Warn("failed to remove obsolete .snap.db files", zap.Error(err))
 	}
 	return s.compactLog(snapshot)
+}
+
+// saveRetry is the pause between attempts to save a .snap file.
+const saveRetry = time.Second
+
+// save writes the .snap file, and waits for space or a descriptor if necessary. The WAL has everything meanwhile, and Count bounds the log.
+func (s *Snapshotter) save(snapshot *raftpb.Snapshot) error {
+	for warned := false; ; warned = true {
+		err := s.Snaps.Save(snapshot)
+		if errno, _ := errors.AsType[syscall.Errno](err); errno != syscall.ENOSPC && errno != syscall.EDQUOT && !errno.Temporary() {
+			return err
+		}
+		if !warned {
+			s.Logger.Warn("cannot save a raft snapshot yet; retrying", zap.Error(err))
+		}
+		if !s.Stopper.Sleep(saveRetry) {
+			return errSkipped
+		}
+	}
 }
 
 // SaveReceived persists the metadata of a snapshot from the leader; the transport has already stored its database. It runs on the
