@@ -6,6 +6,9 @@
 //
 // This is safe because each entry was committed and in this member's log while it led the term of the message. After that term,
 // the message is merely a delayed one.
+//
+// Appends are pipelined, which assumes that they arrive in order. After a failure they are sent one at a time. Each attempt scans up to a
+// segment for its first entry, so after maxFailures the follower gets the snapshot.
 package catchup
 
 import (
@@ -52,12 +55,14 @@ type Sender struct {
 	SendSnapshot func(*raftpb.Message)
 
 	streams sync.Map // the current *stream of each follower ID
+	failed  sync.Map // the last *stream of each follower ID, if it is to be retried
 }
 
 // The reasons for which a stream ends, other than errors of the WAL.
 var (
 	errResumed  = errors.New("raft no longer waits for this stream")
 	errRetry    = errors.New("raft must probe the follower again")
+	errReached  = errors.New("the follower has reached the log in memory")
 	errSnapshot = errors.New("the follower needs a snapshot")
 )
 
@@ -65,14 +70,25 @@ var (
 func (s *Sender) Start(request *raftpb.Message) {
 	to := request.GetTo()
 	st := &stream{Sender: s, request: request, responded: make(chan struct{}, 1)}
+	if last, ok := s.failed.LoadAndDelete(to); ok && last.(*stream).request.GetTerm() == request.GetTerm() {
+		st.failures = last.(*stream).failures
+	}
 	s.streams.Store(to, st)
 	s.Stopper.Go(func() {
 		err := st.run()
 		if !s.streams.CompareAndDelete(to, st) || errors.Is(err, errResumed) || !st.awaited(s.Node.Status()) {
 			return
 		}
+		if errors.Is(err, errRetry) && st.start > 0 {
+			if st.failures++; st.failures >= maxFailures {
+				err = errSnapshot
+			}
+		}
 		switch {
 		case errors.Is(err, errRetry):
+			s.failed.Store(to, st)
+			fallthrough
+		case errors.Is(err, errReached):
 			s.Node.ReportSnapshot(to, false)
 			return
 		case errors.Is(err, wal.ErrGone):

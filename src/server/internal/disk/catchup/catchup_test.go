@@ -83,18 +83,23 @@ func TestStream(t *testing.T) {
 	start := step{func(l *leader) { l.Start(&raftpb.Message{To: new(follower), Term: new(term)}) }, "[0/0+0]"}
 	begin := step{ack(2), "[2/2+1 3/3+1]"}
 	resume, depose := step{func(l *leader) { l.resumed.Store(true) }, "[]"}, step{func(l *leader) { l.term.Add(1) }, "[]"}
+	overtaken, careful := step{reject(3), "[retry]"}, step{ack(2), "[2/2+2]"}
 	const enough = 4*messageBytes + 1000
 	for name, c := range map[string]struct {
 		maxBytes int64
 		steps    []step
 	}{
-		"complete":         {enough, []step{begin, {ack(3), "[4/4+1]"}, {ack(5), "[5/5+1]"}, resume, {ack(6), "[]"}, {wait(1), "[]"}}},
-		"too large":        {enough - 1000, []step{{ack(2), "[snapshot]"}}},
-		"new member":       {2 * enough, []step{{ack(0), "[snapshot]"}}},
-		"bootstrapped":     {2 * enough, []step{{ack(1), "[snapshot]"}}},
-		"another history":  {enough, []step{begin, {reject(2), "[snapshot]"}}},
-		"lost probe":       {enough, []step{{wait(1), "[0/0+0]"}, begin}},
-		"lost append":      {enough, []step{begin, {wait(1), "[4/4+0]"}, {reject(4), "[retry]"}}},
+		"complete":          {enough, []step{begin, {ack(3), "[4/4+1]"}, {ack(5), "[5/5+1]"}, resume, {ack(6), "[]"}, {wait(1), "[]"}}},
+		"too large":         {enough - 1000, []step{{ack(2), "[snapshot]"}}},
+		"new member":        {2 * enough, []step{{ack(0), "[snapshot]"}}},
+		"bootstrapped":      {2 * enough, []step{{ack(1), "[snapshot]"}}},
+		"another history":   {enough, []step{begin, {reject(2), "[snapshot]"}}},
+		"lost probe":        {enough, []step{{wait(1), "[0/0+0]"}, begin}},
+		"lost append":       {enough, []step{begin, {wait(1), "[4/4+0]"}, {reject(4), "[retry]"}}},
+		"reordered appends": {enough, []step{begin, overtaken, start, careful, {wait(9), "[]"}, {reject(3), "[]"}, {ack(4), "[4/4+2]"}}},
+		"repeated failures": {enough, []step{
+			begin, overtaken, start, careful, {wait(10), "[4/4+0]"}, {reject(4), "[retry]"}, start, careful, {reject(4), "[snapshot]"}, start, begin,
+		}},
 		"stale responses":  {enough, []step{{reject(2), "[]"}, {respond(term-1, 4, false), "[]"}, begin}},
 		"earlier appends":  {enough, []step{begin, {ack(5), "[5/5+1]"}}},
 		"silent follower":  {enough, []step{begin, {wait(maxSilence - 1), "4/4+0]"}, {wait(1), "retry]"}}},

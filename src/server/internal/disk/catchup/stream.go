@@ -22,6 +22,11 @@ const (
 	maxInflight = 64
 	// maxSilence is the number of heartbeat intervals without a response after which a stream ends.
 	maxSilence = 100
+	// maxFailures bounds the consecutive streams that read the WAL and do not finish.
+	maxFailures = 3
+	// After a failure, the one append in flight ends at soleMessageBytes. A probe could overtake it, and so waits for soleSilence
+	// heartbeat intervals.
+	soleMessageBytes, soleSilence = 1 << 20, 10
 	// foundingTerm is the term of the entries that a bootstrap or a restore makes up. Equal entries of it do not imply equal data.
 	foundingTerm = 1
 )
@@ -29,7 +34,8 @@ const (
 // stream is one attempt to bring a follower up to the log in memory.
 type stream struct {
 	*Sender
-	request *raftpb.Message
+	request  *raftpb.Message
+	failures int // of the streams before this one
 
 	start       uint64 // the follower's index at the beginning
 	index, term uint64 // of the last entry that was read; 0 before the first
@@ -92,13 +98,22 @@ func (s *stream) run() error {
 	rareSent.Reach()
 	s.Logger.Info("sending entries from the WAL to a slow follower", zap.String("remote-peer-id", membership.FormatID(s.request.GetTo())),
 		zap.Uint64("follower-index", s.start), zap.Int64("bytes", bytes))
-	window := tracker.NewInflights(maxInflight, uint64(s.InflightBytes))
+	appends, _, _ := s.pace()
+	window := tracker.NewInflights(appends, uint64(s.InflightBytes))
 	for ; err == nil; got, last, err = s.await() {
 		if err := s.fill(window, r, got.acked, last); err != nil {
 			return err
 		}
 	}
 	return err
+}
+
+// pace returns the number and the size of the appends in flight, and the heartbeat intervals between two probes.
+func (s *stream) pace() (appends, bytes, silence int) {
+	if s.failures > 0 {
+		return 1, int(min(soleMessageBytes, max(messageBytes, s.InflightBytes))), soleSilence
+	}
+	return maxInflight, messageBytes, 1
 }
 
 // fill sends the entries that follow acked, up to last, until the window is full.
@@ -108,10 +123,11 @@ func (s *stream) fill(window *tracker.Inflights, r *wal.Reader, acked, last uint
 			return err
 		}
 	}
+	_, maxBytes, _ := s.pace()
 	for window.FreeLE(acked); !window.Full() && s.index < last; {
 		index, term, bytes := s.index, s.term, 0
 		var entries []*raftpb.Entry
-		for bytes < messageBytes && s.index < last {
+		for bytes < maxBytes && s.index < last {
 			e, err := s.read(r)
 			if err != nil {
 				return err
@@ -140,6 +156,7 @@ func (s *stream) send(index, term uint64, entries []*raftpb.Entry) {
 
 // await waits for a response, and returns the last entry that raft cannot send itself. An error ends the stream.
 func (s *stream) await() (got responses, last uint64, err error) {
+	_, _, probeEvery := s.pace()
 	for silence := 0; silence < maxSilence; {
 		silent := false
 		select {
@@ -152,8 +169,10 @@ func (s *stream) await() (got responses, last uint64, err error) {
 		if got, last, err = s.check(); err != nil || got.accepted && !silent {
 			return got, last, err
 		}
-		if silent {
-			silence++
+		if !silent {
+			continue
+		}
+		if silence++; silence%probeEvery == 0 {
 			s.send(s.index, s.term, nil) // the follower rejects this if an append was lost
 		}
 	}
@@ -163,6 +182,9 @@ func (s *stream) await() (got responses, last uint64, err error) {
 // check is await without the wait.
 func (s *stream) check() (got responses, last uint64, err error) {
 	s.mu.Lock()
+	if r := &s.responses; s.failures > 0 && r.rejected != s.start && (r.rejected != s.index || r.acked >= s.index) {
+		r.rejected = 0 // it concerns an earlier stream, or an append that has arrived since
+	}
 	got = s.responses
 	s.mu.Unlock()
 	// The status comes second, and so proves that the entries before first were in the log during the stream's term.
@@ -173,7 +195,9 @@ func (s *stream) check() (got responses, last uint64, err error) {
 		return got, 0, errResumed
 	case got.rejected > 0 && got.rejected == s.start: // it has committed another entry there
 		return got, 0, errSnapshot
-	case got.rejected > 0 || got.acked+1 >= first:
+	case got.acked+1 >= first:
+		return got, 0, errReached
+	case got.rejected > 0:
 		return got, 0, errRetry
 	}
 	s.commit = status.HardState.GetCommit()
