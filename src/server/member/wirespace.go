@@ -35,7 +35,7 @@ func (m *Member) wireSpace() {
 		Others:  m.topology.Others, Ask: m.peerSpace, Compact: m.compactAt, Disarm: m.disarmNoSpace,
 	}, space.Options{
 		AutoDefrag: m.cfg.Storage.AutoDefrag, DropHistory: m.cfg.Compaction.Mode == config.CompactionModeQuota,
-		ElectionTimeout: m.cfg.Raft.ElectionTimeout,
+		Timeout: m.cfg.RequestTimeout(),
 	})
 }
 

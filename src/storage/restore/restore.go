@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -180,15 +179,12 @@ func containsURL(urls []url.URL, wanted url.URL) bool {
 		slices.ContainsFunc(urls, func(u url.URL) bool { return sameAddress(u, wanted) })
 }
 
-const lookupTimeout = 5 * time.Second
-
 // sameAddress reports whether two URLs differ only in hosts that share an IP address. A host that does not resolve has none.
 func sameAddress(a, b url.URL) bool {
 	if a.Scheme != b.Scheme || a.Port() != b.Port() || strings.HasPrefix(a.Scheme, "unix") {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
-	defer cancel()
+	ctx := context.Background() // the resolver has its own, configured timeouts
 	ofA, _ := net.DefaultResolver.LookupHost(ctx, a.Hostname())
 	ofB, _ := net.DefaultResolver.LookupHost(ctx, b.Hostname())
 	return slices.ContainsFunc(ofA, func(ip string) bool { return slices.Contains(ofB, ip) })

@@ -23,15 +23,11 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/storage/mvcc"
 )
-
-// peerTimeout is how long a peer may take to send its report.
-const peerTimeout = time.Second
 
 // Options configure a Manager.
 type Options struct {
@@ -41,8 +37,8 @@ type Options struct {
 	DropHistory bool
 	// Interval is the time between two checks while no write waits. The longer delays are multiples of it. 0 = 1 s.
 	Interval time.Duration
-	// ElectionTimeout scales the time that a peer has to respond.
-	ElectionTimeout time.Duration
+	// Timeout is how long a peer may take to send its report.
+	Timeout time.Duration
 }
 
 // Store is the part of store.Store that a Manager uses.
@@ -91,8 +87,9 @@ type Manager struct {
 	requested    atomic.Bool   // a client's defragmentation is running, or waits for an automatic one
 	turn         turn
 
-	mu    sync.Mutex // guards known; no other lock is taken under it
+	mu    sync.Mutex // guards known and late; no other lock is taken under it
 	known knowledge
+	late  map[uint64]lateResponse
 }
 
 // knowledge is what the loops tell each other.
@@ -113,7 +110,7 @@ type knowledge struct {
 // New returns a Manager. The caller must start Run.
 func New(d Deps, o Options) *Manager {
 	o.Interval = cmp.Or(o.Interval, time.Second)
-	m := &Manager{Deps: d, o: o, defragWanted: make(chan struct{}, 1), rewriting: make(chan struct{}, 1)}
+	m := &Manager{Deps: d, o: o, late: map[uint64]lateResponse{}, defragWanted: make(chan struct{}, 1), rewriting: make(chan struct{}, 1)}
 	if o.AutoDefrag {
 		d.Quota.SetFileLimit(fileLimit(d.Quota.LimitBytes()))
 	}
@@ -187,21 +184,52 @@ type peer struct {
 
 func (p peer) down() bool { return p.err != nil && !errors.Is(p.err, peerhttp.ErrUnsupported) }
 
+// lateResponse is one that arrived after its poll had ended.
+type lateResponse struct {
+	peer
+	expires time.Time
+}
+
 // poll gets the reports of all other members at once.
 func (m *Manager) poll() []peer {
-	ctx, cancel := context.WithTimeout(m.Stopper.Context(), timeouts.Scale(peerTimeout, m.o.ElectionTimeout))
-	defer cancel()
 	others := m.Others()
 	peers := make([]peer, len(others))
 	var asking sync.WaitGroup
 	for i, id := range others {
-		asking.Go(func() {
-			report, err := m.Ask(ctx, id)
-			peers[i] = peer{id, report, err}
-		})
+		asking.Go(func() { peers[i] = m.ask(id) })
 	}
 	asking.Wait()
 	return peers
+}
+
+// ask waits for only one interval, because writes may be waiting. The request then continues, and its response serves a later call.
+func (m *Manager) ask(id uint64) peer {
+	response, ended := make(chan peer), make(chan struct{})
+	defer close(ended)
+	m.Stopper.Go(func() {
+		ctx, cancel := context.WithTimeout(m.Stopper.Context(), m.o.Timeout)
+		defer cancel()
+		report, err := m.Ask(ctx, id)
+		select {
+		case response <- peer{id, report, err}:
+		case <-ended:
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.late[id] = lateResponse{peer{id, report, err}, time.Now().Add(m.o.Timeout)}
+		}
+	})
+	select {
+	case p := <-response:
+		return p
+	case <-time.After(m.o.Interval):
+	case <-m.Stopper.Done():
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if late := m.late[id]; time.Now().Before(late.expires) {
+		return late.peer
+	}
+	return peer{id: id, err: context.DeadlineExceeded}
 }
 
 // sleep waits for d, or until wake receives a value. It returns false once the member stops.

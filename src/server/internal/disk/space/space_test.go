@@ -16,6 +16,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/base/sleep"
 	"quoin.dev/server/internal/base/stopper"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/disk/quota"
@@ -42,6 +43,7 @@ type member struct {
 	file, used, packed, history int64
 	askErr, defragErr           error
 	defrags                     int
+	roundTrip                   time.Duration // constant
 }
 
 func newCluster(t *testing.T, size int, prepare func(*member)) *cluster {
@@ -63,7 +65,7 @@ func newCluster(t *testing.T, size int, prepare func(*member)) *cluster {
 				}
 				return ids
 			},
-		}, Options{AutoDefrag: true})
+		}, Options{AutoDefrag: true, Timeout: 7 * time.Second})
 		prepare(m)
 		c.members = append(c.members, m)
 	}
@@ -86,11 +88,13 @@ func (c *cluster) failure(id uint64) (err error) {
 	return err
 }
 
-func (c *cluster) ask(_ context.Context, id uint64) (peerhttp.SpaceReport, error) {
+func (c *cluster) ask(ctx context.Context, id uint64) (peerhttp.SpaceReport, error) {
 	if err := c.failure(id); err != nil {
 		return peerhttp.SpaceReport{}, err
 	}
-	time.Sleep(rand.N(5 * time.Millisecond))
+	if err := sleep.For(ctx, c.members[id-1].roundTrip+rand.N(5*time.Millisecond)); err != nil {
+		return peerhttp.SpaceReport{}, err
+	}
 	defer time.Sleep(rand.N(5 * time.Millisecond))
 	return c.members[id-1].Report(), nil
 }
@@ -288,6 +292,17 @@ func TestAlarmClearsOnceAllHaveHadCapacity(t *testing.T) {
 		c.locked(func() { c.members[0].askErr = errDown })
 		c.raise(1, pb.AlarmType_NOSPACE)
 		clearsAfter(30 * time.Second)
+	})
+}
+
+func TestLateReportsCount(t *testing.T) {
+	inBubble(t, func(t *testing.T, w Gomega) {
+		c := newCluster(t, 3, func(m *member) { m.roundTrip = 4 * time.Second })
+		c.members[1].resize(950, 950)
+		c.raise(2, pb.AlarmType_NOSPACE)
+		w.Consistently(c.raised, "1m", "1s").ShouldNot(BeEmpty())
+		c.members[1].resize(800, 800)
+		w.Eventually(c.raised, "20s", "1s").Should(BeEmpty())
 	})
 }
 

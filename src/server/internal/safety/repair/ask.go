@@ -49,7 +49,7 @@ func (j *job) post(ctx context.Context, url, path string) (io.ReadCloser, error)
 
 // ask requests an offer from all peers at once. The replies of Damage.Peers come first. A leader's offer ends the wait for the others.
 func (j *job) ask(ctx context.Context) []reply {
-	ctx, cancel := context.WithTimeout(ctx, 2*j.Timeout) // for the connection, and for the peer's read
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout(j.Timeout))
 	defer cancel()
 	urls := slices.Concat(j.damage.Peers, j.damage.Hints)
 	replies := make([]reply, len(urls))

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -22,10 +23,12 @@ import (
 // maxBadCopies is how often a database may arrive damaged. The sender verifies what it sends, so the fault is probably here.
 const maxBadCopies = 3
 
-var errStalled = fmt.Errorf("no data arrived for %v", stallTimeout)
+var errStalled = errors.New("no data arrived in time")
 
 // diskError is a failure of this member's disk during a download. Another peer would not help.
 type diskError struct{ error }
+
+func (e diskError) Unwrap() error { return e.error }
 
 // fetch downloads a peer's database to path, and verifies it.
 func (j *job) fetch(ctx context.Context, url, path string) (datadir.Fetched, error) {
@@ -38,6 +41,9 @@ func (j *job) fetch(ctx context.Context, url, path string) (datadir.Fetched, err
 	}
 	if err == nil {
 		return fetched, nil
+	}
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return fetched, &delay{waitingFor: forSpace, reason: err, pause: maxRetryInterval}
 	}
 	if failed, ok := errors.AsType[diskError](err); ok {
 		return fetched, fmt.Errorf("member: save the database from a peer: %w", failed.error)
@@ -56,7 +62,7 @@ func (j *job) fetch(ctx context.Context, url, path string) (datadir.Fetched, err
 func (j *job) download(ctx context.Context, url, path string) (f datadir.Fetched, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	stall := time.AfterFunc(stallTimeout(j.Timeout), func() { cancel(errStalled) })
 	defer stall.Stop()
 	body, err := j.post(ctx, url, databasePath)
 	if err != nil {
@@ -75,7 +81,7 @@ func (j *job) download(ctx context.Context, url, path string) (f datadir.Fetched
 		return f, err
 	}
 	return f, save(j.FS, path, body, h.Bytes, func(done int64) {
-		stall.Reset(stallTimeout)
+		stall.Reset(stallTimeout(j.Timeout))
 		j.Tracker.Update(func(p *Progress) { p.DoneBytes, p.TotalBytes = done, h.Bytes })
 	})
 }

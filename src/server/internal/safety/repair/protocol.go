@@ -23,11 +23,12 @@ const (
 
 	// maxMessageBytes is enough for hundreds of members.
 	maxMessageBytes = 1 << 20
-	// stallTimeout is how long either side of a transfer waits for the next bytes.
-	stallTimeout = 15 * time.Second
 	// chunkBytes is the unit of a transfer.
 	chunkBytes = 256 << 10
 )
+
+// stallTimeout returns how long either side of a call waits for the next bytes: one request timeout for the network, and one for the peer.
+func stallTimeout(request time.Duration) time.Duration { return 2 * request }
 
 // request describes the damaged member. Its cluster ID is 0 if it has lost that too.
 type request struct {

@@ -153,7 +153,7 @@ func (j *job) rebuild() error {
 func (j *job) withoutSource(later *delay) error {
 	switch d := j.damage; {
 	case d.Short && (d.Copied || j.request.Stuck):
-		j.Logger.Warn("the WAL lacks its end and there is no quorum to rejoin; starting as a rolled-back member, without a vote",
+		j.Logger.Warn("the WAL lacks its end and there is no quorum to rejoin; starting as a rolled-back member",
 			zap.Bool("copy-of-running-member", d.Copied))
 		return d.RollBack()
 	case d.Remedy == datadir.Fetch && j.request.Stuck && !j.incomplete:

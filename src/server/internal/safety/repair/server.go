@@ -36,7 +36,7 @@ type Server struct {
 	Logger *zap.Logger
 	// Running ends transfers when it is canceled.
 	Running context.Context
-	// Timeout bounds a linearizable read.
+	// Timeout is the request timeout.
 	Timeout time.Duration
 	Applied *applied.Index
 	Reads   readindex.Waiter
@@ -68,7 +68,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	asked, err := readRequest(w, r)
+	asked, err := s.readRequest(w, r)
 	if err == nil {
 		err = s.admit(r.Context(), asked)
 	}
@@ -80,9 +80,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func readRequest(w http.ResponseWriter, r *http.Request) (*request, error) {
+func (s *Server) readRequest(w http.ResponseWriter, r *http.Request) (*request, error) {
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(stallTimeout)) // a test's recorder has no deadlines
+	_ = control.SetReadDeadline(time.Now().Add(stallTimeout(s.Timeout))) // a test's recorder has no deadlines
 	asked := new(request)
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxMessageBytes))
 	if err == nil {
@@ -198,7 +198,7 @@ func (s *Server) send(w http.ResponseWriter, h header, db io.Reader) error {
 	}()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Connection", "close") // so that no other request inherits the deadline
-	_ = control.SetWriteDeadline(time.Now().Add(stallTimeout))
+	_ = control.SetWriteDeadline(time.Now().Add(stallTimeout(s.Timeout)))
 	if err := h.write(w); err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (s *Server) send(w http.ResponseWriter, h header, db io.Reader) error {
 	for left := h.Bytes; left > 0; left -= chunkBytes {
 		chunk := buf[:min(left, chunkBytes)]
 		_, err := io.ReadFull(db, chunk)
-		_ = control.SetWriteDeadline(time.Now().Add(stallTimeout))
+		_ = control.SetWriteDeadline(time.Now().Add(stallTimeout(s.Timeout)))
 		if err = errors.Join(err, s.Running.Err(), s.Unfit()); err != nil { // after the deadline is set, so that a stop is not missed
 			return err
 		}
