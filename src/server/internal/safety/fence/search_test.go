@@ -211,6 +211,12 @@ func (p path) strike(fates []string, volumes []volume, starts int) path {
 	p.struck, p.copies, p.serving = true, nil, 0
 	whose := func(fate string) set { return p.those(func(n *node) bool { return fates[n.id-1] == fate }) }
 	kept, restored := whose("kept"), whose("restored")
+	// No peer lists the runs or the terms of such a copy, so none can tell whether it has accepted writes since it was put back.
+	tooOld := p.those(func(n *node) bool {
+		v, runs := volumes[n.id-1], n.f.state.Directory.Runs
+		return !kept.has(n) && v.stored != nil && !slices.ContainsFunc(runs, func(r lineage.Run) bool { return r.ID == v.stored.Directory.Process() }) &&
+			p.those(func(peer *node) bool { return peer.term >= v.term+uint64(p.many()) }) != 0
+	})
 	for group := range p.everybody() + 1 {
 		p.blind = p.blind || p.isQuorum(group) && group&^kept != 0 && !p.detectsLoss(group, volumes)
 	}
@@ -226,7 +232,7 @@ func (p path) strike(fates []string, volumes []volume, starts int) path {
 			}
 		}
 	}
-	if p.mustServe = 0; !p.blind && (p.isQuorum(kept) || whose("wiped")|restored == 0) {
+	if p.mustServe = 0; !p.blind && (p.isQuorum(kept) || whose("wiped")|restored|tooOld == 0) {
 		p.mustServe = p.everybody() &^ restored
 	}
 	return p
