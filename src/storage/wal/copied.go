@@ -45,7 +45,7 @@ func IsCopy(dir string, fsys vfs.FS) bool {
 		return true
 	case s.size < synced.offset:
 		return false // segments are preallocated, so this one was truncated
-	case !torn:
+	case !torn && stamped:
 		return true // later records may follow, if the member overtook the reader
 	}
 	// The last record may have been copied in part. If the synced records continue after it, that is damage.

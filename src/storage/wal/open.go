@@ -149,12 +149,13 @@ func (w *WAL) keepTail(t tail, synced position) error {
 		if empty, err := (&scanner{file: w.file}).zeros(t.offset, info.Size()); empty || err != nil {
 			return err
 		}
-		t.torn = &tornError{path: w.file.Name(), offset: t.offset}
+		// The copy of a later torn record must not replace this one.
+		return w.saveBrokenCopy(&tornError{path: w.file.Name(), offset: t.offset}, fmt.Sprint(".", t.offset, brokenSuffix))
 	}
 	if t.torn == nil {
 		return nil
 	}
-	err := w.saveBrokenCopy(t.torn)
+	err := w.saveBrokenCopy(t.torn, brokenSuffix)
 	if exhausted(err) && synced != (position{}) { // the record was never acknowledged
 		_ = w.options.FS.Remove(t.torn.path + brokenSuffix)
 		return nil
@@ -163,8 +164,8 @@ func (w *WAL) keepTail(t tail, synced position) error {
 }
 
 // saveBrokenCopy makes a sparse copy of the newest segment before it is repaired.
-func (w *WAL) saveBrokenCopy(torn *tornError) (err error) {
-	name := torn.path + brokenSuffix
+func (w *WAL) saveBrokenCopy(torn *tornError, suffix string) (err error) {
+	name := torn.path + suffix
 	out, err := vfs.Create(w.options.FS, name, filePerm)
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func TestShortLogInCopy(t *testing.T) {
 		"with peers":     {members: 3, change: endless},
 		"forced":         {members: 3, change: endless, force: true, starts: true},
 		"forced earlier": {members: 3, change: endless, force: true, forced: true},
-		"hole":           {members: 1, change: hole, starts: true},
+		"hole":           {members: 1, change: hole},
 		"hole in place":  {members: 1, change: hole, inPlace: true},
 		"truncated":      {members: 1, change: func(b []byte) []byte { return b[:1024] }},
 		"zeroed sector":  {members: 1, change: func(b []byte) []byte { clear(b[512:1024]); return b }},
