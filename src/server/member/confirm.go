@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -39,6 +40,10 @@ func (m *Member) confirm(ctx context.Context) {
 		if c.err = m.checker.Initial(ctx); ctx.Err() != nil {
 			return
 		}
+	}
+	if c.err == nil && m.health.Reason(health.Disputed) != nil { // it may have been outvoted in an earlier round
+		alarms := m.store.Alarms(pb.AlarmType_CORRUPT)
+		m.health.SetCorrupt(slices.ContainsFunc(alarms, func(a *pb.AlarmMember) bool { return a.MemberID == m.id }))
 	}
 	if errors.Is(c.err, ErrDiffers) {
 		m.health.SetCorrupt(true)

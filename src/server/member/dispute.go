@@ -26,7 +26,7 @@ func (m *Member) sendUndisputed(message *raftpb.Message) {
 		to, begun := message.GetTo(), time.Now()
 		switch m.compareForSnapshot(to) {
 		case tiebreak.Tied:
-			if _, again := m.withheld.Swap(to, true); !again {
+			if _, again := m.withheld.Swap(to, m.store.Applied.Load()); !again {
 				m.logger.Warn("withholding a snapshot because a voting member has another hash; trying entries from the WAL",
 					zap.String("remote-peer-id", membership.FormatID(to)), zap.String("next-step", m.disputeAdvice()))
 			}
@@ -63,10 +63,10 @@ func (m *Member) compareForSnapshot(receiver uint64) tiebreak.Verdict {
 	}.Decide(m.stopper.Context())
 }
 
-// withholdsDatabase reports whether a follower cannot expect a snapshot.
-func (m *Member) withholdsDatabase(follower uint64) bool {
-	_, withheld := m.withheld.Load(follower)
-	return withheld || m.health.Check(health.SendToPeer) != nil
+// withholdsDatabase reports whether a follower at an index cannot expect a snapshot.
+func (m *Member) withholdsDatabase(follower, index uint64) bool {
+	at, withheld := m.withheld.Load(follower)
+	return withheld && index < at.(uint64) || m.health.Check(health.SendToPeer) != nil
 }
 
 // onDiffers takes this member out of service because a majority has other data. After a restart it needs a confirmation.

@@ -107,6 +107,18 @@ func TestDisputeWithoutEvidenceNeedsTheOperator(t *testing.T) {
 	})
 }
 
+// Neither member has compared its hash since they diverged, so neither is in the condition Disputed.
+func TestRejoinDoesNotDecideADispute(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := laggingTrio(t, false, false)
+		c.makeLeader(t, 0)
+		c.wipe(t, 2)
+		c.launch(t, 2)
+		NewWithT(t).Consistently(c.members[2].Ready(), soon, never).ShouldNot(BeClosed())
+		expectServes(t, c.members[1], "k", "value-is-right")
+	})
+}
+
 func TestDisputeIsSettledWhenAllStartTogether(t *testing.T) {
 	t.Parallel()
 	for _, roundTrip := range []time.Duration{2 * latency, 200 * time.Millisecond} {

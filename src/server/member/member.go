@@ -150,7 +150,7 @@ type Member struct {
 	clusterCheck *clustercheck.Checker
 	confirmation confirmation
 	suspect      chan struct{} // capacity 1: a token means that a recheck is due
-	withheld     sync.Map      // the IDs of the followers whose last snapshot was withheld
+	withheld     sync.Map      // by follower: the applied index at which its last snapshot was withheld
 	addresses    *addrcheck.Checker
 }
 

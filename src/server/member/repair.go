@@ -84,6 +84,9 @@ func (m *Member) settleRepairs() {
 		return
 	}
 	m.aside.Settle()
+	if !m.dir.Rejoins() {
+		return
+	}
 	if err := m.dir.EndRejoin(); err != nil {
 		m.logger.Warn("failed to record a repair", zap.Error(err))
 	}

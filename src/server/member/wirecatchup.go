@@ -18,7 +18,7 @@ func (m *Member) wireCatchup() {
 }
 
 func (m *Member) maxCatchupBytes(follower, index uint64) int64 {
-	if m.withholdsDatabase(follower) {
+	if m.withholdsDatabase(follower, index) {
 		return math.MaxInt64 // entries keep the follower's copy independent, so that it can settle the dispute
 	}
 	_, isQuoin := m.fence.Committed(follower)

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/internal/cluster/peerhttp"
@@ -73,7 +71,7 @@ func (m *Member) wireFence() {
 		},
 		IsPeer:       func(id uint64) bool { return m.dir.Accepts(id) && !m.store.Cluster().IsRemoved(id) },
 		Backlogged:   func() bool { return m.monitor.Backlogged() },
-		SendSnapshot: func(message *raftpb.Message) { m.snapshots.Send(message) },
+		SendSnapshot: m.sendUndisputed,
 		OnSplit:      m.abandonIfUnused,
 		OnFatal:      m.fatal,
 	}

@@ -171,11 +171,11 @@ func (d *Dir) Forgot() string {
 	return d.rejoin.Finding
 }
 
+// Rejoins reports whether the member gave up its files and had not ended its rejoin at this start.
+func (d *Dir) Rejoins() bool { return d.rejoin != nil }
+
 // EndRejoin records that the member has its data back, from the next start on.
 func (d *Dir) EndRejoin() error {
-	if d.rejoin == nil {
-		return nil
-	}
 	if err := layout.Rejoin.Remove(d.FS, d.Config.MemberDir()); err != nil {
 		return fmt.Errorf("member: %w", err)
 	}
