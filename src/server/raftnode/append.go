@@ -11,6 +11,8 @@ import (
 type appendWork struct {
 	message *raftpb.Message
 	job     func() error
+	// synced, if not nil, forces a sync and is closed after it.
+	synced chan struct{}
 }
 
 // InWAL runs f on the appender goroutine, after all appends queued so far. f has exclusive access to the WAL. An error from f is
@@ -61,9 +63,7 @@ func (n *Node) persist(work []appendWork) error {
 				return err
 			}
 		}
-		// A commit index can usually be learned again, but not from a member that it has removed.
-		n.unsyncedChanges.track(m.GetEntries())
-		mustSync = n.unsyncedChanges.pending(n.lastState.GetCommit(), m.GetCommit()) || mustSync
+		mustSync = mustSync || w.synced != nil
 		state := hardStateOf(m)
 		if err := n.cfg.WAL.Append(state, m.GetEntries()); err != nil {
 			return fmt.Errorf("raftnode: append to the WAL: %w", err)
@@ -112,6 +112,9 @@ func (n *Node) persistSnapshot(snapshot *raftpb.Snapshot) error {
 func (n *Node) sendResponses(work []appendWork) {
 	var remote, own []*raftpb.Message
 	for _, w := range work {
+		if w.synced != nil {
+			close(w.synced)
+		}
 		for _, r := range w.message.GetResponses() {
 			if r.GetTo() == n.cfg.ID {
 				own = append(own, r)

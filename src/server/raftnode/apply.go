@@ -6,6 +6,8 @@ import "go.etcd.io/raft/v3/raftpb"
 type applyWork struct {
 	message  *raftpb.Message
 	snapshot *raftpb.Snapshot
+	// after, if not nil, must be closed before message is applied.
+	after <-chan struct{}
 }
 
 // runApplier feeds the state machine in log order.
@@ -20,6 +22,13 @@ func (n *Node) runApplier() {
 			if w.snapshot != nil {
 				n.cfg.Machine.Install(w.snapshot)
 				continue
+			}
+			if w.after != nil {
+				select {
+				case <-w.after:
+				case <-n.stop:
+					return
+				}
 			}
 			n.cfg.Machine.Apply(w.message.GetEntries())
 			n.inbox.addMessages(w.message.GetResponses()...)

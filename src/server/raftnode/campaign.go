@@ -28,10 +28,16 @@ func (c *confChangeIndexes) track(entries []*raftpb.Entry) {
 
 // pending reports whether a change at or below committed is still unapplied. It drops the applied changes.
 func (c *confChangeIndexes) pending(applied, committed uint64) bool {
-	for len(*c) > 0 && (*c)[0] <= applied {
-		*c = (*c)[1:]
-	}
+	c.dropThrough(applied)
 	return len(*c) > 0 && (*c)[0] <= committed
+}
+
+// dropThrough drops the changes at or below index, and reports whether there were any.
+func (c *confChangeIndexes) dropThrough(index uint64) (dropped bool) {
+	for len(*c) > 0 && (*c)[0] <= index {
+		*c, dropped = (*c)[1:], true
+	}
+	return dropped
 }
 
 // trackInitialLog records the membership changes in the log that the node starts with.
@@ -49,7 +55,7 @@ func (n *Node) trackInitialLog() error {
 	}
 	entries, err := n.cfg.Storage.Entries(first, last+1, math.MaxUint64)
 	n.confChanges.track(entries)
-	n.unsyncedChanges.track(entries)
+	n.barrier.track(entries, n.raw.BasicStatus().HardState.GetCommit())
 	return err
 }
 

@@ -1,24 +1,121 @@
 package raftnode
 
 import (
+	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	. "github.com/onsi/gomega"
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
-// The last of two members that forgot this commit in a power cut would wait for the vote of the one that it has removed.
-func TestOnlyTheCommitOfAMembershipChangeIsSynced(t *testing.T) {
-	w, d := NewWithT(t), new(disk)
-	n := &Node{cfg: Config{WAL: d, Storage: raft.NewMemoryStorage()}}
-	syncs := func(commit uint64, entries ...*raftpb.Entry) int {
-		before := d.syncs
-		w.Expect(n.persist([]appendWork{{message: &raftpb.Message{Term: new(uint64(1)), Commit: &commit, Entries: entries}}})).To(Succeed())
-		return d.syncs - before
+func (d *disk) durableCommit() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.syncedCommit
+}
+
+// proposeChange proposes a change at an idle leader, and returns its index.
+func (g *group) proposeChange(t *testing.T, leader uint64, kind raftpb.ConfChangeType, id uint64) uint64 {
+	t.Helper()
+	w, index := NewWithT(t), g.nodes[leader].Commit()+1
+	data, err := proto.Marshal(&raftpb.ConfChange{Type: &kind, NodeId: &id})
+	w.Expect(err).NotTo(HaveOccurred())
+	w.Expect(g.nodes[leader].Propose(Proposal{Data: data, Type: raftpb.EntryConfChange})).To(Succeed())
+	return index
+}
+
+// newIdleGroup returns a group whose disks take 15 ms for each further sync, and its leader.
+func newIdleGroup(t *testing.T, size int) (g *group, leader uint64) {
+	t.Helper()
+	g = newGroup(t, size, nil)
+	leader = g.settled(t, 0)
+	time.Sleep(50 * time.Millisecond)
+	for _, d := range g.disks {
+		d.delay.Store(int64(15 * time.Millisecond))
 	}
-	for i, kind := range []raftpb.EntryType{raftpb.EntryNormal, raftpb.EntryConfChange, raftpb.EntryNormal} {
-		syncs(0, &raftpb.Entry{Term: new(uint64(1)), Index: new(uint64(i + 1)), Type: &kind})
+	return g, leader
+}
+
+func TestCommitOfAChangeIsSyncedBeforeItTakesEffect(t *testing.T) {
+	for kind, name := range raftpb.ConfChangeType_name {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g, leader := newIdleGroup(t, 2)
+				follower := 3 - leader
+				index := g.proposeChange(t, leader, raftpb.ConfChangeType(kind), follower)
+				NewWithT(t).Eventually(func() uint64 {
+					if g.nodes[follower].Commit() >= index && g.disks[leader].durableCommit() < index {
+						t.Fatal("the leader announced a commit that it has not synced")
+					}
+					for id, n := range g.nodes {
+						if n.Applied() >= index && g.disks[id].durableCommit() < index {
+							t.Fatalf("node %d applied a change whose commit it has not synced", id)
+						}
+					}
+					return g.nodes[follower].Applied()
+				}, "1s", "1ms").Should(Equal(index))
+			})
+		})
 	}
-	w.Expect([]int{syncs(1), syncs(2), syncs(3)}).To(Equal([]int{0, 1, 0}))
+}
+
+func TestCommitOfAWriteIsNotSynced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		g, leader := newIdleGroup(t, 2)
+		w.Expect(g.nodes[leader].Propose(Proposal{Data: []byte("a")})).To(Succeed())
+		time.Sleep(16 * time.Millisecond)
+		w.Expect(g.logs[3-leader].list()).To(Equal([]string{"a"}))
+		time.Sleep(50 * time.Millisecond)
+		w.Expect(g.disks[leader].durableCommit()).To(BeNumerically("<", g.nodes[leader].Commit()))
+	})
+}
+
+// With four voters, one is down. In both cases, the remaining ones are no quorum of the old voters.
+func TestNeededLeaderLearnsOfItsRemovalFromItsSuccessor(t *testing.T) {
+	for _, size := range []uint64{2, 4} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := NewWithT(t)
+				g, old := newIdleGroup(t, int(size))
+				if size == 4 {
+					g.cutOff(old%size + 1)
+				}
+				index := g.proposeChange(t, old, raftpb.ConfChangeRemoveNode, old)
+				w.Eventually(g.nodes[old].Commit, "1s", "1ms").Should(BeNumerically(">=", index))
+				w.Expect(g.leader()).NotTo(BeElementOf(old, uint64(0)))
+				w.Expect(g.disks[g.leader()].durableCommit()).To(BeNumerically(">=", index))
+			})
+		})
+	}
+}
+
+// rejectRemovals is a state machine that rejects the removal of node 1.
+type rejectRemovals struct{ Machine }
+
+func (m rejectRemovals) Apply(entries []*raftpb.Entry) {
+	if !removes(entries[0], 1) {
+		m.Machine.Apply(entries)
+	}
+}
+
+func TestSoleVoterCommitsItsOwnRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newAdaptedGroup(t, 1, nil, func(c *Config) { c.Machine = rejectRemovals{c.Machine} })
+		time.Sleep(time.Second)
+		index := g.proposeChange(t, 1, raftpb.ConfChangeRemoveNode, 1)
+		NewWithT(t).Eventually(g.nodes[1].Applied).Should(Equal(index))
+	})
+}
+
+func TestLeaderThatCannotSyncACommitIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, old := newIdleGroup(t, 3)
+		g.disks[old].delay.Store(int64(2 * time.Second))
+		index := g.proposeChange(t, old, raftpb.ConfChangeUpdateNode, old)
+		NewWithT(t).Eventually(g.nodes[old%3+1].Applied, "1s").Should(BeNumerically(">", index))
+	})
 }

@@ -32,6 +32,9 @@ func (n *Node) runCore() {
 			n.blocked = false
 			n.propose(nil) // retry held proposals and drop those whose owners have stopped waiting
 			n.transferIfUnfit(now)
+			n.transferIfLeaving()
+		case <-n.barrier.synced:
+			n.send(n.barrier.release())
 		case <-n.inbox.wake:
 		}
 		arrivedBytes := n.handle(n.inbox.take())
@@ -59,6 +62,7 @@ func (n *Node) handle(b *batch) (arrivedBytes int64) {
 			n.holdForwarded(m)
 			continue
 		}
+		n.abstainFromOwnRemoval(m)
 		// Any other error means that the message came from an unknown peer or is a stale response.
 		if err := n.raw.Step(m); errors.Is(err, raft.ErrProposalDropped) {
 			n.holdForwarded(m)
@@ -263,9 +267,9 @@ func (n *Node) dispatch(rd raft.Ready) {
 				n.cfg.Guard.Appending(m)
 			}
 			n.dropRepeatedAcks(m)
-			n.queueAppend(appendWork{message: m})
+			n.queueAppend(appendWork{message: m, synced: n.barrier.appending(m)})
 		case raft.LocalApplyThread:
-			n.applies.push(applyWork{message: m})
+			n.applies.push(applyWork{message: m, after: n.barrier.synced})
 		default:
 			if m.GetType() == raftpb.MsgSnap {
 				n.cfg.SendSnapshot(m)
@@ -275,14 +279,18 @@ func (n *Node) dispatch(rd raft.Ready) {
 		}
 	}
 	n.pace.quorum.stored(n.commit.Load())
-	if len(out) > 0 {
-		n.cfg.Send(out)
-	}
+	n.send(n.barrier.filter(out))
 	for _, rs := range rd.ReadStates {
 		n.cfg.ReadReady(rs)
 	}
 	if rd.SoftState != nil || !raft.IsEmptyHardState(rd.HardState) {
 		n.publishStatus()
+	}
+}
+
+func (n *Node) send(messages []*raftpb.Message) {
+	if len(messages) > 0 {
+		n.cfg.Send(messages)
 	}
 }
 

@@ -68,13 +68,21 @@ func (n *Node) transferIfUnfit(now time.Time) {
 	if !stalled && !n.unfit.Load() {
 		return
 	}
-	if len(f.furthest) == 0 || n.raw.BasicStatus().LeadTransferee != raft.None {
+	target := n.successor(f)
+	if target == raft.None {
 		return
 	}
-	target := f.furthest[rand.N(len(f.furthest))] // an unfit follower ignores the transfer, so a retry must be able to pick another
 	n.cfg.Logger.Warn("transferring leadership because this member's disk is stalled or its data is inconsistent",
 		zap.Duration("disk-stalled-for", n.StalledFor(now)), zap.String("to", fmt.Sprintf("%x", target)))
 	n.raw.TransferLeader(target)
+}
+
+// successor returns the follower to transfer leadership to, or raft.None if there is none or a transfer is in progress.
+func (n *Node) successor(f followers) uint64 {
+	if len(f.furthest) == 0 || n.raw.BasicStatus().LeadTransferee != raft.None {
+		return raft.None
+	}
+	return f.furthest[rand.N(len(f.furthest))] // an unfit follower ignores the transfer, so a retry must be able to pick another
 }
 
 // followers sums up the progress of a leader's voting followers.

@@ -128,7 +128,6 @@ type Node struct {
 	applied              atomic.Uint64     // see Applied
 	soleVoter            atomic.Bool       // see CommitAlone
 	lastState            *raftpb.HardState // appender only
-	unsyncedChanges      confChangeIndexes // appender only: their commit may not be durable
 	writing              stall.Watch       // times each batch of the appender, up to the end of its fsync
 	unsynced             atomic.Int64      // appends that are queued or being written
 	unfit                atomic.Bool       // this member should not lead
@@ -142,6 +141,7 @@ type Node struct {
 	partners     []uint64          // the voters that each form a quorum with this node, if it leads
 	lastAck      acknowledgement
 	confChanges  confChangeIndexes
+	barrier      commitBarrier
 	starting     bool // the first election timeout has not passed yet
 	startTicks   int  // since the start
 }
@@ -182,7 +182,7 @@ func New(cfg Config) (*Node, error) {
 			return nil, fmt.Errorf("raftnode: bootstrap: %w", err)
 		}
 	}
-	n := &Node{cfg: cfg, raw: raw, stop: make(chan struct{}), starting: true}
+	n := &Node{cfg: cfg, raw: raw, stop: make(chan struct{}), starting: true, barrier: commitBarrier{id: cfg.ID}}
 	if err := n.trackInitialLog(); err != nil {
 		return nil, fmt.Errorf("raftnode: read the raft log: %w", err)
 	}

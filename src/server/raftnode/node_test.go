@@ -18,19 +18,23 @@ import (
 
 // disk is a WAL that knows what was synced, and can be told to fail or to wait.
 type disk struct {
-	mu       sync.Mutex
-	written  []*raftpb.Entry
-	synced   int // entries of written that a crash would leave
-	syncs    int
+	mu      sync.Mutex
+	written []*raftpb.Entry
+	synced  int // entries of written that a crash would leave
+	syncs   int
+	// commit is the last commit index written, and syncedCommit the one that a crash would leave.
+	commit, syncedCommit uint64
+
 	failSync error
 	gate     chan struct{} // if set, Sync takes a token from it
 	delay    atomic.Int64  // of each Sync, as a time.Duration
 }
 
-func (d *disk) Append(_ *raftpb.HardState, entries []*raftpb.Entry) error {
+func (d *disk) Append(state *raftpb.HardState, entries []*raftpb.Entry) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.written = append(d.written, entries...)
+	d.commit = max(d.commit, state.GetCommit())
 	return nil
 }
 
@@ -44,7 +48,7 @@ func (d *disk) Sync() error {
 	if d.failSync != nil {
 		return d.failSync
 	}
-	d.synced = len(d.written)
+	d.synced, d.syncedCommit = len(d.written), d.commit
 	d.syncs++
 	return nil
 }
