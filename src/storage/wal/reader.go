@@ -117,6 +117,7 @@ func (r *Reader) add(e *raftpb.Entry) error {
 	if keep > uint64(len(r.pending)) {
 		return ErrGone
 	}
+	rareReadOverwritten.ReachIf(keep < uint64(len(r.pending)))
 	e.Data = bytes.Clone(e.Data)
 	r.pending = append(r.pending[:keep], e)
 	return nil

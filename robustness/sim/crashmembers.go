@@ -1,0 +1,72 @@
+package sim
+
+import (
+	"context"
+	"math/rand/v2"
+
+	"quoin.dev/server/member"
+	"quoin.dev/server/membership"
+)
+
+// This file holds the membership changes of epilogue Crashes.
+
+// crashAfterAddition adds a voter, or adds a learner and promotes it.
+func (w *world) crashAfterAddition() {
+	if len(w.members()) == maxMembers {
+		return
+	}
+	m, learner := w.addMachine(true), rand.IntN(2) == 0
+	w.crashAfter(change{
+		name: "the addition of " + m.name, joins: m, visible: m.isListed,
+		send: func(ctx context.Context, at *member.Member) error {
+			_, _, err := at.AddMember(ctx, []string{m.peerURL()}, learner)
+			return err
+		},
+	})
+	if learner {
+		w.crashAfter(change{
+			name: "the promotion of " + m.name, send: m.byID((*member.Member).PromoteMember),
+			visible: func(at *member.Member) bool { return m.isListed(at) && !m.listedAt(at).IsLearner },
+		})
+	}
+}
+
+// crashAfterUpdate gives a member a second peer URL, at which nothing listens, and takes it away again.
+func (w *world) crashAfterUpdate() {
+	m := anyOf(w.members()...)
+	for _, urls := range [][]string{{m.peerURL(), "http://" + m.host + ":2381"}, {m.peerURL()}} {
+		w.crashAfter(change{
+			name: "an update of " + m.name,
+			send: m.byID(func(at *member.Member, ctx context.Context, id uint64) ([]membership.Member, error) {
+				return at.UpdateMember(ctx, id, urls)
+			}),
+			visible: func(at *member.Member) bool { return m.isListed(at) && len(m.listedAt(at).PeerURLs) == len(urls) },
+		})
+	}
+}
+
+// crashAfterRemoval removes any member but the last. It may lead, and it may receive the request itself.
+func (w *world) crashAfterRemoval() {
+	if len(w.members()) == 1 {
+		return
+	}
+	m := anyOf(w.members()...)
+	m.removing = true
+	w.crashAfter(change{name: "the removal of " + m.name, leaves: m, send: m.byID((*member.Member).RemoveMember), visible: not(m.isListed)})
+}
+
+func (m *machine) isListed(at *member.Member) bool { return m.listedAt(at) != nil }
+
+// byID returns a change.send that calls a method with the member ID of m.
+func (m *machine) byID(
+	method func(*member.Member, context.Context, uint64) ([]membership.Member, error),
+) func(context.Context, *member.Member) error {
+	return func(ctx context.Context, at *member.Member) error {
+		listed := m.listedAt(at)
+		if listed == nil {
+			return membership.ErrIDNotFound
+		}
+		_, err := method(at, ctx, listed.ID)
+		return err
+	}
+}
