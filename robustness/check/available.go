@@ -134,7 +134,7 @@ func (e *evidence) boundAt(t time.Duration) (bound time.Duration, why string) {
 		case f.Healed == t:
 			why = fmt.Sprintf("the end of %s on %s", f.Kind, strings.Join(f.Members, ", "))
 			if !e.quorumAt(t - 1) {
-				bound = max(bound, quorumRecoveryBound)
+				bound = max(bound, e.options.stretch(quorumRecoveryBound))
 			}
 		}
 	}

@@ -39,17 +39,21 @@ type Options struct {
 	// AutoCompaction means that the cluster compacts without a client's request, so any past revision may be unavailable. A fault whose
 	// kind contains "compact" implies it.
 	AutoCompaction bool
+	// Stretch multiplies the default time limits of the members, for a slow cluster. 0 means 1.
+	Stretch int
 }
+
+func (o Options) stretch(d time.Duration) time.Duration { return d * time.Duration(max(o.Stretch, 1)) }
 
 func (o Options) withDefaults() Options {
 	if o.SearchLimit == 0 {
 		o.SearchLimit = time.Minute
 	}
 	if o.Delivery == 0 {
-		o.Delivery = 5 * time.Second
+		o.Delivery = o.stretch(5 * time.Second)
 	}
 	if o.Outage == 0 {
-		o.Outage = defaultBound
+		o.Outage = o.stretch(defaultBound)
 	}
 	return o
 }

@@ -209,7 +209,7 @@ func (e *evidence) due(l *leaseHistory, seen time.Duration) time.Duration {
 			from = max(from, f.Healed)
 		}
 	}
-	return from + l.ttl + maxExpiryDelay
+	return from + l.ttl + e.options.stretch(maxExpiryDelay)
 }
 
 // checkRevoked checks that no request finds a lease after its revocation was acknowledged, unless it was granted again.

@@ -94,7 +94,7 @@ func (e *evidence) steps() (steps []*step, unchecked []string) {
 	for i := range e.Operations {
 		op := &e.Operations[i]
 		s := &step{operation: i, client: op.Client, earliest: op.Call,
-			request: model.Request{User: op.User, Message: op.Request, Call: op.Call, Return: op.Return}}
+			request: model.Request{User: op.User, Message: op.Request, Call: op.Call, Return: op.Return, Stretch: e.options.Stretch}}
 		if why := e.fill(s, op, complete, granted); why != "" {
 			skipped[why]++
 			continue

@@ -119,7 +119,7 @@ func (e *evidence) exemptions(member string) []exemption {
 	}
 	last := time.Duration(0)
 	for _, t := range append(e.writeAckTimes(), e.Loaded) {
-		if t-last > maxClusterIdle {
+		if t-last > e.options.stretch(maxClusterIdle) {
 			all = append(all, exemption{last, t, bound})
 		}
 		last = t
@@ -130,6 +130,7 @@ func (e *evidence) exemptions(member string) []exemption {
 
 // effectiveBound returns bound, or the scenario's bound for any fault of this run if that is larger.
 func (e *evidence) effectiveBound(bound time.Duration) time.Duration {
+	bound = e.options.stretch(bound)
 	for i := range e.Faults {
 		bound = max(bound, e.options.Bounds[e.Faults[i].Kind].Within)
 	}
@@ -180,18 +181,19 @@ func (e *evidence) checkHungDisks(v *verdictBuilder) (samples int) {
 
 func (e *evidence) checkHungDisk(member string, f *history.Fault, v *verdictBuilder) (samples int) {
 	reportedLeader, reportedSilent := false, false
+	bound := e.options.stretch(hangBound)
 	for _, s := range e.States {
-		if s.Member != member || s.Role == "" || s.At < f.Injected+hangBound || s.At >= e.end(f.Healed) || !e.gotWrites(member, f.Injected, s.At) {
+		if s.Member != member || s.Role == "" || s.At < f.Injected+bound || s.At >= e.end(f.Healed) || !e.gotWrites(member, f.Injected, s.At) {
 			continue
 		}
 		samples++
 		if !reportedLeader && s.Role == "leader" {
 			reportedLeader = true
-			v.report(history.Finding{At: s.At, Text: fmt.Sprintf("expected %s to give up leadership within %v of %s, found that it was still the leader at %s", member, hangBound, f.Kind, at(s.At))})
+			v.report(history.Finding{At: s.At, Text: fmt.Sprintf("expected %s to give up leadership within %v of %s, found that it was still the leader at %s", member, bound, f.Kind, at(s.At))})
 		}
 		if !reportedSilent && len(s.Alarms) == 0 {
 			reportedSilent = true
-			v.report(history.Finding{At: s.At, Text: fmt.Sprintf("expected %s to report that it is not ready within %v of %s, found no such report at %s", member, hangBound, f.Kind, at(s.At))})
+			v.report(history.Finding{At: s.At, Text: fmt.Sprintf("expected %s to report that it is not ready within %v of %s, found no such report at %s", member, bound, f.Kind, at(s.At))})
 		}
 	}
 	return samples

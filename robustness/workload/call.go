@@ -47,7 +47,7 @@ func call[S any, Q, A proto.Message](
 		return none, err
 	}
 	timeout := c.nextTimeout()
-	ctx, cancel := context.WithTimeout(c.authorized(c.calls), timeout)
+	ctx, cancel := context.WithTimeout(c.authorized(c.calls), c.w.opts.stretch(timeout))
 	defer cancel()
 	to := service(c)
 	sent := new(atomic.Bool)

@@ -73,7 +73,7 @@ func (c *client) advance() time.Time {
 	c.source.Seed(c.seed, c.step)
 	now := time.Now()
 	if c.rate > 0 {
-		c.due = c.due.Add(time.Duration((0.5 + c.random.Float64()) / c.rate * float64(time.Second)))
+		c.due = c.due.Add(time.Duration((0.5 + c.random.Float64()) / c.rate * float64(c.w.opts.stretch(time.Second))))
 	}
 	if c.due.Before(now) {
 		c.due = now // do not catch up on missed steps

@@ -67,7 +67,7 @@ func (l *library) txn(r *pb.TxnRequest) (*pb.TxnResponse, error) {
 // libraryCall makes one call through the library and records it.
 func libraryCall[A proto.Message](l *library, request proto.Message, invoke func(context.Context) (A, error)) (A, error) {
 	c := l.from
-	ctx, cancel := context.WithTimeout(c.calls, c.nextTimeout())
+	ctx, cancel := context.WithTimeout(c.calls, c.w.opts.stretch(c.nextTimeout()))
 	defer cancel()
 	sent := new(atomic.Bool)
 	op := history.Operation{Client: c.id, User: c.user, Request: request, Call: c.w.opts.Clock()}

@@ -39,6 +39,9 @@ func (c *client) compact(r *pb.CompactionRequest) (*pb.CompactionResponse, error
 }
 
 func (c *client) grant(id, ttl int64) (*pb.LeaseGrantResponse, error) {
+	if stretch := int64(c.w.opts.Stretch); stretch > 1 {
+		ttl = stretch * max(ttl, 2) // the model does not know the minimum TTL of a longer election timeout
+	}
 	return call(c, (*client).leases, pb.LeaseClient.LeaseGrant, &pb.LeaseGrantRequest{ID: id, TTL: ttl})
 }
 

@@ -51,7 +51,11 @@ type Options struct {
 	// WithoutLog omits the event log watches, which watch all keys on each member. Set it if another workload with the same recorder has
 	// them.
 	WithoutLog bool
+	// Stretch multiplies the timeouts of calls, the time between them and lease TTLs, for a slow cluster. 0 means 1.
+	Stretch int
 }
+
+func (o Options) stretch(d time.Duration) time.Duration { return d * time.Duration(max(o.Stretch, 1)) }
 
 // Workload is a running set of clients. Its methods are safe for concurrent use.
 type Workload struct {
@@ -139,7 +143,7 @@ func (w *Workload) Loaded() time.Duration { return time.Duration(w.loaded.Load()
 func (w *Workload) Stop() {
 	w.stop.Do(func() {
 		w.cancelLoad()
-		abort := time.AfterFunc(stopGrace, w.cancelCalls)
+		abort := time.AfterFunc(w.opts.stretch(stopGrace), w.cancelCalls)
 		w.clients.Wait()
 		abort.Stop()
 		w.loaded.Store(int64(w.opts.Clock()))

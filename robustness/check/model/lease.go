@@ -14,7 +14,7 @@ const (
 	MinTTL = 2
 	// maxTTL is the maximum TTL in seconds.
 	maxTTL = 9_000_000_000
-	// grace is the number of seconds by which a new leader may extend a lease.
+	// grace is the number of seconds by which a new leader may extend a lease: the default election timeout.
 	grace = 1
 )
 
@@ -138,7 +138,7 @@ func (s *State) timeToLive(r *pb.LeaseTimeToLiveRequest, q Request, a Answer) ou
 		return outcome{next: s, response: want}
 	}
 	want.TTL, want.GrantedTTL = l.ttl, l.ttl
-	if got != nil && got.TTL >= 0 && got.TTL <= l.ttl+grace {
+	if got != nil && got.TTL >= 0 && got.TTL <= l.ttl+grace*int64(max(q.Stretch, 1)) {
 		want.TTL = got.TTL
 	}
 	if r.Keys {

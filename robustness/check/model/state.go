@@ -205,6 +205,8 @@ type Request struct {
 	Message any
 	// Call and Return bound the time at which the request took effect.
 	Call, Return time.Duration
+	// Stretch bounds the election timeout, as a multiple of the default. 0 means 1.
+	Stretch int
 }
 
 // Answer is what is known about the result of a request.
