@@ -28,7 +28,7 @@ func (w *world) age(members []*machine) (restarted *machine) {
 	}
 	terms := many(35)
 	w.logAll("%d leader transfers", terms)
-	for deadline := w.now() + recoveryTimeout; terms > 0 && w.now() < deadline; terms-- {
+	for deadline := w.now() + w.setup.stretch(recoveryTimeout); terms > 0 && w.now() < deadline; terms-- {
 		transferAmong(members)
 	}
 	return nil
@@ -51,7 +51,9 @@ func transferAmong(members []*machine) {
 			break
 		}
 	}
-	time.Sleep(around(50 * time.Millisecond))
+	if len(members) > 0 {
+		members[0].world.sleep(around(50 * time.Millisecond))
+	}
 }
 
 // crashLoop kills a member many times, each time shortly after it has started.

@@ -2,11 +2,14 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/member"
 )
 
 // catchUpTime is about how long a member needs to reconnect and install a snapshot.
@@ -18,16 +21,16 @@ func catchUp(m *machine, s injection) {
 	const headStart = 500 * time.Millisecond // an isolated member starts no work
 	var background sync.WaitGroup
 	defer background.Wait()
-	s.duration += time.Second
+	s.duration += m.world.setup.stretch(time.Second)
+	rest := injection{duration: m.world.setup.stretch(catchUpTime)}
 	if busy := anyOf(nil, freezeDatabase, stallBackground, stallBackground); busy != nil {
-		background.Go(func() { busy(m, injection{duration: headStart + s.duration + rand.N(catchUpTime)}) })
+		background.Go(func() { busy(m, injection{duration: headStart + s.duration + rand.N(rest.duration)}) })
 		time.Sleep(headStart)
 		if rand.IntN(2) == 0 {
 			go defragment(m, s)
 		}
 	}
 	fallBehind(m, s)
-	rest := injection{duration: catchUpTime}
 	switch rand.IntN(6) {
 	case 0:
 		powerCutWithin(12, m)
@@ -41,21 +44,20 @@ func catchUp(m *machine, s injection) {
 		time.AfterFunc(rand.N(time.Second), func() { transferAmong(s.others) })
 		freezeDatabase(leader[0], rest)
 	default:
-		time.Sleep(catchUpTime)
+		time.Sleep(rest.duration)
 	}
 }
 
 // snapshotTwice makes a member need a second snapshot while the installation of the first waits for its disk.
 func (q *quiet) snapshotTwice() {
-	const outage = 4 * time.Second // enough for an election and more writes than the log keeps
+	outage := q.setup.stretch(4 * time.Second) // enough for an election and more writes than the log keeps
 	up := shuffled(q.healthy)
 	m, s := up[0], injection{duration: outage, others: up[1:]}
 	if !q.setup.sendsSnapshots() || !q.allHealthy() || len(s.others) <= len(up)/2 {
 		return
 	}
-	// The leader prefers a snapshot only if the missed entries outweigh the database. Deleting an absent key grows just the log.
-	deletion := &pb.DeleteRangeRequest{Key: make([]byte, 8<<10)}
-	defer repeat(30*time.Millisecond, func() { _ = anyOf(s.others...).propose(&pb.InternalRaftRequest{DeleteRange: deletion}) })()
+	// The leader prefers a snapshot only if the missed entries outweigh the database.
+	defer repeat(30*time.Millisecond, func() { anyOf(s.others...).growLog(8 << 10) })()
 	fallBehind(m, s)
 	if awaitLog(m, outage, func(message string) bool { return message == "applying snapshot" }) {
 		var stall sync.WaitGroup
@@ -64,6 +66,74 @@ func (q *quiet) snapshotTwice() {
 		fallBehind(m, s)
 		stall.Wait()
 	}
+}
+
+// growLog tries to add an entry of a given size that changes nothing in the database.
+func (m *machine) growLog(bytes int) {
+	_ = m.propose(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: make([]byte, bytes)}})
+}
+
+// catchUpAcrossOverwrite makes a member catch up from a part of the leader's WAL in which entries were overwritten.
+func (q *quiet) catchUpAcrossOverwrite() {
+	if !q.allHealthy() || len(q.healthy) < 3 {
+		return
+	}
+	// A leader sends from its WAL what the flags promise and its memory does not hold.
+	before := q.setup
+	q.setup.MemoryBytes, q.setup.Flags = 4<<20, append(slices.Clip(q.setup.Flags), "--snapshot-catchup-entries=5000")
+	sender := anyOf(q.healthy...)
+	sender.kill()
+	serving := q.awaitServing(q.healthy)
+	if q.setup = before; !serving || !q.makeLeader(sender) {
+		return
+	}
+	absent := q.deposeWithEntries(sender)
+	defer release(absent)
+	if q.write([]*machine{sender}) && q.makeLeader(sender) {
+		for range 4 {
+			sender.growLog(40 << 10)
+		}
+	}
+}
+
+// deposeWithEntries isolates a leader while it appends entries, until another is elected. It holds down a third member before that
+// learns of any later commit, and returns it.
+func (q *quiet) deposeWithEntries(old *machine) (absent *machine) {
+	others, elected := without(q.healthy, old), make(chan *machine, 1)
+	for _, m := range others {
+		defer q.network.cut(old.host, m.host)()
+		defer q.network.Break(old.host, m.host)
+		m.onLog = func(message string) {
+			if strings.Contains(message, "became leader") && len(elected) == 0 {
+				elected <- m
+			}
+		}
+	}
+	go old.growLog(1)
+	select {
+	case leader := <-elected:
+		others = without(others, leader)
+	case <-time.After(q.setup.stretch(recoveryTimeout)):
+		q.problem("expected an election without %s, found none", old.name)
+	}
+	absent = anyOf(others...)
+	holdDown(absent)
+	return absent
+}
+
+// makeLeader moves leadership to a member.
+func (w *world) makeLeader(m *machine) bool {
+	return w.retry(m.name+" to lead", recoveryTimeout, func() error {
+		for _, from := range without(w.members(), m) {
+			if from.leads() {
+				transferAmong([]*machine{from, m})
+			}
+		}
+		if !m.leads() {
+			return member.ErrNotLeader
+		}
+		return m.call(serves)
+	})
 }
 
 // fallBehind isolates a member, and drops the messages that were sent to it meanwhile.

@@ -21,6 +21,9 @@ import (
 // operatorAlarmID is the member ID in the alarms that the simulator raises. No member has it.
 const operatorAlarmID = 1
 
+// exitTime is more than a removed member needs to exit.
+const exitTime = 2 * time.Second
+
 var rareLastCrashed = rare.New("sim: the last member crashed when the removal of its peer was acknowledged")
 
 // A change is a request whose effect must survive a crash right after its acknowledgement.
@@ -73,7 +76,7 @@ func (w *world) crashAfter(c change) {
 	w.logAll("%s acknowledged %s; %s of %d members, including %s", through.name, c.name, fault, len(victims), victims[0].name)
 	down := restartDelay
 	if c.leaves != nil {
-		down = rand.N(w.setup.stretch(4 * time.Second)) // mostly until it has exited
+		down = around(w.setup.stretch(exitTime))
 	}
 	injectAll(fault, victims, injection{duration: down})
 	if c.joins != nil {

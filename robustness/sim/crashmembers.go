@@ -3,6 +3,9 @@ package sim
 import (
 	"context"
 	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
 
 	"quoin.dev/server/member"
 	"quoin.dev/server/membership"
@@ -52,7 +55,25 @@ func (w *world) crashAfterRemoval() {
 	}
 	m := anyOf(w.members()...)
 	m.removing = true
+	var interrupting sync.WaitGroup
+	defer interrupting.Wait()
+	if rand.IntN(2) == 0 {
+		interrupting.Go(m.interruptRemoval)
+	}
 	w.crashAfter(change{name: "the removal of " + m.name, leaves: m, send: m.byID((*member.Member).RemoveMember), visible: not(m.isListed)})
+}
+
+// interruptRemoval crashes the other members before any acknowledgement. The first crash may make m a leader that finds its own removal
+// in the log. The second comes when m decides to exit.
+func (m *machine) interruptRemoval() {
+	w := m.world
+	others := without(w.members(), m)
+	time.Sleep(rand.N(3 * w.setup.commitTime()))
+	injectAll("kill", others, injection{})
+	if awaitLog(m, w.setup.stretch(10*time.Second), func(message string) bool { return strings.Contains(message, "permanently removed") }) {
+		m.holds++
+		injectAll("power-cut", others, injection{duration: w.setup.stretch(exitTime)})
+	}
 }
 
 func (m *machine) isListed(at *member.Member) bool { return m.listedAt(at) != nil }

@@ -85,7 +85,7 @@ func (m *machine) awaitSynced() bool {
 		return data
 	}
 	p, last, changes := m.process, read(), 0
-	for deadline := time.Now().Add(preconditionTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(m.world.setup.stretch(preconditionTimeout)); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		if m.world.settle(); p == nil || m.process != p {
 			return false
 		}

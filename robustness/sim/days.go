@@ -56,7 +56,8 @@ func (q *quiet) passDays() {
 // so running through a day would take a minute of CPU time. Each skip ends shortly before the members' uptime is a multiple of six
 // hours. Their tickers then mostly fire after they have reconnected, while other timers are overdue.
 func (q *quiet) timeLapse(started, d time.Duration) bool {
-	const step, margin = 6 * time.Hour, 2 * time.Second
+	const step = 6 * time.Hour
+	margin := q.setup.stretch(2 * time.Second)
 	for end := q.now() + d; q.now() < end; {
 		simruntime.Patched.Skip(max(0, step-(q.now()-started)%step-rand.N(margin)))
 		time.Sleep(time.Nanosecond) // the skip happens here

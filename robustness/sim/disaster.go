@@ -113,7 +113,7 @@ func (d *disaster) runEpoch(last bool) bool {
 	if !d.awaitServing(e.up) || !d.write(e.up) {
 		return false
 	}
-	time.Sleep(lineageExchangeTime)
+	d.sleep(lineageExchangeTime)
 	if last {
 		if !d.write(e.up) {
 			return false
@@ -192,16 +192,16 @@ func (d *disaster) startInAnyOrder() {
 	starting := true
 	for _, m := range d.machines {
 		clients.Go(func() {
-			for ; starting; time.Sleep(around(500 * time.Millisecond)) {
+			for ; starting; d.sleep(around(500 * time.Millisecond)) {
 				_, _ = m.put()
 			}
 		})
 	}
 	for _, i := range rand.Perm(len(d.machines)) {
 		d.machines[i].holds = 0
-		time.Sleep(rand.N([]time.Duration{1, time.Second, 6 * time.Second}[rand.IntN(3)]))
+		d.sleep(rand.N([]time.Duration{1, time.Second, 6 * time.Second}[rand.IntN(3)]))
 	}
-	time.Sleep(stabilizeTime)
+	d.sleep(stabilizeTime)
 	starting = false
 	clients.Wait()
 }

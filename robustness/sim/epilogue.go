@@ -28,6 +28,8 @@ const (
 	Quiet Epilogue = "quiet"
 	// Growth adds members to a cluster of one, and then replaces the volume of the first.
 	Growth Epilogue = "growth"
+	// Crashes is a series of requests of all kinds, with a crash right after each acknowledgement.
+	Crashes Epilogue = "crashes"
 )
 
 const keyPrefix = "epilogue/"
@@ -49,7 +51,7 @@ func (w *world) playEpilogue() {
 	if kind == "" || w.failed() {
 		return
 	}
-	if w.reconfigured() {
+	if w.reconfigured() && kind != Crashes {
 		kind = Quiet // the others rely on the initial membership
 	}
 	for _, m := range w.members() {
@@ -57,7 +59,12 @@ func (w *world) playEpilogue() {
 		m.swapVolume(m.copyVolume())
 		m.createLog(m.name + ".epilogue.log")
 	}
+	if (w.setup.slow() || w.setup.Reorder) && !w.playSteady() {
+		return
+	}
 	switch kind {
+	case Crashes:
+		w.playCrashes()
 	case Disaster:
 		w.playDisaster()
 	case Fork:
@@ -86,6 +93,10 @@ func shuffled(machines []*machine) []*machine {
 	return all
 }
 
+func without(machines []*machine, m *machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(machines), func(other *machine) bool { return other == m })
+}
+
 // release undoes holdDown, so that the members start again.
 func release(machines ...*machine) {
 	for _, m := range machines {
@@ -104,14 +115,9 @@ func holdDown(machines ...*machine) {
 // write writes a few new keys through some of the given members.
 func (l keyWriter) write(through []*machine) bool {
 	for range 1 + rand.IntN(12) {
-		var key string
-		if !l.retry("a write", recoveryTimeout, func() (err error) {
-			key, err = anyOf(through...).put()
-			return err
-		}) {
+		if !l.retry("a write", recoveryTimeout, func() error { return l.writeOnce(anyOf(through...)) }) {
 			return false
 		}
-		l.written[key] = true
 	}
 	return true
 }
@@ -173,6 +179,12 @@ func (m *machine) status() (s member.Status) {
 		return nil
 	})
 	return s
+}
+
+// leads reports whether the member takes itself for the leader.
+func (m *machine) leads() bool {
+	leader := m.status().Leader
+	return m.isRunning() && leader == m.process.member.ID()
 }
 
 // repeat calls f in the background, with a pause after each call. stop waits for the last one.

@@ -253,7 +253,7 @@ func loss(m *machine, s injection) {
 // reset keeps breaking connections, which loses the messages in flight.
 func reset(m *machine, s injection) {
 	w := m.world
-	for end := w.now() + s.duration; w.now() < end; time.Sleep(rand.N(500 * time.Millisecond)) {
+	for end := w.now() + s.duration; w.now() < end; w.sleep(rand.N(500 * time.Millisecond)) {
 		other := w.machines[rand.IntN(len(w.machines))].host
 		if other == m.host {
 			other = clientHost

@@ -97,7 +97,7 @@ func impairedAreMinority(machines []*machine) bool {
 
 // awaitKnown waits until every intact member has accepted a report from the member's current process.
 func (m *machine) awaitKnown() bool {
-	for deadline := time.Now().Add(preconditionTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(m.world.setup.stretch(preconditionTimeout)); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		p := m.process
 		if p != nil && !slices.ContainsFunc(m.world.members(), func(other *machine) bool { return !other.impaired && !p.knownTo[other] }) {
 			return true

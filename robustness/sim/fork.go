@@ -2,7 +2,6 @@ package sim
 
 import (
 	"math/rand/v2"
-	"time"
 )
 
 // playFork gives a majority the same volume state, and lets it serve before the others return. Nothing can prevent that second history, so
@@ -39,9 +38,9 @@ func (w *world) playFork() {
 		}
 		release(others...)
 		if rand.IntN(2) == 0 { // the others meet each other first
-			injectAll("pause", majority, injection{duration: lineageExchangeTime})
+			injectAll("pause", majority, injection{duration: w.setup.stretch(lineageExchangeTime)})
 		}
-		time.Sleep(around(2 * lineageExchangeTime))
+		w.sleep(around(2 * lineageExchangeTime))
 		if !second.write(majority) || !second.expectServed(majority) {
 			return
 		}

@@ -32,20 +32,20 @@ func (w *world) playGrowth() {
 		w.age(w.machines)
 		w.awaitServing(w.machines)
 	}
-	time.Sleep(lineageExchangeTime)
+	w.sleep(lineageExchangeTime)
 	kind := anyOf(wiped, wiped, rolledBack, rolledBack, restored, forcedAlone)
 	w.replaceFirst(kind, early)
 
 	alone := w.newKeyWriter()
-	stop := repeat(500*time.Millisecond, func() {
+	stop := repeat(w.setup.stretch(500*time.Millisecond), func() {
 		if key, err := first.put(); err == nil {
 			alone.written[key] = true
 		}
 	})
 	if rand.IntN(4) > 0 {
-		injectAll(anyOf("isolate", "pause", "kill"), peers, injection{rand.N(5 * time.Second), []*machine{first}})
+		injectAll(anyOf("isolate", "pause", "kill"), peers, injection{rand.N(w.setup.stretch(5 * time.Second)), []*machine{first}})
 	}
-	time.Sleep(stabilizeTime)
+	w.sleep(stabilizeTime)
 	stop()
 	switch {
 	case kind != forcedAlone && !(grown.write(peers) && grown.expectServed(peers)):

@@ -16,6 +16,9 @@ const checkJustified = "justified"
 func (p *process) checkSafeguards(s member.Status) {
 	m, w := p.machine, p.machine.world
 	for _, alarm := range s.Alarms {
+		if alarm.MemberID == operatorAlarmID {
+			continue
+		}
 		// No fault changes data without also breaking a checksum, so members of one history always have equal hashes.
 		if alarm.Alarm == pb.AlarmType_CORRUPT && !w.mayFork || alarm.Alarm == pb.AlarmType_NOSPACE && !w.setup.QuotaMode {
 			w.violation(checkJustified, "expected no alarm, found %v at %s", alarm.Alarm, m.name)

@@ -176,7 +176,7 @@ func (m *machine) stop() {
 		p.Go(func() { p.shutDown(running) })
 		select {
 		case <-p.exiting:
-		case <-time.After(stopTimeout):
+		case <-time.After(m.world.setup.stretch(stopTimeout)):
 		}
 	}
 	m.kill()
@@ -188,14 +188,15 @@ func (m *machine) call(f func(context.Context, *member.Member) error) error {
 	if p == nil || p.member == nil {
 		return errors.New("it is not running")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	timeout := m.world.setup.stretch(callTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	running, result := p.member, make(chan error, 1)
 	p.Go(func() { result <- f(ctx, running) })
 	select {
 	case err := <-result:
 		return err
-	case <-time.After(callTimeout + time.Millisecond):
+	case <-time.After(timeout + time.Millisecond):
 		return errors.New("it does not respond")
 	}
 }

@@ -27,17 +27,19 @@ type route struct{ from, to string }
 type network struct {
 	*memnet.Network
 	latency time.Duration
-	cuts    map[route]int
-	extra   map[string]time.Duration // added to everything that a host sends or receives
-	lossy   map[string]int
-	blocked map[route]time.Time // nothing arrives before then
+	// distance is the highest one-way delay between members, in addition to latency.
+	distance time.Duration
+	cuts     map[route]int
+	extra    map[string]time.Duration // added to everything that a host sends or receives
+	lossy    map[string]int
+	blocked  map[route]time.Time // nothing arrives before then
 	// absent, if set, reports whether a host has no address. A dial then fails slowly, which also saves CPU.
 	absent func(host string) bool
 }
 
-func newNetwork(latency time.Duration) *network {
+func newNetwork(s Setup) *network {
 	n := &network{
-		Network: memnet.New(), latency: latency,
+		Network: memnet.New(), latency: s.Latency, distance: s.RoundTrip / 2,
 		cuts: map[route]int{}, extra: map[string]time.Duration{}, lossy: map[string]int{}, blocked: map[route]time.Time{},
 	}
 	n.DelayFunc(n.delay)
@@ -48,7 +50,7 @@ func (n *network) delay(from, to string) time.Duration {
 	if from == clientHost || to == clientHost {
 		return around(n.latency)
 	}
-	d := around(n.latency + n.extra[from] + n.extra[to])
+	d := around(n.latency+n.extra[from]+n.extra[to]) + n.distance - rand.N(n.distance/10+1)
 	if n.lossy[from]+n.lossy[to] > 0 {
 		for wait := retransmitTimeout; wait < 2*time.Second && rand.IntN(6) == 0; wait *= 2 {
 			d += wait

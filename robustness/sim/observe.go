@@ -19,8 +19,9 @@ const sampleInterval = 500 * time.Millisecond
 // observe records the state of the member, and whether it serves linearizable reads. It runs inside the process.
 func (p *process) observe(serving context.Context, running *member.Member) {
 	w := p.machine.world
-	for range time.Tick(sampleInterval) {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*sampleInterval)
+	interval := w.setup.stretch(sampleInterval)
+	for range time.Tick(interval) {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*interval)
 		responded := running.ReadIndex(ctx) == nil
 		cancel()
 		if serving.Err() != nil {
@@ -110,13 +111,13 @@ const outageWithoutPreVote = 20 * time.Second
 func (w *world) checkOptions() check.Options {
 	// The checks count a quorum among the initial members, which is wrong once the membership has changed.
 	changed := w.reconfigured()
-	o := check.Options{Dir: w.dir, Bounds: map[string]check.Bound{}, AutoCompaction: w.setup.QuotaMode}
+	o := check.Options{Dir: w.dir, Bounds: map[string]check.Bound{}, AutoCompaction: w.setup.QuotaMode, Stretch: w.setup.slowdown()}
 	for name, f := range faults {
 		o.Bounds[name] = check.Bound{NoQuorum: f.global || changed}
 	}
 	o.Bounds[majorityDamage] = check.Bound{NoQuorum: true}
 	if slices.Contains(w.setup.Flags, "--pre-vote=false") {
-		o.Outage = outageWithoutPreVote
+		o.Outage = w.setup.stretch(outageWithoutPreVote)
 	}
 	return o
 }

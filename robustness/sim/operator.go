@@ -138,12 +138,17 @@ func (w *world) reconfigure(goal string, m *machine, change func(context.Context
 			if err := at.ReadIndex(ctx); err != nil {
 				return err
 			}
-			for _, listed := range at.Members() {
-				if slices.Contains(listed.PeerURLs, m.peerURL()) {
-					return change(ctx, at, &listed)
-				}
-			}
-			return change(ctx, at, nil)
+			return change(ctx, at, m.listedAt(at))
 		})
 	})
+}
+
+// listedAt returns the entry of m in a member's list, or nil.
+func (m *machine) listedAt(at *member.Member) *membership.Member {
+	for _, listed := range at.Members() {
+		if slices.Contains(listed.PeerURLs, m.peerURL()) {
+			return &listed
+		}
+	}
+	return nil
 }

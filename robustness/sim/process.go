@@ -90,7 +90,11 @@ func (p *process) runMember() (damaged bool) {
 		return false
 	}
 	p.member, m.spare = running, nil
-	go (&http.Server{Handler: p.trackReports(running.PeerHandler()), ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
+	handler := p.trackReports(running.PeerHandler())
+	if m.world.setup.Reorder {
+		handler = reorderAppends(handler)
+	}
+	go (&http.Server{Handler: handler, ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
 	go func() {
 		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, member.ErrStopped) {
 			fatal(err)

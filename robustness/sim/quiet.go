@@ -34,6 +34,7 @@ var quietEvents = map[string]struct {
 	"slow-disks":        {1, (*quiet).slowDisks},
 	"interrupt-defrag":  {2, (*quiet).interruptDefragmentation},
 	"snapshot-twice":    {3, (*quiet).snapshotTwice},
+	"overwrite":         {1, (*quiet).catchUpAcrossOverwrite},
 	"remove-side-files": {1, (*quiet).upgrade},
 	"age":               {1, (*quiet).ageCluster},
 	"suspend":           {1, (*quiet).suspend},
@@ -48,7 +49,7 @@ func (w *world) playQuiet() {
 	if !w.awaitServing(q.healthy) || !q.write(q.healthy) {
 		return
 	}
-	time.Sleep(lineageExchangeTime) // a member that has just rejoined needs time to persist that
+	q.sleep(lineageExchangeTime) // a member that has just rejoined needs time to persist that
 	for _, m := range q.healthy {
 		m.swapped = false
 	}
@@ -124,7 +125,7 @@ func (q *quiet) interruptDefragmentation() {
 	m := anyOf(q.healthy...)
 	m.disk.databaseDelay = delay
 	stop := repeat(delay/4, func() {
-		go anyOf(q.healthy...).propose(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: rand.Int64() | 1, TTL: 3600}})
+		go anyOf(q.healthy...).propose(&pb.InternalRaftRequest{LeaseGrant: longLease()})
 	})
 	time.Sleep(around(4 * delay))
 	go defragment(m, injection{})
@@ -173,7 +174,7 @@ func (q *quiet) clone() {
 		return
 	}
 	m := anyOf(q.healthy...)
-	time.Sleep(lineageExchangeTime)
+	q.sleep(lineageExchangeTime)
 	c := &machine{
 		world: q.world, original: m, name: m.name, host: "127.0.2.1", peers: m.peers, joined: m.joined, swapped: true,
 		disk: newDisk(m.copyVolume(), q.setup.Sync), logger: m.logger.Named("clone"), damaged: maps.Clone(m.damaged),
@@ -187,7 +188,7 @@ func (q *quiet) clone() {
 	q.write(q.healthy)
 	select {
 	case <-p.exiting:
-	case <-time.After(recoveryTimeout):
+	case <-time.After(q.setup.stretch(recoveryTimeout)):
 	}
 	if p.failure == nil || !strings.Contains(p.failure.Error(), "another process is running") {
 		q.problem("expected a clone of %s to exit because the member is running, found: %v", m.name, p.failure)

@@ -22,6 +22,10 @@ type Setup struct {
 	MemoryBytes int64
 	// Latency is the mean one-way delay of the network, and Sync the mean duration of an fsync.
 	Latency, Sync time.Duration
+	// RoundTrip is the highest round-trip time that distance adds between two members.
+	RoundTrip time.Duration
+	// Reorder lets appends overtake each other.
+	Reorder bool
 	// YieldOneIn preempts a goroutine before one in this many lock acquisitions.
 	YieldOneIn int
 	// FoundingPowerCut cuts the power of each member during one of its first syncs.
@@ -45,8 +49,8 @@ func (s Setup) String() string {
 	for _, kind := range s.Load {
 		load = append(load, kind.Name())
 	}
-	return fmt.Sprintf("%d members, latency %v, fsync %v, WAL segments of %d bytes, memory budget %d, load %v, epilogue %q\n%s",
-		s.Members, s.Latency, s.Sync, s.WALSegmentBytes, s.MemoryBytes, load, s.Epilogue, strings.Join(s.Flags, " "))
+	return fmt.Sprintf("%d members, latency %v, round trip %v, reordering %v, fsync %v, WAL segments of %d bytes, memory budget %d, load %v, epilogue %q\n%s",
+		s.Members, s.Latency, s.RoundTrip, s.Reorder, s.Sync, s.WALSegmentBytes, s.MemoryBytes, load, s.Epilogue, strings.Join(s.Flags, " "))
 }
 
 // sendsSnapshots reports whether a member that misses a second or two of writes is likely to need a snapshot.
@@ -92,7 +96,12 @@ func SetupOf(p *plan.Plan) Setup {
 	s.YieldOneIn = pick(r, 10, 50, 1000)
 	s.FoundingPowerCut = r.IntN(5) == 0
 	s.Load = drawLoad(r)
-	s.Flags = drawFlags(r, s.Load)
+	if r.IntN(4) == 0 && s.Members <= 5 { // such a run lasts minutes, and the cost of each grows with the square of the size
+		s.RoundTrip = pick[time.Duration](r, 0, 100, 300, 600, 1000) * time.Millisecond
+		s.Sync = pick(r, s.Sync, 30*time.Millisecond, 100*time.Millisecond)
+	}
+	s.Reorder = r.IntN(6) == 0
+	s.Flags = drawFlags(r, s)
 	s.Epilogue = drawEpilogue(r, s)
 	s.DamageMajority = r.IntN(8) == 0
 	// Below the smallest real budget, this load fills the buffers, and the raft log spills into files.
@@ -111,23 +120,27 @@ func drawEpilogue(r *rand.Rand, s Setup) Epilogue {
 	case hasKind(s.Load, "auth"): // epilogues have no credentials
 		return ""
 	case s.Members == 1:
-		return pick(r, Growth, Growth, Growth, Quiet)
+		return pick(r, Growth, Growth, Growth, Quiet, Crashes)
 	case s.Members == 2:
-		return pick(r, Disaster, Quiet, "")
+		return pick(r, Disaster, Quiet, Crashes, Crashes)
 	case s.Members > 5: // the cost of an idle cluster grows with the square of its size
 		return pick(r, Disaster, "", "")
 	}
-	return pick(r, Disaster, Disaster, Disaster, Fork, Quiet, Quiet, "", "")
+	return pick(r, Disaster, Disaster, Disaster, Fork, Quiet, Quiet, Crashes, "")
 }
 
 func hasKind(load []workload.Kind, names ...string) bool {
 	return slices.ContainsFunc(load, func(k workload.Kind) bool { return slices.Contains(names, k.Name()) })
 }
 
-func drawFlags(r *rand.Rand, load []workload.Kind) []string {
+func drawFlags(r *rand.Rand, s Setup) []string {
 	timing := pick(r, [2]int{100, 1000}, [2]int{100, 500}, [2]int{50, 300}, [2]int{170, 900})
-	if hasKind(load, "leases", "locks") {
+	if hasKind(s.Load, "leases", "locks") {
 		timing[1] = max(timing[1], 800) // the model assumes a minimum lease TTL of 2 s, which follows from the election timeout
+	}
+	if s.slow() { // as docs/hardware.md advises
+		heartbeat := int(max(s.RoundTrip, defaultHeartbeat).Milliseconds())
+		timing = [2]int{heartbeat, 10 * heartbeat}
 	}
 	return []string{
 		fmt.Sprint("--heartbeat-interval=", timing[0]),
@@ -142,10 +155,10 @@ func drawFlags(r *rand.Rand, load []workload.Kind) []string {
 		fmt.Sprint("--max-apply-lag=", pick(r, 8, 5000)),
 		fmt.Sprint("--max-wals=", pick(r, 1, 5)),
 		fmt.Sprint("--max-snapshots=", pick(r, 1, 5)),
-		fmt.Sprint("--watch-progress-notify-interval=", pick(r, "500ms", "10m")),
+		fmt.Sprint("--watch-progress-notify-interval=", pick(r, s.stretch(500*time.Millisecond), 10*time.Minute)),
 		fmt.Sprint("--strict-reconfig-check=", r.IntN(2) == 0),
-		fmt.Sprint("--scrub-interval=", pick(r, "500ms", "3s", "10s")),
-		fmt.Sprint("--corrupt-check-time=", pick(r, "2s", "5s", "12h")),
+		fmt.Sprint("--scrub-interval=", s.stretch(pick(r, 500*time.Millisecond, 3*time.Second, 10*time.Second))),
+		fmt.Sprint("--corrupt-check-time=", pick(r, s.stretch(2*time.Second), s.stretch(5*time.Second), 12*time.Hour)),
 		"--max-repairs=1000",
 		"--bcrypt-cost=4",
 	}
@@ -198,8 +211,11 @@ func ReadPlan(path string) (*plan.Plan, error) {
 // NewPlan draws the faults of a seed. Each seed uses only a few kinds, so that these repeat and overlap.
 func NewPlan(seed uint64) *plan.Plan {
 	r := rand.New(rand.NewPCG(seed, 2))
-	span := 6 * time.Second
-	if r.IntN(25) == 0 {
+	p := &plan.Plan{Scenario: Random, Seed: seed}
+	s, span := SetupOf(p), 6*time.Second
+	if s.slowdown() > 1 {
+		span = 3 * time.Second // it is stretched, while members poll as often as ever
+	} else if r.IntN(25) == 0 {
 		span = 40 * time.Second // files are purged every 30 s
 	}
 	names := slices.Sorted(maps.Keys(faults))
@@ -210,18 +226,17 @@ func NewPlan(seed uint64) *plan.Plan {
 	if r.IntN(4) == 0 { // these have many variants
 		kinds = append(kinds, pick(r, "damage-db", "damage-db", "damage-wal"))
 	}
-	p := &plan.Plan{Scenario: Random, Seed: seed}
-	if SetupOf(p).sendsSnapshots() && r.IntN(2) == 0 {
+	if s.sendsSnapshots() && r.IntN(2) == 0 {
 		kinds = append(kinds, "catch-up")
 	}
 	for range 1 + r.IntN(int(2*span/time.Second)) {
 		longest := pick(r, 100*time.Millisecond, time.Second, 3*time.Second, 7*time.Second)
 		p.Steps = append(p.Steps, plan.Step{
-			At: plan.Duration(r.Int64N(int64(span))), For: plan.Duration(1 + r.Int64N(int64(longest))),
+			At: plan.Duration(r.Int64N(int64(s.stretch(span)))), For: plan.Duration(1 + r.Int64N(int64(s.stretch(longest)))),
 			Fault: pick(r, kinds...), Victims: pick(r, roles...),
 		})
 	}
 	p.Sort()
-	p.Duration = plan.Duration(p.End() + time.Second)
+	p.Duration = plan.Duration(p.End() + s.stretch(time.Second))
 	return p
 }

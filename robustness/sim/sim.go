@@ -46,6 +46,8 @@ type world struct {
 	unchecked  bool // the run has reached a limit beyond which no check applies
 	puts       int  // number of keys that the epilogue has used
 
+	steadyRequests int // number of requests that had to succeed
+
 	settling      sync.Mutex   // synctest.Wait allows only one caller
 	reconfiguring sync.RWMutex // one membership change at a time, and none while a member is impaired
 }
@@ -63,7 +65,7 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 	var options check.Options
 	simruntime.Patched.Start(p.Seed ^ p.Schedule<<48)
 	go synctest.Test(t, func(*testing.T) {
-		w.began, w.network = time.Now(), newNetwork(w.setup.Latency)
+		w.began, w.network = time.Now(), newNetwork(w.setup)
 		w.record.Started = w.began
 		if p.Scenario == Auto {
 			w.playAuto(p)
@@ -84,6 +86,10 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 		w.record.Verdicts = autoVerdicts()
 	} else {
 		check.Run(t.Context(), w.record, options)
+		w.record.Verdicts = append(w.record.Verdicts, history.Verdict{
+			Check: checkSteady, What: "Without faults every request succeeds, on slow disks and links too.",
+			Judged: fmt.Sprintf("%d requests", w.steadyRequests),
+		})
 	}
 	w.record.Verdicts = append(w.record.Verdicts, history.Verdict{
 		Check: "recovery", What: "Without faults every member serves, and maintenance completes.",
@@ -139,6 +145,7 @@ func (w *world) play(p *plan.Plan) {
 
 func (w *world) startLoad(recorder *workload.Recorder) bool {
 	o := workload.Options{Seed: w.record.Seed, Clock: w.now, Recorder: recorder, WithoutLog: len(w.setup.Load) == 0}
+	o.Stretch = w.setup.slowdown()
 	o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 		return w.network.dial(ctx, clientHost, address)
 	}
@@ -181,9 +188,10 @@ func (w *world) members() []*machine {
 	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !m.inCluster })
 }
 
-// retry calls f until it succeeds. It reports a problem if that takes longer than timeout. A run that has failed already does not wait.
+// retry calls f until it succeeds. It reports a problem if that outlasts the stretched timeout. A failed run does not wait.
 func (w *world) retry(what string, timeout time.Duration, f func() error) bool {
-	for deadline := w.now() + timeout; ; time.Sleep(200 * time.Millisecond) {
+	timeout = w.setup.stretch(timeout)
+	for deadline := w.now() + timeout; ; w.sleep(200 * time.Millisecond) {
 		err := f()
 		if err == nil {
 			return true
