@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"slices"
 
 	pb "quoin.dev/api/etcdserverpb"
 
@@ -44,7 +43,7 @@ func (p *process) justifies(reason error) bool {
 	case errors.Is(reason, member.ErrDiffers), errors.Is(reason, member.ErrOtherCluster):
 		return w.mayFork
 	case errors.Is(reason, member.ErrUnconfirmed):
-		return w.mayFork || p.diskFailed || slices.ContainsFunc(w.machines, func(m *machine) bool { return m.swapped || len(m.damaged) > 0 })
+		return w.mayFork || p.diskFailed || len(m.damaged) > 0
 	}
 	return true
 }
