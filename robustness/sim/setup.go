@@ -88,7 +88,7 @@ func SetupOf(p *plan.Plan) Setup {
 		return s
 	}
 	r := rand.New(rand.NewPCG(p.Seed, 1))
-	s.Members = pick(r, 1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 6, 7)
+	s.Members = pick(r, 1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 2, 6+int(p.Seed%2))
 	s.WALSegmentBytes = pick[int64](r, 4<<10, 32<<10, 256<<10)
 	s.PendingBytes = pick[int64](r, 2<<10, 64<<10, 0)
 	s.Latency = pick(r, 100*time.Microsecond, time.Millisecond, 5*time.Millisecond)
