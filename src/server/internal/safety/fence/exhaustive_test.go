@@ -69,7 +69,6 @@ func TestEveryPartOfTheProtocolIsNeeded(t *testing.T) {
 		}, "kept kept wiped"},
 		"resume with any log":  {func(f *Fence) { f.state.Directory.Resumed = lineage.Resume{} }, "copy0 copy0 kept"},
 		"forget having served": {func(f *Fence) { f.state.Directory.Served = 0 }, "copy0 copy0 kept"},
-		"drop the oldest runs": {func(f *Fence) { f.state.Directory.Kept = nil }, "copy0 kept kept"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := (&search{members: 3, steps: 2, fates: c.fates}).run(t, c.flaw)

@@ -33,12 +33,14 @@ func (f *Fence) resume(members []membership.Member) {
 			}
 		}
 	}
+	// Members with equal logs may know different runs of a copy.
+	best := slices.DeleteFunc(slices.Collect(maps.Values(reports)), func(r *report) bool { return r.History.End() != longest.History.End() })
 	var voters []*report
 	intact, term := 0, uint64(0)
 	for _, m := range votersOf(longest.Members) {
 		// Reached proves that the report is younger than this process, and that no other one runs as this member.
 		r := reports[m.ID]
-		if r == nil || r.Reached != f.process || r.Leads || !r.containedIn(longest) {
+		if r == nil || r.Reached != f.process || r.Leads || !r.agreesWith(longest) || !slices.ContainsFunc(best, r.relatedTo) {
 			return
 		}
 		if voters, term = append(voters, r), max(term, r.Term, r.VotedUpTo); !r.Rejoining && !r.Resuming() {
@@ -57,11 +59,13 @@ func (f *Fence) resume(members []membership.Member) {
 	f.regainVote(term)
 }
 
-// containedIn reports whether the sender has data, and another log holds all that it knows to be committed. That log may no longer
-// list the terms of an old copy; its runs then show where the copy is from, until the sender has resumed. Without either,
-// lineage.Diverged cannot tell whether the copy has accepted writes since it was put back.
-func (r *report) containedIn(other *report) bool {
-	related := other.History.Holds(r.History.Committed()) || other.Traces(&r.State) || r.Directory.Resumed.Floor == other.History.End()
-	return r.History.Elected() && r.Conflict == "" && related && other.History.Shares(r.History, r.History.Commit) &&
-		other.History.Last() >= r.Witnessed
+// agreesWith reports whether the sender has data, and another log reaches all that it knows to be committed without contradicting it.
+func (r *report) agreesWith(other *report) bool {
+	return r.History.Elected() && r.Conflict == "" && other.History.Shares(r.History, r.History.Commit) && other.History.Last() >= r.Witnessed
+}
+
+// relatedTo reports whether another member would notice if the sender had accepted writes since it was put back. That member may no
+// longer list the terms of an old copy. Its runs then show where the copy is from, until the sender has resumed.
+func (r *report) relatedTo(other *report) bool {
+	return other.History.Holds(r.History.Committed()) || other.Traces(&r.State) || r.Directory.Resumed.Floor == other.History.End()
 }

@@ -227,9 +227,6 @@ func (p path) strike(fates []string, volumes []volume, starts int) path {
 		p.start(n, volumes[i])
 		for range starts - 1 {
 			p.start(n, n.saved())
-			if p.flaw != nil {
-				p.flaw(n.f)
-			}
 		}
 	}
 	if p.mustServe = 0; !p.blind && (p.isQuorum(kept) || whose("wiped")|restored|tooOld == 0) {

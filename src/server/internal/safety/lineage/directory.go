@@ -95,7 +95,10 @@ func (d Directory) continues(seen Directory) bool {
 	if d.Incarnation != seen.Incarnation || d.ID != seen.ID {
 		return d.Incarnation > seen.Incarnation
 	}
-	return d.latest().Number >= seen.latest().Number && !seen.hasRun(func(s Run) bool {
+	// The WAL only grows. That shows a rollback even if a crash loop has pushed the differing runs out of the list.
+	last := seen.latest()
+	shorter := d.hasRun(func(r Run) bool { return r.Number > last.Number && r.End < last.End })
+	return !shorter && d.latest().Number >= last.Number && !seen.hasRun(func(s Run) bool {
 		return d.hasRun(func(r Run) bool { return r.Number == s.Number && (r.ID != s.ID || r.End < s.End) })
 	})
 }

@@ -56,6 +56,8 @@ func (s *State) Pin(peer *State) {
 	term := peer.History.Committed().Term
 	if i := firstConflict(s.History.Spans, peer.History.Spans); i >= 0 {
 		term = s.History.Spans[i].Term
+	} else if s.History.Holds(peer.History.end()) {
+		term = peer.History.end().Term
 	}
 	s.History.Pins[peer.MemberID] = term
 }

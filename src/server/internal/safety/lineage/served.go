@@ -31,9 +31,9 @@ func (d Directory) servedSince(seen Directory) bool {
 	})
 }
 
-// unusedCopy reports whether d was rolled back from an observation, and has written nothing since.
+// unusedCopy reports whether d has written nothing that another observation lacks.
 func (d Directory) unusedCopy(seen Directory) bool {
-	return !accepts(seen, d) && d.hasRun(func(r Run) bool {
+	return d.hasRun(func(r Run) bool {
 		return r.End == d.latest().End && seen.hasRun(func(s Run) bool { return s.ID == r.ID && s.End >= r.End })
 	})
 }

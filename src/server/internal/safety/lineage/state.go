@@ -129,8 +129,7 @@ var ErrRestoredAlone = errors.New("was restored from a snapshot, but the other m
 
 // wouldLose returns an error if a would lose data by following b, although their committed entries agree.
 func wouldLose(a, b *State) error {
-	seen, known := b.Peers[a.MemberID]
-	if known && !accepts(seen, a.Directory) {
+	if seen, known := b.Peers[a.MemberID]; known && !accepts(seen, a.Directory) {
 		if a.JustRestored() {
 			return ErrRestoredAlone
 		}
@@ -139,17 +138,17 @@ func wouldLose(a, b *State) error {
 			return errors.New("comes from a new bootstrap or restore, but the other member's comes from an older cluster")
 		}
 	}
-	held := b.History.Holds(a.History.end()) || known && a.Directory.unusedCopy(seen) // b may no longer list the terms of an old copy
-	if a.History.end().Term >= b.History.end().Term || held && !conflict(a.History.Spans, b.History.Spans) {
+	if a.History.end().Term >= b.History.end().Term || b.History.Holds(a.History.end()) && !conflict(a.History.Spans, b.History.Spans) {
 		return nil
 	}
 	// Raft drops entries that the leader lacks, because no quorum can have acknowledged them. That does not hold if a voter of that
-	// leader had forgotten them.
+	// leader had forgotten them. If a is only behind and has met an unused copy of that voter, the leader had the original.
 	theirs := b.directories()
+	behind := b.History.Follows(a.History) || a.Directory.unusedCopy(theirs[a.MemberID])
 	for id, seen := range a.directories() {
 		other, known := theirs[id]
 		resumedWithout := other.Resumed.Incarnation > seen.Incarnation && other.Resumed.Floor.Before(a.History.End())
-		if resumedWithout || known && id != a.MemberID && !seen.Lost && forked(seen, other) {
+		if resumedWithout || known && id != a.MemberID && !seen.Lost && forked(seen, other) && !(behind && seen.unusedCopy(other)) {
 			return fmt.Errorf("has entries that the other member lacks and that may have been acknowledged before member %x lost its data",
 				id)
 		}

@@ -52,6 +52,7 @@ func TestForgot(t *testing.T) {
 		"a copy from many restarts ago":        {seen: longAgo, claim: first.Restarted(250), want: ErrRolledBack},
 		"a copy from the middle of a run":      {seen: second, claim: second.Restarted(299).At(999), want: ErrRolledBack},
 		"a machine that resumes from the past": {seen: second, claim: second.At(299), current: true, want: ErrRolledBack},
+		"a copy after a crash loop":            {seen: second.At(500), claim: longAgo, want: ErrRolledBack},
 		"known to be lost":                     {seen: lost, claim: second.Restarted(300), want: ErrRolledBack},
 		"the original after a rejoin":          {seen: lost.Renewed(0), claim: second.Restarted(300), want: ErrRolledBack},
 	} {
