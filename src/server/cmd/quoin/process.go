@@ -151,7 +151,7 @@ func (p *process) serve(ctx context.Context, server *embed.Server) error {
 		return errStartOver
 	case err := <-server.Failed():
 		if errors.Is(err, member.ErrStartOver) {
-			p.log.Warn("restarting the member", zap.Error(err))
+			p.log.Warn("restarting the member to rejoin its cluster", zap.Error(err))
 			return errStartOver
 		}
 		return err
