@@ -138,7 +138,7 @@ func (w *WAL) cut(next spareFile) error {
 	}
 	w.enc.crc = enc.crc
 	w.hold(segment{segmentPath(w.dir, w.seq+1, w.last+1), w.seq + 1, w.last + 1}, f)
-	w.file, w.offset, w.retryAt = f, int64(len(enc.buf)), 0
+	w.file, w.offset, w.retryAt, w.zeroing.end = f, int64(len(enc.buf)), 0, 0
 	w.seq++
 	return nil
 }

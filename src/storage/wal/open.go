@@ -83,6 +83,7 @@ func (w *WAL) open(segments []segment, from Mark, p *Preview) (c *Contents, err 
 		return nil, fmt.Errorf("wal: prepare %s for writing: %w", w.file.Name(), errors.Join(err, w.bound.close()))
 	}
 	w.noteSynced()
+	w.zeroing.enabled = gainsFromZeros(w.options.FS, w.file)
 	return c, nil
 }
 

@@ -31,6 +31,7 @@ type WAL struct {
 	dirty   bool     // written since the last sync
 	last    uint64   // index of the last entry, or of a snapshot past it
 	state   hardState
+	zeroing zeroing
 	marked  markPlace // of the highest mark since Open
 	err     error     // the first failure; nothing is written after it
 
@@ -120,6 +121,9 @@ func (w *WAL) sync() error {
 		return w.err
 	}
 	if w.dirty {
+		if err := w.zeroAhead(); err != nil {
+			return w.fail(err)
+		}
 		begun := time.Now()
 		if err := w.file.Datasync(); err != nil {
 			return w.fail(err)

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package wal
+
+func onExt4(string) bool { return false }
