@@ -19,6 +19,9 @@ import (
 // blockBytes is the unit in which the files grow. It is generous, so that saving needs no free space.
 const blockBytes = 16 << 10
 
+// pageBytes is the unit in which they are overwritten.
+const pageBytes = 4 << 10
+
 // File stores a State in the WAL directory, so that it is lost, copied and moved together with the log that it describes.
 //
 // There are two files, which are overwritten in turn. Each holds one line of JSON, a line with its CRC-32, and padding. A torn write
@@ -26,6 +29,7 @@ const blockBytes = 16 << 10
 type File struct {
 	slots    []vfs.File
 	sequence uint64 // of the newest record; its parity selects the slot
+	used     [2]int // the length of the record that this process last wrote to each slot
 }
 
 type record struct {
@@ -126,10 +130,16 @@ func (f *File) write(r *record) error {
 		return err
 	}
 	data := bytes.Join([][]byte{body, checksum(body)}, []byte("\n"))
-	data = append(data, bytes.Repeat([]byte(" "), blockBytes-len(data)%blockBytes)...)
-	slot := f.slots[r.Sequence%2]
-	if _, err := slot.WriteAt(data, 0); err != nil {
+	slot, used := f.slots[r.Sequence%2], &f.used[r.Sequence%2]
+	size := roundUp(max(len(data), *used), pageBytes)
+	if size > roundUp(*used, blockBytes) {
+		size = roundUp(size, blockBytes)
+	}
+	if _, err := slot.WriteAt(append(data, bytes.Repeat([]byte(" "), size-len(data))...), 0); err != nil {
 		return err
 	}
+	*used = len(data)
 	return slot.Datasync()
 }
+
+func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }

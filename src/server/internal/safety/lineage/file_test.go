@@ -2,6 +2,7 @@ package lineage
 
 import (
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -41,5 +42,38 @@ func TestFileSurvivesPowerCuts(t *testing.T) {
 		stored, err := Read(disk.PowerCut(nil), "/wal")
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(stored).To(Equal(s))
+	}
+}
+
+// countingFile adds up the bytes that are written.
+type countingFile struct {
+	vfs.File
+	written *int
+}
+
+func (f countingFile) WriteAt(p []byte, at int64) (int, error) {
+	*f.written += len(p)
+	return f.File.WriteAt(p, at)
+}
+
+func TestSaveWritesOnlyUsedPages(t *testing.T) {
+	w, disk := NewWithT(t), vfs.NewMem()
+	w.Expect(vfs.MkdirAll(disk, "/wal", 0o700)).To(Succeed())
+	file, _, err := OpenFile(disk, "/wal")
+	w.Expect(err).NotTo(HaveOccurred())
+	s, written := member(1, 2, logOf("", 1, 2)), 0
+	w.Expect(file.Save(*s)).To(Succeed())
+	for i, slot := range file.slots {
+		w.Expect(slot.Stat()).To(HaveField("Size()", BeEquivalentTo(blockBytes)))
+		file.slots[i] = countingFile{slot, &written}
+	}
+	for _, c := range []struct{ text, pages int }{{0, 1}, {pageBytes, 2}, {blockBytes, 8}, {blockBytes, 5}, {0, 5}, {0, 1}} {
+		s.Conflict = strings.Repeat("x", c.text)
+		for range file.slots {
+			written = 0
+			w.Expect(file.Save(*s)).To(Succeed())
+			w.Expect(written).To(Equal(c.pages * pageBytes))
+			w.Expect(Read(disk.PowerCut(nil), "/wal")).To(Equal(s))
+		}
 	}
 }
