@@ -122,11 +122,28 @@ func (f *Fence) newReport(id uint64) *report {
 	return r
 }
 
-func (f *Fence) decodeReport(body io.Reader) (*report, error) {
+// incoming is a report that has arrived.
+type incoming struct {
+	*report
+	full  []byte // its encoding
+	delta bool   // it came as a delta
+}
+
+// readReport reads a full report, or a delta from base.
+func (f *Fence) readReport(body io.Reader, base []byte) (incoming, error) {
 	data, err := io.ReadAll(io.LimitReader(body, maxReportBytes))
 	if err != nil {
-		return nil, err
+		return incoming{}, err
 	}
+	full, err := expand(base, data)
+	if err != nil {
+		return incoming{}, err
+	}
+	r, err := f.decodeReport(full)
+	return incoming{r, full, isDelta(data)}, err
+}
+
+func (f *Fence) decodeReport(data []byte) (*report, error) {
 	r := new(report)
 	if err := json.Unmarshal(data, r); err != nil {
 		return nil, err
@@ -144,7 +161,8 @@ func (f *Fence) decodeReport(body io.Reader) (*report, error) {
 func (f *Fence) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(f.options.RequestTimeout)) // a test's recorder has no deadlines
-	r, err := f.decodeReport(request.Body)
+	last := f.basesOf(request)
+	r, err := f.readReport(request.Body, last.request)
 	if err == nil {
 		_ = control.SetReadDeadline(time.Time{})
 	}
@@ -156,7 +174,7 @@ func (f *Fence) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		http.Error(w, "removed member", http.StatusGone)
 		return
 	}
-	if err := f.checkSender(request.Context(), r); err != nil {
+	if err := f.checkSender(request.Context(), r.report); err != nil {
 		code := http.StatusServiceUnavailable
 		if errors.Is(err, errOtherAlive) {
 			code = http.StatusConflict
@@ -164,14 +182,36 @@ func (f *Fence) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		http.Error(w, err.Error(), code)
 		return
 	}
-	f.receive(r)
+	f.receive(r.report)
 	body, err := f.reportFor(request.Context(), r.MemberID)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
+	f.mu.Lock()
+	if p := f.peers[r.MemberID]; p != nil {
+		p.bases = bases{r.full, body}
+	}
+	f.mu.Unlock()
+	if r.delta {
+		body = shrink(last.response, body)
+	} else {
+		w.Header().Set(deltaHeader, "true")
+	}
 	w.Header().Set("Content-Type", "application/json")
+	w.Header()["Date"] = nil // it is longer than a delta
 	_, _ = w.Write(body)
+}
+
+// basesOf returns the bases of the member that a request names as its sender, if there are any.
+func (f *Fence) basesOf(request *http.Request) bases {
+	id, err := membership.ParseID(request.Header.Get("X-Server-From"))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if p := f.peers[id]; err == nil && p != nil {
+		return p.bases
+	}
+	return bases{}
 }
 
 // checkSender rejects a process that was started a second time, or on a copy of the directory: the member's own peer URL leads to
@@ -215,15 +255,40 @@ func peerURLs(members []membership.Member, id uint64) []string {
 	return nil
 }
 
+// post sends an encoded report, returns the response and updates last. If a delta fails for any reason, post sends the full report, so
+// no verdict rests on how a peer or a proxy treats deltas.
+func (f *Fence) post(ctx context.Context, url string, full []byte, last *bases) (*report, error) {
+	base := *last
+	*last = bases{}
+	send := func(body []byte) (*report, error) {
+		response, err := f.Peers.Open(ctx, peerhttp.Request{Method: http.MethodPost, URL: url, Path: peerhttp.LineagePath, Body: body})
+		if err != nil {
+			return nil, err
+		}
+		defer response.Body.Close()
+		r, err := f.readReport(response.Body, base.response)
+		if err == nil && (isDelta(body) || response.Header.Get(deltaHeader) != "") {
+			*last = bases{full, r.full}
+		}
+		return r.report, err
+	}
+	if body := shrink(base.request, full); isDelta(body) {
+		if r, err := send(body); err == nil {
+			return r, nil
+		}
+	}
+	return send(full)
+}
+
 // exchange sends a report to one URL of a peer, and judges by the response.
-func (f *Fence) exchange(ctx context.Context, id uint64, url string) error {
+func (f *Fence) exchange(ctx context.Context, id uint64, url string, last *bases) error {
 	ctx, cancel := timeouts.AfterLookup(ctx, f.options.RequestTimeout)
 	defer cancel()
 	body, err := f.reportFor(ctx, id)
 	if err != nil {
 		return err
 	}
-	response, err := f.Peers.Open(ctx, peerhttp.Request{Method: http.MethodPost, URL: url, Path: peerhttp.LineagePath, Body: body})
+	r, err := f.post(ctx, url, body, last)
 	if other, ok := errors.AsType[*peerhttp.Unsupported](err); ok && other.ClusterID == f.clusterID {
 		f.receiveRoster(id, other.Roster)
 		return nil
@@ -232,11 +297,6 @@ func (f *Fence) exchange(ctx context.Context, id uint64, url string) error {
 		f.OnFatal(fmt.Errorf("member %x has already been bootstrapped, and %w; "+
 			"stop that process first, or give this one its own --name and peer URLs and add it with `quoinctl member add`", f.id, err))
 	}
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	r, err := f.decodeReport(response.Body)
 	if err != nil {
 		return err
 	}

@@ -138,6 +138,8 @@ type peer struct {
 	admission *admission
 	// served identifies its last request for a snapshot, unless that transfer has failed.
 	served uint64
+	// bases are those of the exchanges that it starts.
+	bases bases
 }
 
 // admission is the permission of one process.

@@ -1,7 +1,6 @@
 package fence
 
 import (
-	"bytes"
 	"context"
 	"net/http"
 	"net/http/httptest"
@@ -82,7 +81,7 @@ func (m *member) tell(t *testing.T, to *member) {
 	t.Helper()
 	body, err := m.reportFor(t.Context(), to.id)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
-	r, err := to.decodeReport(bytes.NewReader(body))
+	r, err := to.decodeReport(body)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	r.Members = []membership.Member{}
 	for _, one := range five {

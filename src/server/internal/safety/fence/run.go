@@ -105,6 +105,7 @@ func (f *Fence) listedByPeers() (members []membership.Member) {
 
 // poll exchanges reports with one peer for as long as it is a member.
 func (f *Fence) poll(id uint64, p *peer) {
+	var last bases
 	for turn := 0; ; {
 		members, isPeer := f.Members(), f.IsPeer(id)
 		f.mu.Lock()
@@ -119,7 +120,7 @@ func (f *Fence) poll(id uint64, p *peer) {
 		}
 		wait, err := exchangeInterval, errNotJudged
 		if isPeer {
-			err = f.exchange(f.Stopper.Context(), id, urls[turn%len(urls)])
+			err = f.exchange(f.Stopper.Context(), id, urls[turn%len(urls)], &last)
 		}
 		if err != nil {
 			turn++
