@@ -17,6 +17,7 @@ type Clock struct {
 	mu sync.Mutex // guards what follows
 	// tracking means that grants and revokes are recorded. running means that all existing leases have been loaded too.
 	tracking, running bool
+	started           time.Time
 
 	countdowns map[ID]*countdown
 	due        dueHeap
@@ -49,7 +50,7 @@ func (c *Clock) Start(list func() []Lease, now time.Time, grace time.Duration) {
 			c.add(l, now.Add(seconds(l.Countdown())+grace))
 		}
 	}
-	c.running = true
+	c.running, c.started = true, now
 	c.signal()
 }
 
@@ -195,19 +196,30 @@ func (c *Clock) Retry(id ID, at time.Time) {
 	}
 }
 
+const (
+	// checkpointsPerTTL spaces the checkpoints of a long lease: 30 s for each hour.
+	checkpointsPerTTL = 120
+	// earlyStep, or a quarter of the time since Start if that is more, bounds that spacing. Otherwise a lease would never expire if
+	// leaders changed more often than it is checkpointed.
+	earlyStep = 10 * time.Minute
+)
+
 // Checkpoints lists the leases whose remaining TTL has dropped by at least step since it was last recorded, each with its current
 // remaining TTL. most limits their number. A later renewal makes an entry stale, so the caller must clear the checkpoint before it
 // acknowledges one, even if the checkpoint has not been applied yet.
+//
+// For a long lease the step grows to 1/120 of its TTL.
 func (c *Clock) Checkpoints(now time.Time, step time.Duration, most int) []Lease {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var list []Lease
+	longest := max(earlyStep, now.Sub(c.started)/4)
 	for _, d := range c.countdowns {
 		if len(list) == most {
 			break
 		}
 		left := d.deadline.Sub(now)
-		if left > 0 && seconds(d.Countdown())-left >= step {
+		if left > 0 && seconds(d.Countdown())-left >= max(step, min(seconds(d.TTL)/checkpointsPerTTL, longest)) {
 			list = append(list, Lease{ID: d.ID, TTL: d.TTL, RemainingTTL: int64((left + time.Second - 1) / time.Second)})
 		}
 	}

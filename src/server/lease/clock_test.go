@@ -172,3 +172,22 @@ func TestLeaseThatIsBeingRevokedIsNotRenewed(t *testing.T) {
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(over).NotTo(BeNil())
 }
+
+func TestCheckpointsOfLongLeases(t *testing.T) {
+	const hour, month = 3600, 30 * 24 * 3600
+	for ttl, most := range map[int64]int{hour: 120, 24 * hour: 125, month: 140} {
+		c, count, last := started(lease.Lease{ID: 1, TTL: ttl}), 0, int64(0)
+		for now := int64(30); now < ttl; now += 30 {
+			if lag := now - last; lag > ttl/60 || lag > max(600, now/4)+60 {
+				t.Fatalf("TTL %d: after %d s the checkpoint lags by %d s", ttl, now, lag)
+			}
+			for _, l := range c.Checkpoints(at(float64(now)), 30*time.Second, 10) {
+				c.Checkpointed(l.ID, l.RemainingTTL)
+				count, last = count+1, now
+			}
+		}
+		if count > most {
+			t.Errorf("TTL %d: %d checkpoints, want at most %d", ttl, count, most)
+		}
+	}
+}

@@ -14,7 +14,7 @@ import (
 
 const (
 	// checkpointInterval is how often the leader looks for leases that have run this long since their last checkpoint. A leader
-	// change therefore extends a lease by at most twice this interval.
+	// change therefore extends a lease of up to an hour by at most twice this interval, and a longer one in proportion.
 	checkpointInterval = 30 * time.Second
 	// checkpointsAtOnce bounds the leases in one log entry.
 	checkpointsAtOnce = 1000
