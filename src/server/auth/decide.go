@@ -76,16 +76,12 @@ func (v *View) WriteLease(who Identity, id lease.ID, leases Attached) error {
 }
 
 // ReadLease authorizes listing a lease. That reveals something about its keys, so it requires read permission for all of them.
-func (v *View) ReadLease(who Identity, id lease.ID, leases Attached) (err error) {
+func (v *View) ReadLease(who Identity, id lease.ID, leases Attached) error {
 	if !v.enabled || v.Root(who) == nil {
 		return nil
 	}
-	s := sender{v: v, who: who}
-	leases.EveryKey(id, func(key string) bool {
-		err = s.read([]byte(key), nil)
-		return err == nil
-	})
-	return err
+	s := sender{v: v, who: who, leases: leases}
+	return s.attached(id, func(g *grants) spans { return g.read })
 }
 
 // ReadKeys authorizes reading each of keys.

@@ -50,17 +50,46 @@ func (s *sender) write(key, end []byte) error {
 }
 
 // lease requires write permission for every key of a lease, since attaching to it, renewing it and revoking it all count as
-// changes to these keys. It has a value receiver, so that only requests with a lease allocate a sender on the heap.
-func (s sender) lease(id lease.ID) (err error) {
-	s.leases.EveryKey(id, func(key string) bool {
-		var g *grants
-		var all bool
-		if g, all, err = s.access(); err == nil && !all && !containsKey(g.write, key) {
-			err = ErrPermissionDenied
+// changes to these keys.
+func (s *sender) lease(id lease.ID) error {
+	return s.attached(id, func(g *grants) spans { return g.write })
+}
+
+// attached requires that every key of a lease is in one set of the sender's grants. Anyone passes if the lease has no keys.
+func (s *sender) attached(id lease.ID, set func(*grants) spans) (err error) {
+	g, all, denied := s.access()
+	if all {
+		return nil
+	}
+	var allowed spans
+	if denied == nil {
+		allowed, denied = set(g), ErrPermissionDenied
+	}
+	everyRange(s.leases, id, func(key string) (end string, ok bool) {
+		in, ok := spanWith(allowed, key)
+		if !ok {
+			err = denied
 		}
-		return err == nil && !all
+		return in.end, ok
 	})
 	return err
+}
+
+// ordered is an Attached that can skip keys, as lease.Lessor does.
+type ordered interface {
+	EveryRange(id lease.ID, accept func(key string) (end string, ok bool)) bool
+}
+
+// everyRange calls accept for the keys of a lease until it fails. If possible, it skips those before the end that accept has returned.
+func everyRange(leases Attached, id lease.ID, accept func(key string) (end string, ok bool)) {
+	if o, ok := leases.(ordered); ok {
+		o.EveryRange(id, accept)
+		return
+	}
+	leases.EveryKey(id, func(key string) bool {
+		_, ok := accept(key)
+		return ok
+	})
 }
 
 // put authorizes a put. PrevKv also requires read permission (CVE-2026-44283).

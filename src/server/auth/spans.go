@@ -8,7 +8,7 @@ import (
 	"quoin.dev/api/authpb"
 )
 
-// span is the key range [begin, end), or all keys from begin on if unbounded is set.
+// span is the key range [begin, end), or all keys from begin on if unbounded is set. end is then empty.
 type span struct {
 	begin, end string
 	unbounded  bool
@@ -58,8 +58,14 @@ func mergeSpans(all []span) spans {
 
 // containsKey reports whether the set has the key.
 func containsKey[K string | []byte](set spans, key K) bool {
+	_, ok := spanWith(set, key)
+	return ok
+}
+
+// spanWith finds the span that has the key.
+func spanWith[K string | []byte](set spans, key K) (span, bool) {
 	s, ok := spanAt(set, key)
-	return ok && (s.unbounded || string(key) < s.end)
+	return s, ok && (s.unbounded || string(key) < s.end)
 }
 
 // contains reports whether the set has all keys of a request's range. An empty range is checked as the single key at its start.

@@ -24,11 +24,14 @@ type Lessor struct {
 	mu     sync.RWMutex // guards leases and the keys in them; held for lookups and copies only
 	leases map[ID]*entry
 	digest setsum.Sum // of leases
+
+	sorting sync.Mutex // guards entry.sorted among readers; it is taken after mu
 }
 
 type entry struct {
 	Lease
-	keys map[string]struct{} // nil until there is one: most leases have few keys or none
+	keys   map[string]struct{} // nil until there is one: most leases have few keys or none
+	sorted *keySet             // the same keys; nil until EveryRange needs their order
 }
 
 // New returns a table without leases that persists into rows.
@@ -121,7 +124,11 @@ func (l *Lessor) Attach(id int64, key []byte) {
 		if e.keys == nil {
 			e.keys = map[string]struct{}{}
 		}
-		e.keys[string(key)] = struct{}{}
+		key := string(key)
+		e.keys[key] = struct{}{}
+		if e.sorted != nil {
+			*e.sorted = e.sorted.with(key)
+		}
 	}
 }
 
@@ -131,6 +138,9 @@ func (l *Lessor) Detach(id int64, key []byte) {
 	defer l.mu.Unlock()
 	if e := l.leases[ID(id)]; e != nil {
 		delete(e.keys, string(key))
+		if e.sorted != nil {
+			*e.sorted = e.sorted.without(string(key))
+		}
 	}
 }
 
@@ -173,6 +183,48 @@ func (l *Lessor) EveryKey(id ID, ok func(key string) bool) bool {
 		}
 	}
 	return true
+}
+
+// fewKeys are checked one by one.
+const fewKeys = 4
+
+// EveryRange is like EveryKey, but accept approves all keys from key up to end, exclusive, so those may be skipped. end must be greater
+// than key, or empty for no bound. The first call sorts the keys; later ones cost one search for each range.
+func (l *Lessor) EveryRange(id ID, accept func(key string) (end string, ok bool)) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	switch e := l.leases[id]; {
+	case e == nil:
+	case len(e.keys) <= fewKeys:
+		for key := range e.keys {
+			if _, ok := accept(key); !ok {
+				return false
+			}
+		}
+	default:
+		keys := l.sorted(e)
+		for key, more := keys.seek(""); more; {
+			end, ok := accept(key)
+			if !ok || end == "" {
+				return ok
+			}
+			key, more = keys.seek(end)
+		}
+	}
+	return true
+}
+
+// sorted returns e.sorted, which it creates if needed. The caller holds mu for reading.
+func (l *Lessor) sorted(e *entry) keySet {
+	l.sorting.Lock()
+	defer l.sorting.Unlock()
+	if e.sorted == nil {
+		e.sorted = new(keySet)
+		for _, key := range slices.Sorted(maps.Keys(e.keys)) {
+			*e.sorted = e.sorted.with(key)
+		}
+	}
+	return *e.sorted
 }
 
 // List returns all leases by id.

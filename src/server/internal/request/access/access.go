@@ -109,6 +109,15 @@ func (g *Guard) EveryKey(id lease.ID, ok func(string) bool) (all bool) {
 	return all
 }
 
+// EveryRange is like EveryKey, for lease.Lessor.EveryRange. Permission checks prefer it.
+func (g *Guard) EveryRange(id lease.ID, accept func(key string) (end string, ok bool)) (all bool) {
+	_ = g.Store.View(func(s *apply.State) error {
+		all = s.Leases.EveryRange(id, accept)
+		return nil
+	})
+	return all
+}
+
 // Root returns the identity for revoking expired leases. Every member must allow that whatever keys are attached, and etcd members
 // decide by the user in the entry (etcd#13205).
 func (g *Guard) Root() auth.Identity {
