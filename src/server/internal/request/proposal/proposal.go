@@ -284,14 +284,14 @@ func (p *Proposer) InFlight() (requests, bytes int64) {
 
 // Run times out overdue requests and retries lost ones, until the member stops.
 func (p *Proposer) Run() {
-	ticker := time.NewTicker(sweepInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case now := <-ticker.C:
-			p.proposeAgain(p.waits.sweep(now))
-		case <-p.Stopper.Done():
-			return
+	for p.Stopper.Sleep(sweepInterval) {
+		p.proposeAgain(p.waits.sweep(time.Now()))
+		for p.waits.inFlight.requests.Load() == 0 { // an idle member does not wake up
+			select {
+			case <-p.waits.added:
+			case <-p.Stopper.Done():
+				return
+			}
 		}
 	}
 }

@@ -67,6 +67,7 @@ type Outcome struct {
 // waitlist maps request ids to waiters. A periodic sweep handles timeouts, so that a request needs no timer.
 type waitlist struct {
 	inFlight admission
+	added    chan struct{} // capacity 1: there may be something to sweep
 	current  atomic.Pointer[appliedTerm]
 	grace    time.Duration // how long a request that was forwarded to a previous leader may still arrive
 	shards   [waitShards]struct {
@@ -76,7 +77,7 @@ type waitlist struct {
 }
 
 func newWaitlist(grace time.Duration) *waitlist {
-	l := &waitlist{grace: grace}
+	l := &waitlist{grace: grace, added: make(chan struct{}, 1)}
 	for i := range l.shards {
 		l.shards[i].waiting = map[uint64]*Waiter{}
 	}
@@ -93,6 +94,10 @@ func (l *waitlist) add(id uint64, deadline time.Time, bytes int, urgent bool) *W
 	s.mu.Lock()
 	s.waiting[id] = w
 	s.mu.Unlock()
+	select {
+	case l.added <- struct{}{}:
+	default:
+	}
 	return w
 }
 
