@@ -17,6 +17,9 @@ import (
 // Path is where the peer port serves a Report.
 const Path = "/quoin/membership"
 
+// briefParameter asks for a Report without Members. Older releases ignore it.
+const briefParameter = "brief"
+
 // askTimeout bounds the request for one report.
 const askTimeout = 2 * time.Second
 
@@ -65,6 +68,9 @@ func (a *Agent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if id, err := membership.ParseID(query.Get("id")); err == nil && report.State == Running {
 		report.AskerRemoved = a.attached().Topology.Cluster().IsRemoved(id)
 	}
+	if query.Has(briefParameter) {
+		report.Members = nil
+	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(report) // the peer asks again
 }
@@ -98,6 +104,16 @@ func (p peer) stopping() bool  { return p.report != nil && p.report.Stopping }
 
 // ask gets the reports of all given members at once.
 func (a *Agent) ask(ctx context.Context, members []membership.Member) []peer {
+	return a.askWith(ctx, members, url.Values{})
+}
+
+// askWith is like ask. It adds this member's identity to query.
+func (a *Agent) askWith(ctx context.Context, members []membership.Member, query url.Values) []peer {
+	query.Set("from", a.Name)
+	if m := a.attached(); m != nil {
+		query.Set("id", membership.FormatID(m.Topology.ID))
+	}
+	fetch := func(ctx context.Context, peerURL string) (*Report, error) { return a.fetch(ctx, peerURL, query) }
 	peers := make([]peer, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
@@ -106,20 +122,17 @@ func (a *Agent) ask(ctx context.Context, members []membership.Member) []peer {
 			p.report = a.report()
 			continue
 		}
-		asking.Go(func() { p.report, p.err = peerhttp.AnyURL(ctx, m.PeerURLs, a.fetch) })
+		asking.Go(func() { p.report, p.err = peerhttp.AnyURL(ctx, m.PeerURLs, fetch) })
 	}
 	asking.Wait()
 	return peers
 }
 
 // fetch returns the report of the process at a peer URL. Any member that responds gets one, because it may have data.
-func (a *Agent) fetch(ctx context.Context, peerURL string) (*Report, error) {
+func (a *Agent) fetch(ctx context.Context, peerURL string, query url.Values) (*Report, error) {
 	ctx, cancel := timeouts.AfterLookup(ctx, timeouts.Scale(askTimeout, a.ElectionTimeout))
 	defer cancel()
-	r, query := new(Report), url.Values{"from": {a.Name}}
-	if m := a.attached(); m != nil {
-		query.Set("id", membership.FormatID(m.Topology.ID))
-	}
+	r := new(Report)
 	err := peerhttp.Client{HTTP: a.Client}.JSON(ctx, peerhttp.Request{URL: peerURL, Path: Path + "?" + query.Encode()}, r)
 	switch other, ok := errors.AsType[*peerhttp.Unsupported](err); {
 	case ok: // etcd, or quoin in another mode. It has no desired size, and cannot tell whether it is ready.

@@ -3,6 +3,7 @@ package autocluster
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"time"
 
@@ -91,7 +92,7 @@ type failure struct {
 // resize takes one step, if there is one.
 func (a *Agent) resize(ctx context.Context, m *Member, failing *failure) {
 	members := m.Topology.Members()
-	peers := a.ask(ctx, slices.Concat(members, a.candidates(members)))
+	peers := a.askWith(ctx, slices.Concat(members, a.candidates(members)), url.Values{briefParameter: {"1"}})
 	disregardForeign(peers, m.ClusterID)
 	s := plan(m.Topology.ID, peers[:len(members)], peers[len(members):])
 	a.setBlocked(blocker(a.listed, peers[:len(members)], peers[len(members):]))
