@@ -72,6 +72,7 @@ func startFakeLeader(t *testing.T) *fakeLeader {
 	}
 	k.Proposer = proposal.New(proposal.Deps{
 		Config: k.Config, Stopper: k.Stopper, Meter: stats.New(), Node: f, IDs: proposal.NewIDs(1, time.Now()), Applied: new(applied.Index),
+		Health:     k.Health,
 		CheckQuota: func(*pb.InternalRaftRequest) error { return nil }, TimeoutError: func(time.Time) error { return errs.ErrTimeout },
 	})
 	f.Keeper, f.state = k, apply.State{KV: new(mvcc.Store), Leases: lease.New(store.Discard{}, lease.Options{Clock: k.Clock})}
