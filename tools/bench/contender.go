@@ -33,6 +33,9 @@ func (c contender) proxyPath() string {
 // noServer as the value of -b runs only server A.
 const noServer = "none"
 
+// releasedServer names the latest release of quoin.
+const releasedServer = "release"
+
 // echoContender is the name of the empty gRPC server in the report.
 const echoContender = "echo"
 
@@ -43,6 +46,11 @@ func prepareContenders(ctx context.Context, o *options, dir string, scenes []sce
 	}
 	if (o.a == "quoin" || o.b == "quoin" || o.c == "quoin") && slices.ContainsFunc(scenes, func(s scene) bool { return s.proxied }) {
 		if _, err := install(ctx, dir, "quoin-proxy", build.Spec{Package: build.Proxy}); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Contains([]string{o.a, o.b, o.c}, releasedServer) && slices.ContainsFunc(scenes, func(s scene) bool { return s.proxied }) {
+		if _, err := installReleased(ctx, dir, "quoin-proxy", build.Proxy); err != nil {
 			return nil, err
 		}
 	}
@@ -72,11 +80,13 @@ func prepareContenders(ctx context.Context, o *options, dir string, scenes []sce
 	return out, nil
 }
 
-// binary returns the path of a server, building it when it is given as quoin or etcd.
+// binary returns the path of a server, building it when it is given by name.
 func binary(ctx context.Context, which, dir string) (string, error) {
 	switch which {
 	case "quoin":
 		return install(ctx, dir, which, build.Spec{Package: build.Server})
+	case releasedServer:
+		return installReleased(ctx, dir, which, build.Server)
 	case "etcd":
 		return installPinned(ctx, dir, which, build.EtcdServer)
 	}
@@ -85,7 +95,7 @@ func binary(ctx context.Context, which, dir string) (string, error) {
 		return "", err
 	}
 	if info, err := os.Stat(path); err != nil || info.IsDir() {
-		return "", fmt.Errorf("%s is neither quoin nor etcd nor the path of a binary", which)
+		return "", fmt.Errorf("%s is not quoin, etcd, release or the path of a binary", which)
 	}
 	return path, nil
 }
@@ -104,6 +114,15 @@ func install(ctx context.Context, dir, name string, s build.Spec) (string, error
 		return "", err
 	}
 	return path, nil
+}
+
+// installReleased is install for a program of the latest release, in a folder of its own.
+func installReleased(ctx context.Context, dir, name, pkg string) (string, error) {
+	s, err := build.Released(ctx, pkg)
+	if err != nil {
+		return "", err
+	}
+	return install(ctx, dir, filepath.Join("released", name), s)
 }
 
 // installPinned is install for a program that depends on etcd.

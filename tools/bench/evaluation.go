@@ -41,5 +41,8 @@ func (o *options) targets() []target {
 	if slices.Equal(o.rows, []string{evaluationRows}) {
 		return evaluationTargets
 	}
+	if slices.Equal(o.rows, []string{cloudRows}) {
+		return cloudTargets
+	}
 	return targets
 }

@@ -36,6 +36,7 @@ type group struct {
 	contender contender
 	dir       string
 	nodes     []*node
+	compacted bool // by duringCompaction
 }
 
 // startGroup starts a new cluster and waits until every member of it answers.
@@ -71,6 +72,9 @@ func (g *group) reserve(ctx context.Context) error {
 	name := fmt.Sprint("m", len(g.nodes))
 	m, err := newMember(ctx, g.options, g.contender, name, filepath.Join(g.dir, name))
 	if err != nil {
+		return err
+	}
+	if err := m.equip(ctx, g.options.site); err != nil {
 		return err
 	}
 	r, err := newRemote(m.address)
@@ -148,6 +152,10 @@ func (g *group) measure(ctx context.Context, r *runner, row *row, round int) (va
 		return r.tool(ctx, g.leaderFirst(leader), row, round)
 	}
 	shared := *r
+	shared.cluster = g.members()
+	if row.atFollower {
+		return shared.measure(ctx, g.leaderFirst(leader)[1], row, round)
+	}
 	for _, n := range g.nodes {
 		if row.spread && n != leader {
 			shared.peers = append(shared.peers, load.Server{Address: n.address, PID: n.PID()})

@@ -24,7 +24,7 @@ func (m *member) secure() error {
 	if err := m.issueCertificate(); err != nil {
 		return err
 	}
-	m.ClientURL = "https://" + m.address
+	m.ClientURL = "https://" + m.Endpoint()
 	m.Extra = append(launch.TLSFlags("", m.access.Cert, m.access.Key, m.access.CA), "--client-cert-auth")
 	return nil
 }

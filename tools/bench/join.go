@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"syscall"
 	"time"
 
@@ -79,7 +78,7 @@ func (g *group) removeLast(ctx context.Context, other *node) error {
 		return fmt.Errorf("removing %s: %w; the last answer: %v", n.Name, err, last)
 	}
 	g.nodes = g.nodes[:len(g.nodes)-1]
-	err = errors.Join(n.Stop(), n.conn.Close(), os.RemoveAll(n.dir))
+	err = errors.Join(n.Stop(), n.conn.Close(), removeAll(n.dir))
 	syscall.Sync() // or the next row's puts would wait while the space is freed
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"quoin.dev/quoin/tools/bench/kubeload"
@@ -54,7 +53,7 @@ func (p *kubePlayer) search(ctx context.Context, r *runner, row *row, round int)
 
 // trial runs the workload on a new cluster.
 func (p *kubePlayer) trial(ctx context.Context, r *runner, row *row, round, nodes int) (_ trialReport, err error) {
-	defer func() { err = errors.Join(err, os.RemoveAll(p.dir)) }()
+	defer func() { err = errors.Join(err, removeAll(p.dir)) }()
 	ctx, releasePorts := context.WithCancel(ctx)
 	defer releasePorts()
 	g, err := startGroup(ctx, p.options, p.contender, p.dir, groupSize)

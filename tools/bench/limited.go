@@ -17,18 +17,6 @@ import (
 	"quoin.dev/utl/restore"
 )
 
-// dropLimitedScenes removes the scenes with memory limits if this machine cannot run them, and returns a note that says why.
-func dropLimitedScenes(scenes []scene) (kept []scene, note string) {
-	limited := func(s scene) bool { return s.limited }
-	if !slices.ContainsFunc(scenes, limited) {
-		return scenes, ""
-	}
-	if err := cgroup.Check(); err != nil {
-		return slices.DeleteFunc(scenes, limited), fmt.Sprintf("skipped the rows with a memory limit, which need root on Linux: %v", err)
-	}
-	return scenes, ""
-}
-
 // limitedPlayer starts a new cluster for each row, because the previous row may have killed its members.
 type limitedPlayer struct {
 	options   *options
@@ -78,7 +66,9 @@ func (p *limitedPlayer) database(ctx context.Context, store greedy.Store) (strin
 	}
 	dir := fmt.Sprint(path, ".fill-", os.Getpid())
 	defer os.RemoveAll(dir)
-	m, err := startMember(ctx, p.options, p.contender, dir, false, false)
+	o := *p.options
+	o.site = site{}
+	m, err := startMember(ctx, &o, p.contender, dir, false, false)
 	if err != nil {
 		return "", err
 	}
@@ -97,6 +87,9 @@ type limitedGroup struct {
 // start creates the data directories, and waits until the members respond. If o is nil, they have no limits.
 // The caller must call remove, even after an error.
 func (g *limitedGroup) start(ctx context.Context, o *overload, create func(*node) error) error {
+	if o != nil {
+		g.options.site.memoryBytes, g.options.site.maxFiles = o.limitBytes, o.maxFiles
+	}
 	for range g.options.members {
 		if err := g.reserve(ctx); err != nil {
 			return err
@@ -115,11 +108,7 @@ func (g *limitedGroup) start(ctx context.Context, o *overload, create func(*node
 		if err := dropPageCache(n.DB()); err != nil {
 			return err
 		}
-		limit, err := cgroup.New(o.limitBytes)
-		if err != nil {
-			return err
-		}
-		g.cgroups, n.Wrapper = append(g.cgroups, limit), limit.Command(o.maxFiles)
+		g.cgroups = append(g.cgroups, n.cgroup)
 	}
 	for _, n := range g.nodes {
 		if err := n.Launch(ctx); err != nil {
@@ -139,8 +128,5 @@ func (g *limitedGroup) remove() (err error) {
 	for _, n := range g.nodes {
 		err = errors.Join(err, n.Kill(), n.conn.Close())
 	}
-	for _, limit := range g.cgroups {
-		err = errors.Join(err, limit.Remove())
-	}
-	return errors.Join(err, os.RemoveAll(g.dir))
+	return errors.Join(err, removeAll(g.dir))
 }

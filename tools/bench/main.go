@@ -17,7 +17,10 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
+
+	"quoin.dev/quoin/internal/build"
 )
 
 func main() {
@@ -30,7 +33,7 @@ func main() {
 			os.Exit(echoMain(os.Args[2:]))
 		}
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	o, err := parseOptions(os.Args[1:], os.Stderr)
 	switch {
@@ -59,15 +62,20 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	scenes, noCgroup := dropLimitedScenes(scenes)
-	if len(scenes) == 0 {
-		return errors.New(noCgroup)
-	}
 	dir, err := os.MkdirTemp(o.dir, "quoin-bench-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(err, removeAll(dir)) }()
+	scenes, notes := dropUnsupported(o, dir, scenes)
+	if len(scenes) == 0 {
+		return errors.New(strings.Join(notes, "\n"))
+	}
+	if o.c == releasedServer {
+		if _, err := build.Released(ctx, build.Server); errors.Is(err, build.ErrNoHistory) {
+			o.c, notes = "", append(notes, "skipped the release: "+err.Error())
+		}
+	}
 	if err := checkDisk(dir, scenes...); err != nil {
 		return err
 	}
@@ -83,7 +91,7 @@ func bench(ctx context.Context, o *options, out io.Writer) (err error) {
 	}
 	rep := newReport(o, contenders)
 	scenes, skipped := prepareKubernetes(ctx, o, scenes)
-	for _, warning := range []string{fsyncWarning(dir), busyWarning(), skipped, noCgroup} {
+	for _, warning := range append(notes, fsyncWarning(dir), busyWarning(), skipped) {
 		if warning != "" {
 			rep.Notes = append(rep.Notes, warning)
 		}

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"quoin.dev/quoin/internal/launch"
+	"quoin.dev/quoin/robustness/node/cgroup"
+	"quoin.dev/quoin/tools/bench/link"
 	"quoin.dev/quoin/tools/bench/load"
+	"quoin.dev/quoin/tools/bench/loopdisk"
 	"quoin.dev/quoin/tools/bench/proc"
 )
 
@@ -28,6 +31,12 @@ type member struct {
 	address string // for clients
 	access  load.Access
 	began   proc.Memory // after the first response
+
+	site site
+	// These are nil unless the site needs them.
+	disk     *loopdisk.Disk
+	cgroup   *cgroup.Group
+	peerLink *link.Link
 }
 
 // newMember prepares a server in a new directory, and does not start it. Its ports are reserved until ctx is done.
@@ -59,9 +68,12 @@ func startMember(ctx context.Context, o *options, c contender, dir string, guard
 	if err != nil {
 		return nil, err
 	}
+	if err := m.equip(ctx, o.site); err != nil {
+		return nil, err
+	}
 	launch.Bootstrap(m)
 	if c.Name == echoContender {
-		m.Command = []string{echoCommand, m.address}
+		m.Command = []string{echoCommand, m.Endpoint()}
 	}
 	if secured {
 		if err := m.secure(); err != nil {

@@ -77,6 +77,15 @@ const (
 	metricWritesDuring metric = "writes_compacting"
 	metricCompaction   metric = "compaction_s"
 
+	// These come from the counters of disks, as the mean of the members, and of all peer links together.
+	metricDiskEach    metric = "disk_kb_each" // written for a request
+	metricFlushesEach metric = "flushes_each"
+	metricDiskMinute  metric = "disk_kb_per_min"
+	metricPeerPayload metric = "payload_gb_per_day"
+	metricPeerTraffic metric = "peer_gb_per_day" // with an estimate of the packets' headers
+
+	metricBusy metric = "cpu_ms_per_s" // of all members
+
 	// In the cost rows, the unit db is the size of the database. Of the two peers, the one with the higher figure counts.
 	metricRead      metric = "read_db"
 	metricPeerRead  metric = "peer_read_db"

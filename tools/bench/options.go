@@ -45,6 +45,7 @@ type options struct {
 	benchmark    string
 	chart, from  string
 	chartRows    []string
+	site         site
 
 	etcdLoad string // path of e2e/interop/etcdload; prepareGenerators sets it
 }
@@ -57,10 +58,10 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	var rows, extra, sizing, chartRows string
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	f.StringVar(&o.a, "a", "quoin", "server A: `quoin` or etcd (built), or the path of a binary")
+	f.StringVar(&o.a, "a", "quoin", "server A: `quoin`, etcd or release (built), or the path of a binary")
 	f.StringVar(&o.b, "b", "etcd", "server B, likewise: `etcd`, quoin or a path; or none to run only A")
-	f.StringVar(&o.c, "c", "", "a third `server`, such as an earlier quoin; ratios remain A/B")
-	f.StringVar(&rows, "rows", "", "run only these `rows`, comma-separated names or patterns (see -list); or just "+targetRows+" or "+evaluationRows)
+	f.StringVar(&o.c, "c", "", "a third `server`, such as release, the latest release of quoin; ratios remain A/B")
+	f.StringVar(&rows, "rows", "", "run only these `rows`, comma-separated names or patterns (see -list); or just "+targetRows+", "+cloudRows+" or "+evaluationRows)
 	f.BoolVar(&o.list, "list", false, "list the rows and end")
 	f.IntVar(&o.rounds, "rounds", 3, "how many `times` A and B are run in turn")
 	f.DurationVar(&o.warmup, "warmup", 2*time.Second, "load before each measured window, for this `time`")
@@ -85,9 +86,14 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.json, "json", "", "also write the report to this `file` as JSON")
 	f.StringVar(&o.chart, "chart", "", "also draw the throughput of A and B into this `file` as SVG")
 	f.StringVar(&chartRows, "chart-rows", defaultChartRows, "the `rows` of the chart, comma-separated; those that did not run are left out")
-	f.StringVar(&o.from, "from", "", "run nothing, and draw -chart from the report that -json wrote to this `file`")
+	f.StringVar(&o.from, "from", "", "run nothing, and draw -chart from the report that -json wrote to this `file`, or from several, comma-separated")
 	f.StringVar(&o.cpuProfile, "cpuprofile", "", "start the servers with --enable-pprof and save a CPU profile of each measured window in this `folder`")
 	f.StringVar(&extra, "server-flags", "", "more `flags` for both servers, separated by spaces")
+	f.BoolVar(&o.site.Disk, "disk", false, "give each member ext4 on its own loop device, and count its writes; needs root")
+	f.Int64Var(&o.site.IOPS, "disk-iops", 0, "cap each member's disk at this `number` of operations a second; implies -disk")
+	f.Int64Var(&o.site.MBPerSecond, "disk-mb", 0, "cap each member's disk at this `number` of MB a second; implies -disk")
+	f.DurationVar(&o.site.PeerRTT, "peer-rtt", 0, "add this round-trip `time` between members, and count their traffic")
+	f.DurationVar(&o.site.ClientRTT, "client-rtt", 0, "add this round-trip `time` between clients and members")
 	f.BoolVar(&o.goals, "goals", false, "exit with 1 when a goal is missed")
 	f.BoolVar(&o.verbose, "v", false, "print a line for every finished row")
 	f.Usage = func() {}
@@ -110,6 +116,12 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	o.full = o.full || selectsTargets(rows)
 	if o.full {
 		o.applyFull(given)
+	}
+	if rows == cloudRows && !given["rounds"] {
+		o.rounds = 1
+	}
+	if rows == cloudRows && !given["c"] && o.b == "etcd" {
+		o.c = releasedServer
 	}
 	if o.quick {
 		o.applyQuick(given)
@@ -183,6 +195,10 @@ func (o *options) validate() error {
 		return errors.New("-gb and -memory-gib must be 0.1 to 1000")
 	case o.down < time.Second || o.down > time.Hour:
 		return errors.New("-down must be 1s to 1h")
+	case min(o.site.IOPS, o.site.MBPerSecond) < 0 || max(o.site.IOPS, o.site.MBPerSecond) > 1_000_000:
+		return errors.New("-disk-iops and -disk-mb must be 0 to 1000000")
+	case min(o.site.PeerRTT, o.site.ClientRTT) < 0 || max(o.site.PeerRTT, o.site.ClientRTT) > 400*time.Millisecond:
+		return errors.New("-peer-rtt and -client-rtt must be 0 to 400ms")
 	case o.from != "" && o.chart == "":
 		return errors.New("-from needs -chart")
 	case o.chart != "" && o.b == noServer:

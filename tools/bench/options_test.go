@@ -24,6 +24,7 @@ func TestBadOptions(t *testing.T) {
 	for _, args := range [][]string{
 		{"-rounds", "0"}, {"-duration", "1ms"}, {"-ops", "-1"}, {"-keys", "10"}, {"-a", ""}, {"-a", "none"}, {"-members", "0"}, {"-long-duration", "0"},
 		{"-warmup", "-1s"}, {"-nothing"}, {"extra"}, {"-generator", "other"}, {"-nodes", "10"}, {"-sizing", "500,x"}, {"-sizing", "500,1"},
+		{"-disk-iops", "-1"}, {"-disk-mb", "9999999"}, {"-peer-rtt", "-1ms"}, {"-client-rtt", "1s"},
 		{"-gb", "0"}, {"-memory-gib", "0"}, {"-down", "0"}, {"-trial", "1s"}, {"-from", "report.json"}, {"-chart", "c.svg", "-b", "none"},
 	} {
 		if _, err := parseOptions(args, io.Discard); err == nil {

@@ -63,6 +63,7 @@ type row struct {
 	work           string // of a client
 	each           int64  // number of things by which the memory that came since the start is divided; 0: it is not
 	spread         bool   // the clients use all members of a cluster, not only the leader
+	atFollower     bool   // they use one follower instead
 }
 
 // scene is a server's life from an empty data directory: the key space that is put first, then the rows in order.
@@ -77,14 +78,16 @@ type scene struct {
 	proxied bool // the gRPC proxies are compared, each in front of a member of the first server
 	// guarded: users have to show who they are; secured: both sides show a certificate.
 	guarded, secured bool
-	full             bool     // runs only with -full, or when -rows has the exact name of a row
-	limited          bool     // each row starts members with a memory limit; runs only when -rows selects it
-	sized            bool     // starts with a database of -gb; runs only when -rows selects it
-	extra            bool     // runs only with -full, or when -rows selects it, also by a pattern
-	trials           bool     // each trial of a row starts its own cluster
-	solo             bool     // only A runs
-	once             bool     // one round, whatever -rounds says
-	growing          bool     // a cluster of one member, to which a row adds another
+	full             bool // runs only with -full, or when -rows has the exact name of a row
+	limited          bool // each row starts members with a memory limit; runs only when -rows selects it
+	sized            bool // starts with a database of -gb; runs only when -rows selects it
+	extra            bool // runs only with -full, or when -rows selects it, also by a pattern
+	trials           bool // each trial of a row starts its own cluster
+	solo             bool // only A runs
+	once             bool // one round, whatever -rounds says
+	growing          bool // a cluster of one member, to which a row adds another
+	together         bool // the servers run at the same time, because they are nearly idle
+	site             site
 	flags            []string // for the servers
 	diskBytes        int64    // free space that it needs; 0 is not checked
 }
@@ -169,7 +172,7 @@ func allScenes(keys int64) []scene {
 	}
 	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), delayScenes(), maintenanceScenes(keys),
 		outageScenes(keys), clientScenes(), proxyScenes(), backupScenes(keys), overloadScenes(keys), toolScenes(), kubeScenes(),
-		sizedScenes(), fullScenes(keys), largeScenes(keys))
+		cloudScenes(), sizedScenes(), fullScenes(keys), largeScenes(keys))
 }
 
 // selectRows drops what -rows does not name. A fill stays where a row needs it, reported or not.
@@ -179,7 +182,11 @@ func selectRows(o *options) ([]scene, error) {
 		return slices.DeleteFunc(scenes, func(s scene) bool { return s.limited || s.sized || (s.full || s.extra) && !o.full }), nil
 	}
 	if len(o.rows) == 1 && selectsTargets(o.rows[0]) {
-		return targetScenes(scenes, o.targets()), nil
+		scenes = targetScenes(scenes, o.targets())
+		for i := range scenes {
+			scenes[i].solo = scenes[i].solo && o.rows[0] != cloudRows
+		}
+		return scenes, nil
 	}
 	used := make([]bool, len(o.rows))
 	wanted := func(s *scene, name string) bool {

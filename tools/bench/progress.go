@@ -91,6 +91,7 @@ func (p *progress) line(row, server string, round int, v values) {
 		metricRSS, metricStop, metricStart, metricGap, metricGapWorst, metricCaughtUp, metricVoter, metricServing,
 		metricMax, metricP99Growth, metricJob, metricDatabase, metricEach, metricAnonRise, metricRSSRise, metricFailed,
 		metricReference, metricOncePeak, metricRunPeak, metricRestorePeak,
+		metricDiskEach, metricFlushesEach, metricDiskMinute, metricPeerTraffic, metricBusy, metricCompaction,
 	} {
 		if x, ok := v[m]; ok {
 			text += fmt.Sprintf("  %s %s", m, number(x))

@@ -55,6 +55,9 @@ func startProxied(ctx context.Context, o *options, backend, c contender, dir str
 	if err != nil {
 		return nil, err
 	}
+	if err := proxy.equip(ctx, site{ClientRTT: o.site.ClientRTT}); err != nil {
+		return nil, err
+	}
 	proxy.Binary = c.proxyPath()
 	proxy.AsProxy([]string{m.ClientURL}, o.profileFlags()...)
 	if _, err := proxy.start(ctx); err != nil {

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -23,8 +24,9 @@ type report struct {
 	Goals      []goalReport   `json:"goals,omitempty"`
 	Targets    []targetReport `json:"targets,omitempty"`
 
-	judged  bool     // goals apply: quoin against etcd
-	targets []target // the lines of the table that it ends with; nil for none
+	adding  sync.Mutex // serializes add
+	judged  bool       // goals apply: quoin against etcd
+	targets []target   // the lines of the table that it ends with; nil for none
 }
 
 type machine struct {
@@ -45,6 +47,7 @@ type settings struct {
 	Generator   string  `json:"generator"`
 	TrialS      float64 `json:"trial_s"`
 	ServerFlags string  `json:"server_flags,omitempty"`
+	Site        site    `json:"site,omitzero"`
 }
 
 type rowReport struct {
@@ -69,7 +72,7 @@ func newReport(o *options, contenders []contender) *report {
 		Started: time.Now().Round(time.Second), Machine: thisMachine(), Contenders: contenders,
 		Settings: settings{
 			Rounds: o.rounds, WarmupS: o.warmup.Seconds(), DurationS: o.duration.Seconds(), Ops: o.ops, Keys: o.keys,
-			ServerFlags: strings.Join(o.extra, " "), Generator: o.generator, TrialS: o.trial.Seconds(),
+			ServerFlags: strings.Join(o.extra, " "), Generator: o.generator, TrialS: o.trial.Seconds(), Site: o.site,
 		},
 		judged: len(contenders) >= 2 && contenders[1].Name == "etcd",
 	}
@@ -109,6 +112,8 @@ func busyWarning() string {
 
 // add takes the values of one row, server and round.
 func (r *report) add(row row, contender string, round int, v values) {
+	r.adding.Lock()
+	defer r.adding.Unlock()
 	i := slices.IndexFunc(r.Rows, func(x *rowReport) bool { return x.Name == row.name })
 	if i < 0 {
 		i = len(r.Rows)

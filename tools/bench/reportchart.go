@@ -11,8 +11,8 @@ import (
 	"quoin.dev/quoin/tools/bench/chart"
 )
 
-// defaultChartRows are those of -rows evaluation that say most about a cluster.
-const defaultChartRows = kubeSearchRow + ",tool-put-1000-trio,tool-get-trio,tool-txn-trio,tool-keepalive,tool-watch"
+// defaultChartRows are those of -rows evaluation and -rows cloud that say most about a cluster.
+const defaultChartRows = kubeSearchRow + ",tool-put-1000-trio,tool-get-trio,tool-txn-trio,tool-keepalive,tool-watch,wear-put,far-get-follower"
 
 // chartTitles has the title and the detail of a row in a chart. Any other row appears under its name.
 var chartTitles = map[string][2]string{
@@ -26,6 +26,10 @@ var chartTitles = map[string][2]string{
 	"tool-keepalive":     {"lease keepalives per second", "100 clients, 1 member"},
 	"put-10kb":           {"puts of 10 kB per second", "100 clients, 1 member"},
 	"relist":             {"pages of 5 MB per second", "32 clients, 1 member"},
+	"wear-put":           {"puts per GB written to disk", "5 puts a second, 3 members"},
+	"far-get-leader":     {"gets per second at the leader", "20 clients, members 20 ms apart"},
+	"far-get-follower":   {"gets per second at a follower", "20 clients, members 20 ms apart"},
+	"far-put":            {"puts of 1 MB per second", "16 at a time, from 40 ms away"},
 	"tool-watch":         {"watch events per second", "1,000 watchers, 1 member"},
 }
 
@@ -40,8 +44,11 @@ func (r *report) chart(rows []string) (chart.Chart, error) {
 	}
 	for _, name := range rows {
 		shown := metricOps
-		if name == kubeSearchRow {
+		switch name {
+		case kubeSearchRow:
 			shown = metricNodes
+		case "wear-put":
+			shown = metricDiskEach
 		}
 		m, _ := r.find(name, shown)
 		if m.Ratio == 0 {
@@ -53,7 +60,11 @@ func (r *report) chart(rows []string) (chart.Chart, error) {
 		}
 		row := chart.Row{Title: title[0], Detail: title[1]}
 		for i, server := range c.Servers {
-			row.Values[i], row.Labels[i] = m.Median[server], grouped(threeDigits(m.Median[server]))
+			v := m.Median[server]
+			if shown == metricDiskEach {
+				v = 1e6 / v // so that longer is better
+			}
+			row.Values[i], row.Labels[i] = v, grouped(threeDigits(v))
 		}
 		c.Rows = append(c.Rows, row)
 	}
@@ -81,15 +92,19 @@ func (r *report) writeChart(o *options) error {
 	return os.WriteFile(o.chart, svg, 0o644)
 }
 
-// chartSavedReport draws the chart from a report that -json has written.
+// chartSavedReport draws the chart from reports that -json has written. A row comes from the first report that has it.
 func chartSavedReport(o *options) error {
-	data, err := os.ReadFile(o.from)
-	if err != nil {
-		return err
+	var all report
+	for file := range strings.SplitSeq(o.from, ",") {
+		data, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		var r report
+		if err := json.Unmarshal(data, &r); err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+		all.Machine, all.Contenders, all.Rows = r.Machine, r.Contenders, append(all.Rows, r.Rows...)
 	}
-	var r report
-	if err := json.Unmarshal(data, &r); err != nil {
-		return fmt.Errorf("%s: %w", o.from, err)
-	}
-	return r.writeChart(o)
+	return all.writeChart(o)
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -37,6 +38,7 @@ type runner struct {
 	toolCounts map[string]int64 // number of requests of each tool row, once it is sized
 	measuring  func()           // called when a window opens; may be nil
 	peers      []load.Server    // share the load with the member that is measured
+	cluster    []*member        // of the member that is measured; nil if it is alone
 	stop       <-chan struct{}  // ends a load early; may be nil
 }
 
@@ -60,17 +62,34 @@ func (r *runner) run(ctx context.Context) error {
 			players = []contender{{Name: echoContender, Path: self}}
 		}
 		for round := range r.rounds(s) {
-			for _, c := range players {
-				err := r.play(ctx, s, c, round)
-				if ctx.Err() != nil {
-					return errors.Join(append(errs, errors.New("interrupted"))...)
-				}
-				if err != nil {
-					errs = append(errs, fmt.Errorf("%s, %s, round %d: %w", s.name, c.Name, round+1, err))
-				}
+			errs = append(errs, r.playRound(ctx, s, players, round))
+			if ctx.Err() != nil {
+				return errors.Join(append(errs, errors.New("interrupted"))...)
 			}
 		}
 	}
+	return errors.Join(errs...)
+}
+
+// playRound plays a scene once with each server.
+func (r *runner) playRound(ctx context.Context, s *scene, players []contender, round int) error {
+	errs := make([]error, len(players))
+	play := func(r *runner, i int) {
+		if err := r.play(ctx, s, players[i], round); err != nil && ctx.Err() == nil {
+			errs[i] = fmt.Errorf("%s, %s, round %d: %w", s.name, players[i].Name, round+1, err)
+		}
+	}
+	var wg sync.WaitGroup
+	for i := 0; i < len(players) && ctx.Err() == nil; i++ {
+		if !s.together || i == len(players)-1 {
+			play(r, i)
+			continue
+		}
+		other := *r
+		other.progress = new(*r.progress)
+		wg.Go(func() { play(&other, i) })
+	}
+	wg.Wait()
 	return errors.Join(errs...)
 }
 
@@ -90,7 +109,7 @@ func (r *runner) steps() int {
 		if s.fill != nil {
 			one++
 		}
-		if !s.echo && !s.solo {
+		if !s.echo && !s.solo && !s.together {
 			one *= len(r.contenders)
 		}
 		n += one * r.rounds(s)
@@ -109,7 +128,7 @@ type player interface {
 // play runs one scene against one kind of server, from an empty directory that is removed afterwards.
 func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (err error) {
 	dir := filepath.Join(r.dir, fmt.Sprintf("%s-%s-%d", s.name, c.Name, round))
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(err, removeAll(dir)) }()
 	r.progress.step(round, c.Name, "start")
 	if r.options.full {
 		syscall.Sync() // or this scene's first fsync would wait for the removal of the previous one's data
@@ -158,6 +177,7 @@ func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (er
 func (r *runner) cast(ctx context.Context, s *scene, c contender, dir string) (player, error) {
 	o := *r.options
 	o.extra = slices.Concat(s.flags, o.extra)
+	o.site = s.site.with(o.site)
 	if s.clients {
 		c.Path = r.contenders[0].Path
 	}
@@ -250,13 +270,20 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 		return nil, err
 	}
 	profile := profiler{options: o, member: m, name: fmt.Sprintf("%s-%s-%d.pprof", row.name, m.name, round+1)}
+	members := r.cluster
+	if members == nil {
+		members = []*member{m}
+	}
+	var worn wear
+	var wearErr error
 	res, err := r.generate(ctx, generator, spec, func() {
+		worn, wearErr = readWear(members)
 		profile.start(ctx)
 		if r.measuring != nil {
 			r.measuring()
 		}
 	})
-	if err := errors.Join(err, profile.wait()); err != nil {
+	if err := errors.Join(err, wearErr, profile.wait()); err != nil {
 		return nil, err
 	}
 	if res.Ops == 0 && res.Errors == 0 {
@@ -273,7 +300,7 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 	if res.Errors > 0 {
 		v[metricFailed] = float64(res.Errors)
 	}
-	return v, nil
+	return v, worn.addSince(v, res.Ops)
 }
 
 func (r *runner) restart(ctx context.Context, m *member) (values, error) {

@@ -39,7 +39,9 @@ type target struct {
 }
 
 // selectsTargets reports whether a value of -rows names a table of targets.
-func selectsTargets(rows string) bool { return rows == targetRows || rows == evaluationRows }
+func selectsTargets(rows string) bool {
+	return rows == targetRows || rows == evaluationRows || rows == cloudRows
+}
 
 var targets = slices.Concat(scaleTargets, evaluationTargets)
 

@@ -39,6 +39,10 @@ func (r *runner) tool(ctx context.Context, members []*member, row *row, round in
 	if err != nil {
 		return nil, err
 	}
+	worn, err := readWear(members)
+	if err != nil {
+		return nil, err
+	}
 	profiles := startProfiles(ctx, r.options, members, fmt.Sprintf("%s-%s-%d", row.name, members[0].name, round+1), expected)
 	summary, err := r.runTool(ctx, members, row.tool, count, expected)
 	after, usageErr := readUsage(members)
@@ -49,7 +53,7 @@ func (r *runner) tool(ctx context.Context, members []*member, row *row, round in
 	if row.kind == kindToolRest {
 		return rested(ctx, members, v[metricPeak])
 	}
-	return v, nil
+	return v, worn.addSince(v, count)
 }
 
 func putToolKey(ctx context.Context, m *member) error {

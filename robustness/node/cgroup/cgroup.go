@@ -1,4 +1,4 @@
-// Package cgroup limits the memory of processes as a container does, with a Linux control group of version 1 or 2.
+// Package cgroup limits the memory and the I/O of processes as a container does, with a Linux control group of version 1 or 2.
 package cgroup
 
 import (
@@ -22,8 +22,9 @@ const (
 
 // Group is a memory cgroup without swap.
 type Group struct {
-	dir string
-	v2  bool
+	dir      string
+	v2       bool
+	blkioDir string // version 1 has a separate hierarchy for LimitIO
 }
 
 // Check returns an error if this process cannot create a group.
@@ -35,7 +36,7 @@ func Check() error {
 	return g.Remove()
 }
 
-// New creates a group as close to the cgroup of this process as the kernel allows. The caller must remove it.
+// New creates a group as close to the cgroup of this process as the kernel allows. A limit of 0 is none. The caller must remove it.
 func New(limitBytes int64) (*Group, error) {
 	g, err := create(limitBytes)
 	if err != nil {
@@ -92,6 +93,9 @@ func findParent(root, self string) (dir string, v2 bool, err error) {
 }
 
 func (g *Group) limit(limitBytes int64) error {
+	if limitBytes == 0 {
+		return nil
+	}
 	limit := strconv.FormatInt(limitBytes, 10)
 	memoryFile, swapFile, swap := "memory.limit_in_bytes", "memory.memsw.limit_in_bytes", limit // memory and swap together
 	if g.v2 {
@@ -114,6 +118,9 @@ func (g *Group) limit(limitBytes int64) error {
 // startup. If maxFiles is positive, it also limits the number of open files.
 func (g *Group) Command(maxFiles int, argv ...string) []string {
 	script := `echo $$ >"$0" && `
+	if g.blkioDir != "" {
+		script += "echo $$ >" + filepath.Join(g.blkioDir, "cgroup.procs") + " && "
+	}
 	if maxFiles > 0 {
 		script += fmt.Sprintf("ulimit -n %d && ", maxFiles)
 	}
@@ -152,8 +159,15 @@ func (g *Group) read(file, key string) (int64, error) {
 
 // Remove deletes the group. Its processes must have exited or been killed.
 func (g *Group) Remove() error {
+	if g.blkioDir != "" {
+		return errors.Join(remove(g.blkioDir), remove(g.dir))
+	}
+	return remove(g.dir)
+}
+
+func remove(dir string) error {
 	for deadline := time.Now().Add(removeTimeout); ; time.Sleep(10 * time.Millisecond) {
-		err := os.Remove(g.dir)
+		err := os.Remove(dir)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
+	"quoin.dev/quoin/internal/sleep"
+)
+
+// flushTime is longer than a member takes to write what it has buffered.
+const flushTime = 6 * time.Second
+
+// prepare sends requests without the disks' caps, and waits until the members have written the result.
+func (g *group) prepare(ctx context.Context, r *runner, total int64, send func(context.Context, int64) error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, fillTimeout)
+	defer cancel()
+	for _, n := range g.nodes {
+		err = errors.Join(err, n.capDisk(site{}))
+	}
+	err = errors.Join(err, r.inParallel(ctx, bulkClients, total, send), sleep.For(ctx, flushTime))
+	for _, n := range g.nodes {
+		err = errors.Join(err, n.capDisk(n.site))
+	}
+	return err
+}
+
+// prepareKeys puts some versions of each key, with values of 5 kB. The order is random, and the same for all servers.
+func (g *group) prepareKeys(ctx context.Context, r *runner, keys, versions int) error {
+	order, value := rand.New(rand.NewPCG(1, 1)).Perm(keys*versions), make([]byte, 5000)
+	return g.prepare(ctx, r, int64(len(order)), func(ctx context.Context, n int64) error {
+		_, err := g.nodes[0].kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", order[n]%keys), Value: value})
+		return err
+	})
+}
+
+func wearOfPuts(ctx context.Context, r *runner, g *group) (values, error) {
+	if err := g.prepareKeys(ctx, r, 6000, 1); err != nil {
+		return nil, err
+	}
+	return paced{5, 500}.lasting(ctx, g, 5*r.options.duration)
+}
+
+func wearOfIdling(ctx context.Context, r *runner, g *group) (values, error) {
+	if err := sleep.For(ctx, flushTime); err != nil {
+		return nil, err
+	}
+	return paced{}.lasting(ctx, g, 2*r.options.duration)
+}
+
+func wearOfLeases(ctx context.Context, r *runner, g *group) (values, error) {
+	err := g.prepare(ctx, r, 20_000, func(ctx context.Context, _ int64) error {
+		_, err := etcdserverpb.NewLeaseClient(g.nodes[0].conn).LeaseGrant(ctx, &etcdserverpb.LeaseGrantRequest{TTL: 30 * 24 * 3600})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return paced{}.lasting(ctx, g, 8*r.options.duration)
+}
+
+func duringCompaction(ctx context.Context, r *runner, g *group) (values, error) {
+	const keys, versions = 30_000, 2
+	if err := g.prepareKeys(ctx, r, keys, versions); err != nil {
+		return nil, err
+	}
+	var took time.Duration
+	v, err := paced{50, 500}.during(ctx, g, func() error {
+		ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+		defer cancel()
+		began := time.Now()
+		_, err := g.nodes[0].kv.Compact(ctx, &etcdserverpb.CompactionRequest{Revision: keys*versions + 1, Physical: true})
+		took = time.Since(began)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	g.compacted, v[metricCompaction] = true, took.Seconds()
+	return v, nil
+}
+
+func afterCompaction(ctx context.Context, r *runner, g *group) (values, error) {
+	if !g.compacted {
+		if _, err := duringCompaction(ctx, r, g); err != nil {
+			return nil, err
+		}
+	}
+	return paced{300, 2000}.lasting(ctx, g, 2*r.options.duration)
+}
+
+func fillQuota(ctx context.Context, r *runner, g *group) (values, error) {
+	other, err := newRemote(g.nodes[0].address)
+	if err != nil {
+		return nil, err
+	}
+	defer other.conn.Close()
+	began, value := time.Now(), make([]byte, 100_000)
+	v, err := paced{50, 500}.during(ctx, g, func() error {
+		ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+		defer cancel()
+		err := r.inParallel(ctx, 16, 2*cloudQuotaBytes/int64(len(value)), func(ctx context.Context, n int64) error {
+			_, err := other.kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", n), Value: value})
+			return err
+		})
+		if errors.Is(err, rpctypes.ErrGRPCNoSpace) {
+			return nil
+		}
+		return errors.Join(errors.New("the quota was not reached"), err)
+	})
+	if err != nil {
+		return nil, err
+	}
+	v[metricJob] = time.Since(began).Seconds()
+	return v, nil
+}
+
+// recoverFromKill returns the median time from the start of a killed member to its first linearizable get.
+func recoverFromKill(ctx context.Context, r *runner, g *group) (values, error) {
+	if err := g.prepareKeys(ctx, r, 6000, 1); err != nil {
+		return nil, err
+	}
+	var seconds []float64
+	for range 3 {
+		_, err := paced{300, 500}.lasting(ctx, g, r.options.duration/2)
+		if err := errors.Join(err, g.nodes[0].Kill()); err != nil {
+			return nil, err
+		}
+		took, err := g.nodes[0].start(ctx)
+		if err != nil {
+			return nil, err
+		}
+		seconds = append(seconds, took.Seconds())
+	}
+	return values{metricStart: median(seconds), metricRSS: mebi(g.nodes[0].began.RSS)}, nil
+}

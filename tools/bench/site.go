@@ -1,0 +1,177 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"quoin.dev/quoin/internal/launch"
+	"quoin.dev/quoin/robustness/node/cgroup"
+	"quoin.dev/quoin/tools/bench/link"
+	"quoin.dev/quoin/tools/bench/load"
+	"quoin.dev/quoin/tools/bench/loopdisk"
+)
+
+// site is the hardware that each member gets. The zero value is this machine as it is.
+type site struct {
+	Disk        bool          `json:"disk,omitempty"` // a device of its own; a cap implies it
+	IOPS        int64         `json:"disk_iops,omitempty"`
+	MBPerSecond int64         `json:"disk_mb_per_s,omitempty"`
+	PeerRTT     time.Duration `json:"peer_rtt_ns,omitempty"`
+	ClientRTT   time.Duration `json:"client_rtt_ns,omitempty"`
+
+	countPeers  bool // PeerRTT implies it
+	balanced    bool // clients use a load balancer at their end of the link
+	memoryBytes int64
+	maxFiles    int // only with memoryBytes
+}
+
+func (s site) capped() bool  { return s.IOPS > 0 || s.MBPerSecond > 0 }
+func (s site) ownDisk() bool { return s.Disk || s.capped() }
+
+// with returns s with what the command line overrides.
+func (s site) with(flags site) site {
+	s.Disk, s.IOPS, s.MBPerSecond = s.Disk || flags.Disk, cmp.Or(flags.IOPS, s.IOPS), cmp.Or(flags.MBPerSecond, s.MBPerSecond)
+	s.PeerRTT, s.ClientRTT = cmp.Or(flags.PeerRTT, s.PeerRTT), cmp.Or(flags.ClientRTT, s.ClientRTT)
+	return s
+}
+
+// dropUnsupported removes the scenes whose disks or cgroups this machine cannot provide, and returns notes that say why.
+func dropUnsupported(o *options, dir string, scenes []scene) (kept []scene, notes []string) {
+	tried := map[site]error{}
+	for _, s := range scenes {
+		needs := s.site.with(o.site)
+		if s.limited {
+			needs.memoryBytes = 1 << 30
+		}
+		if _, ok := tried[needs]; !ok {
+			tried[needs] = needs.try(filepath.Join(dir, "trial"))
+		}
+		if err := tried[needs]; err != nil {
+			notes = append(notes, fmt.Sprintf("skipped %s, whose disk or memory limit needs root on Linux: %v", s.name, err))
+		} else {
+			kept = append(kept, s)
+		}
+	}
+	return kept, notes
+}
+
+func (s site) try(dir string) error {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	m := &member{Member: new(launch.Member), dir: dir, site: s}
+	err := m.confine()
+	if err == nil {
+		_, err = readWear([]*member{m})
+	}
+	return errors.Join(err, removeAll(dir))
+}
+
+// equip puts a member that has not started on a site. Its links last until ctx is done, and the rest until removeAll.
+func (m *member) equip(ctx context.Context, s site) (err error) {
+	m.site = s
+	if s.countPeers || s.PeerRTT > 0 {
+		m.Flags = append(m.Flags, "--listen-peer-urls="+m.PeerURL)
+		address := strings.TrimPrefix(m.PeerURL, "http://")
+		if m.peerLink, address, err = startLink(ctx, address, s.PeerRTT); err != nil {
+			return err
+		}
+		m.PeerURL = "http://" + address
+	}
+	if s.ClientRTT > 0 {
+		if _, m.address, err = startLink(ctx, m.address, s.ClientRTT); err != nil {
+			return err
+		}
+	}
+	if s.balanced {
+		if err := m.balance(ctx); err != nil {
+			return err
+		}
+	}
+	return m.confine()
+}
+
+func startLink(ctx context.Context, to string, roundTrip time.Duration) (_ *link.Link, address string, err error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, "", err
+	}
+	l := &link.Link{RoundTrip: roundTrip, Dial: func() (net.Conn, error) { return net.DialTimeout("tcp", to, probeTimeout) }}
+	go l.Serve(ctx, listener)
+	return l, listener.Addr().String(), nil
+}
+
+func (m *member) balance(ctx context.Context) error {
+	if err := m.secure(); err != nil {
+		return err
+	}
+	secure, err := m.access.TLS()
+	if err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	go link.Balance(ctx, listener, m.address, secure)
+	m.address, m.access = listener.Addr().String(), load.Access{}
+	return nil
+}
+
+// confined has a key for each *member that may have a disk or a cgroup.
+var confined sync.Map
+
+// confine creates the member's disk and cgroup. Its log stays outside the disk.
+func (m *member) confine() (err error) {
+	confined.Store(m, nil)
+	if m.site.ownDisk() {
+		if m.disk, err = loopdisk.Mount(filepath.Join(m.dir, "disk")); err != nil {
+			return err
+		}
+		m.Dir = filepath.Join(m.disk.Dir, m.Name)
+	}
+	if !m.site.capped() && m.site.memoryBytes == 0 {
+		return nil
+	}
+	if m.cgroup, err = cgroup.New(m.site.memoryBytes); err != nil {
+		return err
+	}
+	err = m.capDisk(m.site)
+	m.Wrapper = m.cgroup.Command(m.site.maxFiles)
+	return err
+}
+
+// capDisk changes the caps of a capped disk to those of s.
+func (m *member) capDisk(s site) error {
+	if !m.site.capped() {
+		return nil
+	}
+	return m.cgroup.LimitIO(m.disk.Device, s.IOPS, s.MBPerSecond*1e6)
+}
+
+// removeAll deletes a directory, and first the processes, cgroups and disks of the members in it.
+func removeAll(dir string) (err error) {
+	for key := range confined.Range {
+		m := key.(*member)
+		if !strings.HasPrefix(m.dir+"/", filepath.Clean(dir)+"/") {
+			continue
+		}
+		confined.Delete(m)
+		err = errors.Join(err, m.Kill())
+		if m.cgroup != nil {
+			err = errors.Join(err, m.cgroup.Remove())
+		}
+		if m.disk != nil {
+			err = errors.Join(err, m.disk.Unmount())
+		}
+	}
+	return errors.Join(err, os.RemoveAll(dir))
+}
