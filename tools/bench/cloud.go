@@ -29,11 +29,13 @@ func (g *group) prepare(ctx context.Context, r *runner, total int64, send func(c
 	return err
 }
 
-// prepareKeys puts some versions of each key, with values of 5 kB. The order is random, and the same for all servers.
+// prepareKeys puts some versions of each key, with values of 5 kB. Runs of keys come in a random order that is the same for all
+// servers, so a compaction frees some pages and rewrites others.
 func (g *group) prepareKeys(ctx context.Context, r *runner, keys, versions int) error {
-	order, value := rand.New(rand.NewPCG(1, 1)).Perm(keys*versions), make([]byte, 5000)
-	return g.prepare(ctx, r, int64(len(order)), func(ctx context.Context, n int64) error {
-		_, err := g.nodes[0].kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", order[n]%keys), Value: value})
+	const run = 25
+	order, value := rand.New(rand.NewPCG(1, 1)).Perm(keys*versions/run), make([]byte, 5000)
+	return g.prepare(ctx, r, int64(keys*versions), func(ctx context.Context, n int64) error {
+		_, err := g.nodes[0].kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", (order[n/run]*run+int(n%run))%keys), Value: value})
 		return err
 	})
 }
@@ -99,14 +101,20 @@ func fillQuota(ctx context.Context, r *runner, g *group) (values, error) {
 		return nil, err
 	}
 	defer other.conn.Close()
-	began, value := time.Now(), make([]byte, 100_000)
+	const valueBytes = 100_000
+	value := make([]byte, valueBytes)
+	put := func(ctx context.Context, _ int64) error {
+		_, err := other.kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", rand.Uint64()), Value: value})
+		return err
+	}
+	if err := g.prepare(ctx, r, cloudQuotaBytes*4/5/valueBytes, put); err != nil {
+		return nil, err
+	}
+	began := time.Now()
 	v, err := paced{50, 500}.during(ctx, g, func() error {
 		ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 		defer cancel()
-		err := r.inParallel(ctx, 16, 2*cloudQuotaBytes/int64(len(value)), func(ctx context.Context, n int64) error {
-			_, err := other.kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", n), Value: value})
-			return err
-		})
+		err := r.inParallel(ctx, 16, cloudQuotaBytes/valueBytes, put)
 		if errors.Is(err, rpctypes.ErrGRPCNoSpace) {
 			return nil
 		}
@@ -115,6 +123,8 @@ func fillQuota(ctx context.Context, r *runner, g *group) (values, error) {
 	if err != nil {
 		return nil, err
 	}
+	delete(v, metricDiskEach) // most of it is the other client's
+	delete(v, metricFlushesEach)
 	v[metricJob] = time.Since(began).Seconds()
 	return v, nil
 }

@@ -19,7 +19,7 @@ func cloudScenes() []scene {
 	of := func(name, help string, run func(context.Context, *runner, *group) (values, error)) row {
 		return row{name: name, help: help, kind: kindOutage, outage: run}
 	}
-	counted, small, common := site{Disk: true}, site{IOPS: 500, MBPerSecond: 25}, site{IOPS: 3000, MBPerSecond: 125}
+	counted, small := site{Disk: true}, site{IOPS: 500, MBPerSecond: 25}
 	fill := fillRow("", "", 1000, 32, 256)
 	get := func(role string) row {
 		r := loadRow("far-get-"+role, "members 20 ms apart: linearizable gets of 20 clients at a "+role, 20,
@@ -40,8 +40,8 @@ func cloudScenes() []scene {
 			of("disk-compact", "500 IOPS, 25 MB/s: 50 puts a second while 30,000 of 60,000 rows of 5 kB are compacted", duringCompaction),
 			of("disk-reuse", "300 puts of 2 kB a second after disk-compact", afterCompaction),
 		}},
-		{growing: true, site: common, flags: []string{fmt.Sprint("--quota-backend-bytes=", cloudQuotaBytes)}, rows: []row{
-			of("disk-quota", "3,000 IOPS, 125 MB/s: 50 puts a second while 16 clients fill a quota of 1 GiB with 100 kB values", fillQuota),
+		{growing: true, site: small, flags: []string{fmt.Sprint("--quota-backend-bytes=", cloudQuotaBytes)}, rows: []row{
+			of("disk-quota", "500 IOPS, 25 MB/s: 50 puts a second while 16 clients fill the last fifth of a 1 GiB quota with 100 kB values", fillQuota),
 		}},
 		{growing: true, site: small, rows: []row{of("disk-recover", "500 IOPS, 25 MB/s: start after SIGKILL, with 30 MB and 300 puts a second", recoverFromKill)}},
 		{trio: true, site: site{PeerRTT: 20 * time.Millisecond}, fill: &fill, rows: []row{get("leader"), get("follower")}},
