@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
@@ -15,6 +16,9 @@ import (
 // flushTime is longer than a member takes to write what it has buffered.
 const flushTime = 6 * time.Second
 
+// preparing counts the servers that are being filled. Those that run at the same time wait for each other.
+var preparing atomic.Int32
+
 // prepare sends requests without the disks' caps, and waits until the members have written the result.
 func (g *group) prepare(ctx context.Context, r *runner, total int64, send func(context.Context, int64) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, fillTimeout)
@@ -22,20 +26,22 @@ func (g *group) prepare(ctx context.Context, r *runner, total int64, send func(c
 	for _, n := range g.nodes {
 		err = errors.Join(err, n.capDisk(site{}))
 	}
-	err = errors.Join(err, r.inParallel(ctx, bulkClients, total, send), sleep.For(ctx, flushTime))
+	preparing.Add(1)
+	err = errors.Join(err, r.inParallel(ctx, bulkClients, total, send))
+	preparing.Add(-1)
+	err = errors.Join(err, until(ctx, "the other servers are filled", func() bool { return preparing.Load() == 0 }), sleep.For(ctx, flushTime))
 	for _, n := range g.nodes {
 		err = errors.Join(err, n.capDisk(n.site))
 	}
 	return err
 }
 
-// prepareKeys puts some versions of each key, with values of 5 kB. Runs of keys come in a random order that is the same for all
-// servers, so a compaction frees some pages and rewrites others.
+// prepareKeys puts some versions of each key, with values of 5 kB. The order is random, and the same for all servers. A compaction
+// then rewrites most pages. It would only free those of rows that were overwritten in order.
 func (g *group) prepareKeys(ctx context.Context, r *runner, keys, versions int) error {
-	const run = 25
-	order, value := rand.New(rand.NewPCG(1, 1)).Perm(keys*versions/run), make([]byte, 5000)
+	order, value := rand.New(rand.NewPCG(1, 1)).Perm(keys*versions), make([]byte, 5000)
 	return g.prepare(ctx, r, int64(keys*versions), func(ctx context.Context, n int64) error {
-		_, err := g.nodes[0].kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", (order[n/run]*run+int(n%run))%keys), Value: value})
+		_, err := g.nodes[0].kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", order[n]%keys), Value: value})
 		return err
 	})
 }

@@ -69,7 +69,8 @@ and sockets (rchar), as a multiple of the database. etcd reads its database thro
 sent_db is all that the peers write meanwhile (wchar), and so an upper bound of what they send.
 
 The wear and disk rows run once. Their puts are an open loop, and latency counts from the intended start. wear-put measures for 5
-times -duration, wear-leases for 8 times, and wear-idle and disk-reuse for twice that time. The wear rows run all servers at once.
+times -duration, wear-leases for 8 times, and wear-idle and disk-reuse for twice that time.
+The wear rows, disk-compact and disk-reuse need little CPU, and run all servers at the same time.
 
 The proxy rows run the gRPC proxy of A, then that of B, both in front of a member of A. CPU, memory and profiles are those of
 the proxy process. A quoin that is given by its path needs quoin-proxy in the same folder.

@@ -86,7 +86,7 @@ type scene struct {
 	solo             bool // only A runs
 	once             bool // one round, whatever -rounds says
 	growing          bool // a cluster of one member, to which a row adds another
-	together         bool // the servers run at the same time, because they are nearly idle
+	together         bool // the servers run at the same time, because they need little CPU
 	site             site
 	flags            []string // for the servers
 	diskBytes        int64    // free space that it needs; 0 is not checked

@@ -36,7 +36,7 @@ func cloudScenes() []scene {
 		{trio: true, together: true, site: counted, rows: []row{of("wear-put", "three members with 30 MB, five puts of 500 B a second", wearOfPuts)}},
 		{trio: true, together: true, site: site{countPeers: true}, rows: []row{of("wear-idle", "traffic between three idle members", wearOfIdling)}},
 		{growing: true, together: true, site: counted, rows: []row{of("wear-leases", "20,000 idle leases of 30 days", wearOfLeases)}},
-		{growing: true, site: small, rows: []row{
+		{growing: true, together: true, site: small, rows: []row{
 			of("disk-compact", "500 IOPS, 25 MB/s: 50 puts a second while 30,000 of 60,000 rows of 5 kB are compacted", duringCompaction),
 			of("disk-reuse", "300 puts of 2 kB a second after disk-compact", afterCompaction),
 		}},
