@@ -20,11 +20,11 @@ const (
 // HTTP/2 flow-control windows. The gRPC server announces its windows before a connection is handed off, so they must not be larger
 // than the HTTP server's. Fixed windows also turn off gRPC's bandwidth estimation, which answers most requests with a ping and a window update.
 const (
-	StreamWindowBytes = 2 << 20 // holds the largest request with default limits
-	ConnWindowBytes   = 3 << 20 // of the gRPC server, which reopens it as data arrives
+	StreamWindowBytes = 2 << 20  // holds the largest request with default limits
+	ConnWindowBytes   = 32 << 20 // of the gRPC server, which reopens it as data arrives: it bounds the bytes per round trip, not memory
 
 	// httpConnWindowBytes leaves flow control to the streams. The HTTP server reopens this window only as handlers read, so with a
-	// small one, requests that wait would block the others.
+	// small one, requests that wait would block the others. net/http documents a maximum of 4 MiB but accepts more; a test pins that.
 	httpConnWindowBytes = 1 << 30
 )
 

@@ -8,7 +8,8 @@ import (
 
 // A load balancer or a general HTTP client may send any request after a gRPC call, but gRPC's transport serves only gRPC and cannot
 // give a connection away once it has streams. So the first frames decide whether a connection is shared. A gRPC client that is mistaken
-// for such a peer is only slower. A proxy that shows none of the signs below gets status 415 for HTTP after gRPC.
+// for such a peer loses gRPC's keepalive settings, and sends only one stream window per round trip. A proxy that shows none of the signs
+// below gets status 415 for HTTP after gRPC.
 
 // sharedSettings recognizes the proxies that forward a gRPC client's headers unchanged. HAProxy allows the server to open streams,
 // which gRPC has no use for, and nginx disables header compression.
