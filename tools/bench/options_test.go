@@ -92,3 +92,18 @@ func TestProgressBar(t *testing.T) {
 		t.Errorf("bar = %q", got)
 	}
 }
+
+func TestCloudRowsRunOnThreeServers(t *testing.T) {
+	o, err := parseOptions([]string{"-rows", cloudRows}, io.Discard)
+	if err != nil || o.c != releasedServer {
+		t.Fatalf("%+v, %v", o, err)
+	}
+	scenes, err := selectRows(o)
+	for _, target := range cloudTargets {
+		if !slices.ContainsFunc(scenes, func(s scene) bool {
+			return !s.solo && slices.ContainsFunc(s.rows, func(r row) bool { return r.name == target.row })
+		}) {
+			t.Errorf("%s is not compared; error %v", target.row, err)
+		}
+	}
+}

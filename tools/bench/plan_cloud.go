@@ -46,8 +46,8 @@ func cloudScenes() []scene {
 		{growing: true, site: small, rows: []row{of("disk-recover", "500 IOPS, 25 MB/s: start after SIGKILL, with 30 MB and 300 puts a second", recoverFromKill)}},
 		{trio: true, site: site{PeerRTT: 20 * time.Millisecond}, fill: &fill, rows: []row{get("leader"), get("follower")}},
 		put("far-put", "", site{}),
-		put("far-put-1g", "; 1 GiB of memory", site{memoryBytes: 1 << 30}),
-		put("far-put-balanced", "; 1 GiB of memory, and a TLS load balancer next to the client", site{memoryBytes: 1 << 30, balanced: true}),
+		put("far-put-1g", "; quoin has 1 GiB of memory", site{memoryBytes: 1 << 30}),
+		put("far-put-balanced", " through a TLS load balancer next to it; quoin has 1 GiB of memory", site{memoryBytes: 1 << 30, balanced: true}),
 	}
 	for i := range scenes {
 		s := &scenes[i]

@@ -29,3 +29,13 @@ func TestChartFromSavedReport(t *testing.T) {
 		t.Error("a chart of a row that only one server finished")
 	}
 }
+
+func TestLessWearIsALongerBar(t *testing.T) {
+	r := newReport(&options{}, []contender{{Name: "quoin"}, {Name: "etcd"}})
+	r.add(row{name: "wear-put"}, "quoin", 0, values{metricDiskEach: 10})
+	r.add(row{name: "wear-put"}, "etcd", 0, values{metricDiskEach: 40})
+	r.finish()
+	if c, err := r.chart([]string{"wear-put"}); err != nil || c.Rows[0].Values != [2]float64{100_000, 25_000} {
+		t.Errorf("%+v, %v", c, err)
+	}
+}

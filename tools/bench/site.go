@@ -47,6 +47,10 @@ func (s site) with(flags site) site {
 func dropUnsupported(o *options, dir string, scenes []scene) (kept []scene, notes []string) {
 	tried := map[site]error{}
 	for _, s := range scenes {
+		if s.site.memoryBytes > 0 && fsyncWarning(dir) != "" {
+			notes = append(notes, fmt.Sprintf("skipped %s, because files on tmpfs would count against its memory limit; see -dir", s.name))
+			continue
+		}
 		needs := s.site.with(o.site)
 		if s.limited {
 			needs.memoryBytes = 1 << 30
