@@ -61,7 +61,8 @@ func (f *Fence) resume(members []membership.Member) {
 
 // agreesWith reports whether the sender has data, and another log reaches all that it knows to be committed without contradicting it.
 func (r *report) agreesWith(other *report) bool {
-	return r.History.Elected() && r.Conflict == "" && other.History.Shares(r.History, r.History.Commit) && other.History.Last() >= r.Witnessed
+	return r.History.Elected() && r.Conflict == "" && other.History.Shares(r.History, r.History.Commit) && other.History.Last() >= r.Witnessed &&
+		lineage.Diverged(&r.State, &other.State) == nil
 }
 
 // relatedTo reports whether another member would notice if the sender had accepted writes since it was put back. That member may no

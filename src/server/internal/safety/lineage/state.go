@@ -142,13 +142,14 @@ func wouldLose(a, b *State) error {
 		return nil
 	}
 	// Raft drops entries that the leader lacks, because no quorum can have acknowledged them. That does not hold if a voter of that
-	// leader had forgotten them. If a is only behind and has met an unused copy of that voter, the leader had the original.
+	// leader had forgotten them. But a copy that has written nothing has not voted either.
 	theirs := b.directories()
 	behind := b.History.Follows(a.History) || a.Directory.unusedCopy(theirs[a.MemberID])
 	for id, seen := range a.directories() {
 		other, known := theirs[id]
 		resumedWithout := other.Resumed.Incarnation > seen.Incarnation && other.Resumed.Floor.Before(a.History.End())
-		if resumedWithout || known && id != a.MemberID && !seen.Lost && forked(seen, other) && !(behind && seen.unusedCopy(other)) {
+		harmless := behind && (seen.unusedCopy(other) || other.Lost && other.unusedCopy(seen))
+		if resumedWithout || known && id != a.MemberID && forked(seen, other) && !harmless {
 			return fmt.Errorf("has entries that the other member lacks and that may have been acknowledged before member %x lost its data",
 				id)
 		}
