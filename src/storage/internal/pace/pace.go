@@ -1,0 +1,92 @@
+// Package pace makes background I/O yield to the WAL.
+//
+// A sync of the WAL queues behind whatever the disk has been given. So compaction, defragmentation, snapshots and the scrub work in
+// steps, and wait for each step to reach the disk. Nothing is configured, since the time that a step takes shows what the disk delivers:
+//
+//   - Steps grow or shrink until one takes about stepTime. That bounds the delay of a sync.
+//   - A pause as long as the step follows it. That leaves clients half of the disk.
+//   - While no client writes, or when the work is urgent, steps are longer and there are no pauses.
+//
+// A Pacer only computes, and its caller sleeps. In simulated time a step takes no time unless a fault delays it, so results are
+// reproducible.
+package pace
+
+import "time"
+
+const (
+	stepTime = 60 * time.Millisecond
+	// A disk that allows bursts seems fast until its credit is used up. So steps start small, grow slowly, and have a limit.
+	minStepBytes, maxStepBytes = 128 << 10, 4 << 20
+	// fullSpeedFactor scales stepTime and maxStepBytes at full speed. Steps stay bounded, because a client may return at any time.
+	fullSpeedFactor = 4
+	// Pauses below minPause add up until they are worth a timer. maxPause keeps a stall of the disk from counting twice.
+	minPause, maxPause = 500 * time.Microsecond, 100 * time.Millisecond
+	// idleAfter is much longer than a step, so that clients who wait for the disk do not seem to have left.
+	idleAfter = time.Second
+)
+
+// Load returns a counter that changes whenever clients write, and whether the work is so urgent that it must not yield to them.
+type Load func() (writes uint64, urgent bool)
+
+// A Pacer paces one task. It is not safe for concurrent use.
+type Pacer struct {
+	load      Load
+	writes    uint64
+	busyUntil time.Time
+
+	stepBytes int64
+	overhead  time.Duration // estimates what a step takes however small it is
+
+	owed  time.Duration // the pause that was due at ended
+	ended time.Time     // of the last work
+}
+
+// New returns a Pacer for a task that starts now.
+func New(load Load) *Pacer {
+	writes, _ := load()
+	return &Pacer{load: load, writes: writes, stepBytes: minStepBytes, ended: time.Now()}
+}
+
+// StepBytes returns how much to write before the next sync.
+func (p *Pacer) StepBytes() int64 { return p.stepBytes }
+
+// Stale reports whether the task has rested for so long that its step size says nothing about the next work.
+func (p *Pacer) Stale() bool { return time.Since(p.ended) > idleAfter }
+
+// Synced adjusts StepBytes, after that much was written and synced in the given time.
+func (p *Pacer) Synced(took time.Duration) {
+	if p.stepBytes == minStepBytes || took < p.overhead {
+		p.overhead = took
+	}
+	// Where every sync is slow, small steps would delay clients just as much, and never finish.
+	target, limit, growth := max(stepTime, 2*p.overhead), int64(maxStepBytes), 1.25
+	if !p.yields() {
+		target, limit, growth = fullSpeedFactor*target, fullSpeedFactor*limit, 2
+	}
+	factor := min(float64(target)/float64(max(took, 1)), growth)
+	p.stepBytes = min(max(int64(float64(p.stepBytes)*factor), minStepBytes), limit)
+}
+
+// Pause returns how long to pause after work that has lasted from begun until now. Any time between two calls that was not work
+// counts as a pause, such as waiting for the network.
+func (p *Pacer) Pause(begun time.Time) time.Duration {
+	now := time.Now()
+	p.owed = min(max(p.owed-begun.Sub(p.ended), 0)+now.Sub(begun), maxPause)
+	p.ended = now
+	if !p.yields() {
+		p.owed = 0
+	}
+	if p.owed < minPause {
+		return 0
+	}
+	return p.owed
+}
+
+func (p *Pacer) yields() bool {
+	now := time.Now()
+	writes, urgent := p.load()
+	if writes != p.writes {
+		p.writes, p.busyUntil = writes, now.Add(idleAfter)
+	}
+	return !urgent && now.Before(p.busyUntil)
+}
