@@ -14,6 +14,7 @@ import (
 
 	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/internal/boltfile"
+	"quoin.dev/storage/internal/pace"
 )
 
 // Defaults of Options; the first two are etcd's.
@@ -33,6 +34,11 @@ type Options struct {
 	Path string
 	// BatchInterval is the longest time a committed batch stays unflushed. 0 = 100 ms.
 	BatchInterval time.Duration
+	// LazyInterval, if longer, replaces BatchInterval while only a few keys and leases are unflushed. It is for a caller that can
+	// replay them from a log.
+	LazyInterval time.Duration
+	// QuotaBytes is the size near which deletions and defragmentation stop yielding to writes. It is not enforced. 0 = none.
+	QuotaBytes int64
 	// BatchLimit is the number of changes that starts a flush before the interval is over. 0 = 10 000.
 	BatchLimit int
 	// PendingBytes bounds the memory of the table: Commit waits while more is pending. It also bounds the pages that one flush
@@ -113,8 +119,8 @@ type Backend struct {
 	applied        Applied // of the last Commit; ConfState only if it is not in the file yet
 	flushedApplied Applied // as stored in the file
 
-	commits, flushedCommits         uint64 // number of batches committed, and flushed
-	deferredOps                     []deferredOp
+	commits, flushedCommits         uint64       // number of batches committed, and flushed
+	deferredOps                     []deferredOp // includes those that are being flushed
 	deferredSeq, flushedDeferredSeq uint64
 
 	snapshots map[*Snapshot]struct{} // open snapshots that pin pages of the file
@@ -130,11 +136,11 @@ type Backend struct {
 	err               error
 	closed, abandoned bool
 
-	waiters int // calls of Flush and FlushLater in progress
+	schedule
 
-	kick, urgent, stop, done chan struct{}
+	kick, stop, done chan struct{}
 
-	unfinished bool // flusher only: the last flush has postponed deletions
+	deletions *pace.Pacer // flusher only
 
 	beforeWrite func() // test hook: called by the flusher before it writes a transaction
 }
@@ -176,7 +182,7 @@ func Open(o Options) (*Backend, error) {
 	b := &Backend{
 		o: o, db: db, mapped: mapped, sealed: db.pages.File().Sealed(),
 		active: newGeneration(), snapshots: map[*Snapshot]struct{}{},
-		kick: make(chan struct{}, 1), urgent: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
+		kick: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 	b.progress.L = &b.mu
 	if err := b.load(); err != nil {

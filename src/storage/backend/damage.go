@@ -10,6 +10,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/internal/boltfile"
+	"quoin.dev/storage/internal/pace"
 )
 
 // Damage returns the first damage that any operation has found, or nil. It takes no lock.
@@ -38,6 +39,7 @@ const scrubStepBytes = 256 << 10
 func (b *Backend) Scrub(ctx context.Context, bytesPerSecond int64) error {
 	s := scrub{b: b, buffer: make([]byte, scrubStepBytes)}
 	defer s.close()
+	pacer := pace.New(b.clientLoad)
 	for at := int64(0); ; at += scrubStepBytes {
 		began := time.Now()
 		if err := s.step(at); errors.Is(err, io.EOF) {
@@ -45,16 +47,12 @@ func (b *Backend) Scrub(ctx context.Context, bytesPerSecond int64) error {
 		} else if err != nil {
 			return err
 		}
-		var pause time.Duration
+		pause := pacer.Pause(began)
 		if bytesPerSecond > 0 {
-			pause = scrubStepBytes*time.Second/time.Duration(bytesPerSecond) - time.Since(began)
+			pause = max(pause, scrubStepBytes*time.Second/time.Duration(bytesPerSecond)-time.Since(began))
 		}
-		select {
-		case <-time.After(pause):
-		case <-b.stop:
-			return ErrClosed
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := b.sleep(ctx, pause); err != nil {
+			return err
 		}
 	}
 }

@@ -134,8 +134,7 @@ func (b *Backend) requestSwap(t *defragCopy) error {
 		return errors.Join(ErrClosed, b.err)
 	}
 	b.swapping = t
-	signal(b.kick)
-	signal(b.urgent)
+	b.wake()
 	b.mu.Unlock()
 	return <-t.swapped
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,16 +12,13 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/storage/internal/pace"
 )
 
 // Sizes and times of a defragmentation.
 const (
 	// copyChunkBytes is how much is copied from one view. A flush may have to wait for the last chunk.
 	copyChunkBytes = 256 << 10
-	// copyMaxPause bounds the pause after a chunk.
-	copyMaxPause = 20 * time.Millisecond
-	// copySyncEvery is the number of chunks between fsyncs. An fsync of the WAL may have to wait for the unsynced chunks.
-	copySyncEvery = 8
 	// copySpaceCheckEvery is the number of chunks between checks of the free disk space.
 	copySpaceCheckEvery = 64
 	// copyProgressInterval is how often progress is logged.
@@ -39,6 +35,10 @@ type defragCopy struct {
 	swapped chan error // capacity 1: the result of the swap, sent by the flusher
 	err     atomic.Pointer[error]
 
+	// These belong to the goroutine that copies.
+	pacer         *pace.Pacer
+	unsyncedBytes int64
+
 	// flushing blocks the flusher while the copy switches from building to mirroring. The flusher also holds it while it
 	// mirrors a batch. It guards the fields below.
 	flushing sync.Mutex
@@ -52,7 +52,7 @@ func (b *Backend) newDefragCopy() (*defragCopy, error) {
 	if err := b.o.checkFreeSpace(b.SizeInUse(), 0); err != nil {
 		return nil, err
 	}
-	t := &defragCopy{b: b, path: scratchPath(b.o.Path), swapped: make(chan error, 1)}
+	t := &defragCopy{b: b, path: scratchPath(b.o.Path), swapped: make(chan error, 1), pacer: pace.New(b.reclaimLoad)}
 	b.mu.Lock()
 	b.mirrored = t
 	b.mu.Unlock()
@@ -100,7 +100,7 @@ func (b *Backend) mirror(j job) {
 		t.noteRemoved(j)
 		return
 	}
-	if _, err := write(t.db, &j, Applied{}, math.MaxInt64); err != nil {
+	if _, err := write(t.db, &j, Applied{}, unlimited); err != nil {
 		t.fail(fmt.Errorf("copy concurrent writes: %w", err))
 	}
 }
@@ -143,39 +143,30 @@ func (t *defragCopy) abortErr(ctx context.Context) error {
 	return errors.Join(err, t.failure(), ctx.Err())
 }
 
-// chunk runs work, which copies some rows. If the store was written meanwhile, chunk then pauses for as long as the work took,
-// at most copyMaxPause, to leave disk and CPU to client requests.
+// chunk runs work, which copies some rows. It syncs and pauses as the pacer says.
 func (t *defragCopy) chunk(ctx context.Context, p *progress, sync func() error, work func() (copied int, err error)) error {
 	if err := t.abortErr(ctx); err != nil {
 		return err
 	}
-	began, batches := time.Now(), t.b.batches()
+	began := time.Now()
 	copied, err := work()
 	if err != nil {
 		return err
 	}
 	p.add(copied)
-	if p.chunks%copySyncEvery == 0 {
+	if t.unsyncedBytes += int64(copied); t.unsyncedBytes >= t.pacer.StepBytes() {
 		if err := sync(); err != nil {
 			return err
 		}
+		t.unsyncedBytes = 0
+		t.pacer.Synced(time.Since(began))
 	}
 	if p.chunks%copySpaceCheckEvery == 0 {
 		if err := t.b.o.checkFreeSpace(p.totalBytes, p.copied); err != nil {
 			return err
 		}
 	}
-	if t.b.batches() == batches {
-		return nil
-	}
-	timer := time.NewTimer(min(time.Since(began), copyMaxPause))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return t.b.sleep(ctx, t.pacer.Pause(began))
 }
 
 // ready makes the copy durable and compares it with the file. It runs on the flusher, so that nothing changes meanwhile.

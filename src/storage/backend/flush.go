@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -34,8 +35,8 @@ fsyncs. A change passes four stages, each owned by one party:
 Compaction removes rows that no reader can reach, because the index forgot them first. Those deletions skip the table
 (stages 1 and 2): they are queued with the number of the batch that announces the compaction and are written, in order,
 in a transaction that also holds that batch or follows it (etcd#17780: rows gone, announcement lost). A deletion
-rewrites the other rows of its page, and bbolt holds all rewritten pages in memory. So a transaction takes deletions only
-until it has rewritten about PendingBytes, and leaves the others in the queue.
+rewrites the other rows of its page, and syncs of the WAL wait for those pages. So a transaction takes deletions only
+within a budget, and leaves the others in the queue.
 
 bbolt can enlarge its map only while no read transaction is open, and the shared one is open always. A flush that might
 outgrow the map therefore gives the shared transaction up first; new views wait until it is done, old ones are waited
@@ -46,27 +47,14 @@ for by bbolt. A generous initial map makes that rare.
 func (b *Backend) run() {
 	defer close(b.done)
 	defer b.refuseSwap()
-	timer := time.NewTimer(b.o.BatchInterval)
-	defer timer.Stop()
-	for {
-		select {
-		case <-b.kick:
-		case <-b.stop:
-			b.flushAll()
-			return
-		}
-		timer.Reset(b.o.BatchInterval)
-		select {
-		case <-timer.C:
-		case <-b.urgent:
-		case <-b.stop:
-		}
+	for b.awaitDue() {
 		if !b.flush() || !b.swapIfAsked() {
 			b.refuseSwap()
 			<-b.stop
 			return
 		}
 	}
+	b.flushAll()
 }
 
 // flushAll is the last flush, and those for the deletions that it leaves.
@@ -82,12 +70,12 @@ type job struct {
 	applied     Applied
 	commits     uint64
 	deferredOps []deferredOp
+	taken       int          // how many operations of the queue deferredOps and postponed stand for
 	postponed   []deferredOp // what write has taken off the end of deferredOps
 }
 
 // flush writes the pending work, if any, and reports whether the backend is still healthy.
 func (b *Backend) flush() bool {
-	b.unfinished = false
 	j, grow, ok := b.seal()
 	if !ok {
 		return b.Err() == nil
@@ -96,7 +84,7 @@ func (b *Backend) flush() bool {
 		b.beforeWrite()
 	}
 	begun := time.Now()
-	stats, err := write(b.db, &j, b.flushedApplied, b.o.PendingBytes)
+	stats, err := write(b.db, &j, b.flushedApplied, b.deletionBudget(j))
 	var tx *readTx
 	if err == nil {
 		b.o.Meter.committed(begun, stats)
@@ -109,6 +97,7 @@ func (b *Backend) flush() bool {
 	b.sums.update(b.db.pages.File().State) // before publish, which lets Flush return
 	b.publish(j, tx, grow)
 	b.mirror(j)
+	b.paceDeletions(j, begun)
 	return true
 }
 
@@ -116,6 +105,7 @@ func (b *Backend) flush() bool {
 func (b *Backend) seal() (j job, grow, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.unfinished = false
 	due := 0
 	for due < len(b.deferredOps) && b.deferredOps[due].after <= b.commits {
 		due++
@@ -123,8 +113,7 @@ func (b *Backend) seal() (j job, grow, ok bool) {
 	if b.err != nil || b.abandoned || (b.flushedCommits == b.commits && due == 0) {
 		return j, false, false
 	}
-	j = job{applied: b.applied, commits: b.commits, deferredOps: b.deferredOps[:due:due]}
-	b.deferredOps = append([]deferredOp(nil), b.deferredOps[due:]...)
+	j = job{applied: b.applied, commits: b.commits, deferredOps: slices.Clone(b.deferredOps[:due]), taken: due}
 	gen := b.active.view(&b.committed)
 	j.gen = &gen
 	b.flushing, b.flushingBytes = &gen, b.committed.bytes
@@ -164,9 +153,9 @@ func (b *Backend) publish(j job, tx *readTx, grow bool) {
 	b.flushing, b.flushingBytes = nil, 0
 	b.setSize(size, inUse) // atomically with dropping the flushed rows, or they would count twice
 	b.flushedApplied, b.flushedCommits = j.applied, j.commits
+	b.deferredOps = slices.Concat(j.postponed, b.deferredOps[j.taken:])
 	if b.unfinished = len(j.postponed) > 0; b.unfinished {
-		b.flushedDeferredSeq, b.deferredOps = j.postponed[0].seq-1, append(j.postponed, b.deferredOps...)
-		signal(b.urgent)
+		b.flushedDeferredSeq = j.postponed[0].seq - 1
 	} else if n := len(j.deferredOps); n > 0 {
 		b.flushedDeferredSeq = j.deferredOps[n-1].seq
 	}
@@ -174,9 +163,6 @@ func (b *Backend) publish(j job, tx *readTx, grow bool) {
 	b.mapped = max(b.mapped, mapSize(b.size.Load()+int64(b.db.Info().PageSize)))
 	if grow {
 		close(b.reopen)
-	}
-	if b.commits > b.flushedCommits || len(b.deferredOps) > 0 {
-		b.wake()
 	}
 	b.progress.Broadcast()
 	b.mu.Unlock()

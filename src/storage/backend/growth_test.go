@@ -13,9 +13,9 @@ func TestMapGrowsForDeletions(t *testing.T) {
 	// It is closed only if all went well: closing waits for the flusher.
 	b, err := Open(Options{Path: filepath.Join(t.TempDir(), "db"), MmapBytes: 64 << 20, BatchInterval: time.Millisecond})
 	check(t, err)
-	const rows = 150
+	const rows = 6 // so large that the first step of deletions outgrows the map
 	for i := int64(1); i <= rows; i++ {
-		b.PutRevision(Revision{Main: i}, false, bytes.Repeat([]byte("v"), 300<<10))
+		b.PutRevision(Revision{Main: i}, false, bytes.Repeat([]byte("v"), 9<<20))
 	}
 	b.Commit(Applied{Index: 1, Term: 1})
 	check(t, b.Flush())

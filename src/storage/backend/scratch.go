@@ -22,9 +22,6 @@ const (
 	maxReserveBytes = 256 << 20
 )
 
-// syncEveryBytes limits the unsynced bytes of a copy, because an fsync of the WAL may have to wait for them.
-const syncEveryBytes = 16 << 20
-
 var errNoSpace = errors.New("not enough free disk space")
 
 // FreeBytes returns the space that this process can still use on the disk that holds dir.

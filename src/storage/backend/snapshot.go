@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/damage"
+	"quoin.dev/storage/internal/pace"
 )
 
 // Snapshot reads a consistent copy of the file, as of the last flush.
@@ -33,7 +34,9 @@ type Snapshot struct {
 	opened       time.Time
 	size         int64
 	applied      Applied
-	spillAtBytes int64 // file size above which the snapshot spills
+	spillAtBytes int64       // file size above which the snapshot spills
+	pacer        *pace.Pacer // of Read
+	nextRead     time.Time   // the end of its pause, which the caller may spend on sending
 
 	spillOnce sync.Once // starts the spill
 	end       sync.Once
@@ -50,9 +53,12 @@ type Snapshot struct {
 // minSnapshotSlack is how much a small file may grow before a Snapshot spills. A large file may grow by an eighth.
 const minSnapshotSlack = 64 << 20
 
-// Snapshot flushes and then opens a snapshot of the file. The caller must close it.
+// Snapshot flushes the committed batches and then opens a snapshot of the file. The caller must close it.
 func (b *Backend) Snapshot() (*Snapshot, error) {
-	v, err := b.flushed()
+	if err := b.FlushBatches(); err != nil {
+		return nil, err
+	}
+	v, err := b.fileView()
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +73,7 @@ func (b *Backend) snapshotOf(v *View) (*Snapshot, error) {
 		return nil, cmp.Or(v.Err(), corruptError(b.o.Path, err))
 	}
 	s := &Snapshot{b: b, opened: time.Now(), tx: v.tx, size: v.tx.tx.Size(), applied: applied} // takes over the view's reference
+	s.pacer = pace.New(b.clientLoad)
 	s.spillAtBytes = s.size + b.o.SnapshotSlackBytes
 	if b.o.SnapshotSlackBytes == 0 {
 		s.spillAtBytes = s.size + max(s.size/8, minSnapshotSlack)
@@ -102,6 +109,14 @@ func (s *Snapshot) Get(bucket Bucket, key []byte) []byte {
 
 // Read implements io.Reader: a whole database file.
 func (s *Snapshot) Read(p []byte) (int, error) {
+	time.Sleep(time.Until(s.nextRead))
+	begun := time.Now()
+	n, err := s.read(p)
+	s.nextRead = time.Now().Add(s.pacer.Pause(begun))
+	return n, err
+}
+
+func (s *Snapshot) read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -206,13 +221,18 @@ func (s *Snapshot) copyRest(file io.ReaderAt, from int64) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	for at := from; at < s.size && err == nil; at += syncEveryBytes {
+	// The file grows until the spill ends, and a remap may be waiting for it. So it takes short steps, but does not pause.
+	pacer := pace.New(s.b.clientLoad)
+	for at := from; at < s.size && err == nil; {
 		if s.isClosed() {
 			return nil, s.b.removeUnnamed(spillFile)
 		}
-		if _, err = io.Copy(spillFile, io.NewSectionReader(file, at, min(syncEveryBytes, s.size-at))); err == nil {
+		begun, step := time.Now(), min(pacer.StepBytes(), s.size-at)
+		if _, err = io.Copy(spillFile, io.NewSectionReader(file, at, step)); err == nil {
 			err = spillFile.Sync()
 		}
+		pacer.Synced(time.Since(begun))
+		at += step
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.b.removeUnnamed(spillFile))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 
@@ -13,9 +14,9 @@ import (
 )
 
 // write writes j in one bbolt transaction. was is the file's current consistent index. It postpones the deletions beyond
-// maxRewrittenBytes.
-func write(db *database, j *job, was Applied, maxRewrittenBytes int64) (bbolt.TxStats, error) {
-	return db.update(func(w *writer) error { return w.fill(j, was, maxRewrittenBytes) })
+// the budget.
+func write(db *database, j *job, was Applied, allowed budget) (bbolt.TxStats, error) {
+	return db.update(func(w *writer) error { return w.fill(j, was, allowed) })
 }
 
 // A writer changes the buckets in one transaction. It verifies the pages that bbolt is going to read.
@@ -23,7 +24,24 @@ type writer struct {
 	tx      *bbolt.Tx
 	pages   boltfile.File
 	buckets []boltfile.Bucket // as they were before the transaction
+
+	// leafBytes is a generous estimate of the leaves that the transaction writes, and maxLeafBytes that of the largest.
+	leafBytes, maxLeafBytes int64
 }
+
+// expectLeaf records that a leaf may be rewritten.
+func (w *writer) expectLeaf(bytes int64) {
+	w.leafBytes, w.maxLeafBytes = w.leafBytes+bytes, max(w.maxLeafBytes, bytes)
+}
+
+// put sets a row. Its size counts twice: pages may be half empty, and a leaf has at least two rows.
+func (w *writer) put(in *bbolt.Bucket, key, value []byte) error {
+	w.expectLeaf(2 * int64(len(key)+len(value)+rowOverheadBytes))
+	return in.Put(key, value)
+}
+
+// spareNodes allows for the nodes that only the commit changes, such as the list of buckets.
+const spareNodes = 8
 
 // update runs a write transaction.
 func (db *database) update(change func(*writer) error) (bbolt.TxStats, error) {
@@ -33,7 +51,15 @@ func (db *database) update(change func(*writer) error) (bbolt.TxStats, error) {
 		if err != nil {
 			return err
 		}
-		return change(&writer{tx, pages, buckets})
+		w := &writer{tx: tx, pages: pages, buckets: buckets}
+		if err := change(w); err != nil {
+			return err
+		}
+		if db.NoFreelistSync { // otherwise it is an unfinished copy, which has few free pages
+			stats := tx.Stats()
+			db.pages.Gather(w.leafBytes+(stats.GetNodeCount()+spareNodes)*int64(pages.PageBytes()), w.maxLeafBytes)
+		}
+		return nil
 	})
 }
 
@@ -42,7 +68,7 @@ var afterAllKeys = [][]byte{bytes.Repeat([]byte{0xff}, TombstoneKeyBytes)}
 
 // open returns a bucket in which the given keys, which must be sorted, may be set or deleted. It creates a missing bucket.
 func (w *writer) open(name []byte, keys [][]byte, deletes bool) (*bbolt.Bucket, error) {
-	if err := w.pages.Guard(findBucket(w.buckets, name), keys, deletes); err != nil {
+	if err := w.pages.Guard(findBucket(w.buckets, name), keys, deletes, w.expectLeaf); err != nil {
 		return nil, err
 	}
 	in, err := w.tx.CreateBucketIfNotExists(name)
@@ -55,7 +81,7 @@ func (w *writer) open(name []byte, keys [][]byte, deletes bool) (*bbolt.Bucket, 
 	return in, nil
 }
 
-func (w *writer) fill(j *job, was Applied, maxRewrittenBytes int64) error {
+func (w *writer) fill(j *job, was Applied, allowed budget) error {
 	if err := w.writeKeys(&j.gen.keys); err != nil {
 		return err
 	}
@@ -64,7 +90,7 @@ func (w *writer) fill(j *job, was Applied, maxRewrittenBytes int64) error {
 			return fmt.Errorf("bucket %s: %w", bucketNames[i], err)
 		}
 	}
-	if err := w.writeDeferred(j, maxRewrittenBytes); err != nil {
+	if err := w.writeDeferred(j, allowed); err != nil {
 		return err
 	}
 	return w.writeApplied(was, j.applied)
@@ -82,7 +108,7 @@ func (w *writer) writeKeys(rows *keyPrefix) error {
 	var scratch [TombstoneKeyBytes]byte
 	for i := range rows.rows() {
 		r := rows.at(i)
-		if err := in.Put(AppendRevisionKey(scratch[:0], r.rev, r.tombstone), r.value); err != nil {
+		if err := w.put(in, AppendRevisionKey(scratch[:0], r.rev, r.tombstone), r.value); err != nil {
 			return fmt.Errorf("row %d/%d: %w", r.rev.Main, r.rev.Sub, err)
 		}
 	}
@@ -102,7 +128,7 @@ func (w *writer) writeSmall(bucket Bucket, rows []overlayRow) error {
 		if r.deleted {
 			err = in.Delete(r.key)
 		} else {
-			err = in.Put(r.key, r.value)
+			err = w.put(in, r.key, r.value)
 		}
 		if err != nil {
 			return err
@@ -111,14 +137,14 @@ func (w *writer) writeSmall(bucket Bucket, rows []overlayRow) error {
 	return nil
 }
 
-func (w *writer) writeDeferred(j *job, maxRewrittenBytes int64) error {
+func (w *writer) writeDeferred(j *job, allowed budget) error {
 	for i, l := range j.deferredOps {
 		var err error
 		var done int
 		if l.key != nil {
 			err = w.writeSmall(l.bucket, []overlayRow{{key: l.key, value: l.value}})
 		} else {
-			done, err = w.deleteRows(l.bucket, l.deletes, &maxRewrittenBytes)
+			done, err = w.deleteRows(l.bucket, l.deletes, &allowed)
 		}
 		if err != nil {
 			return fmt.Errorf("bucket %s: %w", bucketNames[l.bucket], err)
@@ -132,11 +158,28 @@ func (w *writer) writeDeferred(j *job, maxRewrittenBytes int64) error {
 	return nil
 }
 
-// deleteRows removes rows in key order, which touches each page once. A revision's tombstone sorts right after it. It subtracts
-// an estimate of the rewritten pages from budgetBytes, stops when that is used up, and returns the number of keys that it has handled.
-func (w *writer) deleteRows(bucket Bucket, keys [][]byte, budgetBytes *int64) (done int, err error) {
+// A budget bounds the deletions of one transaction.
+type budget struct {
+	stepBytes int64 // what they should cost
+	// owedBytes of rows are deleted even beyond stepBytes. That keeps a compaction ahead of the writes on a disk that is always busy.
+	owedBytes int64
+	// limitBytes bounds the cost in any case, because bbolt holds all rewritten pages in memory.
+	limitBytes int64
+
+	costBytes int64 // so far
+}
+
+var unlimited = budget{stepBytes: math.MaxInt64, limitBytes: math.MaxInt64}
+
+func (b *budget) spent() bool {
+	return b.costBytes >= b.limitBytes || b.costBytes >= b.stepBytes && b.owedBytes <= 0
+}
+
+// deleteRows removes rows in key order, which touches each page once. A revision's tombstone sorts right after it. It stops when
+// the budget is spent, and returns the number of keys that it has handled.
+func (w *writer) deleteRows(bucket Bucket, keys [][]byte, allowed *budget) (done int, err error) {
 	sort.Slice(keys, func(i, j int) bool { return bytes.Compare(keys[i], keys[j]) < 0 })
-	in, err := w.open(bucketNames[bucket], keys, true)
+	in, err := w.open(bucketNames[bucket], nil, true)
 	if err != nil {
 		return 0, err
 	}
@@ -146,27 +189,42 @@ func (w *writer) deleteRows(bucket Bucket, keys [][]byte, budgetBytes *int64) (d
 	c := in.Cursor()
 	var row, value []byte // at the cursor
 	for i, key := range keys {
-		if *budgetBytes <= 0 {
+		if allowed.spent() {
 			return i, nil
 		}
+		if i%guardKeys == 0 {
+			if _, err := w.open(bucketNames[bucket], keys[i:min(i+guardKeys, len(keys))], true); err != nil {
+				return i, err
+			}
+		}
 		if !matches(row, key) {
-			if row, _ = c.Seek(key); !matches(row, key) {
+			if row, value = c.Seek(key); !matches(row, key) {
 				continue
 			}
 		}
 		if err := c.Delete(); err != nil {
 			return i, err
 		}
+		w.leafBytes -= int64(len(value))
+		deletedBytes := int64(len(value)) + rowOverheadBytes
+		allowed.owedBytes -= deletedBytes
+		allowed.costBytes += deletedBytes / readsPerWrite
 		// A row that stays after a run of deletions stands for its page.
 		if row, value = c.Seek(key); i+1 == len(keys) || !matches(row, keys[i+1]) {
-			*budgetBytes -= int64(len(value)) + rewrittenPageBytes
+			allowed.costBytes += int64(len(value)) + rewrittenPageBytes
 		}
 	}
 	return len(keys), nil
 }
 
-// rewrittenPageBytes estimates the memory that it takes to rewrite a page of small rows.
-const rewrittenPageBytes = 4 << 10
+const (
+	// rewrittenPageBytes estimates the cost of rewriting a page of small rows.
+	rewrittenPageBytes = 4 << 10
+	// readsPerWrite is how much cheaper a page is that is only verified and freed.
+	readsPerWrite = 16
+	// guardKeys is how many deletions have their pages verified at once. Those that are postponed are verified again.
+	guardKeys = 128
+)
 
 // writeApplied writes the consistent index rows that changed.
 func (w *writer) writeApplied(was, a Applied) error {

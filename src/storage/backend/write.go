@@ -1,6 +1,9 @@
 package backend
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // Put sets a row. The backend owns key and value from now on. Rows of the Key bucket have to come in ascending order.
 // Views opened from now on see the change; the file gets it with the batch that the next Commit closes.
@@ -74,10 +77,14 @@ func (b *Backend) Commit(a Applied) {
 	}
 	b.openOps = 0
 	b.commits++
+	if b.active.keys.rows > b.committed.keys {
+		b.noteKeys(time.Now())
+	}
 	b.committed = b.active.mark()
 	b.wake()
 	for b.active.bytes+b.flushingBytes > b.o.PendingBytes && b.err == nil && !b.closed {
-		signal(b.urgent)
+		b.wantedCommits = b.commits
+		b.wake()
 		b.progress.Wait()
 	}
 }
@@ -89,14 +96,6 @@ func (b *Backend) CommitNewLog(a Applied) {
 	b.applied = Applied{}
 	b.mu.Unlock()
 	b.Commit(a)
-}
-
-// wake signals the flusher. It requests an immediate flush if much is pending or a caller is waiting. The caller holds mu.
-func (b *Backend) wake() {
-	signal(b.kick)
-	if b.waiters > 0 || b.committed.bytes >= b.o.PendingBytes/2 || b.committed.ops() >= b.o.BatchLimit {
-		signal(b.urgent)
-	}
 }
 
 func (m *mark) ops() int {
@@ -153,7 +152,7 @@ func (b *Backend) addDeferred(l deferredOp) {
 	b.deferredSeq++
 	l.seq = b.deferredSeq
 	b.deferredOps = append(b.deferredOps, l)
-	signal(b.kick)
+	b.wake()
 }
 
 // PendingDeletes is the number of rows that DeleteLater has not removed yet: callers bound it by waiting.
@@ -179,6 +178,13 @@ func (b *Backend) Flush() error {
 	return b.await(b.commits, due)
 }
 
+// FlushBatches is like Flush, but does not wait for DeleteLater and PutLater, which may take as long as a compaction.
+func (b *Backend) FlushBatches() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.await(b.commits, 0)
+}
+
 // FlushLater returns when every DeleteLater and PutLater so far is in the file. It waits for the Commit of the batch
 // that was open when they were called, so the writer goroutine must not call it.
 func (b *Backend) FlushLater() error {
@@ -189,8 +195,8 @@ func (b *Backend) FlushLater() error {
 
 // await waits until the given batch and deferred operation are flushed. The caller holds mu.
 func (b *Backend) await(commits, deferredSeq uint64) error {
-	b.waiters++
-	defer func() { b.waiters-- }()
+	b.wantedCommits, b.wantedSeq = max(b.wantedCommits, commits), max(b.wantedSeq, deferredSeq)
+	b.wake()
 	for b.flushedCommits < commits || b.flushedDeferredSeq < deferredSeq {
 		switch {
 		case b.err != nil:
@@ -200,8 +206,6 @@ func (b *Backend) await(commits, deferredSeq uint64) error {
 		case b.closed:
 			return ErrClosed
 		}
-		signal(b.urgent)
-		signal(b.kick)
 		b.progress.Wait()
 	}
 	return b.err

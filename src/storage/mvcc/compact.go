@@ -289,7 +289,7 @@ func (c *compactor) forgetDeleted() {
 // maxPendingDeletes bounds the deletions that wait for a slow disk.
 const maxPendingDeletes = 100_000
 
-// deleteRows passes rows to the backend in batches with pauses between them, so that it does not monopolize the disk (etcd#13777).
+// deleteRows passes rows to the backend at the configured rate. The backend deletes them as fast as the disk allows.
 func (c *compactor) deleteRows(rows sortedRevs) error {
 	if len(rows) == 0 {
 		return nil
@@ -298,7 +298,7 @@ func (c *compactor) deleteRows(rows sortedRevs) error {
 		begun := time.Now()
 		c.s.b.DeleteLater(backend.Key, rowKeys(batch)...)
 		c.s.o.Meter.RowsPause.Since(begun)
-		if err := c.pauseAfterBatch(len(batch)); err != nil {
+		if err := c.pause(c.s.o.CompactionPause); err != nil {
 			return err
 		}
 		for c.s.b.PendingDeletes() >= maxPendingDeletes {
@@ -309,32 +309,6 @@ func (c *compactor) deleteRows(rows sortedRevs) error {
 	}
 	go c.forgetDeleted()
 	return nil
-}
-
-// The cost of deleting a row grows with its size, since its pages are verified and its neighbors rewritten.
-const (
-	deleteBytesPerSecond = 32 << 20
-	maxBatchPause        = 100 * time.Millisecond
-	minDeletesPerWrite   = 3
-)
-
-// pauseAfterBatch waits for CompactionPause, and repeats that while extendsPause says so.
-func (c *compactor) pauseAfterBatch(rows int) error {
-	begun, before, m := time.Now(), c.s.current.Load(), c.s.o.Meter
-	rowBytes := m.PutBytes.Load() / max(m.Puts.Load(), 1) // an estimate, from the writes since the start
-	for {
-		err := c.pause(c.s.o.CompactionPause)
-		if err != nil || !extendsPause(int64(rows), int64(rowBytes), c.s.current.Load()-before, time.Since(begun)) {
-			return err
-		}
-	}
-}
-
-// extendsPause limits deletions to deleteBytesPerSecond while the store is being written, as long as they stay well ahead of the
-// writes. written counts the revisions since the batch.
-func extendsPause(rows, rowBytes, written int64, paused time.Duration) bool {
-	needed := time.Duration(rows*rowBytes) * (time.Second / deleteBytesPerSecond)
-	return written > 0 && written*minDeletesPerWrite < rows && paused < min(needed, maxBatchPause)
 }
 
 // rowKeys returns the row keys of revs. They share one buffer.

@@ -14,7 +14,8 @@ import (
 )
 
 // TestBoltVersion fails when bbolt changes. Before you update the version here, compare its page and meta formats with this package, and
-// check that Tx.Commit still writes whole pages through DB.ops.writeAt, the meta page last and with zero padding.
+// check that Tx.Commit still writes whole pages through DB.ops.writeAt, the meta page last and with zero padding. Also check what
+// freeSpans assumes about the freelist.
 func TestBoltVersion(t *testing.T) {
 	const reviewed = "v1.5.1"
 	if info, ok := debug.ReadBuildInfo(); ok {

@@ -28,12 +28,14 @@ type DB struct {
 	mu         sync.Mutex // held during Update; guards the fields below
 	next       *State
 	referenced map[uint64]bool // by the pages that the transaction has written
+	spans      *freeSpans      // bbolt's, or nil
+	hidden     freeSpans       // from bbolt, during this transaction
 	err        error           // of an earlier Update, after which bbolt's memory may not match the file
 }
 
 // Attach takes over a database that bbolt has just opened. file is bbolt's handle, and s its latest transaction.
 func Attach(bolt *bbolt.DB, file *os.File, s *State) (*DB, error) {
-	db := &DB{bolt: bolt, file: file}
+	db := &DB{bolt: bolt, file: file, spans: findFreeSpans(bolt)}
 	db.state.Store(s)
 	var writeAt reflect.Value
 	if ops := reflect.ValueOf(bolt).Elem().FieldByName("ops"); ops.Kind() == reflect.Struct {
@@ -108,6 +110,7 @@ func (db *DB) Update(change func(*bbolt.Tx) error) (stats bbolt.TxStats, err err
 		if p := recover(); p != nil {
 			err = Damaged(0, "bbolt cannot read it: %v", p)
 		}
+		db.unhide()
 		if db.next, db.referenced, db.err = nil, nil, err; err != nil {
 			_ = tx.Rollback() // fails only when Commit has closed the transaction already
 		}
@@ -179,20 +182,24 @@ func (db *DB) freeReplaced() error {
 
 // Guard verifies the branches and leaf headers that bbolt reads when it changes some keys of a bucket, which must be sorted. A deletion
 // may merge a page with its neighbors, so it verifies those too. Update would notice their damage anyway, but only after bbolt has used
-// them: a wrong pointer or length can exhaust its stack or memory.
-func (f File) Guard(b Bucket, keys [][]byte, deletes bool) error {
+// them: a wrong pointer or length can exhaust its stack or memory. It passes the size of each of those leaves to visit.
+func (f File) Guard(b Bucket, keys [][]byte, deletes bool, visit func(leafBytes int64)) error {
 	if b.root == 0 || len(keys) == 0 {
 		return nil
 	}
 	r := f.newReader()
 	defer r.release()
-	return r.guard(b.root, 0, keys, deletes)
+	return r.guard(b.root, 0, keys, deletes, visit)
 }
 
-func (r *reader) guard(id uint64, depth int, keys [][]byte, deletes bool) error {
+func (r *reader) guard(id uint64, depth int, keys [][]byte, deletes bool, visit func(leafBytes int64)) error {
 	p, err := r.fetch(depth, id, 1, 1)
-	if err != nil || p.kind() == leafPage {
+	if err != nil {
 		return err
+	}
+	if p.kind() == leafPage {
+		visit(r.offset(p.overflow() + 1))
+		return nil
 	}
 	if p, err = r.load(depth, id, 1); err != nil {
 		return err
@@ -205,10 +212,10 @@ func (r *reader) guard(id uint64, depth int, keys [][]byte, deletes bool) error 
 				n++
 			}
 		}
-		err := r.guard(p.child(i), depth+1, keys[:n], deletes)
+		err := r.guard(p.child(i), depth+1, keys[:n], deletes, visit)
 		for j := max(i-1, done+1); deletes && err == nil && j < min(i+2, p.count()); j++ {
 			if done = j; j != i {
-				err = r.guard(p.child(j), depth+1, nil, false)
+				err = r.guard(p.child(j), depth+1, nil, false, visit)
 			}
 		}
 		if err != nil {

@@ -109,7 +109,7 @@ func TestUpdateNeverSealsDamage(t *testing.T) {
 		_, err := db.Update(func(tx *bbolt.Tx) error {
 			buckets, err := db.File().Buckets()
 			if err == nil && guarded {
-				err = db.File().Guard(buckets[0], keys, true)
+				err = db.File().Guard(buckets[0], keys, true, func(int64) {})
 			}
 			for i := 0; i < len(keys) && err == nil; i++ {
 				err = tx.Bucket(keyBucket).Delete(keys[i])

@@ -1,0 +1,176 @@
+package backend
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"quoin.dev/storage/internal/pace"
+)
+
+/*
+When the flusher runs
+
+A transaction costs two syncs and a path of pages, however little it holds. The WAL has made its contents durable already, so a
+flush only bounds memory, the replay after a crash, and what a copy of the file lacks. The flusher waits, from the first pending
+change or the end of the last flush, for the shortest delay that applies:
+
+	none           a caller waits, or the table has reached BatchLimit or half of PendingBytes
+	a pause        the last flush has left deletions; see package pace
+	BatchInterval  anything else that is pending, except:
+	LazyInterval   a few keys and leases
+
+So LazyInterval only removes flushes, and changes nothing under heavy load. It does not apply to members, users, alarms, versions
+and compactions, which tools read from the file alone. Nor does it apply to the first keys after a start or a long pause: someone
+who writes a few keys and then inspects the file expects to find them.
+*/
+
+const (
+	// lazyBytes and lazyEntries bound what may wait for LazyInterval. A small disk writes that much in about 10 ms, and replaying it
+	// takes less.
+	lazyBytes, lazyEntries = 256 << 10, 500
+	// After longPause without new keys, LazyInterval is suspended for eagerPeriod.
+	longPause, eagerPeriod = time.Minute, time.Second
+	// hurryPercent is the share of QuotaBytes in use from which writes lose more by waiting for space than for the disk.
+	hurryPercent = 85
+
+	never = time.Duration(math.MaxInt64)
+)
+
+// schedule is the state that decides when to flush. Backend.mu guards it.
+type schedule struct {
+	planned       time.Duration // the delay that the flusher knows about
+	wantedCommits uint64        // a caller waits for this batch
+	wantedSeq     uint64        // and for this deferred operation
+
+	unfinished bool          // the last flush has postponed deletions; only the flusher writes it
+	pause      time.Duration // before the flush that continues them
+
+	lastKeyAt, eagerUntil time.Time
+	eagerCommits          uint64 // the last batch with keys before eagerUntil
+}
+
+// noteKeys records that the batch that was just committed has keys. The caller holds mu.
+func (b *Backend) noteKeys(now time.Time) {
+	if now.Sub(b.lastKeyAt) >= longPause {
+		b.eagerUntil = now.Add(eagerPeriod)
+	}
+	if b.lastKeyAt = now; now.Before(b.eagerUntil) {
+		b.eagerCommits = b.commits
+	}
+}
+
+// delay returns how long the pending work may wait. The caller holds mu.
+func (b *Backend) delay() time.Duration {
+	d := never
+	switch {
+	case b.swapping != nil:
+		return 0
+	case b.commits == b.flushedCommits:
+	case b.wantedCommits > b.flushedCommits, b.committed.bytes >= b.o.PendingBytes/2, b.committed.ops() >= b.o.BatchLimit:
+		return 0
+	case b.mayBeLazy():
+		d = max(b.o.LazyInterval, b.o.BatchInterval)
+	default:
+		d = b.o.BatchInterval
+	}
+	switch {
+	case len(b.deferredOps) == 0 || b.deferredOps[0].after > b.commits:
+		return d
+	case b.unfinished:
+		return min(d, b.pause)
+	case b.wantedSeq > b.flushedDeferredSeq:
+		return 0
+	}
+	return b.o.BatchInterval
+}
+
+func (b *Backend) mayBeLazy() bool {
+	m := &b.committed
+	return m.bytes < lazyBytes && b.applied.Index-b.flushedApplied.Index < lazyEntries && b.eagerCommits <= b.flushedCommits &&
+		m.ops() == m.keys+int(m.small[Lease]) && b.applied.ConfState == b.flushedApplied.ConfState
+}
+
+// wake signals the flusher if it must run sooner than it has planned. The caller holds mu.
+func (b *Backend) wake() {
+	if d := b.delay(); d < b.planned {
+		b.planned = d
+		signal(b.kick)
+	}
+}
+
+// awaitDue waits until a flush is due. It returns false if the backend is closed first.
+func (b *Backend) awaitDue() bool {
+	var since time.Time
+	for {
+		b.mu.Lock()
+		d := b.delay()
+		b.planned = d
+		b.mu.Unlock()
+		var due <-chan time.Time
+		if d != never {
+			if since.IsZero() {
+				since = time.Now()
+			}
+			due = time.After(d - time.Since(since))
+		}
+		select {
+		case <-due:
+			return true
+		case <-b.kick:
+		case <-b.stop:
+			return false
+		}
+	}
+}
+
+// clientLoad is the pace.Load of work that is never urgent.
+func (b *Backend) clientLoad() (writes uint64, urgent bool) { return b.batches(), false }
+
+// reclaimLoad is the pace.Load of work that frees space.
+func (b *Backend) reclaimLoad() (writes uint64, urgent bool) {
+	quota := b.o.QuotaBytes
+	return b.batches(), quota > 0 && (b.SizeInUseAhead() >= quota/100*hurryPercent || b.Size() >= quota)
+}
+
+// deletionBudget returns how much a flush may delete. It runs on the flusher.
+func (b *Backend) deletionBudget(j job) budget {
+	if len(j.deferredOps) == 0 {
+		return budget{}
+	}
+	if b.deletions == nil || b.deletions.Stale() {
+		b.deletions = pace.New(b.reclaimLoad)
+	}
+	return budget{stepBytes: b.deletions.StepBytes(), owedBytes: 2 * b.flushingBytes, limitBytes: b.o.PendingBytes}
+}
+
+// paceDeletions sets the pause after a flush. It runs on the flusher.
+func (b *Backend) paceDeletions(j job, begun time.Time) {
+	if len(j.deferredOps) == 0 {
+		return
+	}
+	took := time.Since(begun)
+	if b.unfinished {
+		b.deletions.Synced(took)
+	}
+	// Only half of the transaction counts as background work, since it also flushes the clients' writes.
+	pause := b.deletions.Pause(begun.Add(took / 2))
+	b.mu.Lock()
+	b.pause = pause
+	b.mu.Unlock()
+}
+
+// sleep pauses background work. Errors: ErrClosed and that of ctx.
+func (b *Backend) sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return ctx.Err()
+	}
+	select {
+	case <-time.After(d):
+		return nil
+	case <-b.stop:
+		return ErrClosed
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
