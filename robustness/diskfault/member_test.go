@@ -244,7 +244,7 @@ func TestMemberKeepsWhatItAcknowledgedAfterAFailedSync(t *testing.T) {
 			t.Parallel()
 			d, mountpoint, _ := mount(t, Options{})
 			rng := rand.New(rand.NewPCG(1, 1))
-			m := newMember(t, filepath.Join(mountpoint, "m"), "--snapshot-count=100")
+			m := newMember(t, filepath.Join(mountpoint, "m"), "--snapshot-count=100", "--backend-batch-interval=100ms")
 			l := &load{member: m, acked: map[string]bool{}}
 			must(t, startMember(m))
 			for range repeats(1) {

@@ -149,7 +149,7 @@ func drawFlags(r *rand.Rand, s Setup) []string {
 		fmt.Sprint("--snapshot-count=", pick(r, 7, 30, 100, 10_000)),
 		fmt.Sprint("--snapshot-catchup-entries=", pick(r, 1, 5, 50)),
 		fmt.Sprint("--backend-batch-limit=", pick(r, 5, 50, 10_000)),
-		fmt.Sprint("--backend-batch-interval=", pick(r, "50ms", "300ms", "2s")),
+		fmt.Sprint("--backend-batch-interval=", pick(r, "0s", "0s", "50ms", "300ms", "2s")),
 		fmt.Sprint("--compaction-batch-limit=", pick(r, 3, 1000)),
 		fmt.Sprint("--compaction-sleep-interval=", pick(r, "10ms", "300ms")),
 		fmt.Sprint("--max-apply-lag=", pick(r, 8, 5000)),

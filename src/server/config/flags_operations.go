@@ -48,7 +48,7 @@ func registerTuning(r *registrar, c *Config) {
 	r.value(&c.Features, "feature-gates", `Feature gates to set, as "Name=true,Name=false".`)
 	r.str(&c.Storage.FreelistType, "backend-bbolt-freelist-type", "", "bbolt freelist type: array or map.")
 	r.duration(&c.Storage.BatchInterval, "backend-batch-interval", 0,
-		"Maximum time before applied writes are committed to the database. 0 means 100ms.")
+		"Maximum time before applied writes are committed to the database. 0 means 100ms, or 5s under a light load.")
 	r.int(&c.Storage.BatchLimit, "backend-batch-limit", 0, "Maximum operations per database commit. 0 means 10000.")
 	r.uint(&c.Storage.DefragThresholdMiB, "bootstrap-defrag-threshold-megabytes", 0,
 		"Defragment at startup if this would free at least this many MiB. 0 disables it.")

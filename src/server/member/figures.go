@@ -107,7 +107,7 @@ func stateFigures(s *apply.State, b *backend.Backend) *StateFigures {
 	f := &StateFigures{
 		ClusterVersion: s.Members.Version(), AuthRevision: s.Auth.View().Revision(), Members: s.Members.Members(),
 		Alarms: map[uint64][]string{}, Revision: s.KV.Revision(), CompactRevision: s.KV.CompactRevision(), Keys: s.KV.Keys(),
-		Leases: s.Leases.Len(), IndexBytes: s.KV.IndexBytes(), DBSize: b.Size(), DBSizeInUse: b.SizeInUse(), Pending: b.Pending(),
+		Leases: s.Leases.Len(), IndexBytes: s.KV.IndexBytes(), DBSize: b.SizeAhead(), DBSizeInUse: b.SizeInUseAhead(), Pending: b.Pending(),
 		OpenReads: b.OpenReads(), Defragmenting: b.Defragmenting(), Compacting: s.KV.Compacting(),
 	}
 	for _, a := range s.Alarms.List(pb.AlarmType_NONE) {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -28,6 +29,9 @@ import (
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/schema"
 )
+
+// lazyInterval is how far the database may lag behind the WAL under a light load, unless --backend-batch-interval is set.
+const lazyInterval = 5 * time.Second
 
 // Deps are the dependencies of a Store. Clock, Auth and Watches outlive a swap and are attached to each new state.
 type Deps struct {
@@ -98,6 +102,8 @@ func (s *Store) open(loaded *mvcc.Loaded) error {
 		Path:          s.Path(),
 		Verified:      verified,
 		BatchInterval: s.Config.Storage.BatchInterval,
+		LazyInterval:  cmp.Or(s.Config.Storage.BatchInterval, lazyInterval),
+		QuotaBytes:    s.Config.Storage.Quota(),
 		BatchLimit:    s.Config.Storage.BatchLimit,
 		PendingBytes:  s.PendingBytes,
 		FreelistArray: s.Config.Storage.FreelistType == "array",
@@ -230,11 +236,11 @@ func (s *Store) SizeAhead() int64 {
 	return b.SizeAhead()
 }
 
-// Flush makes everything that was applied durable in the database.
+// Flush makes everything that was applied durable in the database. It does not wait for a compaction.
 func (s *Store) Flush() error {
 	s.stateMu.RLock()
 	defer s.stateMu.RUnlock()
-	return s.backend.Flush()
+	return s.backend.FlushBatches()
 }
 
 // Revision returns the current revision. Error: errs.ErrStopped.
