@@ -27,6 +27,8 @@ const (
 	retryInterval = time.Second
 	// maxWaiting bounds the writes that wait for space. The clients' memory budget bounds their size.
 	maxWaiting = 16_384
+	// smallBytes is the highest cost of a write that may overtake larger ones.
+	smallBytes = 4 << 10
 )
 
 var (
@@ -70,6 +72,7 @@ type Quota struct {
 	fileLimitBytes atomic.Int64
 	watermarkBytes atomic.Int64
 	waiting        atomic.Int64
+	waitingLarge   atomic.Int64  // those above smallBytes
 	demanded       chan struct{} // capacity 1
 	exceeded       chan struct{} // capacity 1
 
@@ -108,13 +111,21 @@ func (q *Quota) SetWatermark(bytes int64) { q.watermarkBytes.Store(bytes) }
 // Waiting returns the number of writes that wait for space.
 func (q *Quota) Waiting() int64 { return q.waiting.Load() }
 
-func (q *Quota) fits(db Database, cost int64) bool {
-	return q.o.LimitBytes == 0 || cost == 0 || db.SizeInUseAhead()+cost < q.o.LimitBytes && db.SizeAhead()+cost < q.fileLimitBytes.Load()
+func (q *Quota) fits(db Database, cost int64) bool { return cost == 0 || q.hasRoom(db, cost) }
+
+func (q *Quota) hasRoom(db Database, bytes int64) bool {
+	return q.o.LimitBytes == 0 || db.SizeInUseAhead()+bytes < q.o.LimitBytes && db.SizeAhead()+bytes < q.fileLimitBytes.Load()
+}
+
+// overtakes reports whether a small write may exceed the limits, by up to 1%, while large ones wait. Large writes that are admitted
+// together overshoot the quota. Without this, they would block every client's leader election and heartbeats for as long as they wait.
+func (q *Quota) overtakes(db Database, cost int64) bool {
+	return cost <= smallBytes && q.waitingLarge.Load() > 0 && q.hasRoom(db, cost-q.o.LimitBytes/100)
 }
 
 // Check returns ErrMustWait if a request does not fit. A compaction claim always passes, because it leads to free space.
 func (q *Quota) Check(r *pb.InternalRaftRequest) error {
-	if q.fits(q.o.Database(), int64(apply.Cost(r))) || IsCompactionClaim(r) {
+	if db, cost := q.o.Database(), int64(apply.Cost(r)); q.fits(db, cost) || q.overtakes(db, cost) || IsCompactionClaim(r) {
 		return nil
 	}
 	return ErrMustWait
@@ -127,6 +138,10 @@ func (q *Quota) Await(ctx context.Context, r *pb.InternalRaftRequest) error {
 		return ErrTooManyWaiting
 	}
 	cost := int64(apply.Cost(r))
+	if cost > smallBytes {
+		q.waitingLarge.Add(1)
+		defer q.waitingLarge.Add(-1)
+	}
 	for full := false; !q.fits(q.o.Database(), cost); {
 		if full {
 			return apply.ErrNoSpace
