@@ -16,8 +16,10 @@ const urgentTurnInterval = 25 * time.Millisecond
 
 // Delays, in units of Options.Interval.
 const (
-	// settleDelay is how long much of the file must stay free. Writes may be about to reuse it.
+	// settleDelay is how long the write rate is measured before a routine defragmentation.
 	settleDelay = 10
+	// reuseHorizon is how long writes get to reuse free pages: two of Kubernetes' compaction periods.
+	reuseHorizon = 600
 	// maxCompactionWait bounds the wait for a compaction, which frees more pages. Compactions may follow each other without a gap.
 	maxCompactionWait = 30
 	// maxUrgentWait is how long a member at its quota waits for its turn. The disk of the member that has the turn may be stalled.
@@ -53,6 +55,8 @@ func (m *Manager) defragWorks() {
 type defragmenter struct {
 	*Manager
 	wantedSince              time.Time // zero while none is needed
+	sampledAt                time.Time // the start of the current measurement of the write rate
+	sampledBytes             int64     // store.Usage.WrittenBytes at that time
 	pausedUntil              time.Time
 	pauses, retries, futiles backoff
 }
@@ -76,22 +80,37 @@ func (d *defragmenter) run() {
 // due returns the urgency of a defragmentation, or unneeded if it should not start yet.
 func (d *defragmenter) due(now time.Time) urgency {
 	u := d.Store.Usage()
-	level := d.situation(u, now).defragUrgency()
+	s := d.situation(u, now)
+	level := s.defragUrgency()
 	if level == unneeded {
 		d.wantedSince = time.Time{}
 		return unneeded
 	}
 	if d.wantedSince.IsZero() {
-		d.wantedSince = now
+		d.wantedSince, d.sampledAt, d.sampledBytes = now, now, u.WrittenBytes
 	}
 	switch waited := now.Sub(d.wantedSince); {
 	case d.requested.Load(),
 		u.Compacting && waited < maxCompactionWait*d.o.Interval,
 		level < urgent && now.Before(d.pausedUntil),
-		level == routine && waited < settleDelay*d.o.Interval:
+		level < urgent && !s.fileIsAtQuota() && waited < reuseHorizon*d.o.Interval && !d.staysNeeded(s, u, now):
 		return unneeded
 	}
 	return level
+}
+
+// staysNeeded reports whether a defragmentation will still be needed after reuseHorizon, at the recent write rate. If not, it starts a
+// new measurement.
+func (d *defragmenter) staysNeeded(s situation, u store.Usage, now time.Time) bool {
+	intervals := int64(now.Sub(d.sampledAt) / d.o.Interval)
+	if intervals == 0 || intervals < settleDelay && s.defragUrgency() == routine {
+		return false
+	}
+	if s.afterReusing((u.WrittenBytes-d.sampledBytes)*reuseHorizon/intervals).defragUrgency() != unneeded {
+		return true
+	}
+	d.sampledAt, d.sampledBytes = now, u.WrittenBytes
+	return false
 }
 
 // awaitTurn waits until this member may defragment. It returns false if that is no longer due.

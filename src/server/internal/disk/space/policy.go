@@ -67,6 +67,8 @@ func (s situation) percent(n int64) int64 { return s.quotaBytes / 100 * n }
 
 func (s situation) measured() bool { return s.packedBytes > 0 }
 
+func (s situation) fileIsAtQuota() bool { return s.quotaBytes > 0 && s.fileBytes >= s.quotaBytes }
+
 func (s situation) canDefrag() bool { return s.defragments && !s.defragFails }
 
 // fits mirrors the check of package quota.
@@ -119,7 +121,7 @@ func (s situation) defragUrgency() urgency {
 	case s.defragUnblocks(), clearsAlarm:
 		return urgent
 	case worthwhile && s.fileBytes >= s.percent(nearPercent):
-		if s.alarmed || s.fileBytes >= s.quotaBytes && !s.pressed {
+		if s.alarmed || s.fileIsAtQuota() && !s.pressed {
 			return urgent
 		}
 		return soon
@@ -129,6 +131,15 @@ func (s situation) defragUrgency() urgency {
 		return routine
 	}
 	return unneeded
+}
+
+// afterReusing returns the situation once writes of that size have gone to the free pages, as far as they fit.
+func (s situation) afterReusing(bytes int64) situation {
+	bytes = min(bytes, s.fileBytes-s.usedBytes)
+	if s.usedBytes += bytes; s.measured() {
+		s.packedBytes += bytes
+	}
+	return s
 }
 
 // inPages converts a part of packedBytes to its share of the size in use.

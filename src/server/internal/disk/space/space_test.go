@@ -41,6 +41,7 @@ type member struct {
 	c *cluster
 
 	file, used, packed, history int64
+	written                     int64
 	askErr, defragErr           error
 	defrags                     int
 	roundTrip                   time.Duration // constant
@@ -142,7 +143,9 @@ func (m *member) write(t *testing.T) error {
 type fakeStore struct{ m *member }
 
 func (s fakeStore) Usage() (u store.Usage) {
-	s.m.c.locked(func() { u = store.Usage{SizeBytes: s.m.file, InUseBytes: s.m.used, Revision: s.m.used} })
+	s.m.c.locked(func() {
+		u = store.Usage{SizeBytes: s.m.file, InUseBytes: s.m.used, Revision: s.m.used, WrittenBytes: s.m.written}
+	})
 	return u
 }
 
@@ -314,4 +317,30 @@ func TestAlarmOfEtcdStays(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		w.Expect(c.raised()).To(Equal([]uint64{1}))
 	})
+}
+
+func TestSpaceThatWritesWillReuseIsKept(t *testing.T) {
+	for name, c := range map[string]struct {
+		file, bytesPerSecond int64
+		writesFor, wantAfter int // seconds
+	}{
+		"few writes":                  {testQuota / 2, 100, 1000, settleDelay},
+		"the writes stop":             {testQuota / 2, mib, 100, 100},
+		"near the quota":              {testQuota / 10 * 9, 10 * mib, 100, 100},
+		"at the quota":                {testQuota, 10 * mib, 100, 0},
+		"the space stays free anyway": {testQuota / 2, mib, 1000, reuseHorizon},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cl := newCluster(t, 1, func(m *member) { m.file = c.file })
+				time.Sleep(time.Second / 2) // between two checks
+				seconds := 0
+				for ; cl.defrags()[0] == 0 && seconds < 1000; seconds++ {
+					cl.locked(func() { cl.members[0].written = c.bytesPerSecond * int64(min(seconds, c.writesFor)) })
+					time.Sleep(time.Second)
+				}
+				NewWithT(t).Expect(seconds).To(And(BeNumerically(">=", c.wantAfter), BeNumerically("<", c.wantAfter+3*settleDelay)))
+			})
+		})
+	}
 }
