@@ -195,7 +195,7 @@ func (t *defragCopy) removeRows(ctx context.Context, p *progress) error {
 		}
 		err := t.chunk(ctx, p, t.db.Sync, func() (int, error) {
 			return 0, t.update(func(w *writer) error {
-				allowed := budget{stepBytes: t.pacer.StepBytes(), limitBytes: t.b.o.PendingBytes}
+				allowed := budget{limitBytes: min(t.pacer.StepBytes(), t.b.o.PendingBytes)}
 				done, err := w.deleteRows(Key, keys, &allowed)
 				t.unsyncedBytes += allowed.costBytes
 				rows = rows[done:]

@@ -141,7 +141,9 @@ func (b *Backend) deletionBudget(j job) budget {
 	if b.deletions == nil || b.deletions.Stale() {
 		b.deletions = pace.New(b.reclaimLoad)
 	}
-	return budget{stepBytes: b.deletions.StepBytes(), owedBytes: 2 * b.flushingBytes, limitBytes: b.o.PendingBytes}
+	// The share of the new rows keeps a compaction ahead of heavy writes: it frees four times their size in whole pages. A larger share
+	// would feed back, since a long transaction collects more rows for the next. bbolt holds all rewritten pages in memory.
+	return budget{limitBytes: min(b.deletions.StepBytes()+b.flushingBytes/4, b.o.PendingBytes)}
 }
 
 // paceDeletions sets the pause after a flush. It runs on the flusher.

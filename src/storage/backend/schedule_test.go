@@ -91,13 +91,13 @@ func TestSnapshotDoesNotWaitForDeletions(t *testing.T) {
 	})
 }
 
-func TestDeletionsOutpaceWrites(t *testing.T) {
+func TestDeletionsGrowWithWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, queued := slowDeletions(t)
-		addRows(b, 100*5000)
+		addRows(b, 4<<20)
 		check(t, b.FlushBatches())
-		if n := queued - b.PendingDeletes(); n < 190 || n > 210 {
-			t.Errorf("%d rows were deleted while the size of 100 was written", n)
+		if n := queued - b.PendingDeletes(); n < 100 || n > 150 {
+			t.Errorf("%d rows were deleted along with 4 MiB of new ones", n)
 		}
 	})
 }

@@ -158,22 +158,10 @@ func (w *writer) writeDeferred(j *job, allowed budget) error {
 	return nil
 }
 
-// A budget bounds the deletions of one transaction.
-type budget struct {
-	stepBytes int64 // what they should cost
-	// owedBytes of rows are deleted even beyond stepBytes. That keeps a compaction ahead of the writes on a disk that is always busy.
-	owedBytes int64
-	// limitBytes bounds the cost in any case, because bbolt holds all rewritten pages in memory.
-	limitBytes int64
+// A budget bounds the estimated cost of the deletions in one transaction.
+type budget struct{ costBytes, limitBytes int64 }
 
-	costBytes int64 // so far
-}
-
-var unlimited = budget{stepBytes: math.MaxInt64, limitBytes: math.MaxInt64}
-
-func (b *budget) spent() bool {
-	return b.costBytes >= b.limitBytes || b.costBytes >= b.stepBytes && b.owedBytes <= 0
-}
+var unlimited = budget{limitBytes: math.MaxInt64}
 
 // deleteRows removes rows in key order, which touches each page once. A revision's tombstone sorts right after it. It stops when
 // the budget is spent, and returns the number of keys that it has handled.
@@ -189,7 +177,7 @@ func (w *writer) deleteRows(bucket Bucket, keys [][]byte, allowed *budget) (done
 	c := in.Cursor()
 	var row, value []byte // at the cursor
 	for i, key := range keys {
-		if allowed.spent() {
+		if allowed.costBytes >= allowed.limitBytes {
 			return i, nil
 		}
 		if i%guardKeys == 0 {
@@ -206,9 +194,7 @@ func (w *writer) deleteRows(bucket Bucket, keys [][]byte, allowed *budget) (done
 			return i, err
 		}
 		w.leafBytes -= int64(len(value))
-		deletedBytes := int64(len(value)) + rowOverheadBytes
-		allowed.owedBytes -= deletedBytes
-		allowed.costBytes += deletedBytes / readsPerWrite
+		allowed.costBytes += (int64(len(value)) + rowOverheadBytes) / readsPerWrite
 		// A row that stays after a run of deletions stands for its page.
 		if row, value = c.Seek(key); i+1 == len(keys) || !matches(row, keys[i+1]) {
 			allowed.costBytes += int64(len(value)) + rewrittenPageBytes
