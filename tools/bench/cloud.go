@@ -110,7 +110,7 @@ func fillQuota(ctx context.Context, r *runner, g *group) (values, error) {
 	const valueBytes = 100_000
 	value := make([]byte, valueBytes)
 	put := func(ctx context.Context, _ int64) error {
-		_, err := other.kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", rand.Uint64()), Value: value})
+		_, err := other.kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", rand.IntN(100)), Value: value})
 		return err
 	}
 	if err := g.prepare(ctx, r, cloudQuotaBytes*4/5/valueBytes, put); err != nil {
