@@ -119,3 +119,15 @@ func TestLeaderThatCannotSyncACommitIsReplaced(t *testing.T) {
 		NewWithT(t).Eventually(g.nodes[old%3+1].Applied, "1s").Should(BeNumerically(">", index))
 	})
 }
+
+func TestUnfitSuccessorCommitsTheRemovalOfTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, old := newIdleGroup(t, 2)
+		successor := g.nodes[3-old]
+		g.disks[old].delay.Store(0)
+		index := g.proposeChange(t, old, raftpb.ConfChangeRemoveNode, old)
+		NewWithT(t).Eventually(successor.Leader, "1s", "1ms").Should(Equal(3 - old))
+		successor.SetUnfit(true)
+		NewWithT(t).Eventually(successor.Commit, "5s").Should(BeNumerically(">=", index))
+	})
+}

@@ -65,7 +65,8 @@ func (n *Node) transferIfUnfit(now time.Time) {
 	n.pace.follower.wait(now)
 	n.pace.quorum.wait(now)
 	stalled := n.blocksFollowers(now, f) || n.Outpaced(now) // blocksFollowers must see every tick
-	if !stalled && !n.unfit.Load() {
+	// An unfit leader first commits a membership change: a successor that it removes would hand the leadership back.
+	if !stalled && (!n.unfit.Load() || len(n.barrier.uncommitted) > 0) {
 		return
 	}
 	target := n.successor(f)
