@@ -25,9 +25,13 @@ func TestSmallWritesOvertakeLargeOnes(t *testing.T) {
 		small := &pb.InternalRaftRequest{Put: &pb.PutRequest{Value: make([]byte, 500)}}
 		large := &pb.InternalRaftRequest{Put: &pb.PutRequest{Value: make([]byte, smallBytes+1)}}
 		ctx, cancel := context.WithCancel(t.Context())
-		go func() { _ = q.Await(t.Context(), small) }()
+		first := make(chan error, 1)
+		go func() { first <- q.Await(t.Context(), small) }()
+		synctest.Wait()
+		w.Expect(first).NotTo(Receive())
 		go func() { _ = q.Await(ctx, large) }()
 		synctest.Wait()
+		w.Expect(first).To(Receive(BeNil()))
 		w.Expect(q.Check(small)).To(Succeed())
 		w.Expect(q.Check(large)).To(MatchError(ErrMustWait))
 		db = limitBytes + limitBytes/100

@@ -139,7 +139,9 @@ func (q *Quota) Await(ctx context.Context, r *pb.InternalRaftRequest) error {
 	}
 	cost := int64(apply.Cost(r))
 	if cost > smallBytes {
-		q.waitingLarge.Add(1)
+		if q.waitingLarge.Add(1) == 1 && q.waiting.Load() > 1 {
+			q.Wake() // the small writes may overtake now
+		}
 		defer q.waitingLarge.Add(-1)
 	}
 	for full := false; !q.fits(q.o.Database(), cost); {
@@ -149,6 +151,9 @@ func (q *Quota) Await(ctx context.Context, r *pb.InternalRaftRequest) error {
 		next := q.note(Demand{Bytes: cost})
 		if q.o.Alarmed() {
 			return apply.ErrNoSpace
+		}
+		if q.overtakes(q.o.Database(), cost) {
+			return nil
 		}
 		select {
 		case <-next.decided:
