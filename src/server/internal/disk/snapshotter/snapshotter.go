@@ -171,15 +171,15 @@ func (s *Snapshotter) take() error {
 // saveRetry is the pause between attempts to save a .snap file.
 const saveRetry = time.Second
 
-// save writes the .snap file, and waits for space or a descriptor if necessary. The WAL has everything meanwhile. It gives up when
-// the log is so long that Count blocks the applier.
+// save writes the .snap file, and waits for space or a descriptor if necessary. The WAL has everything meanwhile. It gives up after a
+// request timeout if the log is so long that Count blocks the applier.
 func (s *Snapshotter) save(snapshot *raftpb.Snapshot) error {
-	for warned := false; ; warned = true {
+	for begun, warned := time.Now(), false; ; warned = true {
 		err := s.Snaps.Save(snapshot)
 		if errno, _ := errors.AsType[syscall.Errno](err); errno != syscall.ENOSPC && errno != syscall.EDQUOT && !errno.Temporary() {
 			return err
 		}
-		if s.appliedBytes.Load() >= s.AfterBytes {
+		if s.appliedBytes.Load() >= s.AfterBytes && time.Since(begun) >= s.Config.RequestTimeout() {
 			return err
 		}
 		if !warned {
