@@ -45,7 +45,7 @@ func (db *DB) Gather(totalBytes, nodeBytes int64) {
 	}
 }
 
-// unhide ends the effect of Gather.
+// unhide ends the effect of Gather. After a failed commit bbolt has reloaded its freelist, so spans may then overlap. DB.err prevents their use.
 func (db *DB) unhide() {
 	if db.hidden != nil {
 		db.hidden.merge(*db.spans)

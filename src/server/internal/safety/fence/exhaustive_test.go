@@ -23,7 +23,7 @@ func TestAllOrders(t *testing.T) {
 	for _, s := range []search{{members: 3, steps: steps}, {members: 5, steps: min(steps, 2)}} {
 		t.Run(fmt.Sprint(s.members, " members"), func(t *testing.T) {
 			if testing.Short() && s.members > 3 {
-				t.Skip("slow")
+				t.Skip("slow; with -short, TestForkOfFiveLeavesTheMajorityServing covers five members")
 			}
 			if found := s.run(t, nil); found != "" {
 				t.Fatal(found)
