@@ -148,7 +148,8 @@ func wouldLose(a, b *State) error {
 	for id, seen := range a.directories() {
 		other, known := theirs[id]
 		resumedWithout := other.Resumed.Incarnation > seen.Incarnation && other.Resumed.Floor.Before(a.History.End())
-		harmless := behind && (seen.unusedCopy(other) || other.Lost && other.unusedCopy(seen))
+		final := other.Lost || id == b.MemberID // otherwise that copy may have voted since b saw it
+		harmless := behind && (seen.unusedCopy(other) || final && other.unusedCopy(seen))
 		if resumedWithout || known && id != a.MemberID && forked(seen, other) && !harmless {
 			return fmt.Errorf("has entries that the other member lacks and that may have been acknowledged before member %x lost its data",
 				id)
