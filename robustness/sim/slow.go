@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -50,7 +51,7 @@ func (w *world) playSteady() bool {
 		name string
 		send func(*machine) error
 	}{
-		{"a write", writer.writeOnce},
+		{"a write", writer.writeOrSkip},
 		{"a read", writer.readOnce},
 		{"a renewal", func(m *machine) error { return m.renew(lease.ID(grant.ID)) }},
 	}
@@ -87,6 +88,20 @@ func (l keyWriter) writeOnce(m *machine) error {
 		l.written[key] = true
 	}
 	return err
+}
+
+// writeOrSkip is like writeOnce. But a follower may get its own write in a snapshot, which holds no response. It must then report the
+// outcome as unknown before the request times out, and have the key.
+func (l keyWriter) writeOrSkip(m *machine) error {
+	begun := time.Now()
+	key, err := m.put()
+	if err != nil && !(errors.Is(err, member.ErrTimeout) && time.Since(begun) < m.config().RequestTimeout()) {
+		return err
+	}
+	if l.written[key] = true; err != nil {
+		return l.readOnce(m)
+	}
+	return nil
 }
 
 func (l keyWriter) readOnce(m *machine) error {
