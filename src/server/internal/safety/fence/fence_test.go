@@ -143,10 +143,14 @@ func TestRejoinStepByStep(t *testing.T) {
 	w.Expect(leader.decide(5, original.process, true)).Error().To(HaveOccurred())
 
 	// The old vote must not count, although the candidate has never met the new incarnation.
-	w.Expect(b.Allows(message(raftpb.MsgVote, 4, 3))).To(BeFalse())
+	vote := message(raftpb.MsgVote, 4, 3)
+	vote.LogTerm, vote.Index = new(uint64(2)), new(uint64(3))
+	w.Expect(b.Allows(vote)).To(BeTrue(), "raft rejects a shorter log, and learns the term")
+	vote.Index = new(uint64(4))
+	w.Expect(b.Allows(vote)).To(BeFalse())
 	w.Expect(candidate.Allows(message(raftpb.MsgVoteResp, 5, 3))).To(BeTrue())
 	b.meet(t, candidate)
-	w.Expect(b.Allows(message(raftpb.MsgVote, 4, 3))).To(BeTrue())
+	w.Expect(b.Allows(vote)).To(BeTrue())
 	w.Expect(candidate.Allows(message(raftpb.MsgVoteResp, 2, 3))).To(BeFalse())
 	w.Expect(candidate.Allows(message(raftpb.MsgVoteResp, 2, 4))).To(BeTrue())
 

@@ -50,7 +50,8 @@ func (f *Fence) Allows(m *raftpb.Message) bool {
 	case raftpb.MsgPreVote:
 		return votes
 	case raftpb.MsgVote:
-		return votes && m.GetTerm() > f.state.VotedUpTo && f.knowsReplaced(m.GetFrom())
+		// A candidate that is behind takes over no evidence. Raft rejects it anyway, but without pre-vote has to learn its term.
+		return votes && m.GetTerm() > f.state.VotedUpTo && (f.knowsReplaced(m.GetFrom()) || candidate.Before(f.state.History.End()))
 	case raftpb.MsgVoteResp:
 		return campaigns && m.GetTerm() > max(f.voidUpTo, f.state.VotedUpTo)
 	case raftpb.MsgPreVoteResp, raftpb.MsgTimeoutNow:
