@@ -171,6 +171,10 @@ func compactAlike(t *testing.T, members []*lab.Member, by *lab.Member, back int6
 		expectSameHash(t, members, head)
 		expectSameHash(t, members, revision+1)
 	}
+	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Revision: revision, CountOnly: true}
+	if lab.Succeeding(t, func() (*pb.RangeResponse, error) { return pb.NewKVClient(by.Conn(t)).Range(deadline(t), all) }).Count == 0 {
+		return // etcd releases disagree about the hash of a compaction that removes the last keys, so quoin keeps none
+	}
 	settle(t, fmt.Sprintf("the hash at the compacted revision %d", revision), members, func(m *lab.Member) (string, error) {
 		r, err := hashOf(t, m, revision)
 		return fmt.Sprint(r), err
