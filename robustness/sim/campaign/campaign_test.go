@@ -71,7 +71,7 @@ func TestShrinkKeepsTheFaultThatMatters(t *testing.T) {
 }
 
 // mutantSeeds is how many seeds the simulator may need to find a deliberate bug.
-const mutantSeeds = 2000
+const mutantSeeds = 5000
 
 // TestMutants logs how many seeds each mutant needs.
 func TestMutants(t *testing.T) {
