@@ -108,12 +108,17 @@ func CheckEveryCell(t *testing.T, newServer func(*Member) *grpc.Server) {
 			noError(t, o.m.CompareFirst(soonCtx(t)))
 			c.putProxyBefore(1, http.StatusBadGateway, func(r *http.Request) bool { return r.URL.Path == "/raft/snapshot" && o.snapshots.Add(1) > 0 })
 			for condition := range health.Conditions {
+				// Unless the experiment is about elections, the member stays the leader. Its peer could not serve alone.
+				var keep health.Action
+				if b.action&(health.Vote|health.Lead) == 0 && !condition.Allows(health.Lead) {
+					keep = health.Lead
+				}
 				for _, flip := range []health.Action{0, b.action} {
 					o.m.health.Pin(condition, nil, 0)
 					time.Sleep(reaction)
 					c.makeLeader(t, 0)
 					o.m.put(t, "k", "v")
-					got := b.shows(t, o, func() { o.m.health.Pin(condition, errors.New("evidence"), flip) })
+					got := b.shows(t, o, func() { o.m.health.Pin(condition, errors.New("evidence"), flip|keep) })
 					NewWithT(t).Expect(got).To(Equal(condition.Allows(b.action) == (flip == 0)), "%s; inverted: %v", condition, flip != 0)
 				}
 			}
