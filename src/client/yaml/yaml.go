@@ -8,8 +8,8 @@
 //	insecure-skip-tls-verify   true: accept any member certificate
 //
 // A duration is a string with units, such as 5s, or a number of nanoseconds. Keys are case-insensitive, and unknown keys are
-// ignored. But the names that other programs use for TLS files are errors, since ignoring them would silently drop a protection
-// that the user expects.
+// ignored. But the names that other programs use for TLS files are errors if TLS is on and the correct key is missing, since
+// ignoring them would silently drop a protection that the user expects.
 package yaml
 
 import (
@@ -67,9 +67,6 @@ func read(text []byte) (*file, error) {
 	collect(reflect.ValueOf(f).Elem(), fields)
 	for _, setting := range document.Fields {
 		name := strings.ToLower(setting.Key)
-		if right, found := misnamedTLSKeys[name]; found {
-			return nil, fmt.Errorf("line %d: unknown setting %q, want %q", setting.Line, setting.Key, right)
-		}
 		if setting.Kind == yamldoc.Null || fields[name] == nil {
 			continue
 		}
@@ -79,6 +76,12 @@ func read(text []byte) (*file, error) {
 	}
 	if f.NoTLS {
 		return f, nil
+	}
+	for _, setting := range document.Fields {
+		right, found := misnamedTLSKeys[strings.ToLower(setting.Key)]
+		if found && setting.Kind != yamldoc.Null && *fields[right].(*string) == "" {
+			return nil, fmt.Errorf("line %d: unknown setting %q, want %q", setting.Line, setting.Key, right)
+		}
 	}
 	store, err := tlsfiles.Open(tlsfiles.Options{
 		Files: tlsfiles.Files{Cert: f.Cert, Key: f.Key, CA: f.CA},

@@ -64,6 +64,16 @@ func TestTLS(t *testing.T) {
 	}
 }
 
+// A file that serves old and new clients has both names for the CA.
+func TestMisnamedKeyThatDropsNoProtection(t *testing.T) {
+	ca := certtest.New(t, "ca").CA()
+	for _, text := range []string{"ca-file: x\ntrusted-ca-file: " + ca, "ca-file: x\ninsecure-transport: true", "cert:"} {
+		if _, err := read(t, text); err != nil {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"- a":                          `want lines of the form "name: value"`,
