@@ -82,6 +82,9 @@ func Run(ctx context.Context, p Process) int {
 	a := &app{Process: p, ctx: ctx, stdin: in, text: textencoding.NewReader(in), rawStdout: p.Stdout}
 	a.Stdout = out
 	if cmd, err := a.checkSubcommand((&app{Process: p}).rootCommand(), p.Args); err != nil {
+		if err = a.runMoved(cmd, err); err == nil {
+			return int(success)
+		}
 		return int(a.report(cmd, err))
 	}
 	root := a.rootCommand()

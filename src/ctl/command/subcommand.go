@@ -56,8 +56,8 @@ var replacements = map[string]string{
 var completionRequests = []string{cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd}
 
 // checkSubcommand returns an error if the subcommand is unknown or missing. Below the root, cobra would print the
-// parent's help and report success, which is kept under the name etcdctl. Unknown flags are ignored, since they
-// may belong to a command that has moved.
+// parent's help and report success. Under the name etcdctl, a missing subcommand is a request for that help. Unknown flags
+// are ignored, since they may belong to a command that has moved.
 //
 // It parses the flags of root, so the caller cannot execute root afterwards.
 func (a *app) checkSubcommand(root *cobra.Command, args []string) (*cobra.Command, error) {
@@ -79,14 +79,7 @@ func (a *app) checkSubcommand(root *cobra.Command, args []string) (*cobra.Comman
 	case slices.Contains(completionRequests, words[0]):
 		return cmd, nil
 	}
-	err = a.unknownCommand(cmd, words[0], err)
-	// A script must not continue as if it had saved or restored a snapshot.
-	losesData := cmd.Name() == "snapshot" && words[0] != "status"
-	if a.Name == etcdctlName && cmd.HasParent() && flagErr == nil && !losesData {
-		warn(a.Stderr, "%v", err)
-		return cmd, nil
-	}
-	return cmd, err
+	return cmd, a.unknownCommand(cmd, words[0], err)
 }
 
 // unknownCommand returns the error for an unknown subcommand of cmd. findErr is cobra's error, if it has one.

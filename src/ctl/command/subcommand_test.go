@@ -10,15 +10,17 @@ import (
 
 // cobra prints the help of the command above and reports success when a subcommand does not exist.
 func TestUnknownSubcommands(t *testing.T) {
+	t.Setenv("PATH", "") // no quoinutl
 	for _, c := range []struct{ line, text string }{
-		{"auth enabel --frob", "unknown command \"enabel\" for \"etcdctl auth\"\n\nDid you mean this?\n\tenable\n"},
+		{"auth enabel", "unknown command \"enabel\" for \"etcdctl auth\"\n\nDid you mean this?\n\tenable\n"},
 		{"auth --user=root enabel --frob", "unknown command \"enabel\" for \"etcdctl auth\"\n"},
-		{"member rm 1f --force", "unknown command \"member rm\"; use etcdctl member remove\n"},
+		{"member rm 1f", "unknown command \"member rm\"; use etcdctl member remove\n"},
 		{"lease keepalive --once", "unknown command \"keepalive\" for \"etcdctl lease\"\n"},
 		{"snapshot -w json safe", "unknown command \"safe\" for \"etcdctl snapshot\"\n"},
 		{"help frob", "unknown command \"frob\" for \"etcdctl\"\n"},
 		{"frobnicate", "unknown command \"frobnicate\" for \"etcdctl\"\n"},
 
+		{"snapshot status x.db", "unknown command \"snapshot status\"; use etcdutl snapshot status\n"},
 		{"snapshot restore x.db", "unknown command \"snapshot restore\"; use etcdutl snapshot restore\n"},
 		{"snapshot restore x.db --name=one --data-dir d", "unknown command \"snapshot restore\"; use etcdutl snapshot restore\n"},
 		{"snapshot --skip-hash-check=true restore x.db", "unknown command \"snapshot restore\"; use etcdutl snapshot restore\n"},
@@ -79,7 +81,7 @@ func TestMistakesThatEtcdctlAccepts(t *testing.T) {
 	s := startServer(t)
 	for _, line := range []string{
 		"put k hello world", "get a b c", "get a \u2013prefix", "defrag x", "member list x", "lease list x", "version x",
-		"role grant-permission r read a b c", "role revoke-permission r a b c", "snapshot status x.db -w table", "member frob",
+		"role grant-permission r read a b c", "role revoke-permission r a b c",
 		"get a --endpoints=127.0.0.1",
 	} {
 		args := append(strings.Fields(line), "--endpoints", s.address)

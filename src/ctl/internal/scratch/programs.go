@@ -24,9 +24,15 @@ type Programs struct {
 // Find looks for quoin and quoinutl in dir and then in PATH. They may have etcd's names.
 func Find(ctx context.Context, dir string) (p Programs, err error) {
 	if p.Server, p.Version, err = find(ctx, dir, "quoin", "etcd", "--version"); err == nil {
-		p.Utility, _, err = find(ctx, dir, "quoinutl", "etcdutl", "version")
+		p.Utility, err = FindUtility(ctx, dir)
 	}
 	return p, err
+}
+
+// FindUtility is Find for quoinutl alone.
+func FindUtility(ctx context.Context, dir string) (string, error) {
+	path, _, err := find(ctx, dir, "quoinutl", "etcdutl", "version")
+	return path, err
 }
 
 // find returns the first binary that calls itself name when it prints its version, which etcd's do not.
