@@ -124,7 +124,7 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 3600
+      terminationGracePeriodSeconds: 300
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -169,7 +169,7 @@ spec:
             - {name: ETCD_INITIAL_CLUSTER, value: "quoin-0=http://quoin-0.quoin-headless.$(POD_NAMESPACE).svc.cluster.local:2380,quoin-1=http://quoin-1.quoin-headless.$(POD_NAMESPACE).svc.cluster.local:2380,quoin-2=http://quoin-2.quoin-headless.$(POD_NAMESPACE).svc.cluster.local:2380,quoin-3=http://quoin-3.quoin-headless.$(POD_NAMESPACE).svc.cluster.local:2380,quoin-4=http://quoin-4.quoin-headless.$(POD_NAMESPACE).svc.cluster.local:2380,quoin-5=http://quoin-5.quoin-headless.$(POD_NAMESPACE).svc.cluster.local:2380,quoin-6=http://quoin-6.quoin-headless.$(POD_NAMESPACE).svc.cluster.local:2380,quoin-7=http://quoin-7.quoin-headless.$(POD_NAMESPACE).svc.cluster.local:2380,quoin-8=http://quoin-8.quoin-headless.$(POD_NAMESPACE).svc.cluster.local:2380"}
             - {name: ETCD_CLUSTER_SIZE_FILE, value: /etc/quoin/cluster/size}
             - {name: ETCD_QUOTA_BACKEND_BYTES, value: "2147483648"}
-            - {name: ETCD_MAX_SHUTDOWN_DELAY, value: "3570s"}
+            - {name: ETCD_MAX_SHUTDOWN_DELAY, value: "270s"}
             - {name: ETCD_SCALE_DOWN_WAIT, value: "120s"}
             - {name: "ETCD_AUTO_COMPACTION_MODE", value: "quota"}
             - {name: "ETCD_AUTO_COMPACTION_RETENTION", value: "1h"}

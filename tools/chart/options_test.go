@@ -158,11 +158,12 @@ func TestNotes(t *testing.T) {
 func TestShutdownDelayFollowsTheGracePeriod(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ values, delay, wait string }{
-		{"", "3570s", "120s"},
+		{"", "270s", "120s"},
+		{"terminationGracePeriodSeconds: 180", "150s", "120s"}, // the minimum outlasts the wait for a new size
 		{"terminationGracePeriodSeconds: 31536000", "31535970s", "120s"},
 		{"config: {max-shutdown-delay: 1m, scale-down-wait: null}", "1m", "120s"},
-		{"extraEnv: [{name: ETCD_SCALE_DOWN_WAIT, value: 0s}]", "3570s", "0s"},
-		{"config: {auto-compaction-mode: null, auto-compaction-retention: null}", "3570s", "120s"},
+		{"extraEnv: [{name: ETCD_SCALE_DOWN_WAIT, value: 0s}]", "270s", "0s"},
+		{"config: {auto-compaction-mode: null, auto-compaction-retention: null}", "270s", "120s"},
 	} {
 		o := render(t, c.values)
 		expectEnv(t, o, members, map[string]string{"ETCD_MAX_SHUTDOWN_DELAY": c.delay, "ETCD_SCALE_DOWN_WAIT": c.wait})

@@ -188,7 +188,7 @@ func TestReuseValuesOfReleasedChart(t *testing.T) {
 	}
 	for values, delay := range map[string]string{
 		"":                  "150s",
-		read(t, everything): "270s",
+		read(t, everything): "570s",
 		"tls: {peer: {enabled: true, existingSecret: s, caBundle: {configMap: c}}}": "150s",
 	} {
 		out, err := runHelm(t.Context(), helm(t), values, "template", "quoin", dir, "--is-upgrade", "--values=-")

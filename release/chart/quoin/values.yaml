@@ -253,7 +253,8 @@ updateStrategy: RollingUpdate
 # StatefulSet (kubernetes/kubernetes#119234). The quorum does not depend on it.
 minReadySeconds: 5
 # At least 180. While the quorum depends on a member, it delays its exit until 30 seconds before this limit. Other members exit at once.
-terminationGracePeriodSeconds: 3600
+# A frozen member takes this long to delete. With Karpenter, keep it well below the NodePool's terminationGracePeriod.
+terminationGracePeriodSeconds: 300
 
 # Added to the members' container and pod.
 extraEnv: []

@@ -77,7 +77,7 @@ livenessProbe: {periodSeconds: 20, timeoutSeconds: 3, failureThreshold: 9, initi
 readinessProbe: {periodSeconds: 5, timeoutSeconds: 3, failureThreshold: 2}
 updateStrategy: OnDelete
 minReadySeconds: 30
-terminationGracePeriodSeconds: 300
+terminationGracePeriodSeconds: 600
 extraEnv: [{name: GOGC, value: "50"}]
 extraVolumes: [{name: audit, emptyDir: {}}]
 extraVolumeMounts: [{name: audit, mountPath: /var/log/quoin}]

@@ -51,7 +51,7 @@ spec:
       {{ $probe }}:
         httpGet: {path: {{ $path }}, port: metrics}
         {{- if ne $probe "readinessProbe" }}
-        {{- /* A hung member must not get the pod's long grace period. */}}
+        {{- /* Bounds the restart of a hung member. A deleted pod is not probed, and gets the pod's grace period. */}}
         terminationGracePeriodSeconds: 180
         {{- end }}
         {{- range $field, $number := get $.Values $probe }}
