@@ -48,11 +48,11 @@ spec: {policyName: %[1]s}
 var _ = It("Behind a mesh, a scale-down keeps the quorum, or is refused if the proxy would exit first", func(ctx SpecContext) {
 	r := newRelease(ctx)
 	r.injectProxies(ctx)
-	r.install(ctx, `--set-string=podAnnotations.sidecar\.istio\.io/nativeSidecar=false`)
+	r.install(ctx)
 	r.awaitMembers(ctx, 3)
 	r.expectRefused(ctx, "sidecar", "--set=replicaCount=1")
 
-	r.upgrade(ctx, "--reuse-values=false", "--reset-values", withImage(quoinImage))
+	r.upgrade(ctx, `--set-string=podAnnotations.sidecar\.istio\.io/nativeSidecar=true`)
 	r.awaitImage(ctx, quoinImage, 3)
 	r.kubectl(ctx, "rollout", "status", "statefulset/"+r.name, "--timeout=5m")
 	Expect(r.kubectl(ctx, "get", "pod", r.podName(1), "--output=jsonpath={.spec.initContainers[*].name}")).To(Equal("istio-proxy"))

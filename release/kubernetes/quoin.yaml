@@ -108,10 +108,6 @@ spec:
         app.kubernetes.io/component: etcd
         app.kubernetes.io/instance: quoin
         app.kubernetes.io/name: quoin
-      annotations:
-        config.alpha.linkerd.io/proxy-enable-native-sidecar: "true"
-        config.beta.linkerd.io/proxy-enable-native-sidecar: "true"
-        sidecar.istio.io/nativeSidecar: "true"
     spec:
       serviceAccountName: "quoin"
       automountServiceAccountToken: false

@@ -179,20 +179,13 @@ func TestUpdateStrategy(t *testing.T) {
 	render(t, "updateStrategy: OnDelete")[members].at("spec", "updateStrategy").expect(t, "{type: OnDelete}")
 }
 
-func TestNativeSidecars(t *testing.T) {
+func TestNativeSidecarsAreOptIn(t *testing.T) {
 	t.Parallel()
-	const (
-		istio = "sidecar.istio.io/nativeSidecar"
-		alpha = "config.alpha.linkerd.io/proxy-enable-native-sidecar"
-		beta  = "config.beta.linkerd.io/proxy-enable-native-sidecar"
-		off   = `{` + istio + `: "false", ` + alpha + `: "false"}`
-	)
-	for _, c := range []struct{ version, values, want string }{
-		{"1.28.9", "", "null"},
-		{"1.29.0-eks-1", "", `{` + istio + `: "true", ` + alpha + `: "true", ` + beta + `: "true"}`},
-		{"1.36.0", "podAnnotations: " + off, off},
+	for values, want := range map[string]string{
+		"": "null",
+		"podAnnotations: {sidecar.istio.io/nativeSidecar: true}": `{sidecar.istio.io/nativeSidecar: "true"}`,
 	} {
-		render(t, c.values, "--kube-version="+c.version).pod(members).at("metadata", "annotations").expect(t, c.want)
+		render(t, values, "--kube-version=1.36.0").pod(members).at("metadata", "annotations").expect(t, want)
 	}
 }
 

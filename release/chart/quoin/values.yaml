@@ -205,8 +205,7 @@ tolerations: []
 priorityClassName: ""
 
 podLabels: {}
-# On Kubernetes 1.29 or later, the chart requests native sidecars from Istio and Linkerd. To opt out, set sidecar.istio.io/nativeSidecar or
-# config.beta.linkerd.io/proxy-enable-native-sidecar to "false". For an older cluster, `helm template` needs --kube-version.
+# Behind Istio or Linkerd, request a native sidecar here unless the mesh injects one by default. See "Service meshes" in docs/helm.md.
 podAnnotations: {}
 
 # The pods do not use the Kubernetes API, and get no token.

@@ -16,9 +16,9 @@
 metadata:
   labels:
     {{- include "quoin.podLabels" (list . "etcd" $restoreLabels .Values.podLabels) | nindent 4 }}
-  {{- with compact (list (include "quoin.meshAnnotations" . | fromYaml) .Values.podAnnotations) }}
+  {{- with .Values.podAnnotations }}
   annotations:
-    {{- include "quoin.strings" . | nindent 4 }}
+    {{- include "quoin.strings" (list .) | nindent 4 }}
   {{- end }}
 spec:
   {{- include "quoin.podSpec" . | nindent 2 }}

@@ -99,7 +99,7 @@ new, and old, which includes the pods of an unfinished scale-down.
   {{- $reason = cat "a rollout is unfinished. Roll out and scale in two upgrades:"
     (printf "keep replicaCount=%d until `%s rollout status statefulset/%s` succeeds" .old $kubectl .live.metadata.name) -}}
 {{- else if $exclusions -}}
-  {{- $reason = cat "the mesh's sidecar stops before the members can leave. First restart the pods with native sidecars (Kubernetes 1.29 or later)."
+  {{- $reason = cat "the mesh's sidecar stops before the members can leave. First restart the pods with native sidecars: see \"Service meshes\" in docs/helm.md."
     "Or take the peer port out of the mesh and its encryption: stop the cluster with replicaCount=0, add 2380 to" $exclusions
     (printf "in podAnnotations, and return to replicaCount=%d" .old) -}}
 {{- end -}}
