@@ -13,10 +13,14 @@ import (
 	"quoin.dev/storage/v2layout"
 )
 
-// root is the name of the superuser and of its role.
-const root = "root"
+const (
+	// root is the name of the superuser and of its role. In the v2 API, that role always exists and that user always has it.
+	root = "root"
+	// guest is etcd's role for requests without credentials. The cluster denies those, so the role has no effect.
+	guest = "guest"
+)
 
-// auth serves /v2/auth with the cluster's users and roles. There is no guest role for requests without credentials.
+// auth serves /v2/auth with the cluster's users and roles.
 func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	kind, name, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v2/auth/"), "/")
 	handle := map[string]func(*authRequest) error{"enable": s.authEnable, "users": s.authUsers, "roles": s.authRoles}[kind]
@@ -78,8 +82,11 @@ func (s *Server) authEnable(a *authRequest) error {
 			}
 			return &httpError{http.StatusConflict, "auth: already enabled"}
 		}
+		if _, err := a.client.UserGrantRole(a.ctx, root, root); err != nil { // a v3 client may have created the user
+			return mapAuthError(err, rpctypes.ErrUserNotFound, http.StatusConflict, "No root user available, please create one")
+		}
 		_, err = a.client.AuthEnable(a.ctx)
-		return mapAuthError(err, rpctypes.ErrRootUserNotExist, http.StatusConflict, "No root user available, please create one")
+		return err
 	case http.MethodDelete:
 		if !at.Enabled {
 			return &httpError{http.StatusConflict, "auth: already disabled"}
@@ -174,65 +181,90 @@ func (a *authRequest) changeUser() error {
 		return &httpError{http.StatusBadRequest, "User JSON name does not match the name in the URL"}
 	}
 	now, err := a.client.UserGet(a.ctx, a.name)
+	var roles []string
 	status := http.StatusOK
 	switch {
 	case err == nil:
-		err = a.updateUser(&want, now.Roles)
+		roles, err = a.updateUser(&want, now.Roles)
 	case rpctypes.Error(err) == rpctypes.ErrUserNotFound && len(want.Grant)+len(want.Revoke) == 0:
-		err = a.createUser(&want)
+		roles, err = a.createUser(&want)
 		status = http.StatusCreated
 	}
 	if err != nil {
 		return mapAuthError(err, rpctypes.ErrUserNotFound, http.StatusNotFound, "User %s does not exist.", a.name)
 	}
-	if now, err = a.client.UserGet(a.ctx, a.name); err != nil {
-		return err
-	}
-	reply(a.w, status, userNames{a.name, append([]string{}, now.Roles...)})
+	// The user is not read again, because callers who have changed their own password can no longer log in.
+	reply(a.w, status, userNames{a.name, roles})
 	return nil
 }
 
-func (a *authRequest) createUser(want *userRequest) error {
+// createUser returns the roles of the new user.
+func (a *authRequest) createUser(want *userRequest) ([]string, error) {
 	if want.Password == "" {
-		return &httpError{http.StatusBadRequest, fmt.Sprintf("auth: Cannot create user %s with an empty password", a.name)}
+		return nil, &httpError{http.StatusBadRequest, fmt.Sprintf("auth: Cannot create user %s with an empty password", a.name)}
+	}
+	roles, err := a.planRoles(nil, slices.Compact(slices.Sorted(slices.Values(want.Roles))), nil)
+	if err != nil {
+		return nil, err
 	}
 	if _, err := a.client.UserAdd(a.ctx, a.name, want.Password); err != nil {
-		return err
+		return nil, err
 	}
-	if a.name == root && !slices.Contains(want.Roles, root) { // in the v2 API, the root user implicitly has the root role
+	if a.name == root { // so that v3 clients can look up the role
 		if _, err := a.client.RoleAdd(a.ctx, root); err != nil && rpctypes.Error(err) != rpctypes.ErrRoleAlreadyExist {
-			return err
+			return nil, err
 		}
-		want.Roles = append(want.Roles, root)
 	}
-	return a.grantRoles(want.Roles)
+	return roles, a.setRoles(nil, roles)
 }
 
-func (a *authRequest) updateUser(want *userRequest, roles []string) error {
-	for _, name := range want.Grant {
+// updateUser returns the user's new roles. It changes the password last, because that may end the caller's login.
+func (a *authRequest) updateUser(want *userRequest, old []string) ([]string, error) {
+	roles, err := a.planRoles(old, want.Grant, want.Revoke)
+	if err == nil {
+		err = a.setRoles(old, roles)
+	}
+	if err == nil && want.Password != "" {
+		_, err = a.client.UserChangePassword(a.ctx, a.name, want.Password)
+	}
+	return roles, err
+}
+
+// planRoles returns the user's roles after a request, sorted. It writes nothing, so that an invalid request has no effect.
+func (a *authRequest) planRoles(old, grant, revoke []string) ([]string, error) {
+	roles := append([]string{}, old...)
+	for _, name := range grant {
 		if slices.Contains(roles, name) {
-			return &httpError{http.StatusConflict, fmt.Sprintf("auth: Granting duplicate role %s for user %s", name, a.name)}
+			return nil, &httpError{http.StatusConflict, fmt.Sprintf("auth: Granting duplicate role %s for user %s", name, a.name)}
 		}
-	}
-	if want.Password != "" {
-		if _, err := a.client.UserChangePassword(a.ctx, a.name, want.Password); err != nil {
-			return err
+		if _, err := a.role(name); err != nil {
+			return nil, err
 		}
+		roles = append(roles, name)
 	}
-	if err := a.grantRoles(want.Grant); err != nil {
-		return err
-	}
-	for _, name := range want.Revoke {
-		if _, err := a.client.UserRevokeRole(a.ctx, a.name, name); err != nil {
-			return mapAuthError(err, rpctypes.ErrRoleNotGranted, http.StatusConflict, "Revoking non-granted role %s for user %s", name, a.name)
+	for _, name := range revoke {
+		i := slices.Index(roles, name)
+		if i < 0 {
+			return nil, &httpError{http.StatusConflict, fmt.Sprintf("auth: Revoking ungranted role %s for user %s", name, a.name)}
 		}
+		roles = slices.Delete(roles, i, i+1)
 	}
-	return nil
+	if a.name == root {
+		roles = append(roles, root)
+	}
+	slices.Sort(roles)
+	return slices.Compact(roles), nil
 }
 
-func (a *authRequest) grantRoles(names []string) error {
-	for _, name := range names {
-		if _, err := a.client.UserGrantRole(a.ctx, a.name, name); err != nil {
+func (a *authRequest) setRoles(old, want []string) (err error) {
+	for _, name := range slices.Concat(want, old) {
+		switch {
+		case !slices.Contains(old, name):
+			_, err = a.client.UserGrantRole(a.ctx, a.name, name)
+		case !slices.Contains(want, name):
+			_, err = a.client.UserRevokeRole(a.ctx, a.name, name)
+		}
+		if err != nil {
 			return mapAuthError(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", name)
 		}
 	}

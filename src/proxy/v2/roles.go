@@ -32,7 +32,9 @@ func (s *Server) authRoles(a *authRequest) error {
 		return err
 	}
 	all := []role{}
-	for _, name := range list.Roles {
+	names := append(list.Roles, root)
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
 		r, err := a.role(name)
 		if err != nil {
 			return err
@@ -59,9 +61,12 @@ func (s *Server) authRole(a *authRequest) error {
 	if a.name == root && (a.r.Method == http.MethodPut || a.r.Method == http.MethodDelete) {
 		return &httpError{http.StatusForbidden, "auth: Cannot modify role root: is root role."}
 	}
-	status := http.StatusOK
+	noGuest, status := a.isAbsentGuest(), http.StatusOK
 	switch a.r.Method {
 	case http.MethodDelete:
+		if noGuest {
+			return nil
+		}
 		_, err := a.client.RoleDelete(a.ctx, a.name)
 		return mapAuthError(err, rpctypes.ErrRoleNotFound, http.StatusNotFound, "Role %s does not exist.", a.name)
 	case http.MethodPut:
@@ -72,6 +77,10 @@ func (s *Server) authRole(a *authRequest) error {
 		if want.Role != a.name {
 			return &httpError{http.StatusBadRequest, "Role JSON name does not match the name in the URL"}
 		}
+		if noGuest && want.Grant == nil && want.Revoke != nil {
+			reply(a.w, status, emptyGuest)
+			return nil
+		}
 		if want.Grant == nil && want.Revoke == nil {
 			if _, err := a.client.RoleAdd(a.ctx, a.name); err != nil {
 				return mapAuthError(err, rpctypes.ErrRoleAlreadyExist, http.StatusConflict, "Role %s already exists.", a.name)
@@ -80,6 +89,11 @@ func (s *Server) authRole(a *authRequest) error {
 		}
 		if err := a.changeRole(&want); err != nil {
 			return err
+		}
+	default:
+		if noGuest {
+			reply(a.w, status, emptyGuest)
+			return nil
 		}
 	}
 	r, err := a.role(a.name)
@@ -90,6 +104,21 @@ func (s *Server) authRole(a *authRequest) error {
 	return nil
 }
 
+var emptyGuest = role{guest, kv{patterns{Read: []string{}, Write: []string{}}}}
+
+// isAbsentGuest reports whether the request is about the guest role that etcd would have created when authentication was enabled.
+// Scripts then restrict or delete it, which must succeed: requests without credentials are already denied.
+func (a *authRequest) isAbsentGuest() bool {
+	if a.name != guest {
+		return false
+	}
+	if _, err := a.client.RoleGet(a.ctx, guest); rpctypes.Error(err) != rpctypes.ErrRoleNotFound {
+		return false
+	}
+	at, err := a.client.AuthStatus(a.ctx)
+	return err == nil && at.Enabled
+}
+
 // changeRole grants and revokes patterns. It keeps the role's permissions for keys outside the v2 API.
 func (a *authRequest) changeRole(want *roleRequest) error {
 	now, err := a.client.RoleGet(a.ctx, a.name)
@@ -98,11 +127,9 @@ func (a *authRequest) changeRole(want *roleRequest) error {
 	}
 	p, old := granted(a.layout, now.Perm)
 	if want.Revoke != nil {
-		if err := revoke(&p.Read, want.Revoke.KV.Read, "read"); err != nil {
-			return err
-		}
-		if err := revoke(&p.Write, want.Revoke.KV.Write, "write"); err != nil {
-			return err
+		// As in etcd, a pattern that was never granted is an error only if the request does nothing else.
+		if revoke(&p.Read, want.Revoke.KV.Read)+revoke(&p.Write, want.Revoke.KV.Write) == 0 && want.Grant == nil {
+			return &httpError{http.StatusBadRequest, "auth: Role not updated. Use grant/revoke to update the role."}
 		}
 	}
 	if want.Grant != nil {
@@ -127,15 +154,11 @@ func grant(have *[]string, more []string, kind string) error {
 	return nil
 }
 
-func revoke(have *[]string, less []string, kind string) error {
-	for _, pattern := range less {
-		i := slices.Index(*have, pattern)
-		if i < 0 {
-			return &httpError{http.StatusConflict, fmt.Sprintf("auth: Revoking non-granted %s permission %s", kind, pattern)}
-		}
-		*have = slices.Delete(*have, i, i+1)
-	}
-	return nil
+// revoke returns the number of patterns that it has removed.
+func revoke(have *[]string, less []string) int {
+	before := len(*have)
+	*have = slices.DeleteFunc(*have, func(pattern string) bool { return slices.Contains(less, pattern) })
+	return before - len(*have)
 }
 
 func (a *authRequest) grantPermissions(old, want map[interval]client.PermissionType) error {
