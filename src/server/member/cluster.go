@@ -46,6 +46,14 @@ func (m *Member) MoveLeader(ctx context.Context, target uint64) error {
 	return m.leadership.Move(ctx, target)
 }
 
+// RequestMoveLeader is like MoveLeader, but also works on a follower.
+func (m *Member) RequestMoveLeader(ctx context.Context, target uint64) error {
+	return m.leadership.RequestMove(ctx, target)
+}
+
+// NextElection returns a channel that is closed when a leader next becomes known.
+func (m *Member) NextElection() <-chan struct{} { return m.tracker.NextElection() }
+
 // Leaderless returns since when no leader has been known, and a channel that is closed when one is. since is zero if one is known.
 func (m *Member) Leaderless() (since time.Time, ended <-chan struct{}) { return m.tracker.Leaderless() }
 

@@ -22,6 +22,8 @@ type Tracker struct {
 	current    atomic.Pointer[tenure]    // never nil
 	leaderless atomic.Pointer[noLeader]  // nil while a leader is known
 	elected    atomic.Pointer[time.Time] // when a new leader, or a new term of the same one, was last seen
+
+	nextElection atomic.Pointer[chan struct{}] // closed and replaced when elected changes
 }
 
 // tenure is a period with one leader, or none, and one term.
@@ -40,6 +42,7 @@ type noLeader struct {
 // NewTracker returns a Tracker that knows no leader.
 func NewTracker(logger *zap.Logger, electionTimeout time.Duration) *Tracker {
 	t := &Tracker{logger: logger, electionTimeout: electionTimeout}
+	t.nextElection.Store(new(make(chan struct{})))
 	t.Update(raft.None, 0)
 	return t
 }
@@ -51,6 +54,9 @@ func (t *Tracker) Subscribe() <-chan struct{} {
 	t.subscribers = append(t.subscribers, c)
 	return c
 }
+
+// NextElection returns a channel that is closed when a leader next becomes known.
+func (t *Tracker) NextElection() <-chan struct{} { return *t.nextElection.Load() }
 
 // Update is called by the raft core when the leader or the term changes; leader is 0 if there is none. It does not block.
 func (t *Tracker) Update(leader, term uint64) {
@@ -64,6 +70,7 @@ func (t *Tracker) Update(leader, term uint64) {
 	}
 	if leader != 0 {
 		t.elected.Store(&now)
+		close(*t.nextElection.Swap(new(make(chan struct{}))))
 	}
 	if leader != 0 && leader != t.lastLeader {
 		t.lastLeader = leader

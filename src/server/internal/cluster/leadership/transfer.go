@@ -55,6 +55,11 @@ func (c *Controller) Move(ctx context.Context, target uint64) error {
 	if c.Node.Leader() != c.ID {
 		return errs.ErrNotLeader
 	}
+	return c.RequestMove(ctx, target)
+}
+
+// RequestMove is Move on any member. Raft forwards a follower's request to the leader.
+func (c *Controller) RequestMove(ctx context.Context, target uint64) error {
 	if member, known := c.Topology.Cluster().Member(target); !known || member.IsLearner {
 		return ErrBadTransferee
 	}
