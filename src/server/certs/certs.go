@@ -4,6 +4,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -117,8 +118,8 @@ func (c *Certs) openDialer(s config.Security, domain string) error {
 		return err
 	}
 	// No CA signs auto TLS certificates. As in etcd, they protect only against passive eavesdropping.
-	o.Base.InsecureSkipVerify = made && f.TrustedCAFile == ""
-	o.Base.ServerName = domain
+	o.Base.InsecureSkipVerify = f.InsecureSkipVerify || made && f.TrustedCAFile == ""
+	o.Base.ServerName = cmp.Or(domain, f.ServerName)
 	if c.peer != nil && domain != "" && !o.Base.InsecureSkipVerify {
 		c.logDomain(domain, c.peer.store.Certificate())
 	}
@@ -152,7 +153,7 @@ func Check(s config.Security) (client, peer error) {
 
 // portOptions returns the server-side TLS options for a port with the files f.
 func portOptions(s config.Security, name string, f config.TLSFiles) (tlsfiles.Options, error) {
-	base, err := s.TLSBase()
+	base, err := s.PortTLSBase(f)
 	if err != nil {
 		return tlsfiles.Options{}, err
 	}
@@ -182,7 +183,7 @@ func portOptions(s config.Security, name string, f config.TLSFiles) (tlsfiles.Op
 // dialerOptions returns the TLS options for outgoing peer connections. The allowed names of the peer port apply here too.
 // Otherwise anyone with a certificate from the same CA could impersonate a member.
 func dialerOptions(s config.Security, f config.TLSFiles) (tlsfiles.Options, error) {
-	base, err := s.TLSBase()
+	base, err := s.PortTLSBase(f)
 	if err != nil {
 		return tlsfiles.Options{}, err
 	}

@@ -23,6 +23,13 @@ type TLSFiles struct {
 	ClientCertAuth                bool
 	SkipClientSANVerify           bool
 	Auto                          bool
+
+	// The remaining fields have no flags; embedding programs set them. The first three apply to outgoing connections.
+	ServerName             string // the name that a certificate must be valid for; empty: the dialed host
+	InsecureSkipVerify     bool
+	LocalAddr              string   // the source IP address
+	MinVersion, MaxVersion uint16   // if set, narrow the versions of Security
+	CipherSuites           []uint16 // if set, replace those of Security
 }
 
 // Empty tells whether no certificate is configured.
@@ -43,6 +50,11 @@ func (f TLSFiles) check(certFlag, keyFlag string) error {
 func (s Security) validate() error {
 	if _, err := s.TLSBase(); err != nil {
 		return err
+	}
+	for name, f := range map[string]TLSFiles{"ClientTLSInfo": s.ClientTLS, "PeerTLSInfo": s.PeerTLS} {
+		if _, err := s.PortTLSBase(f); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
 	}
 	if (s.ClientTLS.selfSigned() || s.PeerTLS.selfSigned()) && s.SelfSignedCertValidity == 0 {
 		return fmt.Errorf("--self-signed-cert-validity must be between 1 and %d years (set to %d)", maxSelfSignedYears, s.SelfSignedCertValidity)
@@ -94,6 +106,28 @@ func (s Security) TLSBase() (*tls.Config, error) {
 	}
 	base := &tls.Config{MinVersion: max(low, tls.VersionTLS12), MaxVersion: high}
 	return base, parseCipherSuites(s.CipherSuites).restrict(base)
+}
+
+// PortTLSBase is TLSBase for the port with the settings f.
+func (s Security) PortTLSBase(f TLSFiles) (*tls.Config, error) {
+	if len(f.CipherSuites) > 0 {
+		s.CipherSuites = nil
+		for _, id := range f.CipherSuites {
+			s.CipherSuites = append(s.CipherSuites, tls.CipherSuiteName(id))
+		}
+	}
+	base, err := s.TLSBase()
+	if err != nil {
+		return nil, err
+	}
+	base.MinVersion = max(base.MinVersion, f.MinVersion)
+	if f.MaxVersion != 0 && (base.MaxVersion == 0 || f.MaxVersion < base.MaxVersion) {
+		base.MaxVersion = f.MaxVersion
+	}
+	if base.MaxVersion != 0 && base.MinVersion > base.MaxVersion {
+		return nil, fmt.Errorf("min version (%s) is greater than max version (%s)", tls.VersionName(base.MinVersion), tls.VersionName(base.MaxVersion))
+	}
+	return base, nil
 }
 
 // versionName reduces any spelling of a TLS version to its digits: TLS1.2, TLSv1.2, tls_1_2, VersionTLS12, 1.2.

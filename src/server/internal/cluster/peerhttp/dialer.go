@@ -18,8 +18,11 @@ const keepAlive = 30 * time.Second
 type Dialer struct{ from net.Addr } // nil: the system chooses
 
 // NewDialer returns a Dialer. With the feature gate SetMemberLocalAddr it binds to the advertised peer address, which firewalls
-// and certificates may expect.
+// and certificates may expect. An explicit source address takes precedence.
 func NewDialer(cfg *config.Config, logger *zap.Logger) Dialer {
+	if ip, err := netip.ParseAddr(cfg.Security.PeerTLS.LocalAddr); err == nil {
+		return Dialer{from: net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))}
+	}
 	if !cfg.Features.Enabled(config.FeatureSetMemberLocalAddr) {
 		return Dialer{}
 	}
