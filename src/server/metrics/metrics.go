@@ -38,6 +38,8 @@ type Options struct {
 	Audit        *audit.Log // may be nil
 	// Connections returns the state of the connection limits. It may be nil.
 	Connections func() []connlimit.Stats
+	// Additional holds the metrics of an embedding program. It may be nil.
+	Additional prometheus.Gatherer
 }
 
 // Handler returns the /metrics handler. It serves the Prometheus text or protobuf format, compressed if the client accepts that.
@@ -65,6 +67,6 @@ func Handler(o Options) http.Handler {
 	if o.Certificates != nil {
 		r.MustRegister(certificates(o.Certificates))
 	}
-	h := promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, DisableCompression: true})
+	h := promhttp.HandlerFor(merge(r, o.Additional), promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, DisableCompression: true})
 	return promhttp.InstrumentMetricHandler(r, buffered(h))
 }
