@@ -322,7 +322,7 @@ func TestInvalidConfigOfAnEmbeddedMember(t *testing.T) {
 		"heartbeat-interval":    func(c *embed.Config) { c.TickMs = 0 },
 		"initial-cluster-state": func(c *embed.Config) { c.ClusterState = "old" },
 		"local name":            func(c *embed.Config) { c.InitialCluster = "other=http://127.0.0.1:1" },
-		"/health":               func(c *embed.Config) { c.UserHandlers = map[string]http.Handler{"/health": http.NotFoundHandler()} },
+		"no-slash":              func(c *embed.Config) { c.UserHandlers = map[string]http.Handler{"no-slash": http.NotFoundHandler()} },
 	} {
 		cfg := newConfig(t)
 		change(cfg)

@@ -67,7 +67,7 @@ func (s *Server) openClients() (err error) {
 	s.grpc = rpc.NewServer(s.Member, options)
 	s.web.metrics = metrics.Handler(metrics.Options{
 		Config: s.cfg, Member: s.Member, Calls: calls, Checks: &s.checks, Audit: s.audits, Certificates: s.certificates, Connections: s.limits.stats,
-		Repairs: s.repairs,
+		Repairs: s.repairs, Additional: s.userMetrics,
 	})
 	if s.cfg.HTTP.EnableGateway {
 		s.web.gateway, err = gateway.New(s.grpc, gateway.Options{

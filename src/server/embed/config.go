@@ -44,9 +44,9 @@ type Config struct {
 	ListenPeerUrls, ListenClientUrls, ListenClientHttpUrls []url.URL
 	AdvertisePeerUrls, AdvertiseClientUrls                 []url.URL
 
-	// ClientTLSInfo and PeerTLSInfo hold the certificates of the two ports. Besides the files and allowed names, the member uses
-	// ClientCertAuth, SkipClientSANVerify and CipherSuites, which must be the same for both ports. TLS versions are set below, for
-	// both ports. The member ignores their Logger and never dials with ClientTLSInfo.
+	// ClientTLSInfo and PeerTLSInfo hold the certificates of the two ports. Their versions narrow the range of TlsMinVersion and
+	// TlsMaxVersion. If only one has CipherSuites, they apply to both ports. The member ignores their Logger and never dials with
+	// ClientTLSInfo. HandshakeFailure and PeerTLSInfo.EmptyCN are not supported.
 	ClientTLSInfo transport.TLSInfo
 	ClientAutoTLS bool
 	PeerTLSInfo   transport.TLSInfo
@@ -86,8 +86,8 @@ type Config struct {
 	CORS          map[string]struct{}
 	HostWhitelist map[string]struct{}
 
-	// UserHandlers are additional HTTP handlers on the client port, keyed by http.ServeMux pattern. They must not use the member's
-	// reserved paths; see Options.Handlers.
+	// UserHandlers are additional HTTP handlers on the client port, keyed by http.ServeMux pattern. They can replace the member's
+	// own; see Options.Handlers.
 	UserHandlers map[string]http.Handler `json:"-"`
 	// ServiceRegister adds further services to the gRPC server for clients. While authentication is on, only root may call them.
 	ServiceRegister func(*grpc.Server) `json:"-"`

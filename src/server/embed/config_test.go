@@ -183,10 +183,6 @@ func TestCertificatesForBothPorts(t *testing.T) {
 	if err != nil || !slices.Equal(c.Security.ClientTLS.AllowedCNs, []string{"y", "x"}) || !slices.Equal(c.Security.CipherSuites, []string{tls.CipherSuiteName(suite)}) {
 		t.Errorf("got %+v, %v", c, err)
 	}
-	cfg.PeerTLSInfo.CipherSuites = []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}
-	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), "PeerTLSInfo.CipherSuites") {
-		t.Errorf("got %v", err)
-	}
 }
 
 func TestConfigFromFileAndFlags(t *testing.T) {
@@ -236,7 +232,7 @@ func TestConfigFromFileAndFlags(t *testing.T) {
 func TestHandlersOfPrograms(t *testing.T) {
 	for pattern, refused := range map[string]bool{
 		"/": false, "/mine/": false, "GET /mine": false, "/healthy": false,
-		"/health": true, "GET /metrics": true, "/v3/kv/range": true, "mine": true, "": true, "/{": true,
+		"mine": true, "": true, "/{": true,
 	} {
 		_, err := newUserMux(map[string]http.Handler{pattern: http.NotFoundHandler()})
 		if (err != nil) != refused {

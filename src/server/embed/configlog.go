@@ -2,6 +2,7 @@ package embed
 
 import (
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zapgrpc"
 	"google.golang.org/grpc/grpclog"
 
@@ -17,6 +18,11 @@ func NewZapLoggerBuilder(lg *zap.Logger) func(*Config) error {
 		cfg.logger = lg
 		return nil
 	}
+}
+
+// NewZapCoreLoggerBuilder is NewZapLoggerBuilder with the signature that programs written for etcd 3.4 and 3.5 use.
+func NewZapCoreLoggerBuilder(lg *zap.Logger, _ zapcore.Core, _ zapcore.WriteSyncer) func(*Config) error {
+	return NewZapLoggerBuilder(lg)
 }
 
 // GetLogger returns the logger of the member last started with this Config, or a no-op logger if none was started.

@@ -4,11 +4,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"path/filepath"
 	"slices"
 
-	"quoin.dev/pkg/tlsutil"
 	"quoin.dev/pkg/transport"
 
 	"quoin.dev/server/config"
@@ -17,59 +17,29 @@ import (
 
 // writeTLS copies the TLS settings of both ports into c. It fails if a field asks for something unsupported.
 func (cfg *Config) writeTLS(c *config.Config) error {
-	if err := cfg.checkVersions(); err != nil {
-		return err
+	peer := cfg.tlsFiles("peer", cfg.PeerTLSInfo, cfg.PeerAutoTLS)
+	_, badAddr := netip.ParseAddr(peer.LocalAddr)
+	switch {
+	case cfg.ClientTLSInfo.HandshakeFailure != nil || cfg.PeerTLSInfo.HandshakeFailure != nil:
+		return errors.New("embed: HandshakeFailure of ClientTLSInfo and PeerTLSInfo is not supported; failed handshakes are logged instead")
+	case cfg.PeerTLSInfo.EmptyCN:
+		return errors.New("embed: PeerTLSInfo.EmptyCN is not supported; unset it, since peers never treat a CN as a user name")
+	case peer.InsecureSkipVerify && len(peer.AllowedCNs)+len(peer.AllowedHostnames) > 0:
+		return errors.New("embed: the allowed names of PeerTLSInfo need verified certificates; set ServerName instead of InsecureSkipVerify")
+	case peer.LocalAddr != "" && badAddr != nil:
+		return fmt.Errorf("embed: PeerTLSInfo.LocalAddr must be an IP address: %w", badAddr)
 	}
-	if peer := cfg.PeerTLSInfo; peer.ServerName != "" || peer.InsecureSkipVerify || peer.EmptyCN {
-		return errors.New("embed: PeerTLSInfo.ServerName, InsecureSkipVerify and EmptyCN are not supported: members always verify each other")
-	}
-	if cfg.PeerTLSInfo.LocalAddr != "" {
-		return errors.New("embed: PeerTLSInfo.LocalAddr is not supported; enable the SetMemberLocalAddr feature gate to connect from the AdvertisePeerUrls address")
-	}
-	suites, err := cfg.cipherSuites()
-	if err != nil {
-		return err
-	}
-	c.Security.CipherSuites = suites
-	c.Security.ClientTLS = cfg.tlsFiles("client", cfg.ClientTLSInfo, cfg.ClientAutoTLS)
-	c.Security.PeerTLS = cfg.tlsFiles("peer", cfg.PeerTLSInfo, cfg.PeerAutoTLS)
-	return nil
-}
-
-// checkVersions rejects TLSInfo versions that conflict with TlsMinVersion and TlsMaxVersion, and HandshakeFailure callbacks.
-func (cfg *Config) checkVersions() error {
-	low, err := tlsutil.GetTLSVersion(cfg.TlsMinVersion)
-	if err != nil {
-		return nil // the config package gives a better message
-	}
-	high, _ := tlsutil.GetTLSVersion(cfg.TlsMaxVersion)
-	for name, info := range map[string]transport.TLSInfo{"ClientTLSInfo": cfg.ClientTLSInfo, "PeerTLSInfo": cfg.PeerTLSInfo} {
-		if info.MinVersion != 0 && info.MinVersion != low || info.MaxVersion != 0 && info.MaxVersion != high {
-			return fmt.Errorf("embed: %s sets different TLS versions; use TlsMinVersion and TlsMaxVersion, which apply to both ports", name)
+	c.Security.ClientTLS, c.Security.PeerTLS = cfg.tlsFiles("client", cfg.ClientTLSInfo, cfg.ClientAutoTLS), peer
+	// Without a common list, a port that has no cipher suites of its own uses those of the other.
+	for _, suites := range [][]uint16{cfg.ClientTLSInfo.CipherSuites, peer.CipherSuites} {
+		if len(c.Security.CipherSuites) > 0 {
+			break
 		}
-		if info.HandshakeFailure != nil {
-			return fmt.Errorf("embed: %s.HandshakeFailure is not supported; failed handshakes are logged instead", name)
+		for _, id := range suites {
+			c.Security.CipherSuites = append(c.Security.CipherSuites, tls.CipherSuiteName(id))
 		}
 	}
 	return nil
-}
-
-// cipherSuites returns the suite names from whichever of the three CipherSuites fields are set.
-func (cfg *Config) cipherSuites() ([]string, error) {
-	suites := slices.Clone(cfg.CipherSuites)
-	for _, info := range []transport.TLSInfo{cfg.ClientTLSInfo, cfg.PeerTLSInfo} {
-		var names []string
-		for _, id := range info.CipherSuites {
-			names = append(names, tls.CipherSuiteName(id))
-		}
-		if len(names) > 0 && len(suites) > 0 && !slices.Equal(names, suites) {
-			return nil, errors.New("embed: CipherSuites, ClientTLSInfo.CipherSuites and PeerTLSInfo.CipherSuites differ; both ports must use the same list")
-		}
-		if len(names) > 0 {
-			suites = names
-		}
-	}
-	return suites, nil
 }
 
 func (cfg *Config) tlsFiles(port string, info transport.TLSInfo, auto bool) config.TLSFiles {
@@ -79,6 +49,8 @@ func (cfg *Config) tlsFiles(port string, info transport.TLSInfo, auto bool) conf
 		TrustedCAFile: info.TrustedCAFile, CRLFile: info.CRLFile,
 		AllowedCNs: withOne(info.AllowedCNs, info.AllowedCN), AllowedHostnames: withOne(info.AllowedHostnames, info.AllowedHostname),
 		ClientCertAuth: info.ClientCertAuth, SkipClientSANVerify: info.SkipClientSANVerify,
+		ServerName: info.ServerName, InsecureSkipVerify: info.InsecureSkipVerify, LocalAddr: info.LocalAddr,
+		MinVersion: info.MinVersion, MaxVersion: info.MaxVersion, CipherSuites: slices.Clone(info.CipherSuites),
 		Auto: auto,
 	}
 	if auto && f.CertFile == filepath.Join(cfg.selfCertDir(port), "cert.pem") {
@@ -103,6 +75,8 @@ func tlsInfo(f config.TLSFiles) transport.TLSInfo {
 		TrustedCAFile: f.TrustedCAFile, CRLFile: f.CRLFile,
 		AllowedCNs: slices.Clone(f.AllowedCNs), AllowedHostnames: slices.Clone(f.AllowedHostnames),
 		ClientCertAuth: f.ClientCertAuth, SkipClientSANVerify: f.SkipClientSANVerify,
+		ServerName: f.ServerName, InsecureSkipVerify: f.InsecureSkipVerify, LocalAddr: f.LocalAddr,
+		MinVersion: f.MinVersion, MaxVersion: f.MaxVersion, CipherSuites: slices.Clone(f.CipherSuites),
 	}
 }
 
@@ -127,6 +101,7 @@ func (cfg *Config) selfCert(port string, auto bool, info *transport.TLSInfo, url
 	}
 	made, err := transport.SelfCert(cfg.logger, cfg.selfCertDir(port), hosts, cfg.SelfSignedCertValidity)
 	if err == nil {
+		made.MinVersion, made.MaxVersion, made.CipherSuites, made.LocalAddr = info.MinVersion, info.MaxVersion, info.CipherSuites, info.LocalAddr
 		*info = made
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
@@ -52,9 +53,10 @@ type Server struct {
 	limits    *limiters
 	web       web
 	repairs   *member.RepairTracker
-	standIn   *standIn     // nil unless a repair or a wait keeps the member from serving; owned by start, then serveClients, then Stop
-	userMux   http.Handler // serves the paths that the member does not reserve
-	// grpcOptions and services come from the embedding program.
+	standIn   *standIn // nil unless a repair or a wait keeps the member from serving; owned by start, then serveClients, then Stop
+	// The next four fields come from the embedding program.
+	userMux     *http.ServeMux
+	userMetrics prometheus.Gatherer
 	grpcOptions []grpc.ServerOption
 	services    func(*grpc.Server)
 	tracing     *tracing.Provider // nil if nothing is traced
@@ -92,9 +94,11 @@ type Options struct {
 	// Sockets are listeners that are already open, for example from socket activation. Each must match a listen URL, and is used
 	// instead of opening that URL. The server takes ownership and closes them, even if it fails to start.
 	Sockets []net.Listener
-	// Handlers are additional HTTP handlers on the client port, keyed by http.ServeMux pattern. These paths are reserved: /health,
-	// /livez, /readyz, /metrics, /version, and everything under /debug/, /v3/ and /v3beta/.
+	// Handlers are additional HTTP handlers on the client port, keyed by http.ServeMux pattern. If a request also matches one of the
+	// member's patterns, the longer path wins, and Handlers wins a tie.
 	Handlers map[string]http.Handler
+	// Metrics, if set, adds the program's metrics to /metrics, except for names that the member exports.
+	Metrics prometheus.Gatherer
 	// GRPCOptions override the options of the client-facing gRPC server.
 	GRPCOptions []grpc.ServerOption
 	// Services, if set, registers further services on that server, before it serves. While authentication is on, only root may call them.
@@ -130,6 +134,7 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 		inherited:   &inheritedSockets{open: o.Sockets},
 		grpcOptions: o.GRPCOptions,
 		services:    o.Services,
+		userMetrics: o.Metrics,
 		memory:      newMemoryListener(),
 		failed:      make(chan error, 1),
 		stopping:    make(chan struct{}),

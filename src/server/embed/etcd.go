@@ -3,6 +3,7 @@ package embed
 import (
 	"net"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"quoin.dev/server/logging"
@@ -37,6 +38,7 @@ func StartEtcd(inCfg *Config) (e *Etcd, err error) {
 	}
 	server, err := StartWith(c, Options{
 		Logger: cfg.logger, Handlers: cfg.UserHandlers, GRPCOptions: cfg.GRPCAdditionalServerOptions, Services: cfg.ServiceRegister,
+		Metrics: prometheus.DefaultGatherer,
 	})
 	if err != nil {
 		closeLog(log)
@@ -68,13 +70,16 @@ func (e *Etcd) setSelfCertPaths() error {
 	return e.cfg.PeerSelfCert()
 }
 
-// watch forwards the member's fatal error, and stops the member if the cluster removes it.
+// watch stops a member that fails or is removed. It reports the reason first, because programs select on all channels at once.
 func (e *Etcd) watch() {
 	defer close(e.errs)
 	select {
 	case err := <-e.Server.server.Failed():
 		e.errs <- err
+		e.Server.errs <- err
+		e.Server.Stop()
 	case <-e.Server.server.Removed():
+		e.Server.errs <- ErrMemberRemoved
 		e.Server.Stop()
 	case <-e.Server.StopNotify():
 	}
@@ -87,8 +92,8 @@ func (e *Etcd) Close() {
 	closeLog(e.log)
 }
 
-// Err delivers the member's fatal error, after which the program must call Close. The channel is closed when the member has failed
-// or stopped. If damage.As finds disk damage in the error, the next StartEtcd repairs it.
+// Err delivers the member's fatal error, after which the program must call Close. The channel is closed when the member has
+// stopped, which it does after such an error. If damage.As finds disk damage in the error, the next StartEtcd repairs it.
 func (e *Etcd) Err() <-chan error { return e.errs }
 
 // Config returns the member's effective settings, including derived ones.

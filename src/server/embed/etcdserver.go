@@ -10,14 +10,27 @@ import (
 	"quoin.dev/pkg/types"
 )
 
+// ErrMemberRemoved reports that the cluster has removed this member. To join again, it needs an empty data directory.
+var ErrMemberRemoved error = removedError{}
+
+type removedError struct{}
+
+func (removedError) Error() string { return "the member has been permanently removed from the cluster" }
+
+// Is matches by text, because a program may still compare with the variable that k3s's fork of etcd exports.
+func (e removedError) Is(target error) bool { return target.Error() == e.Error() }
+
 // EtcdServer is the member of an Etcd. Its methods may be called from any goroutine, even after the member has stopped.
 type EtcdServer struct {
+	Cfg *ServerConfig
+
 	server *Server
 	ready  chan struct{}
+	errs   chan error
 }
 
 func newEtcdServer(server *Server) *EtcdServer {
-	s := &EtcdServer{server: server, ready: make(chan struct{})}
+	s := &EtcdServer{Cfg: newServerConfig(server.cfg), server: server, ready: make(chan struct{}), errs: make(chan error, 1)}
 	go func() {
 		for _, step := range []<-chan struct{}{server.Serving(), server.Member.Ready()} {
 			select {
@@ -33,6 +46,9 @@ func newEtcdServer(server *Server) *EtcdServer {
 
 // ReadyNotify is closed when clients are served and the member takes part in its cluster. Without a quorum it stays open.
 func (s *EtcdServer) ReadyNotify() <-chan struct{} { return s.ready }
+
+// ErrNotify delivers the reason before the member stops by itself: ErrMemberRemoved, or the error of Etcd.Err. It is never closed.
+func (s *EtcdServer) ErrNotify() <-chan error { return s.errs }
 
 // StoppingNotify is closed when shutdown begins.
 func (s *EtcdServer) StoppingNotify() <-chan struct{} { return s.server.stopping }
@@ -79,11 +95,14 @@ func (s *EtcdServer) CommittedIndex() uint64 { return s.server.Member.Status().C
 // AppliedIndex returns the index of the last entry that this member has applied.
 func (s *EtcdServer) AppliedIndex() uint64 { return s.server.Member.Status().Applied }
 
-// MoveLeader transfers leadership from this member to another voter, and waits until that voter is the leader. It returns the
-// errors of member.Member.MoveLeader.
+// MoveLeader transfers leadership to a voter, and waits until that voter is the leader. This member need not be the leader. Errors:
+// member.ErrBadTransferee, member.ErrTransferTimeout.
 func (s *EtcdServer) MoveLeader(ctx context.Context, _, transferee uint64) error {
-	return s.server.Member.MoveLeader(ctx, transferee)
+	return s.server.Member.RequestMoveLeader(ctx, transferee)
 }
+
+// LeaderChangedNotify is closed when a leader next becomes known. Call it again for each change.
+func (s *EtcdServer) LeaderChangedNotify() <-chan struct{} { return s.server.Member.NextElection() }
 
 // Defragment returns the database's free pages to the file system. The member keeps serving meanwhile.
 func (s *EtcdServer) Defragment() error { return s.server.Member.Defragment(context.Background()) }

@@ -6,20 +6,33 @@ import (
 	"strings"
 )
 
-// reservedPaths are served by the member itself. A trailing slash covers the whole subtree.
-var reservedPaths = []string{"/health", "/livez", "/livez/", "/readyz", "/readyz/", "/metrics", "/version", "/debug/", "/v3/", "/v3beta/"}
+// overlay routes a request to the mux whose matching pattern has the longer path, and to user in a tie. So a program can replace
+// /health, but its handler for / hides nothing.
+func overlay(user, own *http.ServeMux) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, pattern := own.Handler(r); len(pattern) > len(matchedPrefix(user, r)) {
+			own.ServeHTTP(w, r)
+		} else {
+			user.ServeHTTP(w, r)
+		}
+	})
+}
 
-// newUserMux combines the embedding program's handlers. It fails if a pattern is invalid, or is unreachable because of
-// reservedPaths.
+// matchedPrefix returns the path of the pattern that serves r, up to its first wildcard. It is empty if there is none.
+func matchedPrefix(mux *http.ServeMux, r *http.Request) string {
+	_, pattern := mux.Handler(r)
+	path := pattern[max(0, strings.IndexByte(pattern, '/')):] // skip the optional method and host
+	path, _, _ = strings.Cut(path, "{")
+	if !strings.HasPrefix(r.URL.Path, path) {
+		return "" // mux would only redirect
+	}
+	return path
+}
+
+// newUserMux combines the embedding program's handlers. It fails if a pattern is invalid.
 func newUserMux(handlers map[string]http.Handler) (*http.ServeMux, error) {
 	mux := http.NewServeMux()
 	for pattern, handler := range handlers {
-		path := pattern[max(0, strings.IndexByte(pattern, '/')):] // skip the optional method and host
-		for _, own := range reservedPaths {
-			if path == own || strings.HasSuffix(own, "/") && strings.HasPrefix(path, own) {
-				return nil, fmt.Errorf("embed: handler for %q: the path %s is reserved by the server", pattern, own)
-			}
-		}
 		if err := handle(mux, pattern, handler); err != nil {
 			return nil, err
 		}

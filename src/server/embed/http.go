@@ -15,7 +15,6 @@ import (
 // clientHandler answers HTTP on the client port: everything that is not gRPC.
 func (s *Server) clientHandler() (http.Handler, error) {
 	mux := http.NewServeMux()
-	mux.Handle("/", s.userMux)
 	probe.Register(mux, s.Member, &s.checks)
 	mux.Handle("/metrics", s.web.metrics)
 	mux.HandleFunc("/version", s.Member.ServeVersion)
@@ -37,7 +36,7 @@ func (s *Server) clientHandler() (http.Handler, error) {
 		mux.HandleFunc("/debug/requests", trace.Traces)
 		mux.HandleFunc("/debug/events", trace.Events)
 	}
-	return webguard.New(webguard.Options{Origins: s.cfg.HTTP.CORS, Hosts: s.cfg.HTTP.HostWhitelist}, mux)
+	return webguard.New(webguard.Options{Origins: s.cfg.HTTP.CORS, Hosts: s.cfg.HTTP.HostWhitelist}, overlay(s.userMux, mux))
 }
 
 // metricsHandler serves metrics and health checks on the dedicated metrics ports.
