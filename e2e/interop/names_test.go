@@ -19,7 +19,7 @@ var forPrograms = []string{
 
 // leftOut are the names that are missing or different, and why. The manual lists those that programs may miss.
 var leftOut = map[string]*regexp.Regexp{
-	"packages for etcd's own code":                                regexp.MustCompile(`^quoin.dev/(pkg/(fileutil|pathutil|srv|systemd|testutil|verify)|api/etcdserverpb/gw): `),
+	"packages for etcd's own code":                                regexp.MustCompile(`^\S+/(fileutil|pathutil|srv|systemd|testutil|verify|etcdserverpb/gw): `),
 	"named after files, and those have other names":               regexp.MustCompile(` File_`),
 	"texts for etcd's log":                                        regexp.MustCompile(`InternalRaftStringer|NewLoggable|NewJournalWriter`),
 	"constants instead of variables":                              regexp.MustCompile(`: var (Metadata|TokenFieldName|LeaseResponseChSize)`),

@@ -2,17 +2,19 @@ package interop
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
 // importRule is the command in the manual that moves a program from etcd's client to quoin's. The tests run it as it stands there.
-var importRule = regexp.MustCompile(`(?m)^find \. -name '\*\.go' -exec sed -E -i (.+) \{\} \+$`)
+var importRule = regexp.MustCompile(`(?m)^find \. -name '\*\.go' -exec sed -E -i '[^']+' \{\} \+$`)
 
 // applyImportRule moves the program in a directory.
 func applyImportRule(t *testing.T, dir string) {
@@ -29,6 +31,43 @@ func applyImportRule(t *testing.T, dir string) {
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+}
+
+// TestImportRuleYieldsExistingPackages applies the rule to every public package of etcd's libraries.
+func TestImportRuleYieldsExistingPackages(t *testing.T) {
+	t.Parallel()
+	const etcd = "go.etcd.io/etcd/"
+	list := exec.CommandContext(lab.Context(t), "go", "list", "-e", "-find",
+		etcd+"api/v3/...", etcd+"client/v3/...", etcd+"client/pkg/v3/...", etcd+"pkg/v3/...", etcd+"server/v3/...", etcd+"etcdutl/v3/...")
+	list.Env, list.Stderr = append(os.Environ(), "GOWORK=off"), os.Stderr
+	paths, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var imports []byte
+	for path := range strings.FieldsSeq(string(paths)) {
+		if !strings.Contains(path, "/internal") {
+			imports = fmt.Appendf(imports, "import %q\n", path)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "imports.go")
+	if err := os.WriteFile(file, imports, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	applyImportRule(t, filepath.Dir(file))
+	if imports, err = os.ReadFile(file); err != nil {
+		t.Fatal(err)
+	}
+	moved := regexp.MustCompile(`"quoin\.dev/(.+)"`).FindAllStringSubmatch(string(imports), -1)
+	for _, match := range moved {
+		if files, _ := filepath.Glob(filepath.Join("../../src", match[1], "*.go")); len(files) == 0 {
+			t.Errorf("%s does not exist", match[0])
+		}
+	}
+	// The count also catches packages that only share a name with ours, such as server/config.
+	if want := 31; len(moved) != want {
+		t.Errorf("the rule rewrites %d packages, want %d:\n%s", len(moved), want, imports)
 	}
 }
 
