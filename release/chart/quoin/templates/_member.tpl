@@ -22,7 +22,7 @@ metadata:
   {{- end }}
 spec:
   {{- include "quoin.podSpec" . | nindent 2 }}
-  terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+  terminationGracePeriodSeconds: {{ include "quoin.gracePeriodSeconds" . }}
   {{- include "quoin.placement" .Values | indent 2 }}
   {{- with $affinity }}
   affinity:
@@ -82,4 +82,9 @@ spec:
     {{- with .Values.extraVolumes }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+{{- end -}}
+
+{{/* Without persistence, a member that exits while the quorum depends on it destroys the cluster, so it gets longer. */}}
+{{- define "quoin.gracePeriodSeconds" -}}
+{{ .Values.terminationGracePeriodSeconds | default (ternary 300 3600 .Values.persistence.enabled) | int }}
 {{- end -}}

@@ -74,7 +74,7 @@ ETCD_{{ . | upper | replace "-" "_" }}
 {{- $user := include "quoin.userEnv" . -}}
 {{- /* The user may override these. The wait exceeds the 90 seconds that a kubelet can take to deliver a new size. */ -}}
 {{- $defaults := dict
-  "ETCD_MAX_SHUTDOWN_DELAY" (printf "%ds" (sub (int .Values.terminationGracePeriodSeconds) 30))
+  "ETCD_MAX_SHUTDOWN_DELAY" (printf "%ds" (sub (include "quoin.gracePeriodSeconds" . | int) 30))
   "ETCD_SCALE_DOWN_WAIT" "120s" -}}
 {{- range fromYamlArray $user }}{{ $_ := unset $defaults .name }}{{ end -}}
 {{- include "quoin.managedEnv" . }}
