@@ -87,7 +87,8 @@ type Config struct {
 	ignored      []ignoredSetting // see CheckBootstrap
 	bootstrapErr error            // see CheckBootstrap
 
-	old []oldsettings.Setting // see translateOld
+	old    []oldsettings.Setting // see translateOld
+	obeyed []obeyedSetting       // see NewerThan
 
 	emptyClientURLs bool // --advertise-client-urls was given without a value
 }

@@ -43,8 +43,8 @@ func parseDocument(path string, raw []byte) (*Config, error) {
 	registerFileOnly(r.fs, c)
 	makeLenient(r.fs, c)
 	c.warn("loaded server configuration, other configuration command line flags and environment variables will be ignored if provided", "path", path)
-	if err := (fileSettings{c, r.fs}).applyAll("", document.Fields); err != nil {
-		return nil, err
+	if err := (fileSettings{c, r.fs}).applyAll("", document.Fields, false); err != nil {
+		return nil, c.blameObeyed(err)
 	}
 	c.translateOld(r.fs)
 	if len(c.explicit) == 0 {
@@ -85,18 +85,20 @@ type fileSettings struct {
 	flags *flag.FlagSet
 }
 
-// applyAll applies the settings of the file, or of a section, whose prefix ends in a dot.
-func (s fileSettings) applyAll(prefix string, fields []yamldoc.Field) error {
+// applyAll applies the settings of the file, or of a section, whose prefix ends in a dot. misspelled means that etcd does not
+// recognize the section.
+func (s fileSettings) applyAll(prefix string, fields []yamldoc.Field, misspelled bool) error {
 	for _, field := range fields {
 		key := prefix + settingtext.Trim(field.Key)
+		misspelled := misspelled || key != prefix+field.Key || strings.Contains(field.Key, ".")
 		if field.Kind == yamldoc.Map && s.flag(key) == nil {
 			s.noteIgnored(s.flags, key, key, "a section", asKey) // --initial-cluster can be written as a map
-			if err := s.applyAll(key+".", field.Fields); err != nil {
+			if err := s.applyAll(key+".", field.Fields, misspelled); err != nil {
 				return err
 			}
 			continue
 		}
-		if err := s.apply(key, field.Value); err != nil {
+		if err := s.apply(key, field.Value, misspelled); err != nil {
 			return fmt.Errorf("line %d: %w", field.Line, err)
 		}
 	}
@@ -114,7 +116,7 @@ func (s fileSettings) flag(key string) *flag.Flag {
 	return s.flags.Lookup(name)
 }
 
-func (s fileSettings) apply(key string, value yamldoc.Value) error {
+func (s fileSettings) apply(key string, value yamldoc.Value, misspelled bool) error {
 	f := s.flag(key)
 	all, _ := items(value, false) // no old setting is a map
 	switch {
@@ -142,6 +144,9 @@ func (s fileSettings) apply(key string, value yamldoc.Value) error {
 		s.tolerateAt(value, err, notUsed)
 		_ = f.Value.(lenientValue).Value.Set(before) // a failed Set clears numbers and booleans, and leaves other types alone
 		return nil
+	}
+	if err != nil || f.Value.String() != before {
+		s.noteObeyed(f, key, misspelled || ignoredByEtcd(key))
 	}
 	return err
 }

@@ -55,7 +55,8 @@ var notInFiles = []string{"config-file", "discovery-fallback"}
 
 // ignoredByEtcd reports whether key is a flag that only quoin reads from the top level of a file.
 func ignoredByEtcd(key string) bool {
-	return slices.Contains(slices.AppendSeq([]string{"v2-deprecation", "raft-read-timeout", "raft-write-timeout"}, maps.Values(nestedKeys)), key)
+	flagsOnly := []string{"v2-deprecation", "raft-read-timeout", "raft-write-timeout", "client-crl-file", "peer-crl-file"}
+	return slices.Contains(slices.AppendSeq(flagsOnly, maps.Values(nestedKeys)), strings.ToLower(key))
 }
 
 // isSection reports whether a key holds other keys.

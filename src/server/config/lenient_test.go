@@ -13,7 +13,7 @@ import (
 // settingsOf returns what a member would run with, but for where it comes from.
 func settingsOf(c *Config) Config {
 	plain := *c
-	plain.Warnings, plain.derived, plain.explicit, plain.ConfigFile = nil, 0, nil, ""
+	plain.Warnings, plain.derived, plain.explicit, plain.obeyed, plain.ConfigFile = nil, 0, nil, nil, ""
 	plain.emptyClientURLs = false
 	return plain
 }

@@ -73,7 +73,7 @@ func ParseFrom(args []string, src Sources) (*Config, error) {
 	c, err := loadEnvOrFile(c, r.fs, src)
 	if actions.check {
 		if err == nil && c.tolerated() != nil {
-			c, err = nil, c.tolerated()
+			c, err = nil, c.blameObeyed(c.tolerated())
 		}
 		return nil, &CheckRequest{c, err}
 	}
@@ -103,7 +103,7 @@ func loadEnvOrFile(c *Config, fs *flag.FlagSet, src Sources) (*Config, error) {
 		return parseFile(path, src)
 	}
 	if err := applyEnv(c, fs, src.Env); err != nil {
-		return nil, err
+		return nil, c.blameObeyed(err)
 	}
 	c.translateOld(fs)
 	c.noteIgnoredVariables(fs, src)
@@ -141,7 +141,7 @@ func newDefault() (*Config, *registrar) {
 
 func finish(c *Config, src Sources) (*Config, error) {
 	if err := c.complete(src); err != nil {
-		return nil, err
+		return nil, c.blameObeyed(err)
 	}
 	return c, nil
 }
@@ -195,6 +195,9 @@ func applyEnv(c *Config, fs *flag.FlagSet, env func(string) (string, bool)) erro
 		default:
 			if err := fs.Set(f.Name, value); err != nil {
 				first = fmt.Errorf("invalid value %q for %s: %w", value, EnvName(f.Name), err)
+			}
+			if first != nil || f.Value.String() != f.DefValue {
+				c.noteObeyed(f, EnvName(f.Name), false)
 			}
 		}
 	})

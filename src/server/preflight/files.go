@@ -52,14 +52,15 @@ func (r *report) contents() {
 	case r.cfg.Cluster.InitialClusterState == "auto" && status.HasLog:
 		r.add(OK, flag, "", "contains member data")
 	case r.cfg.Cluster.InitialClusterState == "auto":
-		r.add(OK, flag, "", "empty: the member will ask its peers whether to bootstrap or join")
+		r.noData("ask its peers whether to bootstrap or join")
 	case status.HasLog:
 		r.add(OK, flag, "", "contains member data: the bootstrap flags, such as --initial-cluster, are ignored")
 	case r.cfg.Cluster.InitialClusterState == "existing":
-		r.add(OK, flag, "", "empty: the member will join an existing cluster, which requires a prior `quoinctl member add`")
+		r.noData("join an existing cluster, which requires a prior `quoinctl member add`")
 	default:
-		r.add(OK, flag, "", "empty: the member will bootstrap a new cluster")
+		r.noData("bootstrap a new cluster")
 	}
+	r.warnings(r.cfg.NewerThan(status.ClusterVersion))
 	if legacy.Is(status.ClusterVersion) {
 		r.add(Warning, flag, "when you no longer need a rollback, run `quoinctl migrate finalize`",
 			"the cluster version is %s; quoin keeps the data readable by that etcd version", status.ClusterVersion)
@@ -77,6 +78,16 @@ func (r *report) contents() {
 		r.add(Warning, flag, "if it belongs to this member, correct --data-dir or move the data to "+r.cfg.MemberDir(),
 			"the member would start without data, but there is data nearby: %s", strings.Join(status.Nearby, ", "))
 	}
+}
+
+// noData warns about a missing or empty directory, since the check may have run without the service's settings or working directory.
+func (r *report) noData(consequence string) {
+	path, err := filepath.Abs(r.cfg.DataDir)
+	if err != nil {
+		path = r.cfg.DataDir
+	}
+	r.add(Warning, "data-dir", "if the member has run before, set --data-dir as its service does (see `systemctl cat`)",
+		"no member data in %s, so none was checked: the member will %s", path, consequence)
 }
 
 // directory checks one directory or, if it does not exist, whether it can be created.

@@ -82,7 +82,11 @@ func (r *report) settings() {
 		from = r.cfg.ConfigFile
 	}
 	r.add(OK, "settings", "", "member %q, from %s", r.cfg.Name, from)
-	for _, w := range slices.Concat(r.cfg.Warnings, r.cfg.Security.CipherWarnings()) {
+	r.warnings(slices.Concat(r.cfg.Warnings, r.cfg.Security.CipherWarnings()))
+}
+
+func (r *report) warnings(all []config.Warning) {
+	for _, w := range all {
 		text := w.Message
 		for _, key := range sortedKeys(w.Fields) {
 			text += fmt.Sprintf(" [%s: %s]", key, w.Fields[key])

@@ -34,11 +34,11 @@ func check(t *testing.T, args ...string) []Finding {
 	return Check(t.Context(), request.Config, request.Err)
 }
 
-// about is what was found, but for what is well.
+// about lists the warnings and problems, except that the member is new.
 func about(findings []Finding) string {
 	var lines []string
 	for _, f := range findings {
-		if f.Level > OK {
+		if f.Level > OK && !strings.HasPrefix(f.Text, "no member data") {
 			lines = append(lines, f.Level.String()+" "+f.Subject+": "+f.Text)
 		}
 	}
@@ -54,7 +54,7 @@ func TestNothingIsWrongAndNothingIsWritten(t *testing.T) {
 	w.Expect(err).To(MatchError(fs.ErrNotExist))
 	var out bytes.Buffer
 	w.Expect(Report(&out, found)).To(BeZero())
-	w.Expect(out.String()).To(HaveSuffix("ok, 0 warnings, 0 problems\n"))
+	w.Expect(out.String()).To(And(ContainSubstring("no member data in "+dir), HaveSuffix("ok, 1 warnings, 0 problems\n")))
 }
 
 func TestWhatIsFound(t *testing.T) {
