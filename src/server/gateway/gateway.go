@@ -95,6 +95,7 @@ func New(server *grpc.Server, o Options) (*Gateway, error) {
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, newCodec(o.MaxMessageBytes)),
 		runtime.WithIncomingHeaderMatcher(asMetadata),
 		runtime.WithMetadata(relayMetadata),
+		runtime.WithErrorHandler(writeError),
 	)
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	conn, err := grpc.NewClient("passthrough:///member",
