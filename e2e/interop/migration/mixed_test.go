@@ -92,6 +92,12 @@ func TestDisputedRequests(t *testing.T) {
 		if _, err := root.RoleGrantPermission(ctx, appRole, "b", "a", clientv3.PermissionType(clientv3.PermRead)); err == nil {
 			t.Error("quoin granted a permission on an empty range")
 		}
+		if _, err := root.Txn(ctx).Then(clientv3.OpPut("k", ""), clientv3.OpGet("k", clientv3.WithRev(1<<40))).Commit(); err == nil {
+			t.Error("quoin accepted a read at a future revision")
+		}
+		if _, err := lab.ClientAs(t, user, etcd).Put(ctx, "forbidden", ""); err == nil {
+			t.Error("etcd accepted a forbidden put")
+		}
 		if old != lab.Etcd35 {
 			anonymous := lab.ClientAs(t, lab.Identity{}, etcd)
 			lease, err := anonymous.Grant(ctx, leaseTTL)
@@ -99,6 +105,16 @@ func TestDisputedRequests(t *testing.T) {
 			leased, err := root.Put(ctx, "leased", "", clientv3.WithLease(lease.ID))
 			must(t, err)
 			ok(t)(anonymous.Compact(ctx, leased.Header.Revision))
+
+			lax := lab.ClientAs(t, user, etcd)
+			for _, op := range []clientv3.Op{nested, clientv3.OpPut(appPrefix+"shared", "", clientv3.WithLease(lease.ID))} {
+				ok(t)(lax.Txn(ctx).Then(op).Commit())
+				expectKeys(t, quoin, allKeys(t, etcd))
+			}
+			ok(t)(lab.Client(t, etcd).RoleGrantPermission(ctx, appRole, "b", "a", clientv3.PermissionType(clientv3.PermRead)))
+			quoin.Kill(t)
+			lab.Succeeding(t, func() (*clientv3.TxnResponse, error) { return lax.Txn(ctx).Then(nested).Commit() })
+			quoin.Start(t, lab.Quoin)
 		}
 		users.verify(t, quoin) // etcd would reject these writes if its auth revision were ahead.
 		expectHealthy(t, c.Members...)

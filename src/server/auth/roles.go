@@ -60,13 +60,19 @@ func (s *Store) DeleteRole(name string) error {
 // GrantPermission grants a permission to a role. Errors: ErrPermissionNotGiven, ErrInvalidAuthMgmt for an empty range
 // (etcd#15619), ErrRoleNotFound.
 func (s *Store) GrantPermission(role string, p *authpb.Permission) error {
-	v := s.View()
 	switch {
 	case p == nil:
 		return ErrPermissionNotGiven
 	case len(p.Key) == 0 || spanOf(string(p.Key), string(p.RangeEnd)).empty():
 		return ErrInvalidAuthMgmt
-	case v.roles[role] == nil:
+	}
+	return s.GrantAnyRange(role, p)
+}
+
+// GrantAnyRange is like GrantPermission, but accepts an empty key or range, as early etcd releases do. p must not be nil.
+func (s *Store) GrantAnyRange(role string, p *authpb.Permission) error {
+	v := s.View()
+	if v.roles[role] == nil {
 		return ErrRoleNotFound
 	}
 	row := proto.CloneOf(v.roles[role])

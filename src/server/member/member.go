@@ -38,6 +38,7 @@ import (
 	"quoin.dev/server/internal/request/access"
 	"quoin.dev/server/internal/request/applier"
 	"quoin.dev/server/internal/request/leasekeeper"
+	"quoin.dev/server/internal/request/mixed"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/request/readindex"
 	"quoin.dev/server/internal/safety/addrcheck"
@@ -149,8 +150,8 @@ type Member struct {
 	checker      *corrupt.Checker
 	clusterCheck *clustercheck.Checker
 	confirmation confirmation
-	suspect      chan struct{} // capacity 1: a token means that a recheck is due
-	withheld     sync.Map      // by follower: the applied index at which its last snapshot was withheld
+	arbiter      *mixed.Arbiter
+	withheld     sync.Map // by follower: the applied index at which its last snapshot was withheld
 	addresses    *addrcheck.Checker
 }
 
@@ -184,7 +185,6 @@ func newMember(o Options) *Member {
 		aside:   aside.New(o.DataFS, o.Config.MemberDir(), o.Config.Storage.MaxRepairs, o.Logger),
 		stopper: stopper.New(),
 		ready:   make(chan struct{}),
-		suspect: make(chan struct{}, 1),
 		health:  health.New(o.Logger),
 		tracker: leadership.NewTracker(o.Logger, o.Config.Raft.ElectionTimeout),
 
@@ -205,6 +205,9 @@ func (m *Member) run(resolver *net.Resolver) {
 	m.snapshots.Reset(m.dir.Snapshot.GetMetadata().GetIndex(), state.Members)
 	if m.dir.Restored() {
 		m.snapshots.Force()
+	}
+	for _, w := range m.cfg.NewerThan(state.Members.Version()) {
+		m.logger.Warn(w.Message, w.LogFields()...)
 	}
 	if m.dir.V2Keys > 0 {
 		m.logger.Warn("discarding the v2 API keys; `quoin-proxy v2 load` imports their export", zap.Int("keys", m.dir.V2Keys))
@@ -244,7 +247,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.runCompactor,
 		func() { m.confirm(ctx) },
 		func() { m.checker.Run(ctx) },
-		func() { m.recheckWhenSuspect(ctx) },
+		func() { m.arbiter.Run(ctx) },
 		m.runScrub,
 		m.syncWALBound,
 		func() { m.dir.Purge(ctx.Done(), m.neededWAL) },

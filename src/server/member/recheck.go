@@ -9,12 +9,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
 	"quoin.dev/server/corrupt"
 	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/legacy"
 )
 
 // recheckPath makes a member compare its data with its peers'. It acts only on its own result.
@@ -74,28 +71,5 @@ func (m *Member) recheck(ctx context.Context) {
 	host.Undecided = nil
 	if errors.Is(corrupt.New(host, corrupt.Options{Patience: m.cfg.RequestTimeout()}).Initial(ctx), ErrDiffers) {
 		m.onDiffers()
-	}
-}
-
-// onTxnFailed schedules a recheck if etcd members may have applied the transaction. Early patch releases of 3.4 and 3.5 skip some checks,
-// and later ones do not, so no way of applying it matches both.
-func (m *Member) onTxnFailed(err error) {
-	skipped := errors.Is(err, auth.ErrPermissionDenied) || errors.Is(err, auth.ErrUserEmpty) || errors.Is(err, auth.ErrAuthOldRevision) ||
-		errors.Is(err, apply.ErrNoSpace)
-	if skipped && legacy.Is(m.store.Cluster().Version()) {
-		select {
-		case m.suspect <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// recheckWhenSuspect runs the scheduled rechecks until ctx ends. Each makes the etcd members read their databases, so they take at most a
-// tenth of the time.
-func (m *Member) recheckWhenSuspect(ctx context.Context) {
-	for m.stopper.Await(ctx, m.suspect) == nil && m.stopper.Sleep(m.cfg.Raft.ElectionTimeout) { // the peers apply the entry meanwhile
-		begun := time.Now()
-		m.recheck(ctx)
-		m.stopper.Sleep(9 * time.Since(begun))
 	}
 }

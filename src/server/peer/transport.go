@@ -173,6 +173,19 @@ func (t *Transport) Software(id uint64) (software string, known bool) {
 	return software, known
 }
 
+// EtcdVersion is like Software, but returns the version of an etcd member, and "" for any other.
+func (t *Transport) EtcdVersion(id uint64) (version string, known bool) {
+	p := t.directory.Load().peers[id]
+	if p == nil {
+		return "", false
+	}
+	software, version, known := p.status.peerSoftware()
+	if software != "" {
+		return "", known
+	}
+	return version, known
+}
+
 // EtcdVersions returns the versions of the peers whose last stream response came from etcd.
 func (t *Transport) EtcdVersions() (versions []string) {
 	for _, p := range t.directory.Load().peers {

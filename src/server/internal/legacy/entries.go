@@ -34,6 +34,9 @@ func (d Dialect) Settled() bool { return d.Cluster == nil || past34(d.Cluster())
 // Old reports whether the cluster has the version of an old release.
 func (d Dialect) Old() bool { return d.Cluster != nil && Is(d.Cluster()) }
 
+// MaySkipChecks reports whether the cluster version allows for members that lack a Check.
+func (d Dialect) MaySkipChecks() bool { return d.Old() || d.Cluster != nil && d.Cluster() == "3.6.0" }
+
 func past34(cluster string) bool { return cluster != Etcd34 && !Undecided(cluster) }
 
 func (d Dialect) is34() bool {

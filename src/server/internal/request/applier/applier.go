@@ -74,8 +74,8 @@ type Deps struct {
 	Snapshots Snapshots
 	Links     Links
 	V2        legacy.V2Warner
-	// TxnFailed is called with the error of each transaction that fails. It must not block, and may be nil.
-	TxnFailed func(error)
+	// Overrules reports whether an entry that has failed must be applied, because etcd members do.
+	Overrules func(s *apply.State, r *pb.InternalRaftRequest, index uint64, err error) bool
 	// Installed is called after a snapshot was installed.
 	Installed func()
 	// OnFatal is called when the member cannot apply any more.
@@ -98,6 +98,7 @@ type Applier struct {
 	request     pb.InternalRaftRequest // reused for each entry
 	completions []completion           // of the open batch
 	began       time.Time              // when the current entry started
+	overruled   bool                   // the open batch has an entry that a replay might reject
 	halted      bool                   // the member is stopping or has failed, and nothing more may be applied
 }
 
@@ -167,6 +168,10 @@ func (a *Applier) applyBatch(entries []*raftpb.Entry) {
 		a.completions[i] = completion{}
 	}
 	a.completions = a.completions[:0]
+	if a.overruled {
+		a.overruled = false
+		_ = a.Store.Flush() // the backend reports its failures
+	}
 }
 
 // applyEntry applies one entry and returns raft's new configuration if the entry changed it.
@@ -200,6 +205,9 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 	} else {
 		result = a.state.Apply(r, e.GetIndex(), w != nil)
 	}
+	if result.Err != nil && damage.As(result.Err) == nil && a.Overrules(a.state, r, e.GetIndex(), result.Err) {
+		result, a.overruled = a.state.ApplyWaived(r, e.GetIndex(), w != nil), true
+	}
 	if result.Err != nil && damage.As(result.Err) != nil {
 		a.halted = true // the backend has reported it
 		return
@@ -213,8 +221,6 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 	}
 	if result.Err == nil {
 		a.Quota.Applied(r, a.backend)
-	} else if r.Txn != nil && a.TxnFailed != nil {
-		a.TxnFailed(result.Err)
 	}
 	begun := a.began
 	a.observe(e, stats.KindOf(r), result.Err)

@@ -28,6 +28,9 @@ func NewIDs(member uint64, start time.Time) *IDs {
 // Next returns a new id.
 func (ids *IDs) Next() uint64 { return ids.prefix | ids.suffix.Add(1)&(1<<48-1) }
 
+// MayBeFrom reports whether a request id has the prefix of a member. etcd uses the same prefix.
+func MayBeFrom(request, member uint64) bool { return uint16(request>>48) == uint16(member) }
+
 // RequestID returns the id of a request. Before etcd 3.0 it was not in the header.
 func RequestID(r *pb.InternalRaftRequest) uint64 {
 	if r.Header != nil {
