@@ -13,6 +13,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/ctl/command"
 )
 
 func (s *server) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
@@ -186,7 +187,7 @@ func TestSnapshotSave(t *testing.T) {
 	if r.code != 5 || withoutReasons(r.stderr) != "Error: context deadline exceeded\n" {
 		t.Errorf("no member: %+v", r)
 	}
-	r = runWith(nil, "", "snapshot", "save", path, "--endpoints", "a:1,b:2")
+	r = runProcess(command.Process{Name: "etcdctl", Args: []string{"snapshot", "save", path, "--endpoints", "a:1,b:2"}})
 	if r.code != 5 || r.stderr != "Error: snapshot must be requested to one selected node, not multiple [a:1 b:2]\n" {
 		t.Errorf("two members: %+v", r)
 	}

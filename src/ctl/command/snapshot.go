@@ -37,7 +37,7 @@ func (a *app) snapshotSaveCommand() *cobra.Command {
 			"`quoinutl snapshot restore`.\n\n" +
 			"The snapshot is downloaded to <filename>.part. It replaces <filename> only once it is complete,\n" +
 			"verified against its checksum and synced to disk.\n\n" +
-			"--endpoints must name exactly one member. Any member that is up to date will do. The command fails\n" +
+			"Of several endpoints, quoinctl uses the most up-to-date one; etcdctl accepts only one. The command fails\n" +
 			"if the member is unreachable for 10 times --dial-timeout. The download has no timeout unless you\n" +
 			"pass --command-timeout.\n\n" +
 			"The member ID, cluster ID and revision are printed to stderr, with a warning if the member has no\n" +
@@ -69,8 +69,15 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	if len(cfg.Endpoints) > 1 {
+	if len(cfg.Endpoints) > 1 && a.Name == etcdctlName {
 		return exit(interrupted, fmt.Errorf("snapshot must be requested to one selected node, not multiple %v", cfg.Endpoints))
+	}
+	if len(cfg.Endpoints) > 1 {
+		source, err := snapshotSource(ctx, cfg)
+		if err != nil {
+			return exit(interrupted, err)
+		}
+		cfg.Endpoints = []string{source}
 	}
 	c, err := dial(cfg)
 	if err != nil {

@@ -2,7 +2,9 @@ package command
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -12,8 +14,14 @@ import (
 	"quoin.dev/pkg/human"
 )
 
+type statusFlags struct {
+	forceHash bool
+	minVoters uint8
+	clusterID string
+}
+
 func (a *app) clusterStatusCommand() *cobra.Command {
-	var forceHash bool
+	var f statusFlags
 	cmd := &cobra.Command{
 		Use:     "status",
 		GroupID: groupMaintenance,
@@ -35,15 +43,18 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 			human.Bytes(probe.MaxHashBytes) + " in use and, with authentication enabled, the user has the root role. Otherwise a note gives the reason.\n\n" +
 			"If a member is overloaded or close to its quota, a finding names the top consumer. With authentication enabled, this\n" +
 			"also requires the root role.\n\n" +
+			"A member that starts without its data may form a healthy cluster of its own. With --min-voters or --cluster-id,\n" +
+			"that counts as unavailable.\n\n" +
 			"The exit code is 0 if the cluster is healthy, 1 if it is degraded or at risk, and 2 if it is unavailable or its\n" +
 			"status cannot be determined.",
 		Example: examples(a.Name,
 			"status",
+			"status --min-voters=3",
 			"status --endpoints=10.0.0.1:2379 --command-timeout=1s",
 			"status --force-hash --command-timeout=5m",
 			"status --write-out=yaml"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			verdict, err := a.clusterStatus(cmd, args, forceHash)
+			verdict, err := a.clusterStatus(cmd, args, f)
 			if err != nil {
 				return withCode(exitTrouble, err)
 			}
@@ -57,13 +68,19 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 			}
 		},
 	}
-	cmd.Flags().BoolVar(&forceHash, "force-hash", false, "compare hashes regardless of the database size, waiting up to --command-timeout")
+	cmd.Flags().BoolVar(&f.forceHash, "force-hash", false, "compare hashes regardless of the database size, waiting up to --command-timeout")
+	cmd.Flags().Uint8Var(&f.minVoters, "min-voters", 0, "fail if the cluster has fewer voting members")
+	cmd.Flags().StringVar(&f.clusterID, "cluster-id", "", "fail unless the cluster has this hexadecimal ID")
 	return cmd
 }
 
-func (a *app) clusterStatus(cmd *cobra.Command, args []string, forceHash bool) (diagnosis.Verdict, error) {
+func (a *app) clusterStatus(cmd *cobra.Command, args []string, f statusFlags) (diagnosis.Verdict, error) {
 	if len(args) > 0 {
 		return 0, errors.New("status takes no arguments; use --endpoints to select the cluster")
+	}
+	clusterID, err := strconv.ParseUint(f.clusterID, 16, 64)
+	if cmd.Flags().Changed("cluster-id") && (err != nil || clusterID == 0) {
+		return 0, fmt.Errorf("invalid --cluster-id %q; expected a hexadecimal ID, as `snapshot save` prints it", f.clusterID)
 	}
 	out, err := a.setup(cmd, false)
 	if err != nil {
@@ -75,13 +92,14 @@ func (a *app) clusterStatus(cmd *cobra.Command, args []string, forceHash bool) (
 	}
 	p := probe.New(cfg, a.flags.commandTimeout)
 	defer p.Close()
-	p.ForceHash = forceHash
+	p.ForceHash = f.forceHash
 	facts, err := p.Facts()
 	if err != nil {
 		return 0, err
 	}
 	facts.Command = a.suggestedCommand(cmd, cfg, diagnosis.Judge(facts))
 	report := diagnosis.Judge(facts)
+	report.Require(clusterID, int(f.minVoters))
 	return report.Verdict, outputError(out.Report(report))
 }
 

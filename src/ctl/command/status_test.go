@@ -192,3 +192,13 @@ func TestStatusSuggestsCommandsThatTheVariablesAllow(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusRequiresTheExpectedCluster(t *testing.T) {
+	s := startServer(t)
+	s.members = []*pb.Member{{ID: 2, Name: "one", ClientURLs: []string{"http://" + s.address}}}
+	for flag, want := range map[string]int{"--min-voters=1": 0, "--min-voters=2": 2, "--cluster-id=1": 0, "--cluster-id=a": 2, "--cluster-id=": 2} {
+		if r := s.run("", "status", flag); r.code != want || strings.HasPrefix(r.stdout, "healthy") != (want == 0) {
+			t.Errorf("%s: %+v", flag, r)
+		}
+	}
+}
