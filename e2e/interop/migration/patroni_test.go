@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 	"quoin.dev/quoin/internal/launch"
@@ -24,7 +26,8 @@ var patroniConfig string
 // patroniTTL is the shortest TTL of the leader lock that Patroni supports.
 const patroniTTL = 20 * time.Second
 
-// TestPatroniKeepsItsLeader runs a primary and a replica of PostgreSQL through a rolling migration from 3.5 and back.
+// TestPatroniKeepsItsLeader runs a primary and a replica of PostgreSQL through a rolling migration from 3.4 and back. Patroni has a
+// password and the setting that the rehearsal advises, and is restarted after each leg.
 func TestPatroniKeepsItsLeader(t *testing.T) {
 	if !fullMatrix {
 		t.Skip("runs with INTEROP_MIGRATION=all")
@@ -35,7 +38,17 @@ func TestPatroniKeepsItsLeader(t *testing.T) {
 	}
 	t.Parallel()
 	lab.Binary(t, string(lab.Quoin))
-	c := startOld(t, lab.Etcd35, 3)
+	c := startOld(t, lab.Etcd34, 3)
+	enableAuth(t, c.Members[0])
+	c.Speak(lab.Identity{User: "root", Password: "secret"})
+	root, ctx := lab.Client(t, c.Members[0]), lab.Context(t)
+	ok(t)(root.UserAdd(ctx, "patroni", "secret"))
+	ok(t)(root.UserGrantRole(ctx, "patroni", appRole))
+	ok(t)(root.RoleGrantPermission(ctx, appRole, "/service/", "/service0", clientv3.PermissionType(clientv3.PermReadWrite)))
+	rehearsal := run(t, "quoinctl", "--endpoints="+c.Members[0].ClientURL, "--user=root:secret", "--command-timeout=1m", "migrate", "rehearse")
+	if !strings.Contains(rehearsal, "use_proxies") {
+		t.Fatalf("the rehearsal has no remedy for Patroni:\n%s", rehearsal)
+	}
 	primary := startPatroni(t, "pg1", filepath.Dir(servers[0]), c)
 	primary.awaitLog(t, "the leader with the lock")
 	replica := startPatroni(t, "pg2", filepath.Dir(servers[0]), c)
@@ -55,7 +68,7 @@ func TestPatroniKeepsItsLeader(t *testing.T) {
 		return ""
 	}
 	want := leadership()
-	for _, kind := range []lab.Kind{lab.Quoin, lab.Etcd35} {
+	for _, kind := range []lab.Kind{lab.Quoin, lab.Etcd34} {
 		for _, m := range c.Members {
 			m.Stop(t)
 			m.Start(t, kind)
@@ -66,6 +79,9 @@ func TestPatroniKeepsItsLeader(t *testing.T) {
 		if got := leadership(); got != want {
 			t.Fatalf("on %s the leader is %s, want %s", kind, got, want)
 		}
+		must(t, replica.Stop())
+		must(t, replica.Launch(t.Context()))
+		replica.awaitLog(t, "a secondary, and following a leader")
 	}
 	testwait.NoError(t, "the replica catches up", func() error {
 		if got, err := replica.query(t, "select count(*), pg_is_in_recovery() from swaps"); got != "6|t" {

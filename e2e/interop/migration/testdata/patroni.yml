@@ -1,7 +1,7 @@
 scope: migration
 name: ${name}
 restapi: {listen: "${api}", connect_address: "${api}"}
-etcd3: {hosts: "${etcd}"}
+etcd3: {hosts: "${etcd}", username: patroni, password: secret, use_proxies: true}
 watchdog: {mode: "off"}
 bootstrap:
   dcs: {ttl: ${ttl}, loop_wait: 2, retry_timeout: 9}

@@ -21,6 +21,9 @@ const maxPageBytes = 64 << 20
 // ErrNoPage means that a member responds to a path with HTTP status 404.
 var ErrNoPage = errors.New("the member does not serve this page")
 
+// ErrPageStatus is wrapped by the error for any other status but 200.
+var ErrPageStatus = errors.New("HTTP status")
+
 // Page fetches a path from the client port of m. The content of a failed health check is returned too, with its error.
 func (c *Cluster) Page(ctx context.Context, m Member, path string) ([]byte, error) {
 	return c.page(ctx, m, path, c.timeout)
@@ -63,7 +66,7 @@ func (c *Cluster) page(ctx context.Context, m Member, path string, timeout time.
 	case resp.StatusCode != http.StatusServiceUnavailable:
 		content = nil
 	}
-	return content, fmt.Errorf("HTTP status %d", resp.StatusCode)
+	return content, fmt.Errorf("%w %d", ErrPageStatus, resp.StatusCode)
 }
 
 // Profile returns the goroutine, heap or cpu profile of m in pprof's format. Only the last takes a duration.

@@ -68,16 +68,6 @@ func checkStoredMembers(members []Member, storedIDs []string) []Check {
 		". quoin ignores such leftovers of etcd 3.4 and 3.5. If you have just added a member, rehearse again."}}
 }
 
-// checkPermissions warns if an old etcd may allow what quoin denies. That takes a user besides root.
-func checkPermissions(members admin.Members, users int) []Check {
-	lenient := func(m admin.Member) bool { v := versionOf(m); return v.Before(5) || v.Minor == 5 && v.Patch < 36 }
-	if users < 2 || !slices.ContainsFunc(members, lenient) {
-		return nil
-	}
-	return []Check{{"auth", warning, "etcd before 3.5.36 skips the permission checks for compactions, nested transactions, and a transaction's " +
-		"leases and previous values. Grant what your clients lack first: a transaction that only etcd allows makes a mixed cluster diverge."}}
-}
-
 func checkAlarms(f diagnosis.Facts) Check {
 	alarms := slices.Clone(f.Alarms)
 	for _, m := range f.Members { // a user may be unable to list them

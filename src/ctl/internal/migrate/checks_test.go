@@ -41,15 +41,6 @@ func TestStaleMembersAndAlarms(t *testing.T) {
 	}
 }
 
-func TestLenientPermissions(t *testing.T) {
-	for version, want := range map[string]int{"3.4.40": 1, "3.5.35": 1, "3.5.36": 0, "3.6.11": 0} {
-		members := newCluster(version).members()
-		if len(checkPermissions(members, 2)) != want || checkPermissions(members, 1) != nil {
-			t.Error(version)
-		}
-	}
-}
-
 func TestV2Keys(t *testing.T) {
 	const keys = `{"node":{"dir":true,"nodes":[{"key":"/x"}]}}`
 	for _, test := range []struct {

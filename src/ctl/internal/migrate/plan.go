@@ -43,7 +43,8 @@ func (r *rehearser) steps(old admin.Members) []string {
 	from, names := versionOf(old[0]), strings.Join(r.result.Order, ", ")
 	steps := []string{
 		"Save a snapshot, and copy it to another machine: `" + r.Shell.Line([]string{r.source().Endpoint}, "snapshot", "save", "before.db") + "`.",
-		"On each machine, install quoin, keep the etcd binary, and run `quoin --check-config` with etcd's settings.",
+		"On each machine, install quoin, keep the etcd binary, and run `quoin --check-config` with etcd's settings, including those in " +
+			"its systemd unit. It must report that the data directory contains member data.",
 	}
 	start := "start quoin with the same settings and data directory."
 	switch {
@@ -52,7 +53,7 @@ func (r *rehearser) steps(old admin.Members) []string {
 	case r.v2 == warning, r.v2 == unknown:
 		start += " If it finds v2 keys, it exits: run the export-v2 command that it prints, and start it again."
 	}
-	wait := "Wait until " + r.command("status") + " shows that all members are up, and reports no new problem."
+	wait := "Wait until " + r.command("status", fmt.Sprintf("--cluster-id=%x", r.source().Status.GetHeader().GetClusterId())) + " shows that all members are up, and reports no new problem."
 	if r.result.Method == stopAll {
 		steps = append(steps, "Stop etcd on all of "+names+". The cluster is unavailable until quoin runs.", "On each of them, "+start, wait)
 	} else {
@@ -86,7 +87,9 @@ func (r *rehearser) wayBack(to etcdversion.Version) []string {
 	case to.Minor == 6:
 		limit = "If you have finalized, or switched all members without --hold-cluster-version, first run " + r.command("downgrade", "enable", "3.6") + "."
 	}
-	return []string{fmt.Sprintf(swap, to.Series()) + " No v3 write is lost.", limit}
+	const own = "etcd exits on flags that only quoin has, and on the compaction mode quota. It has no quoin_* metrics, and does not " +
+		"defragment or clear NOSPACE by itself, so keep your maintenance jobs."
+	return append([]string{fmt.Sprintf(swap, to.Series()) + " No v3 write is lost.", limit, own}, r.lost...)
 }
 
 func (r *rehearser) printPlan() {

@@ -67,6 +67,8 @@ type rehearser struct {
 	result  Rehearsal
 	failed  bool
 	v2      outcome
+	auth    bool     // authentication is enabled
+	lost    []string // what stops working after a rollback
 }
 
 // Rehearse checks whether the cluster can migrate, tries quoin on a copy of its data, and prints the steps. It changes nothing in
@@ -81,7 +83,16 @@ func Rehearse(ctx context.Context, cluster *admin.Cluster, runner *runbook.Runne
 		source := r.source()
 		runner.Printf("Trying quoin %s on a snapshot of %s", o.Programs.Version, source.Name())
 		err := cluster.With(ctx, source, func(ctx context.Context, live *client.Client) error {
-			return runner.Track(func(p *runbook.Progress) error { return r.checkData(ctx, live, source.Status.DbSize, p) })
+			return runner.Track(func(p *runbook.Progress) error {
+				if err := r.checkData(ctx, live, source.Status.DbSize, p); err != nil {
+					return err
+				}
+				p.Detail("probing what etcd allows")
+				var checks []Check
+				checks, r.lost = checkClients(r.witnesses(ctx, cluster), r.auth)
+				r.record(p, checks...)
+				return ctx.Err()
+			})
 		})
 		if err != nil {
 			return nil, explainDenial(err)

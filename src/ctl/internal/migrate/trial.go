@@ -31,6 +31,7 @@ type trial struct {
 	before, after inventory
 	storedMembers []string
 	revision      int64
+	auth          bool
 	keys          tally
 	tables        []tally // leases, users and roles
 }
@@ -55,13 +56,12 @@ func (r *rehearser) checkData(ctx context.Context, live *client.Client, dbBytes 
 		}
 	}
 	p.Printf("Deleted the copy.")
-	r.result.Revision = first.revision
+	r.result.Revision, r.auth = first.revision, first.auth
 	r.record(p, checkStoredMembers(r.result.Members, first.storedMembers)...)
 	r.record(p, first.keys.check())
 	for _, t := range first.tables {
 		r.record(p, t.check())
 	}
-	r.record(p, checkPermissions(r.members, len(first.after.users))...)
 	return nil
 }
 
@@ -123,6 +123,11 @@ func (t *trial) compare(ctx context.Context, copied reader) error {
 	if err != nil {
 		return err
 	}
+	auth, err := ask(ctx, copied, copied.AuthStatus) // etcd 3.4 cannot be asked
+	if err != nil {
+		return err
+	}
+	t.auth = auth.Enabled
 	t.revision, t.tables = found.revision, []tally{
 		leases, compareTable("users", t.before.users, t.after.users, found.users), compareTable("roles", t.before.roles, t.after.roles, found.roles),
 	}
