@@ -39,6 +39,7 @@ type change struct {
 
 var (
 	unguarded = releases{4: 42, 5: 28, 6: 9} // CVE-2026-33343, CVE-2026-33413
+	early35   = releases{4: never, 5: 35}    // an upper bound
 	before35  = releases{4: never}
 	before36  = releases{4: never, 5: never}
 	before37  = releases{4: never, 5: never, 6: never}
@@ -60,7 +61,7 @@ var changes = []struct {
 		{what: "the member list", method: pb.Cluster_MemberList_FullMethodName, request: &pb.MemberListRequest{}, in: unguarded},
 	}},
 	{remedy{auth: true, format: "quoin requires a login for %s. Give such clients a user; it needs no role. Probes can use /health."}, []change{
-		{what: "endpoint status", method: pb.Maintenance_Status_FullMethodName, request: &pb.StatusRequest{}, in: before36},
+		{what: "endpoint status", method: pb.Maintenance_Status_FullMethodName, request: &pb.StatusRequest{}, in: early35},
 		{what: "alarm list", method: pb.Maintenance_Alarm_FullMethodName, request: &pb.AlarmRequest{}, in: unguarded},
 		{what: "lease grant", method: pb.Lease_LeaseGrant_FullMethodName, request: &pb.LeaseGrantRequest{TTL: math.MaxInt64}, in: unguarded},
 		{what: "lease revoke", method: pb.Lease_LeaseRevoke_FullMethodName, request: &pb.LeaseRevokeRequest{}, in: unguarded},
@@ -69,8 +70,8 @@ var changes = []struct {
 	{remedy{auth: true, format: "quoin requires the root role for %s. Run such jobs as a user with that role."}, []change{
 		{what: "compaction", method: pb.KV_Compact_FullMethodName, request: &pb.CompactionRequest{Revision: math.MaxInt64}, in: unguarded},
 		{what: "alarm disarm", method: pb.Maintenance_Alarm_FullMethodName, request: &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE}, in: unguarded},
-		{what: "move-leader", method: pb.Maintenance_MoveLeader_FullMethodName, request: &pb.MoveLeaderRequest{}, in: before36},
-		{what: "downgrade", method: pb.Maintenance_Downgrade_FullMethodName, request: &pb.DowngradeRequest{}, in: releases{5: never}},
+		{what: "move-leader", method: pb.Maintenance_MoveLeader_FullMethodName, request: &pb.MoveLeaderRequest{}, in: early35},
+		{what: "downgrade", method: pb.Maintenance_Downgrade_FullMethodName, request: &pb.DowngradeRequest{}, in: releases{5: 35}},
 	}},
 	{remedy{auth: true, format: "quoin requires a login and permission for every key involved in %s. " +
 		"Grant what your clients lack with `role grant-permission`."}, []change{
@@ -84,7 +85,7 @@ var changes = []struct {
 	}},
 	{remedy{auth: true, format: "quoin rejects %s. Existing ones stay; correct the scripts that create them."}, []change{
 		{what: "new permissions with an empty key or range", in: releases{4: 25, 5: 8}},
-		{what: "new passwords longer than 72 bytes", in: before36},
+		{what: "new passwords longer than 72 bytes", in: early35},
 	}},
 	{remedy{format: "quoin does not serve %s. Run `quoin-proxy v2` for such clients."}, []change{
 		{what: "/v2/keys", path: "/v2/keys/"},
