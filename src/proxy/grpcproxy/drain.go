@@ -2,16 +2,26 @@ package grpcproxy
 
 import (
 	"context"
+	"net/http"
+	"time"
 
 	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/api/v3electionpb"
+	"quoin.dev/api/v3lockpb"
 )
 
-// drain ends long-lived streams when the proxy stops. It returns the error of a stopping member, so clients resume elsewhere. It
-// does not affect unary calls or finite streams.
+const (
+	// waiterTimeout is how long a stopping proxy lets a call wait for a lock or an election.
+	waiterTimeout = 500 * time.Millisecond
+	// drainPoll is how often a stopping proxy looks for HTTP requests in progress.
+	drainPoll = 5 * time.Millisecond
+)
+
+// drain ends long-lived calls when the proxy stops. It returns the error of a stopping member, so clients resume elsewhere. It
+// does not affect finite calls.
 type drain struct{ stopping context.Context }
 
 func longLived(info *grpc.StreamServerInfo) bool {
@@ -20,6 +30,21 @@ func longLived(info *grpc.StreamServerInfo) bool {
 		return true
 	}
 	return info.IsClientStream
+}
+
+// unary is a grpc.UnaryServerInterceptor.
+func (d drain) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if info.FullMethod != v3lockpb.Lock_Lock_FullMethodName && info.FullMethod != v3electionpb.Election_Campaign_FullMethodName {
+		return handler(ctx, request)
+	}
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(d.stopping, func() { time.AfterFunc(waiterTimeout, cancel) })()
+	response, err := handler(waiting, request)
+	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
+		return nil, rpctypes.ErrGRPCStopped
+	}
+	return response, err
 }
 
 // stream is a grpc.StreamServerInterceptor.
@@ -44,3 +69,21 @@ type drained struct {
 
 // Context implements grpc.ServerStream.
 func (s *drained) Context() context.Context { return s.ctx }
+
+// counted maintains httpRequests.
+func (p *Proxy) counted(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		p.httpRequests.Add(1)
+		defer p.httpRequests.Add(-1)
+		next.ServeHTTP(w, r)
+	})
+}
+
+// drainGRPC is GracefulStop. That aborts the calls of orGRPC and disconnects the JSON gateway, so it first waits for HTTP requests,
+// until ctx ends.
+func (p *Proxy) drainGRPC(ctx context.Context) {
+	for p.httpRequests.Load() > 0 && ctx.Err() == nil {
+		time.Sleep(drainPoll)
+	}
+	p.grpc.GracefulStop()
+}

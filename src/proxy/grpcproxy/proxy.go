@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -70,6 +71,8 @@ type Proxy struct {
 	loops    sync.WaitGroup
 	closers  []func() // in opening order
 	failed   chan error
+
+	httpRequests atomic.Int64 // in progress on the client port
 }
 
 // Start opens the ports and serves. It does not wait for the cluster: until a member is connected, calls wait briefly and then
@@ -130,7 +133,7 @@ func (p *Proxy) serveGRPC() {
 	p.grpc = grpc.NewServer(
 		grpc.Creds(newCredentials()),
 		grpc.ForceServerCodecV2(codec{}),
-		grpc.ChainUnaryInterceptor(p.calls.unary, identifyUnary),
+		grpc.ChainUnaryInterceptor(p.calls.unary, identifyUnary, drain{p.stopping}.unary),
 		grpc.ChainStreamInterceptor(p.calls.stream, identifyStream, drain{p.stopping}.stream),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxRecvMsgSize(p.o.Cluster.MaxSendBytes+overheadBytes),
@@ -203,7 +206,7 @@ func (p *Proxy) run() error {
 	if err != nil {
 		return err
 	}
-	p.serve(p.client, orGRPC(p.grpc, handler))
+	p.serve(p.client, p.counted(orGRPC(p.grpc, handler)))
 	// Scripts that start etcd's proxy wait for this message.
 	p.log.Info("started gRPC proxy", zap.Stringer("address", p.client.Addr()), zap.Bool("tls", p.client.secure))
 	if p.metricsPort != nil {
@@ -270,7 +273,7 @@ func (p *Proxy) Stop(ctx context.Context) {
 func (p *Proxy) stopGRPC(ctx context.Context) {
 	stopped := make(chan struct{})
 	go func() {
-		p.grpc.GracefulStop()
+		p.drainGRPC(ctx)
 		close(stopped)
 	}()
 	select {

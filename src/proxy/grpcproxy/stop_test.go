@@ -2,7 +2,10 @@ package grpcproxy
 
 import (
 	"context"
+	"io"
+	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/api/v3lockpb"
 	"quoin.dev/client"
 	"quoin.dev/pkg/testwait"
 
@@ -71,6 +75,46 @@ func TestCallsFinishWhenTheProxyStops(t *testing.T) {
 		t.Errorf("a call in flight: %v", err)
 	}
 	<-stopped
+}
+
+func TestStopEndsLockWaitersAndFinishesHTTPRequests(t *testing.T) {
+	p, _ := start(t, kit.StartMember(t, nil).ClientAddrs()[0].String(), nil)
+	c, ctx, locked := connect(t, p.Addr().String(), nil), testContext(t), make(chan error, 2)
+	for range cap(locked) {
+		go func() {
+			_, err := v3lockpb.NewLockClient(c.ActiveConnection()).Lock(ctx, &v3lockpb.LockRequest{Name: []byte("x")})
+			locked <- err
+		}()
+	}
+	if err := <-locked; err != nil {
+		t.Fatal(err)
+	}
+	body, send := io.Pipe()
+	put := make(chan string, 1)
+	go func() {
+		response, err := http.Post("http://"+p.Addr().String()+"/v3/kv/put", "application/json", body)
+		if err != nil {
+			put <- err.Error()
+			return
+		}
+		defer response.Body.Close()
+		put <- response.Status
+	}()
+	testwait.For(t, "both calls have arrived", func() bool {
+		waiters, err := c.Get(ctx, "x/", client.WithPrefix())
+		return err == nil && waiters.Count == 2 && p.httpRequests.Load() == 1
+	})
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	stopping.Go(func() { p.Stop(ctx) })
+	if err := <-locked; rpctypes.Error(err) != rpctypes.ErrStopped {
+		t.Errorf("the waiter ended with %v", err)
+	}
+	_, err := io.WriteString(send, `{"key":"eA=="}`)
+	_ = send.CloseWithError(err)
+	if got := <-put; got != "200 OK" {
+		t.Errorf("the put ended with %s", got)
+	}
 }
 
 // A watch goes on at another proxy, from where it was.
