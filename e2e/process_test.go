@@ -2,12 +2,9 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -19,32 +16,10 @@ import (
 
 var _ = Describe("a process", func() {
 	It("tells its service manager how it is, in the order that it expects", func() {
-		path := filepath.Join(GinkgoT().TempDir(), "notify")
-		socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
-		Expect(err).NotTo(HaveOccurred())
-		DeferCleanup(socket.Close)
-		var mu sync.Mutex
-		var told []string
-		go func() {
-			buffer := make([]byte, 4096)
-			for {
-				n, err := socket.Read(buffer)
-				if err != nil {
-					return
-				}
-				mu.Lock()
-				told = append(told, string(buffer[:n]))
-				mu.Unlock()
-			}
-		}()
-		list := func() []string {
-			mu.Lock()
-			defer mu.Unlock()
-			return slices.Clone(told)
-		}
 		c := prepare(cluster.Options{Members: 1})
 		m := c.Members[0]
-		m.Wrapper = []string{"env", "NOTIFY_SOCKET=" + path, "WATCHDOG_USEC=2000000"}
+		list := supervise(m)
+		m.Wrapper = append(m.Wrapper, "WATCHDOG_USEC=2000000")
 		Expect(c.Start()).To(Succeed())
 		Eventually(list, "30s").Should(ContainElements(HavePrefix("EXTEND_TIMEOUT_USEC="), Equal("READY=1"), Equal("WATCHDOG=1"), HavePrefix("STATUS=leader, term ")))
 		Expect(list()).NotTo(ContainElement("STOPPING=1"))

@@ -51,7 +51,7 @@ With --config-file, all other flags and environment variables are ignored.
 
 const usageFoot = `
 Signals:
-  SIGTERM, SIGINT    transfer leadership and exit within 1.5 s; a second signal exits immediately
+  SIGTERM, SIGINT    finish calls, transfer leadership and exit; a second signal exits immediately
 
 Exit codes:
   0    clean shutdown, member removed from the cluster, or --check-config found no problems

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -15,14 +14,12 @@ import (
 )
 
 // orGRPC serves the gRPC calls that reach the HTTP server, as those of a load balancer do.
-func (w *web) orGRPC(server *grpc.Server, next http.Handler) http.Handler {
+func orGRPC(server *grpc.Server, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor != 2 || !strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
 			next.ServeHTTP(out, r)
 			return
 		}
-		w.grpcCalls.Add(1)
-		defer w.grpcCalls.Add(-1)
 		if client := budget.ClientOf(r.Context()); client != nil {
 			ctx, cancel := context.WithCancel(r.Context())
 			defer cancel()
@@ -38,14 +35,6 @@ func (w *web) orGRPC(server *grpc.Server, next http.Handler) http.Handler {
 			h.Set(http.TrailerPrefix+"Grpc-Status", strconv.Itoa(int(codes.Unavailable)))
 		}
 	})
-}
-
-// drainGRPC is GracefulStop. That aborts the calls of orGRPC, so they get some time first.
-func (w *web) drainGRPC(server *grpc.Server) {
-	for start := time.Now(); w.grpcCalls.Load() > 0 && time.Since(start) < stopTimeout/2; {
-		time.Sleep(time.Millisecond)
-	}
-	server.GracefulStop()
 }
 
 // meteredCall reports a call's traffic to the budget, which otherwise takes a busy connection for a stalled one.

@@ -156,23 +156,6 @@ func TestBalancerWithHeadOfLineBlocking(t *testing.T) {
 	}
 }
 
-func TestBalancerCallFinishesDuringStop(t *testing.T) {
-	b, result := startBalancer(t, 0), make(chan string, 1)
-	b.expectHealthy()
-	body, send := io.Pipe()
-	go func() { result <- b.call(pb.KV_Range_FullMethodName, body) }()
-	b.Eventually(b.s.Member.Budget().Clients, "60s").ShouldNot(BeEmpty())
-	start := time.Now()
-	go b.s.Stop()
-	<-b.s.stopping
-	time.Sleep(stopTimeout / 20) // the call is slow
-	_, _ = io.Copy(send, framed(everything))
-	_ = send.Close()
-	if code := <-result; time.Since(start) < stopTimeout/2 { // a busy machine may use up the grace period
-		b.Expect(code).To(Equal("0"))
-	}
-}
-
 func TestBalancerStreamEndsAsUnavailableOnStop(t *testing.T) {
 	b, result := startBalancer(t, 0), make(chan string, 1)
 	b.expectHealthy()

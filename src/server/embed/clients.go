@@ -41,7 +41,7 @@ type web struct {
 	gateway *gateway.Gateway // nil if disabled
 	metrics http.Handler
 
-	grpcCalls atomic.Int64 // in progress in orGRPC
+	finiteRequests atomic.Int64 // in progress in the servers
 }
 
 // openClients starts serving on all client listeners.
@@ -86,14 +86,16 @@ func (s *Server) openClients() (err error) {
 	s.closeStandIn()
 	s.serve(s.memory, s.grpc.Serve)
 	apart := len(s.clients.http) > 0
-	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart}, s.web.orGRPC(s.grpc, handler))
+	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart}, orGRPC(s.grpc, handler))
 	s.servePorts(s.clients.http, s.cfg.ListenClientHTTPURLs, oneport.Options{NoGRPC: true}, handler)
 	s.servePorts(s.clients.metrics, s.cfg.ListenMetricsURLs, oneport.Options{NoGRPC: true}, s.metricsHandler())
 	s.logger.Info("now serving peer/client/metrics")
 	s.loops.Go(func() {
 		select {
 		case <-s.Member.Leaving(): // new requests should go to other members
-			s.web.drainGRPC(s.grpc)
+			ctx, cancel := context.WithTimeout(context.Background(), stopTimeout/2)
+			defer cancel()
+			s.web.drainGRPC(ctx, s.grpc)
 		case <-s.stopping:
 		}
 	})
@@ -120,7 +122,7 @@ func (s *Server) servePorts(listeners []net.Listener, urls []url.URL, speak onep
 
 // newHTTPServer adds a server to w.
 func (s *Server) newHTTPServer(w *web, handler http.Handler) *http.Server {
-	server := oneport.NewHTTPServer(handler, s.cfg.Limits.MaxConcurrentStreams)
+	server := oneport.NewHTTPServer(w.counted(handler), s.cfg.Limits.MaxConcurrentStreams)
 	server.ErrorLog = zap.NewStdLog(s.logger)
 	w.servers = append(w.servers, server)
 	return server
@@ -141,19 +143,20 @@ func (w *web) closePorts() {
 	}
 }
 
-// stop gives in-flight requests stopTimeout to finish. The ports are already closed. grpcServer may be nil.
-func (w *web) stop(grpcServer *grpc.Server) {
-	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-	defer cancel()
-	var stopping sync.WaitGroup
+// stop lets in-flight requests finish until ctx ends. The ports are already closed. grpcServer may be nil.
+func (w *web) stop(ctx context.Context, grpcServer *grpc.Server) {
+	var stopping, stoppingHTTP sync.WaitGroup
 	if grpcServer != nil {
 		stopping.Go(func() { w.stopGRPC(ctx, grpcServer) })
 	}
 	for _, server := range w.servers {
-		if server.Shutdown(ctx) != nil {
-			_ = server.Close()
-		}
+		stoppingHTTP.Go(func() {
+			if server.Shutdown(ctx) != nil {
+				_ = server.Close()
+			}
+		})
 	}
+	stoppingHTTP.Wait()
 	if w.gateway != nil {
 		w.gateway.Close()
 	}
@@ -164,7 +167,7 @@ func (w *web) stop(grpcServer *grpc.Server) {
 func (w *web) stopGRPC(ctx context.Context, server *grpc.Server) {
 	stopped := make(chan struct{})
 	go func() {
-		w.drainGRPC(server)
+		w.drainGRPC(ctx, server)
 		close(stopped)
 	}()
 	select {

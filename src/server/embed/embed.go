@@ -74,6 +74,8 @@ type Server struct {
 	serving  chan struct{}
 	// clientLoop is closed when serveClients returns. After that, no client server can still be starting.
 	clientLoop chan struct{}
+	hasFailed  atomic.Bool
+	stopDelay  atomic.Int64 // see StopDelay
 }
 
 // ClientAddrs returns the client listen addresses in configuration order. Port 0 is replaced by the actual port.
@@ -242,6 +244,7 @@ func (s *Server) Wait(ctx context.Context) error {
 }
 
 func (s *Server) fail(err error) {
+	s.hasFailed.Store(true)
 	select {
 	case s.failed <- err:
 	default:
@@ -341,8 +344,10 @@ func (s *Server) serve(l net.Listener, serve func(net.Listener) error) {
 	})
 }
 
-// Stop shuts the member down gracefully. It gives requests half a second to finish, transfers leadership, and closes ports and
-// files. It returns when all of the server's goroutines have exited. Further calls do nothing. The next Start can reuse the data.
+// Stop shuts the member down gracefully. Calls in progress get the request timeout to finish, but watches, keepalives and waiting
+// locks only half a second. Stop then transfers leadership, and closes ports and files.
+//
+// It returns when all of the server's goroutines have exited. Further calls do nothing. The next Start can reuse the data.
 func (s *Server) Stop() {
 	s.stopOnce.Do(func() {
 		close(s.stopping)
@@ -351,7 +356,7 @@ func (s *Server) Stop() {
 		<-s.clientLoop
 		s.closeStandIn()
 		s.web.closePorts()
-		s.web.stop(s.grpc)
+		s.stopClients()
 		s.Member.Stop()
 		s.closeAuto()
 		s.stopTracing()

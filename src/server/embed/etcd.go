@@ -85,7 +85,7 @@ func (e *Etcd) watch() {
 	}
 }
 
-// Close stops the member. It gives requests half a second to finish, transfers leadership, and closes ports and files. Further
+// Close stops the member. It lets calls finish as Server.Stop does, transfers leadership, and closes ports and files. Further
 // calls do nothing.
 func (e *Etcd) Close() {
 	e.Server.Stop()

@@ -105,7 +105,7 @@ func (s *Server) openStandIn() error {
 			s.servePort(&in.web, l.(*gate.Gate).Borrow(), speak, in.grpc, server)
 		}
 	}
-	serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0}, in.web.orGRPC(in.grpc, guarded))
+	serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0}, orGRPC(in.grpc, guarded))
 	serve(s.clients.http, oneport.Options{NoGRPC: true}, guarded)
 	serve(s.clients.metrics, oneport.Options{NoGRPC: true}, mux)
 	s.standIn = in
@@ -117,7 +117,11 @@ func (s *Server) closeStandIn() {
 	if in := s.standIn; in != nil {
 		s.standIn = nil
 		in.closePorts()
-		s.loops.Go(func() { in.stop(in.grpc) })
+		s.loops.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+			defer cancel()
+			in.stop(ctx, in.grpc)
+		})
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 	"quoin.dev/server/internal/cluster/join"
 	"quoin.dev/server/internal/cluster/leadership"
 	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/cluster/readiness"
 	"quoin.dev/server/internal/cluster/reconfig"
 	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/disk/catchup"
@@ -153,6 +154,8 @@ type Member struct {
 	arbiter      *mixed.Arbiter
 	withheld     sync.Map // by follower: the applied index at which its last snapshot was withheld
 	addresses    *addrcheck.Checker
+	readiness    *readiness.Checker
+	supervised   atomic.Bool // Supervise was called
 }
 
 // Start opens or creates the data directory and runs the member. The caller must serve PeerHandler. After an error nothing is
@@ -267,7 +270,11 @@ func (m *Member) run(resolver *net.Resolver) {
 // Stop shuts the member down: it transfers leadership if it can, stops acknowledging requests, and flushes the database.
 func (m *Member) Stop() {
 	m.stopOnce.Do(func() {
+		inQuorum := m.leavesQuorum()
 		m.leadership.Resign()
+		if inQuorum {
+			m.readiness.Left()
+		}
 		m.stopper.Stop()
 		m.transport.Stop()
 		m.node.Stop()

@@ -68,6 +68,7 @@ func (m *Member) wire(o Options) error {
 	m.wireFence()
 	m.wireServices()
 	m.wireChecks()
+	m.wireReadiness()
 	m.wireSpace()
 	m.donor = m.newRepairServer()
 	return nil

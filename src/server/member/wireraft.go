@@ -104,5 +104,5 @@ func (m *Member) PeerHandler() http.Handler {
 	mux.Handle("/", server.Handler())
 	mux.Handle(http.MethodPost+" "+repair.PathPrefix, m.donor)
 	mux.HandleFunc(http.MethodPost+" "+recheckPath, m.serveRecheck)
-	return mux
+	return m.readiness.Observe(mux)
 }

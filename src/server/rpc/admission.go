@@ -16,6 +16,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/internal/limits/budget"
+	"quoin.dev/server/internal/request/endless"
 )
 
 var epoch = time.Now()
@@ -56,6 +57,18 @@ func (a *admission) RegisterService(service *grpc.ServiceDesc, server any) {
 	a.server.RegisterService(&wrapped, server)
 }
 
+func lifetimeOf(method string) budget.Lifetime {
+	switch method {
+	case pb.Maintenance_Snapshot_FullMethodName, pb.Maintenance_Defragment_FullMethodName,
+		pb.Maintenance_Hash_FullMethodName, pb.Maintenance_HashKV_FullMethodName:
+		return budget.Local
+	}
+	if endless.Call(method) {
+		return budget.Endless
+	}
+	return budget.NeedsQuorum
+}
+
 // unaryCall is everything that a unary call needs, in one allocation.
 type unaryCall struct {
 	callContext
@@ -66,6 +79,7 @@ type unaryCall struct {
 }
 
 func (a *admission) unary(method string, handler grpc.MethodHandler) grpc.MethodHandler {
+	lifetime := lifetimeOf(method)
 	return func(server any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
 		growStack(false)
 		c := &unaryCall{decodeByGRPC: decode}
@@ -73,6 +87,7 @@ func (a *admission) unary(method string, handler grpc.MethodHandler) grpc.Method
 			return nil, toWire(err)
 		}
 		defer c.end()
+		c.hold.SetLifetime(lifetime)
 		begun := monotonic()
 		response, err := handler(server, &c.callContext, c.decode, interceptor)
 		responseBytes := 0
@@ -146,6 +161,8 @@ func (c *unaryCall) receiveUnmeasured(request any) (bytes int, err error) {
 func (a *admission) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	kind, ours := a.streams[info.FullMethod]
 	if !ours {
+		a.b.AddUncharged(1)
+		defer a.b.AddUncharged(-1)
 		return handler(server, stream)
 	}
 	growStack(false)
@@ -154,6 +171,7 @@ func (a *admission) stream(server any, stream grpc.ServerStream, info *grpc.Stre
 		return toWire(err)
 	}
 	defer s.call.end()
+	s.call.hold.SetLifetime(lifetimeOf(info.FullMethod))
 	defer s.observeSent(struct{}{})
 	return handler(server, s)
 }

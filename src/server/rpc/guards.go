@@ -17,6 +17,10 @@ type chain struct {
 
 // intercept is a grpc.UnaryServerInterceptor.
 func (c *chain) intercept(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if holdOf(ctx) == nil { // a service of the embedding program
+		c.admit.b.AddUncharged(1)
+		defer c.admit.b.AddUncharged(-1)
+	}
 	guarded := func(ctx context.Context, request any) (any, error) {
 		return c.guards.unary(ctx, request, info, handler)
 	}

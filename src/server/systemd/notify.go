@@ -19,6 +19,7 @@ type Manager struct {
 	// send sends a notification to the manager. watchdog is the watchdog timeout; 0 means disabled.
 	send     func(state string) error
 	watchdog time.Duration
+	present  bool
 }
 
 // New returns the manager that NOTIFY_SOCKET names. The manager is meant for this process only, not for its children.
@@ -28,6 +29,7 @@ func New(logger *zap.Logger) *Manager {
 	if socket == "" {
 		return m
 	}
+	m.present = true
 	m.send = func(state string) error {
 		_, err := daemon.SdNotify(false, state)
 		return err
@@ -46,6 +48,9 @@ func (m *Manager) notify(state string) {
 	}
 }
 
+// Present reports whether there is a manager.
+func (m *Manager) Present() bool { return m.present }
+
 // Ready notifies the manager that the member serves clients.
 func (m *Manager) Ready() { m.notify(daemon.SdNotifyReady) }
 
@@ -58,8 +63,12 @@ func (m *Manager) Status(text string) { m.notify("STATUS=" + text) }
 // Starting keeps extending the startup timeout until ctx is done. Replaying a large WAL or reaching a quorum can be slow, and a
 // restart would not make it faster.
 func (m *Manager) Starting(ctx context.Context) {
-	extend := fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", (3 * extendInterval).Microseconds())
-	m.every(ctx, extendInterval, func() { m.notify(extend) })
+	m.every(ctx, extendInterval, m.Extend)
+}
+
+// Extend extends the startup timeout once.
+func (m *Manager) Extend() {
+	m.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", (3 * extendInterval).Microseconds()))
 }
 
 // extendInterval is how often Starting extends the startup timeout.

@@ -53,5 +53,5 @@ func (p *process) drainAndStop(server *embed.Server) int {
 			return exitFailed
 		}
 	}
-	return p.shutDown(server.Stop)
+	return p.shutDown(server.Stop, server.StopDelay)
 }

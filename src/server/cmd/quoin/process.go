@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,7 +24,7 @@ import (
 )
 
 const (
-	// stopTimeout bounds a graceful shutdown. Supervisors and scripts expect the process to exit within 1.5 s.
+	// stopTimeout bounds a graceful shutdown, apart from calls in progress. Scripts expect an idle process to exit within 1.5 s.
 	stopTimeout = 1400 * time.Millisecond
 	// restartStopTimeout bounds the shutdown before a restart. A disk that fails may also hang.
 	restartStopTimeout = 30 * time.Second
@@ -41,6 +43,7 @@ type process struct {
 
 	repairs  member.RepairTracker
 	running  atomic.Pointer[member.Member] // nil during a start, and from damage until the next start
+	unjoined atomic.Value                  // a string: why the running member has not joined its cluster
 	restarts []time.Time                   // within restartWindow
 }
 
@@ -93,6 +96,9 @@ func (p *process) probe(ctx context.Context, bound time.Duration) error {
 // condition is the line that `systemctl status` shows.
 func (p *process) condition() string {
 	if m := p.running.Load(); m != nil {
+		if reason, _ := p.unjoined.Load().(string); reason != "" {
+			return m.Condition() + "; " + strings.ReplaceAll(reason, "\n", " ")
+		}
 		return m.Condition()
 	}
 	if repair := p.repairs.Status().Current; repair != nil {
@@ -124,7 +130,7 @@ func (p *process) start(ctx context.Context) (*embed.Server, error) {
 	}
 	if cancel(); p.repairs.Status().Current != nil || p.cfg.Cluster.BootstrapBackup != "" {
 		p.manager.Stopping()
-		p.shutDown(func() { <-done }) // lets a repair or a restore delete a partial download
+		p.shutDown(func() { <-done }, func() time.Duration { return 0 }) // lets a repair or a restore delete a partial download
 	}
 	return nil, nil
 }
@@ -134,11 +140,7 @@ func (p *process) serve(ctx context.Context, server *embed.Server) error {
 	p.running.Store(server.Member)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() {
-		if server.Wait(ctx) == nil && p.awaitVote(ctx, server.Member) {
-			p.manager.Ready()
-		}
-	}()
+	go p.reportReadiness(ctx, server)
 	select {
 	case s := <-p.signals:
 		p.log.Info("received signal; shutting down", zap.Stringer("signal", s))
@@ -159,19 +161,21 @@ func (p *process) serve(ctx context.Context, server *embed.Server) error {
 	return nil
 }
 
-// awaitVote holds back the readiness of a member that is rejoining, so that a rolling restart does not take down the next one. It
-// returns false if ctx ends first.
-func (p *process) awaitVote(ctx context.Context, m *member.Member) bool {
-	if !m.CatchingUp() {
-		return true
+// reportReadiness tells the service manager when the member has started. It extends the start timeout only while a leader brings the
+// member up to date, so the start of a member that cannot rejoin fails.
+func (p *process) reportReadiness(ctx context.Context, server *embed.Server) {
+	if !p.manager.Present() || server.Wait(ctx) != nil {
+		return
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go p.manager.Starting(ctx)
-	for ctx.Err() == nil && m.CatchingUp() {
-		time.Sleep(100 * time.Millisecond)
-	}
-	return ctx.Err() == nil
+	m, ready := server.Member, sync.OnceFunc(p.manager.Ready)
+	m.Supervise(ctx, func(started bool, reason string) {
+		p.unjoined.Store(reason)
+		if started {
+			ready()
+		} else if leaderless, _ := m.Leaderless(); leaderless.IsZero() || m.CatchingUp() {
+			p.manager.Extend()
+		}
+	})
 }
 
 // prepareRepair stops a damaged member, and reports whether to start it again. Otherwise it returns the exit code.
@@ -197,8 +201,8 @@ func (p *process) stopForRestart(server *embed.Server, cause error) (code int, a
 	case s := <-p.signals:
 		p.log.Info("received signal; shutting down", zap.Stringer("signal", s))
 		p.manager.Stopping()
-		return p.shutDown(func() { <-stopped }), false
-	case <-time.After(restartStopTimeout):
+		return p.shutDown(func() { <-stopped }, server.StopDelay), false
+	case <-expiry(restartStopTimeout, server.StopDelay):
 		p.log.Error("fatal error; exiting", zap.Error(fmt.Errorf("the member did not stop within %s: %w", restartStopTimeout, cause)))
 		return exitFailed, false
 	}
@@ -224,18 +228,27 @@ func (p *process) countRestart(now time.Time, failure error) error {
 		"this machine is bad. Replace it, or move the member", damage.As(failure).Finding(), len(p.restarts)+1)
 }
 
-// shutDown calls stop, but gives up after stopTimeout or a second signal. The next start recovers unfinished work, because the WAL
-// holds every acknowledged write.
-func (p *process) shutDown(stop func()) int {
+// shutDown calls stop, but gives up after stopTimeout plus delay, or a second signal. The next start recovers unfinished work,
+// because the WAL holds every acknowledged write.
+func (p *process) shutDown(stop func(), delay func() time.Duration) int {
 	select {
 	case <-inBackground(stop):
-	case <-time.After(stopTimeout):
+	case <-expiry(stopTimeout, delay):
 		p.log.Warn("graceful shutdown timed out; exiting", zap.Duration("timeout", stopTimeout))
 	case s := <-p.signals:
 		p.log.Warn("received a second signal; exiting immediately", zap.Stringer("signal", s))
 		return exitFailed
 	}
 	return exitStopped
+}
+
+// expiry returns a channel that is closed after timeout plus delay, which may grow meanwhile.
+func expiry(timeout time.Duration, delay func() time.Duration) <-chan struct{} {
+	return inBackground(func() {
+		for start := time.Now(); time.Since(start) < timeout+delay(); {
+			time.Sleep(timeout + delay() - time.Since(start))
+		}
+	})
 }
 
 // inBackground returns a channel that is closed when f has returned.

@@ -21,6 +21,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -98,6 +99,8 @@ type Options struct {
 
 // Budget is the memory of one member.
 type Budget struct {
+	uncharged atomic.Int64 // see AddUncharged
+
 	o      Options
 	cpus   int
 	relays sync.Map // *Relay by ticket

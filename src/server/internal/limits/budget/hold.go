@@ -61,8 +61,9 @@ type Hold struct {
 	stall               stall
 
 	resetter Resetter
-	index    int  // in Client.holds; Budget.mu guards it
-	wasReset bool // belongs to Budget.Run
+	index    int      // in Client.holds; Budget.mu guards it
+	lifetime Lifetime // Budget.mu guards it
+	wasReset bool     // belongs to Budget.Run
 }
 
 // Begin starts a call, which the caller must End. Error: ErrBusy.

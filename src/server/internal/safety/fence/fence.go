@@ -320,6 +320,14 @@ func (f *Fence) Committed(id uint64) (index uint64, ok bool) {
 	return 0, false
 }
 
+// PeerRejoining reports whether a peer has said that it lost its data and does not vote yet.
+func (f *Fence) PeerRejoining(id uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.peers[id]
+	return p != nil && p.report != nil && p.report.Rejoining
+}
+
 // Votes reports whether a member takes part in elections and holds the data of this cluster, as far as this one knows.
 func (f *Fence) Votes(id uint64) bool {
 	f.mu.Lock()

@@ -1,0 +1,58 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"quoin.dev/server/internal/cluster/readiness"
+)
+
+// readinessPoll is the time between two probes of the peers.
+const readinessPoll = 500 * time.Millisecond
+
+func (m *Member) wireReadiness() {
+	m.readiness = &readiness.Checker{
+		Config: m.cfg, FS: m.dir.FS, Topology: m.topology, Peers: m.peers, Started: time.Now(),
+		Rejoining: m.fence.PeerRejoining, LastFailure: m.transport.LastFailure,
+	}
+}
+
+// Supervise is for a member whose supervisor waits for it to start. It calls report until the member has joined its cluster, or
+// ctx ends. started means that the supervisor may turn to the next member: this one has joined, or too few run for a quorum.
+// reason says why the member has not joined, and is empty in the last call.
+func (m *Member) Supervise(ctx context.Context, report func(started bool, reason string)) {
+	m.supervised.Store(true)
+	for !m.joined() {
+		tooFew, reason := m.readiness.TooFewRun(ctx)
+		if m.tracker.HasLeader() || m.CatchingUp() {
+			tooFew, reason = false, "catching up with the leader"
+		}
+		report(tooFew && ctx.Err() == nil, reason)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(readinessPoll):
+		}
+	}
+	m.readiness.Joined()
+	report(true, "")
+}
+
+func (m *Member) joined() bool {
+	for _, event := range []<-chan struct{}{m.ready, m.Compared()} {
+		select {
+		case <-event:
+		default:
+			return false
+		}
+	}
+	return !m.CatchingUp()
+}
+
+// QuorumConnected reports whether this member and its connected peers include a majority of the voters.
+func (m *Member) QuorumConnected() bool { return m.topology.QuorumConnected(time.Now()) }
+
+// leavesQuorum reports whether a supervised member that stops now leaves a working quorum of several members.
+func (m *Member) leavesQuorum() bool {
+	return m.supervised.Load() && m.tracker.HasLeader() && len(m.topology.Others()) > 0 && m.QuorumConnected()
+}

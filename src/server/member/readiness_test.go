@@ -1,0 +1,61 @@
+package member
+
+import (
+	"os"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+)
+
+// supervise returns whether the member has reported that it has started.
+func supervise(t *testing.T, m *Member) func() bool {
+	var reported atomic.Bool
+	go m.Supervise(t.Context(), func(started bool, _ string) { reported.CompareAndSwap(false, started) })
+	return reported.Load
+}
+
+func supervisedTrio(t *testing.T) *trio {
+	c := newTrio(t, nil)
+	c.start(t, 0, 1, 2)
+	NewWithT(t).Eventually(supervise(t, c.members[0]), soon).Should(BeTrue())
+	time.Sleep(never) // the members exchange their lineage
+	return c
+}
+
+// Fault 181.
+func TestMemberThatCannotRejoinHasNotStarted(t *testing.T) {
+	for name, fault := range map[string]func(*testing.T, *trio){
+		"firewall": func(_ *testing.T, c *trio) { c.isolate(0) },
+		"wrong cluster": func(t *testing.T, c *trio) {
+			c.cfgs[0].DataDir, c.cfgs[0].Cluster.InitialClusterToken = t.TempDir(), "other"
+		},
+		"emptied, with a peer down": func(t *testing.T, c *trio) {
+			c.stop(1)
+			noError(t, os.RemoveAll(c.cfgs[0].MemberDir()))
+		},
+	} {
+		runSimulated(t, name, func(t *testing.T) {
+			c := supervisedTrio(t)
+			c.stop(0)
+			fault(t, c)
+			c.launch(t, 0)
+			NewWithT(t).Consistently(supervise(t, c.members[0]), 3*never).Should(BeFalse())
+		})
+	}
+}
+
+func TestMembersStartInTurnWhileOtherMachinesAreOff(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := supervisedTrio(t)
+		c.stopAll()
+		c.isolate(0)
+		time.Sleep(time.Hour)
+		for i := range c.members {
+			c.launch(t, i)
+			NewWithT(t).Eventually(supervise(t, c.members[i]), soon).Should(BeTrue())
+			c.heal()
+		}
+	})
+}
