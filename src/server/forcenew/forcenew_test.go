@@ -25,7 +25,7 @@ func survivor(t *testing.T, tail ...*raftpb.ConfChange) Survivor {
 		NewWithT(t).Expect(err).NotTo(HaveOccurred())
 		log.Entries = append(log.Entries, &raftpb.Entry{Index: new(uint64(i + 1)), Term: new(uint64(2)), Type: raftpb.EntryConfChange.Enum(), Data: data})
 	}
-	return Survivor{ID: 1, Members: membership.New(discard{}, membership.Options{}), Log: log}
+	return Survivor{ID: 1, Members: membership.New(discard{}, membership.Options{MaxLearners: 1}), Log: log}
 }
 
 func TestUncommittedRemovalsAreCommitted(t *testing.T) {
@@ -63,5 +63,29 @@ func TestMarkerCountsOnlyForItsOwnEntries(t *testing.T) {
 			w.Expect(Marked(files, "/member", &wal.Contents{Entries: c.entries})).To(Equal(c.want))
 			w.Expect(Marked(files, "/member", p.Log)).To(Equal(c.want), "a stale marker is deleted")
 		})
+	}
+}
+
+func TestPartnerURLs(t *testing.T) {
+	type changes = []*raftpb.ConfChange
+	remove, learner := membership.RemoveChange, membership.AddChange(membership.Member{ID: 4, PeerURLs: []string{"http://d:1"}, IsLearner: true})
+	for name, c := range map[string]struct {
+		committed, pending changes
+		want               bool
+	}{
+		"three voters":                {nil, nil, false},
+		"two voters":                  {changes{remove(3)}, nil, true},
+		"two voters and a learner":    {changes{remove(3), learner}, nil, true},
+		"one voter and a learner":     {changes{remove(3), remove(2), learner}, nil, false},
+		"the third may remain":        {nil, changes{remove(3)}, false},
+		"the learner may be promoted": {changes{remove(3), learner}, changes{membership.PromoteChange(4)}, false},
+		"the survivor may be removed": {changes{remove(3)}, changes{remove(1)}, false},
+		"the partner may be removed":  {changes{remove(3)}, changes{remove(2)}, true},
+	} {
+		s := survivor(t, append(c.committed, c.pending...)...)
+		*s.Log.HardState.Commit += uint64(len(c.committed))
+		if got := s.PartnerURLs(); (got != nil) != c.want || c.want && got[0] != "http://b:1" {
+			t.Errorf("%s: got %v", name, got)
+		}
 	}
 }

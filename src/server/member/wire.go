@@ -123,6 +123,7 @@ func (m *Member) openDirectory(o Options) (err error) {
 		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, FS: o.DataFS, WALOptions: walOptions, Aside: m.aside,
 		FindIdentity: finder.Find,
 		PeerVersion:  func(url string) string { return m.peers.Version(o.Context, url).Server },
+		PeerIsDown:   func(urls []string) bool { return m.peerIsDown(o.Context, urls) },
 		CheckCluster: func(id, clusterID uint64) error {
 			disconnected := topology.View{ID: id, Cluster: m.store.Cluster, ActiveSince: func(uint64) time.Time { return time.Time{} }}
 			return m.newClusterCheck(clusterID, disconnected).CheckDirectory()

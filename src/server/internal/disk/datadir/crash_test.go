@@ -32,6 +32,7 @@ type crashingMember struct {
 	t        *testing.T
 	cfg      *config.Config
 	identity bootstrap.Identity
+	peerDown bool
 }
 
 // atEachFault runs test for a member whose log has the two entries that add the initial members.
@@ -56,6 +57,7 @@ func (m *crashingMember) run(f func(*Dir) error) error {
 		Config: m.cfg, Logger: zap.NewNop(), FS: m.FS, WALOptions: wal.Options{FS: m.WALFS, SegmentBytes: 4096}, Store: store,
 		Aside:        aside.New(m.FS, m.cfg.MemberDir(), 1, zap.NewNop()),
 		FindIdentity: func(uint64) (bootstrap.Identity, []raft.Peer, error) { return m.identity, nil, nil },
+		PeerIsDown:   func([]string) bool { return m.peerDown },
 		CheckCluster: func(_, _ uint64) error { return nil },
 	})
 	if err != nil {
@@ -149,6 +151,21 @@ func TestInterruptedForceIsCompletedOnce(t *testing.T) {
 		d := m.start()
 		m.Expect(d.Forced()).To(BeFalse())
 		m.Expect(d.Log.LastIndex()).To(BeEquivalentTo(3), "one entry removes the other member")
+	})
+}
+
+// A log that has a forced entry must not meet the old peer again.
+func TestInterruptedSecondForceIsCompletedOrNotBegun(t *testing.T) {
+	atEachFault(t, func(m *crashingMember) {
+		m.Expect(layout.Forced.Write(m.FS, m.cfg.MemberDir(), nil)).To(Succeed())
+		m.cfg.Storage.ForceNewCluster, m.peerDown = true, true
+		completed := m.Interrupt(m.tryStart)
+		m.peerDown = false
+		d := m.start()
+		if last, _ := d.Log.LastIndex(); completed || last > 2 {
+			state, _, _ := d.Log.InitialState()
+			m.Expect(state.GetCommit()).To(BeEquivalentTo(3))
+		}
 	})
 }
 

@@ -51,6 +51,8 @@ type Deps struct {
 	CheckCluster func(id, clusterID uint64) error
 	// PeerVersion returns the server version of the member at a peer URL, or "".
 	PeerVersion func(url string) string
+	// PeerIsDown reports whether a member has failed to respond at its peer URLs for some time.
+	PeerIsDown func(urls []string) bool
 }
 
 // Dir is an open data directory, and the state from which raft starts.

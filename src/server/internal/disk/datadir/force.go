@@ -16,7 +16,7 @@ import (
 )
 
 // forcesNow decides whether this start forces a new cluster: because of the flag, or as the first one after `quoinutl recover`.
-func (d *Dir) forcesNow(contents *wal.Contents) (bool, error) {
+func (d *Dir) forcesNow(from wal.Mark, contents *wal.Contents) (bool, error) {
 	recovered, err := forcenew.Marked(d.FS, d.Config.MemberDir(), contents)
 	if err != nil {
 		return false, fmt.Errorf("member: %w", err)
@@ -33,17 +33,44 @@ func (d *Dir) forcesNow(contents *wal.Contents) (bool, error) {
 	} else if err != nil {
 		return false, fmt.Errorf("member: --force-new-cluster: %w", err)
 	}
+	reason := d.reasonNotToForceAgain(d.survivor(from, contents))
+	if reason == "" {
+		// Once a part of the plan is in the log, the next start must complete it, even if the peer is back.
+		if err := layout.Forced.Remove(d.FS, d.Config.MemberDir()); err != nil {
+			return false, fmt.Errorf("member: --force-new-cluster: %w", err)
+		}
+		return true, nil
+	}
 	d.Logger.Warn("ignoring --force-new-cluster because the previous start already applied it; "+
-		"remove the flag. To force a new cluster again, first start the member once without it", zap.String("data-dir", d.Config.DataDir))
+		"remove the flag. To force a new cluster again, first start the member once without it",
+		zap.String("data-dir", d.Config.DataDir), zap.String("reason", reason))
 	return false, nil
+}
+
+// reasonNotToForceAgain returns "" if the flag applies although it may only have been forgotten. The supervisor of two machines
+// sets it at every failure of one, and there it can neither lose a write nor leave a second cluster behind.
+func (d *Dir) reasonNotToForceAgain(s forcenew.Survivor) string {
+	switch partner, stored := s.PartnerURLs(), d.found.stored; {
+	case partner == nil:
+		return "this member is not one of exactly two voting members"
+	case d.found.short || stored != nil && (stored.Rejoining || stored.Resuming() || stored.Conflict != ""):
+		return "this member may lack acknowledged writes"
+	case !d.PeerIsDown(partner):
+		return "the other voting member responds"
+	}
+	return ""
+}
+
+func (d *Dir) survivor(from wal.Mark, contents *wal.Contents) forcenew.Survivor {
+	return forcenew.Survivor{
+		ID: d.ID, PeerURLs: config.Strings(d.Config.Cluster.InitialAdvertisePeerURLs),
+		Members: d.Store.Cluster(), Applied: d.Store.ConsistentIndex(), From: from, Log: contents,
+	}
 }
 
 // forceNewCluster rewrites the end of the log, both on disk and in contents. The store must be open.
 func (d *Dir) forceNewCluster(from wal.Mark, contents *wal.Contents) error {
-	plan, err := forcenew.NewPlan(forcenew.Survivor{
-		ID: d.ID, PeerURLs: config.Strings(d.Config.Cluster.InitialAdvertisePeerURLs),
-		Members: d.Store.Cluster(), Applied: d.Store.ConsistentIndex(), From: from, Log: contents,
-	})
+	plan, err := forcenew.NewPlan(d.survivor(from, contents))
 	if err != nil {
 		return fmt.Errorf("member: --force-new-cluster: %w", err)
 	}

@@ -85,7 +85,7 @@ func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 	if err := d.Store.AdoptLegacy(d.Snapshot, contents.Entries[:d.Store.ConsistentIndex()-d.Snapshot.GetMetadata().GetIndex()]); err != nil {
 		return nil, err
 	}
-	forces, err := d.forcesNow(contents)
+	forces, err := d.forcesNow(from, contents)
 	if err != nil {
 		return nil, err
 	}
