@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -58,3 +59,13 @@ var _ = DescribeTable("units start in turn, at bootstrap and after a full outage
 		}
 	}
 }, Entry("three", 3), Entry("five", 5))
+
+var _ = It("starts units in turn that must set a root password before they serve", Label("nightly"), func() {
+	file := filepath.Join(GinkgoT().TempDir(), "password")
+	Expect(os.WriteFile(file, []byte("a long root password"), 0o600)).To(Succeed())
+	for _, m := range prepare(cluster.Options{Members: 3}).Members {
+		told := supervise(m)
+		Expect(m.Launch("--root-password-file=" + file)).To(Succeed())
+		Eventually(told, "60s").Should(ContainElement("READY=1"))
+	}
+})

@@ -3,6 +3,7 @@ package grpcproxy
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -73,8 +74,10 @@ func (s *drained) Context() context.Context { return s.ctx }
 // counted maintains httpRequests.
 func (p *Proxy) counted(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		p.httpRequests.Add(1)
-		defer p.httpRequests.Add(-1)
+		if !strings.HasPrefix(r.URL.Path, "/debug/") { // profiles take long, and do not need the gRPC server
+			p.httpRequests.Add(1)
+			defer p.httpRequests.Add(-1)
+		}
 		next.ServeHTTP(w, r)
 	})
 }

@@ -13,10 +13,14 @@ import (
 	"quoin.dev/server/internal/limits/budget"
 )
 
+func isGRPC(r *http.Request) bool {
+	return r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
+}
+
 // orGRPC serves the gRPC calls that reach the HTTP server, as those of a load balancer do.
 func orGRPC(server *grpc.Server, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		if r.ProtoMajor != 2 || !strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
+		if !isGRPC(r) {
 			next.ServeHTTP(out, r)
 			return
 		}

@@ -42,6 +42,7 @@ type web struct {
 	metrics http.Handler
 
 	finiteRequests atomic.Int64 // in progress in the servers
+	bridgedCalls   atomic.Int64 // those of them that need the gRPC server
 }
 
 // openClients starts serving on all client listeners.

@@ -3,6 +3,7 @@ package embed
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -46,21 +47,24 @@ func (s *Server) finishingCalls() bool {
 	}
 }
 
-// counted maintains finiteRequests.
+// counted maintains finiteRequests and bridgedCalls.
 func (w *web) counted(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if !endless.Call(r.URL.Path) {
 			w.finiteRequests.Add(1)
 			defer w.finiteRequests.Add(-1)
+			if isGRPC(r) || strings.HasPrefix(r.URL.Path, "/v3") {
+				w.bridgedCalls.Add(1)
+				defer w.bridgedCalls.Add(-1)
+			}
 		}
 		next.ServeHTTP(out, r)
 	})
 }
 
-// drainGRPC is GracefulStop. That aborts the calls of orGRPC and disconnects the gateway, so it first waits for HTTP requests, until
-// ctx ends.
+// drainGRPC is GracefulStop. That aborts the calls of orGRPC and disconnects the gateway, so it first waits for those, until ctx ends.
 func (w *web) drainGRPC(ctx context.Context, server *grpc.Server) {
-	for w.finiteRequests.Load() > 0 && ctx.Err() == nil {
+	for w.bridgedCalls.Load() > 0 && ctx.Err() == nil {
 		time.Sleep(drainPoll)
 	}
 	server.GracefulStop()

@@ -26,6 +26,8 @@ import (
 const (
 	// stopTimeout bounds a graceful shutdown, apart from calls in progress. Scripts expect an idle process to exit within 1.5 s.
 	stopTimeout = 1400 * time.Millisecond
+	// servingTimeout is how long readiness waits for the client ports, which open after 5 s without a quorum.
+	servingTimeout = 7 * time.Second
 	// restartStopTimeout bounds the shutdown before a restart. A disk that fails may also hang.
 	restartStopTimeout = 30 * time.Second
 	// restartWindow is the period to which --max-repairs applies.
@@ -164,13 +166,16 @@ func (p *process) serve(ctx context.Context, server *embed.Server) error {
 // reportReadiness tells the service manager when the member has started. It extends the start timeout only while a leader brings the
 // member up to date, so the start of a member that cannot rejoin fails.
 func (p *process) reportReadiness(ctx context.Context, server *embed.Server) {
-	if !p.manager.Present() || server.Wait(ctx) != nil {
+	// With a root password to set, the member serves only once there is a quorum.
+	serving, cancel := context.WithTimeout(ctx, servingTimeout)
+	defer cancel()
+	if !p.manager.Present() || server.Wait(serving) != nil && !errors.Is(serving.Err(), context.DeadlineExceeded) {
 		return
 	}
 	m, ready := server.Member, sync.OnceFunc(p.manager.Ready)
 	m.Supervise(ctx, func(started bool, reason string) {
 		p.unjoined.Store(reason)
-		if started {
+		if joined := reason == ""; started && (!joined || server.Wait(ctx) == nil) {
 			ready()
 		} else if leaderless, _ := m.Leaderless(); leaderless.IsZero() || m.CatchingUp() {
 			p.manager.Extend()

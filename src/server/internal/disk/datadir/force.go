@@ -48,7 +48,7 @@ func (d *Dir) forcesNow(from wal.Mark, contents *wal.Contents) (bool, error) {
 }
 
 // reasonNotToForceAgain returns "" if the flag applies although it may only have been forgotten. The supervisor of two machines
-// sets it at every failure of one, and there it can neither lose a write nor leave a second cluster behind.
+// sets it at every failure of one, and there it loses no write, unless the other machine is forced too.
 func (d *Dir) reasonNotToForceAgain(s forcenew.Survivor) string {
 	switch partner, stored := s.PartnerURLs(), d.found.stored; {
 	case partner == nil:
