@@ -24,6 +24,9 @@ var (
 	notInOldFiles = []string{"*-cert-allowed-*", "socket-*"}
 )
 
+// bitnamiVariable is also read by the scripts of Bitnami's image. The other names that only quoin has cannot be leftovers.
+const bitnamiVariable = "ETCD_ROOT_PASSWORD_FILE"
+
 // obeyedSetting is a key or variable that changes a setting, or fails to.
 type obeyedSetting struct {
 	flag, spelling string
@@ -32,7 +35,7 @@ type obeyedSetting struct {
 
 // noteObeyed records an obeyedSetting. misplaced means that etcd does not read it where it is written.
 func (c *Config) noteObeyed(f *flag.Flag, spelling string, misplaced bool) {
-	s := obeyedSetting{f.Name, spelling, misplaced || strings.HasSuffix(f.Usage, "Not in etcd.")}
+	s := obeyedSetting{f.Name, spelling, misplaced || spelling == bitnamiVariable}
 	if c.obeyed = append(c.obeyed, s); s.onlyQuoin {
 		c.warnObeyed("setting", spelling)
 	}
