@@ -63,7 +63,7 @@ var changes = []struct {
 	{remedy{auth: true, format: "quoin requires a login for %s. Give such clients a user; it needs no role. Probes can use /health."}, []change{
 		{what: "endpoint status", method: pb.Maintenance_Status_FullMethodName, request: &pb.StatusRequest{}, in: early35},
 		{what: "alarm list", method: pb.Maintenance_Alarm_FullMethodName, request: &pb.AlarmRequest{}, in: unguarded},
-		{what: "lease grant", method: pb.Lease_LeaseGrant_FullMethodName, request: &pb.LeaseGrantRequest{TTL: math.MaxInt64}, in: unguarded},
+		{what: "lease grant", in: unguarded}, // even an invalid one raises NOSPACE on a full cluster
 		{what: "lease revoke", method: pb.Lease_LeaseRevoke_FullMethodName, request: &pb.LeaseRevokeRequest{}, in: unguarded},
 		{what: "lease timetolive", method: pb.Lease_LeaseTimeToLive_FullMethodName, request: &pb.LeaseTimeToLiveRequest{}, in: unguarded},
 	}},

@@ -26,6 +26,7 @@ func TestChangesForClients(t *testing.T) {
 		"allowed":           {"3.5.37", responds(nil), nil, true, "use_proxies", "/livez"},
 		"invalid argument":  {"3.5.37", responds(rpctypes.ErrGRPCFutureRev), nil, true, "compaction", "previous values"},
 		"backported checks": {"3.4.23", responds(rpctypes.ErrGRPCUserEmpty), nil, true, "previous values", "use_proxies"},
+		"may raise NOSPACE": {"3.5.37", responds(nil), nil, true, "lease revoke", "lease grant"},
 		"inconclusive":      {"3.5.28", responds(rpctypes.ErrGRPCNoLeader), nil, true, "endpoint status", "use_proxies"},
 		"certificate":       {"3.4.23", nil, admin.ErrNoPage, true, "use_proxies", "/v2/members"},
 		"no authentication": {"3.4.23", nil, admin.ErrNoPage, false, "/livez", "login"},
