@@ -50,11 +50,12 @@ func must(t testing.TB, err error) {
 type story struct {
 	seed      uint64
 	requests  int
-	unflushed int  // how many of the last requests only the WAL has
-	compactAt int  // the request before which history is compacted; 0 means never
-	auth      bool // is enabled
-	peer      bool // the cluster has a second voter
-	unsealed  bool // another program wrote the database last
+	unflushed int                       // how many of the last requests only the WAL has
+	compactAt int                       // the request before which history is compacted; 0 means never
+	auth      bool                      // is enabled
+	peer      bool                      // the cluster has a second voter
+	unsealed  bool                      // another program wrote the database last
+	last      []*pb.InternalRaftRequest // follow the random requests
 }
 
 // files are the contents of a data directory, by relative path.
@@ -229,6 +230,9 @@ func (s story) run(t testing.TB) *original {
 		if i%(s.requests/10) == 0 {
 			o.snapshots[i/(s.requests/10)] = w.snapshot()
 		}
+	}
+	for _, r := range s.last {
+		w.propose(r)
 	}
 	must(t, w.wal.Close())
 	for name, data := range readFiles(t, dir, "member/wal") {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -37,6 +38,8 @@ type machine struct {
 	b *backend.Backend
 	// replaced holds the leases that were created because a key needed them. It is nil if none may be.
 	replaced map[lease.ID]bool
+	// contested means that etcdMayAccept held for an entry.
+	contested bool
 }
 
 // create writes the rows of a state up to a revision into a new file. It calls seen, if not nil, for each key row.
@@ -153,12 +156,23 @@ func (m *machine) apply(e *raftpb.Entry, before func(*pb.InternalRaftRequest)) (
 		if before != nil {
 			before(r)
 		}
-		m.Apply(r, e.GetIndex(), false)
+		if m.etcdMayAccept(r, m.Apply(r, e.GetIndex(), false).Err) {
+			m.contested = true
+		}
 	} else if change := changeIn(e); change != nil {
 		_, _ = m.Members.Apply(change) // the member rejected the same changes
 	}
 	m.b.Commit(backend.Applied{})
 	return m.b.Err()
+}
+
+// etcdMayAccept reports whether a request has failed a check that some etcd releases of the cluster's version skip.
+func (m *machine) etcdMayAccept(r *pb.InternalRaftRequest, err error) bool {
+	if err == nil || !slices.Contains([]string{"3.4.0", "3.5.0", "3.6.0"}, m.Members.Version()) {
+		return false
+	}
+	denied := errors.Is(err, auth.ErrPermissionDenied) || errors.Is(err, auth.ErrUserEmpty) || errors.Is(err, auth.ErrAuthOldRevision)
+	return denied && !m.Alarms.Empty() || r.Txn != nil && (denied || errors.Is(err, apply.ErrNoSpace))
 }
 
 // close flushes and closes the file. The member resumes a compaction that is still running.

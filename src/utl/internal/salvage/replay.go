@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"math"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -14,6 +15,9 @@ import (
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
 )
+
+const contestedNote = "The replay of the WAL rejected requests because of permissions or an alarm. Older etcd releases skip some of these checks. " +
+	"If one acknowledged such a write, the result may lack it."
 
 // advance returns the state after the entries up to an index, which the log must reach from s.
 func (j *job) advance(s *state, upTo uint64) (*state, error) {
@@ -42,6 +46,9 @@ func (j *job) replayAside(s *state, from anchor, upTo uint64) (*state, error) {
 	})
 	if err := errors.Join(err, m.close()); err != nil {
 		return nil, err
+	}
+	if m.contested && !slices.Contains(j.report.Notes, contestedNote) { // not a loss, since this replay may only verify the database
+		addf(&j.report.Notes, contestedNote)
 	}
 	next, err := j.readIntact("the replayed WAL", o.Path)
 	if err != nil {
@@ -156,6 +163,9 @@ func (j *job) replay(path string, s *state) (_ *doubts, err error) {
 	})
 	if err != nil {
 		return nil, errors.Join(err, d.close())
+	}
+	if d.contested {
+		addf(&j.report.Losses, contestedNote)
 	}
 	if first > 0 {
 		addf(&j.report.Sources, "WAL entries %d to %d", first, applied)

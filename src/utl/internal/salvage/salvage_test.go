@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/membershippb"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/wal"
 )
@@ -240,6 +241,21 @@ func TestOtherVotersAreRemoved(t *testing.T) {
 	r, _ := run(t, o, o.files, nil)
 	if r.Lossless || !strings.Contains(fmt.Sprint(r.Notes), "new cluster") {
 		t.Errorf("got %+v", r)
+	}
+}
+
+func TestWriteThatEtcdMayHaveAcceptedIsReported(t *testing.T) {
+	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("k")}}}
+	nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: []*pb.RequestOp{put}}}}
+	for version, want := range map[string]bool{"3.6.0": true, "3.7.0": false} {
+		o := story{seed: 2, requests: 10, last: []*pb.InternalRaftRequest{
+			{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: version}},
+			{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE}},
+			{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{nested}}},
+		}}.run(t)
+		if r, _ := run(t, o, o.files, nil); slices.Contains(r.Losses, contestedNote) != want {
+			t.Errorf("at version %s got %+v", version, r)
+		}
 	}
 }
 
