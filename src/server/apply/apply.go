@@ -78,17 +78,7 @@ func (s *State) ApplyDeferring(r *pb.InternalRaftRequest, index uint64) Result {
 	return s.apply(r, index, readSmall)
 }
 
-func (s *State) apply(r *pb.InternalRaftRequest, index uint64, mode readMode) Result {
-	if err := s.Auth.View().Decide(senderOf(r), r, s.Leases); err != nil {
-		return Result{Err: err}
-	}
-	if err := s.checkAlarms(r); err != nil {
-		return Result{Err: err}
-	}
-	return s.execute(r, index, mode)
-}
-
-func (s *State) execute(r *pb.InternalRaftRequest, index uint64, mode readMode) (outcome Result) {
+func (s *State) apply(r *pb.InternalRaftRequest, index uint64, mode readMode) (outcome Result) {
 	defer func() {
 		p := recover()
 		if err, _ := p.(error); damage.As(err) != nil {
@@ -97,6 +87,12 @@ func (s *State) execute(r *pb.InternalRaftRequest, index uint64, mode readMode) 
 			panic(p)
 		}
 	}()
+	if err := s.Auth.View().Decide(senderOf(r), r, s.Leases); err != nil {
+		return Result{Err: err}
+	}
+	if err := s.checkAlarms(r); err != nil {
+		return Result{Err: err}
+	}
 	switch {
 	case r.Put != nil:
 		return result(s.put(r.Put, mode))

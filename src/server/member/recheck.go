@@ -5,13 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
+
+	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/corrupt"
 	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/membership"
 )
 
 // recheckPath makes a member compare its data with its peers'. It acts only on its own result.
@@ -72,4 +76,28 @@ func (m *Member) recheck(ctx context.Context) {
 	if errors.Is(corrupt.New(host, corrupt.Options{Patience: m.cfg.RequestTimeout()}).Initial(ctx), ErrDiffers) {
 		m.onDiffers()
 	}
+}
+
+// compareWith is mixed.Deps.CompareWith. A peer that differs is not done, in case a majority puts this member back into service.
+func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
+	if !slices.Contains(m.topology.Voters(), peer) {
+		return true
+	}
+	if m.ServesKeys() != nil || m.transport.ActiveSince(peer).IsZero() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.recheckTimeout())
+	defer cancel()
+	host := m.corruptionHost()
+	host.Others = func() []uint64 { return []uint64{peer} }
+	host.Voters = func() []uint64 { return []uint64{m.id, peer} }
+	host.Undecided = func(_ error, differs bool) {
+		if differs {
+			m.logger.Error("this member rejected a request that etcd may have acknowledged, and now differs from a peer; rebuild it to keep that write",
+				zap.String("peer-id", membership.FormatID(peer)))
+			m.onDiffers()
+		}
+		cancel()
+	}
+	return corrupt.New(host, corrupt.Options{Patience: m.cfg.RequestTimeout()}).Initial(ctx) == nil
 }

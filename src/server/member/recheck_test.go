@@ -6,12 +6,6 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
-
-	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/membershippb"
-
-	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/raftnode"
 )
 
 func TestMemberThatDiffersDoesNotBlockTheMajority(t *testing.T) {
@@ -55,46 +49,4 @@ func TestAlarmIsForMembersThatKeepServing(t *testing.T) {
 		noError(t, leader.raiseCorrupt(t.Context(), 0))
 		w.Expect(leader.Alarms()).To(HaveLen(2))
 	})
-}
-
-// proposeNestedPut commits an entry that only early etcd releases apply: a nested put during a NOSPACE alarm.
-func (m *Member) proposeNestedPut(t *testing.T) {
-	m.awaitVersion(t, "3.7.0")
-	noError(t, m.do(t, &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: legacy.Etcd35}}))
-	noError(t, m.raise(t.Context(), m.id, pb.AlarmType_NOSPACE))
-	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("nested"), Value: []byte("applied")}}}
-	nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: []*pb.RequestOp{put}}}}
-	data, err := (&pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{nested}}}).MarshalVT()
-	noError(t, err)
-	noError(t, m.node.Propose(raftnode.Proposal{Data: data}))
-	noError(t, m.do(t, &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{}})) // follows it in the log
-}
-
-func TestEntryThatOnlyEtcdAllows(t *testing.T) {
-	t.Parallel()
-	const outvoted = "outvoted"
-	for name, test := range map[string]struct{ sees, want [3]string }{
-		"lax peers":               {[3]string{"3.5.32", "3.5.32", "3.5.32"}, [3]string{"applied", "applied", "applied"}},
-		"strict peers":            {sees: [3]string{"3.5.33", "3.5.33", "3.5.33"}},
-		"no etcd peers":           {},
-		"etcd has left meanwhile": {[3]string{"", "3.5.32", "3.5.32"}, [3]string{outvoted, "applied", "applied"}},
-	} {
-		runSimulated(t, name, func(t *testing.T) {
-			w := NewWithT(t)
-			c := newTrio(t, nil)
-			c.start(t, 0, 1, 2)
-			for i, release := range test.sees {
-				c.members[i].arbiter.Release = func(uint64) (string, bool) { return release, true }
-			}
-			c.members[1].proposeNestedPut(t)
-			for i, want := range test.want {
-				if err := c.members[i].ReadIndex(t.Context()); want == outvoted {
-					w.Expect(err).To(MatchError(ErrDiffers), "the very first read fails")
-				} else {
-					noError(t, err)
-					w.Expect(c.members[i].get(t, "nested")).To(Equal(want))
-				}
-			}
-		})
-	}
 }

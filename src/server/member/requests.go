@@ -26,7 +26,7 @@ func (m *Member) ProposeFor(ctx context.Context, who auth.Identity, r *pb.Intern
 			return apply.Result{}, err
 		}
 	}
-	if err := m.arbiter.Admit(ctx, r); err != nil {
+	if err := m.arbiter.Admit(ctx, who, r); err != nil {
 		return apply.Result{}, err
 	}
 	result, err := m.access.ProposeFor(ctx, who, r)

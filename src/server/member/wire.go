@@ -171,8 +171,8 @@ func (m *Member) wireApplier() {
 	}
 	m.arbiter = mixed.New(mixed.Deps{
 		Config: m.cfg, Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), Stopper: m.stopper, Reads: m.reads,
-		Dialect: m.proposer.Dialect, View: m.store.View, Authenticates: func() bool { return m.store.Auth.View().Enabled() },
-		Peers: m.topology.Others, Release: m.transport.EtcdVersion, Compare: m.recheck, ServesKeys: m.ServesKeys,
+		Dialect: m.proposer.Dialect, View: m.store.View, Users: m.store.Auth, Alarmed: func() bool { return len(m.Alarms()) > 0 },
+		Peers: m.topology.Others, Release: m.transport.EtcdVersion, Compare: m.recheck, CompareWith: m.compareWith, ServesKeys: m.ServesKeys,
 	})
 	m.applier = applier.New(applier.Deps{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, Node: m.node,

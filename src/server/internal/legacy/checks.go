@@ -21,7 +21,7 @@ var (
 	NestedPermissions = Check{4: 42, 5: 28, 6: 9}
 	// PutOptions are the permissions for the lease and the previous value of a put in a transaction (CVE-2026-44283).
 	PutOptions = Check{4: 44, 5: 30, 6: 11}
-	// PermissionsInAlarm are all permissions while an alarm is active (etcd#22386).
+	// PermissionsInAlarm are all permissions from the raising of an alarm until it ends or the member restarts (etcd#22386).
 	PermissionsInAlarm = Check{4: never, 5: 36}
 	// NestedCost makes NOSPACE reject a put in a nested transaction (etcd#22139).
 	NestedCost = Check{4: never, 5: 33, 6: 14}

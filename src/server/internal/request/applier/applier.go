@@ -24,6 +24,7 @@ import (
 	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/legacy"
+	"quoin.dev/server/internal/request/mixed"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/membership"
@@ -206,7 +207,7 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 		result = a.state.Apply(r, e.GetIndex(), w != nil)
 	}
 	if result.Err != nil && damage.As(result.Err) == nil && a.Overrules(a.state, r, e.GetIndex(), result.Err) {
-		result, a.overruled = a.state.ApplyWaived(r, e.GetIndex(), w != nil), true
+		result, a.overruled = mixed.ApplyWaived(a.state, r, e.GetIndex(), w != nil), true
 	}
 	if result.Err != nil && damage.As(result.Err) != nil {
 		a.halted = true // the backend has reported it

@@ -6,11 +6,13 @@
 //  1. This member's clients get every check before their request is proposed, so that it does not enter the log.
 //  2. An entry that fails only for checks that the etcd peers lack is applied. If they differ, its proposer counts, because the client
 //     got that result. The database is then flushed, so that no replay of the WAL decides again.
-//  3. Without etcd peers every check holds, as in earlier quoin releases. But the others may have applied the entry while they still had
-//     one. So linearizable requests wait until the hashes are compared, and a member that is outvoted stops serving.
-//  4. A version is not proof, since distributions backport checks. So the hashes are also compared after rule 2, without waiting.
+//  3. Otherwise the entry is rejected. It is in doubt if a peer may have applied it anyway: one that skips permissions during an alarm,
+//     one whose release is unknown, or one that ran another release at that time. Linearizable requests then wait until the data is
+//     compared. The member stops serving if any voter differs, because a majority of quoin members does not undo etcd's acknowledgment.
+//  4. A version is not proof, since distributions backport checks. So the hashes are also compared after the other such entries,
+//     without waiting. There a majority decides.
 //
-// An entry that every release rejects delays nothing.
+// An entry that every release rejects delays nothing, nor does any once the member has caught up with peers that all run quoin.
 package mixed
 
 import (
@@ -26,6 +28,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/applied"
 	"quoin.dev/server/internal/base/stopper"
@@ -46,8 +49,9 @@ type Deps struct {
 	Reads   readindex.Waiter
 	Dialect legacy.Dialect
 	View    func(func(*apply.State) error) error
-	// Authenticates reports whether authentication is enabled.
-	Authenticates func() bool
+	Users   *auth.Store
+	// Alarmed reports whether any alarm is active.
+	Alarmed func() bool
 	// Peers lists the other members by ID.
 	Peers func() []uint64
 	// Release returns the etcd release of a peer, or "" for quoin. known is false until the peer has connected.
@@ -55,32 +59,48 @@ type Deps struct {
 	// Compare takes this member out of service if a majority has other data. ServesKeys then fails.
 	Compare    func(context.Context)
 	ServesKeys func() error
+	// CompareWith does so if one peer has other data. It returns false if the comparison must be repeated.
+	CompareWith func(ctx context.Context, id uint64) (done bool)
 }
 
 // Arbiter implements the rules of the package.
 type Arbiter struct {
 	Deps
 	started time.Time
-	due     chan struct{} // capacity 1: a token means that a comparison is due
+	// steady is what the peers ran before a read index that this member has reached. It has no unknown peer.
+	steady atomic.Pointer[[]peer]
+	// due requests a comparison with the majority.
+	due atomic.Bool
+	// contested is the index of the last entry that requires a comparison with each peer.
+	contested atomic.Uint64
 	// Requests wait while compared < doubted. Both are log indexes.
 	doubted  atomic.Uint64
 	compared applied.Index
 }
 
 // New returns an Arbiter. The caller must start Run.
-func New(d Deps) *Arbiter { return &Arbiter{Deps: d, started: time.Now(), due: make(chan struct{}, 1)} }
+func New(d Deps) *Arbiter { return &Arbiter{Deps: d, started: time.Now()} }
 
-// Admit precedes the permission check of a client's request, and brings the state up to date for it. It rejects a transaction whose
-// reads would fail here while the etcd peers apply its writes.
-func (a *Arbiter) Admit(ctx context.Context, r *pb.InternalRaftRequest) error {
-	revisions := apply.RevisionsBesideWrites(r.Txn)
-	if len(revisions) == 0 && !(a.Authenticates() && a.Dialect.Old()) || !slices.ContainsFunc(a.Dialect.EtcdPeers(), legacy.ForeignReads.SkippedBy) {
-		return nil
+type peer struct {
+	id      uint64
+	release string
+	known   bool
+}
+
+func (p peer) unknown() bool { return !p.known }
+
+func (a *Arbiter) peers() (all []peer) {
+	for _, id := range a.Peers() {
+		release, known := a.Release(id)
+		all = append(all, peer{id, release, known})
 	}
-	if err := a.Reads.Wait(ctx); err != nil {
-		return err
-	}
-	return a.View(func(s *apply.State) error { return s.CheckRevisions(revisions) })
+	return all
+}
+
+// isSteady reports whether the entries from now on were committed while the peers ran what they run now.
+func (a *Arbiter) isSteady(peers []peer) bool {
+	steady := a.steady.Load()
+	return len(peers) == 0 || steady != nil && slices.Equal(*steady, peers)
 }
 
 // Overrules reports whether the entry at index must be applied although it has failed with err. Only the apply loop calls it.
@@ -88,51 +108,54 @@ func (a *Arbiter) Overrules(s *apply.State, r *pb.InternalRaftRequest, index uin
 	if !a.Dialect.MaySkipChecks() {
 		return false
 	}
-	badRead := (errors.Is(err, mvcc.ErrCompacted) || errors.Is(err, mvcc.ErrFutureRevision)) && len(apply.RevisionsBesideWrites(r.Txn)) > 0
-	contested := s.Waives(legacy.Laxest, r)
-	if contested || r.Txn != nil && len(a.Dialect.EtcdPeers()) > 0 && (badRead || a.Authenticates()) { // a read may have been denied
-		defer a.schedule()
+	if waives(s, legacy.Laxest, r) {
+		a.awaitPeers()
 	}
-	if !contested && !badRead {
-		return false
-	}
-	switch release, proposed := a.precedent(proposal.RequestID(r)); {
-	case s.Waives(release, r):
+	peers := a.peers()
+	etcd, proposed := precedents(peers, proposal.RequestID(r))
+	badRead := (errors.Is(err, mvcc.ErrCompacted) || errors.Is(err, mvcc.ErrFutureRevision)) && readsBesideWrites(r.Txn)
+	switch {
+	case len(etcd) > 0 && waives(s, etcd[0], r):
 		a.Logger.Warn("applied a request that only the etcd members allow; it will fail once all members run quoin",
-			zap.String("user", r.GetHeader().GetUsername()), zap.Uint64("index", index), zap.String("etcd-version", release), zap.Error(err))
+			zap.String("user", r.GetHeader().GetUsername()), zap.Uint64("index", index), zap.String("etcd-version", etcd[0]), zap.Error(err))
+		a.due.Store(true)
 		return true
-	case contested && release == "" && len(a.Peers()) > 0,
-		badRead && release != "" && !proposed: // a compaction has overtaken Admit
+	case mayApply(s, legacy.Laxest, r):
+		if !proposed && !a.isSteady(peers) || slices.ContainsFunc(etcd, func(release string) bool { return mayApply(s, release, r) }) {
+			a.contested.Store(index)
+			a.doubted.Store(index)
+		} else {
+			a.due.Store(true)
+		}
+	case badRead && !proposed && a.peerLacks(legacy.ForeignReads): // a write or compaction has overtaken Admit
+		a.due.Store(true)
 		a.doubted.Store(index)
-		a.schedule()
+	case len(etcd) > 0 && r.Txn != nil && (badRead || s.Auth.View().Enabled()): // a read may have been denied
+		a.due.Store(true)
 	}
 	return false
 }
 
-// precedent returns the release of the etcd peer that proposed a request, or else of any, or else "". Just after the start, when the WAL
-// is replayed, it waits for the peers to connect.
-func (a *Arbiter) precedent(request uint64) (release string, proposed bool) {
-	for {
-		complete := true
-		for _, id := range a.Peers() {
-			theirs, known := a.Release(id)
-			if complete = complete && known; theirs == "" {
-				continue
-			}
-			if release = theirs; proposal.MayBeFrom(request, id) {
-				return release, true
-			}
+// precedents returns the release of the etcd peer that proposed a request, or else those of all etcd peers.
+func precedents(peers []peer, request uint64) (releases []string, proposed bool) {
+	for _, p := range peers {
+		if p.release == "" {
+			continue
 		}
-		if complete || time.Since(a.started) > a.Config.RequestTimeout() || !a.Stopper.Sleep(connectPoll) {
-			return release, false
+		if proposal.MayBeFrom(request, p.id) {
+			return []string{p.release}, true
 		}
+		releases = append(releases, p.release)
 	}
+	return releases, false
 }
 
-func (a *Arbiter) schedule() {
-	select {
-	case a.due <- struct{}{}:
-	default:
+// awaitPeers waits for the peers to connect, but only just after the start, when the WAL is replayed.
+func (a *Arbiter) awaitPeers() {
+	for time.Since(a.started) < a.Config.RequestTimeout() && slices.ContainsFunc(a.peers(), peer.unknown) {
+		if !a.Stopper.Sleep(connectPoll) {
+			return
+		}
 	}
 }
 
@@ -151,18 +174,39 @@ func (a *Arbiter) Await(ctx context.Context) error {
 // of the time unless requests are waiting.
 func (a *Arbiter) Run(ctx context.Context) {
 	var rested time.Time
-	for a.Stopper.Await(ctx, a.due) == nil {
-		index := a.doubted.Load()
+	var pending []uint64 // peers that have not been compared since the last contested entry
+	for due := false; ; {
+		a.observePeers(ctx)
+		index := a.doubted.Load() // first, since Overrules stores it last
+		if a.contested.Load() > a.compared.Load() {
+			pending = a.Peers()
+		}
+		due = a.due.Swap(false) || due
 		if !a.Stopper.Sleep(a.Config.Raft.ElectionTimeout) { // the peers apply the entry meanwhile
 			return
 		}
 		begun := time.Now()
 		if index == a.compared.Load() && begun.Before(rested) {
-			a.schedule()
 			continue
 		}
-		a.Compare(ctx)
+		pending = slices.DeleteFunc(pending, func(id uint64) bool { return a.CompareWith(ctx, id) })
+		if due {
+			a.Compare(ctx)
+		}
 		a.compared.Advance(index)
-		rested = time.Now().Add(9 * time.Since(begun))
+		due, rested = false, time.Now().Add(9*time.Since(begun))
+	}
+}
+
+// observePeers updates steady.
+func (a *Arbiter) observePeers(ctx context.Context) {
+	if !a.Dialect.MaySkipChecks() {
+		return
+	}
+	if peers := a.peers(); !a.isSteady(peers) {
+		a.steady.Store(nil)
+		if !slices.ContainsFunc(peers, peer.unknown) && a.Reads.Wait(ctx) == nil {
+			a.steady.Store(&peers)
+		}
 	}
 }
