@@ -35,7 +35,9 @@ type obeyedSetting struct {
 
 // noteObeyed records an obeyedSetting. misplaced means that etcd does not read it where it is written.
 func (c *Config) noteObeyed(f *flag.Flag, spelling string, misplaced bool) {
-	s := obeyedSetting{f.Name, spelling, misplaced || spelling == bitnamiVariable}
+	// Settings with automatic membership, such as the chart's, were written for quoin. Variables are read in alphabetical order.
+	leftover := spelling == bitnamiVariable && c.Cluster.InitialClusterState != ClusterStateAuto
+	s := obeyedSetting{f.Name, spelling, misplaced || leftover}
 	if c.obeyed = append(c.obeyed, s); s.onlyQuoin {
 		c.warnObeyed("setting", spelling)
 	}

@@ -49,3 +49,16 @@ func TestSettingsThatEtcdIgnores(t *testing.T) {
 		}
 	}
 }
+
+func TestRootPasswordOfTheChartIsNoLeftover(t *testing.T) {
+	env := map[string]string{
+		"ETCD_ROOT_PASSWORD_FILE": "password", "ETCD_INITIAL_CLUSTER_STATE": "auto", "ETCD_INITIAL_CLUSTER": "default=http://localhost:2380",
+	}
+	c, err := ParseFrom(nil, Sources{Env: func(key string) (string, bool) { return env[key], env[key] != "" }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(fmt.Sprint(c.Warnings), "etcd ignores") {
+		t.Error(c.Warnings)
+	}
+}
