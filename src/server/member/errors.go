@@ -87,8 +87,8 @@ var (
 var (
 	// ErrDefragmenting means that a defragmentation is already running.
 	ErrDefragmenting = backend.ErrDefragmenting
-	// ErrTooManySnapshots means that too many clients are reading snapshots.
-	ErrTooManySnapshots = snapshotter.ErrTooManySnapshots
+	// ErrTooManySnapshots means that there is no memory for another download.
+	ErrTooManySnapshots = errors.New("etcdserver: too many snapshot downloads in progress; retry when one has finished")
 	// ErrNoData means that a snapshot was refused because the member has never had a leader and is empty.
 	ErrNoData = snapshotter.ErrNoData
 )

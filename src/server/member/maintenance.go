@@ -12,7 +12,7 @@ import (
 // Database is a copy of the database for a client, with its storage Version. It must be closed.
 type Database = snapshotter.Database
 
-// OpenDatabase returns a copy of everything that is applied. Errors: ErrTooManySnapshots, ErrNoData, ErrRejoining, ErrDiffers,
+// OpenDatabase returns a copy of everything that is applied. Errors: ErrNoData, ErrRejoining, ErrDiffers,
 // ErrUnconfirmed, ErrDamaged, ErrStopped.
 func (m *Member) OpenDatabase() (*Database, error) { return m.snapshots.OpenDatabase() }
 

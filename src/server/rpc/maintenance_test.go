@@ -96,24 +96,18 @@ func TestSnapshotIsEndedWhenNobodyReads(t *testing.T) {
 	w.Eventually(ended, "20s").Should(Receive(&err))
 	w.Expect(status.Code(err)).To(Equal(codes.DeadlineExceeded))
 	close(stuck.leave) // as gRPC does when the handler has returned
-	w.Eventually(func() error {
-		var open []io.Closer
-		defer func() {
-			for _, db := range open {
-				w.Expect(db.Close()).To(Succeed())
-			}
-		}()
-		for range 16 {
-			db, err := s.m.OpenDatabase()
-			if err != nil {
-				return err
-			}
-			open = append(open, db)
-		}
-		_, err := s.m.OpenDatabase()
-		w.Expect(err).To(MatchError(ContainSubstring("too many snapshot downloads")))
-		return nil
-	}, "20s").Should(Succeed(), "the stream that was ended gave its place back")
+	w.Eventually(func() int { return s.m.Figures(t.Context()).ReadingSnapshots }, "20s").Should(BeZero())
+}
+
+func TestManySnapshotDownloadsAreServed(t *testing.T) {
+	w := NewWithT(t)
+	s := serve(t, nil)
+	s.put(t, "k", "v")
+	for range 40 {
+		db, err := s.m.OpenDatabase()
+		w.Expect(err).NotTo(HaveOccurred())
+		defer db.Close()
+	}
 }
 
 // stuckStream is a client that takes no message.

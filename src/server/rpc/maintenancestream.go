@@ -19,16 +19,18 @@ import (
 const (
 	// snapshotBlobBytes is how much of the database a message carries.
 	snapshotBlobBytes = 32 << 10
+	// snapshotBytes is the memory of a download: its buffer, and the messages that gRPC queues.
+	snapshotBytes = 4 * snapshotBlobBytes
 	// snapshotStallTimeout is how long a client may take to read one message. An open snapshot pins disk space.
 	snapshotStallTimeout = 5 * time.Minute
 )
 
 // Snapshot sends the database as it is now, and its SHA-256 in a message of its own at the end.
 func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStreamingServer[pb.SnapshotResponse]) error {
-	db, err := s.m.OpenDatabase()
-	if errors.Is(err, member.ErrTooManySnapshots) {
-		return status.Error(codes.ResourceExhausted, err.Error())
+	if !holdOf(stream.Context()).Keep(snapshotBytes) {
+		return status.Error(codes.ResourceExhausted, member.ErrTooManySnapshots.Error())
 	}
+	db, err := s.m.OpenDatabase()
 	if errors.Is(err, member.ErrNoData) || errors.Is(err, member.ErrRejoining) {
 		return status.Error(codes.Unavailable, err.Error()) // clients retry, on another member if they know one
 	}

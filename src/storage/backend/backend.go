@@ -102,6 +102,7 @@ type Backend struct {
 	damage          atomic.Pointer[damage.Error] // the first that was found
 	size, sizeInUse atomic.Int64
 	inUseAhead      atomic.Int64  // the value of SizeInUseAhead; written under mu
+	spillBytes      atomic.Int64  // the sum of Snapshot.spillBytes
 	swaps           atomic.Uint64 // odd while the flusher replaces the file
 
 	// mu guards everything below. It is held for table operations only, never across I/O. It is the innermost lock

@@ -46,12 +46,16 @@ type Snapshot struct {
 	at          int64
 	spillFile   *os.File
 	spillOffset int64
+	spillBytes  int64 // the disk space that the spill has claimed
 	err         error // set if the spill or Get failed
 	closed      bool
 }
 
 // minSnapshotSlack is how much a small file may grow before a Snapshot spills. A large file may grow by an eighth.
 const minSnapshotSlack = 64 << 20
+
+// minSpillBytes is the least that a spill claims, which bounds the number of their open files.
+const minSpillBytes = 64 << 20
 
 // Snapshot flushes the committed batches and then opens a snapshot of the file. The caller must close it.
 func (b *Backend) Snapshot() (*Snapshot, error) {
@@ -153,12 +157,19 @@ func (s *Snapshot) Close() error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.closed = true
+		s.unclaim()
 		if s.spillFile != nil {
 			err = s.b.removeUnnamed(s.spillFile)
 		}
 		s.free()
 	})
 	return err
+}
+
+// unclaim returns the disk space of the spill. The caller holds mu.
+func (s *Snapshot) unclaim() {
+	s.b.spillBytes.Add(-s.spillBytes)
+	s.spillBytes = 0
 }
 
 // free releases the pinned pages. The caller holds mu.
@@ -190,10 +201,12 @@ func (s *Snapshot) spill() {
 		return
 	}
 	from := s.at
+	s.spillBytes = max(s.size-from, minSpillBytes)
+	othersBytes := s.b.spillBytes.Add(s.spillBytes) - s.spillBytes
 	pages := s.tx
 	pages.refs.Add(1) // keeps the pages pinned across a concurrent Close
 	s.mu.Unlock()
-	spillFile, err := s.copyRest(pages.pages, from)
+	spillFile, err := s.copyRest(pages.pages, from, othersBytes)
 	pages.release()
 	if err = s.b.checked(err); err != nil && damage.As(err) == nil {
 		err = fmt.Errorf("the snapshot of %s is being read slowly, and buffering the rest on disk failed: %w; "+
@@ -209,12 +222,16 @@ func (s *Snapshot) spill() {
 		return
 	}
 	s.spillFile, s.spillOffset, s.err = spillFile, from, err
+	if err != nil {
+		s.unclaim()
+	}
 	s.free()
 }
 
 // copyRest returns a temporary file with the bytes that start at offset from, or nil if the snapshot was closed meanwhile.
-func (s *Snapshot) copyRest(file io.ReaderAt, from int64) (*os.File, error) {
-	if err := s.b.o.checkFreeSpace(s.size-from, 0); err != nil {
+// The other spills, which may not be written yet, count twice. Together they then leave the store as much space as they take.
+func (s *Snapshot) copyRest(file io.ReaderAt, from, othersBytes int64) (*os.File, error) {
+	if err := s.b.o.checkFreeSpace(s.size-from+2*othersBytes, 0); err != nil {
 		return nil, err
 	}
 	spillFile, err := s.b.createUnnamed()

@@ -157,6 +157,24 @@ func TestNoRoomForASlowReader(t *testing.T) {
 	check(t, b.Flush())
 }
 
+func TestSpillsShareTheFreeSpace(t *testing.T) {
+	w := gomega.NewWithT(t)
+	b := open(t, Options{FreeBytes: func(string) (int64, error) { return 3 * minSpillBytes, nil }})
+	putRows(b, 1, 10)
+	spilled := func() *Snapshot {
+		s, err := b.Snapshot()
+		check(t, err)
+		t.Cleanup(func() { check(t, s.Close()) })
+		s.spill()
+		return s
+	}
+	first := spilled()
+	w.Expect(spilled().err).To(gomega.Succeed())
+	w.Expect(spilled().err).To(gomega.MatchError(errNoSpace))
+	check(t, first.Close())
+	w.Expect(spilled().err).To(gomega.Succeed())
+}
+
 // TestSnapshotClosedWhileItIsSetAside closes at any moment of the copying.
 func TestSnapshotClosedWhileItIsSetAside(t *testing.T) {
 	w := gomega.NewWithT(t)

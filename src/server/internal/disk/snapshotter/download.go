@@ -11,12 +11,6 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// MaxDownloads bounds the snapshots that clients read concurrently. Each may need as much disk space as the database.
-const MaxDownloads = 16
-
-// ErrTooManySnapshots means that MaxDownloads is reached.
-var ErrTooManySnapshots = errors.New("etcdserver: too many snapshot downloads in progress; retry when one has finished")
-
 // ErrNoData means that the member has never had a leader and is empty. Its snapshot would replace a backup with an empty file.
 var ErrNoData = errors.New("etcdserver: this member has never had a leader and holds no data: take the snapshot from another member")
 
@@ -49,19 +43,15 @@ func (s *Snapshotter) OpenDatabase() (*Database, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.reading.Add(1) > MaxDownloads {
-		s.reading.Add(-1)
-		return nil, ErrTooManySnapshots
-	}
 	var snapshot *backend.Snapshot
 	err = s.Store.WithBackend(func(b *backend.Backend) (err error) {
 		snapshot, err = b.Snapshot()
 		return err
 	})
 	if err != nil {
-		s.reading.Add(-1)
 		return nil, err
 	}
+	s.reading.Add(1)
 	return &Database{Snapshot: snapshot, Version: schema.StorageVersion(snapshot), open: &s.reading}, nil
 }
 
