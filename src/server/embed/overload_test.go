@@ -188,7 +188,7 @@ func TestGatewayResponsesCountUntilTheyAreWritten(t *testing.T) {
 
 	unread := request(50)
 	m.Expect(unread.Peek(1)).NotTo(BeEmpty())
-	m.Expect(m.stats().UsedBytes[budget.LargeResponses]).To(BeNumerically(">", 49_000_000))
+	m.Expect(m.stats().UsedBytes[budget.LargeResponses]).To(BeNumerically(">", 39_000_000))
 	code, body, err := read(request(50))
 	m.Expect(code, err).To(Equal(http.StatusOK))
 	m.Expect(strings.Count(body, `"value"`)).To(Equal(50))

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"encoding/base64"
 	"errors"
 	"io"
 	"strings"
@@ -26,11 +27,40 @@ type codec struct {
 	maxBytes int
 }
 
+var marshalOptions = protojson.MarshalOptions{UseProtoNames: true}
+
 func newCodec(maxBytes int) codec {
 	return codec{maxBytes: maxBytes, Marshaler: &runtime.HTTPBodyMarshaler{Marshaler: &runtime.JSONPb{
-		MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
+		MarshalOptions:   marshalOptions,
 		UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
 	}}}
+}
+
+// keyValueBytes covers the field names and the numbers of a typical key-value in JSON.
+const keyValueBytes = 112
+
+// Marshal implements runtime.Marshaler. It allocates a response with key-values once, since a growing buffer takes twice the memory.
+func (c codec) Marshal(v any) ([]byte, error) {
+	n := countKeyValues(v)
+	if n == 0 {
+		return c.Marshaler.Marshal(v)
+	}
+	m := v.(proto.Message)
+	return marshalOptions.MarshalAppend(make([]byte, 0, base64.StdEncoding.EncodedLen(proto.Size(m))+(n+2)*keyValueBytes), m)
+}
+
+func countKeyValues(response any) (n int) {
+	switch r := response.(type) {
+	case *etcdserverpb.RangeResponse:
+		return len(r.GetKvs())
+	case *etcdserverpb.DeleteRangeResponse:
+		return len(r.GetPrevKvs())
+	case *etcdserverpb.TxnResponse:
+		for _, op := range r.GetResponses() {
+			n += countKeyValues(op.GetResponseRange()) + countKeyValues(op.GetResponseDeleteRange()) + countKeyValues(op.GetResponseTxn())
+		}
+	}
+	return n
 }
 
 // NewDecoder decodes a sequence of messages. Each is limited to maxBytes, including leading whitespace. In a stream, a message can

@@ -148,8 +148,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
-	r = r.Clone(ctx)
+	r = r.WithContext(ctx)
 	if rest, beta := strings.CutPrefix(r.URL.Path, BetaPath); beta {
+		r.URL = new(*r.URL)
 		r.URL.Path, r.URL.RawPath = Path+rest, ""
 	}
 	control := http.NewResponseController(w)

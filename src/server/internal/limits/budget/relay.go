@@ -9,8 +9,8 @@ import (
 // TicketKey is the gRPC metadata key under which the JSON gateway names the Relay of a call.
 const TicketKey = "quoin-relay"
 
-// relayCopies is how often a relayed response is in memory at its peak: decoded, and as JSON in a buffer that is being grown.
-const relayCopies = 5
+// relayCopies is how often a relayed response is in memory at its peak: as frames, in one piece, decoded, and as JSON.
+const relayCopies = 4
 
 // Relay is the hold of an HTTP request that the JSON gateway forwards to the gRPC server. The server charges its responses to it,
 // and they stay charged until the gateway has written them.
