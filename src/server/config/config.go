@@ -147,7 +147,7 @@ type Limits struct {
 	// MaxApplyLag is how many committed entries may wait to be applied before requests are rejected. The limit for lease
 	// revocations is twice as high.
 	MaxApplyLag uint
-	// MemoryBudgetBytes is the memory that the member may use in all. 0 detects it from the cgroup, GOMEMLIMIT and the machine.
+	// MemoryBudgetBytes is the memory that the member may use in all. 0 detects it from the cgroup and the machine.
 	MemoryBudgetBytes int64
 }
 

@@ -37,7 +37,7 @@ func registerMember(r *registrar, c *Config) {
 	r.uint(&c.Limits.MaxApplyLag, "max-apply-lag", 5000,
 		`Backlog of committed but unapplied entries above which requests fail with "too many requests". Not in etcd.`)
 	r.int64(&c.Limits.MemoryBudgetBytes, "memory-budget-bytes", 0,
-		"Memory that the member may use, at least 64 MiB. 0 means the smallest of the cgroup limit, GOMEMLIMIT and the machine's memory. Not in etcd.")
+		"Memory that the member may use, at least 64 MiB. 0 means the smaller of the cgroup limit and the machine's memory. Not in etcd.")
 	c.Limits.MaxConcurrentStreams = 1<<32 - 1
 	r.value((*uint32Value)(&c.Limits.MaxConcurrentStreams), "max-concurrent-streams", "Maximum concurrent gRPC streams per client connection.")
 	r.duration(&c.GRPC.KeepAliveMinTime, "grpc-keepalive-min-time", 5*time.Second, "Minimum interval between a client's keepalive pings.")

@@ -11,58 +11,65 @@ import (
 
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/connlimit"
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
-// Ways to raise a connection limit.
+// A member whose memory is full still accepts one client and one peer connection for each bytesPerAssured of its budget.
+// Closing some of so few would free nothing.
 const (
-	raiseFiles  = "raise the limit of open files (ulimit -n, LimitNOFILE)"
-	raiseMemory = "raise the memory limit or --memory-budget-bytes, and restart the member"
+	bytesPerAssured = 1 << 20
+	minPeers        = 32
 )
+
+// maxSpare is how many clients may be connected beyond the limit, so that health checks get through.
+const maxSpare = 32
 
 // connectionLimits are the most connections of each kind.
 type connectionLimits struct {
 	clients, metrics, peers int
-	// forwards are those to the leader for lease requests. Those of all followers fit into its peers, next to raft's.
+	spare                   int
+	// assuredPeers are accepted even if the memory is full.
+	assuredPeers int
+	// forwards are those to the leader for lease requests. Those of all followers fit into its assuredPeers, next to raft's.
 	forwards int
-	remedy   string
 }
 
 // planConnections divides the limit of open files, so that each kind of port has its own part and some are left for storage and
-// for outgoing connections. Client connections may take a quarter of the memory.
+// for outgoing connections.
 func planConnections(files uint64, memoryBytes int64) connectionLimits {
-	all, affordable := int(min(files, math.MaxInt32)), int(min(memoryBytes/budget.ConnectionBytes, math.MaxInt32))
-	l := connectionLimits{
-		peers:   min(max(min(all/8, affordable/16), 32), 4096),
-		metrics: min(max(min(all/32, affordable/64), 8), 128),
-		remedy:  raiseFiles,
-	}
-	l.forwards = l.peers / 8
-	reserved := min(max(all/8, 64), 2048)
-	if l.clients = max(all-reserved-l.peers-l.metrics, 8); affordable/4 < l.clients {
-		l.clients, l.remedy = affordable/4, raiseMemory
-	}
+	all := int(min(files, math.MaxInt32))
+	l := connectionLimits{peers: min(max(all/8, minPeers), 4096), metrics: min(max(all/32, 8), 128)}
+	l.assuredPeers = int(min(max(memoryBytes/bytesPerAssured, minPeers), int64(l.peers)))
+	l.forwards, l.spare = l.assuredPeers/8, min(max(all/64, 8), maxSpare)
+	reserved := min(max(all/8, 64), 2048) // includes the spare places
+	l.clients = max(all-reserved-l.peers-l.metrics, 8)
 	return l
 }
 
 // limiters bound the connections of a server.
 type limiters struct {
 	connectionLimits
+	memory               *memlimit.Gauge
 	client, metric, peer *connlimit.Limiter
 	budget               atomic.Pointer[budget.Budget] // nil until the member runs
 	busyPeers            sync.Map                      // the RemoteAddr of each peer connection with a request in progress
 }
 
-func newLimiters(memoryBytes int64, logger *zap.Logger) *limiters {
+func newLimiters(memory memlimit.Limit, logger *zap.Logger) *limiters {
 	files, ok := openFilesLimit()
 	if !ok {
 		files = math.MaxUint64
 	}
-	l := &limiters{connectionLimits: planConnections(files, memoryBytes)}
+	l := &limiters{connectionLimits: planConnections(files, memory.Bytes), memory: memlimit.NewGauge(memory)}
 	logger.Info("set the connection limits", zap.Int("client", l.clients), zap.Int("metrics", l.metrics), zap.Int("peer", l.peers))
-	limiter := func(endpoint string, most int, busy func() []net.Addr) *connlimit.Limiter {
-		return connlimit.New(connlimit.Options{Endpoint: endpoint, Max: most, Remedy: l.remedy, Busy: busy, Logger: logger})
+	limiter := func(o connlimit.Options) *connlimit.Limiter {
+		o.Memory, o.Logger = l.memory, logger
+		return connlimit.New(o)
 	}
-	l.client, l.metric, l.peer = limiter("client", l.clients, l.listBusyClients), limiter("metrics", l.metrics, nil), limiter("peer", l.peers, l.listBusyPeers)
+	assuredClients := int(memory.Bytes / bytesPerAssured)
+	l.client = limiter(connlimit.Options{Endpoint: "client", Max: l.clients, Min: assuredClients, Spare: l.spare, Busy: l.listBusyClients})
+	l.metric = limiter(connlimit.Options{Endpoint: "metrics", Max: l.metrics, Min: l.metrics})
+	l.peer = limiter(connlimit.Options{Endpoint: "peer", Max: l.peers, Min: l.assuredPeers, Busy: l.listBusyPeers})
 	return l
 }
 

@@ -2,7 +2,6 @@ package embed
 
 import (
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
 )
 
@@ -19,10 +19,10 @@ func TestConnectionsLeaveFilesForStorage(t *testing.T) {
 	w := NewWithT(t)
 	for _, files := range []uint64{128, 256, 1024, 65536, 1 << 20} {
 		l := planConnections(files, memlimit.AmpleBytes)
-		w.Expect(l.clients+l.metrics+l.peers+l.forwards+48).To(BeNumerically("<=", files), "%+v", l)
+		w.Expect(l.clients+l.metrics+l.peers+l.forwards+l.spare+48).To(BeNumerically("<=", files), "%+v", l)
 	}
-	w.Expect(planConnections(256, memlimit.AmpleBytes)).To(Equal(connectionLimits{152, 8, 32, 4, raiseFiles}))
-	w.Expect(planConnections(math.MaxUint64, 1<<30)).To(Equal(connectionLimits{4096, 128, 1024, 128, raiseMemory}))
+	w.Expect(planConnections(256, memlimit.AmpleBytes)).To(Equal(connectionLimits{152, 8, 32, 8, 32, 4}))
+	w.Expect(planConnections(65536, 1<<30)).To(Equal(connectionLimits{59264, 128, 4096, 32, 1024, 128}))
 }
 
 func TestLeakingClientLocksNobodyOut(t *testing.T) {
@@ -45,12 +45,16 @@ func TestLeakingClientLocksNobodyOut(t *testing.T) {
 		_, _ = conn.Read(make([]byte, 1000))
 		return s.limits.client.Stats().ClosedIdle
 	}
-	for range s.limits.clients {
+	const room = 100
+	for s.limits.memory.Allows(room*budget.ConnectionBytes, memlimit.Full) {
+		s.limits.memory.Add(budget.ConnectionBytes)
+	}
+	for range room {
 		leak()
 	}
 	// A connection can be replaced only after up to 0.6 s of silence. Once the leak has gone on at this rate for a whole round, most are older.
-	w.Eventually(leak, "60s", "10ms").Should(BeNumerically(">", s.limits.clients))
-	w.Expect(s.limits.client.Stats().Open).To(BeNumerically("<=", s.limits.clients))
+	w.Eventually(leak, "60s", "10ms").Should(BeNumerically(">", room))
+	w.Expect(s.limits.client.Stats().Open).To(BeNumerically("<=", room+2*maxSpare))
 
 	for _, url := range []string{"http://" + s.MetricsAddrs()[0].String() + "/readyz", "http://" + s.PeerAddrs()[0].String() + "/version"} {
 		w.Expect(http.Get(url)).To(HaveHTTPStatus(http.StatusOK))

@@ -168,7 +168,7 @@ func (s *Server) start(o Options) error {
 	}
 	memory := memlimit.Detect(s.cfg.Limits.MemoryBudgetBytes)
 	memory.Log(s.logger)
-	s.limits = newLimiters(memory.Bytes, s.logger)
+	s.limits = newLimiters(memory, s.logger)
 	if s.certs, err = certs.Open(s.cfg, s.logger); err != nil {
 		return fmt.Errorf("embed: %w", err)
 	}
@@ -194,7 +194,7 @@ func (s *Server) start(o Options) error {
 	s.servePeers()
 	err = s.startMember(member.Options{
 		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs,
-		MemoryBytes: memory.Bytes, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context, Auto: s.auto,
+		Memory: s.limits.memory, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context, Auto: s.auto,
 	})
 	if err != nil {
 		return err
@@ -205,6 +205,7 @@ func (s *Server) start(o Options) error {
 	s.loops.Go(func() {
 		memory.Follow(s.stopping, func(now memlimit.Limit) {
 			now.Log(s.logger)
+			s.limits.memory.SetLimit(now)
 			s.Member.Budget().SetLimit(now.Bytes)
 		})
 	})

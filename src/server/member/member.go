@@ -73,6 +73,8 @@ type Options struct {
 	// MemoryBytes is the memory budget if the configuration sets none. With 0 it is so large that every buffer has its full size.
 	// The member does not detect it, so that its behavior does not depend on the machine.
 	MemoryBytes int64
+	// Memory, if not nil, replaces both. The listeners share it.
+	Memory *memlimit.Gauge
 	// ForwardConnections bounds the connections over which lease requests are forwarded to the leader. 0 = no limit.
 	ForwardConnections int
 	// WALSegmentBytes and PendingBytes let tests lower the size of a WAL segment and of the database's write buffer. 0 is the default.

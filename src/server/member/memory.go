@@ -14,10 +14,13 @@ import (
 const leaseBytes = 512
 
 func (m *Member) wireMemory(o Options) {
-	limitBytes := cmp.Or(m.cfg.Limits.MemoryBudgetBytes, o.MemoryBytes, memlimit.AmpleBytes)
-	m.shares = memlimit.Divide(limitBytes, int64(m.MaxRequestBytes()))
+	limit := memlimit.Limit{Bytes: cmp.Or(m.cfg.Limits.MemoryBudgetBytes, o.MemoryBytes, memlimit.AmpleBytes)}
+	if o.Memory != nil {
+		limit = o.Memory.Limit()
+	}
+	m.shares = memlimit.Divide(limit, int64(m.MaxRequestBytes()))
 	m.budget = budget.New(budget.Options{
-		LimitBytes: limitBytes, Resident: m.resident, Logger: m.logger,
+		LimitBytes: limit.Bytes, Gauge: o.Memory, Resident: m.resident, Logger: m.logger,
 	})
 }
 

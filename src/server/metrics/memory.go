@@ -9,7 +9,7 @@ import (
 // Metrics of the memory budget and the connection limits.
 var (
 	memoryBudget = quoinFamilies.gauge("quoin_memory_budget_bytes",
-		"Memory in bytes that the member may use: --memory-budget-bytes, or the smallest of the cgroup limit, GOMEMLIMIT and the "+
+		"Memory in bytes that the member may use: --memory-budget-bytes, or the smaller of the cgroup limit and the "+
 			"machine's memory.")
 	memoryUsed = quoinFamilies.gauge("quoin_memory_used_bytes",
 		"Memory in bytes that is charged to the budget. The label use is data (the key index and leases), raft_log, write_buffer, or "+
@@ -30,7 +30,7 @@ var (
 	connections = quoinFamilies.gauge("quoin_connections",
 		"Number of open connections, including pending handshakes. The label endpoint is client, metrics or peer.", "endpoint")
 	connectionsLimit = quoinFamilies.gauge("quoin_connections_limit",
-		"Maximum number of connections to an endpoint. It follows from the limit of open files and the memory budget.", "endpoint")
+		"Maximum number of connections to an endpoint. It follows from the limit of open files; memory may run out first.", "endpoint")
 	connectionsDropped = quoinFamilies.counter("quoin_connections_dropped_total",
 		"Total number of connections that were closed because an endpoint was at its limit. The label reason is idle (it had no "+
 			"request or stream), busy (its host had far more than its share) or refused (it was new).", "endpoint", "reason")

@@ -30,9 +30,9 @@ const (
 	// OverheadBytes is how much larger than the largest request a message may be: room for the envelope.
 	OverheadBytes = 512 << 10
 	// writeBufferBytes is allocated per connection while it writes; a busy connection batches many small responses.
-	// readBufferBytes is allocated for every connection, even an idle one.
+	// readBufferBytes is allocated for every connection, even an idle one. Larger frames bypass it.
 	writeBufferBytes = 64 << 10
-	readBufferBytes  = 16 << 10
+	readBufferBytes  = 4 << 10
 	// handshakeTimeout bounds the setup of a new connection.
 	handshakeTimeout = 10 * time.Second
 	// headerListBytes bounds the metadata of a request: a token of a few kilobytes, and what proxies add.

@@ -15,6 +15,8 @@
 //	60%  what clients hold, and what grows with the data (Options.Resident). Large work waits at this level.
 //
 // Small work, and a large response that runs alone, may go on up to 75%. A little of each use is available at any level.
+//
+// Connections, streams and watchers cannot wait, and have no share. They are admitted while a memlimit.Gauge finds memory free.
 package budget
 
 import (
@@ -25,6 +27,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 // Use is what memory is held for.
@@ -32,7 +36,7 @@ type Use uint8
 
 // The uses.
 const (
-	Connections    Use = iota // connections, watch streams, watchers and parked calls
+	Connections    Use = iota // connections, streams, watchers, parked calls, and calls that exceed SmallRequests
 	SmallRequests             // calls in progress, with their requests and responses if those are small
 	QueuedRequests            // calls that had to wait, with the part of their requests that arrived meanwhile
 	LargeRequests
@@ -49,7 +53,7 @@ var uses = [Uses]struct {
 	name    string
 	percent int64
 }{
-	Connections:      {"connections", 30},
+	Connections:      {name: "connections"}, // see allowsLasting
 	SmallRequests:    {"small_requests", 12},
 	QueuedRequests:   {"queued_requests", 25},
 	LargeRequests:    {"large_requests", 12},
@@ -73,7 +77,9 @@ const (
 // Estimates of what is not measured.
 const (
 	// ConnectionBytes covers the buffers and goroutines of a connection.
-	ConnectionBytes = 64 << 10
+	ConnectionBytes = 32 << 10
+	// lastingCallBytes covers a unary call that counts among the connections, including its stack.
+	lastingCallBytes = 20 << 10
 	// processBytes covers an empty member.
 	processBytes = 16 << 20
 	// requestCopies is how often a request is in memory at its peak: as frames, decoded, as a log entry and as a row.
@@ -81,8 +87,10 @@ const (
 )
 
 const (
-	// floorBytes of each use are always granted to a client: enough for a keepalive stream and three small calls, or for a watch stream.
+	// floorBytes of each use that has a share are always granted to a client: enough for four small calls.
 	floorBytes = 36 << 10
+	// modestBytes of streams and watchers are never too many for one client.
+	modestBytes = 256 << 10
 	// smallRequestBytes is the size up to which a request is small.
 	smallRequestBytes = 256 << 10
 )
@@ -91,6 +99,8 @@ const (
 type Options struct {
 	// LimitBytes is the memory that the whole process may use, until SetLimit. Windows and the bounds of small work keep this scale.
 	LimitBytes int64
+	// Gauge admits streams and watchers. Its owner changes its limit. nil is a new one for LimitBytes.
+	Gauge *memlimit.Gauge
 	// Resident returns the memory that grows with the data, such as the key index. It is called once a second and must not block.
 	// It may be nil.
 	Resident func() int64
@@ -131,6 +141,9 @@ func New(o Options) *Budget {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
+	if o.Gauge == nil {
+		o.Gauge = memlimit.NewGauge(memlimit.Limit{Bytes: o.LimitBytes})
+	}
 	b := &Budget{o: o, cpus: runtime.GOMAXPROCS(0)}
 	b.SetLimit(o.LimitBytes)
 	return b
@@ -160,6 +173,7 @@ func (b *Budget) AddConnections(n int) {
 	defer b.unlock()
 	b.used[Connections] += int64(n) * ConnectionBytes
 	b.total += int64(n) * ConnectionBytes
+	b.o.Gauge.Add(int64(n) * (ConnectionBytes - memlimit.SocketBytes)) // the listener has added the socket
 }
 
 // The remaining methods require mu.
@@ -168,6 +182,7 @@ func (b *Budget) percent(p int64) int64 { return b.limitBytes / 100 * p }
 
 func (b *Budget) setResident(bytes int64) {
 	b.resident = bytes
+	b.o.Gauge.Update(processBytes + bytes + b.total - b.used[Connections])
 	b.waitAt = max(b.percent(waitPercent)-processBytes-bytes, b.percent(minWaitPercent))
 	b.refuseAt = max(b.percent(refusePercent)-processBytes-bytes, b.percent(minRefusePercent))
 }
@@ -181,6 +196,9 @@ func (b *Budget) add(c *Client, u Use, bytes int64) {
 	c.used[u] += bytes
 	b.used[u] += bytes
 	b.total += bytes
+	if u == Connections {
+		b.o.Gauge.Add(bytes)
+	}
 }
 
 // within reports whether a use stays at or below most, and the total at or below level, with bytes more. If not, it records which
@@ -191,16 +209,23 @@ func (b *Budget) within(u Use, bytes, most, level int64) bool {
 		b.short[u] = true
 		return false
 	case b.total+bytes > level && !b.guaranteed(u, bytes):
-		for u := range b.short {
-			b.short[u] = true
-		}
+		b.allShort()
 		return false
 	}
 	return true
 }
 
+func (b *Budget) allShort() {
+	for u := range b.short {
+		b.short[u] = true
+	}
+}
+
 // guaranteed reports whether a use may have bytes more at any level. Idle connections may hold the total at a level for good.
 func (b *Budget) guaranteed(u Use, bytes int64) bool {
+	if u == LargeResponses && bytes > b.max[u]/16 && !b.o.Gauge.Allows(bytes, memlimit.Ceiling) {
+		return false
+	}
 	if b.used[u] == 0 || u == SmallRequests {
 		return b.used[u]+bytes <= b.max[u]/4
 	}
@@ -210,6 +235,9 @@ func (b *Budget) guaranteed(u Use, bytes int64) bool {
 // allowsSmall reports whether c may have bytes more without waiting. The last quarter of a use is kept for clients that hold less
 // than half of an equal share.
 func (b *Budget) allowsSmall(c *Client, u Use, bytes int64) bool {
+	if u == Connections {
+		return b.allowsLasting(c, bytes)
+	}
 	held, most := c.used[u]+bytes, b.max[u]
 	if held <= floorBytes {
 		return true
@@ -218,6 +246,19 @@ func (b *Budget) allowsSmall(c *Client, u Use, bytes int64) bool {
 		most -= most / 4
 	}
 	return b.within(u, bytes, most, b.refuseAt)
+}
+
+// allowsLasting is allowsSmall for Connections.
+func (b *Budget) allowsLasting(c *Client, bytes int64) bool {
+	level := memlimit.Full
+	if held := c.used[Connections] + bytes; held <= modestBytes || held*2*int64(len(b.clients)) <= b.used[Connections] {
+		level = memlimit.Reserve
+	}
+	allowed := b.o.Gauge.Allows(bytes, level)
+	if !allowed {
+		b.allShort()
+	}
+	return allowed
 }
 
 // allowsLarge reports whether a large request or response may have bytes now.

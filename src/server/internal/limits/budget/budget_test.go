@@ -156,7 +156,7 @@ func TestFloodOfSmallCallsSparesOtherClients(t *testing.T) {
 		}
 		return calls
 	}
-	w.Expect(flood(b.NewClient(nil))).To(BeNumerically("~", 1474, 1))
+	w.Expect(flood(b.NewClient(nil))).To(BeNumerically("~", 1474+2523, 2), "its share, and then the free memory")
 	w.Expect(flood(b.NewClient(nil))).To(BeNumerically("~", 491, 1))
 	w.Expect(flood(b.NewClient(nil))).To(Equal(4))
 	w.Expect(b.Stats().Refused).To(BeEquivalentTo(3))
@@ -192,7 +192,7 @@ func TestLargestRequestPassesOnTheSmallestMember(t *testing.T) {
 
 func TestWaiterIsRefusedIfNothingWillMakeRoom(t *testing.T) {
 	b := New(Options{LimitBytes: 1024 * mib})
-	b.AddConnections(6000)
+	b.AddConnections(375 * mib / ConnectionBytes)
 	NewWithT(t).Expect(begin(t, b.NewClient(nil), Unary).Reserve(t.Context(), 400*mib)).To(MatchError(ErrBusy))
 }
 

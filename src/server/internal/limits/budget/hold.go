@@ -24,8 +24,8 @@ var kinds = [...]struct {
 	bytes, freeBytes int64
 }{
 	Unary:  {SmallRequests, SmallRequests, 8 << 10, 4 << 10},
-	Stream: {SmallRequests, SmallRequests, 12 << 10, 4 << 10},
-	Watch:  {Connections, WatchEvents, 24 << 10, 8 << 10},
+	Stream: {Connections, SmallRequests, 12 << 10, 4 << 10},
+	Watch:  {Connections, WatchEvents, 20 << 10, 8 << 10},
 }
 
 // Resetter aborts a call, so that the transport frees what it holds for it. Reset must not block.
@@ -81,11 +81,18 @@ func (c *Client) Begin(h *Hold, kind Kind, r Resetter) error {
 	if h.onCredit = kind == Unary && c.buyCredits(); h.onCredit {
 		return nil
 	}
-	if !b.allowsSmall(c, k.call, k.bytes) {
+	use, bytes := k.call, k.bytes
+	if use == SmallRequests && !b.allowsSmall(c, use, bytes) {
+		if b.total+lastingCallBytes > b.waitAt { // the rest is for the small calls of other clients
+			return b.refuse()
+		}
+		use, bytes = Connections, lastingCallBytes
+	}
+	if use == Connections && !b.allowsLasting(c, bytes) {
 		return b.refuse()
 	}
 	c.link(h)
-	h.set(&h.call, k.call, k.bytes)
+	h.set(&h.call, use, bytes)
 	return nil
 }
 
@@ -221,10 +228,10 @@ func (h *Hold) Park() error {
 	switch {
 	case h.released:
 		return errReleased
-	case h.call.use != Connections && !b.allowsSmall(h.client, Connections, h.call.bytes+h.request.bytes):
+	case (h.call.use != Connections || h.request.use != Connections) && !b.allowsLasting(h.client, lastingCallBytes+h.request.bytes):
 		return b.refuse()
 	}
-	h.set(&h.call, Connections, h.call.bytes)
+	h.set(&h.call, Connections, lastingCallBytes)
 	h.set(&h.request, Connections, h.request.bytes)
 	return nil
 }

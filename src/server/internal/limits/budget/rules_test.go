@@ -49,11 +49,26 @@ func TestParkedCallsLeaveRoomForTheCallThatEndsThem(t *testing.T) {
 			for err := error(nil); err == nil; {
 				call := begin(t, c, Unary)
 				w.Expect(call.Admit(t.Context(), bytes)).To(Succeed())
-				err = call.Park()
+				if err = call.Park(); err != nil {
+					call.End()
+				}
 			}
-			w.Expect(b.Stats().UsedBytes[Connections]).To(BeNumerically("<=", b.max[Connections]))
+			w.Expect(b.Stats().UsedBytes[Connections]).To(BeNumerically("<=", 820*mib))
 			w.Expect(begin(t, c, Unary).Admit(t.Context(), bytes)).To(Succeed())
 		})
+	}
+}
+
+func TestCallsAreAdmittedUntilTheMemoryIsFull(t *testing.T) {
+	for _, kind := range []Kind{Stream, Watch} {
+		b, w := New(Options{LimitBytes: 256 * mib}), NewWithT(t)
+		for greedy := b.NewClient(nil); greedy.Begin(new(Hold), kind, nil) == nil; {
+		}
+		w.Expect(b.total + processBytes).To(BeNumerically("~", 204*mib, mib))
+		other := b.NewClient(nil)
+		w.Expect(begin(t, other, Watch).Keep(1000)).To(BeTrue())
+		w.Expect(begin(t, other, Unary).Reserve(t.Context(), 25*mib)).To(MatchError(ErrBusy))
+		w.Expect(begin(t, other, Unary).Reserve(t.Context(), 10*mib)).To(Succeed())
 	}
 }
 

@@ -1,20 +1,23 @@
 // Package connlimit bounds the open connections of a group of listeners, so that one host cannot lock the others out.
 //
-// At the limit, a new connection replaces an idle one of a host that has more than its own, or of its own host. So a client that
-// leaks connections loses the leaked ones, and keeps those in use. If none is idle, it replaces a busy one of a host that has far
-// more than its share. Otherwise it is refused.
+// The limit is reached when the file descriptors or the memory are used up. A new connection then replaces an idle one of a host that
+// has more than its own, or of its own host. So a client that leaks connections loses the leaked ones, and keeps those in use. If none is
+// idle, it replaces a busy one of a host that has far more than its share. Otherwise it gets one of a few spare places until newer
+// connections push it out, which is long enough for a health check.
 package connlimit
 
 import (
 	"container/list"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/internal/limits/rawconn"
 )
 
@@ -25,9 +28,11 @@ const logInterval = 10 * time.Second
 type Options struct {
 	// Endpoint names the listeners in logs and metrics: client, metrics or peer.
 	Endpoint string
-	Max      int
-	// Remedy tells the operator how to raise Max.
-	Remedy string
+	// Max is the most connections for which there are file descriptors, and Spare the number of places beyond the limit.
+	Max, Spare int
+	// Memory counts all connections, and admits those beyond the first Min.
+	Memory *memlimit.Gauge
+	Min    int
 	// Busy returns the RemoteAddr results of the connections that have open requests or streams. It is called only at the limit,
 	// and may be nil.
 	Busy   func() []net.Addr
@@ -38,7 +43,7 @@ type Options struct {
 type Stats struct {
 	Endpoint  string
 	Open, Max int
-	// Refused counts the new connections that were closed, ClosedIdle and ClosedBusy those that a new one replaced.
+	// Refused counts the connections that got no place or lost a spare one, ClosedIdle and ClosedBusy those that a new one replaced.
 	Refused, ClosedIdle, ClosedBusy uint64
 }
 
@@ -50,6 +55,7 @@ type Limiter struct {
 	mu       sync.Mutex // guards what follows; never held across I/O, but across Options.Busy
 	stats    Stats
 	hosts    map[string]*host
+	spare    []*conn           // oldest first
 	busy     map[net.Addr]bool // as of busyAt
 	busyAt   time.Duration
 	warnedAt time.Time
@@ -103,25 +109,43 @@ func (l *Limiter) admit(raw net.Conn) *conn {
 	var name string
 	c.remote, name = identify(raw.RemoteAddr())
 	l.mu.Lock()
-	if l.stats.Open < l.o.Max {
+	remedy := l.lack()
+	if remedy == "" {
 		l.add(c, name)
+		l.spare = slices.Delete(l.spare, 0, min(len(l.spare), l.o.Max-l.regular())) // there is room for them now
 		l.mu.Unlock()
 		return c
 	}
 	largest := l.largestHosts()
-	warn := l.warning(largest[0])
-	replaced := l.replace(largest, l.hosts[name])
-	if replaced != nil {
-		l.add(c, name)
+	warn := l.warning(largest[0], remedy)
+	dropped := l.replace(c, largest, l.hosts[name])
+	l.add(c, name)
+	if dropped != nil {
+		l.remove(dropped)
 	}
 	l.mu.Unlock()
 	warn()
-	if replaced == nil {
-		_ = raw.Close()
+	if dropped != nil {
+		_ = dropped.Conn.Close()
+	}
+	if dropped == c {
 		return nil
 	}
-	_ = replaced.Conn.Close()
 	return c
+}
+
+// regular returns the number of connections that are not in a spare place. It requires mu.
+func (l *Limiter) regular() int { return l.stats.Open - len(l.spare) }
+
+// lack returns how to raise the limit that is reached, or "" if none is. It requires mu.
+func (l *Limiter) lack() (remedy string) {
+	switch open := l.regular(); {
+	case open >= l.o.Max:
+		return "raise the limit of open files (ulimit -n, LimitNOFILE)"
+	case open >= max(l.o.Min, 1) && !l.o.Memory.Allows(memlimit.SocketBytes, memlimit.Full):
+		return "raise the memory limit or --memory-budget-bytes"
+	}
+	return ""
 }
 
 // identify returns a copy of addr, whose pointer identifies the connection, and the name of its host.
@@ -145,6 +169,7 @@ func (l *Limiter) add(c *conn, name string) {
 	}
 	c.place = c.host.conns.PushBack(c)
 	l.stats.Open++
+	l.o.Memory.AddSockets(1)
 }
 
 func (l *Limiter) remove(c *conn) {
@@ -156,18 +181,20 @@ func (l *Limiter) remove(c *conn) {
 	}
 	c.place = nil
 	l.stats.Open--
+	l.o.Memory.AddSockets(-1)
+	l.spare = slices.DeleteFunc(l.spare, func(s *conn) bool { return s == c })
 }
 
 // warning returns a function that logs that the limit is reached, unless that was logged recently. The caller holds mu.
-func (l *Limiter) warning(largest *host) func() {
+func (l *Limiter) warning(largest *host, remedy string) func() {
 	if time.Since(l.warnedAt) < logInterval {
 		return func() {}
 	}
 	l.warnedAt = time.Now()
 	fields := []zap.Field{
-		zap.String("endpoint", l.o.Endpoint), zap.Int("limit", l.o.Max),
+		zap.String("endpoint", l.o.Endpoint), zap.Int("limit", l.regular()),
 		zap.String("top-host", largest.name), zap.Int("top-host-connections", largest.conns.Len()),
-		zap.String("remedy", "check the top host for a connection leak, or "+l.o.Remedy),
+		zap.String("remedy", "check the top host for a connection leak, or "+remedy),
 	}
 	return func() { l.o.Logger.Warn("too many connections; closing idle ones or refusing new ones", fields...) }
 }

@@ -9,6 +9,8 @@ import (
 	. "github.com/onsi/gomega"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 // socket is a connection from 10.0.0.host that exists only in memory.
@@ -35,7 +37,8 @@ type port struct {
 func newPort(most int) *port {
 	core, logs := observer.New(zap.WarnLevel)
 	p := &port{logs: logs}
-	p.Limiter = New(Options{Max: most, Busy: func() []net.Addr { return p.busy }, Logger: zap.New(core)})
+	memory := memlimit.NewGauge(memlimit.Limit{Bytes: 1 << 30})
+	p.Limiter = New(Options{Max: most, Memory: memory, Busy: func() []net.Addr { return p.busy }, Logger: zap.New(core)})
 	return p
 }
 
@@ -85,6 +88,25 @@ func TestLeakedStreamsDoNotLockOutOtherHosts(t *testing.T) {
 		}
 		w.Expect(p.Stats()).To(Equal(Stats{Open: 10, Max: 10, ClosedBusy: 3, Refused: 18}))
 		w.Expect(p.hosts).To(HaveLen(2))
+	})
+}
+
+func TestFullMemoryLeavesSparePlaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, p := NewWithT(t), newPort(100)
+		p.o.Min, p.o.Spare = 3, 2
+		p.o.Memory.Add(1 << 30)
+		first := p.open(1, true)
+		for i := range 20 {
+			w.Expect(p.open(1, i < 10)).NotTo(BeNil())
+		}
+		w.Expect(closed(first)).To(BeFalse())
+		w.Expect(p.Stats()).To(Equal(Stats{Open: 5, Max: 100, Refused: 7, ClosedIdle: 9}))
+		w.Expect(p.logs.All()[0].ContextMap()["remedy"]).To(ContainSubstring("memory"))
+
+		p.o.Memory.Add(-1 << 30)
+		p.open(1, true)
+		w.Expect(p.regular()).To(Equal(6))
 	})
 }
 

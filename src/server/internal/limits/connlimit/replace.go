@@ -19,7 +19,7 @@ const (
 	// maxHosts and maxExamined, per host, bound the search for one connection to replace.
 	maxHosts    = 8
 	maxExamined = 256
-	// A host loses a busy connection only if it has more than one part in greedyParts of the limit.
+	// A host loses a busy connection only if it has more than one part in greedyParts of all.
 	greedyParts = 8
 )
 
@@ -38,9 +38,22 @@ func (l *Limiter) largestHosts() []*host {
 	return largest
 }
 
-// replace removes the connection that must give way to a new one from own, and returns it. It returns nil if the new one is
-// refused. own is nil for a host without connections.
-func (l *Limiter) replace(largest []*host, own *host) *conn {
+// replace finds a place for c, a new connection from own. It returns the connection to close, which may be c or nil. own is nil for a
+// host without connections.
+func (l *Limiter) replace(c *conn, largest []*host, own *host) *conn {
+	dropped := l.dispensable(largest, own)
+	if dropped == nil || slices.Contains(l.spare, dropped) {
+		l.spare = append(l.spare, c)
+	}
+	if dropped == nil && len(l.spare) > l.o.Spare {
+		l.stats.Refused++
+		return l.spare[0]
+	}
+	return dropped
+}
+
+// dispensable returns the connection that must give way to a new one from own, or nil.
+func (l *Limiter) dispensable(largest []*host, own *host) *conn {
 	l.updateBusy()
 	has := 0
 	if own != nil {
@@ -52,17 +65,13 @@ func (l *Limiter) replace(largest []*host, own *host) *conn {
 		}
 		if c := h.leastRecentlyUsed(l.idle); c != nil {
 			l.stats.ClosedIdle++
-			l.remove(c)
 			return c
 		}
 	}
-	if n := largest[0].conns.Len(); n > l.o.Max/greedyParts && n > 2*(has+1) {
-		c := largest[0].leastRecentlyUsed(func(*conn) bool { return true })
+	if n := largest[0].conns.Len(); n > l.stats.Open/greedyParts && n > 2*(has+1) {
 		l.stats.ClosedBusy++
-		l.remove(c)
-		return c
+		return largest[0].leastRecentlyUsed(func(*conn) bool { return true })
 	}
-	l.stats.Refused++
 	return nil
 }
 

@@ -1,4 +1,4 @@
-// Package memlimit determines how much memory a member may use, and divides it among the member's own buffers.
+// Package memlimit determines how much memory a member may use and how much it uses, and sizes the member's own buffers.
 package memlimit
 
 import (
@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -28,11 +29,10 @@ type Source string
 
 // The sources of a limit.
 const (
-	Flag       Source = "--memory-budget-bytes"
-	Cgroup     Source = "cgroup"
-	GoMemLimit Source = "GOMEMLIMIT"
-	Machine    Source = "machine"
-	Unknown    Source = "default"
+	Flag    Source = "--memory-budget-bytes"
+	Cgroup  Source = "cgroup"
+	Machine Source = "machine"
+	Unknown Source = "default"
 )
 
 // Limit is the memory budget of a member.
@@ -41,27 +41,38 @@ type Limit struct {
 	Source Source
 	// CgroupBytes is the limit that the kernel enforces, or 0 if there is none.
 	CgroupBytes int64
+	// SoftBytes is the smaller of GOMEMLIMIT and memory.high if that is below Bytes, or else 0. Exceeding it kills nothing, so it
+	// must cause no refusal.
+	SoftBytes int64
 }
 
-// Detect returns the smallest of the cgroup's limit, GOMEMLIMIT and the machine's memory. overrideBytes, unless 0, replaces them.
+// TargetBytes returns the size for which the collector and the member's own buffers are tuned.
+func (l Limit) TargetBytes() int64 { return cmp.Or(l.SoftBytes, l.Bytes) }
+
+// Detect returns the smaller of the cgroup's limit and the machine's memory. overrideBytes, unless 0, replaces them.
 func Detect(overrideBytes int64) Limit {
 	return detect(overrideBytes, os.DirFS("/"), goMemLimitBytes(), machineBytes())
 }
 
 // detect is Detect for a given root file system. A size of 0 is unknown.
 func detect(overrideBytes int64, root fs.FS, goBytes, machineBytes int64) Limit {
-	l := Limit{Bytes: AmpleBytes, Source: Unknown, CgroupBytes: cgroupBytes(root)}
+	l := Limit{Bytes: AmpleBytes, Source: Unknown, CgroupBytes: cgroupBytes(root, false)}
 	if overrideBytes > 0 {
 		l.Bytes, l.Source = overrideBytes, Flag
 		return l
 	}
 	machineBytes = cmp.Or(memTotalBytes(root), machineBytes)
-	for _, found := range []Limit{{Bytes: l.CgroupBytes, Source: Cgroup}, {Bytes: goBytes, Source: GoMemLimit}, {Bytes: machineBytes, Source: Machine}} {
+	for _, found := range []Limit{{Bytes: l.CgroupBytes, Source: Cgroup}, {Bytes: machineBytes, Source: Machine}} {
 		if found.Bytes > 0 && (l.Source == Unknown || found.Bytes < l.Bytes) {
 			l.Bytes, l.Source = found.Bytes, found.Source
 		}
 	}
 	l.Bytes = max(l.Bytes, MinBytes)
+	for _, soft := range []int64{goBytes, cgroupBytes(root, true)} {
+		if soft > 0 && max(soft, MinBytes) < l.TargetBytes() {
+			l.SoftBytes = max(soft, MinBytes)
+		}
+	}
 	return l
 }
 
@@ -88,7 +99,7 @@ func (l Limit) follow(stop <-chan struct{}, detect func() Limit, changed func(Li
 		}
 		// A file that cannot be opened for a moment looks like no limit, so two readings must agree.
 		now := detect()
-		if now == previous && now.Bytes != l.Bytes {
+		if now == previous && (now.Bytes != l.Bytes || now.SoftBytes != l.SoftBytes) {
 			l = now
 			changed(l)
 		}
@@ -104,11 +115,19 @@ func goMemLimitBytes() int64 {
 	return 0
 }
 
+// ownsProcess is set once SetSoftLimit has shown that the process is a member and nothing else.
+var ownsProcess atomic.Bool
+
 // SetSoftLimit makes the garbage collector keep the process within the budget, unless GOMEMLIMIT is set. The setting belongs to the
 // whole process, so only programs call it, not libraries.
 func (l Limit) SetSoftLimit() {
+	ownsProcess.Store(true)
+	l.setSoftLimit(0)
+}
+
+func (l Limit) setSoftLimit(extraBytes int64) {
 	if os.Getenv("GOMEMLIMIT") == "" && l.Source != Unknown {
-		debug.SetMemoryLimit(l.Bytes / 100 * softLimitPercent)
+		debug.SetMemoryLimit(max(l.TargetBytes()/100*softLimitPercent+extraBytes, l.TargetBytes()/2))
 	}
 }
 

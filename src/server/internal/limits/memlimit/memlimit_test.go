@@ -56,7 +56,7 @@ func TestCgroupLimit(t *testing.T) {
 		{"hybrid", tree("4:memory:/a\n0::/\n", v1Mount+v2Mount, "cg/memory/a/memory.limit_in_bytes", "500\n"), 500},
 		{"malformed", tree("x\n0::/\n", "1 - cgroup2\n"+v2Mount, "cg/memory.max", "-5\n", "cg/memory.high", ""), 0},
 	} {
-		if got := cgroupBytes(c.root); got != c.want {
+		if got := cgroupBytes(c.root, true); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -65,14 +65,15 @@ func TestCgroupLimit(t *testing.T) {
 func TestSmallestLimitWins(t *testing.T) {
 	limited := tree("0::/\n", v2Mount, "cg/memory.max", "524288000")
 	for _, c := range []struct{ got, want Limit }{
-		{detect(0, limited, 600*mib, 700*mib), Limit{500 * mib, Cgroup, 500 * mib}},
-		{detect(0, limited, 400*mib, 700*mib), Limit{400 * mib, GoMemLimit, 500 * mib}},
-		{detect(0, limited, 0, 300*mib), Limit{300 * mib, Machine, 500 * mib}},
-		{detect(900*mib, limited, 400*mib, 300*mib), Limit{900 * mib, Flag, 500 * mib}},
-		{detect(0, tree("", "", "proc/meminfo", "MemTotal:     524288 kB\nMemFree: 1 kB\n"), 0, 900*mib), Limit{512 * mib, Machine, 0}},
-		{detect(0, limited, 1, 0), Limit{MinBytes, GoMemLimit, 500 * mib}},
-		{detect(0, fstest.MapFS{}, 0, 2*AmpleBytes), Limit{2 * AmpleBytes, Machine, 0}},
-		{detect(0, fstest.MapFS{}, 0, 0), Limit{AmpleBytes, Unknown, 0}},
+		{detect(0, limited, 600*mib, 700*mib), Limit{500 * mib, Cgroup, 500 * mib, 0}},
+		{detect(0, limited, 400*mib, 700*mib), Limit{500 * mib, Cgroup, 500 * mib, 400 * mib}},
+		{detect(0, limited, 0, 300*mib), Limit{300 * mib, Machine, 500 * mib, 0}},
+		{detect(900*mib, limited, 400*mib, 300*mib), Limit{900 * mib, Flag, 500 * mib, 0}},
+		{detect(0, tree("", "", "proc/meminfo", "MemTotal:     524288 kB\nMemFree: 1 kB\n"), 0, 900*mib), Limit{512 * mib, Machine, 0, 0}},
+		{detect(0, limited, 1, 0), Limit{500 * mib, Cgroup, 500 * mib, MinBytes}},
+		{detect(0, tree("0::/\n", v2Mount, "cg/memory.high", "524288000"), 0, 700*mib), Limit{700 * mib, Machine, 0, 500 * mib}},
+		{detect(0, fstest.MapFS{}, 0, 2*AmpleBytes), Limit{2 * AmpleBytes, Machine, 0, 0}},
+		{detect(0, fstest.MapFS{}, 0, 0), Limit{AmpleBytes, Unknown, 0, 0}},
 	} {
 		if c.got != c.want {
 			t.Errorf("got %+v, want %+v", c.got, c.want)
@@ -118,14 +119,14 @@ func TestMachineMemory(t *testing.T) {
 
 func TestSharesStayWithinASixthOfTheBudget(t *testing.T) {
 	for _, budget := range []int64{256 * mib, 1024 * mib, AmpleBytes} {
-		s := Divide(budget, 3*mib/2)
+		s := Divide(Limit{Bytes: budget}, 3*mib/2)
 		sum := 2*s.SnapshotAfterBytes + s.CatchupBytes + max(s.UncommittedBytes+s.ForwardedBytes, s.BacklogBytes+s.PeerBytes) +
 			2*s.WriteBufferBytes + s.WatchBytes + Limit{Bytes: budget}.ServerLogBytes()
 		if sum > budget/6 {
 			t.Errorf("%d MiB of %d: %+v", sum/mib, budget/mib, s)
 		}
 	}
-	if s := Divide(MinBytes, 10*mib); min(s.UncommittedBytes, s.BacklogBytes, s.ForwardedBytes, s.PeerBytes) < 10*mib {
+	if s := Divide(Limit{Bytes: MinBytes}, 10*mib); min(s.UncommittedBytes, s.BacklogBytes, s.ForwardedBytes, s.PeerBytes) < 10*mib {
 		t.Errorf("the largest request does not fit: %+v", s)
 	}
 }

@@ -26,8 +26,8 @@ type Shares struct {
 }
 
 // Divide returns the shares of a budget.
-func Divide(budgetBytes, maxRequestBytes int64) Shares {
-	perMille := func(n int64) int64 { return budgetBytes / 1000 * n }
+func Divide(l Limit, maxRequestBytes int64) Shares {
+	perMille := func(n int64) int64 { return l.TargetBytes() / 1000 * n }
 	// Two requests fit, so that a large one does not have to wait for a moment without any small one.
 	unapplied := max(perMille(20), 2*maxRequestBytes)
 	return Shares{
@@ -38,7 +38,7 @@ func Divide(budgetBytes, maxRequestBytes int64) Shares {
 		ApplyingBytes:      min(perMille(5), 32<<20),
 		WindowBytes:        perMille(10),
 		ForwardedBytes:     min(max(perMille(25), 4*maxRequestBytes), 256<<20), // the windows of four followers, with UncommittedBytes
-		ProposedBytes:      perMille(80),
+		ProposedBytes:      l.Bytes / 1000 * 80,                                // the only share whose excess is refused
 		PeerBytes:          unapplied,
 		WriteBufferBytes:   min(perMille(15), 64<<20),
 		WatchBytes:         perMille(20),
@@ -46,4 +46,4 @@ func Divide(budgetBytes, maxRequestBytes int64) Shares {
 }
 
 // ServerLogBytes returns the size of the queue of one server log output.
-func (l Limit) ServerLogBytes() int64 { return min(l.Bytes/200, 8<<20) }
+func (l Limit) ServerLogBytes() int64 { return min(l.TargetBytes()/200, 8<<20) }
