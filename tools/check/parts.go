@@ -158,10 +158,10 @@ func interop(c *counts, to level) error {
 	seed := cmp.Or(os.Getenv("PARITY_SEED"), time.Now().Format("060102")+"000") // new cases every day
 	// The tests inherit these.
 	if err := errors.Join(os.Setenv("INTEROP_OTHERS", "1"), os.Setenv("INTEROP_MIGRATION", "all"),
-		os.Setenv("PARITY_SEED", seed), os.Setenv("PARITY_CASES", "600")); err != nil {
+		os.Setenv("PARITY_SEED", seed), os.Setenv("PARITY_CASES", "600"), os.Setenv("PARITY_CAPACITY", "all")); err != nil {
 		return err
 	}
-	return goTest(c, interopDir, append(args, "./...")...)
+	return goTest(c, interopDir, append(args, "-timeout=75m", "./...")...)
 }
 
 // lab runs the lab's essential scenarios in containers, with fixed seeds.

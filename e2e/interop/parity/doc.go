@@ -8,4 +8,9 @@
 //	PARITY_CASE=5123 GOWORK=off go test -v ./parity                                # one case
 //
 // A case is skipped if it needs a Debian package that is missing: curl, haproxy, nginx, libnginx-mod-stream, python3-etcd3 or python3-etcd3gw.
+//
+// The capacity axis fills a member under a memory limit of 256 MiB or 1 GiB with connections, streams, watchers, leases or one list.
+// quoin must serve as many as etcd, and must not be killed. It needs root, to create a cgroup. By default, one case runs.
+//
+//	PARITY_CAPACITY=all GOWORK=off go test -v -timeout 1h -run Capacity ./parity
 package parity
