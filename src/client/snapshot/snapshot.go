@@ -5,9 +5,7 @@ package snapshot
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 	"time"
 
 	"go.uber.org/zap"
@@ -54,7 +52,7 @@ func SaveWithVersion(ctx context.Context, lg *zap.Logger, cfg client.Config, dbP
 		return "", err
 	}
 	defer resp.Snapshot.Close()
-	size, err := save(dbPath, resp.Snapshot)
+	size, err := vfs.Save(vfs.OS(), dbPath, resp.Snapshot)
 	if err != nil {
 		return "", fmt.Errorf("failed to save the snapshot: %w", err)
 	}
@@ -83,21 +81,4 @@ func neverHadData(ctx context.Context, c *client.Client, s *client.StatusRespons
 	}
 	list, _ := c.MemberList(ctx, client.WithSerializable()) // without it, only an empty log is proof
 	return s.RaftAppliedIndex <= uint64(len(list.GetMembers()))
-}
-
-// save atomically writes the contents of r to path.
-func save(path string, r io.Reader) (size int64, err error) {
-	// Use a unique name, since another process may save to the same path.
-	part, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
-	if err != nil {
-		return 0, err
-	}
-	if err := part.Close(); err != nil {
-		return 0, err
-	}
-	err = vfs.WriteFile(vfs.OS(), path, part.Name(), 0o600, func(w io.Writer) (err error) {
-		size, err = io.Copy(w, r)
-		return err
-	})
-	return size, err
 }
