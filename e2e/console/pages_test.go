@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"os"
 	"testing"
 	"time"
 
@@ -109,6 +110,11 @@ func TestThreeMembers(t *testing.T) {
 	f.run("verdict", func(t *testing.T) {
 		f.visit("overview")
 		f.see(".stamp", "healthy")
+		implementation := "quoin "
+		if os.Getenv("QUOIN_E2E_ETCD") != "" {
+			implementation = "etcd "
+		}
+		f.see("#members [data-label=Implementation]", implementation)
 		leader := must(f.cluster.Leader(f.ctx()))(t)
 		f.within(3*time.Second, "verdict after the leader is killed", func() {
 			f.check(leader.Kill())
