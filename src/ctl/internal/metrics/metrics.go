@@ -3,14 +3,17 @@ package metrics
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 )
 
 const maxPageBytes = 16 << 20
@@ -21,24 +24,8 @@ var ErrNotServed = errors.New("/metrics is not served")
 // Sample is one line of the page.
 type Sample struct {
 	Name   string
-	Labels string // the text between the braces
+	Labels map[string]string
 	Value  float64
-}
-
-// Label returns the value of a label, or "".
-func (s Sample) Label(name string) string {
-	for rest := s.Labels; ; {
-		key, after, _ := strings.Cut(strings.TrimLeft(rest, ", "), "=")
-		quoted, err := strconv.QuotedPrefix(after)
-		if err != nil {
-			return ""
-		}
-		if key == name {
-			value, _ := strconv.Unquote(quoted) // QuotedPrefix has checked it
-			return value
-		}
-		rest = after[len(quoted):]
-	}
 }
 
 // URL returns the address of the page on a client endpoint. secure selects the scheme if the endpoint has none.
@@ -70,26 +57,33 @@ func Fetch(ctx context.Context, c *http.Client, url string, names ...string) ([]
 	return parse(io.LimitReader(resp.Body, maxPageBytes), names)
 }
 
+// parse passes only the lines of the named samples to expfmt, so the rest of the page takes no memory and may be malformed. Without
+// the TYPE lines, every sample is untyped and keeps its own name, even a histogram's bucket.
 func parse(page io.Reader, names []string) (samples []Sample, err error) {
+	var wanted bytes.Buffer
 	lines := bufio.NewScanner(page)
 	for lines.Scan() {
 		line := lines.Text()
-		end := strings.IndexAny(line, "{ ")
-		if end < 0 || !slices.Contains(names, line[:end]) {
-			continue
+		if end := strings.IndexAny(line, "{ "); end > 0 && slices.Contains(names, line[:end]) {
+			fmt.Fprintln(&wanted, line)
 		}
-		s, rest := Sample{Name: line[:end]}, line[end:]
-		if brace := strings.LastIndexByte(rest, '}'); brace > 0 {
-			s.Labels, rest = rest[1:brace], rest[brace+1:]
-		}
-		value, _, _ := strings.Cut(strings.TrimSpace(rest), " ") // a timestamp may follow
-		if s.Value, err = strconv.ParseFloat(value, 64); err != nil {
-			if lines.Err() != nil {
-				break // the read error truncated this line
-			}
-			return nil, fmt.Errorf("the value of %s is not a number", s.Name)
-		}
-		samples = append(samples, s)
 	}
-	return samples, lines.Err()
+	if err := lines.Err(); err != nil {
+		return nil, err
+	}
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(&wanted)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		for _, m := range families[name].GetMetric() {
+			labels := map[string]string{}
+			for _, l := range m.GetLabel() {
+				labels[l.GetName()] = l.GetValue()
+			}
+			samples = append(samples, Sample{name, labels, m.GetUntyped().GetValue()})
+		}
+	}
+	return samples, nil
 }

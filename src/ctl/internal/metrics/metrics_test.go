@@ -1,14 +1,26 @@
 package metrics
 
 import (
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
 )
 
 func TestParse(t *testing.T) {
-	got, err := parse(strings.NewReader("# a 1\nab 2\na 3e1\n\na{role=\"} \",le=\"+Inf\"} 4 1700\n"), []string{"a"})
-	if want := []Sample{{"a", "", 30}, {"a", `role="} ",le="+Inf"`, 4}}; err != nil || !slices.Equal(got, want) || got[1].Label("le") != "+Inf" {
+	const page = `# a 1
+ab 2
+a 3e1
+
+{}
+a{file="C:\\a,b} ",subject="CN=\"x\",use=client"} 4 1700
+# TYPE h histogram
+h_bucket{le="+Inf"} 5`
+	want := []Sample{
+		{"a", map[string]string{}, 30},
+		{"a", map[string]string{"file": `C:\a,b} `, "subject": `CN="x",use=client`}, 4},
+		{"h_bucket", map[string]string{"le": "+Inf"}, 5},
+	}
+	if got, err := parse(strings.NewReader(page), []string{"a", "absent", "h_bucket"}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	for _, page := range []string{"a{", "a{}", "a }", "a x", strings.Repeat("a", 1<<20)} {
@@ -18,11 +30,17 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestLabelsWithCommasAndEscapes(t *testing.T) {
-	s := Sample{Labels: `file="C:\\a,b",subject="CN=\"x\",use=client",use="peer"`}
-	for name, want := range map[string]string{"file": `C:\a,b`, "subject": `CN="x",use=client`, "use": "peer", "none": ""} {
-		if got := s.Label(name); got != want {
-			t.Errorf("%s is %q, want %q", name, got, want)
+// TestParseDoesNotPanic tries every short line. expfmt panics on some lines that parse must not pass to it, such as "{}".
+func TestParseDoesNotPanic(t *testing.T) {
+	var extend func(page string, depth int)
+	extend = func(page string, depth int) {
+		_, _ = parse(strings.NewReader(page), []string{"a"})
+		if depth > 0 {
+			for _, token := range []string{"a", "{", "}", `"b"`, "=", ",", " 1"} {
+				extend(page+token, depth-1)
+			}
 		}
 	}
+	extend("", 3)
+	extend("a{", 5)
 }

@@ -43,9 +43,9 @@ func count(samples []metrics.Sample) counters {
 			c.countRequests(s)
 		case s.Name == watchEvents:
 			c[counter{name: s.Name}] += s.Value
-		case s.Name == requestBuckets && kind(s.Label("type")) == "":
+		case s.Name == requestBuckets && kind(s.Labels["type"]) == "":
 		default:
-			if bound, err := strconv.ParseFloat(s.Label("le"), 64); err == nil && bound > 0 {
+			if bound, err := strconv.ParseFloat(s.Labels["le"], 64); err == nil && bound > 0 {
 				c[counter{s.Name, bound}] += s.Value
 			}
 		}
@@ -68,13 +68,13 @@ func (c counters) countRequests(s metrics.Sample) {
 	for _, name := range []string{reads, writes, failed} {
 		c[counter{name: name}] += 0 // no such request yet is a rate of zero, not missing data
 	}
-	name := kind(s.Label("grpc_method"))
+	name := kind(s.Labels["grpc_method"])
 	if name == "" {
 		return
 	}
 	c[counter{name: name}] += s.Value
 	// The other codes, such as PermissionDenied, are mistakes of the client.
-	switch s.Label("grpc_code") {
+	switch s.Labels["grpc_code"] {
 	case "Unknown", "DeadlineExceeded", "ResourceExhausted", "FailedPrecondition", "Internal", "Unavailable", "DataLoss":
 		c[counter{name: failed}] += s.Value
 	}

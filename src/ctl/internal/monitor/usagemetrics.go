@@ -57,7 +57,7 @@ func (s *source) readUsage(ctx context.Context, url string, timeout time.Duratio
 		case sample.Name == receivedMessages:
 			s.totals[counter{name: receivedMessages + " " + methodOf(sample)}] += sample.Value
 		case sample.Name == handled:
-			if sample.Label("grpc_type") == "unary" && sample.Label("grpc_code") != "OK" {
+			if sample.Labels["grpc_type"] == "unary" && sample.Labels["grpc_code"] != "OK" {
 				s.totals[counter{name: handled + " " + methodOf(sample)}] += sample.Value
 			}
 		case sample.Name == receivedBytes, sample.Name == sentBytes:
@@ -71,10 +71,10 @@ func (s *source) readUsage(ctx context.Context, url string, timeout time.Duratio
 
 // methodOf names a method as the Usage service does.
 func methodOf(s metrics.Sample) string {
-	if s.Label("grpc_service") == "grpc.health.v1.Health" {
-		return "Health" + s.Label("grpc_method")
+	if s.Labels["grpc_service"] == "grpc.health.v1.Health" {
+		return "Health" + s.Labels["grpc_method"]
 	}
-	return s.Label("grpc_method")
+	return s.Labels["grpc_method"]
 }
 
 func (s *source) response(increase counters, window time.Duration) *usagepb.TopResponse {

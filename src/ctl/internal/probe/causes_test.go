@@ -38,12 +38,12 @@ func TestLostQuorumThatPreventsLoggingIn(t *testing.T) {
 
 func TestLinksFromMetrics(t *testing.T) {
 	sample := func(name, remote string, value float64) metrics.Sample {
-		return metrics.Sample{Name: name, Labels: `Local="a",Remote="` + remote + `"`, Value: value}
+		return metrics.Sample{Name: name, Labels: map[string]string{"Local": "a", "Remote": remote}, Value: value}
 	}
 	got := linksFromMetrics([]metrics.Sample{
 		sample(activePeers, "b", 1), sample(activePeers, "c", 0),
 		sample(knownPeers, "a", 1), sample(knownPeers, "b", 1), sample(knownPeers, "c", 1), sample(knownPeers, "d", 0),
-		{Name: serverID, Labels: `server_id="a"`, Value: 1},
+		{Name: serverID, Labels: map[string]string{"server_id": "a"}, Value: 1},
 	})
 	if text := fmt.Sprint(got.member, got.links); text != "10 [{11 true   0s} {12 false   0s}]" {
 		t.Error(text)

@@ -87,7 +87,7 @@ func (p *Prober) observeLeaderless(c *client.Client, endpoint string) (diagnosis
 
 func linksFromMetrics(samples []metrics.Sample) (report details) {
 	id := func(s metrics.Sample, label string) uint64 {
-		n, _ := strconv.ParseUint(s.Label(label), 16, 64) // 0 is no member
+		n, _ := strconv.ParseUint(s.Labels[label], 16, 64) // 0 is no member
 		return n
 	}
 	for _, s := range samples {

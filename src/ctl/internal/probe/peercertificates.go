@@ -79,11 +79,11 @@ func (p *Prober) expiredCertificates(endpoint, peerURL string, outage bool) []di
 
 func expiredInMetrics(samples []metrics.Sample, now time.Time) (expired []diagnosis.Certificate) {
 	for _, s := range samples {
-		kind, notAfter := s.Label("kind"), time.Unix(int64(s.Value), 0)
-		if s.Name != certificateExpiry || s.Label("use") != "peer" || kind != "certificate" && kind != "authority" || !now.After(notAfter) {
+		kind, notAfter := s.Labels["kind"], time.Unix(int64(s.Value), 0)
+		if s.Name != certificateExpiry || s.Labels["use"] != "peer" || kind != "certificate" && kind != "authority" || !now.After(notAfter) {
 			continue
 		}
-		c := diagnosis.Certificate{File: oneLine(s.Label("file")), NotAfter: notAfter, IsCA: kind == "authority"}
+		c := diagnosis.Certificate{File: oneLine(s.Labels["file"]), NotAfter: notAfter, IsCA: kind == "authority"}
 		switch i := slices.IndexFunc(expired, func(other diagnosis.Certificate) bool { return other.File == c.File }); {
 		case i < 0:
 			expired = append(expired, c)
