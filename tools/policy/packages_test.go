@@ -24,6 +24,7 @@ type pkg struct {
 	ImportPath string
 	Name       string
 	Doc        string
+	GoFiles    []string
 	Imports    []string
 	Standard   bool
 	Module     struct{ Path, Dir string }
@@ -32,7 +33,7 @@ type pkg struct {
 // listPackages returns every package of the workspace.
 func listPackages(t *testing.T) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=Dir,ImportPath,Name,Doc,Imports,Module", "./...", "quoin.dev/api/...",
+	cmd := exec.Command("go", "list", "-json=Dir,ImportPath,Name,Doc,GoFiles,Imports,Module", "./...", "quoin.dev/api/...",
 		"quoin.dev/pkg/...", "quoin.dev/client/...", "quoin.dev/storage/...", "quoin.dev/server/...", "quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...", "quoin.dev/backup/...")
 	cmd.Dir = root
 	out, err := cmd.Output()

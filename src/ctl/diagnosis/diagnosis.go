@@ -1,4 +1,6 @@
 // Package diagnosis derives a cluster's health and remaining fault tolerance from its members' responses.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package diagnosis
 
 import (

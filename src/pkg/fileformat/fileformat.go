@@ -1,6 +1,8 @@
 // Package fileformat identifies the format of a file that was passed by mistake. An error message can then say what the file is
 // and what to do. Typical cases are a backup that is still compressed or encrypted, a downloaded error page, and another
 // program's file.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package fileformat
 
 import (

@@ -1,4 +1,6 @@
 // Package textencoding reads text in the encodings that editors and shells save it in.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package textencoding
 
 import (

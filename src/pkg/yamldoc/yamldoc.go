@@ -1,5 +1,7 @@
 // Package yamldoc reads and writes YAML documents. Read also accepts JSON and preserves the source text of scalars. Write
 // converts JSON to YAML and preserves the keys and their order.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package yamldoc
 
 import (

@@ -3,6 +3,8 @@
 // The proxy forwards calls as raw bytes through one cluster client, which balances them across the members. It decodes only what
 // it must: reads and watches, which packages reads and watches share among clients; the member list; and, with a namespace, every
 // message that contains a key. The cluster authenticates callers; the proxy only forwards their tokens (identity.go).
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package grpcproxy
 
 import (

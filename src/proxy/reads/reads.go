@@ -4,6 +4,8 @@
 // A linearizable read sees every write that was acknowledged before it. A serializable read may miss writes of the last second
 // that bypassed this proxy, but is never older than an earlier response of the proxy. A copy serves a caller only after the
 // cluster has authorized the read for the same token.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package reads
 
 import (

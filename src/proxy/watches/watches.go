@@ -13,6 +13,8 @@
 // Feeds fail over from a member that has stalled while the cluster advances (failover.go).
 //
 // Lock order: Server.mu, feed.mu, stream.mu, workers.mu. No lock is held during a send or receive.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package watches
 
 import (

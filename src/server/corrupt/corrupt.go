@@ -6,6 +6,8 @@
 // member stops serving its data immediately. The leader checks all members and also raises the alarm for others.
 //
 // The hash covers only keys. At startup and periodically, quoin members also compare a State: users, roles, leases, members and alarms.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package corrupt
 
 import (

@@ -3,6 +3,8 @@
 // The gateway is an ordinary client of the gRPC server, over an in-memory connection, so the same limits, checks and errors apply.
 // That connection has no certificate, so no request can authenticate through one (CVE-2018-16886). Clients pass a token in the
 // Authorization or Grpc-Metadata-Token header.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package gateway
 
 import (

@@ -10,6 +10,8 @@
 // The core therefore keeps accepting proposals and acknowledgements during an fsync, and everything that arrives meanwhile shares
 // the next fsync. This is the AsyncStorageWrites contract of go.etcd.io/raft: a response that depends on stable storage is
 // attached to its append, and the appender sends it after the fsync.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package raftnode
 
 import (

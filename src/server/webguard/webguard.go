@@ -3,6 +3,8 @@
 // It has three defenses against a page in a browser that can reach the store. CORS headers make the browser hide responses from
 // origins that are not listed. Unexpected Host names are rejected, which prevents DNS rebinding (CVE-2018-1099). State-changing
 // cross-origin requests are rejected, which prevents CSRF (CVE-2018-1098); response headers alone cannot do that.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package webguard
 
 import (

@@ -6,6 +6,8 @@
 // A function without I/O (decide.go) plans each write from the cluster's state. The transaction checks the plan's preconditions,
 // and reads the state again if they fail (change.go). Most writes need no prior read: their assumptions, such as that the
 // directory exists, become conditions of the transaction.
+//
+// This package is part of quoin's implementation and is not meant for import by other programs.
 package store
 
 import (
