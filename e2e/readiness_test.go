@@ -65,7 +65,8 @@ var _ = It("starts units in turn that must set a root password before they serve
 	Expect(os.WriteFile(file, []byte("a long root password"), 0o600)).To(Succeed())
 	for _, m := range prepare(cluster.Options{Members: 3}).Members {
 		told := supervise(m)
-		Expect(m.Launch("--root-password-file=" + file)).To(Succeed())
+		m.Extra = append(m.Extra, "--root-password-file="+file)
+		Expect(m.Launch()).To(Succeed())
 		Eventually(told, "60s").Should(ContainElement("READY=1"))
 	}
 })
