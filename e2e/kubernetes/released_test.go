@@ -4,7 +4,7 @@ package kubernetes_test
 
 import (
 	"context"
-	"os/exec"
+	"errors"
 	"path/filepath"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -15,10 +15,7 @@ import (
 	releaseimage "quoin.dev/quoin/tools/release/image"
 )
 
-// releasedCommit is the latest release.
-const releasedCommit = "371b5ae"
-
-var _ = It("A release of "+releasedCommit+" stays available during an upgrade and a rollback", func(ctx SpecContext) {
+var _ = It("A release of "+build.LatestRelease+" stays available during an upgrade and a rollback", func(ctx SpecContext) {
 	chart, image := importReleased(ctx)
 	r := newRelease(ctx)
 	r.helm(ctx, "install", r.name, chart, "--wait", "--timeout=5m", withImage(image))
@@ -39,12 +36,13 @@ var _ = It("A release of "+releasedCommit+" stays available during an upgrade an
 // importReleased takes the release from Git's history. It returns the directory of its chart, and the name of its image.
 func importReleased(ctx context.Context) (chart, image string) {
 	GinkgoHelper()
-	source, archive := GinkgoT().TempDir(), filepath.Join(GinkgoT().TempDir(), "archive.tar")
-	if out, err := exec.CommandContext(ctx, "git", "-C", must(build.Root()), "archive", "-o", archive, releasedCommit).CombinedOutput(); err != nil {
-		Skip("this checkout lacks the history: " + string(out))
+	released, err := build.Released(ctx, build.Server)
+	if errors.Is(err, build.ErrNoHistory) {
+		Skip(err.Error())
 	}
-	Expect(exec.CommandContext(ctx, "tar", "-xf", archive, "-C", source).Run()).To(Succeed())
-	if image = "localhost/quoin:commit-" + releasedCommit; !kube.HasImage(ctx, image) {
+	Expect(err).NotTo(HaveOccurred())
+	source, archive := released.Dir, filepath.Join(GinkgoT().TempDir(), "image.tar")
+	if image = "localhost/quoin:commit-" + build.LatestRelease; !kube.HasImage(ctx, image) {
 		must(testimage.Write(ctx, archive, testimage.Options{
 			Variant: releaseimage.Default, Names: []string{image}, Source: source, Without: []string{"quoin-backup"},
 		}))
