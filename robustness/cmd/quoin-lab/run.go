@@ -50,7 +50,7 @@ If GITHUB_STEP_SUMMARY names a file, a Markdown summary is appended to it.
 		Example: `  quoin-lab run kill-leader pause-leader --server ./etcd
   quoin-lab run 'power-cut-*' --server ./quoin --seed 7 --keep
   quoin-lab run --profile ci --server ./quoin --server ./etcd --out lab
-  quoin-lab run --profile nightly --for 6h --server ./quoin`,
+  quoin-lab run --profile nightly --for 6h --server ./quoin --discard-passed`,
 		RunE: func(c *cobra.Command, names []string) error {
 			todo, err := choose(names, profile, seed, total)
 			if err != nil {
@@ -155,6 +155,9 @@ func (s *settings) runOne(ctx context.Context, all *outcomes, sc scenario.Scenar
 	o := s.options(sc, p)
 	record, err := runner.Run(ctx, o)
 	all.add(o.Dir, record)
+	if err := s.discard(o.Dir, report.Summarize(o.Dir, record).Verdict); err != nil {
+		fmt.Fprintln(all.out, "--discard-passed:", err)
+	}
 	if s.shrink && record.Failed() {
 		s.shrinkPlan(ctx, all, sc, p, record)
 	}

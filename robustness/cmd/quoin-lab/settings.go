@@ -26,6 +26,7 @@ type settings struct {
 	host, out, mutant    string
 	serverPaths, members []string
 	race, keep, shrink   bool
+	discardPassed        bool
 	shrinkRuns           int
 
 	servers []history.Binary // identified from serverPaths
@@ -37,12 +38,14 @@ func (s *settings) flags(c *cobra.Command) {
 	f.StringVar(&s.out, "out", "", "`directory` for index.html, junit.xml and one subdirectory per run (default: a new temporary directory)")
 	f.StringVar(&s.host, "host", runner.HostAuto, "where members run: namespaces, containers (needs the checkout), or auto, which means namespaces with --server")
 	f.BoolVar(&s.keep, "keep", false, "keep the data directories even if a run passes")
+	f.BoolVar(&s.discardPassed, "discard-passed", false, "delete the history, logs and report of each run that passes; index.html and junit.xml still list it")
 	f.BoolVar(&s.shrink, "shrink", false, "if a run fails, search for a smaller fault plan that also fails")
 	f.IntVar(&s.shrinkRuns, "shrink-runs", 20, "maximum number of runs for --shrink")
 	f.StringSliceVar(&s.members, "members", nil, "servers to build and run: quoin, etcd, etcd-3.6 (needs the checkout)")
 	f.StringVar(&s.mutant, "mutant", "", "build quoin with a bug from robustness/MUTANTS.md (needs the checkout)")
 	f.BoolVar(&s.race, "race", false, "build quoin with the race detector (needs the checkout)")
 	c.MarkFlagsMutuallyExclusive("server", "members")
+	c.MarkFlagsMutuallyExclusive("keep", "discard-passed")
 }
 
 // session prepares the output directory and the servers, calls runs, and writes the reports. If no run can start, the reports say why.
@@ -127,6 +130,15 @@ func (s *settings) options(sc scenario.Scenario, p *plan.Plan) runner.Options {
 		Servers: s.servers, Members: s.members, Build: runner.Build{Race: s.race, Mutant: s.mutant},
 		Progress: os.Stderr, Live: term.IsTerminal(int(os.Stderr.Fd())),
 	}
+}
+
+// discard applies --discard-passed to a finished run. A note replaces its report, which the index links to.
+func (s *settings) discard(dir, verdict string) error {
+	if !s.discardPassed || verdict != report.Passed {
+		return nil
+	}
+	const note = "<!doctype html><title>Passed</title><p>This run passed, so --discard-passed deleted its files.\n"
+	return errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, report.PageName), []byte(note), 0o644))
 }
 
 // unusedDir returns a path in the output directory that does not exist yet.

@@ -67,6 +67,20 @@ func TestARunThatProvesNothingIsReportedEverywhere(t *testing.T) {
 	}
 }
 
+func TestOnlyPassedRunsAreDiscarded(t *testing.T) {
+	g, dir := NewWithT(t), t.TempDir()
+	log := filepath.Join(dir, "member.log")
+	g.Expect(os.WriteFile(log, nil, 0o600)).To(Succeed())
+	var s settings
+	g.Expect(s.discard(dir, report.Passed)).To(Succeed())
+	s.discardPassed = true
+	g.Expect(s.discard(dir, report.Failed)).To(Succeed())
+	g.Expect(s.discard(dir, report.Inconclusive)).To(Succeed())
+	g.Expect(log).To(BeARegularFile())
+	g.Expect(s.discard(dir, report.Passed)).To(Succeed())
+	g.Expect(os.ReadDir(dir)).To(ConsistOf(HaveField("Name()", report.PageName)))
+}
+
 func TestTheSimulatorNeedsTheCheckout(t *testing.T) {
 	g := NewWithT(t)
 	outsideCheckout(t)
