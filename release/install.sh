@@ -1,10 +1,9 @@
 #!/bin/sh
 # Installs the binaries of a quoin release, after verifying their checksum. It verifies a signature only with --signed-by or --key.
 #
-#   sh install.sh --url https://github.com/OWNER/quoin/releases/download/v0.2.0 --signed-by https://github.com/OWNER/quoin
-#   sh install.sh --url https://example.com/releases/0.2.0 --key release.pub --prefix /opt/quoin --etcd-names
+#   sh install.sh --prefix /opt/quoin --etcd-names
 #
-# --url         URL of the release directory; file:///... also works
+# --url         URL of the release directory; file:///... also works (default: the published release that this script is from)
 # --version     version in the file names (default: the last part of the URL, without a leading v)
 # --prefix      install into PREFIX/bin (default: /usr/local)
 # --signed-by   URL of the GitHub repository whose release workflow must have signed SHA256SUMS; needs cosign 3
@@ -12,7 +11,8 @@
 # --etcd-names  also install symlinks named etcd, etcdctl and etcdutl
 set -eu
 
-url='' version='' prefix=/usr/local key='' signer='' names=''
+url='' # `tools/release build --source` fills this in.
+version='' prefix=/usr/local key='' signer='' names=''
 fail() { echo "install.sh: $*" >&2; exit 1; }
 while [ $# -gt 0 ]; do
 	case $1 in
@@ -27,7 +27,7 @@ while [ $# -gt 0 ]; do
 	*) fail "unknown argument $1; see --help" ;;
 	esac
 done
-[ -n "$url" ] || fail "--url is required; see --help"
+[ -n "$url" ] || fail "--url is required, because this script is not from a published release; see --help"
 if [ -z "$version" ]; then
 	version=${url##*/}
 	version=${version#v}

@@ -24,6 +24,9 @@ jobs:
       - uses: ./.github/actions/setup-go
       - if: ${{ !contains(fromJSON('["lint", "simulation", "fuzz", "vulnerabilities"]'), matrix.part) }}
         run: .github/scripts/as-root.sh .github/scripts/install-tools.sh
+      - if: matrix.part == 'unit'
+        uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+        with: {cosign-release: v3.1.1}
       - run: .github/scripts/as-root.sh .github/scripts/check.sh --nightly ${{ matrix.part }}
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
@@ -62,7 +65,7 @@ jobs:
       - run: .github/scripts/as-root.sh .github/scripts/install-tools.sh
       # `go run` would turn every exit code of the lab into 1.
       - run: go build -o bin/ ./robustness/cmd/quoin-lab
-      - run: .github/scripts/as-root.sh bin/quoin-lab run --profile nightly --for 4h --out reports/lab
+      - run: .github/scripts/as-root.sh bin/quoin-lab run --profile nightly --for 4h --discard-passed --out reports/lab
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with: {name: lab, path: reports, overwrite: true}
@@ -115,6 +118,7 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: ./.github/actions/setup-go
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+        with: {cosign-release: v3.1.1}
       - run: gh release download "$TAG" --dir dist
         env:
           GH_TOKEN: ${{ github.token }}

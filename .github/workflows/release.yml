@@ -13,6 +13,8 @@ concurrency: release-${{ github.ref }}
 
 env:
   REGISTRY: ${{ vars.IMAGE_REGISTRY }} # the host of a container registry that accepts the workflow's token
+  IMAGE: ${{ vars.IMAGE_REGISTRY }}/${{ github.repository }}
+  SOURCE: ${{ github.server_url }}/${{ github.repository }}
 
 jobs:
   prepare:
@@ -48,7 +50,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: {persist-credentials: false}
       - uses: ./.github/actions/setup-go
-      - run: go run ./tools/release build --builder "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/.github/workflows/release.yml" --out dist
+      - run: go run ./tools/release build --source "$SOURCE" --image "$IMAGE" --builder "$SOURCE/.github/workflows/release.yml" --out dist
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with: {name: "dist-${{ matrix.runner }}", path: dist, if-no-files-found: error, compression-level: 0, overwrite: true}
 
@@ -133,13 +135,15 @@ jobs:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: {name: dist-ubuntu-24.04, path: dist}
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+        with: {cosign-release: v3.1.1}
       - run: cosign sign-blob --yes --bundle dist/SHA256SUMS.sigstore.json dist/SHA256SUMS
       - name: Verify the signature before anything is published
-        run: go run ./tools/release publish --dry-run dist "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+        run: go run ./tools/release publish --dry-run dist "$SOURCE"
       - run: docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
         env:
           TOKEN: ${{ github.token }}
-      - run: go run ./tools/release push-image --source "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" dist "$REGISTRY/$GITHUB_REPOSITORY"
-      - run: go run ./tools/release publish dist "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+      - run: go run ./tools/release push-image --sign dist "$IMAGE"
+      - run: go run ./tools/release push-chart --sign dist "$IMAGE"
+      - run: go run ./tools/release publish dist "$SOURCE"
         env:
           GH_TOKEN: ${{ github.token }}

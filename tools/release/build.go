@@ -25,11 +25,12 @@ import (
 // inputs holds the flags that select what to build.
 type inputs struct {
 	platforms, version, commit, builder string
+	source, image                       string
 	allowDirty                          bool
 }
 
 const (
-	platformsUsage  = `platforms as GOOS/GOARCH with commas between, or "all"`
+	platformsUsage  = `platforms as comma-separated GOOS/GOARCH, "host" for this machine, or "all"`
 	allowDirtyUsage = "build from a tree with changes, for a trial; the commit is stamped with -dirty"
 )
 
@@ -38,7 +39,7 @@ func (in *inputs) flags(cmd *cobra.Command, platforms string) {
 	f.StringVar(&in.platforms, "platforms", platforms, platformsUsage)
 	f.StringVar(&in.version, "version", "", "version to stamp, without a leading v (default: the one that the modules require of each other)")
 	f.StringVar(&in.commit, "commit", "", "name the commit instead of asking git, for a tree without .git; the variable SOURCE_DATE_EPOCH must give its time")
-	f.StringVar(&in.builder, "builder", "https://quoin.dev/release/builder/local", "URI of who builds, for the provenance")
+	f.StringVar(&in.builder, "builder", "urn:quoin:builder:local", "URI of who builds, for the provenance")
 	f.BoolVar(&in.allowDirty, "allow-dirty", false, allowDirtyUsage)
 }
 
@@ -51,8 +52,9 @@ func buildCommand() *cobra.Command {
 		Long: `Compiles every program for every platform by the canonical command (see "release command") and makes of the binaries
 archives, .deb and .rpm packages and OCI images. It adds the Helm chart, an SPDX document for each artifact, a statement of
 provenance, and SHA256SUMS.
-The same commit, version, builder and list of platforms give the same bytes anywhere.`,
-		Example: `  go run ./tools/release build --platforms all --out dist
+The same commit and flags give the same bytes anywhere.`,
+		Example: `  go run ./tools/release build --platforms host --out dist
+  go run ./tools/release build --platforms all --out dist
   go run ./tools/release build --platforms linux/amd64,linux/arm64 --version 0.2.0-rc.1 --out dist
   go run ./tools/release build --key release.pem --out dist`,
 		Args: cobra.NoArgs,
@@ -76,6 +78,8 @@ The same commit, version, builder and list of platforms give the same bytes anyw
 	}
 	in.flags(cmd, "all")
 	cmd.Flags().StringVar(&o.Out, "out", "", "directory of the release, new or empty")
+	cmd.Flags().StringVar(&in.source, "source", "", "URL of the GitHub repository that publishes the release, for the provenance and install.sh")
+	cmd.Flags().StringVar(&in.image, "image", "", "repository that the image will be pushed to, for the chart's default")
 	cmd.Flags().StringVar(&o.Binaries, "binaries", "", "pack the binaries in this directory, PLATFORM/PROGRAM and PLATFORM/debug/PROGRAM, instead of compiling")
 	cmd.Flags().StringVar(&o.Key, "key", "", "sign SHA256SUMS with the private key in this PEM file (PKCS #8, ECDSA or Ed25519)")
 	cmd.Flags().IntVar(&o.Jobs, "jobs", 0, "how many compilers run at once (default: as Go likes)")
@@ -140,6 +144,9 @@ func (in *inputs) release() (*spec.Release, error) {
 	}
 	r := &spec.Release{Table: *table, Root: root, Version: in.version, Builder: in.builder}
 	if r.Platforms, err = table.Select(in.platforms); err != nil {
+		return nil, err
+	}
+	if r.Origin, err = spec.NewOrigin(in.source, in.image); err != nil {
 		return nil, err
 	}
 	if r.Version == "" {

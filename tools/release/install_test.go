@@ -19,6 +19,8 @@ import (
 
 	"quoin.dev/quoin/tools/internal/trial"
 	"quoin.dev/quoin/tools/release/archive"
+	"quoin.dev/quoin/tools/release/assemble"
+	"quoin.dev/quoin/tools/release/spec"
 	"quoin.dev/quoin/tools/release/sums"
 )
 
@@ -131,4 +133,17 @@ func TestInstallScript(t *testing.T) {
 	out, err = install(t, t.TempDir(), fresh)
 	g.Expect(err).To(HaveOccurred())
 	g.Expect(out).To(MatchRegexp(`failed to download \S+/SHA256SUMS\n`))
+}
+
+func TestPublishedInstallScriptKnowsItsAddress(t *testing.T) {
+	needInstallTools(t)
+	g := NewWithT(t)
+	dir, _ := smallRelease(t)
+	server := httptest.NewServer(http.StripPrefix("/quoin/releases/download/v0.9.1/", http.FileServer(http.Dir(dir))))
+	defer server.Close()
+	for source, want := range map[string]string{server.URL + "/quoin": "installed quoin 0.9.1", "": "--url is required"} {
+		g.Expect(assemble.Installer(&spec.Release{Root: "../..", Version: "0.9.1", Origin: spec.Origin{Source: source}}, dir)).To(Succeed())
+		out, _ := exec.Command("sh", filepath.Join(dir, "install.sh"), "--prefix", t.TempDir()).CombinedOutput() // the output tells
+		g.Expect(out).To(ContainSubstring(want))
+	}
 }

@@ -33,7 +33,7 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 	}
 	root.AddCommand(buildCommand(), commandCommand(), manpagesCommand(), verifyCommand(), compareCommand(), identicalCommand(), modulesCommand(),
-		noticesCommand(), smokeCommand(), pushImageCommand(), publishCommand())
+		noticesCommand(), smokeCommand(), pushImageCommand(), pushChartCommand(), publishCommand())
 	root.CompletionOptions.DisableDefaultCmd = true
 	return root
 }

@@ -65,8 +65,8 @@ Helm on first use. Commit the result, then run push-tags.`,
 	return cmd
 }
 
-// artifactName matches the start of a release's file or image name. Prose such as "quoin 0.1.0" is about one version, and stays.
-var artifactName = regexp.MustCompile(`(quoin[-_:.])\d+\.\d+\.\d+(-[a-z]+\.\d+)?`)
+// artifactName matches the start of a release's file, image or module name. Prose such as "quoin 0.1.0" is about one version, and stays.
+var artifactName = regexp.MustCompile(`(quoin[-_:.]|quoin\.dev/\w+@v)\d+\.\d+\.\d+(-[a-z]+\.\d+)?`)
 
 // updateExamples sets the version in the artifact names of the manual and the manifests below root.
 func updateExamples(root, version string) error {

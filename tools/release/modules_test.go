@@ -13,7 +13,7 @@ import (
 func TestUpdateExamples(t *testing.T) {
 	g, root := NewWithT(t), t.TempDir()
 	page := func(version string) []byte {
-		return []byte(strings.ReplaceAll("quoin_X-1_amd64.deb quoin-X-linux-amd64.tar.gz quoin:X-debug v3.7.5-quoin.X; unlike quoin 0.1.0", "X", version))
+		return []byte(strings.ReplaceAll("quoin_X-1_amd64.deb quoin-X-linux-amd64.tar.gz quoin:X-debug v3.7.5-quoin.X quoin.dev/client@vX; unlike quoin 0.1.0", "X", version))
 	}
 	g.Expect(os.CopyFS(root, fstest.MapFS{"docs/a.md": {Data: page("0.1.0")}})).To(Succeed())
 	for _, version := range []string{"0.2.0-rc.1", "0.2.0"} {

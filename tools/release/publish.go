@@ -28,7 +28,7 @@ a key. On Linux it does the same with the default and the drop-in image, which i
 }
 
 func pushImageCommand() *cobra.Command {
-	var o publish.ImageOptions
+	var o publish.PushOptions
 	cmd := &cobra.Command{
 		Use:   "push-image DIR REPOSITORY",
 		Short: "Push the multi-platform images of a built release to a registry",
@@ -37,15 +37,38 @@ digests. ETCD is the etcd version that the release implements. The newest releas
 REPOSITORY/etcd:vETCD. It uses the credentials from docker login.
 --source annotates the image index only, so each platform's image keeps the digest that it has in DIR.`,
 		Example: `  go run ./tools/release push-image dist localhost:5000/quoin
-  go run ./tools/release push-image --source https://github.com/OWNER/quoin dist REGISTRY/OWNER/quoin`,
+  COSIGN_KEY=cosign.key go run ./tools/release push-image --sign dist localhost:5000/quoin`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Repository, o.Out = args[1], cmd.OutOrStdout()
 			return publish.Images(cmd.Context(), args[0], o)
 		},
 	}
-	cmd.Flags().StringVar(&o.Source, "source", "", "URL of the source repository, for org.opencontainers.image.source")
+	pushFlags(cmd, &o)
 	return cmd
+}
+
+func pushChartCommand() *cobra.Command {
+	var o publish.PushOptions
+	cmd := &cobra.Command{
+		Use:   "push-chart DIR REPOSITORY",
+		Short: "Push the Helm chart of a built release to a registry",
+		Long: `Pushes the chart as the OCI artifact REPOSITORY/charts/quoin:VERSION, and prints its digest. It uses the credentials from
+docker login. The chart's default image is the one that "build --image" named.`,
+		Example: "  go run ./tools/release push-chart dist localhost:5000/quoin",
+		Args:    cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Repository, o.Out = args[1], cmd.OutOrStdout()
+			return publish.Chart(cmd.Context(), args[0], o)
+		},
+	}
+	pushFlags(cmd, &o)
+	return cmd
+}
+
+func pushFlags(cmd *cobra.Command, o *publish.PushOptions) {
+	cmd.Flags().StringVar(&o.Source, "source", "", "URL of the source repository, for org.opencontainers.image.source (default: the one in the provenance)")
+	cmd.Flags().BoolVar(&o.Sign, "sign", false, "sign each digest with cosign 3 before tagging it; by default, cosign records signatures in a public transparency log")
 }
 
 func publishCommand() *cobra.Command {
@@ -54,8 +77,9 @@ func publishCommand() *cobra.Command {
 		Use:   "publish DIR REPOSITORY-URL",
 		Short: "Create the GitHub release from a built and signed release",
 		Long: `Checks SHA256SUMS, verifies with cosign that the repository's release workflow signed it, and uploads the files with gh.
+The release notes begin with the commands that download, verify and install it.
 The tag must exist. A version like 1.2.3-rc.1 becomes a prerelease.`,
-		Example: "  go run ./tools/release publish --dry-run dist https://github.com/OWNER/quoin",
+		Example: `  go run ./tools/release publish --dry-run dist "$(gh browse --no-browser)"`,
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Repository, o.Out = args[1], cmd.OutOrStdout()

@@ -15,7 +15,7 @@ func verifyCommand() *cobra.Command {
 builds everything again with the release tool of that commit, and compares. At a difference it names the artifact,
 the member of the artifact and the byte.`,
 		Example: `  go run ./tools/release verify dist
-  go run ./tools/release verify --signed-by https://github.com/OWNER/quoin dist
+  go run ./tools/release verify --signed-by "$(gh browse --no-browser)" dist
   go run ./tools/release verify --key release.pub dist
   go run ./tools/release verify --source . dist   # the tree as it is, for a trial build`,
 		Args: cobra.ExactArgs(1),

@@ -146,7 +146,7 @@ func (m *run) chart() error {
 
 // finish adds install.sh, the SBOMs, the provenance, the checksums and their signature.
 func (m *run) finish() error {
-	if err := copyFile(filepath.Join(m.Root, "release", "install.sh"), filepath.Join(m.Out, "install.sh"), 0o755); err != nil {
+	if err := Installer(m.Release, m.Out); err != nil {
 		return err
 	}
 	var modules []*debug.Module

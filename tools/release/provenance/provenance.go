@@ -26,8 +26,7 @@ import (
 
 const (
 	predicateType = "https://slsa.dev/provenance/v1"
-	buildType     = "https://quoin.dev/release/v1"
-	repository    = "git+https://quoin.dev/quoin"
+	buildType     = "urn:quoin:release:v1"
 	suffix        = ".provenance.json"
 )
 
@@ -92,6 +91,7 @@ func predicateOf(r *spec.Release, modules []*debug.Module) (*slsa.Provenance, er
 	// Record all build parameters, so that verify can repeat the build.
 	external, err := structpb.NewStruct(map[string]any{
 		"commit": r.Commit, "version": r.Version, "platforms": platforms, "builder": r.Builder, "time": r.Time.Unix(),
+		"source": r.Origin.Source, "image": r.Origin.Image,
 	})
 	if err != nil {
 		return nil, err
@@ -104,9 +104,12 @@ func predicateOf(r *spec.Release, modules []*debug.Module) (*slsa.Provenance, er
 	if err := protojson.Unmarshal(table, &internal); err != nil {
 		return nil, err
 	}
-	hash := strings.TrimSuffix(r.Commit, source.Dirty)
+	repository := &intoto.ResourceDescriptor{Name: "quoin", Digest: map[string]string{"gitCommit": strings.TrimSuffix(r.Commit, source.Dirty)}}
+	if r.Origin.Source != "" {
+		repository.Uri = "git+" + r.Origin.Source
+	}
 	dependencies := []*intoto.ResourceDescriptor{
-		{Uri: repository, Digest: map[string]string{"gitCommit": hash}},
+		repository,
 		{Name: "go", Uri: "pkg:golang/toolchain@" + strings.TrimPrefix(r.Go, "go")},
 	}
 	for _, m := range modules {

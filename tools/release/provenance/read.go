@@ -8,11 +8,14 @@ import (
 
 	intoto "github.com/in-toto/attestation/go/v1"
 	"google.golang.org/protobuf/encoding/protojson"
+
+	"quoin.dev/quoin/tools/release/spec"
 )
 
 // Parameters are the inputs of a build.
 type Parameters struct {
 	Commit, Version, Builder string
+	Origin                   spec.Origin
 	Platforms                []string
 	Unix                     int64 // time of the commit, in seconds
 }
@@ -38,6 +41,7 @@ func Read(dir string) (*Parameters, error) {
 	p := &Parameters{
 		Commit: external["commit"].GetStringValue(), Version: external["version"].GetStringValue(),
 		Builder: external["builder"].GetStringValue(), Unix: int64(external["time"].GetNumberValue()),
+		Origin: spec.Origin{Source: external["source"].GetStringValue(), Image: external["image"].GetStringValue()},
 	}
 	for _, v := range external["platforms"].GetListValue().GetValues() {
 		p.Platforms = append(p.Platforms, v.GetStringValue())

@@ -107,7 +107,7 @@ func document(r *spec.Release, name string, sum [sha256.Size]byte, modules []*de
 		DataLicense:       v2_3.DataLicense,
 		SPDXIdentifier:    "DOCUMENT",
 		DocumentName:      name,
-		DocumentNamespace: fmt.Sprintf("https://quoin.dev/spdx/%s-%s", name, digest),
+		DocumentNamespace: fmt.Sprintf("https://spdx.org/spdxdocs/%s-%s", name, digest), // SPDX's prefix for creators without a website
 		CreationInfo: &v2_3.CreationInfo{
 			Created:  r.Time.Format("2006-01-02T15:04:05Z"),
 			Creators: []common.Creator{{CreatorType: "Tool", Creator: "quoin-release-" + r.Version}},

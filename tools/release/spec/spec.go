@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -49,6 +50,7 @@ type Release struct {
 	Commit    string     // 40 hexadecimal digits, followed by -dirty if the tree has uncommitted changes
 	Time      time.Time  // the commit time, which is the only timestamp in the output
 	Builder   string     // URI that identifies the builder in the provenance
+	Origin    Origin     // where it is published
 	Platforms []Platform // a subset of the table's platforms
 }
 
@@ -75,7 +77,7 @@ func (t *Table) ProgramsFor(p Platform) []Program {
 	return slices.Concat(t.Programs, t.LinuxArchivePrograms)
 }
 
-// Select parses a comma-separated list of platforms, or "all".
+// Select parses a comma-separated list of platforms, or "all". The platform "host" is this machine's.
 func (t *Table) Select(list string) ([]Platform, error) {
 	names := strings.Split(list, ",")
 	if list == "all" {
@@ -84,6 +86,9 @@ func (t *Table) Select(list string) ([]Platform, error) {
 	var selected []Platform
 	for _, name := range names {
 		name = strings.TrimSpace(name)
+		if name == "host" {
+			name = runtime.GOOS + "/" + runtime.GOARCH
+		}
 		if !slices.Contains(t.Platforms, name) {
 			return nil, fmt.Errorf("%q is not a platform of a release; there are %s", name, strings.Join(t.Platforms, ", "))
 		}

@@ -3,6 +3,7 @@ package spec_test
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -69,6 +70,7 @@ func TestSelect(t *testing.T) {
 	g := NewWithT(t)
 	g.Expect(table(t).Select("all")).To(HaveLen(8))
 	g.Expect(table(t).Select("linux/s390x, linux/s390x,darwin/arm64")).To(Equal([]spec.Platform{{OS: "linux", Arch: "s390x"}, {OS: "darwin", Arch: "arm64"}}))
+	g.Expect(table(t).Select("host")).To(Equal([]spec.Platform{{OS: runtime.GOOS, Arch: runtime.GOARCH}}))
 	_, err := table(t).Select("plan9/amd64")
 	g.Expect(err).To(MatchError(ContainSubstring(`"plan9/amd64" is not a platform of a release; there are linux/amd64`)))
 }
@@ -81,4 +83,17 @@ func TestAMisspeltTableIsRefused(t *testing.T) {
 	g.Expect(os.WriteFile(filepath.Join(dir, "release", "table.json"), []byte(`{"enviroment": {}}`), 0o600)).To(Succeed())
 	_, err := spec.ReadTable(dir)
 	g.Expect(err).To(MatchError(ContainSubstring("enviroment")))
+}
+
+func TestNewOrigin(t *testing.T) {
+	g := NewWithT(t)
+	g.Expect(spec.NewOrigin("", "")).To(BeZero())
+	g.Expect(spec.NewOrigin("https://git.test/Team/quoin.git/", "localhost:5000/Team/quoin")).
+		To(Equal(spec.Origin{Source: "https://git.test/Team/quoin", Image: "localhost:5000/team/quoin"}))
+	for _, source := range []string{"/", "git@git.test:team/quoin", "https://user:password@git.test/quoin", "https://git.test/it's"} {
+		g.Expect(spec.NewOrigin(source, "")).Error().To(MatchError(ContainSubstring("not a repository URL")), source)
+	}
+	for _, image := range []string{"quoin", "/team/quoin", "registry.test/quoin:1.0"} {
+		g.Expect(spec.NewOrigin("", image)).Error().To(MatchError(ContainSubstring("not an image repository")), image)
+	}
 }

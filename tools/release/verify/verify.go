@@ -16,6 +16,7 @@ import (
 	"quoin.dev/quoin/tools/release/compare"
 	"quoin.dev/quoin/tools/release/provenance"
 	"quoin.dev/quoin/tools/release/source"
+	"quoin.dev/quoin/tools/release/spec"
 	"quoin.dev/quoin/tools/release/sums"
 )
 
@@ -94,7 +95,11 @@ func build(ctx context.Context, tree, out string, p *provenance.Parameters, o Op
 	}
 	cmd := exec.CommandContext(ctx, "go", "run", "./tools/release", "build",
 		"--platforms", strings.Join(p.Platforms, ","), "--version", p.Version, "--commit", p.Commit,
-		"--builder", p.Builder, "--jobs", strconv.Itoa(o.Jobs), "--out", out)
+		"--builder", p.Builder, "--jobs", strconv.Itoa(o.Jobs))
+	if p.Origin != (spec.Origin{}) { // The tools of releases before 0.3.0 lack these flags.
+		cmd.Args = append(cmd.Args, "--source", p.Origin.Source, "--image", p.Origin.Image)
+	}
+	cmd.Args = append(cmd.Args, "--out", out)
 	cmd.Dir = tree
 	cmd.Env = append(os.Environ(), "GOTOOLCHAIN="+toolchain, "SOURCE_DATE_EPOCH="+strconv.FormatInt(p.Unix, 10))
 	cmd.Stdout = lineWriter{o.Progress}

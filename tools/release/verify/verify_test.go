@@ -18,12 +18,14 @@ import (
 )
 
 // release creates a directory that looks like a release of commit.
-func release(t *testing.T, commit string) string {
+func release(t *testing.T, commit string) string { return releaseFrom(t, commit, spec.Origin{}) }
+
+func releaseFrom(t *testing.T, commit string, origin spec.Origin) string {
 	t.Helper()
 	g := NewWithT(t)
 	dir := t.TempDir()
 	g.Expect(os.WriteFile(filepath.Join(dir, "artifact"), []byte("bytes"), 0o600)).To(Succeed())
-	r := &spec.Release{Version: "0.9.1", Commit: commit, Time: time.Unix(1_700_000_000, 0), Builder: "https://quoin.dev/trial",
+	r := &spec.Release{Version: "0.9.1", Commit: commit, Time: time.Unix(1_700_000_000, 0), Builder: "urn:test", Origin: origin,
 		Platforms: []spec.Platform{{OS: "linux", Arch: "amd64"}}}
 	_, err := provenance.Write(r, dir, nil)
 	g.Expect(err).NotTo(HaveOccurred())
@@ -67,6 +69,24 @@ func TestWorkflowRelease(t *testing.T) {
 	g.Expect(calls()).To(ContainSubstring("--certificate-identity " + o.SignedBy + "/.github/workflows/release.yml@refs/tags/v0.9.1 "))
 	trial.Command(t, "cosign", "echo wrong signer; exit 1")
 	g.Expect(verify.Release(t.Context(), dir, o)).To(MatchError(ContainSubstring("wrong signer")))
+}
+
+func TestRebuildHasTheSameOrigin(t *testing.T) {
+	g := NewWithT(t)
+	rebuild := func(origin spec.Origin) (statement []byte, command string) {
+		dir := releaseFrom(t, "0123456789abcdef0123456789abcdef01234567", origin)
+		calls := trial.Command(t, "go", `for out; do :; done; cp -R "`+dir+`" "$out"`)
+		g.Expect(verify.Release(t.Context(), dir, verify.Options{Source: "../../..", Progress: func(string) {}})).To(Succeed())
+		statement, err := os.ReadFile(filepath.Join(dir, "quoin-0.9.1.provenance.json"))
+		g.Expect(statement, err).NotTo(ContainSubstring("quoin.dev"))
+		return statement, calls()
+	}
+	statement, command := rebuild(spec.Origin{Source: "https://git.test/team/quoin", Image: "registry.test/quoin"})
+	g.Expect(statement).To(ContainSubstring(`"uri": "git+https://git.test/team/quoin"`))
+	g.Expect(command).To(ContainSubstring("--source https://git.test/team/quoin --image registry.test/quoin "))
+	statement, command = rebuild(spec.Origin{})
+	g.Expect(statement).NotTo(ContainSubstring("git+"))
+	g.Expect(command).NotTo(ContainSubstring("--source"))
 }
 
 func TestCompareNamesTheFile(t *testing.T) {

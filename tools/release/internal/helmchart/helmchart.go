@@ -2,6 +2,7 @@
 package helmchart
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
@@ -23,6 +24,9 @@ const (
 // MetadataFile is the path of the chart's Chart.yaml, relative to the repository root.
 const MetadataFile = dir + "/" + metadata
 
+// FileName returns the name of a version's archive.
+func FileName(version string) string { return name + "-" + version + ".tgz" }
+
 // Write writes the archive into the directory out, and returns its path. It leaves out hidden files, such as those of editors.
 func Write(r *spec.Release, out string) (string, error) {
 	entries := []archive.Entry{{Name: name + "/LICENSE", Mode: 0o644, File: filepath.Join(r.Root, "LICENSE")}}
@@ -35,13 +39,16 @@ func Write(r *spec.Release, out string) (string, error) {
 		if err == nil && file == metadata {
 			data, err = SetVersion(data, r.Version)
 		}
+		if file == "values.yaml" && r.Origin.Image != "" {
+			data = bytes.Replace(data, []byte("  repository: quoin\n"), []byte("  repository: "+r.Origin.Image+"\n"), 1)
+		}
 		entries = append(entries, archive.Entry{Name: path.Join(name, file), Mode: 0o644, Data: data})
 		return err
 	})
 	if err != nil {
 		return "", fmt.Errorf("pack %s: %w", dir, err)
 	}
-	file := filepath.Join(out, fmt.Sprintf("%s-%s.tgz", name, r.Version))
+	file := filepath.Join(out, FileName(r.Version))
 	return file, archive.Create(file, r.Time, entries)
 }
 

@@ -1,4 +1,4 @@
-// Package publish uploads a built release: its files to GitHub, and its images to a registry.
+// Package publish uploads a built release: its files to GitHub, and its images and chart to a registry.
 package publish
 
 import (
@@ -35,11 +35,15 @@ func Release(ctx context.Context, dir string, o Options) error {
 	if err != nil {
 		return err
 	}
+	if p.Origin.Source != strings.TrimSuffix(o.Repository, "/") {
+		return fmt.Errorf("the provenance names the repository %q; build again with --source %s", p.Origin.Source, o.Repository)
+	}
 	if err := sums.VerifyBundle(ctx, dir, o.Repository, p.Version); err != nil {
 		return err
 	}
 	tag := "v" + p.Version
-	args := []string{"release", "create", tag, "--repo", o.Repository, "--title", "quoin " + p.Version, "--verify-tag", "--generate-notes"}
+	args := []string{"release", "create", tag, "--repo", o.Repository, "--title", "quoin " + p.Version, "--verify-tag", "--generate-notes",
+		"--notes", notes(p.Origin, p.Version)}
 	if semver.Prerelease(tag) != "" {
 		args = append(args, "--prerelease")
 	}

@@ -18,6 +18,7 @@ import (
 
 	"quoin.dev/quoin/tools/internal/trial"
 	"quoin.dev/quoin/tools/release/image"
+	"quoin.dev/quoin/tools/release/internal/helmchart"
 	"quoin.dev/quoin/tools/release/internal/publish"
 	"quoin.dev/quoin/tools/release/provenance"
 	"quoin.dev/quoin/tools/release/source"
@@ -26,16 +27,19 @@ import (
 )
 
 const (
+	root       = "../../../.."
 	commit     = "0123456789abcdef0123456789abcdef01234567"
 	repository = "https://github.test/Owner/quoin"
 )
 
-// release returns a signed release with images for two platforms, which hold no binaries, and with the named empty files.
+var origin = spec.Origin{Source: repository, Image: "registry.test/owner/quoin"}
+
+// release returns a signed release with the chart, with images for two platforms, which hold no binaries, and with the named empty files.
 func release(t *testing.T, version, commit string, files ...string) string {
 	t.Helper()
 	g := NewWithT(t)
 	dir := t.TempDir()
-	r := &spec.Release{Root: "../../../..", Version: version, Commit: commit, Time: time.Unix(1_700_000_000, 0).UTC(), Builder: repository,
+	r := &spec.Release{Root: root, Origin: origin, Version: version, Commit: commit, Time: time.Unix(1_700_000_000, 0).UTC(), Builder: repository,
 		Platforms: []spec.Platform{{OS: "linux", Arch: "amd64"}, {OS: "linux", Arch: "arm64"}}}
 	for _, v := range image.Variants {
 		var images []*image.Image
@@ -49,6 +53,7 @@ func release(t *testing.T, version, commit string, files ...string) string {
 	for _, name := range append(files, sums.Bundle) {
 		g.Expect(os.WriteFile(filepath.Join(dir, name), nil, 0o600)).To(Succeed())
 	}
+	g.Expect(helmchart.Write(r, dir)).Error().NotTo(HaveOccurred())
 	g.Expect(provenance.Write(r, dir, nil)).Error().NotTo(HaveOccurred())
 	g.Expect(sums.Write(dir)).To(Succeed())
 	return dir
@@ -65,6 +70,8 @@ func TestReleaseUploadsEveryFile(t *testing.T) {
 		g.Expect(publish.Release(t.Context(), dir, publish.Options{Repository: repository, Out: io.Discard})).To(Succeed())
 		g.Expect(gh()).To(HavePrefix("release create v" + version + " --repo " + repository))
 		g.Expect(strings.Contains(gh(), " --prerelease ")).To(Equal(prerelease), version)
+		g.Expect(gh()).To(And(ContainSubstring(repository+"/releases/download/v"+version+"/"),
+			ContainSubstring("oci://"+origin.Image+"/charts/quoin --version "+version), Not(MatchRegexp(`\{[a-z-]+\}`))))
 		files, err := filepath.Glob(filepath.Join(dir, "*"))
 		g.Expect(err).NotTo(HaveOccurred())
 		g.Expect(strings.Fields(gh())).To(ContainElements(files))
@@ -87,18 +94,20 @@ func TestBadReleasesAreNotPublished(t *testing.T) {
 	} {
 		g.Expect(publish.Release(t.Context(), dir, o)).To(MatchError(ContainSubstring(want)))
 	}
+	fork := publish.Options{Repository: repository + "-fork", Out: io.Discard}
+	g.Expect(publish.Release(t.Context(), release(t, "0.9.1", commit), fork)).To(MatchError(ContainSubstring("build again with --source")))
 	trial.Command(t, "cosign", "exit 1")
 	g.Expect(publish.Release(t.Context(), release(t, "0.9.1", commit), o)).To(MatchError(ContainSubstring("cosign could not verify")))
 	g.Expect(gh()).To(BeEmpty())
 }
 
 // newRegistry starts a registry in memory. It returns the options that push to it, and a function that reads a path below owner/.
-func newRegistry(t *testing.T) (publish.ImageOptions, func(path string) []byte) {
+func newRegistry(t *testing.T) (publish.PushOptions, func(path string) []byte) {
 	g := NewWithT(t)
 	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	t.Cleanup(server.Close)
-	o := publish.ImageOptions{Repository: server.Listener.Addr().String() + "/Owner/quoin", Source: repository, Out: io.Discard}
+	o := publish.PushOptions{Repository: server.Listener.Addr().String() + "/Owner/quoin", Out: io.Discard}
 	return o, func(path string) []byte {
 		response, err := http.Get(server.URL + "/v2/owner/" + path)
 		g.Expect(err).NotTo(HaveOccurred())
@@ -146,4 +155,22 @@ func TestPushedImagesAreTheBuiltOnes(t *testing.T) {
 	// A name without a registry would default to Docker Hub.
 	o.Repository = "quoin"
 	g.Expect(publish.Images(t.Context(), t.TempDir(), o)).To(MatchError(ContainSubstring("is not an image repository")))
+}
+
+func TestNothingIsTaggedUntilItIsSigned(t *testing.T) {
+	g := NewWithT(t)
+	o, get := newRegistry(t)
+	o.Sign = true
+	dir := release(t, "0.9.1", commit)
+	trial.Command(t, "cosign", "echo no identity >&2; exit 1")
+	g.Expect(publish.Chart(t.Context(), dir, o)).To(MatchError(ContainSubstring("no identity")))
+	g.Expect(get("quoin/charts/quoin/tags/list")).NotTo(ContainSubstring("0.9.1"))
+
+	cosign := trial.Command(t, "cosign", "")
+	g.Expect(publish.Chart(t.Context(), dir, o)).To(Succeed())
+	digest, _, err := v1.SHA256(bytes.NewReader(get("quoin/charts/quoin/manifests/0.9.1")))
+	g.Expect(cosign(), err).To(HaveSuffix("/charts/quoin@%s\n", digest))
+
+	t.Setenv("PATH", t.TempDir())
+	g.Expect(publish.Images(t.Context(), dir, o)).To(MatchError(ContainSubstring("install cosign")))
 }
