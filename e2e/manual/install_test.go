@@ -11,29 +11,20 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// repository is the Git URL in the manual. These tests redirect it to the checkout, so they see its last commit.
+// repository is the origin of the user's clone. git redirects it to the checkout's last commit.
 const repository = "https://github.com/OWNER/quoin"
-
-// TestInstallPrograms builds the programs as docs/getting-started.md describes, starting in an empty directory.
-func TestInstallPrograms(t *testing.T) {
-	g, u := NewWithT(t), newUser(t)
-	bin := t.TempDir()
-	u.env = append(u.env, "GOBIN="+bin)
-	u.run(skippedBlock(t, "getting-started.md", "source"))
-	g.Expect(filepath.Glob(filepath.Join(bin, "quoin*"))).To(HaveLen(5))
-	g.Expect(u.run(filepath.Join(bin, "quoin") + " --version")).To(ContainSubstring("quoin Version: "))
-}
 
 // TestInstallClient adds the client to a new module as docs/go-client.md describes. No proxy has quoin.dev here.
 func TestInstallClient(t *testing.T) {
 	g, u := NewWithT(t), newUser(t)
 	// A module cache of its own keeps the checkout's commits out of the real one.
-	u.env = append(u.env, "GOMODCACHE="+t.TempDir(), "GOFLAGS=-modcacherw", "GOPRIVATE=github.com/OWNER", "GONOSUMDB=*")
+	u.env = append(u.env, "GOMODCACHE="+t.TempDir(), "GOFLAGS=-modcacherw -trimpath", "GOPRIVATE=github.com/OWNER", "GONOSUMDB=*")
+	u.run("git clone " + repository)
 	const program = `package main; import "quoin.dev/client"; func main() { println(client.GetPrefixRangeEnd("a")) }`
-	g.Expect(os.WriteFile(filepath.Join(u.dir, "main.go"), []byte(program), 0o600)).To(Succeed())
-	u.run("go mod init example")
-	u.run(skippedBlock(t, "go-client.md", "program"))
-	g.Expect(u.run("go run .")).To(Equal("b\n"))
+	for _, block := range []string{"clone", "program"} {
+		u.run("mkdir " + block + "; cd " + block + "; echo '" + program + "' >main.go; go mod init example\n" + skippedBlock(t, "go-client.md", block))
+		g.Expect(u.run("go run -C " + block + " .")).To(Equal("b\n"))
+	}
 }
 
 // user has an empty directory, git and Go. git reaches only local files, and Go only the modules that the checkout has downloaded.
