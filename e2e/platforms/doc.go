@@ -1,4 +1,4 @@
-// Package platforms runs what a release holds where this machine can: the images in a Docker engine, the programs of other
-// processors under QEMU, and those of Windows under Wine. A test without its engine is skipped and says so.
+// Package platforms runs what a release holds where this machine can: the images, the installation and the package upgrade in Docker,
+// the programs of other processors under QEMU, and those of Windows under Wine. A test without its engine is skipped and says so.
 // QUOIN_PROCESSORS=all adds the processors that are like this one in all that has ever mattered.
 package platforms
