@@ -1,6 +1,9 @@
 package leasekeeper
 
 import (
+	"cmp"
+	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,9 +75,7 @@ func (k *Keeper) runCheckpoints(t *leaderTerm) {
 			cleared = false
 			if time.Since(last) >= checkpointInterval {
 				last = time.Now()
-				k.checkpoint(t, func() []lease.Lease {
-					return k.Clock.Checkpoints(time.Now(), checkpointInterval, checkpointsAtOnce)
-				})
+				k.checkpoint(t, dueCheckpoints(k.Clock))
 			}
 		case mixed:
 			// The first call settles checkpoints that have timed out, so that resets sees them.
@@ -88,6 +89,25 @@ func (k *Keeper) runCheckpoints(t *leaderTerm) {
 		case <-t.ctx.Done():
 			return
 		}
+	}
+}
+
+// dueCheckpoints returns a function that yields the checkpoints that are due now, in groups. The leases are listed once, because that
+// blocks the apply loop. They are sorted, so that a flush rewrites a few neighboring pages instead of those of all leases.
+func dueCheckpoints(clock *lease.Clock) (next func() []lease.Lease) {
+	due := clock.Checkpoints(time.Now(), checkpointInterval, math.MaxInt)
+	slices.SortFunc(due, func(a, b lease.Lease) int { return cmp.Compare(a.ID, b.ID) })
+	return func() (group []lease.Lease) {
+		for now := time.Now(); len(due) > 0 && len(group) < checkpointsAtOnce; due = due[1:] {
+			l := due[0]
+			left, err := clock.Remaining(l.ID, now)
+			seconds := int64((left + time.Second - 1) / time.Second)
+			if err == nil && left > 0 && seconds <= l.RemainingTTL { // otherwise it was revoked, has expired or was renewed
+				l.RemainingTTL = seconds
+				group = append(group, l)
+			}
+		}
+		return group
 	}
 }
 

@@ -2,9 +2,12 @@ package leasekeeper
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/lease"
 	"quoin.dev/server/membership"
 )
 
@@ -29,4 +32,32 @@ func TestCheckpointsNeedAllPeersToBeQuoin(t *testing.T) {
 			t.Errorf("peers %v: kind %d, want %d", c.software, got, c.want)
 		}
 	}
+}
+
+func TestCheckpointRoundIsSortedCurrentAndFinite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := lease.NewClock()
+		clock.Start(func() []lease.Lease { return nil }, time.Now(), 0)
+		for id := range lease.ID(2500) {
+			clock.Granted(lease.Lease{ID: id + 1, TTL: 3600})
+		}
+		time.Sleep(time.Minute)
+		next := dueCheckpoints(clock)
+		clock.Granted(lease.Lease{ID: 9000, TTL: 3600}) // becomes due during the round
+		time.Sleep(time.Minute)
+		clock.Revoked(1)
+		_, _, _ = clock.Renew(2, time.Now())
+		want := lease.Lease{ID: 2, TTL: 3600, RemainingTTL: 3480}
+		for _, size := range []int{1000, 1000, 498, 0} {
+			group := next()
+			if len(group) != size {
+				t.Fatalf("a group has %d leases, want %d", len(group), size)
+			}
+			for _, got := range group {
+				if want.ID++; got != want {
+					t.Fatalf("got %+v, want %+v", got, want)
+				}
+			}
+		}
+	})
 }
