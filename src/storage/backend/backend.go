@@ -101,11 +101,12 @@ type Backend struct {
 
 	sums *sumsFile // nil without LocateDamage; belongs to the flusher
 
-	damage          atomic.Pointer[damage.Error] // the first that was found
-	size, sizeInUse atomic.Int64
-	inUseAhead      atomic.Int64  // the value of SizeInUseAhead; written under mu
-	spillBytes      atomic.Int64  // the sum of Snapshot.spillBytes
-	swaps           atomic.Uint64 // odd while the flusher replaces the file
+	damage           atomic.Pointer[damage.Error] // the first that was found
+	size, sizeInUse  atomic.Int64
+	inUseAhead       atomic.Int64  // the value of SizeInUseAhead; written under mu
+	spillBytes       atomic.Int64  // what the spills in progress have yet to write
+	spilledDownloads atomic.Int64  // the snapshots with Snapshot.counted
+	swaps            atomic.Uint64 // odd while the flusher replaces the file
 
 	// mu guards everything below. It is held for table operations only, never across I/O. It is the innermost lock
 	// of the storage packages.

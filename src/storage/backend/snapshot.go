@@ -46,7 +46,8 @@ type Snapshot struct {
 	at          int64
 	spillFile   *os.File
 	spillOffset int64
-	spillBytes  int64 // the disk space that the spill has claimed
+	download    bool  // see MarkDownload
+	counted     bool  // in Backend.spilledDownloads
 	err         error // set if the spill or Get failed
 	closed      bool
 }
@@ -54,8 +55,8 @@ type Snapshot struct {
 // minSnapshotSlack is how much a small file may grow before a Snapshot spills. A large file may grow by an eighth.
 const minSnapshotSlack = 64 << 20
 
-// minSpillBytes is the least that a spill claims, which bounds the number of their open files.
-const minSpillBytes = 64 << 20
+// maxSpilledDownloads bounds the open files that slow clients take.
+const maxSpilledDownloads = 16
 
 // Snapshot flushes the committed batches and then opens a snapshot of the file. The caller must close it.
 func (b *Backend) Snapshot() (*Snapshot, error) {
@@ -89,6 +90,14 @@ func (b *Backend) snapshotOf(v *View) (*Snapshot, error) {
 	}
 	b.mu.Unlock()
 	return s, nil
+}
+
+// MarkDownload reports that a client reads the snapshot, not a peer. It then fails rather than spill into the disk space or the file
+// descriptors that others need.
+func (s *Snapshot) MarkDownload() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.download = true
 }
 
 // Size is the number of bytes that Read gives.
@@ -157,7 +166,7 @@ func (s *Snapshot) Close() error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.closed = true
-		s.unclaim()
+		s.uncount()
 		if s.spillFile != nil {
 			err = s.b.removeUnnamed(s.spillFile)
 		}
@@ -166,10 +175,12 @@ func (s *Snapshot) Close() error {
 	return err
 }
 
-// unclaim returns the disk space of the spill. The caller holds mu.
-func (s *Snapshot) unclaim() {
-	s.b.spillBytes.Add(-s.spillBytes)
-	s.spillBytes = 0
+// uncount lets another download spill. The caller holds mu.
+func (s *Snapshot) uncount() {
+	if s.counted {
+		s.counted = false
+		s.b.spilledDownloads.Add(-1)
+	}
 }
 
 // free releases the pinned pages. The caller holds mu.
@@ -201,12 +212,14 @@ func (s *Snapshot) spill() {
 		return
 	}
 	from := s.at
-	s.spillBytes = max(s.size-from, minSpillBytes)
-	othersBytes := s.b.spillBytes.Add(s.spillBytes) - s.spillBytes
+	var downloads int64
+	if s.counted = s.download; s.counted {
+		downloads = s.b.spilledDownloads.Add(1)
+	}
 	pages := s.tx
 	pages.refs.Add(1) // keeps the pages pinned across a concurrent Close
 	s.mu.Unlock()
-	spillFile, err := s.copyRest(pages.pages, from, othersBytes)
+	spillFile, err := s.copyRest(pages.pages, from, downloads)
 	pages.release()
 	if err = s.b.checked(err); err != nil && damage.As(err) == nil {
 		err = fmt.Errorf("the snapshot of %s is being read slowly, and buffering the rest on disk failed: %w; "+
@@ -223,15 +236,27 @@ func (s *Snapshot) spill() {
 	}
 	s.spillFile, s.spillOffset, s.err = spillFile, from, err
 	if err != nil {
-		s.unclaim()
+		s.uncount()
 	}
 	s.free()
 }
 
 // copyRest returns a temporary file with the bytes that start at offset from, or nil if the snapshot was closed meanwhile.
-// The other spills, which may not be written yet, count twice. Together they then leave the store as much space as they take.
-func (s *Snapshot) copyRest(file io.ReaderAt, from, othersBytes int64) (*os.File, error) {
-	if err := s.b.o.checkFreeSpace(s.size-from+2*othersBytes, 0); err != nil {
+// downloads is the number of spilled downloads including this one, or 0 if this is not a download.
+func (s *Snapshot) copyRest(file io.ReaderAt, from, downloads int64) (*os.File, error) {
+	if downloads > maxSpilledDownloads {
+		return nil, fmt.Errorf("%d other downloads are buffered already", maxSpilledDownloads)
+	}
+	at, needBytes := from, s.size-from
+	unwrittenBytes := s.b.spillBytes.Add(needBytes)
+	defer func() { s.b.spillBytes.Add(at - s.size) }()
+	if downloads > 0 {
+		needBytes = unwrittenBytes
+	}
+	if downloads > 1 {
+		needBytes += s.size // stays free for a peer's transfer
+	}
+	if err := s.b.o.checkFreeSpace(needBytes, 0); err != nil {
 		return nil, err
 	}
 	spillFile, err := s.b.createUnnamed()
@@ -240,7 +265,7 @@ func (s *Snapshot) copyRest(file io.ReaderAt, from, othersBytes int64) (*os.File
 	}
 	// The file grows until the spill ends, and a remap may be waiting for it. So it takes short steps, but does not pause.
 	pacer := pace.New(s.b.clientLoad)
-	for at := from; at < s.size && err == nil; {
+	for at < s.size && err == nil {
 		if s.isClosed() {
 			return nil, s.b.removeUnnamed(spillFile)
 		}
@@ -250,6 +275,7 @@ func (s *Snapshot) copyRest(file io.ReaderAt, from, othersBytes int64) (*os.File
 		}
 		pacer.Synced(time.Since(begun))
 		at += step
+		s.b.spillBytes.Add(-step)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.b.removeUnnamed(spillFile))

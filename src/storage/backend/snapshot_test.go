@@ -157,22 +157,34 @@ func TestNoRoomForASlowReader(t *testing.T) {
 	check(t, b.Flush())
 }
 
-func TestSpillsShareTheFreeSpace(t *testing.T) {
+func TestSlowDownloadsLeaveFilesAndSpaceToPeers(t *testing.T) {
 	w := gomega.NewWithT(t)
-	b := open(t, Options{FreeBytes: func(string) (int64, error) { return 3 * minSpillBytes, nil }})
+	freeBytes := int64(1 << 30)
+	b := open(t, Options{FreeBytes: func(string) (int64, error) { return freeBytes, nil }})
 	putRows(b, 1, 10)
-	spilled := func() *Snapshot {
+	const peer, client = false, true
+	spilled := func(download bool) *Snapshot {
 		s, err := b.Snapshot()
 		check(t, err)
 		t.Cleanup(func() { check(t, s.Close()) })
+		if download {
+			s.MarkDownload()
+		}
 		s.spill()
 		return s
 	}
-	first := spilled()
-	w.Expect(spilled().err).To(gomega.Succeed())
-	w.Expect(spilled().err).To(gomega.MatchError(errNoSpace))
+	first := spilled(client)
+	freeBytes = 2 * first.size
+	w.Expect(spilled(client).err).To(gomega.MatchError(errNoSpace))
+	w.Expect(spilled(peer).err).To(gomega.Succeed())
+	freeBytes = 4 * first.size
+	for range maxSpilledDownloads - 1 {
+		w.Expect(spilled(client).err).To(gomega.Succeed(), "the free space reflects finished spills")
+	}
+	w.Expect(spilled(client).err).To(gomega.MatchError(gomega.ContainSubstring("16 other downloads")))
+	w.Expect(spilled(peer).err).To(gomega.Succeed())
 	check(t, first.Close())
-	w.Expect(spilled().err).To(gomega.Succeed())
+	w.Expect(spilled(client).err).To(gomega.Succeed())
 }
 
 // TestSnapshotClosedWhileItIsSetAside closes at any moment of the copying.

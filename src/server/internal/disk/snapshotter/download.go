@@ -51,6 +51,7 @@ func (s *Snapshotter) OpenDatabase() (*Database, error) {
 	if err != nil {
 		return nil, err
 	}
+	snapshot.MarkDownload()
 	s.reading.Add(1)
 	return &Database{Snapshot: snapshot, Version: schema.StorageVersion(snapshot), open: &s.reading}, nil
 }
