@@ -12,7 +12,7 @@ import (
 func account(server *http.Server, b *budget.Budget) {
 	// A request may send one window before it is admitted.
 	server.HTTP2.MaxReceiveBufferPerStream = int(b.WindowBytes())
-	server.MaxHeaderBytes = http.DefaultMaxHeaderBytes // as in etcd
+	server.MaxHeaderBytes = min(int(b.WindowBytes()), http.DefaultMaxHeaderBytes)
 	base := server.ConnContext
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		client := b.NewClient(conn)

@@ -165,8 +165,8 @@ func TestBalancerStreamEndsAsUnavailableOnStop(t *testing.T) {
 	b.Expect(<-result).To(HavePrefix("14"))
 }
 
-func TestLargeHeadersAreAccepted(t *testing.T) {
-	b := startBalancer(t, 64<<20)
+func TestLargeHeadersAreAcceptedWithEnoughMemory(t *testing.T) {
+	b := startBalancer(t, 16<<30)
 	b.expectHealthy()
 	b.Expect(ask(b.client, http.MethodGet, b.base+"/health", "", "Cookie", strings.Repeat("x", 1_000_000))).To(HavePrefix("200 "))
 }

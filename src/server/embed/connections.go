@@ -67,7 +67,10 @@ func newLimiters(memory memlimit.Limit, logger *zap.Logger) *limiters {
 		return connlimit.New(o)
 	}
 	assuredClients := int(memory.Bytes / bytesPerAssured)
-	l.client = limiter(connlimit.Options{Endpoint: "client", Max: l.clients, Min: assuredClients, Spare: l.spare, Busy: l.listBusyClients})
+	l.client = limiter(connlimit.Options{
+		Endpoint: "client", Max: l.clients, Min: assuredClients, Spare: l.spare, Busy: l.listBusyClients,
+		HeaderBytes: 2 * int64(budget.WindowBytes(memory.Bytes)), // see account; a growing buffer is copied
+	})
 	l.metric = limiter(connlimit.Options{Endpoint: "metrics", Max: l.metrics, Min: l.metrics})
 	l.peer = limiter(connlimit.Options{Endpoint: "peer", Max: l.peers, Min: l.assuredPeers, Busy: l.listBusyPeers})
 	return l

@@ -30,7 +30,7 @@ var (
 	connections = quoinFamilies.gauge("quoin_connections",
 		"Number of open connections, including pending handshakes. The label endpoint is client, metrics or peer.", "endpoint")
 	connectionsLimit = quoinFamilies.gauge("quoin_connections_limit",
-		"Maximum number of connections to an endpoint. It follows from the limit of open files; memory may run out first.", "endpoint")
+		"Maximum number of connections to an endpoint. It counts the open ones and those that fit into the free memory and files.", "endpoint")
 	connectionsDropped = quoinFamilies.counter("quoin_connections_dropped_total",
 		"Total number of connections that were closed because an endpoint was at its limit. The label reason is idle (it had no "+
 			"request or stream), busy (its host had far more than its share) or refused (it was new).", "endpoint", "reason")

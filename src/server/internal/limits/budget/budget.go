@@ -20,6 +20,7 @@
 package budget
 
 import (
+	"cmp"
 	"net"
 	"runtime"
 	"sync"
@@ -77,7 +78,7 @@ const (
 // Estimates of what is not measured.
 const (
 	// ConnectionBytes covers the buffers and goroutines of a connection.
-	ConnectionBytes = 32 << 10
+	ConnectionBytes = memlimit.ConnectionBytes
 	// lastingCallBytes covers a unary call that counts among the connections, including its stack.
 	lastingCallBytes = 20 << 10
 	// processBytes covers an empty member.
@@ -87,8 +88,12 @@ const (
 )
 
 const (
-	// floorBytes of each use that has a share are always granted to a client: enough for four small calls.
+	// floorBytes of a use are granted to a client regardless of its share: enough for four small calls.
 	floorBytes = 36 << 10
+	// spareStreams other than watches are granted to a client although the memory is full, so that it can renew its leases.
+	spareStreams = 4
+	// assuredPercent bounds the spare streams of all clients together, and their floors of each use while the memory is full.
+	assuredPercent = 2
 	// modestBytes of streams and watchers are never too many for one client.
 	modestBytes = 256 << 10
 	// smallRequestBytes is the size up to which a request is small.
@@ -119,9 +124,12 @@ type Budget struct {
 	//
 	//	total = Σ used
 	//	used[u] = Σ Client.used[u], plus ConnectionBytes per connection if u is Connections
+	//	floors[u] = Σ min(Client.used[u], floorBytes)
 	mu                  sync.Mutex
 	limitBytes          int64
-	used, max           [Uses]int64
+	used, max, floors   [Uses]int64
+	softResponseBytes   int64 // max[LargeResponses], scaled down to GOMEMLIMIT
+	spareStreams        int64
 	total               int64
 	resident            int64
 	waitAt, refuseAt    int64     // levels of total
@@ -157,12 +165,16 @@ func (b *Budget) SetLimit(bytes int64) {
 	for u := range b.max {
 		b.max[u] = b.percent(uses[u].percent)
 	}
+	b.softResponseBytes = cmp.Or(b.o.Gauge.Limit().SoftBytes, bytes) / 100 * uses[LargeResponses].percent
 	b.setResident(b.resident)
 }
 
 // WindowBytes returns the flow-control window for the requests of a stream. A client can send that much before it is admitted, so
 // the window grows with the limit: from the smallest that gRPC supports, up to 1 GiB, to one that holds any request, from 32 GiB.
-func (b *Budget) WindowBytes() int32 { return int32(min(max(b.o.LimitBytes>>14, 64<<10), 2<<20)) }
+func (b *Budget) WindowBytes() int32 { return WindowBytes(b.o.LimitBytes) }
+
+// WindowBytes is Budget.WindowBytes for a given limit.
+func WindowBytes(limitBytes int64) int32 { return int32(min(max(limitBytes>>14, 64<<10), 2<<20)) }
 
 // smallResponseBytes returns the size up to which a response is small.
 func (b *Budget) smallResponseBytes() int64 { return min(max(b.o.LimitBytes>>12, 256<<10), 4<<20) }
@@ -173,7 +185,7 @@ func (b *Budget) AddConnections(n int) {
 	defer b.unlock()
 	b.used[Connections] += int64(n) * ConnectionBytes
 	b.total += int64(n) * ConnectionBytes
-	b.o.Gauge.Add(int64(n) * (ConnectionBytes - memlimit.SocketBytes)) // the listener has added the socket
+	b.o.Gauge.AddEstablished(int64(n))
 }
 
 // The remaining methods require mu.
@@ -193,6 +205,7 @@ func (b *Budget) maxResponseBytes() int64 {
 
 // add changes what c holds for a use.
 func (b *Budget) add(c *Client, u Use, bytes int64) {
+	b.floors[u] += min(c.used[u]+bytes, floorBytes) - min(c.used[u], floorBytes)
 	c.used[u] += bytes
 	b.used[u] += bytes
 	b.total += bytes
@@ -208,11 +221,24 @@ func (b *Budget) within(u Use, bytes, most, level int64) bool {
 	case b.used[u]+bytes > most:
 		b.short[u] = true
 		return false
-	case b.total+bytes > level && !b.guaranteed(u, bytes):
+	case b.exceeds(bytes, level) && !b.guaranteed(u, bytes):
 		b.allShort()
 		return false
 	}
 	return true
+}
+
+// exceeds reports whether bytes more take the total above level. If that depends on what the connections really use, the gauge decides.
+// It does not decide alone, because its measurement may include responses that were freed since.
+func (b *Budget) exceeds(bytes, level int64) bool {
+	free := level - b.total - bytes
+	return free < 0 || free < b.o.Gauge.UncertainBytes() && !b.gaugeAllows(bytes)
+}
+
+// gaugeAllows reports whether there is memory for bytes more, even if the gauge has not measured any of the work in progress yet.
+func (b *Budget) gaugeAllows(bytes int64) bool {
+	stacks := b.used[SmallRequests] / kinds[Unary].bytes * (lastingCallBytes - kinds[Unary].bytes)
+	return b.o.Gauge.Allows(b.total-b.used[Connections]+stacks+bytes, memlimit.Ceiling)
 }
 
 func (b *Budget) allShort() {
@@ -239,7 +265,7 @@ func (b *Budget) allowsSmall(c *Client, u Use, bytes int64) bool {
 		return b.allowsLasting(c, bytes)
 	}
 	held, most := c.used[u]+bytes, b.max[u]
-	if held <= floorBytes {
+	if held <= floorBytes && (b.floors[u]+bytes <= b.percent(assuredPercent) || b.gaugeAllows(bytes)) {
 		return true
 	}
 	if held*2*int64(len(b.clients)) > most {
@@ -272,6 +298,15 @@ func (b *Budget) allowsLarge(u Use, bytes int64) bool {
 	return b.within(u, bytes, b.max[u], b.refuseAt)
 }
 
+// allowsNext is allowsLarge for a call that can wait. Responses also wait for each other in order to stay within GOMEMLIMIT.
+func (b *Budget) allowsNext(u Use, bytes int64) bool {
+	if u == LargeResponses && b.used[u] > 0 && b.used[u]+bytes > b.softResponseBytes {
+		b.short[u] = true
+		return false
+	}
+	return b.allowsLarge(u, bytes)
+}
+
 // unlock passes free memory to those that wait for it, and releases mu.
 func (b *Budget) unlock() {
 	b.grant(&b.requests, LargeRequests)
@@ -283,7 +318,7 @@ func (b *Budget) unlock() {
 func (b *Budget) grant(q *queue, u Use) {
 	for w := q.first(); w != nil; w = q.first() {
 		switch {
-		case b.allowsLarge(u, w.bytes):
+		case b.allowsNext(u, w.bytes):
 			b.add(w.flow.client, u, w.bytes)
 			q.serve(nil)
 		case b.used[u] == 0: // nothing that it could wait for is certain to end

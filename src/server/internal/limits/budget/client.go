@@ -16,12 +16,13 @@ type Client struct {
 	proxy       atomic.Bool
 
 	// Budget.mu guards what follows.
-	credits int64
-	used    [Uses]int64
-	holds   []*Hold
-	listed  bool // in Budget.clients: there are holds or credits
-	index   int
-	closed  bool
+	credits      int64
+	spareStreams int64
+	used         [Uses]int64
+	holds        []*Hold
+	listed       bool // in Budget.clients: there are holds or credits
+	index        int
+	closed       bool
 }
 
 // NewClient returns an account for conn, which costs nothing until it has calls. The budget closes conn if resetting a stalled call
@@ -53,6 +54,16 @@ func (c *Client) Close() {
 
 // The remaining methods require Budget.mu.
 
+// takeSpareStream reports whether c may open a stream although the memory is full, and then counts it.
+func (c *Client) takeSpareStream() bool {
+	if c.spareStreams == spareStreams || c.b.spareStreams*kinds[Stream].bytes >= c.b.percent(assuredPercent) {
+		return false
+	}
+	c.spareStreams++
+	c.b.spareStreams++
+	return true
+}
+
 func (c *Client) link(h *Hold) {
 	h.index = len(c.holds)
 	c.holds = append(c.holds, h)
@@ -60,6 +71,10 @@ func (c *Client) link(h *Hold) {
 }
 
 func (c *Client) unlink(h *Hold) {
+	if h.spare {
+		c.spareStreams--
+		c.b.spareStreams--
+	}
 	c.holds[len(c.holds)-1].index = h.index
 	c.holds = replaceWithLast(c.holds, h.index)
 	c.relist()

@@ -25,7 +25,8 @@ func (c *Client) takeCredit() bool {
 func (c *Client) buyCredits() bool {
 	b, more := c.b, c.credits/4+1
 	bytes := more * kinds[Unary].bytes
-	if b.used[SmallRequests]+bytes > b.max[SmallRequests]/2 || !b.allowsSmall(c, SmallRequests, bytes) {
+	plentiful := b.used[SmallRequests]+bytes <= b.max[SmallRequests]/2 && b.floors[SmallRequests] <= b.percent(assuredPercent)/2
+	if !plentiful || !b.allowsSmall(c, SmallRequests, bytes) {
 		return false
 	}
 	c.addCredits(more)

@@ -63,6 +63,7 @@ type Hold struct {
 	resetter Resetter
 	index    int      // in Client.holds; Budget.mu guards it
 	lifetime Lifetime // Budget.mu guards it
+	spare    bool     // see spareStreams; Budget.mu guards it
 	wasReset bool     // belongs to Budget.Run
 }
 
@@ -83,13 +84,15 @@ func (c *Client) Begin(h *Hold, kind Kind, r Resetter) error {
 	}
 	use, bytes := k.call, k.bytes
 	if use == SmallRequests && !b.allowsSmall(c, use, bytes) {
-		if b.total+lastingCallBytes > b.waitAt { // the rest is for the small calls of other clients
+		if b.exceeds(lastingCallBytes, b.waitAt) { // the rest is for the small calls of other clients
 			return b.refuse()
 		}
 		use, bytes = Connections, lastingCallBytes
 	}
 	if use == Connections && !b.allowsLasting(c, bytes) {
-		return b.refuse()
+		if h.spare = kind == Stream && c.takeSpareStream(); !h.spare {
+			return b.refuse()
+		}
 	}
 	c.link(h)
 	h.set(&h.call, use, bytes)
@@ -290,7 +293,7 @@ func (h *Hold) takeLarge(ctx context.Context, c *charge, q *queue, u Use, bytes,
 	b := h.client.b
 	h.lockBudget()
 	defer b.unlock()
-	if q.first() != nil || !b.allowsLarge(u, bytes) {
+	if q.first() != nil || !b.allowsNext(u, bytes) {
 		if err := h.wait(ctx, q, bytes, arrivedBytes); err != nil {
 			return err
 		}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 func TestNothingWaitsWhileMemoryIsPlentiful(t *testing.T) {
@@ -64,10 +66,10 @@ func TestCallsAreAdmittedUntilTheMemoryIsFull(t *testing.T) {
 		b, w := New(Options{LimitBytes: 256 * mib}), NewWithT(t)
 		for greedy := b.NewClient(nil); greedy.Begin(new(Hold), kind, nil) == nil; {
 		}
-		w.Expect(b.total + processBytes).To(BeNumerically("~", 204*mib, mib))
+		w.Expect(b.total+processBytes).To(BeNumerically("~", 102*mib, mib), "estimates count twice")
 		other := b.NewClient(nil)
 		w.Expect(begin(t, other, Watch).Keep(1000)).To(BeTrue())
-		w.Expect(begin(t, other, Unary).Reserve(t.Context(), 25*mib)).To(MatchError(ErrBusy))
+		w.Expect(begin(t, other, Unary).Reserve(t.Context(), 100*mib)).To(MatchError(ErrBusy))
 		w.Expect(begin(t, other, Unary).Reserve(t.Context(), 10*mib)).To(Succeed())
 	}
 }
@@ -162,4 +164,65 @@ func TestHalfBuiltResponsesLeaveRoomForSmallCalls(t *testing.T) {
 		begin(t, c, Unary).Extend(250 << 10)
 	}
 	NewWithT(t).Expect(begin(t, c, Unary).Reserve(t.Context(), 10<<10)).To(Succeed())
+}
+
+// beginAll begins calls until one is refused, and returns them.
+func beginAll(c *Client, kind Kind) (calls []*Hold) {
+	for h := new(Hold); c.Begin(h, kind, nil) == nil; h = new(Hold) {
+		calls = append(calls, h)
+	}
+	return calls
+}
+
+func TestSilentSocketsLimitLargeResponses(t *testing.T) {
+	b, w := New(Options{LimitBytes: 256 * mib}), NewWithT(t)
+	call := begin(t, b.NewClient(nil), Unary)
+	b.o.Gauge.AddSockets(2000)
+	w.Expect(call.Reserve(t.Context(), 110*mib)).To(MatchError(ErrBusy))
+	b.o.Gauge.AddSockets(-1500)
+	w.Expect(call.Reserve(t.Context(), 110*mib)).To(Succeed())
+}
+
+func TestFloorsAreBoundedWhenTheMemoryIsFull(t *testing.T) {
+	b, w := New(Options{LimitBytes: 256 * mib}), NewWithT(t)
+	b.o.Gauge.AddSockets(5000)
+	b.AddConnections(5000)
+	w.Expect(begin(t, b.NewClient(nil), Unary).Reserve(t.Context(), 25*mib)).To(MatchError(ErrBusy))
+	beginAll(b.NewClient(nil), Unary)
+	w.Expect(beginAll(b.NewClient(nil), Unary)).To(HaveLen(4), "one greedy client does not take the floor of another")
+	for range 5000 {
+		beginAll(b.NewClient(nil), Unary)
+	}
+	w.Expect(b.used[SmallRequests]).To(BeNumerically("<", 13*mib))
+}
+
+func TestLeasesAreRenewedWhenTheMemoryIsFull(t *testing.T) {
+	b, w := New(Options{LimitBytes: 256 * mib}), NewWithT(t)
+	c := b.NewClient(nil)
+	b.o.Gauge.Add(256 * mib)
+	w.Expect(beginAll(c, Watch)).To(BeEmpty())
+	for range 200 {
+		streams := beginAll(c, Stream)
+		w.Expect(len(streams)).To(Equal(4))
+		for _, h := range streams {
+			h.End()
+		}
+	}
+	for range 5000 {
+		beginAll(b.NewClient(nil), Stream)
+	}
+	w.Expect(b.total).To(BeNumerically("<", 6*mib))
+}
+
+func TestSoftTargetQueuesResponsesButRefusesNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := memlimit.Limit{Bytes: 8192 * mib, SoftBytes: 256 * mib}
+		c, w := New(Options{LimitBytes: limit.Bytes, Gauge: memlimit.NewGauge(limit)}).NewClient(nil), NewWithT(t)
+		first, second := unread(t, c, 50*mib), unread(t, c, 50*mib)
+		_, waiting := reserving(t, c, 500*mib)
+		w.Expect(waiting).NotTo(Receive())
+		first.Release()
+		second.Release()
+		w.Expect(<-waiting).To(Succeed())
+	})
 }

@@ -2,8 +2,8 @@
 //
 // The limit is reached when the file descriptors or the memory are used up. A new connection then replaces an idle one of a host that
 // has more than its own, or of its own host. So a client that leaks connections loses the leaked ones, and keeps those in use. If none is
-// idle, it replaces a busy one of a host that has far more than its share. Otherwise it gets one of a few spare places until newer
-// connections push it out, which is long enough for a health check.
+// idle, it gets one of a few spare places until newer connections push it out, which is long enough for a health check. It then replaces
+// a busy connection of a host that has far more than its share, or is closed.
 package connlimit
 
 import (
@@ -33,6 +33,8 @@ type Options struct {
 	// Memory counts all connections, and admits those beyond the first Min.
 	Memory *memlimit.Gauge
 	Min    int
+	// HeaderBytes is the memory that the headers of one request may take. 0 reserves none.
+	HeaderBytes int64
 	// Busy returns the RemoteAddr results of the connections that have open requests or streams. It is called only at the limit,
 	// and may be nil.
 	Busy   func() []net.Addr
@@ -41,7 +43,8 @@ type Options struct {
 
 // Stats is the state of a Limiter.
 type Stats struct {
-	Endpoint  string
+	Endpoint string
+	// Max estimates how many connections fit into the file descriptors and the memory, including the open ones.
 	Open, Max int
 	// Refused counts the connections that got no place or lost a spare one, ClosedIdle and ClosedBusy those that a new one replaced.
 	Refused, ClosedIdle, ClosedBusy uint64
@@ -69,14 +72,16 @@ type host struct {
 
 // New returns a Limiter without connections.
 func New(o Options) *Limiter {
-	return &Limiter{o: o, began: time.Now(), stats: Stats{Endpoint: o.Endpoint, Max: o.Max}, hosts: map[string]*host{}}
+	return &Limiter{o: o, began: time.Now(), stats: Stats{Endpoint: o.Endpoint}, hosts: map[string]*host{}}
 }
 
 // Stats returns the current state.
 func (l *Limiter) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.stats
+	stats, more := l.stats, int(l.o.Memory.FreeBytes(memlimit.Full)/memlimit.MaxConnectionBytes)
+	stats.Max = min(max(l.regular()+more, l.o.Min), l.o.Max)
+	return stats
 }
 
 func (l *Limiter) now() time.Duration { return time.Since(l.began) }
@@ -118,8 +123,8 @@ func (l *Limiter) admit(raw net.Conn) *conn {
 	}
 	largest := l.largestHosts()
 	warn := l.warning(largest[0], remedy)
-	dropped := l.replace(c, largest, l.hosts[name])
 	l.add(c, name)
+	dropped := l.replace(c, largest)
 	if dropped != nil {
 		l.remove(dropped)
 	}
@@ -142,7 +147,7 @@ func (l *Limiter) lack() (remedy string) {
 	switch open := l.regular(); {
 	case open >= l.o.Max:
 		return "raise the limit of open files (ulimit -n, LimitNOFILE)"
-	case open >= max(l.o.Min, 1) && !l.o.Memory.Allows(memlimit.SocketBytes, memlimit.Full):
+	case open >= max(l.o.Min, 1) && !l.o.Memory.Allows(memlimit.MaxConnectionBytes, memlimit.Full):
 		return "raise the memory limit or --memory-budget-bytes"
 	}
 	return ""
@@ -180,6 +185,7 @@ func (l *Limiter) remove(c *conn) {
 		delete(l.hosts, c.host.name)
 	}
 	c.place = nil
+	c.unreserve()
 	l.stats.Open--
 	l.o.Memory.AddSockets(-1)
 	l.spare = slices.DeleteFunc(l.spare, func(s *conn) bool { return s == c })
@@ -206,6 +212,9 @@ type conn struct {
 	remote  net.Addr
 	usedAt  atomic.Int64 // of the last read or write, as a result of Limiter.now, plus the credit that writes have earned
 
+	unansweredBytes atomic.Int64 // see headers.go
+	reserved        atomic.Bool
+
 	// Limiter.mu guards these.
 	host  *host
 	place *list.Element // in host.conns; nil once it does not count
@@ -221,12 +230,16 @@ func (c *conn) touch(credit time.Duration) {
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.touch(0)
+	if err := c.received(int64(n)); err != nil {
+		return 0, err
+	}
 	return n, err
 }
 
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (int, error) {
 	c.touch(writeCredit)
+	c.unreserve()
 	return c.Conn.Write(p)
 }
 

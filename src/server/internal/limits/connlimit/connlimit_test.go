@@ -21,6 +21,7 @@ type socket struct {
 }
 
 func (s *socket) RemoteAddr() net.Addr        { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, s.host)} }
+func (s *socket) Read(p []byte) (int, error)  { return len(p), nil }
 func (s *socket) Write(p []byte) (int, error) { return len(p), nil }
 
 func (s *socket) Close() error {
@@ -101,12 +102,13 @@ func TestFullMemoryLeavesSparePlaces(t *testing.T) {
 			w.Expect(p.open(1, i < 10)).NotTo(BeNil())
 		}
 		w.Expect(closed(first)).To(BeFalse())
-		w.Expect(p.Stats()).To(Equal(Stats{Open: 5, Max: 100, Refused: 7, ClosedIdle: 9}))
+		w.Expect(p.Stats()).To(Equal(Stats{Open: 5, Max: 3, Refused: 7, ClosedIdle: 9}))
 		w.Expect(p.logs.All()[0].ContextMap()["remedy"]).To(ContainSubstring("memory"))
 
 		p.o.Memory.Add(-1 << 30)
 		p.open(1, true)
 		w.Expect(p.regular()).To(Equal(6))
+		w.Expect(p.Stats().Max).To(Equal(100))
 	})
 }
 
@@ -131,5 +133,43 @@ func TestWorkingConnectionSurvivesAPause(t *testing.T) {
 				t.Fatalf("closed after %d s: %v", second, closed(working))
 			}
 		}
+	})
+}
+
+func TestOnlyLastingConnectionsReplaceBusyOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, p := NewWithT(t), newPort(10)
+		p.o.Spare = 2
+		for range 20 {
+			p.open(1, true)
+			w.Expect(p.open(2, false).Close()).To(Succeed())
+		}
+		w.Expect(p.Stats().ClosedBusy).To(BeZero())
+		lasting := p.open(2, true)
+		for range 20 {
+			p.open(1, true)
+		}
+		w.Expect(closed(lasting)).To(BeFalse())
+		w.Expect(p.Stats()).To(And(HaveField("Open", 12), HaveField("ClosedBusy", uint64(1))))
+	})
+}
+
+func TestUnfinishedHeadersAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, p := NewWithT(t), newPort(10)
+		p.o.HeaderBytes = 300 << 20
+		read := func(c *conn, bytes int) error {
+			_, err := c.Read(make([]byte, bytes))
+			return err
+		}
+		first, second, third, busy := p.open(1, false), p.open(1, false), p.open(1, false), p.open(1, true)
+		w.Expect(read(first, 60_000)).To(Succeed())
+		w.Expect(read(busy, 60_000)).To(Succeed())
+		w.Expect(read(second, shortRequestBytes)).To(Succeed())
+		w.Expect(read(second, 1)).To(MatchError(errNoMemory))
+		_, _ = first.Write(nil)
+		w.Expect(read(third, 60_000)).To(Succeed())
+		w.Expect(third.Close()).To(Succeed())
+		w.Expect(read(first, 60_000)).To(Succeed())
 	})
 }

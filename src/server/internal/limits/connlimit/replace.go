@@ -38,39 +38,43 @@ func (l *Limiter) largestHosts() []*host {
 	return largest
 }
 
-// replace finds a place for c, a new connection from own. It returns the connection to close, which may be c or nil. own is nil for a
-// host without connections.
-func (l *Limiter) replace(c *conn, largest []*host, own *host) *conn {
-	dropped := l.dispensable(largest, own)
-	if dropped == nil || slices.Contains(l.spare, dropped) {
-		l.spare = append(l.spare, c)
+// replace finds a place for c, which was just added. It returns the connection to close, which may be c or nil.
+func (l *Limiter) replace(c *conn, largest []*host) *conn {
+	l.spare = append(l.spare, c)
+	if idle := l.findIdle(largest, c.host); idle != nil {
+		l.stats.ClosedIdle++
+		return l.succeed(idle, c)
 	}
-	if dropped == nil && len(l.spare) > l.o.Spare {
-		l.stats.Refused++
-		return l.spare[0]
+	if len(l.spare) <= l.o.Spare {
+		return nil
+	}
+	oldest := l.spare[0]
+	if n := largest[0].conns.Len(); n > l.regular()/greedyParts && n > 2*oldest.host.conns.Len() {
+		l.stats.ClosedBusy++
+		return l.succeed(largest[0].leastRecentlyUsed(func(*conn) bool { return true }), oldest)
+	}
+	l.stats.Refused++
+	return oldest
+}
+
+// succeed moves c from its spare place to the place of dropped, unless that is a spare one too. It returns dropped.
+func (l *Limiter) succeed(dropped, c *conn) *conn {
+	if !slices.Contains(l.spare, dropped) {
+		l.spare = slices.DeleteFunc(l.spare, func(s *conn) bool { return s == c })
 	}
 	return dropped
 }
 
-// dispensable returns the connection that must give way to a new one from own, or nil.
-func (l *Limiter) dispensable(largest []*host, own *host) *conn {
+// findIdle returns an idle connection of a host that has at least as many as own, or nil.
+func (l *Limiter) findIdle(largest []*host, own *host) *conn {
 	l.updateBusy()
-	has := 0
-	if own != nil {
-		has = own.conns.Len()
-	}
 	for _, h := range append(largest, own) {
-		if h == nil || h != own && h.conns.Len() <= has {
+		if h.conns.Len() < own.conns.Len() {
 			continue
 		}
 		if c := h.leastRecentlyUsed(l.idle); c != nil {
-			l.stats.ClosedIdle++
 			return c
 		}
-	}
-	if n := largest[0].conns.Len(); n > l.stats.Open/greedyParts && n > 2*(has+1) {
-		l.stats.ClosedBusy++
-		return largest[0].leastRecentlyUsed(func(*conn) bool { return true })
 	}
 	return nil
 }

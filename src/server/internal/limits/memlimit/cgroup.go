@@ -11,9 +11,9 @@ import (
 // unlimitedBytes is where a cgroup v1 limit means "none". The kernel reports the largest multiple of the page size.
 const unlimitedBytes = 1 << 62
 
-// cgroupBytes returns the smallest memory limit of the process's cgroup and its ancestors, or 0 if there is none. With soft, memory.high
-// counts too. The formats are described in cgroups(7) and proc_pid_mountinfo(5).
-func cgroupBytes(root fs.FS, soft bool) (smallest int64) {
+// cgroupBytes returns the smallest memory limit of the process's cgroup and its ancestors, or 0 if there is none. The formats are
+// described in cgroups(7) and proc_pid_mountinfo(5).
+func cgroupBytes(root fs.FS) (smallest int64) {
 	for line := range strings.Lines(readText(root, "/proc/self/cgroup")) {
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3)
 		if len(fields) < 3 {
@@ -25,7 +25,7 @@ func cgroupBytes(root fs.FS, soft bool) (smallest int64) {
 		}
 		for _, m := range cgroupMounts(root, v2) {
 			for _, dir := range m.directories(fields[2]) {
-				for _, text := range limitsIn(root, dir, v2, soft) {
+				for _, text := range limitsIn(root, dir, v2) {
 					bytes, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // fails for "max" and for a missing file
 					if err == nil && bytes > 0 && bytes < unlimitedBytes && (smallest == 0 || bytes < smallest) {
 						smallest = bytes
@@ -38,12 +38,10 @@ func cgroupBytes(root fs.FS, soft bool) (smallest int64) {
 }
 
 // limitsIn returns the unparsed limits of one cgroup.
-func limitsIn(root fs.FS, dir string, v2, soft bool) []string {
-	switch {
-	case v2 && soft:
+func limitsIn(root fs.FS, dir string, v2 bool) []string {
+	if v2 {
+		// Above memory.high the kernel throttles the process, which a member survives no better than being killed.
 		return []string{readText(root, dir+"/memory.max"), readText(root, dir+"/memory.high")}
-	case v2:
-		return []string{readText(root, dir+"/memory.max")}
 	}
 	// The hierarchical limit includes ancestors that a container cannot see.
 	_, inherited, _ := strings.Cut(readText(root, dir+"/memory.stat"), "hierarchical_memory_limit ")

@@ -25,11 +25,14 @@ const (
 )
 
 const (
-	// SocketBytes estimates an accepted connection that has sent nothing. The kernel has kernelBytes of that, which a cgroup counts.
-	SocketBytes = 12 << 10
+	// socketBytes estimates an accepted connection that has sent nothing. The kernel has kernelBytes of that, which a cgroup counts.
+	socketBytes = 12 << 10
 	kernelBytes = 4 << 10
+	// ConnectionBytes estimates an established connection, with its buffers and goroutines. With TLS it may take MaxConnectionBytes.
+	ConnectionBytes    = 32 << 10
+	MaxConnectionBytes = 64 << 10
 
-	// A gauge looks for a new measurement whenever sampleBytes more are admitted.
+	// A gauge looks for a new measurement whenever sampleBytes are admitted or released.
 	sampleBytes = 256 << 10
 	// A measurement is stale after staleLevel more was admitted, or after staleAge.
 	staleLevel Level = 2
@@ -40,6 +43,7 @@ const (
 //
 // Only a collection tells used memory from garbage. So the memory in use is what the last collection found, plus the estimates of
 // what was admitted since. In a program that embeds a member, the heap is not the member's, and only the estimates count.
+// They count twice there, because without a soft limit the collector lets the heap double.
 type Gauge struct {
 	read    func() (collections uint64, usedBytes int64) // nil if nothing is measured
 	collect func()
@@ -50,7 +54,8 @@ type Gauge struct {
 	mu                      sync.Mutex
 	limit                   Limit
 	otherBytes, clientBytes int64
-	sockets                 int64
+	sockets, established    int64
+	reservedBytes           int64
 	collections             uint64
 	sampled, measured       mark
 	collecting              bool
@@ -103,12 +108,35 @@ func (g *Gauge) Add(bytes int64) {
 	g.clientBytes += bytes
 }
 
+// AddReserved is like Add for memory that may be needed later, so that no measurement replaces it.
+func (g *Gauge) AddReserved(bytes int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.reservedBytes += bytes
+}
+
 // AddSockets counts accepted connections, or closed ones if n is negative.
 func (g *Gauge) AddSockets(n int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.sockets += n
-	g.clientBytes += n * SocketBytes
+	g.clientBytes += n * socketBytes
+}
+
+// AddEstablished counts sockets that a server has taken over, or given up if n is negative. For all others, the gauge reserves the
+// memory that they may still need.
+func (g *Gauge) AddEstablished(n int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.established += n
+	g.clientBytes += n * (ConnectionBytes - socketBytes)
+}
+
+// UncertainBytes returns how much all sockets may take beyond the ConnectionBytes of the established ones.
+func (g *Gauge) UncertainBytes() int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return max(g.sockets*MaxConnectionBytes-g.established*ConnectionBytes, 0)
 }
 
 // Allows reports whether the memory in use stays within a level with bytes more.
@@ -118,18 +146,34 @@ func (g *Gauge) Allows(bytes int64, l Level) bool {
 	if g.read != nil {
 		g.refresh()
 	}
-	return g.clientBytes+bytes <= max(g.bytesAt(l)-g.otherBytes, g.bytesAt(l)/floorDivisor)
+	return bytes <= g.freeBytes(l)
+}
+
+// FreeBytes returns the memory that is left below a level. Unlike Allows, it never starts a collection.
+func (g *Gauge) FreeBytes(l Level) int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return max(g.freeBytes(l), 0)
 }
 
 // The remaining methods require mu.
 
 func (g *Gauge) bytesAt(l Level) int64 { return g.limit.Bytes / 100 * int64(l) }
 
+func (g *Gauge) freeBytes(l Level) int64 {
+	most := g.bytesAt(l)
+	if g.read == nil {
+		most /= 2
+	}
+	reserved := g.reservedBytes + max(g.sockets-g.established, 0)*(MaxConnectionBytes-socketBytes)
+	return max(most-g.otherBytes, g.bytesAt(l)/floorDivisor) - g.clientBytes - reserved
+}
+
 // sample adopts the result of a new collection.
 func (g *Gauge) sample() {
 	g.sampled = mark{time.Now(), g.clientBytes}
 	// What clients keep displaces large responses, so the collector gets part of the headroom for their bursts.
-	g.limit.setSoftLimit(min(g.clientBytes, g.limit.TargetBytes())/20 - g.sockets*kernelBytes)
+	g.limit.setSoftLimit(min(g.clientBytes, g.limit.Bytes)/20 - g.sockets*kernelBytes)
 	if collections, used := g.read(); collections != g.collections {
 		g.collections, g.measured, g.otherBytes = collections, g.sampled, used+g.sockets*kernelBytes-g.clientBytes
 	}
@@ -137,7 +181,7 @@ func (g *Gauge) sample() {
 
 // refresh keeps the measurement as current as a decision needs it.
 func (g *Gauge) refresh() {
-	if g.clientBytes-g.sampled.bytes >= sampleBytes {
+	if moved := g.clientBytes - g.sampled.bytes; max(moved, -moved) >= sampleBytes {
 		g.sample()
 	}
 	stale := g.clientBytes-g.measured.bytes >= g.bytesAt(staleLevel) || time.Since(g.measured.at) >= staleAge

@@ -60,3 +60,21 @@ func TestOtherMemoryLimitsClientsOnlyWhileItIsUsed(t *testing.T) {
 		}
 	})
 }
+
+func TestEmbeddedMemberLeavesRoomForGarbage(t *testing.T) {
+	g := &Gauge{limit: Limit{Bytes: 100 * mib}}
+	if g.Update(10 * mib); g.FreeBytes(Full) != 30*mib {
+		t.Errorf("%d bytes are free, want 30 MiB", g.FreeBytes(Full))
+	}
+}
+
+func TestPendingHandshakesKeepRoomToGrow(t *testing.T) {
+	p := newProcess(10 * mib)
+	p.AddSockets(1024)
+	if p.Update(0); p.FreeBytes(Full) != 14*mib {
+		t.Errorf("%d bytes are free during the handshakes, want 14 MiB", p.FreeBytes(Full))
+	}
+	if p.AddEstablished(1024); p.FreeBytes(Full) != 46*mib {
+		t.Errorf("%d bytes are free after them, want 46 MiB", p.FreeBytes(Full))
+	}
+}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"runtime/debug"
 	"sync/atomic"
@@ -41,22 +40,21 @@ type Limit struct {
 	Source Source
 	// CgroupBytes is the limit that the kernel enforces, or 0 if there is none.
 	CgroupBytes int64
-	// SoftBytes is the smaller of GOMEMLIMIT and memory.high if that is below Bytes, or else 0. Exceeding it kills nothing, so it
-	// must cause no refusal.
+	// SoftBytes is GOMEMLIMIT if that is below Bytes, or else 0. Exceeding it kills nothing, so it must cause no refusal.
 	SoftBytes int64
 }
 
-// TargetBytes returns the size for which the collector and the member's own buffers are tuned.
+// TargetBytes returns the size for which the member's own buffers are tuned.
 func (l Limit) TargetBytes() int64 { return cmp.Or(l.SoftBytes, l.Bytes) }
 
 // Detect returns the smaller of the cgroup's limit and the machine's memory. overrideBytes, unless 0, replaces them.
 func Detect(overrideBytes int64) Limit {
-	return detect(overrideBytes, os.DirFS("/"), goMemLimitBytes(), machineBytes())
+	return detect(overrideBytes, os.DirFS("/"), goMemLimitBytes, machineBytes())
 }
 
 // detect is Detect for a given root file system. A size of 0 is unknown.
 func detect(overrideBytes int64, root fs.FS, goBytes, machineBytes int64) Limit {
-	l := Limit{Bytes: AmpleBytes, Source: Unknown, CgroupBytes: cgroupBytes(root, false)}
+	l := Limit{Bytes: AmpleBytes, Source: Unknown, CgroupBytes: cgroupBytes(root)}
 	if overrideBytes > 0 {
 		l.Bytes, l.Source = overrideBytes, Flag
 		return l
@@ -68,10 +66,8 @@ func detect(overrideBytes int64, root fs.FS, goBytes, machineBytes int64) Limit 
 		}
 	}
 	l.Bytes = max(l.Bytes, MinBytes)
-	for _, soft := range []int64{goBytes, cgroupBytes(root, true)} {
-		if soft > 0 && max(soft, MinBytes) < l.TargetBytes() {
-			l.SoftBytes = max(soft, MinBytes)
-		}
+	if soft := max(goBytes, MinBytes); goBytes > 0 && soft < l.Bytes {
+		l.SoftBytes = soft
 	}
 	return l
 }
@@ -99,7 +95,7 @@ func (l Limit) follow(stop <-chan struct{}, detect func() Limit, changed func(Li
 		}
 		// A file that cannot be opened for a moment looks like no limit, so two readings must agree.
 		now := detect()
-		if now == previous && (now.Bytes != l.Bytes || now.SoftBytes != l.SoftBytes) {
+		if now == previous && now.Bytes != l.Bytes {
 			l = now
 			changed(l)
 		}
@@ -107,18 +103,13 @@ func (l Limit) follow(stop <-chan struct{}, detect func() Limit, changed func(Li
 	}
 }
 
-// goMemLimitBytes returns GOMEMLIMIT as the runtime has parsed it. It ignores a limit that SetSoftLimit derived from the budget.
-func goMemLimitBytes() int64 {
-	if bytes := debug.SetMemoryLimit(-1); os.Getenv("GOMEMLIMIT") != "" && bytes < math.MaxInt64 {
-		return bytes
-	}
-	return 0
-}
+// goMemLimitBytes is GOMEMLIMIT as the runtime has parsed it, or math.MaxInt64. It is read before SetSoftLimit replaces it.
+var goMemLimitBytes = debug.SetMemoryLimit(-1)
 
 // ownsProcess is set once SetSoftLimit has shown that the process is a member and nothing else.
 var ownsProcess atomic.Bool
 
-// SetSoftLimit makes the garbage collector keep the process within the budget, unless GOMEMLIMIT is set. The setting belongs to the
+// SetSoftLimit makes the garbage collector keep the process within the budget, or a lower GOMEMLIMIT. The setting belongs to the
 // whole process, so only programs call it, not libraries.
 func (l Limit) SetSoftLimit() {
 	ownsProcess.Store(true)
@@ -126,8 +117,8 @@ func (l Limit) SetSoftLimit() {
 }
 
 func (l Limit) setSoftLimit(extraBytes int64) {
-	if os.Getenv("GOMEMLIMIT") == "" && l.Source != Unknown {
-		debug.SetMemoryLimit(max(l.TargetBytes()/100*softLimitPercent+extraBytes, l.TargetBytes()/2))
+	if l.Source != Unknown {
+		debug.SetMemoryLimit(min(max(l.Bytes/100*softLimitPercent+extraBytes, l.Bytes/2), goMemLimitBytes))
 	}
 }
 

@@ -56,7 +56,7 @@ func TestCgroupLimit(t *testing.T) {
 		{"hybrid", tree("4:memory:/a\n0::/\n", v1Mount+v2Mount, "cg/memory/a/memory.limit_in_bytes", "500\n"), 500},
 		{"malformed", tree("x\n0::/\n", "1 - cgroup2\n"+v2Mount, "cg/memory.max", "-5\n", "cg/memory.high", ""), 0},
 	} {
-		if got := cgroupBytes(c.root, true); got != c.want {
+		if got := cgroupBytes(c.root); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -71,7 +71,7 @@ func TestSmallestLimitWins(t *testing.T) {
 		{detect(900*mib, limited, 400*mib, 300*mib), Limit{900 * mib, Flag, 500 * mib, 0}},
 		{detect(0, tree("", "", "proc/meminfo", "MemTotal:     524288 kB\nMemFree: 1 kB\n"), 0, 900*mib), Limit{512 * mib, Machine, 0, 0}},
 		{detect(0, limited, 1, 0), Limit{500 * mib, Cgroup, 500 * mib, MinBytes}},
-		{detect(0, tree("0::/\n", v2Mount, "cg/memory.high", "524288000"), 0, 700*mib), Limit{700 * mib, Machine, 0, 500 * mib}},
+		{detect(0, tree("0::/\n", v2Mount, "cg/memory.high", "524288000"), 0, 700*mib), Limit{500 * mib, Cgroup, 500 * mib, 0}},
 		{detect(0, fstest.MapFS{}, 0, 2*AmpleBytes), Limit{2 * AmpleBytes, Machine, 0, 0}},
 		{detect(0, fstest.MapFS{}, 0, 0), Limit{AmpleBytes, Unknown, 0, 0}},
 	} {
@@ -93,18 +93,13 @@ func TestWarnsAboveTheCgroupLimit(t *testing.T) {
 
 func TestSoftLimit(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
-	limit := Limit{Bytes: 1000 * mib, Source: Flag}
-	t.Setenv("GOMEMLIMIT", "off")
-	if limit.SetSoftLimit(); debug.SetMemoryLimit(-1) != math.MaxInt64 || goMemLimitBytes() != 0 {
-		t.Error("GOMEMLIMIT=off was not respected")
-	}
-	t.Setenv("GOMEMLIMIT", "")
-	if limit.SetSoftLimit(); debug.SetMemoryLimit(-1) != 850*mib || goMemLimitBytes() != 0 {
-		t.Errorf("the soft limit is %d, and %d is detected", debug.SetMemoryLimit(-1), goMemLimitBytes())
-	}
-	t.Setenv("GOMEMLIMIT", "850MiB")
-	if got := goMemLimitBytes(); got != 850*mib {
-		t.Errorf("GOMEMLIMIT is detected as %d", got)
+	defer func(bytes int64) { goMemLimitBytes = bytes }(goMemLimitBytes)
+	for given, want := range map[int64]int64{math.MaxInt64: 850 * mib, 1000 * mib: 850 * mib, 900 * mib: 850 * mib, 300 * mib: 300 * mib} {
+		goMemLimitBytes = given
+		Limit{Bytes: 1000 * mib, Source: Flag}.SetSoftLimit()
+		if got := debug.SetMemoryLimit(-1); got != want {
+			t.Errorf("GOMEMLIMIT=%d: the soft limit is %d, want %d", given, got, want)
+		}
 	}
 }
 
