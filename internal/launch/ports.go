@@ -16,14 +16,15 @@ func Address(ctx context.Context) (address string, err error) {
 	const attempts = 100
 	for range attempts {
 		address = fmt.Sprint("127.0.0.1:", firstPort+rand.IntN(lastPort-firstPort))
-		if err = reserve(ctx, address); err == nil {
+		if err = Reserve(ctx, address); err == nil {
 			return address, nil
 		}
 	}
 	return "", fmt.Errorf("no free port in %d attempts: %w", attempts, err)
 }
 
-func reserve(ctx context.Context, address string) error {
+// Reserve is Address for a given address. It fails if that is in use or reserved.
+func Reserve(ctx context.Context, address string) error {
 	held, err := net.ListenPacket("udp", address)
 	if err != nil {
 		return err
