@@ -43,6 +43,8 @@ type Record struct {
 	Verdicts []Verdict
 	// Proxies are the gRPC proxies that the workload used. Operations, watches and processes refer to them by name, like members.
 	Proxies []Member `json:",omitempty"`
+	// Command is set by `quoin-lab exec`.
+	Command *Command `json:",omitempty"`
 }
 
 // Member is a member that took part in the run, whether initial or added later.
@@ -125,6 +127,8 @@ type Fault struct {
 	Injected, Healed time.Duration
 	// Proof is the evidence that the fault took effect. A fault without it makes the run inconclusive.
 	Proof string
+	// Demand is what the fault requires of an application, and Reached how it reached a client, if it did. Only `quoin-lab exec` sets them.
+	Demand, Reached string `json:",omitempty"`
 	// HalfRecords is the number of WALs that a power failure left with a torn last record.
 	HalfRecords int `json:",omitempty"`
 	// Loss is set by the lab's faults that replace data directories. The simulator leaves it nil.

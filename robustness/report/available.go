@@ -139,7 +139,7 @@ func (a *availability) faults(list []history.Fault) []Fault {
 	for _, f := range list {
 		fault := Fault{
 			Kind: clean(f.Kind), Members: []string{}, Detail: clean(f.Detail), InjectedMS: ms(f.Injected), HealedMS: ms(f.Healed), Proof: clean(f.Proof),
-			LongestMS: ms(a.longest(f.Injected, a.until(f, list))), RecoveredMS: -1,
+			LongestMS: ms(a.longest(f.Injected, a.until(f, list))), RecoveredMS: -1, Demand: clean(f.Demand), Reached: clean(f.Reached),
 		}
 		for _, m := range f.Members {
 			fault.Members = append(fault.Members, clean(m))

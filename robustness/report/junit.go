@@ -94,6 +94,9 @@ func newSuite(s Summary) testSuite {
 		whole.Skipped = &problem{Message: s.Sentence}
 		suite.Cases = append(suite.Cases, whole)
 	}
+	if s.Command != nil && len(suite.Cases) > 0 {
+		suite.Cases[0].Out = s.Command.text() + "repeat: " + s.Replay
+	}
 	for _, c := range suite.Cases {
 		suite.Tests++
 		switch {

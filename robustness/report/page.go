@@ -56,6 +56,9 @@ type page struct {
 
 // newPage renders the page, halving the limits until it fits in MaxPageBytes.
 func newPage(dir string, r *history.Record, s *Summary) ([]byte, error) {
+	if s.Command != nil {
+		return newCommandPage(r, s)
+	}
 	p := page{Summary: s, Style: style, Script: script, Policy: policy(string(script)), Timeline: newTimeline(r, s)}
 	for l := (limits{findings: 100, rows: 2000, rowsPerFinding: 50, logLines: 1500}); ; l = l.half() {
 		p.Shown, p.Logs = findingViews(r, s, l), readLogs(dir, r, l.logLines)

@@ -79,10 +79,11 @@ func WriteIndex(dir string, runs []Summary) error {
 func writeAll(dir string, files map[string][]byte) error {
 	for name, data := range files {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path+".new", data, 0o644); err != nil {
+		draft := fmt.Sprint(path, ".new", os.Getpid()) // Parallel runs may share the index.
+		if err := os.WriteFile(draft, data, 0o644); err != nil {
 			return err
 		}
-		if err := os.Rename(path+".new", path); err != nil {
+		if err := os.Rename(draft, path); err != nil {
 			return err
 		}
 	}

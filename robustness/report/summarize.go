@@ -35,8 +35,9 @@ func Summarize(dir string, r *history.Record) Summary {
 		Requests:   requestsByKind(r.Operations),
 		Watches:    watches(r.Watches),
 		Checks:     []Check{}, Findings: []Finding{},
-		Errors: failures(r.Operations),
-		Dir:    dir,
+		Errors:  failures(r.Operations),
+		Command: newCommand(r.Command),
+		Dir:     dir,
 	}
 	for _, v := range r.Verdicts {
 		s.addCheck(v)
@@ -53,14 +54,14 @@ func ReplayCommand(dir string, r *history.Record) string {
 	if r.Scenario == Setup {
 		return ""
 	}
+	if c := r.Command; c != nil {
+		return shellLine(slices.Concat([]string{"quoin-lab", "exec"}, c.Flags, []string{"--"}, c.Args))
+	}
 	command := "go run ./robustness/cmd/quoin-lab"
 	if slices.Contains(r.ReplayFlags, "--server") {
 		command = "quoin-lab"
 	}
-	for _, arg := range append([]string{"replay", dir}, r.ReplayFlags...) {
-		command += " " + quoted(arg)
-	}
-	return command
+	return command + " " + shellLine(append([]string{"replay", dir}, r.ReplayFlags...))
 }
 
 func (s *Summary) addCheck(v history.Verdict) {
@@ -95,6 +96,8 @@ func (s *Summary) verdict(r *history.Record) (verdict, sentence string) {
 		skipped = fmt.Sprintf("; %d skipped", n)
 	}
 	switch {
+	case r.Command != nil && r.Inconclusive == "" && len(s.Checks) > 0:
+		return s.Checks[0].Verdict, s.Checks[0].Judged
 	case r.Failed():
 		return Failed, s.firstFinding()
 	case r.Inconclusive != "":

@@ -60,6 +60,8 @@ type Summary struct {
 	FindingsInAll int       `json:"findings_total"`
 	// Errors are the 100 most frequent errors.
 	Errors []Error `json:"errors"`
+	// Command is set by `quoin-lab exec`, which records no operations.
+	Command *Command `json:"command,omitempty"`
 
 	// Dir is the run directory, which contains report.json. It is not stored in that file.
 	Dir string `json:"-"`
@@ -139,6 +141,9 @@ type Fault struct {
 	HealedMS float64 `json:"healed_ms"`
 	// Proof is the evidence that the fault took effect. If it is empty, the run is inconclusive.
 	Proof string `json:"evidence"`
+	// Demand is what the fault requires of an application, and Reached how it reached a client, if it did. Only `quoin-lab exec` sets them.
+	Demand  string `json:"demand,omitempty"`
+	Reached string `json:"reached,omitempty"`
 	// LongestMS is the longest period without an acknowledged write. It covers the time from this fault's injection until the next fault
 	// after its healing, or until the workload stopped.
 	LongestMS float64 `json:"longest_unavailable_ms"`
