@@ -68,7 +68,7 @@ func listJSON(w io.Writer) error {
 
 func faultsCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "faults", Short: "List the fault types", Args: cobra.NoArgs,
+		Use: "faults", Short: `List the fault types of scenarios; "exec --help" lists those for applications`, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			table := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			for _, k := range fault.Kinds() {

@@ -1,4 +1,4 @@
-// Command quoin-lab runs etcd-compatible clusters under load, injects faults, and checks their guarantees.
+// Command quoin-lab runs etcd-compatible clusters under load, injects faults, and checks their guarantees or an application that uses them.
 package main
 
 import (
@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/quoin/robustness/internal/binaries"
+	"quoin.dev/quoin/robustness/internal/supervisor"
 )
 
 // Exit codes.
@@ -35,7 +36,14 @@ var (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	if len(os.Args) > 1 && os.Args[1] == supervisor.Argument {
+		os.Exit(exitCode(supervisor.Main(os.Args[2:])))
+	}
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	defer stop()
 	os.Exit(exitCode(command().ExecuteContext(ctx)))
 }
@@ -63,23 +71,26 @@ func inconclusive(c *cobra.Command, err error) error {
 func command() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "quoin-lab",
-		Short: "Fault-injection tests for etcd-compatible servers",
-		Long: `Runs a cluster under load, injects faults, and checks the history of client requests and responses
-for linearizability, durability, and correct watches and leases. It tests any server that accepts
-etcd's flags. It needs Linux and root.
+		Short: "Fault-injection tests for etcd-compatible servers and their clients",
+		Long: `"exec" tests your application: it runs a command against a cluster, and injects the faults that
+clients must handle. It needs no root.
 
-Each run leaves a directory with its fault plan, the history, the server logs, and HTML, JSON and
-JUnit reports.
+"run" tests any server that accepts etcd's flags. It runs a cluster under load, injects faults, and
+checks the history of client requests and responses for linearizability, durability, and correct
+watches and leases. It needs Linux and root. Each run leaves a directory with its fault plan, the
+history, the server logs, and HTML, JSON and JUnit reports.
 
 ` + exitCodesHelp,
-		Example: `  quoin-lab list                                        list the scenarios
+		Example: `  quoin-lab exec -- go test ./...                       test an application
+  quoin-lab list                                        list the scenarios
   quoin-lab run kill-leader --server ./etcd             run one scenario
   quoin-lab run --profile ci --server ./quoin --out lab run the CI profile
   quoin-lab replay DIR --server ./quoin                 repeat the faults and requests of a run
   quoin-lab run locks --server ./quoin --shrink         on failure, minimize the faults`,
 		SilenceErrors: true, SilenceUsage: true,
 	}
-	root.AddCommand(listCommand(), runCommand(), simCommand(), damageCommand(), replayCommand(), reportCommand(), faultsCommand(), cleanCommand(), versionCommand())
+	root.AddCommand(controlCommands()...)
+	root.AddCommand(execCommand(), listCommand(), runCommand(), simCommand(), damageCommand(), replayCommand(), reportCommand(), faultsCommand(), cleanCommand(), versionCommand())
 	return root
 }
 

@@ -22,7 +22,7 @@ func reportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if recheck && len(record.Verdicts) > 0 { // a run without verdicts has no complete history
+			if recheck && record.Command == nil && len(record.Verdicts) > 0 { // a run without verdicts has no complete history
 				found, err := scenario.Find(record.Scenario)
 				if err != nil {
 					return err

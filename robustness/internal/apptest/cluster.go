@@ -1,0 +1,258 @@
+package apptest
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials/insecure"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/quoin/internal/launch"
+	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/quoin/robustness/history"
+	"quoin.dev/quoin/robustness/internal/binaries"
+	"quoin.dev/quoin/robustness/internal/relay"
+	"quoin.dev/quoin/robustness/internal/supervisor"
+)
+
+const (
+	clusterSize  = 3
+	pollInterval = 50 * time.Millisecond
+	// callTimeout bounds one attempt to reach a state, and settleTimeout all attempts.
+	callTimeout, settleTimeout = 5 * time.Second, time.Minute
+)
+
+// member is a server behind two relays. Its ClientURL and PeerURL are those of the relays; the lab's own calls bypass them.
+type member struct {
+	*launch.Member
+	pb.KVClient
+	pb.LeaseClient
+	pb.MaintenanceClient
+
+	id             uint64
+	clients, peers *relay.Port
+	stopping       atomic.Bool
+	exit           sync.WaitGroup // waits until the exit of the process has been handled
+}
+
+// cluster is the members of a run and their network.
+type cluster struct {
+	members    []*member
+	net        *relay.Network
+	supervisor *supervisor.Supervisor
+	// abort ends the run as inconclusive.
+	abort func(error)
+}
+
+// reservePorts returns the client address of each member: the given ports first, then free ones. They are reserved until ctx is done.
+func reservePorts(ctx context.Context, ports []int) ([]string, error) {
+	if len(ports) > clusterSize {
+		return nil, fmt.Errorf("--port takes at most %d ports, one for each member", clusterSize)
+	}
+	var addresses []string
+	for _, port := range ports {
+		if port < 1 || port > 65535 {
+			return nil, fmt.Errorf("--port %d is not between 1 and 65535", port)
+		}
+		address := fmt.Sprint("127.0.0.1:", port)
+		err := launch.Reserve(ctx, address)
+		// A client of "localhost" would reach a server that listens only on IPv6.
+		if l, err6 := net.Listen("tcp", fmt.Sprint("[::1]:", port)); err6 == nil {
+			l.Close()
+		} else if errors.Is(err6, syscall.EADDRINUSE) {
+			err = err6
+		}
+		if errors.Is(err, syscall.EADDRINUSE) {
+			return nil, fmt.Errorf("port %d is already in use: stop the process that uses it, or choose another --port", port)
+		} else if err != nil {
+			return nil, fmt.Errorf("cannot use port %d: %w; choose another --port", port, err)
+		}
+		addresses = append(addresses, address)
+	}
+	for len(addresses) < clusterSize {
+		address, err := launch.Address(ctx)
+		if err != nil {
+			return nil, err
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses, nil
+}
+
+// create adds a stopped member for each client address. Their resources are released when ctx is done.
+func (c *cluster) create(ctx context.Context, server history.Binary, dataDir, logDir string, addresses []string) error {
+	token := rand.Text()
+	for i, address := range addresses {
+		m, err := launch.New(ctx, memberName(i), server.Path, dataDir, "http")
+		if err != nil {
+			return err
+		}
+		peerAddress, err := launch.Address(ctx)
+		if err != nil {
+			return err
+		}
+		conn, err := grpc.NewClient("passthrough:///"+m.Endpoint(), grpc.WithNoProxy(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: pollInterval, Multiplier: 1, MaxDelay: pollInterval}, MinConnectTimeout: callTimeout}))
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { conn.Close() })
+		c.members = append(c.members, &member{
+			Member: m, KVClient: pb.NewKVClient(conn), LeaseClient: pb.NewLeaseClient(conn), MaintenanceClient: pb.NewMaintenanceClient(conn),
+			clients: c.net.ClientPort(m.Name, address, m.Endpoint()),
+			peers:   c.net.PeerPort(m.Name, peerAddress, strings.TrimPrefix(m.PeerURL, "http://")),
+		})
+		m.Extra = []string{"--listen-client-urls=" + m.ClientURL, "--listen-peer-urls=" + m.PeerURL}
+		if server.Name == binaries.Quoin { // No fault loses the page cache, and a busy disk would cause outages that the timeline lacks.
+			m.Flags = []string{"--unsafe-no-fsync"}
+		}
+		m.ClientURL, m.PeerURL = "http://"+address, "http://"+peerAddress
+		m.State, m.Token, m.LogFile = "new", token, filepath.Join(logDir, m.Name+".log")
+		m.Node, m.Env = &launch.Child{Attr: supervisor.ChildAttr()}, binaries.Env() // On a Node, it inherits no variables.
+	}
+	launch.Bootstrap(c.members...)
+	return nil
+}
+
+func memberName(i int) string { return fmt.Sprint("m", i) }
+
+// recover makes all members serve clients.
+func (c *cluster) recover(ctx context.Context) error {
+	if err := c.start(ctx); err != nil {
+		return err
+	}
+	return c.admitClients()
+}
+
+func (c *cluster) admitClients() (err error) {
+	for _, m := range c.members {
+		err = errors.Join(err, m.clients.Open())
+	}
+	return err
+}
+
+// start starts the members that are down, and waits until all serve the lab's linearizable reads.
+func (c *cluster) start(ctx context.Context) error {
+	for _, m := range c.members {
+		if !m.Running() {
+			if err := c.launch(ctx, m); err != nil {
+				return err
+			}
+		}
+	}
+	for _, m := range c.members {
+		ready, cancel := context.WithTimeout(ctx, settleTimeout)
+		defer cancel()
+		if err := m.WaitReady(ready); err != nil {
+			return err
+		}
+		err := retry(ctx, "read from "+m.Name, func(ctx context.Context) error {
+			header, err := m.header(ctx)
+			m.id = header.GetMemberId()
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *cluster) launch(ctx context.Context, m *member) error {
+	m.exit.Wait()
+	m.stopping.Store(false)
+	if err := m.Launch(ctx); err != nil {
+		return err
+	}
+	ended, forget := m.Ended(), c.supervisor.Add(m.PID())
+	m.exit.Go(func() {
+		<-ended
+		forget()
+		if !m.stopping.Load() {
+			c.abort(fmt.Errorf("member %s exited unexpectedly with code %d, so the run says nothing about the command. Its log ends with:\n%s", m.Name, m.ExitCode(), m.Tail()))
+		}
+	})
+	return m.peers.Open()
+}
+
+// stop signals the member and waits for its exit. It kills the member when ctx is done.
+func (m *member) stop(ctx context.Context, s syscall.Signal) error {
+	m.stopping.Store(true)
+	m.clients.Refuse()
+	if s != syscall.SIGKILL {
+		ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+		defer cancel()
+		_ = m.End(ctx, s) // SIGKILL follows, as under a service manager.
+	}
+	m.peers.Refuse()
+	if err := m.Kill(); err != nil {
+		return err
+	}
+	m.exit.Wait()
+	return nil
+}
+
+func (c *cluster) kill() (err error) {
+	for _, m := range c.members {
+		err = errors.Join(err, m.stop(context.Background(), syscall.SIGKILL))
+	}
+	return err
+}
+
+// header returns the header of a linearizable read.
+func (m *member) header(ctx context.Context) (*pb.ResponseHeader, error) {
+	r, err := m.Range(ctx, &pb.RangeRequest{Key: []byte(labKey)})
+	return r.GetHeader(), err
+}
+
+// leader waits until one of the members is the leader.
+func leader(ctx context.Context, members []*member) (found *member, err error) {
+	err = retry(ctx, "find the leader", func(ctx context.Context) error {
+		for _, found = range members {
+			if s, err := found.Status(ctx, &pb.StatusRequest{}); err == nil && s.Leader == found.id {
+				return nil
+			}
+		}
+		return errors.New("none is elected")
+	})
+	return found, err
+}
+
+// retry calls try until it succeeds, for at most settleTimeout.
+func retry(ctx context.Context, what string, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	for {
+		attempt, cancel := context.WithTimeout(ctx, callTimeout)
+		err := try(attempt)
+		cancel()
+		if err == nil {
+			return nil
+		}
+		if sleep.For(ctx, pollInterval) != nil {
+			return fmt.Errorf("cannot %s: %w", what, err)
+		}
+	}
+}
+
+// await reports whether a condition became true within the timeout.
+func await(ctx context.Context, timeout time.Duration, condition func() bool) bool {
+	for deadline := time.Now().Add(timeout); !condition(); {
+		if time.Now().After(deadline) || sleep.For(ctx, pollInterval) != nil {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,98 @@
+package apptest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/quoin/robustness/internal/relay"
+)
+
+const (
+	// maxTTLSeconds bounds the wait for an expiry. The lab never revokes a lease instead, because a correct holder may rely on its TTL.
+	maxTTLSeconds = 120
+	// maxCandidates bounds the leases that are compared.
+	maxCandidates = 100
+)
+
+// lease is a candidate for expiry.
+type lease struct {
+	*pb.LeaseTimeToLiveResponse
+	key     []byte
+	created int64 // the revision of key
+}
+
+func (f *injection) expireLease(ctx context.Context) error {
+	var leases []lease
+	if !f.waitFor(ctx, func() bool { leases = f.heldLeases(ctx); return len(leases) > 0 }) {
+		return unmet(fmt.Sprintf("no client renews a lease with a TTL of at most %d s", maxTTLSeconds))
+	}
+	// In an election or a lock, the oldest key is the holder's. It then becomes the newest, so the other leases get their turn.
+	l := slices.MinFunc(leases, func(a, b lease) int { return cmp.Compare(a.created, b.created) })
+	detail := fmt.Sprintf("cutting off the holder of lease %x for its TTL of %d s", l.ID, l.GrantedTTL)
+	if l.key != nil {
+		detail += fmt.Sprintf(" (key %.80q)", l.key)
+	}
+	f.begin(detail, f.affected)
+	f.net.Set(relay.Rules{Lease: l.ID})
+	if err := sleep.For(ctx, time.Duration(l.TTL)*time.Second); err != nil {
+		return err
+	}
+	expired := await(ctx, time.Duration(l.GrantedTTL)*time.Second+settleTimeout, func() bool {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		r, err := f.members[0].LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: l.ID})
+		return err == nil && r.TTL < 0 && r.GrantedTTL == 0
+	})
+	if !expired {
+		return errors.New("the lease did not expire: the lab cannot stop renewals that are compressed or use a WebSocket")
+	}
+	f.prove("lease %x has expired", l.ID)
+	return nil
+}
+
+// heldLeases returns the leases that clients renew. On demand, if there are none, it returns those that have not been renewed yet.
+func (f *injection) heldLeases(ctx context.Context) []lease {
+	renewed := f.net.Renewed()
+	if len(renewed) == 0 && f.scheduled() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	m := f.members[0]
+	list, _ := m.LeaseLeases(ctx, &pb.LeaseLeasesRequest{}) // The caller tries again.
+	var held, others []int64
+	for _, l := range list.GetLeases() {
+		if _, ok := slices.BinarySearch(renewed, l.ID); ok {
+			held = append(held, l.ID)
+		} else {
+			others = append(others, l.ID)
+		}
+	}
+	if len(held) == 0 && !f.scheduled() {
+		held = others
+	}
+	var leases []lease
+	for _, id := range held[:min(len(held), maxCandidates)] {
+		r, err := m.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
+		if err != nil || r.TTL < 0 || r.GrantedTTL > maxTTLSeconds {
+			continue
+		}
+		l := lease{LeaseTimeToLiveResponse: r, created: math.MaxInt64}
+		if len(r.Keys) > 0 {
+			l.key = slices.MinFunc(r.Keys, slices.Compare)
+			if got, err := m.Range(ctx, &pb.RangeRequest{Key: l.key, KeysOnly: true}); err == nil && len(got.Kvs) > 0 {
+				l.created = got.Kvs[0].CreateRevision
+			}
+		}
+		leases = append(leases, l)
+	}
+	return leases
+}

@@ -1,0 +1,50 @@
+package apptest_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"quoin.dev/quoin/internal/build"
+)
+
+// samples maps each sample client to the fault that finds its bug.
+var samples = map[string]string{
+	"cache": "compacted-watch", "config": "isolated-member", "counter.py": "lost-response",
+	"journal": "nospace", "leader": "lost-lease", "poller": "silent-connection",
+}
+
+// TestSamples runs each sample with as many seeds as QUOIN_LAB_SEEDS says, and with a tenth of them on etcd.
+func TestSamples(t *testing.T) {
+	seeds, _ := strconv.Atoi(os.Getenv("QUOIN_LAB_SEEDS"))
+	if seeds == 0 {
+		t.Skip("set QUOIN_LAB_SEEDS to a number, such as 20")
+	}
+	t.Run("quoin", func(t *testing.T) { testSamples(t, "quoin", seeds) })
+	t.Run("etcd", func(t *testing.T) {
+		testSamples(t, must(build.Static(t.Context(), must(build.Pinned(build.EtcdServer)))), max(1, seeds/10))
+	})
+}
+
+func testSamples(t *testing.T, server string, seeds int) {
+	for seed := 1; seed <= seeds; seed++ {
+		for name, fault := range samples {
+			// A round of all faults takes about 80 s.
+			buggy, fixed := []string{"samples", name}, []string{"samples", "-fixed", "-for=100s", name}
+			if filepath.Ext(name) == ".py" {
+				script := must(filepath.Abs(filepath.Join("..", "..", "samples", name)))
+				buggy, fixed = []string{"python3", script}, []string{"python3", script, "--fixed", "--seconds=100"}
+			}
+			run := func(variant string, args []string, code int, text string) {
+				t.Run(fmt.Sprintf("%s/%s/%d", variant, name, seed), func(t *testing.T) {
+					t.Parallel()
+					newLab(t, append([]string{"--server=" + server, fmt.Sprint("--seed=", seed)}, args...)...).expect(code, text)
+				})
+			}
+			run("buggy", append([]string{"--timeout=60s", "--faults=" + fault}, buggy...), 1, "BUG: ")
+			run("fixed", fixed, 0, fault+": healed; it reached")
+		}
+	}
+}
