@@ -55,7 +55,7 @@ var parts = []part{
 	{"chart", "helm lint, the values schema and rendering of the Helm chart, up-to-date manifests", nightly, chart},
 	{"vulnerabilities", "govulncheck, where its database can be reached", all, vulnerabilities},
 	{"fuzz", "every fuzz target of the workspace, for a few seconds", nightly, fuzz},
-	{"lab", "a partition, a disk fault and a kill, on clusters in containers", all, lab},
+	{"lab", "a partition, a disk fault and a kill, on clusters in containers; quoin-lab exec", all, lab},
 	{"robustness", "the whole lab: fault injection into clusters in containers and namespaces", nightly, robustness},
 	{"simulation", "clusters on a simulated clock, network and disk, with fresh seeds", all, simulation},
 	{"race", "unit tests and end-to-end specs with the race detector", all, race},

@@ -164,11 +164,14 @@ func interop(c *counts, to level) error {
 	return goTest(c, interopDir, append(args, "-timeout=75m", "./...")...)
 }
 
-// lab runs the lab's essential scenarios in containers, with fixed seeds.
+// lab tests `quoin-lab exec`, and runs the lab's essential scenarios in containers, with fixed seeds.
 func lab(c *counts, _ level) error {
 	if runtime.GOOS != "linux" {
 		c.skip("lab", "it needs Linux")
 		return nil
+	}
+	if err := goTest(c, "", noVet, "-count=1", "-parallel=6", skipSamples, apptestPackage, "./robustness/internal/relay"); err != nil {
+		return err
 	}
 	return specs(c, suite{
 		dir: "./robustness", filter: essentialLabel, processes: 1, timeout: 20 * time.Minute,
@@ -187,5 +190,9 @@ func robustness(c *counts, to level) error {
 			return err
 		}
 	}
-	return goTest(c, "", noVet, "-p=1", "-timeout=90m", "./robustness/...")
+	return errors.Join(goTest(c, "", noVet, "-p=1", "-timeout=90m", skipSamples, "./robustness/..."),
+		goTestWith(c, []string{"QUOIN_LAB_SEEDS=20"}, "", noVet, "-count=1", "-parallel=10", "-timeout=60m", "-run=^TestSamples$", apptestPackage))
 }
+
+// The sample clients of `quoin-lab exec` mostly wait, so they run apart from the other tests, and many at a time.
+const apptestPackage, skipSamples = "./robustness/internal/apptest", "-skip=^TestSamples$"
