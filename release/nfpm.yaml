@@ -7,7 +7,7 @@ version_schema: semver
 release: "1"
 section: database
 priority: optional
-maintainer: The quoin authors <release@quoin.dev>
+maintainer: The quoin authors <maintainers@quoin.invalid>
 vendor: quoin
 license: Apache-2.0
 description: |-

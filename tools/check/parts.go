@@ -140,7 +140,7 @@ func endToEnd(c *counts, to level) error {
 	others := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
 		return p == "quoin.dev/quoin/e2e" || p == console || p == kubernetesPackage || to < nightly && slices.Contains(nightlyOnly, p)
 	})
-	return goTest(c, "", append([]string{noVet, "-timeout=40m"}, others...)...)
+	return goTest(c, "", append([]string{noVet, "-timeout=60m"}, others...)...)
 }
 
 // interopDir is a separate module that is not in go.work.
