@@ -12,14 +12,14 @@
 set -eu
 
 url='' # `tools/release build --source` fills this in.
-version='' prefix=/usr/local key='' signer='' names=''
+published=$url version='' prefix=/usr/local key='' signer='' names=''
 fail() { echo "install.sh: $*" >&2; exit 1; }
 while [ $# -gt 0 ]; do
 	case $1 in
 	--url | --version | --prefix | --key | --signed-by)
 		# An empty value, as from an unset variable, must not turn a verification off.
 		[ -n "${2:-}" ] || fail "$1 needs a value"
-		case $1 in --url) url=${2%/} ;; --version) version=$2 ;; --prefix) prefix=$2 ;; --key) key=$2 ;; --signed-by) signer=$2 ;; esac
+		case $1 in --url) url=${2%/} published='' ;; --version) version=$2 ;; --prefix) prefix=$2 ;; --key) key=$2 ;; --signed-by) signer=$2 ;; esac
 		shift 2
 		;;
 	--etcd-names) names=yes; shift ;;
@@ -31,6 +31,8 @@ done
 if [ -z "$version" ]; then
 	version=${url##*/}
 	version=${version#v}
+elif [ -n "$published" ]; then
+	url=${published%/*}/v$version
 fi
 
 case $(uname -s) in
