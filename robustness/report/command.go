@@ -58,10 +58,12 @@ func shellLine(args []string) string {
 
 // newCommandPage renders the page of a command, dropping the older half of the timeline until it fits in MaxPageBytes.
 func newCommandPage(r *history.Record, s *Summary) ([]byte, error) {
+	padded := *r
+	padded.Duration += r.Duration / 6 // for the label of the last fault, which matters most
 	p := struct {
 		page
 		Lines []Line
-	}{page{Summary: s, Style: style, Policy: policy(""), Timeline: newTimeline(r, s)}, s.Command.Timeline}
+	}{page{Summary: s, Style: style, Policy: policy(""), Timeline: newTimeline(&padded, s)}, s.Command.Timeline}
 	for ; ; p.Lines = p.Lines[(len(p.Lines)+1)/2:] {
 		var b bytes.Buffer
 		if err := templates.ExecuteTemplate(&b, "command.html", p); err != nil || b.Len() <= MaxPageBytes || len(p.Lines) == 0 {

@@ -14,7 +14,6 @@ import (
 	"sync"
 
 	"quoin.dev/quoin/robustness/history"
-	"quoin.dev/quoin/robustness/plan"
 )
 
 // The variables through which the command finds the lab.
@@ -42,7 +41,7 @@ type control struct {
 // handler runs requests under ctx, so that a caller that disconnects leaves no fault half injected.
 func (c *control) handler(ctx context.Context) http.Handler {
 	mux := http.NewServeMux()
-	for pattern, action := range map[string]func(context.Context, Kind) (reply, error){
+	for pattern, action := range map[string]func(context.Context, *injection) (reply, error){
 		"/inject/{fault}": c.inject, "/heal": c.heal, "/heal/{fault}": c.heal, "/snapshot": c.snapshot,
 	} {
 		mux.HandleFunc("POST "+pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -55,7 +54,7 @@ func (c *control) handler(ctx context.Context) http.Handler {
 	return mux
 }
 
-func (c *control) serve(ctx context.Context, r *http.Request, action func(context.Context, Kind) (reply, error)) (int, reply) {
+func (c *control) serve(ctx context.Context, r *http.Request, action func(context.Context, *injection) (reply, error)) (int, reply) {
 	if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+c.token)) != 1 {
 		return http.StatusUnauthorized, reply{Message: "send the header `Authorization: Bearer $" + tokenVariable + "`"}
 	}
@@ -63,12 +62,16 @@ func (c *control) serve(ctx context.Context, r *http.Request, action func(contex
 	if err != nil && r.PathValue("fault") != "" {
 		return http.StatusNotFound, reply{Message: err.Error()}
 	}
+	prefix := r.URL.Query().Get("key")
+	if prefix != "" && k.Name != lostLease {
+		return http.StatusBadRequest, reply{Message: "only " + lostLease + " takes a key"}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.takeOver(); ctx.Err() != nil {
 		return http.StatusServiceUnavailable, reply{Message: "the run is stopping"}
 	}
-	switch body, err := action(ctx, k); {
+	switch body, err := action(ctx, &injection{kind: k, prefix: prefix}); {
 	case isUnmet(err):
 		return http.StatusConflict, reply{Message: err.Error()}
 	case err != nil:
@@ -86,12 +89,12 @@ func (c *control) requireHealthy(ctx context.Context) error {
 	return c.injector.heal(ctx)
 }
 
-func (c *control) inject(ctx context.Context, k Kind) (reply, error) {
-	in := c.injector
+func (c *control) inject(ctx context.Context, asked *injection) (reply, error) {
+	in, k := c.injector, asked.kind
 	if err := c.requireHealthy(ctx); err != nil {
 		return reply{}, err
 	}
-	if err := in.inject(ctx, k, plan.Step{Fault: k.Name}); err != nil {
+	if err := in.inject(ctx, asked); err != nil {
 		in.skipped[k.Name] = err.Error()
 		return reply{}, fmt.Errorf("cannot inject %s: %w", k.Name, err)
 	}
@@ -103,9 +106,9 @@ func (c *control) inject(ctx context.Context, k Kind) (reply, error) {
 	return body, nil
 }
 
-// heal heals the active fault, unless k names another one.
-func (c *control) heal(ctx context.Context, k Kind) (reply, error) {
-	in := c.injector
+// heal heals the active fault, unless the request names another one.
+func (c *control) heal(ctx context.Context, asked *injection) (reply, error) {
+	in, k := c.injector, asked.kind
 	if in.active == nil {
 		return reply{Message: "no fault is active"}, nil
 	}
@@ -119,7 +122,7 @@ func (c *control) heal(ctx context.Context, k Kind) (reply, error) {
 	return reply{Message: f.Kind + " is healed", Endpoints: c.endpoints(f), Reached: new(f.Reached != "")}, nil
 }
 
-func (c *control) snapshot(ctx context.Context, _ Kind) (reply, error) {
+func (c *control) snapshot(ctx context.Context, _ *injection) (reply, error) {
 	if err := c.requireHealthy(ctx); err != nil {
 		return reply{}, err
 	}
@@ -142,12 +145,13 @@ func (c *control) endpoints(f history.Fault) (urls []string) {
 // ErrNoLab means that the process does not run under `quoin-lab exec`.
 var ErrNoLab = errors.New(urlVariable + " and " + tokenVariable + " do not name a lab: call this from a command that runs under `quoin-lab exec`")
 
-// Request calls the control API of the lab that started this process.
-func Request(ctx context.Context, path ...string) error {
+// Request calls the control API of the lab that started this process. key is the prefix for lost-lease, or empty.
+func Request(ctx context.Context, key string, path ...string) error {
 	u, err := url.Parse(os.Getenv(urlVariable))
 	if err != nil || u.Hostname() != "127.0.0.1" || os.Getenv(tokenVariable) == "" {
 		return ErrNoLab
 	}
+	u.RawQuery = url.Values{"key": {key}}.Encode()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, u.JoinPath(path...).String(), nil)
 	if err != nil {
 		return err

@@ -52,6 +52,7 @@ func TestFaultsOnDemand(t *testing.T) {
 			quoin-lab inject lost-response
 			quoinctl del missing
 			fails 1 quoinctl put k committed
+			fails 3 quoin-lab inject nospace --key=k
 			quoin-lab snapshot
 			quoin-lab inject nospace
 			fails 1 quoinctl put k rejected
@@ -82,10 +83,11 @@ func TestFaultsOnDemand(t *testing.T) {
 			quoin-lab inject rolling-restart
 			quoinctl get k | grep v`,
 		"lost-lease": `
+			quoinctl put older v --lease=$(quoinctl lease grant 100 | cut -d' ' -f2)
 			lease=$(quoinctl lease grant 5 | cut -d' ' -f2)
 			quoinctl put k v --lease=$lease
 			quoinctl lease keep-alive $lease &
-			quoin-lab inject lost-lease
+			quoin-lab inject lost-lease --key=k
 			test -z "$(quoinctl get k)"`,
 	} {
 		t.Run(tested, func(t *testing.T) {

@@ -43,8 +43,10 @@ type injector struct {
 type injection struct {
 	*injector
 	kind Kind
-	// step has the member that the seed prefers. Its duration is 0 on demand.
+	// step has the member that the seed prefers. It is zero on demand.
 	step plan.Step
+	// prefix, if set, limits lost-lease to the leases of the keys that start with it.
+	prefix string
 	// reach describes how the fault has reached clients, or returns "". begin sets it.
 	reach func() string
 	// undo, if set, is what healing needs besides lifting the network's rules and starting the members.
@@ -54,7 +56,7 @@ type injection struct {
 	record history.Fault
 }
 
-func (f *injection) scheduled() bool { return f.step.For > 0 }
+func (f *injection) scheduled() bool { return f.step.Fault != "" }
 
 // waitFor waits for a precondition. The schedule soon tries another fault, while a test may just have started its client.
 func (f *injection) waitFor(ctx context.Context, condition func() bool) bool {
@@ -90,8 +92,9 @@ func (f *injection) state() history.Fault {
 }
 
 // inject returns when the fault has taken effect. A failure other than an unmet precondition aborts the run.
-func (in *injector) inject(ctx context.Context, k Kind, step plan.Step) error {
-	return in.check(ctx, k, k.inject(&injection{injector: in, kind: k, step: step}, ctx))
+func (in *injector) inject(ctx context.Context, f *injection) error {
+	f.injector = in
+	return in.check(ctx, f.kind, f.kind.inject(f, ctx))
 }
 
 // heal ends the active fault, if there is one, and waits until all members serve clients.

@@ -2,6 +2,7 @@ package apptest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,6 +22,8 @@ type Kind struct {
 	needsWrites bool
 	// oneShot means that the fault ends once it has reached a client, and that the next one may replace it.
 	oneShot bool
+	// quick means that it soon reaches any client, and slow that a short test may exit before it takes effect.
+	quick, slow bool
 }
 
 const (
@@ -33,25 +36,25 @@ const (
 func Kinds() []Kind {
 	return []Kind{
 		{Name: "leader-change", What: "the leader crashes, and another member is elected", Demand: "retry, and continue afterwards",
-			inject: (*injection).killLeader, hold: time.Second},
+			inject: (*injection).killLeader, hold: time.Second, quick: true},
 		{Name: "rolling-restart", What: "the members restart one at a time", Demand: "reconnect, retry, and resume its watches",
-			inject: (*injection).restartAll},
+			inject: (*injection).restartAll, slow: true},
 		{Name: "lost-quorum", What: "no member can reach another", Demand: "retry until the quorum is back, and continue",
-			inject: (*injection).loseQuorum, hold: 2 * time.Second},
+			inject: (*injection).loseQuorum, hold: 2 * time.Second, quick: true},
 		{Name: "silent-connection", What: "the connections to a member go silent, and stay open", Demand: "notice, and use another member",
-			inject: (*injection).silence, hold: 4 * time.Second},
+			inject: (*injection).silence, hold: 4 * time.Second, quick: true},
 		{Name: "isolated-member", What: "the client's member is cut off from the others", Demand: "not trust a quiet watch",
-			inject: (*injection).isolateMember, hold: 9 * time.Second},
+			inject: (*injection).isolateMember, hold: 9 * time.Second, quick: true},
 		{Name: compactedWatch, What: "history is compacted while watchers are disconnected", Demand: "list again, and watch from there",
 			inject: (*injection).compactWatches, hold: 2 * time.Second},
 		{Name: "lost-response", What: "a write commits, and its response is lost", Demand: "not apply the write twice",
 			inject: (*injection).loseResponse, hold: time.Second, needsWrites: true, oneShot: true},
 		{Name: lostLease, What: "a lease expires while its holder is cut off", Demand: "stop acting as the leader, and register again",
-			inject: (*injection).expireLease, hold: 3 * time.Second},
+			inject: (*injection).expireLease, hold: 3 * time.Second, slow: true},
 		{Name: "nospace", What: "a NOSPACE alarm rejects writes", Demand: "report the error, and recover",
 			inject: (*injection).raiseNoSpace, hold: 2 * time.Second, needsWrites: true},
 		{Name: restore, What: "the cluster is restored from an older snapshot (only on request)", Demand: "cope with a revision that goes back",
-			inject: (*injection).restore, hold: 3 * time.Second, needsWrites: true, oneShot: true},
+			inject: (*injection).restore, hold: 3 * time.Second, needsWrites: true, oneShot: true, slow: true},
 	}
 }
 
@@ -73,7 +76,7 @@ func Select(names []string) ([]Kind, error) {
 		return nil, nil
 	}
 	if len(names) == 0 || slices.Contains(names, "none") {
-		return nil, fmt.Errorf("--faults takes either fault names or %q", "none")
+		return nil, errors.New(`--faults takes either fault names or "none"`)
 	}
 	for _, name := range names {
 		if _, err := Find(name); err != nil && name != "default" {

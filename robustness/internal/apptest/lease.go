@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -32,6 +33,9 @@ type lease struct {
 func (f *injection) expireLease(ctx context.Context) error {
 	var leases []lease
 	if !f.waitFor(ctx, func() bool { leases = f.heldLeases(ctx); return len(leases) > 0 }) {
+		if f.prefix != "" {
+			return unmet(fmt.Sprintf("no key that starts with %q has a lease with a TTL of at most %d s", f.prefix, maxTTLSeconds))
+		}
 		return unmet(fmt.Sprintf("no client renews a lease with a TTL of at most %d s", maxTTLSeconds))
 	}
 	// In an election or a lock, the oldest key is the holder's. It then becomes the newest, so the other leases get their turn.
@@ -58,7 +62,7 @@ func (f *injection) expireLease(ctx context.Context) error {
 	return nil
 }
 
-// heldLeases returns the leases that clients renew. On demand, if there are none, it returns those that have not been renewed yet.
+// heldLeases returns the leases that clients renew. On demand, a lease that has not been renewed yet may do.
 func (f *injection) heldLeases(ctx context.Context) []lease {
 	renewed := f.net.Renewed()
 	if len(renewed) == 0 && f.scheduled() {
@@ -76,13 +80,18 @@ func (f *injection) heldLeases(ctx context.Context) []lease {
 			others = append(others, l.ID)
 		}
 	}
-	if len(held) == 0 && !f.scheduled() {
-		held = others
+	if len(held) == 0 && !f.scheduled() || f.prefix != "" {
+		held = append(held, others...)
 	}
 	var leases []lease
 	for _, id := range held[:min(len(held), maxCandidates)] {
 		r, err := m.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
 		if err != nil || r.TTL < 0 || r.GrantedTTL > maxTTLSeconds {
+			continue
+		}
+		r.Keys = slices.DeleteFunc(r.Keys, func(key []byte) bool { return !bytes.HasPrefix(key, []byte(f.prefix)) })
+		abandoned := r.TTL < r.GrantedTTL/2 // Clients renew after a third of the TTL.
+		if abandoned && f.scheduled() || len(r.Keys) == 0 && f.prefix != "" {
 			continue
 		}
 		l := lease{LeaseTimeToLiveResponse: r, created: math.MaxInt64}

@@ -31,20 +31,24 @@ func TestSamples(t *testing.T) {
 func testSamples(t *testing.T, server string, seeds int) {
 	for seed := 1; seed <= seeds; seed++ {
 		for name, fault := range samples {
-			// A round of all faults takes about 80 s.
-			buggy, fixed := []string{"samples", name}, []string{"samples", "-fixed", "-for=100s", name}
-			if filepath.Ext(name) == ".py" {
-				script := must(filepath.Abs(filepath.Join("..", "..", "samples", name)))
-				buggy, fixed = []string{"python3", script}, []string{"python3", script, "--fixed", "--seconds=100"}
-			}
 			run := func(variant string, args []string, code int, text string) {
 				t.Run(fmt.Sprintf("%s/%s/%d", variant, name, seed), func(t *testing.T) {
 					t.Parallel()
 					newLab(t, append([]string{"--server=" + server, fmt.Sprint("--seed=", seed)}, args...)...).expect(code, text)
 				})
 			}
-			run("buggy", append([]string{"--timeout=60s", "--faults=" + fault}, buggy...), 1, "BUG: ")
-			run("fixed", fixed, 0, fault+": healed; it reached")
+			only := []string{"--timeout=60s", "--faults=" + fault}
+			run("buggy", append(only, sample(name, 45)...), 1, "BUG: ")
+			run("fixed", append(only, sample(name, 15, "--fixed")...), 0, "after "+fault)
+			run("all-faults", sample(name, 90, "--fixed"), 0, "PASSED") // A round takes about 80 s.
 		}
 	}
+}
+
+// sample returns the command line of a sample.
+func sample(name string, seconds int, flags ...string) []string {
+	if filepath.Ext(name) == ".py" {
+		return append([]string{"python3", must(filepath.Abs("../../samples/" + name)), fmt.Sprint("--seconds=", seconds)}, flags...)
+	}
+	return append(append([]string{"samples", fmt.Sprintf("--for=%ds", seconds)}, flags...), name)
 }

@@ -23,8 +23,9 @@ func steps(kinds []Kind, seed uint64, calm time.Duration) iter.Seq2[Kind, plan.S
 		vary := func(d time.Duration) plan.Duration { return plan.Duration(float64(d) * (1 + random.Float64()/3)) }
 		for len(round) > 0 {
 			random.Shuffle(len(round), func(i, j int) { round[i], round[j] = round[j], round[i] })
-			if round[0].Name == lostLease { // A short test could exit before a lease expires, and would have met no fault.
-				slices.Reverse(round)
+			quick, slow := slices.IndexFunc(round, func(k Kind) bool { return k.quick }), slices.IndexFunc(round, func(k Kind) bool { return k.slow })
+			if 0 <= slow && slow < quick { // A short test would meet no fault.
+				round[slow], round[quick] = round[quick], round[slow]
 			}
 			for _, k := range round {
 				if !yield(k, plan.Step{Fault: k.Name, At: vary(calm), For: vary(k.hold), Victims: memberName(random.IntN(clusterSize))}) {
@@ -54,7 +55,7 @@ func (in *injector) runSchedule(ctx, waits context.Context, steps iter.Seq2[Kind
 		}
 		now, err := in.net.Traffic(relay.All), error(unmet("no client writes"))
 		if writes {
-			err = in.inject(ctx, k, step)
+			err = in.inject(ctx, &injection{kind: k, step: step})
 		}
 		if isUnmet(err) {
 			if in.skipped[k.Name] == "" && ctx.Err() == nil {
