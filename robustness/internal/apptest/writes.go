@@ -45,7 +45,9 @@ func (f *injection) compactWatches(ctx context.Context) error {
 // connected that could see them.
 func (f *injection) compact(ctx context.Context) error {
 	m, key := f.members[0], []byte(labKey)
-	return retry(ctx, "compact", func(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	return retry(ctx, "compact", func(context.Context) error { // On a busy machine, these six calls outlast the timeout of an attempt.
 		if _, err := m.Put(ctx, &pb.PutRequest{Key: key}); err != nil {
 			return err
 		}
