@@ -157,7 +157,7 @@ func TestFloodOfSmallCallsSparesOtherClients(t *testing.T) {
 		return calls
 	}
 	w.Expect(flood(b.NewClient(nil))).To(BeNumerically("~", 1474+1802, 2), "its share, and then the free memory")
-	w.Expect(flood(b.NewClient(nil))).To(BeNumerically("~", 491, 1))
+	w.Expect(flood(b.NewClient(nil))).To(BeNumerically("~", 491+65, 1), "the last quarter of the share, and the reserve")
 	w.Expect(flood(b.NewClient(nil))).To(Equal(4))
 	w.Expect(b.Stats().Refused).To(BeEquivalentTo(3))
 }
