@@ -60,7 +60,7 @@ func TestAddressStaysReserved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if reserve(t.Context(), address) == nil {
+	if Reserve(t.Context(), address) == nil {
 		t.Errorf("%s was reserved twice", address)
 	}
 }

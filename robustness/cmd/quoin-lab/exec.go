@@ -97,13 +97,34 @@ func runExec(c *cobra.Command, o apptest.Options, out string) error {
 	printExec(o.Stderr, record, s)
 	all := outcomes{summaries: []report.Summary{s}}
 	if err = all.appendStepSummary(); out != "" {
-		err = errors.Join(err, record.Write(dir), report.Write(dir, record), report.WriteIndex(out, all.summaries))
+		err = errors.Join(err, record.Write(dir), report.Write(dir, record), indexRuns(out))
 		fmt.Fprintln(o.Stderr, "report:", filepath.Join(dir, report.PageName))
 	}
 	if err != nil {
 		err = inconclusive(c, fmt.Errorf("cannot write the reports: %w", err))
 	}
 	return errors.Join(errorOf(s.Verdict), err)
+}
+
+// indexRuns writes the index of all runs in out, so that a loop over seeds does not hide a failure. It repeats that if a parallel run
+// has finished meanwhile, whose index it may have replaced.
+func indexRuns(out string) error {
+	for indexed := 0; ; {
+		entries, err := os.ReadDir(out)
+		var runs []report.Summary
+		for _, e := range entries {
+			if s, err := report.Read(filepath.Join(out, e.Name())); err == nil { // Other entries are not finished runs.
+				runs = append(runs, *s)
+			}
+		}
+		if err != nil || len(runs) == indexed {
+			return err
+		}
+		if err := report.WriteIndex(out, runs); err != nil {
+			return err
+		}
+		indexed = len(runs)
+	}
 }
 
 // createRunDir creates a new directory in out, even if other runs do the same.

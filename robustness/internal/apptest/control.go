@@ -99,11 +99,7 @@ func (c *control) inject(ctx context.Context, asked *injection) (reply, error) {
 		return reply{}, fmt.Errorf("cannot inject %s: %w", k.Name, err)
 	}
 	f := in.active.state()
-	body := reply{Message: cmp.Or(f.Proof, f.Detail), Endpoints: c.endpoints(f)}
-	if k.hold == 0 {
-		return body, in.heal(ctx)
-	}
-	return body, nil
+	return reply{Message: cmp.Or(f.Proof, f.Detail), Endpoints: c.endpoints(f)}, nil
 }
 
 // heal heals the active fault, unless the request names another one.

@@ -33,6 +33,7 @@ func TestScheduleFindsABugAndReportsIt(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	newLab(t, "--faults=compacted-watch", "--seed=7", "--out="+out, "samples", "cache").expect(1, "FAILED", "BUG: ")
+	newLab(t, "--out="+out, "true").expect(3, "no request") // A later run keeps the failure in the index.
 	for _, name := range []string{"exec-7/" + report.PageName, "exec-7/" + report.SummaryName, report.JUnitName} {
 		for _, want := range []string{"BUG: the cache lacks", "disconnecting the watchers", "must list again", "--seed 7 -- samples cache"} {
 			if !bytes.Contains(must(os.ReadFile(filepath.Join(out, name))), []byte(want)) {
@@ -76,7 +77,6 @@ func TestFaultsOnDemand(t *testing.T) {
 				quoinctl get k | grep new
 			done`,
 		"leader-change, rolling-restart": `
-			quoinctl watch k &
 			quoin-lab inject leader-change
 			quoinctl put k v
 			quoin-lab heal
@@ -89,6 +89,13 @@ func TestFaultsOnDemand(t *testing.T) {
 			quoinctl lease keep-alive $lease &
 			quoin-lab inject lost-lease --key=k
 			test -z "$(quoinctl get k)"`,
+		"lost-lease, lost-response": `
+			lease=$(quoinctl lease grant 5 | cut -d' ' -f2)
+			quoin-lab inject lost-lease
+			quoin-lab heal
+			fails 1 quoinctl put k v --lease=$lease
+			quoin-lab inject lost-response
+			fails 1 quoinctl put k v`,
 	} {
 		t.Run(tested, func(t *testing.T) {
 			t.Parallel()

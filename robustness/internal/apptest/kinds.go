@@ -16,7 +16,7 @@ type Kind struct {
 
 	// inject returns when the fault has taken effect.
 	inject func(*injection, context.Context) error
-	// hold is the least time for which the schedule then keeps it. A fault without one is healed at once, even on demand.
+	// hold is the least time for which the schedule then keeps it. It heals a fault without one at once.
 	hold time.Duration
 	// needsWrites makes the schedule skip the fault unless clients write.
 	needsWrites bool
@@ -30,6 +30,7 @@ const (
 	compactedWatch = "compacted-watch"
 	lostLease      = "lost-lease"
 	restore        = "restore"
+	silent         = "silent-connection"
 )
 
 // Kinds returns all types of faults.
@@ -38,10 +39,10 @@ func Kinds() []Kind {
 		{Name: "leader-change", What: "the leader crashes, and another member is elected", Demand: "retry, and continue afterwards",
 			inject: (*injection).killLeader, hold: time.Second, quick: true},
 		{Name: "rolling-restart", What: "the members restart one at a time", Demand: "reconnect, retry, and resume its watches",
-			inject: (*injection).restartAll, slow: true},
+			inject: (*injection).restartAll, oneShot: true, slow: true},
 		{Name: "lost-quorum", What: "no member can reach another", Demand: "retry until the quorum is back, and continue",
 			inject: (*injection).loseQuorum, hold: 2 * time.Second, quick: true},
-		{Name: "silent-connection", What: "the connections to a member go silent, and stay open", Demand: "notice, and use another member",
+		{Name: silent, What: "the connections to a member go silent, and stay open", Demand: "notice, and use another member",
 			inject: (*injection).silence, hold: 4 * time.Second, quick: true},
 		{Name: "isolated-member", What: "the client's member is cut off from the others", Demand: "not trust a quiet watch",
 			inject: (*injection).isolateMember, hold: 9 * time.Second, quick: true},

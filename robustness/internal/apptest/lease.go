@@ -59,6 +59,9 @@ func (f *injection) expireLease(ctx context.Context) error {
 		return errors.New("the lease did not expire: the lab cannot stop renewals that are compressed or use a WebSocket")
 	}
 	f.prove("lease %x has expired", l.ID)
+	if !f.scheduled() { // A test that renews by hand has been waiting for this call.
+		f.reach = func() string { return cmp.Or(f.affected(), reached("the holder of the lease")) }
+	}
 	return nil
 }
 

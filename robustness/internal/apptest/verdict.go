@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"quoin.dev/quoin/robustness/history"
 )
@@ -32,8 +33,7 @@ func (o outcome) decide(r *history.Record) {
 	for _, f := range r.Faults {
 		if f.Reached != "" {
 			last = &f
-			// Watchers learn of a compaction only when they are let back in.
-			if f.Proof != "" && (f.Kind != compactedWatch || f.Healed > 0) && !slices.Contains(tested, f.Kind) {
+			if f.Proof != "" && o.noticeable(f, r.Duration) && !slices.Contains(tested, f.Kind) {
 				tested = append(tested, f.Kind)
 			}
 		}
@@ -63,6 +63,20 @@ func (o outcome) decide(r *history.Record) {
 			r.Verdicts = append(r.Verdicts, history.Verdict{Check: k.Name, What: "The application must " + k.Demand + ".", Skipped: reason})
 		}
 	}
+}
+
+// minSilence is how long a scheduled silence must last before a client can be expected to notice it.
+const minSilence = 2 * time.Second
+
+// noticeable reports whether a command that exited at end had the time to notice a fault.
+func (o outcome) noticeable(f history.Fault, end time.Duration) bool {
+	switch {
+	case f.Healed > 0:
+		return true
+	case f.Kind == silent:
+		return len(o.selected) == 0 || end-f.Injected >= minSilence
+	}
+	return f.Kind != compactedWatch // Watchers learn of a compaction only when they are let back in.
 }
 
 // untested returns why a kind was not tested, or "" if it was not requested.
