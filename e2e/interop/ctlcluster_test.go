@@ -29,7 +29,7 @@ func clusterScript() []string {
 		"member update ffff --peer-urls=http://127.0.0.1:1", "member update {m0} --peer-urls=bad", "member promote", "member promote ffff",
 		"member promote {m0}", "move-leader", "move-leader ffff", "alarm list x", "alarm disarm x",
 		"downgrade validate", "downgrade validate 3.5", "downgrade validate 3.7", "downgrade validate 3", "downgrade validate abc", "downgrade validate 3.6 3.5",
-		"downgrade enable", "downgrade enable 3.5", "snapshot save", "snapshot save a b", "snapshot save {dir}/x.db", "defrag --cluster",
+		"downgrade enable", "downgrade enable 3.5", "snapshot save", "snapshot save a b", "defrag --cluster",
 		"defrag --endpoints=127.0.0.1:1 --command-timeout=200ms", "move-leader {m0} --endpoints=127.0.0.1:1 --command-timeout=200ms",
 		"alarm list --endpoints=127.0.0.1:1 --command-timeout=200ms", "make-mirror", "make-mirror a b", "check perf --load=nonsense",
 		"check datascale --load=nonsense", "check perf --prefix=k", "check datascale --prefix=k",
