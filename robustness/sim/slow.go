@@ -95,6 +95,9 @@ func (l keyWriter) writeOnce(m *machine) error {
 func (l keyWriter) writeOrSkip(m *machine) error {
 	begun := time.Now()
 	key, err := m.put()
+	if errors.Is(err, member.ErrTooManyRequests) && m.exceedsApplyLag() {
+		return nil
+	}
 	if err != nil && !(errors.Is(err, member.ErrTimeout) && time.Since(begun) < m.config().RequestTimeout()) {
 		return err
 	}
@@ -102,6 +105,15 @@ func (l keyWriter) writeOrSkip(m *machine) error {
 		return l.readOnce(m)
 	}
 	return nil
+}
+
+// exceedsApplyLag reports whether the member must refuse writes. Some seeds set --max-apply-lag below the number of concurrent writes.
+func (m *machine) exceedsApplyLag() bool {
+	if m.process == nil || m.process.member == nil {
+		return false
+	}
+	s := m.process.member.Status()
+	return s.Commit > s.Applied+uint64(m.config().Limits.MaxApplyLag)
 }
 
 func (l keyWriter) readOnce(m *machine) error {
