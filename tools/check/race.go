@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"runtime"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -29,9 +31,33 @@ func race(c *counts, to level) error {
 	if to == nightly {
 		packages, filter = shipped, ""
 	}
-	args := []string{noVet, "-race", "-timeout=30m", fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}
-	if err := goTestWith(c, append(unitTestEnv(), raceEnv), "", append(args, packages...)...); err != nil {
+	virtualTime, realTime, err := splitBySynctest(packages)
+	if err != nil {
 		return err
 	}
+	args := []string{noVet, "-race", "-timeout=30m", fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)}
+	// In Go 1.26 the timers of a synctest bubble share one context of the race detector, which crashes if two threads fire timers at once
+	// (golang/go#78156). On one CPU it still finds races, because it looks for missing synchronization, not for simultaneous accesses.
+	for _, group := range [][]string{append([]string{"-cpu=1"}, virtualTime...), realTime} {
+		if err := goTestWith(c, append(unitTestEnv(), raceEnv), "", slices.Concat(args, group)...); err != nil {
+			return err
+		}
+	}
 	return specs(c, suite{dir: "./e2e", filter: filter, processes: parallelism, timeout: time.Hour, env: []string{"QUOIN_E2E_RACE=1"}})
+}
+
+// splitBySynctest returns the matching packages whose tests depend on testing/synctest, and the others that have tests.
+func splitBySynctest(patterns []string) (with, without []string, err error) {
+	list, err := output("go", append([]string{"list", "-test", `-f={{.ImportPath}} {{join .Deps " "}}`}, patterns...)...)
+	for line := range strings.Lines(list) {
+		fields := strings.Fields(line)
+		pkg, isTest := strings.CutSuffix(fields[0], ".test")
+		switch {
+		case isTest && slices.Contains(fields, "testing/synctest"):
+			with = append(with, pkg)
+		case isTest:
+			without = append(without, pkg)
+		}
+	}
+	return with, without, err
 }
