@@ -1,6 +1,8 @@
 package member
 
 import (
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,7 +100,7 @@ func TestEntryThatOnlyEtcdAllows(t *testing.T) {
 
 func TestDeniedEntryDuringAnAlarm(t *testing.T) {
 	t.Parallel()
-	for _, etcd := range []string{"denies", "applies", "applies out of reach"} {
+	for _, etcd := range []string{"denies", "denies and hashes slowly", "applies", "applies out of reach", "applies and hashes slowly"} {
 		runSimulated(t, "etcd "+etcd, func(t *testing.T) {
 			w, c := NewWithT(t), startMixed(t, seesLax, seesLax, seesQuoin)
 			m, peer := c.members[1], c.members[2]
@@ -107,7 +109,7 @@ func TestDeniedEntryDuringAnAlarm(t *testing.T) {
 			c.idle(t)
 			noError(t, m.raise(t.Context(), m.id, pb.AlarmType_NOSPACE))
 			remove := &pb.DeleteRangeRequest{Key: []byte("k")}
-			if etcd != "denies" {
+			if strings.HasPrefix(etcd, "applies") {
 				root := &pb.RequestHeader{Username: auth.Root, AuthRevision: m.access.Root().Revision}
 				peer.store.LockApply()
 				err := peer.View(func(s *apply.State) error {
@@ -119,6 +121,9 @@ func TestDeniedEntryDuringAnAlarm(t *testing.T) {
 			if etcd == "applies out of reach" {
 				c.isolate(2)
 			}
+			if strings.HasSuffix(etcd, "slowly") {
+				c.delayHashes(3 * m.cfg.RequestTimeout())
+			}
 			m.commitUnchecked(t, &pb.InternalRaftRequest{DeleteRange: remove})
 			err := m.ReadIndex(t.Context())
 			if etcd == "applies" {
@@ -127,12 +132,41 @@ func TestDeniedEntryDuringAnAlarm(t *testing.T) {
 			}
 			noError(t, err)
 			w.Expect(m.get(t, "k")).To(Equal("kept"))
-			if etcd != "denies" {
+			if strings.HasPrefix(etcd, "applies") {
 				c.heal()
 				w.Eventually(m.ServesKeys, 3*time.Minute, time.Second).Should(MatchError(ErrDiffers))
+			} else {
+				w.Consistently(m.ServesKeys, time.Minute, time.Second).Should(Succeed())
 			}
 		})
 	}
+}
+
+func (c *trio) delayHashes(delay time.Duration) {
+	c.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.URL.Path == "/members/hashkv" {
+			select {
+			case <-time.After(delay):
+			case <-r.Context().Done():
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func TestPeersAreComparedConcurrently(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		const delay = 4 * time.Second
+		c := startMixed(t, seesNothing, seesNothing, seesNothing)
+		m := c.members[1]
+		c.idle(t)
+		c.delayHashes(delay)
+		noError(t, m.raise(t.Context(), m.id, pb.AlarmType_NOSPACE))
+		m.commitUnchecked(t, txnOf(nestedPut))
+		begun := time.Now()
+		noError(t, m.ReadIndex(t.Context()))
+		NewWithT(t).Expect(time.Since(begun)).To(And(BeNumerically(">=", delay), BeNumerically("<", 2*delay)))
+	})
 }
 
 func TestRejectedEntryDelaysNothing(t *testing.T) {

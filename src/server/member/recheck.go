@@ -83,21 +83,24 @@ func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
 	if !slices.Contains(m.topology.Voters(), peer) {
 		return true
 	}
-	if m.ServesKeys() != nil || m.transport.ActiveSince(peer).IsZero() {
+	pointless := func() bool { return m.ServesKeys() != nil || m.transport.ActiveSince(peer).IsZero() }
+	if pointless() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.recheckTimeout())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	host := m.corruptionHost()
 	host.Others = func() []uint64 { return []uint64{peer} }
 	host.Voters = func() []uint64 { return []uint64{m.id, peer} }
 	host.Undecided = func(_ error, differs bool) {
 		if differs {
-			m.logger.Error("this member rejected a request that etcd may have acknowledged, and now differs from a peer; rebuild it to keep that write",
+			m.logger.Error("this member rejected a request that etcd may have acknowledged, and now differs from a peer; compare their keys before you rebuild one",
 				zap.String("peer-id", membership.FormatID(peer)))
 			m.onDiffers()
 		}
-		cancel()
+		if differs || pointless() {
+			cancel()
+		}
 	}
 	return corrupt.New(host, corrupt.Options{Patience: m.cfg.RequestTimeout()}).Initial(ctx) == nil
 }

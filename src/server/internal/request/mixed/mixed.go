@@ -59,7 +59,7 @@ type Deps struct {
 	// Compare takes this member out of service if a majority has other data. ServesKeys then fails.
 	Compare    func(context.Context)
 	ServesKeys func() error
-	// CompareWith does so if one peer has other data. It returns false if the comparison must be repeated.
+	// CompareWith does so if one peer has other data. It takes as long as that peer needs, and returns false if it must be repeated.
 	CompareWith func(ctx context.Context, id uint64) (done bool)
 }
 
@@ -174,13 +174,11 @@ func (a *Arbiter) Await(ctx context.Context) error {
 // of the time unless requests are waiting.
 func (a *Arbiter) Run(ctx context.Context) {
 	var rested time.Time
-	var pending []uint64 // peers that have not been compared since the last contested entry
+	stopComparing := func() {}
 	for due := false; ; {
 		a.observePeers(ctx)
 		index := a.doubted.Load() // first, since Overrules stores it last
-		if a.contested.Load() > a.compared.Load() {
-			pending = a.Peers()
-		}
+		contested := a.contested.Load() > a.compared.Load()
 		due = a.due.Swap(false) || due
 		if !a.Stopper.Sleep(a.Config.Raft.ElectionTimeout) { // the peers apply the entry meanwhile
 			return
@@ -189,13 +187,41 @@ func (a *Arbiter) Run(ctx context.Context) {
 		if index == a.compared.Load() && begun.Before(rested) {
 			continue
 		}
-		pending = slices.DeleteFunc(pending, func(id uint64) bool { return a.CompareWith(ctx, id) })
+		if contested {
+			stopComparing()
+			stopComparing = a.compareWithEach(ctx)
+		}
 		if due {
 			a.Compare(ctx)
 		}
 		a.compared.Advance(index)
 		due, rested = false, time.Now().Add(9*time.Since(begun))
 	}
+}
+
+// compareWithEach compares with all peers concurrently. It waits only for the first attempts, and for a limited time, so that one hung
+// peer does not block requests. Unfinished comparisons continue until stop is called.
+func (a *Arbiter) compareWithEach(ctx context.Context) (stop context.CancelFunc) {
+	ctx, stop = context.WithCancel(ctx)
+	peers := a.Peers()
+	attempted := make(chan struct{}, len(peers))
+	for _, id := range peers {
+		a.Stopper.Go(func() {
+			done := a.CompareWith(ctx, id)
+			attempted <- struct{}{}
+			for !done && a.Stopper.Sleep(a.Config.RequestTimeout()) && ctx.Err() == nil {
+				done = a.CompareWith(ctx, id)
+			}
+		})
+	}
+	limited, cancel := context.WithTimeout(ctx, 2*a.Config.RequestTimeout()) // one round of hashes and one of states
+	defer cancel()
+	for range peers {
+		if a.Stopper.Await(limited, attempted) != nil {
+			break
+		}
+	}
+	return stop
 }
 
 // observePeers updates steady.
