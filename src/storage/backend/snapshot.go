@@ -269,6 +269,13 @@ func (s *Snapshot) copyRest(file io.ReaderAt, from, downloads int64) (*os.File, 
 		if s.isClosed() {
 			return nil, s.b.removeUnnamed(spillFile)
 		}
+		// Spills that began later take the same space. Downloads count them, so they give way before a peer's transfer does.
+		if unwrittenBytes = s.size - at; downloads > 0 {
+			unwrittenBytes = s.b.spillBytes.Load()
+		}
+		if err = s.b.o.checkFreeSpace(at-from+unwrittenBytes, at-from); err != nil {
+			break
+		}
 		begun, step := time.Now(), min(pacer.StepBytes(), s.size-at)
 		if _, err = io.Copy(spillFile, io.NewSectionReader(file, at, step)); err == nil {
 			err = spillFile.Sync()

@@ -243,3 +243,23 @@ func TestSnapshotThatOpensDuringARemapSpills(t *testing.T) {
 	defer func() { check(t, s.Close()) }()
 	w.Eventually(flushed, "20s").Should(gomega.Receive(gomega.Succeed()))
 }
+
+func TestSpillStopsBeforeTheDiskIsFull(t *testing.T) {
+	for _, download := range []bool{false, true} {
+		freeBytes, takenBytes := int64(1<<30), int64(0)
+		b := open(t, Options{FreeBytes: func(string) (int64, error) {
+			defer func() { freeBytes -= takenBytes }()
+			return freeBytes, nil
+		}})
+		putRows(b, 1, 10)
+		s, err := b.Snapshot()
+		check(t, err)
+		if download {
+			s.MarkDownload()
+		}
+		takenBytes = freeBytes // by another spill, once this one is admitted
+		s.spill()
+		gomega.NewWithT(t).Expect(s.err).To(gomega.MatchError(errNoSpace))
+		check(t, s.Close())
+	}
+}
