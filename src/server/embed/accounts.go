@@ -19,6 +19,14 @@ func account(server *http.Server, b *budget.Budget) {
 		client.MarkProxy() // an HTTP client cannot be told from one
 		return budget.WithClient(base(ctx, conn), client)
 	}
+	handler := server.Handler
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Upgrade") != "" { // ConnState loses track of a WebSocket, which stays open until its handler returns
+			b.AddConnections(1)
+			defer b.AddConnections(-1)
+		}
+		handler.ServeHTTP(w, r)
+	})
 	server.ConnState = func(_ net.Conn, state http.ConnState) {
 		switch state {
 		case http.StateNew:

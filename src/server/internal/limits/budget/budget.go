@@ -128,7 +128,8 @@ type Budget struct {
 	mu                  sync.Mutex
 	limitBytes          int64
 	used, max, floors   [Uses]int64
-	softResponseBytes   int64 // max[LargeResponses], scaled down to GOMEMLIMIT
+	softResponseBytes   int64     // max[LargeResponses], scaled down to GOMEMLIMIT
+	softFullSince       time.Time // see allowsNext
 	spareStreams        int64
 	total               int64
 	resident            int64
@@ -298,13 +299,23 @@ func (b *Budget) allowsLarge(u Use, bytes int64) bool {
 	return b.within(u, bytes, b.max[u], b.refuseAt)
 }
 
-// allowsNext is allowsLarge for a call that can wait. Responses also wait for each other in order to stay within GOMEMLIMIT.
+// allowsNext is allowsLarge for a call that can wait. Responses also wait for each other in order to stay within GOMEMLIMIT. That is
+// only a target, so it is suspended while it admits nothing for a whole sweep, as behind a slow reader.
 func (b *Budget) allowsNext(u Use, bytes int64) bool {
-	if u == LargeResponses && b.used[u] > 0 && b.used[u]+bytes > b.softResponseBytes {
-		b.short[u] = true
+	if !b.allowsLarge(u, bytes) {
 		return false
 	}
-	return b.allowsLarge(u, bytes)
+	switch {
+	case u != LargeResponses:
+	case b.used[u] == 0 || b.used[u]+bytes <= b.softResponseBytes:
+		b.softFullSince = time.Time{}
+	case b.softFullSince.IsZero():
+		b.softFullSince = time.Now()
+		return false
+	case time.Since(b.softFullSince) < sweepInterval:
+		return false
+	}
+	return true
 }
 
 // unlock passes free memory to those that wait for it, and releases mu.

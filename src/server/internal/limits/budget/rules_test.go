@@ -226,3 +226,24 @@ func TestSoftTargetQueuesResponsesButRefusesNone(t *testing.T) {
 		w.Expect(<-waiting).To(Succeed())
 	})
 }
+
+func TestSoftTargetNeitherWaitsForNorResetsASlowReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := memlimit.Limit{Bytes: 8192 * mib, SoftBytes: 256 * mib}
+		b, w := New(Options{LimitBytes: limit.Bytes, Gauge: memlimit.NewGauge(limit)}), NewWithT(t)
+		go b.Run(t.Context())
+		slow := unread(t, b.NewClient(nil), 200*mib)
+		begun := time.Now()
+		for range 10 {
+			unread(t, b.NewClient(nil), 10*mib).Release()
+		}
+		w.Expect(time.Since(begun)).To(BeNumerically("<=", 2*time.Second))
+		time.Sleep(time.Minute)
+		w.Expect(b.Stats().Reset).To(BeZero())
+
+		slow.Release()
+		unread(t, b.NewClient(nil), 100*mib)
+		_, waiting := reserving(t, b.NewClient(nil), 100*mib)
+		w.Expect(waiting).NotTo(Receive(), "the target applies again")
+	})
+}

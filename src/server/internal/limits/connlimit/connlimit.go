@@ -35,7 +35,7 @@ type Options struct {
 	Min    int
 	// HeaderBytes is the memory that the headers of one request may take. 0 reserves none.
 	HeaderBytes int64
-	// Busy returns the RemoteAddr results of the connections that have open requests or streams. It is called only at the limit,
+	// Busy returns the RemoteAddr results of the connections that have open requests or streams. It is not called while few are open,
 	// and may be nil.
 	Busy   func() []net.Addr
 	Logger *zap.Logger
@@ -62,6 +62,8 @@ type Limiter struct {
 	busy     map[net.Addr]bool // as of busyAt
 	busyAt   time.Duration
 	warnedAt time.Time
+
+	newReservations int // since the last releaseBusy
 }
 
 // host has the connections from one IP address, or from Unix sockets.

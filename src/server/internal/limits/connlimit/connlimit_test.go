@@ -173,3 +173,32 @@ func TestUnfinishedHeadersAreBounded(t *testing.T) {
 		w.Expect(read(first, 60_000)).To(Succeed())
 	})
 }
+
+func TestCallsInProgressKeepNoHeaderReservation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, p := NewWithT(t), newPort(2000)
+		p.o.HeaderBytes = 1 << 20
+		var conns []*conn
+		for range p.o.Max {
+			conns = append(conns, p.open(1, false))
+		}
+		for _, c := range conns { // all send a large put during one slow commit
+			w.Expect(c.Read(make([]byte, 10<<10))).To(Equal(10 << 10))
+			p.busy = append(p.busy, c.RemoteAddr())
+			w.Expect(p.o.Memory.FreeBytes(memlimit.Full)).To(BeNumerically(">", 0))
+		}
+	})
+}
+
+func TestDistantHandshakeKeepsItsSparePlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, p := NewWithT(t), newPort(1)
+		p.o.Spare = 2
+		p.open(1, true)
+		distant := p.open(1, false)
+		p.open(1, false)
+		w.Expect(closed(distant)).To(BeFalse())
+		p.open(1, false)
+		w.Expect(closed(distant)).To(BeTrue(), "no spare place is left")
+	})
+}

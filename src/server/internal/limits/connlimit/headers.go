@@ -7,8 +7,11 @@ import (
 )
 
 // A server buffers the headers of a request before any call can be charged for them. So a connection that has sent more than
-// shortRequestBytes since its last response needs a reservation, until the next one.
+// shortRequestBytes since its last response needs a reservation, until the next one or until its call is seen to have begun.
 const shortRequestBytes = 8 << 10
+
+// scannedPerReservation is how many connections releaseBusy examines for each reservation, on average, until the memory is full.
+const scannedPerReservation = 16
 
 var errNoMemory = errors.New("no memory for the request headers; raise the memory limit or --memory-budget-bytes")
 
@@ -29,7 +32,11 @@ func (c *conn) reserve() bool {
 	if c.place == nil || c.reserved.Load() || int64(l.stats.Open)*l.o.HeaderBytes <= l.o.Memory.Limit().Bytes/2 {
 		return true // so few connections fit in any case
 	}
+	if l.newReservations*scannedPerReservation >= l.stats.Open || l.newReservations > 0 && l.o.Memory.FreeBytes(memlimit.Ceiling) < l.o.HeaderBytes {
+		l.releaseBusy()
+	}
 	if l.o.Memory.Allows(l.o.HeaderBytes, memlimit.Ceiling) {
+		l.newReservations++
 		l.o.Memory.AddReserved(l.o.HeaderBytes)
 		c.reserved.Store(true)
 		return true
@@ -39,6 +46,19 @@ func (c *conn) reserve() bool {
 	}
 	l.stats.Refused++
 	return false
+}
+
+// releaseBusy ends the reservations of connections whose calls have begun, which may wait long for a commit. It requires mu.
+func (l *Limiter) releaseBusy() {
+	l.newReservations, l.busy = 0, nil
+	l.updateBusy()
+	for _, h := range l.hosts {
+		for e := h.conns.Front(); e != nil; e = e.Next() {
+			if c := e.Value.(*conn); l.busy[c.remote] && c.reserved.Swap(false) {
+				l.o.Memory.AddReserved(-l.o.HeaderBytes)
+			}
+		}
+	}
 }
 
 // unreserve ends the reservation, if there is one.

@@ -91,9 +91,11 @@ func (l *Limiter) updateBusy() {
 	}
 }
 
-// idle reports whether c had no request at busyAt, and has been silent since well before then.
+// idle reports whether c had no request at busyAt, and has been silent since well before then. While spare places are left, a connection
+// keeps its own, because a distant client is silent for longer during its handshake.
 func (l *Limiter) idle(c *conn) bool {
-	return time.Duration(c.usedAt.Load()) <= l.busyAt-idleAfter && !l.busy[c.remote]
+	return time.Duration(c.usedAt.Load()) <= l.busyAt-idleAfter && !l.busy[c.remote] &&
+		(len(l.spare) > l.o.Spare || !slices.Contains(l.spare, c))
 }
 
 // leastRecentlyUsed returns the eligible connection that has been silent longest, among the next maxExamined. The others move to the
