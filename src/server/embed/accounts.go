@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"strings"
 
 	"quoin.dev/server/internal/limits/budget"
 )
@@ -21,7 +22,8 @@ func account(server *http.Server, b *budget.Budget) {
 	}
 	handler := server.Handler
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Upgrade") != "" { // ConnState loses track of a WebSocket, which stays open until its handler returns
+		// ConnState loses track of a WebSocket, which stays open until its handler returns.
+		if strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 			b.AddConnections(1)
 			defer b.AddConnections(-1)
 		}

@@ -78,6 +78,9 @@ func (m *Member) recheck(ctx context.Context) {
 	}
 }
 
+// compareTimeout allows for a peer that takes a minute to hash, and bounds the growing pauses between the rounds.
+const compareTimeout = 5 * time.Minute
+
 // compareWith is mixed.Deps.CompareWith. A peer that differs is not done, in case a majority puts this member back into service.
 func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
 	if !slices.Contains(m.topology.Voters(), peer) {
@@ -87,7 +90,7 @@ func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
 	if pointless() {
 		return false
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	host := m.corruptionHost()
 	host.Others = func() []uint64 { return []uint64{peer} }
@@ -102,5 +105,5 @@ func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
 			cancel()
 		}
 	}
-	return corrupt.New(host, corrupt.Options{Patience: m.cfg.RequestTimeout()}).Initial(ctx) == nil
+	return corrupt.New(host, corrupt.Options{Patience: m.recheckTimeout()}).Initial(ctx) == nil
 }

@@ -249,7 +249,8 @@ func (s *Snapshot) copyRest(file io.ReaderAt, from, downloads int64) (*os.File, 
 	}
 	at, needBytes := from, s.size-from
 	unwrittenBytes := s.b.spillBytes.Add(needBytes)
-	defer func() { s.b.spillBytes.Add(at - s.size) }()
+	unreserve := sync.OnceFunc(func() { s.b.spillBytes.Add(at - s.size) })
+	defer unreserve()
 	if downloads > 0 {
 		needBytes = unwrittenBytes
 	}
@@ -265,10 +266,7 @@ func (s *Snapshot) copyRest(file io.ReaderAt, from, downloads int64) (*os.File, 
 	}
 	// The file grows until the spill ends, and a remap may be waiting for it. So it takes short steps, but does not pause.
 	pacer := pace.New(s.b.clientLoad)
-	for at < s.size && err == nil {
-		if s.isClosed() {
-			return nil, s.b.removeUnnamed(spillFile)
-		}
+	for at < s.size && err == nil && !s.isClosed() {
 		// Spills that began later take the same space. Downloads count them, so they give way before a peer's transfer does.
 		if unwrittenBytes = s.size - at; downloads > 0 {
 			unwrittenBytes = s.b.spillBytes.Load()
@@ -284,7 +282,8 @@ func (s *Snapshot) copyRest(file io.ReaderAt, from, downloads int64) (*os.File, 
 		at += step
 		s.b.spillBytes.Add(-step)
 	}
-	if err != nil {
+	if at < s.size || err != nil {
+		unreserve() // the removal is paced
 		return nil, errors.Join(err, s.b.removeUnnamed(spillFile))
 	}
 	return spillFile, nil

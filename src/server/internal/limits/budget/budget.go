@@ -128,8 +128,7 @@ type Budget struct {
 	mu                  sync.Mutex
 	limitBytes          int64
 	used, max, floors   [Uses]int64
-	softResponseBytes   int64     // max[LargeResponses], scaled down to GOMEMLIMIT
-	softFullSince       time.Time // see allowsNext
+	soft                softTarget
 	spareStreams        int64
 	total               int64
 	resident            int64
@@ -166,7 +165,7 @@ func (b *Budget) SetLimit(bytes int64) {
 	for u := range b.max {
 		b.max[u] = b.percent(uses[u].percent)
 	}
-	b.softResponseBytes = cmp.Or(b.o.Gauge.Limit().SoftBytes, bytes) / 100 * uses[LargeResponses].percent
+	b.soft.maxBytes = cmp.Or(b.o.Gauge.Limit().SoftBytes, bytes) / 100 * uses[LargeResponses].percent
 	b.setResident(b.resident)
 }
 
@@ -299,23 +298,9 @@ func (b *Budget) allowsLarge(u Use, bytes int64) bool {
 	return b.within(u, bytes, b.max[u], b.refuseAt)
 }
 
-// allowsNext is allowsLarge for a call that can wait. Responses also wait for each other in order to stay within GOMEMLIMIT. That is
-// only a target, so it is suspended while it admits nothing for a whole sweep, as behind a slow reader.
+// allowsNext is allowsLarge for a call that can wait.
 func (b *Budget) allowsNext(u Use, bytes int64) bool {
-	if !b.allowsLarge(u, bytes) {
-		return false
-	}
-	switch {
-	case u != LargeResponses:
-	case b.used[u] == 0 || b.used[u]+bytes <= b.softResponseBytes:
-		b.softFullSince = time.Time{}
-	case b.softFullSince.IsZero():
-		b.softFullSince = time.Now()
-		return false
-	case time.Since(b.softFullSince) < sweepInterval:
-		return false
-	}
-	return true
+	return b.allowsLarge(u, bytes) && (u != LargeResponses || b.soft.allows(b.used[u], bytes))
 }
 
 // unlock passes free memory to those that wait for it, and releases mu.

@@ -51,7 +51,7 @@ func (h *Hold) grow() bool {
 	}
 	lacking = max(lacking, trimBytes) + h.small.bytes // its beginning no longer counts as small
 	// Refusal discards what was built, so the share of responses whose size is not known bounds the wasted work.
-	if h.reserved == 0 && b.used[LargeResponses]+lacking > b.softResponseBytes/8 {
+	if h.reserved == 0 && b.used[LargeResponses]+lacking > b.soft.maxBytes/8 {
 		return false
 	}
 	if h.released || b.responses.first() != nil || !b.allowsLarge(LargeResponses, lacking) {

@@ -232,7 +232,7 @@ func TestSoftTargetNeitherWaitsForNorResetsASlowReader(t *testing.T) {
 		limit := memlimit.Limit{Bytes: 8192 * mib, SoftBytes: 256 * mib}
 		b, w := New(Options{LimitBytes: limit.Bytes, Gauge: memlimit.NewGauge(limit)}), NewWithT(t)
 		go b.Run(t.Context())
-		slow := unread(t, b.NewClient(nil), 200*mib)
+		unread(t, b.NewClient(nil), 200*mib)
 		begun := time.Now()
 		for range 10 {
 			unread(t, b.NewClient(nil), 10*mib).Release()
@@ -241,9 +241,8 @@ func TestSoftTargetNeitherWaitsForNorResetsASlowReader(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.Expect(b.Stats().Reset).To(BeZero())
 
-		slow.Release()
 		unread(t, b.NewClient(nil), 100*mib)
 		_, waiting := reserving(t, b.NewClient(nil), 100*mib)
-		w.Expect(waiting).NotTo(Receive(), "the target applies again")
+		w.Expect(waiting).NotTo(Receive(), "the target still applies to the others")
 	})
 }

@@ -59,7 +59,7 @@ type Deps struct {
 	// Compare takes this member out of service if a majority has other data. ServesKeys then fails.
 	Compare    func(context.Context)
 	ServesKeys func() error
-	// CompareWith does so if one peer has other data. It takes as long as that peer needs, and returns false if it must be repeated.
+	// CompareWith does so if one peer has other data. It may take minutes, and returns false if it must be repeated.
 	CompareWith func(ctx context.Context, id uint64) (done bool)
 }
 
@@ -170,8 +170,8 @@ func (a *Arbiter) Await(ctx context.Context) error {
 	return cmp.Or(a.Stopper.Await(ctx, done), a.ServesKeys())
 }
 
-// Run compares the hashes when that is due, until ctx ends. etcd members read their whole databases for it, so it takes at most a tenth
-// of the time unless requests are waiting.
+// Run compares the hashes when that is due, until ctx ends. etcd members read their whole databases for it, so comparisons with the
+// majority take at most a tenth of the time unless requests are waiting.
 func (a *Arbiter) Run(ctx context.Context) {
 	var rested time.Time
 	stopComparing := func() {}
@@ -214,7 +214,7 @@ func (a *Arbiter) compareWithEach(ctx context.Context) (stop context.CancelFunc)
 			}
 		})
 	}
-	limited, cancel := context.WithTimeout(ctx, 2*a.Config.RequestTimeout()) // one round of hashes and one of states
+	limited, cancel := context.WithTimeout(ctx, 2*a.Config.RequestTimeout())
 	defer cancel()
 	for range peers {
 		if a.Stopper.Await(limited, attempted) != nil {
