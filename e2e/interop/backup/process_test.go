@@ -73,7 +73,9 @@ func (p *process) start() {
 func (p *process) signal(sig syscall.Signal) {
 	p.t.Helper()
 	if err := p.cmd.Process.Signal(sig); err != nil {
-		p.t.Fatalf("%s: %v", p.program, err)
+		_ = p.cmd.Process.Kill()
+		<-p.exited
+		p.t.Fatalf("%s: %v (%v)", p.program, err, p.cmd.ProcessState)
 	}
 }
 
