@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,6 +33,7 @@ var _ = Describe("kubeadm's static pod", disruptive, Serial, func() {
 		})
 		Expect(kube.Install("quoinctl", must(build.Static(ctx, build.Spec{Package: build.Ctl})))).To(Succeed())
 		archive := node.Path("root/" + regexp.MustCompile(`\S+\.docker\.tar`).FindString(manualCommands(replace)))
+		Expect(os.MkdirAll(filepath.Dir(archive), 0o755)).To(Succeed())
 		images := must(testimage.Write(ctx, archive, testimage.Options{Variant: releaseimage.DropIn}))
 		manifest := func() []string {
 			return strings.Split(string(must(os.ReadFile(node.Path("etc/kubernetes/manifests/etcd.yaml")))), "\n")
