@@ -1,11 +1,13 @@
 package migration
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,7 +111,7 @@ func (c *trip) switchTo(t *testing.T, kind lab.Kind) {
 	defer watcher.Close()
 	from := put(t, first, "compacted")
 	ok(t)(watcher.Compact(lab.Context(t), from, clientv3.WithCompactPhysical()))
-	events := watcher.Watch(lab.Context(t), prefix, clientv3.WithPrefix(), clientv3.WithRev(from+1))
+	events := watchThroughStop(lab.Context(t), watcher, prefix, from+1, first.Kind)
 	load := lab.StartWrites(t, prefix, 50*time.Millisecond, c.Members)
 	c.loads = append(c.loads, load)
 	load.Reach(t, 20)
@@ -136,6 +138,28 @@ func (c *trip) switchTo(t *testing.T, kind lab.Kind) {
 		t.Fatalf("%s lists the members\n%s\nwant\n%s", kind, got, members)
 	}
 	c.verify(t)
+}
+
+// watchThroughStop watches a prefix while members of a kind stop. An old etcd that stops with TLS may answer a reconnecting watch with
+// an empty HTTP response, which its client takes as final. Only then is the watch resumed.
+func watchThroughStop(ctx context.Context, client *clientv3.Client, prefix string, next int64, stopping lab.Kind) clientv3.WatchChan {
+	buffered := make(chan clientv3.WatchResponse, 1<<16) // the client drops an error that is not read at once
+	go func() {
+		defer close(buffered)
+		for resume := true; resume; {
+			resume = false
+			for response := range client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(next)) {
+				if resume = stopping != lab.Quoin && strings.Contains(fmt.Sprint(response.Err()), "missing HTTP content-type"); resume {
+					break
+				}
+				for _, e := range response.Events {
+					next = e.Kv.ModRevision + 1
+				}
+				buffered <- response
+			}
+		}
+	}()
+	return buffered
 }
 
 // expectEvents expects one event for each stored key, in the order of their revisions.
