@@ -44,4 +44,5 @@ var _ = DescribeTable("a data directory of a released version opens whole", esse
 	Entry(nil, "b5f0f24", uint32(812993578)),
 	Entry(nil, "32db2ab", uint32(345355238)),
 	Entry(nil, "371b5ae", uint32(1224636051)),
+	Entry(nil, "dea698f", uint32(2689377712)),
 )
