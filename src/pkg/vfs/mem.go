@@ -41,6 +41,7 @@ func newMemDir(perm fs.FileMode) *memNode {
 }
 
 func splitPath(name string) []string {
+	name = name[len(filepath.VolumeName(name)):] // all drives share the root
 	return strings.FieldsFunc(filepath.ToSlash(filepath.Clean(name)), func(r rune) bool { return r == '/' })
 }
 

@@ -78,10 +78,10 @@ func Lock(fsys FS, name string) (File, error) {
 
 // MkdirAll creates a directory and any missing parents, and syncs their directory entries.
 func MkdirAll(fsys FS, name string, perm fs.FileMode) error {
-	if _, err := fsys.Stat(name); err == nil || !errors.Is(err, fs.ErrNotExist) {
+	parent := filepath.Dir(name)
+	if _, err := fsys.Stat(name); !errors.Is(err, fs.ErrNotExist) || parent == name { // on Windows, a drive can be missing too
 		return err
 	}
-	parent := filepath.Dir(name)
 	if err := MkdirAll(fsys, parent, perm); err != nil {
 		return err
 	}

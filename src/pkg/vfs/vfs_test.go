@@ -187,6 +187,16 @@ func TestPowerCut(t *testing.T) {
 	}
 }
 
+type missingDrive struct{ FS }
+
+func (missingDrive) Stat(string) (fs.FileInfo, error) { return nil, fs.ErrNotExist }
+
+func TestMkdirAllOnAMissingDrive(t *testing.T) {
+	if err := MkdirAll(missingDrive{}, "/a/b", 0o700); !errors.Is(err, fs.ErrNotExist) {
+		t.Fatalf("got %v, want %v", err, fs.ErrNotExist)
+	}
+}
+
 // TestMkdirAll: every directory on the way survives.
 func TestMkdirAll(t *testing.T) {
 	m := NewMem()

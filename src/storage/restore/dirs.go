@@ -42,7 +42,7 @@ func checkEmpty(flag, dir, subdir string, except ...string) error {
 
 // missingDirs returns those of path and its ancestors that do not exist yet, deepest first.
 func missingDirs(path string) (dirs []string) {
-	for path = filepath.Clean(path); errors.Is(statError(path), fs.ErrNotExist); path = filepath.Dir(path) {
+	for path = filepath.Clean(path); path != filepath.Dir(path) && errors.Is(statError(path), fs.ErrNotExist); path = filepath.Dir(path) {
 		dirs = append(dirs, path)
 	}
 	return dirs
