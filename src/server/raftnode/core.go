@@ -51,7 +51,7 @@ func (n *Node) runCore() {
 func (n *Node) handle(b *batch) (arrivedBytes int64) {
 	for _, m := range b.messages {
 		arrivedBytes += appendBytes(m)
-		if !n.allows(m) {
+		if !n.allows(m) || n.holdPreVote(m) {
 			continue
 		}
 		if m.GetType() == raftpb.MsgReadIndex {
@@ -71,6 +71,7 @@ func (n *Node) handle(b *batch) (arrivedBytes int64) {
 		}
 		n.noteApplied(m)
 		n.noteLeaderMessage(m)
+		n.notePreVote(m)
 	}
 	n.propose(b.proposals)
 	for _, token := range b.reads {
@@ -275,6 +276,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 				n.cfg.SendSnapshot(m)
 				continue
 			}
+			n.notePreVote(m)
 			out = append(out, m)
 		}
 	}

@@ -17,7 +17,11 @@ type fastElection struct {
 	oldLeader uint64 // the former leader; 0 = no fast election is under way
 	term      uint64 // its term
 	ticks     int    // since it began
+	tie       tieBreak
 }
+
+// isFor reports whether a fast election is under way that would elect the leader of term.
+func (e *fastElection) isFor(term uint64) bool { return e.oldLeader != raft.None && term == e.term+1 }
 
 // ReportGone reports that member id refuses connections, so its process has exited.
 func (n *Node) ReportGone(id uint64) {
@@ -35,7 +39,7 @@ func (n *Node) electWithout(leader uint64) {
 		n.cfg.Logger.Debug("failed to make raft forget the leader", zap.Error(err))
 		return
 	}
-	n.fastElection = fastElection{oldLeader: leader, term: s.HardState.GetTerm()}
+	n.fastElection = fastElection{oldLeader: leader, term: s.HardState.GetTerm(), tie: tieBreak{releaseTick: n.cfg.ElectionTicks}}
 }
 
 // campaignInTurn runs at every tick. In a fast election the voters take turns in ID order, one tick each, to avoid split votes.
@@ -58,6 +62,7 @@ func (n *Node) campaignInTurn() {
 	}
 	turn := order[n.fastElection.ticks%len(order)]
 	n.fastElection.ticks++
+	n.releasePreVotes()
 	if turn == n.cfg.ID {
 		n.campaign()
 	}

@@ -10,7 +10,7 @@ import (
 //  1. After suspectTicks they hold proposals. A proposal that is forwarded to a dead leader ends with an unknown outcome, whereas
 //     a held one goes to the next leader.
 //  2. After the election timeout they start a fast election. Raft would wait for a random time of up to another timeout, to avoid
-//     split votes. Taking turns avoids them too.
+//     split votes. Taking turns, with a tie-break, usually avoids them too.
 
 // suspectTicks is the number of ticks without a message from the leader after which proposals are held.
 const suspectTicks = 3
