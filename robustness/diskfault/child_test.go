@@ -269,7 +269,8 @@ func write(dir string) error {
 		}
 		if i == 20 && slices.Contains(os.Args, "unsynced") {
 			fmt.Println("done")
-			select {}
+			_, err := io.Copy(io.Discard, os.Stdin) // until the test kills this process
+			return err
 		}
 		fmt.Println(i)
 	}
