@@ -14,7 +14,7 @@ import (
 // drainPoll is how often a shutdown looks for calls in progress.
 const drainPoll = 5 * time.Millisecond
 
-// StopDelay returns for how long calls in progress have delayed Stop so far. It is at most the request timeout.
+// StopDelay returns how long calls in progress have delayed Stop so far. It is at most the request timeout.
 func (s *Server) StopDelay() time.Duration { return time.Duration(s.stopDelay.Load()) }
 
 // stopClients closes the client connections when they are done, or else stopTimeout after the last finite call. That lets its
