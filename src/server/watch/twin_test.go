@@ -53,11 +53,13 @@ func TestTwin(t *testing.T) {
 			if rng.IntN(2) == 0 {
 				o.End = []byte{0}
 			}
-			switch rng.IntN(4) {
+			switch rng.IntN(5) {
 			case 0:
 				o.Start = max(1, s.store.CompactRevision()-2+rng.Int64N(s.store.Revision()))
 			case 1:
 				o.Start = s.store.Revision() + rng.Int64N(20)
+			case 2: // Around the compaction, so that some watches are canceled even if no reader falls behind.
+				o.Start = max(1, s.store.CompactRevision()-2+rng.Int64N(4))
 			}
 			ts.watch(o)
 		case n < 98 && rng.IntN(4) == 0:
