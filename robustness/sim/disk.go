@@ -77,7 +77,11 @@ func (d *disk) mount(p *process) vfs.FS {
 		d.segmentSyncs++
 		return nil
 	}
-	return vfs.NewFault(d.wal,
+	var files vfs.FS = d.wal
+	if p.machine.world.setup.NotExt4 {
+		files = notExt4{files}
+	}
+	return vfs.NewFault(files,
 		vfs.Rule{Op: vfs.OpSync, Name: "*.wal", Fail: countSync},
 		vfs.Rule{Op: vfs.OpSync, Fail: beforeSync},
 		vfs.Rule{Op: vfs.OpSyncDir, Fail: p.awaitSync},

@@ -160,17 +160,17 @@ func powerCutWithin(syncs int, m *machine) {
 func flickeringPower(m *machine, s injection) {
 	end := m.world.now() + s.duration
 	for cuts := 0; cuts < 2 || m.world.now() < end; cuts++ {
-		powerCutWithin(20, m)
+		powerCutSoon(m)
 	}
 }
 
-// powerCutAtBootstrap hits one of a member's first syncs. Few of those are of a WAL segment, so it often waits for one that is.
-func powerCutAtBootstrap(m *machine) {
+// powerCutSoon hits one of a member's next syncs. Few of those are of a WAL segment, so it often waits for one that is.
+func powerCutSoon(m *machine) {
 	if rand.IntN(2) == 0 {
 		powerCutWithin(20, m)
 		return
 	}
-	target := 1 + rand.IntN(3)
+	target := m.disk.segmentSyncs + 1 + rand.IntN(3)
 	for end := m.world.now() + preconditionTimeout; m.disk.segmentSyncs < target && m.world.now() < end; {
 		m.disk.awaitUnsynced()
 	}

@@ -18,6 +18,8 @@ type Setup struct {
 	Flags           []string
 	WALSegmentBytes int64
 	PendingBytes    int64
+	// NotExt4 puts the WAL on a file system where it writes no zeros ahead of its records. Those also erase what a torn write left.
+	NotExt4 bool
 	// MemoryBytes is the memory budget of each member; 0 is ample.
 	MemoryBytes int64
 	// Latency is the mean one-way delay of the network, and Sync the mean duration of an fsync.
@@ -49,8 +51,10 @@ func (s Setup) String() string {
 	for _, kind := range s.Load {
 		load = append(load, kind.Name())
 	}
-	return fmt.Sprintf("%d members, latency %v, round trip %v, reordering %v, fsync %v, WAL segments of %d bytes, memory budget %d, load %v, epilogue %q\n%s",
-		s.Members, s.Latency, s.RoundTrip, s.Reorder, s.Sync, s.WALSegmentBytes, s.MemoryBytes, load, s.Epilogue, strings.Join(s.Flags, " "))
+	return fmt.Sprintf("%d members, latency %v, round trip %v, reordering %v, fsync %v, ext4 %v, WAL segments of %d bytes, "+
+		"memory budget %d, load %v, epilogue %q\n%s",
+		s.Members, s.Latency, s.RoundTrip, s.Reorder, s.Sync, !s.NotExt4, s.WALSegmentBytes,
+		s.MemoryBytes, load, s.Epilogue, strings.Join(s.Flags, " "))
 }
 
 // sendsSnapshots reports whether a member that misses a second or two of writes is likely to need a snapshot.
@@ -112,6 +116,7 @@ func SetupOf(p *plan.Plan) Setup {
 		s.Flags = append(s.Flags, "--auto-compaction-mode=quota", fmt.Sprint("--quota-backend-bytes=", smallQuotaBytes),
 			"--compaction-batch-limit=1000", "--compaction-sleep-interval=10ms")
 	}
+	s.NotExt4 = r.IntN(2) == 0
 	return s
 }
 
@@ -225,6 +230,9 @@ func NewPlan(seed uint64) *plan.Plan {
 	}
 	if r.IntN(4) == 0 { // these have many variants
 		kinds = append(kinds, pick(r, "damage-db", "damage-db", "damage-wal"))
+	}
+	if r.IntN(8) == 0 { // few power cuts tear a record, and fewer tear the one that replaces it
+		kinds = append(kinds, "flickering-power")
 	}
 	if s.sendsSnapshots() && r.IntN(2) == 0 {
 		kinds = append(kinds, "catch-up")

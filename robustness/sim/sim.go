@@ -118,7 +118,7 @@ func (w *world) play(p *plan.Plan) {
 	for _, m := range w.machines {
 		m.boot()
 		if w.setup.FoundingPowerCut {
-			steps.Go(func() { powerCutAtBootstrap(m) })
+			steps.Go(func() { powerCutSoon(m) })
 		}
 	}
 	steps.Wait()
