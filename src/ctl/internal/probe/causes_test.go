@@ -16,6 +16,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/client"
 	"quoin.dev/ctl/diagnosis"
 	"quoin.dev/ctl/internal/metrics"
 	"quoin.dev/pkg/tlsfiles/certtest"
@@ -69,6 +70,23 @@ func TestExpiredCertificateOnThePeerPort(t *testing.T) {
 	defer p.Close()
 	if r := diagnosis.Judge(expect(t, p, diagnosis.AtRisk)); !strings.HasPrefix(r.Reasons[0], "The peer certificate of 2 expired") {
 		t.Errorf("%q", r.Reasons)
+	}
+}
+
+// A new TLS connection and the page take four or more round trips.
+func TestExpiredCertificateOfADistantMember(t *testing.T) {
+	t.Parallel()
+	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		time.Sleep(4 * 600 * time.Millisecond)
+		fmt.Fprintln(w, certificateExpiry+`{file="/peer.crt",kind="certificate",use="peer"} 1`)
+	}))
+	defer member.Close()
+	for timeout, want := range map[time.Duration]int{time.Minute: 1, time.Millisecond: 0} {
+		p := New(client.Config{Context: t.Context()}, timeout)
+		if got := p.expiredCertificates(member.URL, "", false); len(got) != want {
+			t.Errorf("with a timeout of %v: got %v, want %d certificates", timeout, got, want)
+		}
+		p.Close()
 	}
 }
 

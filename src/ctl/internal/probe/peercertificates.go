@@ -17,7 +17,7 @@ import (
 
 const (
 	certificateExpiry = "quoin_tls_expiry_timestamp_seconds"
-	// certificateWait bounds each request for a member's peer certificates.
+	// certificateWait bounds the handshake with a peer port, which a firewall often hides from clients.
 	certificateWait = 2 * time.Second
 	// expiredInterval is how soon the replacement of an expired certificate is noticed.
 	expiredInterval = 5 * time.Second
@@ -119,7 +119,7 @@ func (p *Prober) fetchMetrics(endpoint string, names ...string) ([]metrics.Sampl
 	if p.cfg.GetTLS != nil {
 		secure = p.cfg.GetTLS()
 	}
-	ctx, cancel := context.WithTimeout(p.cfg.Context, min(p.timeout, certificateWait))
+	ctx, cancel := context.WithTimeout(p.cfg.Context, p.timeout)
 	defer cancel()
 	return metrics.Fetch(ctx, &http.Client{
 		Transport: &http.Transport{TLSClientConfig: secure.Clone(), DisableKeepAlives: true},
