@@ -24,7 +24,7 @@ func bytesRead(t *testing.T) (n float64) {
 // The count is that of the whole process, so this test must not run in parallel with others.
 func TestReceivedDatabaseIsReadOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const rows, rowBytes = 200, 20_000
+		const rows, rowBytes = 200, 100_000 // below 16 MiB, no freelist is stored, so opening the file reads it again
 		m := startIdle(t, singleConfig(t))
 		for i := range rows {
 			m.put(t, fmt.Sprint(i), strings.Repeat("v", rowBytes))

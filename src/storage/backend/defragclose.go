@@ -57,7 +57,9 @@ func (b *Backend) resumeReaders() error {
 	db, mapped, err := openFile(b.o)
 	var tx *readTx
 	if err == nil {
-		tx, err = newReadTx(db)
+		if tx, err = newReadTx(db); err != nil {
+			_ = db.Close() // nothing was written
+		}
 	}
 	if err != nil {
 		err = fmt.Errorf("reopen the database after a failed defragmentation: %w", err)

@@ -30,6 +30,12 @@ func tryLock(f *os.File, exclusive bool) error {
 	return err
 }
 
+// closeMapped unlocks and closes a file that stays mapped. Otherwise the mmap would keep the lock.
+func closeMapped(f *os.File) {
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // the next Open reports a lock that remains
+	_ = f.Close()
+}
+
 // freeBytes returns the space available to a non-root user on the disk that holds dir.
 func freeBytes(dir string) (int64, error) {
 	var st unix.Statfs_t

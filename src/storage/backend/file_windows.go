@@ -30,6 +30,9 @@ func tryLock(f *os.File, exclusive bool) error {
 	return err
 }
 
+// closeMapped closes a file that stays mapped. Its locks end with the handle.
+func closeMapped(f *os.File) { _ = f.Close() }
+
 // freeBytes returns the space available to the current user on the disk that holds dir.
 func freeBytes(dir string) (int64, error) {
 	name, err := windows.UTF16PtrFromString(dir)

@@ -100,7 +100,11 @@ func openFile(o Options) (db *database, mapped int64, err error) {
 func tryOpen(o Options, mmapBytes int) (db *database, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = boltfile.Damaged(0, "bbolt cannot open it: %v", p)
+			// bbolt's mmap leaks, but a repair in this process needs the lock.
+			if db != nil && db.file != nil {
+				closeMapped(db.file)
+			}
+			db, err = nil, boltfile.Damaged(0, "bbolt cannot open it: %v", p)
 		}
 	}()
 	freelist := bbolt.FreelistMapType
@@ -189,10 +193,13 @@ func verifyFile(f *os.File, o Options) (*boltfile.State, error) {
 	if o.NoSync {
 		file = unsynced{f}
 	}
-	if state, err = boltfile.PrepareForWriting(file, state); err == nil && o.Verified != nil {
+	if state, err = boltfile.PrepareForWriting(file, state); err != nil {
+		return nil, err
+	}
+	if o.Verified != nil {
 		o.Verified.state = state // openFile may try again with a smaller map
 	}
-	return state, err
+	return state, boltfile.File{State: state, Source: f}.CheckBeforeOpen()
 }
 
 // readState returns the checksums of a locked file.

@@ -36,6 +36,19 @@ func PrepareForWriting(f Writable, s *State) (*State, error) {
 	return s, nil
 }
 
+// CheckBeforeOpen verifies the pages that bbolt reads when it opens the file: the freelist, or all of them if none is stored. They may
+// have been damaged since the file was verified, and bbolt would then panic on a goroutine of its own.
+func (f File) CheckBeforeOpen() error {
+	if f.freelist == noFreelist {
+		_, err := io.Copy(io.Discard, io.NewSectionReader(f, 0, f.Size()))
+		return err
+	}
+	r := f.newReader()
+	defer r.release()
+	_, err := r.load(0, f.freelist, 1)
+	return err
+}
+
 func writeAndSync(f Writable, p []byte, at int64) error {
 	if _, err := f.WriteAt(p, at); err != nil {
 		return err
