@@ -69,13 +69,14 @@ func (p *Prober) explainFailedRound(answers []probeResult) (diagnosis.Facts, err
 // observeLeaderless sends a request that needs a leader. Members check that before the credentials. If it fails with ErrNoLeader,
 // it also returns what the member reports to any client.
 func (p *Prober) observeLeaderless(c *client.Client, endpoint string) (diagnosis.Member, error) {
-	ctx, cancel := context.WithTimeout(p.cfg.Context, min(p.timeout, leaderlessWait))
+	timeout := min(p.timeout, leaderlessWait)
+	ctx, cancel := context.WithTimeout(p.cfg.Context, timeout)
 	defer cancel()
 	_, report, err := statusWithDetails(client.WithRequireLeader(ctx), c)
 	if !errors.Is(err, rpctypes.ErrNoLeader) {
 		return diagnosis.Member{}, err
 	}
-	samples, _ := p.fetchMetrics(endpoint, serverID, knownPeers, activePeers, certificateExpiry) // the verdict stands without them
+	samples, _ := p.fetchMetrics(endpoint, timeout, serverID, knownPeers, activePeers, certificateExpiry) // the verdict stands without them
 	if report.member == 0 {
 		report = linksFromMetrics(samples)
 	}

@@ -68,7 +68,7 @@ func (c *peerCertificates) due(outage bool) bool {
 // expiredCertificates reads a quoin member's metrics. etcd has no such metric, so in an outage it looks at the peer port itself; the
 // member logs that as a rejected connection.
 func (p *Prober) expiredCertificates(endpoint, peerURL string, outage bool) []diagnosis.Certificate {
-	if samples, _ := p.fetchMetrics(endpoint, certificateExpiry); len(samples) > 0 || !outage {
+	if samples, _ := p.fetchMetrics(endpoint, p.timeout, certificateExpiry); len(samples) > 0 || !outage {
 		return expiredInMetrics(samples, time.Now())
 	}
 	if leaf := p.presentedCertificate(peerURL); leaf != nil && time.Now().After(leaf.NotAfter) {
@@ -114,12 +114,12 @@ func (p *Prober) presentedCertificate(peerURL string) (leaf *x509.Certificate) {
 }
 
 // fetchMetrics reads the /metrics page of a client endpoint, which needs no login. Background goroutines may call it.
-func (p *Prober) fetchMetrics(endpoint string, names ...string) ([]metrics.Sample, error) {
+func (p *Prober) fetchMetrics(endpoint string, timeout time.Duration, names ...string) ([]metrics.Sample, error) {
 	secure := p.cfg.TLS
 	if p.cfg.GetTLS != nil {
 		secure = p.cfg.GetTLS()
 	}
-	ctx, cancel := context.WithTimeout(p.cfg.Context, p.timeout)
+	ctx, cancel := context.WithTimeout(p.cfg.Context, timeout)
 	defer cancel()
 	return metrics.Fetch(ctx, &http.Client{
 		Transport: &http.Transport{TLSClientConfig: secure.Clone(), DisableKeepAlives: true},
