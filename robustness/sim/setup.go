@@ -18,7 +18,7 @@ type Setup struct {
 	Flags           []string
 	WALSegmentBytes int64
 	PendingBytes    int64
-	// NotExt4 puts the WAL on a file system where it writes no zeros ahead of its records. Those also erase what a torn write left.
+	// NotExt4 puts the WAL on a file system where it writes no zeros ahead of its records. The zeros also erase a torn tail.
 	NotExt4 bool
 	// MemoryBytes is the memory budget of each member; 0 is ample.
 	MemoryBytes int64

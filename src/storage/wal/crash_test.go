@@ -102,7 +102,7 @@ func (c *cutter) step() {
 		c.torn++
 	}
 	// The log goes on after the cut, and a second cut takes nothing back.
-	w.zeroing.enabled = c.cuts%2 == 0 // as on ext4, where the zeros also erase a torn tail
+	w.zeroing.enabled = c.cuts%2 == 0 // zeros that are written ahead would hide a torn tail
 	next := uint64(len(contents.Entries)) + 1
 	must(c.t, w.Append(state(1000, 1, next), entries(next, next, 1000)), w.Sync())
 	again, err := Read("/member/wal", Mark{}, Options{FS: after.PowerCut(nil)})
