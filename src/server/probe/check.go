@@ -93,8 +93,8 @@ func (a alarmsRaised) Error() string { return fmt.Sprintf("alarms activated: %d"
 type checks struct {
 	observer Observer
 
-	local, latest, alarms, leader, selfReported *check
-	live, ready                                 []*check
+	local, latest, alarms, leader, selfReported, trusted *check
+	live, ready                                          []*check
 }
 
 func newChecks(m Member) *checks {
@@ -113,6 +113,7 @@ func newChecks(m Member) *checks {
 			}
 			return nil
 		}},
+		trusted:      &check{name: "trusted", fn: func(context.Context) error { return m.Trusted() }},
 		selfReported: &check{name: "member", quiet: true, fn: func(context.Context) error { return selfReportedError(m) }},
 	}
 	if configured, ok := m.(interface{ ElectionTimeout() time.Duration }); ok {

@@ -33,7 +33,7 @@ func (c *checks) serveHealth(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *checks) unhealthy(ctx context.Context, excluded []string, alone bool) (reason string) {
-	asked := []*check{c.alarms, c.leader, c.latest, c.selfReported}
+	asked := []*check{c.alarms, c.leader, c.latest, c.selfReported, c.trusted}
 	if alone {
 		asked = []*check{c.alarms, c.local}
 	}
@@ -59,7 +59,7 @@ func (c *checks) explain(of *check, err error, excluded []string) string {
 		return "ALARM " + raised[i].Alarm.String()
 	case of == c.leader && err == errNoLeader:
 		return "RAFT NO LEADER"
-	case of == c.selfReported:
+	case of == c.selfReported, of == c.trusted:
 		return "MEMBER ERROR:" + err.Error()
 	case err == errTimeout:
 		err = context.DeadlineExceeded

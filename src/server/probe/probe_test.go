@@ -121,6 +121,7 @@ func TestHealthTellsTheFirstReason(t *testing.T) {
 		"a read fails, asked alone": {&patient{local: errors.New("no")}, "?serializable=true", sick("RANGE ERROR:no")},
 		"a stuck disk":              {&patient{reasons: []error{errStalled}}, "", sick("MEMBER ERROR:the disk is stuck")},
 		"a stuck disk, asked alone": {&patient{reasons: []error{errStalled}}, "?serializable=true", well},
+		"outvoted":                  {&patient{differs: errDiffers, reasons: []error{errDiffers}}, "", sick("MEMBER ERROR:this member differs")},
 		"a learner is healthy":      {&patient{learner: true}, "", well},
 	} {
 		t.Run(name, func(t *testing.T) {
