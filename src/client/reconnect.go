@@ -50,10 +50,11 @@ func (l *reconnectingStream[Q, A]) open(ctx context.Context) {
 	l.close()
 	ctx, l.cancel = context.WithCancel(ctx)
 	events := make(chan streamEvent[Q, A])
+	offered, _ := offerRedirect(ctx, l.c.otherEndpoints()+1, l.attempt)
 	l.events, l.opened = events, time.Now()
 	attempt, refreshes, token := l.attempt, l.refreshes, l.token
 	l.running.Go(func() {
-		l.read(ctx, events, func() error {
+		l.read(offered, events, func() error {
 			switch {
 			case attempt > 0 && !l.c.waitBackoff(ctx, attempt-1):
 				return ctx.Err()

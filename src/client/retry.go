@@ -21,7 +21,9 @@ import (
 func (c *Client) retryUnary(through *balance.Endpoints) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		t, readOnly := c.newRetrier(ctx, method), isReadOnly(method, req)
+		var redirects uint
 		for {
+			ctx, acceptsRedirect := offerRedirect(ctx, through.Len(), redirects)
 			var err error
 			if readOnly && through.CanMove() {
 				err = invokeMovable(ctx, method, req, reply, cc, invoke, opts...)
@@ -30,6 +32,13 @@ func (c *Client) retryUnary(through *balance.Endpoints) grpc.UnaryClientIntercep
 			}
 			if err == nil {
 				return nil
+			}
+			if acceptsRedirect && isRedirect(err) {
+				if !c.waitBackoff(ctx, redirects) {
+					return status.FromContextError(ctx.Err()).Err()
+				}
+				redirects++
+				continue
 			}
 			c.lg.Warn("retrying of unary invoker failed",
 				zap.String("target", cc.Target()), zap.String("method", method), zap.Uint("attempt", t.attempt), zap.Error(err))

@@ -42,6 +42,7 @@ var gateMeanings = map[string]string{
 	"LeaseCheckpoint":              "The remaining TTL of leases is recorded, so that a leader change does not reset it.",
 	"LeaseCheckpointPersist":       "No effect: lease checkpoints are always persisted.",
 	"PriorityRequest":              "No effect: lease revocations always have priority under load.",
+	"RedirectClients":              "A member that cannot serve a request [sends the client to another member](guarantees.md#one-bad-member). etcd lacks this gate.",
 	"SetMemberLocalAddr":           "Peer connections use the IP address in `--initial-advertise-peer-urls` as their source address.",
 	"StopGRPCServiceOnDefrag":      "No effect: requests are served during defragmentation.",
 	"TxnModeWriteWithSharedBuffer": "No effect: reads in a transaction always share the write buffer.",

@@ -23,6 +23,9 @@ const (
 	FeatureTxnModeWriteWithSharedBuffer = "TxnModeWriteWithSharedBuffer"
 )
 
+// FeatureRedirectClients is quoin's own gate. It makes a member that cannot serve a request send the client to another member.
+const FeatureRedirectClients = "RedirectClients"
+
 // beta lists every gate; the beta ones are on by default, the alpha ones off.
 var beta = map[string]bool{
 	FeatureCompactHashCheck:             false,
@@ -31,6 +34,7 @@ var beta = map[string]bool{
 	FeatureLeaseCheckpoint:              false,
 	FeatureLeaseCheckpointPersist:       false,
 	FeaturePriorityRequest:              false,
+	FeatureRedirectClients:              true,
 	FeatureSetMemberLocalAddr:           false,
 	FeatureStopGRPCServiceOnDefrag:      false,
 	FeatureTxnModeWriteWithSharedBuffer: true,

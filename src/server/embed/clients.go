@@ -47,9 +47,8 @@ type web struct {
 
 // openClients starts serving on all client listeners.
 func (s *Server) openClients() (err error) {
-	calls := rpc.NewMeter(s.cfg.Metrics == "extensive")
 	options := rpc.Options{
-		Meter:                calls,
+		Meter:                s.calls,
 		Credentials:          oneport.Credentials(),
 		CertificatesName:     s.cfg.Security.ClientTLS.ClientCertAuth,
 		MaxConcurrentStreams: s.cfg.Limits.MaxConcurrentStreams,
@@ -67,7 +66,7 @@ func (s *Server) openClients() (err error) {
 	}
 	s.grpc = rpc.NewServer(s.Member, options)
 	s.web.metrics = metrics.Handler(metrics.Options{
-		Config: s.cfg, Member: s.Member, Calls: calls, Checks: &s.checks, Audit: s.audits, Certificates: s.certificates, Connections: s.limits.stats,
+		Config: s.cfg, Member: s.Member, Calls: s.calls, Checks: &s.checks, Audit: s.audits, Certificates: s.certificates, Connections: s.limits.stats,
 		Repairs: s.repairs, Additional: s.userMetrics,
 	})
 	if s.cfg.HTTP.EnableGateway {

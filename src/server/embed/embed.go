@@ -25,6 +25,7 @@ import (
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
 	"quoin.dev/server/peer"
+	"quoin.dev/server/rpc"
 	"quoin.dev/server/tracing"
 )
 
@@ -48,6 +49,7 @@ type Server struct {
 	audits    *audit.Log // nil if disabled
 	certs     *certs.Certs
 	grpc      *grpc.Server
+	calls     *rpc.Meter
 	peers     []net.Listener
 	clients   clientListeners
 	limits    *limiters
@@ -132,6 +134,7 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 		fs:          o.FS,
 		repairs:     cmp.Or(o.Repairs, new(member.RepairTracker)),
 		cfg:         cfg,
+		calls:       rpc.NewMeter(cfg.Metrics == "extensive"),
 		logger:      o.Logger,
 		inherited:   &inheritedSockets{open: o.Sockets},
 		grpcOptions: o.GRPCOptions,

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/net/trace"
 
+	"quoin.dev/server/config"
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/probe"
 	"quoin.dev/server/webguard"
@@ -20,8 +21,9 @@ func (s *Server) clientHandler() (http.Handler, error) {
 	mux.HandleFunc("/version", s.Member.ServeVersion)
 	mux.HandleFunc("/debug/vars", s.serveVars)
 	if s.web.gateway != nil {
-		mux.Handle(gateway.Path, s.web.gateway)
-		mux.Handle(gateway.BetaPath, s.web.gateway)
+		api := s.redirectHTTP(s.web.gateway, s.Member.ServesKeys)
+		mux.Handle(gateway.Path, api)
+		mux.Handle(gateway.BetaPath, api)
 		mux.HandleFunc(strings.TrimSuffix(gateway.BetaPath, "/"), http.NotFound) // instead of a redirect
 	}
 	debug := s.cfg.Logging.Level == "debug"
@@ -37,6 +39,14 @@ func (s *Server) clientHandler() (http.Handler, error) {
 		mux.HandleFunc("/debug/events", trace.Events)
 	}
 	return webguard.New(webguard.Options{Origins: s.cfg.HTTP.CORS, Hosts: s.cfg.HTTP.HostWhitelist}, overlay(s.userMux, mux))
+}
+
+// redirectHTTP wraps a handler of the JSON API. refusal returns why the member serves no keys, or nil.
+func (s *Server) redirectHTTP(api http.Handler, refusal func() error) http.Handler {
+	if !s.cfg.Features.Enabled(config.FeatureRedirectClients) {
+		return api
+	}
+	return gateway.RedirectPatroni(api, refusal, s.calls.CountRedirect)
 }
 
 // metricsHandler serves metrics and health checks on the dedicated metrics ports.

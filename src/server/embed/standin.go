@@ -17,6 +17,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
+	"quoin.dev/server/config"
 	"quoin.dev/server/gate"
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/member"
@@ -87,18 +88,23 @@ func (s *Server) openStandIn() error {
 	}
 	reason := func() error { return cmp.Or(s.delay(), over) }
 	mux := http.NewServeMux()
-	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+	refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_ = json.NewEncoder(w).Encode(map[string]any{"code": codes.Unavailable, "message": reason().Error()}) // as the gateway does
 	})
+	mux.Handle("/", s.redirectHTTP(refuse, reason))
 	probe.Register(mux, delayedMember{reason}, &s.checks)
-	mux.Handle("/metrics", metrics.Handler(metrics.Options{Config: s.cfg, Repairs: s.repairs, Checks: &s.checks, Certificates: s.certificates}))
+	mux.Handle("/metrics", metrics.Handler(metrics.Options{
+		Config: s.cfg, Calls: s.calls, Repairs: s.repairs, Checks: &s.checks, Certificates: s.certificates,
+	}))
 	guarded, err := webguard.New(webguard.Options{Origins: s.cfg.HTTP.CORS, Hosts: s.cfg.HTTP.HostWhitelist}, mux)
 	if err != nil {
 		return fmt.Errorf("embed: %w", err)
 	}
-	in := &standIn{grpc: rpc.NewRepairingServer(reason, rpc.Options{KeepAliveMinTime: s.cfg.GRPC.KeepAliveMinTime})}
+	in := &standIn{grpc: rpc.NewRepairingServer(reason, rpc.Options{
+		KeepAliveMinTime: s.cfg.GRPC.KeepAliveMinTime, Meter: s.calls, NoRedirects: !s.cfg.Features.Enabled(config.FeatureRedirectClients),
+	})}
 	serve := func(listeners []net.Listener, speak oneport.Options, handler http.Handler) {
 		server := s.newHTTPServer(&in.web, handler)
 		for _, l := range listeners {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"strings"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 )
@@ -12,7 +11,7 @@ import (
 // writeError responds with an error. Patroni 3.0 tells most errors apart by the field "error", which etcd 3.6 dropped. Without it,
 // Patroni does not recognize an expired lease, and hangs at its start if it has a password while authentication is disabled.
 func writeError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error) {
-	if strings.HasPrefix(r.UserAgent(), "Patroni/") {
+	if fromPatroni(r) {
 		m = oldErrors{m}
 	}
 	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, err)

@@ -7,6 +7,7 @@ import (
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/storage/mvcc"
 )
@@ -29,6 +30,9 @@ func (m *Member) WhileTrusted(ctx context.Context) (context.Context, context.Can
 // NotFounded returns an error while this member accepts only status and maintenance requests, because it is not known to hold its
 // cluster's data: ErrDamaged, ErrOtherCluster, ErrRejoining, ErrDiverged or ErrUnconfirmed.
 func (m *Member) NotFounded() error { return m.health.Check(health.Accept) }
+
+// Redirects returns the monitor that tells whether clients should be sent to another member.
+func (m *Member) Redirects() *redirect.Monitor { return m.redirects }
 
 // CatchingUp reports whether the member has lost its data and is getting it from the leader. It votes again when that is over.
 func (m *Member) CatchingUp() bool { return m.fence.CatchingUp() }

@@ -44,6 +44,7 @@ import (
 	"quoin.dev/server/internal/request/mixed"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/request/readindex"
+	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/server/internal/safety/addrcheck"
 	"quoin.dev/server/internal/safety/aside"
 	"quoin.dev/server/internal/safety/clustercheck"
@@ -152,6 +153,7 @@ type Member struct {
 	// Health checks.
 	health       *health.State
 	monitor      *health.Monitor
+	redirects    *redirect.Monitor
 	checker      *corrupt.Checker
 	clusterCheck *clustercheck.Checker
 	confirmation confirmation
@@ -249,6 +251,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.keepRootUser,
 		m.leases.Run,
 		m.monitor.Run,
+		m.redirects.Run,
 		func() { m.quota.Run(m.logger, raiseNoSpace) },
 		m.space.Run,
 		m.runCompactor,

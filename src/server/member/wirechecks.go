@@ -14,6 +14,7 @@ import (
 	"quoin.dev/server/corrupt"
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/server/internal/safety/clustercheck"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/storage/mvcc"
@@ -27,6 +28,10 @@ func (m *Member) wireChecks() {
 		Config: m.cfg, Stopper: m.stopper, Stalls: &m.meter.Stalls, Health: m.health, Node: m.node,
 		Applying: &m.applier.Applying, Committing: &m.applier.Committing, PeerKeepsUp: m.fence.PeerKeepsUp,
 	}
+	m.redirects = redirect.NewMonitor(redirect.Deps{
+		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Health: m.health, Node: m.node, Reads: m.reads,
+		Leaderless: m.tracker.Leaderless, PeerKeepsUp: m.fence.PeerKeepsUp, Others: m.topology.Others,
+	})
 	m.clusterCheck = m.newClusterCheck(m.clusterID, m.topology)
 	m.checker = m.newCorruptionCheck()
 }

@@ -24,6 +24,9 @@ var (
 	clientSent     = callFamilies.counter("etcd_network_client_grpc_sent_bytes_total", "Total bytes sent to gRPC clients.")
 	streamFailures = callFamilies.counter("etcd_network_server_stream_failures_total",
 		"Total number of streams that failed, not counting client disconnects.", "Type", "API")
+	redirected = callFamilies.counter("quoin_redirected_requests_total",
+		"Total number of attempts of requests and streams that this member sent to other members. The label reason is not_serving, "+
+			"no_leader, disk_stalled or behind.", "reason")
 
 	sendLoop        = "etcd_debugging_server_watch_send_loop_"
 	watchSent       = callFamilies.histogram(sendLoop+"watch_stream_duration_seconds", "Time to send a watch response with events.")
@@ -72,9 +75,14 @@ func (c *calls) Collect(ch chan<- prometheus.Metric) {
 	c.from.StreamFailures(func(api, way string, n uint64) { o.count(streamFailures, n, way, api) })
 	o.count(clientReceived, c.from.ReceivedBytes.Load())
 	o.count(clientSent, c.from.SentBytes.Load())
+	o.redirects(c.from)
 	w := &c.from.Watch
 	o.histogram(watchSent, w.Events)
 	o.histogram(watchSentEach, w.PerEvent)
 	o.histogram(watchControlled, w.Control)
 	o.histogram(watchProgressed, w.Progress)
+}
+
+func (o emitter) redirects(from *rpc.Meter) {
+	from.Redirects(func(reason string, n uint64) { o.count(redirected, n, reason) })
 }

@@ -11,6 +11,7 @@
 package metrics
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -30,7 +31,7 @@ const maxScrapes = 8
 // Options are the sources of the metrics. All are required unless noted otherwise.
 type Options struct {
 	Config *config.Config
-	// Member and Calls are nil while a repair keeps the member from starting.
+	// Member is nil while a repair or a wait keeps the member from starting. Calls may then be nil too.
 	Member  *member.Member
 	Calls   *rpc.Meter
 	Repairs *member.RepairTracker // may be nil
@@ -58,7 +59,7 @@ func Handler(o Options) http.Handler {
 		o.Checks,
 	)
 	if o.Member == nil {
-		r.MustRegister(absentMember{})
+		r.MustRegister(absentMember{o.Repairs, cmp.Or(o.Calls, new(rpc.Meter))})
 	} else {
 		r.MustRegister(
 			newConstants(o.Config, o.Member.ID()),

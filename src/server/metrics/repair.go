@@ -9,6 +9,7 @@ import (
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/internal/safety/repair"
+	"quoin.dev/server/rpc"
 )
 
 // Metrics of disk damage. They outlast the restart of the member that a repair takes.
@@ -61,10 +62,19 @@ func (c repairCollector) Collect(ch chan<- prometheus.Metric) {
 
 // absentMember reports a member that does not run yet as one without a leader. Alerts for etcd rely on that metric, since the
 // scrape itself succeeds.
-type absentMember struct{}
+type absentMember struct {
+	repairs *repair.Tracker
+	calls   *rpc.Meter
+}
 
 // Describe implements prometheus.Collector.
-func (absentMember) Describe(ch chan<- *prometheus.Desc) { ch <- hasLeader.desc }
+func (m absentMember) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeByCollect(m, ch) }
 
 // Collect implements prometheus.Collector.
-func (absentMember) Collect(ch chan<- prometheus.Metric) { emitter(ch).put(hasLeader, 0) }
+func (m absentMember) Collect(ch chan<- prometheus.Metric) {
+	o, repairing := emitter(ch), m.repairs.Status().Current != nil
+	o.put(hasLeader, 0)
+	o.boolean(unready, repairing, "repairing")
+	o.boolean(unready, !repairing, "starting")
+	o.redirects(m.calls)
+}

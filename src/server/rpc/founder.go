@@ -13,7 +13,7 @@ import (
 )
 
 // founderGuard rejects requests while this member is not known to hold its cluster's data; see Member.NotFounded. Clients would
-// otherwise read an empty or a wrong store. Code Unavailable makes them retry on another member and does not cancel their watches.
+// otherwise read an empty or a wrong store. Code Unavailable makes them retry reads, and does not cancel their watches.
 type founderGuard struct {
 	// notFounded returns why this member does not serve clients yet, nil if it does.
 	notFounded func() error
@@ -24,6 +24,11 @@ var memberServices = []string{
 	pb.Maintenance_ServiceDesc.ServiceName, healthpb.Health_ServiceDesc.ServiceName, usagepb.Usage_ServiceDesc.ServiceName,
 }
 
+func describesMember(method string) bool {
+	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
+	return slices.Contains(memberServices, service)
+}
+
 // check rejects every method outside memberServices, except MemberList, while notFounded returns an error. The member may lack
 // the users that a membership change has to be checked against.
 func (g founderGuard) check(method string) error {
@@ -31,8 +36,7 @@ func (g founderGuard) check(method string) error {
 	if reason == nil {
 		return nil
 	}
-	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
-	if slices.Contains(memberServices, service) || method == pb.Cluster_MemberList_FullMethodName {
+	if describesMember(method) || method == pb.Cluster_MemberList_FullMethodName {
 		return nil
 	}
 	return status.Error(codes.Unavailable, reason.Error())

@@ -55,21 +55,32 @@ func (c *chain) interceptStream(server any, stream grpc.ServerStream, info *grpc
 
 // guards are the checks of a request.
 type guards struct {
-	learner learnerGuard
-	founder founderGuard
-	leader  *leaderGuard
-	access  access
+	learner   learnerGuard
+	founder   founderGuard
+	leader    *leaderGuard
+	redirects *redirectGuard
+	access    access
+}
+
+// admit decides whether this member serves a call, rejects it or redirects it. See redirectGuard.admit.
+func (g *guards) admit(ctx context.Context, method string, request any, asLearner error) (ended func(), err error) {
+	refusal := asLearner
+	if refusal == nil {
+		refusal = g.founder.check(method)
+	}
+	if refusal == nil {
+		refusal = g.leader.check(ctx)
+	}
+	return g.redirects.admit(ctx, method, request, refusal)
 }
 
 // unary is a grpc.UnaryServerInterceptor.
 func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if err := g.learner.check(request); err != nil {
-		return nil, err
+	ended, err := g.admit(ctx, info.FullMethod, request, g.learner.check(request))
+	if ended != nil {
+		defer ended()
 	}
-	if err := g.founder.check(info.FullMethod); err != nil {
-		return nil, err
-	}
-	if err := g.leader.check(ctx); err != nil {
+	if err != nil {
 		g.access.reportStatusDetails(ctx, request, false)
 		return nil, err
 	}
@@ -77,21 +88,21 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 		return nil, toWire(err)
 	}
 	g.access.reportStatusDetails(ctx, request, true)
-	return handler(ctx, request)
+	response, err := handler(ctx, request)
+	return response, g.redirects.retryLogin(ctx, info.FullMethod, err)
 }
 
 // stream is a grpc.StreamServerInterceptor.
 func (g *guards) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if err := g.learner.checkStream(info.FullMethod); err != nil {
+	if _, err := g.admit(stream.Context(), info.FullMethod, nil, g.learner.checkStream(info.FullMethod)); err != nil {
 		return err
 	}
-	if err := g.founder.check(info.FullMethod); err != nil {
-		return err
-	}
-	return g.leader.stream(server, stream, info, func(server any, stream grpc.ServerStream) error {
-		if err := g.access.check(stream.Context(), info.FullMethod, nil); err != nil {
-			return toWire(err)
-		}
-		return handler(server, stream)
+	return g.redirects.stream(server, stream, info.FullMethod, func(server any, stream grpc.ServerStream) error {
+		return g.leader.stream(server, stream, info, func(server any, stream grpc.ServerStream) error {
+			if err := g.access.check(stream.Context(), info.FullMethod, nil); err != nil {
+				return toWire(err)
+			}
+			return handler(server, stream)
+		})
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/pkg/meter"
 
+	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/server/watch"
 )
 
@@ -21,6 +22,8 @@ import (
 type Meter struct {
 	ReceivedBytes, SentBytes meter.Counter // of messages, as they are encoded
 	Watch                    WatchMeter
+
+	redirected [redirect.Reasons]meter.Counter
 
 	extensive bool
 	// methods is set once, before the first call.
@@ -46,6 +49,16 @@ var handlingLayout = meter.Layout{
 
 // NewMeter returns an empty Meter. If extensive is set, it also records a latency histogram per method.
 func NewMeter(extensive bool) *Meter { return &Meter{extensive: extensive, Watch: newWatchMeter()} }
+
+// Redirects calls f with the number of redirected calls for each reason.
+func (m *Meter) Redirects(f func(reason string, n uint64)) {
+	for reason := redirect.None + 1; reason < redirect.Reasons; reason++ {
+		f(reason.String(), m.redirected[reason].Load())
+	}
+}
+
+// CountRedirect counts an HTTP request that was redirected because the member serves no keys.
+func (m *Meter) CountRedirect() { m.redirected[redirect.NotServing].Inc() }
 
 // registerMethods creates the metrics for each method of a server.
 func (m *Meter) registerMethods(services map[string]grpc.ServiceInfo) {

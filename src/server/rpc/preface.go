@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"bytes"
+	"sync/atomic"
 
 	"golang.org/x/net/http2"
 )
@@ -10,7 +11,11 @@ import (
 const prefaceMaxBytes = len(http2.ClientPreface) + frameHeaderBytes + 16*6
 
 // preface collects the first bytes of a connection.
-type preface struct{ seen []byte }
+type preface struct {
+	seen []byte
+	// direct means that the peer seems to be gRPC's Go client. Unlike HTTP/2 proxies, it does not disable server push.
+	direct atomic.Bool
+}
 
 // fromProxy takes the next bytes, and reports whether they show that the peer is a proxy. HAProxy allows the server to open streams,
 // which gRPC has no use for.
@@ -26,6 +31,8 @@ func (s *preface) fromProxy(p []byte) bool {
 	if !ok {
 		return false
 	}
+	_, setsPush := settings.Value(http2.SettingEnablePush)
+	s.direct.Store(!setsPush)
 	streams, _ := settings.Value(http2.SettingMaxConcurrentStreams)
 	return streams > 0
 }

@@ -1,20 +1,19 @@
 package rpc
 
 import (
-	"context"
+	"cmp"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/rpctypes"
+
+	"quoin.dev/server/internal/request/redirect"
 )
 
 // Limits of a repairing server, which has no memory budget. It reads no requests but those of health checks.
@@ -23,19 +22,24 @@ const (
 	repairingMessageBytes = 1 << 10
 )
 
-// errNotSent is the only error after which etcd's Go client sends a write to another member. That client ignores health checks, so
-// with any other error it would fail its share of all writes for as long as a repair takes.
-var errNotSent = status.Error(codes.Unavailable, "there is no connection available")
-
 var kvWrites = []string{pb.KV_Put_FullMethodName, pb.KV_DeleteRange_FullMethodName, pb.KV_Txn_FullMethodName, pb.KV_Compact_FullMethodName}
 
 // NewRepairingServer returns a gRPC server that stands in for a member while it repairs its files. It reports NOT_SERVING to health
-// checks, and rejects every other call with code Unavailable and the text of reason. Of o it uses only KeepAliveMinTime.
+// checks. It redirects other calls, or rejects them with code Unavailable and the text of reason. Of o it uses only KeepAliveMinTime,
+// Meter and NoRedirects.
 func NewRepairingServer(reason func() error, o Options) *grpc.Server {
+	redirects := &redirector{meter: cmp.Or(o.Meter, new(Meter))}
 	s := grpc.NewServer(
 		grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
-			if method, _ := grpc.MethodFromServerStream(stream); slices.Contains(kvWrites, method) && fromEtcdClient(stream.Context()) {
-				return errNotSent
+			method, _ := grpc.MethodFromServerStream(stream)
+			switch c := classify(stream.Context(), method, nil); {
+			case o.NoRedirects, c.need == redirect.Nothing:
+			case slices.Contains(kvWrites, method): // a write cannot wait here, so only the client's retries outlast a short repair
+				return redirects.count(redirect.NotServing)
+			default:
+				if _, err := redirects.send(stream.Context(), c, redirect.NotServing); err != nil {
+					return err
+				}
 			}
 			return status.Error(codes.Unavailable, reason().Error())
 		}),
@@ -50,11 +54,4 @@ func NewRepairingServer(reason func() error, o Options) *grpc.Server {
 	h.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
 	healthpb.RegisterHealthServer(s, h)
 	return s
-}
-
-// fromEtcdClient reports whether a call comes from etcd's Go client. Only it and quoin's send their API version.
-func fromEtcdClient(ctx context.Context) bool {
-	isQuoin := func(agent string) bool { return strings.HasPrefix(agent, rpctypes.UserAgent) }
-	return len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0 &&
-		!slices.ContainsFunc(metadata.ValueFromIncomingContext(ctx, "user-agent"), isQuoin)
 }

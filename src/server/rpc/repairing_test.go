@@ -40,6 +40,7 @@ func TestRepairingServerLetsEtcdClientsResendWrites(t *testing.T) {
 	}{
 		{"", []string{rpctypes.MetadataClientAPIVersionKey, "3.7"}, errNotSent},
 		{rpctypes.UserAgent, []string{rpctypes.MetadataClientAPIVersionKey, "3.7"}, reason},
+		{rpctypes.UserAgent, []string{rpctypes.MetadataRedirectKey, "false"}, reason},
 		{"grpc-python", nil, reason},
 	} {
 		conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUserAgent(c.agent))
@@ -48,6 +49,12 @@ func TestRepairingServerLetsEtcdClientsResendWrites(t *testing.T) {
 		_, err = kv.Put(ctx, &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)})
 		w.Expect(err).To(MatchError(c.write), c.agent)
 		_, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte("k")})
+		w.Expect(err).To(MatchError(c.write), c.agent)
+		w.Eventually(func() error {
+			_, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte("k")})
+			return err
+		}, "20s").Should(MatchError(reason), "a client that keeps returning learns the reason")
+		_, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
 		w.Expect(err).To(MatchError(reason), c.agent)
 		w.Expect(conn.Close()).To(Succeed())
 	}

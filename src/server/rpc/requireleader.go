@@ -32,7 +32,7 @@ type leaderGuard struct {
 	watching bool // the watch goroutine is running
 }
 
-// guardedStream is a stream that ends when its member has been without a leader for too long.
+// guardedStream is a stream that a guard can end.
 type guardedStream struct {
 	grpc.ServerStream
 	ctx context.Context
@@ -47,12 +47,15 @@ func requiresLeader(ctx context.Context) bool {
 }
 
 // await returns nil once there is a leader. Errors: rpctypes.ErrGRPCNoLeader, and that of ctx.
-func (g *leaderGuard) await(ctx context.Context) error {
+func (g *leaderGuard) await(ctx context.Context) error { return g.awaitFor(ctx, 1) }
+
+// awaitFor is await, until the leader has been missing for a number of election timeouts.
+func (g *leaderGuard) awaitFor(ctx context.Context, elections time.Duration) error {
 	since, ended := g.leaderless()
 	if since.IsZero() {
 		return nil
 	}
-	left := g.election - time.Since(since)
+	left := elections*g.election - time.Since(since)
 	if left <= 0 {
 		return rpctypes.ErrGRPCNoLeader
 	}

@@ -62,6 +62,8 @@ type Options struct {
 	Tracing stats.Handler
 	// Audit receives every request. nil disables auditing.
 	Audit *audit.Log
+	// NoRedirects keeps the server from sending clients to other members.
+	NoRedirects bool
 	// StreamWorkers is the number of long-lived goroutines that serve requests. 0 is the default.
 	StreamWorkers uint32
 	// Additional options come last, so that they override the others. With any of them, gRPC reads and encodes all messages itself.
@@ -88,7 +90,11 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		private: private, standard: len(o.Additional) > 0 || !private, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
-	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, access}}
+	redirects := &redirectGuard{redirector: redirector{meter: o.Meter}, leader: leader}
+	if !o.NoRedirects && m.Redirects().Enabled() {
+		redirects.monitor = m.Redirects()
+	}
+	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, redirects, access}}
 	if o.Logger != nil {
 		links.slow = slowLog{o.SlowAfter, o.Logger}
 	}

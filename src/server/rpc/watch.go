@@ -61,10 +61,32 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 		}
 		switch {
 		case err == nil:
+		case errors.Is(err, errNotSent):
+			s.prepareResume(stream, &sender)
+			return err
 		case errors.Is(err, context.Canceled):
 			return rpctypes.ErrGRPCWatchCanceled
 		default:
 			return toWire(err)
+		}
+	}
+}
+
+// resumeTimeout bounds prepareResume, which may read from a stalled disk.
+const resumeTimeout = 250 * time.Millisecond
+
+// prepareResume sends what the client of a redirected stream needs to resume its watches.
+func (s *watchServer) prepareResume(stream *watch.Stream, sender *watchSender) {
+	ctx, cancel := context.WithTimeout(context.Background(), resumeTimeout)
+	go func() {
+		defer cancel()
+		stream.PrepareResume(ctx)
+	}()
+	<-ctx.Done()
+	for {
+		reply, err := stream.Next(ctx, nil) // it fails once the queue is empty
+		if err != nil || s.m.ServesKeys() != nil || sender.send(&reply) != nil {
+			return
 		}
 	}
 }

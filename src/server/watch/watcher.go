@@ -30,11 +30,14 @@ type Watcher struct {
 	id           int64
 	start        int64 // first revision of interest
 	next         int64 // first revision that was not seen
+	resume       int64 // where the client would resume it, at the earliest
 	open         *entry
 	touchedIndex int32 // 1-based index in Hub.touched while a batch is matched; 0 if absent
 	behindIndex  int32 // index in Stream.behind, if behind
 
 	prevKV, noPut, noDelete, fragment, progress bool
+
+	resumesEarly bool // resume is the revision before the first one of interest
 
 	behind bool
 	active bool // it is behind and takes part in the current catch-up pass
@@ -84,11 +87,12 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 		return errNoMemory
 	}
 	w := &Watcher{
-		stream: s, id: id, start: o.Start, next: o.Start, quiet: true,
+		stream: s, id: id, start: o.Start, next: o.Start, resume: o.Start, quiet: true,
 		prevKV: o.PrevKV, noPut: o.NoPut, noDelete: o.NoDelete, fragment: o.Fragment, progress: o.Progress,
 	}
 	if o.Start == 0 {
 		w.next, s.progress.known = now+1, max(s.progress.known, now)
+		w.resume, w.resumesEarly = now, true
 	}
 	s.queueControl(Reply{ID: id, Created: true, Revision: now})
 	if w.next < compacted {

@@ -16,6 +16,8 @@ const (
 const (
 	RepairingText       = rpctypes.RepairingText
 	WaitingText         = rpctypes.WaitingText
+	RedirectText        = rpctypes.RedirectText
+	MetadataRedirectKey = rpctypes.MetadataRedirectKey
 	UserAgent           = rpctypes.UserAgent
 	QuorumHealthService = rpctypes.QuorumHealthService
 )

@@ -31,7 +31,7 @@ type Endpoints struct {
 	NoProbes     bool
 
 	created time.Time
-	several atomic.Bool // len(list) > 1
+	count   atomic.Int64 // len(list)
 
 	mu     sync.Mutex // guards the fields below; UpdateState is called without it
 	list   []endpoint.Endpoint
@@ -48,7 +48,10 @@ func NewEndpoints(list []endpoint.Endpoint) *Endpoints {
 }
 
 // CanMove reports whether a call could be moved to another member. It takes no lock.
-func (e *Endpoints) CanMove() bool { return !e.NoProbes && e.several.Load() }
+func (e *Endpoints) CanMove() bool { return !e.NoProbes && e.Len() > 1 }
+
+// Len returns the number of endpoints. It takes no lock.
+func (e *Endpoints) Len() uint { return uint(e.count.Load()) }
 
 // Target is what to give grpc.NewClient together with grpc.WithResolvers; it names the endpoints for log lines.
 func (e *Endpoints) Target() string {
@@ -71,7 +74,7 @@ func (e *Endpoints) anyTLS() bool {
 func (e *Endpoints) Set(list []endpoint.Endpoint) {
 	e.mu.Lock()
 	e.list = list
-	e.several.Store(len(list) > 1)
+	e.count.Store(int64(len(list)))
 	e.mu.Unlock()
 	e.publish()
 }

@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/binary"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -49,7 +50,8 @@ type Barrier struct {
 	wake      chan struct{} // capacity 1: next has readers
 	responses chan raft.ReadState
 	stopped   chan struct{} // closed when Run has returned
-	flight    flight        // used only by Run
+	responded atomic.Uint64
+	flight    flight // used only by Run
 
 	mu   sync.Mutex // guards next
 	next *batch
@@ -210,8 +212,12 @@ func (b *Barrier) await(reads *batch, index uint64, timeout time.Duration) {
 	})
 }
 
+// Responses counts the read indexes that leaders have sent.
+func (b *Barrier) Responses() uint64 { return b.responded.Load() }
+
 // Respond is called by the raft core with the response to a read index request. It does not block.
 func (b *Barrier) Respond(a raft.ReadState) {
+	b.responded.Add(1)
 	select {
 	case b.responses <- a:
 	default:

@@ -59,7 +59,7 @@ func (m *Monitor) Run() {
 			}
 			lastStall = now
 		}
-		if committing >= m.Config.Raft.HeartbeatInterval {
+		if committing >= m.Config.Raft.HeartbeatInterval || m.Applying.For(now) >= timeout/2 {
 			lastBacklog = now
 		}
 		m.backlogged.Store(now.Sub(lastBacklog) < backlogElections*timeout)
@@ -78,7 +78,7 @@ func (m *Monitor) Run() {
 	}
 }
 
-// Backlogged reports whether the apply loop has recently had to wait for the database's disk.
+// Backlogged reports whether the apply loop has recently had to wait for the database's disk, or has been slow otherwise.
 func (m *Monitor) Backlogged() bool { return m.backlogged.Load() }
 
 // StalledFor returns how long the current write to the WAL or the database has been blocking the member.

@@ -41,7 +41,7 @@ func TestSlowDisk(t *testing.T) {
 			w, n := NewWithT(t), &node{peersFaster: c.peersFaster}
 			m := &Monitor{
 				Config: config.Default(), Stopper: stopper.New(), Stalls: new(meter.Counter), Health: New(zap.NewNop()), Node: n,
-				Committing: new(stall.Watch), PeerKeepsUp: func(time.Time) bool { return c.peersFaster },
+				Applying: new(stall.Watch), Committing: new(stall.Watch), PeerKeepsUp: func(time.Time) bool { return c.peersFaster },
 			}
 			m.Stopper.Go(m.Run)
 			defer m.Stopper.Stop()

@@ -1,0 +1,188 @@
+package redirect
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"go.uber.org/zap"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/safety/health"
+)
+
+// situation is the state of a fake member. The zero value is a healthy one.
+type situation struct {
+	leaderless, campaigning bool
+	roundTrip, applyDelay   time.Duration
+	slowWAL, slowPeers      bool
+	stalled, alone          bool
+}
+
+type fakeMember struct {
+	*Monitor
+	mu        sync.Mutex // guards the rest
+	situation situation
+	since     time.Time
+	changed   chan struct{}
+	responses uint64
+}
+
+func startFake(t *testing.T) *fakeMember {
+	f := &fakeMember{changed: make(chan struct{})}
+	f.Monitor = NewMonitor(Deps{
+		Config: config.Default(), Logger: zap.NewNop(), Stopper: stopper.New(), Health: health.New(zap.NewNop()), Node: f, Reads: f,
+		Leaderless: f.leaderless, PeerKeepsUp: func(time.Time) bool { return !f.get().slowPeers },
+		Others: func() []uint64 { return map[bool][]uint64{false: {2, 3}}[f.get().alone] },
+	})
+	f.Health.SetCompared()
+	f.Stopper.Go(f.Run)
+	f.Stopper.Go(func() {
+		for f.Stopper.Sleep(300 * time.Millisecond) {
+			if f.get().campaigning {
+				f.NoteMessage()
+			}
+		}
+	})
+	t.Cleanup(func() {
+		f.Stopper.Stop()
+		f.Stopper.Wait()
+	})
+	time.Sleep(3050 * time.Millisecond)
+	return f
+}
+
+func (f *fakeMember) set(s situation) {
+	f.Health.Set(health.DiskStalled, map[bool]error{true: health.ErrDiskStalled}[s.stalled])
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	close(f.changed)
+	f.situation, f.since, f.changed = s, time.Now(), make(chan struct{})
+}
+
+func (f *fakeMember) get() situation {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.situation
+}
+
+func (f *fakeMember) leaderless() (time.Time, <-chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.situation.leaderless {
+		return f.since, f.changed
+	}
+	return time.Time{}, nil
+}
+
+func (f *fakeMember) Term() uint64 { return 1 }
+
+func (f *fakeMember) StalledFor(time.Time) time.Duration {
+	return map[bool]time.Duration{true: time.Second}[f.get().slowWAL]
+}
+
+func (f *fakeMember) Responses() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.responses
+}
+
+func (f *fakeMember) Wait(context.Context) error {
+	passes := func(delay func() time.Duration) bool {
+		for start := time.Now(); time.Since(start) < delay(); {
+			if !f.Stopper.Sleep(10*time.Millisecond) || time.Since(start) > f.Config.RequestTimeout() {
+				return false
+			}
+		}
+		return true
+	}
+	if !passes(func() time.Duration { return f.get().roundTrip }) {
+		return errors.New("no read index")
+	}
+	f.mu.Lock()
+	f.responses++
+	f.mu.Unlock()
+	if !passes(func() time.Duration { return f.get().applyDelay }) {
+		return errors.New("not applied")
+	}
+	return nil
+}
+
+func TestVerdicts(t *testing.T) {
+	for name, c := range map[string]struct {
+		situation
+		after  time.Duration
+		reason Reason
+	}{
+		"cut off":                {situation{leaderless: true}, time.Second, NoLeader},
+		"endless election":       {situation{leaderless: true, campaigning: true}, 2 * time.Second, NoLeader},
+		"leader does not listen": {situation{roundTrip: time.Hour}, 2 * time.Second, NoLeader},
+		"stalled disk":           {situation{stalled: true}, 0, DiskStalled},
+		"far behind":             {situation{applyDelay: time.Hour}, 2 * time.Second, Behind},
+		"steadily behind":        {situation{applyDelay: 3 * time.Second}, 2 * time.Second, Behind},
+		"distant leader":         {situation: situation{roundTrip: 1500 * time.Millisecond}},
+		"all apply slowly":       {situation: situation{applyDelay: 5 * time.Second, slowPeers: true}},
+		"equally slow disks":     {situation: situation{applyDelay: 3 * time.Second, slowWAL: true}},
+		"only member":            {situation: situation{stalled: true, alone: true}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, f := NewWithT(t), startFake(t)
+			check := func() Reason { return f.Check(CurrentData) }
+			watches, renewals := f.Eviction(CurrentData), f.Eviction(Leader)
+			f.set(c.situation)
+			time.Sleep(c.after)
+			w.Expect(check()).To(Equal(None), name)
+			time.Sleep(300 * time.Millisecond)
+			w.Consistently(check, "20s", "70ms").Should(Equal(c.reason), name)
+			w.Expect(f.Check(SoundData)).To(Equal(None), name)
+			w.Expect(watches.Err() != nil).To(Equal(c.reason != None), name)
+			w.Expect(renewals.Err() != nil).To(Equal(c.reason == NoLeader), name)
+
+			f.set(situation{})
+			w.Eventually(f.Serves, "400ms").Should(BeTrue(), name)
+		})
+	}
+}
+
+func TestMemberRedirectsUntilItHasCaughtUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, f := NewWithT(t), startFake(t)
+		f.set(situation{leaderless: true})
+		time.Sleep(2 * time.Second)
+		w.Eventually(f.Eviction(CurrentData).Done(), "3s").Should(BeClosed(), "streams that stayed try again")
+		f.set(situation{applyDelay: time.Second})
+		time.Sleep(900 * time.Millisecond)
+		w.Expect([]Reason{f.Check(Leader), f.Check(CurrentData)}).To(Equal([]Reason{None, Behind}))
+		w.Eventually(f.Serves, "500ms").Should(BeTrue())
+	})
+}
+
+func TestCallWaitsForAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, f := NewWithT(t), startFake(t)
+		f.set(situation{leaderless: true, campaigning: true})
+		start := time.Now()
+		time.AfterFunc(1500*time.Millisecond, func() { f.set(situation{}) })
+		w.Expect(f.Await(t.Context(), SoundData)).To(Equal(None))
+		w.Expect(time.Since(start)).To(BeZero())
+		w.Expect(f.Await(t.Context(), CurrentData)).To(Equal(None))
+		w.Expect(time.Since(start)).To(Equal(1500 * time.Millisecond))
+
+		f.set(situation{leaderless: true})
+		w.Expect(f.Await(t.Context(), CurrentData)).To(Equal(NoLeader))
+	})
+}
+
+func TestEveryConditionThatServesNoKeysRedirects(t *testing.T) {
+	for c := range health.Conditions {
+		w, m := NewWithT(t), NewMonitor(Deps{Health: health.New(zap.NewNop())})
+		m.Health.Set(c, errors.New("evidence"))
+		w.Expect(m.Check(SoundData) == None).To(Equal(c.Allows(health.ServeKeys)), c.String())
+		w.Expect(m.Check(Nothing)).To(Equal(None))
+	}
+}

@@ -1,0 +1,156 @@
+package redirect
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+)
+
+// model is a client with the round robin and the backoff of etcd's. Each of its workers makes one call at a time.
+type model struct {
+	endpoints, connected, bad int // the bad ones are among the connected ones
+	workers                   int
+	roundTrip                 time.Duration // on average
+	timeout                   time.Duration // 0 = none
+	identical                 bool          // all calls have the same content
+	pause                     time.Duration // between a worker's calls
+
+	now      time.Time
+	trackers [7]Tracker
+}
+
+// run makes calls, and returns how many of them stayed, and the most attempts that any took.
+func (m *model) run(calls int) (stayed, mostAttempts int) {
+	type worker struct {
+		next     time.Time
+		call     Call
+		attempts int
+	}
+	random := rand.New(rand.NewPCG(1, uint64(m.workers)))
+	vary := func(d time.Duration, by float64) time.Duration {
+		return time.Duration(float64(d) * (1 + by*(2*random.Float64()-1)))
+	}
+	if m.now.IsZero() {
+		m.now = time.Unix(1e9, 0)
+	}
+	workers := make([]*worker, m.workers)
+	for i := range workers {
+		workers[i] = &worker{next: m.now}
+	}
+	for pick := 0; calls > 0; pick++ {
+		w := slices.MinFunc(workers, func(a, b *worker) int { return a.next.Compare(b.next) })
+		m.now = w.next
+		if w.attempts == 0 && !m.identical {
+			w.call.Digest = random.Uint64()
+		}
+		if w.attempts == 0 && m.timeout > 0 {
+			w.call.Deadline = m.now.Add(m.timeout)
+		}
+		w.attempts++
+		mostAttempts = max(mostAttempts, w.attempts)
+		delay, seen := vary(m.roundTrip, 0.2), w.call
+		if m.timeout > 0 {
+			seen.Deadline = seen.Deadline.Add(delay / 2)
+		}
+		w.next = m.now.Add(delay)
+		member := pick % m.connected
+		redirected := member < m.bad && !m.trackers[member].Stays(m.now, seen)
+		switch {
+		case !redirected || w.attempts > 100:
+			if member < m.bad {
+				stayed++
+				w.next = w.next.Add(3 * time.Second)
+			}
+			calls--
+			w.attempts, w.next = 0, w.next.Add(m.pause)
+		case w.attempts%(m.endpoints/2+1) == 0:
+			w.next = w.next.Add(vary(25*time.Millisecond, 0.1))
+		}
+	}
+	return stayed, mostAttempts
+}
+
+// eachLoad varies everything but the endpoints.
+func eachLoad(f func(m *model, load []any)) {
+	for _, workers := range []int{1, 3, 8, 64} {
+		for _, roundTrip := range []time.Duration{time.Millisecond, 30 * time.Millisecond} {
+			for _, calls := range []struct {
+				timeout   time.Duration
+				identical bool
+			}{{time.Minute, false}, {time.Minute, true}, {0, false}} {
+				m := &model{workers: workers, roundTrip: roundTrip, timeout: calls.timeout, identical: calls.identical}
+				f(m, []any{workers, roundTrip, calls})
+			}
+		}
+	}
+}
+
+func TestClientWithAHealthyMemberNeverStays(t *testing.T) {
+	for _, endpoints := range []int{3, 5} {
+		eachLoad(func(m *model, load []any) {
+			m.endpoints, m.connected, m.bad = endpoints, endpoints, 1
+			if stayed, _ := m.run(20_000); stayed > 0 {
+				t.Errorf("%d endpoints, %v: %d calls stayed", endpoints, load, stayed)
+			}
+		})
+	}
+}
+
+func TestClientWithoutAChoiceStaysBeforeItGivesUp(t *testing.T) {
+	for _, c := range []struct{ endpoints, connected, attempts int }{{1, 1, 14}, {3, 1, 30}, {3, 3, 50}, {5, 2, 60}, {5, 5, 80}} {
+		eachLoad(func(m *model, load []any) {
+			m.endpoints, m.connected, m.bad = c.endpoints, c.connected, c.connected
+			if _, attempts := m.run(300); attempts > c.attempts {
+				t.Errorf("%+v, %v: %d attempts", c, load, attempts)
+			}
+		})
+	}
+	_, attempts := (&model{endpoints: 1, connected: 1, bad: 1, workers: 1, roundTrip: time.Millisecond}).run(1)
+	NewWithT(t).Expect(attempts).To(Equal(1 + fewReturns))
+}
+
+func TestClientThatLosesAndRegainsItsChoice(t *testing.T) {
+	w := NewWithT(t)
+	m := &model{endpoints: 3, connected: 3, bad: 1, workers: 64, roundTrip: time.Millisecond, timeout: time.Minute}
+	m.run(20_000)
+	m.connected = 1
+	_, attempts := m.run(200)
+	w.Expect(attempts).To(BeNumerically("<=", 2+2*manyReturns))
+	m.connected = 3
+	stayed, _ := m.run(20_000)
+	w.Expect(stayed).To(BeZero())
+}
+
+func TestPollingWithoutADeadline(t *testing.T) {
+	for pause, looksLikeRetries := range map[time.Duration]bool{10 * time.Millisecond: true, 200 * time.Millisecond: false} {
+		m := &model{endpoints: 3, connected: 3, bad: 1, workers: 1, roundTrip: time.Millisecond, identical: true, pause: pause}
+		stayed, _ := m.run(1000)
+		NewWithT(t).Expect(stayed > 0).To(Equal(looksLikeRetries), pause.String())
+	}
+}
+
+func TestCallThatHasStayed(t *testing.T) {
+	w, now, tracker := NewWithT(t), time.Unix(1e9, 0), new(Tracker)
+	read := Call{Client: "a", Digest: 1}
+	tracker.Ended(now, read)
+	now = now.Add(25 * time.Millisecond)
+	w.Expect(tracker.Stays(now, read)).To(BeTrue(), "its retry")
+	w.Expect(tracker.Stays(now, Call{Client: "a", Stream: true})).To(BeTrue(), "the stream after a login")
+	w.Expect(tracker.Stays(now, Call{Client: "a", Digest: 2})).To(BeFalse(), "another call")
+	w.Expect(tracker.Stays(now, Call{Client: "b", Digest: 1})).To(BeFalse(), "another client")
+	w.Expect(tracker.Stays(now.Add(2*memory), Call{Client: "a", Stream: true})).To(BeFalse(), "a later stream")
+}
+
+func TestTrackerIsBounded(t *testing.T) {
+	w, now, tracker := NewWithT(t), time.Unix(1e9, 0), new(Tracker)
+	for i := range 2 * maxCalls {
+		if stays := tracker.Stays(now, Call{Digest: uint64(i)}); stays != (i >= maxCalls) {
+			t.Fatalf("call %d: stays = %t", i, stays)
+		}
+	}
+	w.Expect(tracker.Stays(now.Add(2*memory), Call{})).To(BeFalse())
+	w.Expect(len(tracker.newer.calls) + len(tracker.older.calls)).To(Equal(1))
+}
