@@ -44,12 +44,12 @@ func compareHashes(voters []uint64, self uint64, mine mvcc.HashKV, answers map[u
 			hashes[id] = h.Hash
 		}
 	}
-	return &comparison{localHash: mine, peerHashes: answers, compared: len(hashes) - 1, diverged: outvoted(voters, hashes)}
+	return &comparison{localHash: mine, peerHashes: answers, compared: len(hashes) - 1, diverged: dissenters(voters, hashes)}
 }
 
-// outvoted returns the members whose value differs from that of a majority of the voters, in ascending order. If voters differ and there
+// dissenters returns the members whose value differs from that of a majority of the voters, in ascending order. If voters differ and there
 // is no majority, it returns unknownMember.
-func outvoted[V uint32 | State](voters []uint64, values map[uint64]V) (ids []uint64) {
+func dissenters[V uint32 | State](voters []uint64, values map[uint64]V) (ids []uint64) {
 	votes := map[V]int{}
 	for _, id := range voters {
 		if value, responded := values[id]; responded {

@@ -170,32 +170,31 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 		}
 	})
 	newest.due = time.Time{}
-	if newest.tries++; len(newest.peerHashes) < len(others) && newest.tries < triesPerMember {
+	newest.tries++
+	if len(newest.peerHashes) < len(others) && newest.tries < triesPerMember {
 		newest.due = now.Add(c.o.CompactionInterval)
 	}
 	v := compareHashes(c.voters(), c.h.ID, newest.hash, newest.peerHashes)
-	if len(v.diverged) == 0 {
+	a := attempt{diverged: v.diverged, last: newest.tries >= triesPerMember, leads: c.h.Leads()}
+	a.voterMissing = slices.ContainsFunc(c.voters(), func(id uint64) bool {
+		_, responded := newest.peerHashes[id]
+		return !responded && id != c.h.ID
+	})
+	switch a.finding() {
+	case agreed:
 		if v.compared == len(others) {
 			c.compared = now
 		}
 		c.h.Logger.Info("finished compaction hash check", zap.Int64("compact-revision", newest.hash.HashRevision),
 			zap.Int("number-of-peers-checked", v.compared))
-		return
+	case incomplete:
+		newest.due = now.Add(min(c.o.CompactionInterval, c.o.Patience))
+		c.log(v, newest.hash.HashRevision)
+	case unconcluded:
+		c.log(v, newest.hash.HashRevision)
+	case minority, tied:
+		c.reportMismatch(ctx, v, newest.hash.HashRevision)
 	}
-	// The missing hashes may form a majority. A follower may be the only member that cannot get them.
-	if v.diverged[0] == unknownMember && slices.ContainsFunc(c.voters(), func(id uint64) bool {
-		_, responded := newest.peerHashes[id]
-		return !responded && id != c.h.ID
-	}) {
-		if newest.tries < triesPerMember {
-			newest.due = now.Add(min(c.o.CompactionInterval, c.o.Patience))
-		}
-		if newest.tries < triesPerMember || !c.h.Leads() {
-			c.log(v, newest.hash.HashRevision)
-			return
-		}
-	}
-	c.reportMismatch(ctx, v, newest.hash.HashRevision)
 }
 
 // checkFull compares the hash of the whole store. Only the leader runs it. It also detects a member that is ahead of the

@@ -1,6 +1,7 @@
 package corrupt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,35 +43,33 @@ func (c *Checker) initialKeys(ctx context.Context) error {
 		return err
 	}
 	begun, patience, done := time.Now(), c.o.Patience, stopCondition(c.untilVotersAgree)
-	for pause, disputed := firstPause, c.h.Disputed != nil && c.h.Disputed(); ; pause = min(2*pause, longestPause) {
+	for pause, opposed := firstPause, c.h.Disputed != nil && c.h.Disputed(); ; pause = min(2*pause, longestPause) {
 		if voters := c.voters(); len(voters) == 1 && voters[0] == c.h.ID {
 			return nil
 		}
 		round := time.Now()
 		t, err := c.tally(ctx, revision, patience, done)
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil:
+		if err := cmp.Or(ctx.Err(), err); err != nil {
 			return err
-		case t.agreeing > t.voters/2:
+		}
+		switch t.verdict() {
+		case confirmed:
 			if len(t.diverged) > 0 {
 				c.log(t.comparison, t.revision) // the leader raises the alarm
 			}
 			c.h.Logger.Info("initial corruption check passed", zap.Int64("revision", t.revision), zap.Int("members-compared", t.compared))
 			return nil
-		case t.opposing > t.voters/2:
+		case outvoted:
 			c.log(t.comparison, t.revision)
 			return ErrDiffers
-		case t.opposing > 0:
+		case disputed:
 			c.undecided(true, "its hash at revision %d differs from a peer's, and no majority shows which is correct. "+
 				"Start the members that are down before you change any data directory", t.revision)
 			if c.breakTie(ctx, t, patience) {
 				return nil
 			}
-		case time.Since(begun) > c.o.Patience/3:
-			c.undecided(false, "only %d of %d voting members could be compared. Start the members that are down, then run `quoinctl status`",
-				t.agreeing, t.voters)
+		case undecided:
+			c.noteSilence(t.ballot, begun)
 		}
 		took := time.Since(round)
 		if took >= patience {
@@ -79,8 +78,8 @@ func (c *Checker) initialKeys(ctx context.Context) error {
 		if revision, err = c.nextRevision(revision, t); err != nil {
 			return err
 		}
-		done, disputed = untilAllAnswered, disputed || t.opposing > 0
-		if !disputed { // the peers may stay out of reach for good, and each round walks the whole index
+		done, opposed = untilAllAnswered, opposed || t.opposing > 0
+		if !opposed { // the peers may stay out of reach for good, and each round walks the whole index
 			pause = max(pause, time.Since(begun)/2)
 		}
 		select {
@@ -124,6 +123,14 @@ func (c *Checker) nextRevision(last int64, t votes) (int64, error) {
 	return last, nil
 }
 
+// noteSilence reports that too few voters respond, unless the comparison has only just begun.
+func (c *Checker) noteSilence(b ballot, begun time.Time) {
+	if time.Since(begun) > c.o.Patience/3 {
+		c.undecided(false, "only %d of %d voting members could be compared. Start the members that are down, then run `quoinctl status`",
+			b.agreeing+b.keysOnly, b.voters)
+	}
+}
+
 func (c *Checker) undecided(disputed bool, format string, args ...any) {
 	if c.h.Undecided != nil {
 		c.h.Undecided(fmt.Errorf("%w: %s", ErrUnconfirmed, fmt.Sprintf(format, args...)), disputed)
@@ -141,20 +148,19 @@ func (c *Checker) voters() []uint64 {
 type votes struct {
 	*comparison // nil if the round failed
 	revision    int64
-	// agreeing have this member's data. opposing is the largest group that agrees on other data.
-	voters, agreeing, opposing int
-	opponents                  []uint64 // all voters with other data
+	ballot
+	opponents []uint64 // all voters with other data
 }
 
 func (c *Checker) untilVotersAgree(v *comparison) bool {
 	t := c.count(v, func(mvcc.HashKV) bool { return false })
-	return t.agreeing > t.voters/2
+	return t.verdict() == confirmed
 }
 
 // count groups the voters by their data. ahead reports whether a peer has revisions that this member will never have.
 func (c *Checker) count(v *comparison, ahead func(mvcc.HashKV) bool) votes {
 	voters := c.voters()
-	t, groups := votes{comparison: v, revision: v.localHash.HashRevision, voters: len(voters)}, map[[2]int64]int{}
+	t, groups := votes{comparison: v, revision: v.localHash.HashRevision, ballot: ballot{voters: len(voters)}}, map[[2]int64]int{}
 	for _, id := range voters {
 		h, responded := v.peerHashes[id]
 		switch same := comparable(v.localHash, h); {
@@ -172,7 +178,7 @@ func (c *Checker) count(v *comparison, ahead func(mvcc.HashKV) bool) votes {
 
 // tally runs one round.
 func (c *Checker) tally(ctx context.Context, revision int64, patience time.Duration, done stopCondition) (votes, error) {
-	failed := votes{voters: len(c.voters())}
+	failed := votes{ballot: ballot{voters: len(c.voters())}}
 	v, err := c.compare(ctx, revision, c.running, patience, done)
 	if errors.Is(err, mvcc.ErrCompacted) {
 		return failed, nil

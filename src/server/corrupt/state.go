@@ -55,15 +55,12 @@ type stateRound struct {
 	forgotten bool             // a member returned ErrStateForgotten
 }
 
-// stateVotes counts a round among some members. opposing is the largest group that agrees on another state than this member's.
-type stateVotes struct{ members, agreeing, opposing, abstaining int }
-
-func (r *stateRound) count(self uint64, members []uint64) stateVotes {
-	v, groups := stateVotes{members: len(members)}, map[State]int{}
+func (r *stateRound) count(self uint64, members []uint64) ballot {
+	v, groups := ballot{voters: len(members)}, map[State]int{}
 	for _, id := range members {
 		switch s, responded := r.states[id]; {
 		case r.abstained[id]:
-			v.abstaining++
+			v.keysOnly++
 		case !responded:
 		case s.binding() == r.states[self].binding():
 			v.agreeing++
@@ -73,15 +70,6 @@ func (r *stateRound) count(self uint64, members []uint64) stateVotes {
 		}
 	}
 	return v
-}
-
-// majority reports whether n members are a majority of those that may take part.
-func (v stateVotes) majority(n int) bool { return n > (v.members-v.abstaining)/2 }
-
-// confirmed also trusts members that abstain, as long as nobody disagrees. Otherwise a cluster with etcd members would tolerate
-// fewer failures.
-func (v stateVotes) confirmed() bool {
-	return v.majority(v.agreeing) || v.opposing == 0 && v.agreeing+v.abstaining > v.members/2
 }
 
 // collectStates requests the state at index from all peers. With starting, it returns as soon as the voters confirm the local one.
@@ -109,9 +97,9 @@ func (c *Checker) collectStates(ctx context.Context, index uint64, timeout time.
 	r := &stateRound{index: index, states: map[uint64]State{c.h.ID: own}, abstained: map[uint64]bool{}}
 	var grace <-chan time.Time
 	for range others {
-		if v := r.count(c.h.ID, c.voters()); starting && v.majority(v.agreeing) {
+		if v := r.count(c.h.ID, c.voters()); starting && v.prevails(v.agreeing) {
 			break
-		} else if starting && v.confirmed() && grace == nil {
+		} else if starting && v.verdict() == confirmed && grace == nil {
 			grace = time.After(max(stateGrace, time.Since(begun)))
 		}
 		select {
@@ -147,19 +135,18 @@ func (c *Checker) initialState(ctx context.Context) error {
 			return err
 		}
 		if err == nil {
-			switch v := r.count(c.h.ID, c.voters()); {
-			case v.confirmed():
+			switch v := r.count(c.h.ID, c.voters()); v.verdict() {
+			case confirmed:
 				c.logStates(r)
 				return nil
-			case v.majority(v.opposing):
+			case outvoted, outnumbered:
 				c.logStates(r)
 				return ErrDiffers
-			case v.opposing > 0:
+			case disputed:
 				c.undecided(true, "its users, roles, leases, members or alarms differ from a peer's, and too few quoin members respond to "+
 					"decide which are correct. Start the members that are down before you change any data directory")
-			case time.Since(begun) > c.o.Patience/3:
-				c.undecided(false, "only %d of %d voting members could be compared. Start the members that are down, then run `quoinctl status`",
-					v.agreeing+v.abstaining, v.members)
+			case undecided:
+				c.noteSilence(v, begun)
 			}
 		}
 		select {
@@ -188,7 +175,7 @@ func (c *Checker) checkState(ctx context.Context) {
 		states[id] = s.binding()
 	}
 	voters := slices.DeleteFunc(slices.Clone(c.voters()), func(id uint64) bool { return r.abstained[id] })
-	c.raise(ctx, outvoted(voters, states))
+	c.raise(ctx, dissenters(voters, states))
 }
 
 // logStates logs how each peer differs from this member.
