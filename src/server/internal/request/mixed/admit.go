@@ -36,7 +36,7 @@ func (a *Arbiter) Admit(ctx context.Context, who auth.Identity, r *pb.InternalRa
 }
 
 func (a *Arbiter) peerLacks(c legacy.Check) bool {
-	return slices.ContainsFunc(a.peers(), func(p peer) bool { return c.SkippedBy(p.release) })
+	return anyLacks(a.peers(), c)
 }
 
 // neededChecks returns the checks that may be the only ones to reject a request, if this member is behind.

@@ -18,7 +18,6 @@ package mixed
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -33,9 +32,7 @@ import (
 	"quoin.dev/server/internal/base/applied"
 	"quoin.dev/server/internal/base/stopper"
 	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/storage/mvcc"
 )
 
 // connectPoll is how often a member that has just started checks whether its peers have connected.
@@ -112,42 +109,24 @@ func (a *Arbiter) Overrules(s *apply.State, r *pb.InternalRaftRequest, index uin
 		a.awaitPeers()
 	}
 	peers := a.peers()
-	etcd, proposed := precedents(peers, proposal.RequestID(r))
-	badRead := (errors.Is(err, mvcc.ErrCompacted) || errors.Is(err, mvcc.ErrFutureRevision)) && readsBesideWrites(r.Txn)
-	switch {
-	case len(etcd) > 0 && waives(s, etcd[0], r):
+	e := evidence{state: s, request: r, err: err, peers: peers, steady: a.isSteady(peers)}
+	v := e.verdict()
+	switch v {
+	case waived:
+		etcd, _ := e.precedents()
 		a.Logger.Warn("applied a request that only the etcd members allow; it will fail once all members run quoin",
 			zap.String("user", r.GetHeader().GetUsername()), zap.Uint64("index", index), zap.String("etcd-version", etcd[0]), zap.Error(err))
 		a.due.Store(true)
-		return true
-	case mayApply(s, legacy.Laxest, r):
-		if !proposed && !a.isSteady(peers) || slices.ContainsFunc(etcd, func(release string) bool { return mayApply(s, release, r) }) {
-			a.contested.Store(index)
-			a.doubted.Store(index)
-		} else {
-			a.due.Store(true)
-		}
-	case badRead && !proposed && a.peerLacks(legacy.ForeignReads): // a write or compaction has overtaken Admit
+	case checked:
+		a.due.Store(true)
+	case overtaken:
 		a.due.Store(true)
 		a.doubted.Store(index)
-	case len(etcd) > 0 && r.Txn != nil && (badRead || s.Auth.View().Enabled()): // a read may have been denied
-		a.due.Store(true)
+	case contested:
+		a.contested.Store(index)
+		a.doubted.Store(index)
 	}
-	return false
-}
-
-// precedents returns the release of the etcd peer that proposed a request, or else those of all etcd peers.
-func precedents(peers []peer, request uint64) (releases []string, proposed bool) {
-	for _, p := range peers {
-		if p.release == "" {
-			continue
-		}
-		if proposal.MayBeFrom(request, p.id) {
-			return []string{p.release}, true
-		}
-		releases = append(releases, p.release)
-	}
-	return releases, false
+	return v == waived
 }
 
 // awaitPeers waits for the peers to connect, but only just after the start, when the WAL is replayed.
