@@ -3,7 +3,8 @@
 //
 // Raft assumes that a member remembers its votes and its log. So members exchange reports (exchange.go) about their own data and
 // about what they have seen of each other's, before any raft message and then every second. Package lineage judges them. The
-// verdicts (judge.go) control which process may connect (gate.go) and which messages raft may see (guard.go).
+// verdicts (judge.go), once acted on (receive.go), control which process may connect (gate.go) and which messages raft may see
+// (guard.go).
 //
 //	             a peer knows more             a quorum knows the            the leader's snapshot
 //	             than the directory            new incarnation               is applied
@@ -264,17 +265,6 @@ func (f *Fence) State() lineage.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.current().Clone()
-}
-
-// SetTied stores lineage.State.Tied. A failure to do so is reported to OnFatal.
-func (f *Fence) SetTied(tied bool) {
-	f.mu.Lock()
-	if f.state.Tied != tied {
-		f.state.Tied = tied
-		f.edits++
-	}
-	f.mu.Unlock()
-	_ = f.flush(f.Stopper.Context(), false)
 }
 
 // SetServed records that a quorum has committed a proposal of this process, and that it is applied here.
