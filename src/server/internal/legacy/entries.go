@@ -35,7 +35,10 @@ func (d Dialect) Settled() bool { return d.Cluster == nil || past34(d.Cluster())
 func (d Dialect) Old() bool { return d.Cluster != nil && Is(d.Cluster()) }
 
 // MaySkipChecks reports whether the cluster version allows for members that lack a Check.
-func (d Dialect) MaySkipChecks() bool { return d.Old() || d.Cluster != nil && d.Cluster() == "3.6.0" }
+func (d Dialect) MaySkipChecks() bool { return d.Cluster != nil && MaySkipChecks(d.Cluster()) }
+
+// MaySkipChecks is Dialect.MaySkipChecks for a given cluster version.
+func MaySkipChecks(cluster string) bool { return Is(cluster) || cluster == "3.6.0" }
 
 func past34(cluster string) bool { return cluster != Etcd34 && !Undecided(cluster) }
 

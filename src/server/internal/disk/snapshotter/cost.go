@@ -23,7 +23,7 @@ func (s *Snapshotter) MaxCatchupBytes(index uint64, throttles bool) int64 {
 		entries := max(s.Store.Applied.Load(), index) - index
 		cheaper = (s.sizeInUse() - s.SegmentBytes/seekDivisor - int64(entries)*entryCost) / byteCost
 	}
-	if index < s.obsolete.Load() {
+	if index < max(1, s.obsolete.Load()) {
 		return cheaper
 	}
 	return max(cheaper, s.promisedBytes()+s.AfterBytes) // with more memory, raft would still have these entries

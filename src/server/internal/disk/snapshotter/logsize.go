@@ -47,7 +47,8 @@ func (s *Snapshotter) LogBytes() int64 { return s.earlierBytes.Load() + s.applie
 func (s *Snapshotter) trimLog(index uint64) error {
 	maxBytes := s.CatchupBytes
 	if !s.Transferring() {
-		s.obsolete.Store(max(s.obsolete.Load(), index-min(index, s.Config.Raft.SnapshotCatchupEntries)))
+		// The first entry always goes, so that a new member gets a snapshot instead of the whole history.
+		s.obsolete.Store(max(1, s.obsolete.Load(), index-min(index, s.Config.Raft.SnapshotCatchupEntries)))
 		maxBytes = min(maxBytes, s.flagBytes())
 	}
 	last, keptBytes := s.lastToDrop(min(s.obsolete.Load(), index), index, maxBytes)

@@ -79,7 +79,7 @@ func TestLogOfLargeEntriesIsLimitedBySize(t *testing.T) {
 		w.Expect(s.Log.Append(batch)).To(Succeed())
 		s.Count(batch)
 	}
-	for _, c := range []struct{ catchup, kept uint64 }{{100_000, entries}, {5000, 244}, {100, 100}} {
+	for _, c := range []struct{ catchup, kept uint64 }{{100_000, entries - 1}, {5000, 244}, {100, 100}} {
 		s.Config.Raft.SnapshotCatchupEntries = c.catchup
 		w.Expect(s.compactLog(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(entries))}})).To(Succeed())
 		w.Expect(s.Log.FirstIndex()).To(Equal(entries - c.kept + 1))

@@ -45,6 +45,9 @@ func (a *Applier) applyConfChange(e *raftpb.Entry) *raftpb.ConfState {
 	}
 	a.Meter.MemberWrites.Inc(appliedLabels[effect.Kind])
 	a.Links.Apply(effect)
+	if effect.Kind == membership.Added && legacy.MaySkipChecks(a.state.Members.Version()) {
+		a.Snapshots.Force() // the new member could not tell which of the old entries etcd has allowed
+	}
 	a.complete(change.GetId(), proposal.Outcome{Members: a.state.Members.Members()})
 	a.Logger.Info("applied a membership change", zap.Stringer("type", change.GetType()),
 		zap.String("member-id", membership.FormatID(change.GetNodeId())))
