@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -47,8 +48,23 @@ var _ = Describe("a member of three whose database was altered", func() {
 		return revision
 	}
 
-	It("at rest does not start to serve", func() {
+	It("at rest repairs itself before it serves", func() {
 		c := start(cluster.Options{Members: 3})
+		ctx := within(2 * time.Minute)
+		fill(ctx, c)
+		m := others(c, leaderOf(ctx, c))[0]
+		Expect(second(connect(c, m).Get(ctx, "k49"))).To(Succeed())
+		Expect(m.Stop()).To(Succeed())
+		alter(m, right+"7", wrong+"7")
+		Expect(m.Launch()).To(Succeed())
+		r, err := connect(c, m).Get(ctx, "k7")
+		Expect(err).NotTo(HaveOccurred())
+		Expect(string(r.Kvs[0].Value)).To(Equal(right + "7"))
+		Expect(filepath.Glob(filepath.Join(m.Dir, "member", "damaged", "*", "db"))).To(HaveLen(1))
+	})
+
+	It("at rest does not start to serve, if the initial check was asked for", func() {
+		c := start(cluster.Options{Members: 3, Flags: []string{"--feature-gates=InitialCorruptCheck=true"}})
 		ctx := within(2 * time.Minute)
 		fill(ctx, c)
 		m := others(c, leaderOf(ctx, c))[0]

@@ -6,6 +6,7 @@
 // member stops serving its data immediately. The leader checks all members and also raises the alarm for others.
 //
 // The hash covers only keys. At startup and periodically, quoin members also compare a State: users, roles, leases, members and alarms.
+// README.md has the design.
 //
 // This package is part of quoin's implementation and is not meant for import by other programs.
 package corrupt
@@ -13,6 +14,7 @@ package corrupt
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -23,6 +25,9 @@ import (
 
 // ErrDiffers means that this member's data differs from that of the other members.
 var ErrDiffers = errors.New("etcdserver: this member's data is inconsistent with its peers; use another endpoint")
+
+// ErrOutvoted is ErrDiffers, if a majority of all voters agrees on the other data.
+var ErrOutvoted = fmt.Errorf("%w", ErrDiffers)
 
 // Host gives the checker access to the local member and its peers.
 type Host struct {

@@ -61,7 +61,7 @@ func (c *Checker) initialKeys(ctx context.Context) error {
 			return nil
 		case outvoted:
 			c.log(t.comparison, t.revision)
-			return ErrDiffers
+			return ErrOutvoted
 		case disputed:
 			c.undecided(true, "its hash at revision %d differs from a peer's, and no majority shows which is correct. "+
 				"Start the members that are down before you change any data directory", t.revision)

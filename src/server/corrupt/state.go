@@ -139,7 +139,10 @@ func (c *Checker) initialState(ctx context.Context) error {
 			case confirmed:
 				c.logStates(r)
 				return nil
-			case outvoted, outnumbered:
+			case outvoted:
+				c.logStates(r)
+				return ErrOutvoted
+			case outnumbered:
 				c.logStates(r)
 				return ErrDiffers
 			case disputed:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -13,6 +12,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/safety/lineage"
 )
 
 // confirmation is the state of the comparison with the peers that follows every start.
@@ -20,49 +20,40 @@ type confirmation struct {
 	// decided is closed after err is set.
 	decided chan struct{}
 	err     error
+	// suspected has a value if another comparison is due. Its capacity is 1.
+	suspected chan struct{}
 }
 
-// resumeDispute restores the condition of a member that stopped during a tie.
-func (m *Member) resumeDispute() {
-	if m.fence.State().Tied {
-		m.health.Set(health.Disputed, fmt.Errorf("%w: it differed from a peer's before the restart. Start the members that are down. %s",
-			ErrUnconfirmed, m.disputeAdvice()))
-	}
-}
-
-// confirm compares the data with the peers' once the member is part of a quorum.
+// confirm compares the data with the peers' once the member is part of a quorum, and again whenever it is in doubt.
 func (m *Member) confirm(ctx context.Context) {
 	c := &m.confirmation
 	if m.cfg.Features.Enabled(config.FeatureInitialCorruptCheck) {
 		if m.stopper.Await(ctx, m.ready) != nil {
 			return
 		}
-		if c.err = m.checker.Initial(ctx); ctx.Err() != nil {
+		c.err = m.compare(ctx)
+		if ctx.Err() != nil {
 			return
 		}
 	}
-	if c.err == nil && m.health.Reason(health.Disputed) != nil { // it may have been outvoted in an earlier round
-		alarms := m.store.Alarms(pb.AlarmType_CORRUPT)
-		m.health.SetCorrupt(slices.ContainsFunc(alarms, func(a *pb.AlarmMember) bool { return a.MemberID == m.id }))
-	}
-	if errors.Is(c.err, ErrDiffers) {
-		m.health.SetCorrupt(true)
+	prefersExit := m.cfg.Features[config.FeatureInitialCorruptCheck] // with the gate set explicitly, etcd exits
+	m.settle(c.err, !prefersExit && !m.prefersAlarm())
+	if damaged := m.repairIfOutvoted(); damaged != nil {
+		c.err = damaged
+	} else if errors.Is(c.err, ErrDiffers) {
 		c.err = fmt.Errorf("member: %w. Its database %s is damaged: %s", c.err, m.store.Path(), nextStep[pb.AlarmType_CORRUPT])
-	}
-	if c.err == nil || errors.Is(c.err, ErrDiffers) {
-		m.fence.SetTied(c.err != nil) // data that was outvoted needs a confirmation too
-		m.health.Set(health.Disputed, nil)
-	} else {
-		m.dispute(fmt.Errorf("%w: %w", ErrUnconfirmed, c.err))
 	}
 	close(c.decided)
 	m.health.SetCompared()
+	if c.err == nil {
+		m.review(ctx)
+	}
 }
 
 // onUndecided acts on a round of the comparison that found no majority. Silence is no evidence: it neither starts nor ends a dispute.
 func (m *Member) onUndecided(reason error, disputed bool) {
 	if disputed {
-		m.fence.SetTied(true) // first, so that no restart ends a dispute that was reported
+		m.fence.UpdateStanding(func(s *lineage.Standing) { s.Tied = true }) // first, so that no restart ends a dispute that was reported
 		m.dispute(fmt.Errorf("%w. %s", reason, m.disputeAdvice()))
 	}
 	if m.health.SetCompared() && !disputed {

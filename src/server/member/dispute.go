@@ -69,20 +69,6 @@ func (m *Member) withholdsDatabase(follower, index uint64) bool {
 	return withheld && index < at.(uint64) || m.health.Check(health.SendToPeer) != nil
 }
 
-// onDiffers takes this member out of service because a majority has other data. After a restart it needs a confirmation.
-func (m *Member) onDiffers() {
-	m.health.SetCorrupt(true)
-	m.fence.SetTied(true)
-}
-
-// onInstalled follows a snapshot, which has replaced any data that was outvoted. A dispute ends only through its comparison.
-func (m *Member) onInstalled() {
-	if m.fence.State().Tied && m.ServesKeys() == nil {
-		m.fence.SetTied(false)
-	}
-	m.publisher.SnapshotInstalled()
-}
-
 // disputeAdvice says how to end a dispute that no member can settle.
 func (m *Member) disputeAdvice() string {
 	step, command := "stop all members and run", "quoinutl recover --data-dir "+human.ShellPath(m.cfg.DataDir, "")

@@ -82,7 +82,11 @@ func withDefaults(t testing.TB, o Options) Options {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	o.WALSegmentBytes = cmp.Or(o.WALSegmentBytes, defaultSegments)
 	if o.Fatal == nil {
-		o.Fatal = func(err error) { t.Errorf("the member failed: %v", err) }
+		o.Fatal = func(err error) {
+			if !errors.Is(err, ErrDiffers) { // the member leaves service, and its test restarts it for the repair
+				t.Errorf("the member failed: %v", err)
+			}
+		}
 	}
 	return o
 }

@@ -197,7 +197,7 @@ func newMember(o Options) *Member {
 		health:  health.New(o.Logger),
 		tracker: leadership.NewTracker(o.Logger, o.Config.Raft.ElectionTimeout),
 
-		confirmation: confirmation{decided: make(chan struct{})},
+		confirmation: confirmation{decided: make(chan struct{}), suspected: make(chan struct{}, 1)},
 	}
 	m.fatal = func(err error) {
 		failed.Do(func() {
@@ -222,11 +222,10 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.logger.Warn("discarding the v2 API keys; `quoin-proxy v2 load` imports their export", zap.Int("keys", m.dir.V2Keys))
 		m.store.Applied.After(m.dir.V2.Checked, m.snapshots.Force)
 	}
-	m.health.SetCorrupt(state.Alarms.Raised(m.id, pb.AlarmType_CORRUPT))
+	m.resumeStanding()
 	if !m.dir.Forced() {
 		m.links.Sync(state.Members.Members())
 	}
-	m.resumeDispute()
 	m.dir.PurgeWAL(m.wholeWAL()) // a full disk may stop the member before the periodic purge
 	m.node.Run()
 	if state.Members.IsRemoved(m.id) {

@@ -15,6 +15,7 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/corrupt"
 	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/membership"
 )
 
@@ -23,14 +24,14 @@ const recheckPath = "/quoin/recheck"
 
 type recheckResponse struct {
 	Member uint64 `json:"member"`
-	// Fenced means that the member serves no keys, and will not after a restart unless a majority confirms its data.
+	// Fenced means that the member needs no alarm: a majority has just confirmed its data, or it serves no keys until one does.
 	Fenced bool `json:"fenced"`
 }
 
 // raiseCorrupt is corrupt.Host.Alarm. The alarm blocks the writes of the majority too, so it is not raised for a member that has taken
 // itself out of service.
 func (m *Member) raiseCorrupt(ctx context.Context, member uint64) error {
-	if !m.prefersAlarm() && (member == m.id || m.fencesItself(ctx, member)) {
+	if !m.prefersAlarm() && (member == m.id || m.fence.Standing().Abstains() || m.fencesItself(ctx, member)) {
 		return nil
 	}
 	return m.raise(ctx, member, pb.AlarmType_CORRUPT)
@@ -51,42 +52,49 @@ func (m *Member) fencesItself(ctx context.Context, member uint64) bool {
 		err = m.peers.JSON(ctx, peerhttp.Request{Method: http.MethodPost, URL: url, Path: recheckPath}, &r)
 		return r, err
 	})
-	return err == nil && r.Member == member && r.Fenced
+	if err != nil {
+		_, isQuoin := m.fence.Committed(member)
+		return isQuoin && !errors.Is(err, peerhttp.ErrUnsupported) // it may have stopped for its repair
+	}
+	return r.Member == member && r.Fenced
 }
 
 func (m *Member) serveRecheck(w http.ResponseWriter, r *http.Request) {
-	m.recheck(r.Context())
+	decided := m.recheck(r.Context())
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(recheckResponse{m.id, m.ServesKeys() != nil && m.fence.State().Tied && !m.prefersAlarm()})
+	_ = json.NewEncoder(w).Encode(recheckResponse{m.id, decided && !m.prefersAlarm()})
 }
 
 // recheckTimeout allows for one round of hashes and one of states.
 func (m *Member) recheckTimeout() time.Duration { return 2 * m.cfg.RequestTimeout() }
 
-// recheck repeats the comparison of the start. Only a majority against this member has an effect.
-func (m *Member) recheck(ctx context.Context) {
+// recheck repeats the comparison of the start. Only a majority against this member has an effect. It returns false if the member
+// keeps serving without a confirmation.
+func (m *Member) recheck(ctx context.Context) (decided bool) {
 	if m.ServesKeys() != nil {
-		return
+		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.recheckTimeout())
 	defer cancel()
 	defer context.AfterFunc(m.stopper.Context(), cancel)()
 	host := m.corruptionHost()
 	host.Undecided = nil
-	if errors.Is(corrupt.New(host, corrupt.Options{Patience: m.cfg.RequestTimeout()}).Initial(ctx), ErrDiffers) {
+	err := corrupt.New(host, corrupt.Options{Patience: m.cfg.RequestTimeout()}).Initial(ctx)
+	if errors.Is(err, ErrDiffers) {
 		m.onDiffers()
 	}
+	return err == nil || m.ServesKeys() != nil
 }
 
 // compareTimeout allows for a peer that takes a minute to hash, and bounds the growing pauses between the rounds.
 const compareTimeout = 5 * time.Minute
 
-// compareWith is mixed.Deps.CompareWith. A peer that differs is not done, in case a majority puts this member back into service.
+// compareWith is mixed.Deps.CompareWith. A peer that differs is not done, in case a snapshot puts this member back into service.
 func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
 	if !slices.Contains(m.topology.Voters(), peer) {
 		return true
 	}
-	pointless := func() bool { return m.ServesKeys() != nil || m.transport.ActiveSince(peer).IsZero() }
+	pointless := func() bool { return m.fence.Standing().Abstains() || m.transport.ActiveSince(peer).IsZero() }
 	if pointless() {
 		return false
 	}
@@ -99,6 +107,7 @@ func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
 		if differs {
 			m.logger.Error("this member rejected a request that etcd may have acknowledged, and now differs from a peer; compare their keys before you rebuild one",
 				zap.String("peer-id", membership.FormatID(peer)))
+			m.fence.UpdateStanding(func(s *lineage.Standing) { s.Tied, s.Lacking = true, true })
 			m.onDiffers()
 		}
 		if differs || pointless() {

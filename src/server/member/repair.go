@@ -43,6 +43,9 @@ func open(o Options) (*Member, error) {
 		if errors.Is(err, autocluster.ErrStartOver) {
 			continue
 		}
+		if errors.Is(err, errOutvoted) {
+			err = m.dir.Condemn(m.outvotedDamage())
+		}
 		// The record of repairs has only those that finished, so it would not end a loop in which none does.
 		damaged, ok := errors.AsType[*datadir.Damage](err)
 		if !ok || repairs > o.Config.Storage.MaxRepairs {

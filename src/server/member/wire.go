@@ -28,7 +28,6 @@ import (
 	"quoin.dev/server/internal/request/access"
 	"quoin.dev/server/internal/request/applier"
 	"quoin.dev/server/internal/request/leasekeeper"
-	"quoin.dev/server/internal/request/mixed"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/request/readindex"
 	"quoin.dev/server/lease"
@@ -57,12 +56,16 @@ func (m *Member) wire(o Options) error {
 	if err := m.openFence(); err != nil {
 		return err
 	}
+	if m.fence.Standing().Outvoted && !m.prefersAlarm() {
+		return errOutvoted
+	}
 	m.wireTransport(network)
 	if err := m.wireRaft(); err != nil {
 		m.transport.Stop()
 		return err
 	}
 	m.wireRequests()
+	m.wireArbiter(o.Context)
 	m.wireApplier()
 	m.wireCatchup()
 	m.wireFence()
@@ -169,15 +172,10 @@ func (m *Member) wireApplier() {
 		ID: m.id, ClusterID: m.clusterID, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Proposer: m.proposer,
 		AwaitVote: m.fence.AwaitVote, Reads: m.reads, Dialect: m.proposer.Dialect,
 	}
-	m.arbiter = mixed.New(mixed.Deps{
-		Config: m.cfg, Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), Stopper: m.stopper, Reads: m.reads,
-		Dialect: m.proposer.Dialect, View: m.store.View, Users: m.store.Auth, Alarmed: func() bool { return len(m.Alarms()) > 0 },
-		Peers: m.topology.Others, Release: m.transport.EtcdVersion, Compare: m.recheck, CompareWith: m.compareWith, ServesKeys: m.ServesKeys,
-	})
 	m.applier = applier.New(applier.Deps{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, Node: m.node,
 		Store: m.store, Snaps: m.dir.Snaps, WAL: m.dir.WAL, Quota: m.quota, Health: m.health,
-		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.onInstalled,
+		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.onInstalled, Alarmed: m.followAlarm,
 		V2: legacy.V2Warner{Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute))}, Overrules: m.arbiter.Overrules,
 	}, m.dir.Snapshot)
 }

@@ -72,7 +72,7 @@ func (m *Member) corruptionHost() corrupt.Host {
 		Leads:       m.leads,
 		Differs:     m.onDiffers,
 		Undecided:   m.onUndecided,
-		Disputed:    func() bool { return m.fence.State().Tied },
+		Disputed:    func() bool { return m.fence.Standing().Tied },
 		Alarm:       m.raiseCorrupt,
 		Logger:      m.logger,
 	}
@@ -122,6 +122,9 @@ func (m *Member) checkResponder(ctx context.Context, member uint64, url string) 
 func (m *Member) stateAt(ctx context.Context, index uint64) (corrupt.State, error) {
 	if err := m.awaitApplied(ctx, index); err != nil {
 		return corrupt.State{}, err
+	}
+	if m.fence.Standing().Abstains() {
+		return corrupt.State{}, ErrDiffers
 	}
 	return m.store.DigestAt(index)
 }

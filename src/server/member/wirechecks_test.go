@@ -50,7 +50,7 @@ func rewriteRows(t *testing.T, cfg *config.Config, change func(schema.Writer)) {
 func TestStateIsComparedAtStartup(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, nil)
+		c := newTrio(t, func(cfg *config.Config) { noError(t, cfg.Features.Set("InitialCorruptCheck=true")) }) // no repair between the steps
 		c.start(t, 0, 1, 2)
 		leader := c.members[c.awaitLeader(t)]
 		i := (c.indexOf(leader) + 1) % 3

@@ -96,9 +96,9 @@ func (m *Member) PeerHandler() http.Handler {
 	server := &peerhttp.Server{
 		ClusterID: m.clusterID, RequestTimeout: m.cfg.RequestTimeout(), Raft: m.transport.Handler(),
 		Lineage: m.fence, Process: m.fence.Process(), HoldsVersion: m.cfg.Cluster.HoldVersion,
-		Cluster: m.store.Cluster, Versions: m.Versions, HashKV: m.store.HashKV, RunningHashKV: m.store.RunningHashKV,
-		Downgrading: m.versions.Downgrading,
-		State:       m.stateAt, Promote: m.reconfig.PromoteLocal, Renew: m.leases.RenewLocal, TimeToLive: m.leases.TimeToLiveLocal,
+		Cluster: m.store.Cluster, Versions: m.Versions, Downgrading: m.versions.Downgrading,
+		HashKV: m.unlessAbstaining(m.store.HashKV), RunningHashKV: m.unlessAbstaining(m.store.RunningHashKV),
+		State: m.stateAt, Promote: m.reconfig.PromoteLocal, Renew: m.leases.RenewLocal, TimeToLive: m.leases.TimeToLiveLocal,
 		Space: m.space.Report, AuthorizePromotion: m.authorizePromotion,
 	}
 	mux := http.NewServeMux()

@@ -98,6 +98,16 @@ func (s *survey) diagnose(err error) error {
 	return s.newDamage(&damage.Error{Kind: misfit.lacks, Path: path[misfit.lacks], Err: bare(err)}, err)
 }
 
+// Condemn returns a *Damage for files that pass every check, but that other evidence shows to be wrong. They must be closed.
+func (d *Dir) Condemn(found *damage.Error) error {
+	s := &survey{cfg: d.Config, fsys: d.FS, walFS: d.WALOptions.FS}
+	err := s.diagnose(cmp.Or[error](s.inspect(), found))
+	if damaged, ok := errors.AsType[*Damage](err); ok {
+		damaged.Short = false // no part of them may be used
+	}
+	return err
+}
+
 // bare returns an error's text without its package's name and advice, for use inside of a damage.Error.
 func bare(err error) error {
 	text, _, _ := strings.Cut(err.Error(), backend.RestoreAdvice)
@@ -130,7 +140,9 @@ func (s *survey) damageInLog(err error) *damage.Error {
 // mayBeMistake reports whether wrong flags, an unmounted volume or an incomplete restore could explain what is wrong with a file.
 // A repair would hide that, and might undo what the operator meant to do.
 func (s *survey) mayBeMistake() bool {
-	if s.walDirChanged() || !s.hasLog && !s.logWasHere() || s.log != nil && !s.logIsElected() && isRestoreMark(s.from) {
+	logElsewhere := !s.hasLog && !s.logWasHere()
+	justRestored := s.log != nil && !s.logIsElected() && isRestoreMark(s.from)
+	if s.walDirChanged() || logElsewhere || justRestored {
 		return true
 	}
 	if _, err := os.Stat(s.cfg.SnapDir()); err != nil && s.cfg.WALDir != "" {

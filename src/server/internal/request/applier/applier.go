@@ -77,6 +77,8 @@ type Deps struct {
 	V2        legacy.V2Warner
 	// Overrules reports whether an entry that has failed must be applied, because etcd members do.
 	Overrules func(s *apply.State, r *pb.InternalRaftRequest, index uint64, err error) bool
+	// Alarmed is called when a CORRUPT alarm that names this member is raised or disarmed.
+	Alarmed func(raised bool)
 	// Installed is called after a snapshot was installed.
 	Installed func()
 	// OnFatal is called when the member cannot apply any more.
@@ -275,7 +277,7 @@ func (a *Applier) observe(e *raftpb.Entry, kind string, err error) {
 // followAlarm takes this member out of service when a CORRUPT alarm names it, and back in when the alarm is cleared.
 func (a *Applier) followAlarm(r *pb.AlarmRequest) {
 	if r.MemberID == a.ID && r.Alarm == pb.AlarmType_CORRUPT && r.Action != pb.AlarmRequest_GET {
-		a.Health.SetCorrupt(r.Action == pb.AlarmRequest_ACTIVATE)
+		a.Alarmed(r.Action == pb.AlarmRequest_ACTIVATE)
 	}
 }
 
@@ -292,8 +294,8 @@ func (a *Applier) admitVersion(next string) bool {
 		a.Logger.Info("Cluster version downgrade detected, forcing snapshot",
 			zap.String("prev-cluster-version", now), zap.String("new-cluster-version", next))
 		a.Snapshots.Force()
-	} else if legacy.Is(now) && !legacy.Is(next) {
-		a.Snapshots.Force() // etcd 3.7 cannot replay the v2 requests in the log
+	} else if legacy.MaySkipChecks(now) && next != now {
+		a.Snapshots.Force() // etcd 3.7 cannot replay the v2 requests in the log, nor a new member what only old releases allowed
 	}
 	return true
 }

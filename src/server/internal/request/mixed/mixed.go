@@ -1,24 +1,12 @@
 // Package mixed keeps a member consistent with etcd peers that apply entries which quoin rejects.
-//
-// etcd before 3.7 lacks some checks, depending on the patch release (legacy.Check). It acknowledges such an entry, so rejecting it here
-// would protect nothing and lose a write. The rules are:
-//
-//  1. This member's clients get every check before their request is proposed, so that it does not enter the log.
-//  2. An entry that fails only for checks that the etcd peers lack is applied. If they differ, its proposer counts, because the client
-//     got that result. The database is then flushed, so that no replay of the WAL decides again.
-//  3. Otherwise the entry is rejected. It is in doubt if a peer may have applied it anyway: one that skips permissions during an alarm,
-//     one whose release is unknown, or one that ran another release at that time. Linearizable requests then wait until the data is
-//     compared. The member stops serving if any voter differs, because a majority of quoin members does not undo etcd's acknowledgment.
-//  4. A version is not proof, since distributions backport checks. So the hashes are also compared after the other such entries,
-//     without waiting. There a majority decides.
-//
-// An entry that every release rejects delays nothing, nor does any once the member has caught up with peers that all run quoin.
+// README.md has the design.
 package mixed
 
 import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,9 +23,6 @@ import (
 	"quoin.dev/server/internal/request/readindex"
 )
 
-// connectPoll is how often a member that has just started checks whether its peers have connected.
-const connectPoll = 20 * time.Millisecond
-
 // Deps are the dependencies of an Arbiter.
 type Deps struct {
 	Config  *config.Config
@@ -51,32 +36,46 @@ type Deps struct {
 	Alarmed func() bool
 	// Peers lists the other members by ID.
 	Peers func() []uint64
-	// Release returns the etcd release of a peer, or "" for quoin. known is false until the peer has connected.
+	// Release returns the etcd release of a peer, or "" for quoin. known is false until the peer has responded.
 	Release func(id uint64) (release string, known bool)
 	// Compare takes this member out of service if a majority has other data. ServesKeys then fails.
 	Compare    func(context.Context)
 	ServesKeys func() error
 	// CompareWith does so if one peer has other data. It may take minutes, and returns false if it must be repeated.
 	CompareWith func(ctx context.Context, id uint64) (done bool)
+	// SetContested stores whether those comparisons are outstanding. Contested is what it stored before the start.
+	SetContested func(bool)
+	Contested    bool
 }
 
 // Arbiter implements the rules of the package.
 type Arbiter struct {
 	Deps
-	started time.Time
 	// steady is what the peers ran before a read index that this member has reached. It has no unknown peer.
 	steady atomic.Pointer[[]peer]
-	// due requests a comparison with the majority.
-	due atomic.Bool
-	// contested is the index of the last entry that requires a comparison with each peer.
-	contested atomic.Uint64
-	// Requests wait while compared < doubted. Both are log indexes.
-	doubted  atomic.Uint64
+	// Requests wait while compared < doubts. Both count the entries that were in doubt.
+	doubts   atomic.Uint64
 	compared applied.Index
+
+	// mu guards what follows, and changes of doubts. It is held across SetContested, so that an old result cannot erase a new doubt.
+	mu      sync.Mutex
+	pending work
+	// stopComparing ends the comparisons with each peer, which a newer entry has outdated. Only Run sets it.
+	stopComparing context.CancelFunc
 }
 
+// work is the comparisons that entries have made necessary, and that have not begun.
+type work struct{ withMajority, withEach bool }
+
 // New returns an Arbiter. The caller must start Run.
-func New(d Deps) *Arbiter { return &Arbiter{Deps: d, started: time.Now()} }
+func New(d Deps) *Arbiter {
+	a := &Arbiter{Deps: d, stopComparing: func() {}}
+	if d.Contested {
+		a.pending.withEach = true
+		a.doubts.Add(1)
+	}
+	return a
+}
 
 type peer struct {
 	id      uint64
@@ -105,47 +104,57 @@ func (a *Arbiter) Overrules(s *apply.State, r *pb.InternalRaftRequest, index uin
 	if !a.Dialect.MaySkipChecks() {
 		return false
 	}
-	if waives(s, legacy.Laxest, r) {
-		a.awaitPeers()
-	}
 	peers := a.peers()
 	e := evidence{state: s, request: r, err: err, peers: peers, steady: a.isSteady(peers)}
 	v := e.verdict()
-	switch v {
-	case waived:
+	if v == waived {
 		etcd, _ := e.precedents()
 		a.Logger.Warn("applied a request that only the etcd members allow; it will fail once all members run quoin",
 			zap.String("user", r.GetHeader().GetUsername()), zap.Uint64("index", index), zap.String("etcd-version", etcd[0]), zap.Error(err))
-		a.due.Store(true)
-	case checked:
-		a.due.Store(true)
-	case overtaken:
-		a.due.Store(true)
-		a.doubted.Store(index)
-	case contested:
-		a.contested.Store(index)
-		a.doubted.Store(index)
 	}
+	a.schedule(v)
 	return v == waived
 }
 
-// awaitPeers waits for the peers to connect, but only just after the start, when the WAL is replayed.
-func (a *Arbiter) awaitPeers() {
-	for time.Since(a.started) < a.Config.RequestTimeout() && slices.ContainsFunc(a.peers(), peer.unknown) {
-		if !a.Stopper.Sleep(connectPoll) {
-			return
-		}
+// schedule requests the comparisons that a verdict calls for.
+func (a *Arbiter) schedule(v verdict) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch v {
+	case waived, checked:
+		a.pending.withMajority = true
+	case overtaken:
+		a.pending.withMajority = true
+		a.doubts.Add(1)
+	case contested:
+		a.SetContested(true) // before the database records the entry as applied
+		a.pending.withEach = true
+		a.doubts.Add(1)
 	}
+}
+
+// take returns the pending work and the doubts that it settles. While resting, it does so only if requests are waiting.
+func (a *Arbiter) take(resting bool) (w work, doubts uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	doubts = a.doubts.Load()
+	if !resting || doubts > a.compared.Load() {
+		w, a.pending = a.pending, work{}
+	}
+	if w.withEach {
+		a.stopComparing()
+	}
+	return w, doubts
 }
 
 // Await returns once no applied entry is in doubt. It fails if the comparison has taken the member out of service.
 func (a *Arbiter) Await(ctx context.Context) error {
-	index := a.doubted.Load()
-	if a.compared.Load() >= index {
+	doubts := a.doubts.Load()
+	if a.compared.Load() >= doubts {
 		return nil
 	}
 	done := make(chan struct{})
-	defer a.compared.After(index, func() { close(done) })()
+	defer a.compared.After(doubts, func() { close(done) })()
 	return cmp.Or(a.Stopper.Await(ctx, done), a.ServesKeys())
 }
 
@@ -153,39 +162,36 @@ func (a *Arbiter) Await(ctx context.Context) error {
 // majority take at most a tenth of the time unless requests are waiting.
 func (a *Arbiter) Run(ctx context.Context) {
 	var rested time.Time
-	stopComparing := func() {}
-	for due := false; ; {
+	for {
 		a.observePeers(ctx)
-		index := a.doubted.Load() // first, since Overrules stores it last
-		contested := a.contested.Load() > a.compared.Load()
-		due = a.due.Swap(false) || due
+		w, doubts := a.take(time.Now().Before(rested))
 		if !a.Stopper.Sleep(a.Config.Raft.ElectionTimeout) { // the peers apply the entry meanwhile
 			return
 		}
-		begun := time.Now()
-		if index == a.compared.Load() && begun.Before(rested) {
+		if w == (work{}) {
 			continue
 		}
-		if contested {
-			stopComparing()
-			stopComparing = a.compareWithEach(ctx)
+		begun := time.Now()
+		if w.withEach {
+			a.compareWithEach(ctx)
 		}
-		if due {
+		if w.withMajority {
 			a.Compare(ctx)
 		}
-		a.compared.Advance(index)
-		due, rested = false, time.Now().Add(9*time.Since(begun))
+		a.compared.Advance(doubts)
+		rested = time.Now().Add(9 * time.Since(begun))
 	}
 }
 
 // compareWithEach compares with all peers concurrently. It waits only for the first attempts, and for a limited time, so that one hung
-// peer does not block requests. Unfinished comparisons continue until stop is called.
-func (a *Arbiter) compareWithEach(ctx context.Context) (stop context.CancelFunc) {
-	ctx, stop = context.WithCancel(ctx)
+// peer does not block requests. Unfinished comparisons continue until stopComparing is called.
+func (a *Arbiter) compareWithEach(ctx context.Context) {
+	ctx, a.stopComparing = context.WithCancel(ctx)
 	peers := a.Peers()
 	attempted := make(chan struct{}, len(peers))
+	var comparing sync.WaitGroup
 	for _, id := range peers {
-		a.Stopper.Go(func() {
+		comparing.Go(func() {
 			done := a.CompareWith(ctx, id)
 			attempted <- struct{}{}
 			for !done && a.Stopper.Sleep(a.Config.RequestTimeout()) && ctx.Err() == nil {
@@ -193,6 +199,15 @@ func (a *Arbiter) compareWithEach(ctx context.Context) (stop context.CancelFunc)
 			}
 		})
 	}
+	a.Stopper.Go(func() {
+		comparing.Wait()
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		allAgreed := ctx.Err() == nil && a.Stopper.Context().Err() == nil
+		if allAgreed && !a.pending.withEach {
+			a.SetContested(false)
+		}
+	})
 	limited, cancel := context.WithTimeout(ctx, 2*a.Config.RequestTimeout())
 	defer cancel()
 	for range peers {
@@ -200,7 +215,6 @@ func (a *Arbiter) compareWithEach(ctx context.Context) (stop context.CancelFunc)
 			break
 		}
 	}
-	return stop
 }
 
 // observePeers updates steady.

@@ -102,7 +102,7 @@ func (d Data) state(stored *lineage.State) (*lineage.State, error) {
 	}
 	if d.Forced {
 		// The operator has declared this directory the truth, whatever it has forgotten.
-		stored.Directory, stored.Rejoining, stored.Tied = stored.Directory.Renewed(0), false, false
+		stored.Directory, stored.Rejoining, stored.Standing = stored.Directory.Renewed(0), false, lineage.Standing{}
 		stored.VotedUpTo, stored.Witnessed, stored.Directory.Resumed, stored.Conflict = 0, 0, lineage.Resume{}, ""
 		clear(stored.Peers)
 	}

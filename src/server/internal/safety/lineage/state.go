@@ -30,8 +30,7 @@ type State struct {
 	Conflict string `json:"conflict,omitempty"`
 	// Split means that this leader has members that are unknown here, so that a quorum of the known ones proves nothing.
 	Split bool `json:"split,omitempty"`
-	// Tied means that a peer had another hash, and no majority has confirmed this member's since.
-	Tied bool `json:"tied,omitempty"`
+	Standing
 }
 
 // Validate checks a State that was read from a file or from the network.

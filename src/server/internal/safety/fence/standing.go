@@ -1,0 +1,39 @@
+package fence
+
+import (
+	"context"
+	"slices"
+
+	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/membership"
+)
+
+// Standing returns what comparisons have shown about this member's data.
+func (f *Fence) Standing() lineage.Standing {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.state.Standing
+}
+
+// UpdateStanding changes that, and returns once it is on disk. edit must not block. A failure is reported to OnFatal.
+func (f *Fence) UpdateStanding(edit func(*lineage.Standing)) {
+	f.mu.Lock()
+	before := f.state.Standing
+	edit(&f.state.Standing)
+	if f.state.Standing != before {
+		f.edits++
+	}
+	f.mu.Unlock()
+	_ = f.flush(context.Background(), false) // also during a shutdown, which flushes the database
+}
+
+// PeerContests reports whether a voter that takes part in comparisons may lack a write that etcd has acknowledged.
+func (f *Fence) PeerContests() bool {
+	members := f.Members()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(members, func(m membership.Member) bool {
+		p := f.peers[m.ID]
+		return p != nil && p.report != nil && !m.IsLearner && p.report.Contested && !p.report.Abstains()
+	})
+}

@@ -1,0 +1,206 @@
+package member
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/damage"
+
+	"quoin.dev/server/config"
+)
+
+// expectSelfRepair waits until a member reports that it is outvoted, restarts it as its process would, and checks the result.
+func (c *trio) expectSelfRepair(t *testing.T, i, like int) {
+	t.Helper()
+	w := NewWithT(t)
+	w.Eventually(c.members[i].ServesKeys, soon).Should(MatchError(ErrDamaged))
+	c.stop(i)
+	repair := c.startRepairing(t, i)
+	noError(t, repair.wait(t))
+	noError(t, c.members[i].CompareFirst(soonCtx(t)))
+	noError(t, c.members[i].ReadIndex(t.Context()))
+	w.Expect(c.members[i].hash(t)).To(Equal(c.members[like].hash(t)))
+	w.Expect(repair.Status().Found).To(HaveKeyWithValue(damage.WAL, uint64(1)))
+	w.Expect(setAside(c.cfgs[i], "db")).To(HaveLen(1))
+	w.Expect(setAside(c.cfgs[i], "*.wal")).NotTo(BeEmpty())
+	w.Expect(c.members[i].fence.Standing()).To(BeZero())
+}
+
+// divergedTrio returns a cluster in which member 0 has a wrong value, and does not know it yet.
+func divergedTrio(t *testing.T, leader int, adapt func(*config.Config)) *trio {
+	c := newTrio(t, adapt)
+	c.start(t, 0, 1, 2)
+	c.makeLeader(t, leader)
+	c.diverge(t, 0)
+	return c
+}
+
+func TestOutvotedMemberRepairsItself(t *testing.T) {
+	t.Parallel()
+	for name, notice := range map[string]func(*testing.T, *trio){
+		"compaction": func(t *testing.T, c *trio) { c.members[1].compact(t, 3) },
+		"restart": func(t *testing.T, c *trio) {
+			c.stop(0)
+			c.start(t, 0)
+		},
+		"peer": func(t *testing.T, c *trio) { noError(t, c.members[1].raiseCorrupt(t.Context(), c.members[0].id)) },
+	} {
+		for leader := range 2 {
+			runSimulated(t, fmt.Sprint(name, " with leader ", leader), func(t *testing.T) {
+				c := divergedTrio(t, leader, nil)
+				notice(t, c)
+				c.expectSelfRepair(t, 0, 1)
+				expectServes(t, c.members[0], "k", "value-is-right")
+				noError(t, c.members[1].raiseCorrupt(t.Context(), c.members[0].id)) // a finding from before the repair
+				NewWithT(t).Expect(c.members[1].Alarms()).To(BeEmpty())
+			})
+		}
+	}
+}
+
+func TestOutvotedMemberKeepsItsFilesUntilTheOthersHaveAQuorum(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), divergedTrio(t, 1, nil)
+		c.members[1].compact(t, 3)
+		w.Eventually(c.members[0].ServesKeys, soon).Should(MatchError(ErrDamaged))
+		c.stopAll()
+		c.launch(t, 1)
+		repair := c.startRepairing(t, 0)
+		w.Consistently(repair.result, time.Minute, time.Second).ShouldNot(Receive())
+		repair.cancel()
+		w.Expect(repair.wait(t)).To(HaveOccurred())
+		w.Expect(setAside(c.cfgs[0], "db")).To(BeEmpty())
+
+		c.stop(1)
+		c.cfgs[0].Storage.ForceNewCluster = true // the operator overrules the majority
+		c.start(t, 0)
+		expectServes(t, c.members[0], "k", "value-is-wrong")
+	})
+}
+
+func TestOutvotedMemberThatCannotRepairItselfAbstains(t *testing.T) {
+	t.Parallel()
+	for flag, adapt := range map[string]func(*config.Config){
+		"max-repairs": func(cfg *config.Config) { cfg.Storage.MaxRepairs = 0 },
+		"auto-rejoin": func(cfg *config.Config) { cfg.Cluster.AutoRejoin = false },
+	} {
+		runSimulated(t, flag, func(t *testing.T) {
+			w, c := NewWithT(t), divergedTrio(t, 1, adapt)
+			leader := c.members[1]
+			leader.compact(t, 3)
+			w.Eventually(c.members[0].fence.Standing, soon).Should(HaveField("Outvoted", true))
+
+			c.stop(2)
+			leader.put(t, "its vote", "still counts")
+			leader.compact(t, 4)
+			w.Consistently(leader.Alarms, 3*time.Minute, time.Second).Should(BeEmpty())
+			c.start(t, 2)
+			noError(t, c.members[2].CompareFirst(soonCtx(t)))
+
+			noError(t, leader.raise(t.Context(), c.members[0].id, pb.AlarmType_CORRUPT))
+			c.members[0].disarm(t, pb.AlarmType_CORRUPT)
+			w.Expect(c.members[0].ServesKeys()).To(MatchError(ErrDiffers))
+			c.stop(0)
+			w.Expect(startError(t, c.cfgs[0])).To(MatchError(ErrDiffers))
+			w.Expect(setAside(c.cfgs[0], "db")).To(BeEmpty())
+		})
+	}
+}
+
+func TestSuspicionWithoutAMajorityDiscardsNothing(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), divergedTrio(t, 1, nil)
+		m := c.members[1]
+		c.stop(2)
+		m.onDiffers()
+		w.Consistently(m.ServesKeys, time.Minute, time.Second).Should(MatchError(ErrDiffers))
+		c.start(t, 2)
+		w.Eventually(m.ServesKeys, soon).Should(Succeed())
+		w.Expect(m.fence.Standing()).To(BeZero())
+	})
+}
+
+func TestExplicitInitialCheckExitsWithoutARepair(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := divergedTrio(t, 1, func(cfg *config.Config) { noError(t, cfg.Features.Set("InitialCorruptCheck=true")) })
+		for range 2 {
+			c.stop(0)
+			c.start(t, 0)
+			err := c.members[0].CompareFirst(soonCtx(t))
+			NewWithT(t).Expect(errors.Is(err, ErrDiffers) && damage.As(err) == nil).To(BeTrue(), "%v", err)
+		}
+	})
+}
+
+// rejectWhatEtcdApplies commits an entry that the members which see a lax etcd apply, and the others reject.
+func rejectWhatEtcdApplies(t *testing.T, c *trio) {
+	noError(t, c.members[1].raise(t.Context(), c.members[1].id, pb.AlarmType_NOSPACE))
+	c.members[1].commitUnchecked(t, txnOf(nestedPut))
+	for _, m := range c.members {
+		noError(t, m.reads.Wait(t.Context()))
+	}
+}
+
+func TestMinorityGetsTheWriteThatItRejected(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := startMixed(t, seesNothing, seesLax, seesLax)
+		rejectWhatEtcdApplies(t, c)
+		c.expectSelfRepair(t, 0, 1)
+		expectServes(t, c.members[0], "k", "applied")
+	})
+}
+
+func TestMajorityDoesNotUndoAWriteOfEtcd(t *testing.T) {
+	t.Parallel()
+	for _, moment := range []string{"before", "after"} {
+		runSimulated(t, "restart "+moment+" the comparison", func(t *testing.T) {
+			w, c := NewWithT(t), startMixed(t, seesNothing, seesNothing, seesLax)
+			expectRefusals := func() {
+				for _, m := range c.members[:2] {
+					w.Expect(errors.Join(m.ReadIndex(t.Context()), m.ServesKeys())).To(MatchError(ErrDiffers))
+				}
+			}
+			rejectWhatEtcdApplies(t, c)
+			if moment == "after" {
+				expectRefusals()
+			}
+			c.stopAll()
+			c.start(t, 0, 1, 2)
+			expectRefusals()
+			w.Consistently(c.members[2].fence.Standing, 3*time.Minute, time.Second).Should(HaveField("Outvoted", false))
+
+			c.stopAll()
+			c.start(t, 0, 1)
+			expectRefusals()
+		})
+	}
+}
+
+func TestDoubtEndsWhenAllVotersAgree(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), startMixed(t, seesNothing, seesNothing, seesNothing)
+		rejectWhatEtcdApplies(t, c)
+		c.stop(2)
+		w.Consistently(c.members[0].fence.Standing, time.Minute, time.Second).Should(HaveField("Contested", true))
+		c.start(t, 2)
+		for _, m := range c.members {
+			w.Eventually(m.fence.Standing, soon).Should(BeZero())
+		}
+	})
+}
+
+func TestNewMemberDoesNotReplayWhatEtcdAllowed(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := startMixed(t, seesLax, seesLax, seesLax)
+		rejectWhatEtcdApplies(t, c)
+		c.idle(t)
+		m := c.addLearner(t, c.members[1]).Member
+		noError(t, m.CompareFirst(soonCtx(t)))
+		expectServes(t, m, "k", "applied")
+	})
+}
