@@ -66,7 +66,7 @@ type Options struct {
 	// LocateDamage keeps the checksum of each page in a file next to the database, named like it with ".sums" appended. Damage is
 	// detected without that file. With it, Open can name the page, and Salvage can tell which pages are intact.
 	LocateDamage bool
-	// Verified spares Open its pass over the file. Open fails if this is another file, or has another transaction by now.
+	// Verified spares Open its pass over the file. Open fails if the file has other contents by now.
 	Verified *VerifiedFile
 	// duringPass may scan parts of the file while Open verifies it.
 	duringPass func(*boltfile.Pass)

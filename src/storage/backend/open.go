@@ -211,11 +211,13 @@ func readState(f *os.File, o Options) (*boltfile.State, error) {
 	case o.peek:
 		return boltfile.Peek(f, info.Size(), Key.Name())
 	case o.Verified != nil:
-		if !o.Verified.matches(f, info) {
-			return nil, fmt.Errorf("%s changed after it was verified; stop any other process that uses it", o.Path)
-		}
-		return o.Verified.state, nil
+		return o.Verified.stateOf(f, info, o)
 	}
+	return verifyPages(f, info, o)
+}
+
+// verifyPages reads a whole file, and returns its checksums.
+func verifyPages(f *os.File, info os.FileInfo, o Options) (*boltfile.State, error) {
 	var table io.ReaderAt
 	if t, err := vfs.OpenFile(boltfile.TablePath(o.Path), os.O_RDONLY, 0); err == nil {
 		defer t.Close()

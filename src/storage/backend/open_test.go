@@ -2,6 +2,7 @@ package backend
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -55,4 +56,32 @@ func findPage(t *testing.T, path, pageType string) int64 {
 			return int64(id * db.Info().PageSize)
 		}
 	}
+}
+
+// An overlay mount copies a file when it is first opened for writing, and the copy may have another inode number.
+func TestReplacementBetweenVerificationAndOpen(t *testing.T) {
+	// The files have no checksums, like etcd's. Their meta pages are equal whatever the value is.
+	create := func(value string) string {
+		path := filepath.Join(t.TempDir(), "db")
+		db, err := bbolt.Open(path, fileMode, &bbolt.Options{NoSync: true})
+		check(t, err)
+		check(t, db.Update(func(tx *bbolt.Tx) error {
+			bucket, err := tx.CreateBucket([]byte("bucket"))
+			check(t, err)
+			return bucket.Put([]byte("key"), []byte(value))
+		}))
+		check(t, db.Close())
+		return path
+	}
+	openReplaced := func(value string) (*Backend, error) {
+		path := create("same")
+		verified, err := VerifyKeys(path, 1, func(*KeyParts) {})
+		check(t, err)
+		check(t, os.Rename(create(value), path))
+		return Open(Options{Path: path, NoSync: true, Verified: verified})
+	}
+	NewWithT(t).Expect(openReplaced("else")).Error().To(MatchError(ContainSubstring("changed after it was verified")))
+	b, err := openReplaced("same")
+	check(t, err)
+	check(t, b.Close())
 }

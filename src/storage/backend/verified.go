@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"fmt"
 	"os"
 	"slices"
 
@@ -49,4 +50,21 @@ func (v *VerifiedFile) Describes(path string) bool {
 
 func (v *VerifiedFile) matches(f *os.File, info os.FileInfo) bool {
 	return os.SameFile(info, v.info) && v.state.IsLatest(f, info.Size())
+}
+
+// stateOf returns the checksums of a locked file, or an error unless it has the contents that were verified.
+//
+// Another inode number proves no change: an overlay mount copies a file when it is first opened for writing, and some
+// file systems have no stable numbers. Such a file is read again.
+func (v *VerifiedFile) stateOf(f *os.File, info os.FileInfo, o Options) (*boltfile.State, error) {
+	if v.matches(f, info) {
+		return v.state, nil
+	}
+	if v.state.IsLatest(f, info.Size()) {
+		state, err := verifyPages(f, info, o)
+		if err != nil || state.SamePages(v.state) {
+			return state, err
+		}
+	}
+	return nil, fmt.Errorf("%s changed after it was verified; stop any other process that uses it", o.Path)
 }

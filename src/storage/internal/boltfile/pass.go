@@ -175,3 +175,6 @@ func (s *State) IsLatest(f io.ReaderAt, size int64) bool {
 	m, err := findMeta(f, size)
 	return err == nil && size >= s.Size() && m.txid == s.txid && m.root == s.root && (!m.sealed || m.seal == s.digest)
 }
+
+// SamePages reports whether two verified files have the same contents in all pages that are in use.
+func (s *State) SamePages(other *State) bool { return s.digest == other.digest }
