@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// linkGrace is how long a link between two members that have a leader may be down before it is reported. Restarts break links briefly.
-const linkGrace = 3 * time.Second
-
 // Network is what is known about a member's peer connections.
 type Network struct {
 	// Links has one element for each other member. It is empty if the member does not report them.
@@ -174,7 +171,7 @@ func (an *analyzer) checkNetwork() {
 // needsFinding reports whether a link fails for a reason that no other finding gives.
 func (an *analyzer) needsFinding(l sighting) bool {
 	f := an.facts
-	if l.Connected || l.Cause == "" || l.reporter.Excluded() || l.Cause == "other-cluster" && an.hasClusterMismatch() {
+	if l.Connected || l.reporter.Excluded() || l.Cause == "other-cluster" && an.hasClusterMismatch() {
 		return false
 	}
 	if l.Cause == "other" && len(f.reporters(peerDiffersText))+len(f.reporters(peerLostText)) > 0 {
@@ -186,7 +183,7 @@ func (an *analyzer) needsFinding(l sighting) bool {
 	case i >= 0 && observers[i].Moved():
 		return false
 	case len(f.Members) == 0:
-		return i >= 0 || l.class().responds
+		return l.Cause != "" && (i >= 0 || l.class().responds)
 	case i < 0: // the reporter's member list is out of date
 		return false
 	}
@@ -195,9 +192,10 @@ func (an *analyzer) needsFinding(l sighting) bool {
 		return false
 	case to.Status == nil: // reportDown and reportUnstarted cover a process that does not respond
 		return l.class().responds && !to.Displaced
-	default:
-		return l.DownFor >= linkGrace || to.Status.Leader == 0 || l.reporter.Status.GetLeader() == 0
+	case l.Cause == "": // the first attempt is pending, which adds nothing to a finding about a missing leader
+		return to.Status.Leader != 0 && l.reporter.Status.GetLeader() != 0
 	}
+	return true
 }
 
 // groupLinks returns links as one group if each of their reporters fails to reach each of their peers, and else one group per peer.

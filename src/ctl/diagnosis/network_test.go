@@ -58,10 +58,20 @@ func TestPeerConnections(t *testing.T) {
 	}
 }
 
+// A rollout asks right after a restart. Behind a firewall, the first attempt to connect has not even failed by then.
+func TestLinkThatHasJustGoneDown(t *testing.T) {
+	for _, links := range []string{"13=refused 23=refused", "13=closed", "23=timeout", "31= 32="} {
+		f := facts("l f f")
+		link(f.Members, links, 0)
+		if r := wantReasons(t, f, []string{"cannot connect"}, nil); r.Verdict != diagnosis.Degraded {
+			t.Errorf("%s: %s", links, r.Summary())
+		}
+	}
+}
+
 func TestLinksThatNeedNoFinding(t *testing.T) {
 	f := facts("l f f")
-	link(f.Members, "12=closed", time.Second)
-	link(f.Members, "13= 19=refused", time.Minute)
+	link(f.Members, "12=up 18= 19=refused", time.Minute)
 	if r := diagnosis.Judge(f); r.Verdict != diagnosis.Healthy {
 		t.Errorf("%q", r.Reasons)
 	}

@@ -130,6 +130,7 @@ func (p *Prober) discover(examine func(*diagnosis.Facts)) (f diagnosis.Facts, er
 // examine adds the facts that take further requests.
 func (p *Prober) examine(f *diagnosis.Facts) {
 	reader, latency := p.probeQuorum(f)
+	p.awaitLinks(f)
 	p.probePeerCertificates(f)
 	replicas := p.replicas(f)
 	f.Conflict = p.compareRevisions(replicas, reader, latency)
