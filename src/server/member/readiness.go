@@ -34,6 +34,17 @@ func (m *Member) Supervise(ctx context.Context, report func(started bool, reason
 		case <-time.After(readinessPoll):
 		}
 	}
+	if m.readiness.AwaitsContact() {
+		// It is reported only once, because each report of a member with a leader extends the start timeout.
+		report(false, "no peer has connected to this member; check --listen-peer-urls, its peer certificate and the firewall")
+		for !m.readiness.Reached() {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(readinessPoll):
+			}
+		}
+	}
 	m.readiness.Joined()
 	report(true, "")
 }
@@ -54,5 +65,5 @@ func (m *Member) QuorumConnected() bool { return m.topology.QuorumConnected(time
 
 // leavesQuorum reports whether a supervised member that stops now leaves a working quorum of several members.
 func (m *Member) leavesQuorum() bool {
-	return m.supervised.Load() && m.tracker.HasLeader() && len(m.topology.Others()) > 0 && m.QuorumConnected()
+	return m.supervised.Load() && m.tracker.HasLeader() && m.readiness.Reached() && m.QuorumConnected()
 }

@@ -59,3 +59,25 @@ func TestMembersStartInTurnWhileOtherMachinesAreOff(t *testing.T) {
 		}
 	})
 }
+
+// Fault 254. A member joins through the connections that it dials itself, but two such members cannot reach each other.
+func TestRestartedMemberThatNoPeerReachesHasNotStarted(t *testing.T) {
+	for name, pause := range map[string]time.Duration{"rolling restart": 0, "later start": time.Hour} {
+		runSimulated(t, name, func(t *testing.T) {
+			w, c := NewWithT(t), supervisedTrio(t)
+			c.stopAll()
+			time.Sleep(pause)
+			c.launch(t, 0)
+			handler := c.ports[0].handler.Swap(nil)
+			c.start(t, 1, 2)
+			started := supervise(t, c.members[0])
+			w.Eventually(c.members[0].joined, soon).Should(BeTrue())
+			if pause == 0 {
+				w.Consistently(started, 3*never).Should(BeFalse())
+				w.Expect(c.members[0].leavesQuorum()).To(BeFalse(), "a failed start must not prolong the rolling restart")
+				c.ports[0].handler.Store(handler)
+			}
+			w.Eventually(started, soon).Should(BeTrue())
+		})
+	}
+}

@@ -6,6 +6,9 @@
 //
 // A silent peer is either off or behind a firewall, and no probe can tell which. It counts as off, unless this member has just left
 // a working quorum.
+//
+// A member can join through the connections that it dials itself, but two such members cannot reach each other. So in a rolling
+// restart it also waits until a peer has connected to it.
 package readiness
 
 import (
@@ -69,6 +72,20 @@ func (c *Checker) justLeft() bool {
 	text, _ := layout.LeftQuorum.Read(c.FS, c.Config.MemberDir())
 	left, err := time.Parse(time.RFC3339, string(text))
 	return err == nil && c.Started.Sub(left).Abs() < restartWindow
+}
+
+// Reached reports whether a peer has sent a request since the start.
+func (c *Checker) Reached() bool {
+	return slices.ContainsFunc(c.Topology.Others(), func(id uint64) bool {
+		_, contacted := c.contacted.Load(id)
+		return contacted
+	})
+}
+
+// AwaitsContact reports whether this is a rolling restart, and the connections to the peers work only outbound.
+func (c *Checker) AwaitsContact() bool {
+	connected := func(id uint64) bool { return !c.Topology.ActiveSince(id).IsZero() }
+	return !c.Reached() && slices.ContainsFunc(c.Topology.Others(), connected) && c.justLeft()
 }
 
 // TooFewRun probes the other voters, and reports whether too few of them run for a quorum. The reason describes each of them.
