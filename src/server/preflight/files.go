@@ -65,6 +65,9 @@ func (r *report) contents() {
 		r.add(Warning, flag, "when you no longer need a rollback, run `quoinctl migrate finalize`",
 			"the cluster version is %s; quoin keeps the data readable by that etcd version", status.ClusterVersion)
 	}
+	if status.V2Auth {
+		r.add(Warning, flag, legacy.V2AuthStep, "%s", legacy.V2AuthLoss)
+	}
 	switch {
 	case status.InUse:
 		r.add(OK, flag, "", "the database is locked by a running process, so the files were not checked")

@@ -16,12 +16,28 @@ import (
 // userKeysPath is the subtree that holds user keys. The cluster membership is in a sibling subtree.
 const userKeysPath = "/1"
 
+// authEnabledPath holds "true" while the v2 API checks users.
+const authEnabledPath = "/2/enabled"
+
 // Keys returns the files and directories of a v2 store: the image of a snapshot, or nil, after the entries that follow it. A directory
 // comes before its contents. Pass all entries: a killed member has not saved the commit index of its last acknowledged writes.
 func Keys(image []byte, entries []*raftpb.Entry) ([]v2layout.Exported, error) {
+	s, err := Replay(image, entries)
+	return s.Keys, err
+}
+
+// Store is what a v2 store holds besides the cluster's metadata.
+type Store struct {
+	Keys []v2layout.Exported
+	// AuthEnabled means that the v2 API checks its own users and roles, which are separate from those of the v3 API.
+	AuthEnabled bool
+}
+
+// Replay is like Keys, but also reports whether authentication is enabled.
+func Replay(image []byte, entries []*raftpb.Entry) (s Store, err error) {
 	t, err := newTree(image)
 	if err != nil {
-		return nil, err
+		return s, err
 	}
 	for _, e := range entries {
 		if e.GetType() != raftpb.EntryNormal {
@@ -31,9 +47,16 @@ func Keys(image []byte, entries []*raftpb.Entry) ([]v2layout.Exported, error) {
 		}
 	}
 	if _, top, _ := t.find(userKeysPath); top != nil {
-		return export(nil, "", top), nil
+		s.Keys = export(nil, "", top)
 	}
-	return nil, nil
+	_, enabled, _ := t.find(authEnabledPath)
+	s.AuthEnabled = enabled != nil && enabled.Value == "true"
+	return s, nil
+}
+
+// EnablesAuth reports whether the request turns on the authentication of the v2 API.
+func (r Request) EnablesAuth() bool {
+	return r.Method == "PUT" && r.Path == authEnabledPath && r.Value == "true"
 }
 
 // tree is the v2 store. CurrentIndex counts changes. Conditional requests and the names of in-order keys depend on it.

@@ -18,7 +18,7 @@ func (a *app) exportV2Command() *cobra.Command {
 		Use:   "export-v2 <directory>",
 		Short: "Export v2 API keys as JSON lines",
 		Long: "Export the v2 API keys from the data directory of a stopped etcd 2.3 to 3.5 member. The keys are\n" +
-			"printed to stdout as JSON lines, and the directory is not modified.\n\n" +
+			"printed to stdout as JSON lines, and the directory is not modified. v2 users and roles are not exported.\n\n" +
 			"To import them into a running cluster, use `quoin-proxy v2 load`.",
 		Example: examples(a.Name, "export-v2 /var/lib/etcd > keys.json", "export-v2 /var/lib/etcd --wal-dir /srv/wal > keys.json"),
 		Args:    cobra.ExactArgs(1),

@@ -131,3 +131,16 @@ func checkV2(members admin.Members, allowed bool, listRoot func(admin.Member) ([
 	}
 	return Check{name, unknown, "They are in no snapshot, and " + why + ". quoin checks for them at its first start."}
 }
+
+// checkV2Auth warns if the v2 API has authentication enabled. fetch gets that setting from a member, which needs no login.
+func checkV2Auth(members admin.Members, fetch func(admin.Member) ([]byte, error)) []Check {
+	for _, m := range members.Where(func(m admin.Member) bool { return versionOf(m).Before(6) }) {
+		var auth struct{ Enabled bool }
+		page, err := fetch(m)
+		if err == nil && json.Unmarshal(page, &auth) == nil && auth.Enabled {
+			return []Check{{"v2 auth", warning, "quoin discards v2 users and roles, so a rollback to etcd turns v2 authentication off. " +
+				"After a rollback, start etcd with --enable-v2=false, or block its clients until you have set up v2 authentication again."}}
+		}
+	}
+	return nil
+}

@@ -64,6 +64,20 @@ func TestV2Keys(t *testing.T) {
 	}
 }
 
+func TestV2Auth(t *testing.T) {
+	for page, warnings := range map[string]int{`{"enabled":true}`: 1, `{"enabled":false}`: 0, "not JSON": 0} {
+		got := checkV2Auth(newCluster("3.4.23 3.4.23 3.4.23").members(), func(m admin.Member) ([]byte, error) {
+			if m.Leads() {
+				return nil, admin.ErrNoPage
+			}
+			return []byte(page), nil
+		})
+		if len(got) != warnings {
+			t.Errorf("%s: %+v", page, got)
+		}
+	}
+}
+
 func TestPlan(t *testing.T) {
 	for _, test := range []struct{ members, order, has, lacks string }{
 		{"3.5.5 3.5.5 quoin ?3.5.5", "rolling [node4 node2 node1]", "steps 3 and 4 on node2, then node1 (the leader)", "unavailable"},

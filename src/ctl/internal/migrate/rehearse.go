@@ -131,6 +131,8 @@ func (r *rehearser) checkCluster(ctx context.Context, cluster *admin.Cluster, p 
 	v2 := checkV2(r.members, r.AllowV2Keys, func(m admin.Member) ([]byte, error) { return cluster.Page(ctx, m, "/v2/keys/") })
 	r.v2 = v2.Result
 	r.record(p, v2)
+	fetchV2Auth := func(m admin.Member) ([]byte, error) { return cluster.Page(ctx, m, "/v2/auth/enable") }
+	r.record(p, checkV2Auth(r.members, fetchV2Auth)...)
 	return ctx.Err()
 }
 

@@ -27,40 +27,73 @@ type V2Guard struct {
 	Checked uint64
 }
 
-// Check returns the number of keys in a snapshot's image and the entries after it, and an error if they must be kept.
-func (g V2Guard) Check(image []byte, entries []*raftpb.Entry) (int, error) {
-	keys, _ := v2request.Keys(image, entries) // an image that is not a v2 store has none
+// V2AuthLoss is the warning for a v2 store that has authentication enabled, and V2AuthStep is its next step.
+const (
+	V2AuthLoss = "quoin discards v2 users and roles, so a rollback to etcd turns v2 authentication off"
+	V2AuthStep = "after a rollback, start etcd with --enable-v2=false, or block its clients until you have set up v2 authentication again"
+)
+
+// V2Loss is what the next snapshot discards.
+type V2Loss struct {
+	Keys int
+	Auth bool // v2 authentication is enabled
+}
+
+// Check returns what is lost of a snapshot's image and the entries after it, or an error if the keys must be kept.
+func (g V2Guard) Check(image []byte, entries []*raftpb.Entry) (V2Loss, error) {
+	store, _ := v2request.Replay(image, entries) // an image that is not a v2 store is empty
+	err := g.checkExported(store.Keys)
+	switch {
+	case err != nil && store.AuthEnabled:
+		return V2Loss{}, fmt.Errorf("%w. Either way, %s; %s", err, V2AuthLoss, V2AuthStep)
+	case err != nil:
+		return V2Loss{}, err
+	}
+	return V2Loss{Keys: len(store.Keys), Auth: store.AuthEnabled}, nil
+}
+
+func (g V2Guard) checkExported(keys []v2layout.Exported) error {
 	if len(keys) == 0 || g.Drop {
-		return len(keys), nil
+		return nil
 	}
 	exported, err := g.readExport()
 	if err != nil {
-		return 0, g.refuse("there are v2 API keys, and their export cannot be read (%v)", err)
+		return g.refuse("there are v2 API keys, and their export cannot be read (%v)", err)
 	}
 	for _, key := range keys {
 		if value, ok := exported[key.Path]; !ok || value != key.Value {
-			return 0, g.refuse("there are v2 API keys that have not been exported, such as %q", key.Path)
+			return g.refuse("there are v2 API keys that have not been exported, such as %q", key.Path)
 		}
 	}
-	return len(keys), nil
+	return nil
 }
 
 // V2Warner tells the operator about v2 keys that reach a running member. It must not stop over them, because all quoin members would.
 type V2Warner struct{ Logger *zap.Logger }
 
-// Request reports a request that is skipped, if it writes a key.
+// Request reports a request that is skipped, if it writes a key or enables authentication.
 func (w V2Warner) Request(r v2request.Request) {
 	if path, isKey := strings.CutPrefix(r.Path, "/1/"); isKey && r.Method != "DELETE" {
 		w.warn("/" + path)
 	}
-}
-
-// Snapshot reports the first key in a snapshot's image.
-func (w V2Warner) Snapshot(image []byte) {
-	if keys, _ := v2request.Keys(image, nil); len(keys) > 0 {
-		w.warn(keys[0].Path)
+	if r.EnablesAuth() {
+		w.Auth()
 	}
 }
+
+// Snapshot reports the first key in a snapshot's image, and whether it has authentication enabled.
+func (w V2Warner) Snapshot(image []byte) {
+	store, _ := v2request.Replay(image, nil)
+	if len(store.Keys) > 0 {
+		w.warn(store.Keys[0].Path)
+	}
+	if store.AuthEnabled {
+		w.Auth()
+	}
+}
+
+// Auth reports that v2 authentication is lost.
+func (w V2Warner) Auth() { w.Logger.Warn(V2AuthLoss, zap.String("next-step", V2AuthStep)) }
 
 func (w V2Warner) warn(key string) {
 	w.Logger.Warn("quoin does not store v2 keys; ignoring one that was written through an etcd member", zap.String("key", key),

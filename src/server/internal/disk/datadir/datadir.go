@@ -88,7 +88,10 @@ func Open(deps Deps) (*Dir, error) {
 	d.Existed, d.found, d.rejoin = found.hasLog, found, readRejoin(d.FS, d.Config)
 	found.dropRequests()
 	defer func() { d.found = nil }()
-	d.V2, d.V2Keys = found.v2, found.v2Keys
+	d.V2, d.V2Keys = found.v2, found.v2Loss.Keys
+	if found.v2Loss.Auth {
+		legacy.V2Warner{Logger: d.Logger}.Auth()
+	}
 	if err := d.checkLegacyPeers(); err != nil {
 		return nil, err
 	}

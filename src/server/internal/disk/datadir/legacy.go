@@ -31,7 +31,8 @@ func (s *survey) checkLegacy(unsealed bool) (err error) {
 	// If quoin ran here last, any keys arrived after it took over, and the etcd members have them. A rollback leaves quoin's files in place.
 	s.v2.Drop = s.v2.Drop || s.usedByQuoin() && !unsealed
 	s.v2.Checked = s.lastIndex()
-	if s.v2Keys, err = s.v2.Check(s.snapshotFile().GetData(), s.log.Entries); err != nil {
+	s.v2Loss, err = s.v2.Check(s.snapshotFile().GetData(), s.log.Entries)
+	if err != nil {
 		return fmt.Errorf("member: %w", err)
 	}
 	return nil

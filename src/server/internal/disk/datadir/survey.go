@@ -49,7 +49,7 @@ type survey struct {
 	stored     *lineage.State // read only if something is wrong; nil if there is none
 
 	v2     legacy.V2Guard
-	v2Keys int // that may be discarded
+	v2Loss legacy.V2Loss
 }
 
 func (s *survey) walOptions() wal.Options {
