@@ -93,7 +93,11 @@ func (w V2Warner) Snapshot(image []byte) {
 }
 
 // Auth reports that v2 authentication is lost.
-func (w V2Warner) Auth() { w.Logger.Warn(V2AuthLoss, zap.String("next-step", V2AuthStep)) }
+func (w V2Warner) Auth() {
+	// The message repeats V2AuthLoss, because only literals are checked against docs/errors.md.
+	w.Logger.Warn("quoin discards v2 users and roles, so a rollback to etcd turns v2 authentication off",
+		zap.String("next-step", V2AuthStep))
+}
 
 func (w V2Warner) warn(key string) {
 	w.Logger.Warn("quoin does not store v2 keys; ignoring one that was written through an etcd member", zap.String("key", key),
