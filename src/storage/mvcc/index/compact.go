@@ -99,15 +99,13 @@ func (c *compaction) skipCleanLeaves(l *leaf) []byte {
 // key drops the superseded revisions of one key. It returns false if the work budget ran out first.
 func (c *compaction) key(r record) (finished bool) {
 	c.work--
+	c.x.dropLandmarks(r, c.atRev)
 	if r.modMain() <= c.atRev {
 		rest := c.drop(r.history(), generationNone)
 		r.setHistory(rest)
 		return rest == 0
 	}
-	newer, kept := uint32(0), r.history()
-	for kept != 0 && c.x.oldRevs.at(kept).main > c.atRev {
-		newer, kept = kept, c.x.oldRevs.at(kept).next
-	}
+	kept, newer := c.x.seek(r, EndOf(c.atRev))
 	if kept == 0 {
 		return true
 	}

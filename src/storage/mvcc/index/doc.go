@@ -8,7 +8,7 @@
 //   - Arenas are append-only. One holds the keys, each in a block with its newest revision. Another holds the keys of
 //     inner nodes. Blocks of removed keys are garbage; sweep empties and releases chunks that are more than half garbage.
 //   - The superseded revisions of a key form a linked list in a slab, newest first. The create revision and the base
-//     version, which they mostly share, are stored once per generation.
+//     version, which they mostly share, are stored once per generation. A long list has landmarks for a binary search.
 //   - Every revision has the size of its row in 16 bits, so that the cost of a read is known before any row is read.
 //   - A leaf has two bits per key. live means that the newest revision is not a tombstone; inner nodes hold the sums, so
 //     counting is logarithmic. compactable means that compaction might remove something; it skips the other keys without

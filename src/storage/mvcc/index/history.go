@@ -12,6 +12,8 @@ type oldRev struct {
 	size       size
 }
 
+func (p *oldRev) rev() Rev { return Rev{Main: p.main, Sub: p.sub} }
+
 // A generation holds what consecutive oldRevs of one key share between two deletions.
 type generation struct {
 	createMain   int64
@@ -85,22 +87,16 @@ func (x *Index) metaAt(r record, at Rev) (Meta, bool) {
 		}
 		return r.meta(), true
 	}
-	return x.oldRevAt(r.history(), at)
+	return x.oldRevAt(r, at)
 }
 
-// oldRevAt returns what a key was at a position, according to its superseded revisions from front on.
-func (x *Index) oldRevAt(front uint32, at Rev) (Meta, bool) {
-	for id := front; id != 0; {
-		p := x.oldRevs.at(id)
-		if !(Rev{Main: p.main, Sub: p.sub}).after(at) {
-			if p.generation == generationNone {
-				return Meta{}, false
-			}
-			return x.oldRevMeta(p), true
-		}
-		id = p.next
+// oldRevAt returns what a key was at a position, according to its superseded revisions.
+func (x *Index) oldRevAt(r record, at Rev) (Meta, bool) {
+	id, _ := x.seek(r, at)
+	if id == 0 || x.oldRevs.at(id).generation == generationNone {
+		return Meta{}, false
 	}
-	return Meta{}, false
+	return x.oldRevMeta(x.oldRevs.at(id)), true
 }
 
 // dropOldRevs frees up to max revisions starting at front and returns the rest of the list. keptGeneration is the generation of

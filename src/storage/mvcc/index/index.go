@@ -35,6 +35,7 @@ type Index struct {
 	inners      slab[inner]
 	oldRevs     slab[oldRev]
 	generations slab[generation]
+	landmarks   landmarks
 
 	arena      arena // keys with their newest revision
 	separators arena // keys of inner nodes, kept separately so that their few pages stay in the CPU cache
@@ -120,6 +121,9 @@ func (x *Index) update(r record, m Meta) Meta {
 			m.Mod.Main, m.Mod.Sub, r.key(), was.Mod.Main, was.Mod.Sub))
 	}
 	r.setHistory(x.supersede(r.history(), was))
+	if isLandmark(was.Mod) {
+		x.addLandmark(r)
+	}
 	r.setMeta(m)
 	return was
 }
@@ -168,5 +172,5 @@ func (x *Index) Len() int { return x.live }
 // Bytes returns the allocated memory, including unused capacity.
 func (x *Index) Bytes() int64 {
 	return x.arena.heldBytes() + x.separators.heldBytes() +
-		x.leaves.heldBytes() + x.inners.heldBytes() + x.oldRevs.heldBytes() + x.generations.heldBytes()
+		x.leaves.heldBytes() + x.inners.heldBytes() + x.oldRevs.heldBytes() + x.generations.heldBytes() + x.landmarks.bytes
 }

@@ -70,7 +70,7 @@ func (x *Index) scanLeaf(l *leaf, pos, end int, at Rev, fn func(key []byte, m Me
 		if latestVisible&bit != 0 {
 			m = r.meta()
 		} else {
-			m, ok = x.oldRevAt(r.history(), at)
+			m, ok = x.oldRevAt(r, at)
 		}
 		if ok && !fn(r.key(), m) {
 			return i + 1, false
