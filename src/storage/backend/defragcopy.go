@@ -159,7 +159,6 @@ func (t *defragCopy) chunk(ctx context.Context, p *progress, sync func() error, 
 			return err
 		}
 		t.unsyncedBytes = 0
-		t.pacer.Synced(time.Since(began))
 	}
 	if p.chunks%copySpaceCheckEvery == 0 {
 		if err := t.b.o.checkFreeSpace(p.totalBytes, p.copied); err != nil {

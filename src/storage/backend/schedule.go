@@ -152,9 +152,6 @@ func (b *Backend) paceDeletions(j job, begun time.Time) {
 		return
 	}
 	took := time.Since(begun)
-	if b.unfinished {
-		b.deletions.Synced(took)
-	}
 	// Only half of the transaction counts as background work, since it also flushes the clients' writes.
 	pause := b.deletions.Pause(begun.Add(took / 2))
 	b.mu.Lock()

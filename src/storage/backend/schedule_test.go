@@ -61,7 +61,7 @@ func TestFlushDelay(t *testing.T) {
 func slowDeletions(t *testing.T) (b *Backend, queued int) {
 	b = open(t, Options{BatchInterval: time.Millisecond, NoSync: true})
 	var keys [][]byte
-	for range 300 {
+	for range 1000 {
 		keys = append(keys, addRows(b, 5000, 5000)[0])
 	}
 	check(t, b.Flush())
@@ -96,7 +96,7 @@ func TestDeletionsGrowWithWrites(t *testing.T) {
 		b, queued := slowDeletions(t)
 		addRows(b, 4<<20)
 		check(t, b.FlushBatches())
-		if n := queued - b.PendingDeletes(); n < 100 || n > 150 {
+		if n := queued - b.PendingDeletes(); n < 250 || n > 300 { // a step alone has 170
 			t.Errorf("%d rows were deleted along with 4 MiB of new ones", n)
 		}
 	})

@@ -274,11 +274,10 @@ func (s *Snapshot) copyRest(file io.ReaderAt, from, downloads int64) (*os.File, 
 		if err = s.b.o.checkFreeSpace(at-from+unwrittenBytes, at-from); err != nil {
 			break
 		}
-		begun, step := time.Now(), min(pacer.StepBytes(), s.size-at)
+		step := min(pacer.StepBytes(), s.size-at)
 		if _, err = io.Copy(spillFile, io.NewSectionReader(file, at, step)); err == nil {
 			err = spillFile.Sync()
 		}
-		pacer.Synced(time.Since(begun))
 		at += step
 		s.b.spillBytes.Add(-step)
 	}

@@ -1,9 +1,9 @@
 // Package pace makes background I/O yield to the WAL.
 //
 // A sync of the WAL queues behind whatever the disk has been given. So compaction, defragmentation, snapshots and the scrub work in
-// steps, and wait for each step to reach the disk. Nothing is configured, since the time that a step takes shows what the disk delivers:
+// steps, and wait for each step to reach the disk.
 //
-//   - Steps grow or shrink until one takes about stepTime. That bounds the delay of a sync.
+//   - A step has a fixed size, which bounds the delay of a sync. Its duration would be a bad guide: on network disks it varies widely.
 //   - A pause as long as the step follows it. That leaves clients half of the disk.
 //   - While no client writes, or when the work is urgent, steps are longer and there are no pauses.
 //
@@ -14,10 +14,9 @@ package pace
 import "time"
 
 const (
-	stepTime = 60 * time.Millisecond
-	// A disk that allows bursts seems fast until its credit is used up. So steps start small, grow slowly, and have a limit.
-	minStepBytes, maxStepBytes = 128 << 10, 4 << 20
-	// fullSpeedFactor scales stepTime and maxStepBytes at full speed. Steps stay bounded, because a client may return at any time.
+	// stepBytes takes 60 ms on a small cloud disk of 25 MB/s.
+	stepBytes = 1536 << 10
+	// fullSpeedFactor scales stepBytes at full speed. Steps stay bounded, because a client may return at any time.
 	fullSpeedFactor = 4
 	// Pauses below minPause add up until they are worth a timer. maxPause keeps a stall of the disk from counting twice.
 	minPause, maxPause = 500 * time.Microsecond, 100 * time.Millisecond
@@ -34,8 +33,8 @@ type Pacer struct {
 	writes    uint64
 	busyUntil time.Time
 
-	stepBytes int64
-	overhead  time.Duration // estimates what a step takes however small it is
+	started   time.Time
+	fullSpeed bool // at the last Pause
 
 	owed  time.Duration // the pause that was due at ended
 	ended time.Time     // of the last work
@@ -44,28 +43,19 @@ type Pacer struct {
 // New returns a Pacer for a task that starts now.
 func New(load Load) *Pacer {
 	writes, _ := load()
-	return &Pacer{load: load, writes: writes, stepBytes: minStepBytes, ended: time.Now()}
+	return &Pacer{load: load, writes: writes, started: time.Now(), ended: time.Now()}
 }
 
 // StepBytes returns how much to write before the next sync.
-func (p *Pacer) StepBytes() int64 { return p.stepBytes }
-
-// Stale reports whether the task has rested for so long that its step size says nothing about the next work.
-func (p *Pacer) Stale() bool { return time.Since(p.ended) > idleAfter }
-
-// Synced adjusts StepBytes, after that much was written and synced in the given time.
-func (p *Pacer) Synced(took time.Duration) {
-	if p.stepBytes == minStepBytes || took < p.overhead {
-		p.overhead = took
+func (p *Pacer) StepBytes() int64 {
+	if p.fullSpeed && time.Since(p.started) >= idleAfter { // until then, a client may only have been between two writes
+		return fullSpeedFactor * stepBytes
 	}
-	// Where every sync is slow, small steps would delay clients just as much, and never finish.
-	target, limit, growth := max(stepTime, 2*p.overhead), int64(maxStepBytes), 1.25
-	if !p.yields() {
-		target, limit, growth = fullSpeedFactor*target, fullSpeedFactor*limit, 2
-	}
-	factor := min(float64(target)/float64(max(took, 1)), growth)
-	p.stepBytes = min(max(int64(float64(p.stepBytes)*factor), minStepBytes), limit)
+	return stepBytes
 }
+
+// Stale reports whether the task has rested for so long that it knows nothing about the clients.
+func (p *Pacer) Stale() bool { return time.Since(p.ended) > idleAfter }
 
 // Pause returns how long to pause after work that has lasted from begun until now. Any time between two calls that was not work
 // counts as a pause, such as waiting for the network.
@@ -73,7 +63,8 @@ func (p *Pacer) Pause(begun time.Time) time.Duration {
 	now := time.Now()
 	p.owed = min(max(p.owed-begun.Sub(p.ended), 0)+now.Sub(begun), maxPause)
 	p.ended = now
-	if !p.yields() {
+	p.fullSpeed = !p.yields()
+	if p.fullSpeed {
 		p.owed = 0
 	}
 	if p.owed < minPause {

@@ -8,7 +8,7 @@ import (
 
 const ms = time.Millisecond
 
-func TestStepsFollowTheDisk(t *testing.T) {
+func TestStepsAndPauses(t *testing.T) {
 	for _, c := range []struct {
 		name                string
 		sync, perMiB        time.Duration
@@ -16,11 +16,11 @@ func TestStepsFollowTheDisk(t *testing.T) {
 		urgent              bool
 		wantStep, wantPause time.Duration
 	}{
-		{"small disk", ms, 40 * ms, 1, false, stepTime, stepTime},
-		{"fast disk", ms, ms, 1, false, 5 * ms, 5 * ms},
-		{"slow syncs", 100 * ms, 40 * ms, 1, false, 210 * ms, maxPause},
-		{"no clients", ms, 40 * ms, 0, false, fullSpeedFactor * stepTime, 0},
-		{"urgent", ms, 40 * ms, 1, true, fullSpeedFactor * stepTime, 0},
+		{"small disk", 0, 40 * ms, 1, false, 60 * ms, 60 * ms},
+		{"fast disk", ms, 2 * ms, 1, false, 4 * ms, 4 * ms},
+		{"slow syncs", 100 * ms, 40 * ms, 1, false, 160 * ms, maxPause},
+		{"no clients", 0, 40 * ms, 0, false, fullSpeedFactor * 60 * ms, 0},
+		{"urgent", 0, 40 * ms, 1, true, fullSpeedFactor * 60 * ms, 0},
 		{"simulated time", 0, 0, 1, false, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -32,7 +32,6 @@ func TestStepsFollowTheDisk(t *testing.T) {
 				step = c.sync + c.perMiB*time.Duration(p.StepBytes())>>20
 				time.Sleep(step)
 				writes += c.writesPerStep
-				p.Synced(step)
 				pause = p.Pause(begun)
 				time.Sleep(pause)
 			}
