@@ -75,6 +75,7 @@ type Hub struct {
 	mu          sync.Mutex // taken before Stream.mu
 	open        map[*Stream]struct{}
 	attached    bool
+	cancels     cancelQuota
 	synced      matcher
 	unsynced    matcher
 	recent      recent
@@ -176,6 +177,7 @@ func (s *Stream) Close() {
 	defer s.hub.mu.Unlock()
 	delete(s.hub.open, s)
 	s.closed = true
+	s.cancelAllDoomed()
 	if s.progress.timer != nil {
 		s.progress.timer.Stop()
 	}

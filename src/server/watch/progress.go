@@ -75,6 +75,7 @@ func (s *Stream) answerProgress() bool {
 	if s.progress.known > s.hub.dispatched {
 		return false
 	}
+	s.cancelAllDoomed()
 	s.queueControl(Reply{ID: -1, Revision: s.hub.dispatched})
 	return true
 }

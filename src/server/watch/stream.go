@@ -46,6 +46,7 @@ type Stream struct {
 	rest *entry       // dequeued, but only partly returned by Next
 	// Hub.mu guards this group of fields.
 	watchers map[int64]*Watcher
+	doomed   map[int64]doomedWatcher // nil unless a timer runs
 	nextID   int64
 	behind   []*Watcher // the unsynced watchers
 	inStep   bool       // it is in Hub.heldStreams

@@ -61,7 +61,7 @@ func newInterval(key, end []byte) (interval, error) {
 }
 
 // Watch adds a watcher and queues its created reply with revision now. If the start revision is compacted, a canceled reply
-// follows immediately. A closed stream ignores the call.
+// follows soon. A closed stream ignores the call.
 func (s *Stream) Watch(o Options, now, compacted int64) error {
 	in, err := newInterval(o.Key, o.End)
 	if err != nil {
@@ -83,6 +83,9 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 	} else if s.watchers[id] != nil {
 		return ErrDuplicateID
 	}
+	if _, reused := s.doomed[id]; reused {
+		s.cancelAllDoomed()
+	}
 	if !s.hold.Keep(in.bytes()) {
 		return errNoMemory
 	}
@@ -96,8 +99,7 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 	}
 	s.queueControl(Reply{ID: id, Created: true, Revision: now})
 	if w.next < compacted {
-		s.hold.Keep(-in.bytes())
-		s.queueControl(Reply{ID: id, Canceled: true, CompactRevision: compacted})
+		s.doom(id, doomedWatcher{compacted, in.bytes()})
 		return nil
 	}
 	s.watchers[id] = w
