@@ -85,7 +85,7 @@ var (
 
 // Errors of maintenance.
 var (
-	// ErrDefragmenting means that a defragmentation is already running.
+	// ErrDefragmenting is not returned: overlapping defragmentations wait their turn.
 	ErrDefragmenting = backend.ErrDefragmenting
 	// ErrTooManySnapshots means that there is no memory for another download.
 	ErrTooManySnapshots = errors.New("etcdserver: too many snapshot downloads in progress; retry when one has finished")

@@ -17,7 +17,7 @@ type Database = snapshotter.Database
 func (m *Member) OpenDatabase() (*Database, error) { return m.snapshots.OpenDatabase() }
 
 // Defragment returns free pages to the file system while the member serves. The work continues after ctx ends, because operators
-// often call it with a short deadline. Errors: ErrDefragmenting, ErrStopped, and those of ctx and of the disk.
+// often call it with a short deadline. Errors: ErrStopped, and those of ctx and of the disk.
 func (m *Member) Defragment(ctx context.Context) error {
 	done := make(chan error, 1)
 	go func() { done <- m.space.Defragment() }()

@@ -2,17 +2,11 @@ package rpc
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/version"
-
-	"quoin.dev/server/member"
 )
 
 // maintenanceServer serves etcdserverpb.Maintenance.
@@ -84,12 +78,8 @@ func (s *maintenanceServer) Hash(context.Context, *pb.HashRequest) (*pb.HashResp
 
 // Defragment returns when the database has been rewritten. Requests are served meanwhile.
 func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	switch err := s.m.Defragment(ctx); {
-	case err == nil:
-		return &pb.DefragmentResponse{}, nil
-	case errors.Is(err, member.ErrDefragmenting):
-		return nil, status.Error(codes.FailedPrecondition, "etcdserver: "+member.ErrDefragmenting.Error())
-	default:
+	if err := s.m.Defragment(ctx); err != nil {
 		return nil, toWire(err)
 	}
+	return &pb.DefragmentResponse{}, nil
 }

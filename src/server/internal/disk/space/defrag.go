@@ -8,7 +8,6 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/storage/backend"
 )
 
 // urgentTurnInterval is how often a member that has reached its quota asks whether it is its turn.
@@ -30,16 +29,22 @@ const (
 	leastRetry, mostRetry = 5, 300
 )
 
-// Defragment rewrites the file for a client. If an automatic defragmentation is running, it waits for that and then does its own,
-// because the client may have compacted since. Errors: backend.ErrDefragmenting while another client's runs, and those of the Store.
+// Defragment rewrites the file for a client. If a defragmentation is running, it waits for that and then does its own, because the
+// client may have compacted since. Clients that have waited together share one. Errors: those of the Store.
 func (m *Manager) Defragment() error {
-	if m.requested.Swap(true) {
-		return backend.ErrDefragmenting
-	}
-	defer m.requested.Store(false)
+	ticket := m.tickets.Add(1)
+	m.requested.Add(1)
+	defer m.requested.Add(-1)
 	m.rewriting <- struct{}{}
 	defer func() { <-m.rewriting }()
+	if ticket <= m.served {
+		return nil
+	}
+	covered := m.tickets.Load()
 	err := m.Store.Defragment(context.Background()) // closing the database ends it
+	if err == nil {
+		m.served = covered
+	}
 	if err == nil && m.o.AutoDefrag {
 		m.defragWorks()
 	}
@@ -90,7 +95,7 @@ func (d *defragmenter) due(now time.Time) urgency {
 		d.wantedSince, d.sampledAt, d.sampledBytes = now, now, u.WrittenBytes
 	}
 	switch waited := now.Sub(d.wantedSince); {
-	case d.requested.Load(),
+	case d.requested.Load() > 0,
 		u.Compacting && waited < maxCompactionWait*d.o.Interval,
 		level < urgent && now.Before(d.pausedUntil),
 		level < urgent && !s.fileIsAtQuota() && waited < reuseHorizon*d.o.Interval && !d.staysNeeded(s, u, now):

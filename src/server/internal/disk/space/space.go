@@ -84,7 +84,9 @@ type Manager struct {
 
 	defragWanted chan struct{} // capacity 1
 	rewriting    chan struct{} // capacity 1: held during a defragmentation, automatic or not
-	requested    atomic.Bool   // a client's defragmentation is running, or waits for an automatic one
+	requested    atomic.Int64  // the clients' defragmentations that run or wait
+	tickets      atomic.Uint64 // numbers those
+	served       uint64        // the last ticket from before a successful one began; rewriting guards it
 	turn         turn
 
 	mu    sync.Mutex // guards known and late; no other lock is taken under it
@@ -136,7 +138,7 @@ func (m *Manager) Report() peerhttp.SpaceReport {
 	s := m.situation(m.Store.Usage(), time.Now())
 	return peerhttp.SpaceReport{
 		SizeBytes: s.fileBytes, InUseBytes: s.usedBytes, QuotaBytes: s.quotaBytes, HasCapacity: s.hasCapacity(),
-		Defragmenting: m.turn.taken.Load() || m.requested.Load(), Ticket: m.turn.ticket.Load(),
+		Defragmenting: m.turn.taken.Load() || m.requested.Load() > 0, Ticket: m.turn.ticket.Load(),
 	}
 }
 

@@ -21,7 +21,6 @@ import (
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -226,7 +225,7 @@ func TestRequestedDefragmentation(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- first.Defragment() }()
 		synctest.Wait()
-		w.Expect(first.Defragment()).To(MatchError(backend.ErrDefragmenting))
+		w.Expect(first.Defragment()).To(Succeed(), "both requests share one")
 		w.Expect(<-done).To(Succeed(), "it waits for the automatic one")
 		w.Expect(c.defrags()).To(Equal([]int{2, 0}))
 		w.Eventually(c.defrags, "5s").Should(Equal([]int{2, 1}))
