@@ -49,9 +49,9 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Leader {{ $labels.instance }} sends its heartbeats late because it is starved of CPU."
+          summary: "Leader {{ $labels.instance }} is starved of CPU, or has a slow disk."
           runbook: >-
-            Give the member dedicated CPUs, or move other workloads away. The disk is not the cause: quoin heartbeats do not wait for it.
+            If its log has "slow fdatasync", see QuoinSlowFsync. Otherwise give the member dedicated CPUs, or move other workloads away.
 
       - alert: QuoinSlowFsync
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.1

@@ -26,7 +26,8 @@ var (
 	isLearner     = memberFamilies.gauge("etcd_server_is_learner", "1 if this member is a learner, otherwise 0.")
 	leaderChanges = memberFamilies.counter("etcd_server_leader_changes_seen_total", "Total number of leader changes that this member has seen.")
 	lateTicks     = memberFamilies.counter("etcd_server_heartbeat_send_failures_total",
-		"Total number of heartbeats that the leader sent at least one interval late. The cause is CPU starvation, not the disk.")
+		"Total number of heartbeats that the leader sent at least one interval late, and of its WAL writes that took "+
+			"two intervals. In etcd, such a write delays a heartbeat.")
 
 	committed = memberFamilies.gauge("etcd_server_proposals_committed_total", "Index of the last committed raft log entry.")
 	applied   = memberFamilies.gauge("etcd_server_proposals_applied_total", "Index of the last applied raft log entry.")
@@ -38,7 +39,8 @@ var (
 	applyTook = memberFamilies.histogram("etcd_server_apply_duration_seconds",
 		"Time to apply a raft log entry in memory. The database is written later.", "version", "op", "success")
 	rangeTook   = memberFamilies.histogram("etcd_server_range_duration_seconds", "Range latency, excluding the wait for the read index.", "success")
-	slowApplies = memberFamilies.counter("etcd_server_slow_apply_total", "Total number of raft log entries that took longer than --warning-apply-duration to apply.")
+	slowApplies = memberFamilies.counter("etcd_server_slow_apply_total", "Total number of raft log entries that took longer than --warning-apply-duration to apply, "+
+		"and of WAL writes that took two heartbeat intervals.")
 	slowReads   = memberFamilies.counter("etcd_server_slow_read_indexes_total", "Total number of read index requests that had to be retried.")
 	failedReads = memberFamilies.counter("etcd_server_read_indexes_failed_total", "Total number of read index requests that timed out. Concurrent linearizable reads share one request.")
 
@@ -113,7 +115,7 @@ func (o emitter) requests(m *member.Meter) {
 	m.Applies.Each(func(kind string, ok bool, s meter.Snapshot) { o.snapshot(applyTook, s, "v3", kind, success[ok]) })
 	m.Reads.Each(func(_ string, ok bool, s meter.Snapshot) { o.snapshot(rangeTook, s, success[ok]) })
 	o.count(failed, m.ProposalsFailed.Load())
-	o.count(slowApplies, m.SlowApplies.Load())
+	o.count(slowApplies, m.SlowApplies.Load()+m.Node.SlowWrites.Load())
 	o.count(slowReads, m.SlowReadIndexes.Load())
 	o.count(failedReads, m.FailedReads.Load())
 	o.count(promotions, m.Promotions.Load())

@@ -37,13 +37,26 @@ func (n *Node) logIsLost(m *raftpb.Message) bool {
 	return true
 }
 
-// slowWrite is the duration at which a WAL write is logged as slow.
-const slowWrite = time.Second
+const (
+	// slowWrite is the duration from which every WAL write is logged.
+	slowWrite = time.Second
+	// slowWarningInterval is how often shorter ones are, if they take two heartbeat intervals. An etcd leader warns from there on.
+	slowWarningInterval = 10 * time.Second
+)
 
-// logSlowWrite logs a warning if a WAL write took slowWrite or longer.
+// logSlowWrite counts and logs a WAL write that was slow. Only the appender calls it.
 func (n *Node) logSlowWrite(took time.Duration) {
-	if took >= slowWrite {
-		n.cfg.Logger.Warn("slow fdatasync", zap.Duration("took", took), zap.Duration("expected-duration", slowWrite))
+	expected := min(2*n.cfg.TickInterval, slowWrite)
+	if took < expected {
+		return
+	}
+	n.meter.SlowWrites.Inc()
+	if n.leader.Load() == n.cfg.ID {
+		n.meter.LateTicks.Inc()
+	}
+	if took >= slowWrite || time.Since(n.warnedSlow) >= slowWarningInterval {
+		n.warnedSlow = time.Now()
+		n.cfg.Logger.Warn("slow fdatasync", zap.Duration("took", took), zap.Duration("expected-duration", expected))
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 // Meter holds the metrics of a node.
 type Meter struct {
 	LeaderChanges meter.Counter // times that a new leader became known
-	LateTicks     meter.Counter // heartbeats that this leader sent late by an interval or more
+	LateTicks     meter.Counter // heartbeats that this leader sent late by an interval or more, and its SlowWrites
+	SlowWrites    meter.Counter // WAL writes of two heartbeat intervals or more
 }
 
 // Meter returns the node's metrics.

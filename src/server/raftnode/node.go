@@ -131,6 +131,7 @@ type Node struct {
 	soleVoter            atomic.Bool       // see CommitAlone
 	lastState            *raftpb.HardState // appender only
 	writing              stall.Watch       // times each batch of the appender, up to the end of its fsync
+	warnedSlow           time.Time         // appender only: the last warning of logSlowWrite
 	unsynced             atomic.Int64      // appends that are queued or being written
 	unfit                atomic.Bool       // this member should not lead
 	logLost              bool              // core only: acknowledged entries are missing from the log

@@ -44,8 +44,8 @@ groups:
           namespace: '@NAMESPACE@'
           severity: warning
         annotations:
-          runbook: 'Give the member dedicated CPUs, or move other workloads away. The disk is not the cause: quoin heartbeats do not wait for it.'
-          summary: Leader {{ $labels.instance }} sends its heartbeats late because it is starved of CPU.
+          runbook: 'If its log has "slow fdatasync", see QuoinSlowFsync. Otherwise give the member dedicated CPUs, or move other workloads away.'
+          summary: Leader {{ $labels.instance }} is starved of CPU, or has a slow disk.
       - alert: QuoinSlowFsync
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="@JOB@"}[5m])) > 0.1
         for: 10m
