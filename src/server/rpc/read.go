@@ -23,6 +23,8 @@ const (
 	maxReservations = 5
 	// slackDivisor sets the margin of the first reservation. The margin doubles with each further one.
 	slackDivisor = 32
+	// unmeasuredBytes is how much of a response is built before it is measured, since it may be beyond maxSendBytes.
+	unmeasuredBytes = 128 << 20
 )
 
 var errKeepsGrowing = status.Error(codes.ResourceExhausted,
@@ -104,6 +106,10 @@ func (r *read) measure(f func(*apply.State) (mvcc.Cost, error)) (cost mvcc.Cost,
 
 // reserve waits for the memory of a response. earlier is the number of reservations that were too small.
 func (r *read) reserve(cost mvcc.Cost, earlier int) error {
+	if cost.Bytes > maxSendBytes {
+		return status.Errorf(codes.ResourceExhausted, "grpc: trying to send message larger than max (%d vs. %d); read in pages (set a limit)",
+			cost.Bytes, maxSendBytes)
+	}
 	bytes := cost.Bytes + cost.WorkBytes
 	if bytes > r.hold.SmallBytes() {
 		if err := r.hold.Fits(bytes); err != nil {
@@ -138,7 +144,9 @@ func (r *read) Visit(keys int) bool {
 func (r *read) Allocate(bytes int64) bool {
 	if lacking := r.usedBytes + bytes - r.grantedBytes; lacking > 0 {
 		// Others wait for the turn, so it is not spent on a large response that may not fit.
-		if r.needsTurn && !r.reserved && r.usedBytes+bytes > r.hold.SmallBytes() || !r.hold.Extend(lacking) {
+		wastesTurn := r.needsTurn && r.usedBytes+bytes > r.hold.SmallBytes()
+		measureFirst := !r.reserved && (wastesTurn || r.usedBytes+bytes > unmeasuredBytes)
+		if measureFirst || !r.hold.Extend(lacking) {
 			r.needsMemory = true
 			return false
 		}

@@ -352,3 +352,21 @@ func TestSplicedRepliesEqualCompleteResponses(t *testing.T) {
 	w.Expect(spliced).To(HaveLen(3), "deletes, and transactions that write and that do not")
 	s.expectNothingHeld(t)
 }
+
+func TestAResponseBeyondAGRPCMessageIsNotBuilt(t *testing.T) {
+	w := NewWithT(t)
+	who := identity{m: serve(t, nil).m}
+	for size, code := range map[int64]codes.Code{maxSendBytes: codes.OK, maxSendBytes + 1: codes.ResourceExhausted} {
+		r, built := who.newRead(t.Context(), nil), int64(0)
+		err := r.do(func(*apply.State) (mvcc.Cost, error) { return mvcc.Cost{Bytes: size}, nil }, func(*apply.State) error {
+			for built = 0; built < size; built += 1 << 20 {
+				if !r.Allocate(1 << 20) {
+					return mvcc.ErrLimit
+				}
+			}
+			return nil
+		})
+		w.Expect(status.Code(err)).To(Equal(code))
+		w.Expect(built > unmeasuredBytes).To(Equal(err == nil))
+	}
+}

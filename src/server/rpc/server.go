@@ -31,6 +31,8 @@ import (
 const (
 	// OverheadBytes is how much larger than the largest request a message may be: room for the envelope.
 	OverheadBytes = 512 << 10
+	// maxSendBytes is the largest message that gRPC clients accept.
+	maxSendBytes = 1<<31 - 1
 	// writeBufferBytes is allocated per connection while it writes; a busy connection batches many small responses.
 	// readBufferBytes is allocated for every connection, even an idle one. Larger frames bypass it.
 	writeBufferBytes = 64 << 10
@@ -108,7 +110,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		grpc.ForceServerCodecV2(admit.codec),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxRecvMsgSize(int(admit.maxMessageBytes)),
-		grpc.MaxSendMsgSize(1<<31 - 1),
+		grpc.MaxSendMsgSize(maxSendBytes),
 		grpc.MaxHeaderListSize(headerListBytes),
 		grpc.MaxConcurrentStreams(o.MaxConcurrentStreams),
 		grpc.WriteBufferSize(writeBufferBytes),
