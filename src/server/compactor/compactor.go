@@ -19,6 +19,9 @@ type Store struct {
 	// Compact compacts at a revision. It does nothing if that revision is already compacted.
 	Compact func(ctx context.Context, revision int64) error
 	Logger  *zap.Logger
+	// Save stores what Periodic needs after a restart, and Saved is what it stored last. Both may be nil.
+	Save  func([]byte) error
+	Saved []byte
 }
 
 // Compaction timing, as in etcd.
@@ -46,7 +49,8 @@ func Periodic(ctx context.Context, s Store, retention time.Duration) {
 	pause := min(retention, maxPeriod)
 	ticker := time.NewTicker(max(pause/samplesPerPeriod, minSampleInterval))
 	defer ticker.Stop()
-	var past []sample // oldest first; bounded by the retention
+	past, saved := s.load(), time.Now() // oldest first; bounded by the retention
+	defer func() { s.save(past, retention) }()
 	c := runner{s: s}
 	for last, now := (time.Time{}), time.Now(); ; {
 		if revision, err := s.Revision(); err == nil {
@@ -57,6 +61,10 @@ func Periodic(ctx context.Context, s Store, retention time.Duration) {
 		}
 		if len(past) > 0 && now.Sub(past[0].at) >= retention && now.Sub(last) >= pause && c.compact(ctx, past[0].revision) {
 			last = now
+		}
+		if now.Sub(saved) >= minSaveInterval {
+			s.save(past, retention)
+			saved = now
 		}
 		select {
 		case now = <-ticker.C:

@@ -13,6 +13,7 @@ import (
 	"quoin.dev/server/internal/disk/space"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/storage/layout"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -70,6 +71,8 @@ func (m *Member) runCompactor() {
 	s := compactor.Store{Leads: m.leads, Revision: m.Revision, Compact: m.compactAt, Logger: m.logger}
 	switch c := m.cfg.Compaction; {
 	case c.Period > 0:
+		s.Saved, _ = layout.RevisionAges.Read(m.dir.FS, m.cfg.MemberDir())
+		s.Save = func(data []byte) error { return layout.RevisionAges.Write(m.dir.FS, m.cfg.MemberDir(), data) }
 		compactor.Periodic(ctx, s, c.Period)
 	case c.Revisions > 0:
 		compactor.Revisions(ctx, s, c.Revisions)

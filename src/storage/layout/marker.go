@@ -27,6 +27,8 @@ const (
 	Forget Marker = "forget"
 	// Rejoin is Forget after that start, until the leader's snapshot has arrived.
 	Rejoin Marker = "rejoin"
+	// RevisionAges holds the samples of periodic compaction, in JSON. Without it, the retention starts over.
+	RevisionAges Marker = "revision-ages"
 	// Removed holds the ID of a member that has learned of its removal.
 	Removed Marker = "removed"
 )
