@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"quoin.dev/api/version"
+	"quoin.dev/pkg/clusterurl"
 )
 
 // CancelableTransport sends requests. *http.Transport is one.
@@ -120,7 +121,7 @@ func (c *client) SetEndpoints(eps []string) error {
 	}
 	var all []url.URL
 	for _, ep := range eps {
-		u, err := url.Parse(ep)
+		u, err := url.Parse(clusterurl.Unbracket(ep))
 		if err != nil {
 			return err
 		}
@@ -180,7 +181,7 @@ func (c *client) Sync(ctx context.Context) error {
 		return err
 	}
 	for _, ep := range leader.ClientURLs {
-		if u, err := url.Parse(ep); err == nil {
+		if u, err := url.Parse(clusterurl.Unbracket(ep)); err == nil {
 			c.preferEndpoint(*u)
 			return nil
 		}

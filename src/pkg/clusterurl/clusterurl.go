@@ -17,9 +17,12 @@ import (
 // name the socket. An IPv6 address may have a zone, introduced by % or %25.
 func Parse(s string) (url.URL, error) {
 	s = strings.TrimSpace(s)
-	u, err := url.Parse(escapeZone(s))
+	u, err := url.Parse(escapeZone(Unbracket(s)))
 	if err != nil {
 		return url.URL{}, withHint(err, s)
+	}
+	if Unbracket(s) != s { // member IDs derive from the text
+		u.Host = strings.Replace(u.Host, u.Hostname(), "["+u.Hostname()+"]", 1)
 	}
 	switch u.Scheme {
 	case "http", "https":
@@ -34,6 +37,18 @@ func Parse(s string) (url.URL, error) {
 		return url.URL{}, fmt.Errorf("URL scheme must be http, https, unix, or unixs: %s", s)
 	}
 	return *u, nil
+}
+
+// Unbracket removes the brackets around a URL's IPv4 address. An etcd that was built with an older Go accepts and stores such URLs,
+// but net/url now rejects them.
+func Unbracket(s string) string {
+	scheme, rest, _ := strings.Cut(s, "://[")
+	host, rest, closed := strings.Cut(rest, "]")
+	hostEnds := rest == "" || rest[0] == ':' || rest[0] == '/'
+	if ip, err := netip.ParseAddr(host); err != nil || !ip.Is4() || !closed || !hostEnds || strings.Contains(scheme, "/") {
+		return s
+	}
+	return scheme + "://" + host + rest
 }
 
 // escapeZone escapes the % before an IPv6 zone as %25. RFC 6874 requires that, but users often omit it.

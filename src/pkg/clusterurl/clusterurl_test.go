@@ -137,3 +137,14 @@ func FuzzFounders(f *testing.F) {
 		}
 	})
 }
+
+func TestUnbracket(t *testing.T) {
+	if got := clusterurl.Unbracket("https://[10.0.0.1]:2379/metrics"); got != "https://10.0.0.1:2379/metrics" {
+		t.Errorf("got %q", got)
+	}
+	for _, s := range []string{"http://[::1]:1", "http://[::ffff:10.0.0.1]:1", "http://[host]:1", "http://[10.0.0.1]0:1", "http://[10.0.0.1", ""} {
+		if got := clusterurl.Unbracket(s); got != s {
+			t.Errorf("%q became %q", s, got)
+		}
+	}
+}

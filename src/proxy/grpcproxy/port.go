@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/pkg/tlsfiles"
 	"quoin.dev/pkg/tlsutil"
 	"quoin.dev/pkg/transport"
@@ -51,7 +52,7 @@ func listenURL(text string, secure *tls.Config, log *zap.Logger) (*port, error) 
 	if !strings.Contains(text, "//") {
 		full = "//" + text
 	}
-	u, err := url.Parse(full)
+	u, err := url.Parse(clusterurl.Unbracket(full))
 	if err != nil {
 		u = new(url.URL)
 	}

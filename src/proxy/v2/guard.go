@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/server/webguard"
 )
 
@@ -26,7 +27,7 @@ func (s *Server) guarded(next http.Handler) (http.Handler, error) {
 		hosts = append(hosts, own)
 	}
 	for _, address := range s.Advertise {
-		if u, err := url.Parse(address); err == nil {
+		if u, err := url.Parse(clusterurl.Unbracket(address)); err == nil {
 			hosts = append(hosts, u.Host)
 		}
 	}

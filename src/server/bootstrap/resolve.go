@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"quoin.dev/pkg/clusterurl"
 )
 
 // sameURLs compares two lists of URLs, first as text and then by resolved address, since one side may use a host name and the
@@ -47,7 +49,7 @@ func intersect(a, b []string) bool {
 func (o Options) resolveAll(ctx context.Context, urls []string) ([][]string, error) {
 	out := make([][]string, len(urls))
 	for i, raw := range urls {
-		u, err := url.Parse(raw)
+		u, err := url.Parse(clusterurl.Unbracket(raw))
 		if err != nil {
 			return nil, err
 		}

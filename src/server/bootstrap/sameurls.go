@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"quoin.dev/pkg/clusterurl"
 )
 
 // lookupTimeout bounds the lookup of each host name that SameURLs compares.
@@ -42,7 +44,7 @@ func normalizeURLs(list []string) []string {
 	plain := make([]string, len(list))
 	for i, raw := range list {
 		plain[i] = strings.TrimSuffix(raw, "/")
-		if u, err := url.Parse(plain[i]); err == nil && !strings.HasPrefix(u.Scheme, "unix") {
+		if u, err := url.Parse(clusterurl.Unbracket(plain[i])); err == nil && !strings.HasPrefix(u.Scheme, "unix") {
 			u.Host = strings.ToLower(u.Host)
 			plain[i] = u.String()
 		}
@@ -54,7 +56,7 @@ func normalizeURLs(list []string) []string {
 // resolvedForms returns the URL itself, plus one comparison key for each address of its host.
 func resolvedForms(ctx context.Context, lookup func(context.Context, string) ([]string, error), raw string) []string {
 	forms := []string{raw}
-	u, err := url.Parse(raw)
+	u, err := url.Parse(clusterurl.Unbracket(raw))
 	if err != nil || strings.HasPrefix(u.Scheme, "unix") {
 		return forms
 	}

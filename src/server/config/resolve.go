@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -45,7 +46,20 @@ func (c *Config) resolve(defaultHost func() string) error {
 		c.Cluster.InitialCluster = c.defaultInitialCluster()
 	}
 	c.advertiseAsListed()
+	c.warnAboutBrackets()
 	return c.resolveRetention()
+}
+
+// warnAboutBrackets names the first URL that has an IPv4 address in brackets.
+func (c *Config) warnAboutBrackets() {
+	own := slices.Concat(c.ListenClientURLs, c.ListenClientHTTPURLs, c.ListenPeerURLs, c.ListenMetricsURLs, c.Cluster.AdvertiseClientURLs,
+		c.Cluster.InitialAdvertisePeerURLs)
+	for _, u := range append(Strings(own), strings.Split(c.Cluster.InitialCluster, ",")...) {
+		if plain := clusterurl.Unbracket(u); plain != u {
+			c.warn("a URL has an IPv4 address in brackets, which newer builds of etcd and its clients reject", "url", u, "correct", plain)
+			return
+		}
+	}
 }
 
 // resolveRetention disables compaction for a retention that is well-formed but meaningless. That keeps all history.

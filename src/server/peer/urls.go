@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/url"
 	"sync"
+
+	"quoin.dev/pkg/clusterurl"
 )
 
 // urlPicker holds the peer URLs of one member and the one that currently works.
@@ -17,7 +19,7 @@ type urlPicker struct {
 func parseURLs(raw []string) ([]*url.URL, error) {
 	urls := make([]*url.URL, 0, len(raw))
 	for _, s := range raw {
-		u, err := url.Parse(s)
+		u, err := url.Parse(clusterurl.Unbracket(s))
 		if err != nil {
 			return nil, fmt.Errorf("peer URL %q: %w", s, err)
 		}

@@ -82,7 +82,7 @@ func sameURLs(list []string, urls []url.URL) bool {
 
 // resolve checks that a member's host name resolves.
 func (r *report) resolve(ctx context.Context, flag, name, raw string) {
-	u, err := url.Parse(raw)
+	u, err := url.Parse(clusterurl.Unbracket(raw))
 	if err != nil || strings.HasPrefix(u.Scheme, "unix") || isAddress(u.Hostname()) {
 		r.add(OK, flag, "", "%s is at %s", name, raw)
 		return

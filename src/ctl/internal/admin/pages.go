@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/api/usagepb"
 	"quoin.dev/ctl/internal/metrics"
+	"quoin.dev/pkg/clusterurl"
 )
 
 // maxPageBytes bounds a page that a member serves over HTTP.
@@ -44,7 +45,7 @@ func (c *Cluster) page(ctx context.Context, m Member, path string, timeout time.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	address := strings.TrimSuffix(metrics.URL(m.Endpoint, secure != nil), "/metrics") + path
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, clusterurl.Unbracket(address), nil)
 	if err != nil {
 		return nil, err
 	}

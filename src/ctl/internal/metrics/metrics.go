@@ -14,6 +14,8 @@ import (
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+
+	"quoin.dev/pkg/clusterurl"
 )
 
 const maxPageBytes = 16 << 20
@@ -42,7 +44,7 @@ func URL(endpoint string, secure bool) string {
 
 // Fetch returns the samples with the given names from the first 16 MiB of a page.
 func Fetch(ctx context.Context, c *http.Client, url string, names ...string) ([]Sample, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, clusterurl.Unbracket(url), nil)
 	if err != nil {
 		return nil, err
 	}

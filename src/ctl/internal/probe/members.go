@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/diagnosis"
+	"quoin.dev/pkg/clusterurl"
 )
 
 // describe pairs each member with its response, sorted by name.
@@ -80,7 +81,7 @@ func resultFor(answers []probeResult, m *client.Member) (found *probeResult) {
 func sameHost(a, b string) bool { return hostOf(a) == hostOf(b) }
 
 func hostOf(endpoint string) string {
-	if u, err := url.Parse(endpoint); err == nil && u.Host != "" {
+	if u, err := url.Parse(clusterurl.Unbracket(endpoint)); err == nil && u.Host != "" {
 		return u.Host
 	}
 	return endpoint

@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/ctl/diagnosis"
 	"quoin.dev/ctl/internal/metrics"
+	"quoin.dev/pkg/clusterurl"
 )
 
 const (
@@ -96,7 +97,7 @@ func expiredInMetrics(samples []metrics.Sample, now time.Time) (expired []diagno
 
 // presentedCertificate returns the certificate that a peer port presents, or nil. It aborts the handshake once it has seen it.
 func (p *Prober) presentedCertificate(peerURL string) (leaf *x509.Certificate) {
-	u, err := url.Parse(peerURL)
+	u, err := url.Parse(clusterurl.Unbracket(peerURL))
 	if err != nil {
 		return nil
 	}

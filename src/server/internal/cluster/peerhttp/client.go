@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 
+	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/server/membership"
 )
 
@@ -82,7 +83,7 @@ type Request struct {
 
 // send returns any response.
 func (c Client) send(ctx context.Context, r Request) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, r.Method, strings.TrimSuffix(r.URL, "/")+r.Path, bytes.NewReader(r.Body))
+	request, err := http.NewRequestWithContext(ctx, r.Method, strings.TrimSuffix(clusterurl.Unbracket(r.URL), "/")+r.Path, bytes.NewReader(r.Body))
 	if err != nil {
 		return nil, err
 	}

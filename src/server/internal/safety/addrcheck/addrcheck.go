@@ -18,6 +18,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/timeouts"
@@ -186,7 +187,7 @@ func (c *Checker) refused(ctx context.Context, advertised []string, listen []url
 // listensAt reports whether this member certainly listens on a URL. Those are not dialed, because the listener would log the empty
 // connection.
 func (c *Checker) listensAt(ctx context.Context, raw string, listen []url.URL) bool {
-	u, err := url.Parse(raw)
+	u, err := url.Parse(clusterurl.Unbracket(raw))
 	if err != nil {
 		return false
 	}
@@ -222,7 +223,7 @@ func refuses(ctx context.Context, raw string) bool {
 
 // dial returns why a URL accepts no connection. It checks only TCP.
 func dial(ctx context.Context, raw string) error {
-	u, err := url.Parse(raw)
+	u, err := url.Parse(clusterurl.Unbracket(raw))
 	if err != nil || strings.HasPrefix(u.Scheme, "unix") || u.Port() == "" {
 		return nil
 	}

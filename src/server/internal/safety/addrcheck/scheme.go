@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/safety/health"
 )
@@ -41,7 +42,7 @@ func (c *Checker) GuardScheme(ctx context.Context, state *health.State) {
 // wrongScheme reports whether each listed URL has a port that listens only with another scheme. Any other port may belong to a proxy.
 func wrongScheme(listed []string, listening []url.URL) bool {
 	for _, raw := range listed {
-		u, err := url.Parse(raw)
+		u, err := url.Parse(clusterurl.Unbracket(raw))
 		if err != nil || !slices.ContainsFunc(listening, func(l url.URL) bool { return l.Port() == u.Port() }) ||
 			slices.ContainsFunc(listening, func(l url.URL) bool { return l.Port() == u.Port() && l.Scheme == u.Scheme }) {
 			return false
