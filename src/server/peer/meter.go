@@ -17,11 +17,14 @@ const (
 
 // Meter is an Observer that keeps metrics per peer. The zero value is ready to use.
 type Meter struct {
+	// Removed reports whether a member has left the cluster, which ends its metrics. It may be nil, and is set before any other use.
+	Removed func(id uint64) bool
+
 	links sync.Map     // *Link by id
 	count atomic.Int64 // of links
 }
 
-// Link holds the metrics of one peer for the lifetime of the process.
+// Link holds the metrics of one peer.
 type Link struct {
 	SentBytes, ReceivedBytes      meter.Counter
 	SendFailures, ReceiveFailures meter.Counter
@@ -44,8 +47,22 @@ func newTransfers() Transfers {
 
 // Each calls f for every other member that there has been traffic with.
 func (m *Meter) Each(f func(id uint64, l *Link)) {
+	m.prune()
 	m.links.Range(func(id, l any) bool {
 		f(id.(uint64), l.(*Link))
+		return true
+	})
+}
+
+// prune drops the links of removed members. Doing that once at the removal would not suffice, since traffic with them ends later.
+func (m *Meter) prune() {
+	if m.Removed == nil {
+		return
+	}
+	m.links.Range(func(id, l any) bool {
+		if m.Removed(id.(uint64)) && m.links.CompareAndDelete(id, l) {
+			m.count.Add(-1)
+		}
 		return true
 	})
 }
@@ -58,6 +75,7 @@ func (m *Meter) linkWithin(id uint64, limit int64) *Link {
 	if l, ok := m.links.Load(id); ok {
 		return l.(*Link)
 	}
+	m.prune()
 	if id != 0 && m.count.Load() >= limit {
 		return m.link(0)
 	}

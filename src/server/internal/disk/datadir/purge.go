@@ -17,6 +17,8 @@ const (
 	purgeInterval, extraInterval = 30 * time.Second, time.Second
 	// minKept files of each kind stay, because startup may not trust the newest one yet.
 	minKept = 2
+	// brokenSuffix marks the copies of torn segments, and unreadable snapshots.
+	brokenSuffix = ".broken"
 )
 
 // Needed is the part of the WAL that stays beyond --max-wals for other members.
@@ -44,7 +46,7 @@ func (d *Dir) Purge(stop <-chan struct{}, needed func() Needed) {
 		}
 		d.PurgeWAL(needed())
 		if keep := d.Config.Storage.MaxSnapshots; keep > 0 {
-			for _, suffix := range []string{".snap", ".snap.db"} {
+			for _, suffix := range []string{".snap", ".snap.db", brokenSuffix} {
 				gone, err := wal.Purge(d.Config.SnapDir(), suffix, max(int(keep), minKept), wal.Options{FS: snapFS})
 				d.logPurge(d.Config.SnapDir(), suffix, gone, err)
 			}
@@ -64,6 +66,8 @@ func (d *Dir) PurgeWAL(needed Needed) {
 	gone, extraBytes, err := d.WAL.PurgeSegments(keep)
 	d.extraWALBytes.Store(extraBytes)
 	d.logPurge(d.Config.WALPath(), ".wal", gone, err)
+	gone, err = wal.Purge(d.Config.WALPath(), brokenSuffix, minKept, d.WALOptions)
+	d.logPurge(d.Config.WALPath(), brokenSuffix, gone, err)
 }
 
 // ExtraWALBytes returns the size of the segments that the last purge kept for other members.
