@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"quoin.dev/api/mvccpb"
@@ -22,19 +23,26 @@ var (
 	errTokenExpired = status.Error(codes.Unavailable, "the auth token has expired; log in and watch again")
 )
 
+// maxRedirects bounds the consecutive redirects of a feed. After that it probably has no other member to go to, and stays.
+const maxRedirects = 3
+
 // run keeps the upstream watch open until the feed has no readers or fails permanently.
 func (f *feed) run() {
 	defer f.server.open.Add(-1)
 	defer f.cancel()
 	pause, since := f.server.timing.minBackoff, time.Now()
+	redirects := 0
 	for {
 		received := f.progress.received
-		err := f.follow()
+		err := f.follow(redirects < maxRedirects)
 		if f.ctx.Err() != nil {
 			return
 		}
 		if f.progress.received != received {
-			pause, since = f.server.timing.minBackoff, time.Now()
+			pause, since, redirects = f.server.timing.minBackoff, time.Now(), 0
+		}
+		if rpctypes.ErrorDesc(err) == rpctypes.RedirectText {
+			redirects++
 		}
 		if e := f.terminationFor(err, time.Since(since)); e != nil {
 			f.finish(e)
@@ -77,9 +85,12 @@ func (f *feed) terminationFor(err error, unreachable time.Duration) *termination
 }
 
 // follow opens a stream to a member and handles its responses. It always returns an error.
-func (f *feed) follow() error {
+func (f *feed) follow(acceptRedirect bool) error {
 	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
+	if acceptRedirect {
+		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRedirectKey, "true")
+	}
 	stream, err := f.server.Options.Watch.Watch(ctx)
 	if err != nil {
 		return err
