@@ -88,7 +88,8 @@ func (g *redirectGuard) admit(ctx context.Context, method string, request any, r
 		return nil, err
 	}
 	if refusal == rpctypes.ErrGRPCNoLeader && (isResumable(method) || isStreamLogin(ctx, method)) {
-		refusal = g.leader.awaitFor(ctx, electionsWithoutLeader) // it may replace a stream that would have lasted so long
+		// It may replace a stream that would have lasted so long, since leaderGuard checks only once per election timeout.
+		refusal = g.leader.awaitFor(ctx, electionsWithoutLeader+1)
 	}
 	return ended, refusal
 }
