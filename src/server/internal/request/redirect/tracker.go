@@ -9,6 +9,8 @@ const (
 	// roundTime is a little less than the backoff of etcd's client. It is also how far the deadlines of one call's attempts may differ:
 	// a client sends the time that is left, so each attempt adds its own network delay.
 	roundTime = 20 * time.Millisecond
+	// stayedSlack is that difference for a call that has stayed. Its next attempt may be its last, and must not end with a redirect.
+	stayedSlack = 12 * roundTime
 
 	// A call stays after fewReturns if its client's other calls return too, and after manyReturns in any case.
 	fewReturns  = 6
@@ -61,6 +63,7 @@ type attempts struct {
 	initial     int // arrivals in the first round, which may all be different calls
 	returns     int // later ones
 	rounds      int // later rounds; many arrivals in one say nothing, since this process may have been paused
+	stayed      bool
 }
 
 // client sums up the calls of one client.
@@ -112,6 +115,7 @@ func (t *Tracker) Ended(now time.Time, call Call) {
 	}
 	key, a := t.find(now, call)
 	a.last, a.initial, a.returns, a.rounds = now, 1, fewReturns, fewReturns
+	a.stayed = true
 	c := t.newer.clients[call.Client]
 	c.stayed = true
 	t.newer.calls[key], t.newer.clients[call.Client] = a, c
@@ -134,7 +138,11 @@ func (t *Tracker) makeRoom(now time.Time) bool {
 func (t *Tracker) find(now time.Time, call Call) (key callKey, found attempts) {
 	slot := call.Deadline.UnixMilli() / roundTime.Milliseconds()
 	key, found = callKey{call.Client, call.Digest, slot}, attempts{deadline: call.Deadline, first: now, roundBegan: now}
-	for near := slot - 1; near <= slot+1; near++ {
+	reach := int64(1)
+	if t.newer.clients[call.Client].stayed || t.older.clients[call.Client].stayed {
+		reach = int64(stayedSlack / roundTime)
+	}
+	for near := slot - reach; near <= slot+reach; near++ {
 		k := callKey{call.Client, call.Digest, near}
 		a, ok := t.newer.calls[k]
 		if !ok {
@@ -152,5 +160,9 @@ func (a attempts) continuedBy(now time.Time, call Call) bool {
 	if call.Deadline.IsZero() && !call.Stream && a.rounds < 2 {
 		gap = shortMemory
 	}
-	return now.Sub(a.last) <= gap && call.Deadline.Sub(a.deadline).Abs() < roundTime
+	slack := roundTime
+	if a.stayed {
+		slack = stayedSlack
+	}
+	return now.Sub(a.last) <= gap && call.Deadline.Sub(a.deadline).Abs() < slack
 }

@@ -154,3 +154,24 @@ func TestTrackerIsBounded(t *testing.T) {
 	w.Expect(tracker.Stays(now.Add(2*memory), Call{})).To(BeFalse())
 	w.Expect(len(tracker.newer.calls) + len(tracker.older.calls)).To(Equal(1))
 }
+
+// A late attempt seems to have a later deadline. If the last one were redirected, the call would end with the wrong error.
+func TestDelayedRetryOfACallThatStayed(t *testing.T) {
+	var tracker Tracker
+	now := time.Unix(1000, 0)
+	call := Call{Client: "a", Deadline: now.Add(time.Minute)}
+	for !tracker.Stays(now, call) {
+		now = now.Add(25 * time.Millisecond)
+	}
+	tracker.Ended(now, call)
+	const delay = 150 * time.Millisecond
+	now, call.Deadline = now.Add(delay), call.Deadline.Add(delay)
+	if !tracker.Stays(now, call) {
+		t.Error("a delayed retry was redirected")
+	}
+	tracker.Ended(now, call)
+	now, call.Deadline = now.Add(delay), call.Deadline.Add(delay)
+	if tracker.Stays(now, call) {
+		t.Error("a client that polls never gets to try the other members again")
+	}
+}
