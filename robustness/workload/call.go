@@ -49,6 +49,9 @@ func call[S any, Q, A proto.Message](
 	timeout := c.nextTimeout()
 	ctx, cancel := context.WithTimeout(c.authorized(c.calls), c.w.opts.stretch(timeout))
 	defer cancel()
+	if timeout == longTimeout && isWrite(request) { // The other calls test what a member does with a client that has no choice.
+		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRedirectKey, "true")
+	}
 	to := service(c)
 	sent := new(atomic.Bool)
 	op := history.Operation{Client: c.id, Member: c.target.Name, User: c.user, Request: request, Call: c.w.opts.Clock()}
@@ -81,7 +84,7 @@ func (c *client) handleError(request proto.Message, err error, timeout time.Dura
 	case isStaleToken(err):
 		c.token = ""
 	case timeout <= shortTimeout: // such a short timeout does not indicate a problem with the member
-	case isRefusal(err) && !matchesError(err, rpctypes.ErrGRPCNotSupportedForLearner):
+	case isRefusal(err) && !matchesError(err, rpctypes.ErrGRPCNotSupportedForLearner) && rpctypes.ErrorDesc(err) != rpctypes.RedirectText:
 	default:
 		c.pause(c.between(20*time.Millisecond, 200*time.Millisecond))
 		if c.chance(2) {

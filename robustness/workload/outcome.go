@@ -108,6 +108,7 @@ var errorClasses = func() map[string]errorClass {
 	add(history.Refused, noHandler,
 		rpctypes.ErrGRPCInvalidAuthToken, rpctypes.ErrGRPCNotSupportedForLearner, rpctypes.ErrGRPCNotCapable,
 		rpctypes.ErrGRPCInvalidClientAPIVersion)
+	add(history.Refused, noHandler, fromText(rpctypes.RedirectText)...)
 
 	add(history.Unknown, stillInFlight,
 		rpctypes.ErrGRPCTimeout, rpctypes.ErrGRPCTimeoutDueToLeaderFail, rpctypes.ErrGRPCTimeoutDueToConnectionLost,
