@@ -153,11 +153,11 @@ func interop(c *counts, to level) error {
 	}
 	args := []string{noVet, "-count=1", fmt.Sprint("-parallel=", parallelism+1), "-timeout=45m"}
 	if to == all { // without ./backup, which takes four minutes
-		return goTest(c, interopDir, append(args, ".", "./bothclients", "./migration", "./parity", "./randomkv")...)
+		return goTest(c, interopDir, append(args, ".", "./bothclients", "./migration", "./parity", "./randomkv", "./redirect")...)
 	}
 	seed := cmp.Or(os.Getenv("PARITY_SEED"), time.Now().Format("060102")+"000") // new cases every day
 	// The tests inherit these.
-	if err := errors.Join(os.Setenv("INTEROP_OTHERS", "1"), os.Setenv("INTEROP_MIGRATION", "all"),
+	if err := errors.Join(os.Setenv("INTEROP_OTHERS", "1"), os.Setenv("INTEROP_MIGRATION", "all"), os.Setenv("INTEROP_REDIRECT", "all"),
 		os.Setenv("PARITY_SEED", seed), os.Setenv("PARITY_CASES", "600"), os.Setenv("PARITY_CAPACITY", "all")); err != nil {
 		return err
 	}

@@ -27,6 +27,8 @@ const (
 	Etcd35Oldest Kind = "etcd-3.5.5"     // the oldest 3.5 that may share a cluster with quoin
 	Released     Kind = "quoin-released" // the latest release, from Git's history
 	Etcd34       Kind = "etcd-3.4"       // the distribution's package
+
+	FaultyDisk Kind = "faultydisk" // quoin with a WAL that a test can stall
 )
 
 // Subject is the server under test: quoin, or what INTEROP_SERVER names. With etcd the suite checks itself.
@@ -45,6 +47,7 @@ func Subject(t testing.TB) Kind {
 // ours are the programs of this repository.
 var ours = map[string]string{
 	"quoin": build.Server, "quoinctl": build.Ctl, "quoinutl": build.Utl, "quoin-backup": build.Backup,
+	"quoin-proxy": build.Proxy, string(FaultyDisk): "quoin.dev/quoin/e2e/faultydisk",
 }
 
 // others are the programs of other projects.
