@@ -56,7 +56,7 @@ func prepareGenerators(ctx context.Context, o *options, dir string, scenes []sce
 	}
 	isTool := func(r row) bool { return r.tool != nil }
 	usesClient := func(r row) bool {
-		return r.kind == kindTrials || r.interval > 0 || r.background != nil ||
+		return r.kind == kindTrials || r.kind == kindBadMember || r.interval > 0 || r.background != nil ||
 			o.generator == etcdGenerator && (r.clients > 0 || r.kind == kindExpiry)
 	}
 	if slices.ContainsFunc(rows, usesClient) {

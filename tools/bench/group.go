@@ -148,6 +148,9 @@ func (g *group) measure(ctx context.Context, r *runner, row *row, round int) (va
 	if row.kind == kindOutage {
 		return row.outage(ctx, r, g)
 	}
+	if row.kind == kindBadMember {
+		return r.badMember(ctx, g, leader, row)
+	}
 	if row.tool != nil {
 		return r.tool(ctx, g.leaderFirst(leader), row, round)
 	}

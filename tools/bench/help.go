@@ -23,6 +23,7 @@ Examples:
   go run ./tools/bench -rows put-1000,range-10k     only these rows
   go run ./tools/bench -rows 'get-*' -json out.json rows by pattern, the result also as JSON
   go run ./tools/bench -rows 'leader-*,rolling-*'    outages of clusters of three members
+  go run ./tools/bench -rows 'bad-*' -v             what one bad member of three costs clients; the disk rows need root
   go run ./tools/bench -rows 'proxy-*'              quoin-proxy against etcd's grpc-proxy
   go run ./tools/bench -rows 'backup-*'             quoin-backup against etcdctl and etcdutl, on a member of A
   go run ./tools/bench -rows 'overload-*' -v        greedy clients against a member with a memory limit; needs root
@@ -60,6 +61,10 @@ writes and profiles cover the time before the kill. Each figure is that of the m
 In the rows about outages some clients put to all members of a cluster, a few hundred times a second each. Each waits for an
 answer for at most half a second, and goes on with the next member when it is not a good one. gap_ms is the longest time in
 which no put at all was answered well.
+
+The bad rows run once, and measure for 10 s from 5 s after the fault. A row fails unless its fault is in effect at both ends of that time.
+etcd's client starts 100 puts and 100 linearizable gets a second, with a timeout of 3 s. It has 12 watches and 12 leases, each on its own
+stream. A watch is silent if an event is over 1 s late. The bad-kube rows send 20 creates and 20 lists a second to kube-apiserver.
 
 Memory is that of the server process. rss is all resident memory, including mapped pages of the database, which the kernel can drop.
 anon is heap and stacks only. A rise is the peak during an operation minus the level just before it.

@@ -15,9 +15,9 @@ const (
 	kubernetesVersion = kubetools.KubernetesVersion
 )
 
-// prepareKubernetes sets o.apiServer if a scene needs it. If no API server is available, it drops that scene and returns the reason.
+// prepareKubernetes sets o.apiServer if a scene needs it. If no API server is available, it drops those scenes and returns the reason.
 func prepareKubernetes(ctx context.Context, o *options, scenes []scene) (_ []scene, skipped string) {
-	needs := func(s scene) bool { return s.name == kubernetesRow }
+	needs := func(s scene) bool { return s.apiServer }
 	if !slices.ContainsFunc(scenes, needs) {
 		return scenes, ""
 	}
@@ -29,7 +29,7 @@ func prepareKubernetes(ctx context.Context, o *options, scenes []scene) (_ []sce
 		o.apiServer, err = exec.LookPath(o.apiServer)
 	}
 	if err != nil {
-		skipped = fmt.Sprintf("%s is skipped, since there is no Kubernetes API server (see -kube-apiserver): %v", kubernetesRow, err)
+		skipped = fmt.Sprintf("skipped the rows that need a Kubernetes API server (see -kube-apiserver): %v", err)
 		fmt.Fprintln(os.Stderr, "bench:", skipped)
 		return slices.DeleteFunc(scenes, needs), skipped
 	}

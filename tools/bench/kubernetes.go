@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"quoin.dev/quoin/internal/launch"
 )
 
 const (
@@ -45,12 +47,8 @@ func (r *runner) configMaps(ctx context.Context, m *member, row *row) (v values,
 	if err := api.awaitReady(ctx); err != nil {
 		return nil, err
 	}
-	began, data := time.Now(), strings.Repeat("x", configMapBytes)
-	err = r.inParallel(ctx, configMapClients, row.total, func(ctx context.Context, n int64) error {
-		return api.call(ctx, http.MethodPost, "/api/v1/namespaces/default/configmaps",
-			fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"bench-%d"},"data":{"value":%q}}`, n, data))
-	})
-	if err != nil {
+	began := time.Now()
+	if err := r.inParallel(ctx, configMapClients, row.total, api.createConfigMap); err != nil {
 		return nil, err
 	}
 	took := time.Since(began)
@@ -62,8 +60,8 @@ func (r *runner) configMaps(ctx context.Context, m *member, row *row) (v values,
 }
 
 // launchAPIServer starts an API server on loopback that keeps its data in store.
-func launchAPIServer(ctx context.Context, o *options, store *member) (*apiServer, error) {
-	p, err := newMember(ctx, o, contender{Path: o.apiServer}, "kube-apiserver", filepath.Join(store.dir, "apiserver"))
+func launchAPIServer(ctx context.Context, o *options, store ...*member) (*apiServer, error) {
+	p, err := newMember(ctx, o, contender{Path: o.apiServer}, "kube-apiserver", filepath.Join(store[0].dir, "apiserver"))
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +76,8 @@ func launchAPIServer(ctx context.Context, o *options, store *member) (*apiServer
 	host, port, _ := strings.Cut(p.address, ":")
 	cert, key := p.access.Cert, p.access.Key
 	p.Command = []string{
-		"--etcd-servers=" + store.ClientURL, "--bind-address=" + host, "--advertise-address=" + host, "--secure-port=" + port,
+		"--etcd-servers=" + strings.Join(launch.ClientURLs(store), ","),
+		"--bind-address=" + host, "--advertise-address=" + host, "--secure-port=" + port,
 		"--endpoint-reconciler-type=none", // the others reject a loopback address
 		"--tls-cert-file=" + cert, "--tls-private-key-file=" + key, "--token-auth-file=" + tokens, "--authorization-mode=RBAC",
 		"--service-account-issuer=https://" + p.address, "--service-account-key-file=" + cert, "--service-account-signing-key-file=" + key,
@@ -91,6 +90,12 @@ func (a *apiServer) awaitReady(ctx context.Context) error {
 	return a.process.WaitUntil(ctx, apiServerPoll, func() error {
 		return errors.Join(a.call(ctx, http.MethodGet, "/readyz", ""), a.call(ctx, http.MethodGet, "/api/v1/namespaces/default", ""))
 	})
+}
+
+func (a *apiServer) createConfigMap(ctx context.Context, n int64) error {
+	data := strings.Repeat("x", configMapBytes)
+	return a.call(ctx, http.MethodPost, "/api/v1/namespaces/default/configmaps",
+		fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"bench-%d"},"data":{"value":%q}}`, n, data))
 }
 
 func (a *apiServer) call(ctx context.Context, method, path, body string) error {

@@ -96,6 +96,11 @@ const (
 	metricSnapshots metric = "snapshots_received"
 	metricRepairs   metric = "repairs"
 
+	// In the bad rows, the measured time starts 5 s after the fault. See faultload.Result.
+	metricRequests      metric = "requests"
+	metricFailedEarly   metric = "failed_first_5s"
+	metricSilentWatches metric = "silent_watches"
+
 	// In overload rows, latencies are those of the polite client's puts. The counts of greedy clients are explained at greedy.Counts.
 	metricKilled       metric = "members_killed" // by the kernel, for exceeding the memory limit
 	metricExited       metric = "members_exited" // for any other reason

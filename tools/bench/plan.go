@@ -39,6 +39,7 @@ const (
 	kindTrials                  // trials of the Kubernetes workload
 	kindTool                    // a load of etcd's benchmark tool
 	kindToolRest                // memory a minute after such a load
+	kindBadMember               // one member of three cannot serve
 )
 
 // isLoad reports whether a row of this kind appears in the table of loads.
@@ -59,6 +60,7 @@ type row struct {
 	backup         func(*backupRun, context.Context) (values, error)
 	overload       *overload
 	tool           *toolLoad
+	bad            *badRow
 	total          int64  // how many requests a fill has, if that is not one for each key
 	work           string // of a client
 	each           int64  // number of things by which the memory that came since the start is divided; 0: it is not
@@ -83,6 +85,7 @@ type scene struct {
 	sized            bool // starts with a database of -gb; runs only when -rows selects it
 	extra            bool // runs only with -full, or when -rows selects it, also by a pattern
 	trials           bool // each trial of a row starts its own cluster
+	apiServer        bool // needs kube-apiserver
 	solo             bool // only A runs
 	once             bool // one round, whatever -rounds says
 	growing          bool // a cluster of one member, to which a row adds another
@@ -172,7 +175,7 @@ func allScenes(keys int64) []scene {
 	}
 	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), delayScenes(), maintenanceScenes(keys),
 		outageScenes(keys), clientScenes(), proxyScenes(), backupScenes(keys), overloadScenes(keys), toolScenes(), kubeScenes(),
-		cloudScenes(), sizedScenes(), fullScenes(keys), largeScenes(keys))
+		badScenes(), cloudScenes(), sizedScenes(), fullScenes(keys), largeScenes(keys))
 }
 
 // selectRows drops what -rows does not name. A fill stays where a row needs it, reported or not.

@@ -31,7 +31,7 @@ func fullScenes(keys int64) []scene {
 			name: "leader-silent", kind: kindOutage, outage: leaderSilent,
 			help: "three members, SIGSTOP of the leader while the others get a put every 2 ms: longest time without one, 9 trials",
 		}}},
-		{name: kubernetesRow, once: true, rows: []row{{
+		{name: kubernetesRow, apiServer: true, once: true, rows: []row{{
 			name: kubernetesRow, kind: kindKubernetes, total: keys / 50,
 			help: "memory some seconds after a Kubernetes API server has created 20,000 config maps of 1 KB",
 		}}},

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"quoin.dev/quoin/tools/bench/faultload"
 )
 
 const (
@@ -92,6 +94,7 @@ func (p *progress) line(row, server string, round int, v values) {
 		metricMax, metricP99Growth, metricJob, metricDatabase, metricEach, metricAnonRise, metricRSSRise, metricFailed,
 		metricReference, metricOncePeak, metricRunPeak, metricRestorePeak,
 		metricDiskEach, metricFlushesEach, metricDiskMinute, metricPeerTraffic, metricBusy, metricCompaction,
+		metricRequests, metricFailedEarly, metricSilentWatches, metricLostLeases,
 	} {
 		if x, ok := v[m]; ok {
 			text += fmt.Sprintf("  %s %s", m, number(x))
@@ -117,6 +120,15 @@ func (p *progress) failed(row, server string, err error) {
 	if p.verbose {
 		p.end()
 		fmt.Fprintf(p.out, "%6v  %-18s %-8s failed: %v\n", p.elapsed(), row, server, err)
+	}
+}
+
+// firstErrors prints the first error before the measured time, and the first one in it.
+func (p *progress) firstErrors(row, server string, r *faultload.Result) {
+	if p.verbose && r.Early.Failed+r.Measured.Failed > 0 {
+		p.end()
+		fmt.Fprintf(p.out, "%6v  %-18s %-8s first errors: early %q, measured %q\n",
+			p.elapsed(), row, server, r.Early.FirstError, r.Measured.FirstError)
 	}
 }
 

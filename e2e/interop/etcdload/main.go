@@ -3,6 +3,7 @@
 //
 //	etcdload requests     a closed loop, described by a load.Spec
 //	etcdload kubernetes   the Kubernetes workload, described by a kubeload.Spec
+//	etcdload fault        requests, watches and leases during a fault, described by a faultload.Spec
 package main
 
 import (
@@ -19,8 +20,10 @@ func main() {
 			os.Exit(worker.Serve(os.Stdin, os.Stdout, runRequests))
 		case "kubernetes":
 			os.Exit(worker.Serve(os.Stdin, os.Stdout, runKubernetes))
+		case "fault":
+			os.Exit(worker.Serve(os.Stdin, os.Stdout, runFault))
 		}
 	}
-	fmt.Fprintln(os.Stderr, "usage: etcdload requests|kubernetes, with a spec on standard input")
+	fmt.Fprintln(os.Stderr, "usage: etcdload requests|kubernetes|fault, with a spec on standard input")
 	os.Exit(2)
 }

@@ -23,7 +23,15 @@ type Link struct {
 	Dial func() (net.Conn, error)
 	// Bytes and Reads count the payload of both directions. While messages are small and rare, a read is a packet.
 	Bytes, Reads atomic.Int64
+
+	tap atomic.Pointer[Tap]
 }
+
+// Tap receives the data of both directions of a client's connection before it is forwarded. It may change the data, and block.
+type Tap func(client net.Conn, data []byte)
+
+// SetTap also applies to connections that are already open.
+func (l *Link) SetTap(t Tap) { l.tap.Store(&t) }
 
 // Serve relays the connections of a listener, and closes it and them when ctx is done.
 func (l *Link) Serve(ctx context.Context, listener net.Listener) {
@@ -45,8 +53,8 @@ func (l *Link) relay(ctx context.Context, client net.Conn) {
 	}
 	defer context.AfterFunc(ctx, func() { client.Close(); server.Close() })()
 	var wg sync.WaitGroup
-	wg.Go(func() { l.forward(server, client) })
-	l.forward(client, server)
+	wg.Go(func() { l.forward(server, client, client) })
+	l.forward(client, server, client)
 	wg.Wait()
 }
 
@@ -59,7 +67,7 @@ type chunk struct {
 var chunks = sync.Pool{New: func() any { return new(chunk) }}
 
 // forward keeps reading while data waits, so that the delay does not limit the bandwidth.
-func (l *Link) forward(to, from net.Conn) {
+func (l *Link) forward(to, from, client net.Conn) {
 	defer to.Close()
 	queue := make(chan *chunk, queuedChunks)
 	go func() {
@@ -69,6 +77,9 @@ func (l *Link) forward(to, from net.Conn) {
 			n, err := from.Read(c.data[:])
 			if err != nil {
 				return
+			}
+			if tap := l.tap.Load(); tap != nil {
+				(*tap)(client, c.data[:n])
 			}
 			l.Bytes.Add(int64(n))
 			l.Reads.Add(1)

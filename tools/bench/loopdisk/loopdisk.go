@@ -18,6 +18,7 @@ import (
 type Disk struct {
 	Dir    string
 	Device string // major:minor
+	frozen bool
 }
 
 // Mount creates the directory dir and a sparse image of 128 GiB next to it. The caller must call Unmount before it deletes them.
@@ -44,6 +45,22 @@ func Mount(dir string) (*Disk, error) {
 
 // Unmount also frees the loop device, as soon as no file on it is open.
 func (d *Disk) Unmount() error { return run("umount", "--lazy", d.Dir) }
+
+// Freeze blocks all writes until Thaw. A process that is blocked cannot be killed.
+func (d *Disk) Freeze() error {
+	err := run("fsfreeze", "--freeze", d.Dir)
+	d.frozen = d.frozen || err == nil
+	return err
+}
+
+// Thaw does nothing unless the disk is frozen.
+func (d *Disk) Thaw() error {
+	if !d.frozen {
+		return nil
+	}
+	d.frozen = false
+	return run("fsfreeze", "--unfreeze", d.Dir)
+}
 
 // run runs a command in its own process group, so that Ctrl-C cannot leave its outcome unknown.
 func run(name string, args ...string) error {
