@@ -277,7 +277,7 @@ func (m *Member) run(resolver *net.Resolver) {
 func (m *Member) Stop() {
 	m.stopOnce.Do(func() {
 		inQuorum := m.leavesQuorum()
-		m.leadership.Resign()
+		m.leadership.Resign(m.reads.Wait)
 		if inQuorum {
 			m.readiness.Left()
 		}

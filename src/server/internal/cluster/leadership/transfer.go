@@ -88,10 +88,17 @@ func (c *Controller) HandOver(ctx context.Context, from uint64) {
 
 // Resign is HandOver for this member when it stops. The process must exit promptly, so the wait does not grow with the election
 // timeout. A transfer that has begun completes without this member, and otherwise the peers notice its exit.
-func (c *Controller) Resign() {
+//
+// This member holds what its peers forward during the transfer, and then passes it on. readIndex follows those proposals to the new
+// leader, so once it has returned, closing the connections loses none.
+func (c *Controller) Resign(readIndex func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
+	led := c.Node.Leader() == c.ID
 	c.HandOver(ctx, c.ID)
+	if led && c.Node.Leader() != c.ID {
+		_ = readIndex(ctx) // the member stops in any case
+	}
 }
 
 // successor picks the next leader: this member if possible, otherwise the voter with the oldest connection, or 0 if none is up.
