@@ -21,7 +21,7 @@ import (
 
 // Many checks can make a member suspect its data, but only one comparison decides. corrupt/README.md has the design.
 
-// reviewInterval is how often a member that abstains checks whether it can be repaired now.
+// reviewInterval is how often a member that differs checks whether it can be confirmed or repaired now.
 const reviewInterval = time.Minute
 
 // errOutvoted ends a start that finds lineage.Standing.Outvoted.
@@ -60,7 +60,7 @@ func (m *Member) review(ctx context.Context) {
 			return
 		case <-m.confirmation.suspected:
 		case <-ticker.C:
-			if !m.fence.Standing().Abstains() {
+			if !m.fence.Standing().Tied {
 				continue
 			}
 		}
@@ -81,8 +81,13 @@ func (m *Member) review(ctx context.Context) {
 func (m *Member) compare(ctx context.Context) error {
 	for {
 		err := m.checker.Initial(ctx)
-		if !errors.Is(err, corrupt.ErrOutvoted) || m.fence.Standing().Contested || !m.fence.PeerContests() {
+		if !errors.Is(err, corrupt.ErrOutvoted) || m.fence.Standing().Contested {
 			return err
+		}
+		if !m.fence.PeerContests() {
+			// A voter may have begun to abstain since it gave its hash. It gives none for a second comparison.
+			m.onDiffers()
+			return m.checker.Initial(ctx)
 		}
 		m.onUndecided(fmt.Errorf("%w: it differs from members that rejected a request which etcd may have acknowledged", ErrUnconfirmed), true)
 		if !m.stopper.Sleep(m.cfg.RequestTimeout()) {
@@ -98,7 +103,6 @@ func (m *Member) settle(result error, binding bool) {
 		m.dispute(fmt.Errorf("%w: %w", ErrUnconfirmed, result))
 		return
 	}
-	wasTied := m.fence.Standing().Tied
 	if differs {
 		m.health.SetCorrupt(true)
 	}
@@ -106,7 +110,7 @@ func (m *Member) settle(result error, binding bool) {
 		s.Tied = differs || s.Lacking // older releases know only this field
 		s.Outvoted = binding && errors.Is(result, corrupt.ErrOutvoted)
 	})
-	if wasTied && !differs {
+	if !differs && m.health.Reason(health.Differs) != nil {
 		m.followAlarm(m.namedByAlarm())
 	}
 	m.health.Set(health.Disputed, nil)

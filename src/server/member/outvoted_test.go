@@ -1,17 +1,23 @@
 package member
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"testing"
 	"time"
 
 	. "github.com/onsi/gomega"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/safety/lineage"
 )
 
 // expectSelfRepair waits until a member reports that it is outvoted, restarts it as its process would, and checks the result.
@@ -122,6 +128,53 @@ func TestSuspicionWithoutAMajorityDiscardsNothing(t *testing.T) {
 		c.start(t, 2)
 		w.Eventually(m.ServesKeys, soon).Should(Succeed())
 		w.Expect(m.fence.Standing()).To(BeZero())
+	})
+}
+
+func TestSuspicionDuringASnapshotEnds(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := divergedTrio(t, 1, nil)
+		m := c.members[1]
+		c.stop(0)
+		c.stop(2)
+		m.onDiffers()
+		m.onInstalled()
+		c.start(t, 2)
+		NewWithT(t).Eventually(m.ServesKeys, soon).Should(Succeed())
+	})
+}
+
+func TestOutnumberedMemberComparesAgain(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := divergedTrio(t, 1, nil)
+		m := c.members[0]
+		m.settle(ErrDiffers, true) // as while some voters ran etcd
+		NewWithT(t).Eventually(m.fence.Standing, 2*reviewInterval, time.Second).Should(HaveField("Outvoted", true))
+		c.expectSelfRepair(t, 0, 1)
+	})
+}
+
+func TestVotersThatAbstainDuringAComparisonDoNotOutvote(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), divergedTrio(t, 1, nil)
+		m := c.members[0]
+		setPeers := func(to lineage.Standing) {
+			for _, peer := range c.members[1:] {
+				peer.fence.UpdateStanding(func(s *lineage.Standing) { *s = to })
+			}
+			w.Eventually(m.fence.PeerContests, soon).Should(Equal(!to.Lacking))
+		}
+		setPeers(lineage.Standing{Contested: true})
+		host := m.corruptionHost()
+		errorLog := zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.ErrorLevel)
+		host.Logger = zap.New(errorLog, zap.Hooks(func(zapcore.Entry) error { // the hashes have been counted
+			setPeers(lineage.Standing{Contested: true, Lacking: true})
+			return nil
+		}))
+		m.checker = corrupt.New(host, corrupt.Options{Patience: time.Second})
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		w.Expect(m.compare(ctx)).To(MatchError(context.DeadlineExceeded))
 	})
 }
 
