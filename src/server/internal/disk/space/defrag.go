@@ -38,13 +38,11 @@ func (m *Manager) Defragment() error {
 	m.rewriting <- struct{}{}
 	defer func() { <-m.rewriting }()
 	if ticket <= m.served {
-		return nil
+		return m.outcome
 	}
 	covered := m.tickets.Load()
 	err := m.Store.Defragment(context.Background()) // closing the database ends it
-	if err == nil {
-		m.served = covered
-	}
+	m.served, m.outcome = covered, err
 	if err == nil && m.o.AutoDefrag {
 		m.defragWorks()
 	}

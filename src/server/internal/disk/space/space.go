@@ -86,7 +86,8 @@ type Manager struct {
 	rewriting    chan struct{} // capacity 1: held during a defragmentation, automatic or not
 	requested    atomic.Int64  // the clients' defragmentations that run or wait
 	tickets      atomic.Uint64 // numbers those
-	served       uint64        // the last ticket from before a successful one began; rewriting guards it
+	served       uint64        // the last ticket from before one began; rewriting guards it
+	outcome      error         // of that one; rewriting guards it
 	turn         turn
 
 	mu    sync.Mutex // guards known and late; no other lock is taken under it

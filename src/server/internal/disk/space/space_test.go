@@ -233,6 +233,25 @@ func TestRequestedDefragmentation(t *testing.T) {
 	})
 }
 
+// Requests pile up during a long run, since they outlast their clients' deadlines.
+func TestWaitingDefragmentationsShareAFailure(t *testing.T) {
+	inBubble(t, func(t *testing.T, w Gomega) {
+		full := errors.New("no space left on device")
+		c := newCluster(t, 1, func(m *member) { m.defragErr = full })
+		done := make(chan error, 10)
+		for range cap(done) {
+			go func() { done <- c.members[0].Defragment() }()
+			synctest.Wait()
+		}
+		for range cap(done) {
+			w.Expect(<-done).To(MatchError(full))
+		}
+		w.Expect(c.defrags()).To(Equal([]int{2}))
+		c.locked(func() { c.members[0].defragErr = nil })
+		w.Expect(c.members[0].Defragment()).To(Succeed())
+	})
+}
+
 func TestFullDiskStopsTheFileButNotTheWrites(t *testing.T) {
 	inBubble(t, func(t *testing.T, w Gomega) {
 		c := newCluster(t, 1, func(m *member) { m.resize(1010, 300); m.defragErr = errors.New("not enough free disk space") })
