@@ -3,6 +3,7 @@ package snapshotter
 import (
 	"errors"
 	"math"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -46,9 +47,10 @@ func (s *Snapshotter) LogBytes() int64 { return s.earlierBytes.Load() + s.applie
 // raft scans them for membership changes before it campaigns, and panics if they are gone.
 func (s *Snapshotter) trimLog(index uint64) error {
 	maxBytes := s.CatchupBytes
-	if !s.Transferring() {
-		// The first entry always goes, so that a new member gets a snapshot instead of the whole history.
-		s.obsolete.Store(max(1, s.obsolete.Load(), index-min(index, s.Config.Raft.SnapshotCatchupEntries)))
+	held, transferring := s.transfers.oldest(time.Now())
+	// The first entry goes even from a short log, so that a new member gets a snapshot instead of the whole history.
+	s.obsolete.Store(max(s.obsolete.Load(), min(held, max(1, s.beforeCatchup(index)))))
+	if !transferring {
 		maxBytes = min(maxBytes, s.flagBytes())
 	}
 	last, keptBytes := s.lastToDrop(min(s.obsolete.Load(), index), index, maxBytes)
@@ -57,6 +59,11 @@ func (s *Snapshotter) trimLog(index uint64) error {
 		return err
 	}
 	return nil
+}
+
+// beforeCatchup returns the newest entry that --snapshot-catchup-entries does not keep after a snapshot at index.
+func (s *Snapshotter) beforeCatchup(index uint64) uint64 {
+	return index - min(index, s.Config.Raft.SnapshotCatchupEntries)
 }
 
 // flagBytes bounds the size of the entries that --snapshot-catchup-entries keeps.

@@ -12,23 +12,13 @@ import (
 	"quoin.dev/storage/backend"
 )
 
-// keepLogAfterSend is how long the log is kept after a transfer. The receiver needs the entries that follow the snapshot,
-// or it would need another one.
-const keepLogAfterSend = 30 * time.Second
-
-// loadBytesPerSecond is how fast a receiver with a slow disk verifies and indexes a database. A transfer lasts until it has.
-const loadBytesPerSecond = 8 << 20
-
 // Transferring reports whether a peer is receiving or loading a database from this member, and so needs the entries that follow it.
 func (s *Snapshotter) Transferring() bool { return !s.mayCompactLog(time.Now()) }
 
 // mayCompactLog reports whether no follower is catching up from a snapshot.
 func (s *Snapshotter) mayCompactLog(now time.Time) bool {
-	if s.sending.Load() > 0 {
-		return false
-	}
-	last := s.lastSent.Load()
-	return last == nil || now.Sub(*last) > keepLogAfterSend
+	_, held := s.transfers.oldest(now)
+	return !held
 }
 
 // Send handles a MsgSnap. It sends the current state, which is at least as recent as the index that raft asked for.
@@ -38,10 +28,8 @@ func (s *Snapshotter) Send(message *raftpb.Message) {
 			s.Node.ReportSnapshot(message.GetTo(), false) // do not spread corruption
 			return
 		}
-		s.sending.Add(1)
 		db, err := s.openSnapshot(message)
 		if err != nil {
-			s.sending.Add(-1)
 			s.Logger.Warn("failed to open a database snapshot for a peer", zap.Uint64("to", message.GetTo()), zap.Error(err))
 			s.Node.ReportSnapshot(message.GetTo(), false)
 			return
@@ -61,10 +49,8 @@ func (s *Snapshotter) Send(message *raftpb.Message) {
 // entries that follow. The caller must close the database.
 func (s *Snapshotter) OpenForPeer() (position *raftpb.Snapshot, db io.ReadCloser, size int64, err error) {
 	var message raftpb.Message
-	s.sending.Add(1)
 	out, err := s.openSnapshot(&message)
 	if err != nil {
-		s.sending.Add(-1)
 		return nil, nil, 0, err
 	}
 	return message.GetSnapshot(), out, out.Size(), nil
@@ -72,18 +58,22 @@ func (s *Snapshotter) OpenForPeer() (position *raftpb.Snapshot, db io.ReadCloser
 
 // openSnapshot puts the current position into message and returns the matching database.
 func (s *Snapshotter) openSnapshot(message *raftpb.Message) (*outgoing, error) {
+	held := s.beforeCatchup(s.last.Load())
+	s.transfers.begin(held)
 	p, snapshot, err := s.Store.Snapshot()
 	if err != nil {
+		s.transfers.end(held, time.Time{})
 		return nil, err
 	}
 	message.Snapshot = p
-	return &outgoing{Snapshot: snapshot, owner: s}, nil
+	return &outgoing{Snapshot: snapshot, owner: s, held: held}, nil
 }
 
 // outgoing is a database that is being sent to a follower.
 type outgoing struct {
 	*backend.Snapshot
 	owner     *Snapshotter
+	held      uint64 // the index of its hold
 	readBytes atomic.Int64
 }
 
@@ -96,19 +86,6 @@ func (o *outgoing) Read(p []byte) (int, error) {
 
 // Close ends the transfer, complete or not, and releases the snapshot's pages.
 func (o *outgoing) Close() error {
-	o.owner.sent(time.Now(), o.readBytes.Load(), o.Size())
+	o.owner.transfers.end(o.held, time.Now().Add(keepFor(o.readBytes.Load(), o.Size())))
 	return o.Snapshot.Close()
-}
-
-// sent records the end of a transfer. The receiver loads only a complete database.
-func (s *Snapshotter) sent(now time.Time, readBytes, sizeBytes int64) {
-	if readBytes == sizeBytes {
-		now = now.Add(time.Duration(sizeBytes/loadBytesPerSecond) * time.Second)
-	}
-	for {
-		if last := s.lastSent.Load(); last != nil && last.After(now) || s.lastSent.CompareAndSwap(last, &now) {
-			break
-		}
-	}
-	s.sending.Add(-1)
 }

@@ -11,8 +11,8 @@ func TestLogIsKeptWhileALargeDatabaseIsLoaded(t *testing.T) {
 	const sizeBytes = 3600 * loadBytesPerSecond
 	for readBytes, loading := range map[int64]time.Duration{sizeBytes: time.Hour, sizeBytes - 1: 0} {
 		s, now := new(Snapshotter), time.Now()
-		s.sending.Add(1)
-		s.sent(now, readBytes, sizeBytes)
+		s.transfers.begin(1)
+		s.transfers.end(1, now.Add(keepFor(readBytes, sizeBytes)))
 		end := now.Add(loading + keepLogAfterSend)
 		NewWithT(t).Expect(s.mayCompactLog(end)).To(BeFalse())
 		NewWithT(t).Expect(s.mayCompactLog(end.Add(1))).To(BeTrue())
@@ -22,8 +22,9 @@ func TestLogIsKeptWhileALargeDatabaseIsLoaded(t *testing.T) {
 func TestFailedTransferDoesNotEndAnotherPeersLoad(t *testing.T) {
 	const sizeBytes = 3600 * loadBytesPerSecond
 	s, now := new(Snapshotter), time.Now()
-	s.sending.Add(2)
-	s.sent(now, sizeBytes, sizeBytes)
-	s.sent(now, 0, sizeBytes)
+	s.transfers.begin(1)
+	s.transfers.begin(1)
+	s.transfers.end(1, now.Add(keepFor(sizeBytes, sizeBytes)))
+	s.transfers.end(1, now.Add(keepFor(0, sizeBytes)))
 	NewWithT(t).Expect(s.mayCompactLog(now.Add(time.Hour))).To(BeFalse())
 }

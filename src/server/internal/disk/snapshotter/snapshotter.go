@@ -53,13 +53,12 @@ type Snapshotter struct {
 	// OnFatal is called when a snapshot cannot be saved.
 	OnFatal func(error)
 
-	taking   atomic.Bool
-	forced   atomic.Bool               // take one regardless of --snapshot-count
-	last     atomic.Uint64             // index of the newest one on disk
-	obsolete atomic.Uint64             // index of the last entry that neither --snapshot-catchup-entries nor a transfer keeps
-	sending  atomic.Int32              // to followers
-	lastSent atomic.Pointer[time.Time] // when the last transfer ended, on the monotonic clock
-	reading  atomic.Int32              // by clients
+	taking    atomic.Bool
+	forced    atomic.Bool   // take one regardless of --snapshot-count
+	last      atomic.Uint64 // index of the newest one on disk
+	obsolete  atomic.Uint64 // index of the last entry that neither --snapshot-catchup-entries nor a transfer keeps
+	transfers transfers     // to followers
+	reading   atomic.Int32  // by clients
 
 	saved        atomic.Pointer[chan struct{}] // closed when the last snapshot that MaybeTake began has ended
 	appliedBytes atomic.Int64                  // of the entries since that snapshot began
@@ -75,7 +74,7 @@ type Status struct {
 
 // Status returns what is in progress.
 func (s *Snapshotter) Status() Status {
-	return Status{LastIndex: s.last.Load(), Taking: s.taking.Load(), Sending: int(s.sending.Load()), Reading: int(s.reading.Load())}
+	return Status{LastIndex: s.last.Load(), Taking: s.taking.Load(), Sending: s.transfers.sending(), Reading: int(s.reading.Load())}
 }
 
 // Reset records the snapshot that the state was just loaded from, at startup or after an installation.

@@ -21,7 +21,7 @@ func TestLogIsKeptDuringAndAfterATransfer(t *testing.T) {
 	w := NewWithT(t)
 	sent := make(chan io.ReadCloser, 1)
 	s := &Snapshotter{
-		Stopper: stopper.New(), Store: storetest.Open(t), Health: health.New(zap.NewNop()),
+		Config: config.Default(), Stopper: stopper.New(), Store: storetest.Open(t), Health: health.New(zap.NewNop()),
 		Transmit: func(_ *raftpb.Message, db io.ReadCloser, _ int64) { sent <- db },
 	}
 	s.Send(new(raftpb.Message))
@@ -98,7 +98,9 @@ func TestEntriesBeyondTheMemoryAreLeftToTheWAL(t *testing.T) {
 		s.Config.Raft.SnapshotCatchupEntries, s.CatchupBytes, s.SegmentBytes = 50, inMemory*1000, 64e6
 		s.Node = laggingRaft{applied: entries}
 		s.Reset(5, s.Store.Cluster())
-		s.sending.Store(int32(sending))
+		for range sending {
+			s.transfers.begin(5)
+		}
 		for i := range uint64(entries) {
 			w.Expect(s.Log.Append([]*raftpb.Entry{{Index: new(i + 1), Term: new(uint64(1)), Data: value}})).To(Succeed())
 		}
