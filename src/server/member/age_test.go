@@ -6,8 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/pkg/clusterurl"
 
@@ -55,5 +57,46 @@ func TestPeerURLsWithIPv4InBrackets(t *testing.T) {
 		c.start(t, 0, 1, 2)
 		noError(t, c.members[0].CompareFirst(soonCtx(t)))
 		NewWithT(t).Expect(c.members[0].topology.PeerURLs(c.members[1].id)).To(ConsistOf(bracket(c.ports[1].url)))
+	})
+}
+
+func TestSnapshotFilesArePurgedDespiteFrequentRestarts(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newTrio(t, withSnapshots)
+		c.startSmall(t, 0, 1, 2)
+		files := func() ([]string, error) { return filepath.Glob(filepath.Join(c.cfgs[0].SnapDir(), "*.snap")) }
+		limit := int(c.cfgs[0].Storage.MaxSnapshots)
+		for found, _ := files(); len(found) < 2*limit; found, _ = files() {
+			c.members[0].put(t, "k", "v")
+		}
+		snaps := c.members[0].dir.Snaps
+		c.stop(0)
+		before, _ := files()
+		for i := range uint64(limit) { // as if it had crashed each time before the WAL recorded them
+			noError(t, snaps.Save(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Term: new(uint64(100)), Index: new(1000 + i)}}))
+		}
+		c.startSmall(t, 0)
+		NewWithT(t).Expect(files()).To(And(Not(ContainElement(before[0])), ContainElements(before[len(before)-limit:])))
+	})
+}
+
+func TestFrequentTransfersDoNotKeepTheWholeLog(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newTrio(t, withSnapshots)
+		c.startSmall(t, 0, 1, 2)
+		m := c.members[0]
+		var sent []uint64
+		for range 4 {
+			position, db, _, err := m.snapshots.OpenForPeer()
+			noError(t, err)
+			noError(t, db.Close())
+			sent = append(sent, position.GetMetadata().GetIndex())
+			for range 50 {
+				m.put(t, "k", "v")
+			}
+			time.Sleep(20 * time.Second)
+		}
+		NewWithT(t).Expect(m.dir.Log.FirstIndex()).To(And(BeNumerically(">", sent[1]), BeNumerically("<=", sent[2]+1)),
+			"only the last two transfers were recent at the last snapshot")
 	})
 }

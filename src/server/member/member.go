@@ -226,7 +226,9 @@ func (m *Member) run(resolver *net.Resolver) {
 	if !m.dir.Forced() {
 		m.links.Sync(state.Members.Members())
 	}
-	m.dir.PurgeWAL(m.wholeWAL()) // a full disk may stop the member before the periodic purge
+	// A full disk or a crash loop may stop the member before each periodic purge.
+	m.dir.PurgeWAL(m.wholeWAL())
+	m.dir.PurgeSnapshotsAtStart()
 	m.node.Run()
 	if state.Members.IsRemoved(m.id) {
 		m.links.Leave()

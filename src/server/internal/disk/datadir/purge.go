@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"fmt"
 	"path/filepath"
 	"time"
 
@@ -30,10 +31,6 @@ type Needed struct {
 
 // Purge deletes obsolete WAL segments and snapshots beyond --max-wals and --max-snapshots, until stop is closed.
 func (d *Dir) Purge(stop <-chan struct{}, needed func() Needed) {
-	snapFS := d.FS
-	if d.Config.Storage.UnsafeNoFsync {
-		snapFS = vfs.NoSync(snapFS)
-	}
 	for {
 		interval := purgeInterval
 		if d.ExtraWALBytes() > 0 {
@@ -45,12 +42,40 @@ func (d *Dir) Purge(stop <-chan struct{}, needed func() Needed) {
 		case <-time.After(interval):
 		}
 		d.PurgeWAL(needed())
-		if keep := d.Config.Storage.MaxSnapshots; keep > 0 {
-			for _, suffix := range []string{".snap", ".snap.db", brokenSuffix} {
-				gone, err := wal.Purge(d.Config.SnapDir(), suffix, max(int(keep), minKept), wal.Options{FS: snapFS})
-				d.logPurge(d.Config.SnapDir(), suffix, gone, err)
-			}
+		d.purgeSnapshots(0)
+	}
+}
+
+// PurgeSnapshotsAtStart deletes obsolete snapshot files, but not the one that the member starts from. Crashes may have left any number
+// of newer ones that the WAL does not record.
+func (d *Dir) PurgeSnapshotsAtStart() {
+	entries, err := d.FS.ReadDir(d.Config.SnapDir())
+	if err != nil {
+		d.logPurge(d.Config.SnapDir(), ".snap", nil, err)
+		return
+	}
+	meta, newer := d.Snapshot.GetMetadata(), 0
+	current := fmt.Sprintf("%016x-%016x.snap", meta.GetTerm(), meta.GetIndex())
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == ".snap" && e.Name() > current {
+			newer++
 		}
+	}
+	d.purgeSnapshots(newer)
+}
+
+// purgeSnapshots keeps extra files beyond --max-snapshots.
+func (d *Dir) purgeSnapshots(extra int) {
+	keep, snapFS := int(d.Config.Storage.MaxSnapshots), d.FS
+	if keep == 0 {
+		return
+	}
+	if d.Config.Storage.UnsafeNoFsync {
+		snapFS = vfs.NoSync(snapFS)
+	}
+	for _, suffix := range []string{".snap", ".snap.db", brokenSuffix} {
+		gone, err := wal.Purge(d.Config.SnapDir(), suffix, max(keep, minKept)+extra, wal.Options{FS: snapFS})
+		d.logPurge(d.Config.SnapDir(), suffix, gone, err)
 	}
 }
 
