@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lint, unit, e2e, interop, race, robustness, simulation, fuzz, vulnerabilities]
+        part: [lint, unit, e2e, interop, race, robustness, longevity, simulation, fuzz, vulnerabilities]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:

@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/check"
+	"quoin.dev/quoin/robustness/internal/longevity/aging"
 	"quoin.dev/quoin/robustness/internal/trial"
 	"quoin.dev/quoin/robustness/mutants"
 	"quoin.dev/quoin/robustness/runner"
@@ -41,7 +42,7 @@ func TestTheLabCatchesItsMutants(t *testing.T) {
 	if err := runner.CanRun(t.Context(), runner.HostAuto); err != nil {
 		t.Skipf("members can not be run here: %v", err)
 	}
-	all = slices.DeleteFunc(all, func(m mutants.Mutant) bool { return m.Simulated() })
+	all = slices.DeleteFunc(all, func(m mutants.Mutant) bool { return m.Simulated() || m.Scenario == mutants.Longevity })
 	if os.Getenv(allVariable) != "all" {
 		slices.SortStableFunc(all, func(a, b mutants.Mutant) int { return cmp.Compare(a.Took, b.Took) })
 		all = all[:fewMutants]
@@ -149,6 +150,9 @@ func TestMutantsNameWhatThereIs(t *testing.T) {
 	}
 	for _, m := range all {
 		if m.Simulated() || m.Scenario == mutants.Campaign && slices.Contains(trial.Outcomes, trial.Outcome(m.Check)) {
+			continue
+		}
+		if m.Scenario == mutants.Longevity && aging.Evaluate(t.Context(), aging.Record{}, aging.Criteria{}).Of(m.Check).Name != "" {
 			continue
 		}
 		if _, err := scenario.Find(m.Scenario); err != nil {

@@ -30,6 +30,10 @@ import (
 // trial.
 const Campaign = "damage"
 
+// Longevity is the scenario name that stands for `quoin-lab longevity`. Check is then a figure, and Took the duration of the run. The
+// tests of package longevity cover these mutants.
+const Longevity = "longevity"
+
 // Simulator is the scenario name that stands for `quoin-lab sim`. Seed is then the first seed that detected the mutant when it was added,
 // and Took is 0. The tests of package campaign cover these mutants.
 const Simulator = "sim"

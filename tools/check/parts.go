@@ -164,13 +164,15 @@ func interop(c *counts, to level) error {
 	return goTest(c, interopDir, append(args, "-timeout=75m", "./...")...)
 }
 
-// lab tests `quoin-lab exec`, and runs the lab's essential scenarios in containers, with fixed seeds.
+// lab tests `quoin-lab exec` and `longevity`, and runs the lab's essential scenarios in containers, with fixed seeds.
 func lab(c *counts, _ level) error {
 	if runtime.GOOS != "linux" {
 		c.skip("lab", "it needs Linux")
 		return nil
 	}
-	if err := goTest(c, "", noVet, "-count=1", "-parallel=6", skipSamples, apptestPackage, "./robustness/internal/relay"); err != nil {
+	// These packages mostly wait, so they all run at once.
+	err := goTest(c, "", noVet, "-count=1", "-p=4", "-parallel=6", skipLong, longevityPackage+"/...", apptestPackage, "./robustness/internal/relay")
+	if err != nil {
 		return err
 	}
 	return specs(c, suite{
@@ -190,9 +192,18 @@ func robustness(c *counts, to level) error {
 			return err
 		}
 	}
-	return errors.Join(goTest(c, "", noVet, "-p=1", "-timeout=90m", skipSamples, "./robustness/..."),
+	return errors.Join(goTest(c, "", noVet, "-p=1", "-timeout=90m", skipLong, "./robustness/..."),
 		goTestWith(c, []string{"QUOIN_LAB_SEEDS=20"}, "", noVet, "-count=1", "-parallel=10", "-timeout=60m", "-run=^TestSamples$", apptestPackage))
 }
 
-// The sample clients of `quoin-lab exec` mostly wait, so they run apart from the other tests, and many at a time.
-const apptestPackage, skipSamples = "./robustness/internal/apptest", "-skip=^TestSamples$"
+// longevity takes two and a half hours.
+func longevity(c *counts, _ level) error {
+	return goTestWith(c, []string{"QUOIN_LAB_LONGEVITY=all"}, "", noVet, "-count=1", "-timeout=170m", "-run=^TestLongRun", longevityPackage)
+}
+
+const (
+	apptestPackage, longevityPackage = "./robustness/internal/apptest", "./robustness/internal/longevity"
+	// skipLong skips the tests that run apart from the others: the sample clients of `quoin-lab exec`, which mostly wait and so run many at
+	// a time, and those of the part longevity.
+	skipLong = "-skip=^(TestSamples|TestLongRun|TestLongRunsFindLeaks)$"
+)

@@ -113,9 +113,9 @@ func (c *damageCampaign) run(cmd *cobra.Command) error {
 	return err
 }
 
-func (c *damageCampaign) prepare(ctx context.Context) error {
+func (c *damageCampaign) prepare(ctx context.Context) (err error) {
 	if c.Binary == "" {
-		if err := c.build(ctx); err != nil {
+		if c.Binary, err = buildServer(ctx, c.mutant); err != nil {
 			return fmt.Errorf("no --server was given, and quoin cannot be built: %w", err)
 		}
 	}
@@ -125,34 +125,39 @@ func (c *damageCampaign) prepare(ctx context.Context) error {
 	}
 	fmt.Fprintln(c.out, "server:", server)
 	c.Binary, c.Scrubs = server.Path, binaries.Accepts(ctx, server.Path, "--scrub-interval=1s")
-	if c.dir == "" {
-		c.dir, err = os.MkdirTemp("", "quoin-lab-damage-")
-		return err
-	}
-	if c.dir, err = filepath.Abs(c.dir); err != nil {
-		return err
-	}
-	return os.MkdirAll(c.dir, 0o755)
+	c.dir, err = outputDir(c.dir, "quoin-lab-damage-")
+	return err
 }
 
-func (c *damageCampaign) build(ctx context.Context) error {
+// outputDir creates a directory and returns its absolute path. The default is a temporary one, whose name has the prefix.
+func outputDir(dir, prefix string) (string, error) {
+	if dir == "" {
+		return os.MkdirTemp("", prefix)
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	return filepath.Abs(dir)
+}
+
+// buildServer builds quoin from the checkout, with a mutant if one is named.
+func buildServer(ctx context.Context, mutant string) (string, error) {
 	dir, err := os.MkdirTemp("", "quoin-lab-mutant-")
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer os.RemoveAll(dir)
 	var spec build.Spec
-	if c.mutant != "" {
-		m, err := mutants.Find(c.mutant)
+	if mutant != "" {
+		m, err := mutants.Find(mutant)
 		if err != nil {
-			return err
+			return "", err
 		}
 		if spec.Overlay, err = m.Overlay(dir, nil); err != nil {
-			return err
+			return "", err
 		}
 	}
-	c.Binary, err = build.Quoin(ctx, spec)
-	return err
+	return build.Quoin(ctx, spec)
 }
 
 func (c *damageCampaign) runTrial(ctx context.Context, seed uint64) error {

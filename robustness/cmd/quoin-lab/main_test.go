@@ -53,6 +53,10 @@ func TestWrongUsage(t *testing.T) {
 		{[]string{"run", "kill-one", "--server", "a", "--members", "etcd"}, "[server members]"},
 		{[]string{"damage", "--count", "0"}, "must be positive"},
 		{[]string{"damage", "--victims", "3"}, "leave one member intact"},
+		{[]string{"longevity", "--duration", "0"}, "must be positive"},
+		{[]string{"longevity", "--out", "/"}, "not empty"},
+		{[]string{"longevity", "--alerts", "no-such"}, "--alerts"},
+		{[]string{"longevity", "--recheck", t.TempDir()}, "samples.jsonl"},
 		{[]string{"replay", t.TempDir()}, "plan.json"},
 		{[]string{"report", t.TempDir()}, "record.json"},
 	} {
