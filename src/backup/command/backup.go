@@ -99,6 +99,9 @@ func (a *app) runCommand() *cobra.Command {
 			}
 			a.log.Info("starting", zap.String("version", version.Product), zap.Stringer("to", f.agent.Archive.Store),
 				zap.String("keep", cmp.Or(cmd.Flag("keep").Value.String(), "everything")), zap.Strings("encrypted-to", f.agent.Archive.Keyring.Keys().Fingerprints))
+			if len(f.agent.Keep) == 0 {
+				a.log.Warn("no retention is set, so backups will fill the destination; set --keep or QUOIN_BACKUP_KEEP")
+			}
 			return f.agent.Run(cmd.Context())
 		},
 	}

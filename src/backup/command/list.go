@@ -74,8 +74,9 @@ func listing(cat catalog.Catalog) []listed {
 			lowest = min(cmp.Or(lowest, c.ID()), c.ID())
 			rank[c.ID()] = lowest
 		}
+		reach := t.Reaches()
 		for _, c := range t.Copies {
-			end := t.Reach(c)
+			end := reach(c)
 			rows = append(rows, listed{
 				ID: c.ID(), Timeline: t.ID.String(), Time: c.Time(), Revision: c.Last, LastRevision: end.Last, LastTime: end.Time(),
 				Keys: c.KeyCount, Bytes: c.Bytes, Object: c.Object, Fingerprints: c.Fingerprints, Verification: lastVerification(c),

@@ -40,6 +40,8 @@ type Agent struct {
 	Log     *zap.Logger
 	Metrics *Metrics
 
+	nextPrune time.Time // only prune uses it
+
 	working    atomic.Bool                        // this process has stored something that can be restored
 	abandoned  atomic.Pointer[catalog.TimelineID] // a trial restore has shown that the cluster has left this timeline
 	current    atomic.Pointer[session]

@@ -46,7 +46,7 @@ func (a *Agent) tryFullCopy(ctx context.Context, s *session, withHash bool) (*ca
 	live, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	cat, err := a.Archive.Load(ctx)
+	cat, err := a.Archive.LoadRecent(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ const (
 type scheduler struct {
 	*Agent
 	session  *session
-	timeline *catalog.Timeline // as last loaded
+	timeline *catalog.Timeline // its end, as last loaded
 
 	full, verification retry
 	replacement        retry         // of a copy that failed verification: whatever damaged it may damage every copy
@@ -88,7 +88,7 @@ func (s *scheduler) newest() *catalog.Copy {
 }
 
 func (s *scheduler) reload(ctx context.Context) error {
-	cat, err := s.Archive.Load(ctx)
+	cat, err := s.Archive.LoadRecent(ctx)
 	if err == nil {
 		s.timeline = cat.Timeline(s.timeline.ID)
 		s.observe()

@@ -22,7 +22,7 @@ type session struct {
 	end      context.CancelCauseFunc // set once the session has a follower
 	member   *source.Member
 	status   source.Status     // at the start
-	timeline *catalog.Timeline // at the start
+	timeline *catalog.Timeline // its end, at the start
 
 	from       int64            // the session's increments follow this revision
 	fromDigest increment.Digest // of that revision; may be unknown
@@ -59,7 +59,7 @@ func (a *Agent) connect(ctx context.Context, forIncrements bool) (*session, erro
 // locate finds the session's timeline and first revision. It reads the archive before it asks the cluster, so that a cluster that
 // seems behind the archive really has gone back.
 func (a *Agent) locate(s *session, forIncrements bool) error {
-	cat, err := a.Archive.Load(s.ctx)
+	cat, err := a.Archive.LoadRecent(s.ctx)
 	if err != nil {
 		return err
 	}

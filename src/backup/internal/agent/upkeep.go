@@ -80,9 +80,15 @@ func (a *Agent) deleteOldest(ctx context.Context, cluster uint64) (freed bool, f
 	return false, failure
 }
 
+// Retention needs all manifests. So beyond manyIncrements, it is applied only every slowPruneEvery. A full destination does not wait.
+const (
+	manyIncrements = 200_000
+	slowPruneEvery = 24 * time.Hour
+)
+
 // prune applies the retention policy to the timelines of one cluster. Another cluster in the same place may have another policy.
 func (a *Agent) prune(ctx context.Context, cluster uint64) error {
-	if len(a.Keep) == 0 {
+	if len(a.Keep) == 0 || time.Now().Before(a.nextPrune) {
 		return nil
 	}
 	cat, err := a.Archive.Load(ctx)
@@ -94,6 +100,9 @@ func (a *Agent) prune(ctx context.Context, cluster uint64) error {
 	var failures []error
 	for _, t := range cat {
 		copies, increments := a.Keep.Expired(cat, t, clock)
+		if len(t.Increments)-len(increments) > manyIncrements {
+			a.nextPrune = time.Now().Add(slowPruneEvery)
+		}
 		if t.ID.Cluster != cluster || len(copies)+len(increments) == 0 {
 			continue
 		}

@@ -2,7 +2,7 @@
 //
 //	data/TIMELINE/ID.db[.age]                     a full copy: an ordinary snapshot file
 //	data/TIMELINE/ID.inc[.age]                    an increment
-//	manifests/TIMELINE/KIND_ID_FIRST_LAST.json    KIND is full, increment or verification
+//	manifests/TIMELINE/KIND_ID_FIRST_LAST.json    KIND is full, increment, verification or backdated (see recent.go)
 //
 // Names are unique and objects never change, so concurrent writers need no lock. A manifest is written after its object and deleted
 // before it. A crash can therefore leave an object without a manifest, which nothing uses, but never the reverse.
@@ -27,8 +27,8 @@ type Archive struct {
 	Store   objstore.Store
 	Keyring *keyring.Keyring
 
-	loading sync.Mutex                 // serializes Load
-	loaded  map[manifestName]*document // what the last Load has read
+	all, recent loader   // of Load and LoadRecent
+	listedDates sync.Map // by TimelineID: a time.Time around which LoadRecent lists the increments
 }
 
 // ErrNewerFormat means that a later version has written to the archive. Skipping its manifests could select an outdated state.

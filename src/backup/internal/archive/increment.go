@@ -47,6 +47,9 @@ func (a *Archive) Put(ctx context.Context, inc *Increment) error {
 		}
 		inc.uploaded = true
 	}
+	if err := a.noteBackdated(ctx, inc); err != nil {
+		return err
+	}
 	return a.write(ctx, manifestName{inc.timeline, kindIncrement, inc.Entry}, document{Manifest: new(inc.Manifest)})
 }
 

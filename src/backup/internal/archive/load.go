@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -12,17 +13,23 @@ import (
 	"quoin.dev/backup/internal/objstore"
 )
 
+// A loader serializes loads of one kind.
+type loader struct {
+	sync.Mutex
+	loaded map[manifestName]*document // what the last one has read
+}
+
 // Load lists the manifests, and reads those of full copies and verifications that it has not read before. It ignores foreign files.
 // A manifest that cannot be read affects only its own copy.
 func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
-	a.loading.Lock()
-	defer a.loading.Unlock()
+	a.all.Lock()
+	defer a.all.Unlock()
 	var cat catalog.Catalog
 	var names []manifestName
-	err := a.Store.List(ctx, manifestDir, func(o objstore.Object) {
-		name, ok := parseName(o.Name)
+	err := a.Store.Scan(ctx, manifestDir, func(text string) (skipTo string) {
+		name, ok := parseName(text)
 		if !ok {
-			return
+			return ""
 		}
 		t := cat.Timeline(name.timeline)
 		if !slices.Contains(cat, t) {
@@ -34,16 +41,22 @@ func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 		case kindFull, kindVerification:
 			names = append(names, name)
 		}
+		return ""
 	})
 	if err != nil {
 		return nil, err
 	}
-	failures, err := a.readAll(ctx, names)
+	return a.complete(ctx, &a.all, cat, names)
+}
+
+// complete adds the named copies and verifications to the timelines of cat.
+func (a *Archive) complete(ctx context.Context, l *loader, cat catalog.Catalog, names []manifestName) (catalog.Catalog, error) {
+	failures, err := a.readAll(ctx, l, names)
 	if err != nil {
 		return nil, err
 	}
 	verifications := map[string][]catalog.Verification{}
-	for name, d := range a.loaded {
+	for name, d := range l.loaded {
 		if name.kind == kindVerification {
 			verifications[d.Copy] = append(verifications[d.Copy], *d.Verification)
 		}
@@ -67,7 +80,7 @@ func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 			Verifications: verifications[name.entry.ID()], UnreadVerifications: unread[place{name.timeline, name.entry.Last}],
 		}
 		if c.Unreadable == nil {
-			c.Manifest = *a.loaded[name].Manifest
+			c.Manifest = *l.loaded[name].Manifest
 		}
 		t.Copies = append(t.Copies, c)
 	}
@@ -78,14 +91,14 @@ func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 	return cat, nil
 }
 
-// readAll replaces a.loaded with the named manifests. It returns the error of each one that is left out.
-func (a *Archive) readAll(ctx context.Context, names []manifestName) (failures []error, err error) {
+// readAll replaces l.loaded with the named manifests. It returns the error of each one that is left out.
+func (a *Archive) readAll(ctx context.Context, l *loader, names []manifestName) (failures []error, err error) {
 	var tolerated tolerance
 	documents, failures := make([]*document, len(names)), make([]error, len(names))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelRequests)
 	for i, name := range names {
-		if documents[i] = a.loaded[name]; documents[i] != nil {
+		if documents[i] = l.loaded[name]; documents[i] != nil {
 			continue
 		}
 		g.Go(func() (err error) {
@@ -98,10 +111,10 @@ func (a *Archive) readAll(ctx context.Context, names []manifestName) (failures [
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	a.loaded = map[manifestName]*document{}
+	l.loaded = map[manifestName]*document{}
 	for i, d := range documents {
 		if d != nil {
-			a.loaded[names[i]] = d
+			l.loaded[names[i]] = d
 		}
 	}
 	return failures, nil

@@ -17,6 +17,8 @@ const (
 	kindFull         = "full"
 	kindIncrement    = "increment"
 	kindVerification = "verification"
+	// kindBackdated is a note about an increment. It must sort before kindIncrement, as kindFull does.
+	kindBackdated = "backdated"
 )
 
 type manifestName struct {

@@ -4,6 +4,7 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"sort"
 )
 
 // A TimelineID names one history, in which each revision has one content. A cluster that is restored or wiped reuses revisions and
@@ -74,6 +75,29 @@ func (t *Timeline) Reach(c *Copy) Entry {
 		}
 	}
 	return end
+}
+
+// Reaches returns Reach for many copies: it reads the increments only once.
+func (t *Timeline) Reaches() func(*Copy) Entry {
+	type run struct { // of increments without a gap
+		first int64
+		end   Entry
+	}
+	var runs []run
+	for _, e := range t.Increments {
+		if last := len(runs) - 1; last < 0 || e.First > runs[last].end.Last+1 {
+			runs = append(runs, run{e.First, e})
+		} else if e.Last > runs[last].end.Last {
+			runs[last].end = e
+		}
+	}
+	return func(c *Copy) Entry {
+		i := sort.Search(len(runs), func(i int) bool { return runs[i].end.Last > c.Last })
+		if i == len(runs) || runs[i].first > c.Last+1 {
+			return c.Entry
+		}
+		return runs[i].end
+	}
 }
 
 // A Catalog holds the timelines of a destination.

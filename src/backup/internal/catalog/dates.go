@@ -6,7 +6,9 @@ package catalog
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -16,17 +18,27 @@ const clockTolerance = 5 * time.Minute
 // Future reports whether e is dated after now, so that one of the two clocks is wrong.
 func (e Entry) Future(now time.Time) bool { return e.Time().After(now.Add(clockTolerance)) }
 
-// Backdated reports whether a revision cannot have been reached at a time, because a full copy of a lower one has a later date.
-// Increments prove nothing of the kind: their dates are late after an outage.
-func (t *Timeline) Backdated(revision int64, at, now time.Time) bool {
-	from, to := at.Add(clockTolerance).UnixMilli(), now.Add(clockTolerance).UnixMilli()
-	return slices.ContainsFunc(t.Copies, func(c *Copy) bool { return c.Last < revision && from < c.UnixMilli && c.UnixMilli <= to })
+// Backdated returns a function that reports whether a revision cannot have been reached at a time, because a full copy of a lower one
+// has a later date. Increments prove nothing of the kind: their dates are late after an outage.
+func (t *Timeline) Backdated(now time.Time) func(revision int64, at time.Time) bool {
+	latest := []int64{math.MinInt64} // at i, the latest date of the first i copies
+	for i, c := range t.Copies {
+		latest = append(latest, latest[i])
+		if !c.Future(now) {
+			latest[i+1] = max(latest[i], c.UnixMilli)
+		}
+	}
+	return func(revision int64, at time.Time) bool {
+		lower := sort.Search(len(t.Copies), func(i int) bool { return t.Copies[i].Last >= revision })
+		return at.Add(clockTolerance).UnixMilli() < latest[lower]
+	}
 }
 
 // Misdated returns a copy or increment whose date contradicts now or the order of revisions.
 func (t *Timeline) Misdated(now time.Time) (Entry, bool) {
+	backdated := t.Backdated(now)
 	for e := range t.entries {
-		if e.Future(now) || t.Backdated(e.Last, e.Time(), now) {
+		if e.Future(now) || backdated(e.Last, e.Time()) {
 			return e, true
 		}
 	}
@@ -37,10 +49,11 @@ func (t *Timeline) Misdated(now time.Time) (Entry, bool) {
 // For other contradictions it cannot tell which clock was wrong.
 func (t *Timeline) revisionAt(s Selection) (int64, error) {
 	var certain, possible int64
+	backdated := t.Backdated(s.Now)
 	for e := range t.entries {
 		switch {
 		case !s.includes(e):
-		case !t.Backdated(e.Last, e.Time(), s.Now):
+		case !backdated(e.Last, e.Time()):
 			certain = max(certain, e.Last)
 		case e.UnixMilli >= t.Copies[0].UnixMilli:
 			possible = max(possible, e.Last)

@@ -90,8 +90,8 @@ func (p Policy) Expendable(cat Catalog, cluster uint64, now time.Time) (batches 
 			if len(b.Copies)+len(b.Increments) > 0 {
 				batches, b = append(batches, b), Batch{Timeline: t.ID}
 			}
-			if slices.Contains(copies, c) {
-				b.Copies = []*Copy{c}
+			if len(copies) > 0 && copies[0] == c {
+				b.Copies, copies = []*Copy{c}, copies[1:]
 			}
 		}
 	}
@@ -101,9 +101,14 @@ func (p Policy) Expendable(cat Catalog, cluster uint64, now time.Time) (batches 
 
 // Holds reports whether all of b is stored.
 func (c Catalog) Holds(b Batch) bool {
-	stored := slices.Collect(c.Timeline(b.Timeline).entries)
-	gone := func(e Entry) bool { return !slices.Contains(stored, e) }
-	return !slices.ContainsFunc(b.Increments, gone) && !slices.ContainsFunc(b.Copies, func(c *Copy) bool { return gone(c.Entry) })
+	missing := map[Entry]bool{}
+	for e := range (&Timeline{Copies: b.Copies, Increments: b.Increments}).entries {
+		missing[e] = true
+	}
+	for e := range c.Timeline(b.Timeline).entries {
+		delete(missing, e)
+	}
+	return len(missing) == 0
 }
 
 func (p Policy) expired(t *Timeline, clock Clock, keep map[*Copy]bool) (copies []*Copy, increments []Entry) {
@@ -185,14 +190,14 @@ func (t *Timeline) recoveryBase(good *Copy, recent []Entry) int64 {
 // keepBases marks the copies without which some increments after floor could not be restored: the first one, and the first after a gap
 // or a failed verification. A copy whose increments failed stays too, as the record of that.
 func (t *Timeline) keepBases(floor int64, keep map[*Copy]bool) {
-	reached := int64(0)
+	reached, reachOf := int64(0), t.Reaches()
 	for _, c := range t.Copies {
 		if c.Last < floor || c.Damaged() {
 			continue
 		}
 		if c.Failure() != nil {
 			keep[c], reached = true, 0
-		} else if reach := t.Reach(c).Last; reach > max(reached, c.Last) {
+		} else if reach := reachOf(c).Last; reach > max(reached, c.Last) {
 			if keep[c] = true; c.Good() {
 				reached = reach
 			}

@@ -8,8 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/url"
+	"strings"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
@@ -68,7 +72,8 @@ func (c azureContainer) get(ctx context.Context, key string, offsetBytes int64) 
 	return tail{response.Body, offsetBytes, orZero(properties.ContentLength)}, err
 }
 
-func (c azureContainer) list(ctx context.Context, prefix string, fn func(string, int64)) error {
+func (c azureContainer) list(ctx context.Context, prefix, start string, fn func(string, int64) bool) error {
+	ctx = context.WithValue(ctx, startFrom{}, start)
 	for pager := c.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{Prefix: &prefix}); pager.More(); {
 		page, err := pager.NextPage(ctx)
 		if err != nil {
@@ -79,12 +84,24 @@ func (c azureContainer) list(ctx context.Context, prefix string, fn func(string,
 		}
 		for _, item := range page.Segment.BlobItems {
 			// Accounts with a hierarchical namespace also list directories.
-			if properties := orZero(item.Properties); orZero(properties.ResourceType) != "directory" {
-				fn(orZero(item.Name), orZero(properties.ContentLength))
+			properties := orZero(item.Properties)
+			if orZero(properties.ResourceType) != "directory" && !fn(orZero(item.Name), orZero(properties.ContentLength)) {
+				return nil
 			}
 		}
 	}
 	return nil
+}
+
+// startFrom is a policy that sets the start of a listing, and the context key for that. The library's pagers drop their StartFrom option.
+type startFrom struct{}
+
+func (startFrom) Do(request *policy.Request) (*http.Response, error) {
+	raw := request.Raw()
+	if start, _ := raw.Context().Value(startFrom{}).(string); start != "" && raw.URL.Query().Get("comp") == "list" {
+		raw.URL.RawQuery += "&startFrom=" + strings.ReplaceAll(url.QueryEscape(start), "+", "%20")
+	}
+	return request.Next()
 }
 
 func (c azureContainer) delete(ctx context.Context, key string) error {

@@ -21,6 +21,8 @@ func connectAzure(_ context.Context, name string, query url.Values) (backend, er
 	client, err := azureClient(name, query.Get("endpoint"), &container.ClientOptions{ClientOptions: azcore.ClientOptions{
 		Transport: &http.Client{Transport: newTransport()},
 		Retry:     policy.RetryOptions{MaxRetries: attempts - 1, RetryDelay: 200 * time.Millisecond, MaxRetryDelay: 3 * time.Second},
+
+		PerCallPolicies: []policy.Policy{startFrom{}},
 	}})
 	return azureContainer{client}, err
 }

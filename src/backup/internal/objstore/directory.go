@@ -124,7 +124,7 @@ func (d directory) get(_ context.Context, key string, offsetBytes int64) (tail, 
 	return tail{f, offsetBytes, info.Size()}, nil
 }
 
-func (d directory) list(ctx context.Context, prefix string, fn func(string, int64)) error {
+func (d directory) list(ctx context.Context, prefix, _ string, fn func(string, int64) bool) error {
 	entries, err := d.fs.ReadDir(d.path(prefix))
 	if err != nil {
 		return ignoreNotExist(err)
@@ -136,7 +136,7 @@ func (d directory) list(ctx context.Context, prefix string, fn func(string, int6
 		case err != nil:
 			err = ignoreNotExist(err) // deleted since ReadDir
 		case info.IsDir():
-			err = d.list(ctx, key+"/", fn)
+			err = d.list(ctx, key+"/", "", fn)
 		case info.Mode().IsRegular():
 			fn(key, info.Size())
 		}

@@ -97,7 +97,7 @@ func (f *fake) serveS3(w http.ResponseWriter, r *http.Request, key string, body 
 	case query.Has("location"):
 		fmt.Fprint(w, "<LocationConstraint>reported</LocationConstraint>")
 	case key == "":
-		entry, next := f.page(query.Get("prefix"), query.Get("continuation-token"), "<Contents><Key>%s</Key><Size>%d</Size></Contents>")
+		entry, next := f.page(query.Get("prefix"), max(query.Get("continuation-token"), query.Get("start-after")), "<Contents><Key>%s</Key><Size>%d</Size></Contents>")
 		fmt.Fprintf(w, "<ListBucketResult>%s<IsTruncated>%t</IsTruncated><NextContinuationToken>%s</NextContinuationToken></ListBucketResult>", entry, next != "", next)
 	case r.Method == http.MethodPut && r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]):
 		refuse(w, http.StatusBadRequest, "BadDigest")
@@ -124,7 +124,7 @@ func (f *fake) serveS3(w http.ResponseWriter, r *http.Request, key string, body 
 func (f *fake) serveAzure(w http.ResponseWriter, r *http.Request, key string, body []byte) {
 	switch query := r.URL.Query(); {
 	case key == "":
-		entry, next := f.page(query.Get("prefix"), query.Get("marker"), "<Blob><Name>%s</Name><Properties><Content-Length>%d</Content-Length></Properties></Blob>")
+		entry, next := f.page(query.Get("prefix"), max(query.Get("marker"), query.Get("startFrom")), "<Blob><Name>%s</Name><Properties><Content-Length>%d</Content-Length></Properties></Blob>")
 		fmt.Fprintf(w, "<EnumerationResults><Blobs>%s</Blobs><NextMarker>%s</NextMarker></EnumerationResults>", entry, next)
 		return
 	case r.Method != http.MethodPut:

@@ -30,6 +30,8 @@ type Store interface {
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
 	// List calls fn for every object below dir, at any depth and in any order. dir ends in a slash and need not exist.
 	List(ctx context.Context, dir string, fn func(Object)) error
+	// Scan is a cheaper List, without sizes. If fn returns a later name, a store that lists in ascending order may skip the names up to it.
+	Scan(ctx context.Context, dir string, fn func(name string) (skipTo string)) error
 	// Delete removes an object. A missing object is no error.
 	Delete(ctx context.Context, name string) error
 	// String returns the location, for messages.

@@ -112,12 +112,14 @@ func (b *s3Bucket) get(ctx context.Context, key string, offsetBytes int64) (tail
 	return tail{body, offsetBytes, info.Size}, err
 }
 
-func (b *s3Bucket) list(ctx context.Context, prefix string, fn func(string, int64)) error {
-	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+func (b *s3Bucket) list(ctx context.Context, prefix, start string, fn func(string, int64) bool) error {
+	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, StartAfter: start, Recursive: true}) {
 		if object.Err != nil {
 			return object.Err
 		}
-		fn(object.Key, object.Size)
+		if !fn(object.Key, object.Size) {
+			break
+		}
 	}
 	return ctx.Err() // the iterator ends silently when it is canceled
 }

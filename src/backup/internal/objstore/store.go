@@ -13,7 +13,8 @@ import (
 type backend interface {
 	put(ctx context.Context, key string, r io.Reader) error
 	get(ctx context.Context, key string, offsetBytes int64) (tail, error)
-	list(ctx context.Context, prefix string, fn func(key string, sizeBytes int64)) error
+	// list may omit the keys up to start, and those after fn has returned false.
+	list(ctx context.Context, prefix, start string, fn func(key string, sizeBytes int64) bool) error
 	delete(ctx context.Context, key string) error
 	// explain translates an error of the other methods: it adds the sentinel, if one applies, and the next step.
 	explain(err error) error
@@ -46,10 +47,11 @@ func (s *store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 
 func (s *store) List(ctx context.Context, dir string, fn func(Object)) error {
 	return s.do(ctx, "list", strings.TrimSuffix(dir, "/"), func(key string) error {
-		return s.backend.list(ctx, key+"/", func(key string, sizeBytes int64) {
+		return s.backend.list(ctx, key+"/", "", func(key string, sizeBytes int64) bool {
 			if !strings.HasSuffix(key, "/") { // web consoles create such objects to show folders
 				fn(Object{strings.TrimPrefix(key, s.prefix), sizeBytes})
 			}
+			return true
 		})
 	})
 }

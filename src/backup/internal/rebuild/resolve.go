@@ -25,10 +25,10 @@ func Resolve(ctx context.Context, a *archive.Archive, cat catalog.Catalog, s cat
 	if err != nil {
 		return nil, err
 	}
-	last := p.Revision
+	last, backdated := p.Revision, p.Timeline.Backdated(s.Now)
 	err = a.Replay(ctx, increments, func(inc *archive.Increment, read func(increment.Visitor) error) error {
 		if err := read(increment.Visitor{Revision: func(revision int64, received time.Time) {
-			if !received.After(s.At) && !p.Timeline.Backdated(revision, received, s.Now) {
+			if !received.After(s.At) && !backdated(revision, received) {
 				last = max(last, revision)
 			}
 		}}); err != nil {
