@@ -85,7 +85,7 @@ func (h *Hub) reply(e *entry) (_ Reply, wait <-chan struct{}) {
 				(prevBytes >= 2*replyBytes || !e.w.stream.hold.HasRoom(int64(e.bytes+prevBytes))) {
 				break
 			}
-			if frame = ev.frameWithPrev(h.store); frame == nil {
+			if frame = ev.frameWithPrev(h.store, events[:i]); frame == nil {
 				return Reply{}, make(chan struct{}) // the member is about to end the stream, and the client resumes elsewhere
 			}
 			prevBytes += len(frame) - len(ev.frame)

@@ -72,18 +72,19 @@ func frameOf(parts ...[]byte) []byte {
 }
 
 // frameWithPrev returns the frame with the key's previous value, if there is one and it is not compacted. It returns nil if that
-// value is damaged.
-func (e *Event) frameWithPrev(store *mvcc.Store) []byte {
+// value is damaged. earlier holds the events that a watcher gets just before this one.
+func (e *Event) frameWithPrev(store *mvcc.Store, earlier []*Event) []byte {
 	if e.created {
 		return e.frame
 	}
 	e.prev.Do(func() {
+		if n := len(earlier); n > 0 && e.replaces(earlier[n-1]) && e.Revision > store.CompactRevision() {
+			e.setPrev(payload(payload(earlier[n-1].frame))) // a put has no other field than its key-value
+			return
+		}
 		e.withPrev = e.frame
 		_, err := store.Range(context.Background(), e.Key, nil, mvcc.RangeOptions{Revision: e.Revision - 1}, func(prev []byte) error {
-			_, _, tag := protowire.ConsumeTag(e.frame)
-			body, _ := protowire.ConsumeBytes(e.frame[tag:])
-			head := protowire.AppendTag(nil, eventPrevKVField, protowire.BytesType)
-			e.withPrev = frameOf(body, protowire.AppendVarint(head, uint64(len(prev))), prev)
+			e.setPrev(prev)
 			return nil
 		})
 		if damage.As(err) != nil {
@@ -91,4 +92,22 @@ func (e *Event) frameWithPrev(store *mvcc.Store) []byte {
 		}
 	})
 	return e.withPrev
+}
+
+// replaces reports whether a watcher's previous event has the previous value. That spares the replay of a busy key most of its reads.
+func (e *Event) replaces(previous *Event) bool {
+	return !previous.Delete && previous.Revision < e.Revision && string(previous.Key) == string(e.Key)
+}
+
+func (e *Event) setPrev(kv []byte) {
+	var space [16]byte
+	head := protowire.AppendTag(space[:0], eventPrevKVField, protowire.BytesType)
+	e.withPrev = frameOf(payload(e.frame), protowire.AppendVarint(head, uint64(len(kv))), kv)
+}
+
+// payload returns the content of a length-delimited field.
+func payload(field []byte) []byte {
+	_, _, tag := protowire.ConsumeTag(field)
+	content, _ := protowire.ConsumeBytes(field[tag:])
+	return content
 }
