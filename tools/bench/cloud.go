@@ -76,12 +76,43 @@ func duringCompaction(ctx context.Context, r *runner, g *group) (values, error) 
 	if err := g.prepareKeys(ctx, r, keys, versions); err != nil {
 		return nil, err
 	}
+	return g.compactDuringPuts(ctx, keys*versions+1)
+}
+
+// duringUnevenCompaction fills in transactions, since its syncs are slow from the start.
+func duringUnevenCompaction(ctx context.Context, r *runner, g *group) (values, error) {
+	const keys, versions, txnPuts = 30_000, 2, 100
+	const txns = keys * versions / txnPuts
+	order, value := rand.New(rand.NewPCG(1, 1)).Perm(keys*versions), make([]byte, 1000)
+	turns := make(chan struct{}, 8) // more at a time could exceed the request timeout
+	err := g.prepare(ctx, r, txns, func(ctx context.Context, n int64) error {
+		turns <- struct{}{}
+		defer func() { <-turns }()
+		txn, seen := new(etcdserverpb.TxnRequest), map[int]bool{}
+		for _, i := range order[n*txnPuts:][:txnPuts] {
+			if seen[i%keys] { // a transaction cannot put a key twice
+				continue
+			}
+			seen[i%keys] = true
+			put := &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/filled/", i%keys), Value: value}
+			txn.Success = append(txn.Success, &etcdserverpb.RequestOp{Request: &etcdserverpb.RequestOp_RequestPut{RequestPut: put}})
+		}
+		_, err := g.nodes[0].kv.Txn(ctx, txn)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return g.compactDuringPuts(ctx, txns+1)
+}
+
+func (g *group) compactDuringPuts(ctx context.Context, revision int64) (values, error) {
 	var took time.Duration
 	v, err := paced{50, 500}.during(ctx, g, func() error {
 		ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 		defer cancel()
 		began := time.Now()
-		_, err := g.nodes[0].kv.Compact(ctx, &etcdserverpb.CompactionRequest{Revision: keys*versions + 1, Physical: true})
+		_, err := g.nodes[0].kv.Compact(ctx, &etcdserverpb.CompactionRequest{Revision: revision, Physical: true})
 		took = time.Since(began)
 		return err
 	})

@@ -29,7 +29,11 @@ func delayScenes() []scene {
 		r.interval = 10 * time.Millisecond
 		scenes = append(scenes, scene{name: r.name, rows: []row{r}})
 	}
-	return scenes
+	flood := watchRow("watch-flood", "from the start of a put to its event; 10 clients send 30 puts a second each, watchers: 1000",
+		10, load.Request{Kind: load.Put, Keys: 1, KeyBytes: 32, ValueBytes: 32, Timed: true},
+		load.Watch{Watchers: 1000, Streams: 10, Conns: 10, Shape: load.OneKey})
+	flood.interval = time.Second / 30
+	return append(scenes, scene{name: flood.name, extra: true, rows: []row{flood}})
 }
 
 // withBackground measures a row while its background load runs in another process, for the same time.

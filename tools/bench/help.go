@@ -14,7 +14,7 @@ Examples:
   go run ./tools/bench -full -rows targets          only that table; rows that are not relative to B run for A alone
   go run ./tools/bench -rows evaluation             only the targets of etcd's tool, the Kubernetes workload, restart and lease expiry
   go run ./tools/bench -rows cloud                  disk wear, small disks and distance, also for the latest release; needs root
-  go run ./tools/bench -rows put-100 -disk-iops 500 any row on a capped disk; see also -disk-mb, -peer-rtt and -client-rtt
+  go run ./tools/bench -rows put-100 -disk-iops 500 any row on a capped disk; see also -disk-mb, -sync-delay, -peer-rtt and -client-rtt
   go run ./tools/bench -rows 'tool-*'               the loads of etcd's own benchmark tool
   go run ./tools/bench -rows kube-nodes -nodes 8000 the Kubernetes workload of 8000 nodes
   go run ./tools/bench -rows kube-max -v            search for the most nodes that each server sustains
@@ -75,7 +75,7 @@ sent_db is all that the peers write meanwhile (wchar), and so an upper bound of 
 
 The wear and disk rows run once. Their puts are an open loop, and latency counts from the intended start. wear-put measures for 5
 times -duration, wear-leases for 8 times, and wear-idle and disk-reuse for twice that time.
-The wear rows, disk-compact and disk-reuse need little CPU, and run all servers at the same time.
+The wear rows, disk-compact, disk-reuse and disk-uneven need little CPU, and run all servers at the same time.
 
 The proxy rows run the gRPC proxy of A, then that of B, both in front of a member of A. CPU, memory and profiles are those of
 the proxy process. A quoin that is given by its path needs quoin-proxy in the same folder.

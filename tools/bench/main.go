@@ -21,16 +21,23 @@ import (
 	"syscall"
 
 	"quoin.dev/quoin/internal/build"
+	"quoin.dev/quoin/tools/bench/slowsync"
 )
 
 func main() {
 	if len(os.Args) > 1 {
-		// The two roles that this program plays as a child of itself.
+		// The roles that this program plays as a child of itself.
 		switch os.Args[1] {
 		case generatorCommand:
 			os.Exit(generatorMain(os.Stdin, os.Stdout))
 		case echoCommand:
 			os.Exit(echoMain(os.Args[2:]))
+		case slowsync.Command:
+			if err := slowsync.Main(os.Args[2:]); err != nil {
+				fmt.Fprintln(os.Stderr, "bench:", err)
+				os.Exit(1)
+			}
+			return
 		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

@@ -92,6 +92,7 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	f.BoolVar(&o.site.Disk, "disk", false, "give each member ext4 on its own loop device, and count its writes; needs root")
 	f.Int64Var(&o.site.IOPS, "disk-iops", 0, "cap each member's disk at this `number` of operations a second; implies -disk")
 	f.Int64Var(&o.site.MBPerSecond, "disk-mb", 0, "cap each member's disk at this `number` of MB a second; implies -disk")
+	f.DurationVar(&o.site.SyncDelay, "sync-delay", 0, "delay each sync of a member by a random `time` with this mean; needs Linux")
 	f.DurationVar(&o.site.PeerRTT, "peer-rtt", 0, "add this round-trip `time` between members, and count their traffic")
 	f.DurationVar(&o.site.ClientRTT, "client-rtt", 0, "add this round-trip `time` between clients and members")
 	f.BoolVar(&o.goals, "goals", false, "exit with 1 when a goal is missed")
@@ -197,6 +198,8 @@ func (o *options) validate() error {
 		return errors.New("-down must be 1s to 1h")
 	case min(o.site.IOPS, o.site.MBPerSecond) < 0 || max(o.site.IOPS, o.site.MBPerSecond) > 1_000_000:
 		return errors.New("-disk-iops and -disk-mb must be 0 to 1000000")
+	case o.site.SyncDelay < 0 || o.site.SyncDelay > time.Second:
+		return errors.New("-sync-delay must be 0 to 1s")
 	case min(o.site.PeerRTT, o.site.ClientRTT) < 0 || max(o.site.PeerRTT, o.site.ClientRTT) > 400*time.Millisecond:
 		return errors.New("-peer-rtt and -client-rtt must be 0 to 400ms")
 	case o.from != "" && o.chart == "":

@@ -40,6 +40,9 @@ func cloudScenes() []scene {
 			of("disk-compact", "500 IOPS, 25 MB/s: 50 puts a second while 30,000 of 60,000 rows of 5 kB are compacted", duringCompaction),
 			of("disk-reuse", "300 puts of 2 kB a second after disk-compact", afterCompaction),
 		}},
+		{growing: true, together: true, site: site{SyncDelay: 30 * time.Millisecond}, rows: []row{
+			of("disk-uneven", "syncs vary around 30 ms: 50 puts a second while 30,000 of 60,000 rows of 1 kB are compacted", duringUnevenCompaction),
+		}},
 		{growing: true, site: small, flags: []string{fmt.Sprint("--quota-backend-bytes=", cloudQuotaBytes)}, rows: []row{
 			of("disk-quota", "500 IOPS, 25 MB/s: 50 puts a second while 16 clients fill the last fifth of a 1 GiB quota with 100 kB values", fillQuota),
 		}},
@@ -64,6 +67,7 @@ var cloudTargets = []target{
 	{what: "20,000 idle leases: written in a minute", row: "wear-leases", metric: metricDiskMinute, unit: unit{suffix: " kB", factor: 1}, most: 200},
 	{what: "small disk: put p99 during a compaction", row: "disk-compact", metric: metricP99, unit: unitMS, most: 200},
 	{what: "the same, duration of the compaction", row: "disk-compact", metric: metricCompaction, unit: unitSeconds},
+	{what: "uneven syncs: duration of a compaction", row: "disk-uneven", metric: metricCompaction, unit: unitSeconds},
 	{what: "small disk: put p99 after a compaction", row: "disk-reuse", metric: metricP99, unit: unitRatio, most: 1},
 	{what: "put p99 while another client fills the quota", row: "disk-quota", metric: metricP99, unit: unitMS, most: 500},
 	{what: "small disk: recovery after SIGKILL", row: "disk-recover", metric: metricStart, unit: unitSeconds},
@@ -72,5 +76,5 @@ var cloudTargets = []target{
 	{what: "puts of 1 MB from 40 ms away", row: "far-put", metric: metricOps, unit: unitRatio, least: 1},
 	{what: "the same with 1 GiB of memory", row: "far-put-1g", metric: metricOps, unit: unitRatio, least: 1},
 	{what: "the same behind a TLS load balancer", row: "far-put-balanced", metric: metricOps, unit: unitRatio, least: 1},
-	{what: "etcd's tool: watch events", row: "tool-watch", metric: metricOps, unit: unitRatio, least: 0.9},
+	{what: "a flood of watch events: p99 from the put", row: "watch-flood", metric: metricP99, unit: unitRatio},
 }

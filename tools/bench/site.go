@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"quoin.dev/quoin/tools/bench/link"
 	"quoin.dev/quoin/tools/bench/load"
 	"quoin.dev/quoin/tools/bench/loopdisk"
+	"quoin.dev/quoin/tools/bench/slowsync"
 )
 
 // site is the hardware that each member gets. The zero value is this machine as it is.
@@ -24,6 +26,7 @@ type site struct {
 	Disk        bool          `json:"disk,omitempty"` // a device of its own; a cap implies it
 	IOPS        int64         `json:"disk_iops,omitempty"`
 	MBPerSecond int64         `json:"disk_mb_per_s,omitempty"`
+	SyncDelay   time.Duration `json:"sync_delay_ns,omitempty"` // the mean of a random delay
 	PeerRTT     time.Duration `json:"peer_rtt_ns,omitempty"`
 	ClientRTT   time.Duration `json:"client_rtt_ns,omitempty"`
 
@@ -40,6 +43,7 @@ func (s site) ownDisk() bool { return s.Disk || s.capped() }
 func (s site) with(flags site) site {
 	s.Disk, s.IOPS, s.MBPerSecond = s.Disk || flags.Disk, cmp.Or(flags.IOPS, s.IOPS), cmp.Or(flags.MBPerSecond, s.MBPerSecond)
 	s.PeerRTT, s.ClientRTT = cmp.Or(flags.PeerRTT, s.PeerRTT), cmp.Or(flags.ClientRTT, s.ClientRTT)
+	s.SyncDelay = cmp.Or(flags.SyncDelay, s.SyncDelay)
 	return s
 }
 
@@ -52,6 +56,10 @@ func dropUnsupported(o *options, dir string, scenes []scene) (kept []scene, note
 			continue
 		}
 		needs := s.site.with(o.site)
+		if err := needs.trySyncDelay(); err != nil {
+			notes = append(notes, fmt.Sprintf("skipped %s, whose sync delay needs seccomp on Linux 5.19 or later: %v", s.name, err))
+			continue
+		}
 		if s.limited {
 			needs.memoryBytes = 1 << 30
 		}
@@ -100,7 +108,31 @@ func (m *member) equip(ctx context.Context, s site) (err error) {
 			return err
 		}
 	}
-	return m.confine()
+	if err := m.confine(); err != nil {
+		return err
+	}
+	return m.delaySyncs()
+}
+
+// delaySyncs wraps the member's command, outside its cgroup.
+func (m *member) delaySyncs() error {
+	if m.site.SyncDelay == 0 {
+		return nil
+	}
+	wrapper, err := slowsync.Wrapper(m.site.SyncDelay)
+	m.Wrapper = append(wrapper, m.Wrapper...)
+	return err
+}
+
+func (s site) trySyncDelay() error {
+	if s.SyncDelay == 0 {
+		return nil
+	}
+	wrapper, err := slowsync.Wrapper(s.SyncDelay)
+	if err != nil {
+		return err
+	}
+	return exec.Command(wrapper[0], append(wrapper[1:], "true")...).Run()
 }
 
 func startLink(ctx context.Context, to string, roundTrip time.Duration) (_ *link.Link, address string, err error) {
