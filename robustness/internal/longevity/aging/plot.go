@@ -42,7 +42,7 @@ func plot(r Record, v Verdict) string {
 
 func (c *canvas) panel(f figure, samples []Sample, status Status) {
 	const bottom, right, end = areaTop + areaHeight, areaLeft + areaWidth, `text-anchor="end"`
-	values, duration := valuesOf(samples, f.value), max(1, samples[len(samples)-1].Elapsed)
+	values, duration := f.values(samples), max(1, samples[len(samples)-1].Elapsed)
 	top := cmp.Or(slices.Max(values), 1)
 	x := func(s Sample) float64 { return areaLeft + areaWidth*float64(s.Elapsed)/float64(duration) }
 	color, note := lineColor, ""

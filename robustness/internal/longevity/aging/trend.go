@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// MinSamples is the number of rounds from which growth is checked. Caches and retention limits then fill within the first quarter.
+	// MinSamples is the number of rounds from which growth is checked. Most caches and retention limits then fill in the first quarter.
 	MinSamples = 20
 	maxGrowth  = 0.10
 	// standardErrors keeps the scatter of a short run from counting as growth.

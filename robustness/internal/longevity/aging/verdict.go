@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Status is the outcome of a check.
@@ -80,6 +81,9 @@ func Evaluate(ctx context.Context, r Record, c Criteria) (v Verdict) {
 
 const unfinished = "the run has not finished"
 
+// A run of growthDuration is meant to check growth, and must not pass without that.
+const growthDuration = 8 * time.Minute
+
 // checkWork covers what can fail to happen without a failure.
 func (r Record) checkWork() (Status, string) {
 	if r.End == nil || len(r.Samples) == 0 {
@@ -90,6 +94,8 @@ func (r Record) checkWork() (Status, string) {
 	switch {
 	case last.Revision <= 1<<32:
 		return Inconclusive, fmt.Sprintf("revision %d has not passed 2^32", last.Revision)
+	case last.Elapsed >= growthDuration && len(r.Samples) < MinSamples:
+		return Inconclusive, fmt.Sprintf("only %d rounds in %v, and growth needs %d; raise --duration", len(r.Samples), last.Elapsed, MinSamples)
 	case repairs && last.Totals.Repairs == 0:
 		return Inconclusive, "no damage led to a repair"
 	}
@@ -123,15 +129,18 @@ func (r Record) checkIdle() (Status, string) {
 }
 
 func (f figure) check(samples []Sample, c Criteria) (Status, string) {
-	values := valuesOf(samples, f.value)
+	values := f.values(samples)
 	switch {
 	case len(values) < MinSamples:
 		return Skipped, fmt.Sprintf("it needs %d rounds", MinSamples)
 	case slices.Max(values) == 0:
 		return Skipped, "the server does not report it"
 	}
-	t := trendOf(values)
-	grows := t.grows(f.slack)
+	t, slack := trendOf(values), f.slack
+	if second, _ := quarters(samples); second[0].Elapsed < warmUp {
+		slack += f.warmUpSlack
+	}
+	grows := t.grows(slack)
 	detail := fmt.Sprintf("%s, from %s to %s", t.change(), number(t.second), strings.TrimSpace(number(t.last)+" "+f.unit))
 	if f.latency {
 		relative := trendOf(valuesOf(samples, func(s Sample) float64 { return f.value(s) / reference.value(s) }))

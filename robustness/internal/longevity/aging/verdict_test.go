@@ -19,7 +19,7 @@ func record(alter func(s *Sample, round int)) Record {
 			return Process{HeapBytes: 20 * mebibyte, Files: 20, Series: 2000, Gauges: Metrics{"go_goroutines": 100, "process_open_fds": 50}}
 		}
 		s := Sample{
-			Elapsed: time.Duration(round) * time.Minute, Revision: 1<<32 + 1, Totals: Totals{Repairs: 1},
+			Elapsed: time.Duration(round) * 2 * time.Minute, Revision: 1<<32 + 1, Totals: Totals{Repairs: 1},
 			Permanent: process(), Restarted: process(), Backup: process(), IdleBytes: []float64{1e4, 1e6}, Put: 100, Get: 100, Reference: 100,
 		}
 		alter(&s, round)
@@ -54,10 +54,17 @@ func TestGrowthFailsItsFigure(t *testing.T) {
 	}
 }
 
+func TestABurstThatLastsIsGrowth(t *testing.T) {
+	r := record(func(s *Sample, n int) { s.IdleBytes[0] += float64(n / 25 * 1e6) })
+	NewWithT(t).Expect(failed(Evaluate(t.Context(), r, Criteria{}))).To(ConsistOf("idle traffic"))
+}
+
 func TestWhatIsNotGrowth(t *testing.T) {
 	for name, alter := range map[string]func(*Sample, int){
 		"warm-up":          func(s *Sample, n int) { s.Permanent.Files += 100 * min(n, 10) },
 		"sawtooth":         func(s *Sample, n int) { s.Permanent.Files += 10 * (n % 3) },
+		"longer scrubs":    func(s *Sample, n int) { s.IdleBytes[0] += float64(n / 25 * (n % 3) * 1e6) },
+		"a short run":      func(s *Sample, n int) { s.Elapsed /= 2; s.Permanent.HeapBytes += n * mebibyte / 8 },
 		"outlier":          func(s *Sample, n int) { s.Permanent.Files += n / 39 * 1000 },
 		"nine percent":     func(s *Sample, n int) { s.Permanent.Series += n / 25 * 180 },
 		"a busier machine": func(s *Sample, n int) { s.Put, s.Reference = s.Put+time.Duration(n), s.Reference+time.Duration(n) },
@@ -87,6 +94,7 @@ func TestStatusOfARun(t *testing.T) {
 	}{
 		"wrong result":   {func(r *Record) { r.Failures, r.End = []Failure{{}}, nil }, Failed},
 		"interrupted":    {func(r *Record) { r.End = nil }, Inconclusive},
+		"too slow":       {func(r *Record) { r.Samples = r.Samples[:MinSamples-1] }, Inconclusive},
 		"no repair":      {func(r *Record) { r.Samples[len(r.Samples)-1].Totals.Repairs = 0 }, Inconclusive},
 		"low revision":   {func(r *Record) { r.Samples[len(r.Samples)-1].Revision = 5 }, Inconclusive},
 		"not released":   {func(r *Record) { r.End.Idle = Metrics{held: 1} }, Failed},
