@@ -145,7 +145,7 @@ func (s *statefulSet) converge() bool {
 			return true
 		}
 		switch l := s.audit.limit(); {
-		case l == "" && s.now()-began > convergeTimeout:
+		case l == "" && s.now()-max(began, s.pendingUntil) > convergeTimeout:
 			s.problem("expected size %d within %v, found: %s", s.replicas, convergeTimeout, pending)
 		case l == "":
 			free = s.now()

@@ -150,6 +150,11 @@ func (a *audit) check() {
 	}
 }
 
+// waitedInVainFor reports whether a peer was pending for most of this pod's shutdown delay.
+func (p *pod) waitedInVainFor(peer *pod) bool {
+	return peer != nil && (peer.runningSince.IsZero() || peer.runningSince.Sub(p.signaled) > maxShutdownDelay-maxOutage)
+}
+
 // drained verifies that the cluster keeps its quorum without a member that has decided to exit.
 func (a *audit) drained(p *pod) {
 	waited := time.Since(p.signaled) >= a.setup.Chart.ScaleDownWait
@@ -178,6 +183,8 @@ func (a *audit) drained(p *pod) {
 	}
 	switch {
 	case a.majority(runs), !a.majority(func(i int) bool { return i == p.ordinal || runs(i) }), a.replicas == 0:
+	case time.Since(p.signaled) >= maxShutdownDelay && slices.ContainsFunc(a.pods, p.waitedInVainFor):
+		delayExpired.reach()
 	case len(a.voters) <= 2 && (p.ordinal < a.replicas || waited):
 		restartOfTwo.reach()
 	case !slices.ContainsFunc(a.voters, stays) && (p.ordinal == 0 || reliedOnFirst || waited):

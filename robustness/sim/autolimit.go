@@ -28,10 +28,12 @@ const (
 
 	restartOfTwo   limit = "quorum: one of at most two voters restarted"
 	allTerminating limit = "quorum: all running voters were terminating"
+	delayExpired   limit = "quorum: --max-shutdown-delay expired"
 )
 
 var limits = []limit{
-	majorityLost, allEmpty, shrunkToEmpty, volumeKept, alreadyDown, killed, emptied, fromZero, installing, waitExpired, restartOfTwo, allTerminating,
+	majorityLost, allEmpty, shrunkToEmpty, volumeKept, alreadyDown, killed, emptied, fromZero, installing, waitExpired,
+	restartOfTwo, allTerminating, delayExpired,
 }
 
 func (l limit) reach() { rare.New(LimitPrefix + string(l)).Reach() }

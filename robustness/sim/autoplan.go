@@ -18,6 +18,8 @@ type Chart struct {
 	// SignalDelay bounds the time from the deletion of a pod to SIGTERM, and SizeDelay the delivery of the size file.
 	SignalDelay, SizeDelay time.Duration
 	ScaleDownWait          time.Duration
+	// GracePeriod is the time from SIGTERM to SIGKILL.
+	GracePeriod time.Duration
 	// Impatient starts the plan without waiting for the installation.
 	Impatient bool
 }
@@ -29,7 +31,7 @@ func autoSetup(seed uint64) Setup {
 		PodStart:    pick(r, 500*time.Millisecond, 2*time.Second, 6*time.Second),
 		SignalDelay: pick(r, 5*time.Millisecond, 300*time.Millisecond, 2*time.Second),
 		SizeDelay:   pick(r, time.Second, 10*time.Second), ScaleDownWait: 30 * time.Second,
-		Impatient: r.IntN(8) == 0,
+		Impatient: r.IntN(8) == 0, GracePeriod: gracePeriod,
 	}
 	if r.IntN(6) == 0 {
 		c.SizeDelay, c.ScaleDownWait = 90*time.Second, 120*time.Second
@@ -40,7 +42,7 @@ func autoSetup(seed uint64) Setup {
 		Sync:    pick(r, 100*time.Microsecond, 2*time.Millisecond, 10*time.Millisecond),
 		Flags: []string{
 			"--initial-cluster-state=auto", "--heartbeat-interval=300", "--election-timeout=1500", "--backend-batch-interval=5s",
-			fmt.Sprint("--max-shutdown-delay=", gracePeriod-30*time.Second), fmt.Sprint("--scale-down-wait=", c.ScaleDownWait),
+			fmt.Sprint("--max-shutdown-delay=", maxShutdownDelay), fmt.Sprint("--scale-down-wait=", c.ScaleDownWait),
 			fmt.Sprint("--snapshot-count=", pick(r, 20, 10_000)), "--snapshot-catchup-entries=5",
 		},
 	}
@@ -73,6 +75,9 @@ func NewAutoPlan(seed uint64) *plan.Plan {
 		case "rollout":
 		default:
 			step.Victims, step.For = pick(r, roles...), upTo(time.Second, 10*time.Second, 10*time.Second, 50*time.Second)
+		}
+		if step.Fault == "drain" && seed%32 == 0 { // a peer's shutdown cannot wait that long
+			step.For += plan.Duration(gracePeriod)
 		}
 		p.Steps = append(p.Steps, step)
 		if step.Fault == "resize" && step.Amount == 0 && seed%2 == 0 {

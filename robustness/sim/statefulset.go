@@ -11,7 +11,8 @@ import (
 
 // The chart's settings.
 const (
-	gracePeriod      = time.Hour
+	gracePeriod      = 300 * time.Second
+	maxShutdownDelay = 270 * time.Second
 	minReady         = 5 * time.Second
 	probePeriod      = 2 * time.Second
 	failureThreshold = 3
@@ -29,7 +30,9 @@ type statefulSet struct {
 	pods     []*pod // by ordinal; nil if there is none
 	// unschedulable is, by ordinal, how long the next pod stays pending.
 	unschedulable []time.Duration
-	audit         *audit
+	// pendingUntil is when the last such delay ends.
+	pendingUntil time.Duration
+	audit        *audit
 }
 
 // pod is one pod object, from its creation until the kubelet has confirmed its deletion.
@@ -123,6 +126,9 @@ func (s *statefulSet) evict(p *pod) bool {
 // runPod is the scheduler and the kubelet. The container of a terminating pod is never restarted.
 func (s *statefulSet) runPod(p *pod) {
 	delay := around(s.setup.Chart.PodStart) + s.unschedulable[p.ordinal]
+	if s.unschedulable[p.ordinal] > 0 {
+		s.pendingUntil = max(s.pendingUntil, s.now()+delay)
+	}
 	s.unschedulable[p.ordinal] = 0
 	for ; p.sleep(delay); delay = around(time.Second) {
 		if p.holds > 0 {
@@ -152,7 +158,9 @@ func (s *statefulSet) runContainer(p *pod) {
 		if !c.exitsWithin(rand.N(s.setup.Chart.SignalDelay)) {
 			p.signaled = time.Now()
 			close(c.sigterm)
-			c.exitsWithin(gracePeriod)
+			if grace := s.setup.Chart.GracePeriod; !c.exitsWithin(grace) {
+				s.problem("expected %s to exit within its grace period of %v, found it running", p.name, grace)
+			}
 		}
 	}
 	p.kill()
