@@ -57,6 +57,7 @@ type volumeState struct {
 
 type disaster struct {
 	keyWriter    // the writes before the outage
+	voters       []*machine
 	epochs       []epoch
 	volumeStates map[*machine]volumeState
 }
@@ -69,7 +70,7 @@ func (w *world) playDisaster() {
 	d.drawVolumes()
 	w.logAll("%s", d.describeVolumes())
 	if rand.IntN(12) == 0 { // restarts that no peer sees must neither hide a loss nor look like one
-		m := anyOf(d.machines...)
+		m := anyOf(d.voters...)
 		release(m)
 		m.crashLoop()
 		holdDown(m)
@@ -80,19 +81,19 @@ func (w *world) playDisaster() {
 
 // runUntilOutage runs the epochs. It returns nil if a check has failed.
 func (w *world) runUntilOutage() *disaster {
-	d := &disaster{keyWriter: w.newKeyWriter(), volumeStates: map[*machine]volumeState{}}
+	d := &disaster{keyWriter: w.newKeyWriter(), voters: w.members(), volumeStates: map[*machine]volumeState{}}
 	for last := 1 + rand.IntN(3); len(d.epochs) <= last; {
 		if !d.runEpoch(len(d.epochs) == last) {
 			return nil
 		}
 	}
-	w.mayFork = true
+	w.mayFork, w.twoIDs = true, w.reconfigured()
 	return d
 }
 
 // runEpoch starts a quorum (all members in the first epoch) and writes. The last epoch ends in the outage, right after a write.
 func (d *disaster) runEpoch(last bool) bool {
-	all := shuffled(d.machines)
+	all := shuffled(d.voters)
 	size := len(all)
 	if len(d.epochs) > 0 {
 		size = max(len(all)/2+1, size-rand.IntN(3))
@@ -142,10 +143,10 @@ func (d *disaster) runEpoch(last bool) bool {
 func (d *disaster) drawVolumes() {
 	kinds := []string{wiped, rolledBack, restored}
 	kinds = []string{kinds[rand.IntN(3)], kinds[rand.IntN(3)]}[:1+rand.IntN(2)]
-	victims := rand.Perm(len(d.machines))[:1+rand.IntN(len(d.machines))]
+	victims := rand.Perm(len(d.voters))[:1+rand.IntN(len(d.voters))]
 	earlier := len(d.epochs) - 1
 	common := volumeState{epoch: rand.IntN(earlier), bump: []uint64{0, 0, 1000}[rand.IntN(3)]}
-	for i, m := range d.machines {
+	for i, m := range d.voters {
 		f := common
 		if rand.IntN(3) == 0 {
 			f = volumeState{epoch: rand.IntN(earlier), bump: []uint64{0, 1000}[rand.IntN(2)]}
@@ -166,6 +167,9 @@ func (d *disaster) assign(m *machine, f volumeState) {
 	case wiped:
 		f = volumeState{kind: wiped, epoch: -1}
 		m.swapVolume(m.newVolume())
+		if m.joined {
+			m.listPeers() // the members that it joined may all have been removed
+		}
 	case rolledBack:
 		f = volumeState{kind: rolledBack, epoch: d.lastUp(m, f.epoch)}
 		m.swapVolume(d.epochs[f.epoch].copies[m])
@@ -173,7 +177,7 @@ func (d *disaster) assign(m *machine, f volumeState) {
 			f.kind = kept // it has been down ever since
 		}
 	case restored:
-		m.swapVolume(m.restoredVolume(d.epochs[f.epoch].snapshot, f.bump))
+		m.swapVolume(m.restoredVolume(d.epochs[f.epoch].snapshot, d.peerList(), f.bump))
 	}
 	d.volumeStates[m] = f
 }
@@ -190,15 +194,15 @@ func (d *disaster) lastUp(m *machine, limit int) int {
 func (d *disaster) startInAnyOrder() {
 	var clients sync.WaitGroup
 	starting := true
-	for _, m := range d.machines {
+	for _, m := range d.voters {
 		clients.Go(func() {
 			for ; starting; d.sleep(around(500 * time.Millisecond)) {
 				_, _ = m.put()
 			}
 		})
 	}
-	for _, i := range rand.Perm(len(d.machines)) {
-		d.machines[i].holds = 0
+	for _, i := range rand.Perm(len(d.voters)) {
+		d.voters[i].holds = 0
 		d.sleep(rand.N([]time.Duration{1, time.Second, 6 * time.Second}[rand.IntN(3)]))
 	}
 	d.sleep(stabilizeTime)

@@ -21,7 +21,7 @@ func (d *disaster) report(check, format string, args ...any) {
 
 func (d *disaster) describeVolumes() string {
 	var states []string
-	for _, m := range d.machines {
+	for _, m := range d.voters {
 		f := d.volumeStates[m]
 		states = append(states, fmt.Sprintf("%s %s (epoch %d, bump %d)", m.name, f.kind, f.epoch, f.bump))
 	}
@@ -46,7 +46,7 @@ func (d *disaster) check() {
 		rareForked.Reach()
 	}
 	if d.mustHeal() {
-		for _, m := range d.machines {
+		for _, m := range d.voters {
 			if !slices.Contains(serving, m) && d.volumeStates[m].kind != restored {
 				_, _, err := m.read()
 				d.report("recovery", "expected the cluster to heal, found at %s: %v", m.name, err)
@@ -62,12 +62,14 @@ func (d *disaster) check() {
 // readAll returns the keys that the cluster serves, and the members that serve them.
 func (d *disaster) readAll() (served keys, serving []*machine) {
 	var revision int64
-	for _, m := range d.machines {
+	for _, m := range d.voters {
 		found, at, err := m.read()
 		if err != nil {
 			continue
 		}
-		if len(serving) > 0 && (at != revision || !maps.Equal(found, served)) {
+		if d.hasTwoClustersToJoin() {
+			maps.Copy(found, served)
+		} else if len(serving) > 0 && (at != revision || !maps.Equal(found, served)) {
 			d.report(checkHistory, "expected linearizable reads to agree, found %d keys up to revision %d at %s, and %d up to %d at %s",
 				len(served), revision, serving[0].name, len(found), at, m.name)
 		}
@@ -93,7 +95,7 @@ func (d *disaster) survivingWrites() keys {
 		}
 	}
 	// A write just before the outage is only known to be on a quorum of the members that were up.
-	if quorum := len(d.machines)/2 + 1; holders+quorum > len(d.epochs[last].up) {
+	if quorum := len(d.voters)/2 + 1; holders+quorum > len(d.epochs[last].up) {
 		newest = last
 	} else if holders > 0 {
 		newest = last - 1
@@ -106,11 +108,11 @@ func (d *disaster) survivingWrites() keys {
 
 // checkRecoverable follows the manual and forces a new cluster on each member that does not serve. Each missing key must be on some member.
 func (d *disaster) checkRecoverable(serving []*machine, missing []string) {
-	for _, m := range d.machines {
+	for _, m := range d.voters {
 		m.holds = 1
 		m.kill()
 	}
-	for _, m := range d.machines {
+	for _, m := range d.voters {
 		if slices.Contains(serving, m) || d.volumeStates[m].kind == wiped || len(missing) == 0 {
 			continue
 		}
@@ -134,9 +136,14 @@ func (d *disaster) checkRecoverable(serving []*machine, missing []string) {
 // hasUnawareQuorum reports whether some quorum includes a member that has lost data, but no member that can detect the loss. Such a quorum
 // may continue from the data that it has.
 func (d *disaster) hasUnawareQuorum() bool {
-	for set := 1; set < 1<<len(d.machines); set++ {
+	// The flags of the initial members still list only each other, however much the cluster has grown.
+	bootstrapping := count(d.voters, func(m *machine) bool { return !m.joined && d.volumeStates[m].kind == wiped })
+	if bootstrapping > d.setup.Members/2 || d.hasTwoClustersToJoin() {
+		return true
+	}
+	for set := 1; set < 1<<len(d.voters); set++ {
 		var group []*machine
-		for i, m := range d.machines {
+		for i, m := range d.voters {
 			if set&(1<<i) != 0 {
 				group = append(group, m)
 			}
@@ -145,11 +152,16 @@ func (d *disaster) hasUnawareQuorum() bool {
 		detected := slices.ContainsFunc(group, func(a *machine) bool {
 			return slices.ContainsFunc(group, func(b *machine) bool { return d.canDetect(a, b) })
 		})
-		if len(group) > len(d.machines)/2 && lostData && !detected {
+		if len(group) > len(d.voters)/2 && lostData && !detected {
 			return true
 		}
 	}
 	return false
+}
+
+// hasTwoClustersToJoin reports whether a restore has created another cluster ID while members are empty. Those may end up with either.
+func (d *disaster) hasTwoClustersToJoin() bool {
+	return d.twoIDs && d.count(restored) > 0 && d.count(wiped) > 0
 }
 
 // canDetect reports whether witness can detect that it must not form a cluster with m.
@@ -179,12 +191,12 @@ func (d *disaster) count(kind string) (n int) {
 // mayResume reports whether rollbacks alone have left no intact quorum. Once all members are up, they may continue from the longest
 // log. That loses only the writes that are on no volume.
 func (d *disaster) mayResume() bool {
-	return d.count(kept) <= len(d.machines)/2 && d.count(kept)+d.count(rolledBack) == len(d.machines)
+	return d.count(kept) <= len(d.voters)/2 && d.count(kept)+d.count(rolledBack) == len(d.voters)
 }
 
 // hasUntraceableCopy reports whether the peers of a rolled-back member may list neither the terms nor the runs of its copy.
 func (d *disaster) hasUntraceableCopy() bool {
-	return slices.ContainsFunc(d.machines, func(m *machine) bool {
+	return slices.ContainsFunc(d.voters, func(m *machine) bool {
 		since := d.epochs[d.volumeStates[m].epoch+1:]
 		return d.volumeStates[m].kind == rolledBack && slices.ContainsFunc(since, func(e epoch) bool { return e.crashLooped == m }) &&
 			slices.ContainsFunc(since, func(e epoch) bool { return e.manyElections })
@@ -193,5 +205,5 @@ func (d *disaster) hasUntraceableCopy() bool {
 
 // mustHeal reports whether a majority has kept its volumes or must resume, and no quorum can have started another history.
 func (d *disaster) mustHeal() bool {
-	return (d.mayResume() && !d.hasUntraceableCopy() || d.count(kept) > len(d.machines)/2) && !d.hasUnawareQuorum()
+	return (d.mayResume() && !d.hasUntraceableCopy() || d.count(kept) > len(d.voters)/2) && !d.hasUnawareQuorum()
 }

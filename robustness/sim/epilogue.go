@@ -51,8 +51,8 @@ func (w *world) playEpilogue() {
 	if kind == "" || w.failed() {
 		return
 	}
-	if w.reconfigured() && kind != Crashes {
-		kind = Quiet // the others rely on the initial membership
+	if kind == Growth && w.reconfigured() || kind == Fork && len(w.members()) < 3 {
+		kind = Disaster // it has already grown, or a majority would leave nobody out
 	}
 	for _, m := range w.members() {
 		// The checks of the run read the original volume and log.
@@ -136,8 +136,8 @@ func (l keyWriter) expectServed(members []*machine) bool {
 	return !l.failed()
 }
 
-// expectDiverged verifies that a member serves no keys, and that it soon names its history as the reason.
-func (w *world) expectDiverged(m *machine) bool {
+// expectRefusal verifies that a member serves no keys, and that it soon reports the given reason.
+func (w *world) expectRefusal(m *machine, reason error) bool {
 	return w.retry(m.name+" to report that its history differs", recoveryTimeout, func() error {
 		err := m.call(func(ctx context.Context, running *member.Member) error {
 			if err := running.NotFounded(); err != nil {
@@ -148,7 +148,7 @@ func (w *world) expectDiverged(m *machine) bool {
 		if err == nil {
 			w.violation(checkHistory, "expected %s to refuse because its history differs, found that it serves", m.name)
 		}
-		if errors.Is(err, member.ErrDiverged) {
+		if m.displaced || errors.Is(errors.Join(append(m.status().Unwell, err)...), reason) {
 			return nil
 		}
 		return err

@@ -89,11 +89,17 @@ func (w *world) inject(step plan.Step) {
 	record := history.Fault{Kind: step.Fault, Injected: w.now(), Proof: "simulated"}
 	for _, m := range victims {
 		record.Members = append(record.Members, m.name)
+		m.faults++
 	}
 	i := len(w.record.Faults)
 	w.record.Faults = append(w.record.Faults, record)
+	w.countVoters()
 	injectAll(step.Fault, victims, injection{time.Duration(step.For), others})
 	w.record.Faults[i].Healed = w.now()
+	for _, m := range victims {
+		m.faults--
+	}
+	w.countVoters()
 }
 
 // injectAll applies a fault to all victims at once, and returns when it is healed.

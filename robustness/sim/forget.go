@@ -48,10 +48,11 @@ func rollback(m *machine, s injection) {
 func restoreOne(m *machine, s injection) {
 	m.loseData(func() bool {
 		snapshot, err := m.saveSnapshot()
-		if err != nil || m.joined || !m.awaitKnown() {
+		if err != nil || !m.awaitKnown() {
 			return false
 		}
-		takeDown(m, injection{}, func() { m.swapVolume(m.restoredVolume(snapshot, 0)) })
+		m.world.twoIDs = m.world.twoIDs || m.joined
+		takeDown(m, injection{}, func() { m.swapVolume(m.restoredVolume(snapshot, m.peers, 0)) })
 		time.Sleep(s.duration)
 		takeDown(m, injection{}, func() { m.swapVolume(m.newVolume()) })
 		return true

@@ -2,6 +2,8 @@ package sim
 
 import (
 	"math/rand/v2"
+
+	"quoin.dev/server/member"
 )
 
 // playFork gives a majority the same volume state, and lets it serve before the others return. Nothing can prevent that second history, so
@@ -11,11 +13,19 @@ func (w *world) playFork() {
 	if d == nil {
 		return
 	}
-	all := shuffled(w.machines)
+	all := shuffled(d.voters)
 	majority, others := all[:len(all)/2+1], all[len(all)/2+1:]
 	shared := volumeState{kind: anyOf(wiped, rolledBack, rolledBack, restored), bump: anyOf[uint64](0, 0, 1000)}
+	refusal := member.ErrDiverged
+	if w.twoIDs && shared.kind != rolledBack {
+		refusal = member.ErrOtherCluster // the cluster ID derives from the member list
+	}
 	for _, m := range majority {
-		d.assign(m, shared) // all members were up in epoch 0
+		d.assign(m, shared)       // all members were up in epoch 0
+		if shared.kind == wiped { // only an operator can make added members bootstrap
+			m.joined = false
+			m.listPeers()
+		}
 	}
 	// Without side files, a member has no evidence of a rollback.
 	bare := shared.kind != rolledBack && rand.IntN(2) == 0
@@ -46,7 +56,7 @@ func (w *world) playFork() {
 		}
 		for _, m := range others {
 			// A member that has been down since the copies were taken is only behind.
-			if behind := shared.kind == rolledBack && d.volumeStates[m].epoch == 0; !behind && !w.expectDiverged(m) {
+			if behind := shared.kind == rolledBack && d.volumeStates[m].epoch == 0; !behind && !w.expectRefusal(m, refusal) {
 				return
 			}
 		}

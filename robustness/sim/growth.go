@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"quoin.dev/pkg/rare"
+
+	"quoin.dev/server/member"
 )
 
 // forcedAlone is the volume state of a member that keeps its volume and starts with --force-new-cluster.
@@ -70,7 +72,7 @@ func (w *world) replaceFirst(kind string, early volume) {
 		w.retry("a snapshot of "+first.name, recoveryTimeout, func() error {
 			snapshot, err := first.saveSnapshot()
 			if err == nil {
-				first.swapVolume(first.restoredVolume(snapshot, 0))
+				first.swapVolume(first.restoredVolume(snapshot, first.peers, 0))
 			}
 			return err
 		})
@@ -90,14 +92,14 @@ func (w *world) checkFirst(grown, alone keyWriter) {
 		alone.expectServed(w.machines)
 		return
 	}
-	if !w.expectDiverged(first) {
+	if !w.expectRefusal(first, member.ErrDiverged) {
 		return
 	}
 	if rand.IntN(2) == 0 {
 		holdDown(peers...)
 	}
 	injectAll(anyOf("kill", "restart", "power-cut"), w.machines[:1], injection{})
-	if !w.expectDiverged(first) || len(alone.written) == 0 {
+	if !w.expectRefusal(first, member.ErrDiverged) || len(alone.written) == 0 {
 		return
 	}
 	rareRanAlone.Reach()

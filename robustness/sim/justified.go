@@ -40,7 +40,9 @@ func (p *process) justifies(reason error) bool {
 		return m.impaired || w.mayFork
 	case errors.Is(reason, member.ErrDamaged):
 		return len(m.damaged) > 0
-	case errors.Is(reason, member.ErrDiffers), errors.Is(reason, member.ErrOtherCluster):
+	case errors.Is(reason, member.ErrOtherCluster):
+		return w.mayFork || w.twoIDs
+	case errors.Is(reason, member.ErrDiffers):
 		return w.mayFork
 	case errors.Is(reason, member.ErrUnconfirmed):
 		return w.mayFork || p.diskFailed || len(m.damaged) > 0

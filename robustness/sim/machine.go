@@ -49,10 +49,11 @@ type machine struct {
 	removing  bool   // its removal has been requested
 	peers     string // --initial-cluster
 
-	volumes  int  // number of volumes created
-	swapped  bool // its volume was replaced or its WAL damaged, so it may have lost data
-	impaired bool // a data loss or damage fault is in progress
-	forced   bool // --force-new-cluster
+	volumes   int  // number of volumes created
+	swapped   bool // its volume was replaced or its WAL damaged, so it may have lost data
+	impaired  bool // a data loss or damage fault is in progress
+	displaced bool // its last start failed because its peers belong to another cluster
+	forced    bool // --force-new-cluster
 
 	damaged map[damage.Kind]bool // at any time in this run
 	spare   *volume              // what a single member gets back if it refuses to start
@@ -60,6 +61,7 @@ type machine struct {
 
 	process *process // nil while it is down
 	holds   int      // number of faults that keep it down
+	faults  int      // number of active faults of the plan
 	exited  []history.Process
 }
 
@@ -122,12 +124,14 @@ func (m *machine) boot() {
 }
 
 // listPeers sets --initial-cluster to the current members.
-func (m *machine) listPeers() {
+func (m *machine) listPeers() { m.peers = m.world.peerList() }
+
+func (w *world) peerList() string {
 	var peers []string
-	for _, other := range m.world.members() {
+	for _, other := range w.members() {
 		peers = append(peers, other.name+"="+other.peerURL())
 	}
-	m.peers = strings.Join(peers, ",")
+	return strings.Join(peers, ",")
 }
 
 func (m *machine) config() *config.Config {

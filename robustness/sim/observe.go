@@ -103,19 +103,34 @@ func (w *world) reconfigured() bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.joined || !m.inCluster })
 }
 
+// noQuorum is recorded as a fault while other faults hit half of the current voters or more. The checks know only the initial ones.
+const noQuorum = "no-quorum"
+
+// countVoters starts or ends the fault noQuorum.
+func (w *world) countVoters() {
+	voters := w.members() // there is a learner only during add-member, which is global
+	lost := w.reconfigured() && 2*count(voters, func(m *machine) bool { return m.faults > 0 }) >= len(voters)
+	active := slices.IndexFunc(w.record.Faults, func(f history.Fault) bool { return f.Kind == noQuorum && f.Healed == 0 })
+	switch {
+	case lost && active < 0:
+		w.record.Faults = append(w.record.Faults, history.Fault{Kind: noQuorum, Injected: w.now(), Proof: "simulated"})
+	case !lost && active >= 0:
+		w.record.Faults[active].Healed = w.now()
+	}
+}
+
 // outageWithoutPreVote allows for about 15 failed elections. Without pre-vote, a candidate that cannot win still raises the term and
 // resets the timers of the others, so half of all elections can fail.
 const outageWithoutPreVote = 20 * time.Second
 
 // checkOptions returns the options of the checks, including the faults during which the cluster may be unavailable.
 func (w *world) checkOptions() check.Options {
-	// The checks count a quorum among the initial members, which is wrong once the membership has changed.
-	changed := w.reconfigured()
 	o := check.Options{Dir: w.dir, Bounds: map[string]check.Bound{}, AutoCompaction: w.setup.QuotaMode, Stretch: w.setup.slowdown()}
 	for name, f := range faults {
-		o.Bounds[name] = check.Bound{NoQuorum: f.global || changed}
+		o.Bounds[name] = check.Bound{NoQuorum: f.global}
 	}
 	o.Bounds[majorityDamage] = check.Bound{NoQuorum: true}
+	o.Bounds[noQuorum] = check.Bound{NoQuorum: true}
 	if slices.Contains(w.setup.Flags, "--pre-vote=false") {
 		o.Outage = w.setup.stretch(outageWithoutPreVote)
 	}

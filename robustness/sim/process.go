@@ -16,6 +16,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/quoin/robustness/sim/simruntime"
 
+	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/member"
 	"quoin.dev/server/rpc"
 )
@@ -89,7 +90,7 @@ func (p *process) runMember() (damaged bool) {
 		p.fail(err)
 		return false
 	}
-	p.member, m.spare = running, nil
+	p.member, m.spare, m.displaced = running, nil, false
 	handler := p.trackReports(running.PeerHandler())
 	if m.world.setup.Reorder {
 		handler = reorderAppends(handler)
@@ -151,16 +152,25 @@ func (p *process) shutDown(running *member.Member) {
 	p.exit()
 }
 
-// fail exits. That is a violation, unless the process is a clone, the disk has failed, a single member is damaged, or a new member
-// could not reach its cluster.
+// fail exits. That is a violation, unless the process is a clone, the disk has failed, a single member is damaged, a new member
+// could not reach its cluster, or another cluster has replaced the peers.
 func (p *process) fail(err error) {
 	p.logger.Info("sim: exiting", zap.Error(err))
 	p.failure = err
-	if p.machine.original == nil && !p.checkRefusal(err) && !p.diskFailed && !p.mayFailToStart() {
+	if w := p.machine.world; w.mayFork && w.twoIDs && foundOtherCluster(err) {
+		p.machine.displaced = true
+		p.afterExit = func() { w.sleep(2 * time.Second) } // a service manager backs off
+	} else if p.machine.original == nil && !p.checkRefusal(err) && !p.diskFailed && !p.mayFailToStart() {
 		p.machine.world.problem("expected %s to keep running, found: %v", p.machine.name, err)
 		p.machine.holds++
 	}
 	p.exit()
+}
+
+// foundOtherCluster reports whether a start has failed because the peers have another cluster ID.
+func foundOtherCluster(err error) bool {
+	_, knownThere := errors.AsType[*bootstrap.AlreadyBootstrappedError](err)
+	return knownThere || errors.Is(err, bootstrap.ErrOtherCluster) || strings.Contains(err.Error(), "belongs to cluster")
 }
 
 func (p *process) mayFailToStart() bool {

@@ -147,7 +147,7 @@ func drawFlags(r *rand.Rand, s Setup) []string {
 		heartbeat := int(max(s.RoundTrip, defaultHeartbeat).Milliseconds())
 		timing = [2]int{heartbeat, 10 * heartbeat}
 	}
-	return []string{
+	flags := []string{
 		fmt.Sprint("--heartbeat-interval=", timing[0]),
 		fmt.Sprint("--election-timeout=", timing[1]),
 		fmt.Sprint("--pre-vote=", r.IntN(8) > 0),
@@ -163,10 +163,13 @@ func drawFlags(r *rand.Rand, s Setup) []string {
 		fmt.Sprint("--watch-progress-notify-interval=", pick(r, s.stretch(500*time.Millisecond), 10*time.Minute)),
 		fmt.Sprint("--strict-reconfig-check=", r.IntN(2) == 0),
 		fmt.Sprint("--scrub-interval=", s.stretch(pick(r, 500*time.Millisecond, 3*time.Second, 10*time.Second))),
-		fmt.Sprint("--corrupt-check-time=", pick(r, s.stretch(2*time.Second), s.stretch(5*time.Second), 12*time.Hour)),
 		"--max-repairs=1000",
 		"--bcrypt-cost=4",
 	}
+	if interval := pick(r, 2*time.Second, 5*time.Second, 0); interval > 0 { // any value also selects the alarm instead of a repair
+		flags = append(flags, fmt.Sprint("--corrupt-check-time=", s.stretch(interval)))
+	}
+	return flags
 }
 
 // drawLoad picks a few kinds of clients. Many short runs with little load find more than few long ones.

@@ -43,6 +43,7 @@ type world struct {
 	violations map[string][]history.Finding
 	ended      bool // the record is complete
 	mayFork    bool // an epilogue has replaced volumes, so members may have different histories
+	twoIDs     bool // volumes were replaced after a membership change, so members may have different cluster IDs
 	unchecked  bool // the run has reached a limit beyond which no check applies
 	puts       int  // number of keys that the epilogue has used
 

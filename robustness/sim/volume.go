@@ -81,11 +81,11 @@ func (m *machine) saveSnapshot() (path string, err error) {
 	return path, os.WriteFile(path, data, 0o600)
 }
 
-// restoredVolume restores a snapshot for this member of the original cluster, so that all IDs stay the same.
-func (m *machine) restoredVolume(snapshot string, bump uint64) volume {
+// restoredVolume restores a snapshot for this member of a cluster. With the initial members, all IDs stay the same.
+func (m *machine) restoredVolume(snapshot, cluster string, bump uint64) volume {
 	v := m.newVolume()
 	must(restore.Run(context.Background(), restore.Options{
-		Snapshot: snapshot, SkipHashCheck: true, Name: m.name, DataDir: v.dir, PeerURLs: []string{m.peerURL()}, InitialCluster: m.peers,
+		Snapshot: snapshot, SkipHashCheck: true, Name: m.name, DataDir: v.dir, PeerURLs: []string{m.peerURL()}, InitialCluster: cluster,
 		Token: config.DefaultClusterToken, BumpRevision: bump, MarkCompacted: bump > 0, Logger: zap.NewNop(),
 		Progress: func(string, int64) func(int64) { return func(int64) {} },
 	}))
