@@ -236,8 +236,7 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 func (a *Applier) requestOf(e *raftpb.Entry) *pb.InternalRaftRequest {
 	a.request.Reset()
 	r := &a.request
-	// The request may alias the entry: the entry outlives it, and the state copies what it keeps.
-	undecodable := r.UnmarshalVTUnsafe(e.GetData())
+	undecodable := decode(r, e.GetData())
 	if undecodable == nil && stats.KindOf(r) != stats.KindUnknown {
 		return r
 	}
@@ -259,6 +258,19 @@ func (a *Applier) requestOf(e *raftpb.Entry) *pb.InternalRaftRequest {
 		a.OnFatal(fmt.Errorf("member: raft log entry %d: %w", e.GetIndex(), err))
 	}
 	return r
+}
+
+// decode lets the frequent requests alias data: the entry outlives them, and the state copies the keys and values that it keeps. Other
+// requests are copied, because the state keeps their names, and each would hold the whole buffer in which its entry arrived.
+func decode(r *pb.InternalRaftRequest, data []byte) error {
+	err := r.UnmarshalVTUnsafe(data)
+	keys := r.Put != nil || r.Txn != nil || r.DeleteRange != nil
+	leases := r.LeaseGrant != nil || r.LeaseRevoke != nil || r.LeaseCheckpoint != nil
+	if err != nil || keys || leases {
+		return err
+	}
+	r.Reset()
+	return r.UnmarshalVT(data)
 }
 
 // observe records how long an entry took, and starts timing the next one.
