@@ -16,8 +16,8 @@ type figure struct {
 	value func(Sample) float64
 	// latency is set if the figure depends on the machine's load.
 	latency bool
-	// bursty is set if a background job, such as the scrub, can dominate a few samples in a row.
-	bursty bool
+	// burst, if not 0, is the factor above which a few samples in a row are due to a background job, such as a scrub or a backup.
+	burst float64
 }
 
 const mebibyte = 1 << 20
@@ -29,7 +29,7 @@ const warmUp = 15 * time.Minute
 var figures = slices.Concat(
 	processFigures("", func(s Sample) Process { return s.Permanent }),
 	[]figure{
-		{name: "idle traffic", unit: "kB/s", slack: 3, bursty: true, value: idleTraffic},
+		{name: "idle traffic", unit: "kB/s", slack: 3, burst: 10, value: idleTraffic},
 		{name: "put latency", unit: "ms", latency: true, value: func(s Sample) float64 { return milliseconds(s.Put) }},
 		{name: "get latency", unit: "ms", latency: true, value: func(s Sample) float64 { return milliseconds(s.Get) }},
 		{name: "database in use", unit: "MiB", slack: 0.1, value: func(s Sample) float64 {
@@ -37,12 +37,19 @@ var figures = slices.Concat(
 		}},
 	},
 	processFigures("restarted member: ", func(s Sample) Process { return s.Restarted }),
-	processFigures("quoin-backup: ", func(s Sample) Process {
-		// It has no profiles. The garbage collector's target is about twice the live heap.
+	backupFigures(),
+)
+
+// backupFigures estimates the live heap, because quoin-backup has no profiles. The garbage collector's target is about twice what it
+// last found, which may have been during a copy.
+func backupFigures() []figure {
+	all := processFigures("quoin-backup: ", func(s Sample) Process {
 		s.Backup.HeapBytes = int(s.Backup.Gauges["go_memstats_next_gc_bytes"] / 2)
 		return s.Backup
-	}),
-)
+	})
+	all[0].burst = 1.25
+	return all
+}
 
 // reference shows the machine's load.
 var reference = figure{name: "reference latency", unit: "ms", value: func(s Sample) float64 { return milliseconds(s.Reference) }}
@@ -71,12 +78,12 @@ func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
 
 // values returns the figure of each sample. A burst repeats the value before it, unless it lasts longer than burstRounds.
 func (f figure) values(samples []Sample) []float64 {
-	const burstFactor, burstRounds = 10, 4
+	const burstRounds = 4
 	raw := valuesOf(samples, f.value)
 	values := slices.Clone(raw)
-	for i := 1; f.bursty && i < len(raw); i++ {
-		if raw[i] > burstFactor*slices.Min(raw[max(0, i-burstRounds):i]) {
-			values[i] = values[i-1]
+	for i := 1; f.burst > 0 && i < len(raw); i++ {
+		if lowest := slices.Min(raw[max(0, i-burstRounds):i]); raw[i] > f.burst*lowest {
+			values[i] = max(values[i-1], lowest)
 		}
 	}
 	return values

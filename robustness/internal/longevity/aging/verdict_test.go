@@ -65,6 +65,7 @@ func TestWhatIsNotGrowth(t *testing.T) {
 		"sawtooth":         func(s *Sample, n int) { s.Permanent.Files += 10 * (n % 3) },
 		"longer scrubs":    func(s *Sample, n int) { s.IdleBytes[0] += float64(n / 25 * (n % 3) * 1e6) },
 		"a short run":      func(s *Sample, n int) { s.Elapsed /= 2; s.Permanent.HeapBytes += n * mebibyte / 8 },
+		"backups":          func(s *Sample, n int) { s.Backup.Gauges["go_memstats_next_gc_bytes"] = float64(9e6 + n/36*9e6) },
 		"outlier":          func(s *Sample, n int) { s.Permanent.Files += n / 39 * 1000 },
 		"nine percent":     func(s *Sample, n int) { s.Permanent.Series += n / 25 * 180 },
 		"a busier machine": func(s *Sample, n int) { s.Put, s.Reference = s.Put+time.Duration(n), s.Reference+time.Duration(n) },
