@@ -259,6 +259,7 @@ func TestCorruptionFailsReadsInProgress(t *testing.T) {
 			})
 		}()
 		<-begun
+		noError(t, m.CompareFirst(soonCtx(t))) // a later confirmation would end the condition
 		m.health.SetCorrupt(true)
 		m.health.SetCorrupt(true)
 		close(resume)

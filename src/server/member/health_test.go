@@ -80,6 +80,7 @@ func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 		c := newTrio(t, nil)
 		c.start(t, 0, 1, 2)
 		first := c.awaitLeader(t)
+		noError(t, c.members[first].CompareFirst(soonCtx(t))) // a later confirmation would end the condition
 		c.members[first].health.SetCorrupt(true)
 		w.Eventually(c.leader, soon).ShouldNot(Or(Equal(-1), Equal(first)))
 		w.Consistently(c.leader, never).ShouldNot(Equal(first))
