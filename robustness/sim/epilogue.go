@@ -52,7 +52,7 @@ func (w *world) playEpilogue() {
 		return
 	}
 	if kind == Growth && w.reconfigured() || kind == Fork && len(w.members()) < 3 {
-		kind = Disaster // it has already grown, or a majority would leave nobody out
+		kind = Disaster // it has already grown, or a majority would include every member
 	}
 	for _, m := range w.members() {
 		// The checks of the run read the original volume and log.
