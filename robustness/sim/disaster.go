@@ -71,9 +71,11 @@ func (w *world) playDisaster() {
 	w.logAll("%s", d.describeVolumes())
 	if rand.IntN(12) == 0 { // restarts that no peer sees must neither hide a loss nor look like one
 		m := anyOf(d.voters...)
-		release(m)
-		m.crashLoop()
-		holdDown(m)
+		if needsPeers := m.joined && d.volumeStates[m].kind == wiped; !needsPeers { // it would exit without their member list
+			release(m)
+			m.crashLoop()
+			holdDown(m)
+		}
 	}
 	d.startInAnyOrder()
 	d.check()
