@@ -44,7 +44,7 @@ groups:
           namespace: '@NAMESPACE@'
           severity: warning
         annotations:
-          runbook: 'If its log has "slow fdatasync", see QuoinSlowFsync. Otherwise give the member dedicated CPUs, or move other workloads away.'
+          runbook: If its log has "slow fdatasync", see QuoinSlowFsync. Otherwise give the member dedicated CPUs, or move other workloads away.
           summary: Leader {{ $labels.instance }} is starved of CPU, or has a slow disk.
       - alert: QuoinSlowFsync
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="@JOB@"}[5m])) > 0.1
