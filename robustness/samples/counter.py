@@ -15,11 +15,20 @@ import time
 import urllib.request
 
 ENDPOINTS = os.environ["ETCD_ENDPOINTS"].split(",")
+USERNAME, PASSWORD = os.environ.get("ETCD_USERNAME"), os.environ.get("ETCD_PASSWORD")
 MAX_STALL_SECONDS = 40
+
+headers = {}
 
 
 def encode(value):
     return base64.b64encode(str(value).encode()).decode()
+
+
+def post(path, **body):
+    request = urllib.request.Request(f"{ENDPOINTS[0]}/v3/{path}", json.dumps(body).encode(), headers)
+    with urllib.request.urlopen(request, timeout=2) as response:
+        return json.load(response)
 
 
 def call(method, **request):
@@ -27,10 +36,12 @@ def call(method, **request):
     deadline = time.monotonic() + MAX_STALL_SECONDS
     while time.monotonic() < deadline:
         try:
-            with urllib.request.urlopen(f"{ENDPOINTS[0]}/v3/kv/{method}", json.dumps(request).encode(), timeout=2) as response:
-                return json.load(response)
+            if USERNAME and PASSWORD and not headers:
+                headers["Authorization"] = post("auth/authenticate", name=USERNAME, password=PASSWORD)["token"]
+            return post(f"kv/{method}", **request)
         except (OSError, http.client.HTTPException) as error:
             print(f"retrying {method}: {error}", flush=True)
+            headers.clear()  # The token may have expired.
             ENDPOINTS.append(ENDPOINTS.pop(0))
             time.sleep(0.2)
     sys.exit(f"BUG: no progress for {MAX_STALL_SECONDS} s")

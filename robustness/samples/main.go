@@ -61,18 +61,26 @@ func connect() *connection {
 	return c
 }
 
-// failOver connects to the next member.
+// failOver connects to the next member. With credentials, it skips members that fail to authenticate it.
 func (c *connection) failOver() {
 	if c.Client != nil {
 		c.Close()
 	}
 	endpoints := strings.Split(os.Getenv("ETCD_ENDPOINTS"), ",")
-	next, err := client.New(client.Config{Endpoints: []string{endpoints[c.attempts%len(endpoints)]}, DialKeepAliveTime: -1, Logger: zap.NewNop()})
-	if err != nil {
-		log.Fatal(err)
+	config := client.Config{
+		Username: os.Getenv("ETCD_USERNAME"), Password: os.Getenv("ETCD_PASSWORD"),
+		DialTimeout: requestTimeout, DialKeepAliveTime: -1, Logger: zap.NewNop(),
 	}
-	c.Client = next
-	c.attempts++
+	for ; ; time.Sleep(pace) {
+		config.Endpoints = []string{endpoints[c.attempts%len(endpoints)]}
+		c.attempts++
+		next, err := client.New(config)
+		if err == nil {
+			c.Client = next
+			return
+		}
+		log.Print(err)
+	}
 }
 
 // try sends a request with a timeout. After an error, the next request goes to another member.
