@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package diskfault is a fault-injecting FUSE file system. It fails, blocks or delays calls on request, and tracks which data a power
 // failure would lose.
 //

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package fault injects faults into a cluster, verifies that they took effect, and heals them. A plan selects the fault types, their
 // targets and their timing.
 package fault

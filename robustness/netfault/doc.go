@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package netfault injects network faults between nodes: packet loss, resets, delay and bandwidth limits, separately for each direction.
 //
 // A node is a network namespace with an address. A link is one direction: the packets that one node sends to another. A link's condition is

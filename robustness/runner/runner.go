@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package runner runs a scenario: it starts a cluster and a workload, injects the faults of a plan, waits for the cluster to recover,
 // and checks the recorded history.
 package runner

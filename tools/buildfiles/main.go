@@ -1,5 +1,5 @@
-// Command buildfiles keeps what Bazel is told about the Go code: the BUILD.bazel of every package, by gazelle, and the list
-// of repositories in MODULE.bazel.
+// Command buildfiles keeps what Bazel is told about the Go code: the BUILD.bazel of every package, by gazelle, which targets
+// need Linux, and the list of repositories in MODULE.bazel.
 //
 //	go run ./tools/buildfiles          # write them
 //	go run ./tools/buildfiles -check   # fail when one of them would change, and name it
@@ -42,7 +42,14 @@ func run(check bool) error {
 	if err != nil {
 		return err
 	}
-	if stale = append(changed, stale...); check && len(stale) > 0 {
+	constrained, err := platforms(check)
+	if err == nil && !check && len(constrained) > 0 {
+		_, err = gazelle(w, check) // sorts the new attributes
+	}
+	if err != nil {
+		return err
+	}
+	if stale = slices.Concat(changed, stale, constrained); check && len(stale) > 0 {
 		return fmt.Errorf("stale: %s; run `go run ./tools/buildfiles`", strings.Join(stale, ", "))
 	}
 	return nil

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/quoin/robustness/fault"
 	"quoin.dev/quoin/robustness/scenario"
 )
 
@@ -64,21 +63,4 @@ func listJSON(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(all)
-}
-
-func faultsCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "faults", Short: `List the fault types of scenarios; "exec --help" lists those for applications`, Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			table := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
-			for _, k := range fault.Kinds() {
-				defaultText := ""
-				if k.Unit != "" {
-					defaultText = fmt.Sprintf(" (default %d %s)", k.Usual, k.Unit)
-				}
-				fmt.Fprintf(table, "%s\t%s%s\n", k.Name, k.What, defaultText)
-			}
-			return table.Flush()
-		},
-	}
 }

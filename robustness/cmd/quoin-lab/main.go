@@ -90,8 +90,8 @@ history, the server logs, and HTML, JSON and JUnit reports.
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	root.AddCommand(controlCommands()...)
-	root.AddCommand(execCommand(), listCommand(), runCommand(), simCommand(), damageCommand(), longevityCommand())
-	root.AddCommand(replayCommand(), reportCommand(), faultsCommand(), cleanCommand(), versionCommand())
+	root.AddCommand(execCommand(), listCommand(), damageCommand(), longevityCommand(), reportCommand(), versionCommand())
+	root.AddCommand(linuxCommands()...)
 	return root
 }
 

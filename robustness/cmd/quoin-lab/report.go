@@ -8,8 +8,6 @@ import (
 
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/report"
-	"quoin.dev/quoin/robustness/runner"
-	"quoin.dev/quoin/robustness/scenario"
 )
 
 func reportCommand() *cobra.Command {
@@ -23,12 +21,7 @@ func reportCommand() *cobra.Command {
 				return err
 			}
 			if recheck && record.Command == nil && len(record.Verdicts) > 0 { // a run without verdicts has no complete history
-				found, err := scenario.Find(record.Scenario)
-				if err != nil {
-					return err
-				}
-				runner.Judge(c.Context(), found[0], args[0], record)
-				if err := record.Write(args[0]); err != nil {
+				if err := recheckRun(c, args[0], record); err != nil {
 					return err
 				}
 			}
@@ -54,18 +47,5 @@ func verdictOf(v history.Verdict) string {
 		return "failed: " + v.Findings[0].Text
 	default:
 		return "passed: " + v.Judged
-	}
-}
-
-func cleanCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "clean", Short: "Clean up after killed runs", Args: cobra.NoArgs,
-		Long: "Removes the containers, networks and network links that a killed quoin-lab left behind.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			if err := runner.Clean(c.Context()); err != nil {
-				return inconclusive(c, err)
-			}
-			return nil
-		},
 	}
 }

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package namespaces runs nodes as plain processes, each in its own network namespace.
 //
 // The nodes are attached to a bridge. The bridge has its own namespace too, so the machine's packet filters, such as a container engine's,

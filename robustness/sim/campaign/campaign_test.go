@@ -3,6 +3,7 @@ package campaign
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"testing"
 	"time"
 
@@ -13,6 +14,9 @@ import (
 
 func buildWorker(t testing.TB, mutant string) Worker {
 	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("the simulator needs /proc and /dev/shm")
+	}
 	w, err := Build(t.Context(), mutant)
 	if err != nil {
 		t.Fatal(err)

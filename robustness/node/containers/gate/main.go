@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command gate is the entry point of the lab's containers. It receives a command from the lab and execs it. This lets the lab prepare the
 // container's network before the command runs. The command also writes directly to the lab's log file, with no relay that could lose a
 // line.
