@@ -3,6 +3,7 @@ package launch
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"strings"
 	"syscall"
@@ -62,6 +63,18 @@ func TestAddressStaysReserved(t *testing.T) {
 	}
 	if Reserve(t.Context(), address) == nil {
 		t.Errorf("%s was reserved twice", address)
+	}
+}
+
+func TestReserveSeesAServerOnAllAddresses(t *testing.T) {
+	l, err := net.Listen("tcp", ":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	if err := Reserve(t.Context(), "127.0.0.1:"+port); !errors.Is(err, syscall.EADDRINUSE) {
+		t.Errorf("Reserve: %v", err)
 	}
 }
 

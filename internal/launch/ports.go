@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"runtime"
+	"syscall"
+	"time"
 )
 
 // firstPort and lastPort lie below the ephemeral ports, so that no outgoing connection takes the port of a member that is down.
@@ -29,11 +32,26 @@ func Reserve(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", address)
-	if err != nil {
+	if err := checkUnused(address); err != nil {
 		held.Close()
 		return err
 	}
 	context.AfterFunc(ctx, func() { held.Close() })
+	return nil
+}
+
+// checkUnused fails with EADDRINUSE if a TCP server receives the connections to an address.
+func checkUnused(address string) error {
+	// On macOS, Listen succeeds even if a server listens on that port of all addresses, as Docker does, and takes over its clients.
+	if runtime.GOOS != "linux" {
+		if conn, err := net.DialTimeout("tcp", address, time.Second); err == nil {
+			conn.Close()
+			return fmt.Errorf("listen tcp %s: %w", address, syscall.EADDRINUSE)
+		}
+	}
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
 	return l.Close()
 }
