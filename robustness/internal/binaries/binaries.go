@@ -141,6 +141,9 @@ func Find(name string, servers []history.Binary) string {
 	}
 	if self, err := os.Executable(); err == nil {
 		neighbors = append(neighbors, self)
+		if target, err := filepath.EvalSymlinks(self); err == nil { // On macOS, self may be a link to the lab.
+			neighbors = append(neighbors, target)
+		}
 	}
 	for _, neighbor := range neighbors {
 		if path, err := exec.LookPath(filepath.Join(filepath.Dir(neighbor), name)); err == nil {
