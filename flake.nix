@@ -58,7 +58,7 @@
                 meta.description = "Run ${name}";
               };
             in
-            lib.genAttrs (programs ++ lib.optionals linux (names table.linuxArchivePrograms)) app // { default = app "quoin"; };
+            lib.genAttrs (programs ++ names table.unixArchivePrograms) app // { default = app "quoin"; };
 
           devShells.default = import ./release/nix/shell.nix { inherit lib pkgs platform table go; };
 

@@ -90,7 +90,7 @@ got=$(sum "$tmp/$name.tar.gz")
 tar -xzf "$tmp/$name.tar.gz" -C "$tmp"
 mkdir -p "$prefix/bin"
 for program in quoin quoinctl quoinutl quoin-proxy quoin-backup quoin-lab; do
-	# Older releases have neither of these, and quoin-lab is only for Linux.
+	# Older releases may lack these.
 	case $program in quoin-backup | quoin-lab) [ -e "$tmp/$name/bin/$program" ] || continue ;; esac
 	# Rename into place, because a running binary cannot be overwritten.
 	cp "$tmp/$name/bin/$program" "$prefix/bin/.$program.new"

@@ -96,7 +96,7 @@ def _file_name(platform, program):
 
 def _programs(platform):
     """Returns the programs in the archive of a platform."""
-    return TABLE["programs"] + (TABLE["linuxArchivePrograms"] if _is_linux(platform) else [])
+    return TABLE["programs"] + ([] if platform.startswith("windows/") else TABLE["unixArchivePrograms"])
 
 def _binaries_impl(ctx):
     platform = ctx.attr.platform

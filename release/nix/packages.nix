@@ -18,7 +18,7 @@ let
     GOARCH = lib.last (lib.splitString "/" p);
   };
   # The programs in the archive of a platform.
-  programsFor = p: table.programs ++ lib.optionals (lib.hasPrefix "linux/" p) table.linuxArchivePrograms;
+  programsFor = p: table.programs ++ lib.optionals (!lib.hasPrefix "windows/" p) table.unixArchivePrograms;
 
   # One run of the compiler, whose binaries are named after their packages and then after the programs.
   compile =

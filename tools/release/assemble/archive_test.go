@@ -15,7 +15,7 @@ func TestArchiveLinks(t *testing.T) {
 	dir := t.TempDir()
 	r := &spec.Release{Root: "../../..", Version: "0.9.1", Time: time.Unix(1_700_000_000, 0)}
 	r.Programs = []spec.Program{{Name: "quoin", EtcdName: "etcd"}, {Name: "quoin-proxy"}}
-	r.LinuxArchivePrograms = []spec.Program{{Name: "quoin-lab"}}
+	r.UnixArchivePrograms = []spec.Program{{Name: "quoin-lab"}}
 	if err := Texts(r, dir); err != nil {
 		t.Fatal(err)
 	}

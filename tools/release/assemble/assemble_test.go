@@ -36,7 +36,7 @@ func smallTree(t *testing.T) string {
 	dir := trial.Files(t, "../../..")
 	table, err := spec.ReadTable(dir)
 	g.Expect(err).NotTo(HaveOccurred())
-	table.Programs, table.LinuxArchivePrograms, table.DebugPrograms = table.Programs[1:2], nil, nil
+	table.Programs, table.UnixArchivePrograms, table.DebugPrograms = table.Programs[1:2], nil, nil
 	g.Expect(table.Programs[0].Name).To(Equal("quoinctl"))
 	data, err := json.Marshal(table)
 	g.Expect(err).NotTo(HaveOccurred())

@@ -20,7 +20,7 @@ const server = "quoin"
 // KeepOnlyServer removes all other programs from r, so that no builder compiles them.
 func KeepOnlyServer(r *spec.Release) {
 	r.Programs = slices.DeleteFunc(r.Programs, func(p spec.Program) bool { return p.Name != server })
-	r.LinuxArchivePrograms = nil
+	r.UnixArchivePrograms = nil
 }
 
 // target returns the prefix of the smallest Bazel target and Nix package that hold the programs of r for a platform.

@@ -40,7 +40,7 @@ func TestTableAndVerdict(t *testing.T) {
 	g := NewWithT(t)
 	r := &spec.Release{Platforms: []spec.Platform{{OS: "linux", Arch: "s390x"}, {OS: "windows", Arch: "amd64"}}}
 	r.Programs = []spec.Program{{Name: "quoin"}, {Name: "quoinctl"}}
-	r.LinuxArchivePrograms = []spec.Program{{Name: "quoin-lab"}}
+	r.UnixArchivePrograms = []spec.Program{{Name: "quoin-lab"}}
 	run := func(builders ...identical.Builder) (string, error) {
 		rows, err := identical.Run(t.Context(), r, builders, t.TempDir(), func(string) {})
 		g.Expect(err).NotTo(HaveOccurred())

@@ -31,8 +31,8 @@ type Table struct {
 	Go        string    `json:"go"`
 	Programs  []Program `json:"programs"`
 	Platforms []string  `json:"platforms"`
-	// LinuxArchivePrograms are only in the Linux archives: not in other archives, packages or images.
-	LinuxArchivePrograms []Program `json:"linuxArchivePrograms"`
+	// UnixArchivePrograms are only in the Linux and macOS archives: not in the Windows archive, packages or images.
+	UnixArchivePrograms []Program `json:"unixArchivePrograms"`
 	// DebugPrograms are added to the programs in the debug image.
 	DebugPrograms []Program         `json:"debugPrograms"`
 	Environment   map[string]string `json:"environment"`
@@ -71,10 +71,10 @@ func ReadTable(root string) (*Table, error) {
 
 // ProgramsFor returns the programs in the archive of a platform.
 func (t *Table) ProgramsFor(p Platform) []Program {
-	if p.OS != "linux" {
+	if p.OS == "windows" {
 		return t.Programs
 	}
-	return slices.Concat(t.Programs, t.LinuxArchivePrograms)
+	return slices.Concat(t.Programs, t.UnixArchivePrograms)
 }
 
 // Select parses a comma-separated list of platforms, or "all". The platform "host" is this machine's.

@@ -57,12 +57,13 @@ func TestTheCanonicalCommand(t *testing.T) {
 	g.Expect(debug).To(ContainSubstring("GitSHA=c0ffee"))
 }
 
-func TestOnlyLinuxArchivesHaveTheLab(t *testing.T) {
+func TestOnlyUnixArchivesHaveTheLab(t *testing.T) {
 	g := NewWithT(t)
 	table := table(t)
 	lab := ContainElement(HaveField("Name", "quoin-lab"))
 	g.Expect(table.ProgramsFor(spec.Platform{OS: "linux", Arch: "s390x"})).To(And(lab, ContainElements(table.Programs)))
-	g.Expect(table.ProgramsFor(spec.Platform{OS: "darwin", Arch: "arm64"})).To(Equal(table.Programs))
+	g.Expect(table.ProgramsFor(spec.Platform{OS: "darwin", Arch: "arm64"})).To(lab)
+	g.Expect(table.ProgramsFor(spec.Platform{OS: "windows", Arch: "amd64"})).To(Equal(table.Programs))
 	g.Expect(table.Programs).NotTo(lab)
 }
 
