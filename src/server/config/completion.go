@@ -103,9 +103,10 @@ _%[1]s() {
     local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]}
     # bash takes --flag=value apart at the sign.
     if [[ $cur == = ]]; then cur=; elif [[ $prev == = ]]; then prev=${COMP_WORDS[COMP_CWORD-2]}; fi
+    # The bash 3.2 of macOS has no compopt.
     case $prev in
-    %[2]s) compopt -o filenames; COMPREPLY=($(compgen -d -- "$cur")); return ;;
-    %[3]s) compopt -o filenames; COMPREPLY=($(compgen -f -- "$cur")); return ;;
+    %[2]s) compopt -o filenames 2>/dev/null; COMPREPLY=($(compgen -d -- "$cur")); return ;;
+    %[3]s) compopt -o filenames 2>/dev/null; COMPREPLY=($(compgen -f -- "$cur")); return ;;
 `, program,
 		strings.Join(namesOf(flags, func(f completable) bool { return f.dir }), "|"),
 		strings.Join(namesOf(flags, func(f completable) bool { return f.file }), "|"))

@@ -84,7 +84,7 @@ func TestBashCompletes(t *testing.T) {
 		"quoin --check":             {"--check-config"},
 	} {
 		n := len(strings.Fields(words)) - 1
-		cmd := exec.Command(bash, "--norc", "-c", script.String()+"\ncompopt() { :; }\nCOMP_WORDS=("+words+"); COMP_CWORD="+string(rune('0'+n))+"\n_quoin; printf '%s\\n' \"${COMPREPLY[@]}\"")
+		cmd := exec.Command(bash, "--norc", "-c", script.String()+"\nenable -n compopt 2>/dev/null\nCOMP_WORDS=("+words+"); COMP_CWORD="+string(rune('0'+n))+"\n_quoin; printf '%s\\n' \"${COMPREPLY[@]}\"")
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()
 		if got := strings.Fields(string(out)); err != nil || !slices.Equal(got, want) {
