@@ -22,7 +22,12 @@ func TestEveryServerNotifiesSystemd(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer member.Close()
-			manager, err := net.ListenPacket("unixgram", filepath.Join(t.TempDir(), "n"))
+			dir, err := os.MkdirTemp("", "quoin") // On macOS, t.TempDir is too long for a socket.
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer os.RemoveAll(dir)
+			manager, err := net.ListenPacket("unixgram", filepath.Join(dir, "n"))
 			if err != nil {
 				t.Fatal(err)
 			}

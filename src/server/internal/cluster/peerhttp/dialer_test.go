@@ -45,6 +45,7 @@ func TestAddressToCallFrom(t *testing.T) {
 
 // With the gate a member calls others from the address that they know it by.
 func TestCallsComeFromTheAdvertisedAddress(t *testing.T) {
+	t.Chdir(t.TempDir()) // On macOS, an absolute path may be too long for a socket.
 	for _, tt := range []struct {
 		gate      bool
 		advertise string
@@ -65,7 +66,7 @@ func TestCallsComeFromTheAdvertisedAddress(t *testing.T) {
 		}
 		w := NewWithT(t)
 		w.Expect(d.from.(*net.TCPAddr).IP.String()).To(Equal(tt.want))
-		for network, address := range map[string]string{"tcp": "127.0.0.1:0", "unix": t.TempDir() + "/s"} {
+		for network, address := range map[string]string{"tcp": "127.0.0.1:0", "unix": "socket"} {
 			l, err := net.Listen(network, address)
 			w.Expect(err).NotTo(HaveOccurred())
 			conn, err := d.DialContext(context.Background(), network, l.Addr().String())
