@@ -39,6 +39,28 @@ jobs:
             **/testdata/fuzz
           overwrite: true
 
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 90
+    # This job has never run, so it must not block a release. Remove this line once it has passed.
+    continue-on-error: true
+    env: {CGO_ENABLED: "0"}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: {fetch-depth: 0, persist-credentials: false}
+      - uses: ./.github/actions/setup-go
+        with: {cache: "true"}
+      - run: go vet work
+      - run: GOWORK=off go -C e2e/interop vet ./...
+      - run: .github/scripts/report.sh check go run ./tools/check
+      - if: ${{ !cancelled() }}
+        run: .github/scripts/report.sh lab go run ./tools/check lab
+      - if: ${{ !cancelled() }}
+        run: .github/scripts/report.sh bazel bazelisk build //...
+      - if: failure()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with: {name: macos, path: reports, overwrite: true}
+
   lab:
     runs-on: ubuntu-24.04
     timeout-minutes: 60

@@ -37,11 +37,25 @@ func lint(c *counts, to level) error {
 		return err
 	}
 	c.pass()
-	if to < nightly { // Each system compiles all dependencies again.
-		return nil
+	return lintOtherSystems(c, to)
+}
+
+// lintOtherSystems checks that all modules and their tests have no type errors on macOS. Vetting them, and building for Windows,
+// compiles all dependencies again, so that runs only at night.
+func lintOtherSystems(c *counts, to level) error {
+	lines := []string{
+		"go run ./tools/typecheck darwin/arm64 work",
+		"go run ./tools/typecheck -module " + interopDir + " darwin/arm64 ./...",
 	}
-	for _, system := range []string{"windows", "darwin"} {
-		if err := command("env", append([]string{"GOOS=" + system, "go", "build"}, shipped...)...); err != nil {
+	if to == nightly {
+		lines = []string{
+			"GOOS=darwin GOARCH=arm64 go vet work",
+			"GOOS=darwin GOARCH=arm64 GOWORK=off go -C " + interopDir + " vet ./...",
+			"GOOS=windows go build " + strings.Join(shipped, " "),
+		}
+	}
+	for _, line := range lines {
+		if err := command("env", strings.Fields(line)...); err != nil {
 			return err
 		}
 		c.pass()

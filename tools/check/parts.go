@@ -166,14 +166,18 @@ func interop(c *counts, to level) error {
 
 // lab tests `quoin-lab exec` and `longevity`, and runs the lab's essential scenarios in containers, with fixed seeds.
 func lab(c *counts, _ level) error {
-	if runtime.GOOS != "linux" {
-		c.skip("lab", "it needs Linux")
+	if runtime.GOOS == "windows" {
+		c.skip("lab", "it needs Linux or macOS")
 		return nil
 	}
 	// These packages mostly wait, so they all run at once.
 	err := goTest(c, "", noVet, "-count=1", "-p=4", "-parallel=6", skipLong, longevityPackage+"/...", apptestPackage, "./robustness/internal/relay")
 	if err != nil {
 		return err
+	}
+	if runtime.GOOS != "linux" {
+		c.skip("the lab's scenarios", "they need Linux")
+		return nil
 	}
 	return specs(c, suite{
 		dir: "./robustness", filter: essentialLabel, processes: 1, timeout: 20 * time.Minute,
@@ -183,6 +187,10 @@ func lab(c *counts, _ level) error {
 
 // robustness tests one package at a time, because clusters under fault injection are timing-sensitive and must not compete.
 func robustness(c *counts, to level) error {
+	if runtime.GOOS != "linux" {
+		c.skip("robustness", "it needs Linux")
+		return nil
+	}
 	variables := map[string]string{"QUOIN_LAB_SHARE": "half"}
 	if to == nightly {
 		variables = map[string]string{"QUOIN_LAB_MUTANTS": "all", "QUOIN_LAB_MIXED": "3.5.37"}
