@@ -218,6 +218,7 @@ func (s *Server) start(o Options) error {
 
 // Failed delivers the member's fatal error, once. All acknowledged writes are on disk, and the member acknowledges no more. A
 // program that keeps running must call Stop. If damage.As finds disk damage in the error, the next Start repairs it.
+// After ErrStartOver, the next Start rejoins the cluster.
 func (s *Server) Failed() <-chan error { return s.failed }
 
 // Serving is closed once the member serves clients. That happens when it has joined its cluster, or after 5 s, when it starts

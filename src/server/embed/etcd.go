@@ -94,6 +94,7 @@ func (e *Etcd) Close() {
 
 // Err delivers the member's fatal error, after which the program must call Close. The channel is closed when the member has
 // stopped, which it does after such an error. If damage.As finds disk damage in the error, the next StartEtcd repairs it.
+// After ErrStartOver, the next StartEtcd rejoins the cluster.
 func (e *Etcd) Err() <-chan error { return e.errs }
 
 // Config returns the member's effective settings, including derived ones.

@@ -39,15 +39,23 @@ func startEtcd(t *testing.T, cfg *Config) *Etcd {
 	return e
 }
 
-// startThree returns the ready members of a new cluster.
-func startThree(t *testing.T) (members []*Etcd) {
+// threeConfigs returns the settings of three members, except for their initial cluster.
+func threeConfigs(t *testing.T) []*Config {
 	t.Chdir(t.TempDir()) // the host part of a peer URL names the socket file
 	configs := []*Config{etcdConfig(t), etcdConfig(t), etcdConfig(t)}
-	var list []string
 	for i, cfg := range configs {
 		cfg.Name, cfg.StrictReconfigCheck = fmt.Sprint("m", i), false
 		cfg.ListenPeerUrls = urls("unix://" + cfg.Name + ":2380")
 		cfg.AdvertisePeerUrls = cfg.ListenPeerUrls
+	}
+	return configs
+}
+
+// startThree returns the ready members of a new cluster.
+func startThree(t *testing.T) (members []*Etcd) {
+	configs := threeConfigs(t)
+	var list []string
+	for _, cfg := range configs {
 		list = append(list, cfg.InitialClusterFromName(""))
 	}
 	for _, cfg := range configs {
@@ -93,6 +101,40 @@ func TestRemovedMemberNotifies(t *testing.T) {
 	stays.Close()
 	w.Expect(<-stays.Err()).To(Succeed())
 	w.Expect(stays.Server.ErrNotify()).NotTo(Or(Receive(), BeClosed()))
+}
+
+// Like kubeadm's first member, m0 lists only itself. Without its data and its peers, it bootstraps a second cluster.
+func TestEmptiedFirstMemberStartsOver(t *testing.T) {
+	w := NewWithT(t)
+	configs := threeConfigs(t)
+	var members []*Etcd
+	var list []string
+	for i, cfg := range configs {
+		if i > 0 {
+			_, _, err := members[0].Server.server.Member.AddMember(t.Context(), []string{cfg.AdvertisePeerUrls[0].String()}, false)
+			w.Expect(err).NotTo(HaveOccurred())
+			cfg.ClusterState = ClusterStateFlagExisting
+		}
+		list = append(list, cfg.InitialClusterFromName(""))
+		cfg.InitialCluster = strings.Join(list, ",")
+		members = append(members, startEtcd(t, cfg))
+		w.Eventually(members[i].Server.ReadyNotify(), time.Minute).Should(BeClosed())
+	}
+	for _, e := range members {
+		e.Close()
+	}
+
+	configs[0].Dir = t.TempDir()
+	emptied := startEtcd(t, configs[0])
+	w.Eventually(emptied.Server.ReadyNotify(), time.Minute).Should(BeClosed())
+	startEtcd(t, configs[1])
+	startEtcd(t, configs[2])
+	w.Eventually(emptied.Err(), time.Minute).Should(Receive(MatchError(ErrStartOver)))
+	emptied.Close()
+
+	rejoined := startEtcd(t, configs[0])
+	w.Eventually(rejoined.Server.ReadyNotify(), time.Minute).Should(BeClosed())
+	w.Expect(rejoined.Server.Cluster().Members()).To(HaveLen(3))
 }
 
 func TestFailedMemberNotifiesAndStops(t *testing.T) {

@@ -8,7 +8,13 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/pkg/types"
+
+	"quoin.dev/server/member"
 )
+
+// ErrStartOver reports that this member lost its data, and bootstrapped an empty cluster before its peers reached it. Etcd.Err,
+// EtcdServer.ErrNotify and Server.Failed deliver it. Close the member and start it with the same settings, so that it rejoins.
+var ErrStartOver = member.ErrStartOver
 
 // ErrMemberRemoved reports that the cluster has removed this member. To join again, it needs an empty data directory.
 var ErrMemberRemoved error = removedError{}
