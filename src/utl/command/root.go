@@ -22,7 +22,7 @@ func (a *app) rootCommand() *cobra.Command {
 		Use:   a.Name,
 		Short: "Inspect, restore and maintain snapshots and data directories offline",
 		Long: "Inspect, restore and maintain snapshots and the data directories of stopped members. This tool never\n" +
-			"contacts a member. It supports files from quoin and from etcd 3.5 to 3.7.\n\n" +
+			"contacts a member. It supports files from quoin and from etcd 3.4 to 3.7.\n\n" +
 			"The commands and flags are those of etcdutl. Additions are marked \"Not in etcd\".",
 		SuggestFor:        []string{"etcdutl", "quoinutl"},
 		SilenceErrors:     true,
