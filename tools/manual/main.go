@@ -19,9 +19,9 @@ import (
 type tables map[string]func() (string, error)
 
 var pages = map[string]tables{
-	"docs/settings.md":   {"settings": settings, "gates": gates, "nested keys": nestedKeys},
-	"docs/quoinctl.md":   {"commands": commands, "global flags": globalFlags},
-	"docs/conditions.md": {"conditions": conditions},
+	"docs/settings.md":  {"settings": settings, "gates": gates, "nested keys": nestedKeys},
+	"docs/quoinctl.md":  {"commands": commands, "global flags": globalFlags},
+	"docs/incidents.md": {"conditions": conditions},
 	"docs/metrics.md": {
 		"server": func() (string, error) { return metrics("src/server/metrics", "", "quoin_") },
 		"backup": func() (string, error) { return metrics("src/backup/internal/agent", "quoin_backup_", "") },

@@ -37,7 +37,7 @@ func (m *Member) differs() bool   { return m.is("differs", differsText) }
 func (m *Member) disputed() bool  { return m.is("unconfirmed", disputedText) }
 
 // Excluded reports whether the member says that it is rejoining or has diverged. Neither its data nor its member list then
-// represents the cluster. It may still vote: see docs/conditions.md.
+// represents the cluster. It may still vote: see docs/incidents.md.
 func (m *Member) Excluded() bool { return m.rejoining() || m.diverged() }
 
 // reporters returns the members that report an error.

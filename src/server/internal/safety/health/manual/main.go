@@ -1,4 +1,4 @@
-// Command manual prints the table of docs/conditions.md. tools/manual runs it, because it cannot import this module's internal packages.
+// Command manual prints the table of docs/incidents.md. tools/manual runs it, because it cannot import this module's internal packages.
 package main
 
 import (
