@@ -20,6 +20,9 @@ func TestLinks(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("there is no page: %v", err)
 	}
+	for _, page := range designPages(t) {
+		pages = append(pages, filepath.Join(root, page))
+	}
 	top, _ := filepath.Glob(filepath.Join(root, "*.md")) // the pattern is valid
 	for _, page := range append(pages, top...) {
 		text, err := os.ReadFile(page)

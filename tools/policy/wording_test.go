@@ -50,7 +50,7 @@ var userFacingFiles = []string{
 	"src/ctl/internal/console/templates/*",
 }
 
-// TestWording keeps the phrases of avoid out of the manual, the packaged files and all strings of the programs.
+// TestWording keeps the phrases of avoid out of the manual, the design pages, the packaged files and all strings of the programs.
 func TestWording(t *testing.T) { checkWording(t, userFacingTexts(t)) }
 
 // TestCommentWording keeps them out of the comments of the lab, and of the tools that test and release.
@@ -91,7 +91,7 @@ func checkWording(t *testing.T, texts map[string]string) {
 func userFacingTexts(t *testing.T) map[string]string {
 	t.Helper()
 	texts := map[string]string{}
-	for _, glob := range userFacingFiles {
+	for _, glob := range slices.Concat(userFacingFiles, designPages(t)) {
 		names, err := filepath.Glob(filepath.Join(root, glob))
 		if err != nil || len(names) == 0 {
 			t.Fatalf("no file matches %s: %v", glob, err)
