@@ -86,6 +86,7 @@ jobs:
       - name: Allow the user namespaces that Bazel's sandbox needs
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .github/scripts/report.sh bazel bazelisk test //...
+      - run: bazelisk build --nobuild --platforms=@rules_go//go/toolchain:darwin_arm64 //...
 
   flake:
     runs-on: ubuntu-24.04

@@ -80,7 +80,7 @@ func compileForBazel() {
 	}
 }
 
-// bazelTests runs the tests in Bazel's sandbox, where an undeclared input fails them. It also analyzes all targets for macOS.
+// bazelTests runs the tests in Bazel's sandbox, where an undeclared input fails them. At night it also checks the targets for macOS.
 func bazelTests(c *counts, to level) error {
 	if !bazel.available(c, "bazel test") {
 		return nil
@@ -99,8 +99,8 @@ func bazelTests(c *counts, to level) error {
 		}
 	}
 	bazel.check(c, args...)
-	bazel.check(c, noServer, "build", "--nobuild", "--noshow_progress", "--platforms=@rules_go//go/toolchain:darwin_arm64", "//...")
 	if to == nightly {
+		bazel.check(c, noServer, "build", "--nobuild", "--noshow_progress", "--platforms=@rules_go//go/toolchain:darwin_arm64", "//...")
 		bazel.check(c, noServer, "build", "--noshow_progress", "//release:binaries_darwin_arm64")
 	}
 	return nil
