@@ -15,10 +15,13 @@ const firstPort, lastPort = 20_000, 32_000
 
 // Address returns an unused loopback address as host:port, and reserves it until ctx is done. No caller in any process gets it meanwhile,
 // even while nothing listens on it. The reservation is the UDP port with the same number, which members do not use.
-func Address(ctx context.Context) (address string, err error) {
+func Address(ctx context.Context) (string, error) { return AddressOn(ctx, "127.0.0.1") }
+
+// AddressOn is Address for any IP address of this machine.
+func AddressOn(ctx context.Context, ip string) (address string, err error) {
 	const attempts = 100
 	for range attempts {
-		address = fmt.Sprint("127.0.0.1:", firstPort+rand.IntN(lastPort-firstPort))
+		address = net.JoinHostPort(ip, fmt.Sprint(firstPort+rand.IntN(lastPort-firstPort)))
 		if err = Reserve(ctx, address); err == nil {
 			return address, nil
 		}

@@ -2,12 +2,47 @@ package history
 
 import "time"
 
-// Command is the application that `quoin-lab exec` ran in place of a workload. The first verdict of its record is about its exit code.
+// Command is the application that `quoin-lab exec` ran in place of a workload. The first verdict of its record is that of the run.
 type Command struct {
 	Args []string
 	// Flags are those of `quoin-lab exec` that repeat the run.
 	Flags    []string
 	Timeline []Line // ordered by time
+	// Findings are what its traffic shows, with those that fail the run first.
+	Findings []ClientFinding `json:",omitempty"`
+	Lanes    []Lane          `json:",omitempty"`
+}
+
+// ClientFinding is a mistake in how an application handles faults.
+type ClientFinding struct {
+	// Name is the rule, as --ignore takes it. Key is the quoted key or range, if there is one.
+	Name, Key string
+	At        time.Duration
+	// Fault names the fault that caused it and its time, or is empty.
+	Fault string
+	// Evidence and Remedy are sentences. So is Doubt, which says why the behavior may be correct.
+	Evidence, Remedy, Doubt string
+	// Fails means that the finding fails the run. The others are warnings.
+	Fails bool
+}
+
+// Lane is the course of a lease, or of the watches on one range of keys.
+type Lane struct {
+	Name  string
+	Spans []Span
+}
+
+// The states of a lane.
+const (
+	SpanActive = "active"
+	SpanLost   = "lost"
+)
+
+// Span is a time in which a lane has one state.
+type Span struct {
+	From, To time.Duration
+	// State is SpanActive or SpanLost, and Detail the member or the cause.
+	State, Detail string
 }
 
 // SourceLab marks the lab's own lines in a timeline.

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
+	"time"
 
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/report/words"
@@ -16,6 +18,33 @@ type Command struct {
 	Line string `json:"line"`
 	// Timeline merges the faults with the start and the end of the command's output.
 	Timeline []Line `json:"timeline"`
+	// Findings are what the command's traffic shows, with those that fail the run first.
+	Findings []ClientFinding `json:"findings"`
+}
+
+// ClientFinding is a [history.ClientFinding].
+type ClientFinding struct {
+	Name     string  `json:"name"`
+	Fails    bool    `json:"fails"`
+	Key      string  `json:"key,omitempty"`
+	AtMS     float64 `json:"at_ms"`
+	Fault    string  `json:"fault,omitempty"`
+	Evidence string  `json:"evidence"`
+	Doubt    string  `json:"doubt,omitempty"`
+	Remedy   string  `json:"remedy"`
+}
+
+// String returns the finding as a paragraph.
+func (f ClientFinding) String() string {
+	level, source := "warning: ", f.Name
+	if f.Fails {
+		level = "FAILED: "
+	}
+	if f.Fault != "" {
+		source += ", after " + f.Fault
+	}
+	lines := []string{level + f.Evidence, f.Doubt, f.Remedy, "(" + source + ")"}
+	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
 }
 
 // Line is an entry of a command's timeline.
@@ -32,18 +61,27 @@ func newCommand(c *history.Command) *Command {
 	if c == nil {
 		return nil
 	}
-	command := &Command{Line: shellLine(c.Args), Timeline: []Line{}}
+	command := &Command{Line: shellLine(c.Args), Timeline: []Line{}, Findings: []ClientFinding{}}
+	for _, f := range c.Findings {
+		command.Findings = append(command.Findings, ClientFinding{
+			Name: clean(f.Name), Fails: f.Fails, Key: clean(f.Key), AtMS: ms(f.At), Fault: clean(f.Fault),
+			Evidence: words.Text(oneLine(f.Evidence), textRunes), Doubt: clean(f.Doubt), Remedy: clean(f.Remedy),
+		})
+	}
 	for _, l := range c.Timeline {
 		command.Timeline = append(command.Timeline, Line{ms(l.At), clean(l.Source), words.Text(terminalEscape.ReplaceAllString(l.Text, ""), lineRunes)})
 	}
 	return command
 }
 
-// text returns the timeline as plain text.
+// text returns the timeline and the findings as plain text.
 func (c *Command) text() string {
 	var b strings.Builder
 	for _, l := range c.Timeline {
 		fmt.Fprintf(&b, "%8.3f s %-6s %s\n", l.AtMS/1000, l.Source, l.Text)
+	}
+	for _, f := range c.Findings {
+		fmt.Fprintln(&b, f)
 	}
 	return b.String()
 }
@@ -56,6 +94,21 @@ func shellLine(args []string) string {
 	return strings.Join(line, " ")
 }
 
+// clientLanes returns the rows of the watches and leases.
+func clientLanes(at scale, all []history.Lane) (lanes []lane) {
+	for _, l := range all {
+		row := lane{Name: clean(l.Name)}
+		for _, s := range l.Spans {
+			row.Spans = append(row.Spans, laneSpan{
+				Left: at.percent(s.From), Width: at.percent(s.To - s.From), What: clean(s.State), Text: words.Text(oneLine(s.Detail), 60),
+				Title: fmt.Sprintf("%s from %s to %s", clean(s.State), clock(s.From), clock(s.To)),
+			})
+		}
+		lanes = append(lanes, row)
+	}
+	return lanes
+}
+
 // newCommandPage renders the page of a command, dropping the older half of the timeline until it fits in MaxPageBytes.
 func newCommandPage(r *history.Record, s *Summary) ([]byte, error) {
 	padded := *r
@@ -63,7 +116,9 @@ func newCommandPage(r *history.Record, s *Summary) ([]byte, error) {
 	p := struct {
 		page
 		Lines []Line
-	}{page{Summary: s, Style: style, Policy: policy(""), Timeline: newTimeline(&padded, s)}, s.Command.Timeline}
+		Lanes []lane
+	}{page{Summary: s, Style: style, Policy: policy(""), Timeline: newTimeline(&padded, s)}, s.Command.Timeline, nil}
+	p.Lanes = clientLanes(scale{time.Duration(p.Timeline.Width) * time.Millisecond}, r.Command.Lanes)
 	for ; ; p.Lines = p.Lines[(len(p.Lines)+1)/2:] {
 		var b bytes.Buffer
 		if err := templates.ExecuteTemplate(&b, "command.html", p); err != nil || b.Len() <= MaxPageBytes || len(p.Lines) == 0 {

@@ -16,7 +16,7 @@ import urllib.request
 
 ENDPOINTS = os.environ["ETCD_ENDPOINTS"].split(",")
 USERNAME, PASSWORD = os.environ.get("ETCD_USERNAME"), os.environ.get("ETCD_PASSWORD")
-MAX_STALL_SECONDS = 40
+MAX_STALL_SECONDS = 90
 
 headers = {}
 
@@ -78,7 +78,7 @@ def increment_once(request_id):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--fixed", action="store_true", help="run the corrected variant")
-    parser.add_argument("--seconds", type=float, default=45, help="how long to run")
+    parser.add_argument("--seconds", type=float, default=45, help="how long to run; inf runs a service")
     args = parser.parse_args()
     count, end = 0, time.monotonic() + args.seconds
     while time.monotonic() < end:

@@ -21,13 +21,13 @@ import (
 const (
 	pace           = 400 * time.Millisecond
 	requestTimeout = 2 * time.Second
-	// maxStall is longer than any outage that the lab causes.
+	// maxStall is longer than any outage that the lab causes by default without --for.
 	maxStall = 40 * time.Second
 )
 
 var (
 	fixed    = flag.Bool("fixed", false, "run the corrected variant")
-	duration = flag.Duration("for", 45*time.Second, "how long to run")
+	duration = flag.Duration("for", 45*time.Second, "how long to run; 0 runs a service that outlasts any outage")
 	// progress receives a value whenever a sample has done some work, and has checked it.
 	progress = make(chan struct{})
 )
@@ -40,6 +40,9 @@ func main() {
 		log.Fatal("usage: quoin-lab exec -- samples [-fixed] [-for DURATION] cache|config|journal|leader|poller")
 	}
 	go sample()
+	for *duration == 0 {
+		<-progress
+	}
 	for end := time.Now().Add(*duration); time.Now().Before(end); {
 		select {
 		case <-progress:

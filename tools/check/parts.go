@@ -171,7 +171,8 @@ func lab(c *counts, _ level) error {
 		return nil
 	}
 	// These packages mostly wait, so they all run at once.
-	err := goTest(c, "", noVet, "-count=1", "-p=4", "-parallel=6", skipLong, longevityPackage+"/...", apptestPackage, "./robustness/internal/relay")
+	err := goTest(c, "", noVet, "-count=1", "-p=4", "-parallel=6", skipLong, longevityPackage+"/...", apptestPackage,
+		"./robustness/internal/relay", "./robustness/internal/clientcheck")
 	if err != nil {
 		return err
 	}
@@ -201,7 +202,7 @@ func robustness(c *counts, to level) error {
 		}
 	}
 	return errors.Join(goTest(c, "", noVet, "-p=1", "-timeout=90m", skipLong, "./robustness/..."),
-		goTestWith(c, []string{"QUOIN_LAB_SEEDS=20"}, "", noVet, "-count=1", "-parallel=10", "-timeout=60m", "-run=^TestSamples$", apptestPackage))
+		goTestWith(c, []string{"QUOIN_LAB_SEEDS=20"}, "", noVet, "-count=1", "-parallel=10", "-timeout=120m", "-run=^TestSample", apptestPackage))
 }
 
 // longevity takes two and a half hours.
@@ -213,5 +214,5 @@ const (
 	apptestPackage, longevityPackage = "./robustness/internal/apptest", "./robustness/internal/longevity"
 	// skipLong skips the tests that run apart from the others: the sample clients of `quoin-lab exec`, which mostly wait and so run many at
 	// a time, and those of the part longevity.
-	skipLong = "-skip=^(TestSamples|TestLongRun|TestLongRunsFindLeaks)$"
+	skipLong = "-skip=^(TestSamples|TestSampleServices|TestLongRun|TestLongRunsFindLeaks)$"
 )

@@ -19,56 +19,115 @@ import (
 
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/internal/apptest"
+	"quoin.dev/quoin/robustness/internal/clientcheck"
 	"quoin.dev/quoin/robustness/report"
 	"quoin.dev/quoin/robustness/scenario"
 )
 
+// execFlags are the flags of exec.
+type execFlags struct {
+	apptest.Options
+	faults    []string
+	auth      bool
+	user, out string
+}
+
 func execCommand() *cobra.Command {
-	var o apptest.Options
-	var faults []string
-	var out string
+	var o execFlags
 	c := &cobra.Command{
 		Use: "exec [flags] -- COMMAND [ARG...]", Short: "Test your application against a cluster with faults",
-		Long: `Starts three members on loopback, runs the command, injects faults until it exits, and cleans up.
-It needs no root. The command finds the members in ETCD_ENDPOINTS and ETCDCTL_ENDPOINTS, and may use
-gRPC or the JSON gateway. It can also choose the faults itself, with "quoin-lab inject".
+		Long: `Starts three members on loopback, runs the command, injects faults, and cleans up. It needs no root.
+The command finds the members in ETCD_ENDPOINTS and ETCDCTL_ENDPOINTS, and may use gRPC or the JSON gateway.
 
-` + applicationFaultsHelp() + `
+With --for, the command is a service, and needs no checks of its own. The lab injects faults for that
+long, allows time to recover, and reports the mistakes that the traffic shows.
+
+Without --for, the command is a test. Its exit code is the verdict, and all findings are warnings.
+It can also choose the faults itself, with "quoin-lab inject".
+
+` + applicationFaultsHelp() + findingsHelp() + `
 Exit codes:
-  0  passed: the command exited with 0, and at least one fault reached a client
-  1  failed: the command exited with another code, or crashed
+  0  passed, and at least one fault reached a client
+  1  failed: the service has a finding or does not stay up, or the test did not exit with 0
   2  invalid usage, a missing binary, or a port in use
   3  inconclusive: no fault reached a client, or the run did not finish`,
-		Example: `  quoin-lab exec -- go test -count=1 ./...
-  quoin-lab exec --faults compacted-watch,lost-lease --seed 7 --out lab -- pytest
+		Example: `  quoin-lab exec --for 3m -- ./my-service
+  quoin-lab exec --for 3m --auth --ignore watch-gap --out lab -- python3 service.py
+  quoin-lab exec --for 3m --listen 172.17.0.1 -- docker run --rm --init -e ETCD_ENDPOINTS my-image
+  quoin-lab exec --faults compacted-watch,lost-lease --seed 7 -- pytest soak_test.py
   quoin-lab exec --server ./etcd --port 2379 --faults none -- ./my-test`,
-		RunE: func(c *cobra.Command, args []string) (err error) {
-			if len(args) == 0 {
-				return errors.New("name the command to test, as in `quoin-lab exec -- go test ./...`")
-			}
-			if o.Calm < 0 || o.Timeout < 0 {
-				return errors.New("--calm and --timeout must not be negative")
-			}
-			if o.Faults, err = apptest.Select(faults); err != nil {
+		RunE: func(c *cobra.Command, args []string) error {
+			o.Command, o.Stdout, o.Stderr = args, c.OutOrStdout(), c.ErrOrStderr()
+			if err := o.resolve(c.Flags()); err != nil {
 				return err
 			}
-			if !c.Flags().Changed("seed") {
-				o.Seed = scenario.FreshSeed()
-			}
-			o.Command, o.Stdout, o.Stderr = args, c.OutOrStdout(), c.ErrOrStderr()
-			return runExec(c, o, out)
+			return runExec(c, o.Options, o.out)
 		},
 	}
 	f := c.Flags()
 	f.SetInterspersed(false)
-	f.StringSliceVar(&faults, "faults", []string{"default"}, "`names` of the faults to inject, or none; default stands for all but restore")
+	f.DurationVar(&o.For, "for", 0, "run the command as a service, and inject faults for this long; a round of all takes about 3m")
+	f.DurationVar(&o.Recovery, "recovery", 90*time.Second, "with --for: how long the service may take to recover after the last fault")
+	f.StringSliceVar(&o.Ignore, "ignore", nil, "`names` of the findings to ignore")
+	f.StringSliceVar(&o.faults, "faults", []string{"default"}, "`names` of the faults to inject, or none")
+	f.BoolVar(&o.auth, "auth", false, "enable authentication, and set ETCD_USERNAME, ETCD_PASSWORD and ETCDCTL_USER")
+	f.StringVar(&o.user, "user", "", "like --auth, with this `name:password`, which the reports show")
 	f.Uint64Var(&o.Seed, "seed", 0, "seed for the order and duration of the faults (default: random)")
 	f.DurationVar(&o.Calm, "calm", 3*time.Second, "minimum time between two faults")
 	f.DurationVar(&o.Timeout, "timeout", 0, "stop the command after this time (default: never)")
 	f.StringVar(&o.Server, "server", "", "quoin or etcd `binary` (default: the quoin next to quoin-lab, or in PATH)")
+	f.StringVar(&o.Listen, "listen", apptest.Loopback, "IP `address` on which the lab accepts clients")
+	f.StringVar(&o.Advertise, "advertise", "", "`host` in the URLs that the command receives (default: that of --listen)")
 	f.IntSliceVar(&o.Ports, "port", nil, "client `port` of the first member, or a list for up to three (default: free ports)")
-	f.StringVar(&out, "out", "", "`directory` for HTML, JSON and JUnit reports and the server logs (default: keep nothing)")
+	f.StringVar(&o.out, "out", "", "`directory` for HTML, JSON and JUnit reports and the server logs (default: keep nothing)")
 	return c
+}
+
+// minRecovery leaves a correct client the time to reconnect at all.
+const minRecovery = 5 * time.Second
+
+// resolve checks the flags, and completes the options.
+func (o *execFlags) resolve(flags *pflag.FlagSet) (err error) {
+	switch {
+	case len(o.Command) == 0:
+		return errors.New("name the command to test, as in `quoin-lab exec --for 3m -- ./my-service`")
+	case o.Calm < 0 || o.Timeout < 0:
+		return errors.New("--calm and --timeout must not be negative")
+	case flags.Changed("for") && o.For <= 0:
+		return errors.New("--for must be positive, such as 3m")
+	case flags.Changed("recovery") && (o.For == 0 || o.Recovery < minRecovery):
+		return fmt.Errorf("--recovery needs --for, and must be at least %s", minRecovery)
+	case o.Timeout > 0 && o.Timeout <= o.For:
+		return errors.New("--timeout would stop the run before --for ends: remove it, or raise it")
+	}
+	var known []string
+	for _, r := range clientcheck.Rules() {
+		known = append(known, r.Name)
+	}
+	for _, name := range o.Ignore {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("unknown finding %q: choose from %s", name, strings.Join(known, ", "))
+		}
+	}
+	if o.auth || o.user != "" {
+		o.User, err = apptest.ParseUser(o.user)
+		if err != nil {
+			return err
+		}
+	}
+	if !flags.Changed("seed") {
+		o.Seed = scenario.FreshSeed()
+	}
+	o.Faults, err = apptest.Select(o.faults, o.Options)
+	return err
+}
+
+func findingsHelp() string {
+	lines := map[bool]string{}
+	for _, r := range clientcheck.Rules() {
+		lines[r.Fails] += fmt.Sprintf("  %-18s %s\n", r.Name, r.What)
+	}
+	return "\nFindings that fail a service:\n" + lines[true] + "\nWarnings:\n" + lines[false]
 }
 
 func applicationFaultsHelp() string {
@@ -144,6 +203,8 @@ func repeatFlags(flags *pflag.FlagSet, seed uint64) (args []string) {
 	flags.Visit(func(f *pflag.Flag) {
 		if list, ok := f.Value.(pflag.SliceValue); ok {
 			args = append(args, "--"+f.Name, strings.Join(list.GetSlice(), ","))
+		} else if f.NoOptDefVal != "" {
+			args = append(args, strings.TrimSuffix("--"+f.Name+"="+f.Value.String(), "=true"))
 		} else if f.Name != "seed" {
 			args = append(args, "--"+f.Name, f.Value.String())
 		}
@@ -152,7 +213,16 @@ func repeatFlags(flags *pflag.FlagSet, seed uint64) (args []string) {
 }
 
 func printExec(w io.Writer, record *history.Record, s report.Summary) {
-	fmt.Fprintf(w, "\n%s: %s\n", strings.ToUpper(s.Verdict), cmp.Or(record.Inconclusive, s.Sentence))
+	findings := s.Command.Findings
+	if len(findings) == 0 || !findings[0].Fails { // Otherwise the first finding is the verdict.
+		fmt.Fprintf(w, "\n%s: %s\n", strings.ToUpper(s.Verdict), cmp.Or(record.Inconclusive, s.Sentence))
+	}
+	for _, f := range findings {
+		fmt.Fprintf(w, "\n%s\n", f)
+	}
+	if len(findings) > 0 {
+		fmt.Fprintln(w)
+	}
 	untested := map[string][]string{}
 	for _, check := range s.Checks {
 		if check.Verdict == report.Skipped && s.Verdict != report.Failed {

@@ -81,7 +81,7 @@ watches and leases. It needs Linux and root. Each run leaves a directory with it
 history, the server logs, and HTML, JSON and JUnit reports.
 
 ` + exitCodesHelp,
-		Example: `  quoin-lab exec -- go test ./...                       test an application
+		Example: `  quoin-lab exec --for 3m -- ./my-service               test an application
   quoin-lab list                                        list the scenarios
   quoin-lab run kill-leader --server ./etcd             run one scenario
   quoin-lab run --profile ci --server ./quoin --out lab run the CI profile

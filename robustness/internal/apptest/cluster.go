@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/internal/sleep"
@@ -32,6 +32,8 @@ const (
 	pollInterval = 50 * time.Millisecond
 	// callTimeout bounds one attempt to reach a state, and settleTimeout all attempts.
 	callTimeout, settleTimeout = 5 * time.Second, time.Minute
+	// lockoutTimeout bounds the wait for a command that has enabled authentication, and may soon disable it again.
+	lockoutTimeout = 15 * time.Second
 )
 
 // member is a server behind two relays. Its ClientURL and PeerURL are those of the relays; the lab's own calls bypass them.
@@ -40,7 +42,10 @@ type member struct {
 	pb.KVClient
 	pb.LeaseClient
 	pb.MaintenanceClient
+	pb.WatchClient
+	pb.AuthClient
 
+	login          *login
 	id             uint64
 	clients, peers *relay.Port
 	stopping       atomic.Bool
@@ -52,49 +57,16 @@ type cluster struct {
 	members    []*member
 	net        *relay.Network
 	supervisor *supervisor.Supervisor
+	// user is the application's, or nil without authentication.
+	user *User
 	// abort ends the run as inconclusive.
 	abort func(error)
 }
 
-// reservePorts returns the client address of each member: the given ports first, then free ones. They are reserved until ctx is done.
-func reservePorts(ctx context.Context, ports []int) ([]string, error) {
-	if len(ports) > clusterSize {
-		return nil, fmt.Errorf("--port takes at most %d ports, one for each member", clusterSize)
-	}
-	var addresses []string
-	for _, port := range ports {
-		if port < 1 || port > 65535 {
-			return nil, fmt.Errorf("--port %d is not between 1 and 65535", port)
-		}
-		address := fmt.Sprint("127.0.0.1:", port)
-		err := launch.Reserve(ctx, address)
-		// A client of "localhost" would reach a server that listens only on IPv6.
-		if l, err6 := net.Listen("tcp", fmt.Sprint("[::1]:", port)); err6 == nil {
-			l.Close()
-		} else if errors.Is(err6, syscall.EADDRINUSE) {
-			err = err6
-		}
-		if errors.Is(err, syscall.EADDRINUSE) {
-			return nil, fmt.Errorf("port %d is already in use: stop the process that uses it, or choose another --port", port)
-		} else if err != nil {
-			return nil, fmt.Errorf("cannot use port %d: %w; choose another --port", port, err)
-		}
-		addresses = append(addresses, address)
-	}
-	for len(addresses) < clusterSize {
-		address, err := launch.Address(ctx)
-		if err != nil {
-			return nil, err
-		}
-		addresses = append(addresses, address)
-	}
-	return addresses, nil
-}
-
 // create adds a stopped member for each client address. Their resources are released when ctx is done.
-func (c *cluster) create(ctx context.Context, server history.Binary, dataDir, logDir string, addresses []string) error {
-	token := rand.Text()
-	for i, address := range addresses {
+func (c *cluster) create(ctx context.Context, server history.Binary, dataDir, logDir string, a addresses) error {
+	token, password := rand.Text(), rand.Text()
+	for i, port := range a.ports {
 		m, err := launch.New(ctx, memberName(i), server.Path, dataDir, "http")
 		if err != nil {
 			return err
@@ -103,7 +75,9 @@ func (c *cluster) create(ctx context.Context, server history.Binary, dataDir, lo
 		if err != nil {
 			return err
 		}
+		login := new(login)
 		conn, err := grpc.NewClient("passthrough:///"+m.Endpoint(), grpc.WithNoProxy(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithUnaryInterceptor(login.unary), grpc.WithStreamInterceptor(login.stream),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: pollInterval, Multiplier: 1, MaxDelay: pollInterval}, MinConnectTimeout: callTimeout}))
 		if err != nil {
 			return err
@@ -111,14 +85,18 @@ func (c *cluster) create(ctx context.Context, server history.Binary, dataDir, lo
 		context.AfterFunc(ctx, func() { conn.Close() })
 		c.members = append(c.members, &member{
 			Member: m, KVClient: pb.NewKVClient(conn), LeaseClient: pb.NewLeaseClient(conn), MaintenanceClient: pb.NewMaintenanceClient(conn),
-			clients: c.net.ClientPort(m.Name, address, m.Endpoint()),
+			WatchClient: pb.NewWatchClient(conn), AuthClient: pb.NewAuthClient(conn), login: login,
+			clients: c.net.ClientPort(m.Name, a.local(port), m.Endpoint()),
 			peers:   c.net.PeerPort(m.Name, peerAddress, strings.TrimPrefix(m.PeerURL, "http://")),
 		})
 		m.Extra = []string{"--listen-client-urls=" + m.ClientURL, "--listen-peer-urls=" + m.PeerURL}
 		if server.Name == binaries.Quoin { // No fault loses the page cache, and a busy disk would cause outages that the timeline lacks.
 			m.Flags = []string{"--unsafe-no-fsync"}
 		}
-		m.ClientURL, m.PeerURL = "http://"+address, "http://"+peerAddress
+		if c.user != nil {
+			login.password, m.Flags = password, append(m.Flags, "--bcrypt-cost=4")
+		}
+		m.ClientURL, m.PeerURL = a.url(port), "http://"+peerAddress
 		m.State, m.Token, m.LogFile = "new", token, filepath.Join(logDir, m.Name+".log")
 		m.Node, m.Env = &launch.Child{Attr: supervisor.ChildAttr()}, binaries.Env() // On a Node, it inherits no variables.
 	}
@@ -173,6 +151,7 @@ func (c *cluster) start(ctx context.Context) error {
 func (c *cluster) launch(ctx context.Context, m *member) error {
 	m.exit.Wait()
 	m.stopping.Store(false)
+	m.login.token.Store(nil)
 	if err := m.Launch(ctx); err != nil {
 		return err
 	}
@@ -221,8 +200,8 @@ func (m *member) header(ctx context.Context) (*pb.ResponseHeader, error) {
 func leader(ctx context.Context, members []*member) (found *member, err error) {
 	err = retry(ctx, "find the leader", func(ctx context.Context) error {
 		for _, found = range members {
-			if s, err := found.Status(ctx, &pb.StatusRequest{}); err == nil && s.Leader == found.id {
-				return nil
+			if s, err := found.Status(ctx, &pb.StatusRequest{}); s.GetLeader() == found.id || is(err, rpctypes.ErrUserEmpty) {
+				return err
 			}
 		}
 		return errors.New("none is elected")
@@ -234,12 +213,15 @@ func leader(ctx context.Context, members []*member) (found *member, err error) {
 func retry(ctx context.Context, what string, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	for {
+	for began := time.Now(); ; {
 		attempt, cancel := context.WithTimeout(ctx, callTimeout)
 		err := try(attempt)
 		cancel()
 		if err == nil {
 			return nil
+		}
+		if is(err, rpctypes.ErrUserEmpty) && time.Since(began) > lockoutTimeout {
+			return errOwnAuth
 		}
 		if sleep.For(ctx, pollInterval) != nil {
 			return fmt.Errorf("cannot %s: %w", what, err)

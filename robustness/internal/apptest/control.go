@@ -34,8 +34,35 @@ type control struct {
 	// takeOver stops the schedule, and waits for it.
 	takeOver func()
 
-	mu       sync.Mutex // serializes the requests, and guards injector
+	mu       sync.Mutex // serializes the requests, and guards the fields below
 	injector *injector
+	closed   bool
+}
+
+// startSchedule injects faults until due is done, and returns a function that waits until the last one is healed. If its parent ctx is
+// done, that fault stays active.
+func (c *control) startSchedule(ctx, due context.Context, s schedule) (wait func()) {
+	holds, stopHolding := context.WithCancel(ctx)
+	waits, stopWaiting := context.WithCancel(due)
+	var running sync.WaitGroup
+	running.Go(func() { s.run(ctx, holds, waits, c.injector) })
+	c.takeOver = func() {
+		if waits.Err() == nil && len(s.kinds) > 0 {
+			c.injector.timeline.note("the command controls the faults from now on")
+		}
+		stopWaiting()
+		stopHolding()
+		running.Wait()
+	}
+	return running.Wait
+}
+
+// close stops the schedule and rejects further requests. The caller then owns the injector.
+func (c *control) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	c.takeOver()
 }
 
 // handler runs requests under ctx, so that a caller that disconnects leaves no fault half injected.
@@ -68,7 +95,7 @@ func (c *control) serve(ctx context.Context, r *http.Request, action func(contex
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.takeOver(); ctx.Err() != nil {
+	if c.takeOver(); ctx.Err() != nil || c.closed {
 		return http.StatusServiceUnavailable, reply{Message: "the run is stopping"}
 	}
 	switch body, err := action(ctx, &injection{kind: k, prefix: prefix}); {
@@ -144,7 +171,7 @@ var ErrNoLab = errors.New(urlVariable + " and " + tokenVariable + " do not name 
 // Request calls the control API of the lab that started this process. key is the prefix for lost-lease, or empty.
 func Request(ctx context.Context, key string, path ...string) error {
 	u, err := url.Parse(os.Getenv(urlVariable))
-	if err != nil || u.Hostname() != "127.0.0.1" || os.Getenv(tokenVariable) == "" {
+	if err != nil || u.Hostname() == "" || os.Getenv(tokenVariable) == "" {
 		return ErrNoLab
 	}
 	u.RawQuery = url.Values{"key": {key}}.Encode()

@@ -9,7 +9,8 @@ import (
 )
 
 // environment returns the command's variables. Of duplicates, the last one counts.
-func environment(endpoints, controlURL, token string) []string {
+func environment(a addresses, user *User, controlURL, token string) []string {
+	endpoints := a.endpoints()
 	env := slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
 		setting, ok := strings.CutPrefix(name, "ETCDCTL_")
@@ -18,8 +19,14 @@ func environment(endpoints, controlURL, token string) []string {
 		return ok && !neutral
 	})
 	env = append(env, "ETCDCTL_ENDPOINTS="+endpoints, "ETCD_ENDPOINTS="+endpoints, urlVariable+"="+controlURL, tokenVariable+"="+token)
+	if user != nil {
+		env = append(env, "ETCDCTL_USER="+user.Name+":"+user.Password, "ETCD_USERNAME="+user.Name, "ETCD_PASSWORD="+user.Password)
+	}
 	// Unlike Go, curl and Python send requests for loopback addresses to a configured proxy.
 	if exempt := cmp.Or(os.Getenv("no_proxy"), os.Getenv("NO_PROXY")); exempt != "*" {
+		if a.advertise != Loopback {
+			exempt += "," + a.advertise
+		}
 		env = append(env, "no_proxy="+strings.TrimPrefix(exempt+",127.0.0.1,localhost", ","))
 	}
 	if self, err := os.Executable(); err == nil { // for `quoin-lab inject`

@@ -128,12 +128,21 @@ func TestEnvironmentAndStreams(t *testing.T) {
 func TestInvalidUsage(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
-		"":                           "name the command",
-		"./missing":                  "cannot run the command",
-		"--server=./missing true":    "cannot run ./missing",
-		"--faults=flood true":        `unknown fault "flood"`,
-		"--faults=none,nospace true": "either",
-		"--port=65536 true":          "not between",
+		"":                             "name the command",
+		"./missing":                    "cannot run the command",
+		"--server=./missing true":      "cannot run ./missing",
+		"--faults=flood true":          `unknown fault "flood"`,
+		"--faults=none,nospace true":   "either",
+		"--for=0 true":                 "must be positive",
+		"--for=5m true":                "before --for ends",
+		"--recovery=1m true":           "needs --for",
+		"--faults=startup-outage true": "needs --for",
+		"--faults=expired-token true":  "add --auth",
+		"--user=alice true":            "NAME:PASSWORD",
+		"--ignore=flood true":          `unknown finding "flood"`,
+		"--listen=127.0.0.1:2379 true": "without a port",
+		"--listen=0.0.0.0 true":        "needs --advertise",
+		"--port=65536 true":            "not between",
 	} {
 		newLab(t, strings.Fields(args)...).expect(2, want)
 	}

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"quoin.dev/quoin/robustness/history"
+	"quoin.dev/quoin/robustness/internal/clientcheck"
 	"quoin.dev/quoin/robustness/internal/relay"
 	"quoin.dev/quoin/robustness/plan"
 )
@@ -29,6 +31,11 @@ func isUnmet(err error) bool {
 type injector struct {
 	*cluster
 	timeline *timeline
+	checker  *clientcheck.Checker
+	// stopFollowing ends follow. restartService is set only with Options.For.
+	stopFollowing, restartService func()
+	// injected is set from the first fault on.
+	injected atomic.Bool
 	// utl is the path of quoinutl or etcdutl, if there is one.
 	utl      string
 	snapshot snapshot
@@ -73,6 +80,12 @@ func (f *injection) begin(detail string, reach func() string, targets ...*member
 	for _, m := range targets {
 		f.record.Members = append(f.record.Members, m.Name)
 	}
+	fault := clientcheck.Fault{Name: f.kind.Name, Compacts: f.kind.Name == compactedWatch, ExpiresTokens: f.kind.Name == expiredToken}
+	if f.kind.stops {
+		fault.Down = f.record.Members
+	}
+	f.checker.Inject(fault)
+	f.injected.Store(true)
 	f.record.Injected = f.timeline.note("%s: %s. The application must %s.", f.kind.Name, detail, f.kind.Demand)
 }
 
@@ -110,6 +123,7 @@ func (in *injector) heal(ctx context.Context) error {
 	}
 	in.finish("healed", true)
 	in.net.Set(relay.Rules{})
+	defer in.checker.Heal()
 	return in.check(ctx, f.kind, in.recover(ctx))
 }
 

@@ -24,10 +24,17 @@ type Kind struct {
 	oneShot bool
 	// quick means that it soon reaches any client, and slow that a short test may exit before it takes effect.
 	quick, slow bool
+	// stops means that its targets refuse connections for a while.
+	stops bool
+	// long means that it lasts up to twice its hold.
+	long bool
 }
 
 const (
 	compactedWatch = "compacted-watch"
+	expiredToken   = "expired-token"
+	outage         = "outage"
+	startupOutage  = "startup-outage"
 	lostLease      = "lost-lease"
 	restore        = "restore"
 	silent         = "silent-connection"
@@ -37,11 +44,12 @@ const (
 func Kinds() []Kind {
 	return []Kind{
 		{Name: "leader-change", What: "the leader crashes, and another member is elected", Demand: "retry, and continue afterwards",
-			inject: (*injection).killLeader, hold: time.Second, quick: true},
+			inject: (*injection).killLeader, hold: time.Second, quick: true, stops: true},
 		{Name: "rolling-restart", What: "the members restart one at a time", Demand: "reconnect, retry, and resume its watches",
-			inject: (*injection).restartAll, oneShot: true, slow: true},
+			inject: (*injection).restartAll, oneShot: true, slow: true, stops: true},
+		// A member ends require-leader streams after up to 4 s without a leader, and requests after 7 s.
 		{Name: "lost-quorum", What: "no member can reach another", Demand: "retry until the quorum is back, and continue",
-			inject: (*injection).loseQuorum, hold: 2 * time.Second, quick: true},
+			inject: (*injection).loseQuorum, hold: 6 * time.Second, quick: true},
 		{Name: silent, What: "the connections to a member go silent, and stay open", Demand: "notice, and use another member",
 			inject: (*injection).silence, hold: 4 * time.Second, quick: true},
 		{Name: "isolated-member", What: "the client's member is cut off from the others", Demand: "not trust a quiet watch",
@@ -55,7 +63,13 @@ func Kinds() []Kind {
 		{Name: "nospace", What: "a NOSPACE alarm rejects writes", Demand: "report the error, and recover",
 			inject: (*injection).raiseNoSpace, hold: 2 * time.Second, needsWrites: true},
 		{Name: restore, What: "the cluster is restored from an older snapshot (only on request)", Demand: "cope with a revision that goes back",
-			inject: (*injection).restore, hold: 3 * time.Second, needsWrites: true, oneShot: true, slow: true},
+			inject: (*injection).restore, hold: 3 * time.Second, needsWrites: true, oneShot: true, slow: true, stops: true},
+		{Name: expiredToken, What: "the client's tokens expire (needs --auth)", Demand: "authenticate again, also for its streams",
+			inject: (*injection).expireTokens, hold: time.Second, oneShot: true},
+		{Name: outage, What: "all members are down for 30 to 60 s (default only with --for)", Demand: "back off, and never give up",
+			inject: (*injection).stopAll, hold: 30 * time.Second, stops: true, long: true},
+		{Name: startupOutage, What: "the service starts during an outage (needs --for; only on request)", Demand: "retry its startup, or exit",
+			inject: (*injection).restartInOutage, hold: 30 * time.Second, stops: true, long: true},
 	}
 }
 
@@ -71,8 +85,8 @@ func Find(name string) (Kind, error) {
 	return Kind{}, fmt.Errorf("unknown fault %q: choose from %s", name, strings.Join(names, ", "))
 }
 
-// Select returns the faults that --faults names. "default" stands for all but restore, and "none" alone for none.
-func Select(names []string) ([]Kind, error) {
+// Select returns the faults that --faults names. "default" stands for those that suit the options, and "none" alone for none.
+func Select(names []string, o Options) ([]Kind, error) {
 	if slices.Equal(names, []string{"none"}) {
 		return nil, nil
 	}
@@ -84,7 +98,8 @@ func Select(names []string) ([]Kind, error) {
 			return nil, err
 		}
 	}
+	optional := map[string]bool{restore: true, startupOutage: true, outage: o.For == 0, expiredToken: o.User == nil}
 	return slices.DeleteFunc(Kinds(), func(k Kind) bool {
-		return !slices.Contains(names, k.Name) && (k.Name == restore || !slices.Contains(names, "default"))
+		return !slices.Contains(names, k.Name) && (optional[k.Name] || !slices.Contains(names, "default"))
 	}), nil
 }

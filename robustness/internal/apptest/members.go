@@ -71,6 +71,41 @@ func (f *injection) restartAll(ctx context.Context) error {
 	return nil
 }
 
+// closingTime is the end of a scheduled outage, in which connections are accepted and closed, as by a load balancer. Unlike those that
+// are refused, they show how fast a client retries.
+const closingTime = 3 * time.Second
+
+func (f *injection) stopAll(context.Context) error {
+	f.begin("killing all members", func() string { // The relays do not see whom they refuse.
+		if f.net.Traffic(relay.All).Requests == 0 {
+			return ""
+		}
+		return reached("every client")
+	}, f.members...)
+	if err := f.kill(); err != nil {
+		return err
+	}
+	f.prove("all members refuse connections")
+	if f.scheduled() {
+		f.undo = func(ctx context.Context) error { return errors.Join(f.admitClients(), sleep.For(ctx, closingTime)) }
+	}
+	return nil
+}
+
+const errNoService = unmet(startupOutage + " restarts a service, so it needs --for and the schedule")
+
+func (f *injection) restartInOutage(ctx context.Context) error {
+	if !f.scheduled() {
+		return errNoService
+	}
+	if err := f.stopAll(ctx); err != nil {
+		return err
+	}
+	f.restartService()
+	f.prove("the command is restarted while all members refuse connections")
+	return nil
+}
+
 func (f *injection) loseQuorum(ctx context.Context) error {
 	f.begin("cutting all members off from each other", f.exposure(relay.All, relay.All), f.members...)
 	err := f.isolate(ctx, f.members...)
@@ -98,6 +133,7 @@ func (f *injection) isolate(ctx context.Context, members ...*member) error {
 	ids := map[string]uint64{}
 	for _, m := range members {
 		ids[m.Name] = m.id
+		_, _ = m.header(ctx) // An expired token can only be replaced while there is a leader.
 	}
 	f.net.Set(relay.Rules{Isolated: ids})
 	return retry(ctx, "partition the cluster", func(ctx context.Context) error {

@@ -86,6 +86,9 @@ func (f *injection) restore(ctx context.Context) error {
 	if err := f.kill(); err != nil {
 		return err
 	}
+	f.stopFollowing()
+	f.checker.Restored()
+	f.follow(ctx)
 	for _, m := range f.members {
 		if err := f.restoreMember(ctx, m); err != nil {
 			return err

@@ -3,6 +3,7 @@
 //
 // Clients and peers reach the members through package relay, which also shows what the application does. One fault is active at a time,
 // by a seeded schedule or on the application's request. A fault counts only if it took effect and reached a client.
+// Package clientcheck derives findings from the traffic.
 package apptest
 
 import (
@@ -18,14 +19,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/internal/binaries"
+	"quoin.dev/quoin/robustness/internal/clientcheck"
 	"quoin.dev/quoin/robustness/internal/relay"
 	"quoin.dev/quoin/robustness/internal/supervisor"
 )
@@ -43,6 +43,14 @@ type Options struct {
 	Server string
 	// Ports are the client ports of the first members. The others get free ones.
 	Ports []int
+	// Listen is the IP address for clients, and Advertise the host in their URLs. The defaults are Loopback and Listen.
+	Listen, Advertise string
+	// User, if set, enables authentication.
+	User *User
+	// For, unless it is 0, runs the command as a service: faults begin for that long, and it then has at most Recovery to recover.
+	For, Recovery time.Duration
+	// Ignore names the findings to omit.
+	Ignore []string
 	// Faults are injected in an order that Seed determines, with at least Calm between two.
 	Faults []Kind
 	Seed   uint64
@@ -58,7 +66,7 @@ type Test struct {
 	Options
 	server    history.Binary
 	utl       string
-	addresses []string
+	addresses addresses
 }
 
 // Prepare checks the options, and reserves the client ports until ctx is done. It starts nothing.
@@ -79,54 +87,79 @@ func Prepare(ctx context.Context, o Options) (t *Test, err error) {
 	for _, name := range []string{t.server.Name + "utl", "quoinutl", "etcdutl"} {
 		t.utl = cmp.Or(t.utl, binaries.Find(name, []history.Binary{t.server}))
 	}
-	if t.utl == "" && slices.ContainsFunc(o.Faults, func(k Kind) bool { return k.Name == restore }) {
-		return nil, errNoUtl
+	for _, k := range o.Faults {
+		switch {
+		case k.Name == restore && t.utl == "":
+			return nil, errNoUtl
+		case k.Name == expiredToken && o.User == nil:
+			return nil, errNoAuth
+		case k.Name == startupOutage && o.For == 0:
+			return nil, errNoService
+		}
 	}
-	t.addresses, err = reservePorts(ctx, o.Ports)
+	t.addresses, err = reserveAddresses(ctx, o)
 	return t, err
 }
 
-func (t *Test) endpoints() string { return "http://" + strings.Join(t.addresses, ",http://") }
+func (t *Test) schedule(warmUp time.Duration) schedule {
+	return schedule{kinds: t.Faults, seed: t.Seed, warmUp: warmUp, calm: t.Calm, service: t.For > 0}
+}
+
+func (t *Test) filter(findings []history.ClientFinding) []history.ClientFinding {
+	return slices.DeleteFunc(findings, func(f history.ClientFinding) bool { return slices.Contains(t.Ignore, f.Name) })
+}
 
 // Run runs the command and cleans up. It keeps the server logs in logDir, unless that is empty.
 func (t *Test) Run(ctx context.Context, logDir string) *history.Record {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	r := &history.Record{Scenario: Scenario, Seed: t.Seed, Started: time.Now(), Lab: binaries.Lab(), Binaries: []history.Binary{t.server}}
+	checker := clientcheck.New(func() time.Duration { return time.Since(r.Started) })
 	in := &injector{
-		cluster: &cluster{net: relay.New(), abort: abort}, timeline: &timeline{started: r.Started, stderr: t.Stderr},
-		utl: t.utl, skipped: map[string]string{},
+		cluster: &cluster{net: relay.New(checker.Observe), user: t.User, abort: abort}, timeline: &timeline{started: r.Started, stderr: t.Stderr},
+		checker: checker, utl: t.utl, skipped: map[string]string{},
 	}
-	status, err := t.run(ctx, in, logDir)
+	o, err := t.run(ctx, in, logDir)
+	err = cmp.Or(context.Cause(ctx), err)
 	r.Duration, r.Faults = time.Since(r.Started), in.faults
-	if err = cmp.Or(context.Cause(ctx), err); err != nil {
+	if err != nil || o.exit != nil { // The command had no time to recover.
+		for i := range o.findings {
+			o.findings[i].Fails = false
+		}
+	}
+	if err != nil {
 		r.Inconclusive = "The run did not finish: " + err.Error()
 	} else {
-		in.timeline.note("the command %s", describeExit(status))
-		outcome{status, in.net.Traffic(relay.All).Requests, t.Faults, in.skipped}.decide(r)
+		if o.exit != nil {
+			in.timeline.note("the command %s", o.exit)
+		}
+		o.requests, o.selected, o.skipped = in.net.Traffic(relay.All).Requests, t.Faults, in.skipped
+		o.decide(r)
 	}
 	for _, m := range in.members {
 		r.Members = append(r.Members, history.Member{Name: m.Name, Program: t.server.Name + " " + t.server.Version, Address: m.Endpoint(), LogFile: filepath.Base(m.LogFile)})
 	}
-	r.Command = &history.Command{Args: t.Command, Timeline: in.timeline.lines()}
+	r.Command = &history.Command{Args: t.Command, Timeline: in.timeline.lines(), Findings: o.findings, Lanes: o.lanes}
 	return r
 }
 
 // run owns the resources of a run.
-func (t *Test) run(ctx context.Context, in *injector, logDir string) (status syscall.WaitStatus, err error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+func (t *Test) run(ctx context.Context, in *injector, logDir string) (o outcome, err error) {
+	listener, err := net.Listen("tcp", t.addresses.local(0))
 	if err != nil {
-		return 0, err
+		return o, err
 	}
 	defer listener.Close()
 	dir, err := os.MkdirTemp("", "quoin-lab-exec-")
 	if err != nil {
-		return 0, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
+		return o, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
 	}
 	defer os.RemoveAll(dir) // in case the supervisor cannot
 	control := &control{token: rand.Text(), injector: in}
-	if in.supervisor, err = supervisor.Start(dir, t.Command, environment(t.endpoints(), "http://"+listener.Addr().String(), control.token)); err != nil {
-		return 0, err
+	controlURL := t.addresses.url(listener.Addr().(*net.TCPAddr).Port)
+	in.supervisor, err = supervisor.Start(dir, t.Command, environment(t.addresses, t.User, controlURL, control.token))
+	if err != nil {
+		return o, err
 	}
 	drained := t.copyOutput(in)
 	defer func() {
@@ -134,19 +167,53 @@ func (t *Test) run(ctx context.Context, in *injector, logDir string) (status sys
 		in.net.Close()
 		drained(ctx)
 	}()
-	if err := in.create(ctx, t.server, dir, cmp.Or(logDir, dir), t.addresses); err != nil {
-		return 0, err
+	if err := t.startCluster(ctx, in, dir, cmp.Or(logDir, dir)); err != nil {
+		return o, err
 	}
-	if err := in.recover(ctx); err != nil {
-		return 0, err
+	if t.Timeout > 0 {
+		defer time.AfterFunc(t.Timeout, func() {
+			in.abort(fmt.Errorf("the command was still running after --timeout %s. Check whether it hangs after a fault, or raise the timeout", t.Timeout))
+		}).Stop()
 	}
-	if in.snapshot.path = filepath.Join(dir, "snapshot.db"); t.utl != "" {
-		if err := in.saveSnapshot(ctx); err != nil {
-			return 0, err
+	server := &http.Server{ReadHeaderTimeout: settleTimeout}
+	defer server.Close()
+	serve := func(ctx context.Context) {
+		server.Handler = control.handler(ctx)
+		go server.Serve(listener)
+	}
+	if t.For > 0 {
+		return t.runService(ctx, control, serve)
+	}
+	return t.runCommand(ctx, control, serve)
+}
+
+func (t *Test) startCluster(ctx context.Context, in *injector, dir, logDir string) error {
+	if err := in.create(ctx, t.server, dir, logDir, t.addresses); err != nil {
+		return err
+	}
+	if err := in.start(ctx); err != nil {
+		return err
+	}
+	if t.User != nil {
+		if err := in.enableAuth(ctx); err != nil {
+			return err
 		}
 	}
-	in.timeline.note("%s %s is ready at %s; seed %d", t.server.Name, t.server.Version, t.endpoints(), t.Seed)
-	return t.runCommand(ctx, control, listener)
+	in.snapshot.path = filepath.Join(dir, "snapshot.db")
+	if t.utl != "" {
+		if err := in.saveSnapshot(ctx); err != nil {
+			return err
+		}
+	}
+	in.follow(ctx)
+	if err := in.recover(ctx); err != nil {
+		return err
+	}
+	in.timeline.note("%s %s is ready at %s; seed %d", t.server.Name, t.server.Version, t.addresses.endpoints(), t.Seed)
+	if !t.addresses.listen.IsLoopback() && t.User == nil {
+		in.timeline.note("any host that reaches %s can use the cluster; --auth requires a password", t.addresses.listen)
+	}
+	return nil
 }
 
 // copyOutput starts to copy the command's output, and returns a function that waits for its end.
@@ -173,37 +240,25 @@ func (t *Test) copyOutput(in *injector) (drained func(context.Context)) {
 	}
 }
 
-// runCommand injects faults until the command exits. It stops the command when ctx is done.
-func (t *Test) runCommand(ctx context.Context, c *control, listener net.Listener) (syscall.WaitStatus, error) {
-	in := c.injector
-	if t.Timeout > 0 {
-		defer time.AfterFunc(t.Timeout, func() {
-			in.abort(fmt.Errorf("the command was still running after --timeout %s. Check whether it hangs after a fault, or raise the timeout", t.Timeout))
-		}).Stop()
-	}
-	defer context.AfterFunc(ctx, in.supervisor.Stop)()
+// commandGrace is how long a command that exits by itself may leave something unrecovered without a warning.
+const commandGrace = 5 * time.Second
 
+// runCommand injects faults until the command exits. It stops the command when ctx is done.
+func (t *Test) runCommand(ctx context.Context, c *control, serve func(context.Context)) (o outcome, err error) {
+	in := c.injector
+	// Stopping the command closes its connections, and with them the evidence of a hang.
+	inspect := sync.OnceFunc(func() { o.findings, o.lanes = t.filter(in.checker.Findings(commandGrace)), in.checker.Lanes() })
+	defer context.AfterFunc(ctx, func() { inspect(); in.supervisor.Stop() })()
 	faults, stopFaults := context.WithCancel(ctx)
-	waits, stopSchedule := context.WithCancel(faults)
-	var schedule sync.WaitGroup
-	schedule.Go(func() { in.runSchedule(faults, waits, steps(t.Faults, t.Seed, t.Calm)) })
-	c.takeOver = func() {
-		if waits.Err() == nil && len(t.Faults) > 0 {
-			in.timeline.note("the command controls the faults from now on")
-		}
-		stopSchedule()
-		schedule.Wait()
-	}
-	server := &http.Server{Handler: c.handler(faults), ReadHeaderTimeout: settleTimeout}
-	go server.Serve(listener)
-	defer server.Close()
+	c.startSchedule(faults, faults, t.schedule(minWarmUp))
+	serve(faults)
 
 	status, err := in.supervisor.Run()
+	inspect()
 	stopFaults()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.takeOver(); in.active != nil {
+	if c.close(); in.active != nil {
 		in.finish("active until the command exited", false)
 	}
-	return status, err
+	o.exit = &exit{status: status}
+	return o, err
 }

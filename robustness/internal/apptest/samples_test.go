@@ -3,8 +3,11 @@ package apptest_test
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"quoin.dev/quoin/internal/build"
@@ -16,15 +19,19 @@ var samples = map[string]string{
 	"journal": "nospace", "leader": "lost-lease", "poller": "silent-connection",
 }
 
-// TestSamples runs each sample with as many seeds as QUOIN_LAB_SEEDS says, and with a tenth of them on etcd.
-func TestSamples(t *testing.T) {
+func TestSamples(t *testing.T) { withSeeds(t, testSamples) }
+
+func TestSampleServices(t *testing.T) { withSeeds(t, testServices) }
+
+// withSeeds runs a test with as many seeds as QUOIN_LAB_SEEDS says, and with a tenth of them on etcd.
+func withSeeds(t *testing.T, test func(t *testing.T, server string, seeds int)) {
 	seeds, _ := strconv.Atoi(os.Getenv("QUOIN_LAB_SEEDS"))
 	if seeds == 0 {
 		t.Skip("set QUOIN_LAB_SEEDS to a number, such as 20")
 	}
-	t.Run("quoin", func(t *testing.T) { testSamples(t, "quoin", seeds) })
+	t.Run("quoin", func(t *testing.T) { test(t, "quoin", seeds) })
 	t.Run("etcd", func(t *testing.T) {
-		testSamples(t, must(build.Static(t.Context(), must(build.Pinned(build.EtcdServer)))), max(1, seeds/10))
+		test(t, must(build.Static(t.Context(), must(build.Pinned(build.EtcdServer)))), max(1, seeds/10))
 	})
 }
 
@@ -51,4 +58,48 @@ func sample(name string, seconds int, flags ...string) []string {
 		return append([]string{"python3", must(filepath.Abs("../../samples/" + name)), fmt.Sprint("--seconds=", seconds)}, flags...)
 	}
 	return append(append([]string{"samples", fmt.Sprintf("--for=%ds", seconds)}, flags...), name)
+}
+
+// correctServices are scripts whose programs share a cluster, but no keys.
+var correctServices = map[string]string{
+	"session":  `"$SERVICES" session & samples -fixed -for=0 cache & samples -fixed -for=0 poller`,
+	"election": `"$SERVICES" election & python3 "$COUNTER" --fixed --seconds=inf`,
+	"naming":   `"$SERVICES" naming & samples -fixed -for=0 config & samples -fixed -for=0 journal`,
+	"cache":    `"$SERVICES" cache & samples -fixed -for=0 leader`,
+}
+
+// testServices runs the correct services with each seed, and the buggy ones with half of them. Even seeds use authentication.
+func testServices(t *testing.T, server string, seeds int) {
+	env := []string{
+		"SERVICES=" + must(build.Native(t.Context(), build.Spec{Package: "quoin.dev/quoin/robustness/samples/services"})),
+		"GOKIT=" + must(build.Native(t.Context(), must(build.Pinned("quoin.dev/quoin/e2e/interop/services/gokit")))),
+		"COUNTER=" + must(filepath.Abs("../../samples/counter.py")),
+		"WATCHER=" + must(filepath.Abs("../../../e2e/interop/services/watcher.py")),
+	}
+	for seed := 1; seed <= seeds; seed++ {
+		run := func(name, script string, code int, text string) {
+			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
+				t.Parallel()
+				if name == "etcd3gw" && exec.Command("/usr/bin/python3", "-c", "import etcd3gw").Run() != nil {
+					t.Skip("python3-etcd3gw is not installed")
+				}
+				l := newLab(t, "--for=3m", "--timeout=10m", "--server="+server, fmt.Sprint("--seed=", seed), fmt.Sprint("--auth=", seed%2 == 0),
+					"sh", "-c", `exec >>"$OUTPUT" 2>&1; `+script)
+				output := filepath.Join(t.TempDir(), "output")
+				l.Env = slices.Concat(l.Env, env, []string{"OUTPUT=" + output})
+				l.expect(code, text)
+				if text := string(must(os.ReadFile(output))); strings.Contains(text, "BUG: ") || strings.Contains(l.output.String(), "restarting it") {
+					t.Errorf("a service has exited:\n%s", text)
+				}
+			})
+		}
+		for name, script := range correctServices {
+			run(name, script, 0, "PASSED")
+		}
+		if seed <= max(2, seeds/2) {
+			run("register", `"$GOKIT" register`, 1, "(lost-registration, after ")
+			run("follow", `"$GOKIT" follow`, 1, "(dead-watch, after ")
+			run("etcd3gw", `/usr/bin/python3 "$WATCHER"`, 1, "(dead-watch, after ")
+		}
+	}
 }

@@ -2,7 +2,6 @@ package apptest
 
 import (
 	"context"
-	"iter"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -12,66 +11,115 @@ import (
 	"quoin.dev/quoin/robustness/plan"
 )
 
-// warmUp is the least time between the first request and the first fault. It is short, so that a short test still meets a fault.
-const warmUp = time.Second / 2
+// minWarmUp is the least time between the first request and the first fault. It is short, so that a short test still meets a fault.
+const minWarmUp = time.Second / 2
+
+// schedule injects faults in an order that the seed determines.
+type schedule struct {
+	kinds []Kind
+	seed  uint64
+	// warmUp precedes the first fault, and calm follows each.
+	warmUp, calm time.Duration
+	// service adapts the order to a run of about one round. A postponed fault is tried again after each later one.
+	service bool
+}
 
 // steps yields an endless plan in rounds, each of which has every kind once. At is the calm time that follows the step, because when a
 // step begins depends on the command.
-func steps(kinds []Kind, seed uint64, calm time.Duration) iter.Seq2[Kind, plan.Step] {
-	return func(yield func(Kind, plan.Step) bool) {
-		random, round := rand.New(rand.NewPCG(seed, 0)), slices.Clone(kinds)
-		vary := func(d time.Duration) plan.Duration { return plan.Duration(float64(d) * (1 + random.Float64()/3)) }
-		for len(round) > 0 {
-			random.Shuffle(len(round), func(i, j int) { round[i], round[j] = round[j], round[i] })
-			quick, slow := slices.IndexFunc(round, func(k Kind) bool { return k.quick }), slices.IndexFunc(round, func(k Kind) bool { return k.slow })
-			if 0 <= slow && slow < quick { // A short test would meet no fault.
-				round[slow], round[quick] = round[quick], round[slow]
+func (s schedule) steps(yield func(Kind, plan.Step) bool) {
+	random, round := rand.New(rand.NewPCG(s.seed, 0)), slices.Clone(s.kinds)
+	vary := func(least, spread time.Duration) plan.Duration {
+		return plan.Duration(float64(least) + float64(spread)*random.Float64())
+	}
+	for len(round) > 0 {
+		random.Shuffle(len(round), func(i, j int) { round[i], round[j] = round[j], round[i] })
+		quick, slow := slices.IndexFunc(round, func(k Kind) bool { return k.quick }), slices.IndexFunc(round, func(k Kind) bool { return k.slow })
+		if 0 <= slow && slow < quick { // A short test would meet no fault.
+			round[slow], round[quick] = round[quick], round[slow]
+		}
+		// A restart would hide what earlier faults have broken, so it comes first, and only once.
+		place := map[string]int{startupOutage: -1, outage: 2}
+		if s.service { // A client that never leaves a dead connection meets no further fault.
+			place[silent] = 1
+		}
+		slices.SortStableFunc(round, func(a, b Kind) int { return place[a.Name] - place[b.Name] })
+		for _, k := range round {
+			spread := k.hold / 3
+			if k.long {
+				spread = k.hold - closingTime
 			}
-			for _, k := range round {
-				if !yield(k, plan.Step{Fault: k.Name, At: vary(calm), For: vary(k.hold), Victims: memberName(random.IntN(clusterSize))}) {
-					return
-				}
+			step := plan.Step{Fault: k.Name, At: vary(s.calm, s.calm/3), For: vary(k.hold, spread), Victims: memberName(random.IntN(clusterSize))}
+			if !yield(k, step) {
+				return
 			}
+		}
+		round = slices.DeleteFunc(round, func(k Kind) bool { return k.Name == startupOutage })
+	}
+}
+
+// run injects faults until waits is done. The current fault then runs its course, unless holds is done, which heals it at once, or their
+// parent ctx, which leaves it active.
+func (s schedule) run(ctx, holds, waits context.Context, in *injector) {
+	t := turns{injector: in, warmUp: s.warmUp}
+	var postponed []*injection
+	for k, step := range s.steps {
+		postponed = slices.DeleteFunc(postponed, func(f *injection) bool { return f.kind.Name == k.Name })
+		f := &injection{kind: k, step: step}
+		switch err := t.take(ctx, holds, waits, f); {
+		case err == nil:
+			postponed = slices.DeleteFunc(postponed, func(f *injection) bool { return !isUnmet(t.take(ctx, holds, waits, f)) })
+		case !isUnmet(err):
+			return
+		case s.service && k.Name != restore: // That takes seconds to find its precondition unmet.
+			postponed = append(postponed, f)
 		}
 	}
 }
 
-// runSchedule injects faults until ctx or its child, waits, is done. If only waits is, the current fault is healed first.
-func (in *injector) runSchedule(ctx, waits context.Context, steps iter.Seq2[Kind, plan.Step]) {
-	var seen relay.Traffic // when the previous fault was injected
-	busy := func() bool {
-		t := in.net.Traffic(relay.All)
-		return t.Calls > 0 || t.Requests > seen.Requests
+// turns is the state of a schedule between two faults.
+type turns struct {
+	*injector
+	warmUp time.Duration
+	seen   relay.Traffic // when the previous fault was injected
+}
+
+func (t *turns) busy() bool {
+	now := t.net.Traffic(relay.All)
+	return now.Calls > 0 || now.Requests > t.seen.Requests
+}
+
+// take injects, holds and heals one fault, once clients use the cluster.
+func (t *turns) take(ctx, holds, waits context.Context, f *injection) error {
+	for !t.busy() && sleep.For(waits, pollInterval) == nil { // The command may be compiling.
+		t.warmUp = max(t.warmUp, minWarmUp)
 	}
-	for k, step := range steps {
-		if !busy() { // The command may be compiling.
-			for !busy() && sleep.For(waits, pollInterval) == nil {
-			}
-			_ = sleep.For(waits, warmUp)
-		}
-		writes := !k.needsWrites || await(waits, warmUp, func() bool { return in.net.Traffic(relay.All).Writes > seen.Writes })
-		if waits.Err() != nil {
-			return
-		}
-		now, err := in.net.Traffic(relay.All), error(unmet("no client writes"))
-		if writes {
-			err = in.inject(ctx, &injection{kind: k, step: step})
-		}
-		if isUnmet(err) {
-			if in.skipped[k.Name] == "" && ctx.Err() == nil {
-				in.timeline.note("%s: postponed, because %v", k.Name, err)
-			}
-			in.skipped[k.Name] = err.Error()
-			continue
-		} else if err != nil {
-			return
-		}
-		seen = now
-		in.active.hold(waits)
-		if ctx.Err() != nil || in.heal(ctx) != nil || sleep.For(waits, time.Duration(step.At)) != nil {
-			return
-		}
+	_ = sleep.For(waits, t.warmUp)
+	t.warmUp = 0
+	writes := !f.kind.needsWrites || await(waits, minWarmUp, func() bool { return t.net.Traffic(relay.All).Writes > t.seen.Writes })
+	if waits.Err() != nil {
+		return waits.Err()
 	}
+	now, err := t.net.Traffic(relay.All), error(unmet("no client writes"))
+	if writes {
+		err = t.inject(ctx, f)
+	}
+	if name := f.kind.Name; isUnmet(err) {
+		if t.skipped[name] == "" && ctx.Err() == nil {
+			t.timeline.note("%s: postponed, because %v", name, err)
+		}
+		t.skipped[name] = err.Error()
+	}
+	if err != nil {
+		return err
+	}
+	t.seen = now
+	if f.hold(holds); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err := t.heal(ctx); err != nil {
+		return err
+	}
+	return sleep.For(waits, time.Duration(f.step.At))
 }
 
 // maxExtension is how much longer than planned a fault may wait to reach a client that sends few requests.

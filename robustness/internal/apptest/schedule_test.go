@@ -9,12 +9,12 @@ import (
 )
 
 func TestSeedDeterminesARoundOfAllDefaultFaults(t *testing.T) {
-	kinds, err := Select([]string{"default"})
+	kinds, err := Select([]string{"default"}, Options{For: time.Minute, User: new(User)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	round := func(seed uint64) (list []plan.Step) {
-		for _, step := range steps(kinds, seed, time.Second) {
+		for _, step := range (schedule{kinds: kinds, seed: seed, calm: time.Second}).steps {
 			if list = append(list, step); len(list) == len(kinds) {
 				break
 			}
@@ -26,10 +26,21 @@ func TestSeedDeterminesARoundOfAllDefaultFaults(t *testing.T) {
 		if !slices.Equal(list, round(seed)) || slices.Equal(list, round(seed+1)) || list[0].Fault == lostLease {
 			t.Errorf("seed %d: %v", seed, list)
 		}
+		last := list[len(list)-1]
+		if d := time.Duration(last.For) + closingTime; last.Fault != outage || d < 30*time.Second || d > time.Minute {
+			t.Errorf("seed %d ends with %v", seed, last)
+		}
 		for _, k := range Kinds() {
-			if has := slices.ContainsFunc(list, func(s plan.Step) bool { return s.Fault == k.Name }); has == (k.Name == restore) {
+			if has := slices.ContainsFunc(list, func(s plan.Step) bool { return s.Fault == k.Name }); has == (k.Name == restore || k.Name == startupOutage) {
 				t.Errorf("seed %d has %s: %t", seed, k.Name, has)
 			}
 		}
+	}
+}
+
+func TestATestMeetsNoOutageByDefault(t *testing.T) {
+	kinds, err := Select([]string{"default"}, Options{})
+	if err != nil || slices.ContainsFunc(kinds, func(k Kind) bool { return k.long || k.Name == expiredToken }) {
+		t.Errorf("got %v, %v", kinds, err)
 	}
 }

@@ -56,6 +56,7 @@ func (f *injection) compact(ctx context.Context) error {
 			return err
 		}
 		revision := deleted.Header.Revision
+		await(ctx, callTimeout, func() bool { return f.checker.Revision() >= revision }) // The checker needs the history.
 		if _, err := m.Compact(ctx, &pb.CompactionRequest{Revision: revision}); err != nil {
 			return err
 		}

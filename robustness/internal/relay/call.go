@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"path"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,43 +13,37 @@ import (
 // call is a request and its response, or a stream.
 type call struct {
 	conn                *conn
+	id                  uint32
+	method              string // see methodOf
 	verb                string // the HTTP method
 	requests, responses messages
 	// watching is set from the first watch that the call creates. Only the decoder of requests uses it.
 	watching bool
+	// failure is the start of an HTTP/2 response whose status is not 200. Only the decoder of responses uses it.
+	failure string
 
 	// The network's lock guards these.
-	write   proto.Message // the request of a write
+	request proto.Message // the latest one
 	watches int           // created and not canceled by the client
 }
 
 // begin registers a call.
-func (c *conn) begin(id uint32, verb, urlPath string) *call {
-	k := &call{conn: c, verb: verb}
-	json := !strings.HasPrefix(urlPath, "/etcdserverpb.")
-	write := func(request, response proto.Message) {
-		k.requests = messages{json: json, prototype: request, handle: func(m proto.Message) { c.locked(func() { k.write = m }) }}
-		k.responses = messages{json: json, prototype: response, handle: k.written}
-	}
-	switch strings.ToLower(path.Base(urlPath)) { // gRPC and the gateway mostly share these names
-	case "watch":
-		k.requests = messages{json: json, prototype: new(pb.WatchRequest), handle: k.watch}
-		if verb == http.MethodGet { // a WebSocket, which is not decoded
-			k.watching, k.watches = true, 1
+func (c *conn) begin(id uint32, verb, urlPath string, hasDeadline bool) *call {
+	method, json := methodOf(urlPath)
+	k := &call{conn: c, id: id, method: method, verb: verb}
+	if types, ok := methods[method]; ok {
+		k.requests = messages{call: k, json: json, prototype: types.request, handle: k.sent}
+		k.responses = messages{call: k, json: json, wrapped: json && types.stream, prototype: types.response, handle: k.received}
+		if verb == http.MethodGet { // a WebSocket
+			k.opaque()
+			if method == Watch {
+				k.watching, k.watches = true, 1
+			}
 		}
-	case "put":
-		write(new(pb.PutRequest), new(pb.PutResponse))
-	case "deleterange":
-		write(new(pb.DeleteRangeRequest), new(pb.DeleteRangeResponse))
-	case "txn":
-		write(new(pb.TxnRequest), new(pb.TxnResponse))
-	case "leasekeepalive", "keepalive":
-		k.requests = messages{json: json, prototype: new(pb.LeaseKeepAliveRequest), handle: c.usesLease}
-	case "leaserevoke", "revoke":
-		k.requests = messages{json: json, prototype: new(pb.LeaseRevokeRequest), handle: c.usesLease}
 	}
 	c.locked(func() {
 		c.calls[id] = k
+		c.emit(Event{Kind: Began, Call: id, Method: method, HasDeadline: hasDeadline})
 		if !c.lost {
 			c.port.requests++
 			c.net.requests++
@@ -67,30 +59,40 @@ func (c *conn) find(id uint32) (k *call) {
 	return k
 }
 
-// end removes a call. failure contains its error message, if it has one.
+// end removes a call that the server has closed, if the client can learn that. failure contains its error message, if it has one.
 func (c *conn) end(id uint32, failure string) {
 	c.locked(func() {
-		delete(c.calls, id)
-		if strings.Contains(failure, "database space exceeded") {
-			c.port.noSpace++
+		if !c.lost {
+			delete(c.calls, id)
+			c.port.countFailure(failure)
+			c.emit(Event{Kind: Ended, Call: id, Error: failure})
 		}
 	})
 }
 
-// watch counts the watches of a stream. Some clients keep one open that has none.
-func (k *call) watch(request proto.Message) {
-	k.conn.locked(func() {
-		if r := request.(*pb.WatchRequest); r.GetCreateRequest() != nil {
-			k.watching, k.watches = true, k.watches+1
-		} else if r.GetCancelRequest() != nil {
-			k.watches = max(0, k.watches-1)
-		}
-	})
-}
-
-func (c *conn) usesLease(request proto.Message) {
+// cancel removes a call that the client has closed.
+func (c *conn) cancel(id uint32) {
 	c.locked(func() {
+		delete(c.calls, id)
+		c.emit(Event{Kind: Ended, Call: id, ByClient: true})
+	})
+}
+
+func (k *call) opaque() { k.conn.locked(func() { k.conn.emit(Event{Kind: Opaque, Call: k.id}) }) }
+
+// sent handles a message of the client.
+func (k *call) sent(request proto.Message) {
+	c := k.conn
+	c.locked(func() {
+		k.request = request
+		c.emit(Event{Kind: Request, Call: k.id, Message: request})
 		switch r := request.(type) {
+		case *pb.WatchRequest: // Some clients keep a stream open that has no watch.
+			if r.GetCreateRequest() != nil {
+				k.watching, k.watches = true, k.watches+1
+			} else if r.GetCancelRequest() != nil {
+				k.watches = max(0, k.watches-1)
+			}
 		case *pb.LeaseKeepAliveRequest:
 			c.leases.add(r.ID)
 			c.net.renewed.add(r.ID)
@@ -100,18 +102,32 @@ func (c *conn) usesLease(request proto.Message) {
 	})
 }
 
-// written counts a response that proves a committed write, and drops it if the rules say so.
-func (k *call) written(response proto.Message) {
+// received handles a message of the server. It drops one that proves a committed write, if the rules say so.
+func (k *call) received(response proto.Message) {
 	c := k.conn
-	revision := response.(interface{ GetHeader() *pb.ResponseHeader }).GetHeader().GetRevision()
+	var revision int64
+	if r, ok := response.(interface{ GetHeader() *pb.ResponseHeader }); ok {
+		revision = r.GetHeader().GetRevision()
+	}
 	var dropped func(string)
 	var write string
 	c.locked(func() {
-		if write = change(k.write, response); write == "" || revision == 0 || c.lost {
+		if c.lost {
 			return
 		}
-		c.port.writes++
-		dropped, c.net.rules.DropResponse = c.net.rules.DropResponse, nil
+		if r, ok := response.(*pb.WatchResponse); ok {
+			c.port.countFailure(r.CancelReason)
+		}
+		write = change(k.request, response)
+		if write != "" && revision != 0 {
+			c.port.writes++
+			dropped, c.net.rules.DropResponse = c.net.rules.DropResponse, nil
+		}
+		kind := Response
+		if dropped != nil {
+			kind = Dropped
+		}
+		c.emit(Event{Kind: kind, Call: k.id, Message: response})
 	})
 	if dropped != nil {
 		dropped(fmt.Sprintf("%s at revision %d", write, revision)) // before the client can react

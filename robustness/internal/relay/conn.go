@@ -12,6 +12,7 @@ const bufferBytes = 32 << 10
 
 // conn is a relayed connection.
 type conn struct {
+	id             int
 	net            *Network
 	port           *Port
 	client, server *net.TCPConn
@@ -21,6 +22,7 @@ type conn struct {
 	leases  leaseSet         // that the client has renewed or revoked here
 	sender  string           // the ID of the peer that dialed, in hexadecimal
 	lost    bool             // silent forever
+	pinged  bool             // the client has sent an HTTP/2 ping since it is lost
 	counted bool             // in Network.affected
 }
 
@@ -55,6 +57,7 @@ func (c *conn) close() {
 	c.client.Close()
 	c.server.Close()
 	delete(c.net.conns, c)
+	c.emit(Event{Kind: Closed})
 	c.net.changed.Broadcast()
 }
 
@@ -120,6 +123,9 @@ func (p *pipe) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	n, err := p.from.Read(b)
+	if err != nil && p.requests { // If the relay has closed the connection, it has reported that first.
+		p.locked(func() { p.emit(Event{Kind: Closed, ByClient: !p.pinged}) })
+	}
 	if p.verbatim {
 		p.pending = append(p.pending, b[:n]...)
 	}

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"io"
 	"net/http"
-	"path"
 )
 
 // maxErrorBytes is how much of an error response is examined.
@@ -17,8 +16,8 @@ func (p *pipe) decodeRequests(in *bufio.Reader) {
 		if err != nil {
 			return
 		}
-		call := p.begin(id, r.Method, r.URL.Path)
-		if path.Base(r.URL.Path) == "watch" {
+		call := p.begin(id, r.Method, r.URL.Path, false)
+		if call.method == Watch {
 			p.passWatch()
 		}
 		if _, err := io.Copy(&call.requests, r.Body); err != nil {
@@ -48,6 +47,9 @@ func (p *pipe) decodeResponses(in *bufio.Reader) {
 		var body io.Writer = &call.responses
 		if r.StatusCode != http.StatusOK {
 			failure, _ = io.ReadAll(io.LimitReader(r.Body, maxErrorBytes)) // The copy below reports an error.
+			if len(failure) == 0 {
+				failure = []byte(r.Status)
+			}
 			body = io.Discard
 		}
 		if _, err := io.Copy(body, r.Body); err != nil {

@@ -56,32 +56,56 @@ func (p *pipe) observe(frame http2.Frame) (watchRequest bool) {
 	id := frame.Header().StreamID
 	switch f := frame.(type) {
 	case *http2.RSTStreamFrame:
-		p.end(id, "")
-	case *http2.MetaHeadersFrame:
-		if path := f.PseudoValue("path"); path != "" {
-			p.begin(id, f.PseudoValue("method"), path)
-		} else if !p.requests && f.StreamEnded() {
-			p.end(id, grpcMessage(f))
+		if p.requests {
+			p.cancel(id)
+		} else {
+			p.end(id, "the stream was reset")
 		}
+	case *http2.PingFrame:
+		if p.requests && !f.IsAck() {
+			p.locked(func() { p.pinged = p.lost })
+		}
+	case *http2.MetaHeadersFrame:
+		p.observeHeaders(f)
 	case *http2.DataFrame:
-		switch call := p.find(id); {
+		call := p.find(id)
+		switch {
 		case call == nil:
+			return false
 		case p.requests:
 			call.requests.Write(f.Data())
 			return call.watching
-		default:
+		case call.failure == "":
 			call.responses.Write(f.Data())
-			if f.StreamEnded() { // JSON has no trailers
-				p.end(id, string(f.Data()))
-			}
+		case len(call.failure) < maxErrorBytes:
+			call.failure += string(f.Data())
+		}
+		if f.StreamEnded() { // JSON has no trailers
+			p.end(id, call.failure)
 		}
 	}
 	return false
 }
 
-func grpcMessage(f *http2.MetaHeadersFrame) string {
+func (p *pipe) observeHeaders(f *http2.MetaHeadersFrame) {
+	if path := f.PseudoValue("path"); path != "" {
+		p.begin(f.StreamID, f.PseudoValue("method"), path, header(f, "grpc-timeout") != "")
+	}
+	call := p.find(f.StreamID)
+	if p.requests || call == nil {
+		return
+	}
+	if status := f.PseudoValue("status"); status > "200" {
+		call.failure = status + " "
+	}
+	if f.StreamEnded() {
+		p.end(f.StreamID, call.failure+header(f, "grpc-message"))
+	}
+}
+
+func header(f *http2.MetaHeadersFrame, name string) string {
 	for _, field := range f.Fields {
-		if field.Name == "grpc-message" {
+		if field.Name == name {
 			return field.Value
 		}
 	}

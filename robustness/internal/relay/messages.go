@@ -18,7 +18,9 @@ const (
 
 // messages splits the body of a request or a response into messages. The zero value ignores the body.
 type messages struct {
+	call      *call
 	json      bool
+	wrapped   bool // each message is a result or an error, as in the gateway's streams
 	prototype proto.Message
 	handle    func(proto.Message)
 	buffer    []byte
@@ -26,21 +28,41 @@ type messages struct {
 
 // Write never fails.
 func (m *messages) Write(data []byte) (int, error) {
-	if m.handle == nil || len(m.buffer) > maxMessageBytes {
+	if len(m.buffer) > maxMessageBytes {
+		m.call.opaque()
 		m.handle, m.buffer = nil, nil
+	}
+	if m.handle == nil {
 		return len(data), nil
 	}
 	m.buffer = append(m.buffer, data...)
-	next, unmarshal := m.nextGRPC, proto.Unmarshal
+	next := m.nextGRPC
 	if m.json {
-		next, unmarshal = m.nextJSON, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal
+		next = m.nextJSON
 	}
 	for encoded, ok := next(); ok; encoded, ok = next() {
-		if message := m.prototype.ProtoReflect().New().Interface(); unmarshal(encoded, message) == nil {
-			m.handle(message)
-		}
+		m.decode(encoded)
 	}
 	return len(data), nil
+}
+
+func (m *messages) decode(encoded []byte) {
+	unmarshal := proto.Unmarshal
+	if m.json {
+		unmarshal = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal
+	}
+	var wrapper struct{ Result, Error json.RawMessage }
+	if m.wrapped && json.Unmarshal(encoded, &wrapper) == nil {
+		encoded = wrapper.Result
+	}
+	switch message := m.prototype.ProtoReflect().New().Interface(); {
+	case wrapper.Error != nil:
+		m.call.conn.end(m.call.id, string(wrapper.Error))
+	case unmarshal(encoded, message) != nil: // This includes gzip, whose first byte is an invalid tag.
+		m.call.opaque()
+	default:
+		m.handle(message)
+	}
 }
 
 func (m *messages) nextGRPC() (encoded []byte, ok bool) {

@@ -32,6 +32,8 @@ type Traffic struct {
 	Calls, Watches int
 	// Requests, Writes and NoSpace are totals: calls, those that committed a write, and those that a NOSPACE alarm rejected.
 	Requests, Writes, NoSpace int
+	// InvalidTokens is the total of calls and watches that were rejected for their token.
+	InvalidTokens int
 	// Latest is the number of the latest request, counted over all members.
 	Latest int
 }
@@ -50,19 +52,22 @@ func (s leaseSet) add(id int64) {
 
 // Network is the set of relays of one cluster.
 type Network struct {
+	observe func(Event)
+
 	mu       sync.Mutex // guards the fields below, and the marked fields of Port and conn
 	changed  *sync.Cond // signals new rules and closed connections
 	rules    Rules
 	affected int
 	requests int
+	opened   int
 	ports    []*Port
 	conns    map[*conn]bool
 	renewed  leaseSet
 }
 
-// New returns a network without ports.
-func New() *Network {
-	n := &Network{conns: map[*conn]bool{}, renewed: leaseSet{}}
+// New returns a network without ports. It calls observe for one event at a time, with its lock held.
+func New(observe func(Event)) *Network {
+	n := &Network{observe: observe, conns: map[*conn]bool{}, renewed: leaseSet{}}
 	n.changed = sync.NewCond(&n.mu)
 	return n
 }
@@ -83,7 +88,10 @@ func (n *Network) Set(r Rules) {
 			if len(c.calls) > 0 {
 				c.affect()
 			}
-			c.lost = r.Silent == c.port.member
+			if r.Silent == c.port.member {
+				c.lost = true
+				c.emit(Event{Kind: Silenced})
+			}
 		}
 	}
 	n.changed.Broadcast()
@@ -116,6 +124,7 @@ func (n *Network) Traffic(member string) (t Traffic) {
 			t.Requests += p.requests
 			t.Writes += p.writes
 			t.NoSpace += p.noSpace
+			t.InvalidTokens += p.invalidTokens
 			t.Latest = max(t.Latest, p.latest)
 		}
 	}

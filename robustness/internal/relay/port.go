@@ -3,6 +3,7 @@ package relay
 import (
 	"errors"
 	"net"
+	"strings"
 	"time"
 )
 
@@ -19,8 +20,8 @@ type Port struct {
 	peer                    bool
 
 	// The network's lock guards these.
-	listener                          net.Listener
-	requests, writes, noSpace, latest int
+	listener                                         net.Listener
+	requests, writes, noSpace, invalidTokens, latest int
 }
 
 // ClientPort adds a closed relay from address to a member's client port.
@@ -86,10 +87,27 @@ func (p *Port) accept(l net.Listener) {
 func (p *Port) serve(client *net.TCPConn) {
 	server, err := net.DialTimeout("tcp", p.target, dialTimeout)
 	if err != nil {
+		rejected := &conn{net: p.net, port: p}
+		rejected.locked(func() { rejected.emit(Event{Kind: Rejected}) })
 		client.Close()
 		return
 	}
 	c := &conn{net: p.net, port: p, client: client, server: server.(*net.TCPConn), calls: map[uint32]*call{}, leases: leaseSet{}}
-	c.locked(func() { p.net.conns[c] = true })
+	c.locked(func() {
+		p.net.opened++
+		c.id = p.net.opened
+		p.net.conns[c] = true
+		c.emit(Event{Kind: Opened})
+	})
 	c.run()
+}
+
+// countFailure counts the errors that show that a fault has reached a client. The caller holds the network's lock.
+func (p *Port) countFailure(message string) {
+	switch {
+	case strings.Contains(message, "database space exceeded"):
+		p.noSpace++
+	case strings.Contains(message, "invalid auth token"):
+		p.invalidTokens++
+	}
 }

@@ -27,7 +27,11 @@ func must[T any](v T, err error) T {
 
 // relayTo returns a network with one relay, and the relay's address.
 func relayTo(t *testing.T, server net.Listener) (*Network, string) {
-	n := New()
+	return observedRelayTo(t, server, func(Event) {})
+}
+
+func observedRelayTo(t *testing.T, server net.Listener, observe func(Event)) (*Network, string) {
+	n := New(observe)
 	t.Cleanup(func() { n.Close(); server.Close() })
 	p := n.ClientPort("m0", "127.0.0.1:0", server.Addr().String())
 	must(0, p.Open())

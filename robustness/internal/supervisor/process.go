@@ -47,7 +47,10 @@ func Main(args []string) error {
 			switch o.name {
 			case orderRun:
 				t.start(args[1:])
+			case orderEnd:
+				t.stop()
 			case orderStop:
+				t.stopped = true
 				t.stop()
 			case orderAdd:
 				others[o.pid] = true
@@ -100,13 +103,11 @@ func (t *tree) start(args []string) {
 		t.report("cannot start the command: " + err.Error())
 		return
 	}
-	t.pid = cmd.Process.Pid
+	t.pid, t.exited = cmd.Process.Pid, false
+	_ = cmd.Process.Release() // reap waits for it.
 }
 
-func (t *tree) report(result any) {
-	fmt.Fprint(t.result, result)
-	t.result.Close()
-}
+func (t *tree) report(result any) { fmt.Fprintln(t.result, result) }
 
 // reap collects the children that have exited, and reports whether none is left.
 func (t *tree) reap() bool {
@@ -125,7 +126,6 @@ func (t *tree) reap() bool {
 
 // stop signals the command's process group, and each descendant outside it once that becomes an orphan.
 func (t *tree) stop() {
-	t.stopped = true
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		if t.pid == 0 {
 			return

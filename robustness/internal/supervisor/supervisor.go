@@ -5,20 +5,22 @@
 package supervisor
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 )
 
 // Argument is the first argument of a supervisor. A program that gets it must call Main with the remaining ones.
 const Argument = "--supervise"
 
-// Orders. Each is a line with a process ID, which is 0 for the first two.
+// Orders. Each is a line with a process ID, which is 0 for the first three.
 const (
 	orderRun    = "run"
+	orderEnd    = "end"
 	orderStop   = "stop"
 	orderAdd    = "add"
 	orderForget = "forget"
@@ -75,20 +77,23 @@ func closeAll(files ...*os.File) {
 // send ignores errors, because Run reports a supervisor that has exited.
 func (s *Supervisor) send(order string, pid int) { fmt.Fprintln(s.orders, order, pid) }
 
-// Run starts the command, and waits until it has exited.
+// Run starts the command, and waits until it has exited. It may be called again, and then first waits for the descendants to be stopped.
 func (s *Supervisor) Run() (status syscall.WaitStatus, err error) {
 	s.send(orderRun, 0)
-	result, err := io.ReadAll(s.result)
-	if err != nil || len(result) == 0 {
+	result, err := bufio.NewReader(s.result).ReadString('\n') // There is one line for each run.
+	if err != nil {
 		return 0, errors.New("the process that supervises the command exited unexpectedly")
 	}
-	if _, err := fmt.Sscan(string(result), &status); err != nil {
-		return 0, errors.New(string(result))
+	if _, err := fmt.Sscan(result, &status); err != nil {
+		return 0, errors.New(strings.TrimSpace(result))
 	}
 	return status, nil
 }
 
-// Stop makes Run return soon. The command and its descendants get SIGTERM, and after a grace period SIGKILL.
+// End makes Run return soon. The command and its descendants get SIGTERM, and after a grace period SIGKILL.
+func (s *Supervisor) End() { s.send(orderEnd, 0) }
+
+// Stop is like End, and also makes later calls of Run fail.
 func (s *Supervisor) Stop() { s.send(orderStop, 0) }
 
 // Add has a process killed during the cleanup. Call forget as soon as it has exited, because its ID may be reused.

@@ -1,0 +1,94 @@
+package apptest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"quoin.dev/quoin/internal/launch"
+)
+
+// Loopback is where the lab listens by default.
+const Loopback = "127.0.0.1"
+
+// addresses say how clients reach the lab.
+type addresses struct {
+	listen    netip.Addr
+	advertise string
+	ports     []int // of the members
+}
+
+func (a addresses) local(port int) string {
+	return net.JoinHostPort(a.listen.String(), strconv.Itoa(port))
+}
+
+func (a addresses) url(port int) string {
+	return "http://" + net.JoinHostPort(a.advertise, strconv.Itoa(port))
+}
+
+func (a addresses) endpoints() string {
+	var urls []string
+	for _, port := range a.ports {
+		urls = append(urls, a.url(port))
+	}
+	return strings.Join(urls, ",")
+}
+
+// reserveAddresses checks the options, and reserves a client port for each member until ctx is done: the given ones first, then free ones.
+func reserveAddresses(ctx context.Context, o Options) (addresses, error) {
+	ip, err := netip.ParseAddr(cmp.Or(o.Listen, Loopback))
+	a := addresses{listen: ip, advertise: cmp.Or(o.Advertise, ip.String()), ports: o.Ports}
+	switch {
+	case err != nil:
+		return a, fmt.Errorf("--listen takes an IP address without a port, not %q; use --port for the port", o.Listen)
+	case ip.IsUnspecified() && o.Advertise == "":
+		return a, fmt.Errorf("--listen %s needs --advertise with the host that clients connect to", ip)
+	case net.ParseIP(a.advertise) == nil && strings.ContainsAny(a.advertise, ":/, "):
+		return a, fmt.Errorf("--advertise takes a host name or an IP address, not %q", a.advertise)
+	case len(o.Ports) > clusterSize:
+		return a, fmt.Errorf("--port takes at most %d ports, one for each member", clusterSize)
+	}
+	probe, err := net.Listen("tcp", a.local(0))
+	if err != nil {
+		return a, fmt.Errorf("%w; --listen takes an address of this machine", err)
+	}
+	probe.Close()
+	for _, port := range o.Ports {
+		if err := a.reserve(ctx, port); err != nil {
+			return a, err
+		}
+	}
+	for len(a.ports) < clusterSize {
+		address, err := launch.AddressOn(ctx, ip.String())
+		if err != nil {
+			return a, err
+		}
+		a.ports = append(a.ports, int(netip.MustParseAddrPort(address).Port()))
+	}
+	return a, nil
+}
+
+func (a addresses) reserve(ctx context.Context, port int) error {
+	if port < 1 || port > 65535 {
+		return fmt.Errorf("--port %d is not between 1 and 65535", port)
+	}
+	err := launch.Reserve(ctx, a.local(port))
+	// A client of "localhost" would reach a server that listens only on IPv6.
+	if l, err6 := net.Listen("tcp", fmt.Sprint("[::1]:", port)); err6 == nil {
+		l.Close()
+	} else if errors.Is(err6, syscall.EADDRINUSE) && a.listen.IsLoopback() {
+		err = err6
+	}
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("port %d is already in use: stop the process that uses it, or choose another --port", port)
+	} else if err != nil {
+		return fmt.Errorf("cannot use port %d: %w; choose another --port", port, err)
+	}
+	return nil
+}

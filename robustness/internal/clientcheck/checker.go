@@ -1,0 +1,224 @@
+// Package clientcheck finds mistakes in an application's handling of faults, from its traffic alone.
+//
+// A Checker receives what the relays see, the changes that the cluster commits, and the faults. From them it derives what the application
+// still has to recover: a watch, a registration, events that it missed, or a call on a dead connection. Whatever remains after the time
+// for recovery is a finding.
+//
+// The traffic shows neither the application's intent nor which connections belong to one client, and a false alarm is worse than a miss.
+// So any client may recover what another has lost, and a finding that correct behavior could explain carries a doubt, which makes it a
+// warning. For the same reason, a limit on the Checker's memory can only hide a finding or add a doubt.
+package clientcheck
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// maxTracked bounds each table of the Checker, and maxOpen those of what is to be recovered, which it searches often.
+const maxTracked, maxOpen = 10_000, 100
+
+// Checker is safe for concurrent use.
+type Checker struct {
+	clock func() time.Duration
+
+	mu sync.Mutex // guards the fields below
+	// now is the time of the current call. It is positive, so that 0 can mean "never".
+	now    time.Duration
+	faults []*Fault
+	// blind is the doubt that applies to every finding, because a part of the traffic is unknown.
+	blind string
+	// recorded has the findings that later traffic cannot withdraw.
+	recorded []finding
+	// expected has a watch and a registration of an earlier process, until a later one has any.
+	expected map[Rule]finding
+	served   bool
+	lanes    []*lane
+	store    store
+	conns    map[int]*conn
+	process
+}
+
+// process is the state that ends when the application exits.
+type process struct {
+	watches       map[keyRange]*watch
+	interrupted   map[*watch]bool
+	gaps          []*gap
+	leases        map[int64]*lease
+	registrations map[string]*registration
+	lost          map[*registration]bool // expired in a fault, and not replaced
+	attempts      map[operation]*attempts
+	requests      rate
+	written       map[string]write
+	lostWrite     *lostWrite
+	usage         map[string]*usage
+}
+
+func newProcess() process {
+	return process{
+		watches: map[keyRange]*watch{}, interrupted: map[*watch]bool{}, leases: map[int64]*lease{},
+		registrations: map[string]*registration{}, attempts: map[operation]*attempts{}, written: map[string]write{},
+		lost: map[*registration]bool{}, usage: map[string]*usage{},
+	}
+}
+
+// New returns a Checker that takes the time since the start of the run from clock.
+func New(clock func() time.Duration) *Checker {
+	return &Checker{clock: clock, conns: map[int]*conn{}, expected: map[Rule]finding{}, store: newStore(), process: newProcess()}
+}
+
+func (c *Checker) lock() (unlock func()) {
+	c.mu.Lock()
+	c.now = max(c.clock(), c.now+1)
+	return c.mu.Unlock
+}
+
+// makeRoom deletes the idle entries of a full table. If that is not enough, it deletes all, and no finding is certain any longer.
+func makeRoom[K comparable, V any](c *Checker, table map[K]V, idle func(V) bool) {
+	if len(table) < maxTracked {
+		return
+	}
+	maps.DeleteFunc(table, func(_ K, v V) bool { return idle(v) })
+	if len(table) > maxTracked*9/10 {
+		clear(table)
+		c.blind = "The application has more watches, leases or requests than the lab can follow."
+	}
+}
+
+// Fault describes an injected fault.
+type Fault struct {
+	Name string
+	// Down names the members that refuse connections at some time during the fault.
+	Down []string
+	// Compacts and ExpiresTokens mark the effects that a client may notice long after the fault.
+	Compacts, ExpiresTokens bool
+
+	began, healed time.Duration
+}
+
+// label returns the fault's name and time, or "" for nil.
+func (f *Fault) label() string {
+	if f == nil {
+		return ""
+	}
+	return f.Name + " at " + seconds(f.began)
+}
+
+// overlaps reports whether the fault was active at some time between from and to.
+func (f *Fault) overlaps(from, to time.Duration) bool {
+	return f.began <= to && (f.healed == 0 || from <= f.healed)
+}
+
+// Inject reports that a fault is about to take effect.
+func (c *Checker) Inject(f Fault) {
+	defer c.lock()()
+	c.sampleUsage()
+	f.began = c.now
+	c.faults = append(c.faults, &f)
+}
+
+// Heal reports that all members serve clients again.
+func (c *Checker) Heal() {
+	defer c.lock()()
+	c.faults[len(c.faults)-1].healed = c.now
+}
+
+// latest returns the last fault that matches, or nil.
+func (c *Checker) latest(matches func(*Fault) bool) *Fault {
+	for _, f := range slices.Backward(c.faults) {
+		if matches(f) {
+			return f
+		}
+	}
+	return nil
+}
+
+// aftermath is how long after healing an error may still be due to the fault.
+const aftermath = 2 * time.Second
+
+// faultAt returns the fault that explains an error at a time, or nil.
+func (c *Checker) faultAt(t time.Duration) *Fault {
+	return c.latest(func(f *Fault) bool { return f.overlaps(t-aftermath, t) })
+}
+
+// healthySince returns for how much of the time since t no fault was active.
+func (c *Checker) healthySince(t time.Duration) time.Duration {
+	healthy := c.now - t
+	for _, f := range c.faults {
+		if f.healed == 0 {
+			healthy -= c.now - max(f.began, t)
+		} else if f.healed > t {
+			healthy -= f.healed - max(f.began, t)
+		}
+	}
+	return healthy
+}
+
+// Exited reports that the application has exited by itself, and will be restarted. how completes "the command".
+func (c *Checker) Exited(how string) {
+	defer c.lock()()
+	for _, f := range c.unrecovered() {
+		if c.healthySince(f.since) >= slowAfter {
+			f.doubt = "The command exited later, and was restarted."
+			c.record(f)
+		}
+	}
+	c.record(finding{
+		rule: restarted, since: c.now, fault: c.faultAt(c.now), remedy: "Run it under a supervisor that restarts it, or retry after errors.",
+		evidence: fmt.Sprintf("the command %s at %s, and the lab restarted it.", how, seconds(c.now)),
+	})
+	c.record(c.warnings()...)
+	for _, l := range c.lanes {
+		l.end(c.now)
+	}
+	for _, w := range c.watches {
+		if w.open > 0 || w.interruption != nil {
+			c.expect(deadWatch, w.keys.String(), "watched")
+		}
+	}
+	for _, r := range c.registrations {
+		if r.plain && (c.lost[r] || r.exists() && r.lease.call != nil) {
+			c.expect(lostRegistration, quote(r.key), "registered")
+		}
+	}
+	clear(c.conns)
+	c.process = newProcess()
+}
+
+func (c *Checker) expect(rule Rule, key, verb string) {
+	c.expected[rule] = finding{
+		rule: rule, key: key, since: c.now, fault: c.faultAt(c.now),
+		evidence: fmt.Sprintf("the command %[1]s %[2]s before its restart at %[3]s, and has %[1]s nothing since.", verb, key, seconds(c.now)),
+		remedy:   "If the cluster is unavailable at startup, retry or exit.", doubt: "The new process may not need that.",
+	}
+}
+
+// Restarted reports that the lab has restarted the application. Its watches and registrations must come back, at any revision.
+func (c *Checker) Restarted() {
+	defer c.lock()()
+	c.forgetRevisions()
+}
+
+// Restored reports that the cluster's revision has gone back.
+func (c *Checker) Restored() {
+	defer c.lock()()
+	c.store = newStore()
+	c.forgetRevisions()
+}
+
+func (c *Checker) forgetRevisions() {
+	c.gaps = nil
+	for _, w := range c.watches {
+		w.next, w.unanchored = 0, 0
+	}
+}
+
+// Served reports whether the application has ever read, written or watched a key, or used a lease.
+func (c *Checker) Served() bool {
+	defer c.lock()()
+	return c.served
+}
+
+func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }

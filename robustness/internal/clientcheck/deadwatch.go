@@ -1,0 +1,188 @@
+package clientcheck
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"quoin.dev/quoin/robustness/history"
+)
+
+const (
+	// stableAfter is how long a new watcher must last to count. A server first confirms one at a compacted revision, and then cancels it.
+	stableAfter = 2 * time.Second
+	// pollInterval is the longest time between the reads of an application that polls instead of watching.
+	pollInterval = time.Minute
+
+	compacted    = "required revision has been compacted"
+	resumeRemedy = "When a watch ends, watch again from the revision after the last event."
+)
+
+// cause is why a watch or a request ended.
+type cause struct {
+	// what completes "the watch".
+	what, remedy string
+	fault        *Fault
+}
+
+// causeOf explains an error of the server.
+func (c *Checker) causeOf(reason string) cause {
+	what := fmt.Sprintf("ended with %q", reason)
+	switch {
+	case strings.Contains(reason, compacted):
+		return cause{
+			"was canceled by a compaction", "After a compaction, list the keys again and watch from that revision.",
+			c.latest(func(f *Fault) bool { return f.Compacts }),
+		}
+	case strings.Contains(reason, "invalid auth token"): // A member also forgets its tokens when it restarts.
+		return cause{
+			what, "When a token is rejected, authenticate again, and watch on a new stream.",
+			c.latest(func(f *Fault) bool { return f.ExpiresTokens || len(f.Down) > 0 }),
+		}
+	case strings.Contains(reason, "permission denied"), strings.Contains(reason, "user name is empty"), strings.HasPrefix(reason, "mvcc: "):
+		return cause{what, "Correct the request or its credentials.", nil}
+	}
+	return cause{what, resumeRemedy, c.faultAt(c.now)}
+}
+
+// interruption lasts from the loss of a watcher until another one works.
+type interruption struct {
+	cause // the latest one
+	// since is the time of the first loss, and at that of the first one with the current cause.
+	since, at time.Duration
+	// retries counts the later watchers that ended for the same cause.
+	retries int
+	// resumed is when a watcher was created that is not yet stable.
+	resumed time.Duration
+	// stranded means that the last watcher is on a dead connection, and closed that the client has closed it before it worked again.
+	stranded, closed bool
+	// movedOn means that the application has since started to watch similar keys.
+	movedOn bool
+}
+
+func (c *Checker) interrupt(w *watcher, why cause) {
+	c.settle(w.watch)
+	w.mute()
+	switch i := w.interruption; {
+	case i == nil:
+		w.interruption = &interruption{cause: why, since: c.now, at: c.now}
+	case i.what != why.what:
+		w.interruption = &interruption{cause: why, since: i.since, at: c.now}
+	default:
+		i.resumed, i.closed = 0, false
+		if w.sent > i.at {
+			i.retries++
+		}
+	}
+	w.queued = w.queued || w.keys.single() && c.registrations[w.keys.start].inQueue()
+	if len(c.interrupted) < maxOpen {
+		c.interrupted[w.watch] = true
+	}
+	if w.live == 0 {
+		w.lane.set(c.now, history.SpanLost, why.what)
+	}
+}
+
+// strand interrupts a watcher whose connection is dead.
+func (c *Checker) strand(w *watcher) {
+	c.interrupt(w, cause{"went silent on a dead connection to " + w.conn.member, keepaliveRemedy, w.conn.silence.fault})
+	w.interruption.stranded = true
+}
+
+// newRange handles the first watcher of a range, which may replace the watch on another.
+func (c *Checker) newRange(keys keyRange) {
+	for w := range c.interrupted {
+		if siblings(w.keys.start, keys.start) {
+			w.interruption.movedOn = true
+		}
+	}
+}
+
+// resumed handles a new watcher of w.
+func (c *Checker) resumed(w *watch) {
+	if i := w.interruption; i != nil && i.resumed == 0 {
+		i.resumed = c.now
+		if i.retries == 0 {
+			c.recovered(w.keys.String(), fmt.Sprintf("the watch on %s was resumed", w.keys), i.since, i.fault)
+		}
+	}
+	for other := range c.interrupted {
+		if other != w && other.keys.overlaps(w.keys) {
+			other.interruption.movedOn = true
+		}
+	}
+}
+
+// settle ends an interruption if its new watcher has become stable.
+func (c *Checker) settle(w *watch) {
+	if i := w.interruption; i != nil && i.resumed != 0 && c.now-i.resumed >= stableAfter {
+		c.resolve(w)
+	}
+}
+
+// resolve records that the watch works, or is no longer wanted.
+func (c *Checker) resolve(w *watch) {
+	w.interruption = nil
+	delete(c.interrupted, w)
+	if w.live == 0 {
+		w.lane.end(c.now)
+	}
+}
+
+func (c *Checker) deadWatches() (list []finding) {
+	for w := range c.interrupted {
+		c.settle(w)
+		i := w.interruption
+		if i == nil {
+			continue
+		}
+		f := finding{rule: deadWatch, key: w.keys.String(), since: i.since, fault: i.fault, remedy: i.remedy}
+		outcome := "was never resumed"
+		switch {
+		case i.stranded && !i.closed:
+			f.rule, outcome = deadConnection, "stayed there"
+		case w.queued: // A contender watches its predecessor, and may have another one after the fault.
+			w.lane.end(i.since)
+			continue
+		case i.retries > 1:
+			outcome = fmt.Sprintf("%d attempts to resume it ended in the same way", i.retries)
+		}
+		f.evidence = fmt.Sprintf("the watch on %s %s at %s, and %s.", w.keys, i.what, seconds(i.at), outcome)
+		f.doubt = c.watchDoubt(w)
+		list = append(list, f)
+	}
+	return list
+}
+
+// watchDoubt returns why the application may be right not to resume a watch, or "".
+func (c *Checker) watchDoubt(w *watch) string {
+	i, last := w.interruption, c.store.lastRead(w.keys)
+	readChange := func(ch change) bool { return ch.revision <= last.revision && w.keys.contains(ch.key) }
+	switch {
+	case i.closed:
+		return "The client closed it, and may no longer need it."
+	case w.live > 0 && i.resumed == 0:
+		return "Another watch on the same keys works."
+	case i.resumed != 0 && i.retries == 0:
+		return "It has just been resumed."
+	case i.movedOn:
+		return "The application has since started to watch related keys."
+	case w.limited:
+		return "It had a deadline, so the client meant to end it."
+	case i.stranded: // The client still waits for events.
+		return ""
+	case last.at > i.at+slowAfter && c.now-last.at < pollInterval:
+		return "The application still reads the keys, and may poll instead."
+	case last.at > i.since && slices.ContainsFunc(c.store.from(w.next), readChange):
+		return "The application has since read a change, and may only have waited for that."
+	case c.lostLock(i.since):
+		return "The application also lost a lock, and may need the watch only while it holds that."
+	}
+	for _, other := range c.watches {
+		if other.finished && siblings(other.keys.start, w.keys.start) {
+			return "The application has closed similar watches by itself, and may have done so while it was disconnected."
+		}
+	}
+	return ""
+}

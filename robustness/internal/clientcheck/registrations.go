@@ -1,0 +1,191 @@
+package clientcheck
+
+import (
+	"fmt"
+	"hash/crc64"
+	"strings"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/mvccpb"
+
+	"quoin.dev/quoin/robustness/history"
+)
+
+// registration is a key that has or had a lease.
+type registration struct {
+	key   string
+	lease *lease // nil until the key exists
+	value uint64 // a hash, or 0 for an empty value
+	// plain means that a client has put it without a condition, which no lock does.
+	plain bool
+	// created is when the key first existed, and deleting when a client last requested its deletion.
+	created, deleting time.Duration
+	// deleted is when the key was deleted, or 0 while it exists.
+	deleted time.Duration
+	fault   *Fault // the cause of the latest loss
+}
+
+var hashTable = crc64.MakeTable(crc64.ECMA)
+
+func hash(value []byte) uint64 { return crc64.Checksum(value, hashTable) }
+
+func (r *registration) exists() bool { return r.lease != nil && r.deleted == 0 }
+
+func (r *registration) resembles(other *registration) bool {
+	return r.plain == other.plain && siblings(r.key, other.key)
+}
+
+// inQueue reports whether the key is an entry of etcd's locks or elections, which are named after their leases. r may be nil.
+func (r *registration) inQueue() bool {
+	return r != nil && r.lease != nil && !r.plain && strings.HasSuffix(r.key, fmt.Sprintf("%x", r.lease.id))
+}
+
+func (c *Checker) registration(key string) *registration {
+	if c.registrations[key] == nil {
+		makeRoom(c, c.registrations, func(r *registration) bool { return !r.exists() || r.lease.call == nil })
+		c.registrations[key] = &registration{key: key}
+	}
+	return c.registrations[key]
+}
+
+// requested notes what an operation reveals about the purpose of keys, whether or not it succeeds.
+func (c *Checker) requested(op keyed, conditional bool) {
+	switch op := op.(type) {
+	case *pb.PutRequest:
+		if op.Lease != 0 && !conditional {
+			c.registration(string(op.Key)).plain = true
+		}
+	case *pb.DeleteRangeRequest:
+		c.eachRegistration(rangeOf(op), func(r *registration) { r.deleting = c.now })
+	case *pb.RangeRequest:
+		if op.SortTarget == pb.RangeRequest_CREATE && op.Limit == 1 { // A contender looks for the holder.
+			c.eachRegistration(rangeOf(op), func(r *registration) { r.lease.lock = true })
+		}
+	}
+}
+
+// eachRegistration visits those in a range that exist or have existed.
+func (c *Checker) eachRegistration(keys keyRange, visit func(*registration)) {
+	candidates := c.registrations
+	if keys.single() {
+		candidates = map[string]*registration{keys.start: c.registrations[keys.start]}
+	}
+	for key, r := range candidates {
+		if r != nil && r.lease != nil && keys.contains(key) {
+			visit(r)
+		}
+	}
+}
+
+func (c *Checker) keyWritten(kv *mvccpb.KeyValue) {
+	key := string(kv.Key)
+	for r := range c.lost {
+		if r.key == key || kv.Lease != 0 && c.registration(key).created == 0 && c.registration(key).resembles(r) {
+			delete(c.lost, r)
+			r.lease.lane.end(c.now)
+			if r.plain {
+				c.recovered(quote(r.key), fmt.Sprintf("the key %s was registered again", quote(r.key)), r.deleted, r.fault)
+			}
+		}
+	}
+	if kv.Lease == 0 {
+		delete(c.registrations, key)
+		return
+	}
+	r := c.registration(key)
+	if r.created == 0 {
+		r.created = c.now
+	}
+	r.lease, r.value, r.deleted, r.deleting = c.lease(kv.Lease), hash(kv.Value), 0, 0
+	r.lease.lock = r.lease.lock || !r.plain
+	delete(c.expected, lostRegistration)
+	r.lease.lane.Name = "lease of " + quote(key)
+}
+
+func (c *Checker) keyDeleted(key string) {
+	r := c.registrations[key]
+	if r == nil || !r.exists() {
+		return
+	}
+	l := r.lease
+	r.deleted = c.now
+	if expired := c.now >= l.extended+l.ttl-jitter; !expired {
+		return
+	}
+	if l.call != nil { // Otherwise the key may have come back after a loss, but without renewals.
+		r.fault = c.expiredBy(l)
+	}
+	replaced := func(other *registration) bool {
+		return other.created > max(l.extended, r.created) && other.lease != l && other.resembles(r)
+	}
+	if r.fault != nil && len(c.lost) < maxOpen && !c.anyRegistration(replaced) {
+		c.lost[r] = true
+		if !r.inQueue() {
+			l.lane.set(c.now, history.SpanLost, "expired")
+		}
+	}
+}
+
+func (c *Checker) anyRegistration(matches func(*registration) bool) bool {
+	for _, r := range c.registrations {
+		if matches(r) {
+			return true
+		}
+	}
+	return false
+}
+
+// Expiring reports whether a registration is about to be lost, because its renewals have not resumed after a fault.
+func (c *Checker) Expiring() bool {
+	defer c.lock()()
+	return c.anyRegistration(func(r *registration) bool {
+		return r.exists() && r.plain && c.now > r.lease.due() && c.expiredBy(r.lease) != nil
+	})
+}
+
+// lostLock reports whether a lock has expired since a time, and has not been taken again.
+func (c *Checker) lostLock(since time.Duration) bool {
+	for r := range c.lost {
+		if r.lease.lock && r.deleted >= since {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Checker) lostRegistrations() (list []finding) {
+	for r := range c.lost {
+		if r.inQueue() {
+			continue
+		}
+		list = append(list, finding{
+			rule: lostRegistration, key: quote(r.key), since: r.deleted, fault: r.fault, doubt: c.registrationDoubt(r),
+			evidence: fmt.Sprintf("the key %s expired with its lease at %s, and was never registered again.", quote(r.key), seconds(r.deleted)),
+			remedy:   "When the renewals of a lease end or fail, grant a new lease, put the key again, and keep that lease alive.",
+		})
+	}
+	return list
+}
+
+// registrationDoubt returns why the application may be right not to register a key again, or "".
+func (c *Checker) registrationDoubt(r *registration) string {
+	successor := func(other *registration) bool {
+		similar := other.created > r.lease.extended || other.created > r.created && other.value == r.value && r.value != 0
+		return similar && other.plain && other.exists() && other.lease.held(c.now)
+	}
+	removed := func(other *registration) bool {
+		return other.deleted != 0 && other.fault == nil && (other.lease.revoked || other.deleting != 0) && other.resembles(r)
+	}
+	switch {
+	case r.lease.lock:
+		return "The lease may belong to a lock, which its former holder need not take again."
+	case r.lease.revoked || r.deleting != 0:
+		return "The client also tried to remove the key, and may no longer need it."
+	case c.anyRegistration(removed):
+		return "The application has removed similar keys by itself, and may no longer need this one."
+	case c.anyRegistration(successor):
+		return "The application has a newer registration, which may replace it."
+	}
+	return ""
+}

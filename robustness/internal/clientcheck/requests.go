@@ -1,0 +1,87 @@
+package clientcheck
+
+import (
+	"iter"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "quoin.dev/api/etcdserverpb"
+)
+
+// keyed is a range, a put or a deletion.
+type keyed interface{ GetKey() []byte }
+
+// operations yields everything that a request may do, and whether it depends on a comparison.
+func operations(request proto.Message) iter.Seq2[keyed, bool] {
+	return func(yield func(keyed, bool) bool) { walk(request, false, yield) }
+}
+
+func walk(request proto.Message, conditional bool, yield func(keyed, bool) bool) bool {
+	switch r := request.(type) {
+	case keyed:
+		return yield(r, conditional)
+	case *pb.TxnRequest:
+		for _, op := range slices.Concat(r.Success, r.Failure) {
+			if !walk(unwrap(op), conditional || len(r.Compare) > 0, yield) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// unwrap returns the message in a RequestOp or a ResponseOp, or nil.
+func unwrap(op proto.Message) proto.Message {
+	m := op.ProtoReflect()
+	field := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
+	if field == nil {
+		return nil
+	}
+	return m.Get(field).Message().Interface()
+}
+
+// effects are what a request has done, according to its response.
+type effects struct {
+	revision int64
+	// reads has the revision at which each range was read or compared. A page counts for its whole range.
+	reads map[keyRange]int64
+	puts  []*pb.PutRequest
+}
+
+func effectsOf(request, response proto.Message) effects {
+	if r, ok := response.(*pb.RangeStreamResponse); ok {
+		response = r.GetRangeResponse()
+	}
+	e := effects{reads: map[keyRange]int64{}}
+	if r, ok := response.(interface{ GetHeader() *pb.ResponseHeader }); ok {
+		e.revision = r.GetHeader().GetRevision()
+	}
+	e.add(request, response)
+	return e
+}
+
+func (e *effects) add(request, response proto.Message) {
+	switch r := request.(type) {
+	case *pb.PutRequest:
+		e.puts = append(e.puts, r)
+	case *pb.RangeRequest:
+		revision := e.revision
+		if r.Revision > 0 {
+			revision = r.Revision
+		}
+		e.reads[rangeOf(r)] = max(e.reads[rangeOf(r)], revision)
+	case *pb.TxnRequest:
+		for _, comparison := range r.Compare {
+			e.reads[rangeOf(comparison)] = e.revision
+		}
+		txn, _ := response.(*pb.TxnResponse)
+		ops := r.Failure
+		if txn.GetSucceeded() {
+			ops = r.Success
+		}
+		for i := range min(len(ops), len(txn.GetResponses())) {
+			e.add(unwrap(ops[i]), unwrap(txn.Responses[i]))
+		}
+	}
+}

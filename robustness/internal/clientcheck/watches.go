@@ -1,0 +1,147 @@
+package clientcheck
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/quoin/robustness/history"
+	"quoin.dev/quoin/robustness/internal/relay"
+)
+
+// watch is the application's interest in a range of keys. It outlasts the watchers that serve it.
+type watch struct {
+	keys keyRange
+	lane *lane
+	// open counts its watchers, and live those that can deliver events.
+	open, live int
+	// next is the first revision that no watcher has delivered or skipped, or 0.
+	next int64
+	// unanchored is when a watcher last started without a revision, although the application had read or watched the keys before.
+	unanchored time.Duration
+	// queued means that the key is an entry in the queue of a lock or an election.
+	queued bool
+	// finished means that the client has closed its last watcher, and limited that one had a deadline.
+	finished, limited bool
+	interruption      *interruption
+}
+
+// watcher is one create request on a stream.
+type watcher struct {
+	*watch
+	request *pb.WatchCreateRequest
+	conn    *conn
+	sent    time.Duration
+	// created is set while it counts as live.
+	created bool
+}
+
+func (w *watch) operation() operation { return operation{relay.Watch, w.keys.String()} }
+
+func (k *call) allWatchers() []*watcher {
+	return slices.AppendSeq(slices.Clone(k.creating), maps.Values(k.watchers))
+}
+
+func (c *Checker) watchRequest(k *call, r *pb.WatchRequest) {
+	if cancel := r.GetCancelRequest(); cancel != nil && k.watchers[cancel.WatchId] != nil {
+		c.closeWatcher(k.watchers[cancel.WatchId])
+		delete(k.watchers, cancel.WatchId)
+	}
+	create := r.GetCreateRequest()
+	if create == nil {
+		return
+	}
+	keys := rangeOf(create)
+	if c.watches[keys] == nil {
+		makeRoom(c, c.watches, func(w *watch) bool { return w.open == 0 && w.interruption == nil })
+		c.watches[keys] = &watch{keys: keys, lane: c.newLane("watch " + keys.String())}
+		c.newRange(keys)
+	}
+	w := &watcher{watch: c.watches[keys], request: create, conn: k.conn, sent: c.now}
+	w.open++
+	w.finished, w.limited = false, k.hasDeadline
+	k.key, k.creating = keys.String(), append(k.creating, w)
+	if k.conn.silence != nil {
+		c.strand(w)
+	}
+}
+
+func (c *Checker) watchResponse(k *call, r *pb.WatchResponse) {
+	if r.Created && len(k.creating) > 0 {
+		w := k.creating[0]
+		k.creating = k.creating[1:]
+		if r.Canceled {
+			c.canceled(w, r)
+			return
+		}
+		if k.watchers == nil {
+			k.watchers = map[int64]*watcher{}
+		}
+		k.watchers[r.WatchId] = w
+		c.created(w, r.GetHeader().GetRevision())
+	}
+	switch w := k.watchers[r.WatchId]; {
+	case w == nil:
+	case r.Canceled || r.CompactRevision != 0:
+		delete(k.watchers, r.WatchId)
+		c.canceled(w, r)
+	case len(r.Events) > 0:
+		w.next = max(w.next, r.Events[len(r.Events)-1].GetKv().GetModRevision()+1)
+		c.resolve(w.watch)
+	}
+}
+
+func (c *Checker) created(w *watcher, revision int64) {
+	c.settle(w.watch)
+	start := w.request.StartRevision
+	if start <= 0 {
+		start = revision + 1
+	}
+	c.findGap(w, start)
+	w.next, w.created = max(w.next, start), true
+	w.live++
+	delete(c.expected, deadWatch)
+	w.lane.set(c.now, history.SpanActive, w.conn.member)
+	if w.interruption == nil {
+		c.succeeded(w.operation())
+	}
+	c.resumed(w.watch)
+}
+
+// canceled handles a watcher that the server has closed or rejected.
+func (c *Checker) canceled(w *watcher, r *pb.WatchResponse) {
+	reason := errorMessage(r.CancelReason)
+	if r.CompactRevision != 0 {
+		reason = compacted
+	}
+	c.failed(w.operation(), w.sent, reason)
+	c.breakWatcher(w, c.causeOf(reason))
+}
+
+// mute stops counting a watcher as live.
+func (w *watcher) mute() {
+	if w.created {
+		w.created = false
+		w.live--
+	}
+}
+
+// breakWatcher ends a watcher against the client's will.
+func (c *Checker) breakWatcher(w *watcher, why cause) {
+	w.open--
+	c.interrupt(w, why)
+}
+
+// closeWatcher ends a watcher at the client's request.
+func (c *Checker) closeWatcher(w *watcher) {
+	w.open--
+	if w.created {
+		w.finished = true
+		w.mute()
+		c.resolve(w.watch)
+	} else if i := w.interruption; i != nil {
+		i.closed = true
+	}
+}
