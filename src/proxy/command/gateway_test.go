@@ -171,11 +171,9 @@ func TestService(t *testing.T) {
 	if err := read(); err != nil {
 		t.Errorf("the answer ended with the first signal: %v", err)
 	}
-	go func() { // A signal counts as the first one until the process has removed its handler, just after the shutdown starts.
-		for cmd.Process.Signal(syscall.SIGTERM) == nil {
-			time.Sleep(2 * time.Second)
-		}
-	}()
+	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
 	if err := cmd.Wait(); err == nil || err.Error() != "signal: terminated" {
 		t.Errorf("the process ended with %v", err)
 	}

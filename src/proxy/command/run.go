@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/signal"
 	"syscall"
 
@@ -18,6 +17,7 @@ import (
 
 	"quoin.dev/api/version"
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/proxy/internal/stopsignal"
 )
 
 // Process holds the arguments and output streams of a run, so that tests can supply their own.
@@ -105,9 +105,7 @@ func noArgs(cmd *cobra.Command, args []string) error {
 
 // untilSignal returns a context that ends with the first SIGINT or SIGTERM. The second one ends the process.
 func (a *app) untilSignal() (context.Context, context.CancelFunc) {
-	ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop)
-	return ctx, stop
+	return stopsignal.Notify(a.ctx)
 }
 
 // serverLogger returns the log of a proxy that is about to start. etcd's proxies ignore positional arguments, such as the "true" in

@@ -8,10 +8,10 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"quoin.dev/proxy/command"
-	"quoin.dev/proxy/internal/stopsignal"
+	"quoin.dev/proxy/internal/stopsignal/early"
 )
 
 func main() {
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
-	os.Exit(command.Run(stopsignal.Context(), command.Process{Name: "quoin-proxy", Args: os.Args[1:], Stdout: os.Stdout, Stderr: os.Stderr}))
+	os.Exit(command.Run(early.Context(), command.Process{Name: "quoin-proxy", Args: os.Args[1:], Stdout: os.Stdout, Stderr: os.Stderr}))
 }
