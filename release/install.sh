@@ -6,7 +6,7 @@
 # --url         URL of the release directory; file:///... also works (default: the published release that this script is from)
 # --version     version in the file names (default: the last part of the URL, without a leading v)
 # --prefix      install into PREFIX/bin (default: /usr/local)
-# --signed-by   URL of the GitHub repository whose release workflow must have signed SHA256SUMS; needs cosign 3
+# --signed-by   URL of the GitHub repository whose release workflow must have signed SHA256SUMS; needs cosign 3.1.3 or later
 # --key         public key (PEM) that must have signed SHA256SUMS; needs OpenSSL (version 3 for Ed25519 keys)
 # --etcd-names  also install symlinks named etcd, etcdctl and etcdutl
 set -eu
@@ -63,7 +63,14 @@ sum() {
 
 fetch SHA256SUMS
 if [ -n "$signer" ]; then
-	command -v cosign >/dev/null 2>&1 || fail "--signed-by needs cosign 3, which is not installed"
+	command -v cosign >/dev/null 2>&1 || fail "--signed-by needs cosign 3.1.3 or later, which is not installed"
+	# Earlier versions accept forged bundles (GHSA-fx35-mq7g-6g98).
+	found=$(cosign version </dev/null 2>&1 | sed -n 's/^GitVersion: *v\{0,1\}//p')
+	case $found in
+	3.1.3-*) false ;;
+	3.1.[3-9]* | 3.1.[1-9][0-9]* | 3.[2-9].* | 3.[1-9][0-9].* | [4-9].* | [1-9][0-9].*) ;;
+	*) false ;;
+	esac || fail "--signed-by needs cosign 3.1.3 or later, but its version is ${found:-unknown}; upgrade it"
 	fetch SHA256SUMS.sigstore.json "for a release that is signed with a key, use --key"
 	identity=${signer%/}/.github/workflows/release.yml@refs/tags/v$version
 	cosign verify-blob --bundle "$tmp/SHA256SUMS.sigstore.json" --certificate-oidc-issuer https://token.actions.githubusercontent.com \

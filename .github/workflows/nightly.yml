@@ -26,7 +26,7 @@ jobs:
         run: .github/scripts/as-root.sh .github/scripts/install-tools.sh
       - if: matrix.part == 'unit'
         uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
-        with: {cosign-release: v3.1.1}
+        with: {cosign-release: v3.1.4}
       - run: .github/scripts/as-root.sh .github/scripts/check.sh --nightly ${{ matrix.part }}
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
@@ -118,7 +118,7 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: ./.github/actions/setup-go
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
-        with: {cosign-release: v3.1.1}
+        with: {cosign-release: v3.1.4}
       - run: gh release download "$TAG" --dir dist
         env:
           GH_TOKEN: ${{ github.token }}

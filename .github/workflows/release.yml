@@ -135,7 +135,7 @@ jobs:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: {name: dist-ubuntu-24.04, path: dist}
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
-        with: {cosign-release: v3.1.1}
+        with: {cosign-release: v3.1.4}
       - run: cosign sign-blob --yes --bundle dist/SHA256SUMS.sigstore.json dist/SHA256SUMS
       - name: Verify the signature before anything is published
         run: go run ./tools/release publish --dry-run dist "$SOURCE"

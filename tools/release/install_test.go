@@ -79,7 +79,7 @@ func TestInstallWorkflowRelease(t *testing.T) {
 	g.Expect(os.Rename(filepath.Join(dir, sums.Signature), filepath.Join(dir, sums.Bundle))).To(Succeed())
 	prefix := filepath.Join(t.TempDir(), "usr")
 
-	trial.Command(t, "cosign", "exit 1")
+	trial.Cosign(t, "exit 1")
 	for want, args := range map[string][]string{
 		"cosign could not verify":   {"--signed-by", repository},
 		"--signed-by needs a value": {"--signed-by", ""},
@@ -92,10 +92,21 @@ func TestInstallWorkflowRelease(t *testing.T) {
 	}
 	g.Expect(install(t, dir, prefix)).To(And(ContainSubstring("no signature was verified"), Not(ContainSubstring("is signed by"))))
 
-	calls := trial.Command(t, "cosign", `test -s "$3"`)
+	calls := trial.Cosign(t, `test -s "$3"`)
 	identity := sums.Identity(repository, "0.9.1")
 	g.Expect(install(t, dir, prefix, "--signed-by", repository+"/")).To(ContainSubstring("SHA256SUMS is signed by " + identity + "\n"))
 	g.Expect(calls()).To(ContainSubstring("--certificate-identity " + identity + " "))
+
+	for version, supported := range map[string]bool{
+		"v2.6.4": false, "v3.0.9": false, "v3.1.2": false, "v3.1.3-rc.1": false, "devel": false, "": false,
+		"3.1.3": true, "v3.1.10": true, "v3.10.0": true, "v4.0.0+dirty": true,
+	} {
+		trial.Command(t, "cosign", "echo 'GitVersion:    "+version+"'")
+		out, err := install(t, dir, prefix, "--signed-by", repository)
+		g.Expect(err == nil).To(Equal(supported), "cosign %s: %s", version, out)
+		err = sums.VerifyBundle(t.Context(), dir, repository, "0.9.1")
+		g.Expect(err == nil).To(Equal(supported), "cosign %s: %v", version, err)
+	}
 }
 
 func TestInstallScript(t *testing.T) {

@@ -27,7 +27,7 @@ the member of the artifact and the byte.`,
 	cmd.Flags().StringVar(&o.Repository, "repository", ".", "clone that holds the commit")
 	cmd.Flags().StringVar(&o.Source, "source", "", "build from this tree as it is instead of from a checkout of the commit")
 	cmd.Flags().StringVar(&o.Key, "key", "", "public key (PEM) that must have signed SHA256SUMS")
-	cmd.Flags().StringVar(&o.SignedBy, "signed-by", "", "URL of the GitHub repository whose release workflow must have signed SHA256SUMS; needs cosign 3")
+	cmd.Flags().StringVar(&o.SignedBy, "signed-by", "", "URL of the GitHub repository whose release workflow must have signed SHA256SUMS; needs cosign 3.1.3 or later")
 	cmd.Flags().IntVar(&o.Jobs, "jobs", 0, "how many compilers run at once (default: as Go likes)")
 	return cmd
 }

@@ -21,3 +21,9 @@ func Command(t *testing.T, name, script string) (calls func() string) {
 		return string(data)
 	}
 }
+
+// Cosign is Command for a cosign that reports a supported version.
+func Cosign(t *testing.T, script string) (calls func() string) {
+	t.Helper()
+	return Command(t, "cosign", `[ "$1" != version ] || exec echo "GitVersion:    v3.1.3"`+"\n"+script)
+}

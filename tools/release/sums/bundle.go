@@ -7,7 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+
+	"golang.org/x/mod/semver"
 )
 
 // Issuer signs the identity tokens of GitHub's workflows.
@@ -28,9 +31,9 @@ func VerifyBundle(ctx context.Context, dir, repository, version string) error {
 	if _, err := os.Stat(bundle); err != nil {
 		return fmt.Errorf("the release has no Sigstore bundle: %w", err)
 	}
-	cosign, err := exec.LookPath("cosign")
+	cosign, err := findCosign(ctx)
 	if err != nil {
-		return fmt.Errorf("install cosign 3 to verify %s: %w", Bundle, err)
+		return fmt.Errorf("install cosign %s or later to verify %s: %w", minCosign, Bundle, err)
 	}
 	identity := Identity(repository, version)
 	out, err := exec.CommandContext(ctx, cosign, "verify-blob", "--bundle", bundle,
@@ -39,4 +42,25 @@ func VerifyBundle(ctx context.Context, dir, repository, version string) error {
 		return fmt.Errorf("cosign could not verify that %s signed %s: %w\n%s", identity, File, err, bytes.TrimSpace(out))
 	}
 	return nil
+}
+
+// minCosign is the first version that rejects forged bundles (GHSA-fx35-mq7g-6g98).
+const minCosign = "3.1.3"
+
+var cosignVersion = regexp.MustCompile(`(?m)^GitVersion: *v?(\S+)`)
+
+func findCosign(ctx context.Context) (path string, err error) {
+	cmd := exec.CommandContext(ctx, "cosign", "version")
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", err
+	}
+	version := "unknown"
+	if m := cosignVersion.FindSubmatch(out); m != nil {
+		version = string(m[1])
+	}
+	if semver.Compare("v"+version, "v"+minCosign) < 0 {
+		return "", fmt.Errorf("the version of %s is %s", cmd.Path, version)
+	}
+	return cmd.Path, nil
 }

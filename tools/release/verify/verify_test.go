@@ -64,10 +64,10 @@ func TestWorkflowRelease(t *testing.T) {
 	g.Expect(lines).To(ContainElement(HavePrefix("no signature was verified")))
 
 	o.SignedBy = "https://github.test/owner/quoin"
-	calls := trial.Command(t, "cosign", "")
+	calls := trial.Cosign(t, "")
 	g.Expect(verify.Release(t.Context(), dir, o)).To(Succeed())
 	g.Expect(calls()).To(ContainSubstring("--certificate-identity " + o.SignedBy + "/.github/workflows/release.yml@refs/tags/v0.9.1 "))
-	trial.Command(t, "cosign", "echo wrong signer; exit 1")
+	trial.Cosign(t, "echo wrong signer; exit 1")
 	g.Expect(verify.Release(t.Context(), dir, o)).To(MatchError(ContainSubstring("wrong signer")))
 }
 

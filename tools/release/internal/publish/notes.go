@@ -10,7 +10,7 @@ import (
 
 const fileNotes = `[Changes]({source}/blob/v{version}/CHANGELOG.md), [manual]({source}/blob/v{version}/docs/getting-started.md).
 
-Verify and install the binaries on Linux or macOS, with cosign 3:
+Verify and install the binaries on Linux or macOS, with cosign 3.1.3 or later:
 
     curl -fsSL --remote-name-all '{downloads}/{install.sh,SHA256SUMS,SHA256SUMS.sigstore.json}' &&
         cosign verify-blob --bundle SHA256SUMS.sigstore.json {signer} SHA256SUMS &&

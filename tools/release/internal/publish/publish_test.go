@@ -60,7 +60,7 @@ func release(t *testing.T, version, commit string, files ...string) string {
 }
 
 func TestReleaseUploadsEveryFile(t *testing.T) {
-	trial.Command(t, "cosign", "")
+	trial.Cosign(t, "")
 	for version, prerelease := range map[string]bool{"0.9.1": false, "0.9.1-rc.1": true} {
 		g := NewWithT(t)
 		gh := trial.Command(t, "gh", "")
@@ -81,7 +81,7 @@ func TestReleaseUploadsEveryFile(t *testing.T) {
 func TestBadReleasesAreNotPublished(t *testing.T) {
 	g := NewWithT(t)
 	gh := trial.Command(t, "gh", "")
-	trial.Command(t, "cosign", "")
+	trial.Cosign(t, "")
 	o := publish.Options{Repository: repository, Out: io.Discard}
 	changed, unsigned := release(t, "0.9.1", commit, "file"), release(t, "0.9.1", commit)
 	g.Expect(os.WriteFile(filepath.Join(changed, "file"), []byte("changed"), 0o600)).To(Succeed())
@@ -96,7 +96,7 @@ func TestBadReleasesAreNotPublished(t *testing.T) {
 	}
 	fork := publish.Options{Repository: repository + "-fork", Out: io.Discard}
 	g.Expect(publish.Release(t.Context(), release(t, "0.9.1", commit), fork)).To(MatchError(ContainSubstring("build again with --source")))
-	trial.Command(t, "cosign", "exit 1")
+	trial.Cosign(t, "exit 1")
 	g.Expect(publish.Release(t.Context(), release(t, "0.9.1", commit), o)).To(MatchError(ContainSubstring("cosign could not verify")))
 	g.Expect(gh()).To(BeEmpty())
 }
@@ -162,11 +162,11 @@ func TestNothingIsTaggedUntilItIsSigned(t *testing.T) {
 	o, get := newRegistry(t)
 	o.Sign = true
 	dir := release(t, "0.9.1", commit)
-	trial.Command(t, "cosign", "echo no identity >&2; exit 1")
+	trial.Cosign(t, "echo no identity >&2; exit 1")
 	g.Expect(publish.Chart(t.Context(), dir, o)).To(MatchError(ContainSubstring("no identity")))
 	g.Expect(get("quoin/charts/quoin/tags/list")).NotTo(ContainSubstring("0.9.1"))
 
-	cosign := trial.Command(t, "cosign", "")
+	cosign := trial.Cosign(t, "")
 	g.Expect(publish.Chart(t.Context(), dir, o)).To(Succeed())
 	digest, _, err := v1.SHA256(bytes.NewReader(get("quoin/charts/quoin/manifests/0.9.1")))
 	g.Expect(cosign(), err).To(HaveSuffix("/charts/quoin@%s\n", digest))
