@@ -1,5 +1,5 @@
 # The development shell: what `go run ./tools/check --all`, Bazel and a release need. mkShell adds the C compiler that the race
-# detector needs.
+# detector needs. The parity suite skips its Python clients here, because it tests the versions in Debian's packages.
 {
   lib,
   pkgs,
@@ -24,6 +24,8 @@ pkgs.mkShell {
     pkgs.git
     pkgs.gopls
     pkgs.groff
+    pkgs.haproxy
+    pkgs.nginx
     pkgs.openssh
     pkgs.openssl
     pkgs.prometheus.cli # promtool

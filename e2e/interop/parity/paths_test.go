@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"text/template"
@@ -29,15 +30,16 @@ func (r *run) openPath(member string) string {
 	case "slow":
 		return r.slowLink(member)
 	}
-	if _, err := os.Stat(streamModule); err != nil && r.path == "nginx-tcp" {
-		r.t.Skipf("libnginx-mod-stream is not installed: %v", err)
+	var module string
+	if r.path == "nginx-tcp" {
+		module = r.nginxStreamModule()
 	}
 	address, dir := lab.FreeAddress(r.t), r.t.TempDir()
 	file, err := os.Create(filepath.Join(dir, "proxy.conf"))
 	must(r.t, err)
 	defer file.Close()
 	must(r.t, template.Must(template.ParseFiles("testdata/"+proxy+".conf")).Execute(file, map[string]any{
-		"Listen": address, "Member": member, "TCP": mode == "tcp", "Module": streamModule,
+		"Listen": address, "Member": member, "TCP": mode == "tcp", "Module": module,
 		"TLS": r.security != "plain", "CA": r.ca.CA(), "Cert": r.leaf.Cert, "Key": r.leaf.Key,
 		// HAProxy deadlocks at random, with etcd too, if large requests and large responses share a connection to the member.
 		"Unshared": r.operation == "txn" && r.valueBytes > 64<<10,
@@ -45,6 +47,19 @@ func (r *run) openPath(member string) string {
 	args := map[string][]string{"haproxy": {"-db", "-f"}, "nginx": {"-e", "stderr", "-p", dir, "-c"}}[proxy]
 	r.serve(address, r.find(proxy), append(args, file.Name())...)
 	return address
+}
+
+// nginxStreamModule returns the module that nginx must load to proxy TCP, or "" if it is built in, as in Nix.
+func (r *run) nginxStreamModule() string {
+	options, err := exec.Command(r.find("nginx"), "-V").CombinedOutput()
+	must(r.t, err)
+	if slices.Contains(strings.Fields(string(options)), "--with-stream") {
+		return ""
+	}
+	if _, err := os.Stat(streamModule); err != nil {
+		r.t.Skipf("libnginx-mod-stream is not installed: %v", err)
+	}
+	return streamModule
 }
 
 // truncatedByHAProxy reports whether err is a gRPC response that HAProxy 2 has ended early. 2.6.12 does that when large responses share

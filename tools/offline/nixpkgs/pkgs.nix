@@ -93,8 +93,8 @@ let
   # Packages that only `nix develop` uses are empty, so the shell finds this machine's programs instead.
   empty = name: mkDerivation { inherit name; buildCommand = "mkdir $out"; };
   shellPackages = lib.genAttrs [
-    "bazel-buildtools" "bazelisk" "chromium" "cosign" "curl" "docker-client" "gh" "git" "gopls" "groff" "openssh" "openssl"
-    "qemu-user" "shellcheck" "util-linux"
+    "bazel-buildtools" "bazelisk" "chromium" "cosign" "curl" "docker-client" "gh" "git" "gopls" "groff" "haproxy" "nginx"
+    "openssh" "openssl" "qemu-user" "shellcheck" "util-linux"
   ] empty;
   nixos = import ./nixos.nix { inherit lib; pkgs = { inherit bash lib system stdenv; }; };
 in
