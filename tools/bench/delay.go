@@ -9,7 +9,7 @@ import (
 	"quoin.dev/quoin/tools/bench/load"
 )
 
-// delayScenes measure clients that send at a moderate, fixed rate. Those always use etcd's client.
+// delayScenes measure clients that send at a moderate, fixed rate.
 func delayScenes() []scene {
 	const pods, podBytes = 5000, 10_000
 	fill := fillRow("", "", pods, 32, podBytes)

@@ -26,11 +26,7 @@ func (r *runner) expiry(ctx context.Context, m *member, leases int64) (values, e
 		row := loadRow("", "", clients, request)
 		spec := load.Spec{Address: m.address, PID: m.PID(), Conns: row.conns, Clients: clients, Request: request, Duration: fillTimeout, Seed: 1}
 		change(&spec)
-		generator := r.options.generator
-		if request.Each {
-			generator = rawGenerator // a fill
-		}
-		res, err := r.generate(ctx, generator, spec, func() {
+		res, err := r.generate(ctx, spec, func() {
 			if spec.Watch != nil {
 				profile.start(ctx)
 			}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"slices"
@@ -15,25 +14,8 @@ import (
 	"quoin.dev/quoin/tools/bench/worker"
 )
 
-// The commands by which this program starts itself; they are not for people.
-const (
-	generatorCommand = "internal-load"
-	echoCommand      = "internal-echo"
-)
-
-// The values of -generator.
-const (
-	etcdGenerator = "etcd" // etcd's published client, in e2e/interop/etcdload
-	rawGenerator  = "raw"  // package load, in this program
-)
-
-// generatorMain is the load process of the raw generator.
-func generatorMain(in io.Reader, out io.Writer) int {
-	return worker.Serve(in, out, func(spec load.Spec, parent *worker.Parent) (*load.Result, error) {
-		spec.Stop = parent.Stop
-		return load.Run(spec, parent.Progress)
-	})
-}
+// echoCommand is the argument with which this program starts itself as the empty gRPC server.
+const echoCommand = "internal-echo"
 
 // echoMain is the empty gRPC server.
 func echoMain(args []string) int {
@@ -55,11 +37,7 @@ func prepareGenerators(ctx context.Context, o *options, dir string, scenes []sce
 		rows = append(rows, s.rows...)
 	}
 	isTool := func(r row) bool { return r.tool != nil }
-	usesClient := func(r row) bool {
-		return r.kind == kindTrials || r.kind == kindBadMember || r.interval > 0 || r.background != nil ||
-			o.generator == etcdGenerator && (r.clients > 0 || r.kind == kindExpiry)
-	}
-	if slices.ContainsFunc(rows, usesClient) {
+	if o.etcdLoad == "" {
 		if o.etcdLoad, err = installPinned(ctx, dir, "etcdload", "./etcdload"); err != nil {
 			return err
 		}
@@ -70,16 +48,9 @@ func prepareGenerators(ctx context.Context, o *options, dir string, scenes []sce
 	return err
 }
 
-// generate runs the load process of a generator. measuring is called when its measured window opens.
-func (r *runner) generate(ctx context.Context, generator string, spec load.Spec, measuring func()) (*load.Result, error) {
+// generate runs the load process. measuring is called when its measured window opens.
+func (r *runner) generate(ctx context.Context, spec load.Spec, measuring func()) (*load.Result, error) {
 	command := []string{r.options.etcdLoad, "requests"}
-	if generator == rawGenerator {
-		self, err := os.Executable()
-		if err != nil {
-			return nil, err
-		}
-		command = []string{self, generatorCommand}
-	}
 	ctx, cancel := context.WithTimeout(ctx, spec.Warmup+spec.Duration+time.Minute)
 	defer cancel()
 	return worker.Run[load.Result](ctx, worker.Job{Command: command, Spec: spec, Stop: spec.Stop, Progress: r.progress.part, Measuring: measuring})

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
@@ -96,20 +95,8 @@ func (g *group) running() []*node {
 	return out
 }
 
-// Stop stops all members at the same time.
+// Stop kills all members. Their data is no longer needed, and a leader that shuts down gracefully can wait seconds for a successor.
 func (g *group) Stop() error {
-	for _, n := range g.running() {
-		n.signal(syscall.SIGTERM)
-	}
-	var errs []error
-	for _, n := range g.nodes {
-		errs = append(errs, n.Stop(), n.conn.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// kill stops all members without a graceful shutdown, for a cluster whose data is no longer needed.
-func (g *group) kill() error {
 	var errs []error
 	for _, n := range g.nodes {
 		errs = append(errs, n.Kill(), n.conn.Close())

@@ -13,13 +13,13 @@ Examples:
   go run ./tools/bench -full                        also the large rows; needs 45 GB of disk, and ends with the table of targets
   go run ./tools/bench -full -rows targets          only that table; rows that are not relative to B run for A alone
   go run ./tools/bench -rows evaluation             only the targets of etcd's tool, the Kubernetes workload, restart and lease expiry
-  go run ./tools/bench -rows cloud                  disk wear, small disks and distance, also for the latest release; needs root
+  go run ./tools/bench -rows cloud                  disk wear, small disks and distance; needs root
   go run ./tools/bench -rows put-100 -disk-iops 500 any row on a capped disk; see also -disk-mb, -sync-delay, -peer-rtt and -client-rtt
   go run ./tools/bench -rows 'tool-*'               the loads of etcd's own benchmark tool
   go run ./tools/bench -rows kube-nodes -nodes 8000 the Kubernetes workload of 8000 nodes
   go run ./tools/bench -rows kube-max -v            search for the most nodes that each server sustains
   go run ./tools/bench -rows kube-sizing -trial 3m  a Markdown table: CPU, memory and disk by number of nodes
-  go run ./tools/bench -from out.json -chart c.svg  draw a chart from a saved report
+  go run ./tools/bench -record results.json         all rows of docs/performance.md; see tools/bench/README.md
   go run ./tools/bench -rows put-1000,range-10k     only these rows
   go run ./tools/bench -rows 'get-*' -json out.json rows by pattern, the result also as JSON
   go run ./tools/bench -rows 'leader-*,rolling-*'    outages of clusters of three members
@@ -42,9 +42,8 @@ first, then B. A ratio is A/B, the median over the rounds of the ratios within o
 rounds. CPU is user and system time of the server process per 100,000 answered requests. The echo rows are an empty gRPC
 server under the put load: the ceiling for this machine.
 
-Request and watch rows use etcd's published Go client, which shares the CPUs with the server. -generator raw writes HTTP/2 frames
-directly instead, and so shows what the server alone can do. Fills, rows about memory, outages and overload never use etcd's client.
-The goals and targets of the request and watch rows were set for the raw generator; the client's CPU time brings ratios closer to 1.
+Request and watch rows use etcd's published Go client, which shares the CPUs with the server. Rows about idle watchers, outages,
+disks and overload do not. The goals and targets of the request and watch rows ignore the client's CPU time, which brings ratios closer to 1.
 
 The tool rows run etcd's benchmark tool against all members. After a fixed warmup, every server gets the same number of requests: as
 many as A responds to in about -duration. tool-watch always sends 2000 puts. CPU is that of all members, and memory that of the largest.

@@ -62,7 +62,7 @@ func (p *kubePlayer) trial(ctx context.Context, r *runner, row *row, round, node
 	}
 	defer func() {
 		p.tail = g.Tail()
-		err = errors.Join(err, g.kill())
+		err = errors.Join(err, g.Stop())
 	}()
 	return r.kubeTrial(ctx, g, row, round, nodes, 0)
 }

@@ -111,7 +111,7 @@ func (m *member) start(ctx context.Context) (time.Duration, error) {
 func (m *member) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	return m.WaitUntil(ctx, probePause, func() error { return load.Probe(m.address, m.access, probeTimeout) })
+	return m.WaitUntil(ctx, probePause, func() error { return load.Probe(ctx, m.address, m.access, probeTimeout) })
 }
 
 func addresses(members []*member) (out []string) {

@@ -60,14 +60,14 @@ func (r *runner) rangeMemory(ctx context.Context, m *member, row *row) (values, 
 	}
 	spec := load.Spec{Address: m.address, Conns: 1, Clients: 1, Request: row.request, Ops: 1, Duration: jobTimeout}
 	rise, err := proc.MeasureRise(m.PID(), time.Millisecond, func() error {
-		res, err := r.generate(ctx, rawGenerator, spec, nil)
+		res, err := r.generate(ctx, spec, nil)
 		if err != nil {
 			return err
 		}
 		if res.Errors > 0 {
 			return errors.New(res.FirstError)
 		}
-		v[metricResponse], v[metricMax] = mebi(res.Bytes), milliseconds(res.Max)
+		v[metricMax] = milliseconds(res.Max)
 		return nil
 	})
 	v[metricAnonRise], v[metricRSSRise] = mebi(rise.Anon), mebi(rise.RSS)
@@ -77,7 +77,7 @@ func (r *runner) rangeMemory(ctx context.Context, m *member, row *row) (values, 
 // watchMemory is memory while watchers are open to which nothing happens.
 func (r *runner) watchMemory(ctx context.Context, m *member, row *row) (v values, err error) {
 	spec := load.Spec{Address: m.address, Access: m.access, Request: row.request, Watch: row.watch, Duration: holdTimeout}
-	err = load.Hold(spec, func() error {
+	err = load.Hold(ctx, spec, func() error {
 		v, err = r.memory(ctx, m, row.each)
 		return err
 	})

@@ -27,7 +27,6 @@ const (
 	metricRSS       metric = "rss_mib"
 	metricAnon      metric = "rss_anon_mib"
 	metricDatabase  metric = "database_mib"
-	metricResponse  metric = "response_mib"
 	metricGrown     metric = "grown_rss_mib"   // since the start of the server
 	metricEach      metric = "rss_bytes_each"  // the same for each of the things that came
 	metricAnonRise  metric = "anon_rise_mib"   // peak of anonymous memory during an operation, above its level before

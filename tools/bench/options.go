@@ -35,7 +35,6 @@ type options struct {
 	extra        []string
 	goals        bool
 	verbose      bool
-	generator    string
 	nodes        int
 	sizing       []int
 	trial        time.Duration
@@ -43,8 +42,8 @@ type options struct {
 	memoryGiB    float64
 	down         time.Duration
 	benchmark    string
-	chart, from  string
-	chartRows    []string
+	record       string
+	buildOnly    bool
 	site         site
 
 	etcdLoad string // path of e2e/interop/etcdload; prepareGenerators sets it
@@ -53,9 +52,22 @@ type options struct {
 // shortestTrial is the least default of -trial. In a shorter trial, one slow fsync decides the 99th percentile.
 const shortestTrial = 12 * time.Second
 
+// errNothingToDo is the result of -from, which never started a measurement.
+var errNothingToDo = errors.New("nothing to do")
+
+const chartMoved = "tools/bench/publish draws the chart from the file of -record"
+
+// retiredFlags are accepted with a warning, because released versions had them.
+var retiredFlags = map[string]string{
+	"generator": "all request rows use etcd's client", "chart": chartMoved, "chart-rows": chartMoved, "from": chartMoved,
+}
+
+// recordFlags may accompany -record. Any other flag would change what the manual describes.
+var recordFlags = []string{"record", "rows", "build", "list", "quick", "dir", "kube-apiserver", "v"}
+
 func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	o := &options{}
-	var rows, extra, sizing, chartRows string
+	var rows, extra, sizing string
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	f.StringVar(&o.a, "a", "quoin", "server A: `quoin`, etcd or release (built), or the path of a binary")
@@ -72,7 +84,6 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	f.Int64Var(&o.keys, "keys", 1_000_000, "`number` of keys in the rows named 1m; the other large rows scale with it")
 	f.BoolVar(&o.quick, "quick", false, "one round, 2 s windows, 100,000 keys, unless other flags say otherwise")
 	f.BoolVar(&o.full, "full", false, "also run the rows that take long or need much space, and end with the table of targets; defaults become -rounds 2 -warmup 1s -v")
-	f.StringVar(&o.generator, "generator", etcdGenerator, "send the requests of measured rows with `etcd`'s published client, or with the raw generator, which needs less CPU")
 	f.IntVar(&o.nodes, "nodes", 5000, "`number` of Kubernetes nodes in "+kubeFixedRow+", and in the first trial of "+kubeSearchRow)
 	f.StringVar(&sizing, "sizing", "500,1000,2000,5000,10000", "`numbers` of nodes in "+kubeSizingRow+", comma-separated")
 	f.DurationVar(&o.trial, "trial", 0, "measure each trial of the Kubernetes workload for this `time` (default: -duration, but at least "+shortestTrial.String()+")")
@@ -84,9 +95,14 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.dir, "dir", "", "`folder` for data directories and binaries (default: the system's temporary folder)")
 	f.StringVar(&o.stores, "stores", "", "keep the filled databases of the overload and sustained rows in this `folder`, and reuse them in later runs")
 	f.StringVar(&o.json, "json", "", "also write the report to this `file` as JSON")
-	f.StringVar(&o.chart, "chart", "", "also draw the throughput of A and B into this `file` as SVG")
-	f.StringVar(&chartRows, "chart-rows", defaultChartRows, "the `rows` of the chart, comma-separated; those that did not run are left out")
-	f.StringVar(&o.from, "from", "", "run nothing, and draw -chart from the report that -json wrote to this `file`, or from several, comma-separated")
+	f.StringVar(&o.record, "record", "", "measure the rows of the manual that this result `file` lacks, or repeat those of -rows")
+	f.BoolVar(&o.buildOnly, "build", false, "only build the binaries that the rows need, into the cache")
+	for name, instead := range retiredFlags {
+		f.Func(name, "ignored: "+instead, func(string) error {
+			fmt.Fprintf(stderr, "bench: warning: -%s is ignored: %s\n", name, instead)
+			return nil
+		})
+	}
 	f.StringVar(&o.cpuProfile, "cpuprofile", "", "start the servers with --enable-pprof and save a CPU profile of each measured window in this `folder`")
 	f.StringVar(&extra, "server-flags", "", "more `flags` for both servers, separated by spaces")
 	f.BoolVar(&o.site.Disk, "disk", false, "give each member ext4 on its own loop device, and count its writes; needs root")
@@ -110,19 +126,23 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 		return nil, fmt.Errorf("unexpected argument %q (see -help)", f.Arg(0))
 	}
 	o.rows = strings.FieldsFunc(rows, func(r rune) bool { return r == ',' })
-	o.chartRows = strings.Split(chartRows, ",")
 	o.extra = strings.Fields(extra)
 	given := map[string]bool{}
 	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	if given["from"] {
+		return nil, errNothingToDo
+	}
+	for name := range given {
+		if o.record != "" && !slices.Contains(recordFlags, name) {
+			return nil, fmt.Errorf("-%s cannot be used with -record, whose rows have fixed settings", name)
+		}
+	}
 	o.full = o.full || selectsTargets(rows)
 	if o.full {
 		o.applyFull(given)
 	}
 	if rows == cloudRows && !given["rounds"] {
 		o.rounds = 1
-	}
-	if rows == cloudRows && !given["c"] && o.b == "etcd" {
-		o.c = releasedServer
 	}
 	if o.quick {
 		o.applyQuick(given)
@@ -186,8 +206,6 @@ func (o *options) validate() error {
 		return errors.New("-ops must not be negative")
 	case o.keys < 1000 || o.keys > 100_000_000:
 		return errors.New("-keys must be 1000 to 100000000")
-	case o.generator != etcdGenerator && o.generator != rawGenerator:
-		return errors.New("-generator must be etcd or raw")
 	case min(o.nodes, slices.Min(o.sizing)) < kubeload.MinNodes || max(o.nodes, slices.Max(o.sizing)) > kubeload.MaxNodes:
 		return fmt.Errorf("-nodes and -sizing must be %d to %d", kubeload.MinNodes, kubeload.MaxNodes)
 	case o.trial < 2*time.Second || o.trial > 24*time.Hour:
@@ -202,10 +220,6 @@ func (o *options) validate() error {
 		return errors.New("-sync-delay must be 0 to 1s")
 	case min(o.site.PeerRTT, o.site.ClientRTT) < 0 || max(o.site.PeerRTT, o.site.ClientRTT) > 400*time.Millisecond:
 		return errors.New("-peer-rtt and -client-rtt must be 0 to 400ms")
-	case o.from != "" && o.chart == "":
-		return errors.New("-from needs -chart")
-	case o.chart != "" && o.b == noServer:
-		return errors.New("-chart needs two servers")
 	case o.a == "" || o.a == noServer || o.b == "":
 		return errors.New("-a and -b must name a server")
 	}

@@ -23,13 +23,21 @@ func TestQuickGivesWayToOtherFlags(t *testing.T) {
 func TestBadOptions(t *testing.T) {
 	for _, args := range [][]string{
 		{"-rounds", "0"}, {"-duration", "1ms"}, {"-ops", "-1"}, {"-keys", "10"}, {"-a", ""}, {"-a", "none"}, {"-members", "0"}, {"-long-duration", "0"},
-		{"-warmup", "-1s"}, {"-nothing"}, {"extra"}, {"-generator", "other"}, {"-nodes", "10"}, {"-sizing", "500,x"}, {"-sizing", "500,1"},
+		{"-warmup", "-1s"}, {"-nothing"}, {"extra"}, {"-nodes", "10"}, {"-sizing", "500,x"}, {"-sizing", "500,1"},
 		{"-disk-iops", "-1"}, {"-disk-mb", "9999999"}, {"-peer-rtt", "-1ms"}, {"-client-rtt", "1s"},
-		{"-gb", "0"}, {"-memory-gib", "0"}, {"-down", "0"}, {"-trial", "1s"}, {"-from", "report.json"}, {"-chart", "c.svg", "-b", "none"},
+		{"-gb", "0"}, {"-memory-gib", "0"}, {"-down", "0"}, {"-trial", "1s"}, {"-record", "r.json", "-rounds", "1"},
 	} {
 		if _, err := parseOptions(args, io.Discard); err == nil {
 			t.Errorf("%v: no error", args)
 		}
+	}
+}
+
+func TestRetiredFlagsWarn(t *testing.T) {
+	var out strings.Builder
+	_, err := parseOptions([]string{"-generator", "raw", "-chart", "c.svg"}, &out)
+	if err != nil || strings.Count(out.String(), "is ignored") != 2 {
+		t.Errorf("error %v, output %q", err, &out)
 	}
 }
 
@@ -93,9 +101,9 @@ func TestProgressBar(t *testing.T) {
 	}
 }
 
-func TestCloudRowsRunOnThreeServers(t *testing.T) {
+func TestCloudRowsAreCompared(t *testing.T) {
 	o, err := parseOptions([]string{"-rows", cloudRows}, io.Discard)
-	if err != nil || o.c != releasedServer {
+	if err != nil {
 		t.Fatalf("%+v, %v", o, err)
 	}
 	scenes, err := selectRows(o)

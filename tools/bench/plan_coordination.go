@@ -41,7 +41,7 @@ func leaseScenes(keys int64) []scene {
 	return []scene{
 		{name: "lease", fill: &fill, rows: []row{
 			{name: "lease-rss", kind: kindMemory, help: "memory some seconds after lease-grant", each: leases},
-			loadRow("lease-renew", "keepalive of 100k leases, 1000 clients on 100 connections; a stream for each request, or with -generator raw for each client", 1000, renew),
+			loadRow("lease-renew", "keepalive of 100k leases, 1000 clients on 100 connections; a stream for each request", 1000, renew),
 		}},
 		{name: "lease-expire", rows: []row{{
 			name: "lease-expire", kind: kindExpiry, help: "100k leases with a key each that end within one second, beside puts by 100 clients", each: leases,

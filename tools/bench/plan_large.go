@@ -20,7 +20,6 @@ func largeScenes(keys int64) []scene {
 	grant := loadRow("lease-grant-1m", "grant 1M leases of an hour, 1000 clients", 1000,
 		load.Request{Kind: load.Grant, Keys: keys, KeyBytes: 32, Leased: true, Each: true})
 	grant.kind = kindFill
-	// The generator ignores flow control when it creates watchers. A thousand fit into a connection's first window.
 	conns := int(keys / 1000)
 	storeBytes := keys * 16_000
 	scenes := []scene{

@@ -88,7 +88,7 @@ func (p *proxied) watchMemory(ctx context.Context, r *runner, row *row) (v value
 	if err != nil {
 		return nil, err
 	}
-	err = load.Hold(spec, func() error {
+	err = load.Hold(ctx, spec, func() error {
 		if v, err = r.residentMemory(ctx, p.proxy, row.each); err != nil {
 			return err
 		}

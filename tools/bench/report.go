@@ -44,7 +44,6 @@ type settings struct {
 	DurationS   float64 `json:"duration_s"`
 	Ops         int64   `json:"ops,omitempty"`
 	Keys        int64   `json:"keys_1m"`
-	Generator   string  `json:"generator"`
 	TrialS      float64 `json:"trial_s"`
 	ServerFlags string  `json:"server_flags,omitempty"`
 	Site        site    `json:"site,omitzero"`
@@ -72,7 +71,7 @@ func newReport(o *options, contenders []contender) *report {
 		Started: time.Now().Round(time.Second), Machine: thisMachine(), Contenders: contenders,
 		Settings: settings{
 			Rounds: o.rounds, WarmupS: o.warmup.Seconds(), DurationS: o.duration.Seconds(), Ops: o.ops, Keys: o.keys,
-			ServerFlags: strings.Join(o.extra, " "), Generator: o.generator, TrialS: o.trial.Seconds(), Site: o.site,
+			ServerFlags: strings.Join(o.extra, " "), TrialS: o.trial.Seconds(), Site: o.site,
 		},
 		judged: len(contenders) >= 2 && contenders[1].Name == "etcd",
 	}

@@ -130,7 +130,7 @@ func (r *runner) play(ctx context.Context, s *scene, c contender, round int) (er
 	dir := filepath.Join(r.dir, fmt.Sprintf("%s-%s-%d", s.name, c.Name, round))
 	defer func() { err = errors.Join(err, removeAll(dir)) }()
 	r.progress.step(round, c.Name, "start")
-	if r.options.full {
+	if r.options.full || r.options.record != "" {
 		syscall.Sync() // or this scene's first fsync would wait for the removal of the previous one's data
 	}
 	if err := checkDisk(r.dir, *s); err != nil {
@@ -258,13 +258,8 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 		Warmup: o.warmup, Duration: o.duration * max(row.stretch, 1), Seed: uint64(round + 1), Peers: r.peers, Stop: r.stop,
 		Interval: row.interval,
 	}
-	generator := o.generator
-	if row.interval > 0 {
-		generator = etcdGenerator
-	}
 	switch {
 	case row.kind == kindFill:
-		generator = rawGenerator
 		spec.Ops, spec.Warmup, spec.Duration = cmp.Or(row.total, row.request.Keys), 0, fillTimeout
 	case o.ops > 0:
 		spec.Ops, spec.Warmup, spec.Duration = o.ops, 0, fillTimeout
@@ -279,7 +274,7 @@ func (r *runner) load(ctx context.Context, m *member, row *row, round int) (valu
 	}
 	var worn wear
 	var wearErr error
-	res, err := r.generate(ctx, generator, spec, func() {
+	res, err := r.generate(ctx, spec, func() {
 		worn, wearErr = readWear(members)
 		profile.start(ctx)
 		if r.measuring != nil {

@@ -9,6 +9,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"quoin.dev/quoin/tools/bench/load"
+	"quoin.dev/quoin/tools/bench/worker"
 )
 
 // TestMain plays the roles of the child processes, which start the running program, here the test binary.
@@ -16,8 +19,8 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 {
 		signal.Reset(syscall.SIGTERM) // which the test runner of Bazel catches: a child ends by it
 		switch os.Args[1] {
-		case generatorCommand:
-			os.Exit(generatorMain(os.Stdin, os.Stdout))
+		case "requests":
+			os.Exit(worker.Serve(os.Stdin, os.Stdout, probeOnly))
 		case echoCommand:
 			os.Exit(echoMain(os.Args[2:]))
 		}
@@ -25,9 +28,22 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// probeOnly replaces etcdload, which takes long to build. A load without a number of requests runs until it is stopped.
+func probeOnly(spec load.Spec, parent *worker.Parent) (*load.Result, error) {
+	parent.Progress(0, true)
+	if spec.Ops == 0 {
+		<-parent.Stop
+	}
+	return &load.Result{Ops: spec.Ops, Elapsed: time.Second}, load.Probe(context.Background(), spec.Address, spec.Access, time.Minute)
+}
+
 func benchOptions(t *testing.T, rows string) *options {
 	t.Helper()
-	o, err := parseOptions([]string{"-rows", rows, "-rounds", "2", "-ops", "300", "-generator", "raw", "-dir", t.TempDir()}, os.Stderr)
+	o, err := parseOptions([]string{"-rows", rows, "-rounds", "2", "-ops", "300", "-dir", t.TempDir()}, os.Stderr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.etcdLoad, err = os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,9 @@ const (
 	sizedLogBytes = 200e6
 )
 
+// repairRow has no result for etcd.
+const repairRow = "cost-flip"
+
 // sizedScenes run on a database of -gb.
 func sizedScenes() []scene {
 	event := func(name, help string, run func(context.Context, *runner, *group) (values, error)) row {
@@ -37,7 +40,7 @@ func sizedScenes() []scene {
 			event("cost-compact", "a compaction after one small put", compactionCost),
 			event("cost-restart", "a clean restart of a follower", restartCost),
 			event("cost-behind", "a follower starts 600 small puts behind a raft log of 100 entries", catchUpCost),
-			event("cost-flip", "a follower starts with a flipped bit in a value; not etcd, which cannot repair it", repairCost),
+			event(repairRow, "a follower starts with a flipped bit in a value; not etcd, which cannot repair it", repairCost),
 		}},
 		{name: "kube-down", sized: true, trio: true, once: true, rows: []row{{
 			name: "kube-down", kind: kindTrials, help: "three members with -gb: the Kubernetes workload of -nodes nodes, with a member down for -down",

@@ -63,7 +63,6 @@ func (r *report) writeTable(out io.Writer) {
 	if s.Ops > 0 {
 		fmt.Fprintf(out, ", %d requests a row", s.Ops)
 	}
-	fmt.Fprintf(out, ", generator %s", s.Generator)
 	if len(r.Trials) > 0 {
 		fmt.Fprintf(out, ", trials of %s s", number(s.TrialS))
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	etcd "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
@@ -14,7 +15,7 @@ import (
 
 func runRequests(spec load.Spec, parent *worker.Parent) (*load.Result, error) {
 	spec.Stop = parent.Stop
-	return load.RunThrough(dialClient, spec, parent.Progress)
+	return load.Run(dialClient, spec, parent.Progress)
 }
 
 // client is a load.Client on one connection.
@@ -69,6 +70,12 @@ func (c client) Txn(ctx context.Context, shape load.TxnShape, key, other, value 
 	if err == nil && len(r.Responses) == 0 {
 		return errors.New("a txn response has no responses")
 	}
+	return err
+}
+
+// Grant uses the client's RPC layer, because only that can choose the ID.
+func (c client) Grant(ctx context.Context, lease, ttlSeconds int64) error {
+	_, err := etcd.RetryLeaseClient(c.etcd).LeaseGrant(ctx, &etcdserverpb.LeaseGrantRequest{ID: lease, TTL: ttlSeconds})
 	return err
 }
 

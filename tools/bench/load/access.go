@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"net"
 	"os"
 )
 
@@ -33,13 +32,4 @@ func (a Access) TLS() (*tls.Config, error) {
 		return nil, errors.New("no certificate in " + a.CA)
 	}
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS13}, nil
-}
-
-// dialServer opens a connection on which HTTP/2 can begin.
-func dialServer(address string, secure *tls.Config) (net.Conn, error) {
-	d := net.Dialer{Timeout: dialTimeout}
-	if secure == nil {
-		return d.Dial("tcp", address)
-	}
-	return tls.DialWithDialer(&d, "tcp", address, secure)
 }

@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"time"
 )
@@ -14,6 +15,8 @@ type Client interface {
 	// Range reads one key if end is empty. It applies the Limit, CountOnly and Serializable of r.
 	Range(ctx context.Context, key, end string, r Request) (Listing, error)
 	Txn(ctx context.Context, shape TxnShape, key, other, value string) error
+	// Grant lets the server choose the ID if lease is 0.
+	Grant(ctx context.Context, lease, ttlSeconds int64) error
 	Renew(ctx context.Context, lease int64) (ttlSeconds int64, err error)
 	NewStream() Stream
 	Close() error
@@ -28,6 +31,27 @@ type Listing struct {
 	More       bool
 }
 
+// check expects exactly these keys, so that a server that loses some does not look fast.
+func (l Listing) check(got Listing) error {
+	if got != l {
+		return fmt.Errorf("range response: expected count %d, %d kvs, more %v; found count %d, %d kvs, more %v",
+			l.Count, l.KVs, l.More, got.Count, got.KVs, got.More)
+	}
+	return nil
+}
+
+// TxnShape is one of the transactions of TxnMix, on a key and its counterpart in the second key space.
+type TxnShape int
+
+// The transactions that applications commonly send.
+const (
+	CompareAndPut  TxnShape = iota // puts the key, and reads it back if it existed
+	PutTwo                         // puts both keys
+	CreateOrDelete                 // puts the other key if it does not exist, and deletes it if it does
+	GetTwo                         // reads both keys
+	txnShapes
+)
+
 // Stream is a watch stream.
 type Stream interface {
 	// Watch returns once the watcher is created. It lasts until ctx is done.
@@ -40,24 +64,20 @@ type Receiver func(values [][]byte) ([][]byte, error)
 // caller sends the request for a key number and checks the response. now is the time since the start of the run.
 type caller func(ctx context.Context, c Client, n uint64, now time.Duration, rng *rand.Rand) error
 
-// newCaller is newWorkload for a Client.
 func newCaller(r Request) (caller, error) {
-	marked, err := markedKey(r.prefix(), r.KeyBytes)
+	head, err := keyHead(r.prefix(), r.KeyBytes)
 	if err != nil {
 		return nil, err
 	}
-	head, val := string(marked[:r.KeyBytes-digitsBytes]), string(value(r.ValueBytes))
+	val := string(value(r.ValueBytes))
 	switch r.Kind {
 	case Put:
 		return func(ctx context.Context, c Client, n uint64, now time.Duration, _ *rand.Rand) error {
-			v, lease := val, int64(0)
+			v := val
 			if r.Timed {
 				v = withDigits("", uint64(now)) + val[min(digitsBytes, len(val)):]
 			}
-			if r.Leased {
-				lease = firstLease + int64(n)
-			}
-			return c.Put(ctx, withDigits(head, n), v, lease)
+			return c.Put(ctx, withDigits(head, n), v, r.lease(n))
 		}, nil
 	case Get, Range:
 		want, end := r.listing(), string(prefixEnd(keyPrefix))
@@ -71,6 +91,10 @@ func newCaller(r Request) (caller, error) {
 				return err
 			}
 			return want.check(got)
+		}, nil
+	case Grant:
+		return func(ctx context.Context, c Client, n uint64, _ time.Duration, _ *rand.Rand) error {
+			return c.Grant(ctx, r.lease(n), r.ttlSeconds())
 		}, nil
 	case Renew:
 		return func(ctx context.Context, c Client, n uint64, _ time.Duration, _ *rand.Rand) error {
@@ -86,11 +110,24 @@ func newCaller(r Request) (caller, error) {
 			return c.Txn(ctx, TxnShape(rng.IntN(int(txnShapes))), withDigits(head, n), withDigits(otherHead, n), val)
 		}, nil
 	}
-	return nil, fmt.Errorf("a client library cannot send requests of kind %q", r.Kind)
+	return nil, fmt.Errorf("unknown kind of request %q", r.Kind)
 }
 
-func withDigits(head string, n uint64) string {
-	var digits [digitsBytes]byte
-	putDigits(digits[:], n)
-	return head + string(digits[:])
+// grantedTTL is the time to live, in seconds, of leases without Request.Ends.
+const grantedTTL = 3600
+
+// ttlSeconds returns the time to live of a lease that is granted now.
+func (r Request) ttlSeconds() int64 {
+	if r.Ends.IsZero() {
+		return grantedTTL
+	}
+	return max(int64(math.Ceil(time.Until(r.Ends).Seconds())), 1)
+}
+
+// lease returns the lease of the n-th key, or 0.
+func (r Request) lease(n uint64) int64 {
+	if !r.Leased {
+		return 0
+	}
+	return firstLease + int64(n)
 }

@@ -1,37 +1,47 @@
 package load
 
 import (
-	"errors"
+	"context"
 	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+
+	"quoin.dev/api/etcdserverpb"
 )
 
-// Probe asks once for a linearizable read of one key and returns nil when it is answered well. A server that accepts the
-// connection but has no leader yet keeps it waiting, for at most timeout.
-func Probe(address string, a Access, timeout time.Duration) error {
+// Probe sends one linearizable get on a new connection. It fails at once if the server does not listen, and waits for at most timeout
+// if the server has no leader.
+func Probe(ctx context.Context, address string, a Access, timeout time.Duration) error {
+	c, err := a.dial(address)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(a.authorize(ctx), timeout)
+	defer cancel()
+	_, err = etcdserverpb.NewKVClient(c).Range(ctx, &etcdserverpb.RangeRequest{Key: []byte(keyPrefix)})
+	return err
+}
+
+// dial returns a plain gRPC connection, for calls that are not measured.
+func (a Access) dial(address string) (*grpc.ClientConn, error) {
 	secure, err := a.TLS()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	w, err := newWorkload(Request{Kind: Get, KeyBytes: len(keyPrefix) + digitsBytes})
-	if err != nil {
-		return err
+	transport := insecure.NewCredentials()
+	if secure != nil {
+		transport = credentials.NewTLS(secure)
 	}
-	w.minBytes, w.check = 0, func([]byte) error { return nil }
-	r := &run{
-		spec: Spec{Address: address, Access: a, Ops: 1}, secure: secure, workload: w,
-		epoch: time.Now(), to: timeout, stride: 1,
+	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(transport))
+}
+
+func (a Access) authorize(ctx context.Context) context.Context {
+	if a.Token == "" {
+		return ctx
 	}
-	c, err := dial(r, 1, 0)
-	if err != nil {
-		return err
-	}
-	timer := time.AfterFunc(timeout, func() { c.net.Close() })
-	defer timer.Stop()
-	if err := c.drive(); err != nil {
-		return err
-	}
-	if c.ops == 0 && c.err == nil {
-		return errors.New("no answer")
-	}
-	return c.err
+	return metadata.AppendToOutgoingContext(ctx, "token", a.Token)
 }

@@ -2,11 +2,10 @@ package load
 
 import (
 	"cmp"
-	"crypto/tls"
+	"context"
 	"errors"
 	"math/bits"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -17,10 +16,8 @@ import (
 
 // run is what the connections of one run share.
 type run struct {
-	spec     Spec
-	secure   *tls.Config // nil: without TLS
-	workload *workload
-	epoch    time.Time
+	spec  Spec
+	epoch time.Time
 	// from and to are the measured window, since epoch; to only bounds a run by number of operations.
 	from, to time.Duration
 	taken    atomic.Int64 // requests given out
@@ -74,57 +71,46 @@ func strideFor(keys int64) uint64 {
 
 // ScatteredKeys returns a function that gives the n-th key in the order of Request.Each.
 func ScatteredKeys(keys int64, keyBytes int) (func(n int64) []byte, error) {
-	marked, err := markedKey(keyPrefix, keyBytes)
+	head, err := keyHead(keyPrefix, keyBytes)
 	if err != nil {
 		return nil, err
 	}
 	stride := strideFor(keys)
 	return func(n int64) []byte {
-		key := slices.Clone(marked)
-		putDigits(key[keyBytes-digitsBytes:], scatter(uint64(n), stride, uint64(keys)))
-		return key
+		return []byte(withDigits(head, scatter(uint64(n), stride, uint64(keys))))
 	}, nil
 }
 
 // Run executes the Spec. progress, if not nil, is called about twice a second with the part done (0 to 1) and once with
 // measuring true when the measured window opens. The error is about the run as a whole, such as a lost connection; bad
 // answers are counted in the Result.
-func Run(spec Spec, progress func(part float64, measuring bool)) (*Result, error) {
+func Run(dial Dialer, spec Spec, progress func(part float64, measuring bool)) (*Result, error) {
 	if err := spec.validate(); err != nil {
 		return nil, err
 	}
-	w, err := newWorkload(spec.Request)
+	call, err := newCaller(spec.Request)
 	if err != nil {
 		return nil, err
 	}
-	secure, err := spec.Access.TLS()
-	if err != nil {
-		return nil, err
-	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
 	r := newRun(spec)
-	r.secure, r.workload = secure, w
-	var senders []sender
+	var senders []*conn
 	for i := range spec.Conns {
-		c, err := dial(r, r.share(i), uint64(i))
+		servers := spec.servers()
+		client, err := connect(ctx, dial, servers[i%len(servers)].Address, spec.Access)
 		if err != nil {
 			return nil, err
 		}
-		defer c.net.Close()
-		senders = append(senders, c)
+		defer client.Close()
+		senders = append(senders, &conn{ctx: ctx, run: r, client: client, call: call, index: i, tally: tally{hist: newHistogram()}})
 	}
 	if spec.Watch != nil {
-		if r.watchers, err = r.watch(); err != nil {
+		if r.watchers, err = r.watch(ctx, dial); err != nil {
 			return nil, err
 		}
 	}
 	return r.measure(senders, progress)
-}
-
-// sender is a connection with its share of the clients.
-type sender interface {
-	// drive sends requests until the run is over and nothing is in flight.
-	drive() error
-	measured() *tally
 }
 
 func newRun(spec Spec) *run {
@@ -135,7 +121,7 @@ func newRun(spec Spec) *run {
 func (r *run) share(i int) int { return (r.spec.Clients + i) / r.spec.Conns }
 
 // measure runs the load on connections that are open.
-func (r *run) measure(conns []sender, progress func(float64, bool)) (*Result, error) {
+func (r *run) measure(conns []*conn, progress func(float64, bool)) (*Result, error) {
 	s := sampler{run: r, progress: progress}
 	if err := s.start(); err != nil {
 		return nil, err
@@ -163,14 +149,12 @@ func (r *run) measure(conns []sender, progress func(float64, bool)) (*Result, er
 	return r.result(conns, &s), nil
 }
 
-func (r *run) result(conns []sender, s *sampler) *Result {
+func (r *run) result(conns []*conn, s *sampler) *Result {
 	out := &Result{Elapsed: r.to - r.from, ServerCPU: s.server, ClientCPU: s.client}
 	all := newHistogram()
 	var last time.Duration
-	for _, conn := range conns {
-		c := conn.measured()
+	for _, c := range conns {
 		out.Ops += c.ops
-		out.Bytes += c.bytes
 		out.Errors += c.errs
 		if c.err != nil && out.FirstError == "" {
 			out.FirstError = c.err.Error()

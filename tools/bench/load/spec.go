@@ -15,7 +15,7 @@ type Spec struct {
 	Request Request
 	Watch   *Watch // nil: nobody watches
 	Seed    uint64
-	// Interval is the least time between the starts of two requests of a client. Only RunThrough supports it.
+	// Interval is the least time between the starts of two requests of a client.
 	Interval time.Duration
 	// Peers are more members of the server's cluster. The clients' connections are spread over all, and CPU times are added up.
 	Peers []Server
@@ -45,7 +45,7 @@ const (
 	Get    Kind = "get"     // one key
 	Range  Kind = "range"   // all keys
 	Grant  Kind = "grant"   // a lease of an hour, or one that ends at a given time
-	Renew  Kind = "renew"   // a lease; the raw generator keeps a stream for each client
+	Renew  Kind = "renew"   // a lease
 	TxnMix Kind = "txn-mix" // compare-and-put, put two, create-or-delete and read two, in equal parts
 )
 
@@ -60,8 +60,7 @@ type Request struct {
 	CountOnly    bool
 	// Leased: what is granted has the lease with the key's number, and what is put is attached to that.
 	Leased bool
-	// Ends, if it is not zero, is when granted leases end: within the second that begins there. It must be less than
-	// MaxTTL away.
+	// Ends, if it is not zero, is when granted leases end: within the second that begins there.
 	Ends time.Time
 	// Other: the keys are those of a second key space.
 	Other bool
@@ -117,12 +116,10 @@ func (s *Spec) validate() error {
 	return nil
 }
 
-// Result is what a run measured. Latencies count from the moment a request is queued for writing to the moment its
-// status was read.
+// Result is what a run measured. A latency is the duration of a call of the Client.
 type Result struct {
 	Ops     int64         // answered in the measured window
 	Elapsed time.Duration // length of that window
-	Bytes   int64         // of messages received in it
 
 	Errors     int64  // answers that were not what the request asked for, over the whole run
 	FirstError string // the first of them

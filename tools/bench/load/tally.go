@@ -10,7 +10,6 @@ import (
 type tally struct {
 	hist          *hdrhistogram.Histogram
 	ops           int64
-	bytes         int64
 	errs          int64
 	err           error         // first bad response
 	last          time.Duration // end of the last measured response
@@ -23,7 +22,7 @@ func newHistogram() *hdrhistogram.Histogram {
 }
 
 // record counts a response, which is bad if err is not nil.
-func (t *tally) record(r *run, sent, now time.Duration, bytes int, err error) {
+func (t *tally) record(r *run, sent, now time.Duration, err error) {
 	if err != nil {
 		t.errs++
 		if r.measured(now) {
@@ -34,7 +33,6 @@ func (t *tally) record(r *run, sent, now time.Duration, bytes int, err error) {
 		}
 	} else if r.measured(now) {
 		t.ops++
-		t.bytes += int64(bytes)
 		t.last = max(t.last, now)
 		// Latencies beyond the histogram's range are bounded by ioTimeout, so recording does not fail.
 		_ = t.hist.RecordValue(int64(now - sent))

@@ -46,21 +46,13 @@ const createdTimeout = time.Minute
 type watchers struct {
 	run    *run
 	spec   *Watch
-	conns  []listener
+	conns  []*watchConn
 	events atomic.Int64 // that have arrived, over the whole run
 	// deletes are those of them that delete, last is when the latest of these came, since the start of the run.
 	deletes, last atomic.Int64
 	puts          int64 // of the one client in lockstep
 	over          chan struct{}
 	group         sync.WaitGroup
-}
-
-// listener is a connection with some streams of watchers.
-type listener interface {
-	// listen counts events until hangUp. If it fails earlier, it stops the run and leaves the error in its tally.
-	listen()
-	hangUp()
-	measured() *tally
 }
 
 func newWatchers(r *run) *watchers {
@@ -83,11 +75,8 @@ func (ws *watchers) interval(w int) (key, end []byte, err error) {
 	default:
 		return nil, nil, fmt.Errorf("unknown shape of watches %q", ws.spec.Shape)
 	}
-	if key, err = markedKey(keyPrefix, ws.run.spec.Request.KeyBytes); err != nil {
-		return nil, nil, err
-	}
-	putDigits(key[len(key)-digitsBytes:], uint64(w))
-	return key, nil, nil
+	head, err := keyHead(keyPrefix, ws.run.spec.Request.KeyBytes)
+	return []byte(withDigits(head, uint64(w))), nil, err
 }
 
 // start reads events until close.
@@ -141,12 +130,10 @@ func (t *tally) arrived(r *run, now time.Duration, value []byte) {
 
 // add puts what the watchers measured into a result.
 func (ws *watchers) add(out *Result, all *hdrhistogram.Histogram) {
-	out.Ops, out.Bytes = 0, 0
+	out.Ops = 0
 	all.Reset()
-	for _, conn := range ws.conns {
-		c := conn.measured()
+	for _, c := range ws.conns {
 		out.Ops += c.ops
-		out.Bytes += c.bytes
 		all.Merge(c.hist)
 	}
 }
@@ -154,7 +141,7 @@ func (ws *watchers) add(out *Result, all *hdrhistogram.Histogram) {
 // failed is why the watchers ended before the run did.
 func (ws *watchers) failed() error {
 	for _, c := range ws.conns {
-		if err := c.measured().err; err != nil {
+		if err := c.err; err != nil {
 			return fmt.Errorf("watchers: %w", err)
 		}
 	}

@@ -1,0 +1,53 @@
+package main
+
+// step is one run of the benchmark for the manual. Its rows share their servers, or a filled database.
+type step struct {
+	rows    string // comma-separated
+	flags   string
+	seconds int    // expected on two idle cores
+	suffix  string // of the rows' names in the result file, if a row runs with several settings
+}
+
+const (
+	threeRounds = "-rounds 3 -duration 3s -warmup 1s"
+	oneRound    = "-rounds 1 -duration 5s -warmup 1s"
+	// smokeFlags follow the flags of each step with -quick.
+	smokeFlags = "-quick -rounds 1 -duration 3s -warmup 200ms -keys 20000 -gb 0.1 -nodes 200 -trial 2s"
+)
+
+// manualSteps measure all that package results publishes. The most important are first, so that an interrupt loses the least.
+// docs/performance.md describes their settings.
+var manualSteps = []step{
+	{rows: "tool-put-1000-trio", flags: threeRounds, seconds: 50},
+	{rows: "tool-get-trio", flags: threeRounds, seconds: 40},
+	{rows: "tool-txn-trio", flags: threeRounds, seconds: 45},
+	{rows: "tool-keepalive", flags: threeRounds, seconds: 30},
+	{rows: "put-10kb", flags: threeRounds, seconds: 35},
+	{rows: "tool-watch", flags: threeRounds, seconds: 30},
+	{rows: "watch-flood", flags: threeRounds, seconds: 30},
+	{rows: "relist,relist-puts", flags: threeRounds, seconds: 65},
+	{rows: "leader-kill", flags: oneRound, seconds: 30},
+	{rows: "leader-silent", flags: oneRound, seconds: 60},
+	{rows: "bad-cut-follower", flags: oneRound, seconds: 42},
+	{rows: "bad-cut-leader", flags: oneRound, seconds: 42},
+	{rows: "bad-disk-follower", flags: oneRound, seconds: 44},
+	{rows: "bad-disk-leader", flags: oneRound, seconds: 44},
+	{rows: "wear-put", flags: "-rounds 1 -duration 6s", seconds: 45},
+	{rows: "far-get-follower", flags: oneRound, seconds: 18},
+	{rows: "disk-compact", flags: "-rounds 1 -b none", seconds: 35},
+	{rows: "disk-uneven", flags: oneRound, seconds: 40},
+	{rows: kubeFixedRow, flags: "-rounds 1 -nodes 5000", suffix: "-5000", seconds: 42},
+	{rows: "overload-list-4,overload-unread,overload-big-put,overload-watch-x10,overload-range-flood", flags: oneRound, seconds: 95},
+	{rows: "cost-restart,cost-behind,cost-flip", flags: "-rounds 1 -gb 1", seconds: 110},
+	// Here, -quick only skips the wait for the removal of old WAL segments.
+	{rows: "backup-verify,backup-restore,backup-copy-1,backup-slow-1", flags: oneRound + " -b none -quick -keys 500000", seconds: 80},
+	{rows: "put-1", flags: threeRounds, seconds: 30},
+	{rows: "wear-idle", flags: oneRound, seconds: 20},
+	{rows: "far-put", flags: oneRound, seconds: 17},
+	{rows: "far-put-balanced", flags: oneRound, seconds: 17},
+	{rows: kubeFixedRow, flags: "-rounds 1 -nodes 1000", suffix: "-1000", seconds: 40},
+	{rows: "bad-kube-cut-leader", flags: oneRound, seconds: 60},
+	{rows: "disk-quota", flags: oneRound, seconds: 70},
+	{rows: "wear-leases", flags: "-rounds 1 -duration 7.5s", seconds: 70},
+	{rows: "bad-kube-disk-leader", flags: oneRound, seconds: 60},
+}

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"quoin.dev/quoin/tools/bench/results"
+)
+
+func TestRecordContinuesAndResumes(t *testing.T) {
+	const broken = "relist-puts" // its last round fails
+	r := &recorder{options: &options{record: filepath.Join(t.TempDir(), "r.json")}, file: new(results.File), out: io.Discard}
+	r.compare = func(_ context.Context, o *options) (*report, error) {
+		scenes, err := selectRows(o)
+		rep := newReport(o, []contender{{Name: "quoin", Version: "quoin"}})
+		for _, s := range scenes {
+			for _, row := range s.rows {
+				rounds := (&runner{options: o}).rounds(&s)
+				if row.name == broken {
+					rounds, err = rounds-1, errors.New("broken")
+				}
+				for round := range rounds {
+					rep.add(row, "quoin", round, values{metricOps: 1})
+				}
+			}
+		}
+		rep.finish()
+		return rep, err
+	}
+	if err := r.run(t.Context(), manualSteps); err == nil {
+		t.Error("a failed row is no error")
+	}
+	saved, err := results.Read(r.options.record)
+	if err != nil {
+		t.Fatal(err)
+	}
+	missing := slices.DeleteFunc(results.Published(), saved.Has)
+	if !slices.Equal(missing, []string{broken}) || len(saved.Rows)+1 != len(results.Published()) {
+		t.Errorf("%d rows were saved and %d are published; missing: %v", len(saved.Rows), len(results.Published()), missing)
+	}
+	for want, patterns := range map[string][]string{broken: nil, kubeFixedRow: {"kube-nodes-5*"}} {
+		if steps, err := pendingSteps(saved, patterns); err != nil || len(steps) != 1 || steps[0].rows != want {
+			t.Errorf("-rows %v selects %v, %v", patterns, steps, err)
+		}
+	}
+	if _, err := pendingSteps(saved, []string{"nothing"}); err == nil {
+		t.Error("an unknown row is no error")
+	}
+}

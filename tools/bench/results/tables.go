@@ -1,0 +1,154 @@
+package results
+
+const (
+	outcomeMetric = "outcome" // stands for Side.Outcome
+	busyMetric    = "cpu_ms_per_s"
+)
+
+// The columns that are used more than once.
+var (
+	rate     = column{title: "per second", metric: "ops_per_s", sense: moreIsBetter}
+	p50      = column{title: "p50, ms", metric: "p50_ms"}
+	p99      = column{title: "p99, ms", metric: "p99_ms"}
+	cpu      = column{title: "CPU, µs", metric: "server_cpu_s_per_100k", factor: 10, sense: resource}
+	memory   = column{title: "memory, MiB", metric: "peak_rss_mib", sense: resource}
+	written  = column{title: "written per put, kB", metric: "disk_kb_each"}
+	requests = column{title: "requests", metric: "requests", sense: neutral}
+	failed   = column{title: "failed", metric: "failed_requests"}
+	early    = column{title: "failed in the first 5 s", metric: "failed_first_5s"}
+	database = column{title: "database, MiB", metric: "database_mib", sense: neutral}
+)
+
+func of(row, label string, omit ...string) line { return line{row, label, omit} }
+
+// tables are those of docs/performance.md. Each row appears once.
+var tables = []table{
+	{marker: "loads", title: "load", columns: []column{rate, p50, p99, cpu, memory}, lines: []line{
+		of("tool-put-1000-trio", "puts, 1,000 clients, 3 members"),
+		of("tool-get-trio", "linearizable gets, 100 clients, 3 members"),
+		of("tool-txn-trio", "`txn-mixed`, 100 clients, 3 members"),
+		of("put-1", "puts, 1 client"),
+		of("put-10kb", "puts of 10 kB, 100 clients"),
+		of("tool-keepalive", "lease keepalives, 100 clients"),
+		of("relist", "pages of 500 values of 10 kB, 32 clients"),
+		of("relist-puts", "small puts during those reads, up to 50 a second", cpu.metric, memory.metric),
+		of("watch-flood", "events of up to 300 puts a second, 1,000 watchers"),
+		of("tool-watch", "events of 10 unpaced writers, 1,000 watchers", p50.metric, p99.metric),
+	}},
+	{marker: "failover", title: "fault", columns: []column{
+		{title: "median, ms", metric: "gap_ms"}, {title: "worst, ms", metric: "worst_gap_ms"},
+	}, lines: []line{
+		of("leader-kill", "the leader's process is killed, 5 times"),
+		of("leader-silent", "the leader stops responding, as if its machine were lost, 9 times"),
+	}},
+	{marker: "disks", title: "load", columns: []column{
+		rate, p50, p99, cpu, memory, {title: "compaction, s", metric: "compaction_s"},
+	}, lines: []line{
+		of("disk-compact", "small disk: 30,000 revisions of 5 kB are compacted"),
+		of("disk-uneven", "syncs vary around 30 ms: 30,000 revisions of 1 kB are compacted"),
+		of("disk-quota", "small disk: 16 clients fill the quota with 100 kB values"),
+	}},
+	{marker: "distance", title: "load", columns: []column{rate, p50, p99, cpu, memory}, lines: []line{
+		of("far-get-follower", "3 members, 20 ms apart: linearizable gets of 20 clients at a follower"),
+		of("far-put", "a client 40 ms away: 16 puts of 1 MB at a time"),
+		of("far-put-balanced", "those puts through a TLS load balancer next to the client, with quoin limited to 1 GiB"),
+	}},
+	{marker: "wear", title: "load", columns: []column{
+		written, {title: "flushes per put", metric: "flushes_each"}, rate, p50, p99, cpu, memory,
+	}, lines: []line{
+		of("wear-put", "puts of 500 B, 3 members with 30 MB"),
+	}},
+	{marker: "idle", title: "without requests", columns: []column{
+		{title: "written, kB a minute", metric: "disk_kb_per_min"}, {title: "peer traffic, GB a day", metric: "peer_gb_per_day"},
+		{title: "CPU, ms a second", metric: busyMetric, sense: resource}, memory,
+	}, lines: []line{
+		of("wear-idle", "3 members"),
+		of("wear-leases", "1 member with 20,000 leases of 30 days, between [checkpoints](guarantees.md#leases)"),
+	}},
+	{marker: "kubernetes", title: "nodes", columns: []column{
+		{title: "write p50, ms", metric: p50.metric}, {title: "write p99, ms", metric: p99.metric},
+		{title: "watch lag p99, ms", metric: "watch_lag_p99_ms"}, {title: "failover, s", metric: "failover_s"},
+		{title: "CPU cores", metric: "member_cores", sense: resource}, memory,
+		{title: "disk writes, MiB/s", metric: "disk_mib_per_s", sense: resource},
+	}, lines: []line{
+		of("kube-nodes-1000", "1,000"),
+		of("kube-nodes-5000", "5,000"),
+	}},
+	{marker: "bad-member", title: "fault", columns: []column{
+		requests, failed, {title: "silent watches", metric: "silent_watches"}, {title: "lost leases", metric: "lost_leases"}, p99, early,
+	}, lines: []line{
+		of("bad-cut-follower", "a follower is cut off from its peers"),
+		of("bad-cut-leader", "the leader is cut off from its peers"),
+		of("bad-disk-follower", "a follower's disk hangs"),
+		of("bad-disk-leader", "the leader's disk hangs"),
+	}},
+	{
+		marker: "bad-member-kubernetes", title: "fault", columns: []column{requests, failed, early},
+		intro: "kube-apiserver with three `--etcd-servers` gets 40 requests a second, with the same timeout.\n" +
+			"Half create a config map, and half list one of ten resources.\n\n",
+		lines: []line{
+			of("bad-kube-cut-leader", "the leader is cut off from its peers"),
+			of("bad-kube-disk-leader", "the leader's disk hangs"),
+		},
+	},
+	{marker: "greedy", title: "load", columns: []column{
+		{title: "outcome", metric: outcomeMetric}, {title: "polite put p99, ms", metric: p99.metric},
+		{title: "greedy requests finished", metric: "greedy_finished", sense: moreIsBetter},
+		{title: "anonymous memory, MiB", metric: "peak_anon_mib", sense: resource},
+	}, lines: []line{
+		of("overload-list-4", "4 clients read the whole store"),
+		of("overload-unread", "50 clients request 38 MB each and never read", "greedy_finished"),
+		of("overload-big-put", "500 puts of 1.4 MB at once"),
+		of("overload-watch-x10", "20,000 watchers from revision 1 that never read", "greedy_finished"),
+		of("overload-range-flood", "200 clients read 1,000 keys in a loop"),
+	}},
+	{marker: "recovery", title: "a follower starts", columns: []column{
+		{title: "duration, s", metric: "job_s"}, {title: "CPU, s", metric: "cpu_s", sense: resource},
+		{title: "anonymous memory afterwards, MiB", metric: "rss_anon_mib", sense: resource},
+		{title: "sent or written by peers, MiB", metric: "sent_mib", sense: resource},
+	}, lines: []line{
+		of("cost-restart", "after a clean stop"),
+		of("cost-behind", "600 puts behind, while its peers keep 100 entries in memory"),
+		of("cost-flip", "with a flipped bit, which it repairs"),
+	}},
+	{marker: "backup", title: "operation", columns: []column{
+		database, {title: "duration, s", metric: "job_s", versus: "etcd_tool_s"},
+		{title: "memory of `once`, MiB", metric: "once_rss_mib"}, {title: "of `run`", metric: "run_rss_mib"},
+		{title: "of `restore`", metric: "restore_rss_mib"},
+	}, lines: []line{
+		of("backup-verify", "full copy with a trial restore / `etcdctl snapshot save`"),
+		of("backup-restore", "restore with 50,000 revisions of increments / `etcdutl snapshot restore`"),
+	}},
+	{marker: "backup-load", title: "puts of 1 client during", columns: []column{
+		rate, p99, {title: "p99 before, ms", metric: "p99_before_ms"}, {title: "duration of the copy, s", metric: "job_s"},
+	}, lines: []line{
+		of("backup-copy-1", "a verified full copy"),
+		of("backup-slow-1", "a verified full copy with `--max-rate 50MB/s`"),
+	}},
+}
+
+// bars are the rows of the chart.
+var bars = []struct {
+	row, title, detail string
+	column             column
+}{
+	{"tool-put-1000-trio", "puts per second", "1,000 clients, 3 members", rate},
+	{"tool-get-trio", "linearizable gets per second", "100 clients, 3 members", rate},
+	{"tool-txn-trio", "transactions per second", "100 clients, 3 members", rate},
+	{"tool-keepalive", "lease keepalives per second", "100 clients, 1 member", rate},
+	{"relist", "pages of 5 MB per second", "32 clients, 1 member", rate},
+	{"put-10kb", "puts of 10 kB per second", "100 clients, 1 member", rate},
+	{"tool-watch", "watch events per second", "1,000 watchers, 1 member", rate},
+	{"wear-put", "puts per GB written to disk", "5 puts a second, 3 members", written},
+	{"far-get-follower", "gets per second at a follower", "20 clients, members 20 ms apart", rate},
+}
+
+// Published returns the names of the rows that the manual shows.
+func Published() (names []string) {
+	for _, t := range tables {
+		for _, l := range t.lines {
+			names = append(names, l.row)
+		}
+	}
+	return names
+}
