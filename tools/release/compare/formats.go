@@ -9,8 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
+	"strings"
 
-	"github.com/blakesmith/ar"
 	"github.com/cavaliergopher/cpio"
 )
 
@@ -98,22 +99,24 @@ func openZip(data []byte) ([]member, error) {
 	return all, nil
 }
 
+// openAr reads the format of a Debian package. The library that writes it has a reader, but that panics on a negative size (GO-2026-6905).
 func openAr(data []byte) ([]member, error) {
+	const magicBytes, nameEnd, sizeStart, sizeEnd, headerBytes = 8, 16, 48, 58, 60
 	var all []member
-	for r := ar.NewReader(bytes.NewReader(data)); ; {
-		h, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return all, nil
+	for data = data[magicBytes:]; len(data) > 0; {
+		if len(data) < headerBytes {
+			return nil, io.ErrUnexpectedEOF
 		}
-		if err != nil {
-			return nil, err
+		header, rest := string(data[:headerBytes]), data[headerBytes:]
+		size, err := strconv.Atoi(strings.TrimSpace(header[sizeStart:sizeEnd]))
+		if err != nil || size < 0 || size > len(rest) {
+			return nil, fmt.Errorf("invalid size in the header %q", header)
 		}
-		content, err := io.ReadAll(r)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, member{h.Name, fmt.Sprintf("mode %o, owner %d:%d, time %s", h.Mode, h.Uid, h.Gid, h.ModTime.UTC()), content})
+		metadata := strings.Join(strings.Fields(header[nameEnd:sizeStart]), " ")
+		all = append(all, member{strings.TrimSpace(header[:nameEnd]), "time, owner, group and mode " + metadata, rest[:size]})
+		data = rest[min(size+size%2, len(rest)):]
 	}
+	return all, nil
 }
 
 func openCpio(data []byte) ([]member, error) {
