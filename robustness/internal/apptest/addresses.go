@@ -80,10 +80,10 @@ func (a addresses) reserve(ctx context.Context, port int) error {
 	}
 	err := launch.Reserve(ctx, a.local(port))
 	// A client of "localhost" would reach a server that listens only on IPv6.
-	if l, err6 := net.Listen("tcp", fmt.Sprint("[::1]:", port)); err6 == nil {
-		l.Close()
-	} else if errors.Is(err6, syscall.EADDRINUSE) && a.listen.IsLoopback() {
-		err = err6
+	if a.listen.String() == Loopback {
+		if err6 := launch.Reserve(ctx, fmt.Sprint("[::1]:", port)); errors.Is(err6, syscall.EADDRINUSE) {
+			err = err6
+		}
 	}
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("port %d is already in use: stop the process that uses it, or choose another --port", port)
