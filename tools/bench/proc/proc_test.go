@@ -30,6 +30,9 @@ func TestParseStatus(t *testing.T) {
 }
 
 func TestOwnProcess(t *testing.T) {
+	if _, err := os.Stat("/proc/self"); err != nil {
+		t.Skip("it needs /proc")
+	}
 	m, err := ReadMemory(os.Getpid())
 	if err != nil {
 		t.Fatal(err)
