@@ -160,7 +160,7 @@ func (c *Checker) healthySince(t time.Duration) time.Duration {
 func (c *Checker) Exited(how string) {
 	defer c.lock()()
 	for _, f := range c.unrecovered() {
-		if c.healthySince(f.since) >= slowAfter {
+		if f.rule == missedEvent || c.healthySince(f.since) >= slowAfter {
 			f.doubt = "The command exited later, and was restarted."
 			c.record(f)
 		}
@@ -187,11 +187,13 @@ func (c *Checker) Exited(how string) {
 	c.process = newProcess()
 }
 
+const startupRemedy = "If the cluster is unavailable at startup, retry or exit."
+
 func (c *Checker) expect(rule Rule, key, verb string) {
 	c.expected[rule] = finding{
 		rule: rule, key: key, since: c.now, fault: c.faultAt(c.now),
 		evidence: fmt.Sprintf("the command %[1]s %[2]s before its restart at %[3]s, and has %[1]s nothing since.", verb, key, seconds(c.now)),
-		remedy:   "If the cluster is unavailable at startup, retry or exit.", doubt: "The new process may not need that.",
+		remedy:   startupRemedy, doubt: "The new process may not need that.",
 	}
 }
 
@@ -199,6 +201,9 @@ func (c *Checker) expect(rule Rule, key, verb string) {
 func (c *Checker) Restarted() {
 	defer c.lock()()
 	c.forgetRevisions()
+	for w := range c.interrupted {
+		w.interruption.remedy = startupRemedy
+	}
 }
 
 // Restored reports that the cluster's revision has gone back.

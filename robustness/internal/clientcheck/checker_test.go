@@ -89,6 +89,7 @@ func TestGaps(t *testing.T) {
 		"the lab's watch lags":   {"missed-event", func(w *world) { miss(w, "b/1"); w.watch("a/", 4); w.put("a/1", 0) }},
 		"its own write":          {"", func(w *world) { w.fault(w.watch("k", 0).reset); w.put("k", 0); w.watch("k", 3) }},
 		"another client's write": {"missed-event", func(w *world) { w.fault(w.watch("k", 0).reset); w.put("k", 0); w.watch("k", 0) }},
+		"an exit follows":        {"missed-event? restarted?", func(w *world) { miss(w, "a/1"); w.watch("a/", 3); w.Exited("exited"); w.watch("a/", 0) }},
 		"received": {"", func(w *world) {
 			c := w.watch("a/", 0)
 			w.put("a/1", 0)

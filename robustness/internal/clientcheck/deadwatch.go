@@ -1,6 +1,7 @@
 package clientcheck
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -104,7 +105,7 @@ func (c *Checker) resumed(w *watch) {
 	if i := w.interruption; i != nil && i.resumed == 0 {
 		i.resumed = c.now
 		if i.retries == 0 {
-			c.recovered(w.keys.String(), fmt.Sprintf("the watch on %s was resumed", w.keys), i.since, i.fault)
+			c.recovered(w.keys.String(), fmt.Sprintf("the watch on %s was resumed", w.keys), i.since, cmp.Or(c.faultAt(i.since), i.fault))
 		}
 	}
 	for other := range c.interrupted {

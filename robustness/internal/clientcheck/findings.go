@@ -39,7 +39,7 @@ const (
 	// slowAfter is how long a recovery may take without a warning. Only the time without a fault counts.
 	slowAfter = 10 * time.Second
 	// maxPerRule bounds the findings of one rule, since one bug can affect thousands of keys.
-	maxPerRule = 10
+	maxPerRule = 3
 )
 
 type finding struct {
