@@ -33,6 +33,8 @@ type Table struct {
 	Platforms []string  `json:"platforms"`
 	// UnixArchivePrograms are only in the Linux and macOS archives: not in the Windows archive, packages or images.
 	UnixArchivePrograms []Program `json:"unixArchivePrograms"`
+	// LinuxArchivePrograms are only in the Linux archives. The tables of releases before 0.4.0 have them.
+	LinuxArchivePrograms []Program `json:"linuxArchivePrograms,omitempty"`
 	// DebugPrograms are added to the programs in the debug image.
 	DebugPrograms []Program         `json:"debugPrograms"`
 	Environment   map[string]string `json:"environment"`
@@ -73,6 +75,9 @@ func ReadTable(root string) (*Table, error) {
 func (t *Table) ProgramsFor(p Platform) []Program {
 	if p.OS == "windows" {
 		return t.Programs
+	}
+	if p.OS == "linux" {
+		return slices.Concat(t.Programs, t.UnixArchivePrograms, t.LinuxArchivePrograms)
 	}
 	return slices.Concat(t.Programs, t.UnixArchivePrograms)
 }
