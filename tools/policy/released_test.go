@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// releasedFile has the exported names of the latest release, commit dea698f, as `tools/apinames -resolve` prints them. They include those of
-// the releases before it, b5f0f24, 32db2ab and 371b5ae.
+// releasedFile has the exported names of the latest release, commit c3b41a3, as `tools/apinames -resolve` prints them. They include those of
+// the releases before it, b5f0f24, 32db2ab, 371b5ae and dea698f.
 const releasedFile = "testdata/released.txt"
 
 // library is what programs import.
@@ -19,7 +19,7 @@ var library = []string{
 }
 
 // unreleasedAPI lists the public packages that were added since the latest release. Their names become a promise with the next one.
-var unreleasedAPI = []string{"quoin.dev/pkg/testwait"}
+var unreleasedAPI []string
 
 // named returns the lines of tools/apinames, each behind the path of its package.
 func named(text string) map[string]bool {
