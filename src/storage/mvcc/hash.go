@@ -97,16 +97,37 @@ func (c *compactor) keep(h HashKV) {
 	}
 }
 
-// hashOf returns the hash of the compaction at rev. It waits if that hash is still pending.
+// maxQueueWait bounds the wait for a compaction that is queued behind another one, whose deletions may take minutes.
+const maxQueueWait = time.Second
+
+// awaitHash waits until a compaction has its hash, unless it is still queued after maxQueueWait.
+func (c *compactor) awaitHash(j *compaction) error {
+	for timeout := time.After(maxQueueWait); ; {
+		select {
+		case <-j.hashed:
+			return nil
+		case <-c.ctx.Done():
+			return ErrClosed
+		case <-timeout:
+		}
+		c.mu.Lock()
+		queued := c.busy && slices.Contains(c.queue, j)
+		c.mu.Unlock()
+		if queued {
+			return nil
+		}
+	}
+}
+
+// hashOf returns the hash of the compaction at rev. Without one, the caller computes the hash as a restarted member would. That has
+// another compact revision, so members do not compare the two.
 func (c *compactor) hashOf(rev int64) (HashKV, bool, error) {
 	c.mu.Lock()
 	last := c.last
 	c.mu.Unlock()
 	if last != nil && last.rev == rev && !last.resumed {
-		select {
-		case <-last.hashed:
-		case <-c.ctx.Done():
-			return HashKV{}, false, ErrClosed
+		if err := c.awaitHash(last); err != nil {
+			return HashKV{}, false, err
 		}
 	}
 	c.mu.Lock()
