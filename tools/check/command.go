@@ -17,7 +17,7 @@ func configureBuilds() error {
 		return err
 	}
 	// Stack traces need no DWARF. The standard library keeps it, because `go run` has already compiled much of it for this program.
-	flags := "-gcflags=all=-dwarf=false -gcflags=std= "
+	flags := "-gcflags=all=-dwarf=false -gcflags=std= -ldflags=-w "
 	if env, err := exec.LookPath("env"); err == nil && !strings.ContainsAny(env, " '") {
 		flags += "'-toolexec=" + env + " GOGC=400' " // only for the compiler, the linker and vet
 	}

@@ -73,11 +73,29 @@ func (b *builder) check(c *counts, args ...string) {
 // server would not yield to the tests, nor the linters to it.
 const noServer = "--batch"
 
-// compileForBazel fills Bazel's cache for bazelTests, which reports any errors.
-func compileForBazel() {
-	if bazel.probe() == nil {
-		_ = command(bazel.argv[0], bazel.args(noServer, "build", "--keep_going", "--experimental_convenience_symlinks=ignore", "//...")...)
+// bazelCommand returns the arguments that build or test //... at a level. Both need the same flags to share their results.
+func bazelCommand(name string, to level) []string {
+	args := []string{
+		noServer, "--host_jvm_args=-XX:TieredStopAtLevel=1", // the optimizing JIT compiler does not pay off in one command
+		name, "--keep_going", "--noshow_progress", "--@rules_go//go/config:gc_goopts=-dwarf=false", "//...",
 	}
+	if to < nightly {
+		// The other parts run the slow tests, and compile the suites that Bazel does not run.
+		args = append(args, "--test_arg=-test.short", "--build_tests_only")
+	}
+	return args
+}
+
+// compileForBazel fills Bazel's cache for bazelTests, which reports any errors.
+func compileForBazel(to level) {
+	if bazel.probe() != nil {
+		return
+	}
+	args := append(bazelCommand("build", to), "--experimental_convenience_symlinks=ignore")
+	if dir := memoryDir(); dir != "" {
+		args = append(args, "--sandbox_base="+dir) // every sandbox has thousands of links to the Go SDK
+	}
+	_ = command(bazel.argv[0], bazel.args(args...)...)
 }
 
 // bazelTests runs the tests in Bazel's sandbox, where an undeclared input fails them. At night it also checks the targets for macOS.
@@ -86,10 +104,8 @@ func bazelTests(c *counts, to level) error {
 		return nil
 	}
 	jobs := runtime.GOMAXPROCS(0) + 1 // some tests mostly wait
-	args := []string{
-		noServer, "test", "--keep_going", "--noshow_progress", "--test_summary=terse",
-		fmt.Sprint("--jobs=", jobs), fmt.Sprint("--local_resources=cpu=", jobs), "//...",
-	}
+	args := append(bazelCommand("test", to),
+		"--test_summary=terse", fmt.Sprint("--jobs=", jobs), fmt.Sprint("--local_resources=cpu=", jobs))
 	if to == nightly { // The suites are tagged manual, so //... omits them.
 		args = append(args, "//e2e:e2e")
 		if os.Geteuid() == 0 && runtime.GOOS == "linux" {

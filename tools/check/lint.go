@@ -40,22 +40,20 @@ func lint(c *counts, to level) error {
 	return lintOtherSystems(c, to)
 }
 
-// lintOtherSystems checks that all modules and their tests have no type errors on macOS. Vetting them, and building for Windows,
-// compiles all dependencies again, so that runs only at night.
+// lintOtherSystems vets all modules and their tests for macOS. At night it also builds the shipped ones for Windows.
 func lintOtherSystems(c *counts, to level) error {
-	lines := []string{
-		"go run ./tools/typecheck darwin/arm64 work",
-		"go run ./tools/typecheck -module " + interopDir + " darwin/arm64 ./...",
+	// Vet compiles every dependency, but only for its types, so optimization would be wasted.
+	vet := []string{"vet", "-gcflags=all=-N -l -dwarf=false"}
+	mac := []string{"GOOS=darwin", "GOARCH=arm64"}
+	lines := [][]string{
+		slices.Concat(mac, []string{"go"}, vet, []string{"work"}),
+		slices.Concat(mac, []string{"GOWORK=off", "go", "-C", interopDir}, vet, []string{"./..."}),
 	}
 	if to == nightly {
-		lines = []string{
-			"GOOS=darwin GOARCH=arm64 go vet work",
-			"GOOS=darwin GOARCH=arm64 GOWORK=off go -C " + interopDir + " vet ./...",
-			"GOOS=windows go build " + strings.Join(shipped, " "),
-		}
+		lines = append(lines, append([]string{"GOOS=windows", "go", "build"}, shipped...))
 	}
 	for _, line := range lines {
-		if err := command("env", strings.Fields(line)...); err != nil {
+		if err := command("env", line...); err != nil {
 			return err
 		}
 		c.pass()
@@ -133,14 +131,17 @@ func workflows(c *counts, _ level) error {
 
 // vulnerabilities fails if our code reaches a known vulnerability. It is skipped if the vulnerability database is unreachable.
 func vulnerabilities(c *counts, _ level) error {
-	out, err := lowPriority("go", append([]string{"tool", "govulncheck"}, workspace...)...).CombinedOutput()
-	switch {
-	case err == nil:
-		c.pass()
-		return nil
-	case bytes.Contains(out, []byte("fetching vulnerabilities")):
-		c.skip("govulncheck", "the vulnerability database cannot be reached from here")
-		return nil
+	// govulncheck loads all packages before it contacts the database, so one small package goes first.
+	for _, packages := range [][]string{{"quoin.dev/api/version"}, workspace} {
+		out, err := lowPriority("go", append([]string{"tool", "govulncheck"}, packages...)...).CombinedOutput()
+		if err != nil && bytes.Contains(out, []byte("fetching vulnerabilities")) {
+			c.skip("govulncheck", "the vulnerability database cannot be reached from here")
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("govulncheck: %w\n%s", err, bytes.TrimSpace(out))
+		}
 	}
-	return fmt.Errorf("govulncheck: %w\n%s", err, bytes.TrimSpace(out))
+	c.pass()
+	return nil
 }

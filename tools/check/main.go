@@ -44,7 +44,7 @@ type part struct {
 var inBackground = []string{"lint", "workflows", "chart", "vulnerabilities"}
 
 // precompile fills the build cache of a part in the background, while the parts before it run.
-var precompile = map[string]func(){"race": compileForRace, "bazel": compileForBazel}
+var precompile = map[string]func(level){"race": compileForRace, "bazel": compileForBazel}
 
 var parts = []part{
 	{"lint", "gofmt, go vet, staticcheck, up-to-date generated files, cross-compilation", all, lint},
@@ -186,7 +186,7 @@ func (c *counts) checkAll(chosen []part, to level) {
 	running.Go(func() {
 		for _, p := range chosen {
 			if done := compiled[p.name]; done != nil {
-				precompile[p.name]()
+				precompile[p.name](to)
 				close(done)
 			}
 		}

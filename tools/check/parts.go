@@ -82,7 +82,13 @@ func unitTests(c *counts, packages []string, to level) (err error) {
 }
 
 // unitTestEnv returns the variables that make unit tests cheaper. Real members, in the other parts, run without them.
-func unitTestEnv() []string { return append(memoryTempDir(), "GOGC=200") }
+func unitTestEnv() []string {
+	env := []string{"GOGC=200"}
+	if dir := memoryDir(); dir != "" {
+		env = append(env, "TMPDIR="+dir)
+	}
+	return env
+}
 
 // concurrency returns how many packages, and parallel tests of each, run at a time: more than there are CPUs, because some tests mostly wait.
 func concurrency() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) + 3 }

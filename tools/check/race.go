@@ -15,7 +15,7 @@ var concurrent = []string{"quoin.dev/server/...", "quoin.dev/storage/..."}
 const raceEnv = "CGO_ENABLED=1"
 
 // compileForRace fills the build cache for race, which reports any errors.
-func compileForRace() {
+func compileForRace(level) {
 	_ = command("env", append([]string{
 		raceEnv, "go", "list", "-race", "-export", "-test", "-deps", "quoin.dev/ctl/cmd/...", "quoin.dev/utl/cmd/...", "quoin.dev/proxy/cmd/...",
 	}, concurrent...)...)

@@ -2,4 +2,4 @@
 
 package main
 
-func memoryTempDir() []string { return nil }
+func memoryDir() string { return "" }
