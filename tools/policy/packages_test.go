@@ -2,9 +2,8 @@ package policy
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
-	"io"
+	"go/build"
 	"maps"
 	"os"
 	"os/exec"
@@ -18,42 +17,54 @@ import (
 // root is the top of the repository, seen from this package.
 const root = "../.."
 
-// pkg is what `go list` says of one of our packages.
-type pkg struct {
-	Dir        string
-	ImportPath string
-	Name       string
-	Doc        string
-	GoFiles    []string
-	Imports    []string
-	Standard   bool
-	Module     struct{ Path, Dir string }
-}
+// pkg is one of our packages.
+type pkg = *build.Package
 
-// listPackages returns every package of the workspace.
+// listPackages returns every package of the workspace. It reads the directories, because `go list` would download all dependencies of
+// the lab and the tools.
 func listPackages(t *testing.T) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=Dir,ImportPath,Name,Doc,GoFiles,Imports,Module", "./...", "quoin.dev/api/...",
-		"quoin.dev/pkg/...", "quoin.dev/client/...", "quoin.dev/storage/...", "quoin.dev/server/...", "quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...", "quoin.dev/backup/...")
+	cmd := exec.Command("go", "list", "-m", "-f", "{{.Path}} {{.Dir}}")
 	cmd.Dir = root
-	out, err := cmd.Output()
+	modules, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
 	var all []pkg
-	for d := json.NewDecoder(strings.NewReader(string(out))); ; {
-		var p pkg
-		if err := d.Decode(&p); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, p)
+	for line := range strings.Lines(string(modules)) {
+		path, dir, _ := strings.Cut(strings.TrimSpace(line), " ")
+		all = append(all, packagesBelow(t, path, dir)...)
 	}
 	if len(all) < 20 {
-		t.Fatalf("go list found %d packages: expected the whole workspace", len(all))
+		t.Fatalf("found %d packages: expected the whole workspace", len(all))
 	}
 	return all
+}
+
+// packagesBelow returns the packages that the pattern ./... matches in dir, whose import path is given.
+func packagesBelow(t *testing.T, path, dir string) (found []pkg) {
+	t.Helper()
+	p, err := build.ImportDir(dir, 0)
+	if err == nil {
+		p.ImportPath = path
+		found = append(found, p)
+	} else if _, empty := errors.AsType[*build.NoGoError](err); !empty {
+		t.Fatal(err)
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		name := e.Name()
+		if !e.IsDir() || name == "testdata" || name[0] == '.' || name[0] == '_' {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(dir, name, "go.mod")); err != nil {
+			found = append(found, packagesBelow(t, path+"/"+name, filepath.Join(dir, name))...)
+		}
+	}
+	return found
 }
 
 // importTable lists the shipped packages, relative to the root.
