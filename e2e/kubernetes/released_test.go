@@ -21,7 +21,7 @@ var _ = It("A release of "+build.LatestRelease+" stays available during an upgra
 	r.helm(ctx, "install", r.name, chart, "--wait", "--timeout=5m", withImage(image))
 	members := r.awaitMembers(ctx, 3)
 	l := r.startLoad(ctx)
-	r.expectRefused(ctx, "in two upgrades", "--set=replicaCount=1")
+	r.expectRefused(ctx, "in two upgrades", "--set=replicaCount=1", withImage(quoinImage))
 
 	r.upgrade(ctx, withImage(quoinImage))
 	expectSameMembers(members, r.awaitImage(ctx, quoinImage, 3))
