@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -96,6 +97,10 @@ func expectMetrics(wanted map[string]bool, servers []*cluster.Member, path strin
 			_ = r.Body.Close()
 		}
 		for name := range wanted {
+			needsProc := name == "process_resident_memory_bytes" || strings.HasPrefix(name, "os_fd_")
+			if needsProc && runtime.GOOS != "linux" {
+				continue
+			}
 			if !strings.Contains(shown.String(), "\n"+name+" ") && !strings.Contains(shown.String(), "\n"+name+"{") {
 				missing = append(missing, name)
 			}

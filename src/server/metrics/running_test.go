@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -266,6 +267,10 @@ func holdAgainstReference(t *testing.T, seen shown) {
 		f := seen[want.Name]
 		if f == nil && strings.HasPrefix(want.Name, "etcd_") {
 			continue // nothing of that has happened; another test has its name
+		}
+		ofProcess := strings.HasPrefix(want.Name, "os_fd_") || strings.HasPrefix(want.Name, "process_")
+		if f == nil && ofProcess && runtime.GOOS != "linux" {
+			continue // it comes from /proc
 		}
 		w.Expect(strings.ToLower(f.GetType().String())).To(Equal(want.Type), want.Name)
 		if want.Type != "histogram" {
