@@ -136,7 +136,7 @@ func (f *Fence) show(before, now condition) condition {
 		return before
 	}
 	if now.refusal != nil {
-		f.Logger.Warn("this member is not voting and rejects key-value requests", zap.Error(now.refusal))
+		f.Logger.Warn("this member rejects key-value requests until it has rejoined the cluster", zap.Error(now.refusal))
 	}
 	for _, note := range now.notes {
 		f.Logger.Warn("a peer is excluded from the cluster", zap.Error(note))
