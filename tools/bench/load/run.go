@@ -123,9 +123,7 @@ func (r *run) share(i int) int { return (r.spec.Clients + i) / r.spec.Conns }
 // measure runs the load on connections that are open.
 func (r *run) measure(conns []*conn, progress func(float64, bool)) (*Result, error) {
 	s := sampler{run: r, progress: progress}
-	if err := s.start(); err != nil {
-		return nil, err
-	}
+	s.start()
 	if r.watchers != nil {
 		r.watchers.start()
 	}
@@ -190,11 +188,10 @@ type sampler struct {
 	done           chan error
 }
 
-func (s *sampler) start() error {
+func (s *sampler) start() {
 	s.stop, s.done = make(chan struct{}), make(chan error, 1)
 	s.run.epoch = time.Now()
 	go func() { s.done <- s.loop() }()
-	return nil
 }
 
 // finish is called when all connections are done. In a run by number of operations that is the end of the window.
