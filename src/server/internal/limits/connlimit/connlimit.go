@@ -1,7 +1,7 @@
 // Package connlimit bounds the open connections of a group of listeners, so that one host cannot lock the others out.
 //
 // The limit is reached when the file descriptors or the memory are used up. A new connection then replaces an idle one of a host that
-// has more than its own, or of its own host. So a client that leaks connections loses the leaked ones, and keeps those in use. If none is
+// has at least as many, or of its own host. So a client that leaks connections loses the leaked ones, and keeps those in use. If none is
 // idle, it gets one of a few spare places until newer connections push it out, which is long enough for a health check. It then replaces
 // a busy connection of a host that has far more than its share, or is closed.
 package connlimit
