@@ -22,7 +22,7 @@ func TestReportOfGinkgo(t *testing.T) {
 	if err := c.read(strings.NewReader(report)); err != nil {
 		t.Fatal(err)
 	}
-	c.dropFilteredSkips(0)
+	c.dropSkips(0, noReason)
 	if got := strings.Join(c.skips, ", "); c.skipped != 1 || got != "p [It] a skips: not here" {
 		t.Errorf("%d skipped: %q", c.skipped, got)
 	}

@@ -88,14 +88,12 @@ func bazelCommand(name string, to level) []string {
 
 // compileForBazel fills Bazel's cache for bazelTests, which reports any errors.
 func compileForBazel(to level) {
-	if bazel.probe() != nil {
-		return
+	if bazel.probe() == nil {
+		// Compiling needs no sandbox, because rules_go passes only declared inputs to the compiler.
+		args := append(bazelCommand("build", to), "--experimental_convenience_symlinks=ignore",
+			"--strategy=GoCompilePkg=local", "--strategy=GoTestGenTest=local", "--strategy=GoLink=local")
+		_ = command(bazel.argv[0], bazel.args(args...)...)
 	}
-	args := append(bazelCommand("build", to), "--experimental_convenience_symlinks=ignore")
-	if dir := memoryDir(); dir != "" {
-		args = append(args, "--sandbox_base="+dir) // every sandbox has thousands of links to the Go SDK
-	}
-	_ = command(bazel.argv[0], bazel.args(args...)...)
 }
 
 // bazelTests runs the tests in Bazel's sandbox, where an undeclared input fails them. At night it also checks the targets for macOS.
@@ -136,7 +134,7 @@ func flake(c *counts, to level) error {
 	return nil
 }
 
-// distribution verifies that Bazel and Nix build the same bytes as the go command: for the server, or at night for every binary.
+// distribution verifies that Bazel and Nix build the same server. At night it compares every binary, and with the go command's too.
 func distribution(c *counts, to level) error {
 	identical := []string{"run", "./tools/release", "identical"}
 	if to < nightly {
@@ -145,26 +143,29 @@ func distribution(c *counts, to level) error {
 	if root := os.Getenv(nixRootVariable); root != "" {
 		identical = append(identical, "--nix-root", root)
 	}
-	with := "go"
+	var with []string
 	for _, b := range []*builder{bazel, nix} {
 		if b.available(c, "building with "+b.name) {
-			with += "," + b.name
+			with = append(with, b.name)
 			identical = append(identical, "--"+b.name, strings.Join(b.argv, " "))
 		}
+	}
+	if to == nightly || len(with) < 2 {
+		with = slices.Insert(with, 0, "go")
 	}
 	const name = "the same bytes from every builder"
 	changes, err := exec.Command("git", "status", "--porcelain").Output()
 	switch {
 	case err != nil:
 		return fmt.Errorf("git status: %w", err)
-	case with == "go":
+	case len(with) < 2:
 		c.skip(name, "there is no second builder")
 		return nil
 	case len(bytes.TrimSpace(changes)) > 0:
 		c.skip(name, "the tree has changes that are not committed")
 		return nil
 	}
-	table, err := exec.Command("go", append(identical, "--with", with)...).CombinedOutput()
+	table, err := exec.Command("go", append(identical, "--with", strings.Join(with, ","))...).CombinedOutput()
 	c.printf("%s", table)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)

@@ -58,12 +58,12 @@ var parts = []part{
 	{"lab", "a partition, a disk fault and a kill, on clusters in containers; quoin-lab exec; a minute of longevity", all, lab},
 	{"robustness", "the whole lab: fault injection into clusters in containers and namespaces", nightly, robustness},
 	{"simulation", "clusters on a simulated clock, network and disk, with fresh seeds", all, simulation},
-	{"race", "unit tests and end-to-end specs with the race detector", all, race},
+	{"race", "unit tests with the race detector; at night, the end-to-end specs too", all, race},
 	{"kubernetes", "the Helm chart and the drop-in image on a real Kubernetes cluster", nightly, kubernetes},
 	{"longevity", "one cluster ages for two hours and must not grow; planted leaks are found", nightly, longevity},
 	{"bazel", "bazel test //..., in a sandbox that holds only declared inputs", all, bazelTests},
 	{"nix", "the flake evaluates and its hashes are up to date; at night, all its checks", all, flake},
-	{"distribution", "the same bytes from the go command, Bazel and Nix, if they are available", all, distribution},
+	{"distribution", "the same bytes from Bazel and Nix, if they are available; at night, from the go command too", all, distribution},
 }
 
 func main() {

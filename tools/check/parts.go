@@ -22,13 +22,13 @@ var shipped = []string{
 // workspace matches every package of every module in the workspace.
 var workspace = append([]string{"./..."}, shipped...)
 
-// checked returns the package patterns that a level covers. The quick level covers the shipped code and the repository's policy checks.
-// Higher levels add the lab and the tools, whose many dependencies are slow to compile.
+// checked returns the package patterns that a level covers. The quick level covers the shipped code.
+// Higher levels add the policy checks, the lab and the tools, whose many dependencies are slow to compile.
 func checked(to level) []string {
 	if to >= all {
 		return workspace
 	}
-	return append([]string{"./tools/policy", "./tools/check"}, shipped...)
+	return append([]string{"./tools/check"}, shipped...)
 }
 
 func unit(c *counts, to level) error {
@@ -82,13 +82,7 @@ func unitTests(c *counts, packages []string, to level) (err error) {
 }
 
 // unitTestEnv returns the variables that make unit tests cheaper. Real members, in the other parts, run without them.
-func unitTestEnv() []string {
-	env := []string{"GOGC=200"}
-	if dir := memoryDir(); dir != "" {
-		env = append(env, "TMPDIR="+dir)
-	}
-	return env
-}
+func unitTestEnv() []string { return append(memoryTempDir(), "GOGC=200") }
 
 // concurrency returns how many packages, and parallel tests of each, run at a time: more than there are CPUs, because some tests mostly wait.
 func concurrency() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) + 3 }
@@ -158,8 +152,8 @@ func interop(c *counts, to level) error {
 		return err
 	}
 	args := []string{noVet, "-count=1", fmt.Sprint("-parallel=", parallelism+1), "-timeout=45m"}
-	if to == all { // without ./backup, which takes four minutes
-		return goTest(c, interopDir, append(args, ".", "./bothclients", "./migration", "./parity", "./randomkv", "./redirect")...)
+	if to == all { // without ./backup and ./migration, which take four minutes each
+		return goTest(c, interopDir, append(args, ".", "./bothclients", "./parity", "./randomkv", "./redirect")...)
 	}
 	seed := cmp.Or(os.Getenv("PARITY_SEED"), time.Now().Format("060102")+"000") // new cases every day
 	// The tests inherit these.

@@ -16,21 +16,26 @@ const raceEnv = "CGO_ENABLED=1"
 
 // compileForRace fills the build cache for race, which reports any errors.
 func compileForRace(level) {
-	_ = command("env", append([]string{
-		raceEnv, "go", "list", "-race", "-export", "-test", "-deps", "quoin.dev/ctl/cmd/...", "quoin.dev/utl/cmd/...", "quoin.dev/proxy/cmd/...",
-	}, concurrent...)...)
+	_ = command("env", append([]string{raceEnv, "go", "list", "-race", "-export", "-test", "-deps"}, concurrent...)...)
 }
 
-// race runs unit tests and end-to-end specs with the race detector: the most important ones, or all of them at night.
+// race runs the most important unit tests with the race detector. At night it runs all of them, and the end-to-end specs.
 func race(c *counts, to level) error {
 	if runtime.GOOS != "darwin" && !hasCgo {
 		c.skip("race detector", "it needs cgo and a C compiler")
 		return nil
 	}
-	packages, filter := concurrent, essentialLabel
-	if to == nightly {
-		packages, filter = shipped, ""
+	if to < nightly {
+		defer c.dropSkips(len(c.skips), "with -short") // the part unit runs those tests
+		return raceUnitTests(c, concurrent, "-short")
 	}
+	if err := raceUnitTests(c, shipped); err != nil {
+		return err
+	}
+	return specs(c, suite{dir: "./e2e", processes: parallelism, timeout: time.Hour, env: []string{"QUOIN_E2E_RACE=1"}})
+}
+
+func raceUnitTests(c *counts, packages []string, flags ...string) error {
 	virtualTime, realTime, err := splitBySynctest(packages)
 	if err != nil {
 		return err
@@ -39,11 +44,11 @@ func race(c *counts, to level) error {
 	// In Go 1.26 the timers of a synctest bubble share one context of the race detector, which crashes if two threads fire timers at once
 	// (golang/go#78156). On one CPU it still finds races, because it looks for missing synchronization, not for simultaneous accesses.
 	for _, group := range [][]string{append([]string{"-cpu=1"}, virtualTime...), realTime} {
-		if err := goTestWith(c, append(unitTestEnv(), raceEnv), "", slices.Concat(args, group)...); err != nil {
+		if err := goTestWith(c, append(unitTestEnv(), raceEnv), "", slices.Concat(args, flags, group)...); err != nil {
 			return err
 		}
 	}
-	return specs(c, suite{dir: "./e2e", filter: filter, processes: parallelism, timeout: time.Hour, env: []string{"QUOIN_E2E_RACE=1"}})
+	return nil
 }
 
 // splitBySynctest returns the matching packages whose tests depend on testing/synctest, and the others that have tests.

@@ -42,7 +42,7 @@ func specs(c *counts, s suite) error {
 	if err := c.read(report); err != nil {
 		return err
 	}
-	c.dropFilteredSkips(skipped)
+	c.dropSkips(skipped, noReason) // Ginkgo reports specs that the filter excludes that way
 	// If no spec failed, the suite itself did. The report has only its name, so return Ginkgo's output.
 	if failed := len(c.failures) - before; failure != nil && failed <= 1 {
 		return fmt.Errorf("ginkgo %s: %w\n%s", s.dir, failure, out)
@@ -50,9 +50,9 @@ func specs(c *counts, s suite) error {
 	return nil
 }
 
-// dropFilteredSkips removes the skips without a reason from c.skips[from:]. Ginkgo reports specs that the filter excludes that way.
-func (c *counts) dropFilteredSkips(from int) {
-	kept := slices.DeleteFunc(c.skips[from:], func(s string) bool { return strings.HasSuffix(s, noReason) })
+// dropSkips removes the skips that mention a reason from c.skips[from:].
+func (c *counts) dropSkips(from int, reason string) {
+	kept := slices.DeleteFunc(c.skips[from:], func(s string) bool { return strings.Contains(s, reason) })
 	c.skipped -= len(c.skips) - from - len(kept)
 	c.skips = c.skips[:from+len(kept)]
 }

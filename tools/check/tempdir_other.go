@@ -2,4 +2,4 @@
 
 package main
 
-func memoryDir() string { return "" }
+func memoryTempDir() []string { return nil }
