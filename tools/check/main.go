@@ -43,8 +43,8 @@ type part struct {
 // inBackground lists the CPU-bound parts. They run at the lowest priority, on the CPU time that waiting tests leave idle.
 var inBackground = []string{"lint", "workflows", "chart", "vulnerabilities"}
 
-// precompile fills the build cache of a part in the background, while the parts before it run.
-var precompile = map[string]func(level){"race": compileForRace, "bazel": compileForBazel}
+// precompile fills the caches of a part in the background, while the parts before it run.
+var precompile = map[string]func(level){"e2e": downloadForSpecs, "race": compileForRace, "bazel": compileForBazel}
 
 var parts = []part{
 	{"lint", "gofmt, go vet, staticcheck, up-to-date generated files, cross-compilation", all, lint},

@@ -20,6 +20,11 @@ type suite struct {
 	env, args []string // more variables, and arguments of the test binary
 }
 
+const ginkgo = "github.com/onsi/ginkgo/v2/ginkgo"
+
+// downloadForSpecs fetches the modules that endToEnd needs, so that no CPU waits for them. That part reports any errors.
+func downloadForSpecs(level) { _, _ = output("go", "list", "-deps", "-test", ginkgo, "./e2e") }
+
 // specs runs the selected specs, and counts each.
 func specs(c *counts, s suite) error {
 	reports, err := os.MkdirTemp("", "quoin-check-")
@@ -28,7 +33,7 @@ func specs(c *counts, s suite) error {
 	}
 	defer os.RemoveAll(reports)
 	const name = "specs.json"
-	cmd := exec.Command("go", "run", "github.com/onsi/ginkgo/v2/ginkgo", "run", "--no-color", "--keep-going", "--vet=off",
+	cmd := exec.Command("go", "run", ginkgo, "run", "--no-color", "--keep-going", "--vet=off",
 		"--procs="+strconv.Itoa(s.processes), "--timeout="+s.timeout.String(), "--output-dir="+reports, "--gojson-report="+name,
 		"--label-filter="+s.filter, s.dir, "--")
 	cmd.Args, cmd.Env = append(cmd.Args, s.args...), append(os.Environ(), s.env...)
