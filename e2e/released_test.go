@@ -45,4 +45,5 @@ var _ = DescribeTable("a data directory of a released version opens whole", esse
 	Entry(nil, "32db2ab", uint32(345355238)),
 	Entry(nil, "371b5ae", uint32(1224636051)),
 	Entry(nil, "dea698f", uint32(2689377712)),
+	Entry(nil, "c3b41a3", uint32(849092275)),
 )
