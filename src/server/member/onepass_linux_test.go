@@ -24,13 +24,14 @@ func bytesRead(t *testing.T) (n float64) {
 // The count is that of the whole process, so this test must not run in parallel with others.
 func TestReceivedDatabaseIsReadOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const rows, rowBytes = 200, 100_000 // below 16 MiB, no freelist is stored, so opening the file reads it again
+		const rowBytes = 100_000
+		rows := 5000 * os.Getpagesize() / rowBytes // below 4,096 pages, no freelist is stored, so opening the file reads it again
 		m := startIdle(t, singleConfig(t))
 		for i := range rows {
 			m.put(t, fmt.Sprint(i), strings.Repeat("v", rowBytes))
 		}
 		before := bytesRead(t)
 		noError(t, m.install(t, receiveOwnSnapshot(t, m)))
-		NewWithT(t).Expect((bytesRead(t)-before)/(rows*rowBytes)).To(BeNumerically("~", 2.3, 0.4), "one pass to send it, and one to receive it")
+		NewWithT(t).Expect((bytesRead(t)-before)/float64(rows*rowBytes)).To(BeNumerically("~", 2.3, 0.4), "one pass to send it, and one to receive it")
 	})
 }

@@ -154,8 +154,9 @@ func TestV2KeyInASnapshotLeavesTheMemberServing(t *testing.T) {
 				m.transport.SendSnapshot(message, db, size)
 			}
 		}
-		c.fill(t, 0)
-		c.fill(t, 0)
+		for range os.Getpagesize() / 2048 { // until the entries cost more to send than the database, whose size depends on that of a page
+			c.fill(t, 0)
+		}
 		core, logs := observer.New(zap.WarnLevel)
 		c.attach(2, startWith(t, Options{Config: c.cfgs[2], Logger: zap.New(core)}))
 		c.expectRepaired(t, 2, 0)

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ func TestSizeAheadKnowsWhatIsPending(t *testing.T) {
 	}
 	w.Expect(b.SizeAhead()).To(BeNumerically(">=", empty+rows*rowBytes))
 	w.Expect(b.Size()).To(BeNumerically("<", rows*rowBytes), "the file is late")
-	most := b.SizeAhead() + 512<<10 // rows of 16 KiB do not fill their pages
+	most := b.SizeAhead() + max(512<<10, 3*rows/4*int64(os.Getpagesize())) // rows of 16 KiB do not fill their pages
 	seen := make(chan int64, 1)
 	b.beforeWrite = func() { seen <- b.SizeAhead() }
 	b.Commit(Applied{Index: 1, Term: 1})

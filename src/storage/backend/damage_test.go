@@ -60,7 +60,7 @@ func TestDamageWhileOpen(t *testing.T) {
 				g, fatal := NewWithT(t), make(chan error, 2)
 				b := open(t, Options{NoSync: true, LocateDamage: true, BatchInterval: time.Hour, OnFatal: func(err error) { fatal <- err }})
 				putRows(b, 1, 300)
-				b.Put(bucket, keyOf[bucket], append(make([]byte, 2000), marker...))
+				b.Put(bucket, keyOf[bucket], append(make([]byte, os.Getpagesize()/2), marker...)) // too large for an inline bucket
 				b.Commit(Applied{})
 				check(t, b.Flush())
 				check(t, b.Scrub(t.Context(), 0))

@@ -433,7 +433,7 @@ func TestDamagedPage(t *testing.T) {
 	check(t, err)
 	defer s.Close()
 	txn := s.Begin()
-	txn.Put([]byte("a"), append(make([]byte, 2000), marker...), 0)
+	txn.Put([]byte("a"), append(make([]byte, os.Getpagesize()/2), marker...), 0) // too large for an inline bucket
 	txn.Put([]byte("b"), nil, 0)
 	txn.End()
 	b.Commit(backend.Applied{Index: 1, Term: 1})
