@@ -41,6 +41,7 @@ func (m *Member) wire(o Options) error {
 	if o.Dialer == nil {
 		o.Dialer = peerhttp.NewDialer(m.cfg, m.logger)
 	}
+	o.Dialer = lifetimeDialer{o.Dialer, m.stopper.Context()}
 	network := peer.Config{TLS: o.PeerTLS, Dialer: o.Dialer, DialTimeout: m.cfg.PeerDialTimeout()}
 	m.peers.HTTP = &http.Client{Transport: peer.NewRoundTripper(network)}
 	forwarding := network
