@@ -152,7 +152,7 @@ func interop(c *counts, to level) error {
 		return err
 	}
 	args := []string{noVet, "-count=1", fmt.Sprint("-parallel=", parallelism+1), "-timeout=45m"}
-	if to == all { // without ./backup and ./migration, which take four minutes each
+	if to == all { // without ./backup and ./migration, which take minutes
 		return goTest(c, interopDir, append(args, ".", "./bothclients", "./parity", "./randomkv", "./redirect")...)
 	}
 	seed := cmp.Or(os.Getenv("PARITY_SEED"), time.Now().Format("060102")+"000") // new cases every day
