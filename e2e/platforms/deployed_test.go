@@ -129,6 +129,7 @@ func (c *deployed) awaitReady(i int) {
 // expectValue checks that every member has the key.
 func (c *deployed) expectValue(key, value string) {
 	for i := range memberNames {
-		c.Expect(c.etcdctl(i, "get", key)).To(HaveSuffix(key + "\n" + value))
+		// Docker may deliver a warning on standard error before or after the output.
+		c.Expect(strings.Split(c.etcdctl(i, "get", key), "\n")).To(ContainElements(key, value))
 	}
 }
