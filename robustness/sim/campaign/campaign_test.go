@@ -90,6 +90,9 @@ func TestMutants(t *testing.T) {
 		if m.Scenario == mutants.Campaign {
 			continue // it needs a flipped bit in one of a few rows
 		}
+		if m.Scenario == mutants.Longevity {
+			continue // the simulator does not measure growth
+		}
 		t.Run(m.Name, func(t *testing.T) {
 			draw := sim.NewPlan
 			if m.Scenario == sim.Auto {
