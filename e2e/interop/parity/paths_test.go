@@ -2,6 +2,7 @@ package parity
 
 import (
 	"cmp"
+	"errors"
 	"net"
 	"os"
 	"os/exec"
@@ -62,12 +63,20 @@ func (r *run) nginxStreamModule() string {
 	return streamModule
 }
 
-// truncatedByHAProxy reports whether err is a gRPC response that HAProxy 2 has ended early. 2.6.12 does that when large responses share
-// a connection, and 3.0.11 does not; see haproxy/haproxy#2388 for the likely cause. The path nginx-h2 detects a truncation by the member.
-func (c *testCase) truncatedByHAProxy(t *testing.T, err error) bool {
+// isTruncation reports whether err means that a response has ended early.
+func isTruncation(err error) bool {
+	const curlPartialFile = 18
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return exit.ExitCode() == curlPartialFile
+	}
 	s := status.Convert(err)
-	if c.path != "haproxy-h2" || s.Code() != codes.Internal ||
-		s.Message() != "unexpected EOF" && s.Message() != "server closed the stream without sending trailers" {
+	return s.Code() == codes.Internal && (s.Message() == "unexpected EOF" || s.Message() == "server closed the stream without sending trailers")
+}
+
+// truncatedByHAProxy reports whether err is a response that HAProxy 2 has ended early. 2.6.12 does that when large responses share
+// a connection, and 3.0.11 does not; see haproxy/haproxy#2388 for the likely cause. The other paths detect a truncation by the member.
+func (c *testCase) truncatedByHAProxy(t *testing.T, err error) bool {
+	if c.path != "haproxy-h2" || !isTruncation(err) {
 		return false
 	}
 	version, err := exec.Command((&run{t: t}).find("haproxy"), "-v").Output()
