@@ -36,6 +36,7 @@ func settings() (string, error) {
 
 // gateMeanings describe what each feature gate enables.
 var gateMeanings = map[string]string{
+	"ApplyBeforeSync":              "A member applies committed entries [without waiting for its own disk](guarantees.md#one-slow-disk). etcd lacks this gate.",
 	"CompactHashCheck":             "After each compaction, the leader compares the members' hashes.",
 	"FastLeaseKeepAlive":           "No effect: lease renewals always take the fast path.",
 	"InitialCorruptCheck":          "A restarted member compares its hash with its peers before it serves clients.",

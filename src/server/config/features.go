@@ -26,8 +26,12 @@ const (
 // FeatureRedirectClients is quoin's own gate. It makes a member that cannot serve a request send the client to another member.
 const FeatureRedirectClients = "RedirectClients"
 
+// FeatureApplyBeforeSync is quoin's own gate. It lets a member apply committed entries before its own disk has synced them.
+const FeatureApplyBeforeSync = "ApplyBeforeSync"
+
 // beta lists every gate; the beta ones are on by default, the alpha ones off.
 var beta = map[string]bool{
+	FeatureApplyBeforeSync:              true,
 	FeatureCompactHashCheck:             false,
 	FeatureFastLeaseKeepAlive:           true,
 	FeatureInitialCorruptCheck:          false,

@@ -37,7 +37,7 @@ func (m *Member) Redirects() *redirect.Monitor { return m.redirects }
 // CatchingUp reports whether the member has lost its data and is getting it from the leader. It votes again when that is over.
 func (m *Member) CatchingUp() bool { return m.fence.CatchingUp() }
 
-// Probe returns an error if raft does not respond before ctx ends, or if the WAL or the applier has been blocked for longer than
+// Probe returns an error if raft does not respond before ctx ends, or if the disk or the applier has blocked requests for longer than
 // bound. It returns nil for a stopped member.
 func (m *Member) Probe(ctx context.Context, bound time.Duration) error {
 	return m.monitor.Probe(ctx, bound)

@@ -124,6 +124,7 @@ type Member struct {
 
 	// Consensus and peers.
 	node       *raftnode.Node
+	appending  atomic.Pointer[raftnode.Node] // node, for the database's flusher, which starts before it exists
 	transport  *peer.Transport
 	peers      peerhttp.Client
 	forwarder  peerhttp.Client // for what clients make this member ask the leader

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/config"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/raftnode"
@@ -19,6 +20,9 @@ func (m *Member) wireMemory(o Options) {
 		limit = o.Memory.Limit()
 	}
 	m.shares = memlimit.Divide(limit, int64(m.MaxRequestBytes()))
+	if !m.cfg.Features.Enabled(config.FeatureApplyBeforeSync) {
+		m.shares.StallBytes = 0
+	}
 	m.budget = budget.New(budget.Options{
 		LimitBytes: limit.Bytes, Gauge: o.Memory, Resident: m.resident, Logger: m.logger,
 	})
@@ -27,7 +31,7 @@ func (m *Member) wireMemory(o Options) {
 func (m *Member) raftLimits() raftnode.Limits {
 	s := m.shares
 	return raftnode.Limits{
-		UncommittedBytes: s.UncommittedBytes, BacklogBytes: s.BacklogBytes, ApplyingBytes: s.ApplyingBytes,
+		UncommittedBytes: s.UncommittedBytes, BacklogBytes: s.BacklogBytes, ApplyingBytes: s.ApplyingBytes, UnsyncedBytes: s.StallBytes,
 		InflightBytes: s.PeerBytes, WindowBytes: s.WindowBytes, ForwardedBytes: s.ForwardedBytes, PendingBytes: s.ProposedBytes,
 	}
 }
@@ -35,10 +39,13 @@ func (m *Member) raftLimits() raftnode.Limits {
 // Budget returns the part of the memory budget that clients draw from.
 func (m *Member) Budget() *budget.Budget { return m.budget }
 
-// resident returns the memory that grows with the data. While a snapshot replaces the state, it returns the previous value.
+// resident returns the memory that grows with the data, or while the disk stalls. While a snapshot replaces the state, it returns the
+// previous value.
 func (m *Member) resident() int64 {
-	m.store.TryView(func(s *apply.State, _ *backend.Backend) {
-		m.residentBytes.Store(s.KV.IndexBytes() + int64(s.Leases.Len())*leaseBytes)
+	m.store.TryView(func(s *apply.State, b *backend.Backend) {
+		unflushed := max(0, b.Pending().Bytes-m.shares.WriteBufferBytes)
+		stalled := m.snapshots.ExcessBytes() + 2*unflushed // bbolt needs as much again
+		m.residentBytes.Store(s.KV.IndexBytes() + int64(s.Leases.Len())*leaseBytes + stalled)
 	})
 	return m.residentBytes.Load()
 }

@@ -93,7 +93,7 @@ func (m *Member) wireStore(o Options) error {
 	m.store = store.New(store.Deps{
 		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, PendingBytes: cmp.Or(o.PendingBytes, m.shares.WriteBufferBytes),
 		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger), Loader: o.loader,
-		FS: o.DataFS,
+		FS: o.DataFS, StallBytes: m.shares.StallBytes, AwaitLog: m.awaitSynced,
 	})
 	m.store.Watches.LimitBuffer(m.shares.WatchBytes)
 	m.meter.Leases, m.meter.Watches = m.store.Clock.Meter(), m.store.Watches.Meter()
@@ -166,12 +166,13 @@ func (m *Member) wireApplier() {
 	m.snapshots = &snapshotter.Snapshotter{
 		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, OnFatal: m.fatal, Node: snapshotNode{m.node, m.fence}, Store: m.store,
 		Health: m.health, Log: m.dir.Log, WAL: m.dir.WAL, Snaps: m.dir.Snaps, Transmit: m.transport.SendSnapshot,
-		AfterBytes: m.shares.SnapshotAfterBytes, CatchupBytes: m.shares.CatchupBytes,
+		AfterBytes: m.shares.SnapshotAfterBytes, CatchupBytes: m.shares.CatchupBytes, StallBytes: m.shares.StallBytes,
 		SegmentBytes: cmp.Or(m.dir.WALOptions.SegmentBytes, wal.DefaultSegmentBytes),
 	}
 	m.publisher = &join.Publisher{
 		ID: m.id, ClusterID: m.clusterID, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Proposer: m.proposer,
 		AwaitVote: m.fence.AwaitVote, Reads: m.reads, Dialect: m.proposer.Dialect,
+		AwaitSynced: func() error { return m.node.AwaitSynced(m.store.Applied.Load()) },
 	}
 	m.applier = applier.New(applier.Deps{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, Node: m.node,

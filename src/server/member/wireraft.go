@@ -17,6 +17,7 @@ import (
 	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/leasekeeper"
+	"quoin.dev/server/internal/safety/fence"
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/peer"
 	"quoin.dev/server/raftnode"
@@ -53,7 +54,7 @@ func (m *Member) wireRaft() (err error) {
 		Limits:        m.raftLimits(),
 		Applied:       m.dir.Snapshot.GetMetadata().GetIndex(),
 		Bootstrap:     m.dir.Founders,
-		WAL:           m.dir.WAL,
+		WAL:           witnessedWAL{m.dir.WAL, m.fence},
 		Machine:       events{m},
 		Guard:         m.fence,
 		SaveSnapshot:  func(s *raftpb.Snapshot) error { return m.snapshots.SaveReceived(s) },
@@ -68,7 +69,29 @@ func (m *Member) wireRaft() (err error) {
 		return err
 	}
 	m.meter.Node = m.node.Meter()
+	m.appending.Store(m.node)
 	return nil
+}
+
+// awaitSynced waits until the WAL has synced the log up to an applied index. Before raft exists, the whole log is synced.
+func (m *Member) awaitSynced(index uint64) error {
+	if node := m.appending.Load(); node != nil {
+		return node.AwaitSynced(index)
+	}
+	return nil
+}
+
+// witnessedWAL saves what the fence has seen of the peers before each append, and so before each acknowledgement and vote.
+type witnessedWAL struct {
+	raftnode.WAL
+	fence *fence.Fence
+}
+
+func (w witnessedWAL) Append(state *raftpb.HardState, entries []*raftpb.Entry) error {
+	if err := w.fence.SaveSightings(); err != nil {
+		return err
+	}
+	return w.WAL.Append(state, entries)
 }
 
 // events implements peer.Raft and raftnode.Machine. It routes what the transport and raft report to components that are created

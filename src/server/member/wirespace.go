@@ -25,6 +25,7 @@ func (m *Member) newQuota() *quota.Quota {
 			return b
 		},
 		Alarmed: func() bool { return len(m.Alarms()) > 0 },
+		Stalled: m.diskStalled,
 	})
 }
 
@@ -33,12 +34,15 @@ func (m *Member) wireSpace() {
 		ID: m.id, Logger: m.logger, Stopper: m.stopper, Store: m.store, Quota: m.quota,
 		Leads:   m.leads,
 		Serving: func() bool { return m.node.Leader() != 0 && m.health.Check(health.ServeKeys) == nil },
+		Stalled: m.diskStalled,
 		Others:  m.topology.Others, Ask: m.peerSpace, Compact: m.compactAt, Disarm: m.disarmNoSpace,
 	}, space.Options{
 		AutoDefrag: m.cfg.Storage.AutoDefrag, DropHistory: m.cfg.Compaction.Mode == config.CompactionModeQuota,
 		Timeout: m.cfg.RequestTimeout(),
 	})
 }
+
+func (m *Member) diskStalled() bool { return m.health.Reason(health.DiskStalled) != nil }
 
 func (m *Member) leads() bool { return m.node.Leader() == m.id }
 

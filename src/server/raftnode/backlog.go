@@ -56,7 +56,7 @@ func (n *Node) BacklogBytes() int64 {
 // congested reports whether the backlog exceeds limitBytes, and this node can reduce it on its own. Entries that only wait to be
 // committed must not keep others out: a new leader commits them by appending one more.
 func (n *Node) congested(limitBytes int64) bool {
-	return n.BacklogBytes() > limitBytes && (n.backlog.arrivedBytes.Load() > 0 || n.unsynced.Load() > 0 || n.Commit() > n.Applied())
+	return n.BacklogBytes() > limitBytes && (n.backlog.arrivedBytes.Load() > 0 || n.appends.busy.Load() || n.Commit() > n.Applied())
 }
 
 // AwaitCapacity waits while the backlog exceeds Limits.BacklogBytes, for at most an election timeout. A transport calls it before it

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 func (n *Node) runCore() {
 	ticker := time.NewTicker(n.cfg.TickInterval)
 	defer ticker.Stop()
+	defer n.appends.close()
 	ticked := time.Now()
 	for {
 		select {
@@ -41,6 +43,7 @@ func (n *Node) runCore() {
 		for n.raw.HasReady() {
 			n.dispatch(n.raw.Ready())
 		}
+		n.send(n.barrier.filter(n.updateFeeds()))
 		n.backlog.arrivedBytes.Add(-arrivedBytes)
 		n.backlog.advance(n.Applied())
 	}
@@ -51,7 +54,7 @@ func (n *Node) runCore() {
 func (n *Node) handle(b *batch) (arrivedBytes int64) {
 	for _, m := range b.messages {
 		arrivedBytes += appendBytes(m)
-		if !n.allows(m) || n.holdPreVote(m) {
+		if !n.allows(m) || n.holdUntilOwnVote(m) || n.holdPreVote(m) {
 			continue
 		}
 		if m.GetType() == raftpb.MsgReadIndex {
@@ -64,13 +67,14 @@ func (n *Node) handle(b *batch) (arrivedBytes int64) {
 		}
 		n.abstainFromOwnRemoval(m)
 		// Any other error means that the message came from an unknown peer or is a stale response.
-		if err := n.raw.Step(m); errors.Is(err, raft.ErrProposalDropped) {
+		if err := n.raw.Step(n.skipCommitted(m)); errors.Is(err, raft.ErrProposalDropped) {
 			n.holdForwarded(m)
 		} else if err != nil {
 			n.cfg.Logger.Debug("raft ignored a message", zap.String("type", m.GetType().String()), zap.Error(err))
 		}
 		n.noteApplied(m)
 		n.noteLeaderMessage(m)
+		n.noteReceipt(m)
 		n.notePreVote(m)
 	}
 	n.propose(b.proposals)
@@ -260,23 +264,24 @@ func (n *Node) dispatch(rd raft.Ready) {
 	for _, m := range rd.Messages {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
-			n.confChanges.track(m.GetEntries())
-			n.backlog.append(m.GetEntries())
-			n.pace.quorum.append(m.GetEntries())
-			n.pace.follower.append(m.GetEntries())
-			if n.cfg.Guard != nil {
-				n.cfg.Guard.Appending(m)
+			if err := n.store(m); err != nil {
+				n.cfg.Fatal(err)
+				return
 			}
-			n.dropRepeatedAcks(m)
-			n.queueAppend(appendWork{message: m, synced: n.barrier.appending(m)})
+			out = append(out, n.takeRejections(m)...)
+			n.queueAppend(m)
 		case raft.LocalApplyThread:
 			n.applies.push(applyWork{message: m, after: n.barrier.synced})
 		default:
+			if n.feedReplaces(m) {
+				continue
+			}
 			if m.GetType() == raftpb.MsgSnap {
 				n.cfg.SendSnapshot(m)
 				continue
 			}
 			n.notePreVote(m)
+			n.addReceipt(m)
 			out = append(out, m)
 		}
 	}
@@ -288,6 +293,37 @@ func (n *Node) dispatch(rd raft.Ready) {
 	if rd.SoftState != nil || !raft.IsEmptyHardState(rd.HardState) {
 		n.publishStatus()
 	}
+}
+
+// store adds the contents of a MsgStorageAppend to the log in memory, and tells raft so. It removes that response from m.
+func (n *Node) store(m *raftpb.Message) error {
+	n.confChanges.track(m.GetEntries())
+	n.backlog.append(m.GetEntries())
+	n.pace.quorum.append(m.GetEntries())
+	n.pace.follower.append(m.GetEntries())
+	if n.cfg.Guard != nil {
+		n.cfg.Guard.Appending(m)
+	}
+	if snapshot := m.GetSnapshot(); snapshot != nil {
+		if err := n.cfg.Storage.ApplySnapshot(snapshot); err != nil {
+			return fmt.Errorf("raftnode: apply the snapshot at index %d to the in-memory raft log: %w", snapshot.GetMetadata().GetIndex(), err)
+		}
+	}
+	if state := hardStateOf(m); state != nil {
+		_ = n.cfg.Storage.SetHardState(state) // it cannot fail: it is a field in memory
+	}
+	if err := n.cfg.Storage.Append(m.GetEntries()); err != nil {
+		return fmt.Errorf("raftnode: append to the in-memory raft log: %w", err)
+	}
+	m.Responses = slices.DeleteFunc(m.Responses, func(r *raftpb.Message) bool {
+		if r.GetType() != raftpb.MsgStorageAppendResp {
+			return false
+		}
+		_ = n.raw.Step(r) // it cannot fail for this type
+		n.noteApplied(r)
+		return true
+	})
+	return nil
 }
 
 func (n *Node) send(messages []*raftpb.Message) {
@@ -309,7 +345,9 @@ func (n *Node) publishStatus() {
 	if termChanged || leadChanged {
 		n.blocked, n.refusedAt, n.silentTicks = false, nil, 0
 		n.windows.reset()
+		clear(n.feeds)
 		n.cfg.LeaderChanged(lead, term)
+		n.greetLeader(lead, term)
 	}
 	if termChanged || leadChanged || n.awaitingTermCommit {
 		n.updateQuorum()

@@ -68,7 +68,8 @@ func (n *Node) StalledFor(now time.Time) time.Duration { return n.writing.For(no
 func (n *Node) SetUnfit(unfit bool) { n.unfit.Store(unfit) }
 
 // transferIfUnfit transfers leadership if this member is unfit, is outpaced or blocks its followers. Heartbeats need no disk,
-// so followers would see a healthy leader while every request applied here is blocked (etcd#13527).
+// so followers would see a healthy leader while it cannot commit a membership change or send a snapshot, and until it has used up
+// Limits.UnsyncedBytes (etcd#13527).
 func (n *Node) transferIfUnfit(now time.Time) {
 	if n.leader.Load() != n.cfg.ID {
 		return

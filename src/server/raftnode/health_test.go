@@ -95,10 +95,14 @@ func TestSnapshotBehindEntriesInOneWrite(t *testing.T) {
 	snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 		Index: new(uint64(15)), Term: new(uint64(5)), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
 	}}
-	w.Expect(n.persist([]appendWork{
-		{message: &raftpb.Message{Entries: entries(20, 25)}},
-		{message: &raftpb.Message{Snapshot: snapshot}},
-	})).To(Succeed())
+	for _, m := range []*raftpb.Message{{Entries: entries(20, 25)}, {Snapshot: snapshot}} {
+		w.Expect(n.store(m)).To(Succeed())
+		n.queueAppend(m)
+	}
+	w.Expect(n.persist(n.appends.takeAll(nil))).To(Succeed())
+	w.Expect(n.Synced()).To(BeNumerically("<", 15))
+	n.appends.written()
+	w.Expect(n.Synced()).To(Equal(uint64(15)))
 	w.Expect(storage.LastIndex()).To(Equal(uint64(15)))
 }
 

@@ -7,13 +7,16 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Limits bound the memory of entries that are not applied yet. A single entry passes even if it exceeds a limit. The zero value
+// Limits bound the memory of entries that are not applied or not synced yet. A single entry passes even if it exceeds a limit. The zero value
 // suits a machine with ample memory.
 type Limits struct {
 	// UncommittedBytes bounds the entries of a leader that are not applied yet; proposals beyond it wait. 0 = 64 MiB.
 	UncommittedBytes int64
 	// BacklogBytes is the same for a follower; see AwaitCapacity. 0 = no limit.
 	BacklogBytes int64
+	// UnsyncedBytes bounds the memory of entries that are not in the synced WAL. Beyond it, they are applied only after their sync.
+	// 0 = always wait for the sync.
+	UnsyncedBytes int64
 	// ApplyingBytes bounds the committed entries that Machine has been handed and has not applied. 0 = 32 MiB.
 	ApplyingBytes int64
 	// InflightBytes bounds the entries sent to one follower before it acknowledges any. 0 = 512 messages of 1 MiB.
@@ -32,6 +35,7 @@ func (l Limits) withDefaults() Limits {
 	return Limits{
 		UncommittedBytes: cmp.Or(l.UncommittedBytes, maxUncommittedBytes),
 		BacklogBytes:     cmp.Or(l.BacklogBytes, none),
+		UnsyncedBytes:    l.UnsyncedBytes,
 		ApplyingBytes:    cmp.Or(l.ApplyingBytes, maxApplyingBytes),
 		InflightBytes:    max(cmp.Or(l.InflightBytes, none), maxMessageBytes), // raft requires room for one message
 		WindowBytes:      cmp.Or(l.WindowBytes, none),

@@ -53,7 +53,7 @@ func lags(s raft.Status) map[uint64]uint64 {
 	if s.RaftState != raft.StateLeader {
 		return nil
 	}
-	of, last := map[uint64]uint64{}, s.Progress[s.ID].Match
+	of, last := map[uint64]uint64{}, max(s.Progress[s.ID].Match, s.HardState.GetCommit())
 	for id, p := range s.Progress {
 		if id != s.ID {
 			of[id] = last - min(last, p.Match)

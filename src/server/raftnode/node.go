@@ -11,6 +11,9 @@
 // the next fsync. This is the AsyncStorageWrites contract of go.etcd.io/raft: a response that depends on stable storage is
 // attached to its append, and the appender sends it after the fsync.
 //
+// One response is the exception: raft learns at once that it can read the entries from Storage. It then hands out those that a
+// quorum has committed, whether or not this node has synced them. internal/disk/README.md has the invariants that make this safe.
+//
 // This package is part of quoin's implementation and is not meant for import by other programs.
 package raftnode
 
@@ -35,7 +38,7 @@ import (
 const (
 	// maxMessageBytes bounds the entries of one MsgApp, and of one forwarded MsgProp.
 	maxMessageBytes = 1 << 20
-	// maxInflightMessages bounds the MsgApps sent to one follower before it acknowledges any.
+	// maxInflightMessages bounds the MsgApps that raft sends to one follower before it acknowledges any; see also feed.
 	maxInflightMessages = 512
 	maxApplyingBytes    = 32 << 20
 	maxUncommittedBytes = 64 << 20
@@ -60,7 +63,8 @@ type WAL interface {
 	Sync() error
 }
 
-// Machine is the state machine. Its methods are called by one goroutine, in log order.
+// Machine is the state machine. Its methods are called by one goroutine, in log order. It must call AwaitSynced before it makes the
+// result of an entry durable.
 type Machine interface {
 	// Apply applies committed entries.
 	Apply(entries []*raftpb.Entry)
@@ -117,7 +121,7 @@ type Node struct {
 	blocked            bool
 	awaitingTermCommit bool // core only: see updateQuorum
 	refusedAt          *uint64
-	appends            queue[appendWork]
+	appends            appendQueue
 	applies            queue[applyWork]
 	backlog            backlog
 	pace               pace
@@ -132,7 +136,7 @@ type Node struct {
 	lastState            *raftpb.HardState // appender only
 	writing              stall.Watch       // times each batch of the appender, up to the end of its fsync
 	warnedSlow           time.Time         // appender only: the last warning of logSlowWrite
-	unsynced             atomic.Int64      // appends that are queued or being written
+	awaitingDisk         stall.Watch       // times the applier's waits for the WAL
 	unfit                atomic.Bool       // this member should not lead
 	logLost              bool              // core only: acknowledged entries are missing from the log
 
@@ -143,6 +147,10 @@ type Node struct {
 	reads        []*raftpb.Message // see stepReads
 	partners     []uint64          // the voters that each form a quorum with this node, if it leads
 	lastAck      acknowledgement
+	receivedUpTo uint64            // the highest index in any append from a leader
+	feeds        map[uint64]*feed  // by follower; empty unless this node leads
+	receipts     []*raftpb.Message // the responses that updateFeeds has yet to see
+	ownVote      ownVote
 	confChanges  confChangeIndexes
 	barrier      commitBarrier
 	starting     bool // the first election timeout has not passed yet
@@ -194,7 +202,9 @@ func New(cfg Config) (*Node, error) {
 	n.inbox.maxForwardedBytes, n.inbox.maxPendingBytes = cfg.Limits.ForwardedBytes, cfg.Limits.PendingBytes
 	n.backlog.progress = make(chan struct{}, 1)
 	n.windows = windows{limitBytes: cfg.Limits.WindowBytes, lifeTicks: cfg.ElectionTicks}
-	n.appends.init()
+	n.feeds = map[uint64]*feed{}
+	last, _ := cfg.Storage.LastIndex() // in memory: it cannot fail
+	n.appends.init(last)
 	n.applies.init()
 	return n, nil
 }
@@ -207,11 +217,10 @@ func (n *Node) Run() {
 	n.done.Go(n.runApplier)
 }
 
-// Stop ends the node and waits for its goroutines; entries that were not yet synced may be lost, as after a crash.
+// Stop ends the node and waits for its goroutines. The appender first writes what is queued, so that all applied entries are synced.
 func (n *Node) Stop() {
 	n.stopOnce.Do(func() {
 		close(n.stop)
-		n.appends.close()
 		n.applies.close()
 	})
 	n.done.Wait()
@@ -271,7 +280,7 @@ func (n *Node) Propose(p Proposal) error {
 	}
 	// The scheduler runs a woken goroutine next, so the core would see the proposals one by one: a WAL write and a message to each
 	// follower for every request. While the disk is busy anyway, let the other runnable requests join the batch first.
-	if n.unsynced.Load() > 0 {
+	if n.appends.busy.Load() {
 		runtime.Gosched()
 	}
 	n.inbox.signal()
@@ -318,7 +327,10 @@ func (n *Node) ReadIndex(token []byte) { n.inbox.addRead(token) }
 
 // ReportUnreachable tells raft that messages to id are being lost.
 func (n *Node) ReportUnreachable(id uint64) {
-	n.inbox.addCall(func(raw *raft.RawNode) { raw.ReportUnreachable(id) })
+	n.inbox.addCall(func(raw *raft.RawNode) {
+		raw.ReportUnreachable(id)
+		delete(n.feeds, id)
+	})
 }
 
 // ReportSnapshot tells raft whether the snapshot sent to id arrived.
@@ -362,6 +374,7 @@ func (n *Node) ApplyConfChange(change raftpb.ConfChangeI) *raftpb.ConfState {
 		lead := raw.BasicStatus().Lead
 		_, voted := raw.Status().Config.Voters.IDs()[lead]
 		state := raw.ApplyConfChange(change)
+		clear(n.feeds) // those of the remaining followers start again with the next receipt
 		if voted && !slices.Contains(state.GetVoters(), lead) && !slices.Contains(state.GetVotersOutgoing(), lead) {
 			n.electWithout(lead)
 		}

@@ -13,9 +13,8 @@ const outpacedFactor = 3
 
 // pace compares this member's disk with its peers'. It needs nothing from them but raft.
 type pace struct {
-	quorum   entryTimer    // until an entry is committed
-	follower entryTimer    // until the first follower has it; sampled at each tick of a leader
-	synced   atomic.Uint64 // the last index before the current WAL write
+	quorum   entryTimer // until an entry is committed
+	follower entryTimer // until the first follower has it; sampled at each tick of a leader
 
 	replicating time.Time // core only: the last tick at which enough followers for a quorum replicated
 }
@@ -56,12 +55,12 @@ func (t *entryTimer) wait(now time.Time) {
 // several times faster.
 func (n *Node) Outpaced(now time.Time) bool {
 	limit := max(n.electionTimeout(), outpacedFactor*time.Duration(n.pace.quorum.delay.Load()))
-	return n.StalledFor(now) >= limit && n.commit.Load() > n.pace.synced.Load()
+	return n.StalledFor(now) >= limit && n.commit.Load() > n.Synced()
 }
 
 // blocksFollowers reports whether a leader's WAL write has taken several election timeouts, while one follower stores entries several
-// times faster, and too few replicate for Outpaced to tell. The others may be waiting for the leader's disk, which a snapshot and the
-// admission of a restarted member both need. They may also be down, and then no leader can be elected, so this waits longer.
+// times faster, and too few replicate for Outpaced to tell. The others may be waiting for the leader's disk, which a snapshot
+// needs. They may also be down, and then no leader can be elected, so this waits longer.
 func (n *Node) blocksFollowers(now time.Time, f followers) bool {
 	if quorum := (f.count+1)/2 + 1; f.count < quorum || f.replicating >= quorum {
 		n.pace.replicating = now
@@ -70,5 +69,5 @@ func (n *Node) blocksFollowers(now time.Time, f followers) bool {
 		return false
 	}
 	limit := outpacedFactor * max(n.electionTimeout(), time.Duration(n.pace.follower.delay.Load()))
-	return n.StalledFor(now) >= limit && f.match > n.pace.synced.Load()
+	return n.StalledFor(now) >= limit && f.match > n.Synced()
 }

@@ -46,6 +46,11 @@ type Options struct {
 	// PendingBytes bounds the memory of the table: Commit waits while more is pending. It also bounds the pages that one flush
 	// rewrites for DeleteLater. 0 = 64 MiB.
 	PendingBytes int64
+	// StallBytes are allowed in addition to PendingBytes while a flush is overdue; see OverdueFor.
+	StallBytes int64
+	// AwaitLog, if not nil, returns once the raft log is durable up to an index. Each flush calls it first, so that the file is never
+	// ahead of that log. After an error nothing more is flushed, and OnFatal is not called.
+	AwaitLog func(index uint64) error
 	// MmapBytes is the address space reserved for the file. It should be generous: growing beyond it blocks writes until no
 	// reader is open. 0 = 256 GiB. Open reserves less if that much is not available.
 	MmapBytes uint64
@@ -116,6 +121,7 @@ type Backend struct {
 	active        *generation // takes writes
 	flushing      *genView    // being written; nil between flushes
 	flushingBytes int64       // bytes of flushing
+	flushBegan    time.Time   // of flushing
 	committed     mark        // the part of active that whole batches cover
 	openOps       int         // changes since the last Commit
 	lastKey       Revision    // newest row of the Key bucket

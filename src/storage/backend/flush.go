@@ -15,7 +15,7 @@ import (
 /*
 The way of a change into the file
 
-Raft has made an entry durable in the WAL before it is applied, so applying it needs no disk: losing the table in a
+An entry is durable in the WALs of a majority before it is applied, so applying it needs no disk: losing the table in a
 crash only means that its entries are applied again. That frees the writer from bbolt, whose transactions cost two
 fsyncs. A change passes four stages, each owned by one party:
 
@@ -26,8 +26,9 @@ fsyncs. A change passes four stages, each owned by one party:
     Only whole batches leave the table, so the file never holds half an entry.
  3. flushing. The flusher cuts the active generation at the last commit. The front is sealed and written, sorted, in
     one bbolt transaction together with the consistent index of exactly that commit (etcd#13766, etcd#14685: index
-    and data apart). The writer goes on in a new generation; it waits only in Commit, and only when the table is over
-    its bound, so a slow fsync is felt as a full table and not as a slow apply.
+    and data apart), once the local WAL has synced that entry. The writer goes on in a new generation; it waits
+    only in Commit, and only when the table is over its bound, so a slow fsync is felt as a full table and not as a slow
+    apply.
  4. in the file. In one critical section the sealed generation is dropped and the shared read transaction is replaced
     by one that was opened after the flush. A View takes its parts under the same lock, so it finds every change in
     exactly one place.
@@ -76,10 +77,14 @@ type job struct {
 
 // flush writes the pending work, if any, and reports whether the backend is still healthy.
 func (b *Backend) flush() bool {
-	j, grow, ok := b.seal()
+	j, ok := b.seal()
 	if !ok {
 		return b.Err() == nil
 	}
+	if !b.awaitLog(j) {
+		return false
+	}
+	grow := b.prepareGrowth(j)
 	if b.beforeWrite != nil {
 		b.beforeWrite()
 	}
@@ -101,8 +106,8 @@ func (b *Backend) flush() bool {
 	return true
 }
 
-// seal cuts the active generation at the last commit. grow reports that it released the shared transaction so the mmap can grow.
-func (b *Backend) seal() (j job, grow, ok bool) {
+// seal cuts the active generation at the last commit.
+func (b *Backend) seal() (j job, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.unfinished = false
@@ -111,22 +116,44 @@ func (b *Backend) seal() (j job, grow, ok bool) {
 		due++
 	}
 	if b.err != nil || b.abandoned || (b.flushedCommits == b.commits && due == 0) {
-		return j, false, false
+		return j, false
 	}
 	j = job{applied: b.applied, commits: b.commits, deferredOps: slices.Clone(b.deferredOps[:due]), taken: due}
 	gen := b.active.view(&b.committed)
 	j.gen = &gen
-	b.flushing, b.flushingBytes = &gen, b.committed.bytes
+	b.flushing, b.flushingBytes, b.flushBegan = &gen, b.committed.bytes, time.Now()
 	b.active = b.active.tail(b.committed)
 	b.committed = mark{}
-	if b.size.Load()+b.growthBytes(j) > b.mapped {
-		grow = true
-		b.spillSnapshots(math.MaxInt64) // remapping waits for every snapshot
-		b.cur.release()
-		b.cur = nil
-		b.reopen = make(chan struct{})
+	return j, true
+}
+
+// awaitLog waits until the raft log has the entries of a job, and reports whether it does. The log reports its own failure.
+func (b *Backend) awaitLog(j job) bool {
+	if b.o.AwaitLog == nil {
+		return true
 	}
-	return j, grow, true
+	err := b.o.AwaitLog(j.applied.Index)
+	if err != nil {
+		b.mu.Lock()
+		b.err = cmp.Or(b.err, fmt.Errorf("backend %s: the WAL has not synced raft index %d: %w", b.o.Path, j.applied.Index, err))
+		b.progress.Broadcast()
+		b.mu.Unlock()
+	}
+	return err == nil
+}
+
+// prepareGrowth releases the shared transaction if a job may need a larger mmap, and reports whether it did.
+func (b *Backend) prepareGrowth(j job) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.size.Load()+b.growthBytes(j) <= b.mapped {
+		return false
+	}
+	b.spillSnapshots(math.MaxInt64) // remapping waits for every snapshot
+	b.cur.release()
+	b.cur = nil
+	b.reopen = make(chan struct{})
+	return true
 }
 
 // growthBytes returns an upper bound on what a flush adds to the file: rows, half-filled pages and rewritten paths. An

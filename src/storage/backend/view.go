@@ -56,9 +56,11 @@ func findBucket(all []boltfile.Bucket, name []byte) boltfile.Bucket {
 
 func (t *readTx) release() {
 	if t.refs.Add(-1) == 0 {
-		_ = t.tx.Rollback() // fails only on a transaction that is closed already
+		t.rollback()
 	}
 }
+
+func (t *readTx) rollback() { _ = t.tx.Rollback() } // fails only on a transaction that is closed already
 
 // View is a consistent state of the store: everything written before it was opened, nothing after. Returned bytes are valid
 // until Close and must not be modified. A View belongs to one goroutine and should be short-lived, because it pins old pages.
@@ -146,7 +148,9 @@ func (v *View) Close() {
 		return
 	}
 	v.closed = true
-	v.tx.release()
+	if v.tx.refs.Add(-1) == 0 {
+		go v.tx.rollback() // it takes a lock that bbolt holds while it writes the meta page
+	}
 	v.active, v.flushing = genView{}, genView{}
 }
 

@@ -55,7 +55,7 @@ func (b *Backend) PutRevision(r Revision, tombstone bool, value []byte) {
 }
 
 // Commit closes the batch of all changes since the previous Commit. The batch and a are flushed atomically. Commit blocks only
-// while more than PendingBytes are unflushed.
+// while the table is full; see awaitCapacity.
 func (b *Backend) Commit(a Applied) {
 	if b.o.ReadOnly {
 		panic("backend: internal error: Commit on a read-only backend")
@@ -82,11 +82,7 @@ func (b *Backend) Commit(a Applied) {
 	}
 	b.committed = b.active.mark()
 	b.wake()
-	for b.active.bytes+b.flushingBytes > b.o.PendingBytes && b.err == nil && !b.closed {
-		b.wantedCommits = b.commits
-		b.wake()
-		b.progress.Wait()
-	}
+	b.awaitCapacity()
 }
 
 // CommitNewLog is like Commit for a file that starts a new raft log. It accepts a even if the file has a higher index from the

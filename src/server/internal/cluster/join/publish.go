@@ -41,11 +41,13 @@ type Publisher struct {
 	Dialect       legacy.Dialect
 	// AwaitVote returns once the member may publish.
 	AwaitVote func(context.Context) error
+	// AwaitSynced returns once the WAL has synced all entries that were applied before the call.
+	AwaitSynced func() error
 
 	cancelAttempt atomic.Pointer[context.CancelFunc]
 }
 
-// Run retries until the entry is applied here, and then closes ready. That proves that this member is part of a working quorum.
+// Run retries until the entry is applied and synced here, and then closes ready. That proves that this member is part of a working quorum.
 func (p *Publisher) Run(ready chan<- struct{}) {
 	for try := 0; ; try++ {
 		err := p.publishOnce()
@@ -110,7 +112,10 @@ func (p *Publisher) publishOnce() error {
 		})
 		installed := ctx.Err() != nil
 		cancel()
-		if err == nil || !installed {
+		if err == nil {
+			return p.AwaitSynced()
+		}
+		if !installed {
 			return err
 		}
 	}

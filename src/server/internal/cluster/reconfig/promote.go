@@ -77,12 +77,13 @@ func (c *Changer) mayPromote(id uint64) error {
 		return errs.ErrNotLeader
 	}
 	progress, known := status.Progress[id]
+	last := max(status.Progress[c.ID].Match, status.HardState.GetCommit()) // the leader's own disk may be behind
 	switch {
 	case !known:
 		return membership.ErrIDNotFound
 	case !progress.IsLearner:
 		return membership.ErrNotLearner
-	case progress.Match*100 < status.Progress[c.ID].Match*readyPercent, c.Topology.ActiveSince(id).IsZero():
+	case progress.Match*100 < last*readyPercent, c.Topology.ActiveSince(id).IsZero():
 		return errs.ErrLearnerNotReady
 	case c.Config.Cluster.StrictReconfigCheck && !c.Topology.Cluster().MayPromote(id):
 		return errs.ErrNotEnoughStarted

@@ -52,6 +52,9 @@ type Options struct {
 	Database func() Database
 	// Alarmed reports whether an alarm blocks writes anyway.
 	Alarmed func() bool
+	// Stalled, if not nil, reports whether this member's disk is stalled while its peers' are not. It can free no space then, so all
+	// requests fit. The peers apply them too, and enforce their own quotas. The caller must call Wake when a stall begins.
+	Stalled func() bool
 	Stopper *stopper.Stopper
 }
 
@@ -117,6 +120,11 @@ func (q *Quota) hasRoom(db Database, bytes int64) bool {
 	return q.o.LimitBytes == 0 || db.SizeInUseAhead()+bytes < q.o.LimitBytes && db.SizeAhead()+bytes < q.fileLimitBytes.Load()
 }
 
+// admits reports whether a request may be proposed.
+func (q *Quota) admits(cost int64) bool {
+	return q.fits(q.o.Database(), cost) || q.o.Stalled != nil && q.o.Stalled()
+}
+
 // overtakes reports whether a small write may exceed the limits, by up to 1%, while large ones wait. Large writes that are admitted
 // together overshoot the quota. Without this, they would block every client's leader election and heartbeats for as long as they wait.
 func (q *Quota) overtakes(db Database, cost int64) bool {
@@ -125,7 +133,7 @@ func (q *Quota) overtakes(db Database, cost int64) bool {
 
 // Check returns ErrMustWait if a request does not fit. A compaction claim always passes, because it leads to free space.
 func (q *Quota) Check(r *pb.InternalRaftRequest) error {
-	if db, cost := q.o.Database(), int64(apply.Cost(r)); q.fits(db, cost) || q.overtakes(db, cost) || IsCompactionClaim(r) {
+	if cost := int64(apply.Cost(r)); q.admits(cost) || q.overtakes(q.o.Database(), cost) || IsCompactionClaim(r) {
 		return nil
 	}
 	return ErrMustWait
@@ -144,7 +152,7 @@ func (q *Quota) Await(ctx context.Context, r *pb.InternalRaftRequest) error {
 		}
 		defer q.waitingLarge.Add(-1)
 	}
-	for full := false; !q.fits(q.o.Database(), cost); {
+	for full := false; !q.admits(cost); {
 		if full {
 			return apply.ErrNoSpace
 		}

@@ -23,10 +23,10 @@ const (
 
 func entryBytes(e *raftpb.Entry) int64 { return int64(len(e.GetData())) + entryOverheadBytes }
 
-// Count adds entries that are about to be applied to the size of the log. If the next snapshot is due by size while the last one is
-// still being saved, it waits for that, because nothing else shortens the log.
+// Count adds entries that are about to be applied to the size of the log. If the log is full while a snapshot is still being saved, it
+// waits for that, because nothing else shortens the log.
 func (s *Snapshotter) Count(entries []*raftpb.Entry) {
-	if saved := s.saved.Load(); saved != nil && s.appliedBytes.Load() >= s.AfterBytes {
+	if saved := s.saved.Load(); saved != nil && s.logIsFull() {
 		select {
 		case <-*saved:
 		case <-s.Stopper.Done():
@@ -38,6 +38,13 @@ func (s *Snapshotter) Count(entries []*raftpb.Entry) {
 	}
 	s.appliedBytes.Add(bytes)
 }
+
+func (s *Snapshotter) logIsFull() bool {
+	return s.appliedBytes.Load() >= s.AfterBytes && (s.StallBytes == 0 || s.ExcessBytes() >= s.StallBytes)
+}
+
+// ExcessBytes returns the part of LogBytes that the log has only while a snapshot waits for the disk.
+func (s *Snapshotter) ExcessBytes() int64 { return max(0, s.LogBytes()-2*s.AfterBytes-s.CatchupBytes) }
 
 // LogBytes returns the memory of the applied entries in the log.
 func (s *Snapshotter) LogBytes() int64 { return s.earlierBytes.Load() + s.appliedBytes.Load() }

@@ -46,6 +46,8 @@ type Snapshotter struct {
 	Snaps   *snap.Dir
 	// AfterBytes is the size of the applied entries at which a snapshot is due. CatchupBytes of them may stay in memory after it.
 	AfterBytes, CatchupBytes int64
+	// StallBytes bounds ExcessBytes.
+	StallBytes int64
 	// SegmentBytes is the size of a WAL segment.
 	SegmentBytes int64
 	// Transmit sends a snapshot to a follower, reports the result to raft and closes db.
@@ -56,6 +58,7 @@ type Snapshotter struct {
 	taking    atomic.Bool
 	forced    atomic.Bool   // take one regardless of --snapshot-count
 	last      atomic.Uint64 // index of the newest one on disk
+	received  atomic.Uint64 // index of the last one from a leader
 	obsolete  atomic.Uint64 // index of the last entry that neither --snapshot-catchup-entries nor a transfer keeps
 	transfers transfers     // to followers
 	reading   atomic.Int32  // by clients
@@ -178,7 +181,7 @@ func (s *Snapshotter) save(snapshot *raftpb.Snapshot) error {
 		if errno, _ := errors.AsType[syscall.Errno](err); errno != syscall.ENOSPC && errno != syscall.EDQUOT && !errno.Temporary() {
 			return err
 		}
-		if s.appliedBytes.Load() >= s.AfterBytes && time.Since(begun) >= s.Config.RequestTimeout() {
+		if s.logIsFull() && time.Since(begun) >= s.Config.RequestTimeout() {
 			return err
 		}
 		if !warned {
@@ -193,8 +196,7 @@ func (s *Snapshotter) save(snapshot *raftpb.Snapshot) error {
 // SaveReceived persists the metadata of a snapshot from the leader; the transport has already stored its database. It runs on the
 // appender. It releases no segments: startup trusts the mark only once the hard state that commits it is durable.
 func (s *Snapshotter) SaveReceived(snapshot *raftpb.Snapshot) error {
-	first, _ := s.Log.FirstIndex() // in memory: it cannot fail
-	rareSecondSnapshot.ReachIf(first > s.Store.Applied.Load()+1)
+	rareSecondSnapshot.ReachIf(s.received.Swap(snapshot.GetMetadata().GetIndex()) > s.Store.Applied.Load())
 	if err := s.Snaps.Save(snapshot); err != nil {
 		return err
 	}

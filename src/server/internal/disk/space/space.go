@@ -60,6 +60,8 @@ type Deps struct {
 	Leads func() bool
 	// Serving reports whether this member has a leader and is known to hold its cluster's data. It proposes nothing otherwise.
 	Serving func() bool
+	// Stalled, if not nil, reports whether this member's disk is stalled while its peers' are not.
+	Stalled func() bool
 	// Others lists the other members, and Ask gets the report of one.
 	Others func() []uint64
 	Ask    func(ctx context.Context, member uint64) (peerhttp.SpaceReport, error)
@@ -134,13 +136,15 @@ func (m *Manager) Run() {
 	loops.Wait()
 }
 
-// Report returns what this member tells its peers.
+// Report returns what this member tells its peers. With a stalled disk it holds up neither their defragmentations nor their disarming.
 func (m *Manager) Report() peerhttp.SpaceReport {
 	s := m.situation(m.Store.Usage(), time.Now())
-	return peerhttp.SpaceReport{
-		SizeBytes: s.fileBytes, InUseBytes: s.usedBytes, QuotaBytes: s.quotaBytes, HasCapacity: s.hasCapacity(),
-		Defragmenting: m.turn.taken.Load() || m.requested.Load() > 0, Ticket: m.turn.ticket.Load(),
+	r := peerhttp.SpaceReport{SizeBytes: s.fileBytes, InUseBytes: s.usedBytes, QuotaBytes: s.quotaBytes, HasCapacity: true}
+	if m.Stalled == nil || !m.Stalled() {
+		r.HasCapacity, r.Ticket = s.hasCapacity(), m.turn.ticket.Load()
+		r.Defragmenting = m.turn.taken.Load() || m.requested.Load() > 0
 	}
+	return r
 }
 
 // Figures returns the current figures. It does not wait.

@@ -81,6 +81,9 @@ func (s *Store) beginDigests(index uint64) {
 
 // NoteRequest updates the history after the request at index was applied. The caller must hold LockApply.
 func (s *Store) NoteRequest(index uint64, r *pb.InternalRaftRequest) {
+	if r.ClusterMemberAttrSet != nil || r.ClusterVersionSet != nil {
+		s.memberWrites++
+	}
 	d := &s.digests
 	switch {
 	case r.Put != nil, r.Txn != nil, r.DeleteRange != nil, d.of == nil:

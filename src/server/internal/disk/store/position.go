@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -22,6 +23,7 @@ func (s *Store) UnlockApply() { s.applyMu.Unlock() }
 func (s *Store) Advance(index, term uint64, confState *raftpb.ConfState) {
 	if confState != nil {
 		s.confState = confState
+		s.memberWrites++
 	}
 	s.appliedTerm = term
 	s.Loader.release(index)
@@ -44,26 +46,46 @@ func (s *Store) positionLocked() *raftpb.Snapshot {
 	}
 }
 
-// Snapshot returns the current position and a copy of the database at exactly that position. A later copy would not do: a receiver
-// that crashed before it had the entries in between would find its database ahead of its log. Applying pauses while both are
-// taken; flushing first keeps that pause short.
+// Snapshot returns a recent position and a copy of the database at exactly that position. A later copy would not do: a receiver
+// that crashed before it had the entries in between would find its database ahead of its log.
+//
+// Applying continues during the flush, so the copy determines the index. The member list must be the same before and after.
 func (s *Store) Snapshot() (*raftpb.Snapshot, *backend.Snapshot, error) {
-	if err := s.Flush(); err != nil {
-		return nil, nil, err
+	for range maxSnapshotAttempts {
+		p, writes := s.positionAndWrites()
+		var snapshot *backend.Snapshot
+		err := s.WithBackend(func(b *backend.Backend) (err error) {
+			snapshot, err = b.Snapshot()
+			return err
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+		at := snapshot.Applied()
+		after, writesAfter := s.positionAndWrites()
+		if index := after.GetMetadata().GetIndex(); at.Index > index || at.Index < p.GetMetadata().GetIndex() {
+			_ = snapshot.Close()
+			return nil, nil, fmt.Errorf("member: the database is at raft index %d, but the WAL is only replayed up to index %d; retry later",
+				at.Index, index)
+		}
+		if writes == writesAfter {
+			if at.Index > p.GetMetadata().GetIndex() {
+				p.Metadata.Index, p.Metadata.Term = new(at.Index), new(at.Term)
+			}
+			return p, snapshot, nil
+		}
+		_ = snapshot.Close()
 	}
+	return nil, nil, errors.New("member: the member list keeps changing; retry later")
+}
+
+// maxSnapshotAttempts bounds the flushes of one call of Snapshot.
+const maxSnapshotAttempts = 8
+
+func (s *Store) positionAndWrites() (*raftpb.Snapshot, uint64) {
 	s.applyMu.Lock()
 	defer s.applyMu.Unlock()
-	p := s.positionLocked()
-	snapshot, err := s.backend.Snapshot()
-	if err != nil {
-		return nil, nil, err
-	}
-	if at, index := snapshot.Applied().Index, p.GetMetadata().GetIndex(); at != index {
-		_ = snapshot.Close()
-		return nil, nil, fmt.Errorf("member: the database is at raft index %d, but the WAL is only replayed up to index %d; retry later",
-			at, index)
-	}
-	return p, snapshot, nil
+	return s.positionLocked(), s.memberWrites
 }
 
 // StaleMembers lists the members that are in the database but not in raft's configuration at the same entry. It returns none

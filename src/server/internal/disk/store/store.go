@@ -46,8 +46,9 @@ type Deps struct {
 	FS vfs.FS
 	// Loader may come from an earlier Store, whose database was repaired. nil creates one.
 	Loader *Loader
-	// PendingBytes is passed to the backend.
-	PendingBytes int64
+	// PendingBytes, StallBytes and AwaitLog are passed to the backend.
+	PendingBytes, StallBytes int64
+	AwaitLog                 func(index uint64) error
 	// OnFatal is called when the database cannot be written, or is damaged.
 	OnFatal func(error)
 }
@@ -56,11 +57,13 @@ type Deps struct {
 type Store struct {
 	Deps
 
-	// applyMu is held while a batch of entries is applied. It guards confState and appliedTerm.
+	// applyMu is held while a batch of entries is applied. It guards confState, appliedTerm and memberWrites.
 	applyMu     sync.Mutex
 	confState   *raftpb.ConfState
 	appliedTerm uint64
-	digests     digests
+	// memberWrites grows with every change of what Position reports besides the index and the term.
+	memberWrites uint64
+	digests      digests
 
 	// stateMu guards the fields below. Only Replace and Close hold it for writing, so it lets readers finish before those.
 	stateMu sync.RWMutex
@@ -106,6 +109,8 @@ func (s *Store) open(loaded *mvcc.Loaded) error {
 		QuotaBytes:    s.Config.Storage.Quota(),
 		BatchLimit:    s.Config.Storage.BatchLimit,
 		PendingBytes:  s.PendingBytes,
+		StallBytes:    s.StallBytes,
+		AwaitLog:      s.AwaitLog,
 		FreelistArray: s.Config.Storage.FreelistType == "array",
 		NoSync:        s.Config.Storage.UnsafeNoFsync,
 		LocateDamage:  true,
@@ -241,6 +246,12 @@ func (s *Store) Flush() error {
 	s.stateMu.RLock()
 	defer s.stateMu.RUnlock()
 	return s.backend.FlushBatches()
+}
+
+// FlushOverdueFor is backend.Backend.OverdueFor. It returns 0 during Replace.
+func (s *Store) FlushOverdueFor(now time.Time) (overdue time.Duration) {
+	s.TryView(func(_ *apply.State, b *backend.Backend) { overdue = b.OverdueFor(now) })
+	return overdue
 }
 
 // Revision returns the current revision. Error: errs.ErrStopped.

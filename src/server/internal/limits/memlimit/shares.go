@@ -21,6 +21,9 @@ type Shares struct {
 	PeerBytes int64
 	// WriteBufferBytes bounds the changes that are not in the database file yet. bbolt needs as much again to write them.
 	WriteBufferBytes int64
+	// StallBytes is how far a member may be ahead of its disk: the log and the write buffer may each grow by that much. It is not part
+	// of the 15%: clients have less memory while it is used.
+	StallBytes int64
 	// WatchBytes bounds the changes that wait to be matched against watchers.
 	WatchBytes int64
 }
@@ -41,6 +44,7 @@ func Divide(l Limit, maxRequestBytes int64) Shares {
 		ProposedBytes:      l.Bytes / 1000 * 80,                                // the only share whose excess is refused
 		PeerBytes:          unapplied,
 		WriteBufferBytes:   min(perMille(15), 64<<20),
+		StallBytes:         min(perMille(100), 256<<20),
 		WatchBytes:         perMille(20),
 	}
 }

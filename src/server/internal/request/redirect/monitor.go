@@ -21,11 +21,8 @@ type Deps struct {
 	Logger  *zap.Logger
 	Stopper *stopper.Stopper
 	Health  *health.State
-	Node    interface {
-		Term() uint64
-		StalledFor(now time.Time) time.Duration
-	}
-	Reads interface {
+	Node    interface{ Term() uint64 }
+	Reads   interface {
 		Wait(context.Context) error
 		Responses() uint64
 	}
@@ -45,10 +42,10 @@ type Monitor struct {
 	evictions [CurrentData + 1]atomic.Pointer[eviction] // the next one for each need
 
 	// Only Run uses the rest.
-	probe                  probe
-	lastHeard, lastSlowWAL time.Time
-	lastVerdict            time.Time // the last step with a verdict other than None
-	lastEviction           time.Time
+	probe        probe
+	lastHeard    time.Time
+	lastVerdict  time.Time // the last step with a verdict other than None
+	lastEviction time.Time
 }
 
 // eviction is an event that ends streams.
@@ -155,11 +152,7 @@ func (m *Monitor) gather(now time.Time) (e evidence) {
 	if m.heard.Swap(false) {
 		m.lastHeard = now
 	}
-	if m.Node.StalledFor(now) >= election/2 {
-		m.lastSlowWAL = now
-	}
-	e.slowWAL = now.Sub(m.lastSlowWAL) < overdueElections*election
-	e.diskStalled = m.Health.Reason(health.DiskStalled) != nil || m.Health.Reason(health.DiskHung) != nil
+	e.diskStalled = m.Health.Reason(health.DiskStalled) != nil
 	if since, _ := m.Leaderless(); !since.IsZero() {
 		e.leaderless = now.Sub(since)
 		e.isolated = min(e.leaderless, now.Sub(m.lastHeard))

@@ -20,7 +20,7 @@ import (
 type situation struct {
 	leaderless, campaigning bool
 	roundTrip, applyDelay   time.Duration
-	slowWAL, slowPeers      bool
+	slowPeers               bool
 	stalled, alone          bool
 }
 
@@ -82,10 +82,6 @@ func (f *fakeMember) leaderless() (time.Time, <-chan struct{}) {
 
 func (f *fakeMember) Term() uint64 { return 1 }
 
-func (f *fakeMember) StalledFor(time.Time) time.Duration {
-	return map[bool]time.Duration{true: time.Second}[f.get().slowWAL]
-}
-
 func (f *fakeMember) Responses() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -122,13 +118,13 @@ func TestVerdicts(t *testing.T) {
 		"cut off":                {situation{leaderless: true}, time.Second, NoLeader},
 		"endless election":       {situation{leaderless: true, campaigning: true}, 2 * time.Second, NoLeader},
 		"leader does not listen": {situation{roundTrip: time.Hour}, 2 * time.Second, NoLeader},
-		"stalled disk":           {situation{stalled: true}, 0, DiskStalled},
+		"stalled disk":           {situation{stalled: true, applyDelay: time.Hour}, time.Second, DiskStalled},
+		"ahead of its disk":      {situation: situation{stalled: true}},
 		"far behind":             {situation{applyDelay: time.Hour}, 2 * time.Second, Behind},
 		"steadily behind":        {situation{applyDelay: 3 * time.Second}, 2 * time.Second, Behind},
 		"distant leader":         {situation: situation{roundTrip: 1500 * time.Millisecond}},
 		"all apply slowly":       {situation: situation{applyDelay: 5 * time.Second, slowPeers: true}},
-		"equally slow disks":     {situation: situation{applyDelay: 3 * time.Second, slowWAL: true}},
-		"only member":            {situation: situation{stalled: true, alone: true}},
+		"only member":            {situation: situation{stalled: true, applyDelay: time.Hour, alone: true}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, f := NewWithT(t), startFake(t)

@@ -57,7 +57,6 @@ type evidence struct {
 	unapplied  time.Duration // the probe has its read index, and waits for the entries
 
 	diskStalled bool // the condition
-	slowWAL     bool // a recent WAL write was slow enough to explain a late probe
 	peerKeepsUp bool // a voter has reported that since the probe became late
 }
 
@@ -65,14 +64,10 @@ type evidence struct {
 func (e evidence) verdict(election time.Duration) Reason {
 	overdue := overdueElections * election
 	switch {
-	case e.isolated >= election, e.leaderless >= overdue:
+	case e.isolated >= election, e.leaderless >= overdue, e.unanswered >= overdue:
 		return NoLeader
-	case e.diskStalled:
+	case e.unapplied >= election && e.diskStalled:
 		return DiskStalled
-	case e.slowWAL:
-		return None
-	case e.unanswered >= overdue:
-		return NoLeader
 	case e.unapplied >= overdue && e.peerKeepsUp:
 		return Behind
 	}

@@ -63,6 +63,8 @@ type report struct {
 	Disputed bool `json:"disputed,omitempty"`
 	// Backlogged is Deps.Backlogged.
 	Backlogged bool `json:"backlogged,omitempty"`
+	// Unsynced is the number of committed entries that the sender's WAL lacks.
+	Unsynced uint64 `json:"unsynced,omitempty"`
 	// Rejoin asks the leader for a snapshot.
 	Rejoin *request `json:"rejoin,omitempty"`
 }
@@ -85,7 +87,8 @@ func describe(members []membership.Member, id uint64) string {
 	return fmt.Sprintf("member %x", id)
 }
 
-// reportFor returns this member's report for a peer, encoded. Everything that it says about directories is durable.
+// reportFor returns this member's report for a peer, encoded. Everything that it says about directories is durable, except for
+// how far its peers have written and how often they have restarted.
 func (f *Fence) reportFor(ctx context.Context, id uint64) ([]byte, error) {
 	r := f.newReport(id)
 	if err := f.flush(ctx, false); err != nil {
@@ -116,6 +119,7 @@ func (f *Fence) newReport(id uint64) *report {
 	r.History, r.Term = f.state.History.Clone(), max(f.term, status.HardState.GetTerm())
 	r.Leads = status.RaftState == raft.StateLeader && status.HardState.GetTerm() == f.term && f.may(health.Lead)
 	f.mu.Unlock()
+	r.Unsynced = r.History.Commit - min(r.History.Commit, f.Node.Synced())
 	if r.Leads {
 		r.Acked = map[uint64]uint64{id: status.Progress[id].Match}
 	}

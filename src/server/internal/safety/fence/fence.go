@@ -66,6 +66,8 @@ type Deps struct {
 	Node    interface {
 		Leader() uint64
 		Status() raft.Status
+		Synced() uint64
+		AwaitSynced(index uint64) error
 	}
 	// Backlogged is health.Monitor.Backlogged.
 	Backlogged func() bool
@@ -105,6 +107,9 @@ type Fence struct {
 	filtered bool
 	// edits counts the changes of state that must be durable before anybody relies on them. saved counts those that are.
 	edits, saved uint64
+	// sightings and savedSightings count the new processes of peers likewise. Those must be durable only before the next write to the
+	// WAL. Until then no quorum relies on this member's disk, as if the member were down.
+	sightings, savedSightings uint64
 	// replaced counts the incarnations of peers that this process has seen end. Votes of terms up to voidUpTo may be theirs.
 	replaced, voidUpTo uint64
 	reports            uint64 // made so far
@@ -167,6 +172,13 @@ func (f *Fence) current() *lineage.State {
 	return &f.state
 }
 
+// durable returns a copy of the state for saving. Its history ends where the synced WAL does. The caller holds mu.
+func (f *Fence) durable() lineage.State {
+	state := f.current().Clone()
+	state.History = state.History.Through(f.Node.Synced())
+	return state
+}
+
 // announce wakes everything that waits for a verdict. The caller holds mu.
 func (f *Fence) announce() {
 	close(f.changed)
@@ -203,7 +215,7 @@ func (f *Fence) flush(ctx context.Context, always bool) error {
 		return ctx.Err()
 	}
 	f.mu.Lock()
-	state, edits, done := f.current().Clone(), f.edits, f.saved >= needed
+	state, edits, sightings, done := f.durable(), f.edits, f.sightings, f.saved >= needed
 	f.mu.Unlock()
 	if done && !always {
 		return nil
@@ -218,6 +230,7 @@ func (f *Fence) flush(ctx context.Context, always bool) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.savedSightings = sightings
 	if f.saved < edits {
 		f.saved = edits
 		f.announce()
@@ -225,14 +238,28 @@ func (f *Fence) flush(ctx context.Context, always bool) error {
 	return nil
 }
 
-// AwaitVote returns once the member has applied an entry of a leader and is not rejoining. A member must not publish its client URLs
-// earlier: peers take them as proof that it has had data. Errors: errs.ErrStopped and that of ctx.
+// SaveSightings returns once every process that this member has admitted is on record. It must precede each write to the WAL.
+func (f *Fence) SaveSightings() error {
+	f.mu.Lock()
+	done := f.savedSightings == f.sightings
+	f.mu.Unlock()
+	if done {
+		return nil
+	}
+	return f.flush(context.Background(), true)
+}
+
+// AwaitVote returns once the member has synced and applied an entry of a leader, and is not rejoining. A member must not publish its
+// client URLs earlier: peers take them as proof that it has had data. Errors: errs.ErrStopped and that of ctx.
 func (f *Fence) AwaitVote(ctx context.Context) error {
 	if err := f.Stopper.Await(ctx, f.elected); err != nil {
 		return err
 	}
 	if err := f.awaitApplied(ctx, f.firstElected); err != nil {
 		return err
+	}
+	if f.Node.AwaitSynced(f.firstElected) != nil {
+		return errs.ErrStopped
 	}
 	for {
 		f.mu.Lock()
@@ -267,7 +294,7 @@ func (f *Fence) State() lineage.State {
 	return f.current().Clone()
 }
 
-// SetServed records that a quorum has committed a proposal of this process, and that it is applied here.
+// SetServed records that a quorum has committed a proposal of this process, and that it is applied and synced here.
 func (f *Fence) SetServed() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -300,12 +327,12 @@ func (f *Fence) PeerKeepsUp(after time.Time) bool {
 	})
 }
 
-// Committed returns the commit index that a peer has reported last, if it has reported any to this process.
+// Committed returns the last committed entry that a peer has reported as synced, if it has sent this process a report.
 func (f *Fence) Committed(id uint64) (index uint64, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if p := f.peers[id]; p != nil && p.report != nil {
-		return p.report.History.Commit, true
+		return p.report.History.Commit - min(p.report.Unsynced, p.report.History.Commit), true
 	}
 	return 0, false
 }

@@ -2,6 +2,7 @@ package fence
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -35,8 +36,10 @@ type member struct {
 	status   raft.Status
 }
 
-func (m *member) Leader() uint64      { return m.status.Lead }
-func (m *member) Status() raft.Status { return m.status }
+func (m *member) Leader() uint64           { return m.status.Lead }
+func (m *member) Status() raft.Status      { return m.status }
+func (m *member) Synced() uint64           { return math.MaxUint64 }
+func (m *member) AwaitSynced(uint64) error { return nil }
 
 func entries(from uint64, terms ...uint64) (list []*raftpb.Entry) {
 	for i, term := range terms {

@@ -4,6 +4,7 @@ package fence
 
 import (
 	"fmt"
+	"math"
 	"math/bits"
 	"slices"
 	"time"
@@ -98,6 +99,9 @@ func (n *node) Leader() uint64 {
 	}
 	return raft.None
 }
+
+func (n *node) Synced() uint64           { return math.MaxUint64 }
+func (n *node) AwaitSynced(uint64) error { return nil }
 
 func (n *node) Status() (s raft.Status) {
 	if n.leads {

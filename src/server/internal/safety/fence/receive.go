@@ -150,10 +150,14 @@ func (f *Fence) removedAmong(r *report) map[uint64]bool {
 
 // learned acts on a change of what this member knows about its peers.
 func (f *Fence) learned(change lineage.Change) {
-	if change == lineage.Advanced {
+	switch change {
+	case lineage.Advanced:
 		return
+	case lineage.Restarted:
+		f.sightings++
+	case lineage.Replaced:
+		f.edits++
 	}
-	f.edits++
 	for id, p := range f.peers {
 		d, known := f.state.Peers[id]
 		if !known || p.admission == nil {
@@ -187,7 +191,7 @@ func (f *Fence) admit(p *peer, process uint64) {
 		return
 	}
 	p.dismiss()
-	f.edits++ // how far it has written is evidence too
+	f.sightings++ // how far it has written is evidence too
 	p.admission = newAdmission(process, f.edits)
 }
 

@@ -38,7 +38,7 @@ func (f *Fence) advanceRejoin(members []membership.Member) error {
 		return nil
 	}
 	if f.restoring {
-		if f.restored() && f.Applied.Load() >= f.rejoin.Index {
+		if f.restored() && min(f.Applied.Load(), f.Node.Synced()) >= f.rejoin.Index {
 			rareRejoined.Reach()
 			f.regainVote(f.rejoin.Term)
 		}

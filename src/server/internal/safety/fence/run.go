@@ -163,7 +163,7 @@ func (f *Fence) saveProgress() {
 	for running := true; running; {
 		running = f.Stopper.Sleep(exchangeInterval)
 		f.mu.Lock()
-		state, unsaved := f.state.Clone(), f.saved < f.edits
+		state, unsaved := f.durable(), f.saved < f.edits || f.savedSightings < f.sightings
 		f.mu.Unlock()
 		if !unsaved && (len(state.Peers) == 0 || reflect.DeepEqual(state.Peers, last.Peers) && state.History.Commit == last.History.Commit) {
 			continue

@@ -21,6 +21,7 @@ var ErrDiskStalled = errors.New("etcdserver: this member's disk is stalled: a wr
 // Node is the part of raftnode.Node that a Monitor uses.
 type Node interface {
 	StalledFor(now time.Time) time.Duration
+	AwaitingDiskFor(now time.Time) time.Duration
 	Outpaced(now time.Time) bool
 	SetUnfit(bool)
 	Probe(context.Context) error
@@ -35,6 +36,10 @@ type Monitor struct {
 	Node    Node
 	// Applying times the current batch of entries. Committing times its commit, which blocks while the database is too far behind.
 	Applying, Committing *stall.Watch
+	// FlushOverdueFor is backend.Backend.OverdueFor.
+	FlushOverdueFor func(now time.Time) time.Duration
+	// OnStalled is called at each check while the condition DiskStalled holds.
+	OnStalled func()
 	// PeerKeepsUp reports whether another voter has reported, after a time, that it is not Backlogged.
 	PeerKeepsUp func(after time.Time) bool
 
@@ -59,12 +64,17 @@ func (m *Monitor) Run() {
 			}
 			lastStall = now
 		}
-		if committing >= m.Config.Raft.HeartbeatInterval || m.Applying.For(now) >= timeout/2 {
+		overdue, waiting := m.FlushOverdueFor(now), max(committing, m.Node.AwaitingDiskFor(now))
+		if waiting >= m.Config.Raft.HeartbeatInterval || m.Applying.For(now) >= timeout/2 || overdue >= timeout {
 			lastBacklog = now
 		}
 		m.backlogged.Store(now.Sub(lastBacklog) < backlogElections*timeout)
 		// With equal disks all members block on the same entry, so a report counts only if the peer had time to notice that.
 		databaseOutpaced := committing >= timeout && m.PeerKeepsUp(now.Add(timeout/2-committing))
+		// A flush takes several syncs, and blocks nobody until the write buffer is full.
+		if overdue >= m.Config.RequestTimeout() && m.PeerKeepsUp(now.Add(-overdue/2)) {
+			databaseOutpaced = true
+		}
 		// The finding holds for the rest of the write that led to it.
 		if now.Sub(lastOutpaced) < stalled || m.Node.Outpaced(now) || databaseOutpaced {
 			lastOutpaced = now
@@ -75,10 +85,13 @@ func (m *Monitor) Run() {
 		}
 		m.Health.report(condition, ErrDiskStalled, present, DiskStalled, DiskHung)
 		m.Node.SetUnfit(m.Health.Check(Lead) != nil)
+		if condition == DiskStalled {
+			m.OnStalled()
+		}
 	}
 }
 
-// Backlogged reports whether the apply loop has recently had to wait for the database's disk, or has been slow otherwise.
+// Backlogged reports whether the apply loop has recently had to wait for the disk or has been slow otherwise, or a flush has.
 func (m *Monitor) Backlogged() bool { return m.backlogged.Load() }
 
 // StalledFor returns how long the current write to the WAL or the database has been blocking the member.
@@ -87,12 +100,14 @@ func (m *Monitor) StalledFor(now time.Time) time.Duration {
 }
 
 // Probe returns an error if raft does not respond before ctx ends, or if the WAL or the applier has been blocked for longer than bound.
+// A blocked WAL does not count while the others commit without it and this member keeps applying: a restart would only stop its clients.
 func (m *Monitor) Probe(ctx context.Context, bound time.Duration) error {
 	if err := m.Node.Probe(ctx); err != nil {
 		return fmt.Errorf("member: raft is not responding: %w", err)
 	}
 	now := time.Now()
-	if d := m.Node.StalledFor(now); d > bound {
+	serves := m.Node.Outpaced(now) && m.Node.AwaitingDiskFor(now) <= bound
+	if d := m.Node.StalledFor(now); d > bound && !serves {
 		return fmt.Errorf("member: a WAL write has been blocked for %s", d.Round(time.Millisecond))
 	}
 	if d := m.Applying.For(now); d > bound {

@@ -17,15 +17,27 @@ import (
 )
 
 type node struct {
-	wal         stall.Watch
-	peersFaster bool
-	unfit       atomic.Bool
+	wal, awaiting, flush stall.Watch
+	peersFaster          bool
+	unfit                atomic.Bool
 }
 
-func (n *node) StalledFor(now time.Time) time.Duration { return n.wal.For(now) }
-func (n *node) Outpaced(now time.Time) bool            { return n.peersFaster && n.wal.For(now) >= time.Second }
-func (n *node) SetUnfit(unfit bool)                    { n.unfit.Store(unfit) }
-func (n *node) Probe(context.Context) error            { return nil }
+func (n *node) StalledFor(now time.Time) time.Duration      { return n.wal.For(now) }
+func (n *node) AwaitingDiskFor(now time.Time) time.Duration { return n.awaiting.For(now) }
+func (n *node) Outpaced(now time.Time) bool                 { return n.peersFaster && n.wal.For(now) >= time.Second }
+func (n *node) SetUnfit(unfit bool)                         { n.unfit.Store(unfit) }
+func (n *node) Probe(context.Context) error                 { return nil }
+
+func startMonitor(t *testing.T, n *node) *Monitor {
+	m := &Monitor{
+		Config: config.Default(), Stopper: stopper.New(), Stalls: new(meter.Counter), Health: New(zap.NewNop()), Node: n,
+		Applying: new(stall.Watch), Committing: new(stall.Watch), PeerKeepsUp: func(time.Time) bool { return n.peersFaster },
+		FlushOverdueFor: n.flush.For, OnStalled: func() {},
+	}
+	m.Stopper.Go(m.Run)
+	t.Cleanup(m.Stopper.Stop)
+	return m
+}
 
 func TestSlowDisk(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -39,12 +51,7 @@ func TestSlowDisk(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, n := NewWithT(t), &node{peersFaster: c.peersFaster}
-			m := &Monitor{
-				Config: config.Default(), Stopper: stopper.New(), Stalls: new(meter.Counter), Health: New(zap.NewNop()), Node: n,
-				Applying: new(stall.Watch), Committing: new(stall.Watch), PeerKeepsUp: func(time.Time) bool { return c.peersFaster },
-			}
-			m.Stopper.Go(m.Run)
-			defer m.Stopper.Stop()
+			m := startMonitor(t, n)
 			for _, write := range []*stall.Watch{&n.wal, m.Committing} {
 				write.Begin()
 				time.Sleep(c.took)
@@ -56,6 +63,41 @@ func TestSlowDisk(t *testing.T) {
 				w.Expect(m.Health.Check(Ready)).To(Succeed(), name)
 			}
 			w.Expect(m.Stalls.Load()).To(BeEquivalentTo(2), name)
+		})
+	}
+}
+
+// With the WAL on another disk, nothing waits for a stalled flush until the write buffer is full.
+func TestOverdueFlush(t *testing.T) {
+	for _, peersFaster := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w, n := NewWithT(t), &node{peersFaster: peersFaster}
+			m := startMonitor(t, n)
+			n.flush.Begin()
+			time.Sleep(3 * time.Second)
+			w.Expect(m.Health.Check(Ready)).To(Succeed())
+			w.Expect(m.Backlogged()).To(BeTrue())
+			time.Sleep(m.Config.RequestTimeout())
+			w.Expect(m.Health.Reason(DiskStalled) != nil).To(Equal(peersFaster))
+			n.flush.End()
+			time.Sleep(2 * time.Second)
+			w.Expect(m.Health.Check(Ready)).To(Succeed())
+		})
+	}
+}
+
+func TestWatchdogSparesAMemberThatServes(t *testing.T) {
+	for _, peersFaster := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w, n := NewWithT(t), &node{peersFaster: peersFaster}
+			m := startMonitor(t, n)
+			n.wal.Begin()
+			time.Sleep(time.Minute)
+			w.Expect(m.Probe(t.Context(), 30*time.Second) == nil).To(Equal(peersFaster))
+			n.awaiting.Begin()
+			time.Sleep(time.Minute)
+			w.Expect(m.Probe(t.Context(), 30*time.Second)).To(MatchError(ContainSubstring("a WAL write has been blocked")))
+			w.Expect(m.Backlogged()).To(BeTrue())
 		})
 	}
 }

@@ -135,6 +135,15 @@ func (h History) upTo(index uint64) (spans []Span) {
 	return spans
 }
 
+// Through returns the history of the log up to an index.
+func (h History) Through(index uint64) History {
+	if index < h.Last() {
+		h.Spans = h.upTo(index)
+		h.Commit = min(h.Commit, h.Last())
+	}
+	return h
+}
+
 // Append adds consecutive entries. They overwrite the log from their first index on.
 func (h *History) Append(entries []*raftpb.Entry) {
 	if len(entries) > 0 && entries[0].GetIndex() <= h.Last() {

@@ -215,7 +215,7 @@ type Change int
 const (
 	// Advanced means that members have at most written more.
 	Advanced Change = iota
-	// Restarted means that there is a new member or process. This must be durable before that process is heard.
+	// Restarted means that there is a new member or process. This must be durable before the witness acknowledges or votes again.
 	Restarted
 	// Replaced means that an incarnation is lost or superseded, so its votes no longer count.
 	Replaced

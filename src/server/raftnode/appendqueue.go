@@ -1,0 +1,195 @@
+package raftnode
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// entryOverheadBytes is the memory of an entry in addition to its data.
+const entryOverheadBytes = 128
+
+// appendWork is either the contents of MsgStorageAppends, or a job that needs exclusive access to the WAL, such as recording a
+// snapshot.
+type appendWork struct {
+	snapshot  *raftpb.Snapshot
+	entries   []*raftpb.Entry
+	state     *raftpb.HardState
+	responses []*raftpb.Message
+	// synced, if not nil, forces a sync and is closed after it.
+	synced chan struct{}
+
+	job func() error
+}
+
+func (w *appendWork) plain() bool { return w.job == nil && w.snapshot == nil && w.synced == nil }
+
+// absorb adds the next work to w if one append can do both, and reports whether it did. Otherwise a stalled disk would collect two
+// appends for each entry, and flood the leader with their acknowledgements afterwards.
+func (w *appendWork) absorb(next *appendWork) bool {
+	overwrites := len(w.entries) > 0 && len(next.entries) > 0 && next.entries[0].GetIndex() != w.entries[len(w.entries)-1].GetIndex()+1
+	if overwrites || !w.plain() || !next.plain() {
+		return false
+	}
+	w.entries = append(w.entries, next.entries...)
+	w.state = cmp.Or(next.state, w.state)
+	for _, r := range next.responses {
+		last := len(w.responses) - 1
+		if last < 0 || !acknowledgeSameLog(w.responses[last], r) {
+			w.responses = append(w.responses, r)
+		} else if r.GetIndex() > w.responses[last].GetIndex() {
+			w.responses[last] = r
+		}
+	}
+	return true
+}
+
+// acknowledgeSameLog reports whether two messages are acknowledgements, of which the higher implies the other.
+func acknowledgeSameLog(a, b *raftpb.Message) bool {
+	return isAck(a) && isAck(b) && a.GetTo() == b.GetTo() && a.GetTerm() == b.GetTerm()
+}
+
+func isAck(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgAppResp && !m.GetReject() }
+
+// appendQueue holds the work of the appender, and so knows which part of the log in memory is not on disk.
+//
+// The synced index is not stored, because an append may overwrite entries: a sync that ends later says nothing about those indexes.
+type appendQueue struct {
+	busy atomic.Bool // work is queued or being written
+
+	mu              sync.Mutex // guards the fields below; no other lock is taken under it
+	filled, synced  sync.Cond
+	items           []appendWork
+	queued, writing unsynced // of items, and of the work that the appender has taken
+	last            uint64   // of the log in memory
+	closed          bool     // the core has stopped
+	ended           bool     // the appender has
+}
+
+// unsynced sums up changes of the log. The zero value has none.
+type unsynced struct {
+	first uint64 // the lowest index
+	bytes int64
+	since time.Time // when the oldest was queued
+}
+
+func (u *unsynced) add(first uint64, bytes int64) {
+	if u.first == 0 {
+		u.first, u.since = first, time.Now()
+	}
+	u.first, u.bytes = min(u.first, first), u.bytes+bytes
+}
+
+func (q *appendQueue) init(last uint64) { q.filled.L, q.synced.L, q.last = &q.mu, &q.mu, last }
+
+func (q *appendQueue) push(w appendWork) {
+	q.mu.Lock()
+	if index := w.snapshot.GetMetadata().GetIndex(); index > 0 {
+		q.queued.add(min(q.last+1, index), entryOverheadBytes)
+		q.last = index
+	}
+	if count := len(w.entries); count > 0 {
+		q.queued.add(w.entries[0].GetIndex(), dataBytes(w.entries)+int64(count)*entryOverheadBytes)
+		q.last = w.entries[count-1].GetIndex()
+	}
+	if last := len(q.items) - 1; last < 0 || !q.items[last].absorb(&w) {
+		q.items = append(q.items, w)
+	}
+	q.busy.Store(true)
+	q.mu.Unlock()
+	q.filled.Signal()
+}
+
+// takeAll blocks until there is work and returns all of it, or nil once the queue is closed and empty. reuse becomes the buffer for
+// later work. The caller must call written before it takes more.
+func (q *appendQueue) takeAll(reuse []appendWork) (work []appendWork) {
+	clear(reuse)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.items) == 0 {
+		if q.closed {
+			return nil
+		}
+		q.filled.Wait()
+	}
+	work, q.items = q.items, reuse[:0]
+	q.writing, q.queued = q.queued, unsynced{}
+	return work
+}
+
+// written records that the work from takeAll is durable.
+func (q *appendQueue) written() {
+	q.mu.Lock()
+	q.writing = unsynced{}
+	q.busy.Store(len(q.items) > 0)
+	q.mu.Unlock()
+	q.synced.Broadcast()
+}
+
+func (q *appendQueue) close() {
+	q.mu.Lock()
+	q.closed = true
+	q.mu.Unlock()
+	q.filled.Signal()
+}
+
+// end records that nothing more will be synced.
+func (q *appendQueue) end() {
+	q.mu.Lock()
+	q.ended = true
+	q.mu.Unlock()
+	q.synced.Broadcast()
+}
+
+func (q *appendQueue) len() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.items)
+}
+
+// pending returns all changes that are not durable, and the synced index.
+func (q *appendQueue) pending() (all unsynced, synced uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if all = q.pendingLocked(); all.first > 0 {
+		return all, all.first - 1
+	}
+	return all, q.last
+}
+
+func (q *appendQueue) pendingLocked() unsynced {
+	if q.writing.first == 0 {
+		return q.queued
+	}
+	all := q.writing
+	if q.queued.first > 0 {
+		all.add(q.queued.first, q.queued.bytes)
+	}
+	return all
+}
+
+// exceeds reports whether the log up to index is not synced, and more than slackBytes wait for the disk.
+func (u unsynced) exceeds(index uint64, slackBytes int64) bool {
+	return u.first <= index && u.bytes > slackBytes
+}
+
+func (q *appendQueue) exceeds(index uint64, slackBytes int64) bool {
+	all, _ := q.pending()
+	return all.exceeds(index, slackBytes)
+}
+
+// await waits while exceeds holds. It returns false if the appender ends first.
+func (q *appendQueue) await(index uint64, slackBytes int64) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for q.pendingLocked().exceeds(index, slackBytes) {
+		if q.ended {
+			return false
+		}
+		q.synced.Wait()
+	}
+	return true
+}

@@ -1,0 +1,161 @@
+package raftnode
+
+import (
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"quoin.dev/pkg/rare"
+)
+
+const (
+	// maxFeedMessages bounds the appends of a feed that its follower has not received. It is half of the transport's queue.
+	maxFeedMessages = 2048
+	// restartTicks is how long a feed that has gone back ignores rejections that would take it to the same entry. They concern the
+	// appends that were in flight.
+	restartTicks = 3
+)
+
+var (
+	rareFed         = rare.New("raftnode: a follower was fed entries that raft did not send")
+	rareFeedRestart = rare.New("raftnode: a feed went back after a rejection")
+)
+
+// A feed keeps entries flowing to a follower whose acknowledgements wait for its disk. It exists for as long as that follower sends
+// receipts. It builds the appends that raft would send if it knew how far the follower has received the log, so it cannot affect
+// what is committed. Only the core of a leader uses it.
+type feed struct {
+	sent   uint64             // the last entry that was sent
+	commit uint64             // the highest index that the follower can have committed from those appends
+	window *tracker.Inflights // the appends after the last receipt or acknowledgement
+	// owed means that an append of raft was dropped. Raft may need a response, and the follower may have to reject a gap.
+	owed bool
+
+	start     uint64 // the value of sent when the feed began or went back
+	startTick int
+}
+
+// record notes an append that is about to be sent.
+func (f *feed) record(m *raftpb.Message) {
+	f.sent += uint64(len(m.GetEntries()))
+	f.commit, f.owed = min(m.GetCommit(), f.sent), false
+	if len(m.GetEntries()) > 0 {
+		f.window.Add(f.sent, uint64(dataBytes(m.GetEntries())))
+	}
+}
+
+// received notes that the follower has the log up to index. f may be nil.
+func (f *feed) received(index uint64) {
+	if f != nil {
+		f.window.FreeLE(index)
+		f.sent = max(f.sent, index)
+	}
+}
+
+// noteReceipt keeps a follower's response for updateFeeds, if it concerns a feed. Raft's progress includes appends that are not
+// dispatched yet, so a feed cannot start before those.
+func (n *Node) noteReceipt(m *raftpb.Message) {
+	if t := m.GetType(); t != raftpb.MsgHeartbeatResp && t != raftpb.MsgAppResp {
+		return
+	}
+	if m.GetCommit() > 0 || n.feeds[m.GetFrom()] != nil {
+		n.receipts = append(n.receipts, m)
+	}
+}
+
+// feedReplaces reports whether a message of raft must be dropped, because a feed has sent its entries or will do so.
+func (n *Node) feedReplaces(m *raftpb.Message) bool {
+	f := n.feeds[m.GetTo()]
+	switch t := m.GetType(); {
+	case f == nil, t != raftpb.MsgApp && t != raftpb.MsgSnap:
+		return false
+	case t == raftpb.MsgSnap:
+		n.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
+	case m.GetIndex() == f.sent && !f.window.Full():
+		f.record(m)
+		return false
+	}
+	f.owed = true
+	return true
+}
+
+// updateFeeds acts on the noted responses, and returns the appends that the feeds add to raft's. Every Ready must be dispatched.
+func (n *Node) updateFeeds() (appends []*raftpb.Message) {
+	for _, m := range n.receipts {
+		if n.leader.Load() == n.cfg.ID && m.GetTerm() == n.term.Load() {
+			n.takeReceipt(m)
+		}
+	}
+	clear(n.receipts)
+	n.receipts = n.receipts[:0]
+	for to, f := range n.feeds {
+		var err error
+		if appends, err = n.appendsOf(to, f, appends); err != nil {
+			delete(n.feeds, to) // the follower is behind the log in memory, and raft asks for a snapshot
+		}
+	}
+	return appends
+}
+
+func (n *Node) takeReceipt(m *raftpb.Message) {
+	switch f := n.feeds[m.GetFrom()]; {
+	case isAck(m):
+		f.received(m.GetIndex())
+	case m.GetCommit() == 0:
+		delete(n.feeds, m.GetFrom())
+	case f == nil, m.GetReject():
+		n.startFeed(m)
+	default:
+		f.received(m.GetCommit())
+	}
+}
+
+// startFeed starts a feed, or takes it back, to where a receipt shows the follower to be.
+func (n *Node) startFeed(receipt *raftpb.Message) {
+	n.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id != receipt.GetFrom() || id == n.cfg.ID {
+			return
+		}
+		// Acknowledged entries are never sent again. That would hide from a follower that it has lost them.
+		start := max(receipt.GetCommit(), p.Match)
+		if p.State == tracker.StateReplicate && !receipt.GetReject() {
+			start = max(start, p.Next-1)
+		}
+		old := n.feeds[id]
+		if old != nil && old.start == start && n.startTicks-old.startTick < restartTicks {
+			return
+		}
+		rareFeedRestart.ReachIf(old != nil)
+		n.feeds[id] = &feed{
+			sent: start, commit: receipt.GetCommit(), start: start, startTick: n.startTicks,
+			window: tracker.NewInflights(maxFeedMessages, uint64(n.cfg.Limits.InflightBytes)),
+		}
+	})
+}
+
+// appendsOf adds what a feed has to send to appends. It returns an error if the log in memory lacks the feed's position.
+func (n *Node) appendsOf(to uint64, f *feed, appends []*raftpb.Message) ([]*raftpb.Message, error) {
+	last, _ := n.cfg.Log.LastIndex() // in memory: it cannot fail
+	commit := n.commit.Load()
+	for {
+		more := f.sent < last && !f.window.Full()
+		if !more && !f.owed && f.commit >= min(commit, f.sent) {
+			return appends, nil
+		}
+		term, err := n.cfg.Log.Term(f.sent)
+		var entries []*raftpb.Entry
+		if err == nil && more {
+			entries, err = n.cfg.Log.Entries(f.sent+1, last+1, maxMessageBytes)
+		}
+		if err != nil {
+			return appends, err
+		}
+		rareFed.ReachIf(more)
+		m := &raftpb.Message{
+			Type: raftpb.MsgApp.Enum(), From: new(n.cfg.ID), To: new(to), Term: new(n.term.Load()),
+			Index: new(f.sent), LogTerm: new(term), Entries: entries, Commit: new(commit),
+		}
+		f.record(m)
+		appends = append(appends, m)
+	}
+}

@@ -1,0 +1,75 @@
+package raftnode
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// A receipt is a follower's commit index, in the field Commit of a heartbeat response or a rejection. Raft reads that field in neither.
+// It says that acknowledgements wait for the disk, and that the follower has memory for more entries. Up to that index its log equals
+// the leader's, so a feed can start there. A receipt promises nothing about the disk. Only the core uses this file.
+
+// hasCapacity reports whether this node may accept entries that it cannot sync yet.
+func (n *Node) hasCapacity() bool {
+	all, _ := n.appends.pending()
+	return all.bytes < n.cfg.Limits.UnsyncedBytes
+}
+
+// addReceipt adds one to m if that is a heartbeat response, and the WAL is busy.
+func (n *Node) addReceipt(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgHeartbeatResp && n.appends.busy.Load() && n.hasCapacity() {
+		m.Commit = new(n.commit.Load())
+	}
+}
+
+// greetLeader sends a receipt to a new leader. That one waits for the acknowledgement of its first append, and this node's clients would
+// wait for the first heartbeat.
+func (n *Node) greetLeader(leader, term uint64) {
+	if leader == raft.None || leader == n.cfg.ID || !n.hasCapacity() {
+		return
+	}
+	n.cfg.Send([]*raftpb.Message{{
+		Type: raftpb.MsgHeartbeatResp.Enum(), From: new(n.cfg.ID), To: new(leader), Term: new(term), Commit: new(n.commit.Load()),
+	}})
+}
+
+// takeRejections removes the rejected appends from the responses of a MsgStorageAppend, and returns them with receipts.
+func (n *Node) takeRejections(m *raftpb.Message) (rejections []*raftpb.Message) {
+	m.Responses = slices.DeleteFunc(m.Responses, func(r *raftpb.Message) bool {
+		if r.GetType() != raftpb.MsgAppResp || !r.GetReject() || !n.hasCapacity() {
+			return false
+		}
+		r.Commit = new(n.commit.Load())
+		rejections = append(rejections, r)
+		return true
+	})
+	return rejections
+}
+
+// skipCommitted returns m, or the uncommitted part of an append that begins below the commit index. Raft would ignore all of it. A
+// leader sends such appends when it has had no acknowledgement since that beginning.
+func (n *Node) skipCommitted(m *raftpb.Message) *raftpb.Message {
+	if m.GetType() != raftpb.MsgApp || len(m.GetEntries()) == 0 {
+		return m
+	}
+	last := m.GetIndex() + uint64(len(m.GetEntries()))
+	repeats := m.GetIndex() < max(n.receivedUpTo, n.commit.Load())
+	if n.receivedUpTo = max(n.receivedUpTo, last); !repeats {
+		return m
+	}
+	commit := n.raw.BasicStatus().HardState.GetCommit()
+	if commit <= m.GetIndex() || commit > last {
+		return m
+	}
+	skipped := commit - m.GetIndex()
+	rest := &raftpb.Message{
+		Type: m.Type, From: m.From, To: m.To, Term: m.Term, Commit: m.Commit, Index: new(commit), LogTerm: m.GetEntries()[skipped-1].Term,
+	}
+	for _, e := range m.GetEntries()[skipped:] {
+		rest.Entries = append(rest.Entries, proto.CloneOf(e)) // the entries of a message share its buffer
+	}
+	return rest
+}
