@@ -347,7 +347,6 @@ func (n *Node) publishStatus() {
 		n.windows.reset()
 		clear(n.feeds)
 		n.cfg.LeaderChanged(lead, term)
-		n.greetLeader(lead, term)
 	}
 	if termChanged || leadChanged || n.awaitingTermCommit {
 		n.updateQuorum()

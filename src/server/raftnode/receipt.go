@@ -3,7 +3,6 @@ package raftnode
 import (
 	"slices"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 )
@@ -23,17 +22,6 @@ func (n *Node) addReceipt(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeatResp && n.appends.busy.Load() && n.hasCapacity() {
 		m.Commit = new(n.commit.Load())
 	}
-}
-
-// greetLeader sends a receipt to a new leader. That one waits for the acknowledgement of its first append, and this node's clients would
-// wait for the first heartbeat.
-func (n *Node) greetLeader(leader, term uint64) {
-	if leader == raft.None || leader == n.cfg.ID || !n.hasCapacity() {
-		return
-	}
-	n.cfg.Send([]*raftpb.Message{{
-		Type: raftpb.MsgHeartbeatResp.Enum(), From: new(n.cfg.ID), To: new(leader), Term: new(term), Commit: new(n.commit.Load()),
-	}})
 }
 
 // takeRejections removes the rejected appends from the responses of a MsgStorageAppend, and returns them with receipts.
