@@ -60,8 +60,18 @@ groups:
         annotations:
           summary: "The p99 WAL fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           runbook: >-
-            Every write waits for a WAL fsync. Check which other processes write to the disk. Put the WAL on a dedicated disk (--wal-dir)
-            with a power-loss-protected write cache.
+            Every write waits for the WAL fsyncs of a majority. Check which other processes write to the disk. Put the WAL on a dedicated
+            disk (--wal-dir) with a power-loss-protected write cache.
+
+      - alert: QuoinDiskBehind
+        expr: quantile_over_time(0.5, quoin_disk_lag_seconds[2m]) > 0.1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind the cluster."
+          runbook: >-
+            Clients do not notice yet, but the cluster will be as slow as this disk if it loses its spare member. Do not restart other
+            members. Run `quoinctl status`, and check the disk and which other processes write to it.
 
       - alert: QuoinDiskStalled
         expr: quoin_disk_stalled_seconds > 1 or increase(quoin_disk_stalls_total[10m]) > 0

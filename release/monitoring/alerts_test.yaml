@@ -28,6 +28,8 @@ tests:
       - {series: 'quoin_requests_refused_total{instance="a", reason="too_large"}', values: '0+1000x30'}
       - {series: 'quoin_disk_stalled_seconds{instance="a"}', values: '0x10 3x20'}
       - {series: 'quoin_disk_stalls_total{instance="a"}', values: '0x30'}
+      - {series: 'quoin_disk_lag_seconds{instance="a"}', values: '0x10 0.3x20'}
+      - {series: 'quoin_disk_lag_seconds{instance="hiccup"}', values: '0x18 0.3 0x11'}
       - {series: 'quoin_tls_expiry_timestamp_seconds{instance="a", file="f", kind="certificate", use="peer"}', values: '864000x30'}
       - {series: 'quoin_tls_expiry_timestamp_seconds{instance="b", file="f", kind="certificate", use="peer"}', values: '8640000x30'}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{instance="a", le="0.064"}', values: '0+10x30'}
@@ -46,6 +48,7 @@ tests:
           - {labels: '{alertname="QuoinDatabaseAlmostFull", instance="full"}', value: 1}
           - {labels: '{alertname="QuoinApplyLag", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinRequestsRefused", instance="a"}', value: 1}
+          - {labels: '{alertname="QuoinDiskBehind", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinDiskStalled", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinCertificateEnds", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinSlowFsync", instance="a"}', value: 1}

@@ -101,6 +101,8 @@ type Member struct {
 	Resize string
 	// Setup is nil for etcd, older versions of quoin and proxies.
 	Setup *Setup
+	// Disk is nil unless the member reports that its disk is slower than a quorum's.
+	Disk *SlowDisk
 }
 
 // Conditions says for each code, such as "rejoining", whether a member is in that condition.
@@ -169,7 +171,7 @@ func Judge(f Facts) Report {
 	}
 	r.Quorum = r.Voters/2 + 1
 	if f.Read == "" {
-		r.MayFail = max(0, r.Working-r.Quorum)
+		r.MayFail = max(0, r.Working-an.stalled-r.Quorum)
 	}
 	an.checkData()
 	an.checkMoves()
@@ -231,6 +233,7 @@ type analyzer struct {
 	broken    bool // a member does not work
 	reachable int  // voters that respond
 	eligible  int  // those of them that are not repairing, rejoining or diverged
+	stalled   int  // voters that work, but whose disk no quorum can count on
 	explained bool // checkNetwork has found why members cannot connect
 }
 
@@ -260,11 +263,14 @@ func (an *analyzer) addMember(m *Member) {
 	}
 	if line.works() {
 		an.report.Working++
+		if m.diskStalled() {
+			an.stalled++
+		}
 	}
 }
 
 func (an *analyzer) checkMember(m *Line) {
-	an.broken = an.broken || !m.works()
+	an.broken = an.broken || !m.works() || m.diskStalled()
 	switch {
 	case m.waiting():
 		an.reportWaiting(&m.Member)
@@ -330,10 +336,14 @@ func (an *analyzer) checkStatus(m *Line) {
 			m.name(), m.Lag)
 	}
 	s := m.Status
+	an.checkDisk(&m.Member)
 	an.checkQuota(m)
 	an.checkUsage(m)
 	for _, text := range s.GetErrors() {
-		// Alarms and a missing leader are reported separately.
+		// Alarms, a missing leader and a stalled disk are reported separately.
+		if m.diskStalled() && strings.Contains(text, "disk is stalled") {
+			continue
+		}
 		if !an.checkHistoryError(m, text) && !strings.Contains(text, "alarm:") && text != "etcdserver: no leader" {
 			an.addReason(Degraded, "%s reports: %s", m.name(), text)
 		}

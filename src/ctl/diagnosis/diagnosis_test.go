@@ -42,6 +42,11 @@ func facts(text string) (f diagnosis.Facts) {
 				s.Errors = append(s.Errors, "etcdserver: this member has no leader, and waits for members that run as another cluster: 2")
 			case "sick":
 				s.Errors = []string{"the disk does not answer"}
+			case "slow":
+				m.Disk = &diagnosis.SlowDisk{Entries: 12, Milliseconds: 204, Bytes: 2000, LimitBytes: 100e6}
+			case "stalled":
+				s.Errors = []string{"etcdserver: this member's disk is stalled: a write took longer than the election timeout"}
+				m.Disk = &diagnosis.SlowDisk{Stalled: true, Entries: 90_000, Milliseconds: 301_200, Bytes: 101e6, LimitBytes: 100e6}
 			case "rejoining":
 				s.Errors = append(s.Errors, "etcdserver: this member lost its data and does not vote until it has caught up: wait")
 			case "diverged":
@@ -94,6 +99,13 @@ func TestVerdicts(t *testing.T) {
 			"The database on m3 uses 94 MB of its 105 MB quota. Reclaim the unused space with `quoinctl --endpoints=m3:2379 defrag --command-timeout=10m`.",
 		}},
 		{members: "l f,sick f", summary: "degraded: 3 of 3", reasons: []string{"m2 reports: the disk does not answer"}},
+		{members: "l f,slow f", summary: "degraded: 3 of 3 voting members are up; the cluster tolerates 1 failure", reasons: []string{
+			"m2's disk is slow: it is 204ms and 12 raft log entries behind. It holds 2.0 kB in memory; beyond 100 MB, its clients will wait.",
+		}},
+		{members: "l f,stalled f", summary: "at risk: 3 of 3 voting members are up; the cluster tolerates no failures", reasons: []string{
+			"m2's disk is stalled: it is 5m1s and 90000 raft log entries behind. Its clients wait for it.",
+		}},
+		{members: "l f,stalled f f f", summary: "degraded: 5 of 5 voting members are up; the cluster tolerates 1 failure", reasons: []string{"m2's disk"}},
 		{members: "l,full", summary: "degraded: 1 of 1 voting member is up; the cluster tolerates no failures", reasons: []string{"The database on m1"}},
 		{members: "lost lost down", read: "deadline", summary: "unavailable: no leader; 2 of 3 voting members are reachable, 2 are needed", reasons: []string{
 			"A linearizable read failed: deadline. Start the members that are down, and check the network between the members.",

@@ -41,6 +41,8 @@ type Figures struct {
 	Queues                        raftnode.Queues
 	Lags                          map[uint64]uint64 // log entries that each follower is behind; nil if this member does not lead
 	DiskStalledFor                time.Duration     // how long the current write to the WAL or the database has been blocking
+	DiskLag                       raftnode.DiskLag
+	DiskLagLimitBytes             int64
 	Unwell                        []error
 	Conditions                    map[string]bool // every reason for not being ready, by its code, and whether it holds
 	Watches                       watch.Counts
@@ -80,20 +82,22 @@ func (m *Member) Figures(ctx context.Context) Figures {
 	now, snapshots := time.Now(), m.snapshots.Status()
 	f := Figures{
 		Leader: m.node.Leader(), Term: m.node.Term(), Commit: m.node.Commit(), Applied: m.store.Applied.Load(),
-		Queues:           m.node.Queues(),
-		DiskStalledFor:   m.monitor.StalledFor(now),
-		Unwell:           unwell,
-		Conditions:       m.health.Codes(),
-		Watches:          m.store.Watches.Counts(),
-		OverdueLeases:    m.store.Clock.Overdue(now),
-		TakingSnapshot:   snapshots.Taking,
-		SendingSnapshots: snapshots.Sending,
-		ReadingSnapshots: snapshots.Reading,
-		Installing:       m.applier.Installing(),
-		DBQuota:          m.cfg.Storage.Quota(),
-		LogBytes:         m.snapshots.LogBytes() + m.node.BacklogBytes(),
-		LogFileBytes:     m.dir.ExtraWALBytes(),
-		Space:            m.space.Figures(),
+		Queues:            m.node.Queues(),
+		DiskStalledFor:    m.monitor.StalledFor(now),
+		DiskLag:           m.node.DiskLag(now),
+		DiskLagLimitBytes: m.shares.StallBytes,
+		Unwell:            unwell,
+		Conditions:        m.health.Codes(),
+		Watches:           m.store.Watches.Counts(),
+		OverdueLeases:     m.store.Clock.Overdue(now),
+		TakingSnapshot:    snapshots.Taking,
+		SendingSnapshots:  snapshots.Sending,
+		ReadingSnapshots:  snapshots.Reading,
+		Installing:        m.applier.Installing(),
+		DBQuota:           m.cfg.Storage.Quota(),
+		LogBytes:          m.snapshots.LogBytes() + m.node.BacklogBytes(),
+		LogFileBytes:      m.dir.ExtraWALBytes(),
+		Space:             m.space.Figures(),
 	}
 	f.InFlight, f.InFlightBytes = m.proposer.InFlight()
 	if f.Leader == m.id {

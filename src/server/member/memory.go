@@ -42,10 +42,15 @@ func (m *Member) Budget() *budget.Budget { return m.budget }
 // resident returns the memory that grows with the data, or while the disk stalls. While a snapshot replaces the state, it returns the
 // previous value.
 func (m *Member) resident() int64 {
-	m.store.TryView(func(s *apply.State, b *backend.Backend) {
-		unflushed := max(0, b.Pending().Bytes-m.shares.WriteBufferBytes)
-		stalled := m.snapshots.ExcessBytes() + 2*unflushed // bbolt needs as much again
+	stalled := m.snapshots.ExcessBytes() + 2*m.unflushedExcessBytes() // bbolt needs as much again
+	m.store.TryView(func(s *apply.State, _ *backend.Backend) {
 		m.residentBytes.Store(s.KV.IndexBytes() + int64(s.Leases.Len())*leaseBytes + stalled)
 	})
 	return m.residentBytes.Load()
+}
+
+// unflushedExcessBytes returns by how much the write buffer has outgrown its usual share.
+func (m *Member) unflushedExcessBytes() (bytes int64) {
+	m.store.TryView(func(_ *apply.State, b *backend.Backend) { bytes = max(0, b.Pending().Bytes-m.shares.WriteBufferBytes) })
+	return bytes
 }

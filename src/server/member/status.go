@@ -53,7 +53,7 @@ func (m *Member) Status() Status {
 // caller is authenticated, it names no hosts.
 func (m *Member) StatusDetails(authenticated bool) []byte {
 	d := health.Details{Member: m.id, AutoDefrag: m.cfg.Storage.AutoDefrag, QuotaCompaction: m.cfg.Compaction.Mode == config.CompactionModeQuota}
-	d.Setup = m.setup()
+	d.Setup, d.Disk = m.setup(), m.slowDisk(time.Now())
 	d.Conditions = m.health.Codes()
 	d.Product, d.ClusterVersion, d.HoldsVersion = version.Product, m.store.Cluster().Version(), m.versions.Holds()
 	if m.auto != nil {
@@ -64,6 +64,19 @@ func (m *Member) StatusDetails(authenticated bool) []byte {
 		d.Links = append(d.Links, health.Link{Peer: id, Connected: !m.transport.ActiveSince(id).IsZero(), Err: err, DownFor: time.Since(since)})
 	}
 	return d.Encode(authenticated)
+}
+
+// slowDisk returns nil unless this member's disk is stalled or steadily slow, and its peers' are not.
+func (m *Member) slowDisk(now time.Time) *health.SlowDisk {
+	stalled, slowWrite := m.diskStalled(), m.node.SlowWrite(now)
+	if !stalled && slowWrite == 0 {
+		return nil
+	}
+	lag := m.node.DiskLag(now)
+	return &health.SlowDisk{
+		Stalled: stalled, Entries: lag.Entries, Milliseconds: max(lag.Age, slowWrite, m.store.FlushOverdueFor(now)).Milliseconds(),
+		Bytes: max(lag.Bytes, m.unflushedExcessBytes()), LimitBytes: m.shares.StallBytes,
+	}
 }
 
 // Condition describes the member's role and health in one line.

@@ -25,7 +25,15 @@ var (
 			"leader reports this metric.", "remote")
 
 	stalledFor = quoinFamilies.gauge("quoin_disk_stalled_seconds",
-		"Time in seconds for which the current write to the WAL or the database has been blocking requests, or 0 if none is.")
+		"Time in seconds for which the current write to the WAL or the database has been blocked, or 0 if none is.")
+	diskLagSeconds = quoinFamilies.gauge("quoin_disk_lag_seconds",
+		"Time in seconds for which the oldest committed entry has been waiting for this member's WAL, or 0 if the WAL has them all.")
+	diskLagEntries = quoinFamilies.gauge("quoin_disk_lag_entries",
+		"Number of raft log entries that are committed but not yet synced to this member's WAL.")
+	diskLagBytes = quoinFamilies.gauge("quoin_disk_lag_bytes",
+		"Memory in bytes of the entries that wait for this member's WAL while it lacks a committed one.")
+	diskLagLimit = quoinFamilies.gauge("quoin_disk_lag_limit_bytes",
+		"Value of quoin_disk_lag_bytes above which requests wait for this member's disk. It follows from the memory budget.")
 	stalls = quoinFamilies.counter("quoin_disk_stalls_total",
 		"Total number of disk stalls that lasted an election timeout or longer.")
 	unready = quoinFamilies.gauge("quoin_unready",
@@ -88,6 +96,10 @@ func (o emitter) quoin(f *member.Figures, m *member.Meter) {
 		o.count(followerLag, lag, membership.FormatID(id))
 	}
 	o.put(stalledFor, f.DiskStalledFor.Seconds())
+	o.put(diskLagSeconds, f.DiskLag.Age.Seconds())
+	o.count(diskLagEntries, f.DiskLag.Entries)
+	o.put(diskLagBytes, float64(f.DiskLag.Bytes))
+	o.put(diskLagLimit, float64(f.DiskLagLimitBytes))
 	o.count(stalls, m.Stalls.Load())
 	for code, holds := range f.Conditions {
 		o.boolean(unready, holds, code)

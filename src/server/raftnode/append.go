@@ -37,7 +37,9 @@ func (n *Node) runAppender() {
 			n.cfg.Fatal(err)
 			return
 		}
-		n.logSlowWrite(n.writing.End())
+		took := n.writing.End()
+		n.logSlowWrite(took)
+		n.compareWrite(work, took)
 		n.appends.written()
 		n.sendResponses(work)
 	}

@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -11,10 +12,22 @@ import (
 // for one on another.
 const outpacedFactor = 3
 
+// A disk counts as slow from its minSlowWrites-th slow write in a row, and for slowMemory after the last one.
+const minSlowWrites, slowMemory = 3, time.Minute
+
+// slowWrites describes consecutive WAL writes that each took a heartbeat interval, while a quorum was several times faster.
+type slowWrites struct {
+	count int
+	took  time.Duration // the last one
+	ended time.Time
+}
+
 // pace compares this member's disk with its peers'. It needs nothing from them but raft.
 type pace struct {
 	quorum   entryTimer // until an entry is committed
 	follower entryTimer // until the first follower has it; sampled at each tick of a leader
+
+	slow atomic.Pointer[slowWrites] // nil if the last write of entries was not slow
 
 	replicating time.Time // core only: the last tick at which enough followers for a quorum replicated
 }
@@ -51,11 +64,40 @@ func (t *entryTimer) wait(now time.Time) {
 	}
 }
 
+// compareWrite notes whether a write was slow. The appender calls it before the write counts as synced.
+func (n *Node) compareWrite(work []appendWork, took time.Duration) {
+	if !slices.ContainsFunc(work, func(w appendWork) bool { return len(w.entries) > 0 }) {
+		return
+	}
+	if !n.outpaces(took, n.cfg.TickInterval) {
+		n.pace.slow.Store(nil)
+		return
+	}
+	next := slowWrites{count: 1, took: took, ended: time.Now()}
+	if last := n.pace.slow.Load(); last != nil {
+		next.count += last.count
+	}
+	n.pace.slow.Store(&next)
+}
+
+// SlowWrite returns how long the last WAL write took if this node's disk is steadily slower than a quorum's, and otherwise 0.
+func (n *Node) SlowWrite(now time.Time) time.Duration {
+	if s := n.pace.slow.Load(); s != nil && s.count >= minSlowWrites && now.Sub(s.ended) < slowMemory {
+		return s.took
+	}
+	return 0
+}
+
 // Outpaced reports whether the current WAL write has taken an election timeout, while a quorum without this member stores entries
 // several times faster.
 func (n *Node) Outpaced(now time.Time) bool {
-	limit := max(n.electionTimeout(), outpacedFactor*time.Duration(n.pace.quorum.delay.Load()))
-	return n.StalledFor(now) >= limit && n.commit.Load() > n.Synced()
+	return n.outpaces(n.StalledFor(now), n.electionTimeout())
+}
+
+// outpaces reports whether a quorum is several times faster than the current WAL write, provided that has taken at least least.
+func (n *Node) outpaces(took, least time.Duration) bool {
+	limit := max(least, outpacedFactor*time.Duration(n.pace.quorum.delay.Load()))
+	return took >= limit && n.commit.Load() > n.Synced()
 }
 
 // blocksFollowers reports whether a leader's WAL write has taken several election timeouts, while one follower stores entries several

@@ -53,8 +53,17 @@ groups:
           namespace: '@NAMESPACE@'
           severity: warning
         annotations:
-          runbook: Every write waits for a WAL fsync. Check which other processes write to the disk. Put the WAL on a dedicated disk (--wal-dir) with a power-loss-protected write cache.
+          runbook: Every write waits for the WAL fsyncs of a majority. Check which other processes write to the disk. Put the WAL on a dedicated disk (--wal-dir) with a power-loss-protected write cache.
           summary: The p99 WAL fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}.
+      - alert: QuoinDiskBehind
+        expr: quantile_over_time(0.5, quoin_disk_lag_seconds{job="@JOB@"}[2m]) > 0.1
+        for: 2m
+        labels:
+          namespace: '@NAMESPACE@'
+          severity: warning
+        annotations:
+          runbook: Clients do not notice yet, but the cluster will be as slow as this disk if it loses its spare member. Do not restart other members. Run `quoinctl status`, and check the disk and which other processes write to it.
+          summary: The disk on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind the cluster.
       - alert: QuoinDiskStalled
         expr: quoin_disk_stalled_seconds{job="@JOB@"} > 1 or increase(quoin_disk_stalls_total{job="@JOB@"}[10m]) > 0
         labels:

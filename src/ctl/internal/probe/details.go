@@ -29,6 +29,7 @@ type details struct {
 	software   diagnosis.Software
 	resize     string
 	setup      *diagnosis.Setup
+	disk       *diagnosis.SlowDisk
 }
 
 // statusWithDetails uses the client's only connection, which records why connecting failed. A call that fails may still have a report.
@@ -48,6 +49,7 @@ func parseDetails(trailer []string) (report details) {
 		Member          uint64
 		Product, Resize string
 		Setup           *diagnosis.Setup
+		Disk            *diagnosis.SlowDisk
 		ClusterVersion  string `json:"cluster_version"`
 		HoldsVersion    bool   `json:"holds_version"`
 		Conditions      *diagnosis.Conditions
@@ -65,7 +67,7 @@ func parseDetails(trailer []string) (report details) {
 	}
 	report.member, report.policy = document.Member, &diagnosis.SpacePolicy{AutoDefrag: document.AutoDefrag, QuotaCompaction: document.QuotaCompaction}
 	report.conditions, report.resize = document.Conditions, oneLine(document.Resize)
-	report.setup = document.Setup
+	report.setup, report.disk = document.Setup, document.Disk
 	report.software = diagnosis.Software{
 		Implementation: "quoin", Version: oneLine(document.Product),
 		ClusterVersion: oneLine(document.ClusterVersion), HoldsVersion: document.HoldsVersion,

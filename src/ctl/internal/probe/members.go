@@ -24,7 +24,7 @@ func describe(listed []*client.Member, answers []probeResult) (members []diagnos
 			case ans.isFrom(m):
 				found.Status, found.Network, found.Policy = ans.status, &diagnosis.Network{Links: ans.details.links}, ans.details.policy
 				found.Conditions, found.Software, found.Resize = ans.details.conditions, ans.software(m), ans.details.resize
-				found.Setup = ans.details.setup
+				found.Setup, found.Disk = ans.details.setup, ans.details.disk
 			case ans.status == nil:
 				found.Trouble = explainTransport(ans.err)
 			default:

@@ -76,6 +76,20 @@ type Details struct {
 	Product, ClusterVersion string
 	HoldsVersion            bool
 	Setup                   Setup
+	// Disk is nil unless the disk is slower than a quorum's.
+	Disk *SlowDisk
+}
+
+// SlowDisk says how far a member's disk is behind the committed log.
+type SlowDisk struct {
+	// Stalled means that the member is in the condition DiskStalled.
+	Stalled bool `json:"stalled,omitempty"`
+	// Entries are committed and not synced. Milliseconds is how long a write waits for the disk.
+	Entries      uint64 `json:"entries"`
+	Milliseconds int64  `json:"milliseconds"`
+	// Bytes of entries wait for the disk. Beyond LimitBytes, so do requests.
+	Bytes      int64 `json:"bytes"`
+	LimitBytes int64 `json:"limit_bytes"`
 }
 
 // Setup has the settings that the advice for a member depends on.
@@ -112,7 +126,8 @@ func (d Details) Encode(authenticated bool) []byte {
 		HoldsVersion    bool            `json:"holds_version,omitempty"`
 		Resize          string          `json:"resize,omitempty"`
 		Setup           Setup           `json:"setup,omitzero"`
-	}{Member: d.Member, AutoDefrag: d.AutoDefrag && authenticated, QuotaCompaction: d.QuotaCompaction && authenticated}
+		Disk            *SlowDisk       `json:"disk,omitempty"`
+	}{Member: d.Member, Disk: d.Disk, AutoDefrag: d.AutoDefrag && authenticated, QuotaCompaction: d.QuotaCompaction && authenticated}
 	document.Product, document.ClusterVersion, document.HoldsVersion = d.Product, d.ClusterVersion, d.HoldsVersion
 	document.Setup = Setup{Automatic: d.Setup.Automatic, Moved: d.Setup.Moved}
 	if d.Setup.WALDir != "" {
