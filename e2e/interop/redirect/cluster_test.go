@@ -25,6 +25,9 @@ import (
 
 const gateOff = "--feature-gates=RedirectClients=false"
 
+// waitForDisk makes a stalled member fall behind at once, as it otherwise does at its memory bound.
+const waitForDisk = "--feature-gates=ApplyBeforeSync=false"
+
 var all = os.Getenv("INTEROP_REDIRECT") == "all"
 
 type options struct {

@@ -43,7 +43,7 @@ func TestOneBadMember(t *testing.T) {
 		}
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			c := start(t, options{binary: lab.Binary(t, string(lab.FaultyDisk))})
+			c := start(t, options{binary: lab.Binary(t, string(lab.FaultyDisk)), flags: []string{waitForDisk}})
 			bad, l := tc.victim(c), c.startLoad()
 			var renewals <-chan *clientv3.LeaseKeepAliveResponse
 			c.connectVia(bad, func(cl *countingClient) { renewals = keepAlive(t, cl, 9) })

@@ -1,11 +1,15 @@
 package store_test
 
 import (
+	"os"
 	"testing"
+	"testing/synctest"
 
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"quoin.dev/pkg/vfs"
+	"quoin.dev/server/config"
 	"quoin.dev/server/internal/disk/store/storetest"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
@@ -31,4 +35,35 @@ func TestNoMemberIsStaleDuringReplay(t *testing.T) {
 	w.Expect(s.StaleMembers()).To(HaveExactElements(HaveField("ID", uint64(2))))
 	s.Advance(3, 1, &raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{2}})
 	w.Expect(s.StaleMembers()).To(BeEmpty())
+}
+
+func TestSnapshotLetsApplyingContinue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, synced := NewWithT(t), make(chan struct{})
+		s := storetest.New(t, vfs.OS(), config.Default())
+		s.Config.DataDir = t.TempDir()
+		s.AwaitLog = func(uint64) error { <-synced; return nil }
+		w.Expect(os.MkdirAll(s.Config.SnapDir(), 0o700)).To(Succeed())
+		w.Expect(s.Open()).To(Succeed())
+		defer s.Close()
+		apply := func(index uint64, confState *raftpb.ConfState) {
+			s.LockApply()
+			defer s.UnlockApply()
+			_, db := s.Current()
+			db.Commit(backend.Applied{Index: index, Term: 2, ConfState: confState})
+			s.Advance(index, 2, confState)
+		}
+		apply(1, &raftpb.ConfState{Voters: []uint64{1}})
+		go func() {
+			defer close(synced)
+			synctest.Wait()
+			apply(2, &raftpb.ConfState{Voters: []uint64{1, 2}})
+			apply(3, nil)
+		}()
+		position, db, err := s.Snapshot()
+		w.Expect(err).NotTo(HaveOccurred())
+		defer db.Close()
+		w.Expect(position.GetMetadata().GetIndex()).To(Equal(db.Applied().Index))
+		w.Expect(position.GetMetadata().GetConfState().GetVoters()).To(Equal(db.Applied().ConfState.GetVoters()))
+	})
 }

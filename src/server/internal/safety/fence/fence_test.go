@@ -452,3 +452,22 @@ func TestSnapshotPromptsAnExchangeForTheSkippedTerms(t *testing.T) {
 	m.Appending(snapshot(2, 2, 10))
 	NewWithT(t).Expect(poke).To(Receive())
 }
+
+func TestRestartedPeerIsAdmittedAtOnceAndSavedBeforeTheWAL(t *testing.T) {
+	w := NewWithT(t)
+	witness, peer := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2)
+	witness.meet(t, peer)
+	w.Expect(witness.SaveSightings()).To(Succeed())
+	peer.Close()
+	peer = start(t, 2, peer.disk, 1, 2)
+	peer.tell(t, witness)
+	stored := func() uint64 {
+		state, err := lineage.Read(witness.disk, "/wal")
+		w.Expect(err).NotTo(HaveOccurred())
+		return state.Peers[2].Process()
+	}
+	w.Expect(witness.Admit(t.Context(), 2, peer.Process())).Error().To(Succeed())
+	w.Expect(stored()).NotTo(Equal(peer.process))
+	w.Expect(witness.SaveSightings()).To(Succeed())
+	w.Expect(stored()).To(Equal(peer.process))
+}

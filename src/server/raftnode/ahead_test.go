@@ -1,0 +1,137 @@
+package raftnode
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// hour is the delay of a disk that does not respond during a test.
+const hour = int64(time.Hour)
+
+// newAheadGroup starts three nodes that apply before they sync, and returns their leader and followers. Messages for which drop
+// returns true are lost.
+func newAheadGroup(t *testing.T, drop func(*raftpb.Message) bool) (g *group, leader, a, b uint64) {
+	t.Helper()
+	g = newAdaptedGroup(t, 3, nil, func(c *Config) {
+		c.Limits.UnsyncedBytes = 1 << 20
+		send := c.Send
+		c.Send = func(messages []*raftpb.Message) {
+			for _, m := range messages {
+				if drop == nil || !drop(m) {
+					send([]*raftpb.Message{m})
+				}
+			}
+		}
+	})
+	NewWithT(t).Eventually(g.leader, "10s").ShouldNot(BeZero())
+	time.Sleep(time.Second)
+	leader = g.leader()
+	return g, leader, leader%3 + 1, (leader+1)%3 + 1
+}
+
+// proposeEach proposes count entries, a tenth of a tick apart.
+func proposeEach(t *testing.T, n *Node, count int) {
+	t.Helper()
+	for i := range count {
+		NewWithT(t).Expect(n.Propose(Proposal{Data: fmt.Append(nil, i)})).To(Succeed())
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func TestFeedRecoversFromLostAppends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		var lossy, appends, sentEntries atomic.Uint64
+		g, leader, stalled, _ := newAheadGroup(t, func(m *raftpb.Message) bool {
+			if m.GetType() != raftpb.MsgApp || m.GetTo() != lossy.Load() {
+				return false
+			}
+			sentEntries.Add(uint64(len(m.GetEntries())))
+			return appends.Add(1)%301 == 0
+		})
+		g.disks[stalled].delay.Store(hour)
+		lossy.Store(stalled)
+		synced := g.nodes[stalled].Synced()
+		proposeEach(t, g.nodes[leader], 2000)
+		time.Sleep(5 * g.nodes[leader].cfg.TickInterval)
+		w.Expect(g.logs[stalled].list()).To(Equal(g.logs[leader].list()))
+		w.Expect(sentEntries.Load()).To(BeNumerically("<", 4000), "it is not sent everything again after each loss")
+		w.Expect(g.nodes[leader].Status().Progress[stalled].Match).To(Equal(synced), "a receipt is no acknowledgement")
+	})
+}
+
+// etcd sends the entries after the last acknowledgement once for each heartbeat response.
+func TestLeaderThatIgnoresReceipts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, leader, stalled, _ := newAheadGroup(t, func(m *raftpb.Message) bool {
+			if m.GetType() == raftpb.MsgHeartbeatResp || m.GetType() == raftpb.MsgAppResp {
+				m.Commit = nil
+			}
+			return false
+		})
+		g.disks[stalled].delay.Store(hour)
+		proposeEach(t, g.nodes[leader], 10)
+		g.nodes[leader].ReportUnreachable(stalled)
+		proposeEach(t, g.nodes[leader], 100)
+		time.Sleep(2 * g.nodes[leader].cfg.TickInterval)
+		NewWithT(t).Expect(g.logs[stalled].list()).To(HaveLen(110))
+	})
+}
+
+func TestCandidateLeadsOnlyInASyncedTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		g, leader, slow, _ := newAheadGroup(t, nil)
+		g.disks[slow].delay.Store(int64(50 * time.Millisecond))
+		g.nodes[leader].TransferLeader(slow)
+		time.Sleep(49 * time.Millisecond)
+		w.Expect(g.nodes[slow].Status().RaftState).To(Equal(raft.StateCandidate), "although both others have voted for it")
+		time.Sleep(2 * time.Millisecond)
+		w.Expect(g.leader()).To(Equal(slow))
+	})
+}
+
+func TestStalledNodeStartsNoElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var quiet atomic.Bool
+		var candidate atomic.Uint64
+		g, leader, stalled, _ := newAheadGroup(t, func(m *raftpb.Message) bool {
+			return quiet.Load() && (m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgPreVote && m.GetFrom() != candidate.Load())
+		})
+		g.disks[stalled].delay.Store(hour)
+		proposeEach(t, g.nodes[leader], 1)
+		term := g.nodes[stalled].Term()
+		candidate.Store(stalled)
+		quiet.Store(true)
+		time.Sleep(5 * time.Second)
+		NewWithT(t).Expect(g.nodes[stalled].Term()).To(Equal(term))
+	})
+}
+
+func TestSlowWrite(t *testing.T) {
+	for name, c := range map[string]struct{ own, others, want time.Duration }{
+		"only this disk is slow": {own: 30 * time.Millisecond, want: 30 * time.Millisecond},
+		"all are slow":           {own: 30 * time.Millisecond, others: 25 * time.Millisecond},
+		"it is a little slower":  {own: 5 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := NewWithT(t)
+			g, leader, slow, _ := newAheadGroup(t, nil)
+			for _, d := range g.disks {
+				d.delay.Store(int64(c.others))
+			}
+			g.disks[slow].delay.Store(int64(c.own))
+			proposeEach(t, g.nodes[leader], 300)
+			w.Expect(g.nodes[slow].SlowWrite(time.Now())).To(Equal(c.want), name)
+			time.Sleep(2 * slowMemory)
+			w.Expect(g.nodes[slow].SlowWrite(time.Now())).To(BeZero(), name)
+		})
+	}
+}
