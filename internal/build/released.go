@@ -10,7 +10,7 @@ import (
 )
 
 // LatestRelease is the commit of the latest release.
-const LatestRelease = "c3b41a3"
+const LatestRelease = "dfa7c95"
 
 // ErrNoHistory means that the checkout is shallow, or not a Git repository.
 var ErrNoHistory = errors.New("this checkout lacks the commit " + LatestRelease)
