@@ -3,6 +3,7 @@ package loopdisk
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -18,7 +19,8 @@ import (
 type Disk struct {
 	Dir    string
 	Device string // major:minor
-	frozen bool
+
+	thaw func() error // nil unless the disk is frozen
 }
 
 // Mount creates the directory dir and a sparse image of 128 GiB next to it. The caller must call Unmount before it deletes them.
@@ -39,27 +41,72 @@ func Mount(dir string) (*Disk, error) {
 	if err := unix.Stat(dir, &stat); err != nil {
 		return nil, errors.Join(err, d.Unmount())
 	}
-	d.Device = fmt.Sprintf("%d:%d", unix.Major(uint64(stat.Dev)), unix.Minor(uint64(stat.Dev)))
+	d.Device = device(&stat)
 	return d, nil
 }
 
 // Unmount also frees the loop device, as soon as no file on it is open.
 func (d *Disk) Unmount() error { return run("umount", "--lazy", d.Dir) }
 
-// Freeze blocks all writes until Thaw. A process that is blocked cannot be killed.
+// freezeScript keeps the file system of descriptor 3 frozen until its input ends. The kernel closes that input if this process dies,
+// so that not even SIGKILL leaves a frozen file system behind.
+const freezeScript = `trap '' HUP INT QUIT TERM PIPE
+fsfreeze --freeze /proc/self/fd/3 || exit
+echo frozen
+read -r _
+fsfreeze --unfreeze /proc/self/fd/3`
+
+// Freeze blocks all writes until Thaw, or until this process exits. A process that is blocked cannot be killed.
 func (d *Disk) Freeze() error {
-	err := run("fsfreeze", "--freeze", d.Dir)
-	d.frozen = d.frozen || err == nil
-	return err
+	dir, err := os.Open(d.Dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	// Without the mount, fsfreeze would freeze the file system that holds the directory.
+	var stat unix.Stat_t
+	if err := unix.Fstat(int(dir.Fd()), &stat); err != nil {
+		return err
+	}
+	if device(&stat) != d.Device {
+		return fmt.Errorf("freeze %s: the loop device is not mounted there", d.Dir)
+	}
+	var stderr bytes.Buffer
+	cmd := exec.Command("sh", "-c", freezeScript)
+	cmd.ExtraFiles, cmd.Stderr, cmd.SysProcAttr = []*os.File{dir}, &stderr, &syscall.SysProcAttr{Setpgid: true}
+	input, inputErr := cmd.StdinPipe()
+	output, outputErr := cmd.StdoutPipe()
+	if err := errors.Join(inputErr, outputErr); err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	thaw := func() error {
+		if err := errors.Join(input.Close(), cmd.Wait()); err != nil {
+			return fmt.Errorf("fsfreeze: %w: %s", err, bytes.TrimSpace(stderr.Bytes()))
+		}
+		return nil
+	}
+	if _, err := fmt.Fscanln(output, new(string)); err != nil {
+		return cmp.Or(thaw(), err)
+	}
+	d.thaw = thaw
+	return nil
 }
 
 // Thaw does nothing unless the disk is frozen.
 func (d *Disk) Thaw() error {
-	if !d.frozen {
+	thaw := d.thaw
+	if thaw == nil {
 		return nil
 	}
-	d.frozen = false
-	return run("fsfreeze", "--unfreeze", d.Dir)
+	d.thaw = nil
+	return thaw()
+}
+
+func device(stat *unix.Stat_t) string {
+	return fmt.Sprintf("%d:%d", unix.Major(uint64(stat.Dev)), unix.Minor(uint64(stat.Dev)))
 }
 
 // run runs a command in its own process group, so that Ctrl-C cannot leave its outcome unknown.
