@@ -30,14 +30,20 @@ type site struct {
 	PeerRTT     time.Duration `json:"peer_rtt_ns,omitempty"`
 	ClientRTT   time.Duration `json:"client_rtt_ns,omitempty"`
 
-	countPeers  bool // PeerRTT implies it
-	balanced    bool // clients use a load balancer at their end of the link
+	syncFloor   time.Duration // a fixed delay of each sync, in addition to SyncDelay
+	logOnDisk   bool          // the server log is on the member's own disk
+	countPeers  bool          // PeerRTT implies it
+	balanced    bool          // clients use a load balancer at their end of the link
 	memoryBytes int64
 	maxFiles    int // only with memoryBytes
 }
 
 func (s site) capped() bool  { return s.IOPS > 0 || s.MBPerSecond > 0 }
 func (s site) ownDisk() bool { return s.Disk || s.capped() }
+
+func (s site) syncDelay() slowsync.Delay {
+	return slowsync.Delay{Fixed: s.syncFloor, Mean: s.SyncDelay}
+}
 
 // with returns s with what the command line overrides.
 func (s site) with(flags site) site {
@@ -116,19 +122,21 @@ func (m *member) equip(ctx context.Context, s site) (err error) {
 
 // delaySyncs wraps the member's command, outside its cgroup.
 func (m *member) delaySyncs() error {
-	if m.site.SyncDelay == 0 {
+	if m.site.syncDelay() == (slowsync.Delay{}) {
 		return nil
 	}
-	wrapper, err := slowsync.Wrapper(m.site.SyncDelay)
+	wrapper, err := slowsync.Wrapper(m.syncDelayFile())
 	m.Wrapper = append(wrapper, m.Wrapper...)
-	return err
+	return errors.Join(err, m.site.syncDelay().Write(m.syncDelayFile()))
 }
 
+func (m *member) syncDelayFile() string { return filepath.Join(m.dir, "sync-delay.json") }
+
 func (s site) trySyncDelay() error {
-	if s.SyncDelay == 0 {
+	if s.syncDelay() == (slowsync.Delay{}) {
 		return nil
 	}
-	wrapper, err := slowsync.Wrapper(s.SyncDelay)
+	wrapper, err := slowsync.Wrapper(os.DevNull) // The command never syncs.
 	if err != nil {
 		return err
 	}
@@ -165,7 +173,7 @@ func (m *member) balance(ctx context.Context) error {
 // confined has a key for each *member that may have a disk or a cgroup.
 var confined sync.Map
 
-// confine creates the member's disk and cgroup. Its log stays outside the disk.
+// confine creates the member's disk and cgroup.
 func (m *member) confine() (err error) {
 	confined.Store(m, nil)
 	if m.site.ownDisk() {
@@ -173,6 +181,9 @@ func (m *member) confine() (err error) {
 			return err
 		}
 		m.Dir = filepath.Join(m.disk.Dir, m.Name)
+		if m.site.logOnDisk {
+			m.LogFile = m.Dir + ".log"
+		}
 	}
 	if !m.site.capped() && m.site.memoryBytes == 0 {
 		return nil

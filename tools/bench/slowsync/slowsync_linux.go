@@ -1,7 +1,6 @@
 package slowsync
 
 import (
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"runtime"
@@ -15,9 +14,9 @@ import (
 const listenerFD = 3
 
 // run starts a supervisor, and replaces this process with the command. Without a command, it is that supervisor.
-func run(mean time.Duration, command []string) error {
+func run(file string, command []string) error {
 	if len(command) == 0 {
-		return supervise(mean)
+		return supervise(file)
 	}
 	path, err := exec.LookPath(command[0])
 	if err != nil {
@@ -28,7 +27,7 @@ func run(mean time.Duration, command []string) error {
 	if err != nil {
 		return err
 	}
-	supervisor := exec.Command("/proc/self/exe", Command, mean.String())
+	supervisor := exec.Command("/proc/self/exe", Command, file)
 	supervisor.ExtraFiles = []*os.File{listener}
 	started := make(chan error)
 	go func() { started <- supervisor.Start() }() // on a thread without the filter
@@ -73,7 +72,7 @@ type (
 )
 
 // supervise lets each sync continue after a delay, until the command has exited.
-func supervise(mean time.Duration) error {
+func supervise(file string) error {
 	for {
 		fds := []unix.PollFd{{Fd: listenerFD, Events: unix.POLLIN}}
 		_, err := unix.Poll(fds, -1)
@@ -87,7 +86,11 @@ func supervise(mean time.Duration) error {
 		if fds[0].Revents&unix.POLLIN == 0 || !ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)) {
 			continue
 		}
-		time.AfterFunc(time.Duration(rand.ExpFloat64()*float64(mean)), func() {
+		delay, err := read(file)
+		if err != nil {
+			return err
+		}
+		time.AfterFunc(delay.draw(), func() {
 			ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&response{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}))
 		})
 	}

@@ -2,9 +2,6 @@
 
 package slowsync
 
-import (
-	"errors"
-	"time"
-)
+import "errors"
 
-func run(time.Duration, []string) error { return errors.ErrUnsupported }
+func run(string, []string) error { return errors.ErrUnsupported }
