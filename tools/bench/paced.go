@@ -45,53 +45,85 @@ func (p paced) during(ctx context.Context, g *group, job func() error) (values, 
 		stop()
 		ended <- err
 	}()
-	took, failed, putErr := p.send(ctx, running, leader)
+	puts := p.send(ctx, running, leader)
 	err = <-ended
 	after, usageErr := readUsage(g.members())
 	if err := errors.Join(err, usageErr); err != nil {
 		return nil, err
 	}
-	if failed > len(took)/2 {
-		return nil, fmt.Errorf("%d of %d puts failed: %w", failed, len(took), putErr)
+	sent := len(puts.took)
+	if puts.failed > sent/2 {
+		return nil, fmt.Errorf("%d of %d puts failed: %w", puts.failed, sent, puts.first)
 	}
 	v, seconds := values{}, time.Since(worn.at).Seconds()
 	for i, u := range after {
 		v[metricBusy] += milliseconds(u.cpu-before[i].cpu) / seconds
 		v[metricPeak] = max(v[metricPeak], mebi(u.memory.Peak))
 	}
-	if n := len(took); n > 0 {
-		slices.Sort(took)
-		v[metricOps], v[metricFailed] = float64(n-failed)/seconds, float64(failed)
-		v[metricP50], v[metricP99], v[metricMax] = took[n/2], took[n*99/100], took[n-1]
+	if sent > 0 {
+		v[metricOps], v[metricFailed] = float64(sent-puts.failed)/seconds, float64(puts.failed)
+		v[metricP50], v[metricP99], v[metricMax] = puts.percentile(50), puts.percentile(99), puts.percentile(100)
 	}
-	return v, worn.addSince(v, int64(len(took)))
+	return v, worn.addSince(v, int64(sent))
 }
 
-// send starts puts until running is done, and returns the milliseconds of all, also of those that failed, and the first error.
-func (p paced) send(ctx, running context.Context, to *node) (took []float64, failed int, first error) {
+// send starts puts until running is done.
+func (p paced) send(ctx, running context.Context, to *node) timings {
+	value := make([]byte, p.valueBytes)
+	return openLoop(running, p.perSecond, func(n int, _ time.Time) error {
+		ctx, cancel := context.WithTimeout(ctx, pacedTimeout)
+		defer cancel()
+		_, err := to.kv.Put(ctx, &etcdserverpb.PutRequest{Key: pacedKey(n), Value: value})
+		if errors.Is(err, rpctypes.ErrGRPCNoSpace) { // which ends the row that fills the quota
+			return nil
+		}
+		return err
+	})
+}
+
+const pacedPrefix = "/paced/"
+
+func pacedKey(n int) []byte { return fmt.Append(nil, pacedPrefix, n%1000) }
+
+// timings are the outcome of an open loop.
+type timings struct {
+	took   []float64 // the milliseconds of all requests, also of those that failed; sorted
+	failed int
+	first  error
+}
+
+// percentile returns the maximum for 100, and 0 if there was no request.
+func (t timings) percentile(p int) float64 {
+	if len(t.took) == 0 {
+		return 0
+	}
+	return t.took[min(len(t.took)*p/100, len(t.took)-1)]
+}
+
+// openLoop starts requests at a fixed rate until running is done, and then waits for them.
+func openLoop(running context.Context, perSecond int, request func(n int, due time.Time) error) (t timings) {
 	var (
 		wg sync.WaitGroup
-		mu sync.Mutex // guards the results
+		mu sync.Mutex // guards t
 	)
-	value, due := make([]byte, p.valueBytes), time.Now()
-	for n := 0; p.perSecond > 0 && running.Err() == nil; n++ {
+	due := time.Now()
+	for n := 0; perSecond > 0 && running.Err() == nil; n++ {
 		start := due
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, pacedTimeout)
-			defer cancel()
-			_, err := to.kv.Put(ctx, &etcdserverpb.PutRequest{Key: fmt.Append(nil, "/paced/", n%1000), Value: value})
+			err := request(n, start)
 			mu.Lock()
 			defer mu.Unlock()
-			took = append(took, milliseconds(time.Since(start)))
-			if err != nil && !errors.Is(err, rpctypes.ErrGRPCNoSpace) { // which ends the row that fills the quota
-				failed, first = failed+1, cmp.Or(first, err)
+			t.took = append(t.took, milliseconds(time.Since(start)))
+			if err != nil {
+				t.failed, t.first = t.failed+1, cmp.Or(t.first, err)
 			}
 		})
-		due = due.Add(time.Second / time.Duration(p.perSecond))
+		due = due.Add(time.Second / time.Duration(perSecond))
 		_ = sleep.For(running, time.Until(due))
 	}
 	wg.Wait()
-	return took, failed, first
+	slices.Sort(t.took)
+	return t
 }
 
 // lasting measures the puts and the members for some time.
