@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
@@ -48,8 +47,8 @@ func badScenes() (scenes []scene) {
 func (r *runner) badMember(ctx context.Context, g *group, leader *node, row *row) (_ values, err error) {
 	ctx, cancel := context.WithTimeout(ctx, apiServerTimeout)
 	defer cancel()
-	at := slices.IndexFunc(g.nodes, func(n *node) bool { return n != leader })
-	b := &badMember{node: g.nodes[at], fault: row.bad.fault, group: g, peers: slices.Delete(slices.Clone(g.nodes), at, at+1)}
+	b := &badMember{fault: row.bad.fault, group: g}
+	b.node, b.peers = g.splitFollower(leader)
 	defer func() {
 		if b.disk != nil {
 			err = errors.Join(err, b.disk.Thaw())

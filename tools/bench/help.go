@@ -24,6 +24,7 @@ Examples:
   go run ./tools/bench -rows 'get-*' -json out.json rows by pattern, the result also as JSON
   go run ./tools/bench -rows 'leader-*,rolling-*'    outages of clusters of three members
   go run ./tools/bench -rows 'bad-*' -v             what one bad member of three costs clients; the disk rows need root
+  go run ./tools/bench -rows 'slow-*' -v            what a member's slow or frozen disk costs its own client; needs root
   go run ./tools/bench -rows 'proxy-*'              quoin-proxy against etcd's grpc-proxy
   go run ./tools/bench -rows 'backup-*'             quoin-backup against etcdctl and etcdutl, on a member of A
   go run ./tools/bench -rows 'overload-*' -v        greedy clients against a member with a memory limit; needs root
@@ -64,6 +65,11 @@ which no put at all was answered well.
 The bad rows run once, and measure for 10 s from 5 s after the fault. A row fails unless its fault is in effect at both ends of that time.
 etcd's client starts 100 puts and 100 linearizable gets a second, with a timeout of 3 s. It has 12 watches and 12 leases, each on its own
 stream. A watch is silent if an event is over 1 s late. The bad-kube rows send 20 creates and 20 lists a second to kube-apiserver.
+
+The slow, json-slow and frozen rows run once. Each member has ext4 on a loop device, which also holds its server log, and each sync first
+waits 2 ms. In the slow rows, a client with one endpoint starts 50 puts and 50 linearizable gets a second for 20 s, each with a timeout
+of 5 s, and watches the puts. Latency and watch lag count from the intended start, and include failed requests and missed events.
+frozen-flood and frozen-flood-healthy send 15,000 puts (-ops) of 100 kB to the two other members; compare their rates and latencies.
 
 Memory is that of the server process. rss is all resident memory, including mapped pages of the database, which the kernel can drop.
 anon is heap and stacks only. A rise is the peak during an operation minus the level just before it.

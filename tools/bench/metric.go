@@ -100,6 +100,13 @@ const (
 	metricFailedEarly   metric = "failed_first_5s"
 	metricSilentWatches metric = "silent_watches"
 
+	// In the slow rows, latencies without a prefix are those of puts. The delay of events is metricLagP99 and metricLagMax.
+	metricGetP99       metric = "get_p99_ms"
+	metricGetMax       metric = "get_max_ms"
+	metricMissedEvents metric = "missed_events"       // of puts that succeeded
+	metricEndedWatches metric = "ended_watches"       // streams that the member ended
+	metricMemberPeak   metric = "member_peak_rss_mib" // of the member that has the fault
+
 	// In overload rows, latencies are those of the polite client's puts. The counts of greedy clients are explained at greedy.Counts.
 	metricKilled       metric = "members_killed" // by the kernel, for exceeding the memory limit
 	metricExited       metric = "members_exited" // for any other reason

@@ -89,7 +89,7 @@ func parseOptions(args []string, stderr io.Writer) (*options, error) {
 	f.DurationVar(&o.trial, "trial", 0, "measure each trial of the Kubernetes workload for this `time` (default: -duration, but at least "+shortestTrial.String()+")")
 	f.Float64Var(&o.gigabytes, "gb", 1, "`size` of the database in the cost and large rows and in kube-down, in GB")
 	f.Float64Var(&o.memoryGiB, "memory-gib", 8, "memory `limit` of the large rows, in GiB")
-	f.DurationVar(&o.down, "down", 5*time.Minute, "keep the killed member of kube-down down for this `time`")
+	f.DurationVar(&o.down, "down", 5*time.Minute, "keep the killed member of kube-down down, and the disk of frozen-long frozen, for this `time`")
 	f.StringVar(&o.apiServer, "kube-apiserver", "", "`path` of the Kubernetes API server (default: build "+kubernetesVersion+", which takes minutes the first time)")
 	f.StringVar(&o.benchmark, "benchmark", "", "`path` of etcd's benchmark tool (default: build it)")
 	f.StringVar(&o.dir, "dir", "", "`folder` for data directories and binaries (default: the system's temporary folder)")

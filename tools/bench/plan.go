@@ -92,6 +92,7 @@ type scene struct {
 	together         bool // the servers run at the same time, because they need little CPU
 	site             site
 	flags            []string // for the servers
+	quoinFlags       []string // for those that are quoin
 	diskBytes        int64    // free space that it needs; 0 is not checked
 }
 
@@ -175,7 +176,7 @@ func allScenes(keys int64) []scene {
 	}
 	return slices.Concat(scenes, guardedScenes(), leaseScenes(keys), watchScenes(), delayScenes(), maintenanceScenes(keys),
 		outageScenes(keys), clientScenes(), proxyScenes(), backupScenes(keys), overloadScenes(keys), toolScenes(), kubeScenes(),
-		badScenes(), cloudScenes(), sizedScenes(), fullScenes(keys), largeScenes(keys))
+		badScenes(), slowDiskScenes(), cloudScenes(), sizedScenes(), fullScenes(keys), largeScenes(keys))
 }
 
 // selectRows drops what -rows does not name. A fill stays where a row needs it, reported or not.

@@ -80,7 +80,7 @@ func (p *progress) line(row, server string, round int, v values) {
 	}
 	p.end()
 	text := fmt.Sprintf("%6v  %-18s %-8s round %d", p.elapsed(), row, server, round+1)
-	if _, isOverload := v[metricKilled]; isOverload {
+	if _, isOverload := v[metricPoliteErrors]; isOverload {
 		fmt.Fprintln(p.out, text+overloadSummary(v))
 		return
 	}
@@ -95,6 +95,7 @@ func (p *progress) line(row, server string, round int, v values) {
 		metricReference, metricOncePeak, metricRunPeak, metricRestorePeak,
 		metricDiskEach, metricFlushesEach, metricDiskMinute, metricPeerTraffic, metricBusy, metricCompaction,
 		metricRequests, metricFailedEarly, metricSilentWatches, metricLostLeases,
+		metricGetP99, metricLagP99, metricMissedEvents, metricEndedWatches, metricMemberPeak, metricKilled,
 	} {
 		if x, ok := v[m]; ok {
 			text += fmt.Sprintf("  %s %s", m, number(x))
@@ -129,6 +130,14 @@ func (p *progress) firstErrors(row, server string, r *faultload.Result) {
 		p.end()
 		fmt.Fprintf(p.out, "%6v  %-18s %-8s first errors: early %q, measured %q\n",
 			p.elapsed(), row, server, r.Early.FirstError, r.Measured.FirstError)
+	}
+}
+
+// firstError prints the first error of a row's requests, if there was one.
+func (p *progress) firstError(server string, err error) {
+	if p.verbose && err != nil {
+		p.end()
+		fmt.Fprintf(p.out, "%6v  %-18s %-8s first error: %v\n", p.elapsed(), "", server, err)
 	}
 }
 

@@ -178,7 +178,9 @@ func (r *runner) cast(ctx context.Context, s *scene, c contender, dir string) (p
 	o := *r.options
 	o.extra = slices.Concat(s.flags, o.extra)
 	o.site = s.site.with(o.site)
-	if !c.isQuoin() {
+	if c.isQuoin() {
+		o.extra = slices.Concat(s.quoinFlags, o.extra)
+	} else {
 		o.site.memoryBytes = 0 // etcd keeps thousands of entries in memory, whatever their size. The overload rows set their own limit.
 	}
 	if s.clients {
