@@ -12,37 +12,68 @@ import (
 )
 
 // Generate returns what docs/performance.md and docs/performance.svg below root should contain, by path.
+// A table comes from docs/performance-MARKER.json if that exists, and then states its own origin. All else comes from docs/performance.json.
 func Generate(root string) (map[string][]byte, error) {
 	base := filepath.Join(root, "docs", "performance")
-	f, err := Read(base + ".json")
+	f, err := readPublishable(base + ".json")
 	if err != nil {
 		return nil, err
 	}
-	if f.Origin.Smoke {
-		return nil, fmt.Errorf("%s.json is from a run with -quick, which must not be published", base)
+	separate := map[string]*File{}
+	for _, t := range tables {
+		own, err := readPublishable(base + "-" + t.marker + ".json")
+		if err == nil {
+			separate[t.marker] = own
+		} else if !errors.Is(err, os.ErrNotExist) {
+			return nil, err
+		}
 	}
 	old, err := os.ReadFile(base + ".md")
 	if err != nil {
 		return nil, err
 	}
-	page, pageErr := f.page(string(old))
+	page, pageErr := f.page(string(old), tables, separate)
 	svg, chartErr := f.chart().SVG()
 	return map[string][]byte{base + ".md": []byte(page), base + ".svg": svg}, errors.Join(pageErr, chartErr)
 }
 
-func (f *File) page(page string) (string, error) {
+func readPublishable(path string) (*File, error) {
+	f, err := Read(path)
+	if err == nil && f.Origin.Smoke {
+		return nil, fmt.Errorf("%s is from a run with -quick, which must not be published", path)
+	}
+	return f, err
+}
+
+// page takes a table from separate, by its marker, or else from f. A table needs no markers until it has a result.
+func (f *File) page(page string, tables []table, separate map[string]*File) (string, error) {
+	subject := "All figures"
+	var rows []string // that f should have
 	for _, t := range tables {
+		text := t.markdown(f)
+		switch own := separate[t.marker]; {
+		case own != nil:
+			subject = "Unless a table states otherwise, figures"
+			source := fmt.Sprintf("The figures of this table, from [%[1]s](%[1]s),", "performance-"+t.marker+".json")
+			text = t.markdown(own) + "\n" + own.method(source, t.rows())
+		case text == "" && !strings.Contains(page, beginMarker(t.marker)):
+			continue
+		default:
+			rows = append(rows, t.rows()...)
+		}
 		var err error
-		if page, err = replace(page, t.marker, t.markdown(f)); err != nil {
+		if page, err = replace(page, t.marker, text); err != nil {
 			return "", err
 		}
 	}
-	return replace(page, "method", f.method())
+	return replace(page, "method", f.method(subject, rows))
 }
+
+func beginMarker(marker string) string { return "<!-- generated: " + marker + " -->" }
 
 // replace puts text between a pair of markers.
 func replace(page, marker, text string) (string, error) {
-	begin, end := "<!-- generated: "+marker+" -->", "<!-- end: "+marker+" -->"
+	begin, end := beginMarker(marker), "<!-- end: "+marker+" -->"
 	before, rest, _ := strings.Cut(page, begin)
 	_, after, found := strings.Cut(rest, end)
 	if !found {
@@ -52,13 +83,13 @@ func replace(page, marker, text string) (string, error) {
 }
 
 // method also names the rows without a result, so that none is left out silently.
-func (f *File) method() string {
+func (f *File) method(subject string, rows []string) string {
 	o := f.Origin
-	text := fmt.Sprintf("All figures compare quoin at commit %.8s with etcd %s, both built with Go %s.\n",
-		o.Commit, f.Versions["etcd"], strings.TrimPrefix(o.Go, "go"))
+	text := fmt.Sprintf("%s compare quoin at commit %.8s with etcd %s, both built with Go %s.\n",
+		subject, o.Commit, f.Versions["etcd"], strings.TrimPrefix(o.Go, "go"))
 	text += fmt.Sprintf("Clients and servers share one machine: %d CPUs (%s), %d GiB of memory, %s, kernel %s.\n",
 		o.Cores, o.CPU, o.MemoryGiB, o.Platform, o.Kernel)
-	if missing := slices.DeleteFunc(Published(), f.Has); len(missing) > 0 {
+	if missing := slices.DeleteFunc(rows, f.Has); len(missing) > 0 {
 		text += "These rows of the benchmark have no result at this commit: `" + strings.Join(missing, "`, `") + "`.\n"
 	}
 	return text

@@ -81,3 +81,38 @@ func TestOriginsAreNotMixed(t *testing.T) {
 		t.Errorf("publishing a smoke test: %v", err)
 	}
 }
+
+func TestATableFromItsOwnFileStatesItsCommit(t *testing.T) {
+	tables := []table{
+		{marker: "a", columns: []column{p99}, lines: []line{of("old", "old")}},
+		{marker: "b", columns: []column{p99}, lines: []line{of("new", "new"), of("lost", "lost")}},
+	}
+	markers := func(names ...string) (page string) {
+		for _, name := range names {
+			page += beginMarker(name) + "<!-- end: " + name + " -->"
+		}
+		return page
+	}
+	f := &File{Origin: Origin{Commit: "first"}, Rows: []Row{pair("old", p99, 1, 2)}}
+	separate := map[string]*File{"b": {Origin: Origin{Commit: "second"}, Rows: []Row{pair("new", p99, 3, 4)}}}
+
+	page, err := f.page(markers("method", "a", "b"), tables, separate)
+	before, b, _ := strings.Cut(page, beginMarker("b"))
+	if err != nil || strings.Contains(before, "All figures") || strings.Contains(before, "no result") || !strings.Contains(before, "commit first") {
+		t.Errorf("%v:\n%s", err, page)
+	}
+	for _, want := range []string{"| new | 3 / 4 |", "(performance-b.json)", "commit second", "no result at this commit: `lost`."} {
+		if !strings.Contains(b, want) {
+			t.Errorf("the table lacks %q:\n%s", want, b)
+		}
+	}
+	if _, err := f.page(markers("method", "a"), tables, separate); err == nil {
+		t.Error("results without markers are no error")
+	}
+	if page, err := f.page(markers("method", "a", "b"), tables, nil); err != nil || !strings.Contains(page, "`new`, `lost`") {
+		t.Errorf("markers without results: %v:\n%s", err, page)
+	}
+	if page, err := f.page(markers("method", "a"), tables, nil); err != nil || strings.Contains(page, "no result") {
+		t.Errorf("neither markers nor results: %v:\n%s", err, page)
+	}
+}

@@ -102,6 +102,13 @@ func number(v float64) string {
 	return text
 }
 
+func (t table) rows() (names []string) {
+	for _, l := range t.lines {
+		names = append(names, l.row)
+	}
+	return names
+}
+
 func (t table) markdown(f *File) string {
 	var body strings.Builder
 	for _, l := range t.lines {

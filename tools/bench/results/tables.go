@@ -11,6 +11,7 @@ var (
 	p50      = column{title: "p50, ms", metric: "p50_ms"}
 	p99      = column{title: "p99, ms", metric: "p99_ms"}
 	cpu      = column{title: "CPU, µs", metric: "server_cpu_s_per_100k", factor: 10, sense: resource}
+	busy     = column{title: "CPU, ms a second", metric: busyMetric, sense: resource}
 	memory   = column{title: "memory, MiB", metric: "peak_rss_mib", sense: resource}
 	written  = column{title: "written per put, kB", metric: "disk_kb_each"}
 	requests = column{title: "requests", metric: "requests", sense: neutral}
@@ -60,7 +61,7 @@ var tables = []table{
 	}},
 	{marker: "idle", title: "without requests", columns: []column{
 		{title: "written, kB a minute", metric: "disk_kb_per_min"}, {title: "peer traffic, GB a day", metric: "peer_gb_per_day"},
-		{title: "CPU, ms a second", metric: busyMetric, sense: resource}, memory,
+		busy, memory,
 	}, lines: []line{
 		of("wear-idle", "3 members"),
 		of("wear-leases", "1 member with 20,000 leases of 30 days, between [checkpoints](guarantees.md#leases)"),
@@ -91,6 +92,21 @@ var tables = []table{
 			of("bad-kube-disk-leader", "the leader's disk hangs"),
 		},
 	},
+	{marker: "slow-disk", title: "the client's member", columns: []column{
+		failed, {title: "put p99, ms", metric: p99.metric}, {title: "get p99, ms", metric: "get_p99_ms"},
+		{title: "watch lag p99, ms", metric: "watch_lag_p99_ms"}, busy, memory,
+	}, lines: []line{
+		of("slow-healthy-follower", "a follower is healthy"),
+		of("slow-healthy-leader", "the leader is healthy"),
+		of("slow-sync-follower", "a follower takes 200 ms to sync"),
+		of("slow-sync-leader", "the leader takes 200 ms to sync"),
+		of("slow-freeze-2s-follower", "a follower is frozen for 2 s in every 10"),
+		of("slow-freeze-2s-leader", "the leader is frozen for 2 s in every 10"),
+		of("slow-freeze-18s-follower", "a follower is frozen for 18 s of 20"),
+		of("slow-freeze-18s-leader", "the leader is frozen for 18 s of 20"),
+		of("slow-spikes-follower", "a follower and its peers take 300 ms for one sync in 200"),
+		of("slow-spikes-leader", "the leader and its peers take 300 ms for one sync in 200"),
+	}},
 	{marker: "greedy", title: "load", columns: []column{
 		{title: "outcome", metric: outcomeMetric}, {title: "polite put p99, ms", metric: p99.metric},
 		{title: "greedy requests finished", metric: "greedy_finished", sense: moreIsBetter},
@@ -146,9 +162,7 @@ var bars = []struct {
 // Published returns the names of the rows that the manual shows.
 func Published() (names []string) {
 	for _, t := range tables {
-		for _, l := range t.lines {
-			names = append(names, l.row)
-		}
+		names = append(names, t.rows()...)
 	}
 	return names
 }
