@@ -46,7 +46,7 @@ func facts(text string) (f diagnosis.Facts) {
 				m.Disk = &diagnosis.SlowDisk{Entries: 12, Milliseconds: 204, Bytes: 2000, LimitBytes: 100e6}
 			case "stalled":
 				s.Errors = []string{"etcdserver: this member's disk is stalled: a write took longer than the election timeout"}
-				m.Disk = &diagnosis.SlowDisk{Stalled: true, Entries: 90_000, Milliseconds: 301_200, Bytes: 101e6, LimitBytes: 100e6}
+				m.Disk = &diagnosis.SlowDisk{Stalled: true, Entries: 90_000, Milliseconds: 301_200, Waits: true, Bytes: 2000, LimitBytes: 100e6}
 			case "rejoining":
 				s.Errors = append(s.Errors, "etcdserver: this member lost its data and does not vote until it has caught up: wait")
 			case "diverged":

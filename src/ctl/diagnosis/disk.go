@@ -14,6 +14,8 @@ type SlowDisk struct {
 	// Entries are committed and not synced. Milliseconds is how long a write waits for the disk.
 	Entries      uint64
 	Milliseconds int64
+	// Waits means that requests are known to wait for the disk.
+	Waits bool
 	// Bytes of entries wait for the disk. Beyond LimitBytes, so do requests.
 	Bytes      uint64
 	LimitBytes uint64 `json:"limit_bytes"`
@@ -36,7 +38,7 @@ func (an *analyzer) checkDisk(m *Member) {
 		state, effect = "stalled", "The cluster cannot rely on it for a quorum."
 	}
 	clients := "Its clients wait for it."
-	if d.Bytes < d.LimitBytes {
+	if !d.Waits && d.Bytes < d.LimitBytes {
 		clients = fmt.Sprintf("It holds %s in memory; beyond %s, its clients will wait.", human.Bytes(d.Bytes), human.Bytes(d.LimitBytes))
 	}
 	an.addReason(Degraded, "%s's disk is %s: it is %s and %d raft log entries behind. %s %s Check the disk and the kernel log.",

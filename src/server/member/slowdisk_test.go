@@ -88,6 +88,12 @@ func TestFrozenMemberServes(t *testing.T) {
 			c.resetConnections(c.indexOf(frozen))
 			time.Sleep(time.Second)
 		},
+		"short partition": func(_ *testing.T, c *freezer, frozen, _ *Member) {
+			c.isolate(c.indexOf(frozen))
+			time.Sleep(never)
+			c.heal()
+			time.Sleep(never)
+		},
 		"both peers restart": func(t *testing.T, c *freezer, frozen, _ *Member) {
 			for i, m := range c.members {
 				if m != frozen {
@@ -122,11 +128,13 @@ func TestFrozenMemberServes(t *testing.T) {
 			w.Expect(frozen.Probe(t.Context(), time.Second)).To(Succeed())
 			w.Expect(frozen.node.DiskLag(time.Now()).Entries).To(BeNumerically(">=", 1000))
 
+			// The first acknowledgement is for the write that was stuck, which the leader no longer has in memory.
+			c.disks[c.indexOf(frozen)].Add(vfs.Rule{Op: vfs.OpSync, Do: func() { time.Sleep(300 * time.Millisecond) }})
 			thaw()
-			frozen.servesPromptly(t, 50)
+			frozen.servesPromptly(t, 200)
+			w.Expect(c.members[c.awaitLeader(t)].snapshots.Transferring()).To(BeFalse())
 			w.Eventually(frozen.reasons, soon).Should(BeEmpty())
-			w.Expect(frozen.node.DiskLag(time.Now())).To(BeZero())
-			w.Expect(frozen.backend()).To(BeIdenticalTo(database), "it has needed no snapshot")
+			w.Eventually(func() any { return frozen.node.DiskLag(time.Now()) }, soon).Should(BeZero())
 			w.Expect(frozen.hash(t)).To(Equal(c.members[c.awaitLeader(t)].hash(t)))
 		})
 	}

@@ -10,6 +10,7 @@ import (
 
 	"quoin.dev/api/version"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/membership"
 )
@@ -76,6 +77,7 @@ func (m *Member) slowDisk(now time.Time) *health.SlowDisk {
 	return &health.SlowDisk{
 		Stalled: stalled, Entries: lag.Entries, Milliseconds: max(lag.Age, slowWrite, m.store.FlushOverdueFor(now)).Milliseconds(),
 		Bytes: max(lag.Bytes, m.unflushedExcessBytes()), LimitBytes: m.shares.StallBytes,
+		Waits: m.node.AwaitingDiskFor(now) > 0 || m.redirects.Check(redirect.CurrentData) == redirect.DiskStalled,
 	}
 }
 

@@ -27,7 +27,7 @@ func (m *Member) wireChecks() {
 	m.monitor = &health.Monitor{
 		Config: m.cfg, Stopper: m.stopper, Stalls: &m.meter.Stalls, Health: m.health, Node: m.node,
 		Applying: &m.applier.Applying, Committing: &m.applier.Committing, PeerKeepsUp: m.fence.PeerKeepsUp,
-		FlushOverdueFor: m.store.FlushOverdueFor, OnStalled: m.quota.Wake,
+		FlushOverdueFor: m.store.FlushOverdueFor, OnStalled: m.quota.Wake, Read: m.reads.Wait,
 	}
 	m.redirects = redirect.NewMonitor(redirect.Deps{
 		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Health: m.health, Node: m.node, Reads: m.reads,

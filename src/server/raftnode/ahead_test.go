@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// hour is the delay of a disk that does not respond during a test.
-const hour = int64(time.Hour)
+// stuck is the delay of a disk that does not respond during a test.
+const stuck = int64(10 * time.Second)
 
 // newAheadGroup starts three nodes that apply before they sync, and returns their leader and followers. Messages for which drop
 // returns true are lost.
@@ -56,7 +56,7 @@ func TestFeedRecoversFromLostAppends(t *testing.T) {
 			sentEntries.Add(uint64(len(m.GetEntries())))
 			return appends.Add(1)%301 == 0
 		})
-		g.disks[stalled].delay.Store(hour)
+		g.disks[stalled].delay.Store(stuck)
 		lossy.Store(stalled)
 		synced := g.nodes[stalled].Synced()
 		proposeEach(t, g.nodes[leader], 2000)
@@ -65,6 +65,55 @@ func TestFeedRecoversFromLostAppends(t *testing.T) {
 		w.Expect(sentEntries.Load()).To(BeNumerically("<", 4000), "it is not sent everything again after each loss")
 		w.Expect(g.nodes[leader].Status().Progress[stalled].Match).To(Equal(synced), "a receipt is no acknowledgement")
 	})
+}
+
+// The link to one follower carries half of what is written, so raft's window is full.
+func TestFeedSendsLittleTwiceOverASlowLink(t *testing.T) {
+	const entries, entryBytes = 1000, 20 << 10
+	for _, sync := range []time.Duration{100 * time.Microsecond, 8 * time.Millisecond, 15 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			var distant atomic.Uint64
+			var sentBytes atomic.Int64
+			link := make(chan func(), 1<<16)
+			g := newAdaptedGroup(t, 3, nil, func(c *Config) {
+				c.Limits.UnsyncedBytes, c.Limits.InflightBytes = 100<<20, 2<<20
+				send := c.Send
+				c.Send = func(messages []*raftpb.Message) {
+					for _, m := range messages {
+						if m.GetType() != raftpb.MsgApp || m.GetTo() != distant.Load() {
+							send([]*raftpb.Message{m})
+							continue
+						}
+						sentBytes.Add(appendBytes(m))
+						link <- func() {
+							time.Sleep(time.Duration(appendBytes(m)) * 2 * time.Millisecond / entryBytes)
+							send([]*raftpb.Message{m})
+						}
+					}
+				}
+			})
+			NewWithT(t).Eventually(g.leader, "10s").ShouldNot(BeZero())
+			leader, follower := g.nodes[g.leader()], g.leader()%3+1
+			g.disks[follower].delay.Store(int64(sync))
+			distant.Store(follower)
+			go func() {
+				for range entries {
+					_ = leader.Propose(Proposal{Data: make([]byte, entryBytes)}) // the loop below notices a missing entry
+					time.Sleep(time.Millisecond)
+				}
+			}()
+			w := NewWithT(t)
+			for began := time.Now(); g.nodes[follower].Applied() < entries; {
+				select {
+				case deliver := <-link:
+					deliver()
+				case <-time.After(time.Millisecond):
+				}
+				w.Expect(time.Since(began)).To(BeNumerically("<", 3*time.Second))
+			}
+			w.Expect(sentBytes.Load()).To(BeNumerically("<", entries*entryBytes*11/10), "with syncs of %v", sync)
+		})
+	}
 }
 
 // etcd sends the entries after the last acknowledgement once for each heartbeat response.
@@ -76,7 +125,7 @@ func TestLeaderThatIgnoresReceipts(t *testing.T) {
 			}
 			return false
 		})
-		g.disks[stalled].delay.Store(hour)
+		g.disks[stalled].delay.Store(stuck)
 		proposeEach(t, g.nodes[leader], 10)
 		g.nodes[leader].ReportUnreachable(stalled)
 		proposeEach(t, g.nodes[leader], 100)
@@ -105,7 +154,9 @@ func TestStalledNodeStartsNoElection(t *testing.T) {
 		g, leader, stalled, _ := newAheadGroup(t, func(m *raftpb.Message) bool {
 			return quiet.Load() && (m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgPreVote && m.GetFrom() != candidate.Load())
 		})
-		g.disks[stalled].delay.Store(hour)
+		g.nodes[stalled].Campaign() // a round of pre-votes that fails
+		time.Sleep(time.Second)
+		g.disks[stalled].delay.Store(stuck)
 		proposeEach(t, g.nodes[leader], 1)
 		term := g.nodes[stalled].Term()
 		candidate.Store(stalled)

@@ -85,6 +85,13 @@ func (u *unsynced) add(first uint64, bytes int64) {
 
 func (q *appendQueue) init(last uint64) { q.filled.L, q.synced.L, q.last = &q.mu, &q.mu, last }
 
+// truncate announces that the next push replaces the log after index. The synced index is correct from here on.
+func (q *appendQueue) truncate(index uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.last = min(q.last, index)
+}
+
 func (q *appendQueue) push(w appendWork) {
 	q.mu.Lock()
 	if index := w.snapshot.GetMetadata().GetIndex(); index > 0 {
@@ -155,7 +162,7 @@ func (q *appendQueue) pending() (all unsynced, synced uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if all = q.pendingLocked(); all.first > 0 {
-		return all, all.first - 1
+		return all, min(all.first-1, q.last)
 	}
 	return all, q.last
 }

@@ -98,7 +98,7 @@ func (n *Node) SkipWait() {
 // tick advances raft's clock. At startup it pauses the clock just before the first election timeout until the membership changes
 // in the log are applied, which can take longer on a slow disk. The guard may pause it at any later time.
 func (n *Node) tick() {
-	if n.startTicks++; n.startTicks >= n.cfg.ElectionTicks {
+	if n.ticks++; n.ticks >= n.cfg.ElectionTicks {
 		if n.pausesClock() || n.starting && n.leader.Load() == raft.None && n.confChangePending() {
 			return
 		}

@@ -281,6 +281,7 @@ func (n *Node) dispatch(rd raft.Ready) {
 				continue
 			}
 			n.notePreVote(m)
+			n.ownVote.noteCampaign(m)
 			n.addReceipt(m)
 			out = append(out, m)
 		}
@@ -301,6 +302,12 @@ func (n *Node) store(m *raftpb.Message) error {
 	n.backlog.append(m.GetEntries())
 	n.pace.quorum.append(m.GetEntries())
 	n.pace.follower.append(m.GetEntries())
+	if m.GetSnapshot() != nil {
+		state, _, _ := n.cfg.Storage.InitialState() // in memory: it cannot fail
+		n.appends.truncate(state.GetCommit())
+	} else if entries := m.GetEntries(); len(entries) > 0 {
+		n.appends.truncate(entries[0].GetIndex() - 1)
+	}
 	if n.cfg.Guard != nil {
 		n.cfg.Guard.Appending(m)
 	}

@@ -1,6 +1,9 @@
 package raftnode
 
 import (
+	"math"
+	"slices"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
@@ -21,15 +24,18 @@ var (
 	rareFeedRestart = rare.New("raftnode: a feed went back after a rejection")
 )
 
-// A feed keeps entries flowing to a follower whose acknowledgements wait for its disk. It exists for as long as that follower sends
-// receipts. It builds the appends that raft would send if it knew how far the follower has received the log, so it cannot affect
-// what is committed. Only the core of a leader uses it.
+// A feed keeps entries flowing to a follower whose acknowledgements wait for its disk. It builds the appends that raft would send if it
+// knew how far the follower has received the log, so it cannot affect what is committed. Only the core of a leader uses it.
+//
+// It begins with a receipt. Once the receipts have stopped, it ends when raft has reached its position, so that nothing is sent twice.
 type feed struct {
 	sent   uint64             // the last entry that was sent
 	commit uint64             // the highest index that the follower can have committed from those appends
 	window *tracker.Inflights // the appends after the last receipt or acknowledgement
 	// owed means that an append of raft was dropped. Raft may need a response, and the follower may have to reject a gap.
 	owed bool
+	// wanted means that the last heartbeat response had a receipt.
+	wanted bool
 
 	start     uint64 // the value of sent when the feed began or went back
 	startTick int
@@ -44,12 +50,10 @@ func (f *feed) record(m *raftpb.Message) {
 	}
 }
 
-// received notes that the follower has the log up to index. f may be nil.
+// received notes that the follower has the log up to index.
 func (f *feed) received(index uint64) {
-	if f != nil {
-		f.window.FreeLE(index)
-		f.sent = max(f.sent, index)
-	}
+	f.window.FreeLE(index)
+	f.sent = max(f.sent, index)
 }
 
 // noteReceipt keeps a follower's response for updateFeeds, if it concerns a feed. Raft's progress includes appends that are not
@@ -67,16 +71,26 @@ func (n *Node) noteReceipt(m *raftpb.Message) {
 func (n *Node) feedReplaces(m *raftpb.Message) bool {
 	f := n.feeds[m.GetTo()]
 	switch t := m.GetType(); {
-	case f == nil, t != raftpb.MsgApp && t != raftpb.MsgSnap:
-		return false
-	case t == raftpb.MsgSnap:
+	case t == raftpb.MsgSnap && (f != nil || n.feedCanStart(m.GetTo())):
 		n.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
+	case t != raftpb.MsgApp || f == nil:
+		return false
 	case m.GetIndex() == f.sent && !f.window.Full():
-		f.record(m)
+		if f.record(m); !f.wanted {
+			delete(n.feeds, m.GetTo())
+		}
 		return false
 	}
-	f.owed = true
+	if f != nil {
+		f.owed = true
+	}
 	return true
+}
+
+// feedCanStart reports whether a noted receipt of a follower lies within the log in memory.
+func (n *Node) feedCanStart(to uint64) bool {
+	first, _ := n.cfg.Log.FirstIndex() // in memory: it cannot fail
+	return slices.ContainsFunc(n.receipts, func(m *raftpb.Message) bool { return m.GetFrom() == to && m.GetCommit() >= first })
 }
 
 // updateFeeds acts on the noted responses, and returns the appends that the feeds add to raft's. Every Ready must be dispatched.
@@ -98,39 +112,42 @@ func (n *Node) updateFeeds() (appends []*raftpb.Message) {
 }
 
 func (n *Node) takeReceipt(m *raftpb.Message) {
-	switch f := n.feeds[m.GetFrom()]; {
+	switch f, isReceipt := n.feeds[m.GetFrom()], m.GetCommit() > 0; {
+	case isReceipt && (f == nil || m.GetReject()):
+		n.startFeed(m)
+	case f == nil:
+	case isReceipt:
+		f.received(m.GetCommit())
+		f.wanted = true
 	case isAck(m):
 		f.received(m.GetIndex())
-	case m.GetCommit() == 0:
-		delete(n.feeds, m.GetFrom())
-	case f == nil, m.GetReject():
-		n.startFeed(m)
+	case m.GetReject():
+		delete(n.feeds, m.GetFrom()) // it has waited for the follower's disk, so raft can find the gap
 	default:
-		f.received(m.GetCommit())
+		f.wanted = false
 	}
 }
 
 // startFeed starts a feed, or takes it back, to where a receipt shows the follower to be.
 func (n *Node) startFeed(receipt *raftpb.Message) {
-	n.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id != receipt.GetFrom() || id == n.cfg.ID {
-			return
-		}
-		// Acknowledged entries are never sent again. That would hide from a follower that it has lost them.
-		start := max(receipt.GetCommit(), p.Match)
-		if p.State == tracker.StateReplicate && !receipt.GetReject() {
-			start = max(start, p.Next-1)
-		}
-		old := n.feeds[id]
-		if old != nil && old.start == start && n.startTicks-old.startTick < restartTicks {
-			return
-		}
-		rareFeedRestart.ReachIf(old != nil)
-		n.feeds[id] = &feed{
-			sent: start, commit: receipt.GetCommit(), start: start, startTick: n.startTicks,
-			window: tracker.NewInflights(maxFeedMessages, uint64(n.cfg.Limits.InflightBytes)),
-		}
-	})
+	p, known := n.raw.Status().Progress[receipt.GetFrom()]
+	// Acknowledged entries are never sent again. That would hide from a follower that it has lost them.
+	start := max(receipt.GetCommit(), p.Match)
+	old := n.feeds[receipt.GetFrom()]
+	if !known || old != nil && old.start == start && n.ticks-old.startTick < restartTicks {
+		return
+	}
+	rareFeedRestart.ReachIf(old != nil)
+	f := &feed{
+		sent: start, commit: receipt.GetCommit(), start: start, startTick: n.ticks, wanted: true,
+		window: tracker.NewInflights(maxFeedMessages, uint64(n.cfg.Limits.InflightBytes)),
+	}
+	if p.State == tracker.StateReplicate && !receipt.GetReject() && p.Next-1 > start {
+		inFlight, _ := n.cfg.Log.Entries(start+1, p.Next, math.MaxUint64) // those that are compacted do not count
+		f.record(&raftpb.Message{Entries: inFlight, Commit: receipt.Commit})
+		f.sent = p.Next - 1
+	}
+	n.feeds[receipt.GetFrom()] = f
 }
 
 // appendsOf adds what a feed has to send to appends. It returns an error if the log in memory lacks the feed's position.

@@ -21,6 +21,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 	"sync"
@@ -147,14 +148,13 @@ type Node struct {
 	reads        []*raftpb.Message // see stepReads
 	partners     []uint64          // the voters that each form a quorum with this node, if it leads
 	lastAck      acknowledgement
-	receivedUpTo uint64            // the highest index in any append from a leader
 	feeds        map[uint64]*feed  // by follower; empty unless this node leads
 	receipts     []*raftpb.Message // the responses that updateFeeds has yet to see
 	ownVote      ownVote
 	confChanges  confChangeIndexes
 	barrier      commitBarrier
 	starting     bool // the first election timeout has not passed yet
-	startTicks   int  // since the start
+	ticks        int  // since the start
 }
 
 // New returns a node that is idle until Run, so that the caller can store it before any callback runs. It returns an error if the
@@ -327,10 +327,7 @@ func (n *Node) ReadIndex(token []byte) { n.inbox.addRead(token) }
 
 // ReportUnreachable tells raft that messages to id are being lost.
 func (n *Node) ReportUnreachable(id uint64) {
-	n.inbox.addCall(func(raw *raft.RawNode) {
-		raw.ReportUnreachable(id)
-		delete(n.feeds, id)
-	})
+	n.inbox.addCall(func(raw *raft.RawNode) { raw.ReportUnreachable(id) })
 }
 
 // ReportSnapshot tells raft whether the snapshot sent to id arrived.
@@ -374,7 +371,8 @@ func (n *Node) ApplyConfChange(change raftpb.ConfChangeI) *raftpb.ConfState {
 		lead := raw.BasicStatus().Lead
 		_, voted := raw.Status().Config.Voters.IDs()[lead]
 		state := raw.ApplyConfChange(change)
-		clear(n.feeds) // those of the remaining followers start again with the next receipt
+		members := raw.Status().Progress
+		maps.DeleteFunc(n.feeds, func(id uint64, _ *feed) bool { _, member := members[id]; return !member })
 		if voted && !slices.Contains(state.GetVoters(), lead) && !slices.Contains(state.GetVotersOutgoing(), lead) {
 			n.electWithout(lead)
 		}

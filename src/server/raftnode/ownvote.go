@@ -15,6 +15,13 @@ type ownVote struct {
 	held                  []*raftpb.Message // at most one of each type from each voter
 }
 
+// noteCampaign must see each outgoing message. Every round of pre-votes waits again, although they all have the same term.
+func (v *ownVote) noteCampaign(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgPreVote {
+		v.preVoteTerm = 0
+	}
+}
+
 // holdUntilOwnVote holds m if it is a vote that has overtaken this node's own, and reports whether it did.
 func (n *Node) holdUntilOwnVote(m *raftpb.Message) bool {
 	v := &n.ownVote

@@ -101,8 +101,8 @@ func (n *Node) outpaces(took, least time.Duration) bool {
 }
 
 // blocksFollowers reports whether a leader's WAL write has taken several election timeouts, while one follower stores entries several
-// times faster, and too few replicate for Outpaced to tell. The others may be waiting for the leader's disk, which a snapshot
-// needs. They may also be down, and then no leader can be elected, so this waits longer.
+// times faster, and too few replicate for Outpaced to tell. The others may be waiting for the leader's disk, which a snapshot and the
+// admission of a restarted member both need. They may also be down, and then no leader can be elected, so this waits longer.
 func (n *Node) blocksFollowers(now time.Time, f followers) bool {
 	if quorum := (f.count+1)/2 + 1; f.count < quorum || f.replicating >= quorum {
 		n.pace.replicating = now

@@ -35,7 +35,7 @@ func TestSlowLeaderWhileAFollowerNeedsASnapshot(t *testing.T) {
 		silent, yields bool
 	}{
 		"the other disks are fast":         {own: 2 * time.Second, yields: true},
-		"the follower is silent":           {own: 2 * time.Second, silent: true, yields: true},
+		"the follower is not yet admitted": {own: 2 * time.Second, silent: true, yields: true},
 		"the other disks are as slow":      {own: 2 * time.Second, others: 2 * time.Second},
 		"the other disks are half as slow": {own: 2 * time.Second, others: time.Second},
 		"the stalls are short":             {own: 250 * time.Millisecond},

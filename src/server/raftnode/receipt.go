@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -11,23 +12,29 @@ import (
 // It says that acknowledgements wait for the disk, and that the follower has memory for more entries. Up to that index its log equals
 // the leader's, so a feed can start there. A receipt promises nothing about the disk. Only the core uses this file.
 
-// hasCapacity reports whether this node may accept entries that it cannot sync yet.
-func (n *Node) hasCapacity() bool {
+// wantsFeed reports whether this node's disk has kept it from acknowledging for a tick, and it may accept more entries meanwhile.
+func (n *Node) wantsFeed() bool {
+	if !n.appends.busy.Load() {
+		return false
+	}
+	now := time.Now()
 	all, _ := n.appends.pending()
-	return all.bytes < n.cfg.Limits.UnsyncedBytes
+	late := n.StalledFor(now) >= n.cfg.TickInterval || all.first > 0 && now.Sub(all.since) >= n.cfg.TickInterval
+	return late && all.bytes < n.cfg.Limits.UnsyncedBytes
 }
 
-// addReceipt adds one to m if that is a heartbeat response, and the WAL is busy.
+// addReceipt adds one to m if that is a heartbeat response, and a feed is wanted.
 func (n *Node) addReceipt(m *raftpb.Message) {
-	if m.GetType() == raftpb.MsgHeartbeatResp && n.appends.busy.Load() && n.hasCapacity() {
+	if m.GetType() == raftpb.MsgHeartbeatResp && n.wantsFeed() {
 		m.Commit = new(n.commit.Load())
 	}
 }
 
-// takeRejections removes the rejected appends from the responses of a MsgStorageAppend, and returns them with receipts.
+// takeRejections removes the rejected appends from the responses of a MsgStorageAppend, and returns them with receipts, if a feed is
+// wanted.
 func (n *Node) takeRejections(m *raftpb.Message) (rejections []*raftpb.Message) {
 	m.Responses = slices.DeleteFunc(m.Responses, func(r *raftpb.Message) bool {
-		if r.GetType() != raftpb.MsgAppResp || !r.GetReject() || !n.hasCapacity() {
+		if r.GetType() != raftpb.MsgAppResp || !r.GetReject() || !n.wantsFeed() {
 			return false
 		}
 		r.Commit = new(n.commit.Load())
@@ -44,10 +51,6 @@ func (n *Node) skipCommitted(m *raftpb.Message) *raftpb.Message {
 		return m
 	}
 	last := m.GetIndex() + uint64(len(m.GetEntries()))
-	repeats := m.GetIndex() < max(n.receivedUpTo, n.commit.Load())
-	if n.receivedUpTo = max(n.receivedUpTo, last); !repeats {
-		return m
-	}
 	commit := n.raw.BasicStatus().HardState.GetCommit()
 	if commit <= m.GetIndex() || commit > last {
 		return m

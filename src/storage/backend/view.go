@@ -60,6 +60,13 @@ func (t *readTx) release() {
 	}
 }
 
+// releaseWithoutWaiting is for requests. A rollback takes a lock that bbolt holds while it writes the meta page.
+func (t *readTx) releaseWithoutWaiting() {
+	if t.refs.Add(-1) == 0 {
+		go t.rollback()
+	}
+}
+
 func (t *readTx) rollback() { _ = t.tx.Rollback() } // fails only on a transaction that is closed already
 
 // View is a consistent state of the store: everything written before it was opened, nothing after. Returned bytes are valid
@@ -148,9 +155,7 @@ func (v *View) Close() {
 		return
 	}
 	v.closed = true
-	if v.tx.refs.Add(-1) == 0 {
-		go v.tx.rollback() // it takes a lock that bbolt holds while it writes the meta page
-	}
+	v.tx.releaseWithoutWaiting()
 	v.active, v.flushing = genView{}, genView{}
 }
 

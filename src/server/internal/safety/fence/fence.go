@@ -88,6 +88,7 @@ type Fence struct {
 	position      func() uint64 // of the WAL
 	started       time.Time
 	wake          chan struct{} // capacity 1: Run has something to do
+	sighted       chan struct{} // capacity 1: saveProgress has
 	// elected is closed once the log has an entry of a leader. firstElected is its index, or 0 if it was there at startup.
 	elected      chan struct{}
 	firstElected uint64
@@ -107,8 +108,9 @@ type Fence struct {
 	filtered bool
 	// edits counts the changes of state that must be durable before anybody relies on them. saved counts those that are.
 	edits, saved uint64
-	// sightings and savedSightings count the new processes of peers likewise. Those must be durable only before the next write to the
-	// WAL. Until then no quorum relies on this member's disk, as if the member were down.
+	// sightings and savedSightings count the new processes of peers likewise. A follower must save those only before its next write to
+	// the WAL, and so before it acknowledges or votes. A leader hears a process only afterwards, because that process could complete a
+	// quorum with what the leader has synced earlier.
 	sightings, savedSightings uint64
 	// replaced counts the incarnations of peers that this process has seen end. Votes of terms up to voidUpTo may be theirs.
 	replaced, voidUpTo uint64
@@ -150,10 +152,11 @@ type peer struct {
 
 // admission is the permission of one process.
 type admission struct {
-	process uint64
-	edits   uint64 // must be saved before it counts
-	ctx     context.Context
-	revoke  context.CancelFunc
+	process   uint64
+	edits     uint64 // must be saved before it counts
+	sightings uint64 // must be saved before it counts on a leader
+	ctx       context.Context
+	revoke    context.CancelFunc
 }
 
 // peer returns the entry of a member. The caller holds mu.
@@ -230,9 +233,8 @@ func (f *Fence) flush(ctx context.Context, always bool) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.savedSightings = sightings
-	if f.saved < edits {
-		f.saved = edits
+	if f.saved < edits || f.savedSightings < sightings {
+		f.saved, f.savedSightings = edits, sightings
 		f.announce()
 	}
 	return nil

@@ -82,6 +82,12 @@ func start(t *testing.T, id uint64, disk *vfs.Mem, terms ...uint64) *member {
 // tell delivers one report.
 func (m *member) tell(t *testing.T, to *member) {
 	t.Helper()
+	m.tellUnsaved(t, to)
+	NewWithT(t).Expect(to.flush(t.Context(), true)).To(Succeed())
+}
+
+func (m *member) tellUnsaved(t *testing.T, to *member) {
+	t.Helper()
 	body, err := m.reportFor(t.Context(), to.id)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	r, err := to.decodeReport(body)
@@ -92,7 +98,6 @@ func (m *member) tell(t *testing.T, to *member) {
 	}
 	r.Reached = to.process
 	to.receive(r)
-	NewWithT(t).Expect(to.flush(t.Context(), false)).To(Succeed())
 }
 
 // meet lets a member exchange reports with others, and take the next step if it is rejoining.
@@ -457,10 +462,9 @@ func TestRestartedPeerIsAdmittedAtOnceAndSavedBeforeTheWAL(t *testing.T) {
 	w := NewWithT(t)
 	witness, peer := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2)
 	witness.meet(t, peer)
-	w.Expect(witness.SaveSightings()).To(Succeed())
 	peer.Close()
 	peer = start(t, 2, peer.disk, 1, 2)
-	peer.tell(t, witness)
+	peer.tellUnsaved(t, witness)
 	stored := func() uint64 {
 		state, err := lineage.Read(witness.disk, "/wal")
 		w.Expect(err).NotTo(HaveOccurred())
@@ -468,6 +472,9 @@ func TestRestartedPeerIsAdmittedAtOnceAndSavedBeforeTheWAL(t *testing.T) {
 	}
 	w.Expect(witness.Admit(t.Context(), 2, peer.Process())).Error().To(Succeed())
 	w.Expect(stored()).NotTo(Equal(peer.process))
+	witness.status.Lead = witness.id
+	w.Expect(witness.decide(2, peer.process, true)).Error().To(MatchError(errNotJudged), "but not by a leader")
 	w.Expect(witness.SaveSightings()).To(Succeed())
 	w.Expect(stored()).To(Equal(peer.process))
+	w.Expect(witness.decide(2, peer.process, true)).Error().To(Succeed())
 }

@@ -67,7 +67,8 @@ func (f *Fence) decide(id, process uint64, waited bool) (context.Context, error)
 	case p == nil:
 		return nil, errNotJudged
 	case p.admission != nil && p.admission.process == process:
-		if f.saved < p.admission.edits {
+		leads := f.Node.Leader() == f.id
+		if f.saved < p.admission.edits || leads && f.savedSightings < p.admission.sightings {
 			return nil, errNotJudged
 		}
 		return p.admission.ctx, nil

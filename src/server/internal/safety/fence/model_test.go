@@ -158,6 +158,7 @@ func (n *node) clone() *node {
 	c.attach(&Fence{
 		options: f.options, id: f.id, process: f.process, elected: make(chan struct{}), changed: make(chan struct{}),
 		state: f.state.Clone(), term: f.term, peers: map[uint64]*peer{}, edits: f.edits, saved: f.saved, replaced: f.replaced,
+		sightings: f.sightings, savedSightings: f.savedSightings,
 		voidUpTo: f.voidUpTo, reports: f.reports, lost: f.lost, rejoin: f.rejoin, restoring: f.restoring,
 	})
 	for id, p := range f.peers {
@@ -230,7 +231,7 @@ func (w *world) those(f func(*node) bool) (s set) {
 // linked returns the members with which n exchanges raft messages.
 func (w *world) linked(n *node) (peers []*node) {
 	admits := func(a, b *node) bool {
-		a.f.saved = a.f.edits
+		a.f.saved, a.f.savedSightings = a.f.edits, a.f.sightings
 		_, err := a.f.decide(b.id, b.f.process, true)
 		return err == nil
 	}
@@ -246,7 +247,7 @@ func (w *world) linked(n *node) (peers []*node) {
 func (w *world) exchange() {
 	edits := func() (sum uint64) {
 		for _, n := range w.nodes {
-			sum += n.f.edits
+			sum += n.f.edits + n.f.sightings
 		}
 		return sum
 	}

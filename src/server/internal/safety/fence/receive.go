@@ -193,6 +193,8 @@ func (f *Fence) admit(p *peer, process uint64) {
 	p.dismiss()
 	f.sightings++ // how far it has written is evidence too
 	p.admission = newAdmission(process, f.edits)
+	p.admission.sightings = f.sightings
+	signal(f.sighted)
 }
 
 func newAdmission(process, edits uint64) *admission {

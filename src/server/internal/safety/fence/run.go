@@ -161,7 +161,12 @@ func (f *Fence) attempted(id uint64, p *peer, err error, triedAll bool) {
 func (f *Fence) saveProgress() {
 	var last lineage.State
 	for running := true; running; {
-		running = f.Stopper.Sleep(exchangeInterval)
+		select {
+		case <-f.sighted:
+		case <-time.After(exchangeInterval):
+		case <-f.Stopper.Done():
+			running = false
+		}
 		f.mu.Lock()
 		state, unsaved := f.durable(), f.saved < f.edits || f.savedSightings < f.sightings
 		f.mu.Unlock()

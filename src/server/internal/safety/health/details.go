@@ -87,6 +87,8 @@ type SlowDisk struct {
 	// Entries are committed and not synced. Milliseconds is how long a write waits for the disk.
 	Entries      uint64 `json:"entries"`
 	Milliseconds int64  `json:"milliseconds"`
+	// Waits means that requests are known to wait for the disk.
+	Waits bool `json:"waits,omitempty"`
 	// Bytes of entries wait for the disk. Beyond LimitBytes, so do requests.
 	Bytes      int64 `json:"bytes"`
 	LimitBytes int64 `json:"limit_bytes"`

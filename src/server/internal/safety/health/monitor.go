@@ -38,6 +38,8 @@ type Monitor struct {
 	Applying, Committing *stall.Watch
 	// FlushOverdueFor is backend.Backend.OverdueFor.
 	FlushOverdueFor func(now time.Time) time.Duration
+	// Read waits until a linearizable read can be served.
+	Read func(context.Context) error
 	// OnStalled is called at each check while the condition DiskStalled holds.
 	OnStalled func()
 	// PeerKeepsUp reports whether another voter has reported, after a time, that it is not Backlogged.
@@ -100,14 +102,13 @@ func (m *Monitor) StalledFor(now time.Time) time.Duration {
 }
 
 // Probe returns an error if raft does not respond before ctx ends, or if the WAL or the applier has been blocked for longer than bound.
-// A blocked WAL does not count while the others commit without it and this member keeps applying: a restart would only stop its clients.
+// A blocked WAL does not count while the others commit without it and reads still succeed: a restart would only stop its clients.
 func (m *Monitor) Probe(ctx context.Context, bound time.Duration) error {
 	if err := m.Node.Probe(ctx); err != nil {
 		return fmt.Errorf("member: raft is not responding: %w", err)
 	}
 	now := time.Now()
-	serves := m.Node.Outpaced(now) && m.Node.AwaitingDiskFor(now) <= bound
-	if d := m.Node.StalledFor(now); d > bound && !serves {
+	if d := m.Node.StalledFor(now); d > bound && (!m.Node.Outpaced(now) || m.Read(ctx) != nil) {
 		return fmt.Errorf("member: a WAL write has been blocked for %s", d.Round(time.Millisecond))
 	}
 	if d := m.Applying.For(now); d > bound {

@@ -28,11 +28,18 @@ func (n *node) Outpaced(now time.Time) bool                 { return n.peersFast
 func (n *node) SetUnfit(unfit bool)                         { n.unfit.Store(unfit) }
 func (n *node) Probe(context.Context) error                 { return nil }
 
+func (n *node) read(context.Context) error {
+	if n.awaiting.For(time.Now()) > 0 {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
 func startMonitor(t *testing.T, n *node) *Monitor {
 	m := &Monitor{
 		Config: config.Default(), Stopper: stopper.New(), Stalls: new(meter.Counter), Health: New(zap.NewNop()), Node: n,
 		Applying: new(stall.Watch), Committing: new(stall.Watch), PeerKeepsUp: func(time.Time) bool { return n.peersFaster },
-		FlushOverdueFor: n.flush.For, OnStalled: func() {},
+		FlushOverdueFor: n.flush.For, OnStalled: func() {}, Read: n.read,
 	}
 	m.Stopper.Go(m.Run)
 	t.Cleanup(m.Stopper.Stop)
