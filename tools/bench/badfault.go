@@ -121,9 +121,10 @@ func (b *badMember) marker(ctx context.Context) (string, error) {
 	return string(r.Kvs[0].Value), nil
 }
 
-// verify fails unless the fault is in effect. etcd may have exited, or serve alteredValue.
+// verify fails unless the fault is in effect. etcd may have exited, or serve alteredValue. quoin serves despite a hung disk.
 func (b *badMember) verify(ctx context.Context) error {
-	if value, _ := b.marker(ctx); value == markerValue {
+	mayServe := b.fault.disk && b.group.contender.isQuoin()
+	if value, _ := b.marker(ctx); value == markerValue && !mayServe {
 		return fmt.Errorf("the fault is not in effect: %s serves the right value", b.Name)
 	}
 	if !b.group.contender.isQuoin() {
