@@ -147,6 +147,26 @@ func TestCandidateLeadsOnlyInASyncedTerm(t *testing.T) {
 	})
 }
 
+func TestVoteFollowsItsSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		var votes atomic.Int32
+		g, leader, candidate, slow := newAheadGroup(t, func(m *raftpb.Message) bool {
+			if m.GetType() == raftpb.MsgVoteResp {
+				votes.Add(1)
+			}
+			return false
+		})
+		g.disks[slow].delay.Store(int64(50 * time.Millisecond))
+		votes.Store(0)
+		g.nodes[leader].TransferLeader(candidate)
+		time.Sleep(49 * time.Millisecond)
+		w.Expect(votes.Load()).To(BeEquivalentTo(1), "only that of the old leader")
+		time.Sleep(100 * time.Millisecond)
+		w.Expect(votes.Load()).To(BeEquivalentTo(2))
+	})
+}
+
 func TestStalledNodeStartsNoElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var quiet atomic.Bool
