@@ -166,7 +166,7 @@ func (s *syncer) stepFromStore(counts *matchCounts) error {
 	for rest := s.changes; len(rest) > 0; rest = rest[len(b.changes):] {
 		b.reuse(rest)
 		h.mu.Lock()
-		h.match(&h.unsynced, &b, max(now, b.revision), counts)
+		h.match(&h.unsynced, &b, min(now, next-1), counts)
 		h.mu.Unlock()
 	}
 	clear(s.changes)

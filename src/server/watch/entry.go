@@ -12,7 +12,7 @@ type entry struct {
 	control *Reply
 
 	w         *Watcher
-	revision  int64 // of the header
+	revision  int64 // of the header: the watcher has no event up to there that follows this entry
 	events    []*Event
 	one       [1]*Event // inline storage for the common case of one event
 	replied   int       // events that were returned in earlier replies
@@ -44,6 +44,8 @@ func newEventsEntry(w *Watcher, epoch uint64) *entry {
 	}
 	return e
 }
+
+func (e *entry) lastRevision() int64 { return e.events[len(e.events)-1].Revision }
 
 // free recycles a dequeued entry.
 func (e *entry) free() {
@@ -83,6 +85,7 @@ func (h *Hub) reply(e *entry) (_ Reply, wait <-chan struct{}) {
 		if e.w.prevKV {
 			if prevBytes > 0 && ev.Revision != events[i-1].Revision &&
 				(prevBytes >= 2*replyBytes || !e.w.stream.hold.HasRoom(int64(e.bytes+prevBytes))) {
+				r.Revision = events[i-1].Revision
 				break
 			}
 			if frame = ev.frameWithPrev(h.store, events[:i]); frame == nil {

@@ -177,6 +177,9 @@ func (s *Stream) release() {
 func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if w.open != nil {
+		w.open.revision = w.open.lastRevision() // its header may cover these events, which it may not get
+	}
 	if s.full {
 		return false
 	}
@@ -200,7 +203,7 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 		s.push(e)
 	}
 	s.held = s.held || w.behind
-	e.revision = max(e.revision, revision)
+	e.revision = revision
 	e.events = append(e.events, events...)
 	e.revisions += revisions
 	e.bytes += bytes
