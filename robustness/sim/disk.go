@@ -75,6 +75,7 @@ func (d *disk) mount(p *process) vfs.FS {
 	}
 	countSync := func() error {
 		d.segmentSyncs++
+		p.segmentSyncs++
 		return nil
 	}
 	var files vfs.FS = d.wal

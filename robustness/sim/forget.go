@@ -96,18 +96,32 @@ func impairedAreMinority(machines []*machine) bool {
 	return 2*impaired < len(machines)
 }
 
-// awaitKnown waits until every intact member has accepted a report from the member's current process.
+// awaitKnown waits until every intact member has saved a report from the member's current process.
 func (m *machine) awaitKnown() bool {
 	for deadline := time.Now().Add(m.world.setup.stretch(preconditionTimeout)); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		p := m.process
-		if p != nil && !slices.ContainsFunc(m.world.members(), func(other *machine) bool { return !other.impaired && !p.knownTo[other] }) {
+		if p != nil && !slices.ContainsFunc(m.world.members(), func(other *machine) bool { return !other.impaired && !other.knows(p) }) {
 			return true
 		}
 	}
 	return false
 }
 
-// trackReports wraps the peer handler of a process to fill in process.knownTo.
+// sighting is the moment at which a member accepted a report.
+type sighting struct {
+	witness      *process
+	segmentSyncs int
+}
+
+// knows reports whether a member has saved the identity of a process. It must do so before its next write to the WAL. The write that
+// was in progress may take three syncs, if it starts a new segment.
+func (m *machine) knows(p *process) bool {
+	const syncsInProgress = 3
+	s, seen := p.sightings[m]
+	return seen && s.witness.segmentSyncs > s.segmentSyncs+syncsInProgress
+}
+
+// trackReports wraps the peer handler of a process to fill in process.sightings.
 func (p *process) trackReports(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/quoin/lineage" {
@@ -117,9 +131,12 @@ func (p *process) trackReports(handler http.Handler) http.Handler {
 		response := &statusRecorder{ResponseWriter: w}
 		handler.ServeHTTP(response, r)
 		for _, m := range p.machine.world.machines {
-			if from := m.process; from != nil && !from.knownTo[p.machine] && response.status == 0 && !p.machine.impaired &&
-				from.dialed(r.RemoteAddr) {
-				from.knownTo[p.machine] = true
+			from := m.process
+			if from == nil || response.status != 0 || p.machine.impaired {
+				continue
+			}
+			if from.sightings[p.machine].witness != p && !p.machine.knows(from) && from.dialed(r.RemoteAddr) {
+				from.sightings[p.machine] = sighting{p, p.segmentSyncs}
 			}
 		}
 	})

@@ -37,10 +37,12 @@ type process struct {
 	repairs    member.RepairTracker
 	stopping   bool
 	sockets    []io.Closer
-	leads      bool              // at the last sample
-	pauses     int               // number of faults that keep it frozen
-	diskFailed bool              // it got an injected error, so it may exit
-	knownTo    map[*machine]bool // the members that have saved its identity
+	leads      bool // at the last sample
+	pauses     int  // number of faults that keep it frozen
+	diskFailed bool // it got an injected error, so it may exit
+
+	segmentSyncs int                   // number of WAL segment syncs started
+	sightings    map[*machine]sighting // by the members that have accepted its identity
 
 	failure error  // why it exited, if it did so by itself
 	exit    func() // closes exiting; the machine then kills the process
@@ -57,7 +59,8 @@ func startProcess(m *machine) *process {
 
 func newProcess(m *machine) *process {
 	exiting, exit := context.WithCancel(context.Background())
-	p := &process{machine: m, started: m.world.now(), logger: m.logger, exit: exit, exiting: exiting.Done(), knownTo: map[*machine]bool{}}
+	p := &process{machine: m, started: m.world.now(), logger: m.logger, exit: exit, exiting: exiting.Done()}
+	p.sightings = map[*machine]sighting{}
 	p.Process = simruntime.Patched.NewProcess(p)
 	p.SetClock(m.clockOffset)
 	return p
@@ -117,7 +120,7 @@ func (p *process) runMember() (damaged bool) {
 	p.closePort(clientPort)
 	running.Stop()
 	p.closePort(peerPort)
-	clear(p.knownTo)
+	clear(p.sightings)
 	return !p.stopping
 }
 
