@@ -26,7 +26,7 @@ const (
 var clusterWideFaults = []string{"bridge", "delay", "loss", "slow-link", "reset", "flap"}
 
 // hangFaults are the fault kinds under which a member must report that it is not ready, and give up leadership.
-var hangFaults = []string{"freeze-disk"}
+var hangFaults = []string{"freeze-disk", "freeze-wal"}
 
 // exemption is a period in which a member need not respond. within is how long the member may take to respond afterwards.
 type exemption struct{ from, to, within time.Duration }

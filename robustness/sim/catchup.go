@@ -80,7 +80,7 @@ func (q *quiet) catchUpAcrossOverwrite() {
 	}
 	// A leader sends from its WAL what the flags promise and its memory does not hold.
 	before := q.setup
-	q.setup.MemoryBytes, q.setup.Flags = 4<<20, append(slices.Clip(q.setup.Flags), "--snapshot-catchup-entries=5000")
+	q.setup.MemoryBytes, q.setup.Flags = tinyBudgetBytes, append(slices.Clip(q.setup.Flags), "--snapshot-catchup-entries=5000")
 	sender := anyOf(q.healthy...)
 	sender.kill()
 	serving := q.awaitServing(q.healthy)

@@ -153,7 +153,7 @@ func (m *machine) takeDownAnd(s injection, f func(powerFailed bool)) {
 			m.stop()
 		}
 		if m.kill(); how == 1 {
-			m.disk.losePower()
+			m.losePower()
 		}
 		f(m.disk.powerCuts > before) // another fault may have cut it meanwhile
 	})

@@ -124,7 +124,7 @@ func (d *disaster) runEpoch(last bool) bool {
 		for _, m := range all {
 			m.holds = 1
 			m.kill()
-			m.disk.losePower()
+			m.losePower()
 		}
 	} else {
 		var err error

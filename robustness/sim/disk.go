@@ -34,12 +34,13 @@ type disk struct {
 	volume
 	data     *vfs.Volatile
 	unsynced map[uint64]*undoLog // by inode
+	received map[uint64]bool     // the indexes of the snapshots that leaders have sent
 
 	syncTime            time.Duration
 	syncDelay           time.Duration // added to every sync, without jitter
 	databaseDelay       time.Duration // added to the syncs of bbolt
 	databaseFrozenUntil time.Time
-	frozenUntil         time.Time
+	stalls              []*stall
 	full, failing       int         // number of active faults
 	unreadable          damage.Kind // the kind of file whose reads fail intermittently, if any
 	powerCuts           int
@@ -61,31 +62,32 @@ type undoLog struct {
 
 func newDisk(v volume, syncTime time.Duration) *disk {
 	data := vfs.NewVolatile(vfs.OS(), v.dir+".undo")
-	return &disk{volume: v, data: data, unsynced: map[uint64]*undoLog{}, syncTime: syncTime}
+	return &disk{volume: v, data: data, unsynced: map[uint64]*undoLog{}, received: map[uint64]bool{}, syncTime: syncTime}
 }
 
 // mount returns the file system of the WAL for a process.
 func (d *disk) mount(p *process) vfs.FS {
 	beforeSync := func() error {
-		err := p.awaitSync()
+		err := p.awaitSync(walDirectory)
 		if err != nil {
 			d.wal.LoseWrites()
 		}
 		return err
 	}
-	countSync := func() error {
+	beforeSegmentSync := func() {
 		d.segmentSyncs++
 		p.segmentSyncs++
-		return nil
+		d.awaitStalls(walSegments, false)
 	}
 	var files vfs.FS = d.wal
 	if p.machine.world.setup.NotExt4 {
 		files = notExt4{files}
 	}
+	files = vfs.NewFault(files, append(d.stallRules("*.wal", walSegments), d.stallRules("", walDirectory)...)...)
 	return vfs.NewFault(files,
-		vfs.Rule{Op: vfs.OpSync, Name: "*.wal", Fail: countSync},
+		vfs.Rule{Op: vfs.OpSync, Name: "*.wal", Do: beforeSegmentSync},
 		vfs.Rule{Op: vfs.OpSync, Fail: beforeSync},
-		vfs.Rule{Op: vfs.OpSyncDir, Fail: p.awaitSync},
+		vfs.Rule{Op: vfs.OpSyncDir, Fail: func() error { return p.awaitSync(walDirectory) }},
 		vfs.Rule{Op: vfs.OpWrite, Fail: p.checkSpace}, vfs.Rule{Op: vfs.OpPreallocate, Fail: p.checkSpace},
 		vfs.Rule{Op: vfs.OpRead, Fail: func() error { return p.checkReadable(damage.WAL) }})
 }
@@ -110,16 +112,14 @@ func (p *process) checkSpace() error {
 }
 
 // awaitSync takes as long as a sync, and returns its result.
-func (p *process) awaitSync() error {
+func (p *process) awaitSync(file scope) error {
 	d := p.machine.disk
 	if d.syncing != nil {
 		close(d.syncing)
 		d.syncing = nil
 	}
 	time.Sleep(around(d.syncTime) + d.syncDelay)
-	for time.Until(d.frozenUntil) > 0 {
-		time.Sleep(time.Until(d.frozenUntil))
-	}
+	d.awaitStalls(file, false)
 	if d.failing == 0 || rand.IntN(3) > 0 {
 		return nil
 	}
@@ -146,6 +146,7 @@ func inodeOf(fd int) uint64 {
 
 // BeforePwrite saves the sectors that are about to be overwritten.
 func (p *process) BeforePwrite(fd, bytes int, offset int64) error {
+	p.machine.disk.awaitStalls(wholeDisk, true)
 	if err := p.checkSpace(); err != nil {
 		return err
 	}
@@ -182,10 +183,10 @@ func (p *process) BeforeSync(fd int) error {
 	}
 	undo := d.unsynced[inodeOf(fd)]
 	if undo == nil {
-		return p.awaitSync()
+		return p.awaitSync(wholeDisk)
 	}
 	time.Sleep(max(d.databaseDelay, time.Until(d.databaseFrozenUntil)))
-	err := p.awaitSync()
+	err := p.awaitSync(wholeDisk)
 	if err == nil {
 		clear(undo.sectors)
 	}

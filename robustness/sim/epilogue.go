@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -30,6 +31,8 @@ const (
 	Growth Epilogue = "growth"
 	// Crashes is a series of requests of all kinds, with a crash right after each acknowledgement.
 	Crashes Epilogue = "crashes"
+	// Stall lets a member get ahead of its disk while it serves clients, and then cuts the power.
+	Stall Epilogue = "stall"
 )
 
 const keyPrefix = "epilogue/"
@@ -73,6 +76,8 @@ func (w *world) playEpilogue() {
 		w.playQuiet()
 	case Growth:
 		w.playGrowth()
+	case Stall:
+		w.playStall()
 	}
 }
 
@@ -104,6 +109,14 @@ func release(machines ...*machine) {
 	}
 }
 
+// awaitRejoined gives serving members that have just rejoined the time to persist that. From then on they must not lose data.
+func (w *world) awaitRejoined(members []*machine) {
+	w.sleep(lineageExchangeTime)
+	for _, m := range members {
+		m.swapped = false
+	}
+}
+
 // holdDown kills members, and keeps them down until they are released.
 func holdDown(machines ...*machine) {
 	for _, m := range machines {
@@ -126,8 +139,9 @@ func (l keyWriter) write(through []*machine) bool {
 func (l keyWriter) expectServed(members []*machine) bool {
 	for _, m := range members {
 		l.retry(m.name+" to serve", recoveryTimeout, func() error {
+			acknowledged := maps.Clone(l.written) // writes may still be in flight
 			found, _, err := m.read()
-			if missing := missingKeys(found, l.written); err == nil && len(missing) > 0 {
+			if missing := missingKeys(found, acknowledged); err == nil && len(missing) > 0 {
 				l.violation(checkOnlyCopy, "expected %s to serve every write that its cluster acknowledged, found it without %v", m.name, missing)
 			}
 			return err
@@ -155,10 +169,14 @@ func (w *world) expectRefusal(m *machine, reason error) bool {
 	}) && !w.failed()
 }
 
+func (w *world) newKey() string {
+	w.puts++
+	return fmt.Sprint(keyPrefix, w.puts)
+}
+
 // put writes a new key.
 func (m *machine) put() (key string, err error) {
-	m.world.puts++
-	key = fmt.Sprint(keyPrefix, m.world.puts)
+	key = m.world.newKey()
 	return key, m.propose(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key)}})
 }
 
@@ -176,6 +194,7 @@ func (m *machine) propose(request *pb.InternalRaftRequest) error {
 func (m *machine) status() (s member.Status) {
 	_ = m.call(func(_ context.Context, running *member.Member) error {
 		s = running.Status()
+		m.noteShown(s)
 		return nil
 	})
 	return s

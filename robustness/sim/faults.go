@@ -45,6 +45,7 @@ var faults = map[string]fault{
 	"power-cut":        {run: powerCut},
 	"torn-write":       {run: powerCut, duringSync: true},
 	"flickering-power": {run: flickeringPower},
+	"cut-ahead":        {run: cutAhead, single: true, global: true},
 
 	"isolate":   {run: isolate},
 	"bridge":    {run: bridge, global: true},
@@ -54,7 +55,8 @@ var faults = map[string]fault{
 	"reset":     {run: reset, global: true},
 
 	"slow-disk":       {run: slowDisk, global: true},
-	"freeze-disk":     {run: freezeDisk},
+	"freeze-disk":     {run: freeze(wholeDisk)},
+	"freeze-wal":      {run: func(m *machine, s injection) { freeze(anyOf(walSegments, walDirectory))(m, s) }},
 	"freeze-database": {run: freezeDatabase, global: true},
 	"full-disk":       {run: func(m *machine, s injection) { s.hold(&m.disk.full) }},
 	"failing-fsync":   {run: func(m *machine, s injection) { s.hold(&m.disk.failing) }},
@@ -150,7 +152,7 @@ func powerCut(m *machine, s injection) {
 	}
 	takeDown(m, s, func() {
 		m.kill()
-		m.disk.losePower()
+		m.losePower()
 	})
 }
 
@@ -273,11 +275,6 @@ func slowDisk(m *machine, s injection) {
 	m.disk.syncTime += extra
 	time.Sleep(s.duration)
 	m.disk.syncTime -= extra
-}
-
-func freezeDisk(m *machine, s injection) {
-	m.disk.frozenUntil = extend(m.disk.frozenUntil, s.duration)
-	time.Sleep(s.duration)
 }
 
 // freezeDatabase stalls only the syncs of bbolt, as if the WAL were on a disk of its own.

@@ -58,6 +58,8 @@ type machine struct {
 	damaged map[damage.Kind]bool // at any time in this run
 	spare   *volume              // what a single member gets back if it refuses to start
 	applied uint64               // at the last sample
+	shown   int64                // the highest revision that it has reported
+	id      uint64               // the member ID of its last process
 
 	process *process // nil while it is down
 	holds   int      // number of faults that keep it down
@@ -89,6 +91,7 @@ func (m *machine) createLog(name string) {
 		out.AppendString(m.world.began.Add(m.world.now()).UTC().Format("2006-01-02T15:04:05.000000Z"))
 	}
 	m.logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(format), file, zap.DebugLevel), zap.Hooks(func(e zapcore.Entry) error {
+		m.checkVote(e.Message)
 		if m.onLog != nil {
 			m.onLog(e.Message)
 		}

@@ -29,7 +29,7 @@ func (d *disk) mountData() vfs.FS {
 			d.marking = nil
 		}
 	}
-	fsys := vfs.NewFault(d.data)
+	fsys := vfs.NewFault(receiving{d.data, d}, d.stallRules("", wholeDisk)...)
 	for _, marker := range repairMarkers {
 		for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpRename, vfs.OpRemove} {
 			fsys.Add(vfs.Rule{Op: op, Name: string(marker) + "*", Do: announce})

@@ -28,7 +28,7 @@ func (p *process) observe(serving context.Context, running *member.Member) {
 			return
 		}
 		s := running.Status()
-		p.machine.applied = s.Applied
+		p.machine.noteShown(s)
 		state := history.State{
 			At: w.now(), Member: p.machine.name, Alive: true, Answered: responded, Role: "follower",
 			Leader: s.Leader, Term: s.Term, Revision: s.Revision, Committed: s.Commit, Applied: s.Applied, SizeBytes: s.DBSize,

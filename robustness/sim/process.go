@@ -94,6 +94,8 @@ func (p *process) runMember() (damaged bool) {
 		return false
 	}
 	p.member, m.spare, m.displaced = running, nil, false
+	m.id = running.ID()
+	go p.checkReadiness(serving, running, m.shown)
 	handler := p.trackReports(running.PeerHandler())
 	if m.world.setup.Reorder {
 		handler = reorderAppends(handler)

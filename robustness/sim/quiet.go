@@ -27,7 +27,7 @@ var quietEvents = map[string]struct {
 	run    func(*quiet)
 }{
 	"write":             {2, func(q *quiet) { q.write(q.healthy) }},
-	"compact":           {5, (*quiet).compact},
+	"compact":           {5, func(q *quiet) { anyOf(q.healthy...).compact() }},
 	"move-leader":       {1, func(q *quiet) { transferAmong(q.healthy) }},
 	"restart-one":       {5, (*quiet).restartOne},
 	"strike-all":        {2, (*quiet).injectEverywhere},
@@ -49,10 +49,7 @@ func (w *world) playQuiet() {
 	if !w.awaitServing(q.healthy) || !q.write(q.healthy) {
 		return
 	}
-	q.sleep(lineageExchangeTime) // a member that has just rejoined needs time to persist that
-	for _, m := range q.healthy {
-		m.swapped = false
-	}
+	w.awaitRejoined(q.healthy)
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(quietEvents)) {
 		names = append(names, slices.Repeat([]string{name}, quietEvents[name].weight)...)
@@ -71,8 +68,7 @@ func (w *world) playQuiet() {
 
 func (q *quiet) allHealthy() bool { return len(q.healthy) == len(q.members()) }
 
-func (q *quiet) compact() {
-	m := anyOf(q.healthy...)
+func (m *machine) compact() {
 	revision := m.status().Revision - anyOf[int64](0, 0, 0, 1)
 	_ = m.propose(&pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}}) // it may be compacted already
 }

@@ -22,6 +22,8 @@ type Setup struct {
 	NotExt4 bool
 	// MemoryBytes is the memory budget of each member; 0 is ample.
 	MemoryBytes int64
+	// WaitsForSync turns the feature gate ApplyBeforeSync off.
+	WaitsForSync bool
 	// Latency is the mean one-way delay of the network, and Sync the mean duration of an fsync.
 	Latency, Sync time.Duration
 	// RoundTrip is the highest round-trip time that distance adds between two members.
@@ -62,6 +64,9 @@ func (s Setup) sendsSnapshots() bool {
 	has := func(flag string) bool { return slices.Contains(s.Flags, flag) }
 	return s.Members >= 3 && (has("--snapshot-count=7") || has("--snapshot-count=30")) && !has("--snapshot-catchup-entries=50")
 }
+
+// tinyBudgetBytes is below the smallest real memory budget.
+const tinyBudgetBytes = 4 << 20
 
 // smallQuotaBytes holds the current keys of any workload, but not their history.
 const smallQuotaBytes = 512 << 10
@@ -109,7 +114,7 @@ func SetupOf(p *plan.Plan) Setup {
 	s.Epilogue = drawEpilogue(r, s)
 	s.DamageMajority = r.IntN(8) == 0
 	// Below the smallest real budget, this load fills the buffers, and the raft log spills into files.
-	s.MemoryBytes = pick[int64](r, 0, 0, 64<<20, 4<<20)
+	s.MemoryBytes = pick[int64](r, 0, 0, 64<<20, tinyBudgetBytes)
 	if s.QuotaMode = r.IntN(8) == 0 && !hasKind(s.Load, "auth", "large"); s.QuotaMode {
 		// This load fills the quota every few seconds. Writes would time out behind a compaction that is slowed down.
 		s.Load = append(s.Load, workload.Large{Clients: 1, Rate: 12, LeastBytes: 8 << 10, MostBytes: 16 << 10})
@@ -117,6 +122,9 @@ func SetupOf(p *plan.Plan) Setup {
 			"--compaction-batch-limit=1000", "--compaction-sleep-interval=10ms")
 	}
 	s.NotExt4 = r.IntN(2) == 0
+	if s.WaitsForSync = r.IntN(8) == 0; s.WaitsForSync {
+		s.Flags = append(s.Flags, "--feature-gates=ApplyBeforeSync=false")
+	}
 	return s
 }
 
@@ -131,7 +139,7 @@ func drawEpilogue(r *rand.Rand, s Setup) Epilogue {
 	case s.Members > 5: // the cost of an idle cluster grows with the square of its size
 		return pick(r, Disaster, "", "")
 	}
-	return pick(r, Disaster, Disaster, Disaster, Fork, Quiet, Quiet, Crashes, "")
+	return pick(r, Disaster, Disaster, Disaster, Fork, Quiet, Quiet, Crashes, Stall, Stall)
 }
 
 func hasKind(load []workload.Kind, names ...string) bool {
@@ -236,6 +244,9 @@ func NewPlan(seed uint64) *plan.Plan {
 	}
 	if r.IntN(8) == 0 { // few power cuts tear a record, and fewer tear the one that replaces it
 		kinds = append(kinds, "flickering-power")
+	}
+	if r.IntN(5) == 0 {
+		kinds = append(kinds, "cut-ahead")
 	}
 	if s.sendsSnapshots() && r.IntN(2) == 0 {
 		kinds = append(kinds, "catch-up")

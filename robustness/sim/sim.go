@@ -47,7 +47,8 @@ type world struct {
 	unchecked  bool // the run has reached a limit beyond which no check applies
 	puts       int  // number of keys that the epilogue has used
 
-	steadyRequests int // number of requests that had to succeed
+	steadyRequests     int // number of requests that had to succeed
+	responsiveRequests int // number of those through a member with a frozen disk
 
 	settling      sync.Mutex   // synctest.Wait allows only one caller
 	reconfiguring sync.RWMutex // one membership change at a time, and none while a member is impaired
@@ -90,6 +91,11 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 		w.record.Verdicts = append(w.record.Verdicts, history.Verdict{
 			Check: checkSteady, What: "Without faults every request succeeds, on slow disks and links too.",
 			Judged: fmt.Sprintf("%d requests", w.steadyRequests),
+		}, history.Verdict{
+			Check: checkResponsive, What: "A member with a frozen disk serves every request promptly.",
+			Judged: fmt.Sprintf("%d requests", w.responsiveRequests),
+		}, history.Verdict{
+			Check: checkReadiness, What: "A member is not ready below a revision that it has shown.", Judged: "each start",
 		})
 	}
 	w.record.Verdicts = append(w.record.Verdicts, history.Verdict{
@@ -98,6 +104,8 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 	}, history.Verdict{
 		Check: checkJustified, What: "No alarm, refusal or repair happens without a fault that justifies it.",
 		Judged: fmt.Sprintf("%d samples", len(w.record.States)),
+	}, history.Verdict{
+		Check: checkWriteAhead, What: "No vote, database or snapshot is ahead of the synced WAL.", Judged: "each vote and power cut",
 	})
 	for i, v := range w.record.Verdicts {
 		if found := w.violations[v.Check]; found != nil {

@@ -46,7 +46,7 @@ func (m *machine) swapVolume(v volume) {
 	m.disk.volume = v
 	clear(m.disk.unsynced)
 	must(m.disk.data.Flush())
-	m.swapped = true
+	m.swapped, m.applied = true, 0
 }
 
 // removeSideFiles removes the files that etcd does not write. The member must be down.

@@ -1,0 +1,245 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/v3rpc/rpctypes"
+	"quoin.dev/pkg/rare"
+)
+
+// checkResponsive fails if a member's own disk delays its clients.
+const checkResponsive = "responsive"
+
+var rareWindowExceeded = rare.New("sim: a member with a frozen disk served more writes than raft's window holds")
+
+// localClient has one endpoint, whose disk is frozen. It retries nothing, and its streams must last throughout.
+type localClient struct {
+	keyWriter
+	through *machine
+	others  []*machine
+
+	kv       pb.KVClient
+	lease    int64
+	renewals pb.Lease_LeaseKeepAliveClient
+	events   pb.Watch_WatchClient
+	ctx      context.Context
+	cancel   context.CancelFunc
+}
+
+// localEvents happen between the requests of a localClient. Each returns once a member with a healthy disk would serve again.
+var localEvents = []func(*localClient){
+	(*localClient).awaitStall,
+	(*localClient).moveLeader,
+	(*localClient).resetConnections,
+	(*localClient).restartPeer,
+	(*localClient).maintain,
+	(*localClient).fillWindow,
+}
+
+// expectResponsive freezes the disk of one member, and sends requests through it. The member must then catch up without a snapshot.
+func (l keyWriter) expectResponsive() bool {
+	victims, others := l.choose(anyOf("leader", "follower"), true)
+	m, stalled := victims[0], frozen(anyScope())
+	c := &localClient{keyWriter: l, through: m, others: others}
+	c.ctx, c.cancel = context.WithCancel(metadata.AppendToOutgoingContext(context.Background(), rpctypes.MetadataRedirectKey, "true"))
+	defer c.cancel()
+	if !l.expectServed(l.members()) {
+		return false
+	}
+	if rand.IntN(2) == 0 { // appends are then in flight during the events
+		defer repeat(l.setup.stretch(100*time.Millisecond), func() { _ = l.writeOnce(anyOf(others...)) })()
+	}
+	l.logAll("freezing the %v of %s", stalled, m.name)
+	snapshots, end := len(m.disk.received), m.disk.stall(stalled)
+	c.expect("new streams", c.connect)
+	c.send(1 + rand.IntN(8))
+	for range 1 + rand.IntN(4) {
+		if !l.failed() {
+			anyOf(localEvents...)(c)
+			c.send(1 + rand.IntN(8))
+		}
+	}
+	l.logAll("thawing the disk of %s", m.name)
+	end()
+	c.send(8)
+	if l.expectServed(l.members()) && len(m.disk.received) > snapshots {
+		l.violation(checkResponsive, "expected %s to need no snapshot after its disk was frozen, found that it received one", m.name)
+	}
+	return !l.failed()
+}
+
+func (c *localClient) connect() error {
+	conn, err := grpc.NewClient("passthrough:///"+c.through.target().Endpoint,
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDisableRetry(), grpc.WithDisableServiceConfig(),
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			return c.network.dial(ctx, clientHost, address)
+		}))
+	must(err)
+	context.AfterFunc(c.ctx, func() { _ = conn.Close() })
+	c.kv = pb.NewKVClient(conn)
+	granted, err := pb.NewLeaseClient(conn).LeaseGrant(c.ctx, longLease())
+	if err != nil {
+		return err
+	}
+	c.lease = granted.ID
+	if c.renewals, err = pb.NewLeaseClient(conn).LeaseKeepAlive(c.ctx); err != nil {
+		return err
+	}
+	if c.events, err = pb.NewWatchClient(conn).Watch(c.ctx); err != nil {
+		return err
+	}
+	create := &pb.WatchCreateRequest{Key: []byte(keyPrefix), RangeEnd: []byte(keyPrefix + "~")}
+	if err := c.events.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
+		return err
+	}
+	_, err = c.events.Recv()
+	return err
+}
+
+// promptly is how long a request may take. It allows for a leader transfer, but is shorter than most election timeouts.
+func (c *localClient) promptly() time.Duration {
+	return 3*c.through.config().Raft.HeartbeatInterval + 10*c.setup.commitTime()
+}
+
+// expect verifies that a request succeeds promptly.
+func (c *localClient) expect(what string, send func() error) {
+	if c.failed() {
+		return
+	}
+	c.responsiveRequests++
+	limit := c.promptly()
+	timeout := time.AfterFunc(limit, c.cancel)
+	if err := send(); !timeout.Stop() || err != nil {
+		c.violation(checkResponsive, "expected %s through %s to succeed within %v despite its disk, found at %v: %v",
+			what, c.through.name, limit, c.now(), err)
+	}
+}
+
+// send makes a few rounds of requests of each kind.
+func (c *localClient) send(rounds int) {
+	for range rounds {
+		key := c.newKey()
+		c.expect("a put", func() error { return c.put(key) })
+		c.expect("a watch", func() error { return c.awaitEvent(key) })
+		c.expect("a linearizable get", func() error { return c.get(key) })
+		c.expect("a lease renewal", c.renew)
+		c.sleep(rand.N(anyOf(1, 200*time.Millisecond)))
+	}
+}
+
+func (c *localClient) put(key string) error {
+	_, err := c.kv.Put(c.ctx, &pb.PutRequest{Key: []byte(key)})
+	if err == nil {
+		c.written[key] = true
+	}
+	return err
+}
+
+func (c *localClient) get(key string) error {
+	response, err := c.kv.Range(c.ctx, &pb.RangeRequest{Key: []byte(key)})
+	if err == nil && response.Count != 1 {
+		return fmt.Errorf("it lacks the acknowledged write %s", key)
+	}
+	return err
+}
+
+func (c *localClient) awaitEvent(key string) error {
+	for {
+		response, err := c.events.Recv()
+		if err != nil {
+			return err
+		}
+		if response.Canceled {
+			return fmt.Errorf("it was canceled: %v", response)
+		}
+		for _, event := range response.Events {
+			if string(event.Kv.Key) == key {
+				return nil
+			}
+		}
+	}
+}
+
+func (c *localClient) renew() error {
+	if err := c.renewals.Send(&pb.LeaseKeepAliveRequest{ID: c.lease}); err != nil {
+		return err
+	}
+	response, err := c.renewals.Recv()
+	if err == nil && response.TTL <= 0 {
+		return errors.New("the lease has expired")
+	}
+	return err
+}
+
+// awaitStall sends requests until the member has had time to report its disk, and to give up leadership.
+func (c *localClient) awaitStall() {
+	c.logAll("waiting for the stall to be detected")
+	timeout := c.through.config().Raft.ElectionTimeout
+	for end := c.now() + anyOf(2*timeout, 4*timeout, c.through.config().RequestTimeout()); c.now() < end && !c.failed(); {
+		c.send(1)
+		time.Sleep(around(timeout / 3))
+	}
+}
+
+func (c *localClient) moveLeader() {
+	c.logAll("moving leadership")
+	c.makeLeader(anyOf(c.others...))
+}
+
+func (c *localClient) resetConnections() {
+	c.logAll("resetting the connections of %s", c.through.name)
+	for _, other := range shuffled(c.others)[:1+rand.IntN(len(c.others))] {
+		c.network.Break(c.through.host, other.host)
+	}
+	c.sleep(reconnectTime)
+}
+
+// reconnectTime is more than members need to restore their connections. Until then they drop messages, whatever their disks do.
+const reconnectTime = time.Second
+
+func (c *localClient) restartPeer() {
+	peer, fault := anyOf(c.others...), anyOf("kill", "restart", "power-cut")
+	c.logAll("%s of %s", fault, peer.name)
+	injectAll(fault, []*machine{peer}, injection{duration: rand.N(2 * time.Second)})
+	c.awaitServing(c.others)
+	c.sleep(reconnectTime)
+}
+
+// maintain starts work that needs the disk.
+func (c *localClient) maintain() {
+	c.logAll("compacting and defragmenting %s", c.through.name)
+	c.expect("a compaction", func() error {
+		_, err := c.kv.Compact(c.ctx, &pb.CompactionRequest{Revision: c.through.status().Revision})
+		if errors.Is(err, rpctypes.ErrGRPCCompacted) {
+			return nil // the members compact on their own
+		}
+		return err
+	})
+	go defragment(c.through, injection{})
+}
+
+// fillWindow sometimes makes more appends than a leader sends without an acknowledgement. That costs much CPU time.
+func (c *localClient) fillWindow() {
+	const raftWindow = 512
+	if c.setup.slow() || c.setup.QuotaMode || rand.IntN(3) > 0 {
+		return
+	}
+	c.logAll("filling the window of %s", c.through.name)
+	for range raftWindow + 10 {
+		c.expect("a delete", func() error {
+			_, err := c.kv.DeleteRange(c.ctx, &pb.DeleteRangeRequest{Key: []byte("absent")})
+			return err
+		})
+	}
+	rareWindowExceeded.ReachIf(!c.failed())
+}
