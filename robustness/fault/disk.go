@@ -21,16 +21,21 @@ var diskKinds = []Kind{
 	{Name: "write-error", What: "fails writes", Needs: Needs{Disk: true}, inject: rule(diskfault.Rule{Op: diskfault.Write, Err: syscall.EIO})},
 	{Name: "full-disk", What: "simulates a full disk: no file can grow", Needs: Needs{Disk: true}, inject: fullDisk},
 	{Name: "slow-fsync", What: "delays every fsync", Usual: 200, Unit: "ms", Needs: Needs{Disk: true}, inject: slowFsync},
-	{Name: "freeze-disk", What: "blocks every call that writes", Needs: Needs{Disk: true}, inject: rule(
-		diskfault.Rule{Op: diskfault.Write, Freeze: true}, diskfault.Rule{Op: diskfault.Fsync, Freeze: true}, diskfault.Rule{Op: diskfault.Create, Freeze: true},
-	)},
+	{Name: "freeze-disk", What: "blocks every call that writes", Needs: Needs{Disk: true}, inject: rule(frozenDisk...)},
 	{Name: "power-cut", What: "kills the process and discards all unsynced data", Needs: Needs{Disk: true}, inject: powerCut},
 	{Name: "torn-power-cut", What: "kills the process during an fsync and discards some of the unsynced sectors", Needs: Needs{Disk: true}, inject: tornPowerCut},
 	{
 		Name: "flickering-power", What: "injects a torn power cut, and another power cut soon after the restart", Usual: 500, Unit: "ms",
 		Needs: Needs{Disk: true}, inject: flickeringPower,
 	},
+	{
+		Name: "stalled-power-cut", What: "freezes the disk or the WAL of one target, and later cuts the power of all targets", Usual: 2000, Unit: "ms",
+		Needs: Needs{Disk: true}, inject: stalledPowerCut,
+	},
 }
+
+// frozenDisk blocks every call that writes.
+var frozenDisk = []diskfault.Rule{{Op: diskfault.Write, Freeze: true}, {Op: diskfault.Fsync, Freeze: true}, {Op: diskfault.Create, Freeze: true}}
 
 // disk returns the fault-injecting disk of m.
 func (i *Injection) disk(m *cluster.Member) (*diskfault.Disk, error) {
@@ -64,12 +69,9 @@ func rule(rules ...diskfault.Rule) func(context.Context, *Injection) error {
 // trackRules verifies that the rules with the given IDs affected at least one call, and clears them when the fault is healed.
 func (i *Injection) trackRules(m *cluster.Member, d *diskfault.Disk, ids []int) {
 	i.addProof(func(context.Context) (string, error) {
-		calls := 0
-		for _, id := range ids {
-			calls += d.Bit(id)
-		}
-		if calls == 0 {
-			return "", fmt.Errorf("no disk operation of %s was affected", m.Name)
+		calls, err := countAffected(m, d, ids)
+		if err != nil {
+			return "", err
 		}
 		text := fmt.Sprintf("%d disk operations of %s were affected", calls, m.Name)
 		if !m.Running() {
@@ -83,6 +85,17 @@ func (i *Injection) trackRules(m *cluster.Member, d *diskfault.Disk, ids []int) 
 		}
 		return nil
 	})
+}
+
+// countAffected returns the number of calls that the rules with the given IDs affected. It fails if there were none.
+func countAffected(m *cluster.Member, d *diskfault.Disk, ids []int) (calls int, err error) {
+	for _, id := range ids {
+		calls += d.Bit(id)
+	}
+	if calls == 0 {
+		return 0, fmt.Errorf("no disk operation of %s was affected", m.Name)
+	}
+	return calls, nil
 }
 
 func slowFsync(ctx context.Context, i *Injection) error {

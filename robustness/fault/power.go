@@ -29,23 +29,47 @@ func powerCut(ctx context.Context, i *Injection) error {
 	return i.each(func(m *cluster.Member) error { return i.cutPower(ctx, m, i.claim(m), diskfault.Loss{}) })
 }
 
-// tornPowerCut cuts the power while every victim is in a WAL sync that can be torn. It first waits for victims that another fault has
-// stopped to become ready, because a starting member has nothing new to write.
-func tornPowerCut(ctx context.Context, i *Injection) error {
-	releases := map[*cluster.Member]func(){}
-	defer func() { // release the members that did not reach cutPower
-		for _, release := range releases {
-			release()
-		}
-	}()
+// claims holds the functions that release the victims of a power cut that needs preparation.
+type claims map[*cluster.Member]func()
+
+func (i *Injection) claimAll() claims {
+	c := claims{}
 	for _, m := range i.inClaimOrder() {
-		releases[m] = i.claim(m)
+		c[m] = i.claim(m)
 	}
+	return c
+}
+
+// release releases the members that did not reach cutPower.
+func (c claims) release() {
+	for _, release := range c {
+		release()
+	}
+}
+
+// awaitReady waits for victims that another fault has stopped, because a starting member has nothing new to write.
+func (i *Injection) awaitReady(ctx context.Context) {
+	for _, m := range i.Victims {
+		_ = m.WaitReady(ctx) // the checks report a member that does not recover
+	}
+}
+
+// cutClaimed cuts the power of all victims.
+func (i *Injection) cutClaimed(ctx context.Context, c claims, loss diskfault.Loss) error {
+	return i.each(func(m *cluster.Member) error {
+		release := c[m]
+		delete(c, m)
+		return i.cutPower(ctx, m, release, loss)
+	})
+}
+
+// tornPowerCut cuts the power while every victim is in a WAL sync that can be torn.
+func tornPowerCut(ctx context.Context, i *Injection) error {
+	claimed := i.claimAll()
+	defer claimed.release()
 	waitCtx, cancel := context.WithTimeout(ctx, tearableTimeout)
 	defer cancel()
-	for _, m := range i.Victims {
-		_ = m.WaitReady(waitCtx) // the checks report a member that does not recover
-	}
+	i.awaitReady(waitCtx)
 	syncs := map[*diskfault.Disk]int{} // IDs of the rules that block the syncs
 	for _, m := range i.Victims {
 		d, err := i.disk(m)
@@ -57,11 +81,7 @@ func tornPowerCut(ctx context.Context, i *Injection) error {
 		syncs[d] = id
 	}
 	i.began = i.waitUntilHeld(waitCtx, syncs)
-	return i.each(func(m *cluster.Member) error {
-		release := releases[m]
-		delete(releases, m)
-		return i.cutPower(ctx, m, release, diskfault.Loss{Keep: diskfault.KeepAny})
-	})
+	return i.cutClaimed(ctx, claimed, diskfault.Loss{Keep: diskfault.KeepAny})
 }
 
 // flickeringPower injects a torn power cut, restores the power for long enough to repair the WAL and append a little to it, and cuts it again.

@@ -154,6 +154,16 @@ func networks() []Scenario {
 	}
 }
 
+// stalledPowerCuts cuts the power of each kind of target once, in random order.
+func stalledPowerCuts(d *Draw) {
+	const period = 6500 * time.Millisecond // a freeze, an outage and a recovery
+	targets := []string{"leader", "follower", "majority", "all"}
+	for n, i := range d.Perm(len(targets)) {
+		frozenFor := d.between(brief, long)
+		d.add(quiet+time.Duration(n)*period, d.between(short, brief), "stalled-power-cut", targets[i], int(frozenFor.Milliseconds()))
+	}
+}
+
 func disks() []Scenario {
 	return []Scenario{
 		{
@@ -191,6 +201,19 @@ func disks() []Scenario {
 				d.series(series{least: 100 * time.Millisecond, most: short, rest: long, fault: func() (string, string, int) {
 					return "flickering-power", d.pick("all", "all", "majority", "follower"), 50 + d.IntN(1000)
 				}})
+			},
+		},
+		{
+			Name: "stalled-power-cut", What: "one, two or all members lose power while one of them is ahead of its frozen disk", Disk: true,
+			Duration: 30 * time.Second, Load: []string{"mixed", "watches", "leases"}, Faults: stalledPowerCuts,
+		},
+		{
+			Name: "stalled-power-cut-snapshots", What: "the same power cuts, during snapshots, compactions and leader transfers", Disk: true,
+			Duration: 30 * time.Second, Flags: frequentSnapshots,
+			Faults: func(d *Draw) {
+				d.throughout("compact", "all", 0)
+				d.throughout("move-leader", "all", 0)
+				stalledPowerCuts(d)
 			},
 		},
 		{

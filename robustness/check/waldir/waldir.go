@@ -49,7 +49,8 @@ func Read(dataDir string) (*Log, error) {
 	return l, nil
 }
 
-func (l *Log) last() uint64 { return l.First + uint64(len(l.Entries)) - 1 }
+// Last returns the index of the last entry, or of the snapshot if no entry follows it.
+func (l *Log) Last() uint64 { return l.First + uint64(len(l.Entries)) - 1 }
 
 // add applies a WAL record. An entry replaces the entries at and after its index. A snapshot beyond the last entry replaces all of them.
 func (l *Log) add(r wal.Record) error {
@@ -66,7 +67,7 @@ func (l *Log) add(r wal.Record) error {
 		if r.Mark.ConfState != nil {
 			l.confState = r.Mark.ConfState
 		}
-		if r.Mark.Index > l.last() {
+		if r.Mark.Index > l.Last() {
 			l.First, l.Entries = r.Mark.Index+1, nil
 		}
 	case r.Entry != nil:
@@ -77,7 +78,7 @@ func (l *Log) add(r wal.Record) error {
 
 func (l *Log) addEntry(e *raftpb.Entry) error {
 	switch index := e.GetIndex(); {
-	case index < l.First || index > l.last()+1:
+	case index < l.First || index > l.Last()+1:
 		l.First, l.Entries = index, nil
 	default:
 		l.Entries = l.Entries[:index-l.First]
