@@ -83,13 +83,16 @@ func (d *disk) mount(p *process) vfs.FS {
 	if p.machine.world.setup.NotExt4 {
 		files = notExt4{files}
 	}
-	files = vfs.NewFault(files, append(d.stallRules("*.wal", walSegments), d.stallRules("", walDirectory)...)...)
-	return vfs.NewFault(files,
-		vfs.Rule{Op: vfs.OpSync, Name: "*.wal", Do: beforeSegmentSync},
+	rules := d.stallRules("", walDirectory)
+	for _, segment := range []string{"*.wal", "[01].tmp"} { // an open segment keeps the name under which it was prepared
+		rules = append(rules, d.stallRules(segment, walSegments)...)
+		rules = append(rules, vfs.Rule{Op: vfs.OpSync, Name: segment, Do: beforeSegmentSync})
+	}
+	return vfs.NewFault(files, append(rules,
 		vfs.Rule{Op: vfs.OpSync, Fail: beforeSync},
 		vfs.Rule{Op: vfs.OpSyncDir, Fail: func() error { return p.awaitSync(walDirectory) }},
 		vfs.Rule{Op: vfs.OpWrite, Fail: p.checkSpace}, vfs.Rule{Op: vfs.OpPreallocate, Fail: p.checkSpace},
-		vfs.Rule{Op: vfs.OpRead, Fail: func() error { return p.checkReadable(damage.WAL) }})
+		vfs.Rule{Op: vfs.OpRead, Fail: func() error { return p.checkReadable(damage.WAL) }})...)
 }
 
 func (p *process) checkReadable(kind damage.Kind) error {

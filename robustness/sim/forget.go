@@ -114,9 +114,9 @@ type sighting struct {
 }
 
 // knows reports whether a member has saved the identity of a process. It must do so before its next write to the WAL. The write that
-// was in progress may take three syncs, if it starts a new segment.
+// was in progress may take four syncs, if it starts a new segment.
 func (m *machine) knows(p *process) bool {
-	const syncsInProgress = 3
+	const syncsInProgress = 4
 	s, seen := p.sightings[m]
 	return seen && s.witness.segmentSyncs > s.segmentSyncs+syncsInProgress
 }
