@@ -7,8 +7,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Limits bound the memory of entries that are not applied or not synced yet. A single entry passes even if it exceeds a limit. The zero value
-// suits a machine with ample memory.
+// Limits bound the memory of entries that are not applied or not synced yet. A single entry passes even if it exceeds a limit.
+// The zero value suits a machine with ample memory.
 type Limits struct {
 	// UncommittedBytes bounds the entries of a leader that are not applied yet; proposals beyond it wait. 0 = 64 MiB.
 	UncommittedBytes int64

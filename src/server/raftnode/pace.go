@@ -94,9 +94,9 @@ func (n *Node) Outpaced(now time.Time) bool {
 	return n.outpaces(n.StalledFor(now), n.electionTimeout())
 }
 
-// outpaces reports whether a quorum is several times faster than the current WAL write, provided that has taken at least least.
-func (n *Node) outpaces(took, least time.Duration) bool {
-	limit := max(least, outpacedFactor*time.Duration(n.pace.quorum.delay.Load()))
+// outpaces reports whether a quorum is several times faster than the current WAL write, provided that has taken minimum.
+func (n *Node) outpaces(took, minimum time.Duration) bool {
+	limit := max(minimum, outpacedFactor*time.Duration(n.pace.quorum.delay.Load()))
 	return took >= limit && n.commit.Load() > n.Synced()
 }
 

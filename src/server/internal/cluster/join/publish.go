@@ -47,7 +47,8 @@ type Publisher struct {
 	cancelAttempt atomic.Pointer[context.CancelFunc]
 }
 
-// Run retries until the entry is applied and synced here, and then closes ready. That proves that this member is part of a working quorum.
+// Run retries until the entry is applied and synced here, and then closes ready. That proves that this member is part of a working
+// quorum, and has everything that it has ever shown.
 func (p *Publisher) Run(ready chan<- struct{}) {
 	for try := 0; ; try++ {
 		err := p.publishOnce()

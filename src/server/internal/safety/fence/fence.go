@@ -88,7 +88,7 @@ type Fence struct {
 	position      func() uint64 // of the WAL
 	started       time.Time
 	wake          chan struct{} // capacity 1: Run has something to do
-	sighted       chan struct{} // capacity 1: saveProgress has
+	sighted       chan struct{} // capacity 1: saveProgress has a sighting to save
 	// elected is closed once the log has an entry of a leader. firstElected is its index, or 0 if it was there at startup.
 	elected      chan struct{}
 	firstElected uint64

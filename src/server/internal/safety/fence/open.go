@@ -51,7 +51,8 @@ func newFence(o Options, data Data, state *lineage.State, file *lineage.File) *F
 	hardState, _, _ := data.Log.InitialState() // in memory: it cannot fail
 	f := &Fence{
 		options: o, id: data.MemberID, clusterID: data.ClusterID, process: state.Directory.Process(), position: data.Position, started: time.Now(),
-		wake: make(chan struct{}, 1), sighted: make(chan struct{}, 1), elected: make(chan struct{}), saving: make(chan struct{}, 1), file: file,
+		wake: make(chan struct{}, 1), sighted: make(chan struct{}, 1), elected: make(chan struct{}),
+		saving: make(chan struct{}, 1), file: file,
 		state: *state, term: hardState.GetTerm(), peers: map[uint64]*peer{}, changed: make(chan struct{}),
 	}
 	if state.Rejoining {
