@@ -20,7 +20,8 @@ import (
 // server wrap a connection above TLS.
 type accounted struct {
 	credentials.TransportCredentials
-	b *budget.Budget
+	b     *budget.Budget
+	pings pingLog
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
@@ -29,7 +30,7 @@ func (a accounted) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &clientConn{Conn: conn, out: probeDelayer{to: conn}, b: a.b, frames: frameBoundary{left: len(http2.ClientPreface)}}
+	c := &clientConn{Conn: conn, out: probeDelayer{to: conn}, b: a.b, pings: a.pings, frames: frameBoundary{left: len(http2.ClientPreface)}}
 	c.client, c.fromGateway = a.b.NewClient(c), conn.RemoteAddr().Network() == "bufconn"
 	a.b.AddConnections(1)
 	return c, info, nil
@@ -37,7 +38,7 @@ func (a accounted) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 
 // Clone implements credentials.TransportCredentials.
 func (a accounted) Clone() credentials.TransportCredentials {
-	return accounted{a.TransportCredentials.Clone(), a.b}
+	return accounted{a.TransportCredentials.Clone(), a.b, a.pings}
 }
 
 // clientConn is an HTTP/2 connection with an account, whose streams can be reset.
@@ -47,6 +48,7 @@ type clientConn struct {
 	client      *budget.Client
 	fromGateway bool
 	out         probeDelayer
+	pings       pingLog
 	closeOnce   sync.Once
 	frames      frameBoundary // belongs to the reading goroutine
 	preface     preface       // likewise
@@ -71,6 +73,7 @@ func (c *clientConn) Write(p []byte) (int, error) {
 	if len(p) >= writeBufferBytes {
 		runtime.Gosched() // a large response would keep the CPU for a whole time slice
 	}
+	c.pings.check(c.Conn, p)
 	defer c.client.Moved(budget.Out, len(p))
 	return c.out.Write(p)
 }

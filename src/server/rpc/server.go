@@ -104,7 +104,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		o.Credentials = insecure.NewCredentials()
 	}
 	options := []grpc.ServerOption{
-		grpc.Creds(accounted{o.Credentials, admit.b}),
+		grpc.Creds(accounted{o.Credentials, admit.b, newPingLog(cmp.Or(o.Logger, zap.NewNop()), o.KeepAliveMinTime)}),
 		grpc.ChainUnaryInterceptor(links.intercept),
 		grpc.ChainStreamInterceptor(links.interceptStream),
 		grpc.ForceServerCodecV2(admit.codec),
