@@ -210,3 +210,19 @@ func TestUnknownDeletesTakeEffectInAnyOrder(t *testing.T) {
 	makeUnknown(s.Record, ranged)
 	expectNoFindings(t, s.end())
 }
+
+// The transaction was sent first, and could have made the deletion too. Only it explains the put.
+func TestUnknownTransactionYieldsADeletion(t *testing.T) {
+	s := newRecordBuilder(3)
+	s.do(0, put("k", "v"))
+	deletion := s.do(0, &pb.DeleteRangeRequest{Key: []byte("k")})
+	txn := s.do(1, &pb.TxnRequest{
+		Compare: []*pb.Compare{{Key: []byte("k"), Target: pb.Compare_CREATE, Result: pb.Compare_GREATER}},
+		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte("k")}}}},
+		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put("other", "w")}}},
+	})
+	s.Operations[txn].Call = s.Operations[deletion].Call - 1
+	makeUnknown(s.Record, deletion)
+	makeUnknown(s.Record, txn)
+	expectNoFindings(t, s.end())
+}

@@ -250,7 +250,8 @@ func (o *Owners) byPut(c *Change) bool {
 			return o.assign(c, Owner{Operation: i})
 		}
 	}
-	if o.byShape(c) {
+	// A transaction may have been credited with a deletion that another request explains too.
+	if o.byShape(c) || len(candidates) > 0 && o.reassign(c, map[int]bool{}) {
 		return true
 	}
 	for _, i := range candidates {
