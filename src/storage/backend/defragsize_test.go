@@ -64,8 +64,10 @@ func TestDefragmentedSize(t *testing.T) {
 			}
 			<-ended
 			check(t, err)
-			// The last batches went through bbolt, which writes up to four rows anew in order to add one.
-			w.Expect(beside.Bytes).To(gomega.BeNumerically("<=", beside.InUseBytes*5/4+int64(5*sizes[r.IntN(len(sizes))])+256<<10), "beside %d writes", writes)
+			// The last batches went through bbolt, which rewrites up to four rows in order to add one. The pages that a commit frees are
+			// reused only by the second commit after it.
+			rewritten := int64(2 * 5 * slices.Max(sizes))
+			w.Expect(beside.Bytes).To(gomega.BeNumerically("<=", beside.InUseBytes*5/4+rewritten+256<<10), "beside %d writes", writes)
 			check(t, b.Flush())
 			want := hashOf(t, b)
 			check(t, b.Close())
