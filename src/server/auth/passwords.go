@@ -15,14 +15,15 @@ const maxPasswordsWaiting = 1024
 // Passwords hashes and checks passwords. bcrypt is slow by design, so at most half of the processors run it at a time. A flood of
 // login attempts then cannot starve other requests.
 type Passwords struct {
-	cost    int
-	slots   chan struct{}
-	waiting atomic.Int64
+	cost     int
+	slots    chan struct{}
+	waiting  atomic.Int64
+	verified *verified
 }
 
 // NewPasswords returns a Passwords with the given bcrypt cost, 4 to 31.
 func NewPasswords(cost int) *Passwords {
-	return &Passwords{cost: cost, slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	return &Passwords{cost: cost, slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), verified: newVerified()}
 }
 
 // Hash returns the hash of a password in base64, as log entries carry it. Errors: a password of more than 72 bytes,
@@ -37,9 +38,16 @@ func (p *Passwords) Hash(ctx context.Context, password string) (string, error) {
 }
 
 // Check compares a password with a hash. An empty hash stands for an unknown user. Check then takes the usual time to fail, so
-// that timing does not reveal which users exist. Errors: ErrAuthFailed, ErrTooManyPasswords, and ctx.Err().
+// that timing does not reveal which users exist. A password that has matched before passes at once.
+// Errors: ErrAuthFailed, ErrTooManyPasswords, and ctx.Err().
 func (p *Passwords) Check(ctx context.Context, hash []byte, password string) error {
+	if p.verified.has(hash, password) {
+		return nil
+	}
 	return p.run(ctx, func() error {
+		if p.verified.has(hash, password) { // by a login that was ahead in the queue
+			return nil
+		}
 		if len(hash) == 0 {
 			_, _ = bcrypt.GenerateFromPassword(nil, p.cost)
 			return ErrAuthFailed
@@ -47,6 +55,7 @@ func (p *Passwords) Check(ctx context.Context, hash []byte, password string) err
 		if bcrypt.CompareHashAndPassword(hash, []byte(password)) != nil {
 			return ErrAuthFailed
 		}
+		p.verified.add(hash, password)
 		return nil
 	})
 }

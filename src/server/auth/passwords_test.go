@@ -3,9 +3,11 @@ package auth
 import (
 	"context"
 	"encoding/base64"
+	"strconv"
 	"testing"
 
 	. "github.com/onsi/gomega"
+	"golang.org/x/crypto/bcrypt"
 )
 
 func TestPasswordsAreHeldAgainstTheirHash(t *testing.T) {
@@ -18,6 +20,32 @@ func TestPasswordsAreHeldAgainstTheirHash(t *testing.T) {
 	w.Expect(p.Check(t.Context(), hash, "right")).To(Succeed())
 	w.Expect(p.Check(t.Context(), hash, "wrong")).To(MatchError(ErrAuthFailed))
 	w.Expect(p.Check(t.Context(), nil, "")).To(MatchError(ErrAuthFailed), "a user without a hash")
+}
+
+func TestOnlyAVerifiedPasswordSkipsTheQueue(t *testing.T) {
+	w, p := NewWithT(t), NewPasswords(4)
+	hash, err := bcrypt.GenerateFromPassword([]byte("right"), 4)
+	w.Expect(err).NotTo(HaveOccurred())
+	changed, err := bcrypt.GenerateFromPassword([]byte("new"), 4)
+	w.Expect(err).NotTo(HaveOccurred())
+	w.Expect(p.Check(t.Context(), hash, "right")).To(Succeed())
+	w.Expect(p.Check(t.Context(), hash, "wrong")).To(MatchError(ErrAuthFailed))
+
+	p.waiting.Store(maxPasswordsWaiting)
+	w.Expect(p.Check(t.Context(), hash, "right")).To(Succeed())
+	w.Expect(p.Check(t.Context(), hash, "wrong")).To(MatchError(ErrTooManyPasswords))
+	w.Expect(p.Check(t.Context(), changed, "right")).To(MatchError(ErrTooManyPasswords))
+	w.Expect(p.Check(t.Context(), nil, "")).To(MatchError(ErrTooManyPasswords))
+}
+
+func TestVerifiedPasswordsAreBounded(t *testing.T) {
+	v := newVerified()
+	for i := range 2 * maxVerified {
+		hash := []byte(strconv.Itoa(i))
+		if v.add(hash, "p"); !v.has(hash, "p") || len(v.macs) > maxVerified {
+			t.Fatalf("after %d passwords: %d records", i, len(v.macs))
+		}
+	}
 }
 
 // TestPasswordsWaitInABoundedQueue fills all slots, and then the queue in front of them.
