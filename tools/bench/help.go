@@ -64,7 +64,7 @@ which no put at all was answered well.
 
 The bad rows run once, and measure for 10 s from 5 s after the fault. A row fails unless its fault is in effect at both ends of that time.
 etcd's client starts 100 puts and 100 linearizable gets a second, with a timeout of 3 s. It has 12 watches and 12 leases, each on its own
-stream. A watch is silent if an event is over 1 s late. The bad-kube rows send 20 creates and 20 lists a second to kube-apiserver.
+stream. A watch is silent if it lacks the last event. The bad-kube rows send 20 creates and 20 lists a second to kube-apiserver.
 
 The slow, json-slow and frozen rows run once. Each member has ext4 on a loop device, which also holds its server log, and each sync first
 waits 2 ms. In the slow rows, a client with one endpoint starts 50 puts and 50 linearizable gets a second for 20 s, each with a timeout

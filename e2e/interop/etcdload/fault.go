@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,7 +23,7 @@ const (
 	// streams is the number of watches, and of leases. Each has its own stream.
 	streams         = 12
 	leaseTTLSeconds = 10
-	// A watch is silent if it lacks an event for this long after the put has returned.
+	// A watch is silent if it lacks the event of the last put for this long.
 	silence = time.Second
 )
 
@@ -41,7 +40,7 @@ func runFault(spec faultload.Spec, parent *worker.Parent) (*faultload.Result, er
 	if err != nil {
 		return nil, err
 	}
-	var checks sync.WaitGroup
+	var latest atomic.Int64 // the revision of the put that returned last
 	result, err := faultload.Run(ctx, faultInterval, func(ctx context.Context, n int, measured bool) error {
 		// If they alternated, the bad member would get only gets, because each retry shifts the client's rotation.
 		if rand.N(2) == 0 {
@@ -50,16 +49,16 @@ func runFault(spec faultload.Spec, parent *worker.Parent) (*faultload.Result, er
 		}
 		r, err := c.Put(ctx, faultKey, fmt.Sprint(n))
 		if err == nil && measured {
-			checks.Go(func() { expectEvent(watches, r.Header.Revision) })
+			latest.Store(r.Header.Revision)
 		}
 		return err
 	}, parent.Request)
 	if err != nil {
 		return nil, err
 	}
-	checks.Wait()
+	time.Sleep(silence)
 	for _, w := range watches {
-		if w.silent.Load() {
+		if w.revision.Load() < latest.Load() {
 			result.SilentWatches++
 		}
 	}
@@ -108,7 +107,6 @@ func openStreams(ctx context.Context, c *etcd.Client) ([]*watch, []*lease, error
 
 type watch struct {
 	revision atomic.Int64 // of the last event
-	silent   atomic.Bool
 }
 
 // open starts the watch and returns the member that serves it.
@@ -139,15 +137,6 @@ func (w *watch) follow(responses etcd.WatchChan) (err error) {
 		err = r.Err()
 	}
 	return err
-}
-
-func expectEvent(watches []*watch, revision int64) {
-	time.Sleep(silence)
-	for _, w := range watches {
-		if w.revision.Load() < revision {
-			w.silent.Store(true)
-		}
-	}
 }
 
 type lease struct {

@@ -46,7 +46,7 @@ func TestOneBadMember(t *testing.T) {
 			c := start(t, options{binary: lab.Binary(t, string(lab.FaultyDisk)), flags: []string{waitForDisk}})
 			bad, l := tc.victim(c), c.startLoad()
 			var renewals <-chan *clientv3.LeaseKeepAliveResponse
-			c.connectVia(bad, func(cl *countingClient) { renewals = keepAlive(t, cl, 9) })
+			c.connectVia(bad, func(cl *countingClient) { renewals = keepAlive(t, cl, 18) })
 			began := time.Now()
 			c.inject(tc.fault, bad)
 			settled := time.Now()
@@ -67,10 +67,10 @@ func TestClientsOfAnIsolatedMember(t *testing.T) {
 	bad := c.follower()
 	alone := connect(t, bad)
 	var events clientv3.WatchChan
-	c.connectVia(bad, func(cl *countingClient) { events = cl.Watch(within(t, time.Minute), "k") })
+	c.connectVia(bad, func(cl *countingClient) { events = cl.Watch(clientv3.WithRequireLeader(within(t, time.Minute)), "k") })
 	c.inject((*cluster).isolate, bad)
 
-	t.Run("logins and authenticated watches move", func(t *testing.T) {
+	t.Run("logins and require-leader watches move", func(t *testing.T) {
 		for range 10 {
 			must(t, errOf(connect(t, c.Members...).Put(within(t, requestTimeout), "k", "v")))
 		}

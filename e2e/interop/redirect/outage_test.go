@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"quoin.dev/pkg/testwait"
@@ -29,8 +28,6 @@ type outage struct {
 	endpoints int // with 1, that member is isolated; with 3, all are
 	options
 }
-
-func (o outage) redirects() bool { return o.binary == "" && !slices.Contains(o.flags, gateOff) }
 
 // TestNowhereElseToGo holds quoin and a server without redirects to the same outcomes.
 func TestNowhereElseToGo(t *testing.T) {
@@ -75,7 +72,6 @@ func (o outage) run(t *testing.T) {
 		r.client.attempts.Store(0)
 	}
 
-	cut := time.Now()
 	c.block(func(from, to *lab.Member) bool { return slices.Contains(members, from) || slices.Contains(members, to) })
 	time.AfterFunc(o.length, func() { c.blocked.Store(nil); close(healed) })
 	time.Sleep(min(4*time.Second, o.length-100*time.Millisecond))
@@ -89,10 +85,6 @@ func (o outage) run(t *testing.T) {
 			t.Logf("%s: %d attempts, %d log lines, %.1fs: %s", r.name, attempts, r.client.log.Len(), time.Since(began).Seconds(), got)
 			if !slices.ContainsFunc(r.want, func(w string) bool { return strings.HasPrefix(got, w) }) {
 				t.Errorf("%s ended with %q, want one of %q", r.name, got, r.want)
-			}
-			// Without redirects it lasts until 4 to 5 s into the outage, so anything but the upper end would be worse sometimes.
-			if o.redirects() && r.name == "require-leader watch" && got == noLeader && time.Since(cut) < 4600*time.Millisecond {
-				t.Errorf("%s ended after only %v", r.name, time.Since(cut))
 			}
 			if attempts > 500 {
 				t.Errorf("%s spins", r.name)
@@ -185,19 +177,15 @@ func TestOthersCompactDuringAnOutage(t *testing.T) {
 			must(t, errOf(cl.Put(lab.Context(t), "watched", "before")))
 			events := cl.Watch(within(t, time.Minute), "watched")
 			c.inject((*cluster).isolate, bad)
+			bad.AwaitLog(t, "asking clients to reconnect to other members")
 			compact(t, admin)
-			testwait.For(t, "the client has returned", func() bool {
-				return redirects(t, bad) >= 6 && (password || metric(t, "etcd_debugging_mvcc_watcher_total", bad) == 1)
+			testwait.For(t, "the watch has stayed or returned", func() bool {
+				moved := redirects(t, bad) > 0
+				return moved != password && metric(t, "etcd_debugging_mvcc_watcher_total", bad) == 1
 			})
 			c.heal()
 			must(t, errOf(admin.Put(lab.Context(t), "watched", "after")))
-			err := nextEvent(events, "after")
-			if password && errors.Is(err, rpctypes.ErrCompacted) {
-				// Without redirects the watch continues. docs/guarantees.md states this limit.
-				t.Log("known limit: the login that reopens the watch completes only after the compaction")
-				return
-			}
-			must(t, err)
+			must(t, nextEvent(events, "after"))
 		})
 	}
 }

@@ -102,7 +102,6 @@ func (e events) Process(_ context.Context, message *raftpb.Message) error {
 	if e.m.dir.Accepts(message.GetFrom()) {
 		e.m.node.Step(message)
 		e.m.catchup.Observe(message)
-		e.m.redirects.NoteMessage()
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"quoin.dev/pkg/vtcodec"
@@ -50,12 +49,7 @@ func (c *callContext) begin(ctx context.Context, a *admission, kind budget.Kind)
 	if a.private {
 		c.stream, _ = grpc.ServerTransportStreamFromContext(ctx).(transportStream)
 	}
-	if p, ok := peer.FromContext(ctx); ok {
-		if local, ok := p.LocalAddr.(*localAddr); ok {
-			c.conn = local.conn
-		}
-	}
-	if c.conn == nil {
+	if c.conn = connOf(ctx); c.conn == nil {
 		client := budget.ClientOf(ctx)
 		if client == nil {
 			client = a.unknown

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"net"
@@ -22,6 +23,7 @@ type accounted struct {
 	credentials.TransportCredentials
 	b     *budget.Budget
 	pings pingLog
+	leave func() context.Context // see redirect.Monitor.Leave; may be nil
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
@@ -33,12 +35,16 @@ func (a accounted) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 	c := &clientConn{Conn: conn, out: probeDelayer{to: conn}, b: a.b, pings: a.pings, frames: frameBoundary{left: len(http2.ClientPreface)}}
 	c.client, c.fromGateway = a.b.NewClient(c), conn.RemoteAddr().Network() == "bufconn"
 	a.b.AddConnections(1)
+	if a.leave != nil {
+		c.stopLeave = context.AfterFunc(a.leave(), c.goAway)
+	}
 	return c, info, nil
 }
 
 // Clone implements credentials.TransportCredentials.
 func (a accounted) Clone() credentials.TransportCredentials {
-	return accounted{a.TransportCredentials.Clone(), a.b, a.pings}
+	a.TransportCredentials = a.TransportCredentials.Clone()
+	return a
 }
 
 // clientConn is an HTTP/2 connection with an account, whose streams can be reset.
@@ -50,6 +56,8 @@ type clientConn struct {
 	out         probeDelayer
 	pings       pingLog
 	closeOnce   sync.Once
+	goAwayOnce  sync.Once
+	stopLeave   func() bool   // may be nil
 	frames      frameBoundary // belongs to the reading goroutine
 	preface     preface       // likewise
 
@@ -83,6 +91,9 @@ func (c *clientConn) Close() error {
 	c.closeOnce.Do(func() {
 		c.client.Close()
 		c.b.AddConnections(-1)
+		if c.stopLeave != nil {
+			c.stopLeave()
+		}
 	})
 	return c.Conn.Close()
 }

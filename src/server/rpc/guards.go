@@ -62,21 +62,20 @@ type guards struct {
 	access    access
 }
 
-// admit decides whether this member serves a call, rejects it or redirects it. See redirectGuard.admit.
-func (g *guards) admit(ctx context.Context, method string, request any, asLearner error) (ended func(), err error) {
-	refusal := asLearner
-	if refusal == nil {
-		refusal = g.founder.check(method)
+// refusal returns why this member rejects a call, or nil.
+func (g *guards) refusal(ctx context.Context, method string, asLearner error) error {
+	if asLearner != nil {
+		return asLearner
 	}
-	if refusal == nil {
-		refusal = g.leader.check(ctx)
+	if err := g.founder.check(method); err != nil {
+		return err
 	}
-	return g.redirects.admit(ctx, method, request, refusal)
+	return g.leader.check(ctx)
 }
 
 // unary is a grpc.UnaryServerInterceptor.
 func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	ended, err := g.admit(ctx, info.FullMethod, request, g.learner.check(request))
+	ended, err := g.redirects.admit(ctx, info.FullMethod, request, g.refusal(ctx, info.FullMethod, g.learner.check(request)))
 	if ended != nil {
 		defer ended()
 	}
@@ -88,13 +87,14 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 		return nil, toWire(err)
 	}
 	g.access.reportStatusDetails(ctx, request, true)
-	response, err := handler(ctx, request)
-	return response, g.redirects.retryLogin(ctx, info.FullMethod, err)
+	return handler(ctx, request)
 }
 
 // stream is a grpc.StreamServerInterceptor.
 func (g *guards) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if _, err := g.admit(stream.Context(), info.FullMethod, nil, g.learner.checkStream(info.FullMethod)); err != nil {
+	refusal := g.refusal(stream.Context(), info.FullMethod, g.learner.checkStream(info.FullMethod))
+	stream, err := g.redirects.admitStream(stream, info.FullMethod, refusal)
+	if err != nil {
 		return err
 	}
 	return g.redirects.stream(server, stream, info.FullMethod, func(server any, stream grpc.ServerStream) error {

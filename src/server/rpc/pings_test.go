@@ -21,7 +21,7 @@ func TestTooManyPingsAreExplained(t *testing.T) {
 		w, listener := NewWithT(t), bufconn.Listen(1<<20)
 		core, logs := observer.New(zap.WarnLevel)
 		server := grpc.NewServer(grpc.Creds(accounted{
-			insecure.NewCredentials(), budget.New(budget.Options{LimitBytes: 1 << 30}), newPingLog(zap.New(core), time.Second),
+			insecure.NewCredentials(), budget.New(budget.Options{LimitBytes: 1 << 30}), newPingLog(zap.New(core), time.Second), nil,
 		}))
 		go func() { _ = server.Serve(listener) }()
 		t.Cleanup(server.Stop)

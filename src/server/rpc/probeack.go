@@ -18,7 +18,7 @@ const (
 // probeAck is the PING frame that acknowledges such a ping. A test pins its payload.
 var probeAck = []byte{0, 0, 8, 6, 1, 0, 0, 0, 0, 2, 4, 16, 16, 9, 14, 7, 7}
 
-// probeDelayer writes HTTP/2 frames, and delays probeAck if that begins a write.
+// probeDelayer writes HTTP/2 frames, and delays probeAck if that begins a write. It can insert further frames.
 type probeDelayer struct {
 	to io.Writer
 
@@ -27,6 +27,8 @@ type probeDelayer struct {
 	held      bool
 	leftBytes int // until the held frame is due
 	timer     *time.Timer
+	begun     bool   // the server's preface has been written
+	inserted  []byte // frames that wait for the end of another
 }
 
 // Write implements io.Writer.
@@ -42,6 +44,7 @@ func (d *probeDelayer) Write(p []byte) (int, error) {
 	}
 	n, err := d.to.Write(p)
 	d.frames.pass(p[:n])
+	d.begun = true
 	if d.leftBytes -= n; err == nil {
 		err = d.releaseIfDue()
 	}
@@ -62,11 +65,25 @@ func (d *probeDelayer) hold() {
 	})
 }
 
+// insert writes a frame as soon as it interrupts no other.
+func (d *probeDelayer) insert(frame []byte) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.inserted = append(d.inserted, frame...)
+	_ = d.releaseIfDue() // gRPC notices a broken connection itself
+}
+
 func (d *probeDelayer) releaseIfDue() error {
-	if !d.held || d.leftBytes > 0 || !d.frames.between() {
+	if d.held && d.leftBytes <= 0 && d.frames.between() {
+		d.held = false
+		if _, err := d.to.Write(probeAck); err != nil {
+			return err
+		}
+	}
+	if d.inserted == nil || !d.begun || !d.frames.between() {
 		return nil
 	}
-	d.held = false
-	_, err := d.to.Write(probeAck)
+	_, err := d.to.Write(d.inserted)
+	d.inserted = nil
 	return err
 }

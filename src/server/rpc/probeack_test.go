@@ -25,6 +25,17 @@ func dataFrame(payload []byte) []byte {
 	return b.Bytes()
 }
 
+func TestInsertedFrameInterruptsNoOther(t *testing.T) {
+	w, sent := NewWithT(t), new(bytes.Buffer)
+	d, first, other := &probeDelayer{to: sent}, dataFrame([]byte("first")), dataFrame([]byte("inserted"))
+	d.insert(other)
+	w.Expect(d.Write(first[:10])).To(Equal(10))
+	d.insert(other)
+	w.Expect(d.Write(first[10:])).To(Equal(len(first) - 10))
+	d.insert(other)
+	w.Expect(sent.Bytes()).To(Equal(slices.Concat(first, other, other, other)))
+}
+
 func TestProbeDelayer(t *testing.T) {
 	type writes = [][]byte
 	small, large, lookalike := dataFrame([]byte("small")), dataFrame(make([]byte, probeHoldBytes)), dataFrame(probeAck)

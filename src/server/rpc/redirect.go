@@ -1,12 +1,9 @@
 package rpc
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -20,8 +17,15 @@ import (
 // write that has reached its handler. internal/request/redirect/README.md has the design.
 var errNotSent = status.Error(codes.Unavailable, rpctypes.RedirectText)
 
-// streamBackoff delays the redirect of a stream, because some clients open the next one without a backoff of their own.
-const streamBackoff = 25 * time.Millisecond
+// errUseRange redirects a RangeStream, which etcd's client never retries. Kubernetes repeats the list with Range after this code.
+var errUseRange = status.Error(codes.Unimplemented, "RangeStream is unavailable while this member cannot serve; use Range")
+
+const (
+	// streamBackoff delays the redirect of a stream, because some clients open the next one without a backoff of their own.
+	streamBackoff = 25 * time.Millisecond
+	// stayBackoff delays the rejection of a call that stays, so that the client's 100 attempts outlast a short repair.
+	stayBackoff = 500 * time.Millisecond
+)
 
 // redirector sends clients to other members.
 type redirector struct {
@@ -29,23 +33,38 @@ type redirector struct {
 	tracker redirect.Tracker
 }
 
-// send returns errNotSent, unless the client has nowhere else to go. If ended is not nil, the caller calls it after the unary call.
+// send returns the error that redirects a call, or nil if the call stays. The caller must then call ended after the call.
 func (r *redirector) send(ctx context.Context, c redirectable, reason redirect.Reason) (ended func(), err error) {
-	if c.client == etcdClient {
-		call := c.identify(ctx)
-		switch stays := r.tracker.Stays(time.Now(), call); {
-		case stays && call.Stream:
-			return nil, nil
-		case stays:
-			return func() { r.tracker.Ended(time.Now(), call) }, nil
-		case call.Stream:
-			select {
-			case <-time.After(streamBackoff):
-			case <-ctx.Done():
-			}
-		}
+	if c.client != etcdClient {
+		return nil, r.count(reason)
+	}
+	if c.method == pb.KV_RangeStream_FullMethodName {
+		r.meter.redirected[reason].Inc()
+		return nil, errUseRange
+	}
+	if call := c.identify(ctx); r.tracker.Stays(time.Now(), call) {
+		return func() { r.tracker.Ended(time.Now(), call) }, nil
+	}
+	if isResumable(c.method) {
+		sleep(ctx, streamBackoff)
+		refuseStream(ctx)
 	}
 	return nil, r.count(reason)
+}
+
+// turnAway returns the error for a call while the member accepts no clients for a time. An etcd member in that state would accept no
+// connection, and its clients would wait. So the error is one that the client retries: refusal for reads and streams, else a redirect.
+func (r *redirector) turnAway(ctx context.Context, c redirectable, refusal error) error {
+	ended, err := r.send(ctx, c, redirect.NotServing)
+	if err != nil {
+		return err
+	}
+	defer ended()
+	sleep(ctx, stayBackoff)
+	if c.method == pb.KV_Range_FullMethodName || isResumable(c.method) {
+		return refusal
+	}
+	return r.count(redirect.NotServing)
 }
 
 // count records a redirect, and returns errNotSent.
@@ -54,15 +73,29 @@ func (r *redirector) count(reason redirect.Reason) error {
 	return errNotSent
 }
 
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
 // redirectGuard applies the rule that a member which cannot serve a call sends the client elsewhere.
 type redirectGuard struct {
 	redirector
-	monitor *redirect.Monitor // nil if redirects are disabled
-	leader  *leaderGuard
+	monitor verdicts // nil if redirects are disabled
+}
+
+// verdicts is implemented by redirect.Monitor.
+type verdicts interface {
+	Serves() bool
+	Check(redirect.Need) redirect.Reason
+	Await(context.Context, redirect.Need) redirect.Reason
+	Leave() context.Context
 }
 
 // admit returns nil if a call goes on to its handler. refusal is the error with which the other guards reject the call, or nil. request
-// is nil for a stream. If ended is not nil, the caller must call it after the unary call, also after an error.
+// is nil if it has not been read. If ended is not nil, the caller must call it after the call, also after an error.
 func (g *redirectGuard) admit(ctx context.Context, method string, request any, refusal error) (ended func(), err error) {
 	if g.monitor == nil || (refusal == nil && g.monitor.Serves()) {
 		return nil, refusal
@@ -72,11 +105,13 @@ func (g *redirectGuard) admit(ctx context.Context, method string, request any, r
 		return nil, refusal
 	}
 	reason := redirect.NotServing
-	switch refusal {
-	case nil:
+	switch {
+	case refusal == nil:
 		reason = g.monitor.Await(ctx, c.need)
-	case rpctypes.ErrGRPCNoLeader:
+	case refusal == rpctypes.ErrGRPCNoLeader:
 		reason = redirect.NoLeader
+	case status.Code(refusal) == codes.Unavailable:
+		return nil, g.turnAway(ctx, c, refusal)
 	}
 	if ctx.Err() != nil {
 		return nil, toWire(ctx.Err())
@@ -87,44 +122,5 @@ func (g *redirectGuard) admit(ctx context.Context, method string, request any, r
 	if ended, err = g.send(ctx, c, reason); err != nil {
 		return nil, err
 	}
-	if refusal == rpctypes.ErrGRPCNoLeader && (isResumable(method) || isStreamLogin(ctx, method)) {
-		// It may replace a stream that would have lasted so long, since leaderGuard checks only once per election timeout.
-		refusal = g.leader.awaitFor(ctx, electionsWithoutLeader+1)
-	}
 	return ended, refusal
-}
-
-// retryLogin returns the error of a unary call, or errNotSent for a login that timed out and that a stream may depend on.
-func (g *redirectGuard) retryLogin(ctx context.Context, method string, err error) error {
-	timedOut := err == rpctypes.ErrGRPCTimeout || err == rpctypes.ErrGRPCTimeoutDueToLeaderFail ||
-		err == rpctypes.ErrGRPCTimeoutDueToConnectionLost
-	if timedOut && g.monitor != nil && isStreamLogin(ctx, method) {
-		return g.count(redirect.NoLeader)
-	}
-	return err
-}
-
-// isStreamLogin reports whether a call may be the login with which etcd's client begins to reopen a stream.
-func isStreamLogin(ctx context.Context, method string) bool {
-	_, limited := ctx.Deadline()
-	return method == pb.Auth_Authenticate_FullMethodName && !limited && clientOf(ctx) == etcdClient
-}
-
-// stream runs a handler, and cancels it with errNotSent if the member becomes unable to serve a stream that its client would resume.
-func (g *redirectGuard) stream(server any, stream grpc.ServerStream, method string, handler grpc.StreamHandler) error {
-	if g.monitor == nil || !resumes(stream.Context(), method) {
-		return handler(server, stream)
-	}
-	need := needOf(method, nil)
-	s := &guardedStream{ServerStream: stream}
-	s.ctx, s.end = context.WithCancelCause(stream.Context())
-	defer s.end(nil)
-	defer context.AfterFunc(g.monitor.Eviction(need), func() {
-		s.end(g.count(cmp.Or(g.monitor.Check(need), redirect.Behind))) // it may just have recovered
-	})()
-	err := handler(server, s)
-	if errors.Is(context.Cause(s.ctx), errNotSent) {
-		return errNotSent
-	}
-	return err
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -36,17 +37,12 @@ func clientOf(ctx context.Context) clientKind {
 	switch wish := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRedirectKey); {
 	case slices.Contains(wish, "true"):
 		return willingClient
-	case len(wish) > 0, apiVersionOf(ctx) == "", slices.ContainsFunc(metadata.ValueFromIncomingContext(ctx, "user-agent"), isQuoin):
+	case len(wish) > 0, len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) == 0:
+		return otherClient
+	case slices.ContainsFunc(metadata.ValueFromIncomingContext(ctx, "user-agent"), isQuoin):
 		return otherClient
 	}
 	return etcdClient
-}
-
-func apiVersionOf(ctx context.Context) string {
-	if values := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey); len(values) > 0 {
-		return values[0]
-	}
-	return ""
 }
 
 // isResumable reports whether a method is a stream that Go clients open again.
@@ -54,29 +50,20 @@ func isResumable(method string) bool {
 	return method == pb.Watch_Watch_FullMethodName || method == pb.Lease_LeaseKeepAlive_FullMethodName
 }
 
-// resumes reports whether an open stream has to be ended to move, and loses nothing by that. quoin's client moves its streams itself.
-func resumes(ctx context.Context, method string) bool {
-	if !isResumable(method) || clientOf(ctx) != etcdClient {
-		return false
-	}
-	keepsOldToken := apiVersionOf(ctx) == "3.4" && tokenOf(ctx) != ""
-	return !keepsOldToken || method != pb.Watch_Watch_FullMethodName
-}
-
 // needOf returns what a call needs from this member, or redirect.Nothing if it must not be redirected. request may be nil.
 func needOf(method string, request any) redirect.Need {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
-		if r.Serializable && method == pb.KV_Range_FullMethodName {
+		if r.Serializable {
 			return redirect.SoundData
 		}
 	case *pb.TxnRequest:
-		if apply.OnlyReads(r) && apply.OnlySerializable(r) && method == pb.KV_Txn_FullMethodName {
+		if apply.OnlyReads(r) && apply.OnlySerializable(r) {
 			return redirect.SoundData
 		}
 	}
 	switch method {
-	case pb.KV_RangeStream_FullMethodName, v3electionpb.Election_Observe_FullMethodName: // no client retries these
+	case v3electionpb.Election_Observe_FullMethodName: // no client retries it
 		return redirect.Nothing
 	case pb.Cluster_MemberList_FullMethodName:
 		if r, _ := request.(*pb.MemberListRequest); !r.GetLinearizable() {
@@ -103,18 +90,23 @@ type redirectable struct {
 
 func classify(ctx context.Context, method string, request any) redirectable {
 	c := redirectable{method: method, request: request, client: clientOf(ctx)}
-	if c.client != otherClient {
+	if c.client == etcdClient || (c.client == willingClient && method != pb.KV_RangeStream_FullMethodName) {
 		c.need = needOf(method, request)
 	}
 	return c
 }
 
+// exactTimeout is about the longest timeout that gRPC sends in milliseconds. A longer one is too coarse to identify a call.
+const exactTimeout = 24 * time.Hour
+
 var digestSeed = maphash.MakeSeed()
 
 // identify returns what all attempts of the call have in common.
 func (c redirectable) identify(ctx context.Context) redirect.Call {
-	call := redirect.Call{Client: origin(ctx), Digest: maphash.String(digestSeed, c.method), Stream: isResumable(c.method)}
-	call.Deadline, _ = ctx.Deadline()
+	call := redirect.Call{Client: origin(ctx), Digest: maphash.String(digestSeed, c.method)}
+	if deadline, _ := ctx.Deadline(); time.Until(deadline) < exactTimeout {
+		call.Deadline = deadline
+	}
 	if r, ok := c.request.(interface{ MarshalVT() ([]byte, error) }); ok {
 		encoded, _ := r.MarshalVT() // it was just decoded
 		call.Digest ^= maphash.Bytes(digestSeed, encoded)
@@ -128,7 +120,7 @@ func origin(ctx context.Context) string {
 	if !ok || p.Addr == nil {
 		return ""
 	}
-	if local, ok := p.LocalAddr.(*localAddr); ok && local.conn.preface.direct.Load() {
+	if conn := connOf(ctx); conn != nil && conn.preface.direct.Load() {
 		return p.Addr.String()
 	}
 	host, _, _ := net.SplitHostPort(p.Addr.String()) // a unix socket has none

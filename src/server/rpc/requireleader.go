@@ -26,10 +26,12 @@ type leaderGuard struct {
 	// leaderless returns when the leader was lost (zero if there is one) and a channel that is closed once there is a leader.
 	leaderless func() (since time.Time, ended <-chan struct{})
 	election   time.Duration
+	// moves reports whether a stream is redirected instead of canceled. It may be nil.
+	moves func(ctx context.Context, method string) bool
 
 	mu       sync.Mutex
-	streams  map[*guardedStream]struct{}
-	watching bool // the watch goroutine is running
+	streams  map[*guardedStream]error // the error that would end it
+	watching bool                     // the watch goroutine is running
 }
 
 // guardedStream is a stream that a guard can end.
@@ -47,15 +49,12 @@ func requiresLeader(ctx context.Context) bool {
 }
 
 // await returns nil once there is a leader. Errors: rpctypes.ErrGRPCNoLeader, and that of ctx.
-func (g *leaderGuard) await(ctx context.Context) error { return g.awaitFor(ctx, 1) }
-
-// awaitFor is await, until the leader has been missing for a number of election timeouts.
-func (g *leaderGuard) awaitFor(ctx context.Context, elections time.Duration) error {
+func (g *leaderGuard) await(ctx context.Context) error {
 	since, ended := g.leaderless()
 	if since.IsZero() {
 		return nil
 	}
-	left := elections*g.election - time.Since(since)
+	left := g.election - time.Since(since)
 	if left <= 0 {
 		return rpctypes.ErrGRPCNoLeader
 	}
@@ -80,7 +79,7 @@ func (g *leaderGuard) check(ctx context.Context) error {
 }
 
 // stream is a grpc.StreamServerInterceptor.
-func (g *leaderGuard) stream(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+func (g *leaderGuard) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	if !requiresLeader(stream.Context()) {
 		return handler(server, stream)
 	}
@@ -90,22 +89,26 @@ func (g *leaderGuard) stream(server any, stream grpc.ServerStream, _ *grpc.Strea
 	s := &guardedStream{ServerStream: stream}
 	s.ctx, s.end = context.WithCancelCause(stream.Context())
 	defer s.end(nil)
-	g.add(s)
+	cause := rpctypes.ErrGRPCNoLeader
+	if g.moves != nil && g.moves(s.ctx, info.FullMethod) {
+		cause = errNotSent
+	}
+	g.add(s, cause)
 	defer g.remove(s)
 	err := handler(server, s)
-	if context.Cause(s.ctx) == rpctypes.ErrGRPCNoLeader {
-		return rpctypes.ErrGRPCNoLeader // not Canceled, since the client did not cancel
+	if context.Cause(s.ctx) == cause {
+		return cause // not Canceled, since the client did not cancel
 	}
 	return err
 }
 
-func (g *leaderGuard) add(s *guardedStream) {
+func (g *leaderGuard) add(s *guardedStream, cause error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.streams == nil {
-		g.streams = map[*guardedStream]struct{}{}
+		g.streams = map[*guardedStream]error{}
 	}
-	g.streams[s] = struct{}{}
+	g.streams[s] = cause
 	if !g.watching {
 		g.watching = true
 		go g.watch()
@@ -134,8 +137,8 @@ func (g *leaderGuard) watch() {
 			return
 		}
 		if lost {
-			for s := range g.streams {
-				s.end(rpctypes.ErrGRPCNoLeader)
+			for s, cause := range g.streams {
+				s.end(cause)
 			}
 		}
 		g.mu.Unlock()

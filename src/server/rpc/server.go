@@ -6,6 +6,7 @@ package rpc
 
 import (
 	"cmp"
+	"context"
 	"runtime"
 	"time"
 
@@ -92,9 +93,11 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		private: private, standard: len(o.Additional) > 0 || !private, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
-	redirects := &redirectGuard{redirector: redirector{meter: o.Meter}, leader: leader}
+	redirects := &redirectGuard{redirector: redirector{meter: o.Meter}}
+	leader.moves = redirects.moves
+	var leave func() context.Context
 	if !o.NoRedirects && m.Redirects().Enabled() {
-		redirects.monitor = m.Redirects()
+		redirects.monitor, leave = m.Redirects(), m.Redirects().Leave
 	}
 	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, redirects, access}}
 	if o.Logger != nil {
@@ -104,7 +107,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		o.Credentials = insecure.NewCredentials()
 	}
 	options := []grpc.ServerOption{
-		grpc.Creds(accounted{o.Credentials, admit.b, newPingLog(cmp.Or(o.Logger, zap.NewNop()), o.KeepAliveMinTime)}),
+		grpc.Creds(accounted{o.Credentials, admit.b, newPingLog(cmp.Or(o.Logger, zap.NewNop()), o.KeepAliveMinTime), leave}),
 		grpc.ChainUnaryInterceptor(links.intercept),
 		grpc.ChainStreamInterceptor(links.interceptStream),
 		grpc.ForceServerCodecV2(admit.codec),

@@ -72,17 +72,11 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	}
 }
 
-// resumeTimeout bounds prepareResume, which may read from a stalled disk.
-const resumeTimeout = 250 * time.Millisecond
-
 // prepareResume sends what the client of a redirected stream needs to resume its watches.
 func (s *watchServer) prepareResume(stream *watch.Stream, sender *watchSender) {
-	ctx, cancel := context.WithTimeout(context.Background(), resumeTimeout)
-	go func() {
-		defer cancel()
-		stream.PrepareResume(ctx)
-	}()
-	<-ctx.Done()
+	ctx, cancel := context.WithCancel(context.Background())
+	stream.PrepareResume(ctx)
+	cancel()
 	for {
 		reply, err := stream.Next(ctx, nil) // it fails once the queue is empty
 		if err != nil || s.m.ServesKeys() != nil || sender.send(&reply) != nil {

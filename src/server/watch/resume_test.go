@@ -6,7 +6,7 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-func TestOnlyWatchersThatWouldResumeWronglyAreNotified(t *testing.T) {
+func TestOnlyWatchersThatWouldResumeInThePastAreNotified(t *testing.T) {
 	w, s := NewWithT(t), newBench(t)
 	stream := s.stream()
 	watch := func(id int64, key string, start int64) {
@@ -14,21 +14,17 @@ func TestOnlyWatchersThatWouldResumeWronglyAreNotified(t *testing.T) {
 		s.next(stream)
 		s.settle()
 	}
-	const compacted, afterPut, afterDelete, active, unrelated, explicit = 1, 2, 3, 4, 5, 6
-	watch(compacted, "idle", s.put("d", "1"))
-	watch(active, "active", 0)
-	s.compact(s.put("active", "1"))
-	s.next(stream)
+	const idle, afterPut, active, explicit, future = 1, 2, 3, 4, 5
+	watch(idle, "idle", s.put("other", "1"))
+	watch(active, "p", 0)
 	revision := s.put("p", "1")
+	s.next(stream)
 	watch(afterPut, "p", 0)
-	watch(unrelated, "q", 0)
 	watch(explicit, "p", revision+1)
-	revision = s.del("d", "")
-	watch(afterDelete, "d", 0)
+	watch(future, "p", revision+10)
 	s.silent(stream)
 
 	stream.PrepareResume(t.Context())
-	w.Expect([]Reply{s.next(stream), s.next(stream), s.next(stream)}).To(ConsistOf(
-		Reply{ID: compacted, Revision: revision}, Reply{ID: afterPut, Revision: revision}, Reply{ID: afterDelete, Revision: revision}))
+	w.Expect([]Reply{s.next(stream), s.next(stream)}).To(ConsistOf(Reply{ID: idle, Revision: revision}, Reply{ID: afterPut, Revision: revision}))
 	s.silent(stream)
 }

@@ -195,7 +195,7 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 		return false
 	}
 	s.denied = 0
-	w.resume, w.resumesEarly = events[len(events)-1].Revision+1, false
+	w.resume = events[len(events)-1].Revision + 1
 	e := w.open
 	if e == nil || e.epoch != s.epoch || e.revisions+revisions > replyRevisions || e.bytes >= replyBytes {
 		e = newEventsEntry(w, s.epoch)

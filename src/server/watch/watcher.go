@@ -37,8 +37,6 @@ type Watcher struct {
 
 	prevKV, noPut, noDelete, fragment, progress bool
 
-	resumesEarly bool // resume is the revision before the first one of interest
-
 	behind bool
 	active bool // it is behind and takes part in the current catch-up pass
 	quiet  bool // no event since the last tick
@@ -95,7 +93,7 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 	}
 	if o.Start == 0 {
 		w.next, s.progress.known = now+1, max(s.progress.known, now)
-		w.resume, w.resumesEarly = now, true
+		w.resume = now
 	}
 	s.queueControl(Reply{ID: id, Created: true, Revision: now})
 	if w.next < compacted {

@@ -12,8 +12,9 @@ import (
 	"quoin.dev/server/internal/safety/health"
 )
 
-// stayElections is how long a stream may stay on a member that cannot serve it, in election timeouts.
-const stayElections = 3
+// leaveElections is how long a member cannot serve before it tells its clients to leave, in election timeouts. It is long enough
+// for a load balancer to notice too.
+const leaveElections = 8
 
 // Deps are the dependencies of a Monitor.
 type Deps struct {
@@ -37,34 +38,40 @@ type Deps struct {
 // Monitor finds out whether this member can serve clients. Its readers take no lock.
 type Monitor struct {
 	Deps
-	reason    atomic.Int32                              // a Reason
-	heard     atomic.Bool                               // NoteMessage was called since the last step
-	evictions [CurrentData + 1]atomic.Pointer[eviction] // the next one for each need
+	reason  atomic.Int32 // a Reason
+	changed event        // of reason
+	leave   event
 
 	// Only Run uses the rest.
-	probe        probe
-	lastHeard    time.Time
-	lastVerdict  time.Time // the last step with a verdict other than None
-	lastEviction time.Time
+	probe       probe
+	lastVerdict time.Time // the last step with a verdict other than None
+	lastServed  time.Time // the last step at which it could serve
+	left        time.Time // the last leave event
 }
 
-// eviction is an event that ends streams.
-type eviction struct {
-	ctx    context.Context
+// event occurs repeatedly. Each occurrence cancels a context.
+type event struct {
+	next   atomic.Value // a context.Context
 	cancel context.CancelFunc
 }
 
-func newEviction() *eviction {
+func (e *event) context() context.Context { return e.next.Load().(context.Context) }
+
+// occur must be called once before context.
+func (e *event) occur() {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &eviction{ctx, cancel}
+	e.next.Store(ctx)
+	if e.cancel != nil {
+		e.cancel()
+	}
+	e.cancel = cancel
 }
 
 // NewMonitor returns a Monitor. The caller must start Run.
 func NewMonitor(d Deps) *Monitor {
-	m := &Monitor{Deps: d}
-	for need := range m.evictions {
-		m.evictions[need].Store(newEviction())
-	}
+	m := &Monitor{Deps: d, lastServed: time.Now()}
+	m.changed.occur()
+	m.leave.occur()
 	return m
 }
 
@@ -91,7 +98,7 @@ func (m *Monitor) Check(need Need) Reason {
 
 // Await is Check, but during an election it first waits for a leader or a verdict, or until ctx ends.
 func (m *Monitor) Await(ctx context.Context, need Need) Reason {
-	verdict := m.Eviction(need)
+	verdict := m.changed.context()
 	since, elected := m.Leaderless()
 	if !since.IsZero() && NoLeader.denies(need) && m.Check(need) == None {
 		select {
@@ -104,23 +111,16 @@ func (m *Monitor) Await(ctx context.Context, need Need) Reason {
 	return m.Check(need)
 }
 
-// Eviction returns a context that is canceled when the open streams with a need should try another member.
-func (m *Monitor) Eviction(need Need) context.Context { return m.evictions[need].Load().ctx }
-
-// NoteMessage records that a raft message has arrived. That matters only while there is no leader.
-func (m *Monitor) NoteMessage() {
-	if since, _ := m.Leaderless(); !since.IsZero() {
-		m.heard.Store(true)
-	}
-}
+// Leave returns a context that is canceled when the member has long been unable to serve. That happens once until it serves again.
+func (m *Monitor) Leave() context.Context { return m.leave.context() }
 
 // Run updates the verdict until the member stops.
 func (m *Monitor) Run() {
 	for m.Enabled() && m.Stopper.Sleep(m.Config.Raft.HeartbeatInterval) {
 		now := time.Now()
 		if m.alone() {
-			m.lastVerdict = time.Time{}
-			m.publish(now, None) // the only member's clients have nowhere else to go
+			m.lastVerdict, m.lastServed = time.Time{}, now
+			m.publish(None) // the only member's clients have nowhere else to go
 			continue
 		}
 		reason := m.gather(now).verdict(m.Config.Raft.ElectionTimeout)
@@ -129,7 +129,23 @@ func (m *Monitor) Run() {
 		} else if m.recovering() {
 			reason = Behind
 		}
-		m.publish(now, reason)
+		m.publish(reason)
+		m.leaveIfDue(now)
+	}
+}
+
+// leaveIfDue cancels Leave when its time has come. It spares a member that is just catching up.
+func (m *Monitor) leaveIfDue(now time.Time) {
+	if m.Check(CurrentData) == None {
+		m.lastServed = now
+		return
+	}
+	long := now.Sub(m.lastServed) >= leaveElections*m.Config.Raft.ElectionTimeout
+	persists := m.lastVerdict.Equal(now) || m.Check(SoundData) != None
+	if long && persists && !m.left.After(m.lastServed) {
+		m.Logger.Info("asking clients to reconnect to other members", zap.Stringer("reason", m.Check(CurrentData)))
+		m.left = now
+		m.leave.occur()
 	}
 }
 
@@ -149,13 +165,9 @@ func (m *Monitor) recovering() bool {
 
 func (m *Monitor) gather(now time.Time) (e evidence) {
 	election := m.Config.Raft.ElectionTimeout
-	if m.heard.Swap(false) {
-		m.lastHeard = now
-	}
 	e.diskStalled = m.Health.Reason(health.DiskStalled) != nil
 	if since, _ := m.Leaderless(); !since.IsZero() {
 		e.leaderless = now.Sub(since)
-		e.isolated = min(e.leaderless, now.Sub(m.lastHeard))
 		m.probe.asked = now
 		return e
 	}
@@ -164,21 +176,15 @@ func (m *Monitor) gather(now time.Time) (e evidence) {
 	return e
 }
 
-// publish makes a reason known. It evicts the streams whose need is newly denied, and from time to time those that have stayed.
-func (m *Monitor) publish(now time.Time, reason Reason) {
+func (m *Monitor) publish(reason Reason) {
 	last := Reason(m.reason.Swap(int32(reason)))
-	due := now.Sub(m.lastEviction) >= stayElections*m.Config.Raft.ElectionTimeout
-	for _, need := range []Need{Leader, CurrentData} {
-		if reason.denies(need) && (due || !last.denies(need)) {
-			m.evictions[need].Swap(newEviction()).cancel()
-			m.lastEviction = now
-		}
-	}
 	switch {
 	case reason == last:
+		return
 	case last == None:
 		m.Logger.Info("redirecting clients to other members", zap.Stringer("reason", reason))
 	case reason == None:
 		m.Logger.Info("stopped redirecting clients")
 	}
+	m.changed.occur()
 }

@@ -18,10 +18,10 @@ import (
 
 // situation is the state of a fake member. The zero value is a healthy one.
 type situation struct {
-	leaderless, campaigning bool
-	roundTrip, applyDelay   time.Duration
-	slowPeers               bool
-	stalled, alone          bool
+	leaderless            bool
+	roundTrip, applyDelay time.Duration
+	slowPeers             bool
+	stalled, alone        bool
 }
 
 type fakeMember struct {
@@ -42,13 +42,6 @@ func startFake(t *testing.T) *fakeMember {
 	})
 	f.Health.SetCompared()
 	f.Stopper.Go(f.Run)
-	f.Stopper.Go(func() {
-		for f.Stopper.Sleep(300 * time.Millisecond) {
-			if f.get().campaigning {
-				f.NoteMessage()
-			}
-		}
-	})
 	t.Cleanup(func() {
 		f.Stopper.Stop()
 		f.Stopper.Wait()
@@ -115,8 +108,7 @@ func TestVerdicts(t *testing.T) {
 		after  time.Duration
 		reason Reason
 	}{
-		"cut off":                {situation{leaderless: true}, time.Second, NoLeader},
-		"endless election":       {situation{leaderless: true, campaigning: true}, 2 * time.Second, NoLeader},
+		"cut off":                {situation{leaderless: true}, 2 * time.Second, NoLeader},
 		"leader does not listen": {situation{roundTrip: time.Hour}, 2 * time.Second, NoLeader},
 		"stalled disk":           {situation{stalled: true, applyDelay: time.Hour}, time.Second, DiskStalled},
 		"ahead of its disk":      {situation: situation{stalled: true}},
@@ -129,15 +121,14 @@ func TestVerdicts(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, f := NewWithT(t), startFake(t)
 			check := func() Reason { return f.Check(CurrentData) }
-			watches, renewals := f.Eviction(CurrentData), f.Eviction(Leader)
+			leave := f.Leave()
 			f.set(c.situation)
 			time.Sleep(c.after)
 			w.Expect(check()).To(Equal(None), name)
 			time.Sleep(300 * time.Millisecond)
 			w.Consistently(check, "20s", "70ms").Should(Equal(c.reason), name)
 			w.Expect(f.Check(SoundData)).To(Equal(None), name)
-			w.Expect(watches.Err() != nil).To(Equal(c.reason != None), name)
-			w.Expect(renewals.Err() != nil).To(Equal(c.reason == NoLeader), name)
+			w.Expect(leave.Err() != nil).To(Equal(c.reason != None), name)
 
 			f.set(situation{})
 			w.Eventually(f.Serves, "400ms").Should(BeTrue(), name)
@@ -149,8 +140,7 @@ func TestMemberRedirectsUntilItHasCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, f := NewWithT(t), startFake(t)
 		f.set(situation{leaderless: true})
-		time.Sleep(2 * time.Second)
-		w.Eventually(f.Eviction(CurrentData).Done(), "3s").Should(BeClosed(), "streams that stayed try again")
+		time.Sleep(3 * time.Second)
 		f.set(situation{applyDelay: time.Second})
 		time.Sleep(900 * time.Millisecond)
 		w.Expect([]Reason{f.Check(Leader), f.Check(CurrentData)}).To(Equal([]Reason{None, Behind}))
@@ -158,10 +148,37 @@ func TestMemberRedirectsUntilItHasCaughtUp(t *testing.T) {
 	})
 }
 
+func TestClientsLeaveOnceInALongFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, f := NewWithT(t), startFake(t)
+		leave := f.Leave()
+		for range 3 {
+			f.set(situation{leaderless: true})
+			time.Sleep(9500 * time.Millisecond)
+			f.set(situation{applyDelay: 900 * time.Millisecond})
+			time.Sleep(2 * time.Second)
+		}
+		w.Expect(leave.Err()).To(Succeed(), "shorter faults do not add up, and catching up does not count")
+
+		for range 2 {
+			leave = f.Leave()
+			f.set(situation{leaderless: true})
+			w.Eventually(leave.Done(), "10200ms").Should(BeClosed())
+			w.Consistently(f.Leave().Done(), "5m", "1s").ShouldNot(BeClosed())
+			f.set(situation{})
+			time.Sleep(time.Second)
+		}
+
+		leave = f.Leave()
+		f.Health.Set(health.Rejoining, errors.New("evidence"))
+		w.Eventually(leave.Done(), "8200ms").Should(BeClosed())
+	})
+}
+
 func TestCallWaitsForAnElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, f := NewWithT(t), startFake(t)
-		f.set(situation{leaderless: true, campaigning: true})
+		f.set(situation{leaderless: true})
 		start := time.Now()
 		time.AfterFunc(1500*time.Millisecond, func() { f.set(situation{}) })
 		w.Expect(f.Await(t.Context(), SoundData)).To(Equal(None))

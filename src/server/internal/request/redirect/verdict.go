@@ -1,5 +1,5 @@
 // Package redirect decides whether a member sends a client to another member: Monitor whether this member can serve, and Tracker
-// whether the client has a choice. README.md has the design.
+// whether a call has been redirected often enough. README.md has the design.
 package redirect
 
 import "time"
@@ -52,7 +52,6 @@ const overdueElections = 2
 // evidence is what a member knows about its ability to serve. A duration is 0 if its state does not hold.
 type evidence struct {
 	leaderless time.Duration
-	isolated   time.Duration // leaderless, and without a raft message from any peer
 	unanswered time.Duration // the probe waits for the current leader's read index
 	unapplied  time.Duration // the probe has its read index, and waits for the entries
 
@@ -64,7 +63,7 @@ type evidence struct {
 func (e evidence) verdict(election time.Duration) Reason {
 	overdue := overdueElections * election
 	switch {
-	case e.isolated >= election, e.leaderless >= overdue, e.unanswered >= overdue:
+	case e.leaderless >= overdue, e.unanswered >= overdue:
 		return NoLeader
 	case e.unapplied >= election && e.diskStalled:
 		return DiskStalled

@@ -1,0 +1,65 @@
+package rpc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"google.golang.org/grpc"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/internal/request/redirect"
+)
+
+// admitStream is admit for a stream. It returns the stream for the handler.
+func (g *redirectGuard) admitStream(stream grpc.ServerStream, method string, refusal error) (grpc.ServerStream, error) {
+	if method == pb.KV_RangeStream_FullMethodName && refusal == nil {
+		return listStream{stream, g}, nil
+	}
+	ended, err := g.admit(stream.Context(), method, nil, refusal)
+	if ended != nil {
+		ended()
+	}
+	return stream, err
+}
+
+// listStream admits a RangeStream once its request is read, which may be serializable.
+type listStream struct {
+	grpc.ServerStream
+	g *redirectGuard
+}
+
+// RecvMsg implements grpc.ServerStream.
+func (s listStream) RecvMsg(request any) error {
+	if err := s.ServerStream.RecvMsg(request); err != nil {
+		return err
+	}
+	_, err := s.g.admit(s.Context(), pb.KV_RangeStream_FullMethodName, request, nil) // it never stays
+	return err
+}
+
+// moves reports whether an open stream has to be ended to move. quoin's client moves its watches itself, and every client its renewals.
+func (g *redirectGuard) moves(ctx context.Context, method string) bool {
+	return g.monitor != nil && method == pb.Watch_Watch_FullMethodName && clientOf(ctx) == etcdClient
+}
+
+// stream runs a handler, and cancels a watch with errNotSent when the member tells its clients to leave. A watch with a token stays:
+// its client would log in first, and close the watch if no member has a quorum.
+func (g *redirectGuard) stream(server any, stream grpc.ServerStream, method string, handler grpc.StreamHandler) error {
+	if !g.moves(stream.Context(), method) {
+		return handler(server, stream)
+	}
+	s := &guardedStream{ServerStream: stream}
+	s.ctx, s.end = context.WithCancelCause(stream.Context())
+	defer s.end(nil)
+	if tokenOf(s.ctx) == "" {
+		defer context.AfterFunc(g.monitor.Leave(), func() { s.end(errNotSent) })()
+	}
+	err := handler(server, s)
+	if !errors.Is(err, errNotSent) {
+		return err
+	}
+	connOf(s.ctx).goAway() // first, so that the client opens the next stream on a new connection
+	return g.count(cmp.Or(g.monitor.Check(redirect.CurrentData), redirect.NoLeader))
+}
