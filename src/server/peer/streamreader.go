@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"os"
 	"syscall"
 	"time"
 
@@ -49,6 +50,11 @@ func (r *streamReader) run() {
 			body.Close()
 			r.p.status.streamDown(err)
 			r.p.t.client.closeIdle()
+			if r.kind == streamMessage && errors.Is(err, os.ErrDeadlineExceeded) {
+				// In a partition the peer times out too, but its close is lost. What is written after that never arrives.
+				r.p.messageWriter.disconnect(errSilent)
+				r.p.appWriter.disconnect(errSilent)
+			}
 		}
 		if r.p.ctx.Err() != nil {
 			return

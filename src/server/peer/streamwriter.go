@@ -31,6 +31,7 @@ const (
 
 var (
 	errReplaced    = errors.New("the peer opened a new stream")
+	errSilent      = errors.New("the stream from the peer has timed out")
 	errNotAdmitted = errors.New("the peer is now excluded from the cluster")
 )
 
@@ -88,6 +89,13 @@ func (w *streamWriter) serve(admitted context.Context, rw http.ResponseWriter, r
 	case w.dialled <- out:
 		<-out.done
 	case <-ctx.Done():
+	}
+}
+
+// disconnect ends the writer's connection, if it has one. The peer dials again.
+func (w *streamWriter) disconnect(cause error) {
+	if out := w.newest.Load(); out != nil {
+		out.end(cause)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -110,5 +112,25 @@ func TestProposalThatWasAnsweredBadlyIsNotGivenBack(t *testing.T) {
 	testwait.For(t, "the post has failed", func() bool { return from.raft.lost(to.local) > 0 })
 	if unsent := from.raft.unsentProposals(); len(unsent) > 0 {
 		t.Errorf("given back: %v", unsent)
+	}
+}
+
+// The peer has closed the stream during the partition, but this side has not received that. A follower that hears its leader again
+// forwards all the proposals that it has held.
+func TestProposalAfterALongPartitionIsNotWrittenToADeadStream(t *testing.T) {
+	for _, length := range []time.Duration{3 * time.Second, 6 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			members, network := simulated(t, 2, nil)
+			synctest.Wait()
+			network.Cut("m1", "m2")
+			pass(length)
+			members[0].Send([]*raftpb.Message{proposal(1, 2, "a")})
+			synctest.Wait()
+			network.Heal("m1", "m2")
+			pass(time.Second)
+			if n := members[1].raft.count(raftpb.MsgProp); n != 1 {
+				t.Errorf("after a partition of %v, the proposal arrived %d times", length, n)
+			}
+		})
 	}
 }
