@@ -38,14 +38,12 @@ func (p *Passwords) Hash(ctx context.Context, password string) (string, error) {
 }
 
 // Check compares a password with a hash. An empty hash stands for an unknown user. Check then takes the usual time to fail, so
-// that timing does not reveal which users exist. A password that has matched before passes at once.
+// that timing does not reveal which users exist. A password that has matched before waits its turn, but needs no bcrypt.
 // Errors: ErrAuthFailed, ErrTooManyPasswords, and ctx.Err().
 func (p *Passwords) Check(ctx context.Context, hash []byte, password string) error {
-	if p.verified.has(hash, password) {
-		return nil
-	}
 	return p.run(ctx, func() error {
-		if p.verified.has(hash, password) { // by a login that was ahead in the queue
+		// Not before the queue: a wrong guess could leave that without paying for bcrypt, and so be told from a right one for free.
+		if p.verified.has(hash, password) {
 			return nil
 		}
 		if len(hash) == 0 {

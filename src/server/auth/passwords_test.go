@@ -22,20 +22,24 @@ func TestPasswordsAreHeldAgainstTheirHash(t *testing.T) {
 	w.Expect(p.Check(t.Context(), nil, "")).To(MatchError(ErrAuthFailed), "a user without a hash")
 }
 
-func TestOnlyAVerifiedPasswordSkipsTheQueue(t *testing.T) {
+func TestVerifiedPasswordNeedsNoBcryptButWaitsItsTurn(t *testing.T) {
 	w, p := NewWithT(t), NewPasswords(4)
 	hash, err := bcrypt.GenerateFromPassword([]byte("right"), 4)
 	w.Expect(err).NotTo(HaveOccurred())
-	changed, err := bcrypt.GenerateFromPassword([]byte("new"), 4)
-	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(p.Check(t.Context(), hash, "right")).To(Succeed())
 	w.Expect(p.Check(t.Context(), hash, "wrong")).To(MatchError(ErrAuthFailed))
+	w.Expect([]bool{p.verified.has(hash, "right"), p.verified.has(hash, "wrong")}).To(Equal([]bool{true, false}))
 
-	p.waiting.Store(maxPasswordsWaiting)
-	w.Expect(p.Check(t.Context(), hash, "right")).To(Succeed())
-	w.Expect(p.Check(t.Context(), hash, "wrong")).To(MatchError(ErrTooManyPasswords))
-	w.Expect(p.Check(t.Context(), changed, "right")).To(MatchError(ErrTooManyPasswords))
-	w.Expect(p.Check(t.Context(), nil, "")).To(MatchError(ErrTooManyPasswords))
+	p.verified.add([]byte("no bcrypt hash"), "right")
+	w.Expect(p.Check(t.Context(), []byte("no bcrypt hash"), "right")).To(Succeed())
+	w.Expect(p.Check(t.Context(), []byte("a changed hash"), "right")).To(MatchError(ErrAuthFailed))
+
+	for range cap(p.slots) {
+		p.slots <- struct{}{}
+	}
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
+	w.Expect(p.Check(gone, hash, "right")).To(MatchError(context.Canceled), "a guess gets no verdict for free")
 }
 
 func TestVerifiedPasswordsAreBounded(t *testing.T) {
