@@ -68,7 +68,8 @@ func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*
 // Authenticate checks a password and returns a token.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	token, err := s.m.Authenticate(ctx, r.Name, r.Password)
-	if toWire(err) == rpctypes.ErrGRPCTimeout && !s.m.Auth().Enabled() {
+	mayBeMoved := s.m.Redirects().Enabled() && clientOf(ctx) == etcdClient
+	if mayBeMoved && toWire(err) == rpctypes.ErrGRPCTimeout && !s.m.Auth().Enabled() {
 		// etcd's client logs in before it reopens a watch, also if that is not needed, and closes the watch after any other error.
 		err = auth.ErrAuthNotEnabled
 	}

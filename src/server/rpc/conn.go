@@ -166,6 +166,7 @@ type frameBoundary struct {
 	have      int  // bytes of header
 	left      int  // bytes of the payload that have not passed yet
 	continues bool // the last frame was part of a header block, and not its end
+	goneAway  bool // a GOAWAY has passed
 }
 
 func (f *frameBoundary) between() bool { return f.have == 0 && f.left == 0 && !f.continues }
@@ -186,6 +187,7 @@ func (f *frameBoundary) pass(p []byte) {
 		} else if f.have += copy(f.header[f.have:], p); f.have == frameHeaderBytes {
 			kind, flags := http2.FrameType(f.header[3]), http2.Flags(f.header[4])
 			f.have, f.left = 0, int(binary.BigEndian.Uint32(f.header[:])>>8)
+			f.goneAway = f.goneAway || kind == http2.FrameGoAway
 			f.continues = (kind == http2.FrameHeaders || kind == http2.FrameContinuation) && !flags.Has(http2.FlagHeadersEndHeaders)
 		}
 		p = p[n:]

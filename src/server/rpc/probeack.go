@@ -65,7 +65,7 @@ func (d *probeDelayer) hold() {
 	})
 }
 
-// insert writes a frame as soon as it interrupts no other.
+// insert writes a frame as soon as it interrupts no other. Nothing is inserted after gRPC's own GOAWAY, which ours would contradict.
 func (d *probeDelayer) insert(frame []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -80,7 +80,7 @@ func (d *probeDelayer) releaseIfDue() error {
 			return err
 		}
 	}
-	if d.inserted == nil || !d.begun || !d.frames.between() {
+	if d.inserted == nil || !d.begun || d.frames.goneAway || !d.frames.between() {
 		return nil
 	}
 	_, err := d.to.Write(d.inserted)

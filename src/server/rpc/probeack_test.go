@@ -34,6 +34,11 @@ func TestInsertedFrameInterruptsNoOther(t *testing.T) {
 	w.Expect(d.Write(first[10:])).To(Equal(len(first) - 10))
 	d.insert(other)
 	w.Expect(sent.Bytes()).To(Equal(slices.Concat(first, other, other, other)))
+
+	w.Expect(http2.NewFramer(d, nil).WriteGoAway(1, http2.ErrCodeNo, nil)).To(Succeed())
+	sent.Reset()
+	d.insert(other)
+	w.Expect(sent.Len()).To(BeZero())
 }
 
 func TestProbeDelayer(t *testing.T) {

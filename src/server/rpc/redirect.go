@@ -24,7 +24,7 @@ const (
 	// streamBackoff delays the redirect of a stream, because some clients open the next one without a backoff of their own.
 	streamBackoff = 25 * time.Millisecond
 	// stayBackoff delays the rejection of a call that stays, so that the client's 100 attempts outlast a short repair.
-	stayBackoff = 500 * time.Millisecond
+	stayBackoff = 250 * time.Millisecond
 )
 
 // redirector sends clients to other members.
@@ -95,7 +95,7 @@ type verdicts interface {
 }
 
 // admit returns nil if a call goes on to its handler. refusal is the error with which the other guards reject the call, or nil. request
-// is nil if it has not been read. If ended is not nil, the caller must call it after the call, also after an error.
+// is nil if it has not been read. If ended is not nil, the caller must call it after a unary call, also after an error.
 func (g *redirectGuard) admit(ctx context.Context, method string, request any, refusal error) (ended func(), err error) {
 	if g.monitor == nil || (refusal == nil && g.monitor.Serves()) {
 		return nil, refusal

@@ -17,10 +17,7 @@ func (g *redirectGuard) admitStream(stream grpc.ServerStream, method string, ref
 	if method == pb.KV_RangeStream_FullMethodName && refusal == nil {
 		return listStream{stream, g}, nil
 	}
-	ended, err := g.admit(stream.Context(), method, nil, refusal)
-	if ended != nil {
-		ended()
-	}
+	_, err := g.admit(stream.Context(), method, nil, refusal)
 	return stream, err
 }
 

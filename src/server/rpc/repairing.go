@@ -2,7 +2,10 @@ package rpc
 
 import (
 	"cmp"
+	"context"
+	"encoding/binary"
 
+	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health"
@@ -13,7 +16,7 @@ import (
 	"quoin.dev/server/internal/request/redirect"
 )
 
-// Limits of a repairing server, which has no memory budget. It reads no requests but those of health checks.
+// Limits of a repairing server, which has no memory budget. It reads only the beginning of a request, and health checks.
 const (
 	repairingStreams      = 64
 	repairingMessageBytes = 1 << 10
@@ -24,14 +27,19 @@ const (
 // Meter and NoRedirects.
 func NewRepairingServer(reason func() error, o Options) *grpc.Server {
 	redirects := &redirector{meter: cmp.Or(o.Meter, new(Meter))}
+	private := privateAPIWorks(grpc.Version, zap.NewNop())
 	s := grpc.NewServer(
 		grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 			method, _ := grpc.MethodFromServerStream(stream)
 			refusal := status.Error(codes.Unavailable, reason().Error())
-			if c := classify(stream.Context(), method, nil); !o.NoRedirects && c.need != redirect.Nothing {
-				return redirects.turnAway(stream.Context(), c, refusal)
+			c := classify(stream.Context(), method, nil)
+			if o.NoRedirects || c.need == redirect.Nothing {
+				return refusal
 			}
-			return refusal
+			if private && !isResumable(method) {
+				c.request = readBeginning(stream.Context())
+			}
+			return redirects.turnAway(stream.Context(), c, refusal)
 		}),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxRecvMsgSize(repairingMessageBytes),
@@ -44,4 +52,22 @@ func NewRepairingServer(reason func() error, o Options) *grpc.Server {
 	h.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
 	healthpb.RegisterHealthServer(s, h)
 	return s
+}
+
+// beginning is the first bytes of an encoded request. They hold its key, and so tell most calls apart.
+type beginning []byte
+
+// MarshalVT returns the bytes.
+func (b beginning) MarshalVT() ([]byte, error) { return b, nil }
+
+// readBeginning returns nil after an error. The public API would reject a request that exceeds repairingMessageBytes.
+func readBeginning(ctx context.Context) beginning {
+	stream, ok := grpc.ServerTransportStreamFromContext(ctx).(transportStream)
+	prefix := make([]byte, messagePrefixBytes)
+	if !ok || stream.ReadMessageHeader(prefix) != nil {
+		return nil
+	}
+	data, _ := stream.Read(int(min(binary.BigEndian.Uint32(prefix[1:]), repairingMessageBytes)))
+	defer data.Free()
+	return data.Materialize()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"google.golang.org/grpc"
@@ -50,6 +51,11 @@ func TestRepairingServerLetsEtcdClientsResendWrites(t *testing.T) {
 		w.Expect(err).To(MatchError(c.write), c.agent)
 		_, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte("k")})
 		w.Expect(err).To(MatchError(c.write), c.agent)
+		for i := range 12 {
+			time.Sleep(25 * time.Millisecond)
+			_, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte{byte(i)}})
+			w.Expect(err).To(MatchError(c.write), "calls with other keys are no retries")
+		}
 		w.Eventually(func() error {
 			_, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte("k")})
 			return err
