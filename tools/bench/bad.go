@@ -37,7 +37,7 @@ func badScenes() (scenes []scene) {
 		add("bad-", "etcd's client", f, false)
 	}
 	for _, f := range faults {
-		if !f.transfer {
+		if !f.transfer || f.name == "rejoin" {
 			add("bad-kube-", "kube-apiserver", f, true)
 		}
 	}
