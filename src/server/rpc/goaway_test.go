@@ -17,10 +17,10 @@ import (
 )
 
 // serveHealth returns a client of a health service on accounted connections, and counts its connections.
-func serveHealth(t *testing.T, leave func() context.Context, options ...grpc.ServerOption) (healthpb.HealthClient, *health.Server, *atomic.Int64) {
+func serveHealth(t *testing.T, leave func() context.Context) (healthpb.HealthClient, *health.Server, *atomic.Int64) {
 	w, service, dials := NewWithT(t), health.NewServer(), new(atomic.Int64)
 	creds := accounted{insecure.NewCredentials(), budget.New(budget.Options{LimitBytes: 1 << 30}), newPingLog(zap.NewNop(), 0), leave}
-	server := grpc.NewServer(append(options, grpc.Creds(creds))...)
+	server := grpc.NewServer(grpc.Creds(creds))
 	healthpb.RegisterHealthServer(server, service)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	w.Expect(err).NotTo(HaveOccurred())
@@ -58,22 +58,4 @@ func TestGoAwayMovesNewCallsAndKeepsOpenOnes(t *testing.T) {
 	w.Consistently(call).Should(BeEquivalentTo(2))
 	service.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
 	w.Expect(open.Recv()).To(HaveField("Status", healthpb.HealthCheckResponse_NOT_SERVING))
-}
-
-func TestRefusedStreamIsRetriedByGRPC(t *testing.T) {
-	w := NewWithT(t)
-	var attempts atomic.Int64
-	refuseOnce := func(server any, s grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-		if attempts.Add(1) > 1 {
-			return handler(server, s)
-		}
-		ctx := s.Context()
-		refuseStream(&callContext{Context: ctx, conn: connOf(ctx), stream: grpc.ServerTransportStreamFromContext(ctx).(transportStream)})
-		return errNotSent
-	}
-	client, _, dials := serveHealth(t, nil, grpc.StreamInterceptor(refuseOnce))
-	stream, err := client.Watch(t.Context(), new(healthpb.HealthCheckRequest))
-	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(stream.Recv()).Error().To(Succeed())
-	w.Expect([]int64{attempts.Load(), dials.Load()}).To(Equal([]int64{2, 1}))
 }

@@ -42,13 +42,15 @@ func (r *redirector) send(ctx context.Context, c redirectable, reason redirect.R
 		r.meter.redirected[reason].Inc()
 		return nil, errUseRange
 	}
-	if call := c.identify(ctx); r.tracker.Stays(time.Now(), call) {
+	call := c.identify(ctx)
+	stays, wait := r.tracker.Attempt(time.Now(), call)
+	if stays {
 		return func() { r.tracker.Ended(time.Now(), call) }, nil
 	}
 	if isResumable(c.method) {
-		sleep(ctx, streamBackoff)
-		refuseStream(ctx)
+		wait = streamBackoff
 	}
+	sleep(ctx, wait)
 	return nil, r.count(reason)
 }
 

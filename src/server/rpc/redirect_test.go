@@ -118,7 +118,7 @@ func TestWhichStreamsMove(t *testing.T) {
 	for name, c := range map[string]struct {
 		method      string
 		metadata    []string
-		brief, long error // how it ends after 4 election timeouts without a leader, and when the clients are told to leave
+		brief, long error // how it ends after 3 election timeouts without a leader, and when the clients are told to leave
 	}{
 		"watch":                             {watch, nil, nil, errNotSent},
 		"watch with a token":                {watch, token, nil, nil},
@@ -156,7 +156,7 @@ func TestWhichStreamsMove(t *testing.T) {
 			member.lose()
 			v.failed.Store(true)
 			expect(2900*time.Millisecond, nil)
-			expect(1200*time.Millisecond, c.brief)
+			expect(200*time.Millisecond, c.brief)
 			v.tell()
 			expect(time.Second, c.long)
 			cancel()

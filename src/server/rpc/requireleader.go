@@ -124,12 +124,14 @@ func (g *leaderGuard) remove(s *guardedStream) {
 // watch runs while there are streams, and cancels them when there has been no leader for too long. Separate short periods without
 // a leader do not accumulate.
 func (g *leaderGuard) watch() {
-	ticker := time.NewTicker(g.election)
-	defer ticker.Stop()
-	for {
-		<-ticker.C
+	for pause := g.election; ; {
+		time.Sleep(pause)
 		since, _ := g.leaderless()
-		lost := !since.IsZero() && time.Since(since) >= electionsWithoutLeader*g.election
+		left := electionsWithoutLeader*g.election - time.Since(since)
+		lost := !since.IsZero() && left <= 0
+		if pause = g.election; left > 0 { // on time, since a lease must be renewed elsewhere before it expires
+			pause = min(pause, left)
+		}
 		g.mu.Lock()
 		if len(g.streams) == 0 {
 			g.watching = false

@@ -14,6 +14,8 @@ const (
 	maxRounds = 9
 	// memory is the longest gap between two attempts of a call. With longer gaps, 100 attempts outlast etcd's own timeout many times.
 	memory = 4 * time.Second
+	// renewalGap is a little more than the time after which etcd's client reopens its keepalive stream.
+	renewalGap = 600 * time.Millisecond
 	// maxRecords bounds the records that are made within memory, two for each call. Further calls stay.
 	maxRecords = 1 << 16
 )
@@ -23,6 +25,7 @@ type Call struct {
 	Client   string    // its connection
 	Digest   uint64    // of the method and the request
 	Deadline time.Time // zero if there is none
+	Renews   bool      // it is a keepalive stream
 }
 
 // key is a call whose deadline is rounded. A client sends the time that is left, so each attempt adds its own network delay. New calls
@@ -52,11 +55,27 @@ type attempts struct {
 	last   time.Time // when the last round began
 }
 
-// Stays records an attempt of a call that this member cannot serve. It reports whether the call has been redirected often enough.
-func (t *Tracker) Stays(now time.Time, call Call) bool {
+// Attempt records an attempt of a call that this member cannot serve. It returns whether the call has been redirected often enough,
+// or else how long its redirect should wait.
+//
+// A redirect uses up this member's turn at once. Regular calls can thus leave it next in the client's rotation whenever the keepalive
+// stream reopens. So they wait while that stream is looking for a member, and the rotation moves as it does with etcd.
+func (t *Tracker) Attempt(now time.Time, call Call) (stays bool, wait time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !t.makeRoom(now) || max(t.count(now, call.key(nearRound)), t.count(now, call.key(farRound))) > maxRounds
+	if !t.makeRoom(now) {
+		return true, 0
+	}
+	renewal := key{client: call.Client}
+	switch rounds := max(t.count(now, call.key(nearRound)), t.count(now, call.key(farRound))); {
+	case rounds > maxRounds:
+		return true, 0
+	case call.Renews:
+		t.newer[renewal] = attempts{last: now}
+	case rounds == 1:
+		wait = max(0, t.find(renewal).last.Add(renewalGap).Sub(now))
+	}
+	return false, wait
 }
 
 // Ended records the end of a call that has stayed. If the client retries it, as it does with a read that timed out, it stays at once.
@@ -78,10 +97,7 @@ func (t *Tracker) makeRoom(now time.Time) bool {
 
 // count records an attempt, and returns the number of rounds.
 func (t *Tracker) count(now time.Time, k key) int {
-	a, ok := t.newer[k]
-	if !ok {
-		a = t.older[k]
-	}
+	a := t.find(k)
 	switch gap := now.Sub(a.last); {
 	case gap > memory:
 		a = attempts{1, now}
@@ -90,4 +106,11 @@ func (t *Tracker) count(now time.Time, k key) int {
 	}
 	t.newer[k] = a
 	return a.rounds
+}
+
+func (t *Tracker) find(k key) attempts {
+	if a, ok := t.newer[k]; ok {
+		return a
+	}
+	return t.older[k]
 }

@@ -57,7 +57,7 @@ func (m *model) run(calls int) (stayed, mostAttempts int) {
 		}
 		w.next = m.now.Add(delay)
 		member := pick % m.connected
-		redirected := member < m.bad && !m.trackers[member].Stays(m.now, seen)
+		redirected := member < m.bad && !m.trackers[member].stays(m.now, seen)
 		switch {
 		case !redirected || w.attempts > 100:
 			if member < m.bad {
@@ -142,21 +142,21 @@ func TestCallThatHasStayed(t *testing.T) {
 	read := Call{Client: "a", Digest: 1}
 	tracker.Ended(now, read)
 	now = now.Add(25 * time.Millisecond)
-	w.Expect(tracker.Stays(now, read)).To(BeTrue(), "its retry")
-	w.Expect(tracker.Stays(now, Call{Client: "a", Digest: 2})).To(BeFalse(), "another call")
-	w.Expect(tracker.Stays(now, Call{Client: "b", Digest: 1})).To(BeFalse(), "another client")
-	w.Expect(tracker.Stays(now.Add(2*memory), read)).To(BeFalse(), "a later call")
+	w.Expect(tracker.stays(now, read)).To(BeTrue(), "its retry")
+	w.Expect(tracker.stays(now, Call{Client: "a", Digest: 2})).To(BeFalse(), "another call")
+	w.Expect(tracker.stays(now, Call{Client: "b", Digest: 1})).To(BeFalse(), "another client")
+	w.Expect(tracker.stays(now.Add(2*memory), read)).To(BeFalse(), "a later call")
 }
 
 func TestTrackerIsBounded(t *testing.T) {
 	w, now, tracker := NewWithT(t), time.Unix(1e9, 0), new(Tracker)
 	for i := range maxRecords {
-		if stays := tracker.Stays(now, Call{Digest: uint64(i)}); stays != (i >= maxRecords/2) {
+		if stays := tracker.stays(now, Call{Digest: uint64(i)}); stays != (i >= maxRecords/2) {
 			t.Fatalf("call %d: stays = %t", i, stays)
 		}
 	}
-	w.Expect(tracker.Stays(now.Add(2*memory), Call{})).To(BeFalse())
-	w.Expect(tracker.Stays(now.Add(4*memory), Call{})).To(BeFalse())
+	w.Expect(tracker.stays(now.Add(2*memory), Call{})).To(BeFalse())
+	w.Expect(tracker.stays(now.Add(4*memory), Call{})).To(BeFalse())
 	w.Expect(len(tracker.newer) + len(tracker.older)).To(Equal(4))
 }
 
@@ -165,18 +165,39 @@ func TestDelayedRetryOfACallThatStayed(t *testing.T) {
 	var tracker Tracker
 	now := time.Unix(1000, 0)
 	call := Call{Client: "a", Deadline: now.Add(time.Minute)}
-	for !tracker.Stays(now, call) {
+	for !tracker.stays(now, call) {
 		now = now.Add(25 * time.Millisecond)
 	}
 	tracker.Ended(now, call)
 	const delay = 150 * time.Millisecond
 	now, call.Deadline = now.Add(delay), call.Deadline.Add(delay)
-	if !tracker.Stays(now, call) {
+	if !tracker.stays(now, call) {
 		t.Error("a delayed retry was redirected")
 	}
 	tracker.Ended(now, call)
 	now, call.Deadline = now.Add(memory), call.Deadline.Add(memory)
-	if tracker.Stays(now, call) {
+	if tracker.stays(now, call) {
 		t.Error("a client that polls never gets to try the other members again")
 	}
+}
+
+func (t *Tracker) stays(now time.Time, call Call) bool {
+	stays, _ := t.Attempt(now, call)
+	return stays
+}
+
+func TestCallsWaitOnceWhileARenewalLooksForAMember(t *testing.T) {
+	w, now, tracker := NewWithT(t), time.Unix(1e9, 0), new(Tracker)
+	wait := func(call Call) time.Duration {
+		now = now.Add(100 * time.Millisecond)
+		_, wait := tracker.Attempt(now, call)
+		return wait
+	}
+	w.Expect(wait(Call{Client: "a", Digest: 1})).To(BeZero())
+	w.Expect(wait(Call{Client: "a", Renews: true})).To(BeZero())
+	w.Expect(wait(Call{Client: "a", Digest: 2})).To(Equal(500 * time.Millisecond))
+	w.Expect(wait(Call{Client: "a", Digest: 2})).To(BeZero(), "its retry")
+	w.Expect(wait(Call{Client: "b", Digest: 3})).To(BeZero(), "another client")
+	now = now.Add(renewalGap)
+	w.Expect(wait(Call{Client: "a", Digest: 4})).To(BeZero(), "the stream has found another member")
 }
