@@ -15,18 +15,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/safety/ballot"
 	"quoin.dev/storage/mvcc"
 )
 
 // ErrDiffers means that this member's data differs from that of the other members.
 var ErrDiffers = errors.New("etcdserver: this member's data is inconsistent with its peers; use another endpoint")
 
-// ErrOutvoted is ErrDiffers, if a majority of all voters agrees on the other data.
+// ErrOutvoted is ErrDiffers, if a majority of all voters agrees on other data, in its keys and its State alike.
 var ErrOutvoted = fmt.Errorf("%w", ErrDiffers)
 
 // Host gives the checker access to the local member and its peers.
@@ -95,6 +97,9 @@ func New(h Host, o Options) *Checker {
 	c := &Checker{h: h, o: o, full: hasher{h.Hash, h.Ask}, running: hasher{h.RunningHash, h.AskRunning}}
 	if h.RunningHash == nil || h.AskRunning == nil {
 		c.running = c.full
+	}
+	if h.Differs == nil {
+		c.h.Differs = func() {}
 	}
 	if o.FullWhenIdle {
 		c.full = c.running
@@ -169,36 +174,33 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 			missing = append(missing, id)
 		}
 	}
-	c.collectHashes(ctx, missing, newest.hash.HashRevision, c.o.Patience<<newest.tries, func(id uint64, h mvcc.HashKV) {
+	got := ballot.Collect(ctx, missing, c.hashAt(newest.hash.HashRevision, c.running), ballot.Within[mvcc.HashKV](c.o.Patience<<newest.tries))
+	for id, h := range got.Values {
 		if comparable(newest.hash, h) {
 			newest.peerHashes[id] = h
 		}
-	})
+	}
 	newest.due = time.Time{}
 	newest.tries++
 	if len(newest.peerHashes) < len(others) && newest.tries < triesPerMember {
 		newest.due = now.Add(c.o.CompactionInterval)
 	}
-	v := compareHashes(c.voters(), c.h.ID, newest.hash, newest.peerHashes)
-	a := attempt{diverged: v.diverged, last: newest.tries >= triesPerMember, leads: c.h.Leads()}
-	a.voterMissing = slices.ContainsFunc(c.voters(), func(id uint64) bool {
-		_, responded := newest.peerHashes[id]
-		return !responded && id != c.h.ID
-	})
+	v := c.count(newest.hash, newest.peerHashes, math.MaxInt64)
+	a := attempt{Ballot: v.Ballot, last: newest.tries >= triesPerMember, leads: c.h.Leads()}
 	switch a.finding() {
 	case agreed:
-		if v.compared == len(others) {
+		if v.compared() == len(others) {
 			c.compared = now
 		}
 		c.h.Logger.Info("finished compaction hash check", zap.Int64("compact-revision", newest.hash.HashRevision),
-			zap.Int("number-of-peers-checked", v.compared))
+			zap.Int("number-of-peers-checked", v.compared()))
 	case incomplete:
 		newest.due = now.Add(min(c.o.CompactionInterval, c.o.Patience))
-		c.log(v, newest.hash.HashRevision)
+		c.log(v, diverged(v.Ballot))
 	case unconcluded:
-		c.log(v, newest.hash.HashRevision)
+		c.log(v, diverged(v.Ballot))
 	case minority, tied:
-		c.reportMismatch(ctx, v, newest.hash.HashRevision)
+		c.reportMismatch(ctx, v, diverged(v.Ballot))
 	}
 }
 
@@ -212,7 +214,7 @@ func (c *Checker) checkFull(ctx context.Context) {
 	if revision == c.lastCompaction() {
 		revision = latestRevision // see nextRevision
 	}
-	v, err := c.compare(ctx, revision, c.full, c.o.Patience, untilAllAnswered)
+	v, err := c.compare(ctx, revision, c.full, c.o.Patience, false)
 	if err == nil {
 		err = c.h.ReadIndex(ctx)
 	}
@@ -230,21 +232,22 @@ func (c *Checker) checkFull(ctx context.Context) {
 		}
 		return
 	}
+	wrong := diverged(v.Ballot)
 	if comparable(v.localHash, again) && v.localHash.Hash != again.Hash {
-		v.add(c.h.ID)
+		wrong = append(wrong, c.h.ID)
 	}
 	// The hash that a compaction has kept names the compaction before it.
 	revision, compacted := v.localHash.HashRevision, max(again.CompactRevision, c.lastCompaction())
 	for id, h := range v.peerHashes {
 		if h.Revision > now || h.CompactRevision > compacted {
-			v.add(id)
+			wrong = append(wrong, id)
 		}
 	}
-	if len(v.diverged) == 0 {
-		c.h.Logger.Info("finished the periodic corruption check", zap.Int64("revision", revision), zap.Int("members-compared", v.compared))
+	if len(wrong) == 0 {
+		c.h.Logger.Info("finished the periodic corruption check", zap.Int64("revision", revision), zap.Int("members-compared", v.compared()))
 		return
 	}
-	c.reportMismatch(ctx, v, revision)
+	c.reportMismatch(ctx, v, slices.Compact(slices.Sorted(slices.Values(wrong))))
 }
 
 // lastCompaction returns the revision of the newest compaction that has kept its hash, or 0.
@@ -260,9 +263,9 @@ func (c *Checker) lastCompaction() int64 {
 }
 
 // reportMismatch logs diverged members and raises the CORRUPT alarm.
-func (c *Checker) reportMismatch(ctx context.Context, v *comparison, revision int64) {
-	c.log(v, revision)
-	c.raise(ctx, v.diverged)
+func (c *Checker) reportMismatch(ctx context.Context, v *comparison, diverged []uint64) {
+	c.log(v, diverged)
+	c.raise(ctx, diverged)
 }
 
 // raise raises the CORRUPT alarm. If this member has diverged, it first takes itself out of service, since raising the alarm may fail.

@@ -141,10 +141,11 @@ func TestJudge(t *testing.T) {
 			for i, h := range c.answers {
 				answers[uint64(i+2)] = h
 			}
-			v := compareHashes([]uint64{1, 2, 3, 4, 5}[:c.members], 1, same(1), answers)
+			host := Host{ID: 1, Voters: func() []uint64 { return []uint64{1, 2, 3, 4, 5}[:c.members] }}
+			v := New(host, Options{}).count(same(1), answers, 10)
 			w := NewWithT(t)
-			w.Expect(v.compared).To(Equal(c.compared))
-			w.Expect(v.diverged).To(Equal(c.wrong))
+			w.Expect(v.compared()).To(Equal(c.compared))
+			w.Expect(diverged(v.Ballot)).To(HaveExactElements(c.wrong))
 		})
 	}
 }

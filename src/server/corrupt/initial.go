@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/safety/ballot"
 	"quoin.dev/server/internal/safety/tiebreak"
 	"quoin.dev/storage/mvcc"
 )
@@ -31,10 +32,60 @@ const latestRevision = 0
 // data, and ErrDiffers once a majority agrees on other data. Anything else, such as a peer that does not respond or a tie that no
 // earlier revision breaks, decides nothing: Initial then tries again until ctx ends.
 func (c *Checker) Initial(ctx context.Context) error {
-	if err := c.initialKeys(ctx); err != nil || c.h.State == nil {
-		return err
+	for {
+		err := c.initialKeys(ctx)
+		if c.h.State == nil {
+			return err
+		}
+		if err == nil {
+			err = c.initialState(ctx)
+		}
+		if err != ErrOutvoted || c.othersAgree(ctx) {
+			return err
+		}
+		// Each of two members that are wrong in different ways is part of the majority against the other.
+		c.h.Differs()
+		c.undecided(true, "it differs from a majority, but those members do not agree among themselves. Run `quoinctl status`")
+		if err := pause(ctx, longestPause); err != nil {
+			return err
+		}
 	}
-	return c.initialState(ctx)
+}
+
+// othersAgree reports whether a majority of the voters agrees on other data than this member's, in keys and State alike.
+func (c *Checker) othersAgree(ctx context.Context) bool {
+	revision, err := c.h.Revision()
+	r, failed := c.collectStates(ctx, c.h.Applied(), c.o.Patience, false) // first, since peers wait for the index but not for the revision
+	if err != nil || failed != nil {
+		return false
+	}
+	if r.Excused > 0 {
+		return true // there is no repair among etcd members
+	}
+	type data struct {
+		keys
+		State
+	}
+	v, _ := c.tally(ctx, revision, c.longer(c.o.Patience), false)
+	if next, _ := c.nextRevision(revision, v); next != revision {
+		v, _ = c.tally(ctx, next, c.longer(c.o.Patience), false)
+	}
+	all := map[uint64]data{}
+	for id, k := range v.keys {
+		if s, responded := r.Values[id]; responded {
+			all[id] = data{k, s.binding()}
+		}
+	}
+	return ballot.Count(c.h.ID, c.voters(), all, nil).Verdict() == ballot.Outvoted
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func (c *Checker) initialKeys(ctx context.Context) error {
@@ -42,80 +93,73 @@ func (c *Checker) initialKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	begun, patience, done := time.Now(), c.o.Patience, stopCondition(c.untilVotersAgree)
-	for pause, opposed := firstPause, c.h.Disputed != nil && c.h.Disputed(); ; pause = min(2*pause, longestPause) {
-		if voters := c.voters(); len(voters) == 1 && voters[0] == c.h.ID {
-			return nil
-		}
+	begun, patience, opposed := time.Now(), c.o.Patience, c.h.Disputed != nil && c.h.Disputed()
+	for wait := firstPause; !c.alone(); wait = min(2*wait, longestPause) {
 		round := time.Now()
-		t, err := c.tally(ctx, revision, patience, done)
+		v, err := c.tally(ctx, revision, patience, wait == firstPause)
 		if err := cmp.Or(ctx.Err(), err); err != nil {
 			return err
 		}
-		switch t.verdict() {
-		case confirmed:
-			if len(t.diverged) > 0 {
-				c.log(t.comparison, t.revision) // the leader raises the alarm
+		switch v.Verdict() {
+		case ballot.Confirmed:
+			if len(v.Dissenters) > 0 {
+				c.log(v, v.Dissenters) // the leader raises the alarm
 			}
-			c.h.Logger.Info("initial corruption check passed", zap.Int64("revision", t.revision), zap.Int("members-compared", t.compared))
+			c.h.Logger.Info("initial corruption check passed", zap.Int64("revision", v.localHash.HashRevision), zap.Int("members-compared", v.compared()))
 			return nil
-		case outvoted:
-			c.log(t.comparison, t.revision)
+		case ballot.Outvoted:
+			c.log(v, v.Dissenters)
 			return ErrOutvoted
-		case disputed:
+		case ballot.Disputed:
 			c.undecided(true, "its hash at revision %d differs from a peer's, and no majority shows which is correct. "+
-				"Start the members that are down before you change any data directory", t.revision)
-			if c.breakTie(ctx, t, patience) {
+				"Start the members that are down before you change any data directory", v.localHash.HashRevision)
+			if c.breakTie(ctx, v, patience) {
 				return nil
 			}
-		case undecided:
-			c.noteSilence(t.ballot, begun)
+		case ballot.Undecided:
+			c.noteSilence(v.Ballot, begun)
 		}
 		took := time.Since(round)
 		if took >= patience {
 			patience *= 2
 		}
-		if revision, err = c.nextRevision(revision, t); err != nil {
+		if revision, err = c.nextRevision(revision, v); err != nil {
 			return err
 		}
-		done, opposed = untilAllAnswered, opposed || t.opposing > 0
-		if !opposed { // the peers may stay out of reach for good, and each round walks the whole index
-			pause = max(pause, time.Since(begun)/2)
+		if opposed = opposed || v.Opposing > 0; !opposed { // the peers may stay out of reach for good, and each round walks the whole index
+			wait = max(wait, time.Since(begun)/2)
 		}
-		select {
-		case <-time.After(max(pause, took)):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := pause(ctx, max(wait, took)); err != nil {
+			return err
 		}
 	}
+	return nil
 }
 
 // breakTie reports whether voters that are behind confirm this member's keys. If they outvote it, it only stops leading: until they have
 // caught up, the others need its hash and its vote.
-func (c *Checker) breakTie(ctx context.Context, t votes, timeout time.Duration) bool {
-	if t.agreeing+len(t.opponents) == t.voters {
+func (c *Checker) breakTie(ctx context.Context, v *comparison, timeout time.Duration) bool {
+	if v.Agreeing+len(v.Opponents) == v.Voters {
 		return false
 	}
-	vote := tiebreak.Vote{Self: c.h.ID, Voters: c.voters(), Opponents: t.opponents, Own: c.running.own, Ask: c.running.ask, Timeout: timeout}
+	vote := tiebreak.Vote{Self: c.h.ID, Voters: c.voters(), Opponents: v.Opponents, Own: c.running.own, Ask: c.running.ask, Timeout: timeout}
 	switch vote.Decide(ctx) {
 	case tiebreak.Upheld:
-		c.log(t.comparison, t.revision)
+		c.log(v, diverged(v.Ballot))
 		c.h.Logger.Info("initial corruption check passed at the revision of a member that is behind")
 		return true
 	case tiebreak.Outvoted:
-		if c.h.Differs != nil {
-			c.h.Differs()
-		}
+		c.h.Differs()
 	}
 	return false
 }
 
 // nextRevision returns the revision of the next round. It stays the same if possible, so that slow peers can reach it.
-func (c *Checker) nextRevision(last int64, t votes) (int64, error) {
+func (c *Checker) nextRevision(last int64, v *comparison) (int64, error) {
 	switch {
-	case last == latestRevision, t.comparison == nil:
+	case last == latestRevision, v.keys == nil:
 		return c.h.Revision()
-	case t.compared < len(t.peerHashes), last <= t.localHash.CompactRevision:
+	case v.compared() < len(v.peerHashes), last <= v.localHash.CompactRevision:
 		// For the revision of a compaction, members that ran it return the hash from before it, and etcd 3.5 none. If nothing has been
 		// written since, only the hash of the latest revision is the same everywhere.
 		return latestRevision, nil
@@ -124,10 +168,10 @@ func (c *Checker) nextRevision(last int64, t votes) (int64, error) {
 }
 
 // noteSilence reports that too few voters respond, unless the comparison has only just begun.
-func (c *Checker) noteSilence(b ballot, begun time.Time) {
+func (c *Checker) noteSilence(b ballot.Ballot, begun time.Time) {
 	if time.Since(begun) > c.o.Patience/3 {
 		c.undecided(false, "only %d of %d voting members could be compared. Start the members that are down, then run `quoinctl status`",
-			b.agreeing+b.keysOnly, b.voters)
+			b.Agreeing+b.Excused, b.Voters)
 	}
 }
 
@@ -144,42 +188,13 @@ func (c *Checker) voters() []uint64 {
 	return c.h.Voters()
 }
 
-// votes counts a comparison among the voters.
-type votes struct {
-	*comparison // nil if the round failed
-	revision    int64
-	ballot
-	opponents []uint64 // all voters with other data
-}
+// alone reports whether this member is the only voter.
+func (c *Checker) alone() bool { return slices.Equal(c.voters(), []uint64{c.h.ID}) }
 
-func (c *Checker) untilVotersAgree(v *comparison) bool {
-	t := c.count(v, func(mvcc.HashKV) bool { return false })
-	return t.verdict() == confirmed
-}
-
-// count groups the voters by their data. ahead reports whether a peer has revisions that this member will never have.
-func (c *Checker) count(v *comparison, ahead func(mvcc.HashKV) bool) votes {
-	voters := c.voters()
-	t, groups := votes{comparison: v, revision: v.localHash.HashRevision, ballot: ballot{voters: len(voters)}}, map[[2]int64]int{}
-	for _, id := range voters {
-		h, responded := v.peerHashes[id]
-		switch same := comparable(v.localHash, h); {
-		case id == c.h.ID, responded && same && h.Hash == v.localHash.Hash && !ahead(h):
-			t.agreeing++
-		case responded && (same || ahead(h)):
-			group := [2]int64{int64(h.Hash), h.CompactRevision}
-			groups[group]++
-			t.opponents = append(t.opponents, id)
-			t.opposing = max(t.opposing, groups[group])
-		}
-	}
-	return t
-}
-
-// tally runs one round.
-func (c *Checker) tally(ctx context.Context, revision int64, patience time.Duration, done stopCondition) (votes, error) {
-	failed := votes{ballot: ballot{voters: len(c.voters())}}
-	v, err := c.compare(ctx, revision, c.running, patience, done)
+// tally runs one round. One that fails counts nobody.
+func (c *Checker) tally(ctx context.Context, revision int64, patience time.Duration, brief bool) (*comparison, error) {
+	failed := &comparison{Ballot: ballot.Ballot{Voters: len(c.voters())}}
+	v, err := c.compare(ctx, revision, c.running, patience, brief)
 	if errors.Is(err, mvcc.ErrCompacted) {
 		return failed, nil
 	} else if err != nil {
@@ -195,5 +210,8 @@ func (c *Checker) tally(ctx context.Context, revision int64, patience time.Durat
 		}
 		now, err = c.h.Revision()
 	}
-	return c.count(v, ahead), err
+	if err != nil {
+		return failed, err
+	}
+	return c.count(v.localHash, v.peerHashes, now), nil
 }

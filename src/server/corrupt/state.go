@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/server/internal/safety/ballot"
 )
 
 // Errors of Host.State and Host.AskState.
@@ -49,80 +52,53 @@ const stateGrace = 500 * time.Millisecond
 
 // stateRound is what the members reported for one raft index.
 type stateRound struct {
-	index     uint64
-	states    map[uint64]State // this member's included
-	abstained map[uint64]bool  // with ErrNoState
-	forgotten bool             // a member returned ErrStateForgotten
+	index uint64
+	ballot.Responses[State]
+	ballot.Ballot
 }
 
-func (r *stateRound) count(self uint64, members []uint64) ballot {
-	v, groups := ballot{voters: len(members)}, map[State]int{}
-	for _, id := range members {
-		switch s, responded := r.states[id]; {
-		case r.abstained[id]:
-			v.keysOnly++
-		case !responded:
-		case s.binding() == r.states[self].binding():
-			v.agreeing++
-		default:
-			groups[s.binding()]++
-			v.opposing = max(v.opposing, groups[s.binding()])
-		}
+// countStates counts the binding parts. A member that compares only keys is excused.
+func (c *Checker) countStates(own State, got ballot.Responses[State]) ballot.Ballot {
+	binding, excused := map[uint64]State{c.h.ID: own.binding()}, map[uint64]bool{}
+	for id, s := range got.Values {
+		binding[id] = s.binding()
 	}
-	return v
+	for id, err := range got.Errors {
+		excused[id] = errors.Is(err, ErrNoState)
+	}
+	return ballot.Count(c.h.ID, c.voters(), binding, excused)
 }
 
-// collectStates requests the state at index from all peers. With starting, it returns as soon as the voters confirm the local one.
-func (c *Checker) collectStates(ctx context.Context, index uint64, timeout time.Duration, starting bool) (*stateRound, error) {
+// collectStates requests the state at index from all peers. With brief, it returns as soon as the voters confirm the local one.
+func (c *Checker) collectStates(ctx context.Context, index uint64, timeout time.Duration, brief bool) (*stateRound, error) {
 	own, err := c.h.State(index)
 	if err != nil {
 		return nil, err
 	}
 	begun := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	type response struct {
-		id    uint64
-		state State
-		err   error
-	}
-	others := c.h.Others()
-	responses := make(chan response, len(others))
-	for _, id := range others {
-		go func() {
-			s, err := c.h.AskState(ctx, id, index)
-			responses <- response{id, s, err}
-		}()
-	}
-	r := &stateRound{index: index, states: map[uint64]State{c.h.ID: own}, abstained: map[uint64]bool{}}
-	var grace <-chan time.Time
-	for range others {
-		if v := r.count(c.h.ID, c.voters()); starting && v.prevails(v.agreeing) {
-			break
-		} else if starting && v.verdict() == confirmed && grace == nil {
-			grace = time.After(max(stateGrace, time.Since(begun)))
+	ask := func(ctx context.Context, id uint64) (State, error) { return c.h.AskState(ctx, id, index) }
+	got := ballot.Collect(ctx, c.h.Others(), ask, func(got ballot.Responses[State]) time.Duration {
+		switch b := c.countStates(own, got); {
+		case brief && b.Prevails():
+			return 0
+		case brief && b.Verdict() == ballot.Confirmed:
+			return max(stateGrace, time.Since(begun))
 		}
-		select {
-		case <-grace:
-			return r, nil
-		case a := <-responses:
-			if a.err == nil {
-				r.states[a.id] = a.state
-			}
-			r.abstained[a.id] = errors.Is(a.err, ErrNoState)
-			r.forgotten = r.forgotten || errors.Is(a.err, ErrStateForgotten)
-		}
-	}
-	return r, nil
+		return timeout
+	})
+	got.Values[c.h.ID] = own
+	return &stateRound{index, got, c.countStates(own, got)}, nil
+}
+
+// forgotten reports whether a member knows only later states.
+func (r *stateRound) forgotten() bool {
+	return errors.Is(errors.Join(slices.Collect(maps.Values(r.Errors))...), ErrStateForgotten)
 }
 
 // initialState is the part of Initial that compares states.
 func (c *Checker) initialState(ctx context.Context) error {
 	begun, index, timeout := time.Now(), c.h.Applied(), c.o.Patience
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		if voters := c.voters(); len(voters) == 1 && voters[0] == c.h.ID {
-			return nil
-		}
+	for wait := firstPause; !c.alone(); wait = min(2*wait, longestPause) {
 		round := time.Now()
 		r, err := c.collectStates(ctx, index, timeout, true)
 		if time.Since(round) >= timeout {
@@ -135,32 +111,31 @@ func (c *Checker) initialState(ctx context.Context) error {
 			return err
 		}
 		if err == nil {
-			switch v := r.count(c.h.ID, c.voters()); v.verdict() {
-			case confirmed:
+			switch r.Verdict() {
+			case ballot.Confirmed:
 				c.logStates(r)
 				return nil
-			case outvoted:
+			case ballot.Outvoted:
 				c.logStates(r)
 				return ErrOutvoted
-			case outnumbered:
+			case ballot.Outnumbered:
 				c.logStates(r)
 				return ErrDiffers
-			case disputed:
+			case ballot.Disputed:
 				c.undecided(true, "its users, roles, leases, members or alarms differ from a peer's, and too few quoin members respond to "+
 					"decide which are correct. Start the members that are down before you change any data directory")
-			case undecided:
-				c.noteSilence(v, begun)
+			case ballot.Undecided:
+				c.noteSilence(r.Ballot, begun)
 			}
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := pause(ctx, wait); err != nil {
+			return err
 		}
-		if err != nil || r.forgotten { // otherwise the index stays, so that slow peers can reach it
+		if err != nil || r.forgotten() { // otherwise the index stays, so that slow peers can reach it
 			index = c.h.Applied()
 		}
 	}
+	return nil
 }
 
 // longer returns the timeout of the round after one that timed out. The bound keeps a silent peer from delaying the next round for long.
@@ -173,19 +148,14 @@ func (c *Checker) checkState(ctx context.Context) {
 		return
 	}
 	c.logStates(r)
-	states := map[uint64]State{}
-	for id, s := range r.states {
-		states[id] = s.binding()
-	}
-	voters := slices.DeleteFunc(slices.Clone(c.voters()), func(id uint64) bool { return r.abstained[id] })
-	c.raise(ctx, dissenters(voters, states))
+	c.raise(ctx, diverged(r.Ballot))
 }
 
 // logStates logs how each peer differs from this member.
 func (c *Checker) logStates(r *stateRound) {
-	own := r.states[c.h.ID]
+	own := r.Values[c.h.ID]
 	for _, id := range c.h.Others() {
-		theirs, responded := r.states[id]
+		theirs, responded := r.Values[id]
 		if !responded || theirs == own {
 			continue
 		}

@@ -102,3 +102,30 @@ func TestSlowPeerGetsMoreTimeForItsState(t *testing.T) {
 		NewWithT(t).Expect(New(stateHost(three(1, 1, 1), "as-"), Options{Patience: patience}).Initial(ctx)).To(Succeed())
 	})
 }
+
+func TestOnlyAMajorityThatAgreesOnEverythingOutvotes(t *testing.T) {
+	for _, c := range []struct {
+		keys     [3]uint32
+		states   string
+		outvoted bool
+	}{
+		{[3]uint32{2, 1, 1}, "aaa", true},
+		{[3]uint32{1, 1, 1}, "baa", true},
+		{[3]uint32{2, 1, 1}, "baa", true},
+		{[3]uint32{2, 1, 1}, "aba", false},
+		{[3]uint32{1, 2, 1}, "baa", false},
+		{[3]uint32{2, 1, 1}, "aa-", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g, w := NewWithT(t), three(1, 1, 1)
+			host := stateHost(w, c.states)
+			w.hashes = three(c.keys[0], c.keys[1], c.keys[2]).hashes
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			err := New(host, Options{Patience: patience}).Initial(ctx)
+			g.Expect(errors.Is(err, ErrOutvoted)).To(Equal(c.outvoted), "%v: %v", c, err)
+			g.Expect(c.outvoted || w.differs > 0).To(BeTrue(), "%v: it must stop serving", c)
+			time.Sleep(time.Second) // for the responses that nobody waits for
+		})
+	}
+}

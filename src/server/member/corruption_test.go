@@ -228,7 +228,7 @@ func TestSnapshotRestoresTrust(t *testing.T) {
 		c.start(t, 0, 1, 2)
 		m := c.members[(c.awaitLeader(t)+1)%3]
 		noError(t, m.CompareFirst(soonCtx(t)))
-		m.onDiffers()
+		m.suspect()
 		c.isolate(c.indexOf(m))
 		other := c.members[(c.indexOf(m)+1)%3]
 		for i := range 200 {
@@ -260,14 +260,14 @@ func TestCorruptionFailsReadsInProgress(t *testing.T) {
 		}()
 		<-begun
 		noError(t, m.CompareFirst(soonCtx(t))) // a later confirmation would end the condition
-		m.health.SetCorrupt(true)
-		m.health.SetCorrupt(true)
+		m.health.SetDiffers(ErrDiffers)
+		m.health.SetDiffers(ErrDiffers)
 		close(resume)
 		w.Expect(<-response).To(MatchError(ErrDiffers), "it began before")
 		w.Eventually(ctx.Done(), soon).Should(BeClosed())
 		w.Expect(context.Cause(ctx)).To(MatchError(ErrDiffers))
 		w.Expect(m.do(t, putOf("k", 1))).To(MatchError(ErrDiffers))
-		m.health.SetCorrupt(false)
+		m.health.SetDiffers(nil)
 		w.Expect(m.do(t, putOf("k", 1))).To(Succeed())
 		ctx, cancel = m.WhileTrusted(t.Context())
 		defer cancel()

@@ -34,7 +34,7 @@ func (m *Member) sendUndisputed(message *raftpb.Message) {
 			m.snapshots.Node.ReportSnapshot(to, false)
 			return
 		case tiebreak.Outvoted:
-			m.onDiffers()
+			m.suspect()
 		}
 		m.withheld.Delete(to)
 		m.snapshots.Send(message)

@@ -81,7 +81,7 @@ func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 		c.start(t, 0, 1, 2)
 		first := c.awaitLeader(t)
 		noError(t, c.members[first].CompareFirst(soonCtx(t))) // a later confirmation would end the condition
-		c.members[first].health.SetCorrupt(true)
+		c.members[first].health.SetDiffers(ErrDiffers)
 		w.Eventually(c.leader, soon).ShouldNot(Or(Equal(-1), Equal(first)))
 		w.Consistently(c.leader, never).ShouldNot(Equal(first))
 		c.members[(first+1)%3].put(t, "k", "v")

@@ -47,10 +47,12 @@ import (
 	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/server/internal/safety/addrcheck"
 	"quoin.dev/server/internal/safety/aside"
+	"quoin.dev/server/internal/safety/authorship"
 	"quoin.dev/server/internal/safety/clustercheck"
 	"quoin.dev/server/internal/safety/fence"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/internal/safety/repair"
+	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/server/peer"
 	"quoin.dev/server/raftnode"
 )
@@ -157,7 +159,8 @@ type Member struct {
 	redirects    *redirect.Monitor
 	checker      *corrupt.Checker
 	clusterCheck *clustercheck.Checker
-	confirmation confirmation
+	standing     *standing.Keeper
+	authorship   *authorship.Checker
 	arbiter      *mixed.Arbiter
 	withheld     sync.Map // by follower: the applied index at which its last snapshot was withheld
 	addresses    *addrcheck.Checker
@@ -197,8 +200,6 @@ func newMember(o Options) *Member {
 		ready:   make(chan struct{}),
 		health:  health.New(o.Logger),
 		tracker: leadership.NewTracker(o.Logger, o.Config.Raft.ElectionTimeout),
-
-		confirmation: confirmation{decided: make(chan struct{}), suspected: make(chan struct{}, 1)},
 	}
 	m.fatal = func(err error) {
 		failed.Do(func() {
@@ -223,7 +224,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.logger.Warn("discarding the v2 API keys; `quoin-proxy v2 load` imports their export", zap.Int("keys", m.dir.V2Keys))
 		m.store.Applied.After(m.dir.V2.Checked, m.snapshots.Force)
 	}
-	m.resumeStanding()
+	m.standing.Start(state.Alarms.Raised(m.id, pb.AlarmType_CORRUPT))
 	if !m.dir.Forced() {
 		m.links.Sync(state.Members.Members())
 	}
@@ -257,7 +258,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		func() { m.quota.Run(m.logger, raiseNoSpace) },
 		m.space.Run,
 		m.runCompactor,
-		func() { m.confirm(ctx) },
+		func() { m.standing.Run(ctx, m.ready) },
 		func() { m.checker.Run(ctx) },
 		func() { m.arbiter.Run(ctx) },
 		m.runScrub,

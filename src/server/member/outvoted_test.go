@@ -1,22 +1,21 @@
 package member
 
 import (
-	"context"
+	"bytes"
 	"errors"
 	"fmt"
-	"io"
+	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	. "github.com/onsi/gomega"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
 
+	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
-	"quoin.dev/server/corrupt"
 	"quoin.dev/server/internal/safety/lineage"
 )
 
@@ -123,7 +122,7 @@ func TestSuspicionWithoutAMajorityDiscardsNothing(t *testing.T) {
 		w, c := NewWithT(t), divergedTrio(t, 1, nil)
 		m := c.members[1]
 		c.stop(2)
-		m.onDiffers()
+		m.suspect()
 		w.Consistently(m.ServesKeys, time.Minute, time.Second).Should(MatchError(ErrDiffers))
 		c.start(t, 2)
 		w.Eventually(m.ServesKeys, soon).Should(Succeed())
@@ -137,44 +136,92 @@ func TestSuspicionDuringASnapshotEnds(t *testing.T) {
 		m := c.members[1]
 		c.stop(0)
 		c.stop(2)
-		m.onDiffers()
+		m.suspect()
 		m.onInstalled()
 		c.start(t, 2)
 		NewWithT(t).Eventually(m.ServesKeys, soon).Should(Succeed())
 	})
 }
 
-func TestOutnumberedMemberComparesAgain(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		c := divergedTrio(t, 1, nil)
-		m := c.members[0]
-		m.settle(ErrDiffers, true) // as while some voters ran etcd
-		NewWithT(t).Eventually(m.fence.Standing, 2*reviewInterval, time.Second).Should(HaveField("Outvoted", true))
-		c.expectSelfRepair(t, 0, 1)
-	})
+// alterOnce changes a value in one response of a handler, as a faulty network card would.
+type alterOnce struct {
+	http.ResponseWriter
+	done *atomic.Bool
 }
 
-func TestVotersThatAbstainDuringAComparisonDoNotOutvote(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		w, c := NewWithT(t), divergedTrio(t, 1, nil)
-		m := c.members[0]
-		setPeers := func(to lineage.Standing) {
-			for _, peer := range c.members[1:] {
-				peer.fence.UpdateStanding(func(s *lineage.Standing) { *s = to })
+func (a alterOnce) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+
+func (a alterOnce) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte("value-is-right")) && !a.done.Swap(true) {
+		p = bytes.ReplaceAll(p, []byte("value-is-right"), []byte("value-is-wrong"))
+	}
+	return a.ResponseWriter.Write(p)
+}
+
+// Member 1 gets a wrong entry from member 0, while member 2 is down. Whoever leads later passes its own version on.
+func TestAuthorOfAnAlteredEntryKeepsItsData(t *testing.T) {
+	t.Parallel()
+	for leader := range 2 {
+		runSimulated(t, fmt.Sprint("leader ", leader), func(t *testing.T) {
+			w, c := NewWithT(t), newTrio(t, nil)
+			c.start(t, 0, 1, 2)
+			c.stop(2)
+			handler, done := c.members[0].PeerHandler(), new(atomic.Bool)
+			c.ports[0].serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler.ServeHTTP(alterOnce{w, done}, r) }))
+			c.resetConnections(0)
+			time.Sleep(time.Second)
+			c.makeLeader(t, 0)
+			c.members[0].put(t, "first", "the lineage has a checksum of this entry")
+			c.members[0].put(t, "k", "value-is-right")
+			expectServes(t, c.members[1], "k", "value-is-wrong")
+			c.makeLeader(t, leader)
+			c.start(t, 2)
+			c.members[2].compact(t, 3)
+			if leader == 0 {
+				c.expectSelfRepair(t, 1, 0)
+				return
 			}
-			w.Eventually(m.fence.PeerContests, soon).Should(Equal(!to.Lacking))
+			for range 2 {
+				m := c.members[0]
+				w.Eventually(m.ServesKeys, soon).Should(MatchError(ContainSubstring("only correct copy")))
+				w.Consistently(m.ServesKeys, 3*time.Minute, time.Second).Should(MatchError(ErrDiffers))
+				c.stop(0)
+				c.start(t, 0)
+				noError(t, c.members[0].CompareFirst(soonCtx(t)))
+			}
+			c.stop(2)
+			c.members[1].put(t, "its vote", "still counts")
+			c.stopAll()
+			c.cfgs[0].Storage.ForceNewCluster = true
+			c.start(t, 0)
+			expectServes(t, c.members[0], "k", "value-is-right")
+		})
+	}
+}
+
+func TestMembersThatAreWrongInDifferentWaysKeepTheirData(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), divergedTrio(t, 2, nil)
+		m := c.members[1]
+		m.store.LockApply()
+		grant := &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 1 << 20}}
+		noError(t, m.View(func(s *apply.State) error { return s.Apply(grant, 0, false).Err }))
+		m.store.UnlockApply()
+		noError(t, m.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 8, TTL: 1 << 20}})) // updates the checksum
+		for range 2 {
+			for _, wrong := range c.members[:2] {
+				wrong.suspect()
+			}
+			time.Sleep(3 * time.Minute)
+			for _, wrong := range c.members[:2] {
+				w.Expect(wrong.ServesKeys()).To(MatchError(ErrDiffers))
+				w.Expect(wrong.fence.Standing()).To(Equal(lineage.Standing{Tied: true}))
+			}
+			c.members[2].put(t, "writes", "succeed")
+			expectServes(t, c.members[2], "k", "value-is-right")
+			c.stopAll()
+			c.start(t, 0, 1, 2)
 		}
-		setPeers(lineage.Standing{Contested: true})
-		host := m.corruptionHost()
-		errorLog := zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.ErrorLevel)
-		host.Logger = zap.New(errorLog, zap.Hooks(func(zapcore.Entry) error { // the hashes have been counted
-			setPeers(lineage.Standing{Contested: true, Lacking: true})
-			return nil
-		}))
-		m.checker = corrupt.New(host, corrupt.Options{Patience: time.Second})
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		defer cancel()
-		w.Expect(m.compare(ctx)).To(MatchError(context.DeadlineExceeded))
 	})
 }
 

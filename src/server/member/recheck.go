@@ -12,10 +12,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/config"
 	"quoin.dev/server/corrupt"
 	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/server/membership"
 )
 
@@ -31,17 +30,10 @@ type recheckResponse struct {
 // raiseCorrupt is corrupt.Host.Alarm. The alarm blocks the writes of the majority too, so it is not raised for a member that has taken
 // itself out of service.
 func (m *Member) raiseCorrupt(ctx context.Context, member uint64) error {
-	if !m.prefersAlarm() && (member == m.id || m.fence.Standing().Abstains() || m.fencesItself(ctx, member)) {
+	if !m.standing.PrefersAlarm() && (member == m.id || m.abstains() || m.fencesItself(ctx, member)) {
 		return nil
 	}
 	return m.raise(ctx, member, pb.AlarmType_CORRUPT)
-}
-
-// prefersAlarm reports whether the operator has enabled one of the checks with which etcd raises the alarm, or has disabled the one that
-// keeps a member out of service after a restart.
-func (m *Member) prefersAlarm() bool {
-	return m.cfg.Features[config.FeatureCompactHashCheck] || m.cfg.Storage.CorruptCheckTime > 0 ||
-		!m.cfg.Features.Enabled(config.FeatureInitialCorruptCheck)
 }
 
 // fencesItself asks a peer to recheck its data. etcd and older releases cannot.
@@ -62,7 +54,7 @@ func (m *Member) fencesItself(ctx context.Context, member uint64) bool {
 func (m *Member) serveRecheck(w http.ResponseWriter, r *http.Request) {
 	decided := m.recheck(r.Context())
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(recheckResponse{m.id, decided && !m.prefersAlarm()})
+	_ = json.NewEncoder(w).Encode(recheckResponse{m.id, decided && !m.standing.PrefersAlarm()})
 }
 
 // recheckTimeout allows for one round of hashes and one of states.
@@ -81,7 +73,7 @@ func (m *Member) recheck(ctx context.Context) (decided bool) {
 	host.Undecided = nil
 	err := corrupt.New(host, corrupt.Options{Patience: m.cfg.RequestTimeout()}).Initial(ctx)
 	if errors.Is(err, ErrDiffers) {
-		m.onDiffers()
+		m.suspect()
 	}
 	return err == nil || m.ServesKeys() != nil
 }
@@ -94,7 +86,7 @@ func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
 	if !slices.Contains(m.topology.Voters(), peer) {
 		return true
 	}
-	pointless := func() bool { return m.fence.Standing().Abstains() || m.transport.ActiveSince(peer).IsZero() }
+	pointless := func() bool { return m.abstains() || m.transport.ActiveSince(peer).IsZero() }
 	if pointless() {
 		return false
 	}
@@ -107,8 +99,7 @@ func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
 		if differs {
 			m.logger.Error("this member rejected a request that etcd may have acknowledged, and now differs from a peer; compare their keys before you rebuild one",
 				zap.String("peer-id", membership.FormatID(peer)))
-			m.fence.UpdateStanding(func(s *lineage.Standing) { s.Tied, s.Lacking = true, true })
-			m.onDiffers()
+			m.standing.Send(standing.Lack)
 		}
 		if differs || pointless() {
 			cancel()

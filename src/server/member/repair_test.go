@@ -175,7 +175,7 @@ func TestRepairWaitsForAHealthyPeer(t *testing.T) {
 		flipDatabase(t, c.cfgs[2])
 		before := fileTimes(t, c.cfgs[2])
 		w.Eventually(c.members[0].Compared(), soon).Should(BeClosed())
-		c.members[0].health.SetCorrupt(true)
+		c.members[0].health.SetDiffers(ErrDiffers)
 		w.Expect(datadir.Check(vfs.OS(), c.cfgs[2])).To(HaveField("Repairable.Path", dbOf(c.cfgs[2])))
 
 		r := c.startRepairing(t, 2)

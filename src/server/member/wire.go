@@ -30,6 +30,7 @@ import (
 	"quoin.dev/server/internal/request/leasekeeper"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/request/readindex"
+	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/server/lease"
 	"quoin.dev/server/peer"
 	"quoin.dev/server/watch"
@@ -57,8 +58,8 @@ func (m *Member) wire(o Options) error {
 	if err := m.openFence(); err != nil {
 		return err
 	}
-	if m.fence.Standing().Outvoted && !m.prefersAlarm() {
-		return errOutvoted
+	if err := m.wireStanding(); err != nil {
+		return err
 	}
 	m.wireTransport(network)
 	if err := m.wireRaft(); err != nil {
@@ -176,9 +177,10 @@ func (m *Member) wireApplier() {
 	}
 	m.applier = applier.New(applier.Deps{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, Node: m.node,
-		Store: m.store, Snaps: m.dir.Snaps, WAL: m.dir.WAL, Quota: m.quota, Health: m.health,
-		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.onInstalled, Alarmed: m.followAlarm,
-		V2: legacy.V2Warner{Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute))}, Overrules: m.arbiter.Overrules,
+		Store: m.store, Snaps: m.dir.Snaps, WAL: m.dir.WAL, Quota: m.quota,
+		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.onInstalled,
+		Alarmed: m.sendEither(standing.Raise, standing.Disarm),
+		V2:      legacy.V2Warner{Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute))}, Overrules: m.arbiter.Overrules,
 	}, m.dir.Snapshot)
 }
 

@@ -17,6 +17,7 @@ import (
 	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/server/internal/safety/clustercheck"
 	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -71,9 +72,9 @@ func (m *Member) corruptionHost() corrupt.Host {
 		AskState:    m.peerState,
 		ReadIndex:   m.reads.Wait,
 		Leads:       m.leads,
-		Differs:     m.onDiffers,
-		Undecided:   m.onUndecided,
-		Disputed:    func() bool { return m.fence.Standing().Tied },
+		Differs:     m.suspect,
+		Undecided:   m.standing.Undecided,
+		Disputed:    func() bool { return m.standing.State().Status != standing.Sound },
 		Alarm:       m.raiseCorrupt,
 		Logger:      m.logger,
 	}
@@ -124,7 +125,7 @@ func (m *Member) stateAt(ctx context.Context, index uint64) (corrupt.State, erro
 	if err := m.awaitApplied(ctx, index); err != nil {
 		return corrupt.State{}, err
 	}
-	if m.fence.Standing().Abstains() {
+	if m.abstains() {
 		return corrupt.State{}, ErrDiffers
 	}
 	return m.store.DigestAt(index)

@@ -8,7 +8,7 @@ import (
 
 	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/mixed"
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/safety/standing"
 )
 
 func (m *Member) wireArbiter(ctx context.Context) {
@@ -25,10 +25,8 @@ func (m *Member) wireArbiter(ctx context.Context) {
 			release, ok := atStart[id]
 			return release, ok
 		},
-		Contested: m.fence.Standing().Contested,
-		SetContested: func(contested bool) {
-			m.fence.UpdateStanding(func(s *lineage.Standing) { s.Contested = contested })
-		},
+		Contested:    m.standing.State().Contested,
+		SetContested: m.sendEither(standing.Contest, standing.Uncontest),
 	})
 }
 

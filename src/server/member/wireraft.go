@@ -128,5 +128,6 @@ func (m *Member) PeerHandler() http.Handler {
 	mux.Handle("/", server.Handler())
 	mux.Handle(http.MethodPost+" "+repair.PathPrefix, m.donor)
 	mux.HandleFunc(http.MethodPost+" "+recheckPath, m.serveRecheck)
+	mux.HandleFunc(http.MethodPost+" "+entriesPath, m.serveEntries)
 	return m.readiness.Observe(mux)
 }

@@ -26,7 +26,6 @@ import (
 	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/mixed"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/snap"
@@ -70,7 +69,6 @@ type Deps struct {
 	Snaps     *snap.Dir
 	WAL       interface{ Release(index uint64) error }
 	Quota     *quota.Quota
-	Health    *health.State
 	Proposer  Proposer
 	Snapshots Snapshots
 	Links     Links

@@ -34,8 +34,7 @@ func (a *Applier) install(snapshot *raftpb.Snapshot) error {
 	err := a.Store.Replace(a.Snaps, snapshot, func(state *apply.State) {
 		a.Snapshots.Reset(meta.GetIndex(), state.Members)
 		a.Links.Sync(state.Members.Members())
-		// Any local corruption went away with the old database.
-		a.Health.SetCorrupt(state.Alarms.Raised(a.ID, pb.AlarmType_CORRUPT))
+		a.Alarmed(state.Alarms.Raised(a.ID, pb.AlarmType_CORRUPT))
 	})
 	if err != nil {
 		return err

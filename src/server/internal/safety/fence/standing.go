@@ -15,12 +15,11 @@ func (f *Fence) Standing() lineage.Standing {
 	return f.state.Standing
 }
 
-// UpdateStanding changes that, and returns once it is on disk. edit must not block. A failure is reported to OnFatal.
-func (f *Fence) UpdateStanding(edit func(*lineage.Standing)) {
+// SetStanding replaces that, and returns once it is on disk. A failure is reported to OnFatal.
+func (f *Fence) SetStanding(s lineage.Standing) {
 	f.mu.Lock()
-	before := f.state.Standing
-	edit(&f.state.Standing)
-	if f.state.Standing != before {
+	if f.state.Standing != s {
+		f.state.Standing = s
 		f.edits++
 	}
 	f.mu.Unlock()

@@ -3,6 +3,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,8 +111,10 @@ func (h *State) report(c Condition, reason error, present bool, replaces ...Cond
 	}
 }
 
-// SetCorrupt starts or ends the condition Differs.
-func (h *State) SetCorrupt(corrupted bool) { h.report(Differs, corrupt.ErrDiffers, corrupted) }
+// SetDiffers starts the condition Differs, or ends it if reason is nil.
+func (h *State) SetDiffers(reason error) {
+	h.report(Differs, cmp.Or(reason, corrupt.ErrDiffers), reason != nil)
+}
 
 // SetDamaged starts the condition Damaged, which lasts until the member stops.
 func (h *State) SetDamaged() { h.Set(Damaged, ErrDamaged) }

@@ -11,7 +11,9 @@ type Standing struct {
 	Lacking bool `json:"lacking,omitempty"`
 	// Outvoted means that a majority of the voters agreed on other data.
 	Outvoted bool `json:"outvoted,omitempty"`
+	// Dissenting means that this majority has altered entries which the member wrote as the leader.
+	Dissenting bool `json:"dissenting,omitempty"`
 }
 
-// Abstains reports whether the data is known to be wrong, so that the member serves no keys and takes part in no comparison.
-func (s Standing) Abstains() bool { return s.Lacking || s.Outvoted }
+// Abstains reports whether the data is known to differ, so that the member serves no keys and takes part in no comparison.
+func (s Standing) Abstains() bool { return s.Lacking || s.Outvoted || s.Dissenting }

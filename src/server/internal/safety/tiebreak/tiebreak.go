@@ -7,11 +7,10 @@ package tiebreak
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"quoin.dev/server/internal/safety/ballot"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -63,19 +62,16 @@ func (v Vote) Decide(ctx context.Context) Verdict {
 	slices.Sort(revisions)
 	opponents := slices.Clone(v.Opponents)
 	for _, revision := range slices.Backward(slices.Compact(revisions)) {
-		got := v.collect(ctx, revision, current)
-		votes, differing := v.count(got)
-		opponents = append(opponents, differing...)
-		for hash, n := range votes {
-			switch {
-			case n <= len(v.Voters)/2:
-			case hash != got[v.Self].Hash:
-				return Outvoted
-			case len(opponents) == 0:
-				return Uncontested
-			case !slices.ContainsFunc(opponents, func(id uint64) bool { return !slices.Contains(differing, id) }):
-				return Upheld
-			}
+		b := v.count(v.collect(ctx, revision, current))
+		differing := slices.DeleteFunc(b.Opponents, func(id uint64) bool { return id == v.Witness })
+		switch opponents = append(opponents, differing...); {
+		case !b.Majority:
+		case !b.Prevails():
+			return Outvoted
+		case len(opponents) == 0:
+			return Uncontested
+		case !slices.ContainsFunc(opponents, func(id uint64) bool { return !slices.Contains(differing, id) }):
+			return Upheld
 		}
 	}
 	if len(opponents) == 0 {
@@ -84,45 +80,29 @@ func (v Vote) Decide(ctx context.Context) Verdict {
 	return Tied
 }
 
-// count returns the number of voters for each hash that covers the same rows as this member's, and the opponents among them.
-func (v Vote) count(got hashes) (votes map[uint32]int, differing []uint64) {
-	own, ok := got[v.Self]
-	if !ok {
-		return nil, nil
-	}
-	votes = map[uint32]int{}
-	for _, id := range v.Voters {
-		if h, ok := got[id]; ok && h.CompactRevision == own.CompactRevision && h.HashRevision == own.HashRevision {
-			if votes[h.Hash]++; h.Hash != own.Hash && id != v.Witness {
-				differing = append(differing, id)
-			}
+// count counts the hashes that cover the same rows as this member's.
+func (v Vote) count(got hashes) ballot.Ballot {
+	own, hashed := got[v.Self]
+	sums := map[uint64]uint32{}
+	for id, h := range got {
+		if hashed && h.CompactRevision == own.CompactRevision && h.HashRevision == own.HashRevision {
+			sums[id] = h.Hash
 		}
 	}
-	return votes, differing
+	return ballot.Count(v.Self, v.Voters, sums, nil)
 }
 
 // collect returns the hashes at a revision. It requests only those that exist according to current, and are not in it.
 func (v Vote) collect(ctx context.Context, revision int64, current hashes) hashes {
-	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
-	defer cancel()
-	got := hashes{}
-	maps.Copy(got, current)
-	maps.DeleteFunc(got, func(_ uint64, h mvcc.HashKV) bool { return h.HashRevision != revision })
-	var mu sync.Mutex // guards got
-	var asking sync.WaitGroup
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(append([]uint64{v.Self}, v.Voters...)))) {
-		if revision != latest && current[id].HashRevision <= revision {
-			continue
+	members := slices.Compact(slices.Sorted(slices.Values(append([]uint64{v.Self}, v.Voters...))))
+	members = slices.DeleteFunc(members, func(id uint64) bool { return revision != latest && current[id].HashRevision <= revision })
+	ask := func(ctx context.Context, id uint64) (mvcc.HashKV, error) { return v.hash(ctx, id, revision) }
+	got := ballot.Collect(ctx, members, ask, ballot.Within[mvcc.HashKV](ballot.NoLimit)).Values
+	for id, h := range current {
+		if h.HashRevision == revision {
+			got[id] = h
 		}
-		asking.Go(func() {
-			if h, err := v.hash(ctx, id, revision); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				got[id] = h
-			}
-		})
 	}
-	asking.Wait()
 	return got
 }
 
@@ -130,6 +110,8 @@ func (v Vote) hash(ctx context.Context, id uint64, revision int64) (mvcc.HashKV,
 	if id == v.Self {
 		return v.Own(revision)
 	}
+	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
+	defer cancel()
 	h, err := v.Ask(ctx, id, revision)
 	h.HashRevision = cmp.Or(h.HashRevision, revision, h.Revision) // etcd reports it only from 3.6 on
 	return h, err

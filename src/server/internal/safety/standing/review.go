@@ -1,0 +1,130 @@
+package standing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"quoin.dev/server/corrupt"
+)
+
+// ReviewInterval is how often a member that is not sound checks whether it can be confirmed or repaired now.
+const ReviewInterval = time.Minute
+
+// Run compares the data with the peers' once ready is closed, and again whenever it is in doubt. It returns when ctx is done, or when
+// the member has to stop.
+func (k *Keeper) Run(ctx context.Context, ready <-chan struct{}) {
+	policy := k.State().policy
+	if policy != Unchecked {
+		if k.Stopper.Await(ctx, ready) != nil {
+			return
+		}
+		k.first, _ = k.review(ctx, policy == Repair)
+		if ctx.Err() != nil {
+			return
+		}
+	}
+	close(k.decided)
+	k.Health.SetCompared()
+	ticker := time.NewTicker(ReviewInterval)
+	defer ticker.Stop()
+	for done := k.first != nil || policy.PrefersAlarm(); !done; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-k.wake:
+		case <-ticker.C:
+		}
+		if s := k.State(); s.Status != Sound && (s.Status != Outvoted || k.mayRepair()) {
+			_, done = k.review(ctx, true)
+		}
+	}
+}
+
+// First waits for the result of the comparison at startup. An existing result is returned even if ctx is done.
+func (k *Keeper) First(ctx context.Context) error {
+	select {
+	case <-k.decided:
+	default:
+		if err := k.Stopper.Await(ctx, k.decided); err != nil {
+			return err
+		}
+	}
+	return k.first
+}
+
+// review makes one comparison, and returns its result. A repair begins only here, just after the others have shown that they can do
+// without this member.
+func (k *Keeper) review(ctx context.Context, binding bool) (result error, repairs bool) {
+	if k.State().Status == Dissenting {
+		return nil, false
+	}
+	switch e, err := k.compare(ctx, binding); {
+	case ctx.Err() != nil:
+		return ctx.Err(), false
+	case e == Dispute:
+		k.send(e, fmt.Errorf("%w: %w", corrupt.ErrUnconfirmed, err))
+		return err, false
+	case e == dissent:
+		k.Send(e)
+		k.Logger.Error("a majority has other data, but this member keeps its own", zap.Error(errDissenting))
+		return nil, false
+	default:
+		if k.Send(e); e == outvote && k.mayRepair() {
+			return k.Repair(), true
+		}
+		return err, false
+	}
+}
+
+// mayRepair reports whether a repair would be accepted. If not, the member keeps running, because its vote is still of use.
+func (k *Keeper) mayRepair() bool {
+	obstacle := k.Obstacle()
+	if obstacle != nil {
+		k.Logger.Warn("this member is outvoted and cannot repair itself", zap.Error(obstacle))
+	}
+	return obstacle == nil
+}
+
+// compare returns the event for the verdict of the peers, and the error of Compare.
+func (k *Keeper) compare(ctx context.Context, binding bool) (Event, error) {
+	for checked := false; ; {
+		k.Send(begin)
+		err := k.Compare(ctx)
+		switch outvoted := errors.Is(err, corrupt.ErrOutvoted); {
+		case err == nil:
+			return confirm, nil
+		case !errors.Is(err, corrupt.ErrDiffers):
+			return Dispute, err
+		case !outvoted:
+			return outnumber, err
+		case checked && binding:
+			return outvote, err
+		case checked:
+			return outnumber, err
+		}
+		// The second comparison follows these checks, so a voter that has begun to abstain meanwhile does not count.
+		altered, objection := k.checkMajority(ctx)
+		if altered && binding {
+			return dissent, err
+		}
+		if checked = objection == nil; !checked {
+			k.Undecided(fmt.Errorf("%w: %w", corrupt.ErrUnconfirmed, objection), true)
+			if !k.Stopper.Sleep(k.Pause) {
+				return Dispute, err
+			}
+		}
+	}
+}
+
+// checkMajority returns whether the majority against this member has altered its entries, or why it must not yield yet.
+func (k *Keeper) checkMajority(ctx context.Context) (altered bool, objection error) {
+	if !k.State().Contested && k.PeerContests() {
+		return false, errors.New("it differs from members that rejected a request which etcd may have acknowledged")
+	}
+	k.Send(Suspect)
+	return k.Altered(ctx)
+}

@@ -1,0 +1,89 @@
+package standing
+
+import (
+	"fmt"
+	"testing"
+)
+
+// history is a State with what the events so far imply, whatever step has made of them.
+type history struct {
+	State
+	doubted  bool // evidence against the data has arrived, and nothing has refuted it
+	unproven bool // the same, since the last comparison began
+	final    bool // evidence that only new data ends
+	original bool // the member has found that it may have the only correct copy
+	outvoted bool // a binding majority has been against it
+}
+
+// restart is one more event for the search.
+const restart = events
+
+func (h history) after(e Event) history {
+	if e == restart {
+		h.State, h.unproven = restore(h.stored(), h.policy), false
+		if h.policy == Unchecked { // the operator has switched it off
+			return history{State: h.State}
+		}
+		return h
+	}
+	disputed := h.Status == Disputed
+	h.State = step(h.State, e)
+	binding := !h.policy.PrefersAlarm()
+	switch e {
+	case Suspect, Lack:
+		h.doubted, h.unproven, h.final = true, true, h.final || e == Lack
+	case Dispute, outnumber:
+		h.doubted = true
+	case outvote, dissent:
+		h.doubted, h.final = true, h.final || binding
+		h.outvoted, h.original = h.outvoted || binding && e == outvote, h.original || binding && e == dissent
+	case begin:
+		h.unproven = false
+	case confirm:
+		h.doubted = h.doubted && (h.unproven || h.final)
+	case Disarm:
+		h.doubted = h.doubted && (binding || h.final || disputed)
+	case Installed:
+		h.doubted, h.final, h.original, h.outvoted = disputed, false, false, false
+	}
+	return h
+}
+
+func (h history) violation() string {
+	switch {
+	case h.doubted != (h.Status != Sound):
+		return "it serves doubted data, or refuses sound data"
+	case h.final != h.Status.Abstains():
+		return "it forgets a verdict, or abstains without one"
+	case (h.Status == Outvoted) != (h.outvoted && !h.original):
+		return "it discards data without a binding majority, or keeps data despite one"
+	case h.alarmed && !h.differs():
+		return "it ignores its alarm"
+	case h.stored().Tied != (h.Status != Sound) || h.stored().Abstains() != h.Status.Abstains():
+		return "its peers and older releases get another answer"
+	}
+	return ""
+}
+
+// TestAllOrders visits every state that any sequence of events and restarts can reach.
+func TestAllOrders(t *testing.T) {
+	reached := map[Status]bool{}
+	for policy := Repair; policy <= Unchecked; policy++ {
+		start := history{State: State{policy: policy}}
+		paths, queue := map[history]string{start: ""}, []history{start}
+		for ; len(queue) > 0; queue = queue[1:] {
+			for e := range restart + 1 {
+				next, path := queue[0].after(e), fmt.Sprint(paths[queue[0]], " ", e)
+				if v := next.violation(); v != "" {
+					t.Fatalf("policy %d, events%s: %s: %+v", policy, path, v, next)
+				}
+				if _, seen := paths[next]; !seen {
+					paths[next], queue, reached[next.Status] = path, append(queue, next), true
+				}
+			}
+		}
+	}
+	if len(reached) != int(Dissenting)+1 {
+		t.Errorf("reached only %v", reached)
+	}
+}

@@ -1,0 +1,74 @@
+package member
+
+import (
+	"context"
+	"errors"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/safety/standing"
+	"quoin.dev/storage/mvcc"
+)
+
+// errOutvoted ends a start that finds the member outvoted.
+var errOutvoted = errors.New("member: a majority has outvoted this member")
+
+func (m *Member) wireStanding() error {
+	m.authorship = m.newAuthorship()
+	m.standing = standing.New(standing.Deps{
+		Logger: m.logger, Stopper: m.stopper, Health: m.health, Store: m.fence.SetStanding, Pause: m.cfg.RequestTimeout(),
+		Compare:      func(ctx context.Context) error { return m.checker.Initial(ctx) },
+		PeerContests: m.fence.PeerContests, Altered: m.authorship.Altered, Advice: m.disputeAdvice(),
+		Obstacle: func() error {
+			if !m.cfg.Cluster.AutoRejoin {
+				return errors.New("--auto-rejoin is false")
+			}
+			return errors.Join(m.aside.Admit(m.outvotedDamage()), m.fence.CheckPeers(m.id))
+		},
+		Repair: func() error {
+			found := m.outvotedDamage()
+			m.fatal(found)
+			return found
+		},
+	}, policyOf(m.cfg), m.fence.Standing())
+	if m.standing.State().Status == standing.Outvoted {
+		return errOutvoted
+	}
+	return nil
+}
+
+// policyOf resolves the settings. An operator who has enabled one of etcd's checks expects what etcd does.
+func policyOf(cfg *config.Config) standing.Policy {
+	switch {
+	case !cfg.Features.Enabled(config.FeatureInitialCorruptCheck):
+		return standing.Unchecked
+	case cfg.Features[config.FeatureCompactHashCheck], cfg.Storage.CorruptCheckTime > 0:
+		return standing.Alarm
+	case cfg.Features[config.FeatureInitialCorruptCheck]:
+		return standing.Exit
+	}
+	return standing.Repair
+}
+
+func (m *Member) suspect() { m.standing.Send(standing.Suspect) }
+
+func (m *Member) abstains() bool { return m.standing.State().Status.Abstains() }
+
+// sendEither returns a function that sends one of two events.
+func (m *Member) sendEither(on, off standing.Event) func(bool) {
+	return func(set bool) { m.standing.Send(map[bool]standing.Event{true: on, false: off}[set]) }
+}
+
+func (m *Member) onInstalled() {
+	m.standing.Send(standing.Installed)
+	m.publisher.SnapshotInstalled()
+}
+
+// unlessAbstaining wraps a function that gives peers a hash.
+func (m *Member) unlessAbstaining(hash func(revision int64) (mvcc.HashKV, error)) func(int64) (mvcc.HashKV, error) {
+	return func(revision int64) (mvcc.HashKV, error) {
+		if m.abstains() {
+			return mvcc.HashKV{}, ErrDiffers
+		}
+		return hash(revision)
+	}
+}
