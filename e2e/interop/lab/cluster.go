@@ -3,6 +3,7 @@ package lab
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"quoin.dev/pkg/tlsfiles/certtest"
@@ -45,6 +46,19 @@ func PrepareSecureCluster(t testing.TB, ca *certtest.Authority, members int, fla
 	return prepareCluster(t, members, ca, Identity{Certificate: &root}, slices.Concat(
 		launch.TLSFlags("", server.Cert, server.Key, ca.CA()), launch.TLSFlags("peer-", server.Cert, server.Key, ca.CA()),
 		[]string{"--peer-client-cert-auth"}, flags))
+}
+
+// PrepareClientTLSCluster is PrepareSecureCluster without TLS between peers, as StartRelayed needs it.
+func PrepareClientTLSCluster(t testing.TB, ca *certtest.Authority, members int, flags ...string) *Cluster {
+	t.Helper()
+	server, root := ca.Issue("server"), ca.Issue("root")
+	c := prepareCluster(t, members, ca, Identity{Certificate: &root}, append(launch.TLSFlags("", server.Cert, server.Key, ca.CA()), flags...))
+	for _, m := range c.Members {
+		m.PeerURL = strings.Replace(m.PeerURL, "https:", "http:", 1)
+	}
+	launch.Bootstrap(c.Members...)
+	c.Initial = launch.InitialCluster(c.Members)
+	return c
 }
 
 // prepareCluster uses TLS if there is a CA.

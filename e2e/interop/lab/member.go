@@ -30,6 +30,7 @@ type Member struct {
 	Kind      Kind     // of the process that runs or ran last
 	Endpoint  string   // host:port for clients
 	As        Identity // who the lab is to the member
+	ID        uint64   // set by StartRelayed
 	authority *certtest.Authority
 }
 

@@ -4,23 +4,17 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
-	"quoin.dev/quoin/tools/bench/link"
 )
 
 const gateOff = "--feature-gates=RedirectClients=false"
@@ -41,35 +35,21 @@ type options struct {
 type cluster struct {
 	*lab.Cluster
 	t       *testing.T
-	ids     sync.Map // the *lab.Member of each hexadecimal ID
-	blocked atomic.Pointer[partition]
+	blocked *atomic.Pointer[partition]
 }
 
-// partition reports whether data from one member to another is held back. It arrives when the partition ends, as with TCP.
-type partition func(from, to *lab.Member) bool
+type partition = lab.Partition
 
 func start(t *testing.T, o options) *cluster {
 	t.Helper()
 	c := &cluster{t: t, Cluster: lab.PrepareCluster(t, 3, append(o.flags, "--bcrypt-cost=4")...)}
 	for _, m := range c.Members {
-		address := lab.FreeAddress(t)
-		listener, err := net.Listen("tcp", strings.TrimPrefix(m.PeerURL, "http://"))
-		must(t, err)
-		relay := &link.Link{RoundTrip: o.roundTrip, Dial: func() (net.Conn, error) {
-			conn, err := net.Dial("tcp", address)
-			return &peerConn{Conn: conn, c: c, server: m}, err
-		}}
-		go relay.Serve(t.Context(), listener)
-		m.Binary, m.Extra = cmp.Or(o.binary, lab.Binary(t, "quoin")), []string{"--listen-peer-urls=http://" + address}
-		must(t, m.Launch(t.Context()))
+		m.Binary = cmp.Or(o.binary, lab.Binary(t, "quoin"))
 	}
+	c.blocked = &c.StartRelayed(t, o.roundTrip).Blocked
 	ctx := lab.Context(t)
 	for _, m := range c.Members {
-		must(t, m.WaitReady(ctx))
 		testwait.For(t, m.Name+" is ready", func() bool { return ready(m) })
-		r, err := pb.NewMaintenanceClient(m.Conn(t)).Status(ctx, &pb.StatusRequest{})
-		must(t, err)
-		c.ids.Store(strconv.FormatUint(r.Header.MemberId, 16), m)
 	}
 	if o.password {
 		cl := lab.Client(t, c.Members...)
@@ -90,9 +70,7 @@ func (c *cluster) others(m *lab.Member) []*lab.Member {
 
 func (c *cluster) block(p partition) { c.blocked.Store(&p) }
 
-func (c *cluster) isolate(m *lab.Member) {
-	c.block(func(from, to *lab.Member) bool { return from == m || to == m })
-}
+func (c *cluster) isolate(m *lab.Member) { c.block(lab.Isolate(m)) }
 
 func (c *cluster) blockIncoming(m *lab.Member) {
 	c.block(func(_, to *lab.Member) bool { return to == m })
@@ -115,42 +93,6 @@ func (c *cluster) heal() {
 	c.blocked.Store(nil)
 	for _, m := range c.Members {
 		c.setDisk(m, "")
-	}
-}
-
-// peerConn is a relay's connection to a peer port.
-type peerConn struct {
-	net.Conn
-	c        *cluster
-	server   *lab.Member
-	clientID atomic.Value // a string, once a request has named its sender
-}
-
-var senderHeader = regexp.MustCompile(`(?i)X-Server-From: 0*([0-9a-f]+)\r\n`)
-
-func (p *peerConn) Write(data []byte) (int, error) {
-	if m := senderHeader.FindSubmatch(data); m != nil {
-		p.clientID.Store(string(m[1]))
-	}
-	p.c.hold(p.client(), p.server)
-	return p.Conn.Write(data)
-}
-
-func (p *peerConn) Read(data []byte) (int, error) {
-	n, err := p.Conn.Read(data)
-	p.c.hold(p.server, p.client())
-	return n, err
-}
-
-func (p *peerConn) client() *lab.Member {
-	found, _ := p.c.ids.Load(p.clientID.Load())
-	m, _ := found.(*lab.Member)
-	return m
-}
-
-func (c *cluster) hold(from, to *lab.Member) {
-	for p := c.blocked.Load(); p != nil && (*p)(from, to) && c.t.Context().Err() == nil; p = c.blocked.Load() {
-		time.Sleep(20 * time.Millisecond)
 	}
 }
 

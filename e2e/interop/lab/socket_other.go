@@ -1,0 +1,7 @@
+//go:build !linux
+
+package lab
+
+import "net"
+
+func dialer(net.Conn, []*Member) *Member { return nil }
