@@ -153,7 +153,7 @@ func interop(c *counts, to level) error {
 	}
 	args := []string{noVet, "-count=1", fmt.Sprint("-parallel=", parallelism+1), "-timeout=45m"}
 	if to == all { // without ./backup and ./migration, which take minutes
-		return goTest(c, interopDir, append(args, ".", "./bothclients", "./parity", "./randomkv", "./redirect")...)
+		return goTest(c, interopDir, append(args, ".", "./bothclients", "./parity/...", "./randomkv", "./redirect")...)
 	}
 	seed := cmp.Or(os.Getenv("PARITY_SEED"), time.Now().Format("060102")+"000") // new cases every day
 	// The tests inherit these.
@@ -161,7 +161,10 @@ func interop(c *counts, to level) error {
 		os.Setenv("PARITY_SEED", seed), os.Setenv("PARITY_CASES", "600"), os.Setenv("PARITY_CAPACITY", "all")); err != nil {
 		return err
 	}
-	return goTest(c, interopDir, append(args, "-timeout=75m", "./...")...)
+	// The generated faults need the whole machine, so they run afterwards.
+	faults := []string{"PARITY_FAULT_SEED=" + cmp.Or(os.Getenv("PARITY_FAULT_SEED"), seed), "PARITY_FAULT_CASES=300"}
+	return errors.Join(goTest(c, interopDir, append(args, "-timeout=75m", "./...")...),
+		goTestWith(c, faults, interopDir, append(args, "-timeout=60m", "./parity/faults")...))
 }
 
 // lab tests `quoin-lab exec` and `longevity`, and runs the lab's essential scenarios in containers, with fixed seeds.

@@ -7,6 +7,8 @@
 //	PARITY_SEED=5000 PARITY_CASES=1000 GOWORK=off go test -timeout 1h ./parity     # cases 5000 to 5999
 //	PARITY_CASE=5123 GOWORK=off go test -v ./parity                                # one case
 //
+// Package faults compares clusters of three members during faults.
+//
 // A case is skipped if it needs a Debian package that is missing: curl, haproxy, nginx, libnginx-mod-stream, python3-etcd3 or python3-etcd3gw.
 //
 // The capacity axis fills a member under a memory limit of 256 MiB or 1 GiB with connections, streams, watchers, leases or one list.

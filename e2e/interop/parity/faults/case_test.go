@@ -1,0 +1,61 @@
+package faults
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+)
+
+// testCase is one value of each axis.
+type testCase struct {
+	fault      *fault
+	role       string // of the victim: leader or follower
+	links      string // hold or reset; empty without a partition
+	compaction string // none, before (up to the victim's revision before the fault), or current
+	client     string
+	endpoints  string // 1, 2, 3 or balancer
+	login      string // none, password, jwt or certificate
+	clients    int
+	roundTrip  time.Duration // between clients and members
+	timeout    time.Duration // of a call; 0 means none
+
+	labels []string // axis=value
+}
+
+const (
+	fewClients, manyClients = 4, 20
+	farRoundTrip            = 260 * time.Millisecond
+	shortTimeout            = 5 * time.Second
+)
+
+// generate returns the case with the given number. A value that is listed twice is twice as likely.
+func generate(number int) *testCase {
+	r, c := rand.New(rand.NewPCG(uint64(number), 0)), &testCase{}
+	c.fault = pick(c, r, "fault", faults...)
+	c.role = pick(c, r, "victim", "leader", "follower")
+	if c.fault.partition {
+		c.links = pick(c, r, "links", "hold", "reset")
+	}
+	c.compaction = pick(c, r, "compaction", "none", "before", "current")
+	c.client = pick(c, r, "client", "3.5", "3.6", "3.7")
+	c.endpoints = pick(c, r, "endpoints", "1", "2", "3", "balancer")
+	c.login = pick(c, r, "login", "none", "none", "password", "jwt", "certificate")
+	c.clients = pick(c, r, "clients", fewClients, fewClients, fewClients, manyClients)
+	c.roundTrip = pick(c, r, "roundTrip", 0, 0, farRoundTrip)
+	c.timeout = pick(c, r, "timeout", shortTimeout, shortTimeout, 48*time.Hour, 0)
+	return c
+}
+
+func pick[T any](c *testCase, r *rand.Rand, axis string, values ...T) T {
+	value := values[r.IntN(len(values))]
+	c.labels = append(c.labels, fmt.Sprintf("%s=%v", axis, value))
+	return value
+}
+
+func (c *testCase) usesToken() bool { return c.login == "password" || c.login == "jwt" }
+
+// costlyLogins reports whether passwords have bcrypt's default cost instead of its lowest.
+func (c *testCase) costlyLogins() bool { return c.usesToken() && c.clients == manyClients }
+
+// tick is the time between two GetPut calls of a client. Many clients together make as many calls as a few.
+func (c *testCase) tick() time.Duration { return time.Duration(c.clients) * 150 * time.Millisecond }

@@ -1,0 +1,7 @@
+//go:build norangestream
+
+package main
+
+import "context"
+
+func (c *client) list(ctx context.Context) error { return c.listWithRange(ctx) }

@@ -1,0 +1,163 @@
+package faults
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/tlsfiles/certtest"
+	"quoin.dev/quoin/e2e/interop/lab"
+	"quoin.dev/quoin/tools/bench/loopdisk"
+)
+
+const (
+	user, password = "root", "secret"
+	// The suite's own user has the same password, but always at bcrypt's lowest cost.
+	suiteUser, suitePasswordHash = "suite", "$2a$04$dhxJZeMm7R1EoLHeZYgFiOGw89Iv1YorBmmor10L6YeVeTe5jhweq"
+)
+
+// oneThread saves the CPU time that the scheduler of a mostly idle process spends on looking for work.
+const oneThread = "GOMAXPROCS=1"
+
+// run is a case on one server.
+type run struct {
+	*testCase
+	t   *testing.T
+	ctx context.Context
+	ca  *certtest.Authority
+
+	members    []*lab.Member // the victim is first
+	victim     *lab.Member
+	metricsURL map[*lab.Member]string // without TLS
+	network    *lab.Network
+	disk       *loopdisk.Disk // the victim's, if it can be frozen
+	// direct has a connection to each member, which bypasses the clients' path.
+	direct []pb.KVClient
+}
+
+func (r *run) startCluster(binary string) {
+	cluster := r.prepareCluster()
+	r.members, r.victim, r.metricsURL = cluster.Members, cluster.Members[0], map[*lab.Member]string{}
+	for _, m := range r.members {
+		r.metricsURL[m] = "http://" + lab.FreeAddress(r.t)
+		m.Binary, m.Extra = binary, []string{"--listen-metrics-urls=" + r.metricsURL[m]}
+		m.Wrapper = []string{"nice", "-n", "5"} // This process relays for all clusters, and must not wait for a CPU.
+		if !r.costlyLogins() {
+			m.Env = []string{oneThread}
+		}
+	}
+	if r.fault.configure != nil {
+		r.fault.configure(r)
+	}
+	r.network = cluster.StartRelayed(r.t, 0)
+	r.placeLeader()
+	if r.login != "none" {
+		r.enableAuth()
+	}
+	if r.usesToken() {
+		cluster.Speak(lab.Identity{User: suiteUser, Password: password})
+	}
+	for _, m := range r.members {
+		r.awaitReady(m)
+		r.direct = append(r.direct, pb.NewKVClient(m.Conn(r.t)))
+	}
+	if r.fault.fill != nil {
+		r.fault.fill(r)
+	}
+}
+
+func (r *run) prepareCluster() *lab.Cluster {
+	var flags []string
+	if !r.costlyLogins() {
+		flags = append(flags, "--bcrypt-cost=4")
+	}
+	switch r.login {
+	case "certificate":
+		return lab.PrepareClientTLSCluster(r.t, r.ca, 3, append(flags, "--client-cert-auth")...)
+	case "jwt":
+		flags = append(flags, "--auth-token=jwt,sign-method=ES256,priv-key="+r.ca.Issue("jwt").Key)
+	}
+	return lab.PrepareCluster(r.t, 3, flags...)
+}
+
+// leader returns the member that must lead when the fault begins.
+func (r *run) leader() *lab.Member {
+	if r.role == "leader" {
+		return r.victim
+	}
+	return r.members[2]
+}
+
+func (r *run) placeLeader() {
+	testwait.NoError(r.t, "move the leader", func() error {
+		current := lab.LeaderOf(r.t, r.members...)
+		if current == r.leader() {
+			return nil
+		}
+		_, err := pb.NewMaintenanceClient(current.Conn(r.t)).MoveLeader(r.ctx, &pb.MoveLeaderRequest{TargetID: r.leader().ID})
+		return err
+	})
+	lab.LeaderOf(r.t, r.members...)
+}
+
+func (r *run) enableAuth() {
+	auth := pb.NewAuthClient(r.leader().Conn(r.t))
+	for _, name := range []string{user, suiteUser} {
+		_, err := auth.UserAdd(r.ctx, &pb.AuthUserAddRequest{Name: name, Password: password})
+		must(r.t, err)
+		_, err = auth.UserGrantRole(r.ctx, &pb.AuthUserGrantRoleRequest{User: name, Role: "root"})
+		must(r.t, err)
+	}
+	hash := base64.StdEncoding.EncodeToString([]byte(suitePasswordHash)) // UserAdd would ignore it.
+	_, err := auth.UserChangePassword(r.ctx, &pb.AuthUserChangePasswordRequest{Name: suiteUser, HashedPassword: hash})
+	must(r.t, err)
+	_, err = auth.AuthEnable(r.ctx, &pb.AuthEnableRequest{})
+	must(r.t, err)
+}
+
+// probeTimeout is the default of a Kubernetes probe.
+const probeTimeout = time.Second
+
+func (r *run) fetch(m *lab.Member, path string, timeout time.Duration) ([]byte, error) {
+	response, err := (&http.Client{Timeout: timeout}).Get(r.metricsURL[m] + path)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s of %s: %s: %s", path, m.Name, response.Status, body)
+	}
+	return body, err
+}
+
+func (r *run) probe(m *lab.Member) error {
+	_, err := r.fetch(m, "/readyz", probeTimeout)
+	return err
+}
+
+func (r *run) awaitReady(m *lab.Member) {
+	must(r.t, m.WaitUntil(r.ctx, 100*time.Millisecond, func() error { return r.probe(m) }))
+}
+
+// metric returns the value of a series without labels.
+func (r *run) metric(m *lab.Member, name string) float64 {
+	page, err := r.fetch(m, "/metrics", 30*time.Second)
+	must(r.t, err)
+	match := regexp.MustCompile(`\n` + name + ` (\S+)`).FindSubmatch(page)
+	if match == nil {
+		r.t.Fatalf("%s has no metric %s", m.Name, name)
+	}
+	value, err := strconv.ParseFloat(string(match[1]), 64)
+	must(r.t, err)
+	return value
+}

@@ -1,0 +1,52 @@
+package faults
+
+import (
+	"errors"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"quoin.dev/quoin/tools/bench/loopdisk"
+	"quoin.dev/quoin/tools/bench/slowsync"
+)
+
+// TestMain also is the wrapper that delays a member's syncs.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == slowsync.Command {
+		if err := slowsync.Main(os.Args[2:]); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
+	m.Run()
+}
+
+// useMemoryForData puts temporary directories on tmpfs if it is large enough. Members on one disk would delay each other's syncs.
+func useMemoryForData(t *testing.T, parallel int) {
+	const dir, bytesPerCase = "/dev/shm", 1 << 30 // etcd preallocates 128 MB of WAL for each member
+	var stat syscall.Statfs_t
+	if os.Getenv("TMPDIR") == "" && syscall.Statfs(dir, &stat) == nil && stat.Bavail*uint64(stat.Bsize) >= uint64(parallel)*bytesPerCase {
+		t.Setenv("TMPDIR", dir)
+	}
+}
+
+func needSlowSyncs(t *testing.T) {
+	wrapper, err := slowsync.Wrapper(filepath.Join(t.TempDir(), "delay"))
+	must(t, err)
+	if out, err := exec.CommandContext(t.Context(), wrapper[0], append(wrapper[1:], "true")...).CombinedOutput(); err != nil {
+		t.Skipf("a slow disk needs the seccomp notifications of Linux 5.19: %v: %s", err, out)
+	}
+}
+
+func needFrozenDisks(t *testing.T) {
+	disk, err := loopdisk.Mount(filepath.Join(t.TempDir(), "disk"))
+	if err == nil {
+		err = errors.Join(disk.Freeze(), disk.Thaw(), disk.Unmount())
+	}
+	if err != nil {
+		t.Skipf("a frozen disk needs Linux, root, a loop device and fsfreeze: %v", err)
+	}
+}

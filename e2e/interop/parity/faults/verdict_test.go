@@ -1,0 +1,118 @@
+package faults
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"quoin.dev/quoin/e2e/interop/parity/faults/workload"
+)
+
+// The tolerances. Everything else, such as a lost lease or an ended watch, has none.
+const (
+	// An election takes one to two seconds at random, so the calls that start within one second may fail in addition.
+	failureTolerance = time.Second
+	// A call may wait for a second election round and a reconnection.
+	durationTolerance = 3 * time.Second
+	// A call with nowhere to go stays after about 12 redirects, and a GetPut is two calls.
+	attemptTolerance = 30
+	// That is also enough for one stream to be redirected until it stays.
+	streamTolerance = 15
+)
+
+// verdict accumulates the runs of a case. A measure stays suspect as long as it is worse in every run than in etcd's worst run.
+type verdict struct {
+	*testCase
+	quoin bool // quoin's promises apply
+
+	runs        int
+	etcdWorst   counts
+	subjectBest counts
+}
+
+func (v *verdict) add(etcd, subject counts) {
+	if v.runs++; v.runs == 1 {
+		v.etcdWorst, v.subjectBest = counts{}, counts{}
+		for m, value := range subject {
+			v.subjectBest[m] = value
+		}
+	}
+	for m, value := range etcd {
+		v.etcdWorst.raise(m, value)
+	}
+	for m, value := range v.subjectBest {
+		v.subjectBest[m] = min(value, subject[m])
+	}
+}
+
+// findings describes each measure that exceeds its limit, or is empty.
+func (v *verdict) findings() string {
+	var found []string
+	for _, m := range v.subjectBest.measures() {
+		value := v.subjectBest[m]
+		if value > 0 && v.quoin && v.promisesNone(m) {
+			found = append(found, fmt.Sprintf("%s=%d (promised: 0)", m, value))
+		} else if value > v.limit(m) {
+			found = append(found, fmt.Sprintf("%s=%d (etcd: %d)", m, value, v.etcdWorst[m]))
+		}
+	}
+	return strings.Join(found, ", ")
+}
+
+// limit returns the highest value that is no worse than etcd's.
+func (v *verdict) limit(m measure) int {
+	etcd := v.etcdWorst[m]
+	switch m.quantity {
+	case failed:
+		return etcd + v.callsWithin(failureTolerance, m.kind)
+	case longestMS:
+		return etcd + int(durationTolerance.Milliseconds())
+	case attempts:
+		return etcd + attemptTolerance
+	case streamsPerSecond:
+		return etcd + streamTolerance
+	case lostLeases, ended, endedOrBehind:
+		return etcd
+	case unrequested: // A watch that moves gets a progress notification. A require-leader watch moves when etcd would end it.
+		if v.fault.brief && m.kind == workload.RequireLeader {
+			return etcd + v.etcdWorst[measure{ended, m.kind}]
+		} else if v.fault.brief {
+			return etcd
+		}
+	case reopened: // A brief fault ends no stream.
+		if v.fault.brief && !v.fault.restarts {
+			return etcd
+		}
+	}
+	return math.MaxInt
+}
+
+// callsWithin returns how many calls of a kind the clients start within a duration, rounded up.
+func (c *testCase) callsWithin(d time.Duration, kind string) int {
+	interval := c.tick() * workload.TicksPerBurst
+	switch kind {
+	case workload.GetPut:
+		interval = c.tick()
+	case workload.Login:
+		interval = c.fault.length / 2
+	}
+	return int(math.Ceil(float64(c.clients) * d.Seconds() / interval.Seconds()))
+}
+
+// promisesNone reports whether quoin promises 0 for a measure, whatever etcd does. It does so if one member of three is cut off for long.
+func (c *testCase) promisesNone(m measure) bool {
+	if c.fault != longCutOff {
+		return false
+	}
+	switch m.quantity {
+	case lateFailures:
+		return c.endpoints == "3" && c.timeout == shortTimeout
+	case lostLeases:
+		return c.endpoints == "3"
+	case stalled:
+		return slices.Contains([]string{"3", "balancer"}, c.endpoints) && !c.usesToken()
+	}
+	return false
+}

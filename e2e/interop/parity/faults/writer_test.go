@@ -1,0 +1,87 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"quoin.dev/pkg/testwait"
+	"quoin.dev/quoin/e2e/interop/parity/faults/workload"
+	"quoin.dev/quoin/internal/sleep"
+)
+
+const (
+	writeInterval = 400 * time.Millisecond
+	directTimeout = time.Second
+)
+
+// onHealthy makes a call on one of the victim's peers, and on the other one if that fails.
+func (r *run) onHealthy(call func(context.Context, pb.KVClient) error) (err error) {
+	for _, kv := range r.direct[1:] {
+		ctx, cancel := context.WithTimeout(r.ctx, directTimeout)
+		err = call(ctx, kv)
+		cancel()
+		if err == nil {
+			break
+		}
+	}
+	return err
+}
+
+func (r *run) put(request *pb.PutRequest) error {
+	return r.onHealthy(func(ctx context.Context, kv pb.KVClient) error {
+		_, err := kv.Put(ctx, request)
+		return err
+	})
+}
+
+// keepBusy writes the busy key until ctx is done, so that the cluster moves on whatever happens to the clients.
+func (r *run) keepBusy(ctx context.Context) {
+	for ctx.Err() == nil {
+		_ = r.put(&pb.PutRequest{Key: []byte(workload.BusyKey)}) // Only the versions that exist matter.
+		_ = sleep.For(ctx, writeInterval)
+	}
+}
+
+func (r *run) lastVersion() (version int64) {
+	testwait.NoError(r.t, "read the busy key", func() error {
+		return r.onHealthy(func(ctx context.Context, kv pb.KVClient) error {
+			response, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(workload.BusyKey)})
+			for _, found := range response.GetKvs() {
+				version = found.Version
+			}
+			return err
+		})
+	})
+	return version
+}
+
+func revision(ctx context.Context, kv pb.KVClient) (int64, error) {
+	response, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(workload.BusyKey), Serializable: true})
+	return response.GetHeader().GetRevision(), err
+}
+
+// compactDuringFault compacts up to a revision, or with 0 up to the current one. Without a quorum, that succeeds when the fault ends.
+func (r *run) compactDuringFault(ctx context.Context, target int64) (err error) {
+	// By then, the victim's peers have replaced it as leader and have moved on.
+	_ = sleep.For(ctx, min(r.fault.length/2, 4*time.Second))
+	for {
+		err = r.onHealthy(func(ctx context.Context, kv pb.KVClient) (err error) {
+			if target == 0 {
+				if target, err = revision(ctx, kv); err != nil {
+					return err
+				}
+			}
+			if _, err = kv.Compact(ctx, &pb.CompactionRequest{Revision: target}); errors.Is(rpctypes.Error(err), rpctypes.ErrCompacted) {
+				return nil // by an earlier attempt
+			}
+			return err
+		})
+		if err == nil || sleep.For(ctx, writeInterval) != nil {
+			return err
+		}
+	}
+}
