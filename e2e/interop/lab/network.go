@@ -50,8 +50,7 @@ func (c *Cluster) StartRelayed(t testing.TB, roundTrip time.Duration) *Network {
 	n := &Network{ctx: t.Context(), members: c.Members}
 	for _, m := range c.Members {
 		address := FreeAddress(t)
-		listener, err := net.Listen("tcp", strings.TrimPrefix(m.PeerURL, "http://"))
-		must(t, err)
+		listener := Listen(t, strings.TrimPrefix(m.PeerURL, "http://"))
 		relay := &link.Link{RoundTrip: roundTrip, Dial: func() (net.Conn, error) { return net.Dial("tcp", address) }}
 		go relay.Serve(n.ctx, peerListener{Listener: listener, network: n, server: m})
 		m.Extra = append(m.Extra, "--listen-peer-urls=http://"+address)
@@ -66,6 +65,12 @@ func (c *Cluster) StartRelayed(t testing.TB, roundTrip time.Duration) *Network {
 		n.ids.Store(strconv.FormatUint(m.ID, 16), m)
 	}
 	return n
+}
+
+// Listen listens on a reserved address. A child between fork and exec may still hold the socket with which the reservation checked it.
+func Listen(t testing.TB, address string) net.Listener {
+	t.Helper()
+	return Succeeding(t, func() (net.Listener, error) { return net.Listen("tcp", address) })
 }
 
 // Throttle limits each peer connection toward a member. The returned function lifts the limit, and reports how much data has passed.

@@ -2,7 +2,6 @@ package faults
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -19,11 +18,7 @@ import (
 	"quoin.dev/quoin/tools/bench/loopdisk"
 )
 
-const (
-	user, password = "root", "secret"
-	// The suite's own user has the same password, but always at bcrypt's lowest cost.
-	suiteUser, suitePasswordHash = "suite", "$2a$04$dhxJZeMm7R1EoLHeZYgFiOGw89Iv1YorBmmor10L6YeVeTe5jhweq"
-)
+const user, password = "root", "secret"
 
 // oneThread saves the CPU time that the scheduler of a mostly idle process spends on looking for work.
 const oneThread = "GOMAXPROCS=1"
@@ -64,11 +59,16 @@ func (r *run) startCluster(binary string) {
 		r.enableAuth()
 	}
 	if r.usesToken() {
-		cluster.Speak(lab.Identity{User: suiteUser, Password: password})
+		cluster.Speak(lab.Identity{User: user, Password: password})
 	}
 	for _, m := range r.members {
 		r.awaitReady(m)
-		r.direct = append(r.direct, pb.NewKVClient(m.Conn(r.t)))
+		kv := pb.NewKVClient(m.Conn(r.t))
+		testwait.NoError(r.t, "log in", func() error { // now, since later calls have short timeouts
+			_, err := revision(r.ctx, kv)
+			return err
+		})
+		r.direct = append(r.direct, kv)
 	}
 	if r.fault.fill != nil {
 		r.fault.fill(r)
@@ -111,14 +111,9 @@ func (r *run) placeLeader() {
 
 func (r *run) enableAuth() {
 	auth := pb.NewAuthClient(r.leader().Conn(r.t))
-	for _, name := range []string{user, suiteUser} {
-		_, err := auth.UserAdd(r.ctx, &pb.AuthUserAddRequest{Name: name, Password: password})
-		must(r.t, err)
-		_, err = auth.UserGrantRole(r.ctx, &pb.AuthUserGrantRoleRequest{User: name, Role: "root"})
-		must(r.t, err)
-	}
-	hash := base64.StdEncoding.EncodeToString([]byte(suitePasswordHash)) // UserAdd would ignore it.
-	_, err := auth.UserChangePassword(r.ctx, &pb.AuthUserChangePasswordRequest{Name: suiteUser, HashedPassword: hash})
+	_, err := auth.UserAdd(r.ctx, &pb.AuthUserAddRequest{Name: user, Password: password})
+	must(r.t, err)
+	_, err = auth.UserGrantRole(r.ctx, &pb.AuthUserGrantRoleRequest{User: user, Role: "root"})
 	must(r.t, err)
 	_, err = auth.AuthEnable(r.ctx, &pb.AuthEnableRequest{})
 	must(r.t, err)

@@ -77,10 +77,10 @@ func (r *run) partition(p lab.Partition, leaderless int) (err error) {
 		r.network.Blocked.Store(nil)
 		close(healed)
 	})
-	time.Sleep(r.fault.length - 400*time.Millisecond)
+	time.Sleep(r.fault.length * 4 / 5)
 	for i, m := range r.members {
 		if hasLeader := r.metric(m, "etcd_server_has_leader") == 1; hasLeader == (i < leaderless) {
-			err = errors.Join(err, fmt.Errorf("at the end of the partition, etcd_server_has_leader is %t for %s", hasLeader, m.Name))
+			err = errors.Join(err, fmt.Errorf("late in the partition, etcd_server_has_leader is %t for %s", hasLeader, m.Name))
 		}
 	}
 	<-healed

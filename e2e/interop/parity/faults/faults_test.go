@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// defaultCases fail on quoin 0.4.0.
-	defaultCases = "41,48,1816"
+	// defaultCases fail on quoin 0.4.0. The longest start first. None needs the client 3.5, which CI would have to compile.
+	defaultCases = "41,1440,1816,48"
 	// defaultParallel is how many cases two cores sustain. One with costly logins counts as costlyWeight.
 	defaultParallel, costlyWeight = 8, 3
 	// startInterval keeps the members of many cases from starting at once.
@@ -106,7 +106,7 @@ func (c *testCase) compare(t *testing.T, number int, etcd, subject server) {
 		}
 		retried += " | repeated after " + v.findings()
 	}
-	t.Errorf("%s: WORSE in %d runs: %s%s", name, v.runs, v.findings(), details)
+	t.Errorf("%s: WORSE in all %d runs: %s | in any run: %s%s", name, v.runs, v.findings(), v.hints(), details)
 }
 
 func variable(t *testing.T, name string, otherwise int) int {

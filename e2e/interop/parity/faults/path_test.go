@@ -33,9 +33,7 @@ func (r *run) openPaths() (endpoints []string) {
 
 func (r *run) relay(dial func() (net.Conn, error)) string {
 	address := lab.FreeAddress(r.t)
-	listener, err := net.Listen("tcp", address)
-	must(r.t, err)
-	go (&link.Link{RoundTrip: r.roundTrip, Dial: dial}).Serve(r.ctx, listener)
+	go (&link.Link{RoundTrip: r.roundTrip, Dial: dial}).Serve(r.ctx, lab.Listen(r.t, address))
 	return address
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"quoin.dev/pkg/testwait"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/parity/faults/workload"
 )
@@ -83,9 +84,10 @@ func (r *run) measure(clients *clientProcess, awaitOtherSide func()) outcome {
 	if r.compaction != "none" {
 		var target int64
 		if r.compaction == "before" {
-			var err error
-			target, err = revision(ctx, r.direct[0])
-			must(r.t, err)
+			testwait.NoError(r.t, "read the victim's revision", func() (err error) {
+				target, err = revision(ctx, r.direct[0])
+				return err
+			})
 		}
 		background.Go(func() { compactionErr = r.compactDuringFault(r.ctx, target) })
 	}

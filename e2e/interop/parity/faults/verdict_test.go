@@ -2,6 +2,7 @@ package faults
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -27,31 +28,35 @@ type verdict struct {
 	*testCase
 	quoin bool // quoin's promises apply
 
-	runs        int
-	etcdWorst   counts
-	subjectBest counts
+	runs                                 int
+	etcdWorst, subjectBest, subjectWorst counts
 }
 
 func (v *verdict) add(etcd, subject counts) {
 	if v.runs++; v.runs == 1 {
-		v.etcdWorst, v.subjectBest = counts{}, counts{}
-		for m, value := range subject {
-			v.subjectBest[m] = value
-		}
+		v.etcdWorst, v.subjectBest, v.subjectWorst = counts{}, maps.Clone(subject), counts{}
 	}
 	for m, value := range etcd {
 		v.etcdWorst.raise(m, value)
+	}
+	for m, value := range subject {
+		v.subjectWorst.raise(m, value)
 	}
 	for m, value := range v.subjectBest {
 		v.subjectBest[m] = min(value, subject[m])
 	}
 }
 
-// findings describes each measure that exceeds its limit, or is empty.
-func (v *verdict) findings() string {
+// findings describes each measure that has exceeded its limit in every run, or is empty.
+func (v *verdict) findings() string { return v.excess(v.subjectBest) }
+
+// hints is findings for any run. They fail no case, but help to explain a failure.
+func (v *verdict) hints() string { return v.excess(v.subjectWorst) }
+
+func (v *verdict) excess(subject counts) string {
 	var found []string
-	for _, m := range v.subjectBest.measures() {
-		value := v.subjectBest[m]
+	for _, m := range subject.measures() {
+		value := subject[m]
 		if value > 0 && v.quoin && v.promisesNone(m) {
 			found = append(found, fmt.Sprintf("%s=%d (promised: 0)", m, value))
 		} else if value > v.limit(m) {

@@ -66,8 +66,11 @@ func revision(ctx context.Context, kv pb.KVClient) (int64, error) {
 
 // compactDuringFault compacts up to a revision, or with 0 up to the current one. Without a quorum, that succeeds when the fault ends.
 func (r *run) compactDuringFault(ctx context.Context, target int64) (err error) {
-	// By then, the victim's peers have replaced it as leader and have moved on.
-	_ = sleep.For(ctx, min(r.fault.length/2, 4*time.Second))
+	delay := writeInterval // The fault has begun, and no client has reacted to it yet.
+	if target == 0 {
+		delay = min(r.fault.length/2, 4*time.Second) // The victim's peers have replaced it as leader, and have moved on.
+	}
+	_ = sleep.For(ctx, delay)
 	for {
 		err = r.onHealthy(func(ctx context.Context, kv pb.KVClient) (err error) {
 			if target == 0 {
