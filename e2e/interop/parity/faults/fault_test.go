@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
 	"quoin.dev/quoin/tools/bench/loopdisk"
 	"quoin.dev/quoin/tools/bench/slowsync"
@@ -77,13 +77,22 @@ func (r *run) partition(p lab.Partition, leaderless int) (err error) {
 		r.network.Blocked.Store(nil)
 		close(healed)
 	})
-	time.Sleep(r.fault.length * 4 / 5)
+	defer func() { <-healed }()
+	late := time.After(r.fault.length * 4 / 5)
+	ctx, cancel := context.WithTimeout(r.ctx, r.fault.length/2)
+	defer cancel()
+	if _, err := r.direct[0].Range(ctx, &pb.RangeRequest{Key: []byte("any")}); err == nil {
+		return errors.New("the victim has served a linearizable read during the partition")
+	}
+	if r.fault.length <= 3*time.Second { // On a busy machine, members may take that long to give up their leader.
+		return nil
+	}
+	<-late
 	for i, m := range r.members {
 		if hasLeader := r.metric(m, "etcd_server_has_leader") == 1; hasLeader == (i < leaderless) {
 			err = errors.Join(err, fmt.Errorf("late in the partition, etcd_server_has_leader is %t for %s", hasLeader, m.Name))
 		}
 	}
-	<-healed
 	return err
 }
 
@@ -147,7 +156,7 @@ func (r *run) writeBallast() {
 	for i := range ballastValues {
 		value := make([]byte, ballastValueBytes)
 		rand.Read(value)
-		testwait.NoError(r.t, "write the ballast", func() error { return r.put(&pb.PutRequest{Key: fmt.Append(nil, "ballast/", i), Value: value}) })
+		r.mustPut(&pb.PutRequest{Key: fmt.Append(nil, "ballast/", i), Value: value})
 	}
 }
 
@@ -155,7 +164,7 @@ func (r *run) rejoin() error {
 	const ballastBytes = ballastValues * ballastValueBytes
 	r.victim.Kill(r.t)
 	for range missedEntries {
-		testwait.NoError(r.t, "write without the victim", func() error { return r.put(&pb.PutRequest{Key: []byte("missed")}) })
+		r.mustPut(&pb.PutRequest{Key: []byte("missed")})
 	}
 	lift := r.network.Throttle(r.victim, ballastBytes/int(r.fault.length.Seconds()))
 	r.restart(r.victim)

@@ -15,13 +15,14 @@ import (
 
 const (
 	writeInterval = 400 * time.Millisecond
-	directTimeout = time.Second
+	// A call with quickTimeout is soon repeated after an election. One with patientTimeout also succeeds on an overloaded member.
+	quickTimeout, patientTimeout = time.Second, 10 * time.Second
 )
 
 // onHealthy makes a call on one of the victim's peers, and on the other one if that fails.
-func (r *run) onHealthy(call func(context.Context, pb.KVClient) error) (err error) {
+func (r *run) onHealthy(timeout time.Duration, call func(context.Context, pb.KVClient) error) (err error) {
 	for _, kv := range r.direct[1:] {
-		ctx, cancel := context.WithTimeout(r.ctx, directTimeout)
+		ctx, cancel := context.WithTimeout(r.ctx, timeout)
 		err = call(ctx, kv)
 		cancel()
 		if err == nil {
@@ -31,24 +32,32 @@ func (r *run) onHealthy(call func(context.Context, pb.KVClient) error) (err erro
 	return err
 }
 
-func (r *run) put(request *pb.PutRequest) error {
-	return r.onHealthy(func(ctx context.Context, kv pb.KVClient) error {
+func (r *run) put(timeout time.Duration, request *pb.PutRequest) error {
+	return r.onHealthy(timeout, func(ctx context.Context, kv pb.KVClient) error {
 		_, err := kv.Put(ctx, request)
 		return err
+	})
+}
+
+func (r *run) mustPut(request *pb.PutRequest) {
+	timeout := quickTimeout
+	testwait.NoError(r.t, "write "+string(request.Key), func() error {
+		defer func() { timeout = min(2*timeout, patientTimeout) }()
+		return r.put(timeout, request)
 	})
 }
 
 // keepBusy writes the busy key until ctx is done, so that the cluster moves on whatever happens to the clients.
 func (r *run) keepBusy(ctx context.Context) {
 	for ctx.Err() == nil {
-		_ = r.put(&pb.PutRequest{Key: []byte(workload.BusyKey)}) // Only the versions that exist matter.
+		_ = r.put(quickTimeout, &pb.PutRequest{Key: []byte(workload.BusyKey)}) // Only the versions that exist matter.
 		_ = sleep.For(ctx, writeInterval)
 	}
 }
 
 func (r *run) lastVersion() (version int64) {
 	testwait.NoError(r.t, "read the busy key", func() error {
-		return r.onHealthy(func(ctx context.Context, kv pb.KVClient) error {
+		return r.onHealthy(patientTimeout, func(ctx context.Context, kv pb.KVClient) error {
 			response, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(workload.BusyKey)})
 			for _, found := range response.GetKvs() {
 				version = found.Version
@@ -72,7 +81,7 @@ func (r *run) compactDuringFault(ctx context.Context, target int64) (err error) 
 	}
 	_ = sleep.For(ctx, delay)
 	for {
-		err = r.onHealthy(func(ctx context.Context, kv pb.KVClient) (err error) {
+		err = r.onHealthy(quickTimeout, func(ctx context.Context, kv pb.KVClient) (err error) {
 			if target == 0 {
 				if target, err = revision(ctx, kv); err != nil {
 					return err
