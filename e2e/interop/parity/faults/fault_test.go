@@ -89,7 +89,11 @@ func (r *run) partition(p lab.Partition, leaderless int) (err error) {
 	}
 	<-late
 	for i, m := range r.members {
-		if hasLeader := r.metric(m, "etcd_server_has_leader") == 1; hasLeader == (i < leaderless) {
+		hasLeader := r.metric(m, "etcd_server_has_leader") == 1
+		if r.network.Blocked.Load() == nil { // The response has come too late to describe the partition.
+			break
+		}
+		if hasLeader == (i < leaderless) {
 			err = errors.Join(err, fmt.Errorf("late in the partition, etcd_server_has_leader is %t for %s", hasLeader, m.Name))
 		}
 	}
