@@ -108,7 +108,7 @@ func (o outage) calls(t *testing.T, members []*lab.Member) (requests []request) 
 	case 5 * time.Second: // on a busy machine, its redirects may last until the end
 		leaderPut = append(leaderPut, succeeded)
 	case 20 * time.Second:
-		put, leaderGet = []string{timedOut}, []string{noLeader}
+		leaderGet = []string{noLeader}
 	}
 	ctx := within(t, time.Minute)
 	leader := clientv3.WithRequireLeader(ctx)

@@ -63,6 +63,9 @@ func (m *Member) HasLeader() bool { return m.tracker.HasLeader() }
 // ElectionTimeout is how long a follower waits for its leader before it campaigns.
 func (m *Member) ElectionTimeout() time.Duration { return m.cfg.Raft.ElectionTimeout }
 
+// RequestTimeout is how long the member works on a request that needs a quorum.
+func (m *Member) RequestTimeout() time.Duration { return m.cfg.RequestTimeout() }
+
 // Versions is the body of GET /version: the Server, Cluster and Storage versions.
 type Versions = peerhttp.Versions
 

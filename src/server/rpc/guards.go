@@ -79,6 +79,9 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 	if ended != nil {
 		defer ended()
 	}
+	if err == nil {
+		err = g.leader.holdWrite(ctx, request)
+	}
 	if err != nil {
 		g.access.reportStatusDetails(ctx, request, false)
 		return nil, err

@@ -31,6 +31,7 @@ const (
 type redirector struct {
 	meter   *Meter
 	tracker redirect.Tracker
+	monitor verdicts // nil if redirects are disabled, or the member does not run yet
 }
 
 // send returns the error that redirects a call, or nil if the call stays. The caller must then call ended after the call.
@@ -48,10 +49,25 @@ func (r *redirector) send(ctx context.Context, c redirectable, reason redirect.R
 		return func() { r.tracker.Ended(time.Now(), call) }, nil
 	}
 	if isResumable(c.method) {
-		wait = streamBackoff
+		sleep(ctx, streamBackoff)
+	} else if wait > 0 {
+		r.sleepWhileDenied(ctx, wait)
 	}
-	sleep(ctx, wait)
 	return nil, r.count(reason)
+}
+
+// sleepWhileDenied is sleep, but only while this member cannot renew leases. So it does not delay a recovery.
+func (r *redirector) sleepWhileDenied(ctx context.Context, d time.Duration) {
+	if r.monitor != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(r.monitor.Changed(), cancel)()
+		if r.monitor.Check(redirect.Leader) == redirect.None {
+			return
+		}
+	}
+	sleep(ctx, d)
 }
 
 // turnAway returns the error for a call while the member accepts no clients for a time. An etcd member in that state would accept no
@@ -83,16 +99,14 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 // redirectGuard applies the rule that a member which cannot serve a call sends the client elsewhere.
-type redirectGuard struct {
-	redirector
-	monitor verdicts // nil if redirects are disabled
-}
+type redirectGuard struct{ redirector }
 
 // verdicts is implemented by redirect.Monitor.
 type verdicts interface {
 	Serves() bool
 	Check(redirect.Need) redirect.Reason
 	Await(context.Context, redirect.Need) redirect.Reason
+	Changed() context.Context
 	Leave() context.Context
 }
 

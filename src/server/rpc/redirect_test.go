@@ -33,8 +33,9 @@ func newFakeVerdicts() *fakeVerdicts {
 	return v
 }
 
-func (v *fakeVerdicts) Serves() bool           { return !v.failed.Load() }
-func (v *fakeVerdicts) Leave() context.Context { return v.leave }
+func (v *fakeVerdicts) Serves() bool             { return !v.failed.Load() }
+func (v *fakeVerdicts) Changed() context.Context { return v.leave }
+func (v *fakeVerdicts) Leave() context.Context   { return v.leave }
 
 func (v *fakeVerdicts) Check(need redirect.Need) redirect.Reason {
 	if v.Serves() || need < redirect.Leader {
@@ -54,7 +55,7 @@ func fromEtcdClient(ctx context.Context, pairs ...string) context.Context {
 }
 
 func newRedirectGuard(v verdicts) *redirectGuard {
-	return &redirectGuard{redirector: redirector{meter: new(Meter)}, monitor: v}
+	return &redirectGuard{redirector{meter: new(Meter), monitor: v}}
 }
 
 // A write that has reached its handler may commit, whatever becomes of this member. A redirect would apply it twice.
@@ -108,6 +109,25 @@ func TestCallWithNowhereToGoStays(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestRedirectWaitsForARenewalOnlyUntilTheMemberRecovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, v := NewWithT(t), newFakeVerdicts()
+		v.failed.Store(true)
+		g := newRedirectGuard(v)
+		putAfterRenewal := func(key byte, metadata ...string) time.Duration {
+			w.Expect(g.admit(fromEtcdClient(t.Context(), metadata...), pb.Lease_LeaseKeepAlive_FullMethodName, nil, nil)).Error().To(MatchError(errNotSent))
+			begun := time.Now()
+			w.Expect(g.admit(fromEtcdClient(t.Context()), pb.KV_Put_FullMethodName, &pb.PutRequest{Key: []byte{key}}, nil)).Error().To(MatchError(errNotSent))
+			return time.Since(begun)
+		}
+		needsLeader := []string{rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader}
+		w.Expect(putAfterRenewal(1)).To(BeZero(), "KeepAliveOnce")
+		w.Expect(putAfterRenewal(2, needsLeader...)).To(BeNumerically(">", 500*time.Millisecond))
+		time.AfterFunc(streamBackoff+time.Millisecond, v.tell)
+		w.Expect(putAfterRenewal(3, needsLeader...)).To(Equal(time.Millisecond))
+	})
 }
 
 func TestWhichStreamsMove(t *testing.T) {

@@ -104,7 +104,7 @@ var digestSeed = maphash.MakeSeed()
 // identify returns what all attempts of the call have in common.
 func (c redirectable) identify(ctx context.Context) redirect.Call {
 	call := redirect.Call{Client: origin(ctx), Digest: maphash.String(digestSeed, c.method)}
-	call.Renews = c.method == pb.Lease_LeaseKeepAlive_FullMethodName
+	call.Renews = c.method == pb.Lease_LeaseKeepAlive_FullMethodName && requiresLeader(ctx) // unlike KeepAliveOnce
 	if deadline, _ := ctx.Deadline(); time.Until(deadline) < exactTimeout {
 		call.Deadline = deadline
 	}

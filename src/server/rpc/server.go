@@ -83,7 +83,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	}
 	learner := learnerGuard{m.IsLearner}
 	founder := founderGuard{m.NotFounded}
-	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout()}
+	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout(), timeout: m.RequestTimeout()}
 	who := identity{m: m, certificates: o.CertificatesName, audited: o.Audit != nil}
 	access := access{who}
 	private := privateAPIWorks(grpc.Version, cmp.Or(o.Logger, zap.NewNop()))
@@ -93,7 +93,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		private: private, standard: len(o.Additional) > 0 || !private, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
-	redirects := &redirectGuard{redirector: redirector{meter: o.Meter}}
+	redirects := &redirectGuard{redirector{meter: o.Meter}}
 	leader.moves = redirects.moves
 	var leave func() context.Context
 	if !o.NoRedirects && m.Redirects().Enabled() {

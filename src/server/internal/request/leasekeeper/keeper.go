@@ -6,6 +6,7 @@ package leasekeeper
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -82,7 +83,12 @@ type Renewal struct {
 // RenewAll renews several leases. On the leader most of them share one read index.
 func (k *Keeper) RenewAll(ctx context.Context, ids []lease.ID) []Renewal {
 	renewals := make([]Renewal, len(ids))
-	leading := k.Node.Leader() == k.ID && k.Reads.Wait(ctx) == nil
+	leading := k.Node.Leader() == k.ID
+	if leading {
+		if err := k.Reads.Wait(ctx); err != nil { // a second attempt would take as long again
+			return slices.Repeat([]Renewal{{Err: err}}, len(ids))
+		}
+	}
 	t := k.term.Load()
 	var rest []int
 	for i, id := range ids {

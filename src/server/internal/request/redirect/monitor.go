@@ -98,7 +98,7 @@ func (m *Monitor) Check(need Need) Reason {
 
 // Await is Check, but during an election it first waits for a leader or a verdict, or until ctx ends.
 func (m *Monitor) Await(ctx context.Context, need Need) Reason {
-	verdict := m.changed.context()
+	verdict := m.Changed()
 	since, elected := m.Leaderless()
 	if !since.IsZero() && NoLeader.denies(need) && m.Check(need) == None {
 		select {
@@ -110,6 +110,9 @@ func (m *Monitor) Await(ctx context.Context, need Need) Reason {
 	}
 	return m.Check(need)
 }
+
+// Changed returns a context that is canceled at the next change of the verdict.
+func (m *Monitor) Changed() context.Context { return m.changed.context() }
 
 // Leave returns a context that is canceled when the member has long been unable to serve. That happens once until it serves again.
 func (m *Monitor) Leave() context.Context { return m.leave.context() }
