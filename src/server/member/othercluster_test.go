@@ -3,6 +3,7 @@ package member
 import (
 	"os"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"go.uber.org/zap/zaptest/observer"
@@ -84,5 +85,18 @@ func TestClusterIDMismatchWarningNamesBothFlags(t *testing.T) {
 		for _, advice := range []string{"if-this-cluster-replaces-theirs", "if-not"} {
 			w.Expect(warnings()[0].ContextMap()).To(HaveKeyWithValue(advice, ContainSubstring("--initial-cluster and --initial-cluster-token")))
 		}
+	})
+}
+
+// Fault 305.
+func TestRestartDoesNotWaitForASilentPeer(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		c.isolate(2)
+		c.stop(0)
+		begun := time.Now()
+		c.launch(t, 0)
+		NewWithT(t).Expect(time.Since(begun)).To(BeNumerically("<", 100*time.Millisecond))
 	})
 }

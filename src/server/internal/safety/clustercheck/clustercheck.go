@@ -53,14 +53,17 @@ type Checker struct {
 type foreignPeer struct{ name, url, id string }
 
 // CheckDirectory rejects the data directory of an established cluster if no peer of that cluster responds, and so many belong to
-// another one that no quorum is possible. Either it is the wrong directory, or this member has yet to be replaced.
+// another one that no quorum is possible. Either it is the wrong directory, or this member has yet to be replaced. It returns
+// as soon as one peer confirms the cluster.
 func (c *Checker) CheckDirectory() error {
 	if !c.clusterHasServed() {
 		return nil // just founded or restored, so it may have to wait for its peers
 	}
-	others, own := c.queryPeers(context.Background(), queryTimeout) // not scaled: a peer that is down would delay the start
-	voters := len(c.Topology.Voters())
-	if own > 0 || len(others) == 0 || voters-len(others) > voters/2 {
+	ctx, confirm := context.WithCancel(context.Background())
+	defer confirm()
+	others := c.queryPeers(ctx, queryTimeout, confirm) // not scaled: a peer that is down would delay the start
+	confirmed, voters := ctx.Err() != nil, len(c.Topology.Voters())
+	if confirmed || len(others) == 0 || voters-len(others) > voters/2 {
 		return nil
 	}
 	return fmt.Errorf("member: the data directory %s belongs to cluster %s, but the member at %s belongs to cluster %s; "+
@@ -73,12 +76,13 @@ func (c *Checker) clusterHasServed() bool {
 	return slices.ContainsFunc(c.Topology.Members(), func(one membership.Member) bool { return len(one.ClientURLs) > 0 })
 }
 
-// queryPeers asks the disconnected voters for their cluster ids. It returns the foreign ones, sorted by URL, and the number of the others.
-func (c *Checker) queryPeers(ctx context.Context, timeout time.Duration) (others []foreignPeer, own int) {
+// queryPeers asks the disconnected voters for their cluster ids. It returns the foreign ones, sorted by URL, and calls onOwn for each
+// of the others as it responds.
+func (c *Checker) queryPeers(ctx context.Context, timeout time.Duration, onOwn func()) (others []foreignPeer) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var (
-		mu     sync.Mutex // guards others and own
+		mu     sync.Mutex // guards others
 		asking sync.WaitGroup
 	)
 	for _, one := range c.Topology.Members() {
@@ -94,7 +98,7 @@ func (c *Checker) queryPeers(ctx context.Context, timeout time.Duration) (others
 				mu.Lock()
 				defer mu.Unlock()
 				if roster.ClusterID == c.ClusterID {
-					own++
+					onOwn()
 				} else {
 					others = append(others, foreignPeer{one.Name, url, membership.FormatID(roster.ClusterID)})
 				}
@@ -104,7 +108,7 @@ func (c *Checker) queryPeers(ctx context.Context, timeout time.Duration) (others
 	}
 	asking.Wait()
 	slices.SortFunc(others, func(a, b foreignPeer) int { return strings.Compare(a.url, b.url) })
-	return others, own
+	return others
 }
 
 // Run reports foreign peers whenever there is no leader, until ctx ends.
@@ -157,7 +161,7 @@ func (c *Checker) queryUntil(ctx context.Context, elected <-chan struct{}) error
 		case <-ctx.Done():
 		}
 	}()
-	if others, _ := c.queryPeers(ctx, timeouts.Scale(queryTimeout, c.Config.Raft.ElectionTimeout)); ctx.Err() == nil {
+	if others := c.queryPeers(ctx, timeouts.Scale(queryTimeout, c.Config.Raft.ElectionTimeout), func() {}); ctx.Err() == nil {
 		return c.describe(others)
 	}
 	return nil
