@@ -91,12 +91,10 @@ func Found(ctx context.Context, o Options) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
-	members, err := membership.ParseInitialCluster(o.InitialCluster, o.Token)
+	found, own, err := o.asFounder()
 	if err != nil {
 		return Identity{}, err
 	}
-	own := members[slices.IndexFunc(members, func(m membership.Member) bool { return m.Name == o.Name })]
-	found := Identity{MemberID: own.ID, ClusterID: membership.ClusterID(membership.IDs(members)), Members: members}
 	identity, running := found, false // running: a peer belongs to the cluster that the flags describe
 	var refusal error
 	_, _ = o.fetchMembers(ctx, others(founders, o.Name), func(r remoteCluster) error {
@@ -118,6 +116,10 @@ func Found(ctx context.Context, o Options) (Identity, error) {
 			refusal = &AlreadyBootstrappedError{own.ID}
 			return nil
 		default:
+			if former, served := o.servedIn(ctx, r); served && own.ID != o.OwnID && o.hasTokenOf(r) {
+				refusal = &AlreadyBootstrappedError{former.ID} // it was added, so its ID does not follow from the flags
+				return nil
+			}
 			refusal = cmp.Or(refusal, o.checkNotExpected(ctx, found, own, r))
 		}
 		return errKeepLooking
@@ -126,6 +128,16 @@ func Found(ctx context.Context, o Options) (Identity, error) {
 		return Identity{}, refusal
 	}
 	return identity, nil
+}
+
+// asFounder returns the identity that the flags describe, and this member's entry in it. The flags must list this member.
+func (o Options) asFounder() (Identity, membership.Member, error) {
+	members, err := membership.ParseInitialCluster(o.InitialCluster, o.Token)
+	if err != nil {
+		return Identity{}, membership.Member{}, err
+	}
+	own := members[slices.IndexFunc(members, func(m membership.Member) bool { return m.Name == o.Name })]
+	return Identity{MemberID: own.ID, ClusterID: membership.ClusterID(membership.IDs(members)), Members: members}, own, nil
 }
 
 // errKeepLooking rejects a response because another peer may know better: it may belong to the new cluster already, or have applied
@@ -158,14 +170,17 @@ func (o Options) checkNotExpected(ctx context.Context, found Identity, own membe
 }
 
 // Join returns the identity that a running cluster assigned to this member when it was added. It fails if this member has served
-// before and cannot rejoin.
+// before and cannot rejoin. If the cluster is being rebuilt in place with a new token, this member is one of its founders.
 func Join(ctx context.Context, o Options) (Identity, error) {
 	founders, err := o.founders(ctx)
 	if err != nil {
 		return Identity{}, err
 	}
 	running, own, err := o.findCluster(ctx, founders)
-	if err != nil {
+	if errors.Is(err, errRebuilding) {
+		identity, _, err := o.asFounder()
+		return identity, err
+	} else if err != nil {
 		return Identity{}, err
 	}
 	learners := 0
@@ -186,25 +201,32 @@ func Join(ctx context.Context, o Options) (Identity, error) {
 // errFounding means that a cluster is waiting for this member and has never served.
 var errFounding = errors.New("the cluster has not finished bootstrapping")
 
+// errRebuilding means that the cluster which the flags describe is waiting for this member, while the one that it has served in
+// still runs. It must then start as a founder. Its history begins with an empty database, so package fence does not let it vote for
+// a member that was restored. A member that joins has no history, and would give that one a quorum.
+var errRebuilding = errors.New("the cluster is being rebuilt in place")
+
 // findCluster finds the running cluster that --initial-cluster describes, and this member's entry in it. A peer that has not yet
 // applied the addition of this member returns a stale list, possibly with a predecessor at the same URLs. A peer that has not yet
 // been replaced returns the list of the former cluster. So findCluster considers every response, and retries.
 //
 // It prefers a serving cluster that is waiting for this member. It accepts a cluster that is still being founded if no peer
-// reports that this member has served, or if the flags describe exactly that cluster. A member that has lost its data must not
-// help to found a cluster that was started by mistake.
+// reports that this member has served, or if the flags describe exactly that cluster, with a new token; see errRebuilding. A member
+// that has lost its data must not help to found a cluster that was started by mistake.
 func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) (found remoteCluster, own membership.Member, err error) {
 	end := time.Now().Add(joinTimeout)
 	served := map[uint64]bool{}
 	var lost error // the error to return if no cluster accepts this member
 	var rejoin *remoteCluster
+	oldToken := false // a cluster in which this member has served was bootstrapped with its token
 	for {
 		var founding remoteCluster
 		var founder membership.Member // this member's entry in founding
 		found, err = o.fetchMembers(ctx, others(founders, o.Name), func(r remoteCluster) error {
-			if listed, ok := o.listedAs(ctx, r); ok && hasServed(listed) && rejoin == nil {
-				// The flags of a member that joined long ago need not list the present members.
-				if _, err := o.takeOver(r, listed); err == nil {
+			// The flags of a member that joined long ago need not list the present members.
+			if former, ok := o.servedIn(ctx, r); ok {
+				lost, oldToken = &AlreadyBootstrappedError{former.ID}, oldToken || o.hasTokenOf(r)
+				if _, err := o.takeOver(r, former); err == nil && rejoin == nil {
 					rejoin = &r
 				}
 			}
@@ -232,8 +254,14 @@ func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) 
 			}
 			return nil
 		})
-		if err != nil && founder.ID != 0 && (lost == nil || founder.ID == membership.FoundingID(founder.PeerURLs, o.Token)) {
-			return founding, founder, nil
+		if err != nil && founder.ID != 0 {
+			rebuilds := lost != nil && !oldToken && o.describes(founding)
+			switch {
+			case rebuilds && founding.rejoins:
+				return founding, founder, errRebuilding
+			case rebuilds, lost == nil: // etcd would not send a restored database to a founder
+				return founding, founder, nil
+			}
 		}
 		if errors.Is(err, errFounding) {
 			err = lost

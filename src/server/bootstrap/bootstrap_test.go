@@ -358,3 +358,18 @@ func TestDefaultsFoundAClusterOfOne(t *testing.T) {
 		t.Errorf("got member %x of cluster %x", got.MemberID, got.ClusterID)
 	}
 }
+
+// Fault 337. The flags of a member that was added long ago need not list the present members.
+func TestJoinHearsAClusterThatHasOutgrownTheFlags(t *testing.T) {
+	intact, restored := newRemote(t), newRemote(t)
+	o := options("a", "a="+own+",b="+intact.URL+",c="+restored.URL)
+	restored.members, _ = membership.ParseInitialCluster(o.InitialCluster, o.Token)
+	restored.clusterID = membership.FormatID(membership.ClusterID(membership.IDs(restored.members)))
+	for i, url := range []string{own, restored.URL, "http://127.0.0.1:2", intact.URL} {
+		intact.members = append(intact.members, membership.Member{ID: uint64(i + 1), PeerURLs: []string{url}, ClientURLs: []string{"http://c"}})
+	}
+	intact.members[3].ID = membership.FoundingID([]string{intact.URL}, o.Token)
+	if got, err := bootstrap.Join(t.Context(), o); err == nil {
+		t.Errorf("got %+v", got)
+	}
+}

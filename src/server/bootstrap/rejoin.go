@@ -18,6 +18,23 @@ func (o Options) listedAs(ctx context.Context, r remoteCluster) (membership.Memb
 	return r.members[i], true
 }
 
+// servedIn is like listedAs, for an entry that has served.
+func (o Options) servedIn(ctx context.Context, r remoteCluster) (membership.Member, bool) {
+	own, listed := o.listedAs(ctx, r)
+	return own, listed && hasServed(own)
+}
+
+// hasTokenOf reports whether a cluster is known to have been bootstrapped with this member's token. Only a founder's ID tells.
+func (o Options) hasTokenOf(r remoteCluster) bool {
+	return slices.ContainsFunc(r.members, func(m membership.Member) bool { return m.ID == membership.FoundingID(m.PeerURLs, o.Token) })
+}
+
+// describes reports whether the flags would bootstrap exactly that cluster.
+func (o Options) describes(r remoteCluster) bool {
+	identity, _, err := o.asFounder()
+	return err == nil && identity.ClusterID == r.clusterID
+}
+
 // takeOver returns the identity of an entry in a running cluster. If that member has served, it has lost its data and must rejoin.
 func (o Options) takeOver(r remoteCluster, own membership.Member) (Identity, error) {
 	if own.ID != o.OwnID && hasServed(own) && !(o.Rejoin && r.rejoins) {
