@@ -113,6 +113,9 @@ type Options struct {
 	Repairs *member.RepairTracker
 	// Context cancels a start that waits for its peers, to repair disk damage or with --initial-cluster-state=auto. It may be nil.
 	Context context.Context
+	// Restarted means that the program starts the member again by itself, as after damage. --force-new-cluster then does not apply.
+	// Leave it set in the configuration: a start without it allows the next one to force a new cluster again.
+	Restarted bool
 }
 
 // Start starts a member. logger may be nil. Startup can be slow when the WAL is large or a joining member has to query its peers.
@@ -196,7 +199,7 @@ func (s *Server) start(o Options) error {
 	}
 	s.servePeers()
 	err = s.startMember(member.Options{
-		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs,
+		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs, Restarted: o.Restarted,
 		Memory: s.limits.memory, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context, Auto: s.auto,
 	})
 	if err != nil {

@@ -89,6 +89,9 @@ type Options struct {
 	Context context.Context
 	// Auto is required with --initial-cluster-state=auto, and nil otherwise.
 	Auto *AutoCluster
+	// Restarted means that the program starts the member again by itself, as after damage. --force-new-cluster then does not apply.
+	// Leave it set in the configuration: a start without it allows the next one to force a new cluster again.
+	Restarted bool
 
 	loader *store.Loader // shared by a repair and the start that follows it
 }

@@ -117,14 +117,11 @@ func (m *Member) walOptions(o Options) wal.Options {
 }
 
 func (m *Member) openDirectory(o Options) (err error) {
-	walOptions := m.walOptions(o)
-	if err := m.checkForce(walOptions.FS); err != nil {
-		return err
-	}
 	finder := join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}
 	finder.Auto = func(ownID uint64) (bootstrap.Identity, error) { return o.Auto.Find(o.Context, ownID) }
 	m.dir, err = datadir.Open(datadir.Deps{
-		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, FS: o.DataFS, WALOptions: walOptions, Aside: m.aside,
+		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, FS: o.DataFS, WALOptions: m.walOptions(o), Aside: m.aside,
+		Restarted:    o.Restarted,
 		FindIdentity: finder.Find,
 		PeerVersion:  func(url string) string { return m.peers.Version(o.Context, url).Server },
 		PeerIsDown:   func(urls []string) bool { return m.peerIsDown(o.Context, urls) },

@@ -4,13 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
-	"quoin.dev/pkg/vfs"
-
 	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/safety/fence"
 	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/membership"
@@ -20,22 +16,6 @@ import (
 // listenFirst is the least time that an empty member that --initial-cluster lists alone waits to be contacted by a cluster that has
 // grown from it. Peers try every 100 ms.
 const listenFirst = 300 * time.Millisecond
-
-// checkForce rejects --force-new-cluster on a member that is waiting to get its data back. It would remove the members that have it.
-func (m *Member) checkForce(files vfs.FS) error {
-	if !m.cfg.Storage.ForceNewCluster {
-		return nil
-	}
-	stored, _ := lineage.Read(files, m.cfg.WALPath()) // opening the directory explains any error better
-	if stored == nil || !stored.Rejoining || !stored.Blank() {
-		return nil
-	}
-	if consistent, err := store.ReadConsistentIndex(m.store.Path()); err != nil || consistent > stored.History.Last() {
-		return nil // a snapshot arrived just before it stopped
-	}
-	return fmt.Errorf("member: --force-new-cluster: this member lost its data, and %s is empty; "+
-		"remove the flag here and set it on the member with the most recent data, which `quoinctl status` shows", m.cfg.DataDir)
-}
 
 func (m *Member) openFence() (err error) {
 	o := fence.Options{

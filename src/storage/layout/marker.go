@@ -16,8 +16,8 @@ type Marker string
 const (
 	// LastWALDir holds the absolute --wal-dir of the last start, or "default". It tells a lost WAL from a wrong flag.
 	LastWALDir Marker = "wal-dir"
-	// Forced records a completed --force-new-cluster, until a start without the flag. Otherwise a forgotten flag would remove
-	// the members that were added since. It is empty.
+	// Forced records that a start has used --force-new-cluster, or has had no data for it, until a start without the flag. Otherwise
+	// a forgotten flag would remove the members that were added since. It is empty.
 	Forced Marker = "forced"
 	// LeftQuorum holds the time, in RFC 3339, at which a supervised member stopped as part of a quorum, until it has joined again.
 	LeftQuorum Marker = "left-quorum"

@@ -47,6 +47,8 @@ type process struct {
 	running  atomic.Pointer[member.Member] // nil during a start, and from damage until the next start
 	unjoined atomic.Value                  // a string: why the running member has not joined its cluster
 	restarts []time.Time                   // within restartWindow
+
+	restarted bool // see embed.Options.Restarted
 }
 
 // run runs the member until it stops for good, and returns the exit code.
@@ -121,9 +123,8 @@ func (p *process) start(ctx context.Context) (*embed.Server, error) {
 	go p.manager.Starting(ctx)
 	var server *embed.Server
 	var failure error
-	done := inBackground(func() {
-		server, failure = embed.StartWith(p.cfg, embed.Options{Logger: p.log, Sockets: sockets, Repairs: &p.repairs, Context: ctx})
-	})
+	options := embed.Options{Logger: p.log, Sockets: sockets, Repairs: &p.repairs, Context: ctx, Restarted: p.restarted}
+	done := inBackground(func() { server, failure = embed.StartWith(p.cfg, options) })
 	select {
 	case <-done:
 		return server, failure
@@ -211,10 +212,7 @@ func (p *process) stopForRestart(server *embed.Server, cause error) (code int, a
 		p.log.Error("fatal error; exiting", zap.Error(fmt.Errorf("the member did not stop within %s: %w", restartStopTimeout, cause)))
 		return exitFailed, false
 	}
-	// The flag has done its work. Repeating it would remove the members that were added since.
-	next := *p.cfg
-	next.Storage.ForceNewCluster = false
-	p.cfg = &next
+	p.restarted = true
 	return 0, true
 }
 

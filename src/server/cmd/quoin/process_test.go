@@ -5,10 +5,13 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+	"go.uber.org/zap"
 
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/systemd"
+	"quoin.dev/storage/layout"
 )
 
 func TestRestartsAreBounded(t *testing.T) {
@@ -21,4 +24,21 @@ func TestRestartsAreBounded(t *testing.T) {
 	w.Expect(p.countRestart(now.Add(24*time.Hour), failure)).To(Succeed(), "the first restart no longer counts")
 	p.cfg.Storage.MaxRepairs = 0
 	w.Expect(p.countRestart(now.Add(100*time.Hour), failure)).To(MatchError(ContainSubstring("--max-repairs=0")))
+}
+
+// Fault 338. A start without the flag would allow the next process to force a new cluster again.
+func TestRestartKeepsTheRecordOfAForcedCluster(t *testing.T) {
+	w := NewWithT(t)
+	cfg := config.Default()
+	cfg.DataDir, cfg.Storage.ForceNewCluster = t.TempDir(), true
+	cfg.ListenPeerURLs, cfg.ListenClientURLs = nil, nil
+	cfg.Cluster.InitialCluster = cfg.Name + "=" + cfg.Cluster.InitialAdvertisePeerURLs[0].String()
+	p := &process{cfg: cfg, log: zap.NewNop(), manager: systemd.New(zap.NewNop())}
+	for range 2 {
+		server, err := p.start(t.Context())
+		w.Expect(err).NotTo(HaveOccurred())
+		_, again := p.stopForRestart(server, errStartOver)
+		w.Expect(again).To(BeTrue())
+		w.Expect(layout.Forced.Path(cfg.MemberDir())).To(BeARegularFile())
+	}
 }

@@ -169,6 +169,23 @@ func TestInterruptedSecondForceIsCompletedOrNotBegun(t *testing.T) {
 	})
 }
 
+// The start that completes the decision has no data left to force a cluster from.
+func TestForceDoesNotApplyAfterADecisionToForget(t *testing.T) {
+	atEachFault(t, func(m *crashingMember) {
+		m.Expect(m.forget(m.FS)).To(Succeed())
+		m.cfg.Storage.ForceNewCluster = true
+		start := func() error {
+			_ = m.run(func(d *Dir) error { // it may reject the flag, or ignore it
+				m.Expect(d.Forced()).To(BeFalse())
+				return nil
+			})
+			return nil
+		}
+		m.Interrupt(start)
+		m.Expect(start()).To(Succeed())
+	})
+}
+
 func TestDiskErrorDoesNotForceAgain(t *testing.T) {
 	atEachFault(t, func(m *crashingMember) {
 		m.cfg.Storage.ForceNewCluster = true

@@ -216,7 +216,7 @@ func (s *survey) remedy(kind damage.Kind) Remedy {
 	case s.mayBeMistake():
 		return Manual
 	case kind == damage.WAL || s.log == nil:
-		if kind != damage.WAL || s.alone() || s.cfg.Storage.ForceNewCluster || !s.cfg.Cluster.AutoRejoin {
+		if kind != damage.WAL || s.alone() || s.forcePending() || !s.cfg.Cluster.AutoRejoin {
 			return Manual
 		}
 		return Rejoin
@@ -226,10 +226,10 @@ func (s *survey) remedy(kind damage.Kind) Remedy {
 			return Manual
 		}
 		return Rebuild
-	case !s.alone() && !s.cfg.Storage.ForceNewCluster:
-		return Fetch
-	case (s.db.damaged || s.db.Index == 0) && s.logIsComplete(): // an intact older database may be there on purpose
+	case s.mayContinueAlone() && (s.db.damaged || s.db.Index == 0) && s.logIsComplete(): // an intact older database may be there on purpose
 		return Rebuild
+	case !s.alone() && !s.forcePending():
+		return Fetch
 	}
 	return Manual
 }

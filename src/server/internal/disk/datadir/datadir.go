@@ -53,6 +53,8 @@ type Deps struct {
 	PeerVersion func(url string) string
 	// PeerIsDown reports whether a member has failed to respond at its peer URLs for some time.
 	PeerIsDown func(urls []string) bool
+	// Restarted means that this process has run the member before, so no operator has asked for this start.
+	Restarted bool
 }
 
 // Dir is an open data directory, and the state from which raft starts.
@@ -70,6 +72,7 @@ type Dir struct {
 	V2Keys        int           // that the next snapshot discards
 	rejoin        *rejoinRecord // see Forgot
 	forcedTo      uint64        // last entry that --force-new-cluster appended; 0 without it
+	markersLost   bool          // see survey.lostMarkers
 	found         *survey       // during Open
 	extraWALBytes atomic.Int64
 }
@@ -145,6 +148,9 @@ func (d *Dir) create() error {
 		return err
 	}
 	if err := d.openDirectory(); err != nil {
+		return err
+	}
+	if err := d.spendForce(); err != nil {
 		return err
 	}
 	// An empty log matches no marker of `quoinutl recover`, so this deletes one that the new log might match later.

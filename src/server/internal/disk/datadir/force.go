@@ -10,10 +10,49 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/forcenew"
+	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/wal"
 )
+
+// --force-new-cluster counts for the first start that has it, because it may be left set for years. layout.Forced records that start.
+// Repairs leave the marker in place, and only a start without the flag removes it. While it exists, the flag prevents no repair.
+
+// forcePending reports whether the flag is set, and no start is known to have used it.
+func (s *survey) forcePending() bool {
+	return s.cfg.Storage.ForceNewCluster && !layout.Forced.Exists(s.fsys, s.cfg.MemberDir())
+}
+
+// mayContinueAlone reports whether the member is the only voter, or the flag may make it so. It then cannot count on a peer.
+func (s *survey) mayContinueAlone() bool {
+	return s.alone() || s.forcePending() || s.cfg.Storage.ForceNewCluster && len(s.votersInLog()) == 2
+}
+
+// lostMarkers reports whether the directory may have replaced one that had layout.Forced: only a WAL on its own disk has survived, or
+// this is the first start after a restore. The peers of a restored member would form a cluster without it.
+func (s *survey) lostMarkers() bool {
+	if layout.LastWALDir.Exists(s.fsys, s.cfg.MemberDir()) {
+		return false // every start leaves it
+	}
+	onlyWAL := s.cfg.WALDir != "" && !s.db.exists && s.usedByQuoin()
+	restoredWithPeers := isRestoreMark(s.from) && !s.logIsElected() && !s.alone()
+	return onlyWAL || restoredWithPeers
+}
+
+// spendForce records that the flag, if it is set, has had its start. A start that may have lost layout.Forced calls it before it
+// creates any other file. Otherwise the member would get its data back, and the next start would split it from its cluster.
+func (d *Dir) spendForce() (err error) {
+	if d.Config.Storage.ForceNewCluster {
+		err = layout.Forced.Write(d.FS, d.Config.MemberDir(), nil)
+	} else {
+		err = layout.Forced.Remove(d.FS, d.Config.MemberDir())
+	}
+	if err != nil {
+		return fmt.Errorf("member: --force-new-cluster: %w", err)
+	}
+	return nil
+}
 
 // forcesNow decides whether this start forces a new cluster: because of the flag, or as the first one after `quoinutl recover`.
 func (d *Dir) forcesNow(from wal.Mark, contents *wal.Contents) (bool, error) {
@@ -27,13 +66,17 @@ func (d *Dir) forcesNow(from wal.Mark, contents *wal.Contents) (bool, error) {
 		}
 		return recovered, nil
 	}
+	stored, err := lineage.Read(d.WALOptions.FS, d.Config.WALPath())
+	if err != nil {
+		return false, fmt.Errorf("member: read the identity of the data directory: %w", err)
+	}
 	// A disk error must not pass for a missing marker: forcing again would remove the members that were added since.
 	if _, err := d.FS.Stat(layout.Forced.Path(d.Config.MemberDir())); recovered || errors.Is(err, fs.ErrNotExist) {
-		return true, nil
+		return true, d.checkHasData(stored)
 	} else if err != nil {
 		return false, fmt.Errorf("member: --force-new-cluster: %w", err)
 	}
-	reason := d.reasonNotToForceAgain(d.survivor(from, contents))
+	reason := d.reasonNotToForceAgain(d.survivor(from, contents), stored)
 	if reason == "" {
 		// Once a part of the plan is in the log, the next start must complete it, even if the peer is back.
 		if err := layout.Forced.Remove(d.FS, d.Config.MemberDir()); err != nil {
@@ -41,19 +84,39 @@ func (d *Dir) forcesNow(from wal.Mark, contents *wal.Contents) (bool, error) {
 		}
 		return true, nil
 	}
+	if d.markersLost {
+		d.Logger.Warn("ignoring --force-new-cluster because it may be left over from before the data was restored or lost; "+
+			"remove the flag. To force a new cluster, first start the member once without it", zap.String("data-dir", d.Config.DataDir))
+		return false, nil
+	}
 	d.Logger.Warn("ignoring --force-new-cluster because the previous start already applied it; "+
 		"remove the flag. To force a new cluster again, first start the member once without it",
 		zap.String("data-dir", d.Config.DataDir), zap.String("reason", reason))
 	return false, nil
 }
 
+// checkHasData rejects the flag on a member that is waiting to get its data back. It would remove the members that have it.
+func (d *Dir) checkHasData(stored *lineage.State) error {
+	emptied := stored != nil && stored.Rejoining && stored.Blank()
+	if emptied && d.Store.ConsistentIndex() > stored.History.Last() {
+		return nil // a snapshot arrived just before it stopped
+	}
+	if gaveUp := d.Rejoins() && !d.found.logIsElected(); !emptied && !gaveUp {
+		return nil
+	}
+	return fmt.Errorf("member: --force-new-cluster: this member lost its data, and %s is empty; "+
+		"remove the flag here and set it on the member with the most recent data, which `quoinctl status` shows", d.Config.DataDir)
+}
+
 // reasonNotToForceAgain returns "" if the flag applies although it may only have been forgotten. The supervisor of two machines
 // sets it at every failure of one, and there it loses no write, unless the other machine is forced too.
-func (d *Dir) reasonNotToForceAgain(s forcenew.Survivor) string {
-	switch partner, stored := s.PartnerURLs(), d.found.stored; {
+func (d *Dir) reasonNotToForceAgain(s forcenew.Survivor, stored *lineage.State) string {
+	switch partner := s.PartnerURLs(); {
 	case partner == nil:
 		return "this member is not one of exactly two voting members"
-	case d.found.short || stored != nil && (stored.Rejoining || stored.Resuming() || stored.Conflict != ""):
+	case d.Restarted:
+		return "the member has restarted itself"
+	case d.found.short || stored != nil && (stored.Blank() || stored.Rejoining || stored.Resuming() || stored.Conflict != ""):
 		return "this member may lack acknowledged writes"
 	case !d.PeerIsDown(partner):
 		return "the other voting member responds"
@@ -80,13 +143,7 @@ func (d *Dir) forceNewCluster(from wal.Mark, contents *wal.Contents) error {
 	}
 	*contents = *plan.Log
 	d.forcedTo = contents.HardState.GetCommit()
-	if !d.Config.Storage.ForceNewCluster {
-		return nil
-	}
-	if err := layout.Forced.Write(d.FS, d.Config.MemberDir(), nil); err != nil {
-		return fmt.Errorf("member: --force-new-cluster: %w", err)
-	}
-	return nil
+	return d.spendForce()
 }
 
 func (d *Dir) logPlan(plan *forcenew.Plan) {

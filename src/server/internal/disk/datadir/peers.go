@@ -12,7 +12,6 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/membership"
-	"quoin.dev/storage/layout"
 	"quoin.dev/storage/roster"
 	"quoin.dev/storage/snap"
 )
@@ -103,7 +102,7 @@ func (s *survey) idInDatabase() uint64 {
 
 // startsWithoutPeers reports whether the member will have no other voter or learner. The log must have been read.
 func (s *survey) startsWithoutPeers() bool {
-	return s.cfg.Storage.ForceNewCluster && !layout.Forced.Exists(s.fsys, s.cfg.MemberDir()) || len(s.membersInLog()) == 1
+	return s.forcePending() || len(s.membersInLog()) == 1
 }
 
 // membersInLog estimates the sorted IDs of the voters and learners at the end of the log.

@@ -18,6 +18,12 @@ func (d *Dir) recover() error {
 	if err := d.openDirectory(); err != nil {
 		return err
 	}
+	d.markersLost = d.found.lostMarkers()
+	if d.markersLost || d.Restarted {
+		if err := d.spendForce(); err != nil {
+			return err
+		}
+	}
 	from := d.found.from
 	if err := d.recoverStore(from); err != nil {
 		return d.found.diagnose(err)
