@@ -83,20 +83,6 @@ func TestForgottenForceStaysIgnoredWhenOnlyTheWALSurvives(t *testing.T) {
 	})
 }
 
-func TestForgottenForceDoesNotSplitARestoredCluster(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		c := canaryTrio(t)
-		c.leaveForceSet(t)
-		c.stopAll()
-		backup := dbOf(c.cfgs[1])
-		for _, cfg := range c.cfgs {
-			restoreInto(t, cfg, backup)
-		}
-		c.startSmall(t, 0, 1, 2)
-		c.expectForceOnlyOnPurpose(t)
-	})
-}
-
 // The exception for two voters relies on the survivor having every acknowledged write.
 func TestForgottenForceDoesNotApplyToAnEmptiedOneOfTwo(t *testing.T) {
 	t.Parallel()

@@ -29,15 +29,11 @@ func (s *survey) mayContinueAlone() bool {
 	return s.alone() || s.forcePending() || s.cfg.Storage.ForceNewCluster && len(s.votersInLog()) == 2
 }
 
-// lostMarkers reports whether the directory may have replaced one that had layout.Forced: only a WAL on its own disk has survived, or
-// this is the first start after a restore. The peers of a restored member would form a cluster without it.
+// lostMarkers reports whether the directory may have replaced one that had layout.Forced: only a WAL on its own disk has survived.
+// A restore does not count, because runbooks set the flag after one.
 func (s *survey) lostMarkers() bool {
-	if layout.LastWALDir.Exists(s.fsys, s.cfg.MemberDir()) {
-		return false // every start leaves it
-	}
-	onlyWAL := s.cfg.WALDir != "" && !s.db.exists && s.usedByQuoin()
-	restoredWithPeers := isRestoreMark(s.from) && !s.logIsElected() && !s.alone()
-	return onlyWAL || restoredWithPeers
+	started := layout.LastWALDir.Exists(s.fsys, s.cfg.MemberDir()) // every start leaves it
+	return !started && s.cfg.WALDir != "" && !s.db.exists && s.usedByQuoin()
 }
 
 // spendForce records that the flag, if it is set, has had its start. A start that may have lost layout.Forced calls it before it
@@ -85,7 +81,7 @@ func (d *Dir) forcesNow(from wal.Mark, contents *wal.Contents) (bool, error) {
 		return true, nil
 	}
 	if d.markersLost {
-		d.Logger.Warn("ignoring --force-new-cluster because it may be left over from before the data was restored or lost; "+
+		d.Logger.Warn("ignoring --force-new-cluster because it may be left over from before the data was lost; "+
 			"remove the flag. To force a new cluster, first start the member once without it", zap.String("data-dir", d.Config.DataDir))
 		return false, nil
 	}
