@@ -21,7 +21,8 @@ func (m measure) String() string { return strings.TrimSuffix(m.quantity+":"+m.ki
 // The quantities that are compared with etcd's.
 const (
 	failed           = "failed"
-	longestMS        = "longestMS"
+	longestMS        = "longestMS" // of the calls that have succeeded
+	longestFailureMS = "longestFailureMS"
 	attempts         = "attempts" // of the call that has the most
 	lostLeases       = "lostLeases"
 	ended            = "ended"
@@ -68,11 +69,12 @@ func (c *testCase) compactedAfterMove(w workload.Watch, victim uint64) bool {
 }
 
 func (n counts) addCall(call workload.Call) {
-	n.raise(measure{longestMS, call.Kind}, int(call.Took.Milliseconds()))
 	n.raise(measure{attempts, call.Kind}, call.Attempts)
 	if call.Error == "" {
+		n.raise(measure{longestMS, call.Kind}, int(call.Took.Milliseconds()))
 		return
 	}
+	n.raise(measure{longestFailureMS, call.Kind}, int(call.Took.Milliseconds()))
 	n[measure{failed, call.Kind}]++
 	if call.Start >= redirectedBy && slices.Contains([]string{workload.GetPut, workload.Put, workload.Get}, call.Kind) {
 		n[measure{lateFailures, ""}]++

@@ -17,7 +17,8 @@ const (
 	failureTolerance = time.Second
 	// A call may wait for a second election round and a reconnection.
 	durationTolerance = 3 * time.Second
-	// A call with nowhere to go stays after about 12 redirects, and a GetPut is two calls.
+	// A call with nowhere to go stays after so many redirects, and a GetPut is two calls.
+	redirects        = 9
 	attemptTolerance = 30
 	// That is also enough for one stream to be redirected until it stays.
 	streamTolerance = 15
@@ -72,8 +73,12 @@ func (v *verdict) limit(m measure) int {
 	switch m.quantity {
 	case failed:
 		return etcd + v.callsWithin(failureTolerance, m.kind)
-	case longestMS:
-		return etcd + int(durationTolerance.Milliseconds())
+	case longestMS, longestFailureMS:
+		if m.quantity == longestMS && v.etcdWorst[measure{failed, m.kind}] > 0 {
+			break // A late success is no worse than an early failure.
+		}
+		etcd = max(v.etcdWorst[measure{longestMS, m.kind}], v.etcdWorst[measure{longestFailureMS, m.kind}])
+		return etcd + int((durationTolerance + redirects*v.roundTrip).Milliseconds())
 	case attempts:
 		return etcd + attemptTolerance
 	case streamsPerSecond:
