@@ -11,6 +11,19 @@ import (
 	"quoin.dev/server/internal/safety/repair"
 )
 
+// outvotedFinding describes the damage of an outvoted member. It matches ErrDiffers.
+type outvotedFinding struct{}
+
+func (outvotedFinding) Error() string {
+	return "this member's data is inconsistent with a majority of its peers, so the WAL or the database holds a wrong entry"
+}
+
+func (outvotedFinding) Unwrap() error { return ErrDiffers }
+
+func (m *Member) outvotedDamage() *damage.Error {
+	return &damage.Error{Kind: damage.WAL, Path: m.cfg.WALPath(), Err: outvotedFinding{}}
+}
+
 // noteDamage takes the member out of service if its fatal error reports damage.
 func (m *Member) noteDamage(err error) {
 	if found := damage.As(err); found != nil {

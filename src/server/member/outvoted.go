@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/corrupt"
@@ -26,19 +25,6 @@ const reviewInterval = time.Minute
 
 // errOutvoted ends a start that finds lineage.Standing.Outvoted.
 var errOutvoted = errors.New("member: a majority has outvoted this member")
-
-// outvotedFinding describes the damage of an outvoted member. It matches ErrDiffers.
-type outvotedFinding struct{}
-
-func (outvotedFinding) Error() string {
-	return "this member's data is inconsistent with a majority of its peers, so the WAL or the database holds a wrong entry"
-}
-
-func (outvotedFinding) Unwrap() error { return ErrDiffers }
-
-func (m *Member) outvotedDamage() *damage.Error {
-	return &damage.Error{Kind: damage.WAL, Path: m.cfg.WALPath(), Err: outvotedFinding{}}
-}
 
 // onDiffers takes this member out of service until a comparison has decided about its data, also across restarts.
 func (m *Member) onDiffers() {
