@@ -7,5 +7,9 @@ const RepairingText = "etcdserver: this member is repairing disk damage"
 // WaitingText is like RepairingText, for a member that waits for its place in a cluster. The reason follows.
 const WaitingText = "etcdserver: this member is waiting to start"
 
+// OutvotedText is like RepairingText, for a member that replaces data which a majority has outvoted. It extends WaitingText, so that
+// clients of earlier releases know that the request was not executed.
+const OutvotedText = WaitingText + ": a majority has outvoted its data, which it is replacing"
+
 // UserAgent begins the user agent of quoin's Go client.
 const UserAgent = "quoin-client"

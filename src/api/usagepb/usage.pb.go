@@ -1161,6 +1161,89 @@ func (x *ProfileResponse) GetProfile() []byte {
 	return nil
 }
 
+// AcknowledgeRequest has no parameters.
+type AcknowledgeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgeRequest) Reset() {
+	*x = AcknowledgeRequest{}
+	mi := &file_usagepb_usage_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeRequest) ProtoMessage() {}
+
+func (x *AcknowledgeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_usagepb_usage_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeRequest.ProtoReflect.Descriptor instead.
+func (*AcknowledgeRequest) Descriptor() ([]byte, []int) {
+	return file_usagepb_usage_proto_rawDescGZIP(), []int{16}
+}
+
+// AcknowledgeResponse lists the repairs that were acknowledged.
+type AcknowledgeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Their directories on the member's host, oldest first. Empty if the member had nothing to report.
+	Directories   []string `protobuf:"bytes,1,rep,name=directories,proto3" json:"directories,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgeResponse) Reset() {
+	*x = AcknowledgeResponse{}
+	mi := &file_usagepb_usage_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeResponse) ProtoMessage() {}
+
+func (x *AcknowledgeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_usagepb_usage_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeResponse.ProtoReflect.Descriptor instead.
+func (*AcknowledgeResponse) Descriptor() ([]byte, []int) {
+	return file_usagepb_usage_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *AcknowledgeResponse) GetDirectories() []string {
+	if x != nil {
+		return x.Directories
+	}
+	return nil
+}
+
 var File_usagepb_usage_proto protoreflect.FileDescriptor
 
 const file_usagepb_usage_proto_rawDesc = "" +
@@ -1254,12 +1337,17 @@ const file_usagepb_usage_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x03R\aseconds\"+\n" +
 	"\x0fProfileResponse\x12\x18\n" +
-	"\aprofile\x18\x01 \x01(\fR\aprofile2\xa0\x02\n" +
+	"\aprofile\x18\x01 \x01(\fR\aprofile\"\x14\n" +
+	"\x12AcknowledgeRequest\"7\n" +
+	"\x13AcknowledgeResponse\x12 \n" +
+	"\vdirectories\x18\x01 \x03(\tR\vdirectories2\xa0\x02\n" +
 	"\x05Usage\x12<\n" +
 	"\x03Top\x12\x19.quoin.usagepb.TopRequest\x1a\x1a.quoin.usagepb.TopResponse\x12B\n" +
 	"\x05Space\x12\x1b.quoin.usagepb.SpaceRequest\x1a\x1c.quoin.usagepb.SpaceResponse\x12K\n" +
 	"\bSettings\x12\x1e.quoin.usagepb.SettingsRequest\x1a\x1f.quoin.usagepb.SettingsResponse\x12H\n" +
-	"\aProfile\x12\x1d.quoin.usagepb.ProfileRequest\x1a\x1e.quoin.usagepb.ProfileResponseB\x17Z\x15quoin.dev/api/usagepbb\x06proto3"
+	"\aProfile\x12\x1d.quoin.usagepb.ProfileRequest\x1a\x1e.quoin.usagepb.ProfileResponse2^\n" +
+	"\x06Repair\x12T\n" +
+	"\vAcknowledge\x12!.quoin.usagepb.AcknowledgeRequest\x1a\".quoin.usagepb.AcknowledgeResponseB\x17Z\x15quoin.dev/api/usagepbb\x06proto3"
 
 var (
 	file_usagepb_usage_proto_rawDescOnce sync.Once
@@ -1273,7 +1361,7 @@ func file_usagepb_usage_proto_rawDescGZIP() []byte {
 	return file_usagepb_usage_proto_rawDescData
 }
 
-var file_usagepb_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_usagepb_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_usagepb_usage_proto_goTypes = []any{
 	(*TopRequest)(nil),                  // 0: quoin.usagepb.TopRequest
 	(*TopResponse)(nil),                 // 1: quoin.usagepb.TopResponse
@@ -1291,10 +1379,12 @@ var file_usagepb_usage_proto_goTypes = []any{
 	(*Setting)(nil),                     // 13: quoin.usagepb.Setting
 	(*ProfileRequest)(nil),              // 14: quoin.usagepb.ProfileRequest
 	(*ProfileResponse)(nil),             // 15: quoin.usagepb.ProfileResponse
-	(*etcdserverpb.ResponseHeader)(nil), // 16: quoin.etcdserverpb.ResponseHeader
+	(*AcknowledgeRequest)(nil),          // 16: quoin.usagepb.AcknowledgeRequest
+	(*AcknowledgeResponse)(nil),         // 17: quoin.usagepb.AcknowledgeResponse
+	(*etcdserverpb.ResponseHeader)(nil), // 18: quoin.etcdserverpb.ResponseHeader
 }
 var file_usagepb_usage_proto_depIdxs = []int32{
-	16, // 0: quoin.usagepb.TopResponse.header:type_name -> quoin.etcdserverpb.ResponseHeader
+	18, // 0: quoin.usagepb.TopResponse.header:type_name -> quoin.etcdserverpb.ResponseHeader
 	4,  // 1: quoin.usagepb.TopResponse.total:type_name -> quoin.usagepb.Cost
 	3,  // 2: quoin.usagepb.TopResponse.clients:type_name -> quoin.usagepb.Consumer
 	3,  // 3: quoin.usagepb.TopResponse.prefixes:type_name -> quoin.usagepb.Consumer
@@ -1307,7 +1397,7 @@ var file_usagepb_usage_proto_depIdxs = []int32{
 	4,  // 10: quoin.usagepb.Consumer.cost:type_name -> quoin.usagepb.Cost
 	2,  // 11: quoin.usagepb.Watchers.client:type_name -> quoin.usagepb.Client
 	7,  // 12: quoin.usagepb.Memory.holders:type_name -> quoin.usagepb.Holder
-	16, // 13: quoin.usagepb.SpaceResponse.header:type_name -> quoin.etcdserverpb.ResponseHeader
+	18, // 13: quoin.usagepb.SpaceResponse.header:type_name -> quoin.etcdserverpb.ResponseHeader
 	10, // 14: quoin.usagepb.SpaceResponse.total:type_name -> quoin.usagepb.Space
 	10, // 15: quoin.usagepb.SpaceResponse.largest:type_name -> quoin.usagepb.Space
 	13, // 16: quoin.usagepb.SettingsResponse.settings:type_name -> quoin.usagepb.Setting
@@ -1315,12 +1405,14 @@ var file_usagepb_usage_proto_depIdxs = []int32{
 	8,  // 18: quoin.usagepb.Usage.Space:input_type -> quoin.usagepb.SpaceRequest
 	11, // 19: quoin.usagepb.Usage.Settings:input_type -> quoin.usagepb.SettingsRequest
 	14, // 20: quoin.usagepb.Usage.Profile:input_type -> quoin.usagepb.ProfileRequest
-	1,  // 21: quoin.usagepb.Usage.Top:output_type -> quoin.usagepb.TopResponse
-	9,  // 22: quoin.usagepb.Usage.Space:output_type -> quoin.usagepb.SpaceResponse
-	12, // 23: quoin.usagepb.Usage.Settings:output_type -> quoin.usagepb.SettingsResponse
-	15, // 24: quoin.usagepb.Usage.Profile:output_type -> quoin.usagepb.ProfileResponse
-	21, // [21:25] is the sub-list for method output_type
-	17, // [17:21] is the sub-list for method input_type
+	16, // 21: quoin.usagepb.Repair.Acknowledge:input_type -> quoin.usagepb.AcknowledgeRequest
+	1,  // 22: quoin.usagepb.Usage.Top:output_type -> quoin.usagepb.TopResponse
+	9,  // 23: quoin.usagepb.Usage.Space:output_type -> quoin.usagepb.SpaceResponse
+	12, // 24: quoin.usagepb.Usage.Settings:output_type -> quoin.usagepb.SettingsResponse
+	15, // 25: quoin.usagepb.Usage.Profile:output_type -> quoin.usagepb.ProfileResponse
+	17, // 26: quoin.usagepb.Repair.Acknowledge:output_type -> quoin.usagepb.AcknowledgeResponse
+	22, // [22:27] is the sub-list for method output_type
+	17, // [17:22] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
 	17, // [17:17] is the sub-list for extension extendee
 	0,  // [0:17] is the sub-list for field type_name
@@ -1337,9 +1429,9 @@ func file_usagepb_usage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_usagepb_usage_proto_rawDesc), len(file_usagepb_usage_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_usagepb_usage_proto_goTypes,
 		DependencyIndexes: file_usagepb_usage_proto_depIdxs,

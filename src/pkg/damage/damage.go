@@ -17,6 +17,10 @@ const (
 	WAL      Kind = "wal"
 )
 
+// Outvoted means that the files are intact, but a majority of the members has other data. It is no sign of a bad disk. The member repairs
+// itself as after damage to its WAL. The metrics of damage do not count it.
+const Outvoted Kind = "outvoted"
+
 // defaultNextStep is for code that knows neither the cluster nor the other files.
 const defaultNextStep = "Keep the files. A member with healthy peers repairs itself when it starts; otherwise run `quoinutl salvage`"
 
@@ -58,6 +62,9 @@ func In(path string, err error) error {
 
 // Finding is the message without the next step.
 func (e *Error) Finding() string {
+	if e.Kind == Outvoted {
+		return fmt.Sprint(e.Err)
+	}
 	var b strings.Builder
 	b.WriteString(map[Kind]string{Database: "the database ", WAL: "the WAL "}[e.Kind])
 	if e.Path != "" {

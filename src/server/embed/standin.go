@@ -16,6 +16,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/gate"
@@ -83,7 +84,7 @@ func (s *Server) delay() error {
 
 func (s *Server) openStandIn() error {
 	over := errors.New(rpctypes.WaitingText + ": it is catching up with its cluster")
-	if s.repairs.Status().Current != nil {
+	if p := s.repairs.Status().Current; p != nil && p.Kind != damage.Outvoted {
 		over = member.Repairing(nil)
 	}
 	reason := func() error { return cmp.Or(s.delay(), over) }

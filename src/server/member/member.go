@@ -118,7 +118,7 @@ type Member struct {
 	store  *store.Store
 	tokens auth.TokenProvider
 
-	repairs *RepairTracker // may be nil
+	repairs *RepairTracker
 	aside   *aside.Store
 	donor   *repair.Server
 

@@ -31,7 +31,7 @@ func (c *trio) expectSelfRepair(t *testing.T, i, like int) {
 	noError(t, c.members[i].CompareFirst(soonCtx(t)))
 	noError(t, c.members[i].ReadIndex(t.Context()))
 	w.Expect(c.members[i].hash(t)).To(Equal(c.members[like].hash(t)))
-	w.Expect(repair.Status().Found).To(HaveKeyWithValue(damage.WAL, uint64(1)))
+	w.Expect(repair.Status().Found).To(Equal(map[damage.Kind]uint64{damage.Outvoted: 1}))
 	w.Expect(setAside(c.cfgs[i], "db")).To(HaveLen(1))
 	w.Expect(setAside(c.cfgs[i], "*.wal")).NotTo(BeEmpty())
 	w.Expect(c.members[i].fence.Standing()).To(BeZero())

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -27,6 +28,7 @@ type (
 func open(o Options) (*Member, error) {
 	o = o.withFileSystems()
 	o.loader = store.NewLoader()
+	o.Repairs = cmp.Or(o.Repairs, new(RepairTracker))
 	for repairs := uint(0); ; {
 		if o.Auto != nil {
 			if err := o.Auto.Prepare(o.Context); err != nil {
@@ -35,6 +37,7 @@ func open(o Options) (*Member, error) {
 		}
 		m := newMember(o)
 		err := m.wire(o)
+		m.noteUnacknowledged() // also after a failure, since these files may have filled the disk
 		if err == nil {
 			m.noteRepairs(repairs > 0)
 			return m, nil
@@ -87,6 +90,7 @@ func (m *Member) settleRepairs() {
 		return
 	}
 	m.aside.Settle()
+	m.noteUnacknowledged()
 	if !m.dir.Rejoins() {
 		return
 	}

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -63,6 +64,10 @@ func (m *Member) StatusDetails(authenticated bool) []byte {
 	for _, id := range m.topology.Others() {
 		since, err := m.transport.LastFailure(id)
 		d.Links = append(d.Links, health.Link{Peer: id, Connected: !m.transport.ActiveSince(id).IsZero(), Err: err, DownFor: time.Since(since)})
+	}
+	if outvoted := m.repairs.Status().Unacknowledged; authenticated && len(outvoted) > 0 {
+		list, _ := json.Marshal(outvoted) // this type always encodes
+		return fmt.Appendf(nil, `{"outvoted":%s,%s`, list, d.Encode(true)[1:])
 	}
 	return d.Encode(authenticated)
 }

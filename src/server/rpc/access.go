@@ -61,10 +61,11 @@ var rules = map[string]rule{
 	pb.Maintenance_MoveLeader_FullMethodName: onlyRoot,
 	pb.Maintenance_Downgrade_FullMethodName:  onlyRoot,
 
-	usagepb.Usage_Top_FullMethodName:      onlyRoot,
-	usagepb.Usage_Space_FullMethodName:    onlyRoot,
-	usagepb.Usage_Settings_FullMethodName: onlyRoot,
-	usagepb.Usage_Profile_FullMethodName:  onlyRoot,
+	usagepb.Usage_Top_FullMethodName:          onlyRoot,
+	usagepb.Usage_Space_FullMethodName:        onlyRoot,
+	usagepb.Usage_Settings_FullMethodName:     onlyRoot,
+	usagepb.Usage_Profile_FullMethodName:      onlyRoot,
+	usagepb.Repair_Acknowledge_FullMethodName: onlyRoot,
 
 	pb.Auth_AuthStatus_FullMethodName:           optionalAuth,
 	pb.Auth_Authenticate_FullMethodName:         skipAuth,

@@ -299,6 +299,7 @@ func clusterCalls() []call {
 		unary[usagepb.SpaceResponse](usagepb.Usage_Space_FullMethodName, "", false, just(&usagepb.SpaceRequest{})),
 		unary[usagepb.SettingsResponse](usagepb.Usage_Settings_FullMethodName, "", false, just(&usagepb.SettingsRequest{})),
 		unary[usagepb.ProfileResponse](usagepb.Usage_Profile_FullMethodName, "", false, just(&usagepb.ProfileRequest{Name: "goroutine"})),
+		unary[usagepb.AcknowledgeResponse](usagepb.Repair_Acknowledge_FullMethodName, "", false, just(&usagepb.AcknowledgeRequest{})),
 		streaming(pb.Maintenance_Snapshot_FullMethodName, "", false, func(*guarded) *pb.SnapshotRequest { return &pb.SnapshotRequest{} }, fine[pb.SnapshotResponse]),
 	}
 }

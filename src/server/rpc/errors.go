@@ -83,6 +83,9 @@ var notEnoughStarted = status.Error(codes.Unknown, member.ErrNotEnoughStarted.Er
 // must not be one of the errors that they take for a rejection.
 var errDamaged = status.Error(codes.Unavailable, member.ErrDamaged.Error())
 
+// errOutvoted is like errDamaged.
+var errOutvoted = status.Error(codes.Unavailable, member.ErrOutvoted.Error())
+
 // toWire translates an error for the client; one that has a gRPC status already keeps it.
 func toWire(err error) error {
 	if err == nil {
@@ -91,7 +94,11 @@ func toWire(err error) error {
 	if _, isStatus := err.(interface{ GRPCStatus() *status.Status }); isStatus {
 		return err
 	}
-	if damage.As(err) != nil || errors.Is(err, member.ErrDamaged) {
+	found := damage.As(err)
+	if found != nil && found.Kind == damage.Outvoted || errors.Is(err, member.ErrOutvoted) {
+		return errOutvoted
+	}
+	if found != nil || errors.Is(err, member.ErrDamaged) {
 		return errDamaged
 	}
 	for _, w := range wireErrors {

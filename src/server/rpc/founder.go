@@ -22,6 +22,7 @@ type founderGuard struct {
 // memberServices are the services that describe this member itself.
 var memberServices = []string{
 	pb.Maintenance_ServiceDesc.ServiceName, healthpb.Health_ServiceDesc.ServiceName, usagepb.Usage_ServiceDesc.ServiceName,
+	usagepb.Repair_ServiceDesc.ServiceName,
 }
 
 func describesMember(method string) bool {

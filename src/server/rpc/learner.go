@@ -6,13 +6,14 @@ import (
 	"quoin.dev/api/usagepb"
 )
 
-// learnerServes reports whether a learner serves a request. It serves only Status, Usage and serializable ranges. Clients must
+// learnerServes reports whether a learner serves a request. It serves only Status, Usage, Repair and serializable ranges. Clients must
 // use another member for everything else.
 func learnerServes(request any) bool {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
 		return r.Serializable
-	case *pb.StatusRequest, *usagepb.TopRequest, *usagepb.SpaceRequest, *usagepb.SettingsRequest, *usagepb.ProfileRequest:
+	case *pb.StatusRequest, *usagepb.TopRequest, *usagepb.SpaceRequest, *usagepb.SettingsRequest, *usagepb.ProfileRequest,
+		*usagepb.AcknowledgeRequest:
 		return true
 	}
 	return false

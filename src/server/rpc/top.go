@@ -49,7 +49,10 @@ func newTop(who identity, _ Options) *top {
 	return &top{who: who, tracker: usage.New(), watches: map[grpc.ServerTransportStream]watchedStream{}}
 }
 
-func (t *top) register(s grpc.ServiceRegistrar) { usagepb.RegisterUsageServer(s, t) }
+func (t *top) register(s grpc.ServiceRegistrar) {
+	usagepb.RegisterUsageServer(s, t)
+	usagepb.RegisterRepairServer(s, repairs{acknowledge: t.who.m.Acknowledge})
+}
 
 // observe accounts for a unary call, whose response is nil if it failed, or for messages of a stream. On a stream, a call with a
 // request and no response counts as a request; a call with both attributes the response to the request's keys. observe keeps no

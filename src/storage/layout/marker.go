@@ -35,7 +35,7 @@ const (
 
 // Markers in each directory in Damaged.
 const (
-	Finding  Marker = "finding.txt" // describes the damage
+	Finding  Marker = "finding.txt" // describes the damage; deleted when an operator acknowledges outvoted data
 	Finished Marker = "finished"    // empty; the member no longer depends on the other files
 )
 

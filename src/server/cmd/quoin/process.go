@@ -185,7 +185,11 @@ func (p *process) reportReadiness(ctx context.Context, server *embed.Server) {
 
 // prepareRepair stops a damaged member, and reports whether to start it again. Otherwise it returns the exit code.
 func (p *process) prepareRepair(server *embed.Server, failure error) (code int, again bool) {
-	p.log.Error("found disk damage; stopping the member", zap.String("finding", damage.As(failure).Finding()))
+	if found := damage.As(failure); found.Kind == damage.Outvoted {
+		p.log.Error("a majority has outvoted this member's data; stopping the member")
+	} else {
+		p.log.Error("found disk damage; stopping the member", zap.String("finding", found.Finding()))
+	}
 	if code, again := p.stopForRestart(server, failure); !again {
 		return code, false
 	}
@@ -228,6 +232,9 @@ func (p *process) countRestart(now time.Time, failure error) error {
 	}
 	if p.cfg.Storage.MaxRepairs == 0 {
 		return fmt.Errorf("repair is disabled by --max-repairs=0: %w", failure)
+	}
+	if damage.As(failure).Kind == damage.Outvoted {
+		return fmt.Errorf("the repairs of the last 24 hours have reached --max-repairs: %w", failure)
 	}
 	return fmt.Errorf("%s. The member has found damage %d times in 24 hours, which exceeds --max-repairs. The disk or the memory of "+
 		"this machine is bad. Replace it, or move the member", damage.As(failure).Finding(), len(p.restarts)+1)

@@ -101,9 +101,15 @@ func (s *survey) diagnose(err error) error {
 // Condemn returns a *Damage for files that pass every check, but that other evidence shows to be wrong. They must be closed.
 func (d *Dir) Condemn(found *damage.Error) error {
 	s := &survey{cfg: d.Config, fsys: d.FS, walFS: d.WALOptions.FS}
-	err := s.diagnose(cmp.Or[error](s.inspect(), found))
+	inLog := *found
+	inLog.Kind = damage.WAL // which may hold the wrong entry too
+	err := s.diagnose(cmp.Or[error](s.inspect(), &inLog))
 	if damaged, ok := errors.AsType[*Damage](err); ok {
 		damaged.Short = false // no part of them may be used
+		if damaged.Found.Kind == damage.WAL {
+			damaged.Found = new(*found)
+			damaged.Found.NextStep += ". " + s.replaceSteps()
+		}
 	}
 	return err
 }

@@ -1,7 +1,7 @@
 // Package aside keeps the files that repairs have replaced, within a space limit, and limits how often a member is repaired.
 //
 // Each repair has one directory in member/damaged, named after its time and kind. The directories are also the record of recent
-// repairs, so they outlive the files in them.
+// repairs, so they outlive the files in them. The files of an outvoted member stay until an operator acknowledges the repair.
 package aside
 
 import (
@@ -55,16 +55,29 @@ type Set struct {
 	Path  string
 	begun time.Time
 	kind  damage.Kind
+	// unacknowledged means that the set records outvoted data, and awaits an operator. held means that its files must stay meanwhile.
+	unacknowledged, held bool
 }
 
 // sets lists the repairs, oldest first. It ignores anything else that is in the directory.
 func (s *Store) sets() (list []Set) {
 	entries, _ := s.fsys.ReadDir(s.path) // Begin reports a directory that cannot be used
+	held := 0
 	for _, e := range entries {
 		stamp, kind, _ := strings.Cut(e.Name(), "-")
-		if begun, err := time.Parse(timeLayout, stamp); err == nil && e.IsDir() {
-			list = append(list, Set{s.fsys, filepath.Join(s.path, e.Name()), begun, damage.Kind(kind)})
+		begun, err := time.Parse(timeLayout, stamp)
+		if err != nil || !e.IsDir() {
+			continue
 		}
+		set := Set{FS: s.fsys, Path: filepath.Join(s.path, e.Name()), begun: begun}
+		finding, err := layout.Finding.Read(s.fsys, set.Path)
+		set.kind = KindOf(string(finding), damage.Kind(kind))
+		set.unacknowledged = set.kind == damage.Outvoted && !errors.Is(err, fs.ErrNotExist)
+		if set.unacknowledged && held < maxHeld {
+			set.held = true
+			held++
+		}
+		list = append(list, set)
 	}
 	return list
 }
@@ -85,8 +98,14 @@ func (s *Store) Admit(e *damage.Error) error {
 	if repairs < s.maxRepairs {
 		return nil
 	}
-	reason := "Automatic repair is off because --max-repairs is 0"
-	if s.maxRepairs > 0 {
+	var reason string
+	switch {
+	case s.maxRepairs == 0:
+		reason = "Automatic repair is off because --max-repairs is 0"
+	case e.Kind == damage.Outvoted:
+		reason = fmt.Sprintf("The repairs of the last 24 hours (see %s) have reached --max-repairs=%d. "+
+			"Find out why the data differs, or raise the limit", s.path, s.maxRepairs)
+	default:
 		reason = fmt.Sprintf("The disk is probably bad: the repairs of the last 24 hours (see %s) have reached --max-repairs=%d. "+
 			"Replace the disk, or raise the limit", s.path, s.maxRepairs)
 	}
@@ -97,7 +116,7 @@ func (s *Store) Admit(e *damage.Error) error {
 
 // Begin returns the directory for a repair. A repair that was interrupted continues in its own, and so counts once.
 func (s *Store) Begin(kind damage.Kind, finding string) (Set, error) {
-	set := s.setFor(kind)
+	set := s.setFor(KindOf(finding, kind))
 	if layout.Finding.Exists(s.fsys, set.Path) {
 		return set, nil
 	}
@@ -122,7 +141,7 @@ func (s *Store) setFor(kind damage.Kind) Set {
 			begun = begun.Add(time.Nanosecond)
 		}
 	}
-	return Set{s.fsys, filepath.Join(s.path, begun.Format(timeLayout)+"-"+string(kind)), begun, kind}
+	return Set{FS: s.fsys, Path: filepath.Join(s.path, begun.Format(timeLayout)+"-"+string(kind)), begun: begun, kind: kind}
 }
 
 // Finish counts the repair, and allows its files to be deleted.
@@ -172,7 +191,8 @@ func (s *Store) Settle() {
 	}
 }
 
-// MakeRoom returns an error unless the disk has the given free space. If necessary it deletes the files of finished repairs.
+// MakeRoom returns an error unless the disk has the given free space. If necessary it deletes the files of finished repairs,
+// unless they are held.
 func (s *Store) MakeRoom(bytes int64) error {
 	dir := filepath.Dir(s.path)
 	free, err := backend.FreeBytes(dir)
@@ -181,7 +201,7 @@ func (s *Store) MakeRoom(bytes int64) error {
 		free, err = backend.FreeBytes(dir)
 	}
 	if err == nil && free < bytes { // where the space is unknown, a write will tell
-		return fmt.Errorf("the repair needs %d free bytes in %s, but there are %d", bytes, dir, free)
+		return fmt.Errorf("the repair needs %d free bytes in %s, but there are %d%s", bytes, dir, free, s.describeHeld())
 	}
 	return nil
 }
@@ -193,10 +213,10 @@ func (s *Store) limit() int64 {
 	return s.keptBytes
 }
 
-// prune keeps the files of the newest finished repairs that fit in limitBytes.
+// prune keeps the files of the newest finished repairs that fit in limitBytes, and those that are held.
 func (s *Store) prune(limitBytes int64) {
 	for _, set := range slices.Backward(s.sets()) {
-		if !set.finished() {
+		if !set.finished() || set.held {
 			continue
 		}
 		paths, bytes := set.files()
@@ -206,6 +226,8 @@ func (s *Store) prune(limitBytes int64) {
 		}
 		if err := set.remove(paths); err != nil {
 			s.logger.Warn("failed to delete the damaged files of a finished repair", zap.Error(err))
+		} else if len(paths) > 0 && set.unacknowledged {
+			s.logger.Warn("deleted outvoted data for lack of space; earlier repairs are not acknowledged", zap.String("dir", set.Path))
 		} else if len(paths) > 0 {
 			s.logger.Info("deleted the damaged files of a finished repair", zap.String("dir", set.Path), zap.Int64("bytes", bytes))
 		}
@@ -223,9 +245,9 @@ func (s Set) files() (paths []string, bytes int64) {
 	return paths, bytes
 }
 
-// remove deletes files, and the whole directory once it no longer counts.
+// remove deletes files, and the whole directory once it is neither counted nor reported.
 func (s Set) remove(paths []string) (err error) {
-	if !s.recent() {
+	if !s.recent() && !s.unacknowledged {
 		return s.FS.RemoveAll(s.Path)
 	}
 	for _, path := range paths {

@@ -92,7 +92,11 @@ func (r Repairer) Repair(ctx context.Context, d *datadir.Damage) (repaired bool,
 	if err := r.Aside.Admit(d.Found); err != nil {
 		return false, err
 	}
-	r.Logger.Warn("found damage on disk; repairing it", zap.String("finding", d.Found.Finding()))
+	if d.Found.Kind == damage.Outvoted {
+		r.Logger.Warn("replacing this member's outvoted data with the majority's; the old files are kept")
+	} else {
+		r.Logger.Warn("found damage on disk; repairing it", zap.String("finding", d.Found.Finding()))
+	}
 	j := &job{Repairer: r, damage: d, failures: map[string]int{}}
 	j.request = request{State: d.Claim, Index: d.Reached.Index, Term: d.Reached.Term, Rejoins: d.Remedy == datadir.Rejoin}
 	for stamp := d.Stamp(); ; {

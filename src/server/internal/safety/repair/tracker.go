@@ -2,10 +2,13 @@ package repair
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"quoin.dev/pkg/damage"
+
+	"quoin.dev/server/internal/safety/aside"
 )
 
 // Phase is the step that a repair is at.
@@ -42,6 +45,8 @@ type Status struct {
 	Scrubbed map[damage.Kind]time.Time
 	// Current is nil if no repair is in progress.
 	Current *Progress
+	// Unacknowledged lists the repairs of outvoted data that await an operator, including those of earlier processes.
+	Unacknowledged []aside.Outvoted
 }
 
 // Tracker records damage, repairs and scrubs. It outlives restarts of the member in one process. The zero value is ready to use, a
@@ -64,11 +69,12 @@ func (t *Tracker) Found(e *damage.Error) {
 	})
 }
 
-// Rejoining records that the member runs without its damaged WAL. An earlier process may have found that damage.
+// Rejoining records that the member runs without its WAL. An earlier process may have made the finding.
 func (t *Tracker) Rejoining(finding string) {
+	kind := aside.KindOf(finding, damage.WAL)
 	t.change(func(s *Status) {
-		if s.Current == nil || s.Current.Kind != damage.WAL {
-			s.Current = &Progress{Kind: damage.WAL, Finding: finding, Since: time.Now()}
+		if s.Current == nil || s.Current.Kind != kind {
+			s.Current = &Progress{Kind: kind, Finding: finding, Since: time.Now()}
 		}
 		s.Current.Phase, s.Current.WaitingFor = Rejoining, ""
 	})
@@ -98,10 +104,21 @@ func (t *Tracker) Scrubbed(kind damage.Kind) {
 	t.change(func(s *Status) { s.Scrubbed[kind] = time.Now() })
 }
 
+// ReadUnacknowledged updates Status.Unacknowledged from the disk, and returns the repairs that are new to it.
+func (t *Tracker) ReadUnacknowledged(from *aside.Store) (added []aside.Outvoted) {
+	list := from.Unacknowledged()
+	t.change(func(s *Status) {
+		added = slices.DeleteFunc(slices.Clone(list), func(o aside.Outvoted) bool { return slices.Contains(s.Unacknowledged, o) })
+		s.Unacknowledged = list
+	})
+	return added
+}
+
 // Status returns a copy of the current state.
 func (t *Tracker) Status() (out Status) {
 	t.change(func(s *Status) {
 		out = Status{Found: maps.Clone(s.Found), Repaired: maps.Clone(s.Repaired), Scrubbed: maps.Clone(s.Scrubbed)}
+		out.Unacknowledged = slices.Clone(s.Unacknowledged)
 		if s.Current != nil {
 			out.Current = new(*s.Current)
 		}
