@@ -38,7 +38,7 @@ func (a *app) rootCommand() *cobra.Command {
 	root.AddCommand(
 		a.snapshotCommand(), a.hashKVCommand(), a.defragCommand(), a.migrateCommand(),
 		notInEtcd(a.bboltCommand()), notInEtcd(a.walCommand()), notInEtcd(a.exportV2Command()), notInEtcd(a.salvageCommand()),
-		notInEtcd(a.recoverCommand()), a.versionCommand(), a.completionCommand(),
+		notInEtcd(a.recoverCommand()), notInEtcd(a.keysCommand()), a.versionCommand(), a.completionCommand(),
 	)
 	return root
 }

@@ -6,6 +6,8 @@
 //     previous transaction, a snapshot, or a replay of the WAL.
 //  2. Copy that state, and apply the rest of the WAL to it (replay.go). Keys whose value may depend on a loss are tracked (doubts.go).
 //  3. Make it the only member of a cluster (finish.go).
+//
+// Keys reads intact files with the same means (keys.go).
 package salvage
 
 import (
@@ -85,7 +87,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		return nil, fmt.Errorf("output: %w", err)
 	}
 	to.Replaces(j.DataDir)
-	if err := j.openDatabase(); err != nil {
+	if err := j.openDatabase(storefile.InDataDir(j.DataDir)); err != nil {
 		return nil, err
 	}
 	if j.db != nil {
@@ -156,8 +158,7 @@ func isInside(path, dir string) bool {
 }
 
 // openDatabase takes the lock that a running member holds.
-func (j *job) openDatabase() (err error) {
-	path := storefile.InDataDir(j.DataDir)
+func (j *job) openDatabase(path string) (err error) {
 	j.db, err = backend.OpenSalvage(path, j.LockWait)
 	switch {
 	case errors.Is(err, backend.ErrLocked):
