@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"time"
@@ -61,6 +62,55 @@ var _ = Describe("a member of three whose database was altered", func() {
 		Expect(err).NotTo(HaveOccurred())
 		Expect(string(r.Kvs[0].Value)).To(Equal(right + "7"))
 		Expect(filepath.Glob(filepath.Join(m.Dir, "member", "damaged", "*", "db"))).To(HaveLen(1))
+	})
+
+	It("is reported with the keys that differed, until an operator acknowledges it", func() {
+		c := start(cluster.Options{Members: 3})
+		ctx := within(3 * time.Minute)
+		fill(ctx, c)
+		m, peer := c.Members[0], c.Members[1]
+		utility, err := cluster.Build(utlProgram)
+		Expect(err).NotTo(HaveOccurred())
+		bin := GinkgoT().TempDir()
+		Expect(os.Symlink(utility, filepath.Join(bin, "quoinutl"))).To(Succeed())
+		ctl := func(args ...string) string {
+			cmd := program(ctlProgram, append(args, "--endpoints="+peer.ClientURL)...)
+			cmd.Env = []string{"PATH=" + bin, "TMPDIR=" + bin}
+			out, _ := cmd.CombinedOutput()
+			return fmt.Sprintf("exit %d\n%s", cmd.ProcessState.ExitCode(), out)
+		}
+		status := func() string { return ctl("status") }
+		const difference = "exit 1\n~ k7\n  - " + wrong + "7\n  + " + right + "7\nKeys that differ: 1."
+
+		By("comparing the data directory")
+		Expect(second(connect(c, m).Get(ctx, "k49"))).To(Succeed())
+		Expect(ctl("member", "diff", m.Dir)).To(And(HavePrefix("exit 2"), ContainSubstring("stop the member first")))
+		Expect(m.Stop()).To(Succeed())
+		Expect(ctl("member", "diff", m.Dir)).To(HavePrefix("exit 0\nKeys that differ: 0."))
+		alter(m, right+"7", wrong+"7")
+		Expect(ctl("member", "diff", m.Dir, "--values")).To(HavePrefix(difference))
+
+		By("letting it repair itself")
+		Expect(m.Launch()).To(Succeed())
+		Expect(second(connect(c, m).Get(ctx, "k7"))).To(Succeed())
+		Expect(probe(m, "/metrics")()).To(says(http.StatusOK, "quoin_outvoted_unacknowledged 1", `quoin_damage_found_total{kind="wal"} 0`))
+		Expect(m.Log()).NotTo(Or(ContainSubstring("is damaged"), ContainSubstring("disk damage")))
+		Expect(m.Stop()).To(Succeed())
+		Expect(m.Start()).To(Succeed())
+		Eventually(probe(m, "/readyz"), "30s").Should(says(http.StatusOK))
+		dirs, _ := filepath.Glob(filepath.Join(m.Dir, "member", "damaged", "*-outvoted"))
+		Expect(dirs).To(HaveLen(1))
+		Eventually(status, "30s").Should(And(HavePrefix("exit 1"), ContainSubstring("degraded"), ContainSubstring(dirs[0])))
+
+		By("comparing the old files after a compaction")
+		put, err := connect(c).Put(ctx, "k8", "later")
+		Expect(err).NotTo(HaveOccurred())
+		Expect(second(connect(c).Compact(ctx, put.Header.Revision))).To(Succeed())
+		Expect(ctl("member", "diff", dirs[0], "--values")).To(And(HavePrefix(difference), ContainSubstring("cannot be compared: 1.")))
+
+		Expect(ctl("member", "acknowledge", m.Name)).To(HavePrefix("exit 0\nAcknowledged."))
+		Expect(probe(m, "/metrics")()).To(says(http.StatusOK, "quoin_outvoted_unacknowledged 0"))
+		Eventually(status, "30s").Should(HavePrefix("exit 0"))
 	})
 
 	It("at rest does not start to serve, if the initial check was asked for", func() {

@@ -96,7 +96,7 @@ var _ = Describe("disk damage", func() {
 		Expect(c.Members[1].Launch()).To(Succeed())
 		Eventually(probe(m, "/readyz"), "60s").Should(says(http.StatusOK))
 		Expect(read(connect(c, m))).To(Equal(right + "7"))
-		Eventually(probe(m, "/metrics"), "30s").Should(says(http.StatusOK, `quoin_repairs_total{kind="wal"} 1`))
+		Eventually(probe(m, "/metrics"), "30s").Should(says(http.StatusOK, `quoin_repairs_total{kind="wal"} 1`, "quoin_outvoted_unacknowledged 0"))
 	})
 
 	It("on a single member is repaired from a complete WAL, and otherwise ends it with the salvage command", func() {

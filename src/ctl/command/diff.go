@@ -41,18 +41,22 @@ func (a *app) diffCommand() *cobra.Command {
 			"diff 4711 head --write-out=json"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			different, err := a.diff(cmd, args, values)
-			switch {
-			case err != nil:
-				return withCode(exitTrouble, err)
-			case different:
-				return exit(exitDifferent, nil)
-			}
-			return nil
+			return diffResult(a.diff(cmd, args, values))
 		},
 	}
 	cmd.Flags().BoolVar(&values, "values", false, "also print the old and new values")
 	return cmd
+}
+
+// diffResult returns the error that sets the exit code of a comparison.
+func diffResult(different bool, err error) error {
+	switch {
+	case err != nil:
+		return withCode(exitTrouble, err)
+	case different:
+		return exit(exitDifferent, nil)
+	}
+	return nil
 }
 
 // withCode returns err with the given exit code, replacing any code that err already has.

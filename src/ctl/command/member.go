@@ -16,7 +16,8 @@ func (a *app) memberCommand() *cobra.Command {
 		Short:   "Manage cluster members",
 	}
 	cmd.AddCommand(a.memberListCommand(), a.memberAddCommand(), a.memberRemoveCommand(), a.memberUpdateCommand(),
-		a.memberPromoteCommand(), notInEtcd(a.memberReplaceCommand()))
+		a.memberPromoteCommand(), notInEtcd(a.memberReplaceCommand()),
+		notInEtcd(a.memberDiffCommand()), notInEtcd(a.memberAcknowledgeCommand()))
 	return cmd
 }
 

@@ -16,8 +16,9 @@ func (a *app) memberAddCommand() *cobra.Command {
 	var peerURLs string
 	var learner bool
 	cmd := &cobra.Command{
-		Use:   "add <memberName> [options]",
-		Short: "Add a member to the cluster",
+		Use:     "add <memberName> [options]",
+		Aliases: []string{"a"}, // an abbreviation in etcdctl, which has no acknowledge
+		Short:   "Add a member to the cluster",
 		Long: "Add a member to the cluster, and print the environment variables to start it with.\n\n" +
 			"A voting member counts toward the quorum as soon as it is added, even before it starts. It is safer\n" +
 			"to add it with --learner and promote it once it has caught up, because a learner does not affect the\n" +

@@ -103,6 +103,8 @@ type Member struct {
 	Setup *Setup
 	// Disk is nil unless the member reports that its disk is slower than a quorum's.
 	Disk *SlowDisk
+	// Outvoted is nil unless it has replaced outvoted data, and no operator has acknowledged that.
+	Outvoted *Outvoted
 }
 
 // Conditions says for each code, such as "rejoining", whether a member is in that condition.
@@ -336,6 +338,7 @@ func (an *analyzer) checkStatus(m *Line) {
 			m.name(), m.Lag)
 	}
 	s := m.Status
+	an.checkOutvoted(&m.Member)
 	an.checkDisk(&m.Member)
 	an.checkQuota(m)
 	an.checkUsage(m)

@@ -114,6 +114,23 @@ func TestRepairingMember(t *testing.T) {
 	}
 }
 
+func TestOutvotedMember(t *testing.T) {
+	f := facts("l f down")
+	f.Members[2].Trouble = rpctypes.OutvotedText + ": replacing the files"
+	r := diagnosis.Judge(f)
+	if text := strings.Join(r.Reasons, "\n"); r.Members[2].Role != "repairing" || !strings.Contains(text, "outvoted") || strings.Contains(text, "disk") {
+		t.Errorf("role %s: %s", r.Members[2].Role, text)
+	}
+	f = facts("l f f")
+	f.Members[2].Outvoted = &diagnosis.Outvoted{{Dir: "/kept", Bytes: 1}, {Dir: "/deleted"}}
+	r = diagnosis.Judge(f)
+	text := strings.Join(r.Reasons, "\n")
+	if r.Verdict != diagnosis.Degraded || r.MayFail != 1 || !strings.Contains(text, "member diff /kept") || strings.Contains(text, "/deleted") ||
+		!strings.Contains(text, "member acknowledge") {
+		t.Errorf("%s: %s", r.Summary(), text)
+	}
+}
+
 func TestMembersThatWaitForEachOthersRepair(t *testing.T) {
 	const waiting = rpctypes.RepairingText + " in its WAL: waiting for a quorum of the other members"
 	f := facts("lost down down")

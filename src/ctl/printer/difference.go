@@ -28,6 +28,8 @@ func (s *simple) Difference(c keydiff.Change, values bool) error {
 	s.out.WriteByte('\n')
 	switch {
 	case !values:
+	case c.Old.GetModRevision() == c.New.GetModRevision() && bytes.Equal(c.Old.GetValue(), c.New.GetValue()): // only between two stores
+		fmt.Fprintf(s.out, "  - lease %x\n  + lease %x\n", c.Old.GetLease(), c.New.GetLease())
 	case c.Old != nil && c.New != nil && bytes.Equal(c.Old.Value, c.New.Value):
 		s.out.WriteString("    rewritten with the same value\n")
 	default:

@@ -115,6 +115,17 @@ func (c *Cluster) Top(ctx context.Context, m Member, r *usagepb.TopRequest) (*us
 	})
 }
 
+// Acknowledge ends the member's report that a majority has outvoted it, or returns ErrUnsupported.
+func (c *Cluster) Acknowledge(ctx context.Context, m Member) (*usagepb.AcknowledgeResponse, error) {
+	resp, err := call(ctx, c, m, c.timeout, func(ctx context.Context, cl *client.Client) (*usagepb.AcknowledgeResponse, error) {
+		return usagepb.NewRepairClient(cl.ActiveConnection()).Acknowledge(ctx, &usagepb.AcknowledgeRequest{})
+	})
+	if codeOf(err) == codes.Unimplemented {
+		err = ErrUnsupported
+	}
+	return resp, err
+}
+
 func callUsage[T any](ctx context.Context, c *Cluster, m Member, timeout time.Duration,
 	request func(context.Context, usagepb.UsageClient) (T, error),
 ) (T, error) {

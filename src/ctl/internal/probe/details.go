@@ -30,6 +30,7 @@ type details struct {
 	resize     string
 	setup      *diagnosis.Setup
 	disk       *diagnosis.SlowDisk
+	outvoted   *diagnosis.Outvoted
 }
 
 // statusWithDetails uses the client's only connection, which records why connecting failed. A call that fails may still have a report.
@@ -50,6 +51,7 @@ func parseDetails(trailer []string) (report details) {
 		Product, Resize string
 		Setup           *diagnosis.Setup
 		Disk            *diagnosis.SlowDisk
+		Outvoted        diagnosis.Outvoted
 		ClusterVersion  string `json:"cluster_version"`
 		HoldsVersion    bool   `json:"holds_version"`
 		Conditions      *diagnosis.Conditions
@@ -71,6 +73,10 @@ func parseDetails(trailer []string) (report details) {
 	report.software = diagnosis.Software{
 		Implementation: "quoin", Version: oneLine(document.Product),
 		ClusterVersion: oneLine(document.ClusterVersion), HoldsVersion: document.HoldsVersion,
+	}
+	for i, o := range document.Outvoted {
+		document.Outvoted[i].Dir = oneLine(o.Dir)
+		report.outvoted = &document.Outvoted
 	}
 	for _, l := range document.Links {
 		report.links = append(report.links, diagnosis.Link{

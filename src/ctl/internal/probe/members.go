@@ -24,7 +24,7 @@ func describe(listed []*client.Member, answers []probeResult) (members []diagnos
 			case ans.isFrom(m):
 				found.Status, found.Network, found.Policy = ans.status, &diagnosis.Network{Links: ans.details.links}, ans.details.policy
 				found.Conditions, found.Software, found.Resize = ans.details.conditions, ans.software(m), ans.details.resize
-				found.Setup, found.Disk = ans.details.setup, ans.details.disk
+				found.Setup, found.Disk, found.Outvoted = ans.details.setup, ans.details.disk, ans.details.outvoted
 			case ans.status == nil:
 				found.Trouble = explainTransport(ans.err)
 			default:

@@ -102,7 +102,7 @@ func isRejection(err error) bool {
 	return false
 }
 
-// isDelayed reports whether a member has responded that it is repairing disk damage, or waiting to start.
+// isDelayed reports whether a member has responded that it is repairing its files, or waiting to start.
 func isDelayed(err error) bool {
 	if err == nil {
 		return false
