@@ -81,7 +81,8 @@ func registerCluster(r *registrar, c *Config) {
 	r.bool(&cl.AutoPromoteLearners, "auto-promote-learners", false,
 		"Promote learners that have caught up. Applies while this member is the leader. Not in etcd.")
 	r.bool(&cl.AutoRejoin, "auto-rejoin", true,
-		"If the data directory was wiped or rolled back, catch up from the leader before voting again. If false, exit instead. Not in etcd.")
+		"If the data directory was wiped or rolled back, catch up from the leader before voting again. If false, exit instead. "+
+			"Also lets the member replace a damaged WAL, and data that a majority has outvoted. Not in etcd.")
 	r.bool(&cl.HoldVersion, "hold-cluster-version", false,
 		`Keep the cluster version until "quoinctl migrate finalize". Versions 3.4 and 3.5 are always kept. Not in etcd.`)
 	r.value(v2Stage{&c.Storage.DropV2}, "v2-deprecation",

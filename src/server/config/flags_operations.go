@@ -34,18 +34,22 @@ func registerOperations(r *registrar, c *Config) {
 	r.section("Corruption checks")
 	r.duration(&c.Storage.CorruptCheckTime, "corrupt-check-time", 0,
 		"Interval at which the leader has all members reread and hash their keys. An explicit 0 disables the check. "+
-			"If the flag is not set, running checksums are compared every 12h, unless a compaction hash check ran in that time.")
+			"If the flag is not set, running checksums are compared every 12h, unless a compaction hash check ran in that time. "+
+			"A value above 0 turns off the self-repair of outvoted data, in favor of the CORRUPT alarm.")
 	r.duration(&c.Storage.CompactHashCheckTime, "compact-hash-check-time", time.Minute,
 		"Interval between compaction hash checks (feature gate CompactHashCheck).")
 	r.duration(&c.Storage.ScrubInterval, "scrub-interval", 24*time.Hour,
 		"Interval at which the member verifies its database and WAL on disk in the background. 0 disables the scrub. Not in etcd.")
 	r.uint(&c.Storage.MaxRepairs, "max-repairs", 3,
-		"Maximum repairs of disk damage in 24 hours. After that, the member exits because its disk is bad. 0 disables repair. Not in etcd.")
+		"Maximum repairs of disk damage or outvoted data in 24 hours. After that, a damaged member exits, and an outvoted one serves no keys. "+
+			"0 disables repair. Not in etcd.")
 }
 
 func registerTuning(r *registrar, c *Config) {
 	r.section("Tuning and feature gates")
-	r.value(&c.Features, "feature-gates", `Feature gates to set, as "Name=true,Name=false".`)
+	r.value(&c.Features, "feature-gates", `Feature gates to set, as "Name=true,Name=false". `+
+		"Setting CompactHashCheck=true or InitialCorruptCheck=false turns off the self-repair of outvoted data, in favor of the CORRUPT alarm. "+
+		"Setting InitialCorruptCheck=true turns it off at startup, where the member exits instead.")
 	r.str(&c.Storage.FreelistType, "backend-bbolt-freelist-type", "", "bbolt freelist type: array or map.")
 	r.duration(&c.Storage.BatchInterval, "backend-batch-interval", 0,
 		"Maximum time before applied writes are committed to the database. 0 means 100ms, or 5s under a light load.")
