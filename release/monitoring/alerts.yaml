@@ -99,7 +99,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "Member {{ $labels.instance }} has been repairing disk damage for 10 minutes, and does not serve meanwhile."
+          summary: "Member {{ $labels.instance }} has been repairing its files for 10 minutes, and does not serve meanwhile."
           runbook: >-
             Run `quoinctl status` to see what the repair waits for. Start the members that are down, and check the network between the
             peer ports. Keep the member's data directory.
@@ -154,6 +154,15 @@ groups:
           runbook: >-
             Compare the members with `quoinctl endpoint hashkv --cluster`. Stop the member that differs, move its data directory aside,
             and start it again. Then run `quoinctl alarm disarm`, and check the memory and disk of its host.
+
+      - alert: QuoinOutvoted
+        expr: quoin_outvoted_unacknowledged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "A majority has outvoted the data of member {{ $labels.instance }}. The majority may be wrong."
+          runbook: >-
+            The member replaces its data, and keeps the old files. `quoinctl status` prints the `quoinctl member diff` command that lists
+            the keys that differ. Write back any value that the majority has wrong. Then run `quoinctl member acknowledge`.
 
       - alert: QuoinProposalsFail
         expr: increase(etcd_server_proposals_failed_total[15m]) > 5

@@ -69,6 +69,23 @@ tests:
           - {labels: '{instance="refusing"}', value: 1}
           - {labels: '{instance="waiting"}', value: 1}
 
+  - name: outvoted data
+    interval: 1m
+    input_series:
+      - {series: 'quoin_outvoted_unacknowledged{instance="outvoted"}', values: '0x10 1x200 0x20'}
+      - {series: 'quoin_outvoted_unacknowledged{instance="healthy"}', values: '0x230'}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, severity) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples: &outvoted
+          - {labels: '{alertname="QuoinOutvoted", instance="outvoted", severity="critical"}', value: 1}
+      - expr: sum by (alertname, instance, severity) (ALERTS{alertstate="firing"})
+        eval_time: 200m
+        exp_samples: *outvoted
+      - expr: ALERTS
+        eval_time: 220m
+        exp_samples: []
+
   - name: disk damage
     interval: 1m
     input_series:

@@ -88,7 +88,7 @@ groups:
           severity: critical
         annotations:
           runbook: Run `quoinctl status` to see what the repair waits for. Start the members that are down, and check the network between the peer ports. Keep the member's data directory.
-          summary: Member {{ $labels.instance }} has been repairing disk damage for 10 minutes, and does not serve meanwhile.
+          summary: Member {{ $labels.instance }} has been repairing its files for 10 minutes, and does not serve meanwhile.
       - alert: QuoinScrubOverdue
         expr: time() - quoin_scrub_last_success_timestamp_seconds{job="@JOB@"} > ignoring (kind) group_left () 2 * (quoin_scrub_interval_seconds{job="@JOB@"} > 0) and ignoring (kind) time() - process_start_time_seconds{job="@JOB@"} > 2 * quoin_scrub_interval_seconds{job="@JOB@"}
         for: 1h
@@ -132,6 +132,14 @@ groups:
         annotations:
           runbook: Compare the members with `quoinctl endpoint hashkv --cluster`. Stop the member that differs, move its data directory aside, and start it again. Then run `quoinctl alarm disarm`, and check the memory and disk of its host.
           summary: 'Member {{ $labels.server_id }} has a CORRUPT alarm: its data is inconsistent with its peers.'
+      - alert: QuoinOutvoted
+        expr: quoin_outvoted_unacknowledged{job="@JOB@"} == 1
+        labels:
+          namespace: '@NAMESPACE@'
+          severity: critical
+        annotations:
+          runbook: The member replaces its data, and keeps the old files. `quoinctl status` prints the `quoinctl member diff` command that lists the keys that differ. Write back any value that the majority has wrong. Then run `quoinctl member acknowledge`.
+          summary: A majority has outvoted the data of member {{ $labels.instance }}. The majority may be wrong.
       - alert: QuoinProposalsFail
         expr: increase(etcd_server_proposals_failed_total{job="@JOB@"}[15m]) > 5
         labels:
