@@ -45,9 +45,15 @@ func TestKeysAreThoseOfTheCommittedEntries(t *testing.T) {
 
 func TestKeysOfIncompleteFiles(t *testing.T) {
 	f, discard := usual.run(t).files.keepWAL(0), func(*pb.RangeResponse) error { return nil }
-	if warnings, err := Keys(t.Context(), f.options(t, nil), discard); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "--wal-dir") {
-		t.Errorf("without a WAL: %q, %v", warnings, err)
+	o := f.options(t, nil)
+	if _, err := Keys(t.Context(), o, discard); err == nil || !strings.Contains(err.Error(), "--wal-dir") {
+		t.Errorf("without a WAL: %v", err)
 	}
+	o.WALDir = t.TempDir()
+	if warnings, err := Keys(t.Context(), o, discard); err != nil || len(warnings) != 1 {
+		t.Errorf("with an empty --wal-dir: %q, %v", warnings, err)
+	}
+	f = usual.run(t).files
 	_, leaves := f.keyPages(t)
 	clear(f.page(leaves[2]))
 	if _, err := Keys(t.Context(), f.options(t, nil), discard); err == nil {
