@@ -33,6 +33,7 @@ var (
 	rareHealed  = rare.New("sim: a cluster healed after a disaster")
 	rareForked  = rare.New("sim: a cluster continued without writes that only a member that was down knew of")
 	rareResumed = rare.New("sim: rolled-back members continued without writes that were on no volume")
+	rareMixed   = rare.New("sim: wiped and restored members met after a membership change")
 	rareStuck   = rare.New("sim: a cluster waited for an operator after a disaster")
 )
 
@@ -60,6 +61,8 @@ type disaster struct {
 	voters       []*machine
 	epochs       []epoch
 	volumeStates map[*machine]volumeState
+	// joinedBlindly means that an added member started empty while no member of its former cluster was running.
+	joinedBlindly bool
 }
 
 func (w *world) playDisaster() {
@@ -204,10 +207,20 @@ func (d *disaster) startInAnyOrder() {
 		})
 	}
 	for _, i := range rand.Perm(len(d.voters)) {
-		d.voters[i].holds = 0
+		m := d.voters[i]
+		if m.joined && d.volumeStates[m].kind == wiped && !slices.ContainsFunc(d.voters, d.runsFormerCluster) {
+			d.joinedBlindly = true
+		}
+		m.holds = 0
 		d.sleep(rand.N([]time.Duration{1, time.Second, 6 * time.Second}[rand.IntN(3)]))
 	}
 	d.sleep(stabilizeTime)
 	starting = false
 	clients.Wait()
+}
+
+// runsFormerCluster reports whether a member is running with the cluster ID from before the outage.
+func (d *disaster) runsFormerCluster(m *machine) bool {
+	kind := d.volumeStates[m].kind
+	return m.isRunning() && (kind == kept || kind == rolledBack)
 }

@@ -30,6 +30,7 @@ func (d *disaster) describeVolumes() string {
 
 // check verifies the final state of the members.
 func (d *disaster) check() {
+	rareMixed.ReachIf(d.twoIDs && d.count(restored) > 0 && d.count(wiped) > 0)
 	served, serving := d.readAll()
 	missing := missingKeys(served, d.written)
 	switch {
@@ -67,9 +68,7 @@ func (d *disaster) readAll() (served keys, serving []*machine) {
 		if err != nil {
 			continue
 		}
-		if d.hasTwoClustersToJoin() {
-			maps.Copy(found, served)
-		} else if len(serving) > 0 && (at != revision || !maps.Equal(found, served)) {
+		if len(serving) > 0 && (at != revision || !maps.Equal(found, served)) {
 			d.report(checkHistory, "expected linearizable reads to agree, found %d keys up to revision %d at %s, and %d up to %d at %s",
 				len(served), revision, serving[0].name, len(found), at, m.name)
 		}
@@ -138,7 +137,9 @@ func (d *disaster) checkRecoverable(serving []*machine, missing []string) {
 func (d *disaster) hasUnawareQuorum() bool {
 	// The flags of the initial members still list only each other, however much the cluster has grown.
 	bootstrapping := count(d.voters, func(m *machine) bool { return !m.joined && d.volumeStates[m].kind == wiped })
-	if bootstrapping > d.setup.Members/2 || d.hasTwoClustersToJoin() {
+	// If a restored cluster is the only one that responds, an added member cannot tell that it has served before.
+	joinsRestored := d.joinedBlindly && d.count(restored) > 0
+	if bootstrapping > d.setup.Members/2 || joinsRestored {
 		return true
 	}
 	for set := 1; set < 1<<len(d.voters); set++ {
@@ -157,11 +158,6 @@ func (d *disaster) hasUnawareQuorum() bool {
 		}
 	}
 	return false
-}
-
-// hasTwoClustersToJoin reports whether a restore has created another cluster ID while members are empty. Those may end up with either.
-func (d *disaster) hasTwoClustersToJoin() bool {
-	return d.twoIDs && d.count(restored) > 0 && d.count(wiped) > 0
 }
 
 // canDetect reports whether witness can detect that it must not form a cluster with m.

@@ -38,7 +38,7 @@ func (s injection) hold(counter *int) {
 
 var faults = map[string]fault{
 	"kill":       {run: kill},
-	"restart":    {run: func(m *machine, s injection) { takeDown(m, s, m.stop) }},
+	"restart":    {run: restart},
 	"pause":      {run: pause},
 	"clock-step": {run: stepClock},
 
@@ -143,6 +143,8 @@ func takeDown(m *machine, s injection, end func()) {
 }
 
 func kill(m *machine, s injection) { takeDown(m, s, m.kill) }
+
+func restart(m *machine, s injection) { takeDown(m, s, m.stop) }
 
 // powerCut differs from a kill in two ways: unsynced writes are lost, and peers see silence instead of closed connections.
 func powerCut(m *machine, s injection) {

@@ -18,8 +18,7 @@ func (p *process) checkSafeguards(s member.Status) {
 		if alarm.MemberID == operatorAlarmID {
 			continue
 		}
-		// No fault changes data without also breaking a checksum, so members of one history always have equal hashes.
-		if alarm.Alarm == pb.AlarmType_CORRUPT && !w.mayFork || alarm.Alarm == pb.AlarmType_NOSPACE && !w.setup.QuotaMode {
+		if alarm.Alarm == pb.AlarmType_CORRUPT && !w.mayDiffer() || alarm.Alarm == pb.AlarmType_NOSPACE && !w.setup.QuotaMode {
 			w.violation(checkJustified, "expected no alarm, found %v at %s", alarm.Alarm, m.name)
 		}
 	}
@@ -39,13 +38,19 @@ func (p *process) justifies(reason error) bool {
 	case errors.Is(reason, member.ErrDiverged):
 		return m.impaired || w.mayFork
 	case errors.Is(reason, member.ErrDamaged):
-		return len(m.damaged) > 0
+		return len(m.damaged) > 0 || w.hasWrongValue()
 	case errors.Is(reason, member.ErrOtherCluster):
 		return w.mayFork || w.twoIDs
 	case errors.Is(reason, member.ErrDiffers):
-		return w.mayFork
+		return w.mayDiffer()
 	case errors.Is(reason, member.ErrUnconfirmed):
-		return w.mayFork || p.diskFailed || len(m.damaged) > 0
+		return w.mayDiffer() || p.diskFailed || len(m.damaged) > 0
 	}
 	return true
 }
+
+// hasWrongValue reports whether a fault has changed data without breaking a checksum.
+func (w *world) hasWrongValue() bool { return w.divergence != nil && len(w.divergence.faults) > 0 }
+
+// mayDiffer reports whether members may have different hashes.
+func (w *world) mayDiffer() bool { return w.mayFork || w.hasWrongValue() }

@@ -54,6 +54,7 @@ type machine struct {
 	impaired  bool // a data loss or damage fault is in progress
 	displaced bool // its last start failed because its peers belong to another cluster
 	forced    bool // --force-new-cluster
+	unchecked bool // --feature-gates=InitialCorruptCheck=false
 
 	damaged map[damage.Kind]bool // at any time in this run
 	spare   *volume              // what a single member gets back if it refuses to start
@@ -153,6 +154,9 @@ func (m *machine) config() *config.Config {
 	}
 	cfg, err := config.Parse(flags, nil)
 	must(err)
+	if m.unchecked {
+		must(cfg.Features.Set("InitialCorruptCheck=false"))
+	}
 	cfg.ListenPeerURLs, cfg.ListenClientURLs = nil, nil // otherwise the member would probe its addresses on the real network
 	return cfg
 }

@@ -35,11 +35,13 @@ type process struct {
 	logger     *zap.Logger
 	member     *member.Member // nil while it starts or restarts
 	repairs    member.RepairTracker
+	restarted  bool // it has restarted its member
 	stopping   bool
 	sockets    []io.Closer
 	leads      bool // at the last sample
 	pauses     int  // number of faults that keep it frozen
 	diskFailed bool // it got an injected error, so it may exit
+	differs    bool // it has reported a verdict against a wrong value
 
 	segmentSyncs int                   // number of WAL segment syncs started
 	sightings    map[*machine]sighting // by the members that have accepted its identity
@@ -71,6 +73,7 @@ func (p *process) main() {
 	p.logger.Info("sim: starting a process")
 	for p.runMember() {
 		rareRestarted.Reach()
+		p.restarted = true
 		p.logger.Info("sim: restarting the member to repair it")
 	}
 }
@@ -100,6 +103,10 @@ func (p *process) runMember() (damaged bool) {
 	if m.world.setup.Reorder {
 		handler = reorderAppends(handler)
 	}
+	if d := m.world.divergence; d != nil {
+		handler = d.changeLinks(handler)
+		go d.watch(serving, p, running)
+	}
 	go (&http.Server{Handler: handler, ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
 	go func() {
 		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, member.ErrStopped) {
@@ -128,8 +135,12 @@ func (p *process) runMember() (damaged bool) {
 
 func (p *process) memberOptions(fatal func(error)) member.Options {
 	m, setup := p.machine, p.machine.world.setup
+	cfg := m.config()
+	if p.restarted {
+		cfg.Storage.ForceNewCluster = false // as the real process does
+	}
 	return member.Options{
-		Config: m.config(), Logger: p.logger, Fatal: fatal, FS: m.disk.mount(p), DataFS: m.disk.mountData(), Dialer: p, Repairs: &p.repairs,
+		Config: cfg, Logger: p.logger, Fatal: fatal, FS: m.disk.mount(p), DataFS: m.disk.mountData(), Dialer: p, Repairs: &p.repairs,
 		WALSegmentBytes: setup.WALSegmentBytes, PendingBytes: setup.PendingBytes, MemoryBytes: setup.MemoryBytes,
 	}
 }
@@ -158,14 +169,14 @@ func (p *process) shutDown(running *member.Member) {
 }
 
 // fail exits. That is a violation, unless the process is a clone, the disk has failed, a single member is damaged, a new member
-// could not reach its cluster, or another cluster has replaced the peers.
+// could not reach its cluster, another cluster has replaced the peers, or the member refuses a forgotten flag.
 func (p *process) fail(err error) {
 	p.logger.Info("sim: exiting", zap.Error(err))
 	p.failure = err
 	if w := p.machine.world; w.mayFork && w.twoIDs && foundOtherCluster(err) {
 		p.machine.displaced = true
 		p.afterExit = func() { w.sleep(2 * time.Second) } // a service manager backs off
-	} else if p.machine.original == nil && !p.checkRefusal(err) && !p.diskFailed && !p.mayFailToStart() {
+	} else if p.machine.original == nil && !p.checkRefusal(err) && !p.refusesFlag(err) && !p.diskFailed && !p.mayFailToStart() {
 		p.machine.world.problem("expected %s to keep running, found: %v", p.machine.name, err)
 		p.machine.holds++
 	}

@@ -38,6 +38,8 @@ type Setup struct {
 	DamageMajority bool
 	// Epilogue follows the plan, unless it is empty.
 	Epilogue Epilogue
+	// Second follows Epilogue, unless it is empty.
+	Second Epilogue
 	// QuotaMode means that the members compact on their own to stay below a small quota.
 	QuotaMode bool
 	Load      []workload.Kind
@@ -54,9 +56,9 @@ func (s Setup) String() string {
 		load = append(load, kind.Name())
 	}
 	return fmt.Sprintf("%d members, latency %v, round trip %v, reordering %v, fsync %v, ext4 %v, WAL segments of %d bytes, "+
-		"memory budget %d, load %v, epilogue %q\n%s",
+		"memory budget %d, load %v, epilogue %q, then %q\n%s",
 		s.Members, s.Latency, s.RoundTrip, s.Reorder, s.Sync, !s.NotExt4, s.WALSegmentBytes,
-		s.MemoryBytes, load, s.Epilogue, strings.Join(s.Flags, " "))
+		s.MemoryBytes, load, s.Epilogue, s.Second, strings.Join(s.Flags, " "))
 }
 
 // sendsSnapshots reports whether a member that misses a second or two of writes is likely to need a snapshot.
@@ -125,6 +127,7 @@ func SetupOf(p *plan.Plan) Setup {
 	if s.WaitsForSync = r.IntN(8) == 0; s.WaitsForSync {
 		s.Flags = append(s.Flags, "--feature-gates=ApplyBeforeSync=false")
 	}
+	s.Second = drawSecond(p.Seed, s)
 	return s
 }
 

@@ -47,6 +47,8 @@ type world struct {
 	unchecked  bool // the run has reached a limit beyond which no check applies
 	puts       int  // number of keys that the epilogue has used
 
+	divergence *divergence // nil until an epilogue with wrong values begins
+
 	steadyRequests     int // number of requests that had to succeed
 	responsiveRequests int // number of those through a member with a frozen disk
 
@@ -75,6 +77,7 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 			w.play(p)
 			options = w.checkOptions() // an epilogue may change the membership
 			w.playEpilogue()
+			w.playSecondEpilogue()
 		}
 		w.settle()
 		close(played)
@@ -96,6 +99,10 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 			Judged: fmt.Sprintf("%d requests", w.responsiveRequests),
 		}, history.Verdict{
 			Check: checkReadiness, What: "A member is not ready below a revision that it has shown.", Judged: "each start",
+		}, history.Verdict{
+			Check: checkDiscard, What: "A member discards its data only if the others agree on keys and state.", Judged: "each repair",
+		}, history.Verdict{
+			Check: checkVerdict, What: "A member that was found to differ does not serve its wrong value again.", Judged: "each start",
 		})
 	}
 	w.record.Verdicts = append(w.record.Verdicts, history.Verdict{

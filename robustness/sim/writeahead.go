@@ -120,7 +120,7 @@ func (m *machine) checkFilesBehindWAL() {
 	}
 }
 
-// receiving fills in disk.received.
+// receiving fills in disk.received, and calls disk.onSetAside.
 type receiving struct {
 	vfs.FS
 	disk *disk
@@ -130,6 +130,10 @@ func (r receiving) Rename(oldName, newName string) error {
 	var index uint64
 	if _, err := fmt.Sscanf(filepath.Base(newName), "%x.snap.db\n", &index); err == nil {
 		r.disk.received[index] = true
+	}
+	setAside := filepath.Base(filepath.Dir(filepath.Dir(newName))) == layout.Damaged
+	if setAside && filepath.Base(oldName) == layout.DB && r.disk.onSetAside != nil {
+		r.disk.onSetAside()
 	}
 	return r.FS.Rename(oldName, newName)
 }
