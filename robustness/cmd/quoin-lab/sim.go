@@ -39,6 +39,7 @@ type simulation struct {
 	planFile, mutant string
 	auto, shrink     bool
 	requireRare      bool
+	epilogues        []string
 
 	out    io.Writer
 	worker campaign.Worker
@@ -71,6 +72,9 @@ nor Docker.`,
 	f.BoolVar(&s.shrink, "shrink", false, "with --seed or --plan: remove faults while the run still fails")
 	f.StringVar(&s.mutant, "mutant", "", "build with a bug from robustness/MUTANTS.md, and stop at the first failure")
 	f.BoolVar(&s.requireRare, "require-rare", false, "fail if a rare state is never reached; this needs thousands of seeds")
+	f.StringSliceVar(&s.epilogues, "epilogue", nil, fmt.Sprint("skip the seeds that have none of these epilogues: ", sim.Epilogues))
+	cmd.MarkFlagsMutuallyExclusive("epilogue", "auto", "require-rare")
+	cmd.MarkFlagsMutuallyExclusive("epilogue", "seed", "plan")
 	cmd.MarkFlagsMutuallyExclusive("require-rare", "seed", "plan")
 	cmd.MarkFlagsMutuallyExclusive("seeds", "for", "seed", "plan")
 	cmd.MarkFlagsMutuallyExclusive("first", "seed", "plan")
@@ -82,7 +86,13 @@ func (s *simulation) draw(seed uint64) *plan.Plan {
 	if s.auto {
 		return sim.NewAutoPlan(seed)
 	}
-	return sim.NewPlan(seed)
+	p := sim.NewPlan(seed)
+	setup := sim.SetupOf(p)
+	selected := slices.Contains(s.epilogues, string(setup.Epilogue)) || slices.Contains(s.epilogues, string(setup.Second))
+	if len(s.epilogues) > 0 && !selected {
+		return nil
+	}
+	return p
 }
 
 func (s *simulation) run(cmd *cobra.Command) (err error) {
@@ -96,6 +106,8 @@ func (s *simulation) run(cmd *cobra.Command) (err error) {
 		p = s.draw(s.seed)
 	case s.shrink:
 		return errors.New("--shrink needs --seed or --plan")
+	case slices.ContainsFunc(s.epilogues, func(name string) bool { return !slices.Contains(sim.Epilogues, sim.Epilogue(name)) }):
+		return fmt.Errorf("--epilogue must be among %v", sim.Epilogues)
 	case s.seeds < 1 || s.limit < 0:
 		return errors.New("--seeds and --for must be positive")
 	case !cmd.Flags().Changed("first"):

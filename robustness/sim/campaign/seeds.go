@@ -43,7 +43,7 @@ func (t *Totals) Unreached() []string {
 }
 
 // Search runs count consecutive seeds, starting at first, on all CPUs. It calls each after every run, one call at a time, and starts no
-// more runs once each has returned false.
+// more runs once each has returned false. It skips the seeds for which draw returns nil.
 func (w Worker) Search(
 	ctx context.Context, draw func(seed uint64) *plan.Plan, first uint64, count int, each func(seed uint64, r sim.Result, t *Totals) bool,
 ) (Totals, error) {
@@ -54,8 +54,12 @@ func (w Worker) Search(
 	runs.SetLimit(runtime.GOMAXPROCS(0))
 	for i := 0; i < count && !done.Load() && ctx.Err() == nil; i++ {
 		seed := first + uint64(i)
+		p := draw(seed)
+		if p == nil {
+			continue
+		}
 		runs.Go(func() error {
-			r, err := w.Run(ctx, draw(seed), "")
+			r, err := w.Run(ctx, p, "")
 			if err != nil {
 				return fmt.Errorf("seed %d: %w", seed, err)
 			}
