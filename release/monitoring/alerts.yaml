@@ -122,8 +122,8 @@ groups:
         annotations:
           summary: "Member {{ $labels.instance }} is not ready ({{ $labels.reason }})."
           runbook: >-
-            For disk_stalled, see QuoinDiskStalled. For differs, the member's data is inconsistent with its peers: stop it, move its data
-            directory aside, and start it again. For any other reason, run `quoinctl status` for the next step.
+            For disk_stalled, see QuoinDiskStalled. For differs, the member's data is inconsistent with its peers, and may be the
+            correct one: do not delete it. Run `quoinctl status` for the next step.
 
       - alert: QuoinDatabaseAlmostFull
         # The file size counts only for members that do not reclaim space: etcd and older releases.
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: "A majority has outvoted the data of member {{ $labels.instance }}. The majority may be wrong."
           runbook: >-
-            The member replaces its data, and keeps the old files. `quoinctl status` prints the `quoinctl member diff` command that lists
+            The member usually replaces its data, and keeps the old files. `quoinctl status` prints the `quoinctl member diff` command that lists
             the keys that differ. Write back any value that the majority has wrong. Then run `quoinctl member acknowledge`.
 
       - alert: QuoinProposalsFail

@@ -282,8 +282,7 @@ func (d *disk) snapshotIndex() (index uint64) {
 func (p *process) checkRepairs() {
 	m, status := p.machine, p.repairs.Status()
 	for _, kind := range []damage.Kind{damage.Database, damage.WAL} {
-		outvoted := kind == damage.WAL && m.world.hasWrongValue() // it replaces its WAL; noteDiscard checks whether it may
-		if status.Found[kind] > 0 && !m.damaged[kind] && !outvoted {
+		if status.Found[kind] > 0 && !m.damaged[kind] {
 			m.world.violation(checkJustified, "expected %s to find no damage in its %s, since none was injected; found a report of some in its log", m.name, kind)
 			m.damaged[kind] = true // report it only once
 		}

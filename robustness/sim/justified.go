@@ -37,8 +37,10 @@ func (p *process) justifies(reason error) bool {
 		return m.swapped
 	case errors.Is(reason, member.ErrDiverged):
 		return m.impaired || w.mayFork
+	case errors.Is(reason, member.ErrOutvoted):
+		return w.hasWrongValue()
 	case errors.Is(reason, member.ErrDamaged):
-		return len(m.damaged) > 0 || w.hasWrongValue()
+		return len(m.damaged) > 0
 	case errors.Is(reason, member.ErrOtherCluster):
 		return w.mayFork || w.twoIDs
 	case errors.Is(reason, member.ErrDiffers):

@@ -135,13 +135,9 @@ func (p *process) runMember() (damaged bool) {
 
 func (p *process) memberOptions(fatal func(error)) member.Options {
 	m, setup := p.machine, p.machine.world.setup
-	cfg := m.config()
-	if p.restarted {
-		cfg.Storage.ForceNewCluster = false // as the real process does
-	}
 	return member.Options{
-		Config: cfg, Logger: p.logger, Fatal: fatal, FS: m.disk.mount(p), DataFS: m.disk.mountData(), Dialer: p, Repairs: &p.repairs,
-		WALSegmentBytes: setup.WALSegmentBytes, PendingBytes: setup.PendingBytes, MemoryBytes: setup.MemoryBytes,
+		Config: m.config(), Logger: p.logger, Fatal: fatal, FS: m.disk.mount(p), DataFS: m.disk.mountData(), Dialer: p, Repairs: &p.repairs,
+		WALSegmentBytes: setup.WALSegmentBytes, PendingBytes: setup.PendingBytes, MemoryBytes: setup.MemoryBytes, Restarted: p.restarted,
 	}
 }
 

@@ -14,6 +14,7 @@ const (
 	rejoiningText   = "etcdserver: this member lost its data and does not vote until it has caught up"
 	divergedText    = "etcdserver: this member's history differs from its peers'"
 	differsText     = "etcdserver: this member's data is inconsistent with its peers"
+	dissentingText  = differsText + "; use another endpoint. It may have the only correct copy"
 	disputedText    = "etcdserver: this member's data is not confirmed by a majority"
 	peerDiffersText = "etcdserver: a peer has a different history"
 	peerLostText    = "etcdserver: a peer lost its data and does not vote"
@@ -54,7 +55,7 @@ func (f Facts) reporters(prefix string) (members []*Member) {
 func (an *analyzer) checkHistoryError(m *Line, text string) bool {
 	is := func(prefix string) bool { return strings.HasPrefix(text, prefix) }
 	switch {
-	case is(divergedText):
+	case is(divergedText), is(dissentingText):
 		an.addReason(AtRisk, "%s reports: %s", m.name(), text)
 	case is(differsText) && !an.facts.hasAlarm(pb.AlarmType_CORRUPT):
 		step := an.rebuildAdvice(m)

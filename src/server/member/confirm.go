@@ -36,7 +36,7 @@ func (m *Member) Compared() <-chan struct{} { return m.health.Compared() }
 func (m *Member) CompareFirst(ctx context.Context) error {
 	err := m.standing.First(ctx)
 	if errors.Is(err, ErrDiffers) && damage.As(err) == nil {
-		return fmt.Errorf("member: %w. Its database %s is damaged: %s", err, m.store.Path(), nextStep[pb.AlarmType_CORRUPT])
+		return fmt.Errorf("member: %w. %s. To replace its data, %s", err, m.outvotedDamage().NextStep, nextStep[pb.AlarmType_CORRUPT])
 	}
 	return err
 }

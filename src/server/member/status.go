@@ -1,8 +1,6 @@
 package member
 
 import (
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -65,9 +63,8 @@ func (m *Member) StatusDetails(authenticated bool) []byte {
 		since, err := m.transport.LastFailure(id)
 		d.Links = append(d.Links, health.Link{Peer: id, Connected: !m.transport.ActiveSince(id).IsZero(), Err: err, DownFor: time.Since(since)})
 	}
-	if outvoted := m.repairs.Status().Unacknowledged; authenticated && len(outvoted) > 0 {
-		list, _ := json.Marshal(outvoted) // this type always encodes
-		return fmt.Appendf(nil, `{"outvoted":%s,%s`, list, d.Encode(true)[1:])
+	if outvoted := m.repairs.Status().Unacknowledged; len(outvoted) > 0 {
+		d.Outvoted = outvoted
 	}
 	return d.Encode(authenticated)
 }

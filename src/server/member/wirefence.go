@@ -3,7 +3,6 @@ package member
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"quoin.dev/server/internal/cluster/peerhttp"
@@ -26,7 +25,7 @@ func (m *Member) openFence() (err error) {
 		o.Listen = max(listenFirst, 3*m.cfg.Raft.HeartbeatInterval)
 	}
 	if m.dir.Forgot() != "" {
-		o.Forgot = errors.New("its WAL was damaged")
+		o.Forgot = whyForgot(m.dir.Forgot())
 	}
 	m.fence, err = fence.Open(o, fence.Data{
 		MemberID: m.id, ClusterID: m.clusterID, FS: m.dir.WALOptions.FS, WALDir: m.cfg.WALPath(), Position: m.dir.WAL.Position,

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/storage/mvcc"
 )
@@ -15,7 +16,11 @@ var errOutvoted = errors.New("member: a majority has outvoted this member")
 func (m *Member) wireStanding() error {
 	m.authorship = m.newAuthorship()
 	m.standing = standing.New(standing.Deps{
-		Logger: m.logger, Stopper: m.stopper, Health: m.health, Store: m.fence.SetStanding, Pause: m.cfg.RequestTimeout(),
+		Logger: m.logger, Stopper: m.stopper, Health: m.health, Pause: m.cfg.RequestTimeout(),
+		Store: func(s lineage.Standing) {
+			m.fence.SetStanding(s)
+			m.repairs.SetKeepsOutvoted(s.Outvoted || s.Dissenting)
+		},
 		Compare:      func(ctx context.Context) error { return m.checker.Initial(ctx) },
 		PeerContests: m.fence.PeerContests, Altered: m.authorship.Altered, Advice: m.disputeAdvice(),
 		Obstacle: func() error {

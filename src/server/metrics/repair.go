@@ -28,7 +28,7 @@ var (
 	repairSizeBytes = repairFamilies.gauge("quoin_repair_size_bytes",
 		"Size in bytes of the database that the current repair downloads, or 0.")
 	outvoted = repairFamilies.gauge("quoin_outvoted_unacknowledged",
-		"1 from when the member begins to replace data that a majority has outvoted until an operator acknowledges that, otherwise 0.")
+		"1 from when a majority outvotes the member's data until that is replaced and an operator has acknowledged it, otherwise 0.")
 	scrubbedAt = repairFamilies.gauge("quoin_scrub_last_success_timestamp_seconds",
 		"Unix time at which this process last verified all files of a kind on disk, or 0 if it has not yet. The label kind is database "+
 			"or wal.", "kind")
@@ -57,7 +57,7 @@ func (c repairCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, phase := range []repair.Phase{repair.Waiting, repair.Downloading, repair.Verifying, repair.Installing, repair.Rejoining} {
 		o.boolean(repairPhase, now.Phase == phase, string(phase))
 	}
-	o.boolean(outvoted, len(s.Unacknowledged) > 0 || now.Kind == damage.Outvoted)
+	o.boolean(outvoted, s.KeepsOutvoted || len(s.Unacknowledged) > 0 || now.Kind == damage.Outvoted)
 	o.put(repairDoneBytes, float64(now.DoneBytes))
 	o.put(repairSizeBytes, float64(now.TotalBytes))
 	o.put(scrubInterval, c.interval.Seconds())

@@ -105,7 +105,7 @@ groups:
           namespace: '@NAMESPACE@'
           severity: warning
         annotations:
-          runbook: 'For disk_stalled, see QuoinDiskStalled. For differs, the member''s data is inconsistent with its peers: stop it, move its data directory aside, and start it again. For any other reason, run `quoinctl status` for the next step.'
+          runbook: 'For disk_stalled, see QuoinDiskStalled. For differs, the member''s data is inconsistent with its peers, and may be the correct one: do not delete it. Run `quoinctl status` for the next step.'
           summary: Member {{ $labels.instance }} is not ready ({{ $labels.reason }}).
       - alert: QuoinDatabaseAlmostFull
         expr: etcd_mvcc_db_total_size_in_use_in_bytes{job="@JOB@"} / (etcd_server_quota_backend_bytes{job="@JOB@"} > 0) > 0.85 or (etcd_mvcc_db_total_size_in_bytes{job="@JOB@"} / (etcd_server_quota_backend_bytes{job="@JOB@"} > 0) > 0.8 unless quoin_space_waiting_writes{job="@JOB@"})
@@ -138,7 +138,7 @@ groups:
           namespace: '@NAMESPACE@'
           severity: critical
         annotations:
-          runbook: The member replaces its data, and keeps the old files. `quoinctl status` prints the `quoinctl member diff` command that lists the keys that differ. Write back any value that the majority has wrong. Then run `quoinctl member acknowledge`.
+          runbook: The member usually replaces its data, and keeps the old files. `quoinctl status` prints the `quoinctl member diff` command that lists the keys that differ. Write back any value that the majority has wrong. Then run `quoinctl member acknowledge`.
           summary: A majority has outvoted the data of member {{ $labels.instance }}. The majority may be wrong.
       - alert: QuoinProposalsFail
         expr: increase(etcd_server_proposals_failed_total{job="@JOB@"}[15m]) > 5

@@ -78,6 +78,8 @@ type Details struct {
 	Setup                   Setup
 	// Disk is nil unless the disk is slower than a quorum's.
 	Disk *SlowDisk
+	// Outvoted lists the repairs of outvoted data that await an operator, or is nil.
+	Outvoted any
 }
 
 // SlowDisk says how far a member's disk is behind the committed log.
@@ -129,6 +131,7 @@ func (d Details) Encode(authenticated bool) []byte {
 		Resize          string          `json:"resize,omitempty"`
 		Setup           Setup           `json:"setup,omitzero"`
 		Disk            *SlowDisk       `json:"disk,omitempty"`
+		Outvoted        any             `json:"outvoted,omitempty"`
 	}{Member: d.Member, Disk: d.Disk, AutoDefrag: d.AutoDefrag && authenticated, QuotaCompaction: d.QuotaCompaction && authenticated}
 	document.Product, document.ClusterVersion, document.HoldsVersion = d.Product, d.ClusterVersion, d.HoldsVersion
 	document.Setup = Setup{Automatic: d.Setup.Automatic, Moved: d.Setup.Moved}
@@ -136,7 +139,7 @@ func (d Details) Encode(authenticated bool) []byte {
 		document.Setup.WALDir = "WAL_DIR" // a placeholder for the advice
 	}
 	if authenticated {
-		document.Conditions, document.Resize, document.Setup = d.Conditions, d.Resize, d.Setup
+		document.Conditions, document.Resize, document.Setup, document.Outvoted = d.Conditions, d.Resize, d.Setup, d.Outvoted
 	}
 	for _, l := range d.Links {
 		out := link{Peer: l.Peer, Connected: l.Connected}

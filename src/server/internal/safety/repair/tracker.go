@@ -47,6 +47,8 @@ type Status struct {
 	Current *Progress
 	// Unacknowledged lists the repairs of outvoted data that await an operator, including those of earlier processes.
 	Unacknowledged []aside.Outvoted
+	// KeepsOutvoted means that the member runs with data that a majority has outvoted.
+	KeepsOutvoted bool
 }
 
 // Tracker records damage, repairs and scrubs. It outlives restarts of the member in one process. The zero value is ready to use, a
@@ -103,6 +105,9 @@ func (t *Tracker) Repaired() {
 func (t *Tracker) Scrubbed(kind damage.Kind) {
 	t.change(func(s *Status) { s.Scrubbed[kind] = time.Now() })
 }
+
+// SetKeepsOutvoted sets Status.KeepsOutvoted.
+func (t *Tracker) SetKeepsOutvoted(keeps bool) { t.change(func(s *Status) { s.KeepsOutvoted = keeps }) }
 
 // ReadUnacknowledged updates Status.Unacknowledged from the disk, and returns the repairs that are new to it.
 func (t *Tracker) ReadUnacknowledged(from *aside.Store) (added []aside.Outvoted) {

@@ -15,8 +15,8 @@ import (
 	"quoin.dev/server/internal/safety/lineage"
 )
 
-var errDissenting = fmt.Errorf("%w. It may have the only correct copy, because their log differs from entries that it wrote as the leader; "+
-	"compare the keys before you replace any member's data", corrupt.ErrDiffers)
+var errDissenting = fmt.Errorf("%w. It may have the only correct copy, because their log differs from entries that it wrote as the leader. "+
+	"Stop it, and run `quoinctl member diff` on its data directory before you replace any member's data", corrupt.ErrDiffers)
 
 // Deps are the dependencies of a Keeper.
 type Deps struct {
