@@ -35,7 +35,7 @@ const (
 // The other quantities.
 const (
 	missed, repeated = "missedEvents", "repeatedEvents"
-	// movedCompacted counts the watches that fall under the suite's one exception. They are not counted as ended.
+	// movedCompacted counts the watches that fall under the suite's first exception. They are not counted as ended.
 	movedCompacted = "movedCompacted"
 	// lateFailures counts the puts and gets that start at least redirectedBy after the fault began, and fail.
 	lateFailures = "lateFailures"
@@ -62,7 +62,7 @@ func (c *testCase) count(o outcome, quoin bool) counts {
 	return n
 }
 
-// compactedAfterMove is the one exception. A watch that moves off a long cut-off member resumes at that member's revision, and so ends
+// compactedAfterMove is the first exception. A watch that moves off a long cut-off member resumes at that member's revision, and so ends
 // if the others have compacted past it. On etcd, the watch stays and is silent until the partition ends.
 func (c *testCase) compactedAfterMove(w workload.Watch, victim uint64) bool {
 	return w.Compacted && w.Member == victim && c.fault == longCutOff && c.compaction == "current" && c.endpoints != "1"

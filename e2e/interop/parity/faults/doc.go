@@ -23,8 +23,9 @@
 // While one member is cut off for long, quoin must also keep its own promises. With three endpoints, no lease is lost, and no put or get
 // with a timeout fails from 5 s on. Watches without a token deliver events again within 15 s, behind a load balancer too.
 //
-// There is one exception, which the suite logs as movedCompacted. A watch that moves off a long cut-off member ends as compacted if the
-// others have compacted past that member's revision.
+// There are two exceptions, both the price of moving clients. A watch that moves off a long cut-off member ends as compacted if the
+// others have compacted past that member's revision; the suite logs that as movedCompacted. And after a long loss of quorum, clients
+// behind a load balancer recover up to reconnectTolerance later, because the members could not tell it from being cut off.
 //
 // A slow disk needs Linux 5.19. A frozen disk needs root and a loop device. Without them, those cases are skipped.
 package faults

@@ -41,9 +41,11 @@ func (f *fault) String() string { return f.name }
 
 var longCutOff = &fault{name: "cut-off-18s", length: 18 * time.Second, ttl: 15 * time.Second, partition: true, inject: (*run).cutOff}
 
+var longOutage = &fault{name: "no-quorum-15s", length: 15 * time.Second, ttl: 30 * time.Second, partition: true, inject: (*run).loseQuorum}
+
 var faults = []*fault{
 	{name: "no-quorum-3s", length: 3 * time.Second, ttl: 10 * time.Second, partition: true, brief: true, inject: (*run).loseQuorum},
-	{name: "no-quorum-15s", length: 15 * time.Second, ttl: 30 * time.Second, partition: true, inject: (*run).loseQuorum},
+	longOutage,
 	{name: "cut-off-6s", length: 6 * time.Second, ttl: 15 * time.Second, partition: true, brief: true, inject: (*run).cutOff},
 	longCutOff,
 	{

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,11 +18,12 @@ const (
 	failureTolerance = time.Second
 	// A call may wait for a second election round and a reconnection.
 	durationTolerance = 3 * time.Second
-	// A call with nowhere to go stays after so many redirects, and a GetPut is two calls.
-	redirects        = 9
-	attemptTolerance = 30
-	// That is also enough for one stream to be redirected until it stays.
-	streamTolerance = 15
+	// Each member redirects a call with nowhere to go so often. On a busy machine it takes up to twice as many attempts.
+	redirects = 9
+	// Two watch streams and one for renewals may be redirected until they stay.
+	streamTolerance = 3 * redirects
+	// reconnectTolerance is the second exception: gRPC's backoff after 10 s without a connection, and a probe.
+	reconnectTolerance = 7 * time.Second
 )
 
 // verdict accumulates the runs of a case. A measure stays suspect as long as it is worse in every run than in etcd's worst run.
@@ -69,18 +71,22 @@ func (v *verdict) excess(subject counts) string {
 
 // limit returns the highest value that is no worse than etcd's.
 func (v *verdict) limit(m measure) int {
-	etcd := v.etcdWorst[m]
+	etcd, reconnect := v.etcdWorst[m], time.Duration(0)
+	if v.endpoints == "balancer" && v.fault == longOutage {
+		reconnect = reconnectTolerance
+	}
 	switch m.quantity {
 	case failed:
-		return etcd + v.callsWithin(failureTolerance, m.kind)
+		return etcd + v.callsWithin(failureTolerance+reconnect, m.kind)
 	case longestMS, longestFailureMS:
 		if m.quantity == longestMS && v.etcdWorst[measure{failed, m.kind}] > 0 {
 			break // A late success is no worse than an early failure.
 		}
 		etcd = max(v.etcdWorst[measure{longestMS, m.kind}], v.etcdWorst[measure{longestFailureMS, m.kind}])
-		return etcd + int((durationTolerance + redirects*v.roundTrip).Milliseconds())
+		return etcd + int((durationTolerance + reconnect + redirects*v.roundTrip).Milliseconds())
 	case attempts:
-		return etcd + attemptTolerance
+		endpoints, _ := strconv.Atoi(v.endpoints)
+		return etcd + 2*redirects*(max(endpoints, 1)+1) // A GetPut is two calls.
 	case streamsPerSecond:
 		return etcd + streamTolerance
 	case lostLeases, ended, endedOrBehind:

@@ -6,9 +6,11 @@ import (
 )
 
 const (
-	// Attempts within one round count once, since they may be different calls, or this process may have been paused. Rounds are
-	// counted at two lengths. nearRound is a little less than the backoff of etcd's client, and farRound is for a distant client.
-	nearRound, farRound = 20 * time.Millisecond, 200 * time.Millisecond
+	// roundTime is a little less than the backoff of etcd's client. Attempts within one round count once, since this process may have
+	// been paused.
+	roundTime = 20 * time.Millisecond
+	// wideSlot is the rounding of a deadline that tolerates a distant or busy client. It is also rounded to roundTime, which decides sooner.
+	wideSlot = 200 * time.Millisecond
 	// maxRounds is how often a member redirects a call before it stays. With one bad member of three, one call in 20,000 returns
 	// that often by chance, and far fewer from nearby. Five endpoints without a quorum take at most 91 of the client's 100 attempts.
 	maxRounds = 9
@@ -29,16 +31,16 @@ type Call struct {
 }
 
 // key is a call whose deadline is rounded. A client sends the time that is left, so each attempt adds its own network delay. New calls
-// with the same timeout get another key after one round.
+// with the same timeout get another key after one width, so attempts within the first count once.
 type key struct {
 	client string
 	digest uint64
 	slot   int64
-	round  time.Duration
+	width  time.Duration
 }
 
-func (c Call) key(round time.Duration) key {
-	return key{c.Client, c.Digest, c.Deadline.UnixMilli() / round.Milliseconds(), round}
+func (c Call) key(width time.Duration) key {
+	return key{c.Client, c.Digest, c.Deadline.UnixMilli() / width.Milliseconds(), width}
 }
 
 // Tracker limits the redirects of a call, so that a client with nowhere else to go does not run out of attempts. The zero value is
@@ -67,7 +69,7 @@ func (t *Tracker) Attempt(now time.Time, call Call) (stays bool, wait time.Durat
 		return true, 0
 	}
 	renewal := key{client: call.Client}
-	switch rounds := max(t.count(now, call.key(nearRound)), t.count(now, call.key(farRound))); {
+	switch rounds := max(t.count(now, call.key(roundTime)), t.count(now, call.key(wideSlot))); {
 	case rounds > maxRounds:
 		return true, 0
 	case call.Renews:
@@ -83,7 +85,7 @@ func (t *Tracker) Ended(now time.Time, call Call) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.makeRoom(now) {
-		t.newer[call.key(farRound)] = attempts{maxRounds + 1, now}
+		t.newer[call.key(wideSlot)] = attempts{maxRounds + 1, now}
 	}
 }
 
@@ -101,7 +103,7 @@ func (t *Tracker) count(now time.Time, k key) int {
 	switch gap := now.Sub(a.last); {
 	case gap > memory:
 		a = attempts{1, now}
-	case gap >= k.round:
+	case gap >= k.width, gap >= roundTime && a.rounds > 1:
 		a = attempts{a.rounds + 1, now}
 	}
 	t.newer[k] = a

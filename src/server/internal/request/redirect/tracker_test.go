@@ -105,7 +105,7 @@ func TestClientWithoutAChoiceStaysBeforeItGivesUp(t *testing.T) {
 	for _, c := range []struct{ endpoints, connected int }{{1, 1}, {3, 1}, {3, 3}, {5, 2}, {5, 5}} {
 		eachLoad(func(m *model, load []any) {
 			m.endpoints, m.connected, m.bad = c.endpoints, c.connected, c.connected
-			if c.endpoints > 3 && m.roundTrip > farRound {
+			if c.endpoints > 3 && m.roundTrip > wideSlot {
 				return // a member forgets the call between two visits, and 100 attempts take half a minute
 			}
 			if _, attempts := m.run(300); attempts > 100 {
@@ -115,6 +115,21 @@ func TestClientWithoutAChoiceStaysBeforeItGivesUp(t *testing.T) {
 	}
 	_, attempts := (&model{endpoints: 1, connected: 1, bad: 1, workers: 1, roundTrip: time.Millisecond}).run(1)
 	NewWithT(t).Expect(attempts).To(Equal(1 + maxRounds))
+}
+
+// On a busy machine a request takes a varying time to arrive, however short the round trip is otherwise.
+func TestCallWithAnUnsteadyDeadlineStays(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	for range 1000 {
+		now, tracker, attempts := time.Unix(1e9, random.Int64N(1e9)), new(Tracker), 0
+		deadline := now.Add(time.Minute)
+		for ; !tracker.stays(now, Call{Deadline: deadline.Add(time.Duration(random.Int64N(int64(100 * time.Millisecond))))}); attempts++ {
+			now = now.Add(25 * time.Millisecond)
+		}
+		if attempts > 33 {
+			t.Fatalf("%d attempts on one member, and so over 100 on three", attempts)
+		}
+	}
 }
 
 func TestClientThatLosesAndRegainsItsChoice(t *testing.T) {
