@@ -152,8 +152,9 @@ func interop(c *counts, to level) error {
 		return err
 	}
 	args := []string{noVet, "-count=1", fmt.Sprint("-parallel=", parallelism+1), "-timeout=45m"}
-	if to == all { // without ./backup and ./migration, which take minutes
-		return goTest(c, interopDir, append(args, ".", "./bothclients", "./parity/...", "./randomkv", "./redirect")...)
+	if to == all { // without ./backup and most of ./migration, which take minutes
+		return errors.Join(goTest(c, interopDir, append(args, ".", "./bothclients", "./parity", "./randomkv", "./redirect")...),
+			goTest(c, interopDir, append(args, "-run=^TestFaults$|^TestRoundTrip$/3.4", "./parity/faults", "./migration")...))
 	}
 	seed := cmp.Or(os.Getenv("PARITY_SEED"), time.Now().Format("060102")+"000") // new cases every day
 	// The tests inherit these.

@@ -184,6 +184,8 @@ func TestAuthorOfAnAlteredEntryKeepsItsData(t *testing.T) {
 			for range 2 {
 				m := c.members[0]
 				w.Eventually(m.ServesKeys, soon).Should(MatchError(ContainSubstring("only correct copy")))
+				w.Expect(m.repairs.Status().KeepsOutvoted).To(BeTrue(), "for the alert")
+				w.Expect(events{m}.SaveDB(bytes.NewReader(nil), 1000)).Error().To(MatchError(ErrDiffers))
 				w.Consistently(m.ServesKeys, 3*time.Minute, time.Second).Should(MatchError(ErrDiffers))
 				c.stop(0)
 				c.start(t, 0)
@@ -223,6 +225,20 @@ func TestMembersThatAreWrongInDifferentWaysKeepTheirData(t *testing.T) {
 			c.start(t, 0, 1, 2)
 		}
 	})
+}
+
+func TestTieRaisesTheAlarmOnlyIfBothSidesServe(t *testing.T) {
+	t.Parallel()
+	for alarms, fenced := range []bool{true, false} {
+		runSimulated(t, fmt.Sprint("fenced ", fenced), func(t *testing.T) {
+			c := divergedTrio(t, 1, nil)
+			if c.stop(2); fenced {
+				c.members[0].suspect()
+			}
+			noError(t, c.members[1].raiseCorrupt(t.Context(), 0))
+			NewWithT(t).Expect(c.members[1].Alarms()).To(HaveLen(alarms))
+		})
+	}
 }
 
 func TestExplicitInitialCheckExitsWithoutARepair(t *testing.T) {

@@ -30,10 +30,19 @@ type recheckResponse struct {
 // raiseCorrupt is corrupt.Host.Alarm. The alarm blocks the writes of the majority too, so it is not raised for a member that has taken
 // itself out of service.
 func (m *Member) raiseCorrupt(ctx context.Context, member uint64) error {
-	if !m.standing.PrefersAlarm() && (member == m.id || m.abstains() || m.fencesItself(ctx, member)) {
+	switch {
+	case m.standing.PrefersAlarm():
+	case member == m.id, m.abstains(), member != 0 && m.fencesItself(ctx, member):
+		return nil
+	case member == 0 && m.otherVotersFenced(ctx): // a tie, but no two members that differ are serving
+		m.recheck(ctx)
 		return nil
 	}
 	return m.raise(ctx, member, pb.AlarmType_CORRUPT)
+}
+
+func (m *Member) otherVotersFenced(ctx context.Context) bool {
+	return !slices.ContainsFunc(m.topology.Voters(), func(id uint64) bool { return id != m.id && !m.fencesItself(ctx, id) })
 }
 
 // fencesItself asks a peer to recheck its data. etcd and older releases cannot.

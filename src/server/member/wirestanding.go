@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"io"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/safety/lineage"
@@ -61,6 +62,14 @@ func (m *Member) abstains() bool { return m.standing.State().Status.Abstains() }
 // sendEither returns a function that sends one of two events.
 func (m *Member) sendEither(on, off standing.Event) func(bool) {
 	return func(set bool) { m.standing.Send(map[bool]standing.Event{true: on, false: off}[set]) }
+}
+
+// SaveDB implements peer.SnapshotDir. A snapshot must not replace what may be the only correct copy.
+func (e events) SaveDB(r io.Reader, index uint64) (int64, error) {
+	if e.m.standing.State().Status == standing.Dissenting {
+		return 0, e.m.Trusted()
+	}
+	return e.m.dir.Snaps.SaveDB(r, index)
 }
 
 func (m *Member) onInstalled() {

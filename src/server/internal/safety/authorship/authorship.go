@@ -15,11 +15,12 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// Run is consecutive entries of one term. Sum is a checksum of their data.
+// Run is consecutive entries of one term. Sum is a checksum of their data, and Vote the member's vote in that term, or 0.
 type Run struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
 	Sum   uint32 `json:"sum"`
+	Vote  uint64 `json:"vote"`
 }
 
 // Runs maps terms to runs.
@@ -47,23 +48,35 @@ func (c *Checker) Altered(ctx context.Context) (bool, error) {
 	peers := c.Peers()
 	ask := func(ctx context.Context, peer uint64) (Runs, error) { return c.Ask(ctx, peer, written) }
 	got := ballot.Collect(ctx, peers, ask, ballot.Within[Runs](c.Timeout))
-	responded := map[uint64]bool{c.Self: false}
+	voters, responded := append(peers, c.Self), map[uint64]bool{c.Self: false}
 	for peer, theirs := range got.Values {
 		ours, err := c.Sum(theirs)
 		if err != nil {
 			return false, err
 		}
 		for term, run := range theirs {
-			if own := ours[term]; own.First == run.First && own.Last == run.Last && own.Sum != run.Sum {
+			own := ours[term]
+			if own.First == run.First && own.Last == run.Last && own.Sum != run.Sum && !c.lost(term, voters, got.Values) {
 				return true, nil
 			}
 		}
 		responded[peer] = true
 	}
-	if ballot.Count(c.Self, append(peers, c.Self), responded, nil).Verdict() != ballot.Outvoted {
+	if ballot.Count(c.Self, voters, responded, nil).Verdict() != ballot.Outvoted {
 		return false, errors.New("a majority has other data, but too few members respond to compare their logs")
 	}
 	return false, nil
+}
+
+// lost reports whether this member was only a candidate in a term, because a majority voted for another.
+func (c *Checker) lost(term uint64, voters []uint64, peers map[uint64]Runs) bool {
+	votes := map[uint64]uint64{c.Self: c.Self}
+	for peer, runs := range peers {
+		if vote := runs[term].Vote; vote != 0 {
+			votes[peer] = vote
+		}
+	}
+	return ballot.Count(c.Self, voters, votes, nil).Verdict() == ballot.Outvoted
 }
 
 // Sum returns what this member's WAL has of some runs.
@@ -76,10 +89,10 @@ func (c *Checker) Sum(within Runs) (Runs, error) {
 
 // read returns the last run of each term within some bounds. Without bounds it takes the terms in which this member voted for itself.
 func (c *Checker) read(within Runs) (Runs, error) {
-	runs, ran := Runs{}, map[uint64]bool{}
+	runs, votes := Runs{}, map[uint64]uint64{}
 	err := c.Records(func(r wal.Record) error {
-		if r.HardState.GetVote() == c.Self {
-			ran[r.HardState.GetTerm()] = true
+		if vote := r.HardState.GetVote(); vote != 0 {
+			votes[r.HardState.GetTerm()] = vote
 		}
 		term, index := r.Entry.GetTerm(), r.Entry.GetIndex()
 		if r.Entry == nil || within != nil && (index < within[term].First || index > within[term].Last) {
@@ -89,14 +102,15 @@ func (c *Checker) read(within Runs) (Runs, error) {
 		if !begun || index != run.Last+1 {
 			run = Run{First: index}
 		}
-		runs[term] = Run{run.First, index, crc32.Update(run.Sum, crc32.IEEETable, r.Entry.GetData())}
+		runs[term] = Run{First: run.First, Last: index, Sum: crc32.Update(run.Sum, crc32.IEEETable, r.Entry.GetData())}
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the WAL: %w", err)
 	}
-	for term := range runs {
-		if within == nil && !ran[term] {
+	for term, run := range runs {
+		run.Vote = votes[term]
+		if runs[term] = run; within == nil && run.Vote != c.Self {
 			delete(runs, term)
 		}
 	}

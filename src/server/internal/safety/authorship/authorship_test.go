@@ -12,7 +12,8 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// checker has a WAL with one word for each term, and one letter for each entry. "." is an entry that the WAL lacks, and "*" a vote for itself.
+// checker has a WAL with one word for each term, and one letter for each entry. "." is an entry that the WAL lacks, "*" a vote for itself,
+// and "^" one for member 2.
 func checker(id uint64, log string) *Checker {
 	return &Checker{Self: id, Timeout: time.Minute, Records: func(each func(wal.Record) error) (err error) {
 		term, index := uint64(1), uint64(0)
@@ -22,6 +23,8 @@ func checker(id uint64, log string) *Checker {
 				term++
 			case '*':
 				err = each(wal.Record{HardState: &raftpb.HardState{Term: new(term), Vote: &id}})
+			case '^':
+				err = each(wal.Record{HardState: &raftpb.HardState{Term: new(term), Vote: new(uint64(2))}})
 			case '.':
 				index++
 			default:
@@ -40,6 +43,8 @@ func TestAltered(t *testing.T) {
 		"*ab cd,ab cx,ab cx":  "same", // another leader wrote it
 		"ab *cd,.. .x,.. ..":  "altered",
 		"ab *cd,.. .d,.. ..":  "same",
+		"*ab,*ax,^ax":         "same", // it lost the election
+		"*ab,*ax,ax":          "altered",
 		"*ab,ax,-":            "altered",
 		"*ab,ab,-":            "error",
 		"*abc,ab de,ab de":    "same", // its last entry was never committed

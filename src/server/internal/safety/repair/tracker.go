@@ -123,7 +123,7 @@ func (t *Tracker) ReadUnacknowledged(from *aside.Store) (added []aside.Outvoted)
 func (t *Tracker) Status() (out Status) {
 	t.change(func(s *Status) {
 		out = Status{Found: maps.Clone(s.Found), Repaired: maps.Clone(s.Repaired), Scrubbed: maps.Clone(s.Scrubbed)}
-		out.Unacknowledged = slices.Clone(s.Unacknowledged)
+		out.Unacknowledged, out.KeepsOutvoted = slices.Clone(s.Unacknowledged), s.KeepsOutvoted
 		if s.Current != nil {
 			out.Current = new(*s.Current)
 		}

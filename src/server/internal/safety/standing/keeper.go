@@ -44,7 +44,8 @@ type Keeper struct {
 	current atomic.Pointer[State]
 	wake    chan struct{} // capacity 1: a comparison may be due
 
-	mu sync.Mutex // orders the events; deliberately held across Store
+	mu     sync.Mutex // orders the events, and guards logged; deliberately held across Store
+	logged string     // the last evidence of a dispute, unless the member has been sound since
 
 	decided chan struct{} // closed after first is set
 	first   error         // the result of the comparison at startup
@@ -102,7 +103,13 @@ func (k *Keeper) send(e Event, dispute error) {
 	}
 	if s.Status != Disputed {
 		k.Health.Set(health.Disputed, nil)
-	} else if dispute != nil && k.Health.Set(health.Disputed, fmt.Errorf("%w. %s", dispute, k.Advice)) {
+	} else if dispute != nil {
+		k.Health.Set(health.Disputed, fmt.Errorf("%w. %s", dispute, k.Advice))
+	}
+	if s.Status == Sound {
+		k.logged = ""
+	} else if e == Dispute && dispute != nil && dispute.Error() != k.logged {
+		k.logged = dispute.Error()
 		k.Logger.Warn("this member rejects key-value requests until a majority confirms its data; it still votes", zap.Error(dispute))
 	}
 	if !s.differs() {

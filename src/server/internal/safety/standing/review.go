@@ -56,28 +56,30 @@ func (k *Keeper) First(ctx context.Context) error {
 	return k.first
 }
 
-// review makes one comparison, and returns its result. A repair begins only here, just after the others have shown that they can do
-// without this member.
+// review makes one comparison, and returns its result. A running member begins its repair only here, just after its peers have responded.
 func (k *Keeper) review(ctx context.Context, binding bool) (result error, repairs bool) {
 	if k.State().Status == Dissenting {
 		return nil, false
 	}
-	switch e, err := k.compare(ctx, binding); {
-	case ctx.Err() != nil:
+	e, err := k.compare(ctx, binding)
+	if ctx.Err() != nil {
 		return ctx.Err(), false
-	case e == Dispute:
+	}
+	if e == Dispute {
 		k.send(e, fmt.Errorf("%w: %w", corrupt.ErrUnconfirmed, err))
 		return err, false
-	case e == dissent:
-		k.Send(e)
+	}
+	k.Send(e)
+	switch status := k.State().Status; {
+	case status == Dissenting:
 		k.Logger.Error("a majority has other data, but this member keeps its own", zap.Error(errDissenting))
 		return nil, false
-	default:
-		if k.Send(e); e == outvote && k.mayRepair() {
-			return k.Repair(), true
-		}
-		return err, false
+	case status == Outvoted && (e == outvote || e == confirm) && k.mayRepair(): // a compaction may have hidden the difference
+		return k.Repair(), true
+	case status == Sound:
+		return nil, false // also if a snapshot has overtaken the verdict
 	}
+	return err, false
 }
 
 // mayRepair reports whether a repair would be accepted. If not, the member keeps running, because its vote is still of use.

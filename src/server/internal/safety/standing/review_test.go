@@ -36,6 +36,7 @@ func TestReviews(t *testing.T) {
 		"the majority may lack a write":           {results: "oooo", contests: true, want: Suspected},
 		"the majority has altered its entry":      {results: "o", altered: true, want: Dissenting},
 		"a late repair needs the others again":    {results: "oo", refusals: 1, want: Outvoted},
+		"even if the difference is gone":          {results: "ooc", refusals: 1, want: Outvoted, repairs: true},
 		"and gets them":                           {results: "oooo", refusals: 1, want: Outvoted, repairs: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -46,16 +46,17 @@ func (p Policy) PrefersAlarm() bool { return p >= Alarm }
 
 // State is the input and the output of step.
 //
-// Invariants: a Status that abstains ends only by Installed. Sound is reached only by Installed, by a Confirmed whose comparison began
-// after the last suspicion, or by an operator who prefers the alarm and disarms it.
+// Invariants: a Status that abstains ends only by Installed. Sound is reached only by Installed, by a confirm whose comparison began
+// after the last suspicion, or, if the operator prefers the alarm, by any confirm and by Disarm.
 type State struct {
 	Status Status
 	// Contested means that the member rejected an entry that etcd may have acknowledged, and not every voter has agreed since.
 	Contested bool
 
-	policy  Policy
-	alarmed bool // a CORRUPT alarm names the member
-	due     bool // a suspicion is newer than the last comparison
+	policy   Policy
+	alarmed  bool // a CORRUPT alarm names the member
+	due      bool // a suspicion is newer than the last comparison
+	replaced bool // so is a snapshot
 }
 
 // Event is something that a detector has found.
@@ -95,7 +96,9 @@ func step(s State, e Event) State {
 	case Raise, Disarm:
 		s.alarmed = e == Raise
 	case begin:
-		s.due = false
+		s.due, s.replaced = false, false
+	case Installed:
+		s.replaced = true
 	case Suspect, Lack:
 		s.due = true
 	}
@@ -106,6 +109,7 @@ func step(s State, e Event) State {
 // next returns the status after an event. Evidence against the data only ever moves it down the list of statuses.
 func (s State) next(e Event) Status {
 	switch {
+	case s.replaced && e >= outnumber: // it concerns the data before the snapshot
 	case e == Dispute:
 		return max(s.Status, Disputed)
 	case e == Suspect, e == outnumber, (e == outvote || e == dissent) && s.policy.PrefersAlarm():
@@ -118,7 +122,7 @@ func (s State) next(e Event) Status {
 		return Dissenting
 	case e == Installed && s.Status != Disputed: // the snapshot may be a copy of one side
 		return Sound
-	case e == confirm && !s.due && !s.Status.Abstains():
+	case e == confirm && !s.Status.Abstains() && (!s.due || s.policy.PrefersAlarm()): // with the alarm, no further comparison follows
 		return Sound
 	case e == Disarm && s.Status == Suspected && s.policy.PrefersAlarm():
 		return Sound

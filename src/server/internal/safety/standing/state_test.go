@@ -12,6 +12,7 @@ type history struct {
 	unproven bool // the same, since the last comparison began
 	final    bool // evidence that only new data ends
 	original bool // the member has found that it may have the only correct copy
+	stale    bool // the data is newer than the last comparison
 	outvoted bool // a binding majority has been against it
 }
 
@@ -20,7 +21,7 @@ const restart = events
 
 func (h history) after(e Event) history {
 	if e == restart {
-		h.State, h.unproven = restore(h.stored(), h.policy), false
+		h.State, h.unproven, h.stale = restore(h.stored(), h.policy), false, false
 		if h.policy == Unchecked { // the operator has switched it off
 			return history{State: h.State}
 		}
@@ -29,6 +30,9 @@ func (h history) after(e Event) history {
 	disputed := h.Status == Disputed
 	h.State = step(h.State, e)
 	binding := !h.policy.PrefersAlarm()
+	if h.stale && (e == outnumber || e == outvote || e == dissent) {
+		return h
+	}
 	switch e {
 	case Suspect, Lack:
 		h.doubted, h.unproven, h.final = true, true, h.final || e == Lack
@@ -38,13 +42,13 @@ func (h history) after(e Event) history {
 		h.doubted, h.final = true, h.final || binding
 		h.outvoted, h.original = h.outvoted || binding && e == outvote, h.original || binding && e == dissent
 	case begin:
-		h.unproven = false
+		h.unproven, h.stale = false, false
 	case confirm:
-		h.doubted = h.doubted && (h.unproven || h.final)
+		h.doubted = h.doubted && (h.unproven && binding || h.final)
 	case Disarm:
 		h.doubted = h.doubted && (binding || h.final || disputed)
 	case Installed:
-		h.doubted, h.final, h.original, h.outvoted = disputed, false, false, false
+		h.doubted, h.final, h.original, h.outvoted, h.stale = disputed, false, false, false, true
 	}
 	return h
 }
