@@ -62,7 +62,8 @@ func newRedirectGuard(v verdicts) *redirectGuard {
 func TestForwardedWriteIsNotRedirected(t *testing.T) {
 	w, m, v := NewWithT(t), serve(t, nil).m, newFakeVerdicts()
 	g := guards{
-		learnerGuard{m.IsLearner}, founderGuard{m.NotFounded}, &leaderGuard{leaderless: m.Leaderless}, newRedirectGuard(v), access{identity{m: m}},
+		learnerGuard{m.IsLearner}, founderGuard{m.NotFounded}, &leaderGuard{leaderless: m.Leaderless, timeout: time.Minute, started: m.Compared()},
+		newRedirectGuard(v), access{identity{m: m}},
 	}
 	forwarded := 0
 	put := func() error {

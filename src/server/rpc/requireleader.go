@@ -29,7 +29,8 @@ type leaderGuard struct {
 	// leaderless returns when the leader was lost (zero if there is one) and a channel that is closed once there is a leader.
 	leaderless func() (since time.Time, ended <-chan struct{})
 	election   time.Duration
-	timeout    time.Duration // of a request
+	timeout    time.Duration   // of a request
+	started    <-chan struct{} // closed once requests no longer wait for the comparison at startup
 	// moves reports whether a stream is redirected instead of canceled. It may be nil.
 	moves func(ctx context.Context, method string) bool
 
@@ -82,18 +83,26 @@ func (g *leaderGuard) check(ctx context.Context) error {
 	return g.await(ctx)
 }
 
-// holdWrite keeps a write of etcd's client from its handler while there is no leader. After the timeout it returns DeadlineExceeded, as
-// etcd does for a write that raft has not accepted. The client retries after that code until its own deadline, but not after the
-// handler's timeout, whose outcome is unknown.
+// holdWrite keeps a write of etcd's client from its handler while the member starts, or has no leader. After the timeout it returns
+// DeadlineExceeded, as etcd does for a write that raft has not accepted. The client retries after that code until its own deadline, but
+// not after the handler's timeout, whose outcome is unknown.
 func (g *leaderGuard) holdWrite(ctx context.Context, request any) error {
-	since, elected := g.leaderless()
-	if since.IsZero() || !isWrite(request) || clientOf(ctx) != etcdClient {
+	awaited := g.started
+	select {
+	case <-g.started:
+		var since time.Time
+		if since, awaited = g.leaderless(); since.IsZero() {
+			return nil
+		}
+	default:
+	}
+	if !isWrite(request) || clientOf(ctx) != etcdClient {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, g.timeout)
 	defer cancel()
 	select {
-	case <-elected:
+	case <-awaited:
 		return nil
 	case <-ctx.Done():
 		return toWire(ctx.Err())

@@ -151,7 +151,13 @@ func TestRequestsWaitForTheNextLeader(t *testing.T) {
 func TestWriteWithoutALeaderEndsWithAnErrorThatItsClientRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, g, ctx := NewWithT(t), newGuarded(), fromEtcdClient(t.Context())
-		g.timeout = 7 * time.Second
+		started := make(chan struct{})
+		g.timeout, g.started = 7*time.Second, started
+		g.elect()
+		w.Expect(status.Code(g.holdWrite(ctx, new(pb.PutRequest)))).To(Equal(codes.DeadlineExceeded), "the member is starting")
+		close(started)
+		w.Expect(g.holdWrite(ctx, new(pb.PutRequest))).To(Succeed())
+		g.lose()
 		begun := time.Now()
 		w.Expect(g.holdWrite(ctx, new(pb.RangeRequest))).To(Succeed())
 		w.Expect(g.holdWrite(ctx, new(pb.TxnRequest))).To(Succeed(), "it only reads")

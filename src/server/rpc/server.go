@@ -83,7 +83,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	}
 	learner := learnerGuard{m.IsLearner}
 	founder := founderGuard{m.NotFounded}
-	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout(), timeout: m.RequestTimeout()}
+	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout(), timeout: m.RequestTimeout(), started: m.Compared()}
 	who := identity{m: m, certificates: o.CertificatesName, audited: o.Audit != nil}
 	access := access{who}
 	private := privateAPIWorks(grpc.Version, cmp.Or(o.Logger, zap.NewNop()))
