@@ -22,9 +22,10 @@ import (
 
 // fakeVerdicts is a member that serves until fail is called.
 type fakeVerdicts struct {
-	failed atomic.Bool
-	leave  context.Context
-	tell   context.CancelFunc // tells the clients to leave
+	failed   atomic.Bool
+	starting bool
+	leave    context.Context
+	tell     context.CancelFunc // tells the clients to leave
 }
 
 func newFakeVerdicts() *fakeVerdicts {
@@ -34,6 +35,7 @@ func newFakeVerdicts() *fakeVerdicts {
 }
 
 func (v *fakeVerdicts) Serves() bool             { return !v.failed.Load() }
+func (v *fakeVerdicts) Starting() bool           { return v.starting }
 func (v *fakeVerdicts) Changed() context.Context { return v.leave }
 func (v *fakeVerdicts) Leave() context.Context   { return v.leave }
 
@@ -128,6 +130,24 @@ func TestRedirectWaitsForARenewalOnlyUntilTheMemberRecovers(t *testing.T) {
 		w.Expect(putAfterRenewal(2, needsLeader...)).To(BeNumerically(">", 500*time.Millisecond))
 		time.AfterFunc(streamBackoff+time.Millisecond, v.tell)
 		w.Expect(putAfterRenewal(3, needsLeader...)).To(Equal(time.Millisecond))
+	})
+}
+
+func TestStartingMemberTurnsRenewalsAwayWithoutSpinning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, v := NewWithT(t), newFakeVerdicts()
+		g, stream := newRedirectGuard(v), bareStream{ctx: fromEtcdClient(t.Context())}
+		renew := func() error {
+			_, err := g.admitStream(stream, pb.Lease_LeaseKeepAlive_FullMethodName, nil)
+			return err
+		}
+		w.Expect(renew()).To(Succeed())
+		v.starting = true
+		attempts := 0
+		for end := time.Now().Add(10 * time.Second); time.Now().Before(end) && attempts < 100; attempts++ {
+			w.Expect(renew()).To(Or(MatchError(errNotSent), MatchError(errStarting)))
+		}
+		w.Expect(attempts).To(BeNumerically("<", 55))
 	})
 }
 

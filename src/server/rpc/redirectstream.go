@@ -6,16 +6,26 @@ import (
 	"errors"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/internal/request/redirect"
 )
+
+// errStarting turns away a renewal that might time out, after which KeepAliveOnce gives up. etcd opens its port only once it has started.
+var errStarting = status.Error(codes.Unavailable, rpctypes.WaitingText+": it is catching up with its cluster")
 
 // admitStream is admit for a stream. It returns the stream for the handler.
 func (g *redirectGuard) admitStream(stream grpc.ServerStream, method string, refusal error) (grpc.ServerStream, error) {
 	if method == pb.KV_RangeStream_FullMethodName && refusal == nil {
 		return listStream{stream, g}, nil
+	}
+	renews := method == pb.Lease_LeaseKeepAlive_FullMethodName && clientOf(stream.Context()) == etcdClient
+	if renews && refusal == nil && g.monitor != nil && g.monitor.Starting() {
+		refusal = errStarting
 	}
 	_, err := g.admit(stream.Context(), method, nil, refusal)
 	return stream, err
