@@ -86,6 +86,9 @@ func (v *verdict) limit(m measure) int {
 		return etcd + int((durationTolerance + reconnect + redirects*v.roundTrip).Milliseconds())
 	case attempts:
 		endpoints, _ := strconv.Atoi(v.endpoints)
+		if v.fault.restarts { // A member that starts lets a renewal try four times a second.
+			etcd += v.subjectWorst[measure{longestMS, m.kind}] / 250
+		}
 		return etcd + 2*redirects*(max(endpoints, 1)+1) // A GetPut is two calls.
 	case streamsPerSecond:
 		return etcd + streamTolerance
