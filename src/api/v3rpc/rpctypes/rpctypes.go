@@ -16,6 +16,7 @@ const (
 const (
 	RepairingText       = rpctypes.RepairingText
 	WaitingText         = rpctypes.WaitingText
+	OutvotedText        = rpctypes.OutvotedText
 	RedirectText        = rpctypes.RedirectText
 	MetadataRedirectKey = rpctypes.MetadataRedirectKey
 	UserAgent           = rpctypes.UserAgent
