@@ -24,6 +24,7 @@ func TestInitial(t *testing.T) {
 		h := same(1)
 		h.Revision++
 		w.hashes[2], w.hashes[3] = h, h
+		w.slow[3] = time.Millisecond // so that the first round hears only one of them
 	}
 	for name, c := range map[string]struct {
 		hashes   [3]uint32
