@@ -59,10 +59,11 @@ func get[T any](w *world, f func() T) T {
 
 // hash is that of a member, after as long as it takes.
 func (w *world) hash(ctx context.Context, id uint64) (h mvcc.HashKV, ok bool, err error) {
-	select {
-	case <-time.After(get(w, func() time.Duration { return w.slow[id] })):
-	case <-ctx.Done():
-		return h, false, ctx.Err()
+	// Timers that fire at once, in several goroutines of a bubble, can crash the race detector.
+	if delay := get(w, func() time.Duration { return w.slow[id] }); delay > 0 {
+		if err := pause(ctx, delay); err != nil {
+			return h, false, err
+		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
