@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// history is a State with what the events so far imply, whatever step has made of them.
+// history is a State, and a reference model of what the past events imply.
 type history struct {
 	State
 	doubted  bool // evidence against the data has arrived, and nothing has refuted it
