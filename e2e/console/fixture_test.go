@@ -72,8 +72,10 @@ func newFixture(t *testing.T, members int, flags ...string) *fixture {
 func (f *fixture) openConsole(flags ...string) { f.openConsoleAt(f.cluster.Endpoints(), flags...) }
 
 func (f *fixture) openConsoleAt(endpoints []string, flags ...string) {
-	cmd := exec.CommandContext(f.T.Context(), f.quoinctl, "console", "--open=false", "--endpoints="+strings.Join(endpoints, ","),
-		"--dial-timeout="+patience.String(), "--command-timeout="+patience.String())
+	cmd := exec.CommandContext(f.T.Context(), f.quoinctl, "console", "--open=false", "--endpoints="+strings.Join(endpoints, ","))
+	if !*update { // the screenshot of a preview would show these flags
+		cmd.Args = append(cmd.Args, "--dial-timeout="+patience.String(), "--command-timeout="+patience.String())
+	}
 	cmd.Args, cmd.Stderr = append(cmd.Args, flags...), os.Stderr
 	f.stdin, f.stdout = must(cmd.StdinPipe())(f.T), must(cmd.StdoutPipe())(f.T).(*os.File)
 	f.check(cmd.Start())

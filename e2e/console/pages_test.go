@@ -1,15 +1,19 @@
 package console_test
 
 import (
+	"encoding/binary"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"math"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
 
+	"quoin.dev/api/version"
 	"quoin.dev/client"
 	"quoin.dev/pkg/testwait"
 )
@@ -136,8 +140,19 @@ func TestThreeMembers(t *testing.T) {
 func (f *fixture) illustrate(name string, height int, scheme string) {
 	if *update {
 		f.Screen(1100, int64(height), false, scheme)
-		f.Save("../../docs/console-"+name+".png", chromedp.CaptureScreenshot())
+		path := "../../docs/console-" + name + ".png"
+		f.Save(path, chromedp.CaptureScreenshot())
+		f.check(os.WriteFile(path, withVersion(must(os.ReadFile(path))(f.T)), 0o644))
 	}
+}
+
+// withVersion adds a text chunk to a PNG file, by which tools/policy recognizes a screenshot of an older release.
+func withVersion(png []byte) []byte {
+	const kind, endChunkBytes = "tEXt", 12
+	content := []byte(kind + "Software\x00quoin " + version.Product)
+	length := binary.BigEndian.AppendUint32(nil, uint32(len(content)-len(kind)))
+	checksum := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(content))
+	return slices.Insert(png, len(png)-endChunkBytes, slices.Concat(length, content, checksum)...)
 }
 
 // fillCharts sends a varying load, for the screenshot.
