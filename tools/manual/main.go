@@ -22,6 +22,7 @@ var pages = map[string]tables{
 	"docs/settings.md":  {"settings": settings, "gates": gates, "nested keys": nestedKeys},
 	"docs/quoinctl.md":  {"commands": commands, "global flags": globalFlags},
 	"docs/incidents.md": {"conditions": conditions},
+	"docs/proxy.md":     {"gateway": proxyFlags("gateway"), "grpc-proxy": proxyFlags("grpc-proxy"), "v2": proxyFlags("v2")},
 	"docs/metrics.md": {
 		"server": func() (string, error) { return metrics("src/server/metrics", "", "quoin_") },
 		"backup": func() (string, error) { return metrics("src/backup/internal/agent", "quoin_backup_", "") },
@@ -35,7 +36,7 @@ func conditions() (string, error) {
 	return string(table), err
 }
 
-var place = regexp.MustCompile(`(?s)(<!-- table ([a-z ]+) -->\n).*?(<!-- end -->)`)
+var place = regexp.MustCompile(`(?s)(<!-- table ([a-z0-9 -]+) -->\n).*?(<!-- end -->)`)
 
 func main() {
 	check := flag.Bool("check", false, "exit with code 1 if a table is out of date, instead of rewriting it")

@@ -55,13 +55,17 @@ func writeCommand(b *strings.Builder, cmd *cobra.Command, added bool) {
 }
 
 func globalFlags() (string, error) {
+	return flagTable(command.Manual("quoinctl").PersistentFlags()), nil
+}
+
+func flagTable(flags *pflag.FlagSet) string {
 	var b strings.Builder
 	b.WriteString("| flag | default | description |\n|---|---|---|\n")
-	command.Manual("quoinctl").PersistentFlags().VisitAll(func(f *pflag.Flag) {
+	flags.VisitAll(func(f *pflag.Flag) {
 		usage, added := strings.CutSuffix(f.Usage, notInEtcd)
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", emphasize(code("--"+f.Name), added), code(strings.Trim(f.DefValue, "[]")), prose(usage))
 	})
-	return b.String(), nil
+	return b.String()
 }
 
 func emphasize(text string, bold bool) string {
