@@ -50,7 +50,7 @@ func (w *WAL) zeroAhead() error {
 	// Linux caches a larger write in one folio, and charges the process for all of it at each later sync, although it writes only the
 	// changed blocks. Monitoring would show many times the real I/O.
 	pieceBytes := int64(os.Getpagesize())
-	if info.Sys() == nil {
+	if info.Sys() == nil { // an in-memory file has no page cache
 		pieceBytes = zeroStepBytes
 	}
 	for at, end := w.offset, min(z.end, info.Size()); at < end; {

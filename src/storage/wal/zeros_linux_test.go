@@ -31,11 +31,18 @@ func TestZerosDoNotInflateTheWritesOfTheProcess(t *testing.T) {
 	}
 	w, err := Create(filepath.Join(dir, "wal"), nil, Options{SegmentBytes: 1 << 20})
 	must(t, err)
-	defer w.Close()
 	const syncs = 100
 	before := charged()
 	for range syncs {
 		must(t, appendBytes(w, 2000), w.Sync())
 	}
-	NewWithT(t).Expect((charged() - before) / syncs).To(BeNumerically("<=", 4*os.Getpagesize()))
+	g := NewWithT(t)
+	g.Expect((charged() - before) / syncs).To(BeNumerically("<=", 4*os.Getpagesize()))
+
+	// Only a real file gets its zeros in several writes.
+	must(t, w.Close())
+	w, contents, err := Open(filepath.Join(dir, "wal"), Mark{}, Options{SegmentBytes: 1 << 20})
+	must(t, err)
+	defer w.Close()
+	g.Expect(contents.Entries).To(HaveLen(syncs))
 }
