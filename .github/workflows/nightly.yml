@@ -49,7 +49,7 @@ jobs:
       - run: .github/scripts/as-root.sh apt-get update -qq
       - run: >-
           .github/scripts/as-root.sh apt-get install -y -qq --no-install-recommends
-          busybox-static containerd containernetworking-plugins iproute2 nftables runc tini
+          busybox-static containerd containernetworking-plugins haproxy iproute2 nftables runc tini
       - run: .github/scripts/as-root.sh .github/scripts/check.sh --nightly kubernetes
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

@@ -1,8 +1,9 @@
-// Package kubernetes tests the Helm chart and the drop-in image on a real five-node kubeadm cluster.
+// Package kubernetes tests the Helm chart and the drop-in image on a real five-node kubeadm cluster. Package stacked tests
+// three control-plane nodes.
 //
 // The cluster runs in namespaces and cgroups of its own, pulls no image, and changes no setting of the machine. It needs Linux with
 // cgroup v1, root, and the Debian packages that the suite names when it skips. The first run compiles Kubernetes, which takes about
-// 15 CPU minutes.
+// 20 CPU minutes.
 //
 //	QUOIN_KUBERNETES=1 go test ./e2e/kubernetes -timeout 2h -ginkgo.timeout 2h
 //	QUOIN_KUBERNETES=1 go run github.com/onsi/ginkgo/v2/ginkgo -v -procs=4 ./e2e/kubernetes

@@ -3,12 +3,9 @@
 package kubernetes_test
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,14 +14,12 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/quoin/e2e/kubernetes/internal/cluster"
+	"quoin.dev/quoin/e2e/kubernetes/internal/manual"
 	"quoin.dev/quoin/internal/build"
-	"quoin.dev/quoin/internal/testimage"
-	releaseimage "quoin.dev/quoin/tools/release/image"
 )
 
 var _ = Describe("kubeadm's static pod", disruptive, Serial, func() {
 	It("goes from etcd 3.6 to the drop-in image by changing one line, and back by the manual", func(ctx SpecContext) {
-		const replace, rollBack, backUp = "Replace etcd in a kubeadm cluster", "Roll back to etcd", "Back up a control plane"
 		node := kube.ControlPlane()
 		DeferCleanup(func() {
 			if CurrentSpecReport().Failed() {
@@ -32,9 +27,12 @@ var _ = Describe("kubeadm's static pod", disruptive, Serial, func() {
 			}
 		})
 		Expect(kube.Install("quoinctl", must(build.Static(ctx, build.Spec{Package: build.Ctl})))).To(Succeed())
-		archive := node.Path("root/" + regexp.MustCompile(`\S+\.docker\.tar`).FindString(manualCommands(replace)))
-		Expect(os.MkdirAll(filepath.Dir(archive), 0o755)).To(Succeed())
-		images := must(testimage.Write(ctx, archive, testimage.Options{Variant: releaseimage.DropIn}))
+		images := must(manual.WriteImage(ctx, node))
+		follow := func(heading string) string {
+			GinkgoHelper()
+			By(heading)
+			return must(manual.Run(ctx, node, slices.Concat(must(manual.Blocks(manual.BackUp)), must(manual.Blocks(heading)))...))
+		}
 		manifest := func() []string {
 			return strings.Split(string(must(os.ReadFile(node.Path("etc/kubernetes/manifests/etcd.yaml")))), "\n")
 		}
@@ -53,42 +51,21 @@ var _ = Describe("kubeadm's static pod", disruptive, Serial, func() {
 		}
 		expectControlPlaneOn(cluster.EtcdImage)
 
-		By(replace)
-		must(runOnControlPlane(ctx, manualCommands(backUp)+manualCommands(replace)))
+		follow(manual.Replace)
 		changed := slices.DeleteFunc(manifest(), func(line string) bool { return slices.Contains(original, line) })
 		Expect(changed).To(ConsistOf(HavePrefix("    image: ")))
 		Expect(manifest()).To(HaveLen(len(original)))
 		expectControlPlaneOn(images...)
 		r.kubectl(ctx, "create", "configmap", "written-by-quoin")
 
-		By(rollBack)
-		Expect(runOnControlPlane(ctx, manualCommands(backUp)+manualCommands(rollBack))).To(ContainSubstring("\nready\n"))
+		Expect(follow(manual.RollBack)).To(ContainSubstring("\nready\n"))
 		Expect(manifest()).To(Equal(original))
 		expectControlPlaneOn(cluster.EtcdImage)
-		Expect(runOnControlPlane(ctx, "quoinctl endpoint status")).To(ContainSubstring(cluster.EtcdVersion))
+		Expect(manual.Run(ctx, node, "quoinctl endpoint status")).To(ContainSubstring(cluster.EtcdVersion))
 		r.kubectl(ctx, "get", "configmap", "written-by-etcd", "written-by-quoin")
 		expectIntact(ctx, l)
 	}, SpecTimeout(specTimeout))
 })
-
-var shellBlock = regexp.MustCompile("(?ms)^```sh[^\n]*\n(.*?)^```")
-
-// manualCommands returns the commands that a reader sees below a heading of docs/kubernetes.md.
-func manualCommands(heading string) (commands string) {
-	GinkgoHelper()
-	_, section, _ := strings.Cut(string(must(os.ReadFile("../../docs/kubernetes.md"))), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, block := range shellBlock.FindAllStringSubmatch(section, -1) {
-		commands += block[1]
-	}
-	Expect(commands).NotTo(BeEmpty(), "the commands below %q", heading)
-	return commands
-}
-
-// runOnControlPlane runs commands as root, with the variables from the top of the page.
-func runOnControlPlane(ctx context.Context, commands string) (string, error) {
-	return kube.ControlPlane().Run(ctx, "bash", "-ec", "cd\n"+manualCommands("Kubernetes")+commands)
-}
 
 // controlPlaneClient returns a client of the API server's store.
 func controlPlaneClient() *client.Client {

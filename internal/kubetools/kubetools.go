@@ -8,7 +8,7 @@ import "context"
 
 // The versions that are built.
 const (
-	KubernetesVersion = "v1.36.3"
+	KubernetesVersion = "v1.37.2"
 	CoreDNSVersion    = "v1.14.2"
 	HelmVersion       = "v4.2.4"
 )

@@ -7,6 +7,7 @@ const (
 	chartPackage        = "quoin.dev/quoin/tools/chart"
 	chartArchivePackage = "quoin.dev/quoin/tools/release/internal/helmchart"
 	kubernetesPackage   = "quoin.dev/quoin/e2e/kubernetes"
+	stackedPackage      = kubernetesPackage + "/stacked"
 )
 
 // chart lints and renders the Helm chart. The go command cannot cache the result, because it does not see the files that Helm reads.
@@ -18,12 +19,12 @@ func chart(c *counts, _ level) error {
 	return goTest(c, "", noVet, "-count=1", "-parallel=1", chartPackage, chartArchivePackage)
 }
 
-// kubernetes runs the suite on a real cluster. The suite skips itself, with the reason, on a machine that cannot run one.
+// kubernetes runs the suites on real clusters, one at a time. They skip themselves, with the reason, on a machine that cannot run one.
 func kubernetes(c *counts, _ level) error {
 	const variable = "QUOIN_KUBERNETES"
-	if err := os.Setenv(variable, "1"); err != nil { // the suite inherits it
+	if err := os.Setenv(variable, "1"); err != nil { // the suites inherit it
 		return err
 	}
 	defer os.Unsetenv(variable)
-	return goTest(c, "", noVet, "-count=1", "-timeout=150m", kubernetesPackage, "-ginkgo.timeout=140m")
+	return goTest(c, "", noVet, "-count=1", "-p=1", "-timeout=150m", kubernetesPackage, stackedPackage, "-ginkgo.timeout=140m")
 }

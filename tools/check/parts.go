@@ -138,7 +138,8 @@ func endToEnd(c *counts, to level) error {
 		}
 	}
 	others := slices.DeleteFunc(strings.Fields(string(list)), func(p string) bool {
-		return p == "quoin.dev/quoin/e2e" || p == console || p == kubernetesPackage || to < nightly && slices.Contains(nightlyOnly, p)
+		return p == "quoin.dev/quoin/e2e" || p == console || p == kubernetesPackage || p == stackedPackage ||
+			to < nightly && slices.Contains(nightlyOnly, p)
 	})
 	return goTest(c, "", append([]string{noVet, "-timeout=60m", "-skip=" + exampleTests}, others...)...)
 }

@@ -18,7 +18,11 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"quoin.dev/quoin/e2e/kubernetes/internal/nodes"
 )
+
+const apiServerPort = "6443"
 
 // api is a minimal client of the core Kubernetes API. Polling with it costs far less than starting kubectl.
 type api struct {
@@ -66,12 +70,35 @@ func newAPI(kubeconfig string, dial func(context.Context, string) (net.Conn, err
 	return &api{server: cluster.Server, client: http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{certificate}},
 		DialContext:     func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) },
+		// A TLS handshake costs an API server more than most requests.
+		MaxIdleConnsPerHost: 16,
 	}}}, nil
 }
 
+// Call sends a request with a YAML body to the API server of a node, or to the cluster's endpoint if the node is nil. It does not retry.
+func (c *Cluster) Call(ctx context.Context, n *nodes.Node, method, path, body string) ([]byte, error) {
+	server := c.api.server
+	if n != nil {
+		server = "https://" + net.JoinHostPort(n.IP, apiServerPort)
+	}
+	return c.api.send(ctx, method, server+path, []byte(body))
+}
+
+// StatusError is a response that reports a failure.
+type StatusError struct {
+	Code int
+	Body string
+}
+
+func (e *StatusError) Error() string { return fmt.Sprintf("status %d: %s", e.Code, e.Body) }
+
 // call sends a request to a path below /api/v1/ and returns the response body.
 func (a *api) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, method, a.server+"/api/v1/"+path, bytes.NewReader(body))
+	return a.send(ctx, method, a.server+"/api/v1/"+path, body)
+}
+
+func (a *api) send(ctx context.Context, method, url string, body []byte) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +110,7 @@ func (a *api) call(ctx context.Context, method, path string, body []byte) ([]byt
 	defer response.Body.Close()
 	content, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode >= http.StatusMultipleChoices {
-		err = fmt.Errorf("%s %s: %s: %s", method, path, response.Status, content)
+		err = fmt.Errorf("%s %s: %w", method, url, &StatusError{Code: response.StatusCode, Body: string(content)})
 	}
 	return content, err
 }

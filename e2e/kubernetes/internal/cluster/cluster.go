@@ -2,7 +2,7 @@
 
 // Package cluster runs a kubeadm cluster on the machines of package nodes, without pulling an image.
 //
-// The first node runs the control plane on etcd, and CoreDNS. Every node accepts pods. NetworkPolicies are not enforced.
+// The first node runs a control plane on etcd, and CoreDNS. Every node accepts pods. NetworkPolicies are not enforced.
 package cluster
 
 import (
@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"quoin.dev/quoin/e2e/kubernetes/internal/nodes"
@@ -25,12 +26,20 @@ type Options struct {
 	Dir string
 	// Keep leaves a new cluster running when this process exits.
 	Keep bool
+	// Stacked selects three control-plane nodes with leader election, behind a load balancer on the first. Each API server uses only its
+	// local member. A fourth node is booted but has not joined.
+	Stacked bool
+	// Prepare, unless nil, is called for each node after it has booted and before kubeadm runs.
+	Prepare func(context.Context, *nodes.Node) error
 }
 
 // Cluster is a running Kubernetes cluster.
 type Cluster struct {
 	Nodes []*nodes.Node
+	// Spare is the node of a stacked cluster that is not among Nodes.
+	Spare *nodes.Node
 
+	stacked bool
 	network *nodes.Network
 	tools   tools
 	api     *api
@@ -39,8 +48,11 @@ type Cluster struct {
 // Start returns the cluster that is running in the directory, or creates one. The first call on a machine compiles Kubernetes.
 func Start(ctx context.Context, o Options) (_ *Cluster, err error) {
 	network := nodes.Open(o.Dir, NodeCount)
-	c := &Cluster{Nodes: network.Nodes, network: network}
-	if c.tools, err = buildTools(ctx); err != nil {
+	c := &Cluster{Nodes: network.Nodes, stacked: o.Stacked, network: network}
+	if o.Stacked {
+		c.Nodes, c.Spare = slices.Clone(network.Nodes[:StackedCount]), network.Nodes[StackedCount]
+	}
+	if c.tools, err = buildTools(ctx, c.etcdVersion()); err != nil {
 		return nil, err
 	}
 	if network.Running() {
@@ -49,7 +61,7 @@ func Start(ctx context.Context, o Options) (_ *Cluster, err error) {
 	if err := network.Start(ctx, o.Keep); err != nil {
 		return nil, err
 	}
-	if err := c.create(ctx); err != nil {
+	if err := c.create(ctx, o.Prepare); err != nil {
 		err = fmt.Errorf("create a Kubernetes cluster: %w\n%s", err, c.NodeLogs())
 		return nil, errors.Join(err, c.Stop(context.WithoutCancel(ctx)))
 	}
@@ -71,7 +83,7 @@ func (c *Cluster) attach(ctx context.Context) (err error) {
 // Stop removes the cluster with all its processes, cgroups and files.
 func (c *Cluster) Stop(ctx context.Context) error { return c.network.Stop(ctx) }
 
-// ControlPlane returns the node that runs the control plane.
+// ControlPlane returns the first node that runs a control plane.
 func (c *Cluster) ControlPlane() *nodes.Node { return c.Nodes[0] }
 
 // Node returns the node with a name, or nil.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"text/template"
 
 	"golang.org/x/sync/errgroup"
@@ -24,26 +25,29 @@ var files embed.FS
 // createdFile marks a cluster as ready for use.
 const createdFile = "created"
 
-func (c *Cluster) create(ctx context.Context) error {
+func (c *Cluster) create(ctx context.Context, prepare func(context.Context, *nodes.Node) error) error {
 	if err := errors.Join(c.writeFiles(), c.installTools()); err != nil {
 		return err
 	}
-	if err := each(c.Nodes, func(n *nodes.Node) error { return n.Boot(ctx) }); err != nil {
+	err := each(c.machines(), func(n *nodes.Node) error {
+		if err := n.Boot(ctx); err != nil || prepare == nil {
+			return err
+		}
+		return prepare(ctx, n)
+	})
+	if err != nil {
 		return err
 	}
 	if err := c.importSystemImages(ctx); err != nil {
 		return err
 	}
 	// CoreDNS and kube-proxy start when the kubeconfig appears.
-	const initialize = "kubeadm init --config=/shared/init.yaml && cp /etc/kubernetes/admin.conf /shared/new.conf && mv /shared/{new,admin}.conf"
+	const initialize = "kubeadm init --config=/shared/init.yaml --upload-certs &&" +
+		" cp /etc/kubernetes/admin.conf /shared/new.conf && mv /shared/{new,admin}.conf"
 	if _, err := c.ControlPlane().Run(ctx, "bash", "-c", initialize); err != nil {
 		return err
 	}
-	err := each(c.Nodes[1:], func(n *nodes.Node) error {
-		_, err := n.Run(ctx, "kubeadm", "join", "--config=/shared/join.yaml")
-		return err
-	})
-	if err != nil {
+	if err := c.joinAll(ctx); err != nil {
 		return err
 	}
 	if c.api, err = newAPI(c.Kubeconfig(), c.Dial); err != nil {
@@ -56,6 +60,24 @@ func (c *Cluster) create(ctx context.Context) error {
 		return err
 	}
 	return os.WriteFile(c.network.Shared(createdFile), nil, 0o644)
+}
+
+func (c *Cluster) joinAll(ctx context.Context) error {
+	if !c.stacked {
+		return each(c.Nodes[1:], func(n *nodes.Node) error { return join(ctx, n) })
+	}
+	// A store accepts one learner at a time.
+	for _, n := range c.Nodes[1:] {
+		if err := join(ctx, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func join(ctx context.Context, n *nodes.Node) error {
+	_, err := n.Run(ctx, "kubeadm", "join", "--config=/shared/join.yaml")
+	return err
 }
 
 // AwaitReady waits until all nodes are ready, and the API server is reachable through DNS and its Service.
@@ -89,9 +111,10 @@ func (c *Cluster) writeFiles() error {
 	if err != nil {
 		return err
 	}
-	values := map[string]string{
-		"KubernetesVersion": kubetools.KubernetesVersion, "EtcdVersion": EtcdVersion, "BusyboxImage": BusyboxImage, "CNIPlugins": cniPlugins,
-		"ControlPlaneIP": c.ControlPlane().IP, "Token": "quoin0.0123456789abcdef",
+	values := map[string]any{
+		"KubernetesVersion": kubetools.KubernetesVersion, "EtcdVersion": c.etcdVersion(), "BusyboxImage": BusyboxImage, "CNIPlugins": cniPlugins,
+		"ControlPlaneIP": c.ControlPlane().IP, "Endpoint": c.endpoint(), "Stacked": c.stacked, "Machines": c.machines(),
+		"Token": "quoin0.0123456789abcdef", "CertificateKey": strings.Repeat("ab", 32),
 	}
 	for _, t := range templates.Templates() {
 		var text bytes.Buffer

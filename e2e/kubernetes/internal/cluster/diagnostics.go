@@ -26,7 +26,7 @@ func (ns *Namespace) Diagnostics(ctx context.Context) string {
 // NodeLogs returns the last lines that the services and the control-plane pods of each node have logged.
 func (c *Cluster) NodeLogs() string {
 	var text strings.Builder
-	for _, n := range c.Nodes {
+	for _, n := range c.machines() {
 		services, _ := filepath.Glob(n.Path("var/log/*.log"))
 		pods, _ := filepath.Glob(n.Path("var/log/pods/kube-system_*/*/*.log"))
 		for _, file := range append(services, pods...) {

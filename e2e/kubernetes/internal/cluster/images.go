@@ -21,7 +21,11 @@ const (
 	// BusyboxImage has a shell and the usual commands. By default it sleeps, so it also serves as the sandbox image.
 	BusyboxImage = "localhost/busybox:static"
 	// EtcdImage adds /usr/local/bin/etcd to BusyboxImage.
-	EtcdImage = "localhost/etcd:" + EtcdVersion
+	EtcdImage = etcdRepository + EtcdVersion
+	// StackedEtcdImage takes the place of EtcdImage in a stacked cluster.
+	StackedEtcdImage = etcdRepository + StackedEtcdVersion
+
+	etcdRepository = "localhost/etcd:"
 )
 
 func (c *Cluster) importSystemImages(ctx context.Context) error {
@@ -37,7 +41,7 @@ func (c *Cluster) importSystemImages(ctx context.Context) error {
 			base.Links["/bin/"+command] = "busybox"
 		}
 	}
-	etcd := image.Image{Tags: []string{EtcdImage}, Links: base.Links}
+	etcd := image.Image{Tags: []string{etcdRepository + c.etcdVersion()}, Links: base.Links}
 	etcd.Files = map[string]string{"/bin/busybox": busybox, "/usr/local/bin/etcd": c.tools.etcd}
 	controlPlane := image.Image{Links: map[string]string{}}
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
@@ -72,7 +76,7 @@ func (c *Cluster) Import(ctx context.Context, archive string, on ...*nodes.Node)
 		return err
 	}
 	if len(on) == 0 {
-		on = c.Nodes
+		on = c.machines()
 	}
 	return each(on, func(n *nodes.Node) error {
 		// ctr waits for a containerd that is still starting.

@@ -16,8 +16,18 @@ import (
 	"quoin.dev/quoin/internal/kubetools"
 )
 
-// EtcdVersion is the version of etcd that the control plane starts on.
-const EtcdVersion = "3.6.16"
+// The versions of etcd that a control plane starts on.
+const (
+	EtcdVersion        = "3.6.16"
+	StackedEtcdVersion = "3.7.5"
+)
+
+func (c *Cluster) etcdVersion() string {
+	if c.stacked {
+		return StackedEtcdVersion
+	}
+	return EtcdVersion
+}
 
 const (
 	cniPlugins = "/usr/lib/cni"
@@ -26,8 +36,8 @@ const (
 
 // packages lists the Debian packages that the cluster needs, each with one of its programs.
 var packages = []struct{ name, program string }{
-	{"containerd", "ctr"}, {"containernetworking-plugins", cniPlugins + "/ptp"}, {"curl", "curl"}, {"iproute2", "ip"}, {"nftables", "nft"},
-	{"runc", "runc"}, {"tini", "tini"}, {"util-linux", "nsenter"},
+	{"containerd", "ctr"}, {"containernetworking-plugins", cniPlugins + "/ptp"}, {"curl", "curl"}, {"haproxy", "haproxy"},
+	{"iproute2", "ip"}, {"nftables", "nft"}, {"runc", "runc"}, {"tini", "tini"}, {"util-linux", "nsenter"},
 }
 
 // Supported returns why this machine cannot run a cluster, or nil.
@@ -65,13 +75,13 @@ func static(binary string) bool {
 // tools are the paths of the binaries that are built from source.
 type tools struct{ kubernetes, kubectl, coreDNS, helm, etcd string }
 
-func buildTools(ctx context.Context) (t tools, err error) {
+func buildTools(ctx context.Context, etcdVersion string) (t tools, err error) {
 	for _, tool := range []struct {
 		path  *string
 		build func(context.Context) (string, error)
 	}{
 		{&t.kubernetes, kubetools.Kubernetes}, {&t.kubectl, kubetools.Kubectl}, {&t.coreDNS, kubetools.CoreDNS}, {&t.helm, kubetools.Helm},
-		{&t.etcd, func(ctx context.Context) (string, error) { return build.Etcd(ctx, EtcdVersion) }},
+		{&t.etcd, func(ctx context.Context) (string, error) { return build.Etcd(ctx, etcdVersion) }},
 	} {
 		if *tool.path, err = tool.build(ctx); err != nil {
 			return t, err

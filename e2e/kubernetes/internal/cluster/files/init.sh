@@ -31,4 +31,7 @@ supervise /var/lib/kubelet/config.yaml kubelet &
 supervise /shared/admin.conf kube-proxy --kubeconfig=/shared/admin.conf --proxy-mode=nftables --cluster-cidr="$pod_prefix.0.0/16" \
 	--oom-score-adj=0 --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 --conntrack-tcp-timeout-close-wait=0 &
 [ "$number" != 1 ] || supervise /shared/admin.conf coredns -conf /shared/Corefile &
+{{- if .Stacked}}
+[ "$number" != 1 ] || supervise /shared/haproxy.cfg haproxy -db -f /shared/haproxy.cfg &
+{{- end}}
 wait

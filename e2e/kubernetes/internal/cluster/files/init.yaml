@@ -1,6 +1,7 @@
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
 bootstrapTokens: [{token: {{.Token}}}]
+certificateKey: {{.CertificateKey}}
 localAPIEndpoint: {advertiseAddress: {{.ControlPlaneIP}}}
 nodeRegistration: {criSocket: "unix:///run/containerd/containerd.sock", taints: []}
 skipPhases: [preflight, addon]
@@ -8,6 +9,7 @@ skipPhases: [preflight, addon]
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: {{.KubernetesVersion}}
+controlPlaneEndpoint: "{{.Endpoint}}"
 imageRepository: localhost
 dns: {disabled: true}
 proxy: {disabled: true}
@@ -18,10 +20,10 @@ apiServer:
   extraVolumes: [{name: binaries, hostPath: /shared/bin, mountPath: /shared/bin, readOnly: true}]
 controllerManager:
   extraVolumes: [{name: binaries, hostPath: /shared/bin, mountPath: /shared/bin, readOnly: true}]
-  extraArgs: [{name: leader-elect, value: "false"}]
+  extraArgs: [{name: leader-elect, value: "{{.Stacked}}"}]
 scheduler:
   extraVolumes: [{name: binaries, hostPath: /shared/bin, mountPath: /shared/bin, readOnly: true}]
-  extraArgs: [{name: leader-elect, value: "false"}]
+  extraArgs: [{name: leader-elect, value: "{{.Stacked}}"}]
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
