@@ -11,7 +11,7 @@ type step struct {
 const (
 	threeRounds = "-rounds 3 -duration 3s -warmup 1s"
 	oneRound    = "-rounds 1 -duration 5s -warmup 1s"
-	kubeFlags   = "-rounds 1 -trial 1m "
+	kubeFlags   = "-rounds 3 -trial 5m "
 	largeFlags  = "-rounds 1 -duration 5s -memory-gib 4 "
 	// largeInPlace are the large rows that need no second copy of the database.
 	largeInPlace = "large-scrub,large-hash,large-compact,large-kill,large-restart"
@@ -58,9 +58,9 @@ var manualSteps = []step{
 	{rows: "wear-idle", flags: oneRound, seconds: 20},
 	{rows: "far-put", flags: oneRound, seconds: 17},
 	{rows: "far-put-balanced", flags: oneRound, seconds: 17},
-	{rows: kubeRow, flags: kubeFlags + "-nodes 200", suffix: "-200", seconds: 140},
-	{rows: kubeRow, flags: kubeFlags + "-nodes 1000", suffix: "-1000", seconds: 140},
-	{rows: kubeRow, flags: kubeFlags + "-nodes 5000", suffix: "-5000", seconds: 140},
+	{rows: kubeRow, flags: kubeFlags + "-nodes 200", suffix: "-200", seconds: 1860},
+	{rows: kubeRow, flags: kubeFlags + "-nodes 1000", suffix: "-1000", seconds: 1860},
+	{rows: kubeRow, flags: kubeFlags + "-nodes 5000", suffix: "-5000", seconds: 1860},
 	{rows: "bad-kube-cut-leader", flags: oneRound, seconds: 60},
 	{rows: "disk-quota", flags: oneRound, seconds: 70},
 	{rows: "wear-leases", flags: "-rounds 1 -duration 7.5s", seconds: 70},
