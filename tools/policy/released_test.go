@@ -65,13 +65,19 @@ func TestPublicAPI(t *testing.T) {
 	}
 }
 
-func TestSecurityPolicySupportsThisVersion(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "SECURITY.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestDocumentsAreOfThisVersion(t *testing.T) {
 	minor := version.Product[:strings.LastIndexByte(version.Product, '.')]
-	if !strings.Contains(string(page), "\n| "+minor+" | yes") {
-		t.Errorf("SECURITY.md does not list %s as supported", minor)
+	for _, c := range []struct{ file, text, remedy string }{
+		{"SECURITY.md", "\n| " + minor + " | yes", "list it as supported"},
+		{"CHANGELOG.md", "\n## " + minor + ".", "add its section"},
+		{"docs/console-overview.png", "Software\x00quoin " + minor + ".", "run `go test ./e2e/console -run TestThreeMembers -update`"},
+	} {
+		content, err := os.ReadFile(filepath.Join(root, c.file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(content), c.text) {
+			t.Errorf("%s is not of version %s; %s", c.file, minor, c.remedy)
+		}
 	}
 }
