@@ -132,7 +132,7 @@ func (o outcome) untested(k Kind, faults []history.Fault) (reason string) {
 	if slices.ContainsFunc(o.selected, func(s Kind) bool { return s.Name == k.Name }) {
 		reason = "the command exited before its turn"
 		if o.exit == nil {
-			reason = "--for ended before its turn"
+			reason = "the run ended before its turn"
 		}
 	}
 	reason = cmp.Or(o.skipped[k.Name], reason)
