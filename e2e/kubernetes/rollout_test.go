@@ -34,7 +34,7 @@ var _ = Describe("A rollout", func() {
 		Entry("from 5 to 3", 5, 3, SpecTimeout(specTimeout)),
 	)
 
-	It("waits while a lower pod is down, and Helm refuses a scale-down that could lose the quorum", func(ctx SpecContext) {
+	It("repairs a broken pod for which a terminating one waits, and Helm refuses a scale-down that could lose the quorum", func(ctx SpecContext) {
 		r := newRelease(ctx)
 		r.install(ctx)
 		members, before := r.awaitMembers(ctx, 3), r.pods(ctx)
@@ -46,12 +46,13 @@ var _ = Describe("A rollout", func() {
 		Eventually(ctx, r.pods).Should(ContainElement(HaveField("Ready", false)))
 		r.expectRefused(ctx, "is not ready", "--set=replicaCount=1")
 
-		r.upgrade(ctx, withImage(upgradeImage), "--wait=hookOnly")
+		// Before Kubernetes 1.37, a rollout starts with this pod even if a lower one is down.
+		r.kubectl(ctx, "delete", "pod", r.podName(2), "--wait=false")
 		By("waiting for longer than the default of --max-shutdown-delay")
 		Consistently(ctx, r.pods).WithTimeout(170 * time.Second).Should(ContainElement(HaveField("UID", before[2].UID)))
 		Expect(r.kubectl(ctx, "logs", r.podName(2))).To(ContainSubstring("another voting member is down"))
 
-		r.kubectl(ctx, "delete", "pod", r.podName(0))
+		r.upgrade(ctx, withImage(upgradeImage), "--wait=hookOnly")
 		expectSameMembers(members, r.awaitImage(ctx, upgradeImage, 3))
 		expectAvailable(ctx, l)
 

@@ -22,6 +22,8 @@ type Chart struct {
 	GracePeriod time.Duration
 	// Impatient starts the plan without waiting for the installation.
 	Impatient bool
+	// UnavailableFirst selects the StatefulSet controller of Kubernetes 1.37.
+	UnavailableFirst bool
 }
 
 // autoSetup returns the setup of scenario Auto. It has slow ticks and no client connections, because a seed covers minutes.
@@ -31,7 +33,7 @@ func autoSetup(seed uint64) Setup {
 		PodStart:    pick(r, 500*time.Millisecond, 2*time.Second, 6*time.Second),
 		SignalDelay: pick(r, 5*time.Millisecond, 300*time.Millisecond, 2*time.Second),
 		SizeDelay:   pick(r, time.Second, 10*time.Second), ScaleDownWait: 30 * time.Second,
-		Impatient: r.IntN(8) == 0, GracePeriod: gracePeriod,
+		Impatient: r.IntN(8) == 0, GracePeriod: gracePeriod, UnavailableFirst: seed%2 == 1,
 	}
 	if r.IntN(6) == 0 {
 		c.SizeDelay, c.ScaleDownWait = 90*time.Second, 120*time.Second

@@ -71,7 +71,7 @@ func (p *pod) sleep(d time.Duration) bool {
 
 func (m *machine) sizeFile() string { return filepath.Join(m.world.dir, m.name+".size") }
 
-// sync is one pass of the controller. A rollout ignores lower pods that are down, and does not wait for surplus pods.
+// sync is one pass of the controller. A rollout does not wait for surplus pods.
 func (s *statefulSet) sync() {
 	for i, p := range s.pods {
 		switch {
@@ -83,6 +83,9 @@ func (s *statefulSet) sync() {
 			go s.runPod(s.pods[i])
 		}
 	}
+	if s.setup.Chart.UnavailableFirst && s.replaceUnavailable() {
+		return
+	}
 	for _, p := range slices.Backward(s.pods[:s.replicas]) {
 		if p.revision != s.revision {
 			p.delete()
@@ -91,6 +94,20 @@ func (s *statefulSet) sync() {
 			return
 		}
 	}
+}
+
+// replaceUnavailable deletes all outdated pods that are unavailable, at once. It reports whether any pod is unavailable.
+func (s *statefulSet) replaceUnavailable() (found bool) {
+	for _, p := range s.pods[:s.replicas] {
+		if p.available() {
+			continue
+		}
+		found = true
+		if p.revision != s.revision {
+			p.delete()
+		}
+	}
+	return found
 }
 
 // resize changes the replicas and the ConfigMap. Each kubelet delivers the size file after its own random delay.
