@@ -68,7 +68,7 @@ func (s *Store) DeleteUser(name string) error {
 }
 
 // ChangePassword sets a user's password and invalidates their tokens. A NoPassword user stays without a password. Errors:
-// ErrUserNotFound, and a hash that is not valid base64.
+// ErrUserNotFound and, as in etcd, ErrNoPasswordUser for a hash that is not valid base64.
 func (s *Store) ChangePassword(r *pb.AuthUserChangePasswordRequest) error {
 	v := s.View()
 	u := v.users[r.Name]
@@ -79,7 +79,7 @@ func (s *Store) ChangePassword(r *pb.AuthUserChangePasswordRequest) error {
 	if row.Password = nil; !row.GetOptions().GetNoPassword() {
 		hash, err := base64.StdEncoding.DecodeString(r.HashedPassword)
 		if err != nil {
-			return err
+			return ErrNoPasswordUser
 		}
 		row.Password = hash
 	}

@@ -68,13 +68,15 @@ func (g *Guard) AddUser(ctx context.Context, who auth.Identity, r *pb.AuthUserAd
 	return err
 }
 
-// ChangePassword sets a user's password. An empty one disables login by password.
+// ChangePassword sets a user's password, or else the hash that the client supplies. Without either, it disables login by password.
 func (g *Guard) ChangePassword(ctx context.Context, who auth.Identity, r *pb.AuthUserChangePasswordRequest) (err error) {
 	change := &pb.AuthUserChangePasswordRequest{Name: r.Name, Password: g.Dialect.Password(r.Password)}
 	if r.Password != "" {
 		if change.HashedPassword, err = g.hashPassword(ctx, who, r.Password); err != nil {
 			return err
 		}
+	} else if change.Password == "" { // An etcd 3.4 member would ignore the hash, so all members must.
+		change.HashedPassword = r.HashedPassword
 	}
 	_, err = g.ProposeFor(ctx, who, &pb.InternalRaftRequest{AuthUserChangePassword: change})
 	return err
