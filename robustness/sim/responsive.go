@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
@@ -15,6 +16,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/v3rpc/rpctypes"
 	"quoin.dev/pkg/rare"
+	"quoin.dev/server/member"
 )
 
 // checkResponsive fails if a member's own disk delays its clients.
@@ -27,6 +29,9 @@ type localClient struct {
 	keyWriter
 	through *machine
 	others  []*machine
+	// early means that the last event began before the member could ask for a feed. If the leader then truncates entries that it has not
+	// sent, the member waits for its disk, as documented. That sets excused, and ends the requests.
+	early, excused bool
 
 	kv       pb.KVClient
 	lease    int64
@@ -61,10 +66,12 @@ func (l keyWriter) expectResponsive() bool {
 	}
 	l.logAll("freezing the %v of %s", stalled, m.name)
 	snapshots, end := len(m.disk.received), m.disk.stall(stalled)
+	firstReceipt := l.now() + m.config().Raft.HeartbeatInterval
 	c.expect("new streams", c.connect)
 	c.send(1 + rand.IntN(8))
 	for range 1 + rand.IntN(4) {
-		if !l.failed() {
+		if !c.ended() {
+			c.early = l.now() < firstReceipt
 			anyOf(localEvents...)(c)
 			c.send(1 + rand.IntN(8))
 		}
@@ -72,7 +79,7 @@ func (l keyWriter) expectResponsive() bool {
 	l.logAll("thawing the disk of %s", m.name)
 	end()
 	c.send(8)
-	if l.expectServed(l.members()) && len(m.disk.received) > snapshots {
+	if l.expectServed(l.members()) && len(m.disk.received) > snapshots && !c.excused {
 		l.violation(checkResponsive, "expected %s to need no snapshot after its disk was frozen, found that it received one", m.name)
 	}
 	return !l.failed()
@@ -113,16 +120,37 @@ func (c *localClient) promptly() time.Duration {
 
 // expect verifies that a request succeeds promptly.
 func (c *localClient) expect(what string, send func() error) {
-	if c.failed() {
+	if c.ended() {
 		return
 	}
 	c.responsiveRequests++
 	limit := c.promptly()
 	timeout := time.AfterFunc(limit, c.cancel)
 	if err := send(); !timeout.Stop() || err != nil {
+		if c.excused = c.early && c.needsSnapshot(); c.excused {
+			c.logAll("%s has missed entries that the leader no longer has in memory", c.through.name)
+			return
+		}
 		c.violation(checkResponsive, "expected %s through %s to succeed within %v despite its disk, found at %v: %v",
 			what, c.through.name, limit, c.now(), err)
 	}
+}
+
+func (c *localClient) ended() bool { return c.failed() || c.excused }
+
+// needsSnapshot reports whether a leader has found the member to be behind its log in memory.
+func (c *localClient) needsSnapshot() (needs bool) {
+	if !c.through.isRunning() {
+		return false
+	}
+	id := c.through.process.member.ID()
+	for _, other := range c.others {
+		_ = other.call(func(_ context.Context, running *member.Member) error { // a member that is down does not lead
+			needs = needs || running.RaftStatus().Progress[id].State == tracker.StateSnapshot
+			return nil
+		})
+	}
+	return needs
 }
 
 // send makes a few rounds of requests of each kind.
@@ -185,7 +213,7 @@ func (c *localClient) renew() error {
 func (c *localClient) awaitStall() {
 	c.logAll("waiting for the stall to be detected")
 	timeout := c.through.config().Raft.ElectionTimeout
-	for end := c.now() + anyOf(2*timeout, 4*timeout, c.through.config().RequestTimeout()); c.now() < end && !c.failed(); {
+	for end := c.now() + anyOf(2*timeout, 4*timeout, c.through.config().RequestTimeout()); c.now() < end && !c.ended(); {
 		c.send(1)
 		time.Sleep(around(timeout / 3))
 	}
@@ -241,5 +269,5 @@ func (c *localClient) fillWindow() {
 			return err
 		})
 	}
-	rareWindowExceeded.ReachIf(!c.failed())
+	rareWindowExceeded.ReachIf(!c.ended())
 }
