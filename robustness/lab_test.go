@@ -150,7 +150,7 @@ const reportsVariable = "QUOIN_LAB_REPORTS"
 
 // outputs returns the parent of the run directories. Under Bazel they are outputs of the test.
 func outputs() string {
-	dir, err := filepath.Abs(cmp.Or(os.Getenv(reportsVariable), os.Getenv("TEST_UNDECLARED_OUTPUTS_DIR"), filepath.Join(os.TempDir(), "quoin-lab")))
+	dir, err := filepath.Abs(cmp.Or(os.Getenv(reportsVariable), os.Getenv("TEST_UNDECLARED_OUTPUTS_DIR"), filepath.Join(os.TempDir(), "quoin-lab-reports")))
 	Expect(err).NotTo(HaveOccurred())
 	return dir
 }
