@@ -3,6 +3,9 @@ package rpc
 import (
 	"context"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
@@ -13,6 +16,7 @@ import (
 type authServer struct {
 	pb.UnimplementedAuthServer
 	identity
+	starting func() bool // holdGuard.starting
 }
 
 // change sends a request through the log and returns the header of its response.
@@ -67,11 +71,16 @@ func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*
 
 // Authenticate checks a password and returns a token.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	starting := s.starting()
 	token, err := s.m.Authenticate(ctx, r.Name, r.Password)
-	mayBeMoved := s.m.Redirects().Enabled() && clientOf(ctx) == etcdClient
-	if mayBeMoved && toWire(err) == rpctypes.ErrGRPCTimeout && !s.m.Auth().Enabled() {
-		// etcd's client logs in before it reopens a watch, also if that is not needed, and closes the watch after any other error.
-		err = auth.ErrAuthNotEnabled
+	// etcd's client logs in before it reopens a watch, also if that is not needed, and closes the watch after a timeout.
+	if err != nil && clientOf(ctx) == etcdClient {
+		switch wire := toWire(err); {
+		case starting && status.Code(wire) == codes.Unavailable: // with etcd, it would still wait for its connection
+			return nil, errNotSent
+		case wire == rpctypes.ErrGRPCTimeout && s.m.Redirects().Enabled() && !s.m.Auth().Enabled(): // its watch may have been moved
+			err = auth.ErrAuthNotEnabled
+		}
 	}
 	header, err := s.header(err)
 	return reply(&pb.AuthenticateResponse{Header: header, Token: token}, err)

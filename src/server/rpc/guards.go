@@ -59,6 +59,7 @@ type guards struct {
 	founder   founderGuard
 	leader    *leaderGuard
 	redirects *redirectGuard
+	hold      *holdGuard
 	access    access
 }
 
@@ -80,7 +81,7 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 		defer ended()
 	}
 	if err == nil {
-		err = g.leader.holdWrite(ctx, request)
+		err = g.hold.wait(ctx, info.FullMethod, request)
 	}
 	if err != nil {
 		g.access.reportStatusDetails(ctx, request, false)
@@ -96,7 +97,7 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 // stream is a grpc.StreamServerInterceptor.
 func (g *guards) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	refusal := g.refusal(stream.Context(), info.FullMethod, g.learner.checkStream(info.FullMethod))
-	stream, err := g.redirects.admitStream(stream, info.FullMethod, refusal)
+	stream, err := g.redirects.admitStream(stream, info.FullMethod, refusal, g.hold.starting())
 	if err != nil {
 		return err
 	}

@@ -104,7 +104,6 @@ type redirectGuard struct{ redirector }
 // verdicts is implemented by redirect.Monitor.
 type verdicts interface {
 	Serves() bool
-	Starting() bool
 	Check(redirect.Need) redirect.Reason
 	Await(context.Context, redirect.Need) redirect.Reason
 	Changed() context.Context

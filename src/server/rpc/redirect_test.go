@@ -22,10 +22,9 @@ import (
 
 // fakeVerdicts is a member that serves until fail is called.
 type fakeVerdicts struct {
-	failed   atomic.Bool
-	starting bool
-	leave    context.Context
-	tell     context.CancelFunc // tells the clients to leave
+	failed atomic.Bool
+	leave  context.Context
+	tell   context.CancelFunc // tells the clients to leave
 }
 
 func newFakeVerdicts() *fakeVerdicts {
@@ -35,7 +34,6 @@ func newFakeVerdicts() *fakeVerdicts {
 }
 
 func (v *fakeVerdicts) Serves() bool             { return !v.failed.Load() }
-func (v *fakeVerdicts) Starting() bool           { return v.starting }
 func (v *fakeVerdicts) Changed() context.Context { return v.leave }
 func (v *fakeVerdicts) Leave() context.Context   { return v.leave }
 
@@ -64,8 +62,8 @@ func newRedirectGuard(v verdicts) *redirectGuard {
 func TestForwardedWriteIsNotRedirected(t *testing.T) {
 	w, m, v := NewWithT(t), serve(t, nil).m, newFakeVerdicts()
 	g := guards{
-		learnerGuard{m.IsLearner}, founderGuard{m.NotFounded}, &leaderGuard{leaderless: m.Leaderless, timeout: time.Minute, started: m.Compared()},
-		newRedirectGuard(v), access{identity{m: m}},
+		learnerGuard{m.IsLearner}, founderGuard{m.NotFounded}, &leaderGuard{leaderless: m.Leaderless},
+		newRedirectGuard(v), newHoldGuard(m), access{identity{m: m}},
 	}
 	forwarded := 0
 	put := func() error {
@@ -134,21 +132,24 @@ func TestRedirectWaitsForARenewalOnlyUntilTheMemberRecovers(t *testing.T) {
 }
 
 func TestStartingMemberTurnsRenewalsAwayWithoutSpinning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, v := NewWithT(t), newFakeVerdicts()
-		g, stream := newRedirectGuard(v), bareStream{ctx: fromEtcdClient(t.Context())}
-		renew := func() error {
-			_, err := g.admitStream(stream, pb.Lease_LeaseKeepAlive_FullMethodName, nil)
-			return err
-		}
-		w.Expect(renew()).To(Succeed())
-		v.starting = true
-		attempts := 0
-		for end := time.Now().Add(10 * time.Second); time.Now().Before(end) && attempts < 100; attempts++ {
-			w.Expect(renew()).To(Or(MatchError(errNotSent), MatchError(errStarting)))
-		}
-		w.Expect(attempts).To(BeNumerically("<", 55))
-	})
+	for _, redirects := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w, g, stream := NewWithT(t), newRedirectGuard(nil), bareStream{ctx: fromEtcdClient(t.Context())}
+			if redirects {
+				g.monitor = newFakeVerdicts()
+			}
+			renew := func(starting bool) error {
+				_, err := g.admitStream(stream, pb.Lease_LeaseKeepAlive_FullMethodName, nil, starting)
+				return err
+			}
+			w.Expect(renew(false)).To(Succeed())
+			attempts := 0
+			for end := time.Now().Add(10 * time.Second); time.Now().Before(end) && attempts < 100; attempts++ {
+				w.Expect(renew(true)).To(Or(MatchError(errNotSent), MatchError(errStarting)))
+			}
+			w.Expect(attempts).To(BeNumerically("<", 55), "redirects: %t", redirects)
+		})
+	}
 }
 
 func TestWhichStreamsMove(t *testing.T) {

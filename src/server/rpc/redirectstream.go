@@ -19,13 +19,16 @@ import (
 var errStarting = status.Error(codes.Unavailable, rpctypes.WaitingText+": it is catching up with its cluster")
 
 // admitStream is admit for a stream. It returns the stream for the handler.
-func (g *redirectGuard) admitStream(stream grpc.ServerStream, method string, refusal error) (grpc.ServerStream, error) {
+func (g *redirectGuard) admitStream(stream grpc.ServerStream, method string, refusal error, starting bool) (grpc.ServerStream, error) {
 	if method == pb.KV_RangeStream_FullMethodName && refusal == nil {
 		return listStream{stream, g}, nil
 	}
 	renews := method == pb.Lease_LeaseKeepAlive_FullMethodName && clientOf(stream.Context()) == etcdClient
-	if renews && refusal == nil && g.monitor != nil && g.monitor.Starting() {
+	if renews && refusal == nil && starting {
 		refusal = errStarting
+		if g.monitor == nil { // KeepAliveOnce has no backoff
+			sleep(stream.Context(), stayBackoff)
+		}
 	}
 	_, err := g.admit(stream.Context(), method, nil, refusal)
 	return stream, err

@@ -10,10 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
-
-	"quoin.dev/server/apply"
 )
 
 // electionsWithoutLeader is the number of election timeouts without a leader after which require-leader streams are cancelled.
@@ -29,8 +26,6 @@ type leaderGuard struct {
 	// leaderless returns when the leader was lost (zero if there is one) and a channel that is closed once there is a leader.
 	leaderless func() (since time.Time, ended <-chan struct{})
 	election   time.Duration
-	timeout    time.Duration   // of a request
-	started    <-chan struct{} // closed once requests no longer wait for the comparison at startup
 	// moves reports whether a stream is redirected instead of canceled. It may be nil.
 	moves func(ctx context.Context, method string) bool
 
@@ -81,42 +76,6 @@ func (g *leaderGuard) check(ctx context.Context) error {
 		return nil
 	}
 	return g.await(ctx)
-}
-
-// holdWrite keeps a write of etcd's client from its handler while the member starts, or has no leader. After the timeout it returns
-// DeadlineExceeded, as etcd does for a write that raft has not accepted. The client retries after that code until its own deadline, but
-// not after the handler's timeout, whose outcome is unknown.
-func (g *leaderGuard) holdWrite(ctx context.Context, request any) error {
-	awaited := g.started
-	select {
-	case <-g.started:
-		var since time.Time
-		if since, awaited = g.leaderless(); since.IsZero() {
-			return nil
-		}
-	default:
-	}
-	if !isWrite(request) || clientOf(ctx) != etcdClient {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, g.timeout)
-	defer cancel()
-	select {
-	case <-awaited:
-		return nil
-	case <-ctx.Done():
-		return toWire(ctx.Err())
-	}
-}
-
-func isWrite(request any) bool {
-	switch r := request.(type) {
-	case *pb.PutRequest, *pb.DeleteRangeRequest, *pb.CompactionRequest, *pb.LeaseGrantRequest, *pb.LeaseRevokeRequest:
-		return true
-	case *pb.TxnRequest:
-		return !apply.OnlyReads(r)
-	}
-	return false
 }
 
 // stream is a grpc.StreamServerInterceptor.

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 )
 
@@ -145,26 +144,5 @@ func TestRequestsWaitForTheNextLeader(t *testing.T) {
 		begun := time.Now()
 		w.Expect(g.check(needsLeader(t.Context()))).To(MatchError(rpctypes.ErrGRPCNoLeader))
 		w.Expect(time.Since(begun)).To(Equal(900 * time.Millisecond))
-	})
-}
-
-func TestWriteWithoutALeaderEndsWithAnErrorThatItsClientRetries(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, g, ctx := NewWithT(t), newGuarded(), fromEtcdClient(t.Context())
-		started := make(chan struct{})
-		g.timeout, g.started = 7*time.Second, started
-		g.elect()
-		w.Expect(status.Code(g.holdWrite(ctx, new(pb.PutRequest)))).To(Equal(codes.DeadlineExceeded), "the member is starting")
-		close(started)
-		w.Expect(g.holdWrite(ctx, new(pb.PutRequest))).To(Succeed())
-		g.lose()
-		begun := time.Now()
-		w.Expect(g.holdWrite(ctx, new(pb.RangeRequest))).To(Succeed())
-		w.Expect(g.holdWrite(ctx, new(pb.TxnRequest))).To(Succeed(), "it only reads")
-		w.Expect(g.holdWrite(t.Context(), new(pb.PutRequest))).To(Succeed(), "another client")
-		w.Expect(status.Code(g.holdWrite(ctx, new(pb.PutRequest)))).To(Equal(codes.DeadlineExceeded))
-		time.AfterFunc(time.Second, g.elect)
-		w.Expect(g.holdWrite(ctx, new(pb.PutRequest))).To(Succeed())
-		w.Expect(time.Since(begun)).To(Equal(8 * time.Second))
 	})
 }

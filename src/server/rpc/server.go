@@ -83,7 +83,8 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	}
 	learner := learnerGuard{m.IsLearner}
 	founder := founderGuard{m.NotFounded}
-	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout(), timeout: m.RequestTimeout(), started: m.Compared()}
+	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout()}
+	hold := newHoldGuard(m)
 	who := identity{m: m, certificates: o.CertificatesName, audited: o.Audit != nil}
 	access := access{who}
 	private := privateAPIWorks(grpc.Version, cmp.Or(o.Logger, zap.NewNop()))
@@ -99,7 +100,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	if !o.NoRedirects && m.Redirects().Enabled() {
 		redirects.monitor, leave = m.Redirects(), m.Redirects().Leave
 	}
-	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, redirects, access}}
+	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, redirects, hold, access}}
 	if o.Logger != nil {
 		links.slow = slowLog{o.SlowAfter, o.Logger}
 	}
@@ -141,7 +142,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	pb.RegisterClusterServer(admit, &clusterServer{m: m})
 	pb.RegisterLeaseServer(admit, &leaseServer{identity: who})
 	pb.RegisterWatchServer(admit, &watchServer{identity: who, progress: m.WatchProgressInterval(), meter: o.Meter, audits: audits, top: admit.top})
-	pb.RegisterAuthServer(admit, &authServer{identity: who})
+	pb.RegisterAuthServer(admit, &authServer{identity: who, starting: hold.starting})
 	healthpb.RegisterHealthServer(admit, newHealth(m))
 	admit.top.register(admit)
 	if o.Register != nil {

@@ -111,8 +111,8 @@ func (m *Monitor) Await(ctx context.Context, need Need) Reason {
 	return m.Check(need)
 }
 
-// Starting reports whether requests still wait for the comparison at startup.
-func (m *Monitor) Starting() bool { return m.Health.Undecided(health.ServeKeys) }
+// starting reports whether requests still wait for the comparison at startup.
+func (m *Monitor) starting() bool { return m.Health.Undecided(health.ServeKeys) }
 
 // Changed returns a context that is canceled at the next change of the verdict.
 func (m *Monitor) Changed() context.Context { return m.changed.context() }
@@ -158,7 +158,7 @@ func (m *Monitor) leaveIfDue(now time.Time) {
 // alone reports whether this member is a cluster by itself. One that is still starting may not know its peers yet.
 func (m *Monitor) alone() bool {
 	since, _ := m.Leaderless()
-	return since.IsZero() && !m.Starting() && len(m.Others()) == 0
+	return since.IsZero() && !m.starting() && len(m.Others()) == 0
 }
 
 // recovering reports whether the member has yet to show that it has caught up after a verdict.
@@ -166,7 +166,7 @@ func (m *Monitor) recovering() bool {
 	if m.lastVerdict.IsZero() {
 		return false
 	}
-	return !m.probe.proven.After(m.lastVerdict) || m.Starting()
+	return !m.probe.proven.After(m.lastVerdict) || m.starting()
 }
 
 func (m *Monitor) gather(now time.Time) (e evidence) {

@@ -1,0 +1,61 @@
+package redirect
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"quoin.dev/quoin/e2e/interop/lab"
+)
+
+// slowStart outlasts the 5 s after which quoin opens its client port, the client's next attempt to connect, and a request timeout.
+const slowStart = 17 * time.Second
+
+// TestClientsWaitForAStartingMember restarts the clients' only endpoint while it is cut off. etcd serves nothing until it has caught up.
+func TestClientsWaitForAStartingMember(t *testing.T) {
+	t.Parallel()
+	servers := map[string]options{"quoin": {}}
+	if all {
+		servers["etcd"] = options{binary: lab.Binary(t, string(lab.Etcd))}
+		servers["no redirects"] = options{flags: []string{gateOff}}
+	}
+	for name, server := range servers {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server.password = true
+			c, ctx := start(t, server), within(t, time.Minute)
+			m := c.follower()
+			cl, admin := connect(t, m), connect(t, c.others(m)...)
+			lease, err := cl.Grant(ctx, 60)
+			must(t, err)
+			events := cl.Watch(ctx, "watched", clientv3.WithRev(lease.Revision+1))
+
+			c.isolate(m)
+			m.Kill(t)
+			must(t, errOf(admin.Put(ctx, "watched", "after")))
+			must(t, m.Launch(t.Context()))
+			time.AfterFunc(slowStart, func() { c.blocked.Store(nil) })
+			var wg sync.WaitGroup
+			for name, call := range map[string]func() error{
+				"watch":        func() error { return nextEvent(events, "after") },
+				"login":        func() error { return errOf(cl.Authenticate(ctx, "root", "secret")) },
+				"put":          func() error { return errOf(cl.Put(ctx, "k", "v")) },
+				"get":          func() error { return errOf(cl.Get(ctx, "k")) },
+				"reading txn":  func() error { return errOf(cl.Txn(ctx).Then(clientv3.OpGet("k")).Commit()) },
+				"renewal":      func() error { return errOf(cl.KeepAliveOnce(ctx, lease.ID)) },
+				"time to live": func() error { return errOf(cl.TimeToLive(ctx, lease.ID)) },
+				"auth status":  func() error { return errOf(cl.AuthStatus(ctx)) },
+				"role add":     func() error { return errOf(cl.RoleAdd(ctx, "new")) },
+			} {
+				wg.Go(func() {
+					if err := call(); err != nil {
+						t.Errorf("%s: %v", name, err)
+					}
+				})
+			}
+			wg.Wait()
+		})
+	}
+}

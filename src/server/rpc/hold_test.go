@@ -1,0 +1,62 @@
+package rpc
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	pb "quoin.dev/api/etcdserverpb"
+)
+
+func TestWhichCallsAreHeld(t *testing.T) {
+	const timeout = 7 * time.Second
+	for name, c := range map[string]struct {
+		method               string
+		request              any
+		starting, leaderless bool // whether it is held then
+	}{
+		"put":               {pb.KV_Put_FullMethodName, new(pb.PutRequest), true, true},
+		"get":               {pb.KV_Range_FullMethodName, new(pb.RangeRequest), true, false},
+		"reading txn":       {pb.KV_Txn_FullMethodName, &pb.TxnRequest{Success: []*pb.RequestOp{readOp()}}, true, false},
+		"role add":          {pb.Auth_RoleAdd_FullMethodName, new(pb.AuthRoleAddRequest), true, false},
+		"member promote":    {pb.Cluster_MemberPromote_FullMethodName, new(pb.MemberPromoteRequest), true, false},
+		"login":             {pb.Auth_Authenticate_FullMethodName, new(pb.AuthenticateRequest), false, false},
+		"serializable get":  {pb.KV_Range_FullMethodName, &pb.RangeRequest{Serializable: true}, false, false},
+		"local member list": {pb.Cluster_MemberList_FullMethodName, new(pb.MemberListRequest), false, false},
+		"status":            {pb.Maintenance_Status_FullMethodName, new(pb.StatusRequest), false, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, m := NewWithT(t), newGuarded()
+			ready, compared := make(chan struct{}), make(chan struct{})
+			g := &holdGuard{startup: []<-chan struct{}{ready, compared}, leaderless: m.leaderless, timeout: timeout}
+			// expect ends the state one second into a second call.
+			expect := func(state string, held bool, end func()) {
+				code, took := codes.OK, time.Duration(0)
+				if held {
+					code, took = codes.DeadlineExceeded, timeout+time.Second
+				}
+				begun, ctx := time.Now(), fromEtcdClient(t.Context())
+				w.Expect(g.wait(t.Context(), c.method, c.request)).To(Succeed(), "%s of another client, %s", name, state)
+				w.Expect(status.Code(g.wait(ctx, c.method, c.request))).To(Equal(code), "%s, %s", name, state)
+				time.AfterFunc(time.Second, end)
+				w.Expect(g.wait(ctx, c.method, c.request)).To(Succeed(), "%s, %s", name, state)
+				w.Expect(time.Since(begun)).To(Equal(took), "%s, %s", name, state)
+				time.Sleep(2 * time.Second)
+			}
+			m.elect()
+			close(compared) // as without the comparison at startup
+			expect("starting", c.starting, func() { close(ready) })
+			expect("serving", false, func() {})
+			m.lose()
+			expect("without a leader", c.leaderless, m.elect)
+		})
+	}
+}
+
+func readOp() *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: new(pb.RangeRequest)}}
+}
