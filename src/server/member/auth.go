@@ -40,7 +40,7 @@ func (m *Member) AddUser(ctx context.Context, who auth.Identity, r *pb.AuthUserA
 	return m.access.AddUser(ctx, who, r)
 }
 
-// ChangePassword sets a user's password. An empty one disables login by password.
+// ChangePassword sets a user's password. Without a password or a hash, it disables login by password.
 func (m *Member) ChangePassword(ctx context.Context, who auth.Identity, r *pb.AuthUserChangePasswordRequest) (err error) {
 	return m.access.ChangePassword(ctx, who, r)
 }
