@@ -30,15 +30,15 @@ func TestClientsWaitForAStartingMember(t *testing.T) {
 			cl, admin := connect(t, m), connect(t, c.others(m)...)
 			lease, err := cl.Grant(ctx, 60)
 			must(t, err)
-			events := cl.Watch(ctx, "watched", clientv3.WithRev(lease.Revision+1))
+			leader, next := clientv3.WithRequireLeader(ctx), clientv3.WithRev(lease.Revision+1)
+			events, leaderEvents := cl.Watch(ctx, "watched", next), cl.Watch(leader, "watched", next)
 
 			c.isolate(m)
 			m.Kill(t)
 			must(t, errOf(admin.Put(ctx, "watched", "after")))
 			must(t, m.Launch(t.Context()))
 			time.AfterFunc(slowStart, func() { c.blocked.Store(nil) })
-			var wg sync.WaitGroup
-			for name, call := range map[string]func() error{
+			calls := map[string]func() error{
 				"watch":        func() error { return nextEvent(events, "after") },
 				"login":        func() error { return errOf(cl.Authenticate(ctx, "root", "secret")) },
 				"put":          func() error { return errOf(cl.Put(ctx, "k", "v")) },
@@ -48,7 +48,15 @@ func TestClientsWaitForAStartingMember(t *testing.T) {
 				"time to live": func() error { return errOf(cl.TimeToLive(ctx, lease.ID)) },
 				"auth status":  func() error { return errOf(cl.AuthStatus(ctx)) },
 				"role add":     func() error { return errOf(cl.RoleAdd(ctx, "new")) },
-			} {
+
+				"require-leader watch": func() error { return nextEvent(leaderEvents, "after") },
+				"require-leader put":   func() error { return errOf(cl.Put(leader, "k", "v")) },
+			}
+			if len(server.flags) > 0 { // Only a redirect would make the client repeat it.
+				delete(calls, "require-leader put")
+			}
+			var wg sync.WaitGroup
+			for name, call := range calls {
 				wg.Go(func() {
 					if err := call(); err != nil {
 						t.Errorf("%s: %v", name, err)

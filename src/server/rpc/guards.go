@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"google.golang.org/grpc"
+
+	"quoin.dev/api/rpctypes"
 )
 
 // chain is what a request passes before its handler runs. gRPC's own chain would cost an allocation per link.
@@ -71,7 +73,11 @@ func (g *guards) refusal(ctx context.Context, method string, asLearner error) er
 	if err := g.founder.check(method); err != nil {
 		return err
 	}
-	return g.leader.check(ctx)
+	err := g.leader.check(ctx)
+	if err == rpctypes.ErrGRPCNoLeader && g.hold.starting() && clientOf(ctx) == etcdClient {
+		return errStarting // the client would close its require-leader watches
+	}
+	return err
 }
 
 // unary is a grpc.UnaryServerInterceptor.
@@ -97,7 +103,7 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 // stream is a grpc.StreamServerInterceptor.
 func (g *guards) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	refusal := g.refusal(stream.Context(), info.FullMethod, g.learner.checkStream(info.FullMethod))
-	stream, err := g.redirects.admitStream(stream, info.FullMethod, refusal, g.hold.starting())
+	stream, err := g.redirects.admitStream(stream, info.FullMethod, refusal, g.hold)
 	if err != nil {
 		return err
 	}

@@ -4,12 +4,19 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/server/member"
 )
+
+// errStarting rejects a call that cannot be held until the member has started. etcd's client keeps its streams open after it.
+var errStarting = status.Error(codes.Unavailable, rpctypes.WaitingText+": it is catching up with its cluster")
 
 // holdGuard lets a call of etcd's client wait until its own deadline where etcd would. The client gives up after a handler's timeout,
 // because the outcome is unknown. So the call waits before its handler, and then gets DeadlineExceeded, which the client retries.

@@ -31,8 +31,7 @@ func TestWhichCallsAreHeld(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, m := NewWithT(t), newGuarded()
-			ready, compared := make(chan struct{}), make(chan struct{})
-			g := &holdGuard{startup: []<-chan struct{}{ready, compared}, leaderless: m.leaderless, timeout: timeout}
+			g := &holdGuard{leaderless: m.leaderless, timeout: timeout}
 			// expect ends the state one second into a second call.
 			expect := func(state string, held bool, end func()) {
 				code, took := codes.OK, time.Duration(0)
@@ -48,8 +47,12 @@ func TestWhichCallsAreHeld(t *testing.T) {
 				time.Sleep(2 * time.Second)
 			}
 			m.elect()
-			close(compared) // as without the comparison at startup
-			expect("starting", c.starting, func() { close(ready) })
+			for last := range 2 { // The events occur in either order.
+				events := []chan struct{}{make(chan struct{}), make(chan struct{})}
+				g.startup = []<-chan struct{}{events[0], events[1]}
+				close(events[1-last])
+				expect("starting", c.starting, func() { close(events[last]) })
+			}
 			expect("serving", false, func() {})
 			m.lose()
 			expect("without a leader", c.leaderless, m.elect)
@@ -59,4 +62,26 @@ func TestWhichCallsAreHeld(t *testing.T) {
 
 func readOp() *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: new(pb.RangeRequest)}}
+}
+
+func neverStarts() *holdGuard {
+	return &holdGuard{startup: []<-chan struct{}{make(chan struct{})}, timeout: time.Second}
+}
+
+// receivedStream has delivered its request.
+type receivedStream struct{ bareStream }
+
+func (receivedStream) RecvMsg(any) error { return nil }
+
+func TestStreamedListFallsBackToRangeIfTheStartTakesLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, hold := NewWithT(t), neverStarts()
+		s := listStream{receivedStream{bareStream{ctx: fromEtcdClient(t.Context())}}, newRedirectGuard(newFakeVerdicts()), hold}
+		w.Expect(s.RecvMsg(&pb.RangeRequest{Serializable: true})).To(Succeed())
+		w.Expect(s.RecvMsg(new(pb.RangeRequest))).To(MatchError(errUseRange))
+		started := make(chan struct{})
+		hold.startup[0] = started
+		time.AfterFunc(hold.timeout/2, func() { close(started) })
+		w.Expect(s.RecvMsg(new(pb.RangeRequest))).To(Succeed())
+	})
 }

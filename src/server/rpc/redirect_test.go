@@ -138,14 +138,14 @@ func TestStartingMemberTurnsRenewalsAwayWithoutSpinning(t *testing.T) {
 			if redirects {
 				g.monitor = newFakeVerdicts()
 			}
-			renew := func(starting bool) error {
-				_, err := g.admitStream(stream, pb.Lease_LeaseKeepAlive_FullMethodName, nil, starting)
+			renew := func(hold *holdGuard) error {
+				_, err := g.admitStream(stream, pb.Lease_LeaseKeepAlive_FullMethodName, nil, hold)
 				return err
 			}
-			w.Expect(renew(false)).To(Succeed())
+			w.Expect(renew(new(holdGuard))).To(Succeed())
 			attempts := 0
 			for end := time.Now().Add(10 * time.Second); time.Now().Before(end) && attempts < 100; attempts++ {
-				w.Expect(renew(true)).To(Or(MatchError(errNotSent), MatchError(errStarting)))
+				w.Expect(renew(neverStarts())).To(Or(MatchError(errNotSent), MatchError(errStarting)))
 			}
 			w.Expect(attempts).To(BeNumerically("<", 55), "redirects: %t", redirects)
 		})

@@ -15,20 +15,17 @@ import (
 	"quoin.dev/server/internal/request/redirect"
 )
 
-// errStarting turns away a renewal that might time out, after which KeepAliveOnce gives up. etcd opens its port only once it has started.
-var errStarting = status.Error(codes.Unavailable, rpctypes.WaitingText+": it is catching up with its cluster")
-
 // admitStream is admit for a stream. It returns the stream for the handler.
-func (g *redirectGuard) admitStream(stream grpc.ServerStream, method string, refusal error, starting bool) (grpc.ServerStream, error) {
+func (g *redirectGuard) admitStream(stream grpc.ServerStream, method string, refusal error, hold *holdGuard) (grpc.ServerStream, error) {
 	if method == pb.KV_RangeStream_FullMethodName && refusal == nil {
-		return listStream{stream, g}, nil
+		return listStream{stream, g, hold}, nil
 	}
-	renews := method == pb.Lease_LeaseKeepAlive_FullMethodName && clientOf(stream.Context()) == etcdClient
-	if renews && refusal == nil && starting {
-		refusal = errStarting
-		if g.monitor == nil { // KeepAliveOnce has no backoff
-			sleep(stream.Context(), stayBackoff)
-		}
+	if method == pb.Lease_LeaseKeepAlive_FullMethodName && refusal == nil && hold.starting() && clientOf(stream.Context()) == etcdClient {
+		refusal = errStarting // it might time out, after which KeepAliveOnce gives up
+	}
+	reopened := isResumable(method) && status.Code(refusal) == codes.Unavailable && refusal != rpctypes.ErrGRPCNoLeader
+	if reopened && g.monitor == nil && clientOf(stream.Context()) == etcdClient {
+		sleep(stream.Context(), stayBackoff) // as in turnAway, since KeepAliveOnce has no backoff
 	}
 	_, err := g.admit(stream.Context(), method, nil, refusal)
 	return stream, err
@@ -37,7 +34,8 @@ func (g *redirectGuard) admitStream(stream grpc.ServerStream, method string, ref
 // listStream admits a RangeStream once its request is read, which may be serializable.
 type listStream struct {
 	grpc.ServerStream
-	g *redirectGuard
+	g    *redirectGuard
+	hold *holdGuard
 }
 
 // RecvMsg implements grpc.ServerStream.
@@ -45,7 +43,14 @@ func (s listStream) RecvMsg(request any) error {
 	if err := s.ServerStream.RecvMsg(request); err != nil {
 		return err
 	}
-	_, err := s.g.admit(s.Context(), pb.KV_RangeStream_FullMethodName, request, nil) // it never stays
+	ctx := s.Context()
+	if _, err := s.g.admit(ctx, pb.KV_RangeStream_FullMethodName, request, nil); err != nil { // it never stays
+		return err
+	}
+	err := s.hold.wait(ctx, pb.KV_RangeStream_FullMethodName, request)
+	if err != nil && ctx.Err() == nil {
+		return errUseRange
+	}
 	return err
 }
 
