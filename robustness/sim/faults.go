@@ -187,6 +187,19 @@ func powerCutSoon(m *machine) {
 	powerCut(m, injection{duration: restartDelay})
 }
 
+// powerCutDuringBootstrap hits one of a new member's first syncs. It often waits for that of the first entries, which can be torn if
+// there are at least four initial members.
+func powerCutDuringBootstrap(m *machine) {
+	if rand.IntN(2) == 0 {
+		powerCutSoon(m)
+		return
+	}
+	for end := m.world.now() + preconditionTimeout; !m.disk.hasEntries() && m.world.now() < end; {
+		m.disk.awaitUnsynced()
+	}
+	powerCut(m, injection{duration: restartDelay})
+}
+
 func pause(m *machine, s injection) {
 	m.world.settle()
 	p := m.process

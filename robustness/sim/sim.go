@@ -134,7 +134,7 @@ func (w *world) play(p *plan.Plan) {
 	for _, m := range w.machines {
 		m.boot()
 		if w.setup.FoundingPowerCut {
-			steps.Go(func() { powerCutSoon(m) })
+			steps.Go(func() { powerCutDuringBootstrap(m) })
 		}
 	}
 	steps.Wait()
