@@ -91,6 +91,7 @@ func roundTrip(t *testing.T, old lab.Kind, r route) {
 	migrate("finalize", "--yes")
 	awaitVersion(t, finalVersion, c.all()...)
 	for _, m := range c.all() {
+		awaitFinalSnapshot(t, m)
 		c.stop(m, t)
 	}
 	first.Refuses(t, old)
@@ -99,6 +100,22 @@ func roundTrip(t *testing.T, old lab.Kind, r route) {
 	}
 	startAll(t, c.Cluster, lab.Etcd)
 	c.verify(t)
+}
+
+// awaitFinalSnapshot waits for the raft snapshot that follows the finalization. Without it, etcd 3.4 may miss the new cluster version.
+func awaitFinalSnapshot(t *testing.T, m *lab.Member) {
+	t.Helper()
+	testwait.For(t, m.Name+" saves a snapshot with cluster version "+finalVersion, func() bool {
+		files, err := filepath.Glob(filepath.Join(m.Dir, "member", "snap", "*.snap"))
+		must(t, err)
+		return slices.ContainsFunc(files, func(file string) bool {
+			var term, index uint64
+			_, err := fmt.Sscanf(filepath.Base(file), "%x-%x.snap", &term, &index)
+			must(t, err)
+			data, _ := os.ReadFile(file) // It may have been purged.
+			return strings.Contains(string(data), finalVersion) && m.LogCount(fmt.Sprintf(`"saved snapshot","snapshot-index":%d}`, index)) > 0
+		})
+	})
 }
 
 func (c *trip) all() []*lab.Member { return append(slices.Clone(c.Members), c.learner) }

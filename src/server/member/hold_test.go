@@ -25,7 +25,6 @@ import (
 // requests that the database lacks.
 func heldAt(t *testing.T, version string, edit func(*Member, *backend.Backend), requests ...[]byte) *config.Config {
 	t.Helper()
-	w := NewWithT(t)
 	cfg := singleConfig(t)
 	withoutReconfigCheck(cfg)
 	m := startReady(t, cfg)
@@ -38,6 +37,14 @@ func heldAt(t *testing.T, version string, edit func(*Member, *backend.Backend), 
 		}
 		return entries
 	})
+	storeVersion(t, m, version, edit)
+	return cfg
+}
+
+// storeVersion writes a cluster version to the database of a stopped member. edit may be nil.
+func storeVersion(t *testing.T, m *Member, version string, edit func(*Member, *backend.Backend)) {
+	t.Helper()
+	w := NewWithT(t)
 	b, err := backend.Open(backend.Options{Path: m.store.Path()})
 	w.Expect(err).NotTo(HaveOccurred())
 	schema.PutClusterVersion(b, version)
@@ -47,7 +54,6 @@ func heldAt(t *testing.T, version string, edit func(*Member, *backend.Backend), 
 	}
 	b.Commit(backend.Applied{})
 	w.Expect(b.Close()).To(Succeed())
-	return cfg
 }
 
 func TestHoldEndsWithFinalize(t *testing.T) {
@@ -77,6 +83,34 @@ func TestHoldEndsWithFinalize(t *testing.T) {
 			}
 			m.awaitVersion(t, "3.7.0")
 			w.Expect(m.StatusDetails(true)).NotTo(ContainSubstring("holds_version"))
+		}
+	})
+}
+
+// A member may be killed after its database has the new version, and before it has saved the snapshot.
+func TestMissingFinalizeSnapshotIsTakenAtStart(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		for _, version := range []string{legacy.Etcd34, legacy.Etcd35, "3.6.0"} {
+			w := NewWithT(t)
+			cfg := heldAt(t, version, nil)
+			cfg.Cluster.HoldVersion = true
+			m := startReady(t, cfg)
+			m.snapshots.Force()
+			m.put(t, "k", "v")
+			w.Eventually(m.lastSnapshot, soon).ShouldNot(BeZero())
+			restartSavesSnapshot := func() bool {
+				last := m.lastSnapshot()
+				m.Stop()
+				m = startReady(t, cfg)
+				m.put(t, "k", "v")
+				w.Eventually(m.takingSnapshot, soon).Should(BeFalse())
+				return m.lastSnapshot() > last
+			}
+			w.Expect(restartSavesSnapshot()).To(BeFalse(), "the version is still %s", version)
+			m.Stop()
+			storeVersion(t, m, "3.7.0", nil)
+			w.Expect(restartSavesSnapshot()).To(BeTrue(), "the log still starts at version %s", version)
+			w.Expect(restartSavesSnapshot()).To(BeFalse())
 		}
 	})
 }

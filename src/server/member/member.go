@@ -221,7 +221,7 @@ func newMember(o Options) *Member {
 func (m *Member) run(resolver *net.Resolver) {
 	state, _ := m.store.Current()
 	m.snapshots.Reset(m.dir.Snapshot.GetMetadata().GetIndex(), state.Members)
-	if m.dir.Restored() {
+	if m.dir.NeedsSnapshot() {
 		m.snapshots.Force()
 	}
 	for _, w := range m.cfg.NewerThan(state.Members.Version()) {

@@ -74,6 +74,7 @@ type Dir struct {
 	rejoin        *rejoinRecord // see Forgot
 	forcedTo      uint64        // last entry that --force-new-cluster appended; 0 without it
 	markersLost   bool          // see survey.lostMarkers
+	logVersion    string        // see firstVersion
 	found         *survey       // during Open
 	extraWALBytes atomic.Int64
 	purging       sync.Mutex // is held while WAL segments are deleted
@@ -116,9 +117,14 @@ func Open(deps Deps) (*Dir, error) {
 	return d, nil
 }
 
-// Restored reports whether the log still starts at the snapshot of a restore. The member should then take a snapshot soon. Until it
-// does, the database of another restore with the same flags looks like its own after an early crash.
-func (d *Dir) Restored() bool { return d.Snapshot.GetMetadata().GetTerm() == foundingTerm }
+// NeedsSnapshot reports whether the member should take a snapshot soon. That is so in two cases:
+//   - The log still starts at the snapshot of a restore. After an early crash, the database of another restore with the same flags
+//     would look like its own.
+//   - The log starts at an old cluster version that has ended. The member has exited before it saved the snapshot that this forced.
+func (d *Dir) NeedsSnapshot() bool {
+	return d.Snapshot.GetMetadata().GetTerm() == foundingTerm ||
+		legacy.MaySkipChecks(d.logVersion) && d.logVersion != d.Store.Cluster().Version()
+}
 
 // Close closes the WAL.
 func (d *Dir) Close() {

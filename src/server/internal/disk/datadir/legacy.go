@@ -12,6 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/internal/legacy"
+	"quoin.dev/storage/roster"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/v2request"
 	"quoin.dev/storage/wal"
@@ -94,4 +95,27 @@ func (s *survey) versionIsOld() bool {
 		}
 	}
 	return legacy.Undecided(version) && (version != "" || hasV2)
+}
+
+// firstVersion returns the first decided cluster version in a snapshot, which may be nil, and the entries after it. Without one, the
+// result is undecided.
+func firstVersion(from *raftpb.Snapshot, entries []*raftpb.Entry) string {
+	image, _ := roster.DecodeImage(from.GetData())
+	version := image.Version
+	for _, e := range entries {
+		if !legacy.Undecided(version) {
+			break
+		}
+		if e.GetType() != raftpb.EntryNormal {
+			continue
+		}
+		r := new(pb.InternalRaftRequest)
+		if old, err := v2request.Parse(e.GetData()); err == nil {
+			r, _ = old.Translate()
+		} else if r.UnmarshalVT(e.GetData()) != nil {
+			continue
+		}
+		version = r.GetClusterVersionSet().GetVer()
+	}
+	return version
 }

@@ -94,3 +94,23 @@ func TestOldCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestFirstVersionOfALogWithoutSnapshot(t *testing.T) {
+	v2 := func(v string) []byte { return v2Put("/0/version", v) }
+	v3 := func(v string) []byte {
+		data, _ := (&pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: v}}).MarshalVT()
+		return data
+	}
+	for want, log := range map[string][][]byte{
+		"":      {nil, v2Put("/1/key", "3.4.0"), []byte("damaged")},
+		"3.4.0": {nil, v2("3.0.0"), v2Put("/0/members/1/attributes", "{}"), v2("3.4.0"), v3("3.7.0")},
+		"3.6.0": {v3("3.0.0"), v3("3.6.0"), v3("3.7.0")},
+		"3.7.0": {v3("3.7.0"), nil},
+	} {
+		var entries []*raftpb.Entry
+		for _, data := range log {
+			entries = append(entries, &raftpb.Entry{Data: data})
+		}
+		NewWithT(t).Expect(firstVersion(nil, entries)).To(Equal(want))
+	}
+}

@@ -91,9 +91,11 @@ func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 			return nil, err
 		}
 	}
-	if err := d.Store.AdoptLegacy(d.Snapshot, contents.Entries[:d.Store.ConsistentIndex()-d.Snapshot.GetMetadata().GetIndex()]); err != nil {
+	applied := contents.Entries[:d.Store.ConsistentIndex()-d.Snapshot.GetMetadata().GetIndex()]
+	if err := d.Store.AdoptLegacy(d.Snapshot, applied); err != nil {
 		return nil, err
 	}
+	d.logVersion = firstVersion(d.Snapshot, applied)
 	forces, err := d.forcesNow(from, contents)
 	if err != nil {
 		return nil, err
