@@ -20,6 +20,7 @@ import (
 const (
 	noLeader = "etcdserver: no leader"
 	timedOut = "etcdserver: request timed out"
+	tenPuts  = "ten puts"
 )
 
 // outage is a partition that leaves clients no member that can serve them.
@@ -86,13 +87,24 @@ func (o outage) run(t *testing.T) {
 			if !slices.ContainsFunc(r.want, func(w string) bool { return strings.HasPrefix(got, w) }) {
 				t.Errorf("%s ended with %q, want one of %q", r.name, got, r.want)
 			}
-			if attempts > 500 {
+			if attempts > o.maxAttempts(r) {
 				t.Errorf("%s spins", r.name)
 			}
 		})
 	}
 	<-healed
 	testwait.For(t, "a put succeeds", func() bool { return errOf(admin.Put(within(t, time.Second), "watched", "after")) == nil })
+}
+
+// maxAttempts returns the number of attempts above which a client spins.
+func (o outage) maxAttempts(r request) int64 {
+	const usual, requestTimeout = 500, 7 * time.Second
+	if r.name != tenPuts {
+		return usual
+	}
+	// Each member redirects a put nine times. Then one holds it for a request timeout, during which the others forget it.
+	const puts, perMember = 10, 9 + 1
+	return max(usual, puts*perMember*int64(o.endpoints)*int64(1+o.length/requestTimeout))
 }
 
 func (o outage) calls(t *testing.T, members []*lab.Member) (requests []request) {
@@ -117,7 +129,7 @@ func (o outage) calls(t *testing.T, members []*lab.Member) (requests []request) 
 	add("get", []string{succeeded}, func(cl *countingClient) error { return errOf(cl.Get(ctx, "k")) })
 	add("require-leader put", leaderPut, func(cl *countingClient) error { return errOf(cl.Put(leader, "k", "v")) })
 	add("require-leader get", leaderGet, func(cl *countingClient) error { return errOf(cl.Get(leader, "k")) })
-	add("ten puts", put, func(cl *countingClient) error {
+	add(tenPuts, put, func(cl *countingClient) error {
 		errs := make([]error, 10)
 		var wg sync.WaitGroup
 		for i := range errs {

@@ -43,6 +43,11 @@ var longCutOff = &fault{name: "cut-off-18s", length: 18 * time.Second, ttl: 15 *
 
 var longOutage = &fault{name: "no-quorum-15s", length: 15 * time.Second, ttl: 30 * time.Second, partition: true, inject: (*run).loseQuorum}
 
+var rejoining = &fault{
+	name: "rejoin", length: 8 * time.Second, ttl: 30 * time.Second, restarts: true,
+	configure: (*run).shortenLog, fill: (*run).writeBallast, inject: (*run).rejoin,
+}
+
 var faults = []*fault{
 	{name: "no-quorum-3s", length: 3 * time.Second, ttl: 10 * time.Second, partition: true, brief: true, inject: (*run).loseQuorum},
 	longOutage,
@@ -56,10 +61,7 @@ var faults = []*fault{
 		name: "frozen-disk", length: 14 * time.Second, ttl: 30 * time.Second,
 		need: needFrozenDisks, configure: (*run).mountDisk, inject: (*run).freezeDisk,
 	},
-	{
-		name: "rejoin", length: 8 * time.Second, ttl: 30 * time.Second, restarts: true,
-		configure: (*run).shortenLog, fill: (*run).writeBallast, inject: (*run).rejoin,
-	},
+	rejoining,
 	{name: "rolling-restart", length: 6 * time.Second, ttl: 15 * time.Second, restarts: true, brief: true, inject: (*run).restartAll},
 }
 

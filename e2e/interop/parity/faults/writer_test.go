@@ -76,7 +76,9 @@ func revision(ctx context.Context, kv pb.KVClient) (int64, error) {
 // compactDuringFault compacts up to a revision, or with 0 up to the current one. Without a quorum, that succeeds when the fault ends.
 func (r *run) compactDuringFault(ctx context.Context, target int64) (err error) {
 	delay := writeInterval // The fault has begun, and no client has reacted to it yet.
-	if target == 0 {
+	// The clients of a killed member react at once. If it was the leader, their logins and an early compaction both wait for the
+	// election, and chance would decide whether their watches resume in time.
+	if target == 0 || r.fault == rejoining {
 		delay = min(r.fault.length/2, 4*time.Second) // The victim's peers have replaced it as leader, and have moved on.
 	}
 	_ = sleep.For(ctx, delay)
