@@ -16,15 +16,16 @@ const slowStart = 17 * time.Second
 // TestClientsWaitForAStartingMember restarts the clients' only endpoint while it is cut off. etcd serves nothing until it has caught up.
 func TestClientsWaitForAStartingMember(t *testing.T) {
 	t.Parallel()
-	servers := map[string]options{"quoin": {}}
+	servers := map[string]options{"quoin": {password: true}}
 	if all {
-		servers["etcd"] = options{binary: lab.Binary(t, string(lab.Etcd))}
-		servers["no redirects"] = options{flags: []string{gateOff}}
+		servers["etcd"] = options{binary: lab.Binary(t, string(lab.Etcd)), password: true}
+		servers["no redirects"] = options{flags: []string{gateOff}, password: true}
+		servers["no password"] = options{}
+		servers["neither"] = options{flags: []string{gateOff}}
 	}
 	for name, server := range servers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			server.password = true
 			c, ctx := start(t, server), within(t, time.Minute)
 			m := c.follower()
 			cl, admin := connect(t, m), connect(t, c.others(m)...)
@@ -51,9 +52,10 @@ func TestClientsWaitForAStartingMember(t *testing.T) {
 
 				"require-leader watch": func() error { return nextEvent(leaderEvents, "after") },
 				"require-leader put":   func() error { return errOf(cl.Put(leader, "k", "v")) },
+				"require-leader get":   func() error { return errOf(cl.Get(leader, "k")) },
 			}
-			if len(server.flags) > 0 { // Only a redirect would make the client repeat it.
-				delete(calls, "require-leader put")
+			if !server.password {
+				delete(calls, "login")
 			}
 			var wg sync.WaitGroup
 			for name, call := range calls {

@@ -82,7 +82,11 @@ func (g *guards) refusal(ctx context.Context, method string, asLearner error) er
 
 // unary is a grpc.UnaryServerInterceptor.
 func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	ended, err := g.redirects.admit(ctx, info.FullMethod, request, g.refusal(ctx, info.FullMethod, g.learner.check(request)))
+	refusal := g.refusal(ctx, info.FullMethod, g.learner.check(request))
+	if refusal == errStarting && awaitsStart(info.FullMethod, request) {
+		refusal = nil // rejections would use up the client's attempts within half a minute
+	}
+	ended, err := g.redirects.admit(ctx, info.FullMethod, request, refusal)
 	if ended != nil {
 		defer ended()
 	}

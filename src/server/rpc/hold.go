@@ -44,12 +44,17 @@ func (g *holdGuard) starting() bool {
 	return false
 }
 
-// wait holds a call that needs current data while the member starts, and a write while it has no leader. It does not hold a login, which
-// may succeed earlier, and without which an operator could not ask for the status. See authServer.Authenticate.
+// awaitsStart reports whether a call is held while the member starts. A login is not: it may succeed earlier, and without it an operator
+// could not ask for the status. See authServer.Authenticate.
+func awaitsStart(method string, request any) bool {
+	return needOf(method, request) == redirect.CurrentData && method != pb.Auth_Authenticate_FullMethodName
+}
+
+// wait holds a call that needs current data while the member starts, and a write while it has no leader.
 func (g *holdGuard) wait(ctx context.Context, method string, request any) error {
 	var awaited []<-chan struct{}
 	if g.starting() {
-		if needOf(method, request) == redirect.CurrentData && method != pb.Auth_Authenticate_FullMethodName {
+		if awaitsStart(method, request) {
 			awaited = g.startup
 		}
 	} else if since, elected := g.leaderless(); !since.IsZero() && isWrite(request) {

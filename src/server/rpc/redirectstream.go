@@ -21,7 +21,7 @@ func (g *redirectGuard) admitStream(stream grpc.ServerStream, method string, ref
 		return listStream{stream, g, hold}, nil
 	}
 	if method == pb.Lease_LeaseKeepAlive_FullMethodName && refusal == nil && hold.starting() && clientOf(stream.Context()) == etcdClient {
-		refusal = errStarting // it might time out, after which KeepAliveOnce gives up
+		refusal = errStarting // the renewal might time out, after which KeepAliveOnce gives up
 	}
 	reopened := isResumable(method) && status.Code(refusal) == codes.Unavailable && refusal != rpctypes.ErrGRPCNoLeader
 	if reopened && g.monitor == nil && clientOf(stream.Context()) == etcdClient {

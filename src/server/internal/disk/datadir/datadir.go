@@ -120,7 +120,7 @@ func Open(deps Deps) (*Dir, error) {
 // NeedsSnapshot reports whether the member should take a snapshot soon. That is so in two cases:
 //   - The log still starts at the snapshot of a restore. After an early crash, the database of another restore with the same flags
 //     would look like its own.
-//   - The log starts at an old cluster version that has ended. The member has exited before it saved the snapshot that this forced.
+//   - The log starts at an old cluster version that has ended. The member may have exited before it saved the snapshot that this forced.
 func (d *Dir) NeedsSnapshot() bool {
 	return d.Snapshot.GetMetadata().GetTerm() == foundingTerm ||
 		legacy.MaySkipChecks(d.logVersion) && d.logVersion != d.Store.Cluster().Version()
