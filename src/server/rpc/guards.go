@@ -82,6 +82,7 @@ func (g *guards) refusal(ctx context.Context, method string, asLearner error) er
 
 // unary is a grpc.UnaryServerInterceptor.
 func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	starting := g.hold.starting()
 	refusal := g.refusal(ctx, info.FullMethod, g.learner.check(request))
 	if refusal == errStarting && awaitsStart(info.FullMethod, request) {
 		refusal = nil // rejections would use up the client's attempts within half a minute
@@ -92,6 +93,9 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 	}
 	if err == nil {
 		err = g.hold.wait(ctx, info.FullMethod, request)
+	}
+	if err == nil && starting { // meanwhile, the member may have lost its leader or found that it is a learner
+		err = g.refusal(ctx, info.FullMethod, g.learner.check(request))
 	}
 	if err != nil {
 		g.access.reportStatusDetails(ctx, request, false)

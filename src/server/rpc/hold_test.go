@@ -1,15 +1,19 @@
 package rpc
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	. "github.com/onsi/gomega"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 )
 
 func TestWhichCallsAreHeld(t *testing.T) {
@@ -57,6 +61,32 @@ func TestWhichCallsAreHeld(t *testing.T) {
 			m.lose()
 			expect("without a leader", c.leaderless, m.elect)
 		})
+	}
+}
+
+// A member that joins learns only during its start that it is a learner.
+func TestHeldCallIsCheckedAgain(t *testing.T) {
+	m := serve(t, nil).m
+	for _, want := range []error{nil, rpctypes.ErrGRPCNotSupportedForLearner, rpctypes.ErrGRPCNoLeader} {
+		var learner atomic.Bool
+		l, started := newGuarded(), make(chan struct{})
+		l.elect()
+		hold := &holdGuard{startup: []<-chan struct{}{started}, leaderless: l.leaderless, timeout: time.Minute}
+		g := guards{
+			learnerGuard{learner.Load}, founderGuard{m.NotFounded}, &l.leaderGuard, newRedirectGuard(nil), hold, access{identity{m: m}},
+		}
+		time.AfterFunc(50*time.Millisecond, func() {
+			learner.Store(want == rpctypes.ErrGRPCNotSupportedForLearner)
+			if want == rpctypes.ErrGRPCNoLeader {
+				l.lose()
+			}
+			close(started)
+		})
+		ctx := fromEtcdClient(t.Context(), rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
+		info := &grpc.UnaryServerInfo{FullMethod: pb.KV_Put_FullMethodName}
+		if _, err := g.unary(ctx, new(pb.PutRequest), info, func(context.Context, any) (any, error) { return nil, nil }); err != want {
+			t.Errorf("the put ended with %v, want %v", err, want)
+		}
 	}
 }
 
