@@ -3,13 +3,14 @@ package redirect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,7 +36,7 @@ type options struct {
 type cluster struct {
 	*lab.Cluster
 	t       *testing.T
-	blocked *atomic.Pointer[partition]
+	network *lab.Network
 }
 
 type partition = lab.Partition
@@ -46,7 +47,7 @@ func start(t *testing.T, o options) *cluster {
 	for _, m := range c.Members {
 		m.Binary = cmp.Or(o.binary, lab.Binary(t, "quoin"))
 	}
-	c.blocked = &c.StartRelayed(t, o.roundTrip).Blocked
+	c.network = c.StartRelayed(t, o.roundTrip)
 	ctx := lab.Context(t)
 	for _, m := range c.Members {
 		testwait.For(t, m.Name+" is ready", func() bool { return ready(m) })
@@ -68,7 +69,7 @@ func (c *cluster) others(m *lab.Member) []*lab.Member {
 	return slices.DeleteFunc(slices.Clone(c.Members), func(o *lab.Member) bool { return o == m })
 }
 
-func (c *cluster) block(p partition) { c.blocked.Store(&p) }
+func (c *cluster) block(p partition) { c.network.Blocked.Store(&p) }
 
 func (c *cluster) isolate(m *lab.Member) { c.block(lab.Isolate(m)) }
 
@@ -89,8 +90,16 @@ func (c *cluster) setDisk(m *lab.Member, state string) {
 	}
 }
 
+// damageWAL needs a stopped member that has stored a few kilobytes.
+func (c *cluster) damageWAL(m *lab.Member) {
+	segment := filepath.Join(m.Dir, "member", "wal", "0000000000000000-0000000000000000.wal")
+	f, err := os.OpenFile(segment, os.O_WRONLY, 0)
+	must(c.t, err)
+	must(c.t, errors.Join(errOf(f.WriteAt([]byte("damage"), 4000)), f.Close()))
+}
+
 func (c *cluster) heal() {
-	c.blocked.Store(nil)
+	c.network.Blocked.Store(nil)
 	for _, m := range c.Members {
 		c.setDisk(m, "")
 	}

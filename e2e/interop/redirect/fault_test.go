@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -163,10 +161,7 @@ func TestProbesAgreeOnARepairingMember(t *testing.T) {
 		must(t, errOf(cl.Put(ctx, fmt.Sprint("k", i), strings.Repeat("v", 500))))
 	}
 	bad.Stop(t)
-	segment := filepath.Join(bad.Dir, "member", "wal", "0000000000000000-0000000000000000.wal")
-	f, err := os.OpenFile(segment, os.O_WRONLY, 0)
-	must(t, err)
-	must(t, errors.Join(errOf(f.WriteAt([]byte("damage"), 4000)), f.Close()))
+	c.damageWAL(bad)
 	c.others(bad)[0].Stop(t) // the repair waits for a quorum
 	must(t, bad.Launch(t.Context()))
 

@@ -74,7 +74,7 @@ func (o outage) run(t *testing.T) {
 	}
 
 	c.block(func(from, to *lab.Member) bool { return slices.Contains(members, from) || slices.Contains(members, to) })
-	time.AfterFunc(o.length, func() { c.blocked.Store(nil); close(healed) })
+	time.AfterFunc(o.length, func() { c.network.Blocked.Store(nil); close(healed) })
 	time.Sleep(min(4*time.Second, o.length-100*time.Millisecond))
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -38,7 +38,7 @@ func TestClientsWaitForAStartingMember(t *testing.T) {
 			m.Kill(t)
 			must(t, errOf(admin.Put(ctx, "watched", "after")))
 			must(t, m.Launch(t.Context()))
-			time.AfterFunc(slowStart, func() { c.blocked.Store(nil) })
+			time.AfterFunc(slowStart, func() { c.network.Blocked.Store(nil) })
 			calls := map[string]func() error{
 				"watch":        func() error { return nextEvent(events, "after") },
 				"login":        func() error { return errOf(cl.Authenticate(ctx, "root", "secret")) },

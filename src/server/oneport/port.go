@@ -33,6 +33,9 @@ type Options struct {
 	Logger *zap.Logger
 	// NoGRPC and NoHTTP each disable one protocol. Clients that use it are disconnected.
 	NoGRPC, NoHTTP bool
+	// Hold, if set, delays the handshake of gRPC's Go client with default settings, and so of etcd's client, for as long as it returns
+	// true. Its argument is how long the connection has waited.
+	Hold func(waited time.Duration) bool
 
 	timeout time.Duration // instead of firstBytesTimeout
 	max     int           // instead of maxUndecided
@@ -90,22 +93,23 @@ func (p *Port) run() {
 			return
 		}
 		p.done.Go(func() {
-			defer leave()
-			p.dispatch(conn)
+			first, ok := firstBytes(conn, p.options.timeout)
+			leave()
+			if !ok {
+				_ = conn.Close()
+				return
+			}
+			p.dispatch(&peekedConn{Conn: conn, first: first})
 		})
 	}
 }
 
-// dispatch reads the first bytes of a connection and passes it to the matching listener.
-func (p *Port) dispatch(conn net.Conn) {
-	first, ok := firstBytes(conn, p.options.timeout)
-	if !ok {
-		_ = conn.Close()
-		return
-	}
-	peeked := &peekedConn{Conn: conn, first: first}
-	isHTTP2 := string(first) == http2Preface
+// dispatch passes a connection to the listener that matches its first bytes.
+func (p *Port) dispatch(peeked *peekedConn) {
+	isHTTP2 := string(peeked.first) == http2Preface
 	switch {
+	case isHTTP2 && !p.hold(peeked):
+		_ = peeked.Close()
 	case isHTTP2 && !p.options.NoGRPC && !p.options.NoHTTP:
 		p.GRPC.deliver(newUndecidedConn(peeked, p.HTTP))
 	case isHTTP2 && !p.options.NoGRPC:
@@ -113,7 +117,7 @@ func (p *Port) dispatch(conn net.Conn) {
 	case !p.options.NoHTTP:
 		p.HTTP.deliver(peeked)
 	default:
-		_ = conn.Close()
+		_ = peeked.Close()
 	}
 }
 

@@ -45,7 +45,12 @@ func certificate(t *testing.T) (server, client *tls.Config) {
 // serveBoth echoes bodies to HTTP, with a header that says what it came over, and answers grpc.health.v1.
 func serveBoth(t *testing.T, l net.Listener) *served {
 	t.Helper()
-	s := &served{Port: New(l, Options{Logger: zap.NewNop()}), secured: make(chan bool, 100)}
+	return servePort(t, New(l, Options{Logger: zap.NewNop()}))
+}
+
+func servePort(t *testing.T, p *Port) *served {
+	t.Helper()
+	s := &served{Port: p, secured: make(chan bool, 100)}
 	g := grpc.NewServer(grpc.StaticStreamWindowSize(StreamWindowBytes), grpc.StaticConnWindowSize(ConnWindowBytes), grpc.Creds(Credentials()), grpc.UnaryInterceptor(
 		func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 			from, _ := peer.FromContext(ctx)

@@ -32,6 +32,9 @@ type redirector struct {
 	meter   *Meter
 	tracker redirect.Tracker
 	monitor verdicts // nil if redirects are disabled, or the member does not run yet
+	// dismissed is Options.Dismissed. If it is set, starting must be too.
+	dismissed func()
+	starting  func() bool
 }
 
 // send returns the error that redirects a call, or nil if the call stays. The caller must then call ended after the call.
@@ -42,6 +45,9 @@ func (r *redirector) send(ctx context.Context, c redirectable, reason redirect.R
 	if c.method == pb.KV_RangeStream_FullMethodName {
 		r.meter.redirected[reason].Inc()
 		return nil, errUseRange
+	}
+	if isResumable(c.method) && r.dismiss(ctx) {
+		return nil, r.count(reason)
 	}
 	call := c.identify(ctx)
 	stays, wait := r.tracker.Attempt(time.Now(), call)
@@ -54,6 +60,19 @@ func (r *redirector) send(ctx context.Context, c redirectable, reason redirect.R
 		r.sleepWhileDenied(ctx, wait)
 	}
 	return nil, r.count(reason)
+}
+
+// dismiss asks a client to reconnect if it has opened a stream with a token on a starting member, and reports whether it has. The client
+// logs in before each stream. With two endpoints, every login would reach the other member, and every stream this one.
+func (r *redirector) dismiss(ctx context.Context) bool {
+	conn := connOf(ctx)
+	if r.dismissed == nil || !r.starting() || tokenOf(ctx) == "" || conn == nil || !conn.preface.direct.Load() {
+		return false
+	}
+	r.dismissed()
+	conn.goAway()
+	sleep(ctx, streamBackoff)
+	return true
 }
 
 // sleepWhileDenied is sleep, but only while this member cannot renew leases. So it does not delay a recovery.

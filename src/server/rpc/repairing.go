@@ -8,11 +8,13 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
+	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/request/redirect"
 )
 
@@ -24,10 +26,12 @@ const (
 
 // NewRepairingServer returns a gRPC server that stands in for a member while it repairs its files. It reports NOT_SERVING to health
 // checks. It redirects other calls, or rejects them with code Unavailable and the text of reason. Of o it uses only KeepAliveMinTime,
-// Meter and NoRedirects.
+// Meter, NoRedirects and Dismissed.
 func NewRepairingServer(reason func() error, o Options) *grpc.Server {
-	redirects := &redirector{meter: cmp.Or(o.Meter, new(Meter))}
+	redirects := &redirector{meter: cmp.Or(o.Meter, new(Meter)), dismissed: o.Dismissed, starting: func() bool { return true }}
 	private := privateAPIWorks(grpc.Version, zap.NewNop())
+	// This only lets a call find its connection. The budget admits nothing, so it need not run.
+	conns := accounted{insecure.NewCredentials(), budget.New(budget.Options{}), newPingLog(zap.NewNop(), 0), nil}
 	s := grpc.NewServer(
 		grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 			method, _ := grpc.MethodFromServerStream(stream)
@@ -41,6 +45,7 @@ func NewRepairingServer(reason func() error, o Options) *grpc.Server {
 			}
 			return redirects.turnAway(stream.Context(), c, refusal)
 		}),
+		grpc.Creds(conns),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.MaxRecvMsgSize(repairingMessageBytes),
 		grpc.MaxHeaderListSize(headerListBytes),

@@ -67,6 +67,9 @@ type Options struct {
 	Audit *audit.Log
 	// NoRedirects keeps the server from sending clients to other members.
 	NoRedirects bool
+	// Dismissed, if set, is called before a member that has not started asks a client to reconnect. The caller should delay new
+	// connections briefly, so that the client's next stream goes to another member.
+	Dismissed func()
 	// StreamWorkers is the number of long-lived goroutines that serve requests. 0 is the default.
 	StreamWorkers uint32
 	// Additional options come last, so that they override the others. With any of them, gRPC reads and encodes all messages itself.
@@ -94,7 +97,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		private: private, standard: len(o.Additional) > 0 || !private, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
-	redirects := &redirectGuard{redirector{meter: o.Meter}}
+	redirects := &redirectGuard{redirector{meter: o.Meter, starting: hold.starting, dismissed: o.Dismissed}}
 	leader.moves = redirects.moves
 	var leave func() context.Context
 	if !o.NoRedirects && m.Redirects().Enabled() {

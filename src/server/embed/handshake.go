@@ -1,0 +1,41 @@
+package embed
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// etcd's Go client skips an endpoint whose handshake is pending, and waits if it has no other. So a starting member holds that handshake
+// while it has evidence that other members serve. internal/request/redirect/README.md has the design.
+
+// reconnectPause outlasts the 500 ms after which etcd's client reopens its keepalive stream, and the login before that.
+const reconnectPause = time.Second
+
+// dismissals remembers when a starting member has last asked a client to reconnect. The zero value is ready to use.
+type dismissals struct{ last atomic.Pointer[time.Time] }
+
+func (d *dismissals) record() { d.last.Store(new(time.Now())) }
+
+// holds is an oneport.Options.Hold. The connection may be another client's, so none waits longer than reconnectPause.
+func (d *dismissals) holds(waited time.Duration) bool {
+	last := d.last.Load()
+	return last != nil && max(waited, time.Since(*last)) < reconnectPause
+}
+
+// holdsHandshake is the oneport.Options.Hold of the running member.
+func (s *Server) holdsHandshake(waited time.Duration) bool {
+	if isClosed(s.Member.Ready()) && isClosed(s.Member.Compared()) {
+		return false
+	}
+	since, _ := s.Member.Leaderless()
+	return since.IsZero() || time.Since(since) < readyTimeout || s.dismissals.holds(waited)
+}
+
+func isClosed(event <-chan struct{}) bool {
+	select {
+	case <-event:
+		return true
+	default:
+		return false
+	}
+}
