@@ -23,9 +23,10 @@
 // While one member is cut off for long, quoin must also keep its own promises. With three endpoints, no lease is lost, and no put or get
 // with a timeout fails from 5 s on. Watches without a token deliver events again within 15 s, behind a load balancer too.
 //
-// There are two exceptions, both the price of moving clients. A watch that moves off a long cut-off member ends as compacted if the
-// others have compacted past that member's revision; the suite logs that as movedCompacted. And after a long loss of quorum, clients
-// behind a load balancer recover up to reconnectTolerance later, because the members could not tell it from being cut off.
+// There are three exceptions, all the price of moving clients. A watch that moves off a long cut-off member ends as compacted if the
+// others have compacted past that member's revision; the suite logs that as movedCompacted. After a long loss of quorum, clients
+// behind a load balancer recover up to reconnectTolerance later, because the members could not tell it from being cut off. And a call
+// that fails with etcd too may fail nine round trips later still, because it is redirected again on the new connection.
 //
 // A slow disk needs Linux 5.19. A frozen disk needs root and a loop device. Without them, those cases are skipped.
 package faults

@@ -82,6 +82,9 @@ func (v *verdict) limit(m measure) int {
 		if m.quantity == longestMS && v.etcdWorst[measure{failed, m.kind}] > 0 {
 			break // A late success is no worse than an early failure.
 		}
+		if m.quantity == longestFailureMS && v.fault.partition && v.etcdWorst[measure{failed, m.kind}] > 0 {
+			reconnect += redirects * v.roundTrip // the third exception: a GOAWAY restarts the count of redirects
+		}
 		etcd = max(v.etcdWorst[measure{longestMS, m.kind}], v.etcdWorst[measure{longestFailureMS, m.kind}])
 		return etcd + int((durationTolerance + reconnect + redirects*v.roundTrip).Milliseconds())
 	case attempts:
