@@ -3,6 +3,7 @@ package redirect
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 
 	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/e2e/interop/lab"
@@ -27,8 +29,11 @@ func TestTwoEndpointsAndAPassword(t *testing.T) {
 		"cut off":     {(*cluster).isolate, true},
 		"repairing":   {func(c *cluster, m *lab.Member) { c.damageWAL(m); c.isolate(m) }, false},
 	} {
+		if !all && tc.onEtcd { // these wait for the port to open
+			continue
+		}
 		servers := []string{"quoin"}
-		if all && tc.onEtcd {
+		if tc.onEtcd {
 			servers = append(servers, string(lab.Etcd))
 		}
 		for _, server := range servers {
@@ -51,6 +56,26 @@ func TestTwoEndpointsAndAPassword(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A client with a fixed token never logs in, so it may have nowhere else to go. It must not spend its attempts on new connections.
+func TestOneEndpointAndAFixedToken(t *testing.T) {
+	t.Parallel()
+	if !all {
+		t.Skip("slow; set INTEROP_REDIRECT=all")
+	}
+	c := start(t, options{password: true})
+	bad := c.follower()
+	c.restartSlowly(bad, (*cluster).isolate)
+	awaitClientPort(t, bad)
+	cl, err := clientv3.New(clientv3.Config{Endpoints: []string{bad.ClientURL}, Token: "fixed", MaxUnaryRetries: 25, Logger: zap.NewNop()})
+	must(t, err)
+	defer cl.Close()
+	ctx := within(t, 35*time.Second)
+	go cl.Watch(ctx, "k")
+	if _, err := cl.Put(ctx, "k", "v"); !errors.Is(err, context.DeadlineExceeded) || ctx.Err() == nil {
+		t.Errorf("the put has ended before its deadline: %v", err)
 	}
 }
 

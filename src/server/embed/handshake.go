@@ -11,7 +11,7 @@ import (
 // reconnectPause outlasts the 500 ms after which etcd's client reopens its keepalive stream, and the login before that.
 const reconnectPause = time.Second
 
-// dismissals remembers when a starting member has last asked a client to reconnect. The zero value is ready to use.
+// dismissals remembers when a starting member last asked a client to reconnect. The zero value is ready to use.
 type dismissals struct{ last atomic.Pointer[time.Time] }
 
 func (d *dismissals) record() { d.last.Store(new(time.Now())) }
@@ -24,11 +24,17 @@ func (d *dismissals) holds(waited time.Duration) bool {
 
 // holdsHandshake is the oneport.Options.Hold of the running member.
 func (s *Server) holdsHandshake(waited time.Duration) bool {
-	if isClosed(s.Member.Ready()) && isClosed(s.Member.Compared()) {
+	if isClosed(s.Member.Ready()) && isClosed(s.Member.Compared()) || !s.Member.Redirects().Enabled() {
 		return false
 	}
-	since, _ := s.Member.Leaderless()
-	return since.IsZero() || time.Since(since) < readyTimeout || s.dismissals.holds(waited)
+	conditions, _ := s.Member.Health()
+	leaderless, _ := s.Member.Leaderless()
+	return catchesUp(conditions, leaderless) || s.dismissals.holds(waited)
+}
+
+// catchesUp reports whether a start can be expected to end by itself. If not, operators need to reach the member with any client.
+func catchesUp(conditions []error, leaderlessSince time.Time) bool {
+	return len(conditions) == 0 && (leaderlessSince.IsZero() || time.Since(leaderlessSince) < readyTimeout)
 }
 
 func isClosed(event <-chan struct{}) bool {

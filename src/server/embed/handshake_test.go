@@ -1,12 +1,23 @@
 package embed
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	. "github.com/onsi/gomega"
 )
+
+func TestOnlyAHealthyMemberWithARecentLeaderCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		w.Expect(catchesUp(nil, time.Time{})).To(BeTrue())
+		w.Expect(catchesUp(nil, time.Now().Add(-readyTimeout/2))).To(BeTrue(), "an election")
+		w.Expect(catchesUp(nil, time.Now().Add(-readyTimeout))).To(BeFalse())
+		w.Expect(catchesUp([]error{errors.New("the disk has stalled")}, time.Time{})).To(BeFalse())
+	})
+}
 
 func TestDismissalsDelayNoConnectionForLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

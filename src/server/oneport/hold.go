@@ -10,18 +10,15 @@ import (
 )
 
 // defaultGreeting is all that gRPC's Go client sends before the server's SETTINGS, if it has the default window sizes: the preface and an
-// empty SETTINGS frame. That holds for etcd's client. quoin's client, other gRPC libraries, proxies and HTTP clients send settings.
+// empty SETTINGS frame. That holds for etcd's client, and for Node.js. quoin's client sends settings, and an HTTP client its request.
 const defaultGreeting = http2.ClientPreface + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
-// holdPoll is how often a held connection calls Options.Hold.
-const holdPoll = 50 * time.Millisecond
+// holdPoll is how often a held connection calls Options.Hold. With a shorter time, thousands of them would slow the start.
+const holdPoll = 200 * time.Millisecond
 
 // hold delays a connection while Options.Hold says so, and the client has sent nothing but defaultGreeting. It returns false if the
 // client or the port has closed meanwhile.
 func (p *Port) hold(conn *peekedConn) bool {
-	if p.options.Hold == nil || !p.options.Hold(0) {
-		return true
-	}
 	defer func() { _ = conn.SetReadDeadline(time.Time{}) }()
 	arrived, more := time.Now(), make([]byte, len(defaultGreeting))
 	for strings.HasPrefix(defaultGreeting, string(conn.first)) && p.options.Hold(time.Since(arrived)) {

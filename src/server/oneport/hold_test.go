@@ -36,7 +36,7 @@ func TestOnlyDefaultGoClientsAreHeld(t *testing.T) {
 		}
 	}
 	check := connect()
-	w.Expect(status.Code(check(10 * holdPoll))).To(Equal(codes.DeadlineExceeded))
+	w.Expect(status.Code(check(3 * holdPoll))).To(Equal(codes.DeadlineExceeded))
 
 	w.Expect(connect(grpc.WithInitialWindowSize(1 << 20))(time.Minute)).To(Succeed())
 	for _, h2 := range []bool{false, true} {
@@ -54,13 +54,20 @@ func TestOnlyDefaultGoClientsAreHeld(t *testing.T) {
 
 func TestWhatEndsAHold(t *testing.T) {
 	w := NewWithT(t)
-	var polls atomic.Int64
-	s := New(listenLoopback(t), Options{Logger: zap.NewNop(), max: 1, Hold: func(time.Duration) bool { return polls.Add(1) > 0 }})
+	var arrivals, polls atomic.Int64
+	s := New(listenLoopback(t), Options{Logger: zap.NewNop(), max: 1, Hold: func(waited time.Duration) bool {
+		if waited == 0 {
+			arrivals.Add(1)
+		}
+		polls.Add(1)
+		return true
+	}})
 	defer s.Close()
+	defer time.AfterFunc(time.Minute, func() { _ = s.Close() }).Stop() // ends Accept
 	greet := func() io.ReadWriteCloser {
-		conn, before := dial(t, s.Addr()), polls.Load()
+		conn, before := dial(t, s.Addr()), arrivals.Load()
 		w.Expect(io.WriteString(conn, defaultGreeting)).To(Equal(len(defaultGreeting)))
-		w.Eventually(polls.Load, "30s").Should(BeNumerically(">", before+10))
+		w.Eventually(arrivals.Load, "30s").Should(BeNumerically(">", before))
 		return conn
 	}
 	w.Expect(greet().Close()).To(Succeed())

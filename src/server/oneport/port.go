@@ -33,8 +33,8 @@ type Options struct {
 	Logger *zap.Logger
 	// NoGRPC and NoHTTP each disable one protocol. Clients that use it are disconnected.
 	NoGRPC, NoHTTP bool
-	// Hold, if set, delays the handshake of gRPC's Go client with default settings, and so of etcd's client, for as long as it returns
-	// true. Its argument is how long the connection has waited.
+	// Hold, if set, delays the handshake of gRPC clients with default HTTP/2 settings, such as etcd's, for as long as it returns true.
+	// Its argument is how long the connection has waited.
 	Hold func(waited time.Duration) bool
 
 	timeout time.Duration // instead of firstBytesTimeout
@@ -93,23 +93,29 @@ func (p *Port) run() {
 			return
 		}
 		p.done.Go(func() {
-			first, ok := firstBytes(conn, p.options.timeout)
-			leave()
-			if !ok {
-				_ = conn.Close()
-				return
-			}
-			p.dispatch(&peekedConn{Conn: conn, first: first})
+			defer leave()
+			p.dispatch(conn, leave)
 		})
 	}
 }
 
-// dispatch passes a connection to the listener that matches its first bytes.
-func (p *Port) dispatch(peeked *peekedConn) {
-	isHTTP2 := string(peeked.first) == http2Preface
+// dispatch reads the first bytes of a connection and passes it to the matching listener. leave removes it from p.undecided.
+func (p *Port) dispatch(conn net.Conn, leave func()) {
+	first, ok := firstBytes(conn, p.options.timeout)
+	if !ok {
+		_ = conn.Close()
+		return
+	}
+	peeked := &peekedConn{Conn: conn, first: first}
+	isHTTP2 := string(first) == http2Preface
+	if isHTTP2 && p.options.Hold != nil && p.options.Hold(0) {
+		leave() // all clients of the member may wait, and must not evict each other
+		if !p.hold(peeked) {
+			_ = conn.Close()
+			return
+		}
+	}
 	switch {
-	case isHTTP2 && !p.hold(peeked):
-		_ = peeked.Close()
 	case isHTTP2 && !p.options.NoGRPC && !p.options.NoHTTP:
 		p.GRPC.deliver(newUndecidedConn(peeked, p.HTTP))
 	case isHTTP2 && !p.options.NoGRPC:
@@ -117,7 +123,7 @@ func (p *Port) dispatch(peeked *peekedConn) {
 	case !p.options.NoHTTP:
 		p.HTTP.deliver(peeked)
 	default:
-		_ = peeked.Close()
+		_ = conn.Close()
 	}
 }
 

@@ -29,12 +29,10 @@ const (
 
 // redirector sends clients to other members.
 type redirector struct {
-	meter   *Meter
-	tracker redirect.Tracker
-	monitor verdicts // nil if redirects are disabled, or the member does not run yet
-	// dismissed is Options.Dismissed. If it is set, starting must be too.
-	dismissed func()
-	starting  func() bool
+	meter     *Meter
+	tracker   redirect.Tracker
+	monitor   verdicts // nil if redirects are disabled, or the member does not run yet
+	dismisser dismisser
 }
 
 // send returns the error that redirects a call, or nil if the call stays. The caller must then call ended after the call.
@@ -46,7 +44,8 @@ func (r *redirector) send(ctx context.Context, c redirectable, reason redirect.R
 		r.meter.redirected[reason].Inc()
 		return nil, errUseRange
 	}
-	if isResumable(c.method) && r.dismiss(ctx) {
+	if isResumable(c.method) && r.dismisser.dismiss(ctx) {
+		sleep(ctx, streamBackoff)
 		return nil, r.count(reason)
 	}
 	call := c.identify(ctx)
@@ -60,19 +59,6 @@ func (r *redirector) send(ctx context.Context, c redirectable, reason redirect.R
 		r.sleepWhileDenied(ctx, wait)
 	}
 	return nil, r.count(reason)
-}
-
-// dismiss asks a client to reconnect if it has opened a stream with a token on a starting member, and reports whether it has. The client
-// logs in before each stream. With two endpoints, every login would reach the other member, and every stream this one.
-func (r *redirector) dismiss(ctx context.Context) bool {
-	conn := connOf(ctx)
-	if r.dismissed == nil || !r.starting() || tokenOf(ctx) == "" || conn == nil || !conn.preface.direct.Load() {
-		return false
-	}
-	r.dismissed()
-	conn.goAway()
-	sleep(ctx, streamBackoff)
-	return true
 }
 
 // sleepWhileDenied is sleep, but only while this member cannot renew leases. So it does not delay a recovery.

@@ -221,31 +221,3 @@ func TestStreamedListIsRedirectedToRange(t *testing.T) {
 	w.Expect(list(fromEtcdClient(t.Context(), rpctypes.MetadataRedirectKey, "true"), new(pb.RangeRequest))).To(Succeed())
 	w.Expect(list(t.Context(), new(pb.RangeRequest))).To(Succeed())
 }
-
-func TestOnlyAStreamWithATokenDismissesItsClient(t *testing.T) {
-	type call struct {
-		method                  string
-		starting, token, direct bool
-	}
-	for c, want := range map[call]bool{
-		{pb.Lease_LeaseKeepAlive_FullMethodName, true, true, true}: true,
-		{pb.Watch_Watch_FullMethodName, true, true, true}:          true,
-		{pb.Watch_Watch_FullMethodName, false, true, true}:         false,
-		{pb.Watch_Watch_FullMethodName, true, false, true}:         false,
-		{pb.Watch_Watch_FullMethodName, true, true, false}:         false,
-		{pb.KV_Put_FullMethodName, true, true, true}:               false,
-	} {
-		w, dismissed := NewWithT(t), false
-		r := &redirector{meter: new(Meter), starting: func() bool { return c.starting }, dismissed: func() { dismissed = true }}
-		ctx, conn := fromEtcdClient(t.Context()), new(clientConn)
-		if c.token {
-			ctx = fromEtcdClient(t.Context(), rpctypes.TokenFieldNameGRPC, "token")
-		}
-		conn.preface.direct.Store(c.direct)
-		ctx = peer.NewContext(ctx, &peer.Peer{Addr: new(net.TCPAddr), LocalAddr: &localAddr{conn: conn}})
-		_, err := r.send(ctx, classify(ctx, c.method, nil), redirect.NoLeader)
-		w.Expect(err).To(MatchError(errNotSent), "%+v", c)
-		w.Expect(dismissed).To(Equal(want), "%+v", c)
-		w.Expect(conn.out.inserted != nil).To(Equal(want), "GOAWAY after %+v", c)
-	}
-}

@@ -28,7 +28,7 @@ const (
 // checks. It redirects other calls, or rejects them with code Unavailable and the text of reason. Of o it uses only KeepAliveMinTime,
 // Meter, NoRedirects and Dismissed.
 func NewRepairingServer(reason func() error, o Options) *grpc.Server {
-	redirects := &redirector{meter: cmp.Or(o.Meter, new(Meter)), dismissed: o.Dismissed, starting: func() bool { return true }}
+	redirects := &redirector{meter: cmp.Or(o.Meter, new(Meter)), dismisser: dismisser{starting: func() bool { return true }, notify: o.Dismissed}}
 	private := privateAPIWorks(grpc.Version, zap.NewNop())
 	// This only lets a call find its connection. The budget admits nothing, so it need not run.
 	conns := accounted{insecure.NewCredentials(), budget.New(budget.Options{}), newPingLog(zap.NewNop(), 0), nil}

@@ -97,7 +97,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		private: private, standard: len(o.Additional) > 0 || !private, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
-	redirects := &redirectGuard{redirector{meter: o.Meter, starting: hold.starting, dismissed: o.Dismissed}}
+	redirects := &redirectGuard{redirector{meter: o.Meter, dismisser: dismisser{starting: hold.starting, notify: o.Dismissed}}}
 	leader.moves = redirects.moves
 	var leave func() context.Context
 	if !o.NoRedirects && m.Redirects().Enabled() {
