@@ -87,7 +87,7 @@ func (s *Server) openClients() (err error) {
 	s.closeStandIn()
 	s.serve(s.memory, s.grpc.Serve)
 	apart := len(s.clients.http) > 0
-	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart, Hold: s.holdsHandshake}, orGRPC(s.grpc, handler))
+	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart, Hold: startHolder{s}}, orGRPC(s.grpc, handler))
 	s.servePorts(s.clients.http, s.cfg.ListenClientHTTPURLs, oneport.Options{NoGRPC: true}, handler)
 	s.servePorts(s.clients.metrics, s.cfg.ListenMetricsURLs, oneport.Options{NoGRPC: true}, s.metricsHandler())
 	s.logger.Info("now serving peer/client/metrics")

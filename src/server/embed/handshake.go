@@ -16,20 +16,23 @@ type dismissals struct{ last atomic.Pointer[time.Time] }
 
 func (d *dismissals) record() { d.last.Store(new(time.Now())) }
 
-// holds is an oneport.Options.Hold. The connection may be another client's, so none waits longer than reconnectPause.
-func (d *dismissals) holds(waited time.Duration) bool {
+// Holds implements oneport.Holder. The connection may be another client's, so none waits longer than reconnectPause.
+func (d *dismissals) Holds(waited time.Duration) bool {
 	last := d.last.Load()
 	return last != nil && max(waited, time.Since(*last)) < reconnectPause
 }
 
-// holdsHandshake is the oneport.Options.Hold of the running member.
-func (s *Server) holdsHandshake(waited time.Duration) bool {
+// startHolder is the oneport.Holder of a running member.
+type startHolder struct{ *Server }
+
+// Holds implements oneport.Holder.
+func (s startHolder) Holds(waited time.Duration) bool {
 	if isClosed(s.Member.Ready()) && isClosed(s.Member.Compared()) || !s.Member.Redirects().Enabled() {
 		return false
 	}
 	conditions, _ := s.Member.Health()
 	leaderless, _ := s.Member.Leaderless()
-	return catchesUp(conditions, leaderless) || s.dismissals.holds(waited)
+	return catchesUp(conditions, leaderless) || s.dismissals.Holds(waited)
 }
 
 // catchesUp reports whether a start can be expected to end by itself. If not, operators need to reach the member with any client.

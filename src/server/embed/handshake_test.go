@@ -23,12 +23,12 @@ func TestDismissalsDelayNoConnectionForLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWithT(t)
 		var d dismissals
-		w.Expect(d.holds(0)).To(BeFalse())
+		w.Expect(d.Holds(0)).To(BeFalse())
 		d.record()
 		time.Sleep(reconnectPause / 2)
-		w.Expect(d.holds(0)).To(BeTrue())
-		w.Expect(d.holds(reconnectPause)).To(BeFalse(), "other clients were dismissed meanwhile")
+		w.Expect(d.Holds(0)).To(BeTrue())
+		w.Expect(d.Holds(reconnectPause)).To(BeFalse(), "other clients were dismissed meanwhile")
 		time.Sleep(reconnectPause / 2)
-		w.Expect(d.holds(0)).To(BeFalse())
+		w.Expect(d.Holds(0)).To(BeFalse())
 	})
 }

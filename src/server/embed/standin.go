@@ -171,7 +171,7 @@ func (s *Server) openStandIn() error {
 	in.serveClients = sync.OnceFunc(func() {
 		p := s.repairs.Status().Current
 		afterRepair.Store(p != nil && p.Kind != damage.Outvoted)
-		serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0, Hold: s.dismissals.holds}, orGRPC(in.grpc, guarded))
+		serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0, Hold: &s.dismissals}, orGRPC(in.grpc, guarded))
 		serve(s.clients.http, oneport.Options{NoGRPC: true}, guarded)
 	})
 	serve(s.clients.metrics, oneport.Options{NoGRPC: true}, mux)

@@ -18,11 +18,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
+type holdFunc func(time.Duration) bool
+
+func (f holdFunc) Holds(waited time.Duration) bool { return f(waited) }
+
 func TestOnlyDefaultGoClientsAreHeld(t *testing.T) {
 	w := NewWithT(t)
 	var released atomic.Bool
 	serverTLS, clientTLS := certificate(t)
-	hold := func(time.Duration) bool { return !released.Load() }
+	hold := holdFunc(func(time.Duration) bool { return !released.Load() })
 	s := servePort(t, New(tls.NewListener(listenLoopback(t), serverTLS), Options{Logger: zap.NewNop(), Hold: hold}))
 	connect := func(options ...grpc.DialOption) (check func(time.Duration) error) {
 		conn, err := grpc.NewClient(s.Addr().String(), append(options, grpc.WithTransportCredentials(credentials.NewTLS(clientTLS)))...)
@@ -55,13 +59,13 @@ func TestOnlyDefaultGoClientsAreHeld(t *testing.T) {
 func TestWhatEndsAHold(t *testing.T) {
 	w := NewWithT(t)
 	var arrivals, polls atomic.Int64
-	s := New(listenLoopback(t), Options{Logger: zap.NewNop(), max: 1, Hold: func(waited time.Duration) bool {
+	s := New(listenLoopback(t), Options{Logger: zap.NewNop(), max: 1, Hold: holdFunc(func(waited time.Duration) bool {
 		if waited == 0 {
 			arrivals.Add(1)
 		}
 		polls.Add(1)
 		return true
-	}})
+	})})
 	defer s.Close()
 	defer time.AfterFunc(time.Minute, func() { _ = s.Close() }).Stop() // ends Accept
 	greet := func() io.ReadWriteCloser {

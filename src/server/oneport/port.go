@@ -33,9 +33,8 @@ type Options struct {
 	Logger *zap.Logger
 	// NoGRPC and NoHTTP each disable one protocol. Clients that use it are disconnected.
 	NoGRPC, NoHTTP bool
-	// Hold, if set, delays the handshake of gRPC clients with default HTTP/2 settings, such as etcd's, for as long as it returns true.
-	// Its argument is how long the connection has waited.
-	Hold func(waited time.Duration) bool
+	// Hold, if set, delays the handshake of gRPC clients with default HTTP/2 settings, such as etcd's.
+	Hold Holder
 
 	timeout time.Duration // instead of firstBytesTimeout
 	max     int           // instead of maxUndecided
@@ -108,7 +107,7 @@ func (p *Port) dispatch(conn net.Conn, leave func()) {
 	}
 	peeked := &peekedConn{Conn: conn, first: first}
 	isHTTP2 := string(first) == http2Preface
-	if isHTTP2 && p.options.Hold != nil && p.options.Hold(0) {
+	if isHTTP2 && p.options.Hold != nil && p.options.Hold.Holds(0) {
 		leave() // all clients of the member may wait, and must not evict each other
 		if !p.hold(peeked) {
 			_ = conn.Close()
