@@ -52,9 +52,9 @@ func (n *Node) runCore() {
 // handle passes a batch of work to raft. Messages go first, since they may announce the leader that proposals wait for. It returns
 // the size of the entries that a leader has sent in them.
 func (n *Node) handle(b *batch) (arrivedBytes int64) {
-	for _, m := range b.messages {
+	for _, m := range n.releaseSnapshot(b.messages) {
 		arrivedBytes += appendBytes(m)
-		if !n.allows(m) || n.holdUntilOwnVote(m) || n.holdPreVote(m) {
+		if n.holdSnapshot(m) || !n.allows(m) || n.holdUntilOwnVote(m) || n.holdPreVote(m) {
 			continue
 		}
 		if m.GetType() == raftpb.MsgReadIndex {

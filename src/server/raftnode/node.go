@@ -152,6 +152,7 @@ type Node struct {
 	receipts     []*raftpb.Message // the responses that updateFeeds has yet to see
 	ownVote      ownVote
 	confChanges  confChangeIndexes
+	heldSnapshot *raftpb.Message // see holdSnapshot
 	barrier      commitBarrier
 	starting     bool // the first election timeout has not passed yet
 	ticks        int  // since the start

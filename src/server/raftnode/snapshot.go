@@ -1,0 +1,34 @@
+package raftnode
+
+import "go.etcd.io/raft/v3/raftpb"
+
+// Raft takes its configuration from a snapshot as soon as it steps the message. A change that the state machine has yet to apply would
+// then reach raft on top of a configuration that already includes it and later ones (etcd#11510). So a snapshot waits for such changes,
+// which to raft is a slow network. Only the core uses this file.
+
+// holdSnapshot reports whether m must not be stepped now. It keeps the latest such snapshot. It drops the appends that continue it,
+// because their rejection would make the leader send another one.
+func (n *Node) holdSnapshot(m *raftpb.Message) bool {
+	switch m.GetType() {
+	case raftpb.MsgSnap:
+		if !n.confChangePending() {
+			return false
+		}
+		n.heldSnapshot = m
+		return true
+	case raftpb.MsgApp:
+		held := n.heldSnapshot
+		return held != nil && m.GetTerm() == held.GetTerm() && m.GetIndex() >= held.GetSnapshot().GetMetadata().GetIndex()
+	}
+	return false
+}
+
+// releaseSnapshot puts a held snapshot in front of messages, once it need not wait any more.
+func (n *Node) releaseSnapshot(messages []*raftpb.Message) []*raftpb.Message {
+	if n.heldSnapshot == nil || n.confChangePending() {
+		return messages
+	}
+	messages = append([]*raftpb.Message{n.heldSnapshot}, messages...)
+	n.heldSnapshot = nil
+	return messages
+}

@@ -1,0 +1,49 @@
+package raftnode
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// Node 4 is added as a learner and promoted. A follower's disk holds back the first change, and its snapshot includes both.
+func TestSnapshotDoesNotOvertakeAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		var deaf, rejections atomic.Uint64
+		g, leader, stalled, _ := newAheadGroup(t, func(m *raftpb.Message) bool {
+			if m.GetType() == raftpb.MsgAppResp && m.GetReject() {
+				rejections.Add(1)
+			}
+			return m.GetType() == raftpb.MsgApp && m.GetTo() == deaf.Load()
+		})
+		g.disks[stalled].delay.Store(int64(time.Second))
+		added := g.proposeChange(t, leader, raftpb.ConfChangeAddLearnerNode, 4)
+		w.Eventually(g.nodes[stalled].Commit).Should(Equal(added))
+		deaf.Store(stalled)
+
+		index, term := added+10, g.nodes[leader].Term()
+		from := func(kind raftpb.MessageType) *raftpb.Message {
+			return &raftpb.Message{Type: &kind, From: &leader, To: &stalled, Term: &term}
+		}
+		snapshot, probe := from(raftpb.MsgSnap), from(raftpb.MsgApp)
+		snapshot.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
+			Index: &index, Term: &term, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3, 4}},
+		}}
+		probe.Index, probe.LogTerm = &index, &term
+		g.cutOff(leader) // it has no such entries
+		g.nodes[stalled].Step(snapshot)
+		g.nodes[stalled].Step(probe)
+		g.disks[stalled].delay.Store(0)
+
+		time.Sleep(3 * time.Second)
+		status := g.nodes[stalled].Status()
+		w.Expect(status.Applied).To(BeNumerically(">=", index))
+		w.Expect(status.Config.Voters[0].Slice()).To(Equal([]uint64{1, 2, 3, 4}))
+		w.Expect(rejections.Load()).To(BeZero(), "a rejection makes the leader send its database again")
+	})
+}
