@@ -3,6 +3,7 @@ package raftnode
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -24,12 +25,13 @@ func (n *Node) queueAppend(m *raftpb.Message) {
 	}
 }
 
-// runAppender makes log entries durable. It writes all queued work, fsyncs once, and then sends the responses.
+// runAppender makes log entries durable. It writes a step of the queued work, fsyncs once, and then sends the responses.
 func (n *Node) runAppender() {
 	defer n.appends.end()
 	var work []appendWork
-	for {
-		if work = n.appends.takeAll(work); work == nil {
+	var changes unsynced
+	for stepBytes := int64(minStepBytes); ; {
+		if work, changes = n.appends.take(work, stepBytes); work == nil {
 			return
 		}
 		n.writing.Begin()
@@ -39,11 +41,25 @@ func (n *Node) runAppender() {
 		}
 		took := n.writing.End()
 		n.logSlowWrite(took)
-		n.compareWrite(work, took)
+		n.compareWrite(changes, took)
+		stepBytes = nextStep(stepBytes, changes.bytes, took, n.electionTimeout()/2)
+		n.storedCommit.Store(max(n.StoredCommit(), n.lastState.GetCommit()))
 		n.appends.written()
 		n.sendResponses(work)
 	}
 }
+
+// nextStep returns the size of the next step, after a write of so many bytes. A small write that is quick says nothing.
+func nextStep(stepBytes, bytes int64, took, target time.Duration) int64 {
+	fitting := float64(bytes) * float64(target) / float64(max(took, 1))
+	if took <= target {
+		fitting = max(float64(stepBytes), min(fitting, 4*float64(bytes)))
+	}
+	return int64(min(max(fitting, minStepBytes), maxStepBytes))
+}
+
+// StoredCommit returns the last commit index in the WAL. The entries up to it are synced.
+func (n *Node) StoredCommit() uint64 { return n.storedCommit.Load() }
 
 // persist returns when all of work is durable. It keeps raft's order, since a snapshot drops the entries that came before it.
 func (n *Node) persist(work []appendWork) error {

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,10 @@ import (
 
 // entryOverheadBytes is the memory of an entry in addition to its data.
 const entryOverheadBytes = 128
+
+// A sync covers one step of the queue, so that a slow disk shows its progress. A step adapts to what the disk stores in half an election
+// timeout.
+const minStepBytes, maxStepBytes = 256 << 10, 64 << 20
 
 // appendWork is either the contents of MsgStorageAppends, or a job that needs exclusive access to the WAL, such as recording a
 // snapshot.
@@ -23,6 +28,8 @@ type appendWork struct {
 	synced chan struct{}
 
 	job func() error
+
+	changes unsynced // set by push
 }
 
 func (w *appendWork) plain() bool { return w.job == nil && w.snapshot == nil && w.synced == nil }
@@ -31,10 +38,11 @@ func (w *appendWork) plain() bool { return w.job == nil && w.snapshot == nil && 
 // appends for each entry, and flood the leader with their acknowledgements afterwards.
 func (w *appendWork) absorb(next *appendWork) bool {
 	overwrites := len(w.entries) > 0 && len(next.entries) > 0 && next.entries[0].GetIndex() != w.entries[len(w.entries)-1].GetIndex()+1
-	if overwrites || !w.plain() || !next.plain() {
+	if overwrites || !w.plain() || !next.plain() || w.changes.bytes+next.changes.bytes > minStepBytes {
 		return false
 	}
 	w.entries = append(w.entries, next.entries...)
+	w.changes.add(next.changes)
 	w.state = cmp.Or(next.state, w.state)
 	for _, r := range next.responses {
 		last := len(w.responses) - 1
@@ -45,6 +53,25 @@ func (w *appendWork) absorb(next *appendWork) bool {
 		}
 	}
 	return true
+}
+
+// cut removes the first minStepBytes from w and returns them, if more entries follow. The responses wait for the rest.
+func (w *appendWork) cut() (head appendWork, ok bool) {
+	var bytes int64
+	count := 1 + slices.IndexFunc(w.entries, func(e *raftpb.Entry) bool {
+		bytes += int64(len(e.GetData())) + entryOverheadBytes
+		return bytes >= minStepBytes
+	})
+	if count == 0 || count == len(w.entries) {
+		return head, false
+	}
+	head = appendWork{snapshot: w.snapshot, entries: w.entries[:count:count]}
+	if w.state != nil { // the WAL's commit index never precedes its entries, nor do they precede their term
+		commit := min(w.state.GetCommit(), head.entries[count-1].GetIndex())
+		head.state = &raftpb.HardState{Term: w.state.Term, Vote: w.state.Vote, Commit: &commit}
+	}
+	w.snapshot, w.entries = nil, w.entries[count:]
+	return head, true
 }
 
 // acknowledgeSameLog reports whether two messages are acknowledgements, of which the higher implies the other.
@@ -76,11 +103,12 @@ type unsynced struct {
 	since time.Time // when the oldest was queued
 }
 
-func (u *unsynced) add(first uint64, bytes int64) {
+func (u *unsynced) add(later unsynced) {
 	if u.first == 0 {
-		u.first, u.since = first, time.Now()
+		*u = later
+	} else if later.first > 0 {
+		u.first, u.bytes = min(u.first, later.first), u.bytes+later.bytes
 	}
-	u.first, u.bytes = min(u.first, first), u.bytes+bytes
 }
 
 func (q *appendQueue) init(last uint64) { q.filled.L, q.synced.L, q.last = &q.mu, &q.mu, last }
@@ -94,40 +122,56 @@ func (q *appendQueue) truncate(index uint64) {
 
 func (q *appendQueue) push(w appendWork) {
 	q.mu.Lock()
-	if index := w.snapshot.GetMetadata().GetIndex(); index > 0 {
-		q.queued.add(min(q.last+1, index), entryOverheadBytes)
-		q.last = index
+	for head, ok := w.cut(); ok; head, ok = w.cut() {
+		q.pushLocked(head)
 	}
-	if count := len(w.entries); count > 0 {
-		q.queued.add(w.entries[0].GetIndex(), dataBytes(w.entries)+int64(count)*entryOverheadBytes)
-		q.last = w.entries[count-1].GetIndex()
-	}
-	if last := len(q.items) - 1; last < 0 || !q.items[last].absorb(&w) {
-		q.items = append(q.items, w)
-	}
+	q.pushLocked(w)
 	q.busy.Store(true)
 	q.mu.Unlock()
 	q.filled.Signal()
 }
 
-// takeAll blocks until there is work and returns all of it, or nil once the queue is closed and empty. reuse becomes the buffer for
-// later work. The caller must call written before it takes more.
-func (q *appendQueue) takeAll(reuse []appendWork) (work []appendWork) {
+func (q *appendQueue) pushLocked(w appendWork) {
+	if index := w.snapshot.GetMetadata().GetIndex(); index > 0 {
+		w.changes.add(unsynced{min(q.last+1, index), entryOverheadBytes, time.Now()})
+		q.last = index
+	}
+	if count := len(w.entries); count > 0 {
+		w.changes.add(unsynced{w.entries[0].GetIndex(), dataBytes(w.entries) + int64(count)*entryOverheadBytes, time.Now()})
+		q.last = w.entries[count-1].GetIndex()
+	}
+	q.queued.add(w.changes)
+	if last := len(q.items) - 1; last < 0 || !q.items[last].absorb(&w) {
+		q.items = append(q.items, w)
+	}
+}
+
+// take blocks until there is work and returns about stepBytes of it, or nil once the queue is closed and empty. reuse becomes the buffer
+// for later work. The caller must call written before it takes more.
+func (q *appendQueue) take(reuse []appendWork, stepBytes int64) (work []appendWork, changes unsynced) {
 	clear(reuse)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.items) == 0 {
 		if q.closed {
-			return nil
+			return nil, changes
 		}
 		q.filled.Wait()
 	}
-	work, q.items = q.items, reuse[:0]
-	q.writing, q.queued = q.queued, unsynced{}
-	return work
+	count := 0
+	for ; count < len(q.items) && (count == 0 || changes.bytes+q.items[count].changes.bytes <= stepBytes); count++ {
+		changes.add(q.items[count].changes)
+	}
+	work, q.items = q.items, append(reuse[:0], q.items[count:]...)
+	clear(work[count:])
+	q.writing, q.queued = changes, unsynced{}
+	for i := range q.items {
+		q.queued.add(q.items[i].changes)
+	}
+	return work[:count], changes
 }
 
-// written records that the work from takeAll is durable.
+// written records that the work from take is durable.
 func (q *appendQueue) written() {
 	q.mu.Lock()
 	q.writing = unsynced{}
@@ -168,13 +212,8 @@ func (q *appendQueue) pending() (all unsynced, synced uint64) {
 }
 
 func (q *appendQueue) pendingLocked() unsynced {
-	if q.writing.first == 0 {
-		return q.queued
-	}
 	all := q.writing
-	if q.queued.first > 0 {
-		all.add(q.queued.first, q.queued.bytes)
-	}
+	all.add(q.queued)
 	return all
 }
 

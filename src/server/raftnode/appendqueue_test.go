@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
@@ -12,6 +13,7 @@ import (
 // The reference is two lists of terms: the log in memory, and the one that the appender's work leaves on disk. Appends overwrite
 // entries that are queued, being written or synced (tikv#17055).
 func TestSyncedIndexAgainstReference(t *testing.T) {
+	data := make([]byte, minStepBytes)
 	for seed := range uint64(200) {
 		r, q := rand.New(rand.NewPCG(seed, 0)), new(appendQueue)
 		q.init(0)
@@ -26,7 +28,7 @@ func TestSyncedIndexAgainstReference(t *testing.T) {
 				var w appendWork
 				for range 1 + r.IntN(3) {
 					memory = append(memory, term)
-					w.entries = append(w.entries, &raftpb.Entry{Index: new(uint64(len(memory))), Term: new(term)})
+					w.entries = append(w.entries, &raftpb.Entry{Index: new(uint64(len(memory))), Term: new(term), Data: data[:r.IntN(len(data))]})
 				}
 				q.push(w)
 			case writing != nil:
@@ -38,7 +40,7 @@ func TestSyncedIndexAgainstReference(t *testing.T) {
 				writing = nil
 				q.written()
 			case q.len() > 0:
-				writing = q.takeAll(nil)
+				writing, _ = q.take(nil, r.Int64N(4*minStepBytes))
 			}
 			equal := 0
 			for equal < min(len(memory), len(disk)) && memory[equal] == disk[equal] {
@@ -64,7 +66,52 @@ func TestQueuedAppendsShareOneAcknowledgement(t *testing.T) {
 	for _, r := range responses {
 		q.push(appendWork{responses: []*raftpb.Message{r}})
 	}
-	work := q.takeAll(nil)
+	work, _ := q.take(nil, minStepBytes)
 	w.Expect(work).To(HaveLen(1))
 	w.Expect(work[0].responses).To(Equal(slices.Concat(responses[1:2], responses[3:])))
+}
+
+// A crash may follow any step, and must leave a valid WAL whose acknowledgement is not sent yet.
+func TestLargeAppendIsSyncedInSteps(t *testing.T) {
+	w, q := NewWithT(t), new(appendQueue)
+	q.init(0)
+	const entries, commit = 30, 20
+	large := appendWork{
+		state:     &raftpb.HardState{Term: new(uint64(3)), Commit: new(uint64(commit))},
+		responses: []*raftpb.Message{{Type: raftpb.MsgAppResp.Enum(), Index: new(uint64(entries))}}, synced: make(chan struct{}),
+	}
+	for i := range uint64(entries) {
+		large.entries = append(large.entries, &raftpb.Entry{Index: new(i + 1), Data: make([]byte, minStepBytes/3)})
+	}
+	q.push(large)
+	for last := uint64(3); last <= entries; last += 3 {
+		work, _ := q.take(nil, minStepBytes)
+		q.written()
+		_, synced := q.pending()
+		w.Expect(work).To(HaveLen(1))
+		w.Expect([]uint64{synced, work[0].state.GetTerm(), work[0].state.GetCommit()}).To(Equal([]uint64{last, 3, min(last, commit)}))
+		w.Expect([]bool{work[0].responses != nil, work[0].synced != nil}).To(HaveEach(last == entries))
+	}
+}
+
+func TestStepFollowsTheDisk(t *testing.T) {
+	const target = 500 * time.Millisecond
+	for name, c := range map[string]struct {
+		latency        time.Duration
+		bytesPerSecond float64
+		want           int64
+	}{
+		"fast":      {time.Millisecond, 1e9, maxStepBytes},
+		"distant":   {300 * time.Millisecond, 100e6, 20e6},
+		"throttled": {0, 4e6, 2e6},
+		"very slow": {0, 1e5, minStepBytes},
+	} {
+		for _, step := range []int64{minStepBytes, maxStepBytes} {
+			for range 20 {
+				step = nextStep(step, step, c.latency+time.Duration(float64(step)/c.bytesPerSecond*float64(time.Second)), target)
+				step = nextStep(step, 100, c.latency, target)
+			}
+			NewWithT(t).Expect(step).To(BeNumerically("~", c.want, c.want/100), name)
+		}
+	}
 }

@@ -78,7 +78,7 @@ func (n *Node) transferIfUnfit(now time.Time) {
 	n.pace.follower.stored(f.match)
 	n.pace.follower.wait(now)
 	n.pace.quorum.wait(now)
-	stalled := n.blocksFollowers(now, f) || n.Outpaced(now) // blocksFollowers must see every tick
+	stalled := n.blocksFollowers(now, f) || n.holdsBack(now) // blocksFollowers must see every tick
 	// An unfit leader first commits a membership change: a successor that it removes would hand the leadership back.
 	if !stalled && (!n.unfit.Load() || len(n.barrier.uncommitted) > 0) {
 		return

@@ -99,7 +99,8 @@ func TestSnapshotBehindEntriesInOneWrite(t *testing.T) {
 		w.Expect(n.store(m)).To(Succeed())
 		n.queueAppend(m)
 	}
-	w.Expect(n.persist(n.appends.takeAll(nil))).To(Succeed())
+	work, _ := n.appends.take(nil, minStepBytes)
+	w.Expect(n.persist(work)).To(Succeed())
 	w.Expect(n.Synced()).To(BeNumerically("<", 15))
 	n.appends.written()
 	w.Expect(n.Synced()).To(Equal(uint64(15)))

@@ -133,6 +133,7 @@ type Node struct {
 
 	leader, term, commit atomic.Uint64
 	applied              atomic.Uint64     // see Applied
+	storedCommit         atomic.Uint64     // see StoredCommit
 	soleVoter            atomic.Bool       // see CommitAlone
 	lastState            *raftpb.HardState // appender only
 	writing              stall.Watch       // times each batch of the appender, up to the end of its fsync
@@ -199,6 +200,8 @@ func New(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("raftnode: read the raft log: %w", err)
 	}
 	n.applied.Store(cfg.Applied)
+	state, _, _ := cfg.Storage.InitialState() // in memory: it cannot fail
+	n.storedCommit.Store(state.GetCommit())
 	n.inbox.wake = make(chan struct{}, 1)
 	n.inbox.maxForwardedBytes, n.inbox.maxPendingBytes = cfg.Limits.ForwardedBytes, cfg.Limits.PendingBytes
 	n.backlog.progress = make(chan struct{}, 1)

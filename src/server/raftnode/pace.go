@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,10 +11,10 @@ import (
 // for one on another.
 const outpacedFactor = 3
 
-// A disk counts as slow from its minSlowWrites-th slow write in a row, and for slowMemory after the last one.
+// A disk counts as slow from its minSlowWrites-th slow write in a series, and for slowMemory after the last one.
 const minSlowWrites, slowMemory = 3, time.Minute
 
-// slowWrites describes consecutive WAL writes that each took a heartbeat interval, while a quorum was several times faster.
+// slowWrites describes a series of WAL writes that each took a heartbeat interval, while a quorum was several times faster.
 type slowWrites struct {
 	count int
 	took  time.Duration // the last one
@@ -27,7 +26,7 @@ type pace struct {
 	quorum   entryTimer // until an entry is committed
 	follower entryTimer // until the first follower has it; sampled at each tick of a leader
 
-	slow atomic.Pointer[slowWrites] // nil if the last write of entries was not slow
+	slow atomic.Pointer[slowWrites] // nil once the writes of entries are quick again
 
 	replicating time.Time // core only: the last tick at which enough followers for a quorum replicated
 }
@@ -65,19 +64,21 @@ func (t *entryTimer) wait(now time.Time) {
 }
 
 // compareWrite notes whether a write was slow. The appender calls it before the write counts as synced.
-func (n *Node) compareWrite(work []appendWork, took time.Duration) {
-	if !slices.ContainsFunc(work, func(w appendWork) bool { return len(w.entries) > 0 }) {
+func (n *Node) compareWrite(changes unsynced, took time.Duration) {
+	if changes.first == 0 {
 		return
 	}
-	if !n.outpaces(took, n.cfg.TickInterval) {
+	now, last := time.Now(), n.pace.slow.Load()
+	switch {
+	case n.outpaces(took, n.cfg.TickInterval):
+		next := slowWrites{count: 1, took: took, ended: now}
+		if last != nil {
+			next.count += last.count
+		}
+		n.pace.slow.Store(&next)
+	case last != nil && now.Sub(last.ended) >= n.electionTimeout()/2: // a throttled disk has quick writes too
 		n.pace.slow.Store(nil)
-		return
 	}
-	next := slowWrites{count: 1, took: took, ended: time.Now()}
-	if last := n.pace.slow.Load(); last != nil {
-		next.count += last.count
-	}
-	n.pace.slow.Store(&next)
 }
 
 // SlowWrite returns how long the last WAL write took if this node's disk is steadily slower than a quorum's, and otherwise 0.
@@ -88,10 +89,15 @@ func (n *Node) SlowWrite(now time.Time) time.Duration {
 	return 0
 }
 
-// Outpaced reports whether the current WAL write has taken an election timeout, while a quorum without this member stores entries
-// several times faster.
+// Outpaced reports whether the current WAL write has taken an election timeout, or an entry has waited for several, while a quorum without
+// this member stores entries several times faster.
 func (n *Node) Outpaced(now time.Time) bool {
-	return n.outpaces(n.StalledFor(now), n.electionTimeout())
+	return n.outpaces(max(n.StalledFor(now), n.DiskLag(now).Age/outpacedFactor), n.electionTimeout())
+}
+
+// holdsBack reports whether a leader's disk is so far behind a quorum's that its apply loop slows the writers of all members.
+func (n *Node) holdsBack(now time.Time) bool {
+	return n.outpaces(max(n.StalledFor(now), n.DiskLag(now).Age), n.electionTimeout())
 }
 
 // outpaces reports whether a quorum is several times faster than the current WAL write, provided that has taken minimum.
