@@ -179,7 +179,7 @@ func TestFrozenMemberWaitsAtItsBound(t *testing.T) {
 				leader.put(t, "k", value)
 				w.Expect(time.Since(began)).To(BeNumerically("<", promptly))
 			}
-			time.Sleep(never)
+			time.Sleep(2 * never) // the allowance doubles each second
 			appliedBytes := int64(frozen.store.Applied.Load()-before) * int64(len(value))
 			w.Expect(appliedBytes).To(BeNumerically("<=", frozen.shares.StallBytes))
 			w.Expect(appliedBytes).To(BeNumerically(">=", frozen.shares.StallBytes*9/10))

@@ -153,7 +153,8 @@ func (m *Member) wireRequests() {
 		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Meter: m.meter, Node: m.node, IDs: ids, Applied: m.store.Applied,
 		Reads: m.reads, Health: m.health, TimeoutError: m.leadership.TimeoutError, CheckQuota: m.quota.Check, AwaitSpace: m.quota.Await,
 		SpaceAlarms: func() []*pb.AlarmMember { return m.store.Alarms(pb.AlarmType_NOSPACE) }, InFlightBytes: m.shares.ProposedBytes,
-		Dialect: legacy.Dialect{Cluster: func() string { return m.store.Cluster().Version() }, EtcdPeers: m.transport.EtcdVersions},
+		AwaitDisk: m.store.Admit,
+		Dialect:   legacy.Dialect{Cluster: func() string { return m.store.Cluster().Version() }, EtcdPeers: m.transport.EtcdVersions},
 	})
 }
 
@@ -174,7 +175,7 @@ func (m *Member) wireApplier() {
 		AwaitSynced: func() error { return m.node.AwaitSynced(m.store.Applied.Load()) },
 	}
 	m.applier = applier.New(applier.Deps{
-		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, Node: m.node,
+		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, Stopper: m.stopper, OnFatal: m.fatal, Node: m.node,
 		Store: m.store, Snaps: m.dir.Snaps, WAL: m.dir.WAL, Quota: m.quota,
 		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.onInstalled,
 		Alarmed: m.sendEither(standing.Raise, standing.Disarm),

@@ -46,7 +46,7 @@ type Options struct {
 	// PendingBytes bounds the memory of the table: Commit waits while more is pending. It also bounds the pages that one flush
 	// rewrites for DeleteLater. 0 = 64 MiB.
 	PendingBytes int64
-	// StallBytes are allowed in addition to PendingBytes while a flush is overdue; see OverdueFor.
+	// StallBytes are allowed in addition to PendingBytes. AwaitRoom grants them only behind a stalled disk.
 	StallBytes int64
 	// AwaitLog, if not nil, returns once the raft log is durable up to an index. Each flush calls it first, so that the file is never
 	// ahead of that log. After an error nothing more is flushed, and OnFatal is not called.
@@ -147,6 +147,7 @@ type Backend struct {
 	closed, abandoned bool
 
 	schedule
+	debt
 
 	kick, stop, done chan struct{}
 

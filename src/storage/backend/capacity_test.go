@@ -1,7 +1,10 @@
 package backend
 
 import (
+	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,47 +39,157 @@ func TestFlushWaitsForTheLog(t *testing.T) {
 	})
 }
 
-func TestTableGrowsOnlyBehindAStalledDisk(t *testing.T) {
-	const pending, stall, row = 1 << 20, 4 << 20, 16 << 10
-	for name, c := range map[string]struct {
-		flush     time.Duration
-		wantBytes int64
-	}{
-		"busy":    {flush: 50 * time.Millisecond, wantBytes: pending},
-		"stalled": {flush: time.Minute, wantBytes: pending + stall},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			b := open(t, Options{NoSync: true, PendingBytes: pending, StallBytes: stall})
-			b.beforeWrite = func() { time.Sleep(c.flush) }
-			var most int64
-			for range 500 {
-				addRows(b, row)
-				synctest.Wait()
-				most = max(most, b.Pending().Bytes)
+// device is a backend whose flushes take the time that a disk needs for them, and an apply loop that writes to it.
+type device struct {
+	*Backend
+	t              *testing.T
+	loop           chan struct{} // held while an entry is applied
+	bytesPerSecond atomic.Int64  // 0 freezes it
+	mostBytes      int64         // that were pending
+}
+
+const (
+	devicePendingBytes, deviceStallBytes = 8 << 20, 32 << 20
+	largeBytes, smallBytes               = 100_000, 100
+)
+
+func newDevice(t *testing.T, bytesPerSecond int64) *device {
+	d := &device{t: t, loop: make(chan struct{}, 1)}
+	d.Backend = open(t, Options{NoSync: true, PendingBytes: devicePendingBytes, StallBytes: deviceStallBytes})
+	d.bytesPerSecond.Store(bytesPerSecond)
+	d.beforeWrite = func() {
+		for left := d.flushingBytes; left > 0; left -= d.bytesPerSecond.Load() / 100 {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	t.Cleanup(func() { d.bytesPerSecond.Store(1 << 40) })
+	return d
+}
+
+// apply applies an entry, and returns how long that took.
+func (d *device) apply(bytes int) time.Duration {
+	begun := time.Now()
+	d.loop <- struct{}{}
+	defer func() { <-d.loop }()
+	if _, err := d.AwaitRoom(d.t.Context()); err == nil {
+		addRows(d.Backend, bytes)
+		d.mostBytes = max(d.mostBytes, d.Pending().Bytes)
+	}
+	return time.Since(begun)
+}
+
+// load runs a writer of large values that offers 10 MB/s, and one of small ones. It returns the longest wait of each.
+func (d *device) load(duration time.Duration) (large, small time.Duration) {
+	var writers sync.WaitGroup
+	end := time.Now().Add(duration)
+	writers.Go(func() {
+		for ; time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+			begun := time.Now()
+			if d.Admit(d.t.Context(), largeBytes, time.Until(end)) == nil {
+				d.apply(largeBytes)
 			}
-			if most < c.wantBytes-2*row || most > c.wantBytes+2*row {
-				t.Errorf("%s: the table has reached %d bytes, want %d", name, most, c.wantBytes)
+			large = max(large, time.Since(begun))
+		}
+	})
+	small = d.trickle(duration)
+	writers.Wait()
+	return large, small
+}
+
+// trickle applies 50 small entries a second, and returns the longest wait.
+func (d *device) trickle(duration time.Duration) (longest time.Duration) {
+	for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		longest = max(longest, d.apply(smallBytes))
+	}
+	return longest
+}
+
+func TestSlowDiskOwesAboutASecond(t *testing.T) {
+	for _, rate := range []int64{500_000, 2_000_000} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDevice(t, rate)
+			large, small := d.load(15 * time.Second)
+			if d.mostBytes > 2*rate || d.Size() < 12*rate || large > time.Second || small > 5*time.Millisecond {
+				t.Errorf("at %d B/s, it has owed %d bytes and stored %d; writes have waited %v and %v", rate, d.mostBytes, d.Size(), large, small)
 			}
 		})
 	}
 }
 
-func TestCommitDoesNotWaitWhileABacklogIsFlushed(t *testing.T) {
+// The entries come from other members, so nothing admits them. They leave no rows, like transactions whose comparison fails.
+func TestEntriesWithoutRowsCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, next := open(t, Options{NoSync: true, PendingBytes: 1 << 20, StallBytes: 8 << 20}), make(chan struct{})
-		b.beforeWrite = func() { <-next }
-		defer close(next)
-		addRows(b, 1)
-		time.Sleep(time.Second)
+		d := newDevice(t, 0)
 		begun := time.Now()
-		addRows(b, 6<<20)
-		next <- struct{}{}
-		synctest.Wait()
-		if overdue := b.OverdueFor(time.Now()); overdue != 0 {
-			t.Errorf("the flush of the backlog is overdue by %v", overdue)
+		for range 40 {
+			d.Charge(largeBytes)
+			d.apply(1)
 		}
-		if addRows(b, 400<<10); time.Since(begun) != 0 {
-			t.Errorf("Commit has waited for %v", time.Since(begun))
+		if took := time.Since(begun); took < 3*time.Second || took > 5*time.Second {
+			t.Errorf("4 MB took %v, but the allowance doubles each second", took)
+		}
+	})
+}
+
+func TestFastDiskSoonDelaysNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDevice(t, 100_000_000)
+		d.load(time.Second)
+		if large, small := d.load(2 * time.Second); large+small > 0 {
+			t.Errorf("writes have waited %v and %v", large, small)
+		}
+	})
+}
+
+func TestFreezeAfterAHeavyLoadDelaysNothing(t *testing.T) {
+	for _, rate := range []int64{1_000_000, 100_000_000} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDevice(t, rate)
+			d.load(3 * time.Second)
+			d.bytesPerSecond.Store(0)
+			if longest := d.trickle(5 * time.Minute); longest > 5*time.Millisecond {
+				t.Errorf("after %d B/s, a write has waited %v", rate, longest)
+			}
+		})
+	}
+}
+
+func TestBacklogOfAStallShrinksWithoutAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDevice(t, 0)
+		if d.load(15 * time.Second); d.mostBytes < deviceStallBytes*9/10 || d.mostBytes > deviceStallBytes+devicePendingBytes {
+			t.Errorf("a stalled disk owes %d bytes", d.mostBytes)
+		}
+		d.bytesPerSecond.Store(2_000_000)
+		if _, small := d.load(40 * time.Second); small > 20*time.Millisecond || d.Pending().Bytes > 4_000_000 {
+			t.Errorf("a small write has waited %v, and %d bytes are left", small, d.Pending().Bytes)
+		}
+	})
+}
+
+func TestValueThatNeverFitsPasses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDevice(t, 1_000_000)
+		for range 5 {
+			check(t, d.Admit(t.Context(), 1_500_000, 2*time.Second))
+			d.apply(1_500_000)
+		}
+		d.bytesPerSecond.Store(0)
+		if err := d.Admit(t.Context(), deviceStallBytes, time.Minute); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("on a frozen disk, Admit returned %v", err)
+		}
+	})
+}
+
+func TestCommitBoundsTheTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pending, row = 1 << 20, 16 << 10
+		b := open(t, Options{NoSync: true, PendingBytes: pending})
+		b.beforeWrite = func() { time.Sleep(time.Minute) }
+		for range 200 {
+			if addRows(b, row); b.Pending().Bytes > pending {
+				t.Fatalf("the table has reached %d bytes", b.Pending().Bytes)
+			}
 		}
 	})
 }

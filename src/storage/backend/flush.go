@@ -27,8 +27,7 @@ fsyncs. A change passes four stages, each owned by one party:
  3. flushing. The flusher cuts the active generation at the last commit. The front is sealed and written, sorted, in
     one bbolt transaction together with the consistent index of exactly that commit (etcd#13766, etcd#14685: index
     and data apart), once the local WAL has synced that entry. The writer goes on in a new generation; it waits
-    only in Commit, and only when the table is over its bound, so a slow fsync is felt as a full table and not as a slow
-    apply.
+    only when it is too far ahead of the disk (capacity.go), so a slow fsync is not felt as a slow apply.
  4. in the file. In one critical section the sealed generation is dropped and the shared read transaction is replaced
     by one that was opened after the flush. A View takes its parts under the same lock, so it finds every change in
     exactly one place.
@@ -124,6 +123,7 @@ func (b *Backend) seal() (j job, ok bool) {
 	b.flushing, b.flushingBytes, b.flushBegan = &gen, b.committed.bytes, time.Now()
 	b.active = b.active.tail(b.committed)
 	b.committed = mark{}
+	b.beginFlush()
 	return j, true
 }
 
@@ -178,6 +178,7 @@ func (b *Backend) publish(j job, tx *readTx, grow bool) {
 	old := b.cur
 	b.cur = tx
 	b.flushing, b.flushingBytes = nil, 0
+	b.endFlush()
 	b.setSize(size, inUse) // atomically with dropping the flushed rows, or they would count twice
 	b.flushedApplied, b.flushedCommits = j.applied, j.commits
 	b.deferredOps = slices.Concat(j.postponed, b.deferredOps[j.taken:])

@@ -46,7 +46,7 @@ type Snapshotter struct {
 	Snaps   *snap.Dir
 	// AfterBytes is the size of the applied entries at which a snapshot is due. CatchupBytes of them may stay in memory after it.
 	AfterBytes, CatchupBytes int64
-	// StallBytes bounds ExcessBytes.
+	// StallBytes is the ExcessBytes at which a snapshot that cannot be saved is fatal.
 	StallBytes int64
 	// SegmentBytes is the size of a WAL segment.
 	SegmentBytes int64
@@ -65,9 +65,8 @@ type Snapshotter struct {
 	transfers transfers     // to followers
 	reading   atomic.Int32  // by clients
 
-	saved        atomic.Pointer[chan struct{}] // closed when the last snapshot that MaybeTake began has ended
-	appliedBytes atomic.Int64                  // of the entries since that snapshot began
-	earlierBytes atomic.Int64                  // of the earlier entries in memory
+	appliedBytes atomic.Int64 // of the entries since the last snapshot began
+	earlierBytes atomic.Int64 // of the earlier entries in memory
 }
 
 // Status describes the snapshots of a member.
@@ -108,13 +107,10 @@ func (s *Snapshotter) MaybeTake() {
 		return
 	}
 	s.earlierBytes.Add(s.appliedBytes.Swap(0))
-	saved := make(chan struct{})
-	s.saved.Store(&saved)
 	forced := s.forced.Swap(false) // the entry that forced it is applied, so this snapshot covers it
 	s.Stopper.Go(func() {
 		err := s.take()
 		s.taking.Store(false)
-		close(saved)
 		switch {
 		case errors.Is(err, errSkipped):
 		case err != nil:
@@ -177,7 +173,7 @@ func (s *Snapshotter) take() error {
 const saveRetry = time.Second
 
 // save writes the .snap file, and waits for space or a descriptor if necessary. The WAL has everything meanwhile. It gives up after a
-// request timeout if the log is so long that Count blocks the applier.
+// request timeout if the log has filled its share of memory.
 func (s *Snapshotter) save(snapshot *raftpb.Snapshot) error {
 	for begun, warned := time.Now(), false; ; warned = true {
 		err := s.Snaps.Save(snapshot)

@@ -3,6 +3,7 @@ package store
 
 import (
 	"cmp"
+	"context"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -246,6 +247,15 @@ func (s *Store) Flush() error {
 	s.stateMu.RLock()
 	defer s.stateMu.RUnlock()
 	return s.backend.FlushBatches()
+}
+
+// Admit is backend.Backend.Admit, for up to the request timeout. It does not wait during Replace.
+func (s *Store) Admit(ctx context.Context, bytes int64) error {
+	var current *backend.Backend
+	if s.TryView(func(_ *apply.State, b *backend.Backend) { current = b }); current == nil {
+		return nil
+	}
+	return current.Admit(ctx, bytes, s.Config.RequestTimeout())
 }
 
 // FlushOverdueFor is backend.Backend.OverdueFor. It returns 0 during Replace.

@@ -20,6 +20,7 @@ import (
 	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/stats"
+	"quoin.dev/server/internal/base/stopper"
 	"quoin.dev/server/internal/cluster/clusterversion"
 	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/disk/store"
@@ -58,11 +59,13 @@ type Links interface {
 
 // Deps are the dependencies of an Applier.
 type Deps struct {
-	ID     uint64
-	Config *config.Config
-	Logger *zap.Logger
-	Meter  *stats.Meter
-	Node   interface {
+	ID      uint64
+	Config  *config.Config
+	Logger  *zap.Logger
+	Meter   *stats.Meter
+	Stopper *stopper.Stopper
+	Node    interface {
+		Synced() uint64
 		ApplyConfChange(raftpb.ConfChangeI) *raftpb.ConfState
 	}
 	Store     *store.Store
@@ -86,7 +89,7 @@ type Deps struct {
 // Applier implements raftnode.Machine.
 type Applier struct {
 	Deps
-	// Applying times the current batch, and Committing its commit to the backend.
+	// Applying times the current batch, and Committing the waits for the backend.
 	Applying, Committing stall.Watch
 	installing           atomic.Bool
 
@@ -125,7 +128,10 @@ func (a *Applier) continueFrom(snapshot *raftpb.Snapshot) {
 func (a *Applier) Apply(entries []*raftpb.Entry) {
 	a.Snapshots.Count(entries)
 	for len(entries) > 0 && !a.halted {
-		n := min(len(entries), commitEvery)
+		n := a.nextBatch(entries[:min(len(entries), commitEvery)])
+		if a.halted {
+			return
+		}
 		a.applyBatch(entries[:n])
 		entries = entries[n:]
 	}
@@ -133,6 +139,27 @@ func (a *Applier) Apply(entries []*raftpb.Entry) {
 	if a.Store.Applied.Load() >= a.consistent && !a.halted {
 		a.Snapshots.MaybeTake()
 	}
+}
+
+// nextBatch waits until the disk has room, and returns how many entries to apply: those that begin within it, or that the WAL has synced.
+func (a *Applier) nextBatch(entries []*raftpb.Entry) (count int) {
+	a.Committing.Begin()
+	room, err := a.backend.AwaitRoom(a.Stopper.Context())
+	a.Committing.End()
+	if a.halted = err != nil; a.halted {
+		return 0
+	}
+	var bytes int64
+	for _, e := range entries {
+		if count > 0 && bytes >= room && e.GetIndex() > a.Node.Synced() {
+			break
+		}
+		if count++; e.GetIndex() > a.consistent {
+			bytes += int64(len(e.GetData()))
+		}
+	}
+	a.backend.Charge(bytes)
+	return count
 }
 
 func (a *Applier) applyBatch(entries []*raftpb.Entry) {

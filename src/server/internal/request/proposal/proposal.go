@@ -67,6 +67,8 @@ type Deps struct {
 	// CheckQuota returns quota.ErrMustWait for a request that does not fit into the database. AwaitSpace waits until it fits.
 	CheckQuota func(*pb.InternalRaftRequest) error
 	AwaitSpace func(context.Context, *pb.InternalRaftRequest) error
+	// AwaitDisk delays a write of so many bytes to the pace of this member's disk.
+	AwaitDisk func(ctx context.Context, bytes int64) error
 	// SpaceAlarms lists the active NOSPACE alarms.
 	SpaceAlarms func() []*pb.AlarmMember
 	// TimeoutError explains why a request that arrived at start timed out.
@@ -108,6 +110,9 @@ func DeferReads(ctx context.Context) context.Context {
 // ProposeIn is like Propose, on behalf of a user. Unless term is AnyTerm, the request is appended only while this member leads in
 // that term, and ctx must end with the term.
 func (p *Proposer) ProposeIn(ctx context.Context, term uint64, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
+	if err := p.awaitDisk(ctx, r); err != nil {
+		return apply.Result{}, err
+	}
 	result, err := p.attempt(ctx, term, who, r, nil)
 	if err == nil || !lacksSpace(r, err) {
 		return result, err
