@@ -300,6 +300,11 @@ func (m *Member) Stop() {
 	})
 }
 
+// Stored returns the applied index, and how far the WAL shows the log to be committed. If that is less, only other members have the rest.
+func (m *Member) Stored() (applied, stored uint64) {
+	return m.store.Applied.Load(), m.node.StoredCommit()
+}
+
 // close releases connections and files. After a failed start only some of them are open.
 func (m *Member) close() {
 	m.peers.HTTP.CloseIdleConnections()

@@ -54,5 +54,5 @@ func (p *process) drainAndStop(server *embed.Server) int {
 			return exitFailed
 		}
 	}
-	return p.shutDown(server.Stop, server.StopDelay)
+	return p.shutDown(server.Stop, server.StopDelay, server.Member)
 }

@@ -25,8 +25,6 @@ import (
 )
 
 const (
-	// stopTimeout bounds a graceful shutdown, apart from calls in progress. Scripts expect an idle process to exit within 1.5 s.
-	stopTimeout = 1400 * time.Millisecond
 	// servingTimeout is how long readiness waits for the client ports, which open after 5 s without a quorum.
 	servingTimeout = 7 * time.Second
 	// restartStopTimeout bounds the shutdown before a restart. A disk that fails may also hang.
@@ -138,7 +136,7 @@ func (p *process) start(ctx context.Context) (*embed.Server, error) {
 	}
 	if cancel(); p.repairs.Status().Current != nil || p.cfg.Cluster.BootstrapBackup != "" {
 		p.manager.Stopping()
-		p.shutDown(func() { <-done }, func() time.Duration { return 0 }) // lets a repair or a restore delete a partial download
+		p.shutDown(func() { <-done }, func() time.Duration { return 0 }, nil) // lets a repair or a restore delete a partial download
 	}
 	return nil, nil
 }
@@ -216,7 +214,7 @@ func (p *process) stopForRestart(server *embed.Server, cause error) (code int, a
 	case s := <-p.signals:
 		p.log.Info("received signal; shutting down", zap.Stringer("signal", s))
 		p.manager.Stopping()
-		return p.shutDown(func() { <-stopped }, server.StopDelay), false
+		return p.shutDown(func() { <-stopped }, server.StopDelay, server.Member), false
 	case <-expiry(restartStopTimeout, server.StopDelay):
 		p.log.Error("fatal error; exiting", zap.Error(fmt.Errorf("the member did not stop within %s: %w", restartStopTimeout, cause)))
 		return exitFailed, false
@@ -241,37 +239,4 @@ func (p *process) countRestart(now time.Time, failure error) error {
 	}
 	return fmt.Errorf("%s. The member has found damage %d times in 24 hours, which exceeds --max-repairs. The disk or the memory of "+
 		"this machine is bad. Replace it, or move the member", damage.As(failure).Finding(), len(p.restarts)+1)
-}
-
-// shutDown calls stop, but gives up after stopTimeout plus delay, or a second signal. The next start recovers unfinished work,
-// because the WAL holds every acknowledged write.
-func (p *process) shutDown(stop func(), delay func() time.Duration) int {
-	select {
-	case <-inBackground(stop):
-	case <-expiry(stopTimeout, delay):
-		p.log.Warn("graceful shutdown timed out; exiting", zap.Duration("timeout", stopTimeout))
-	case s := <-p.signals:
-		p.log.Warn("received a second signal; exiting immediately", zap.Stringer("signal", s))
-		return exitFailed
-	}
-	return exitStopped
-}
-
-// expiry returns a channel that is closed after timeout plus delay, which may grow meanwhile.
-func expiry(timeout time.Duration, delay func() time.Duration) <-chan struct{} {
-	return inBackground(func() {
-		for start := time.Now(); time.Since(start) < timeout+delay(); {
-			time.Sleep(timeout + delay() - time.Since(start))
-		}
-	})
-}
-
-// inBackground returns a channel that is closed when f has returned.
-func inBackground(f func()) <-chan struct{} {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		f()
-	}()
-	return done
 }
