@@ -60,7 +60,6 @@ func (s *Server) openClients() (err error) {
 		Audit:                s.audits,
 		Additional:           s.grpcOptions,
 		Register:             s.services,
-		Dismissed:            s.dismissals.record,
 	}
 	if s.tracing != nil {
 		options.Tracing = s.tracing.Handler()
@@ -87,7 +86,8 @@ func (s *Server) openClients() (err error) {
 	s.closeStandIn()
 	s.serve(s.memory, s.grpc.Serve)
 	apart := len(s.clients.http) > 0
-	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart, Hold: startHolder{s}}, orGRPC(s.grpc, handler))
+	hold := startHolder{s.cfg, s.memberStartsUnaided}
+	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart, Hold: hold}, orGRPC(s.grpc, handler))
 	s.servePorts(s.clients.http, s.cfg.ListenClientHTTPURLs, oneport.Options{NoGRPC: true}, handler)
 	s.servePorts(s.clients.metrics, s.cfg.ListenMetricsURLs, oneport.Options{NoGRPC: true}, s.metricsHandler())
 	s.logger.Info("now serving peer/client/metrics")

@@ -1,50 +1,35 @@
 package embed
 
 import (
-	"sync/atomic"
 	"time"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/safety/repair"
 )
 
-// etcd's Go client skips an endpoint whose handshake is pending, and waits if it has no other. So a starting member holds that handshake
-// while it has evidence that other members serve. internal/request/redirect/README.md has the design.
+// A gRPC client skips an endpoint whose handshake is pending, and waits if it has no other. So a member holds handshakes while its start can
+// end by itself. internal/request/redirect/README.md has the design.
 
-// reconnectPause outlasts the 500 ms after which etcd's client reopens its keepalive stream, and the login before that.
-const reconnectPause = time.Second
-
-// dismissals remembers when a starting member last asked a client to reconnect. The zero value is ready to use.
-type dismissals struct{ last atomic.Pointer[time.Time] }
-
-func (d *dismissals) record() { d.last.Store(new(time.Now())) }
-
-// Holds implements oneport.Holder. The connection may be another client's, so none waits longer than reconnectPause.
-func (d *dismissals) Holds(waited time.Duration) bool {
-	last := d.last.Load()
-	return last != nil && max(waited, time.Since(*last)) < reconnectPause
+// startHolder is the oneport.Holder of a server. It reports whether the start can end by itself.
+type startHolder struct {
+	cfg     *config.Config
+	unaided func() bool
 }
-
-// startHolder is the oneport.Holder of a running member.
-type startHolder struct{ *Server }
 
 // Holds implements oneport.Holder.
-func (s startHolder) Holds(waited time.Duration) bool {
-	if isClosed(s.Member.Ready()) && isClosed(s.Member.Compared()) || !s.Member.Redirects().Enabled() {
-		return false
-	}
-	conditions, _ := s.Member.Health()
-	leaderless, _ := s.Member.Leaderless()
-	return catchesUp(conditions, leaderless) || s.dismissals.Holds(waited)
+func (h startHolder) Holds(time.Duration) bool {
+	return h.cfg.Features.Enabled(config.FeatureRedirectClients) && h.unaided()
 }
 
-// catchesUp reports whether a start can be expected to end by itself. If not, operators need to reach the member with any client.
-func catchesUp(conditions []error, leaderlessSince time.Time) bool {
-	return len(conditions) == 0 && (leaderlessSince.IsZero() || time.Since(leaderlessSince) < readyTimeout)
-}
+func (s *Server) memberStartsUnaided() bool { return s.Member.StartsUnaided(readyTimeout) }
 
-func isClosed(event <-chan struct{}) bool {
-	select {
-	case <-event:
-		return true
-	default:
-		return false
+// standInEndsUnaided is memberStartsUnaided for the time before the member serves its ports.
+func (s *Server) standInEndsUnaided() bool {
+	if s.authPending.Load() {
+		return s.memberStartsUnaided()
 	}
+	if p := s.repairs.Status().Current; p != nil {
+		return p.Phase != repair.Waiting || time.Since(p.Since) < readyTimeout
+	}
+	return s.delay() == nil
 }

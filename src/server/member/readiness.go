@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"quoin.dev/server/internal/cluster/readiness"
+	"quoin.dev/server/internal/safety/health"
 )
 
 // readinessPoll is the time between two probes of the peers.
@@ -49,15 +50,28 @@ func (m *Member) Supervise(ctx context.Context, report func(started bool, reason
 	report(true, "")
 }
 
-func (m *Member) joined() bool {
-	for _, event := range []<-chan struct{}{m.ready, m.Compared()} {
+// Starting returns nil once the member is Ready and has Compared its data. Until then, it returns the first of those events that is missing.
+func (m *Member) Starting() <-chan struct{} {
+	for _, event := range [...]<-chan struct{}{m.ready, m.Compared()} {
 		select {
 		case <-event:
 		default:
-			return false
+			return event
 		}
 	}
-	return !m.CatchingUp()
+	return nil
+}
+
+func (m *Member) joined() bool { return m.Starting() == nil && !m.CatchingUp() }
+
+// StartsUnaided reports whether the member has not started, and will without help: it has had a leader within a time, and is in no condition
+// that takes an operator or other members to end.
+func (m *Member) StartsUnaided(within time.Duration) bool {
+	if m.joined() || m.health.Other(health.DiskStalled, health.DiskHung, health.Rejoining) {
+		return false
+	}
+	since, _ := m.Leaderless()
+	return since.IsZero() || time.Since(since) < within
 }
 
 // QuorumConnected reports whether this member and its connected peers include a majority of the voters.

@@ -1,17 +1,19 @@
 package oneport
 
 import (
+	"bytes"
 	"errors"
 	"os"
-	"strings"
 	"time"
 
 	"golang.org/x/net/http2"
 )
 
-// defaultGreeting is all that gRPC's Go client sends before the server's SETTINGS, if it has the default window sizes: the preface and an
-// empty SETTINGS frame. That holds for etcd's client, and for Node.js. quoin's client sends settings, and an HTTP client its request.
-const defaultGreeting = http2.ClientPreface + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+// quoinGreeting is how quoin's client begins a connection: its only setting is a stream window of 4 MiB.
+const quoinGreeting = http2.ClientPreface + "\x00\x00\x06\x04\x00\x00\x00\x00\x00" + "\x00\x04\x00\x40\x00\x00"
+
+// maxGreetingBytes is far more than a client sends before the server's SETTINGS, unless it sends a request.
+const maxGreetingBytes = 1 << 10
 
 // holdPoll is how often a held connection asks its Holder. With a shorter time, thousands of them would slow the start.
 const holdPoll = 200 * time.Millisecond
@@ -22,12 +24,12 @@ type Holder interface {
 	Holds(waited time.Duration) bool
 }
 
-// hold delays a connection while Options.Hold says so, and the client has sent nothing but defaultGreeting. It returns false if the
+// hold delays a connection while Options.Hold says so, and its client awaitsSettings. It returns false if the
 // client or the port has closed meanwhile.
 func (p *Port) hold(conn *peekedConn) bool {
 	defer func() { _ = conn.SetReadDeadline(time.Time{}) }()
-	arrived, more := time.Now(), make([]byte, len(defaultGreeting))
-	for strings.HasPrefix(defaultGreeting, string(conn.first)) && p.options.Hold.Holds(time.Since(arrived)) {
+	arrived, more := time.Now(), make([]byte, maxGreetingBytes)
+	for awaitsSettings(conn.first) && p.options.Hold.Holds(time.Since(arrived)) {
 		_ = conn.SetReadDeadline(time.Now().Add(holdPoll)) // Read reports a closed connection
 		n, err := conn.Conn.Read(more)
 		conn.first = append(conn.first, more[:n]...)
@@ -41,4 +43,15 @@ func (p *Port) hold(conn *peekedConn) bool {
 		}
 	}
 	return true
+}
+
+// awaitsSettings reports whether the first bytes of a connection may be those of a gRPC client other than quoin's. In every language, such a
+// client uses an endpoint only after the server's SETTINGS. An HTTP client or a proxy sends its request at once.
+func awaitsSettings(first []byte) bool {
+	if len(first) > maxGreetingBytes || bytes.HasPrefix(first, []byte(quoinGreeting)) {
+		return false
+	}
+	var frames frameScanner
+	isRequest := func(kind http2.FrameType, _ bool) bool { return kind == http2.FrameHeaders }
+	return len(frames.scan(nil, first[min(len(first), len(http2.ClientPreface)):], isRequest)) == 0
 }

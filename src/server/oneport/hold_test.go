@@ -1,6 +1,7 @@
 package oneport
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	. "github.com/onsi/gomega"
 	"go.uber.org/zap"
+	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
@@ -18,11 +20,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
+// defaultGreeting is that of gRPC's Go client: an empty SETTINGS frame.
+const defaultGreeting = http2.ClientPreface + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+
 type holdFunc func(time.Duration) bool
 
 func (f holdFunc) Holds(waited time.Duration) bool { return f(waited) }
 
-func TestOnlyDefaultGoClientsAreHeld(t *testing.T) {
+func TestOnlyForeignGRPCClientsAreHeld(t *testing.T) {
 	w := NewWithT(t)
 	var released atomic.Bool
 	serverTLS, clientTLS := certificate(t)
@@ -42,7 +47,9 @@ func TestOnlyDefaultGoClientsAreHeld(t *testing.T) {
 	check := connect()
 	w.Expect(status.Code(check(3 * holdPoll))).To(Equal(codes.DeadlineExceeded))
 
-	w.Expect(connect(grpc.WithInitialWindowSize(1 << 20))(time.Minute)).To(Succeed())
+	w.Expect(status.Code(connect(grpc.WithInitialWindowSize(1 << 20))(3 * holdPoll))).To(Equal(codes.DeadlineExceeded))
+
+	w.Expect(connect(grpc.WithInitialWindowSize(4<<20))(time.Minute)).To(Succeed(), "quoin's client")
 	for _, h2 := range []bool{false, true} {
 		transport := &http.Transport{TLSClientConfig: clientTLS.Clone(), ForceAttemptHTTP2: h2}
 		response, err := (&http.Client{Transport: transport, Timeout: time.Minute}).Get("https://" + s.Addr().String())
@@ -82,7 +89,7 @@ func TestWhatEndsAHold(t *testing.T) {
 	}, "30s").Should(BeZero(), "the client has closed the connection")
 
 	first, second := greet(), greet() // more than the port's limit on undecided connections
-	w.Expect(io.WriteString(first, "a request")).NotTo(BeZero())
+	w.Expect(io.WriteString(first, "\x00\x00\x00\x01\x04\x00\x00\x00\x01")).NotTo(BeZero())
 	accepted, err := s.GRPC.Accept()
 	w.Expect(err).NotTo(HaveOccurred())
 	defer accepted.Close()
@@ -90,4 +97,18 @@ func TestWhatEndsAHold(t *testing.T) {
 
 	w.Expect(s.Close()).To(Succeed())
 	w.Expect(io.ReadAll(second)).To(BeEmpty())
+}
+
+func TestGreetingOfCCoreIsHeld(t *testing.T) {
+	greeting := bytes.NewBufferString(http2.ClientPreface)
+	frames := http2.NewFramer(greeting, nil)
+	w := NewWithT(t)
+	w.Expect(frames.WriteSettings(http2.Setting{ID: http2.SettingEnablePush}, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 4 << 20})).To(Succeed())
+	w.Expect(frames.WriteWindowUpdate(0, 4<<20)).To(Succeed())
+	w.Expect(frames.WritePing(false, [8]byte{})).To(Succeed())
+	for n := range greeting.Len() {
+		w.Expect(awaitsSettings(greeting.Bytes()[:n+1])).To(BeTrue())
+	}
+	w.Expect(frames.WriteRawFrame(0xff, 0, 0, make([]byte, maxGreetingBytes))).To(Succeed())
+	w.Expect(awaitsSettings(greeting.Bytes())).To(BeFalse(), "a held connection must not grow")
 }

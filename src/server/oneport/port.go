@@ -33,7 +33,7 @@ type Options struct {
 	Logger *zap.Logger
 	// NoGRPC and NoHTTP each disable one protocol. Clients that use it are disconnected.
 	NoGRPC, NoHTTP bool
-	// Hold, if set, delays the handshake of gRPC clients with default HTTP/2 settings, such as etcd's.
+	// Hold, if set, delays the handshake of gRPC clients, except quoin's.
 	Hold Holder
 
 	timeout time.Duration // instead of firstBytesTimeout

@@ -10,13 +10,13 @@ import (
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/request/redirect"
 )
 
 // authServer serves etcdserverpb.Auth. Changes go through the raft log. Queries are linearizable reads of local state.
 type authServer struct {
 	pb.UnimplementedAuthServer
 	identity
-	starting func() bool // holdGuard.starting
 }
 
 // change sends a request through the log and returns the header of its response.
@@ -71,10 +71,10 @@ func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*
 
 // Authenticate checks a password and returns a token.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	starting := s.starting()
+	starting := s.m.Starting() != nil
 	token, err := s.m.Authenticate(ctx, r.Name, r.Password)
 	// etcd's client logs in before it reopens a watch, also if that is not needed, and closes the watch after a timeout.
-	if err != nil && clientOf(ctx) == etcdClient {
+	if err != nil && clientOf(ctx) == redirect.EtcdClient {
 		switch wire := toWire(err); {
 		case starting && status.Code(wire) == codes.Unavailable: // with etcd, it would still wait for its connection
 			return nil, errNotSent

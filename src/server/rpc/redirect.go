@@ -1,7 +1,9 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -20,6 +22,9 @@ var errNotSent = status.Error(codes.Unavailable, rpctypes.RedirectText)
 // errUseRange redirects a RangeStream, which etcd's client never retries. Kubernetes repeats the list with Range after this code.
 var errUseRange = status.Error(codes.Unimplemented, "RangeStream is unavailable while this member cannot serve; use Range")
 
+// errStarting is why a starting member turns a stream away.
+var errStarting = errors.New(rpctypes.WaitingText + ": it is catching up with its cluster")
+
 const (
 	// streamBackoff delays the redirect of a stream, because some clients open the next one without a backoff of their own.
 	streamBackoff = 25 * time.Millisecond
@@ -27,35 +32,136 @@ const (
 	stayBackoff = 250 * time.Millisecond
 )
 
-// redirector sends clients to other members.
+// redirector carries out what redirect.Decide says about a call.
 type redirector struct {
-	meter     *Meter
-	tracker   redirect.Tracker
-	monitor   verdicts // nil if redirects are disabled, or the member does not run yet
-	dismisser dismisser
+	member      memberState
+	monitor     verdicts // nil if redirects are disabled, or the member does not run yet
+	noRedirects bool
+	meter       *Meter
+	tracker     redirect.Tracker
 }
 
-// send returns the error that redirects a call, or nil if the call stays. The caller must then call ended after the call.
-func (r *redirector) send(ctx context.Context, c redirectable, reason redirect.Reason) (ended func(), err error) {
-	if c.client != etcdClient {
-		return nil, r.count(reason)
+// memberState is implemented by member.Member.
+type memberState interface {
+	IsLearner() bool
+	NotFounded() error
+	Starting() <-chan struct{}
+	Leaderless() (since time.Time, ended <-chan struct{})
+	ElectionTimeout() time.Duration
+	RequestTimeout() time.Duration
+}
+
+// verdicts is implemented by redirect.Monitor.
+type verdicts interface {
+	Check(redirect.Need) redirect.Reason
+	Changed() context.Context
+	Leave() context.Context
+}
+
+// observation is the state of a member, and the events that may change it. A channel is nil if its event cannot occur.
+type observation struct {
+	redirect.State
+	closed                    error         // why it accepts no clients
+	electing                  time.Duration // how much longer that holds
+	started, elected, verdict <-chan struct{}
+}
+
+func (r *redirector) observe() (o observation) {
+	if r.monitor != nil {
+		o.verdict = r.monitor.Changed().Done()
+		o.Verdict = r.monitor.Check(redirect.CurrentData)
 	}
-	if c.method == pb.KV_RangeStream_FullMethodName {
+	o.closed, o.started = r.member.NotFounded(), r.member.Starting()
+	o.Learner, o.Closed, o.Starting = r.member.IsLearner(), o.closed != nil, o.started != nil
+	if since, elected := r.member.Leaderless(); !since.IsZero() {
+		o.elected, o.electing = elected, r.member.ElectionTimeout()-time.Since(since)
+		o.Leaderless, o.Electing = true, o.electing > 0
+	}
+	return o
+}
+
+// await returns when the state may have changed. Error: that of ctx.
+func (o *observation) await(ctx context.Context) error {
+	var overdue <-chan time.Time
+	if o.Electing {
+		overdue = time.After(o.electing)
+	}
+	select {
+	case <-o.started:
+	case <-o.elected:
+	case <-o.verdict:
+	case <-overdue:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// admit returns nil if a call goes on to its handler. request is nil if it has not been read. The caller must pass stayed to ended after a
+// unary call, also after an error.
+func (r *redirector) admit(ctx context.Context, method string, request any) (stayed *redirect.Call, err error) {
+	o := r.observe()
+	if o.State == (redirect.State{}) {
+		return nil, nil
+	}
+	described := classify(ctx, method, request)
+	waiting, cancel := context.WithTimeout(ctx, r.member.RequestTimeout())
+	defer cancel()
+	for ; ; o = r.observe() {
+		o.NoRedirects, described.Stays = r.noRedirects, stayed != nil
+		d := redirect.Decide(described, o.State)
+		if d.Backoff {
+			sleep(ctx, stayBackoff)
+		}
+		switch d.Action {
+		case redirect.Serve:
+			return stayed, nil
+		case redirect.RefuseLearner:
+			return stayed, rpctypes.ErrGRPCNotSupportedForLearner
+		case redirect.RefuseNoLeader:
+			return stayed, rpctypes.ErrGRPCNoLeader
+		case redirect.RefuseClosed:
+			if stayed != nil && described.Kind == redirect.Stream {
+				refuseAfterLogin(ctx)
+			}
+			return stayed, status.Error(codes.Unavailable, cmp.Or(o.closed, errStarting).Error())
+		case redirect.Wait:
+			if err := o.await(waiting); err != nil && method == pb.KV_RangeStream_FullMethodName && ctx.Err() == nil {
+				return stayed, errUseRange
+			} else if err != nil {
+				return stayed, toWire(err) // etcd's client retries after DeadlineExceeded, until its own deadline
+			}
+		case redirect.Redirect:
+			if d.Backoff || described.Client != redirect.EtcdClient {
+				return stayed, r.count(d.Reason)
+			}
+			if stayed, err = r.send(ctx, method, request, d.Reason); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// ended tells the tracker that a call has ended, if it had stayed.
+func (r *redirector) ended(stayed *redirect.Call) {
+	if stayed != nil {
+		r.tracker.Ended(time.Now(), *stayed)
+	}
+}
+
+// send returns the error that redirects a call of etcd's client, or the call if it stays.
+func (r *redirector) send(ctx context.Context, method string, request any, reason redirect.Reason) (stayed *redirect.Call, err error) {
+	if method == pb.KV_RangeStream_FullMethodName {
 		r.meter.redirected[reason].Inc()
 		return nil, errUseRange
 	}
-	if isResumable(c.method) && r.dismisser.dismiss(ctx) {
+	call := identify(ctx, method, request)
+	switch stays, wait := r.tracker.Attempt(time.Now(), call); {
+	case stays:
+		return &call, nil
+	case kindOfCall(method, request) == redirect.Stream:
 		sleep(ctx, streamBackoff)
-		return nil, r.count(reason)
-	}
-	call := c.identify(ctx)
-	stays, wait := r.tracker.Attempt(time.Now(), call)
-	if stays {
-		return func() { r.tracker.Ended(time.Now(), call) }, nil
-	}
-	if isResumable(c.method) {
-		sleep(ctx, streamBackoff)
-	} else if wait > 0 {
+		refuseAfterLogin(ctx)
+	case wait > 0:
 		r.sleepWhileDenied(ctx, wait)
 	}
 	return nil, r.count(reason)
@@ -75,21 +181,6 @@ func (r *redirector) sleepWhileDenied(ctx context.Context, d time.Duration) {
 	sleep(ctx, d)
 }
 
-// turnAway returns the error for a call while the member accepts no clients for a time. An etcd member in that state would accept no
-// connection, and its clients would wait. So the error is one that the client retries: refusal for reads and streams, else a redirect.
-func (r *redirector) turnAway(ctx context.Context, c redirectable, refusal error) error {
-	ended, err := r.send(ctx, c, redirect.NotServing)
-	if err != nil {
-		return err
-	}
-	defer ended()
-	sleep(ctx, stayBackoff)
-	if c.method == pb.KV_Range_FullMethodName || isResumable(c.method) {
-		return refusal
-	}
-	return r.count(redirect.NotServing)
-}
-
 // count records a redirect, and returns errNotSent.
 func (r *redirector) count(reason redirect.Reason) error {
 	r.meter.redirected[reason].Inc()
@@ -101,47 +192,4 @@ func sleep(ctx context.Context, d time.Duration) {
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
-}
-
-// redirectGuard applies the rule that a member which cannot serve a call sends the client elsewhere.
-type redirectGuard struct{ redirector }
-
-// verdicts is implemented by redirect.Monitor.
-type verdicts interface {
-	Serves() bool
-	Check(redirect.Need) redirect.Reason
-	Await(context.Context, redirect.Need) redirect.Reason
-	Changed() context.Context
-	Leave() context.Context
-}
-
-// admit returns nil if a call goes on to its handler. refusal is the error with which the other guards reject the call, or nil. request
-// is nil if it has not been read. If ended is not nil, the caller must call it after a unary call, also after an error.
-func (g *redirectGuard) admit(ctx context.Context, method string, request any, refusal error) (ended func(), err error) {
-	if g.monitor == nil || (refusal == nil && g.monitor.Serves()) {
-		return nil, refusal
-	}
-	c := classify(ctx, method, request)
-	if c.need == redirect.Nothing {
-		return nil, refusal
-	}
-	reason := redirect.NotServing
-	switch {
-	case refusal == nil:
-		reason = g.monitor.Await(ctx, c.need)
-	case refusal == rpctypes.ErrGRPCNoLeader:
-		reason = redirect.NoLeader
-	case status.Code(refusal) == codes.Unavailable:
-		return nil, g.turnAway(ctx, c, refusal)
-	}
-	if ctx.Err() != nil {
-		return nil, toWire(ctx.Err())
-	}
-	if reason == redirect.None {
-		return nil, nil
-	}
-	if ended, err = g.send(ctx, c, reason); err != nil {
-		return nil, err
-	}
-	return ended, refusal
 }

@@ -11,8 +11,10 @@ import (
 
 	. "github.com/onsi/gomega"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
@@ -33,19 +35,14 @@ func newFakeVerdicts() *fakeVerdicts {
 	return v
 }
 
-func (v *fakeVerdicts) Serves() bool             { return !v.failed.Load() }
 func (v *fakeVerdicts) Changed() context.Context { return v.leave }
 func (v *fakeVerdicts) Leave() context.Context   { return v.leave }
 
 func (v *fakeVerdicts) Check(need redirect.Need) redirect.Reason {
-	if v.Serves() || need < redirect.Leader {
+	if !v.failed.Load() || need < redirect.Leader {
 		return redirect.None
 	}
 	return redirect.NoLeader
-}
-
-func (v *fakeVerdicts) Await(_ context.Context, need redirect.Need) redirect.Reason {
-	return v.Check(need)
 }
 
 // fromEtcdClient returns the context of a call from etcd's Go client, with more metadata.
@@ -54,17 +51,44 @@ func fromEtcdClient(ctx context.Context, pairs ...string) context.Context {
 	return metadata.NewIncomingContext(ctx, metadata.Pairs(append(pairs, rpctypes.MetadataClientAPIVersionKey, "3.7")...))
 }
 
-func newRedirectGuard(v verdicts) *redirectGuard {
-	return &redirectGuard{redirector{meter: new(Meter), monitor: v}}
+// fakeMember has a leader and has started, until a test changes that.
+type fakeMember struct {
+	leadership
+	learner atomic.Bool
+	started chan struct{} // nil if it has
+}
+
+func (m *fakeMember) IsLearner() bool                          { return m.learner.Load() }
+func (m *fakeMember) NotFounded() error                        { return nil }
+func (m *fakeMember) Leaderless() (time.Time, <-chan struct{}) { return m.get() }
+func (m *fakeMember) ElectionTimeout() time.Duration           { return time.Second }
+func (m *fakeMember) RequestTimeout() time.Duration            { return 7 * time.Second }
+
+func (m *fakeMember) Starting() <-chan struct{} {
+	select {
+	case <-m.started:
+		return nil
+	default:
+		return m.started
+	}
+}
+
+// newRedirector returns one whose redirects are disabled if v is nil.
+func newRedirector(v verdicts) (*redirector, *fakeMember) {
+	m := new(fakeMember)
+	return &redirector{member: m, meter: new(Meter), monitor: v, noRedirects: v == nil}, m
+}
+
+func (r *redirector) put(ctx context.Context) error {
+	_, err := r.admit(ctx, pb.KV_Put_FullMethodName, new(pb.PutRequest))
+	return err
 }
 
 // A write that has reached its handler may commit, whatever becomes of this member. A redirect would apply it twice.
 func TestForwardedWriteIsNotRedirected(t *testing.T) {
 	w, m, v := NewWithT(t), serve(t, nil).m, newFakeVerdicts()
-	g := guards{
-		learnerGuard{m.IsLearner}, founderGuard{m.NotFounded}, &leaderGuard{leaderless: m.Leaderless},
-		newRedirectGuard(v), newHoldGuard(m), access{identity{m: m}},
-	}
+	r, _ := newRedirector(v)
+	g := guards{r, &leaderGuard{leaderless: m.Leaderless}, access{identity{m: m}}}
 	forwarded := 0
 	put := func() error {
 		info := &grpc.UnaryServerInfo{FullMethod: pb.KV_Put_FullMethodName}
@@ -88,7 +112,8 @@ func TestCallWithNowhereToGoStays(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				v := newFakeVerdicts()
 				v.failed.Store(true)
-				g, deadline := newRedirectGuard(v), time.Now().Add(timeout)
+				g, _ := newRedirector(v)
+				deadline := time.Now().Add(timeout)
 				attempt := func() error {
 					ctx, left := fromEtcdClient(t.Context()), time.Until(deadline)
 					if left > exactTimeout {
@@ -99,8 +124,7 @@ func TestCallWithNowhereToGoStays(t *testing.T) {
 						ctx, cancel = context.WithTimeout(ctx, left)
 						defer cancel()
 					}
-					_, err := g.admit(ctx, pb.KV_Put_FullMethodName, new(pb.PutRequest), nil)
-					return err
+					return g.put(ctx)
 				}
 				redirects := 0
 				for ; redirects < 100 && errors.Is(attempt(), errNotSent); redirects++ {
@@ -116,11 +140,11 @@ func TestRedirectWaitsForARenewalOnlyUntilTheMemberRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, v := NewWithT(t), newFakeVerdicts()
 		v.failed.Store(true)
-		g := newRedirectGuard(v)
+		g, _ := newRedirector(v)
 		putAfterRenewal := func(key byte, metadata ...string) time.Duration {
-			w.Expect(g.admit(fromEtcdClient(t.Context(), metadata...), pb.Lease_LeaseKeepAlive_FullMethodName, nil, nil)).Error().To(MatchError(errNotSent))
+			w.Expect(g.admit(fromEtcdClient(t.Context(), metadata...), pb.Lease_LeaseKeepAlive_FullMethodName, nil)).Error().To(MatchError(errNotSent))
 			begun := time.Now()
-			w.Expect(g.admit(fromEtcdClient(t.Context()), pb.KV_Put_FullMethodName, &pb.PutRequest{Key: []byte{key}}, nil)).Error().To(MatchError(errNotSent))
+			w.Expect(g.admit(fromEtcdClient(t.Context()), pb.KV_Put_FullMethodName, &pb.PutRequest{Key: []byte{key}})).Error().To(MatchError(errNotSent))
 			return time.Since(begun)
 		}
 		needsLeader := []string{rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader}
@@ -134,18 +158,21 @@ func TestRedirectWaitsForARenewalOnlyUntilTheMemberRecovers(t *testing.T) {
 func TestStartingMemberTurnsRenewalsAwayWithoutSpinning(t *testing.T) {
 	for _, redirects := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			w, g, stream := NewWithT(t), newRedirectGuard(nil), bareStream{ctx: fromEtcdClient(t.Context())}
+			var v verdicts
 			if redirects {
-				g.monitor = newFakeVerdicts()
+				v = newFakeVerdicts()
 			}
-			renew := func(hold *holdGuard) error {
-				_, err := g.admitStream(stream, pb.Lease_LeaseKeepAlive_FullMethodName, nil, hold)
+			w := NewWithT(t)
+			g, m := newRedirector(v)
+			renew := func() error {
+				_, err := g.admit(fromEtcdClient(t.Context()), pb.Lease_LeaseKeepAlive_FullMethodName, nil)
 				return err
 			}
-			w.Expect(renew(new(holdGuard))).To(Succeed())
+			w.Expect(renew()).To(Succeed())
+			m.started = make(chan struct{})
 			attempts := 0
 			for end := time.Now().Add(10 * time.Second); time.Now().Before(end) && attempts < 100; attempts++ {
-				w.Expect(renew(neverStarts())).To(Or(MatchError(errNotSent), MatchError(errStarting)))
+				w.Expect(status.Code(renew())).To(Equal(codes.Unavailable))
 			}
 			w.Expect(attempts).To(BeNumerically("<", 55), "redirects: %t", redirects)
 		})
@@ -172,7 +199,7 @@ func TestWhichStreamsMove(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			v, member := newFakeVerdicts(), newGuarded()
-			g := newRedirectGuard(v)
+			g, _ := newRedirector(v)
 			member.moves = g.moves
 			member.elect()
 			ctx, cancel := context.WithCancel(fromEtcdClient(t.Context(), c.metadata...))
@@ -209,9 +236,9 @@ func TestWhichStreamsMove(t *testing.T) {
 
 func TestStreamedListIsRedirectedToRange(t *testing.T) {
 	w, v := NewWithT(t), newFakeVerdicts()
-	g := newRedirectGuard(v)
+	g, _ := newRedirector(v)
 	list := func(ctx context.Context, r *pb.RangeRequest) error {
-		_, err := g.admit(ctx, pb.KV_RangeStream_FullMethodName, r, nil)
+		_, err := g.admit(ctx, pb.KV_RangeStream_FullMethodName, r)
 		return err
 	}
 	w.Expect(list(fromEtcdClient(t.Context()), new(pb.RangeRequest))).To(Succeed())
@@ -221,3 +248,76 @@ func TestStreamedListIsRedirectedToRange(t *testing.T) {
 	w.Expect(list(fromEtcdClient(t.Context(), rpctypes.MetadataRedirectKey, "true"), new(pb.RangeRequest))).To(Succeed())
 	w.Expect(list(t.Context(), new(pb.RangeRequest))).To(Succeed())
 }
+
+// A member that joins learns only during its start that it is a learner.
+func TestWaitingCallIsDecidedAgain(t *testing.T) {
+	for _, want := range []error{nil, rpctypes.ErrGRPCNotSupportedForLearner, rpctypes.ErrGRPCNoLeader} {
+		synctest.Test(t, func(t *testing.T) {
+			g, m := newRedirector(nil)
+			m.started = make(chan struct{})
+			ctx := fromEtcdClient(t.Context(), rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
+			NewWithT(t).Expect(status.Code(g.put(ctx))).To(Equal(codes.DeadlineExceeded), "which the client retries")
+			time.AfterFunc(time.Second, func() {
+				m.learner.Store(want == rpctypes.ErrGRPCNotSupportedForLearner)
+				if want == rpctypes.ErrGRPCNoLeader {
+					m.lose()
+				}
+				close(m.started)
+			})
+			if err := g.put(ctx); err != want {
+				t.Errorf("the put ended with %v, want %v", err, want)
+			}
+		})
+	}
+}
+
+func TestCallWaitsForALeaderOrAVerdict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, v, begun := NewWithT(t), newFakeVerdicts(), time.Now()
+		g, m := newRedirector(v)
+		m.lose()
+		time.AfterFunc(1500*time.Millisecond, m.elect)
+		w.Expect(g.put(fromEtcdClient(t.Context()))).To(Succeed())
+		m.lose()
+		time.AfterFunc(2*time.Second, func() { v.failed.Store(true); v.tell() })
+		w.Expect(g.put(fromEtcdClient(t.Context()))).To(MatchError(errNotSent))
+		w.Expect(time.Since(begun)).To(Equal(3500 * time.Millisecond))
+	})
+}
+
+// A client takes the refusal of a watch for its end. Between two leaders there is none for some milliseconds.
+func TestRequestsWaitForTheNextLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		g, m := newRedirector(nil)
+		ctx, cancel := context.WithCancel(needsLeader(t.Context()))
+		m.lose()
+		time.AfterFunc(900*time.Millisecond, m.elect)
+		w.Expect(g.put(ctx)).To(Succeed())
+
+		m.lose()
+		lost := time.Now()
+		time.AfterFunc(100*time.Millisecond, cancel)
+		w.Expect(status.Code(g.put(ctx))).To(Equal(codes.Canceled))
+		w.Expect(g.put(needsLeader(t.Context()))).To(MatchError(rpctypes.ErrGRPCNoLeader))
+		w.Expect(time.Since(lost)).To(Equal(time.Second), "the time counts from the loss, not from the request")
+	})
+}
+
+func TestStreamedListFallsBackToRangeIfTheStartTakesLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		g, m := newRedirector(nil)
+		m.started = make(chan struct{})
+		s := listStream{receivedStream{bareStream{ctx: fromEtcdClient(t.Context())}}, g}
+		w.Expect(s.RecvMsg(&pb.RangeRequest{Serializable: true})).To(Succeed())
+		w.Expect(s.RecvMsg(new(pb.RangeRequest))).To(MatchError(errUseRange))
+		time.AfterFunc(time.Second, func() { close(m.started) })
+		w.Expect(s.RecvMsg(new(pb.RangeRequest))).To(Succeed())
+	})
+}
+
+// receivedStream has delivered its request.
+type receivedStream struct{ bareStream }
+
+func (receivedStream) RecvMsg(any) error { return nil }

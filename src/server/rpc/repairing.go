@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -26,24 +27,22 @@ const (
 
 // NewRepairingServer returns a gRPC server that stands in for a member while it repairs its files. It reports NOT_SERVING to health
 // checks. It redirects other calls, or rejects them with code Unavailable and the text of reason. Of o it uses only KeepAliveMinTime,
-// Meter, NoRedirects and Dismissed.
+// Meter and NoRedirects.
 func NewRepairingServer(reason func() error, o Options) *grpc.Server {
-	redirects := &redirector{meter: cmp.Or(o.Meter, new(Meter)), dismisser: dismisser{starting: func() bool { return true }, notify: o.Dismissed}}
+	redirects := &redirector{member: absentMember(reason), meter: cmp.Or(o.Meter, new(Meter)), noRedirects: o.NoRedirects}
 	private := privateAPIWorks(grpc.Version, zap.NewNop())
 	// This only lets a call find its connection. The budget admits nothing, so it need not run.
 	conns := accounted{insecure.NewCredentials(), budget.New(budget.Options{}), newPingLog(zap.NewNop(), 0), nil}
 	s := grpc.NewServer(
 		grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 			method, _ := grpc.MethodFromServerStream(stream)
-			refusal := status.Error(codes.Unavailable, reason().Error())
-			c := classify(stream.Context(), method, nil)
-			if o.NoRedirects || c.need == redirect.Nothing {
-				return refusal
+			var request any
+			if private && clientOf(stream.Context()) == redirect.EtcdClient && kindOfCall(method, nil) != redirect.Stream {
+				request = readBeginning(stream.Context())
 			}
-			if private && !isResumable(method) {
-				c.request = readBeginning(stream.Context())
-			}
-			return redirects.turnAway(stream.Context(), c, refusal)
+			stayed, err := redirects.admit(stream.Context(), method, request)
+			redirects.ended(stayed)
+			return cmp.Or(err, status.Error(codes.Unavailable, reason().Error()))
 		}),
 		grpc.Creds(conns),
 		grpc.ConnectionTimeout(handshakeTimeout),
@@ -58,6 +57,16 @@ func NewRepairingServer(reason func() error, o Options) *grpc.Server {
 	healthpb.RegisterHealthServer(s, h)
 	return s
 }
+
+// absentMember is the state of a member that does not run. It returns the reason.
+type absentMember func() error
+
+func (a absentMember) NotFounded() error                      { return a() }
+func (absentMember) IsLearner() bool                          { return false }
+func (absentMember) Starting() <-chan struct{}                { return nil }
+func (absentMember) Leaderless() (time.Time, <-chan struct{}) { return time.Time{}, nil }
+func (absentMember) ElectionTimeout() time.Duration           { return 0 }
+func (absentMember) RequestTimeout() time.Duration            { return 0 }
 
 // beginning is the first bytes of an encoded request. They hold its key, and so tell most calls apart.
 type beginning []byte

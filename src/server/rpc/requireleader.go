@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"quoin.dev/api/rpctypes"
 )
@@ -16,12 +15,8 @@ import (
 // electionsWithoutLeader is the number of election timeouts without a leader after which require-leader streams are cancelled.
 const electionsWithoutLeader = 3
 
-// leaderGuard enforces the require-leader metadata. Clients set it to avoid a member without a leader, which may be partitioned
-// and have stale data.
-//
-// Such a client treats a rejected watch as terminated and lists everything again. A request that arrives during an election
-// therefore waits for the new leader, for up to one election timeout after the old one was lost. An etcd follower would not
-// notice the leader's crash before then, and would accept the request.
+// leaderGuard ends the streams with require-leader metadata when the member has long had no leader. Clients set it to avoid a member that
+// may be partitioned and have stale data.
 type leaderGuard struct {
 	// leaderless returns when the leader was lost (zero if there is one) and a channel that is closed once there is a leader.
 	leaderless func() (since time.Time, ended <-chan struct{})
@@ -48,43 +43,10 @@ func requiresLeader(ctx context.Context) bool {
 	return slices.Contains(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
 }
 
-// await returns nil once there is a leader. Errors: rpctypes.ErrGRPCNoLeader, and that of ctx.
-func (g *leaderGuard) await(ctx context.Context) error {
-	since, ended := g.leaderless()
-	if since.IsZero() {
-		return nil
-	}
-	left := g.election - time.Since(since)
-	if left <= 0 {
-		return rpctypes.ErrGRPCNoLeader
-	}
-	timeout := time.NewTimer(left)
-	defer timeout.Stop()
-	select {
-	case <-ended:
-		return nil
-	case <-timeout.C:
-		return rpctypes.ErrGRPCNoLeader
-	case <-ctx.Done():
-		return status.FromContextError(ctx.Err()).Err()
-	}
-}
-
-// check admits a unary request. It reads the metadata only while there is no leader.
-func (g *leaderGuard) check(ctx context.Context) error {
-	if since, _ := g.leaderless(); since.IsZero() || !requiresLeader(ctx) {
-		return nil
-	}
-	return g.await(ctx)
-}
-
 // stream is a grpc.StreamServerInterceptor.
 func (g *leaderGuard) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	if !requiresLeader(stream.Context()) {
 		return handler(server, stream)
-	}
-	if err := g.await(stream.Context()); err != nil {
-		return err
 	}
 	s := &guardedStream{ServerStream: stream}
 	s.ctx, s.end = context.WithCancelCause(stream.Context())

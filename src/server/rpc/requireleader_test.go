@@ -9,9 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"quoin.dev/api/rpctypes"
 )
@@ -81,14 +79,7 @@ func TestClientsThatNeedALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWithT(t)
 		g, needs := newGuarded(), needsLeader(t.Context())
-		time.Sleep(time.Second)
-		w.Expect(g.check(t.Context())).To(Succeed())
-		w.Expect(g.check(needs)).To(MatchError(rpctypes.ErrGRPCNoLeader))
-		g.open(needs)
-		w.Expect(<-g.ended).To(MatchError(rpctypes.ErrGRPCNoLeader))
-
 		g.elect()
-		w.Expect(g.check(needs)).To(Succeed())
 		g.open(needs)
 		time.Sleep(time.Minute)
 		w.Expect(g.ended).To(BeEmpty())
@@ -113,36 +104,5 @@ func TestClientsThatNeedALeader(t *testing.T) {
 		w.Expect(g.ended).To(BeEmpty())
 		cancel()
 		w.Expect(<-g.ended).To(MatchError(context.Canceled))
-	})
-}
-
-// A client takes the refusal of a watch for its end. Between two leaders there is none for some milliseconds.
-func TestRequestsWaitForTheNextLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := NewWithT(t)
-		g := newGuarded()
-		ctx, cancel := context.WithCancel(needsLeader(t.Context()))
-		called := make(chan error, 1)
-		g.open(ctx)
-		go func() { called <- g.check(ctx) }()
-		time.Sleep(900 * time.Millisecond)
-		w.Expect(called).To(BeEmpty())
-		g.elect()
-		w.Expect(<-called).To(Succeed())
-		synctest.Wait()
-		w.Expect(g.ended).To(BeEmpty())
-
-		// Who leaves meanwhile is not kept.
-		g.lose()
-		go func() { called <- g.check(ctx) }()
-		time.Sleep(100 * time.Millisecond)
-		cancel()
-		w.Expect(status.Code(<-called)).To(Equal(codes.Canceled))
-		w.Expect(status.Code(<-g.ended)).To(Equal(codes.Unknown)) // what the handler returned
-
-		// The time counts from when the leader was lost, not from the request.
-		begun := time.Now()
-		w.Expect(g.check(needsLeader(t.Context()))).To(MatchError(rpctypes.ErrGRPCNoLeader))
-		w.Expect(time.Since(begun)).To(Equal(900 * time.Millisecond))
 	})
 }

@@ -67,8 +67,7 @@ type Options struct {
 	Audit *audit.Log
 	// NoRedirects keeps the server from sending clients to other members.
 	NoRedirects bool
-	// Dismissed, if set, is called before a member that has not started asks a client to reconnect. The caller should delay new
-	// connections briefly, so that the client's next stream goes to another member.
+	// Deprecated: Dismissed is never called, since a starting member no longer asks clients to reconnect.
 	Dismissed func()
 	// StreamWorkers is the number of long-lived goroutines that serve requests. 0 is the default.
 	StreamWorkers uint32
@@ -84,10 +83,6 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	if o.Meter == nil {
 		o.Meter = NewMeter(false)
 	}
-	learner := learnerGuard{m.IsLearner}
-	founder := founderGuard{m.NotFounded}
-	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout()}
-	hold := newHoldGuard(m)
 	who := identity{m: m, certificates: o.CertificatesName, audited: o.Audit != nil}
 	access := access{who}
 	private := privateAPIWorks(grpc.Version, cmp.Or(o.Logger, zap.NewNop()))
@@ -97,13 +92,13 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 		private: private, standard: len(o.Additional) > 0 || !private, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
-	redirects := &redirectGuard{redirector{meter: o.Meter, dismisser: dismisser{starting: hold.starting, notify: o.Dismissed}}}
-	leader.moves = redirects.moves
+	redirects := &redirector{member: m, meter: o.Meter, noRedirects: o.NoRedirects || !m.Redirects().Enabled()}
+	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout(), moves: redirects.moves}
 	var leave func() context.Context
-	if !o.NoRedirects && m.Redirects().Enabled() {
+	if !redirects.noRedirects {
 		redirects.monitor, leave = m.Redirects(), m.Redirects().Leave
 	}
-	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{learner, founder, leader, redirects, hold, access}}
+	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{redirects, leader, access}}
 	if o.Logger != nil {
 		links.slow = slowLog{o.SlowAfter, o.Logger}
 	}
@@ -145,7 +140,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	pb.RegisterClusterServer(admit, &clusterServer{m: m})
 	pb.RegisterLeaseServer(admit, &leaseServer{identity: who})
 	pb.RegisterWatchServer(admit, &watchServer{identity: who, progress: m.WatchProgressInterval(), meter: o.Meter, audits: audits, top: admit.top})
-	pb.RegisterAuthServer(admit, &authServer{identity: who, starting: hold.starting})
+	pb.RegisterAuthServer(admit, &authServer{identity: who})
 	healthpb.RegisterHealthServer(admit, newHealth(m))
 	admit.top.register(admit)
 	if o.Register != nil {

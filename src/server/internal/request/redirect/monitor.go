@@ -78,12 +78,6 @@ func NewMonitor(d Deps) *Monitor {
 // Enabled reports whether the member redirects at all.
 func (m *Monitor) Enabled() bool { return m.Config.Features.Enabled(config.FeatureRedirectClients) }
 
-// Serves reports whether Await would return None at once, whatever the need.
-func (m *Monitor) Serves() bool {
-	since, _ := m.Leaderless()
-	return since.IsZero() && m.Check(CurrentData) == None
-}
-
 // Check returns why this member cannot meet a need, or None.
 func (m *Monitor) Check(need Need) Reason {
 	reason := Reason(m.reason.Load())
@@ -94,21 +88,6 @@ func (m *Monitor) Check(need Need) Reason {
 		return None
 	}
 	return reason
-}
-
-// Await is Check, but during an election it first waits for a leader or a verdict, or until ctx ends.
-func (m *Monitor) Await(ctx context.Context, need Need) Reason {
-	verdict := m.Changed()
-	since, elected := m.Leaderless()
-	if !since.IsZero() && NoLeader.denies(need) && m.Check(need) == None {
-		select {
-		case <-elected:
-		case <-verdict.Done():
-		case <-ctx.Done():
-		case <-m.Stopper.Done():
-		}
-	}
-	return m.Check(need)
 }
 
 // starting reports whether requests still wait for the comparison at startup.

@@ -131,7 +131,7 @@ func TestVerdicts(t *testing.T) {
 			w.Expect(leave.Err() != nil).To(Equal(c.reason != None), name)
 
 			f.set(situation{})
-			w.Eventually(f.Serves, "400ms").Should(BeTrue(), name)
+			w.Eventually(check, "400ms").Should(Equal(None), name)
 		})
 	}
 }
@@ -144,7 +144,7 @@ func TestMemberRedirectsUntilItHasCaughtUp(t *testing.T) {
 		f.set(situation{applyDelay: time.Second})
 		time.Sleep(900 * time.Millisecond)
 		w.Expect([]Reason{f.Check(Leader), f.Check(CurrentData)}).To(Equal([]Reason{None, Behind}))
-		w.Eventually(f.Serves, "500ms").Should(BeTrue())
+		w.Eventually(f.Check, "500ms").WithArguments(CurrentData).Should(Equal(None))
 	})
 }
 
@@ -172,22 +172,6 @@ func TestClientsLeaveOnceInALongFault(t *testing.T) {
 		leave = f.Leave()
 		f.Health.Set(health.Rejoining, errors.New("evidence"))
 		w.Eventually(leave.Done(), "8200ms").Should(BeClosed())
-	})
-}
-
-func TestCallWaitsForAnElection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, f := NewWithT(t), startFake(t)
-		f.set(situation{leaderless: true})
-		start := time.Now()
-		time.AfterFunc(1500*time.Millisecond, func() { f.set(situation{}) })
-		w.Expect(f.Await(t.Context(), SoundData)).To(Equal(None))
-		w.Expect(time.Since(start)).To(BeZero())
-		w.Expect(f.Await(t.Context(), CurrentData)).To(Equal(None))
-		w.Expect(time.Since(start)).To(Equal(1500 * time.Millisecond))
-
-		f.set(situation{leaderless: true})
-		w.Expect(f.Await(t.Context(), CurrentData)).To(Equal(NoLeader))
 	})
 }
 

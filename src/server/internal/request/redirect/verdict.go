@@ -1,5 +1,5 @@
-// Package redirect decides whether a member sends a client to another member: Monitor whether this member can serve, and Tracker
-// whether a call has been redirected often enough. README.md has the design.
+// Package redirect decides whether a member serves a call, or sends its client to another member. Monitor finds out whether this member
+// can serve, Decide what that means for a call, and Tracker whether the call has been redirected often enough. README.md has the design.
 package redirect
 
 import "time"

@@ -148,6 +148,16 @@ func (h *State) Undecided(a Action) bool {
 // Reason returns the evidence for a condition, or nil if it does not hold.
 func (h *State) Reason(c Condition) error { return h.current.Load().reasons[c] }
 
+// Other reports whether any condition holds besides these.
+func (h *State) Other(besides ...Condition) bool {
+	for c, reason := range h.current.Load().reasons {
+		if reason != nil && !slices.Contains(besides, Condition(c)) {
+			return true
+		}
+	}
+	return false
+}
+
 // Reasons returns why the member is not ready, and a channel that is closed when that changes.
 func (h *State) Reasons() (reasons []error, changed <-chan struct{}) {
 	f := h.current.Load()
