@@ -102,12 +102,12 @@ func (b *Backend) AwaitRoom(ctx context.Context) (bytes int64, err error) {
 	return bytes, err
 }
 
-// Admit delays a write until it leaves as much room as it takes, so that smaller ones do not wait behind it. A write that never fits passes
-// between two flushes. Any goroutine may call Admit. Errors: that of ctx, and context.DeadlineExceeded after timeout.
+// Admit delays a write until it leaves as much room as it takes, so that smaller ones do not wait behind it. One that does not fit passes between
+// two flushes, or once the file has all earlier changes. Any goroutine may call Admit. Errors: that of ctx, and context.DeadlineExceeded after timeout.
 func (b *Backend) Admit(ctx context.Context, bytes int64, timeout time.Duration) error {
 	b.mu.RLock()
 	room, _ := b.room(2 * bytes)
-	flushed := b.flushedCommits
+	owed := b.commits
 	b.mu.RUnlock()
 	if room >= 2*bytes {
 		return nil
@@ -116,7 +116,7 @@ func (b *Backend) Admit(ctx context.Context, bytes int64, timeout time.Duration)
 	defer cancel()
 	return b.awaitTurns(ctx, func() (done bool, wait time.Duration) {
 		room, wait := b.room(2 * bytes)
-		between := b.flushing == nil && room > 0 || b.flushedCommits > flushed
+		between := b.flushing == nil && room > 0 || b.flushedCommits >= owed
 		return room >= 2*bytes || between, wait
 	})
 }
