@@ -164,5 +164,10 @@ func (b *Backend) OverdueFor(now time.Time) time.Duration {
 	if b.flushing == nil {
 		return 0
 	}
+	return b.overdueFor(now)
+}
+
+// overdueFor needs a flush in progress. The caller holds mu.
+func (b *Backend) overdueFor(now time.Time) time.Duration {
 	return max(0, now.Sub(b.flushBegan)-time.Duration(float64(b.flushingBytes)/busyBytesPerSecond*float64(time.Second)))
 }

@@ -193,3 +193,22 @@ func TestCommitBoundsTheTable(t *testing.T) {
 		}
 	})
 }
+
+func TestViewsAvoidTheMapOfAStalledDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDevice(t, 1_000_000)
+		d.apply(largeBytes)
+		check(t, d.Flush())
+		d.bytesPerSecond.Store(0)
+		d.apply(smallBytes)
+		for _, wantMapped := range []bool{true, false} {
+			v := d.View()
+			_, _, mapped := v.lookup.Find(1, 0)
+			if value, _, _ := v.GetRevision(Revision{Main: 1}); len(value) != largeBytes || mapped != wantMapped {
+				t.Errorf("read %d bytes; through the map: %t", len(value), mapped)
+			}
+			v.Close()
+			time.Sleep(2 * time.Second)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"sort"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/bbolt"
 
@@ -119,7 +120,11 @@ func (b *Backend) openView() (*View, error) {
 		<-wait
 	}
 	defer b.mu.RUnlock()
-	v := &View{b: b, tx: b.cur, lookup: b.cur.pages.Lookup(b.cur.mapped, b.cur.buckets[Key])}
+	v := &View{b: b, tx: b.cur}
+	// Go cannot preempt a page fault, so on a hung disk one would stop the process at the next garbage collection. A read call waits alone.
+	if b.flushing == nil || b.overdueFor(time.Now()) < time.Second {
+		v.lookup = b.cur.pages.Lookup(b.cur.mapped, b.cur.buckets[Key])
+	}
 	b.cur.refs.Add(1)
 	m := b.active.mark()
 	v.active = b.active.view(&m)
