@@ -70,7 +70,8 @@ var faults = map[string]fault{
 	"unreadable-db":  {run: unreadable(damage.Database)},
 	"unreadable-wal": {run: unreadable(damage.WAL)},
 
-	"catch-up": {run: catchUp, single: true, global: true},
+	"catch-up":        {run: catchUp, single: true, global: true},
+	"overtake-change": {run: overtakeChange, single: true, global: true},
 
 	"defragment":     {run: defragment},
 	"backup":         {run: backup},

@@ -41,6 +41,8 @@ type machine struct {
 	logger      *zap.Logger
 	onLog       func(message string) // if set, runs in the goroutine that logs
 	clockOffset time.Duration
+	// applyResumed, if not nil, stalls the apply loop until it is closed.
+	applyResumed chan struct{}
 
 	original *machine // the machine that this one is a clone of, if any
 

@@ -50,6 +50,7 @@ func (p *process) observe(serving context.Context, running *member.Member) {
 		if !w.ended {
 			w.record.States = append(w.record.States, state)
 		}
+		_ = p.machine.compareConfiguration(running) // a later sample may find it with nothing to apply
 	}
 }
 
@@ -70,6 +71,7 @@ func (w *world) recordFinalStates() {
 		}
 		return nil
 	})
+	w.compareConfigurations(w.members()...)
 	for _, m := range w.machines {
 		m.holds++
 		m.kill()
@@ -108,7 +110,7 @@ const noQuorum = "no-quorum"
 
 // countVoters starts or ends the fault noQuorum.
 func (w *world) countVoters() {
-	voters := w.members() // there is a learner only during add-member, which is global
+	voters := w.members() // there is a learner only during faults that are global
 	lost := w.reconfigured() && 2*count(voters, func(m *machine) bool { return m.faults > 0 }) >= len(voters)
 	active := slices.IndexFunc(w.record.Faults, func(f history.Fault) bool { return f.Kind == noQuorum && f.Healed == 0 })
 	switch {

@@ -72,17 +72,26 @@ func addMember(victim *machine, _ injection) {
 	}
 	defer w.reconfiguring.Unlock()
 	m := w.addMachine(true)
-	m.inCluster = w.reconfigure("added", m, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
+	if w.addLearner(m, w.members()); m.inCluster {
+		w.startAndPromote(m, w.members())
+	}
+}
+
+// addLearner adds m, which is then in the cluster unless the run has failed. It returns how many requests it has sent.
+func (w *world) addLearner(m *machine, through []*machine) (requests int) {
+	m.inCluster = w.reconfigure("added", m, through, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
 		if listed == nil {
+			requests++
 			_, _, err = at.AddMember(ctx, []string{m.peerURL()}, true)
 		}
 		return err
 	})
-	if !m.inCluster {
-		return
-	}
+	return requests
+}
+
+func (w *world) startAndPromote(m *machine, through []*machine) {
 	m.boot()
-	w.reconfigure("promoted", m, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
+	w.reconfigure("promoted", m, through, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
 		if listed == nil {
 			return errors.New("it is not in the member list")
 		}
@@ -103,14 +112,18 @@ func removeMember(m *machine, _ injection) {
 		return
 	}
 	defer w.reconfiguring.Unlock()
+	w.remove(m, w.members())
+	w.load.RemoveTarget(m.name)
+}
+
+func (w *world) remove(m *machine, through []*machine) {
 	m.removing = true
-	m.inCluster = !w.reconfigure("removed", m, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
+	m.inCluster = !w.reconfigure("removed", m, through, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
 		if listed != nil {
 			_, err = at.RemoveMember(ctx, listed.ID)
 		}
 		return err
 	})
-	w.load.RemoveTarget(m.name)
 }
 
 // invalidChange updates or removes a member that does not exist.
@@ -129,12 +142,13 @@ func invalidChange(m *machine, _ injection) {
 	}
 }
 
-// reconfigure retries a change at random members. An earlier attempt may have succeeded, so change gets the current entry of m in the
-// member list, or nil.
-func (w *world) reconfigure(goal string, m *machine, change func(context.Context, *member.Member, *membership.Member) error) bool {
+// reconfigure retries a change through any of the given members. An earlier attempt may have succeeded, so change gets the current
+// entry of m in the member list, or nil.
+func (w *world) reconfigure(
+	goal string, m *machine, through []*machine, change func(context.Context, *member.Member, *membership.Member) error,
+) bool {
 	return w.retry(m.name+" to be "+goal, reconfigTimeout, func() error {
-		all := w.members()
-		return all[rand.IntN(len(all))].call(func(ctx context.Context, at *member.Member) error {
+		return anyOf(through...).call(func(ctx context.Context, at *member.Member) error {
 			if err := at.ReadIndex(ctx); err != nil {
 				return err
 			}

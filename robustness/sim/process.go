@@ -191,6 +191,7 @@ func (p *process) mayFailToStart() bool {
 
 // BeforeLock sometimes lets other goroutines run first, and sometimes lets time pass.
 func (p *process) BeforeLock() {
+	p.machine.awaitApplyStall()
 	if rand.IntN(p.machine.world.setup.YieldOneIn) > 0 {
 		return
 	}

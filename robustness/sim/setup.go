@@ -254,6 +254,9 @@ func NewPlan(seed uint64) *plan.Plan {
 	if s.sendsSnapshots() && r.IntN(2) == 0 {
 		kinds = append(kinds, "catch-up")
 	}
+	if s.sendsSnapshots() && r.IntN(4) == 0 {
+		kinds = append(kinds, "overtake-change")
+	}
 	for range 1 + r.IntN(int(2*span/time.Second)) {
 		longest := pick(r, 100*time.Millisecond, time.Second, 3*time.Second, 7*time.Second)
 		p.Steps = append(p.Steps, plan.Step{

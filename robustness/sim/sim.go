@@ -51,6 +51,7 @@ type world struct {
 
 	steadyRequests     int // number of requests that had to succeed
 	responsiveRequests int // number of those through a member with a frozen disk
+	configurations     int // number of comparisons of raft's configuration with a member list
 
 	settling      sync.Mutex   // synctest.Wait allows only one caller
 	reconfiguring sync.RWMutex // one membership change at a time, and none while a member is impaired
@@ -77,8 +78,10 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 			w.play(p)
 			options = w.checkOptions() // an epilogue may change the membership
 			w.playEpilogue()
+			w.compareConfigurations(w.members()...)
 			w.playSecondEpilogue()
 		}
+		w.compareConfigurations(w.members()...)
 		w.settle()
 		close(played)
 		<-never
@@ -113,6 +116,9 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 		Judged: fmt.Sprintf("%d samples", len(w.record.States)),
 	}, history.Verdict{
 		Check: checkWriteAhead, What: "No vote, database or snapshot is ahead of the synced WAL.", Judged: "each vote and power cut",
+	}, history.Verdict{
+		Check: checkConfiguration, What: "Raft has the voters and learners of the applied member list.",
+		Judged: fmt.Sprintf("%d comparisons", w.configurations),
 	})
 	for i, v := range w.record.Verdicts {
 		if found := w.violations[v.Check]; found != nil {
