@@ -92,7 +92,7 @@ func (w *world) runUntilOutage() *disaster {
 			return nil
 		}
 	}
-	w.mayFork, w.twoIDs = true, w.reconfigured()
+	w.mayFork, w.twoIDs = true, w.hasOtherMembers()
 	return d
 }
 

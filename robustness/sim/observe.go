@@ -105,6 +105,11 @@ func (w *world) reconfigured() bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.joined || !m.inCluster })
 }
 
+// hasOtherMembers reports whether the members differ from the initial ones. Adding a member and removing it again changes nothing.
+func (w *world) hasOtherMembers() bool {
+	return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.joined == m.inCluster })
+}
+
 // noQuorum is recorded as a fault while other faults hit half of the current voters or more. The checks know only the initial ones.
 const noQuorum = "no-quorum"
 
