@@ -35,12 +35,15 @@ type disk struct {
 	data     *vfs.Volatile
 	unsynced map[uint64]*undoLog // by inode
 	received map[uint64]bool     // the indexes of the snapshots that leaders have sent
+	// syncedSizes holds, by inode, the size at the last sync of each real file that has no undoLog.
+	syncedSizes map[uint64]int64
 
 	syncTime            time.Duration
 	syncDelay           time.Duration // added to every sync, without jitter
 	databaseDelay       time.Duration // added to the syncs of bbolt
 	databaseFrozenUntil time.Time
 	stalls              []*stall
+	throttles           []*throttle
 	full, failing       int         // number of active faults
 	unreadable          damage.Kind // the kind of file whose reads fail intermittently, if any
 	powerCuts           int
@@ -64,7 +67,10 @@ type undoLog struct {
 
 func newDisk(v volume, syncTime time.Duration) *disk {
 	data := vfs.NewVolatile(vfs.OS(), v.dir+".undo")
-	return &disk{volume: v, data: data, unsynced: map[uint64]*undoLog{}, received: map[uint64]bool{}, syncTime: syncTime}
+	return &disk{
+		volume: v, data: data, syncTime: syncTime,
+		unsynced: map[uint64]*undoLog{}, received: map[uint64]bool{}, syncedSizes: map[uint64]int64{},
+	}
 }
 
 // mount returns the file system of the WAL for a process.
@@ -81,7 +87,7 @@ func (d *disk) mount(p *process) vfs.FS {
 		p.segmentSyncs++
 		d.awaitStalls(walSegments, false)
 	}
-	var files vfs.FS = d.wal
+	var files vfs.FS = throttled{d.wal, d}
 	if p.machine.world.setup.NotExt4 {
 		files = notExt4{files}
 	}
@@ -188,9 +194,11 @@ func (p *process) BeforeSync(fd int) error {
 	}
 	undo := d.unsynced[inodeOf(fd)]
 	if undo == nil {
+		d.transfer(d.growth(fd))
 		return p.awaitSync(wholeDisk)
 	}
 	time.Sleep(max(d.databaseDelay, time.Until(d.databaseFrozenUntil)))
+	d.transfer(int64(len(undo.sectors)) * sectorBytes)
 	err := p.awaitSync(wholeDisk)
 	if err == nil {
 		clear(undo.sectors)

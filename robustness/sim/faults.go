@@ -286,8 +286,10 @@ func reset(m *machine, s injection) {
 	}
 }
 
+// slowDisk limits the bandwidth of a disk, and usually delays each sync too.
 func slowDisk(m *machine, s injection) {
-	extra := rand.N(300 * time.Millisecond)
+	defer m.disk.throttle(anyOf[int64](64<<10, 256<<10, 1<<20, 4<<20))()
+	extra := rand.N(anyOf(1, 300*time.Millisecond, 300*time.Millisecond))
 	m.disk.syncTime += extra
 	time.Sleep(s.duration)
 	m.disk.syncTime -= extra

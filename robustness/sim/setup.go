@@ -42,7 +42,9 @@ type Setup struct {
 	Second Epilogue
 	// QuotaMode means that the members compact on their own to stay below a small quota.
 	QuotaMode bool
-	Load      []workload.Kind
+	// Bulk means that the load includes bulkWriter. The plan then often has slow disks.
+	Bulk bool
+	Load []workload.Kind
 	// Chart is nil except in scenario Auto, where Members is the initial size.
 	Chart *Chart
 }
@@ -72,6 +74,9 @@ const tinyBudgetBytes = 4 << 20
 
 // smallQuotaBytes holds the current keys of any workload, but not their history.
 const smallQuotaBytes = 512 << 10
+
+// bulkWriter writes about 500 KiB per second, which is more than the slower half of the throttled disks store.
+var bulkWriter = workload.Large{Clients: 3, Rate: 1.5, LeastBytes: 48 << 10, MostBytes: 320 << 10}
 
 // Scenarios of a plan.
 const (
@@ -126,6 +131,10 @@ func SetupOf(p *plan.Plan) Setup {
 	s.NotExt4 = r.IntN(2) == 0
 	if s.WaitsForSync = r.IntN(8) == 0; s.WaitsForSync {
 		s.Flags = append(s.Flags, "--feature-gates=ApplyBeforeSync=false")
+	}
+	// Nothing is garbage collected, so a long run or a large cluster would need too much memory.
+	if s.Bulk = r.IntN(6) == 0 && !hasKind(s.Load, "auth", "large") && !s.slow() && s.Members <= 3; s.Bulk {
+		s.Load = append(s.Load, bulkWriter)
 	}
 	s.Second = drawSecond(p.Seed, s)
 	return s
@@ -234,7 +243,7 @@ func NewPlan(seed uint64) *plan.Plan {
 	s, span := SetupOf(p), 6*time.Second
 	if s.slowdown() > 1 {
 		span = 3 * time.Second // it is stretched, while members poll as often as ever
-	} else if r.IntN(25) == 0 {
+	} else if r.IntN(25) == 0 && !s.Bulk {
 		span = 40 * time.Second // files are purged every 30 s
 	}
 	names := slices.Sorted(maps.Keys(faults))
@@ -256,6 +265,9 @@ func NewPlan(seed uint64) *plan.Plan {
 	}
 	if s.sendsSnapshots() && r.IntN(4) == 0 {
 		kinds = append(kinds, "overtake-change")
+	}
+	if s.Bulk {
+		kinds = append(kinds, "slow-disk", "slow-disk")
 	}
 	for range 1 + r.IntN(int(2*span/time.Second)) {
 		longest := pick(r, 100*time.Millisecond, time.Second, 3*time.Second, 7*time.Second)
