@@ -1,4 +1,4 @@
-// Package loopdisk mounts ext4 on a loop device, whose counters show what one member writes. It needs root on Linux.
+// Package loopdisk mounts ext4 on a loop device, to count, freeze or throttle what one member writes. It needs root on Linux.
 package loopdisk
 
 import (
@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"quoin.dev/quoin/internal/undo"
 )
 
 // Disk is a mounted file system.
@@ -20,10 +22,12 @@ type Disk struct {
 	Dir    string
 	Device string // major:minor
 
-	thaw func() error // nil unless the disk is frozen
+	unmount func() error
+	thaw    func() error // nil unless the disk is frozen
 }
 
 // Mount creates the directory dir and a sparse image of 128 GiB next to it. The caller must call Unmount before it deletes them.
+// The disk is also unmounted when this process exits, even if it is killed.
 func Mount(dir string) (*Disk, error) {
 	image := dir + ".img"
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -36,7 +40,11 @@ func Mount(dir string) (*Disk, error) {
 	if err := run("mount", "-o", "loop,noinit_itable", image, dir); err != nil {
 		return nil, err
 	}
-	d := &Disk{Dir: dir}
+	unmount, err := undo.AtExit(`umount --lazy "$1"`, dir)
+	if err != nil {
+		return nil, errors.Join(err, run("umount", "--lazy", dir))
+	}
+	d := &Disk{Dir: dir, unmount: unmount}
 	var stat unix.Stat_t
 	if err := unix.Stat(dir, &stat); err != nil {
 		return nil, errors.Join(err, d.Unmount())
@@ -46,7 +54,7 @@ func Mount(dir string) (*Disk, error) {
 }
 
 // Unmount also frees the loop device, as soon as no file on it is open.
-func (d *Disk) Unmount() error { return run("umount", "--lazy", d.Dir) }
+func (d *Disk) Unmount() error { return d.unmount() }
 
 // freezeScript keeps the file system of descriptor 3 frozen until its input ends. The kernel closes that input if this process dies,
 // so that not even SIGKILL leaves a frozen file system behind.
@@ -121,17 +129,29 @@ func run(name string, args ...string) error {
 
 // Written returns the device's counters, which include the journal. They need not start at zero.
 func (d *Disk) Written() (bytes, flushes int64, err error) {
+	s, err := d.stat()
+	return s.bytes, s.flushes, err
+}
+
+type deviceStat struct{ writes, bytes, flushes int64 }
+
+func (d *Disk) stat() (deviceStat, error) {
 	// See Documentation/block/stat.rst in Linux.
-	const sectorsField, flushesField, sectorBytes = 6, 15, 512
+	const writesField, mergesField, sectorsField, flushesField, sectorBytes = 4, 5, 6, 15, 512
 	data, err := os.ReadFile("/sys/dev/block/" + d.Device + "/stat")
 	if err != nil {
-		return 0, 0, err
+		return deviceStat{}, err
 	}
-	fields := strings.Fields(string(data))
+	var fields []int64
+	for text := range strings.FieldsSeq(string(data)) {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			return deviceStat{}, err
+		}
+		fields = append(fields, n)
+	}
 	if len(fields) <= flushesField {
-		return 0, 0, errors.New("counting flushes needs Linux 5.5 or later")
+		return deviceStat{}, errors.New("counting flushes needs Linux 5.5 or later")
 	}
-	sectors, sectorsErr := strconv.ParseInt(fields[sectorsField], 10, 64)
-	flushes, err = strconv.ParseInt(fields[flushesField], 10, 64)
-	return sectors * sectorBytes, flushes, errors.Join(sectorsErr, err)
+	return deviceStat{fields[writesField] + fields[mergesField], fields[sectorsField] * sectorBytes, fields[flushesField]}, nil
 }

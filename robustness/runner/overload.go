@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/quoin/internal/cgroup"
 	"quoin.dev/quoin/robustness/check"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/greedy"
 	"quoin.dev/quoin/robustness/node"
-	"quoin.dev/quoin/robustness/node/cgroup"
 )
 
 // limitedHost runs the processes of each node in a memory cgroup, and collects the evidence for the overload check. It wraps a host of

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"quoin.dev/pkg/tlsfiles/certtest"
+	"quoin.dev/quoin/internal/cgroup"
 	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/internal/link"
 	"quoin.dev/quoin/internal/loopdisk"
-	"quoin.dev/quoin/robustness/node/cgroup"
 	"quoin.dev/quoin/tools/bench/load"
 	"quoin.dev/quoin/tools/bench/proc"
 )
@@ -36,6 +36,7 @@ type member struct {
 	// These are nil unless the site needs them.
 	disk     *loopdisk.Disk
 	cgroup   *cgroup.Group
+	throttle *loopdisk.Throttle // has the same cgroup
 	peerLink *link.Link
 }
 

@@ -13,11 +13,11 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/quoin/internal/cgroup"
 	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/internal/link"
 	"quoin.dev/quoin/internal/loopdisk"
 	"quoin.dev/quoin/internal/slowsync"
-	"quoin.dev/quoin/robustness/node/cgroup"
 	"quoin.dev/quoin/tools/bench/load"
 )
 
@@ -32,12 +32,13 @@ type site struct {
 
 	syncFloor   time.Duration // a fixed delay of each sync, in addition to SyncDelay
 	logOnDisk   bool          // the server log is on the member's own disk
+	throttled   bool          // the row itself limits the disk
 	countPeers  bool          // PeerRTT implies it
 	balanced    bool          // clients use a load balancer at their end of the link
 	memoryBytes int64
 }
 
-func (s site) capped() bool  { return s.IOPS > 0 || s.MBPerSecond > 0 }
+func (s site) capped() bool  { return s.IOPS > 0 || s.MBPerSecond > 0 || s.throttled }
 func (s site) ownDisk() bool { return s.Disk || s.capped() }
 
 func (s site) syncDelay() slowsync.Delay {
@@ -183,23 +184,30 @@ func (m *member) confine() (err error) {
 			m.LogFile = m.Dir + ".log"
 		}
 	}
-	if !m.site.capped() && m.site.memoryBytes == 0 {
+	switch {
+	case m.site.capped():
+		if m.throttle, err = m.disk.NewThrottle(m.site.memoryBytes); err != nil {
+			return err
+		}
+		m.cgroup = m.throttle.Group
+	case m.site.memoryBytes > 0:
+		if m.cgroup, err = cgroup.New(m.site.memoryBytes); err != nil {
+			return err
+		}
+	default:
 		return nil
 	}
-	if m.cgroup, err = cgroup.New(m.site.memoryBytes); err != nil {
-		return err
-	}
-	err = m.capDisk(m.site)
 	m.Wrapper = m.cgroup.Command(0)
-	return err
+	return m.capDisk(m.site)
 }
 
 // capDisk changes the caps of a capped disk to those of s.
 func (m *member) capDisk(s site) error {
-	if !m.site.capped() {
+	if m.throttle == nil {
 		return nil
 	}
-	return m.cgroup.LimitIO(m.disk.Device, s.IOPS, s.MBPerSecond*1e6)
+	each := cgroup.IO{Bytes: s.MBPerSecond * 1e6, Operations: s.IOPS}
+	return m.throttle.LimitIO(cgroup.IOLimit{Read: each, Write: each})
 }
 
 // removeAll deletes a directory, and first the processes, cgroups and disks of the members in it.

@@ -15,7 +15,7 @@ import (
 
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/lab"
-	"quoin.dev/quoin/robustness/node/cgroup"
+	"quoin.dev/quoin/internal/cgroup"
 )
 
 // stepTimeout ends the load of a server that thrashes at its limit instead of being killed.

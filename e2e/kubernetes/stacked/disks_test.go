@@ -15,6 +15,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/quoin/e2e/kubernetes/internal/nodes"
+	"quoin.dev/quoin/internal/cgroup"
 	"quoin.dev/quoin/internal/loopdisk"
 )
 
@@ -52,13 +53,13 @@ func (d *disks) unmount() (err error) {
 // slow limits the disk to ten writes a second for a while.
 func (d *disks) slow(ctx context.Context, n *nodes.Node, duration time.Duration) {
 	GinkgoHelper()
-	limit := func(writesPerSecond int) {
-		// With cgroup v1, a limit does not apply to the cgroups below. Those of pods can disappear meanwhile.
-		const script = `for file in $(find /sys/fs/cgroup/blkio -name blkio.throttle.write_iops_device); do echo %s %d >"$file" || true; done`
-		must(n.Run(context.WithoutCancel(ctx), "sh", "-c", fmt.Sprintf(script, d.byNode[n].Device, writesPerSecond)))
+	cgroups, err := n.Cgroups()
+	Expect(err).NotTo(HaveOccurred())
+	limit := func(writesPerSecond int64) {
+		Expect(cgroup.LimitIOBelow(cgroups, d.byNode[n].Device, cgroup.IOLimit{Write: cgroup.IO{Operations: writesPerSecond}})).To(Succeed())
 	}
-	limit(10)
 	defer limit(0)
+	limit(10)
 	before := memberMetrics(ctx, n)
 	wait(ctx, duration)
 	after := memberMetrics(ctx, n)

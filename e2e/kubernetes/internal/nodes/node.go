@@ -26,6 +26,15 @@ func (n *Node) init() (process, error) { return recorded(n.file("init.pid")) }
 // Path returns where a persistent file of the node is on the real machine.
 func (n *Node) Path(path string) string { return filepath.Join(n.file("root"), path) }
 
+// Cgroups returns a path on the real machine to the node's /sys/fs/cgroup. It is valid while the node runs.
+func (n *Node) Cgroups() (string, error) {
+	init, err := n.init()
+	if err != nil {
+		return "", err
+	}
+	return init.proc("root/sys/fs/cgroup"), nil
+}
+
 // Running reports whether the node has booted and not crashed.
 func (n *Node) Running() bool {
 	init, err := n.init()

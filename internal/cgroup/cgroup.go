@@ -2,29 +2,28 @@
 package cgroup
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
-	"time"
+
+	"quoin.dev/quoin/internal/undo"
 )
 
-const (
-	mountpoint = "/sys/fs/cgroup"
-	// removeTimeout bounds the wait for processes that are exiting.
-	removeTimeout = 10 * time.Second
-)
+const mountpoint = "/sys/fs/cgroup"
 
-// Group is a memory cgroup without swap.
+// Group is a memory cgroup without swap. It is removed when this process exits, even if it is killed.
 type Group struct {
-	dir      string
-	v2       bool
-	blkioDir string // version 1 has a separate hierarchy for LimitIO
+	dir    string
+	v2     bool
+	remove func() error
+
+	// These are empty unless the group is from NewForDevice. Version 1 has a separate hierarchy for I/O.
+	device, ioDir string
 }
 
 // Check returns an error if this process cannot create a group.
@@ -38,35 +37,77 @@ func Check() error {
 
 // New creates a group as close to the cgroup of this process as the kernel allows. A limit of 0 is none. The caller must remove it.
 func New(limitBytes int64) (*Group, error) {
-	g, err := create(limitBytes)
+	g, err := create(limitBytes, "")
 	if err != nil {
 		return nil, fmt.Errorf("create a memory cgroup: %w", err)
 	}
 	return g, nil
 }
 
-func create(limitBytes int64) (*Group, error) {
+// NewForDevice is New for a group that can also limit its I/O on a block device, given as major:minor.
+func NewForDevice(limitBytes int64, device string) (*Group, error) {
+	g, err := create(limitBytes, device)
+	if err != nil {
+		return nil, fmt.Errorf("create a cgroup for memory and I/O: %w", err)
+	}
+	return g, nil
+}
+
+func create(limitBytes int64, device string) (*Group, error) {
 	self, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return nil, err
 	}
-	parent, v2, err := findParent(mountpoint, string(self))
+	controllers := []string{"memory"}
+	if device != "" {
+		controllers = append(controllers, "io")
+	}
+	parent, v2, err := findParent(mountpoint, string(self), controllers...)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(parent, "quoin-")
-	if err != nil {
+	name := "quoin-" + rand.Text()
+	g := &Group{dir: filepath.Join(parent, name), v2: v2, device: device}
+	if device != "" {
+		g.ioDir = g.dir
+		if !v2 {
+			g.ioDir = filepath.Join(mountpoint, "blkio", name)
+		}
+	}
+	if g.remove, err = undo.AtExit(g.removeScript(), g.dirs()...); err != nil {
 		return nil, err
 	}
-	g := &Group{dir: dir, v2: v2}
-	if err := g.limit(limitBytes); err != nil {
+	if err := g.setUp(limitBytes); err != nil {
 		return nil, errors.Join(err, g.Remove())
 	}
 	return g, nil
 }
 
-// findParent returns the directory for new groups. self is the content of /proc/self/cgroup; see cgroups(7).
-func findParent(root, self string) (dir string, v2 bool, err error) {
+func (g *Group) dirs() []string {
+	if g.ioDir == "" || g.ioDir == g.dir {
+		return []string{g.dir}
+	}
+	return []string{g.ioDir, g.dir}
+}
+
+func (g *Group) setUp(limitBytes int64) error {
+	for _, dir := range g.dirs() {
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			return err
+		}
+	}
+	if g.device != "" {
+		// This fails if the kernel cannot throttle.
+		if err := g.LimitIO(IOLimit{}); err != nil {
+			return err
+		}
+	}
+	return g.limit(limitBytes)
+}
+
+// findParent returns the directory for new groups. self is the content of /proc/self/cgroup; see cgroups(7). The controllers are
+// those that version 2 must provide.
+func findParent(root, self string, controllers ...string) (dir string, v2 bool, err error) {
 	unified := ""
 	for line := range strings.Lines(self) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -84,12 +125,13 @@ func findParent(root, self string) (dir string, v2 bool, err error) {
 	}
 	// In version 2, a cgroup that has processes cannot pass a controller to its children.
 	for dir = unified; strings.HasPrefix(dir, root); dir = filepath.Dir(dir) {
-		controllers, _ := os.ReadFile(filepath.Join(dir, "cgroup.subtree_control"))
-		if slices.Contains(strings.Fields(string(controllers)), "memory") {
+		enabled, _ := os.ReadFile(filepath.Join(dir, "cgroup.subtree_control"))
+		missing := func(name string) bool { return !slices.Contains(strings.Fields(string(enabled)), name) }
+		if !slices.ContainsFunc(controllers, missing) {
 			return dir, true, nil
 		}
 	}
-	return "", false, errors.New("the memory controller is not enabled")
+	return "", false, fmt.Errorf("the %s controller is not enabled", strings.Join(controllers, " or the "))
 }
 
 func (g *Group) limit(limitBytes int64) error {
@@ -118,8 +160,8 @@ func (g *Group) limit(limitBytes int64) error {
 // startup. If maxFiles is positive, it also limits the number of open files.
 func (g *Group) Command(maxFiles int, argv ...string) []string {
 	script := `echo $$ >"$0" && `
-	if g.blkioDir != "" {
-		script += "echo $$ >" + filepath.Join(g.blkioDir, "cgroup.procs") + " && "
+	if g.ioDir != "" && !g.v2 {
+		script += "echo $$ >" + filepath.Join(g.ioDir, "cgroup.procs") + " && "
 	}
 	if maxFiles > 0 {
 		script += fmt.Sprintf("ulimit -n %d && ", maxFiles)
@@ -159,20 +201,24 @@ func (g *Group) read(file, key string) (int64, error) {
 
 // Remove deletes the group. Its processes must have exited or been killed.
 func (g *Group) Remove() error {
-	if g.blkioDir != "" {
-		return errors.Join(remove(g.blkioDir), remove(g.dir))
+	if err := g.remove(); err != nil {
+		return fmt.Errorf("remove a cgroup: %w", err)
 	}
-	return remove(g.dir)
+	return nil
 }
 
-func remove(dir string) error {
-	for deadline := time.Now().Add(removeTimeout); ; time.Sleep(10 * time.Millisecond) {
-		err := os.Remove(dir)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		if !errors.Is(err, syscall.EBUSY) || time.Now().After(deadline) {
-			return err
+// removeScript deletes the directories in its arguments, of which the first has the I/O limit. It lifts that limit, which could keep
+// a killed process from exiting, and waits up to 10 s for each directory.
+func (g *Group) removeScript() (script string) {
+	if g.device != "" {
+		for _, s := range (IOLimit{}).settings("$1", g.device, g.v2) {
+			script += fmt.Sprintf("{ echo %s >\"%s\"; } 2>/dev/null\n", s.line, s.file)
 		}
 	}
+	return script + `for dir; do
+	tries=200
+	while [ -d "$dir" ] && ! rmdir "$dir" 2>/dev/null && [ $((tries -= 1)) -gt 0 ]; do sleep 0.05; done
+	[ ! -d "$dir" ] || rmdir "$dir" || failed=1
+done
+exit "${failed:-0}"`
 }
