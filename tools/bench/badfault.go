@@ -14,7 +14,8 @@ import (
 // fault makes one member unable to serve.
 type fault struct {
 	name, help string
-	disk       bool // needs a loop device
+	disk       bool                                    // needs a loop device
+	before     func(*badMember, context.Context) error // precedes the measurement of atEndpoint; may be nil
 	inject     func(*badMember, context.Context) error
 	series     string  // of quoin's metrics
 	during     float64 // its value while the fault lasts

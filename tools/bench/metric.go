@@ -82,6 +82,13 @@ const (
 	metricMissedEvents metric = "missed_events" // of puts that succeeded
 	metricEndedWatches metric = "ended_watches" // streams that the member ended
 
+	// In the throttle rows, a request is a small put or get.
+	metricRequestP99   metric = "request_p99_ms"
+	metricRequestMax   metric = "request_max_ms"
+	metricBulkRate     metric = "bulk_mb_per_s"
+	metricBulkFailed   metric = "bulk_failed"
+	metricPutAfterKill metric = "put_after_kill_ms"
+
 	// In overload rows, latencies are those of the polite client's puts. The counts of greedy clients are explained at greedy.Counts.
 	metricKilled       metric = "members_killed" // by the kernel, for exceeding the memory limit
 	metricExited       metric = "members_exited" // for any other reason

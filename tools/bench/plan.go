@@ -44,8 +44,8 @@ func (s *scene) name() string {
 }
 
 func allScenes(keys int64) []scene {
-	return slices.Concat(requestScenes(), toolScenes(), failoverScenes(), cloudScenes(), []scene{kubeScene()}, slowDiskScenes(), badScenes(),
-		overloadScenes(keys), []scene{costScene(), largeScene(), backupScene(keys)})
+	return slices.Concat(requestScenes(), toolScenes(), failoverScenes(), cloudScenes(), []scene{kubeScene()}, slowDiskScenes(),
+		throttleScenes(), badScenes(), overloadScenes(keys), []scene{costScene(), largeScene(), backupScene(keys)})
 }
 
 // selectRows drops the rows that -rows does not name.

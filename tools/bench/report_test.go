@@ -70,7 +70,8 @@ func TestRatioIsTakenWithinARound(t *testing.T) {
 }
 
 func TestEveryRowIsPublished(t *testing.T) {
-	var steps []string
+	// These check that the table of the slow rows also holds for minutes, which is too long for each recording.
+	steps := []string{"freeze-5m-follower", "freeze-5m-leader"}
 	for _, s := range manualSteps {
 		steps = append(steps, strings.Split(s.rows, ",")...)
 	}

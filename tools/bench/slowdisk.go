@@ -14,6 +14,8 @@ import (
 const (
 	slowTime    = 20 * time.Second // how long a slow row measures
 	healthySync = 2 * time.Millisecond
+
+	heavyTime, heavyWriters = 10 * time.Second, 4
 )
 
 // diskFaults last for the whole measurement: inject returns at its end.
@@ -33,14 +35,33 @@ var diskFaults = []fault{
 	}},
 }
 
+// longFreeze shows whether a heavy load has used up what a member needs to outlast a freeze.
+var longFreeze = fault{
+	help: "is frozen for 5 minutes after a heavy load",
+	before: func(b *badMember, ctx context.Context) error {
+		result, err := writeBulk(ctx, b.address, heavyWriters, heavyTime)
+		if err == nil && result.succeeded == 0 {
+			err = errors.New("no put of the heavy load has succeeded")
+		}
+		return err
+	},
+	inject: func(b *badMember, ctx context.Context) error {
+		return freezeBetween(ctx, b.disk, 0, 5*time.Minute, time.Second)
+	},
+}
+
 // slowDiskScenes measure what the disk of one member of three costs the clients.
 func slowDiskScenes() (scenes []scene) {
-	for _, f := range diskFaults {
+	add := func(name string, f fault) {
 		for _, role := range []string{"follower", "leader"} {
-			r := row{"slow-" + f.name + "-" + role, fmt.Sprintf("a client whose only endpoint is a %s that %s", role, f.help), f.atEndpoint(role == "leader")}
+			r := row{name + "-" + role, fmt.Sprintf("a client whose only endpoint is a %s that %s", role, f.help), f.atEndpoint(role == "leader")}
 			scenes = append(scenes, scene{rows: []row{r}, trio: true, extra: true, once: true, site: site{Disk: true, logOnDisk: true, syncFloor: healthySync}})
 		}
 	}
+	for _, f := range diskFaults {
+		add("slow-"+f.name, f)
+	}
+	add("freeze-5m", longFreeze) // too long for slow-*
 	return scenes
 }
 
@@ -89,6 +110,11 @@ func (f fault) atEndpoint(asLeader bool) measurement {
 			return nil, err
 		}
 		b := &badMember{node: n, fault: f, group: g}
+		if f.before != nil {
+			if err := f.before(b, ctx); err != nil {
+				return nil, err
+			}
+		}
 		var result endpointResult
 		v, err := paced{}.during(ctx, g, func() (err error) {
 			result, err = loadEndpoint(ctx, n.remote, paced{50, 256}, func() error { return b.inject(ctx, asLeader) })

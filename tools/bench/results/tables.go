@@ -113,6 +113,16 @@ var tables = []table{
 		of("slow-spikes-follower", "a follower and its peers take 300 ms for one sync in 200"),
 		of("slow-spikes-leader", "the leader and its peers take 300 ms for one sync in 200"),
 	}},
+	{marker: "throttled-disk", title: "the clients' member", columns: []column{
+		failed, {title: "p99, ms", metric: "request_p99_ms"}, {title: "slowest, ms", metric: "request_max_ms"},
+		{title: "bulk writer, MB/s", metric: "bulk_mb_per_s", sense: moreIsBetter},
+		{title: "put after the kill, ms", metric: "put_after_kill_ms"}, busy, memory,
+	}, lines: []line{
+		of("throttle-1mb-follower", "a follower writes 1 MB/s"),
+		of("throttle-1mb-leader", "the leader writes 1 MB/s"),
+		of("throttle-4mb-follower", "a follower writes 4 MB/s"),
+		of("throttle-60iops-follower", "a follower has 60 write IOPS"),
+	}},
 	{marker: "greedy", title: "load", columns: []column{
 		{title: "outcome", metric: outcomeMetric}, {title: "polite put p99, ms", metric: p99.metric},
 		{title: "greedy requests finished", metric: "greedy_finished", sense: moreIsBetter},
