@@ -68,12 +68,7 @@ func (t *Throttle) Limit(l cgroup.IOLimit) (verify func() (evidence string, err 
 		if err != nil {
 			return "", err
 		}
-		// The group also counts writes that still wait, and the device also counts those of the kernel.
-		written := cgroup.IO{
-			Bytes:      min(submitted.Bytes-submittedBefore.Bytes, completed.Bytes-completedBefore.Bytes),
-			Operations: min(submitted.Operations-submittedBefore.Operations, completed.Operations-completedBefore.Operations),
-		}
-		return checkRate(written, time.Since(began), l.Write)
+		return checkRate(subtract(submitted, submittedBefore), subtract(completed, completedBefore), time.Since(began), l.Write)
 	}, nil
 }
 
@@ -86,18 +81,27 @@ func (t *Throttle) counters() (submitted, completed cgroup.IO, err error) {
 // The bounds on the share of its limit that a busy process uses.
 const leastShare, mostShare = 0.25, 2
 
-func checkRate(written cgroup.IO, elapsed time.Duration, limit cgroup.IO) (evidence string, err error) {
-	bytes, operations := float64(written.Bytes)/elapsed.Seconds(), float64(written.Operations)/elapsed.Seconds()
-	share := 0.0
-	if limit.Bytes > 0 {
-		share = bytes / float64(limit.Bytes)
+// checkRate gets the counters of the group, which include writes that still wait, and those of the device, which include the kernel's.
+func checkRate(submitted, completed cgroup.IO, elapsed time.Duration, limit cgroup.IO) (evidence string, err error) {
+	rate := func(n int64) float64 { return float64(n) / elapsed.Seconds() }
+	share := func(of cgroup.IO) (most float64) {
+		if limit.Bytes > 0 {
+			most = rate(of.Bytes) / float64(limit.Bytes)
+		}
+		if limit.Operations > 0 {
+			most = max(most, rate(of.Operations)/float64(limit.Operations))
+		}
+		return most
 	}
-	if limit.Operations > 0 {
-		share = max(share, operations/float64(limit.Operations))
-	}
-	evidence = fmt.Sprintf("%.2f MB/s in %.0f writes a second, %.0f%% of the limit", bytes/1e6, operations, 100*share)
-	if share < leastShare || share > mostShare {
+	written := cgroup.IO{Bytes: min(submitted.Bytes, completed.Bytes), Operations: min(submitted.Operations, completed.Operations)}
+	evidence = fmt.Sprintf("%.2f MB/s in %.0f writes a second, %.0f%% of the limit", rate(written.Bytes)/1e6, rate(written.Operations), 100*share(written))
+	// A large write waits for its whole share before any of it completes, so what waits counts towards the lower bound.
+	if share(submitted) < leastShare || share(written) > mostShare {
 		return "", fmt.Errorf("the throttle has not set the pace: the process wrote %s", evidence)
 	}
 	return evidence, nil
+}
+
+func subtract(a, b cgroup.IO) cgroup.IO {
+	return cgroup.IO{Bytes: a.Bytes - b.Bytes, Operations: a.Operations - b.Operations}
 }

@@ -56,9 +56,20 @@ func TestThrottleSetsThePaceOfItsProcesses(t *testing.T) {
 }
 
 func TestCheckRate(t *testing.T) {
-	for bytes, ok := range map[int64]bool{0: false, 400: false, 2000: true, 5000: false} {
-		if _, err := checkRate(cgroup.IO{Bytes: bytes, Operations: 1}, 2*time.Second, cgroup.IO{Bytes: 1000, Operations: 100}); ok != (err == nil) {
-			t.Errorf("%d bytes: %v", bytes, err)
+	for name, test := range map[string]struct {
+		submitted, completed int64
+		ok                   bool
+	}{
+		"at the limit":               {2000, 2000, true},
+		"a large write waits":        {50_000, 100, true},
+		"the kernel writes much":     {2000, 50_000, true},
+		"the process is nearly idle": {400, 400, false},
+		"the process is in no group": {0, 2000, false},
+		"the limit is not in effect": {5000, 5000, false},
+	} {
+		_, err := checkRate(cgroup.IO{Bytes: test.submitted}, cgroup.IO{Bytes: test.completed}, 2*time.Second, cgroup.IO{Bytes: 1000, Operations: 100})
+		if test.ok != (err == nil) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
