@@ -29,7 +29,7 @@ const (
 )
 
 // mildFaults are substrings of the fault kinds under which a member can still take part in a quorum.
-var mildFaults = []string{"move-leader", "defragment", "compact", "backup", "membership", "clock", "delay", "slow-fsync", "greedy"}
+var mildFaults = []string{"move-leader", "defragment", "compact", "backup", "membership", "clock", "delay", "slow-fsync", "throttle", "greedy"}
 
 func isMild(kind string) bool {
 	return slices.ContainsFunc(mildFaults, func(part string) bool { return strings.Contains(kind, part) })

@@ -18,7 +18,7 @@ import (
 
 const overloadFile = "overload.json"
 
-// Overload is the evidence of a run with memory limits. Like the server logs, it is a file in the run directory.
+// Overload is the evidence of a run with memory limits or throttled disks. Like the server logs, it is a file in the run directory.
 type Overload struct {
 	Members []Limited
 	Loads   []GreedyLoad

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/quoin/internal/loopdisk"
 	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/clockfault"
 	"quoin.dev/quoin/robustness/cluster"
@@ -35,6 +36,8 @@ type World struct {
 	// Disks and Clocks are keyed by member name. They are empty in a scenario without disk or clock faults.
 	Disks  map[string]*diskfault.Disk
 	Clocks map[string]*clockfault.Clock
+	// Throttles is keyed by member name. It is empty unless the members have block devices.
+	Throttles map[string]*loopdisk.Throttle
 	// Now returns the time since the start of the run.
 	Now func() time.Duration
 	// Joined is called for each learner that a fault adds, and Left for each member that it removes.
@@ -45,14 +48,15 @@ type World struct {
 	HoldLoad func() (resume func())
 	// Utl is the path of quoinutl. Faults with Needs.Data use it if they restore a snapshot.
 	Utl string
-	// Overloaded receives the results of faults with Needs.Memory.
+	// Overloaded receives the results of faults with Needs.Memory or Needs.Device.
 	Overloaded func(fault string, m *cluster.Member, result greedy.Result)
 
 	damaging sync.Mutex // held from injecting damage until its repair, so that two damage faults never add up to a majority
 
-	mu       sync.Mutex // guards the fields below
-	busy     map[string]chan struct{}
-	learners map[string]bool
+	mu        sync.Mutex // guards the fields below
+	busy      map[string]chan struct{}
+	learners  map[string]bool
+	throttled map[string]bool
 }
 
 // claim waits until no other fault starts or stops m's process, and returns a function that releases m.
@@ -73,8 +77,8 @@ func (w *World) claim(m *cluster.Member) (release func()) {
 
 // Needs lists what a fault requires in addition to process control. Disk and Clock are a fault-injecting disk and an adjustable clock. Data
 // means that the fault replaces data directories, which only a cluster of quoin members survives. Memory means that the members must have a
-// memory limit, or the fault could exhaust the machine.
-type Needs struct{ Disk, Clock, Data, Memory bool }
+// memory limit, or the fault could exhaust the machine. Device is a block device for each member.
+type Needs struct{ Disk, Clock, Data, Memory, Device bool }
 
 // Kind is a fault type.
 type Kind struct {
@@ -90,7 +94,7 @@ type Kind struct {
 
 // Kinds returns all fault types, sorted by name.
 func Kinds() []Kind {
-	all := slices.Concat(processKinds, networkKinds, diskKinds, damageKinds, dataKinds, clockKinds, serviceKinds, greedyKinds())
+	all := slices.Concat(processKinds, networkKinds, diskKinds, throttleKinds, damageKinds, dataKinds, clockKinds, serviceKinds, greedyKinds())
 	slices.SortFunc(all, func(a, b Kind) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
@@ -153,7 +157,7 @@ func Inject(ctx context.Context, w *World, s plan.Step, random *rand.Rand) (*Inj
 	if err != nil {
 		return nil, err
 	}
-	if kind.Needs.Memory && w.Overloaded == nil {
+	if kind.Needs.Memory && (w.Overloaded == nil || w.Throttles != nil) {
 		return nil, fmt.Errorf("%s: the scenario has no memory limit", s)
 	}
 	if s.Amount == 0 {

@@ -23,12 +23,17 @@ const greedyTimeout = 24 * time.Hour
 // history, because compaction could cancel the watches that record it.
 var largeWrites = map[string]struct{ clients, requests int }{"big-put": {100, 1}, "rewrite": {1, 500}}
 
+func bounded(load greedy.Load) greedy.Load {
+	if limit, ok := largeWrites[load.Name]; ok {
+		load.Clients, load.Requests = limit.clients, limit.requests
+	}
+	return load
+}
+
 // greedyKinds returns one fault type for each load of package greedy.
 func greedyKinds() (kinds []Kind) {
 	for _, load := range greedy.Loads() {
-		if limit, ok := largeWrites[load.Name]; ok {
-			load.Clients, load.Requests = limit.clients, limit.requests
-		}
+		load = bounded(load)
 		kinds = append(kinds, Kind{
 			Name: "greedy-" + load.Name, What: "starts a polite client, and greedy clients of which each " + load.What,
 			Usual: load.Clients, Unit: "clients", Needs: Needs{Memory: true},

@@ -53,6 +53,10 @@ func (w *World) selectByRole(ctx context.Context, name string, random *rand.Rand
 	case "leader":
 		return voters[:1]
 	case "follower":
+		// Prefer one with a healthy disk, so that the quorum then depends on the throttled one.
+		if last := len(voters) - 1; last > 1 && w.isThrottled(voters[last]) {
+			return voters[last-1 : last]
+		}
 		return voters[len(voters)-1:]
 	case "minority":
 		return voters[:max(1, minority)]

@@ -11,18 +11,20 @@ import (
 	"time"
 
 	"quoin.dev/quoin/internal/cgroup"
+	"quoin.dev/quoin/internal/loopdisk"
 	"quoin.dev/quoin/robustness/check"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/greedy"
 	"quoin.dev/quoin/robustness/node"
 )
 
-// limitedHost runs the processes of each node in a memory cgroup, and collects the evidence for the overload check. It wraps a host of
+// limitedHost runs the processes of each node in a cgroup, and collects the evidence for the overload check. It wraps a host of
 // network namespaces: in a container, a server would read the limit of the container's cgroup instead.
 type limitedHost struct {
 	node.Host
-	limitBytes int64
+	limitBytes int64 // 0 is no limit
 	maxFiles   int
+	devices    *devices // nil unless the nodes have block devices
 	now        func() time.Duration
 
 	mu    sync.Mutex // guards the fields below
@@ -42,7 +44,7 @@ func (h *limitedHost) New(ctx context.Context, name string) (node.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	group, err := cgroup.New(h.limitBytes)
+	group, err := h.newGroup(name)
 	if err != nil {
 		return nil, err
 	}
@@ -53,6 +55,13 @@ func (h *limitedHost) New(ctx context.Context, name string) (node.Node, error) {
 	return limited, nil
 }
 
+func (h *limitedHost) newGroup(name string) (*cgroup.Group, error) {
+	if h.devices != nil {
+		return h.devices.add(name)
+	}
+	return cgroup.New(h.limitBytes)
+}
+
 // Start starts a process in the cgroup.
 func (n *limitedNode) Start(ctx context.Context, c node.Command) error {
 	argv := n.group.Command(n.maxFiles, slices.Concat([]string{c.Binary}, c.Args)...)
@@ -60,7 +69,7 @@ func (n *limitedNode) Start(ctx context.Context, c node.Command) error {
 	return n.Node.Start(ctx, c)
 }
 
-// Close stops the processes and removes the cgroups.
+// Close stops the processes and removes the cgroups and the devices.
 func (h *limitedHost) Close() error {
 	err := h.Host.Close()
 	h.mu.Lock()
@@ -68,6 +77,9 @@ func (h *limitedHost) Close() error {
 	h.mu.Unlock()
 	for _, n := range nodes {
 		err = errors.Join(err, n.group.Remove())
+	}
+	if h.devices != nil {
+		err = errors.Join(err, h.devices.remove())
 	}
 	return err
 }
@@ -83,6 +95,9 @@ func (h *limitedHost) writeEvidence(dir string) error {
 	h.mu.Lock()
 	o, nodes := check.Overload{Loads: h.loads}, h.nodes
 	h.mu.Unlock()
+	if h.limitBytes == 0 {
+		return o.Write(dir)
+	}
 	for _, n := range nodes {
 		kills, err := n.group.Kills()
 		if err != nil {
@@ -96,7 +111,7 @@ func (h *limitedHost) writeEvidence(dir string) error {
 // openHost opens the host of the run.
 func (r *run) openHost(ctx context.Context) (err error) {
 	s := r.o.Scenario
-	if s.MemoryBytes == 0 {
+	if s.MemoryBytes == 0 && !s.Device {
 		r.host, err = openHost(ctx, r.o.Host)
 		return err
 	}
@@ -106,11 +121,20 @@ func (r *run) openHost(ctx context.Context) (err error) {
 	}
 	r.limited = &limitedHost{Host: host, limitBytes: s.MemoryBytes, maxFiles: s.MaxFiles, now: r.now}
 	r.host, r.world.Overloaded = r.limited, r.limited.overloaded
+	if s.Device {
+		r.limited.devices = newDevices(r.o.Dir)
+		r.world.Throttles = r.limited.devices.throttles
+	}
 	return nil
 }
 
 // machineSkipReason explains why this machine cannot run the scenario, or returns "".
 func (o Options) machineSkipReason(ctx context.Context) string {
+	if o.Scenario.Device {
+		if err := errors.Join(CanRun(ctx, HostNamespaces), loopdisk.CheckThrottle()); err != nil {
+			return fmt.Sprintf("needs network namespaces and a block device: %v", err)
+		}
+	}
 	switch {
 	case o.Scenario.MemoryBytes == 0:
 		return ""

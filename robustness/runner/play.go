@@ -43,7 +43,7 @@ type run struct {
 	recorder *workload.Recorder
 	keep     bool
 	gate     *gate        // nil unless a fault replaces data directories
-	limited  *limitedHost // the host, if the members have a memory limit
+	limited  *limitedHost // the host, if the members have a memory limit or block devices
 
 	binariesMu sync.Mutex // guards record.Binaries, which concurrent faults append to
 
@@ -112,7 +112,7 @@ func (r *run) play(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.limited != nil {
+	if r.o.Scenario.MemoryBytes > 0 {
 		if err := fault.GreedyStore.Fill(ctx, target(r.world.Cluster.Members()[0]).Endpoint); err != nil {
 			load.Stop()
 			return errors.Join(err, r.limited.writeEvidence(r.o.Dir))
@@ -146,6 +146,9 @@ func (r *run) play(ctx context.Context) error {
 	r.record.Processes = r.processes()
 	r.record.Duration = r.now()
 	r.progress.line("%d operations, %d watches, %d faults in %s", len(r.record.Operations), len(r.record.Watches), len(faults), r.record.Duration.Round(time.Second))
+	if r.o.Scenario.Device {
+		faultErr = errors.Join(faultErr, r.limited.devices.copyData(r.world.Cluster.Members()))
+	}
 	if r.limited != nil {
 		return errors.Join(faultErr, r.limited.writeEvidence(r.o.Dir))
 	}

@@ -160,6 +160,9 @@ func (r *run) createCluster(ctx context.Context, programs []cluster.Program) err
 	if r.o.Scenario.Disk {
 		o.Disk = r.disk
 	}
+	if r.o.Scenario.Device {
+		o.Disk = r.limited.devices.dataDir
+	}
 	if r.o.Scenario.Clock {
 		host.clock = r.clock
 		o.Dirs = append(o.Dirs, r.clockDir())

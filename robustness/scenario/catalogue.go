@@ -164,6 +164,20 @@ func stalledPowerCuts(d *Draw) {
 	}
 }
 
+// throttledDisks injects each limit once, in random order. Meanwhile, a healthy follower is down for longer than writes may stall.
+func throttledDisks(d *Draw) {
+	const period, throttledFor, downFor = 15 * time.Second, 13 * time.Second, 7 * time.Second
+	limits := []struct {
+		fault  string
+		amount int
+	}{{"throttle-disk", 1000}, {"throttle-disk", 4000}, {"throttle-iops", 60}}
+	for n, i := range d.Perm(len(limits)) {
+		at := quiet + time.Duration(n)*period
+		d.add(at, throttledFor, limits[i].fault, d.pick("leader", "follower"), limits[i].amount)
+		d.add(at+d.between(long, extended), downFor, "kill", "follower", 0)
+	}
+}
+
 func disks() []Scenario {
 	return []Scenario{
 		{
@@ -233,6 +247,10 @@ func disks() []Scenario {
 		{
 			Name: "slow-disk", What: "every fsync on the leader takes 200 ms", Disk: true, Gap: 10 * time.Second,
 			Faults: repeated("slow-fsync", "leader", extended, 2*extended, brief),
+		},
+		{
+			Name: "throttled-disk", What: "a client writes faster than its member's block device, and a healthy follower is killed", Device: true,
+			Duration: 46 * time.Second, Faults: throttledDisks,
 		},
 		{
 			Name: "frozen-disk", What: "the leader's disk hangs, and another member must take over", Disk: true,

@@ -32,6 +32,9 @@ type Scenario struct {
 	Flags []string
 	// TLS secures the client and peer ports of all members. Auth enables authentication. Disk and Clock enable disk and clock faults.
 	TLS, Auth, Disk, Clock bool
+	// Device gives each member a real block device, which faults can throttle. It cannot be combined with Disk, MemoryBytes, TLS, Auth or
+	// Proxy, nor with faults that add members or that read or replace data directories.
+	Device bool
 	// Proxy sends the workload through a gRPC proxy. It cannot be combined with TLS or with membership changes.
 	Proxy bool
 	// MemoryBytes limits the memory of each member, which greedy faults require; 0 is no limit. It cannot be combined with TLS, Auth or

@@ -35,6 +35,9 @@ func TestTheCatalogueIsSound(t *testing.T) {
 				if kind.Needs.Disk && !s.Disk || kind.Needs.Clock && !s.Clock || kind.Needs.Memory && s.MemoryBytes == 0 {
 					t.Errorf("%s: %s needs what the scenario does not have", s.Name, step.Fault)
 				}
+				if kind.Needs.Device && !s.Device || s.Device && (kind.Needs.Disk || kind.Needs.Data || kind.Needs.Memory) {
+					t.Errorf("%s: %s does not fit the scenario's kind of disk", s.Name, step.Fault)
+				}
 				mixed := slices.ContainsFunc(s.Members, func(program string) bool { return program != scenario.Quoin })
 				if kind.Needs.Data && (mixed || slices.Contains(s.Load, "counters")) {
 					t.Errorf("%s: %s needs quoin members only, and a load that can be held", s.Name, step.Fault)
