@@ -31,7 +31,8 @@ const (
 // generate returns the case with the given number. A value that is listed twice is twice as likely.
 func generate(number int) *testCase {
 	r, c := rand.New(rand.NewPCG(uint64(number), 0)), &testCase{}
-	c.fault = pick(c, r, "fault", faults...)
+	c.fault = pickFault(number, r)
+	c.labels = append(c.labels, "fault="+c.fault.name)
 	c.role = pick(c, r, "victim", "leader", "follower")
 	if c.fault.partition {
 		c.links = pick(c, r, "links", "hold", "reset")
@@ -44,6 +45,17 @@ func generate(number int) *testCase {
 	c.roundTrip = pick(c, r, "roundTrip", 0, 0, farRoundTrip)
 	c.timeout = pick(c, r, "timeout", shortTimeout, shortTimeout, 48*time.Hour, 0)
 	return c
+}
+
+// pickFault makes all faults equally likely. The choice of a throttled one has its own random source, so that the other cases do not
+// depend on the number of those faults.
+func pickFault(number int, r *rand.Rand) *fault {
+	const stream = 3 // any that leaves the fixed cases as they are
+	f := faults[r.IntN(len(faults))]
+	if i := rand.New(rand.NewPCG(uint64(number), stream)).IntN(len(faults) + len(throttledFaults)); i < len(throttledFaults) {
+		return throttledFaults[i]
+	}
+	return f
 }
 
 func pick[T any](c *testCase, r *rand.Rand, axis string, values ...T) T {

@@ -34,7 +34,8 @@ type run struct {
 	victim     *lab.Member
 	metricsURL map[*lab.Member]string // without TLS
 	network    *lab.Network
-	disk       *loopdisk.Disk // the victim's, if it can be frozen
+	disk       *loopdisk.Disk // the victim's, if it can be frozen or throttled
+	throttle   *loopdisk.Throttle
 	// direct has a connection to each member, which bypasses the clients' path.
 	direct []pb.KVClient
 }

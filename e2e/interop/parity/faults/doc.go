@@ -28,5 +28,11 @@
 // behind a load balancer recover up to reconnectTolerance later, because the members could not tell it from being cut off. And a call
 // that fails with etcd too may fail nine round trips later still, because it is redirected again on the new connection.
 //
-// A slow disk needs Linux 5.19. A frozen disk needs root and a loop device. Without them, those cases are skipped.
+// # Disks
+//
+// A slow disk delays each sync, and a frozen one blocks all writes. A throttled disk is a loop device with a limit on its bandwidth. With
+// throttled-disk, a bulk writer outpaces 1 MB/s. With throttled-restart, the victim has missed 6 MB, and starts with 250 kB/s.
+//
+// A slow disk needs Linux 5.19. A frozen disk needs root and a loop device, and a throttled one also the cgroup controller blkio or io.
+// Without them, those cases are skipped.
 package faults

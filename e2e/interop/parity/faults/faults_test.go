@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// defaultCases fail on quoin 0.4.0. The longest start first. None needs the client 3.5, which CI would have to compile.
-	defaultCases = "41,1440,1816,48"
+	// defaultCases fail on quoin 0.4.0, or on 0.5.0 if they throttle a disk. The longest start first. None needs the client 3.5, which CI
+	// would have to compile.
+	defaultCases = "262,41,1440,99,1816,48"
 	// defaultParallel is how many cases two cores sustain. One with costly logins counts as costlyWeight.
 	defaultParallel, costlyWeight = 8, 3
 	// startInterval keeps the members of many cases from starting at once.
@@ -25,6 +26,7 @@ const (
 )
 
 func TestFaults(t *testing.T) {
+	checkDefaultCases(t)
 	etcd, subject := server{string(lab.Etcd), lab.Binary(t, string(lab.Etcd))}, findSubject(t)
 	numbers := selectCases(t)
 	for _, number := range numbers {
@@ -50,6 +52,30 @@ func TestFaults(t *testing.T) {
 			}
 		})
 		time.Sleep(startInterval)
+	}
+}
+
+// checkDefaultCases fails if a change to the generator has given one of them another meaning.
+func checkDefaultCases(t *testing.T) {
+	want := map[string]string{
+		"262":  "throttled-restart leader none 3.7 3 none 4 0s 5s",
+		"41":   "no-quorum-15s follower reset current 3.7 1 none 4 0s 48h0m0s",
+		"1440": "no-quorum-15s follower hold before 3.6 2 password 4 0s 0s",
+		"99":   "throttled-disk leader none 3.6 1 certificate 4 0s 5s",
+		"1816": "cut-off-6s leader hold current 3.7 1 none 4 0s 5s",
+		"48":   "slow-disk follower before 3.6 3 certificate 4 0s 0s",
+	}
+	for text := range strings.SplitSeq(defaultCases, ",") {
+		number, err := strconv.Atoi(text)
+		must(t, err)
+		var values []string
+		for _, label := range generate(number).labels {
+			_, value, _ := strings.Cut(label, "=")
+			values = append(values, value)
+		}
+		if got := strings.Join(values, " "); got != want[text] {
+			t.Errorf("case %d is %q, want %q", number, got, want[text])
+		}
 	}
 }
 

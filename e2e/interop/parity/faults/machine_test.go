@@ -50,3 +50,9 @@ func needFrozenDisks(t *testing.T) {
 		t.Skipf("a frozen disk needs Linux, root, a loop device and fsfreeze: %v", err)
 	}
 }
+
+func needThrottledDisks(t *testing.T) {
+	if err := loopdisk.CheckThrottle(); err != nil {
+		t.Skip(err)
+	}
+}

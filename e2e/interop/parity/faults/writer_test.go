@@ -78,7 +78,7 @@ func (r *run) compactDuringFault(ctx context.Context, target int64) (err error) 
 	delay := writeInterval // The fault has begun, and no client has reacted to it yet.
 	// The clients of a killed member react at once. If it was the leader, their logins and an early compaction both wait for the
 	// election, and chance would decide whether their watches resume in time.
-	if target == 0 || r.fault == rejoining {
+	if target == 0 || r.fault == rejoining || r.fault == throttledRestart {
 		delay = min(r.fault.length/2, 4*time.Second) // The victim's peers have replaced it as leader, and have moved on.
 	}
 	_ = sleep.For(ctx, delay)
