@@ -72,7 +72,12 @@ var _ = Describe("a disk", func() {
 		l.reached(200)
 		Consistently(ready, "500ms").Should(BeFalse(), "for as long as it is stuck")
 
+		By("failing the alarm list there, and so `etcdctl endpoint health`")
+		Expect(connect(c, stuck).AlarmList(within(500 * time.Millisecond))).Error().To(HaveOccurred())
+		Expect(connect(c, others(c, stuck)...).AlarmList(ctx)).Error().NotTo(HaveOccurred())
+
 		disk(stuck, "")
+		Expect(connect(c, stuck).AlarmList(ctx)).Error().NotTo(HaveOccurred())
 		Eventually(ready, "20s").Should(BeTrue())
 		Eventually(wrong, "20s").Should(BeEmpty())
 		l.reached(50)

@@ -21,8 +21,9 @@ func (a *app) healthCommand(cluster *bool) *cobra.Command {
 		Use:   "health",
 		Short: "Check the health of each endpoint",
 		Long: "Check the health of each endpoint with a linearizable read, which needs a quorum.\n\n" +
-			"An endpoint is healthy if the read succeeds and no alarm is active. \"permission denied\" counts as a\n" +
-			"successful read. The endpoints are checked in parallel. The exit code is 1 if any is unhealthy.",
+			"An endpoint is healthy if the read succeeds and no alarm is active. Listing the alarms is a write, so a\n" +
+			"member with a stalled disk is unhealthy. \"permission denied\" counts as a successful read. The\n" +
+			"endpoints are checked in parallel. The exit code is 1 if any is unhealthy.",
 		Example: examples(a.Name, "endpoint health", "endpoint health --cluster --command-timeout=1s"),
 		Args:    ignoreArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

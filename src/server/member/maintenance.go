@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
 
@@ -29,6 +30,26 @@ func (m *Member) Defragment(ctx context.Context) error {
 	}
 }
 
+// AwaitDisk waits until the WAL has synced everything that is applied, and the database has no stalled flush. It polls, so a caller
+// that gives up leaves nothing behind. Errors: ErrTimeout, ErrStopped and that of ctx.
+func (m *Member) AwaitDisk(ctx context.Context) error {
+	index, began := m.store.Applied.Load(), time.Now()
+	for m.node.Synced() < index || m.store.FlushOverdueFor(time.Now()) >= m.ElectionTimeout() {
+		waited := time.Since(began)
+		if waited >= m.RequestTimeout() {
+			return ErrTimeout
+		}
+		select {
+		case <-time.After(min(time.Millisecond+waited/8, m.cfg.Raft.HeartbeatInterval)):
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-m.stopper.Done():
+			return ErrStopped
+		}
+	}
+	return nil
+}
+
 // Hash returns the checksum of the whole database, and its revision.
 func (m *Member) Hash() (hash uint32, revision int64, err error) { return m.store.Hash() }
 
@@ -37,3 +58,9 @@ func (m *Member) HashKV(revision int64) (mvcc.HashKV, error) { return m.store.Ha
 
 // Alarms lists the active alarms.
 func (m *Member) Alarms() []*pb.AlarmMember { return m.store.Alarms(pb.AlarmType_NONE) }
+
+// appendNoOp commits an entry that changes nothing. It lists the alarms, which etcd members apply too.
+func (m *Member) appendNoOp(ctx context.Context) error {
+	_, err := m.Propose(ctx, &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_GET}})
+	return err
+}

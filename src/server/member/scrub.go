@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/internal/safety/scrub"
@@ -22,9 +21,7 @@ func (m *Member) newScrubber() *scrub.Scrubber {
 		},
 		Snapshot: func(ctx context.Context) error {
 			m.snapshots.Force()
-			// Listing the alarms changes nothing, and etcd members apply it too.
-			_, err := m.Propose(ctx, &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_GET}})
-			return err
+			return m.appendNoOp(ctx)
 		},
 		Admit: m.aside.Admit,
 		SetAside: func(found *damage.Error, paths []string) error {

@@ -45,11 +45,17 @@ func (s *maintenanceServer) Status(context.Context, *pb.StatusRequest) (*pb.Stat
 	return response, nil
 }
 
-// Alarm goes through the log, so that all members list the same alarms at the same log index.
+// Alarm goes through the log, so that all members list the same alarms at the same log index. A list also waits for this member's
+// disk, as in etcd: it is the only write by which `etcdctl endpoint health` can tell that a quorum may rely on the member.
 func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	response, err := propose[pb.AlarmResponse](ctx, s.identity, &pb.InternalRaftRequest{Alarm: r})
 	if err != nil {
 		return nil, err
+	}
+	if r.Action == pb.AlarmRequest_GET {
+		if err := s.m.AwaitDisk(ctx); err != nil {
+			return nil, toWire(err)
+		}
 	}
 	s.m.FillHeader(response.Header)
 	return response, nil
