@@ -24,6 +24,18 @@ func (m *Member) Members() []membership.Member { return m.topology.Members() }
 // IsLearner reports whether this member has no vote.
 func (m *Member) IsLearner() bool { return m.store.Cluster().IsLearner(m.id) }
 
+// stalled implements topology.View.Stalled.
+func (m *Member) stalled(id uint64) bool {
+	if id == m.id {
+		return m.health.Stalled()
+	}
+	return !m.transport.ActiveSince(id).IsZero() && m.fence.PeerStalled(id)
+}
+
+// QuorumStalled reports whether every quorum that this member is connected to includes a stalled disk. Reads then succeed, and
+// writes do not.
+func (m *Member) QuorumStalled() bool { return m.topology.QuorumStalled() }
+
 // AddMember adds a voter or a learner that has not started yet, and returns it and all members. Errors: ErrNotEnoughStarted,
 // ErrUnhealthy, and those of package membership and of Propose.
 func (m *Member) AddMember(ctx context.Context, peerURLs []string, learner bool) (membership.Member, []membership.Member, error) {

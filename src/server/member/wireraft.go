@@ -36,7 +36,7 @@ func (m *Member) wireTransport(c peer.Config) {
 	c.ProcessNeverBlocks = true
 	c.AwaitCapacity = func(ctx context.Context) { m.node.AwaitCapacity(ctx) }
 	m.transport = peer.New(c)
-	m.topology = topology.View{ID: m.id, Cluster: m.store.Cluster, ActiveSince: m.activeSince}
+	m.topology = topology.View{ID: m.id, Cluster: m.store.Cluster, ActiveSince: m.activeSince, Stalled: m.stalled}
 }
 
 // twentyEachMinute logs each message at most twenty times per minute. A member of another cluster is rejected every 100 ms.

@@ -69,8 +69,8 @@ func (c *Changer) PromoteLocal(ctx context.Context, id uint64) (members []member
 	return c.Propose(ctx, membership.PromoteChange(id))
 }
 
-// mayPromote returns why a learner cannot be promoted now. A learner that is disconnected or has never started is rejected even
-// without --strict-reconfig-check (etcd#15096).
+// mayPromote returns why a learner cannot be promoted now. A learner that is disconnected, stalled or has never started is rejected
+// even without --strict-reconfig-check (etcd#15096).
 func (c *Changer) mayPromote(id uint64) error {
 	status := c.Node.Status()
 	if status.RaftState != raft.StateLeader {
@@ -83,7 +83,7 @@ func (c *Changer) mayPromote(id uint64) error {
 		return membership.ErrIDNotFound
 	case !progress.IsLearner:
 		return membership.ErrNotLearner
-	case progress.Match*100 < last*readyPercent, c.Topology.ActiveSince(id).IsZero():
+	case progress.Match*100 < last*readyPercent, c.Topology.ActiveSince(id).IsZero(), c.Topology.Stalled(id):
 		return errs.ErrLearnerNotReady
 	case c.Config.Cluster.StrictReconfigCheck && !c.Topology.Cluster().MayPromote(id):
 		return errs.ErrNotEnoughStarted

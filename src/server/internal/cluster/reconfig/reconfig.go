@@ -23,7 +23,7 @@ import (
 	"quoin.dev/server/membership"
 )
 
-// ErrUnhealthy means that the connected members would not be a quorum after the change.
+// ErrUnhealthy means that the connected members with a working disk would not be a quorum after the change.
 var ErrUnhealthy = errors.New("etcdserver: unhealthy cluster")
 
 // steadyConnection is how long a peer must have been connected to count as healthy.
@@ -148,7 +148,11 @@ func (c *Changer) mayAdd(learner bool, now time.Time) error {
 		return errs.ErrNotEnoughStarted
 	}
 	voters := c.Topology.Voters()
-	if len(voters) > 1 && c.steady(voters, now) < (len(voters)+1)/2+1 {
+	healthy := c.steady(voters, now)
+	if !learner { // a learner leaves the quorum as it is, and may be meant to replace the stalled member
+		healthy = c.steady(c.withoutStalled(voters), now)
+	}
+	if len(voters) > 1 && healthy < (len(voters)+1)/2+1 {
 		return ErrUnhealthy
 	}
 	return nil
@@ -168,10 +172,18 @@ func (c *Changer) mayRemove(id uint64, now time.Time) error {
 		return nil
 	}
 	voters := c.Topology.Voters()
-	if c.steady(voters, now)-1 < (len(voters)-1)/2+1 {
+	remaining := c.steady(c.withoutStalled(voters), now)
+	if !c.Topology.Stalled(id) {
+		remaining--
+	}
+	if remaining < (len(voters)-1)/2+1 {
 		return ErrUnhealthy
 	}
 	return nil
+}
+
+func (c *Changer) withoutStalled(ids []uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(ids), c.Topology.Stalled)
 }
 
 // steady counts the given members that have been connected for steadyConnection. This member always counts.

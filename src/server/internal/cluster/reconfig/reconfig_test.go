@@ -20,6 +20,7 @@ func threeVoters(t *testing.T, since time.Time) (*Changer, map[uint64]time.Time)
 	active := map[uint64]time.Time{2: since, 3: since}
 	c := &Changer{ID: 1, Config: config.Default(), Topology: topology.View{
 		ID: 1, Cluster: func() *membership.Cluster { return cluster }, ActiveSince: func(id uint64) time.Time { return active[id] },
+		Stalled: func(uint64) bool { return false },
 	}}
 	for id := range uint64(3) {
 		c.applyAdd(t, membership.Member{ID: id + 1, Name: "started"})
@@ -53,6 +54,23 @@ func TestStrictReconfigurationRules(t *testing.T) {
 	c.Config.Cluster.StrictReconfigCheck = false
 	w.Expect(c.mayAdd(false, now)).To(Succeed())
 	w.Expect(c.mayRemove(1, now)).To(Succeed())
+}
+
+func TestStrictRulesWithAStalledDisk(t *testing.T) {
+	for _, stalled := range []uint64{1, 2} { // this member, or a peer
+		w, now := NewWithT(t), time.Now()
+		c, active := threeVoters(t, now.Add(-time.Minute))
+		c.Topology.Stalled = func(id uint64) bool { return id == stalled }
+		w.Expect(c.mayRemove(3, now)).To(MatchError(ErrUnhealthy))
+		w.Expect(c.mayRemove(3-stalled, now)).To(MatchError(ErrUnhealthy))
+		w.Expect(c.mayRemove(stalled, now)).To(Succeed())
+		w.Expect(c.mayAdd(false, now)).To(MatchError(ErrUnhealthy))
+		w.Expect(c.mayAdd(true, now)).To(Succeed())
+		delete(active, 3)
+		w.Expect(c.mayRemove(stalled, now)).To(MatchError(ErrUnhealthy), "a stalled disk may return, and a removed member cannot")
+		c.Config.Cluster.StrictReconfigCheck = false
+		w.Expect(c.mayRemove(3-stalled, now)).To(Succeed())
+	}
 }
 
 // catchUp is a read index during which something is applied.

@@ -2,6 +2,7 @@
 package topology
 
 import (
+	"slices"
 	"time"
 
 	"quoin.dev/server/membership"
@@ -14,6 +15,9 @@ type View struct {
 	Cluster func() *membership.Cluster
 	// ActiveSince returns since when a peer has been connected, or zero if it is not.
 	ActiveSince func(id uint64) time.Time
+	// Stalled reports whether the disk of this member or of a connected peer is known to be stalled. Such a member responds to
+	// heartbeats and serves clients, but stores nothing, so it can neither complete a quorum nor lead.
+	Stalled func(id uint64) bool
 }
 
 // Members lists the members by id.
@@ -65,6 +69,13 @@ func (v View) QuorumConnected(since time.Time) bool {
 		}
 	}
 	return connected > len(voters)/2
+}
+
+// QuorumStalled reports whether a majority of the voters is connected, but only if those with a stalled disk count.
+func (v View) QuorumStalled() bool {
+	voters := v.Voters()
+	connected := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return id != v.ID && v.ActiveSince(id).IsZero() })
+	return len(connected) > len(voters)/2 && len(slices.DeleteFunc(connected, v.Stalled)) <= len(voters)/2
 }
 
 // Electable reports whether this member is one of several voters and is connected to enough of them to win an election.

@@ -63,6 +63,8 @@ type report struct {
 	Disputed bool `json:"disputed,omitempty"`
 	// Backlogged is Deps.Backlogged.
 	Backlogged bool `json:"backlogged,omitempty"`
+	// Stalled means that the sender is in the condition health.DiskStalled or health.DiskHung.
+	Stalled bool `json:"stalled,omitempty"`
 	// Unsynced is the number of committed entries that the sender's WAL lacks.
 	Unsynced uint64 `json:"unsynced,omitempty"`
 	// Rejoin asks the leader for a snapshot.
@@ -99,6 +101,7 @@ func (f *Fence) reportFor(ctx context.Context, id uint64) ([]byte, error) {
 
 func (f *Fence) newReport(id uint64) *report {
 	r := &report{Members: f.Members(), Disputed: f.Health.Reason(health.Disputed) != nil, Backlogged: f.Backlogged()}
+	r.Stalled = f.Health.Stalled()
 	f.mu.Lock()
 	f.reports++
 	r.State, r.Number, r.Replaced = f.current().Clone(), f.reports, f.replaced

@@ -329,6 +329,15 @@ func (f *Fence) PeerKeepsUp(after time.Time) bool {
 	})
 }
 
+// PeerStalled reports whether a peer has said that its disk is stalled, or has stopped reporting. A report waits for the sender's disk
+// if it has something new to store, as after a restart of another member.
+func (f *Fence) PeerStalled(id uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.peers[id]
+	return p != nil && !p.etcd && p.report != nil && (p.report.Stalled || !f.heardLately(p))
+}
+
 // Committed returns the last committed entry that a peer has reported as synced, if it has sent this process a report.
 func (f *Fence) Committed(id uint64) (index uint64, ok bool) {
 	f.mu.Lock()

@@ -158,6 +158,9 @@ func (h *State) Other(besides ...Condition) bool {
 	return false
 }
 
+// Stalled reports whether the member is in the condition DiskStalled or DiskHung.
+func (h *State) Stalled() bool { return h.Reason(DiskStalled) != nil || h.Reason(DiskHung) != nil }
+
 // Reasons returns why the member is not ready, and a channel that is closed when that changes.
 func (h *State) Reasons() (reasons []error, changed <-chan struct{}) {
 	f := h.current.Load()
