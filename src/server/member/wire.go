@@ -144,6 +144,7 @@ func (m *Member) wireRequests() {
 	ids := proposal.NewIDs(m.id, time.Now())
 	m.leadership = &leadership.Controller{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Node: m.node, Topology: m.topology, Tracker: m.tracker,
+		Append: m.appendNoOp,
 	}
 	m.reads = readindex.New(readindex.Deps{
 		Node: m.node, NextID: ids.Next, Applied: m.store.Applied, Meter: m.meter, LeaderChanged: m.tracker.Subscribe(),

@@ -1,8 +1,10 @@
 package leadership
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -35,6 +37,7 @@ type Node interface {
 	Leader() uint64
 	Term() uint64
 	TransferLeader(target uint64)
+	Lags(context.Context) map[uint64]uint64
 	Campaign()
 	SkipWait()
 }
@@ -48,6 +51,8 @@ type Controller struct {
 	Node     Node
 	Topology topology.View
 	Tracker  *Tracker
+	// Append commits an entry that changes nothing.
+	Append func(context.Context) error
 }
 
 // Move transfers leadership to another voter and waits until it leads. Errors: errs.ErrNotLeader and the two above.
@@ -63,8 +68,15 @@ func (c *Controller) RequestMove(ctx context.Context, target uint64) error {
 	if member, known := c.Topology.Cluster().Member(target); !known || member.IsLearner {
 		return ErrBadTransferee
 	}
+	if c.Node.Leader() == target {
+		return nil
+	}
+	if c.Topology.Stalled(target) {
+		return ErrBadTransferee
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Config.RequestTimeout())
 	defer cancel()
+	c.exposeStalls(ctx, c.Config.Raft.ElectionTimeout)
 	if !c.transfer(ctx, target, func(leader uint64) bool { return leader == target }) {
 		return ErrTransferTimeout
 	}
@@ -75,12 +87,15 @@ func (c *Controller) RequestMove(ctx context.Context, target uint64) error {
 // HandOver moves leadership away from a member, if that member leads and another voter is up. It returns when there is another
 // leader, or after handOverTimeout.
 func (c *Controller) HandOver(ctx context.Context, from uint64) {
-	target := c.successor(from)
-	if c.Node.Leader() != from || target == 0 {
+	if c.Node.Leader() != from {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeouts.Scale(handOverTimeout, c.Config.Raft.ElectionTimeout))
 	defer cancel()
+	target := c.successor(ctx, from)
+	if target == 0 {
+		return
+	}
 	if !c.transfer(ctx, target, func(leader uint64) bool { return leader != 0 && leader != from }) {
 		c.Logger.Warn("leadership transfer took too long")
 	}
@@ -101,42 +116,71 @@ func (c *Controller) Resign(readIndex func(context.Context) error) {
 	}
 }
 
-// successor picks the next leader: this member if possible, otherwise the voter with the oldest connection, or 0 if none is up.
-func (c *Controller) successor(of uint64) (target uint64) {
-	var since time.Time
-	for _, id := range c.Topology.Voters() {
-		if id == c.ID && id != of {
-			return id
-		}
-		active := c.Topology.ActiveSince(id)
-		if id == of || active.IsZero() {
-			continue
-		}
-		if target == 0 || active.Before(since) {
-			target, since = id, active
-		}
-	}
-	return target
+// exposeStalls appends an entry, so that a member whose disk has stalled in an idle cluster falls behind. Otherwise raft would tell it
+// to campaign, and it would depose the leader without being able to win. A transfer is worth trying even if the entry is late.
+func (c *Controller) exposeStalls(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_ = c.Append(ctx)
 }
 
-// transfer requests a transfer until wanted accepts the leader. It returns false if ctx ends or the member stops first.
+// successor picks the next leader among the voters that are up and not stalled, or returns 0. It prefers this member, then the longest
+// synced log, then the oldest connection.
+func (c *Controller) successor(ctx context.Context, of uint64) uint64 {
+	voters := c.Topology.Voters()
+	if of != c.ID && slices.Contains(voters, c.ID) && !c.Topology.Stalled(c.ID) {
+		return c.ID
+	}
+	candidates := slices.DeleteFunc(voters, func(id uint64) bool {
+		return id == of || c.Topology.ActiveSince(id).IsZero() || c.Topology.Stalled(id)
+	})
+	if len(candidates) == 0 {
+		return 0
+	}
+	if len(candidates) > 2 { // of two, neither can commit without the other
+		c.exposeStalls(ctx, c.Config.Raft.HeartbeatInterval)
+	}
+	lags := c.Node.Lags(ctx)
+	return slices.MinFunc(candidates, func(a, b uint64) int {
+		return cmp.Or(cmp.Compare(lags[a], lags[b]), c.Topology.ActiveSince(a).Compare(c.Topology.ActiveSince(b)))
+	})
+}
+
+// transfer requests a transfer, and waits until wanted accepts the leader. It returns false if ctx ends or the member stops first.
+//
+// The leader accepts no proposals during a transfer. So the target gets one election timeout to catch up, and then one to campaign.
+// A repeated request restarts raft's own timeout, and helps only a target that has caught up. Only the leader knows whether it has.
 func (c *Controller) transfer(ctx context.Context, target uint64, wanted func(leader uint64) bool) bool {
+	if wanted(c.Node.Leader()) {
+		return true
+	}
 	c.Logger.Info("leadership transfer starting", zap.String("local-member-id", membership.FormatID(c.ID)),
 		zap.String("current-leader-member-id", membership.FormatID(c.Node.Leader())), zap.String("transferee-member-id", membership.FormatID(target)))
 	poll := time.NewTicker(leaderPoll)
 	defer poll.Stop()
-	var asked time.Time
+	repeat := time.NewTicker(transferHeartbeats * c.Config.Raft.HeartbeatInterval)
+	defer repeat.Stop()
+	c.Node.TransferLeader(target)
+	behind, deadline := c.Node.Lags(ctx)[target] > 0, time.Now().Add(c.Config.Raft.ElectionTimeout)
 	for !wanted(c.Node.Leader()) {
-		if now := time.Now(); now.Sub(asked) > transferHeartbeats*c.Config.Raft.HeartbeatInterval {
-			c.Node.TransferLeader(target)
-			asked = now
-		}
 		select {
 		case <-ctx.Done():
 			return false
 		case <-c.Stopper.Done():
 			return false
 		case <-poll.C:
+		case <-repeat.C:
+			if behind && c.Node.Lags(ctx)[target] == 0 {
+				behind, deadline = false, time.Now().Add(c.Config.Raft.ElectionTimeout)
+			}
+			switch leader := c.Node.Leader(); {
+			case leader == 0 || wanted(leader):
+			case time.Until(deadline) < leaderPoll:
+				repeat.Stop()                 // the target may still win an election that it has begun
+				c.Node.TransferLeader(leader) // aborts the transfer
+			case !behind:
+				c.Node.TransferLeader(target)
+			}
 		}
 	}
 	return true

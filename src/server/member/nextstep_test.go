@@ -1,0 +1,188 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+)
+
+// These tests take an operator's next step while one member's disk is frozen.
+
+// third returns the member that is neither of the given ones.
+func (c *trio) third(a, b *Member) *Member { return c.members[3-c.indexOf(a)-c.indexOf(b)] }
+
+// awaitKnownStall writes an entry, and waits until the observers know that the frozen member cannot store it.
+func awaitKnownStall(t *testing.T, frozen *Member, observers ...*Member) {
+	t.Helper()
+	observers[0].put(t, "k", "v")
+	for _, m := range observers {
+		NewWithT(t).Eventually(func() bool { return m.topology.Stalled(frozen.id) }, 5*time.Second).Should(BeTrue())
+	}
+}
+
+// longestPause runs step beside a client that writes through m, and returns the longest time without a successful write.
+func longestPause(t *testing.T, m *Member, step func()) (longest time.Duration) {
+	last := time.Now()
+	stop := repeat(t, func(int) {
+		time.Sleep(20 * time.Millisecond) // step finds the cluster idle
+		if m.tryPut(t, "k", 500*time.Millisecond) > 0 {
+			longest, last = max(longest, time.Since(last)), time.Now()
+		}
+	})
+	step()
+	time.Sleep(never)
+	stop()
+	return max(longest, time.Since(last))
+}
+
+func TestAwaitDisk(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), newFreezer(t, 0, nil)
+		leader, frozen := c.leaderAndFollower(t)
+		thaw := c.freeze(t, frozen)
+		frozen.put(t, "k", "v")
+		prompt, cancel := context.WithTimeout(t.Context(), promptly)
+		defer cancel()
+		w.Expect(leader.AwaitDisk(prompt)).To(Succeed())
+		w.Expect(frozen.AwaitDisk(prompt)).To(MatchError(context.DeadlineExceeded))
+		w.Expect(frozen.AwaitDisk(t.Context())).To(MatchError(ErrTimeout))
+		time.AfterFunc(time.Second, thaw)
+		w.Expect(frozen.AwaitDisk(t.Context())).To(Succeed())
+	})
+}
+
+func TestMoveLeaderToAFrozenMember(t *testing.T) {
+	t.Parallel()
+	for _, throughFollower := range []bool{false, true} {
+		runSimulated(t, fmt.Sprint("through a follower: ", throughFollower), func(t *testing.T) {
+			w, c := NewWithT(t), newFreezer(t, 0, nil)
+			leader, frozen := c.leaderAndFollower(t)
+			asked, term := leader, leader.node.Term()
+			if throughFollower {
+				asked = c.third(leader, frozen)
+			}
+			thaw := c.freeze(t, frozen)
+			move := func(want error) func() {
+				return func() { w.Expect(asked.RequestMoveLeader(t.Context(), frozen.id)).To(MatchError(want)) }
+			}
+			w.Expect(longestPause(t, leader, move(ErrTransferTimeout))).To(BeNumerically("<", leader.ElectionTimeout()*12/10))
+			w.Expect(longestPause(t, leader, move(ErrBadTransferee))).To(BeNumerically("<", 100*time.Millisecond), "the stall is known by now")
+			w.Expect(leader.node.Term()).To(Equal(term))
+			thaw()
+			w.Eventually(func() error { return asked.RequestMoveLeader(t.Context(), frozen.id) }, soon).Should(Succeed())
+		})
+	}
+}
+
+func TestMoveLeaderToAMemberThatIgnoresIt(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), newFreezer(t, 0, nil)
+		leader, target := c.leaderAndFollower(t)
+		leader.leadership.Append = func(context.Context) error { c.isolate(c.indexOf(target)); return nil } // with the whole log
+		pause := longestPause(t, leader, func() { w.Expect(leader.MoveLeader(t.Context(), target.id)).To(MatchError(ErrTransferTimeout)) })
+		w.Expect(pause).To(BeNumerically("<", leader.ElectionTimeout()*12/10))
+	})
+}
+
+func TestMoveLeaderToADistantMemberUnderLoad(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), newFreezer(t, 0, nil)
+		leader, target := c.leaderAndFollower(t)
+		term := leader.node.Term()
+		c.network.Delay(300 * time.Millisecond)
+		defer repeat(t, func(int) { leader.tryPut(t, "k", 50*time.Millisecond) })()
+		time.Sleep(never)
+		w.Expect(leader.MoveLeader(t.Context(), target.id)).To(Succeed())
+		w.Expect(leader.node.Term()).To(Equal(term + 1))
+	})
+}
+
+func TestFrozenMemberDoesNotCountInAMembershipChange(t *testing.T) {
+	t.Parallel()
+	for name, choose := range map[string]func(t *testing.T, c *freezer) (frozen *Member){
+		"follower": func(t *testing.T, c *freezer) *Member {
+			_, follower := c.leaderAndFollower(t)
+			c.freeze(t, follower)
+			return follower
+		},
+		"leader": func(t *testing.T, c *freezer) *Member {
+			leader, _ := c.leaderAndFollower(t)
+			c.freeze(t, leader)
+			return leader
+		},
+		"follower that cannot record the restart of a peer": func(t *testing.T, c *freezer) *Member {
+			leader, follower := c.leaderAndFollower(t)
+			other := c.indexOf(c.third(leader, follower))
+			c.freeze(t, follower)
+			c.stop(other)
+			c.launch(t, other)
+			NewWithT(t).Eventually(c.members[other].Ready(), soon).Should(BeClosed())
+			return follower
+		},
+	} {
+		runSimulated(t, name, func(t *testing.T) {
+			w, c := NewWithT(t), newFreezer(t, 0, nil)
+			frozen := choose(t, c)
+			one := c.members[(c.indexOf(frozen)+1)%3]
+			other := c.third(frozen, one)
+			one.put(t, "k", "v")
+			time.Sleep(2 * never) // the connections count as steady
+			for _, through := range c.members {
+				for _, healthy := range []*Member{one, other} {
+					_, err := through.RemoveMember(soonCtx(t), healthy.id)
+					w.Expect(err).To(MatchError(ErrUnhealthy))
+				}
+				_, _, err := through.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, false)
+				w.Expect(err).To(MatchError(ErrUnhealthy))
+				w.Expect(through.QuorumStalled()).To(BeFalse())
+			}
+			_, err := one.RemoveMember(soonCtx(t), frozen.id)
+			noError(t, err)
+			one.put(t, "k", "v")
+		})
+	}
+}
+
+func TestQuorumStalled(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), newFreezer(t, 0, nil)
+		leader, frozen := c.leaderAndFollower(t)
+		thaw := c.freeze(t, frozen)
+		awaitKnownStall(t, frozen, leader)
+		c.stop(c.indexOf(c.third(leader, frozen)))
+		w.Eventually(leader.QuorumStalled, soon).Should(BeTrue())
+		w.Consistently(leader.QuorumStalled, 20*time.Second, time.Second).Should(BeTrue())
+		thaw()
+		w.Eventually(leader.QuorumStalled, soon).Should(BeFalse())
+	})
+}
+
+func TestFrozenLearnerIsNotPromoted(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), newFreezer(t, 0, withoutReconfigCheck)
+		leader, old := c.leaderAndFollower(t)
+		i := c.indexOf(old)
+		_, err := leader.RemoveMember(soonCtx(t), old.id)
+		noError(t, err)
+		c.stop(i)
+		learner, _, err := leader.AddMember(soonCtx(t), []string{c.ports[i].url}, true)
+		noError(t, err)
+		c.cfgs[i].DataDir, c.cfgs[i].Cluster.InitialClusterState = t.TempDir(), "existing"
+		c.launch(t, i)
+		w.Eventually(c.members[i].Ready(), soon).Should(BeClosed())
+		leader.servesPromptly(t, 100) // one missing entry is then far below a tenth of the log
+		time.Sleep(never)
+		thaw := c.freeze(t, c.members[i])
+		awaitKnownStall(t, c.members[i], leader)
+		promote := func() error {
+			_, err := leader.reconfig.PromoteLocal(soonCtx(t), learner.ID)
+			return err
+		}
+		w.Expect(promote()).To(MatchError(ErrLearnerNotReady))
+		thaw()
+		w.Eventually(promote, soon).Should(Succeed())
+	})
+}
