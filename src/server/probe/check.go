@@ -83,6 +83,9 @@ func runAll(ctx context.Context, list []*check) []error {
 // errNoLeader means that the member knows no leader.
 var errNoLeader = errors.New("etcdserver: no leader")
 
+// errQuorumStalled means that nothing can be committed, although reads succeed.
+var errQuorumStalled = errors.New("writes need a member whose disk is stalled")
+
 // alarmsRaised is the error for a member with active alarms.
 type alarmsRaised []*pb.AlarmMember
 
@@ -93,8 +96,8 @@ func (a alarmsRaised) Error() string { return fmt.Sprintf("alarms activated: %d"
 type checks struct {
 	observer Observer
 
-	local, latest, alarms, leader, selfReported, trusted *check
-	live, ready                                          []*check
+	local, latest, alarms, leader, selfReported, trusted, writable *check
+	live, ready                                                    []*check
 }
 
 func newChecks(m Member) *checks {
@@ -119,6 +122,12 @@ func newChecks(m Member) *checks {
 	if configured, ok := m.(interface{ ElectionTimeout() time.Duration }); ok {
 		c.latest.election = configured.ElectionTimeout()
 	}
+	c.writable = &check{name: "writable", fn: func(context.Context) error {
+		if cluster, ok := m.(interface{ QuorumStalled() bool }); ok && cluster.QuorumStalled() {
+			return errQuorumStalled
+		}
+		return nil
+	}}
 	learner := &check{name: "non_learner", fn: func(context.Context) error {
 		if m.IsLearner() {
 			return errors.New("not supported for learner")

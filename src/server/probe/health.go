@@ -11,8 +11,8 @@ import (
 )
 
 // serveHealth serves /health as one JSON object. A member is healthy if it has no alarms except those that the request excludes,
-// has a leader, completes a read, and reports no problem itself. With serializable=true, only local checks run. The response gives
-// the reason for the first failure.
+// has a leader, completes a read, reports no problem itself, and needs no stalled disk for a quorum. With serializable=true, only
+// local checks run. The response gives the reason for the first failure.
 func (c *checks) serveHealth(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	body := struct {
@@ -33,7 +33,7 @@ func (c *checks) serveHealth(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *checks) unhealthy(ctx context.Context, excluded []string, alone bool) (reason string) {
-	asked := []*check{c.alarms, c.leader, c.latest, c.selfReported, c.trusted}
+	asked := []*check{c.alarms, c.leader, c.latest, c.selfReported, c.trusted, c.writable}
 	if alone {
 		asked = []*check{c.alarms, c.local}
 	}
@@ -59,7 +59,7 @@ func (c *checks) explain(of *check, err error, excluded []string) string {
 		return "ALARM " + raised[i].Alarm.String()
 	case of == c.leader && err == errNoLeader:
 		return "RAFT NO LEADER"
-	case of == c.selfReported, of == c.trusted:
+	case of == c.selfReported, of == c.trusted, of == c.writable:
 		return "MEMBER ERROR:" + err.Error()
 	case err == errTimeout:
 		err = context.DeadlineExceeded

@@ -45,7 +45,7 @@ type Observer interface {
 }
 
 // Register adds /health, /livez and /readyz to a server. If m has a method ElectionTimeout() time.Duration, the timeout of the
-// linearizable read grows with its result.
+// linearizable read grows with its result. If it has a method QuorumStalled() bool, /health fails while that returns true.
 func Register(mux *http.ServeMux, m Member, o Observer) {
 	c := newChecks(m)
 	c.observer = o

@@ -241,3 +241,22 @@ func TestLinearizableCheckFollowsTheElectionTimeout(t *testing.T) {
 		})
 	}
 }
+
+// dependent is a healthy member that may need a stalled peer for a quorum.
+type dependent struct {
+	*patient
+	stalled bool
+}
+
+func (d dependent) QuorumStalled() bool { return d.stalled }
+
+func TestOnlyHealthFailsWhileTheQuorumIsStalled(t *testing.T) {
+	w := NewWithT(t)
+	status, body := get(dependent{new(patient), true}, "/health")
+	w.Expect(status).To(Equal(http.StatusServiceUnavailable))
+	w.Expect(body).To(ContainSubstring("MEMBER ERROR:writes need a member whose disk is stalled"))
+	for path, stalled := range map[string]bool{"/health": false, "/health?serializable=true": true, "/readyz": true, "/livez": true} {
+		status, _ := get(dependent{new(patient), stalled}, path)
+		w.Expect(status).To(Equal(http.StatusOK), path)
+	}
+}
