@@ -30,10 +30,10 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 			"  healthy      no problem was found\n" +
 			"  degraded     all requests are served, but something needs attention\n" +
 			"  at risk      one more failure would lose the quorum, or a member's history has diverged\n" +
-			"  unavailable  there is no quorum, an alarm blocks writes, or the members' data is inconsistent\n\n" +
+			"  unavailable  there is no quorum, a stalled disk or an alarm blocks writes, or the members' data is inconsistent\n\n" +
 			"The findings and their next steps follow, then a table of the members. In the table, lag is the number of raft log\n" +
 			"entries by which a member trails the leader, and latency is its response time. Members are queried in parallel, and\n" +
-			"each has --command-timeout to respond.\n\n" +
+			"each has --command-timeout to respond. Each voting member must also store a test write, which changes no key.\n\n" +
 			"The last column says whether a member runs quoin or etcd; behind a gRPC proxy, that may be unknown. While a rollback\n" +
 			"to etcd 3.6 or older is possible, a line above the table says so.\n\n" +
 			"A finding gives the cause as the members see it, such as the last error of a peer connection or an expired peer\n" +
@@ -108,7 +108,7 @@ func (a *app) clusterStatus(cmd *cobra.Command, args []string, f statusFlags) (d
 func (a *app) suggestedCommand(cmd *cobra.Command, cfg client.Config, r diagnosis.Report) func(string, bool, ...string) string {
 	unfit := func(endpoint string) bool {
 		return !slices.ContainsFunc(r.Members, func(m diagnosis.Line) bool {
-			return m.Endpoint == endpoint && (m.Role == "leader" || m.Role == "follower") && !slices.Contains(m.Alarms, "CORRUPT")
+			return m.Endpoint == endpoint && (m.Role == "leader" || m.Role == "follower") && !m.Stalled() && !slices.Contains(m.Alarms, "CORRUPT")
 		})
 	}
 	shell := a.shell(cmd, cfg)

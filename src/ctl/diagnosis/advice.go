@@ -25,7 +25,7 @@ func (an *analyzer) reportUnstarted(m *Member) {
 		return
 	}
 	step := "Start it, or remove it with " + an.command("member", "remove", an.facts.argument(m)) + "."
-	if an.facts.Read != "" {
+	if an.facts.Read != "" || an.facts.NoCommits {
 		step = "Start it; it cannot be removed without a quorum."
 	}
 	an.addReason(Degraded, "Member %s was added but has not started. %s", m.name(), step)
@@ -76,7 +76,7 @@ func (an *analyzer) reportDown(m *Member) {
 func (an *analyzer) replacementAdvice(m *Member) string {
 	const lost = " If it is permanently lost, run "
 	r := an.report
-	if an.facts.Read != "" || r.Working < r.Quorum || an.facts.hasAlarm(pb.AlarmType_CORRUPT) {
+	if an.facts.Read != "" || an.facts.NoCommits || r.Working < r.Quorum || an.facts.hasAlarm(pb.AlarmType_CORRUPT) {
 		return ""
 	}
 	if an.facts.automatic() && !m.Listed.GetIsLearner() {
@@ -98,7 +98,8 @@ func (an *analyzer) replacementAdvice(m *Member) string {
 func (an *analyzer) promotable(m *Line) bool {
 	applied := an.facts.applied(an.report.Leader)
 	caughtUp := m.Role == "learner" && applied > 0 && m.Lag <= maxLag && m.Lag*100 <= applied*promotionLagPercent
-	return caughtUp && an.facts.Read == "" && an.report.Comparison != Different && !an.facts.hasAlarm(pb.AlarmType_CORRUPT)
+	commits := an.facts.Read == "" && !an.facts.NoCommits
+	return caughtUp && !m.Stalled() && commits && an.report.Comparison != Different && !an.facts.hasAlarm(pb.AlarmType_CORRUPT)
 }
 
 // checkLearner points out a learner that was not promoted. If its vote would let the cluster tolerate one more failure, the cluster is

@@ -127,8 +127,8 @@ func (an *analyzer) reportCorrupt(id uint64, name string, m *Line) {
 		restore = "restore the cluster from a snapshot taken before the corruption"
 	)
 	r := an.report
-	others := r.Working
-	if m != nil && m.works() && !m.Listed.GetIsLearner() {
+	others := r.Working - an.stalled
+	if m != nil && m.works() && !m.Stalled() && !m.Listed.GetIsLearner() {
 		others--
 	}
 	disarm := an.command("alarm", "disarm")

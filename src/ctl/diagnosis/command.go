@@ -40,7 +40,7 @@ func (f Facts) voterEndpoint() (endpoint string) {
 		case m.Status == nil || m.Listed.GetIsLearner() || m.Excluded():
 		case slices.ContainsFunc(f.Alarms, func(a *pb.AlarmMember) bool { return a.Alarm == pb.AlarmType_CORRUPT && a.MemberID == id }):
 			rank = 1
-		case m.Status.Leader != leader:
+		case m.Status.Leader != leader, m.Stalled():
 			rank = 2
 		case id != leader:
 			rank = 3

@@ -24,7 +24,7 @@ const (
 	Degraded
 	// AtRisk: all requests are served, but a member is not working and one more failure loses quorum.
 	AtRisk
-	// Unavailable: the cluster rejects writes, serves no requests at all, or its members hold different data.
+	// Unavailable: the cluster completes no writes, serves no requests at all, or its members hold different data.
 	Unavailable
 )
 
@@ -52,6 +52,8 @@ type Facts struct {
 	Alarms  []*pb.AlarmMember
 	// Read is the error of a linearizable read, or "" if it succeeded. If Members is empty, Read says why.
 	Read string
+	// NoCommits is true if the read succeeded, but a test write timed out at every voting member that is not known to be stalled.
+	NoCommits bool
 	// Silent lists the endpoints that do not respond and belong to no member, each with its error.
 	Silent []string
 	// Compacted is true if all revisions before the current one are compacted.
@@ -103,6 +105,8 @@ type Member struct {
 	Setup *Setup
 	// Disk is nil unless the member reports that its disk is slower than a quorum's.
 	Disk *SlowDisk
+	// WriteTimedOut is true if a test write timed out at this member, and succeeded at another.
+	WriteTimedOut bool
 	// Outvoted is nil unless it has replaced outvoted data, and no operator has acknowledged that.
 	Outvoted *Outvoted
 	// Tasks describes the progress of its long operations, such as a defragmentation.
@@ -174,7 +178,7 @@ func Judge(f Facts) Report {
 		an.addMember(&f.Members[i])
 	}
 	r.Quorum = r.Voters/2 + 1
-	if f.Read == "" {
+	if f.Read == "" && !f.NoCommits {
 		r.MayFail = max(0, r.Working-an.stalled-r.Quorum)
 	}
 	an.checkData()
@@ -267,14 +271,14 @@ func (an *analyzer) addMember(m *Member) {
 	}
 	if line.works() {
 		an.report.Working++
-		if m.diskStalled() {
+		if m.Stalled() {
 			an.stalled++
 		}
 	}
 }
 
 func (an *analyzer) checkMember(m *Line) {
-	an.broken = an.broken || !m.works() || m.diskStalled()
+	an.broken = an.broken || !m.works() || m.Stalled()
 	switch {
 	case m.waiting():
 		an.reportWaiting(&m.Member)
@@ -349,7 +353,7 @@ func (an *analyzer) checkStatus(m *Line) {
 	an.checkUsage(m)
 	for _, text := range s.GetErrors() {
 		// Alarms, a missing leader and a stalled disk are reported separately.
-		if m.diskStalled() && strings.Contains(text, "disk is stalled") {
+		if m.Disk != nil && m.Disk.Stalled && strings.Contains(text, stalledText) {
 			continue
 		}
 		if !an.checkHistoryError(m, text) && !strings.Contains(text, "alarm:") && text != "etcdserver: no leader" {
@@ -370,6 +374,8 @@ func (an *analyzer) checkCluster() {
 		an.addReason(Unavailable, "%s", an.facts.Read)
 	case an.facts.Read != "":
 		an.addReason(Unavailable, "A linearizable read failed: %s. %s", an.facts.Read, an.quorumAdvice())
+	case an.facts.NoCommits:
+		an.reportNoCommits()
 	case an.reachable < r.Quorum:
 		an.addNote("the cluster has a quorum, so some unreachable members are running; check their --advertise-client-urls and the firewall")
 	}

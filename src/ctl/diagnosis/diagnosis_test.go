@@ -44,6 +44,12 @@ func facts(text string) (f diagnosis.Facts) {
 				s.Errors = []string{"the disk does not answer"}
 			case "slow":
 				m.Disk = &diagnosis.SlowDisk{Entries: 12, Milliseconds: 204, Bytes: 2000, LimitBytes: 100e6}
+			case "absorbing":
+				m.Disk = &diagnosis.SlowDisk{Stalled: true, Entries: 12, Milliseconds: 2040, Bytes: 2000, LimitBytes: 100e6}
+			case "timedout":
+				m.WriteTimedOut = true
+			case "nocommits":
+				f.NoCommits = true
 			case "stalled":
 				s.Errors = []string{"etcdserver: this member's disk is stalled: a write took longer than the election timeout"}
 				m.Disk = &diagnosis.SlowDisk{Stalled: true, Entries: 90_000, Milliseconds: 301_200, Waits: true, Bytes: 2000, LimitBytes: 100e6}
@@ -100,8 +106,14 @@ func TestVerdicts(t *testing.T) {
 		}},
 		{members: "l f,sick f", summary: "degraded: 3 of 3", reasons: []string{"m2 reports: the disk does not answer"}},
 		{members: "l f,slow f", summary: "degraded: 3 of 3 voting members are up; the cluster tolerates 1 failure", reasons: []string{
-			"m2's disk is slow: it is 204ms and 12 raft log entries behind. It holds 2.0 kB in memory; beyond 100 MB, its clients will wait.",
+			"m2's disk is slow: it is 204ms and 12 raft log entries behind. Heavy writes through m2 slow down to its pace",
 		}},
+		{members: "l f,absorbing f", summary: "at risk: 3 of 3", reasons: []string{"It holds 2.0 kB in memory; beyond 100 MB, its clients will wait."}},
+		{members: "l f,timedout f", summary: "at risk: 3 of 3", reasons: []string{"m2 did not store a test write in time"}},
+		{members: "l,nocommits f,absorbing down", summary: "unavailable: nothing can be committed; 2 of 3 voting members are up", reasons: []string{
+			"Reads succeed, but a test write timed out. Start the members that are down", "entries behind. All writes wait.", "m3 is unreachable",
+		}},
+		{members: "l f ?f,stalled", summary: "at risk: 2 of 2", reasons: []string{"m3's disk is stalled"}},
 		{members: "l f,stalled f", summary: "at risk: 3 of 3 voting members are up; the cluster tolerates no failures", reasons: []string{
 			"m2's disk is stalled: it is 5m1s and 90000 raft log entries behind. Its clients wait for it.",
 		}},

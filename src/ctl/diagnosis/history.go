@@ -59,7 +59,7 @@ func (an *analyzer) checkHistoryError(m *Line, text string) bool {
 		an.addReason(AtRisk, "%s reports: %s", m.name(), text)
 	case is(differsText) && !an.facts.hasAlarm(pb.AlarmType_CORRUPT):
 		step := an.rebuildAdvice(m)
-		if r := an.report; r.Working <= r.Quorum && !m.Listed.GetIsLearner() {
+		if r := an.report; r.Working-an.stalled <= r.Quorum && !m.Listed.GetIsLearner() {
 			step = "It cannot be replaced until the others have a quorum without it. Start the members that are down."
 		}
 		an.addReason(AtRisk, "%s serves no keys, because its data is inconsistent with its peers. %s", m.name(), step)

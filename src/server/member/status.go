@@ -73,15 +73,15 @@ func (m *Member) StatusDetails(authenticated bool) []byte {
 	return d.Encode(authenticated)
 }
 
-// slowDisk returns nil unless this member's disk is stalled or steadily slow, and its peers' are not.
+// slowDisk returns nil unless this member's disk is stalled, or is steadily slower than a quorum's.
 func (m *Member) slowDisk(now time.Time) *health.SlowDisk {
-	stalled, slowWrite := m.diskStalled(), m.node.SlowWrite(now)
+	stalled, slowWrite := m.health.Stalled(), m.node.SlowWrite(now)
 	if !stalled && slowWrite == 0 {
 		return nil
 	}
 	lag := m.node.DiskLag(now)
 	return &health.SlowDisk{
-		Stalled: stalled, Entries: lag.Entries, Milliseconds: max(lag.Age, slowWrite, m.store.FlushOverdueFor(now)).Milliseconds(),
+		Stalled: stalled, Entries: lag.Entries, Milliseconds: max(lag.Age, slowWrite, m.node.StalledFor(now), m.store.FlushOverdueFor(now)).Milliseconds(),
 		Bytes: max(lag.Bytes, m.unflushedExcessBytes()), LimitBytes: m.shares.StallBytes,
 		Waits: m.node.AwaitingDiskFor(now) > 0 || m.redirects.Check(redirect.CurrentData) == redirect.DiskStalled,
 	}

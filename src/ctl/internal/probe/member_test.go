@@ -37,6 +37,7 @@ type member struct {
 	server            *grpc.Server
 	clusterID         atomic.Uint64
 	frozen, readsHang atomic.Bool
+	writesHang        atomic.Bool
 
 	// Set before the first round.
 	onStatus           func(*pb.StatusResponse)
@@ -45,6 +46,7 @@ type member struct {
 	noAuth             bool
 	trailer            string
 	statusErr, readErr error
+	alarmErr           error
 }
 
 func startCluster(t *testing.T, opts ...grpc.ServerOption) (*cluster, client.Config) {
@@ -151,8 +153,15 @@ func (m *member) Range(ctx context.Context, _ *pb.RangeRequest) (*pb.RangeRespon
 	return &pb.RangeResponse{}, ctx.Err()
 }
 
-func (m *member) Alarm(context.Context, *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+func (m *member) Alarm(ctx context.Context, _ *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	m.alarmLists.Add(1)
+	if m.writesHang.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	if m.alarmErr != nil {
+		return nil, m.alarmErr
+	}
 	if m.alarm.Load() {
 		return &pb.AlarmResponse{Alarms: []*pb.AlarmMember{{MemberID: 1, Alarm: pb.AlarmType_NOSPACE}}}, nil
 	}

@@ -5,8 +5,8 @@
 // fast each endpoint responds, and reports one that is much slower as down. The request keeps running, so a member that has only
 // become slow gets more time in the following rounds, and a frozen member does not delay them.
 //
-// After the read, a round compares the members' revisions (revisions.go) and hashes (hashes.go), and finds the top consumers
-// (usage.go). The causes of an outage come from the members' reports on their peer connections (details.go) and from their certificates
+// After the read, a round tests writes (quorum.go), compares the members' revisions (revisions.go) and hashes (hashes.go), and finds the
+// top consumers (usage.go). The causes of an outage come from the members' reports on their peer connections (details.go) and from their certificates
 // (peercertificates.go). If a lost quorum prevents the login, a round gathers what members report to any client (leaderless.go).
 package probe
 

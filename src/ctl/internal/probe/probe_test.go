@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/ctl/diagnosis"
 	"quoin.dev/pkg/tlsfiles/certtest"
@@ -60,11 +61,44 @@ func TestAlarmsAreListedOnlyWhenReported(t *testing.T) {
 	c, cfg := startCluster(t)
 	p := newProber(t, cfg)
 	expect(t, p, diagnosis.Healthy)
-	if n := c.alarmLists.Load(); n != 1 {
-		t.Errorf("alarms were listed %d times", n)
+	if n := c.alarmLists.Load(); n != 3 {
+		t.Errorf("alarms were listed %d times, want once at each member", n)
 	}
 	c.alarm.Store(true)
 	expect(t, p, diagnosis.Unavailable)
+}
+
+func TestFirstRoundTestsWrites(t *testing.T) {
+	stall := func(m *member) {
+		m.writesHang.Store(true)
+		m.onStatus = func(s *pb.StatusResponse) {
+			s.Errors = []string{"etcdserver: this member's disk is stalled: a write took too long"}
+		}
+	}
+	refuse := func(err error) func([]*member) {
+		return func(m []*member) { m[0].alarmErr, m[1].alarmErr, m[2].alarmErr = err, err, err }
+	}
+	for name, test := range map[string]struct {
+		fault   func(m []*member)
+		timeout time.Duration
+		want    diagnosis.Verdict
+	}{
+		"a disk has stalled unnoticed":     {func(m []*member) { m[1].writesHang.Store(true) }, 2 * time.Second, diagnosis.AtRisk},
+		"a known stall causes no wait":     {func(m []*member) { stall(m[0]) }, time.Hour, diagnosis.AtRisk},
+		"all disks are stalled":            {func(m []*member) { stall(m[0]); stall(m[1]); stall(m[2]) }, time.Hour, diagnosis.Unavailable},
+		"all writes time out":              {refuse(rpctypes.ErrGRPCTimeout), time.Hour, diagnosis.Unavailable},
+		"the user may not list the alarms": {refuse(rpctypes.ErrGRPCPermissionDenied), time.Hour, diagnosis.Healthy},
+		"the leader changes":               {refuse(rpctypes.ErrGRPCTimeoutDueToLeaderFail), time.Hour, diagnosis.Healthy},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, cfg := startCluster(t)
+			test.fault(c.members)
+			p := New(cfg, test.timeout)
+			defer p.Close()
+			expect(t, p, test.want)
+		})
+	}
 }
 
 func TestCertificateRotation(t *testing.T) {

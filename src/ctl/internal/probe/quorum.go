@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
@@ -49,16 +53,17 @@ func (p *Prober) probeQuorum(f *diagnosis.Facts) (reader *client.Client, latency
 	if p.auth.name == "" && errors.Is(read.err, rpctypes.ErrUserEmpty) {
 		read.err = nil // etcd 3.4 and 3.5 give anyone their status, and ask for the user only after they have reached a quorum
 	}
+	f.Alarms = AlarmsIn(statuses...) // unless a member lists them
 	if read.err != nil {
 		p.auth.check(read.err)
-		f.Read, f.Alarms = explainTransport(read.err), AlarmsIn(statuses...)
+		f.Read = explainTransport(read.err)
 		return nil, latency
 	}
 	p.probeDetails(f, read)
 	return read.from, latency
 }
 
-// probeDetails finds the alarms, and whether a compaction would free space.
+// probeDetails finds the alarms, whether writes succeed, and whether a compaction would free space.
 func (p *Prober) probeDetails(f *diagnosis.Facts, read readResult) {
 	if p.warm && !slices.ContainsFunc(f.Members, needsDetails) {
 		return
@@ -69,20 +74,55 @@ func (p *Prober) probeDetails(f *diagnosis.Facts, read readResult) {
 		_, err := read.from.Get(ctx, HealthKey, client.WithRev(before), client.WithSerializable())
 		f.Compacted = errors.Is(err, rpctypes.ErrCompacted)
 	}
-	if p.warm && !slices.ContainsFunc(f.Members, hasErrors) {
+	if !p.warm || slices.ContainsFunc(f.Members, hasErrors) {
+		p.probeWrites(f)
+	}
+}
+
+// probeWrites lists the alarms at each voting member that seems to work. That is a write which changes nothing, and which waits for
+// the member's disk. Nothing else finds a disk that has stalled in an idle cluster.
+func (p *Prober) probeWrites(f *diagnosis.Facts) {
+	ctx, cancel := p.requestContext(p.timeout)
+	defer cancel()
+	var asked []*diagnosis.Member
+	lists, errs := make([]*client.AlarmResponse, len(f.Members)), make([]error, len(f.Members))
+	var listing sync.WaitGroup
+	for i, line := range diagnosis.Judge(*f).Members {
+		if line.Role != "leader" && line.Role != "follower" || line.Stalled() {
+			continue
+		}
+		if c, err := p.connect(p.target(line.Endpoint)); err == nil {
+			n := len(asked)
+			asked = append(asked, &f.Members[i])
+			listing.Go(func() { lists[n], errs[n] = c.AlarmList(ctx) })
+		}
+	}
+	listing.Wait()
+	errs = errs[:len(asked)]
+	succeeded := slices.Index(errs, nil)
+	if succeeded < 0 {
+		suspected := len(asked) > 0 || slices.ContainsFunc(f.Members, func(m diagnosis.Member) bool { return m.Stalled() })
+		f.NoCommits = suspected && !slices.ContainsFunc(errs, func(err error) bool { return !timedOut(err) })
 		return
 	}
-	if resp, err := read.from.AlarmList(ctx); err == nil {
-		f.Alarms = resp.Alarms
+	f.Alarms = lists[succeeded].Alarms
+	for i, m := range asked {
+		m.WriteTimedOut = timedOut(errs[i])
 	}
+}
+
+// timedOut is false for a refusal, and for a write that was lost in an election.
+func timedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded ||
+		errors.Is(err, rpctypes.ErrTimeout) || errors.Is(err, rpctypes.ErrTimeoutDueToConnectionLost)
 }
 
 func hasLeaderAndQuorum(r diagnosis.Report) bool {
 	return r.Working >= r.Quorum && slices.ContainsFunc(r.Members, func(m diagnosis.Line) bool { return m.Listed.ID == r.Leader && m.Status != nil })
 }
 
-// hasErrors reports whether there may be an alarm: members include alarms in the errors of their status. Listing alarms appends to
-// the raft log, so warm rounds do it only then.
+// hasErrors reports whether there may be an alarm or a stalled disk: members include both in the errors of their status. Listing
+// alarms appends to the raft log, so warm rounds do it only then.
 func hasErrors(m diagnosis.Member) bool { return len(m.Status.GetErrors()) > 0 }
 
 // needsDetails reports whether the diagnosis may give advice about alarms or space.

@@ -86,14 +86,14 @@ type Details struct {
 
 // SlowDisk says how far a member's disk is behind the committed log.
 type SlowDisk struct {
-	// Stalled means that the member is in the condition DiskStalled.
+	// Stalled means that the member is in the condition DiskStalled or DiskHung.
 	Stalled bool `json:"stalled,omitempty"`
 	// Entries are committed and not synced. Milliseconds is how long a write waits for the disk.
 	Entries      uint64 `json:"entries"`
 	Milliseconds int64  `json:"milliseconds"`
 	// Waits means that requests are known to wait for the disk.
 	Waits bool `json:"waits,omitempty"`
-	// Bytes of entries wait for the disk. Beyond LimitBytes, so do requests.
+	// Bytes of entries wait for the disk. Beyond LimitBytes, so do requests. A disk that is only slow delays them earlier.
 	Bytes      int64 `json:"bytes"`
 	LimitBytes int64 `json:"limit_bytes"`
 }
