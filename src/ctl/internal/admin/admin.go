@@ -103,10 +103,22 @@ func (c *Cluster) noQuorum(cause error) error {
 	switch {
 	case len(voters)-len(silent) < Quorum(len(voters)):
 		return fmt.Errorf("%w: %d of %d voting members do not respond (%s)", ErrNoQuorum, len(silent), len(voters), silent.Names())
+	case c.stalledQuorum() != nil:
+		return c.stalledQuorum()
 	case cause != nil:
 		return fmt.Errorf("failed to list the members: %w", cause)
 	}
 	return fmt.Errorf("%w: no member has a leader", ErrNoQuorum)
+}
+
+// stalledQuorum returns an error if some voting members are stalled, and too few others are up.
+func (c *Cluster) stalledQuorum() error {
+	voters := c.latest.Voters()
+	stalled := voters.Where(func(m Member) bool { return m.Stalled() })
+	if len(stalled) == 0 || len(voters.Where(Member.Up)) >= Quorum(len(voters)) {
+		return nil
+	}
+	return fmt.Errorf("%w: it needs a member whose disk is stalled (%s)", ErrNoQuorum, stalled.Names())
 }
 
 // call sends a request to one member. A timeout of 0 waits for as long as the member stays connected.

@@ -24,8 +24,8 @@ func (m Member) Started() bool { return m.Listed.GetName() != "" }
 // Learner reports whether the member is a learner.
 func (m Member) Learner() bool { return m.Listed.GetIsLearner() }
 
-// Up reports whether the member responds and follows a leader, or is the leader.
-func (m Member) Up() bool { return m.Status.GetLeader() != 0 && !m.Excluded() }
+// Up reports whether the member responds, follows a leader or is the leader, and has a working disk.
+func (m Member) Up() bool { return m.Status.GetLeader() != 0 && !m.Excluded() && !m.Stalled() }
 
 // Leads reports whether the member considers itself the leader.
 func (m Member) Leads() bool { return m.Up() && m.Status.Leader == m.ID() }
@@ -42,6 +42,8 @@ func (m Member) Problem() string {
 		return m.Trouble
 	case m.Excluded():
 		return strings.Join(m.Status.Errors, "; ")
+	case m.Stalled():
+		return "its disk is stalled"
 	case m.Status.Leader == 0:
 		return "it has no leader"
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -25,6 +26,9 @@ func (c *Cluster) Alarms(ctx context.Context) ([]*client.AlarmMember, error) {
 	resp, err := callVoter(ctx, c, 0, c.timeout, func(ctx context.Context, cl *client.Client) (*client.AlarmResponse, error) {
 		return cl.AlarmList(ctx)
 	})
+	if Transient(err) { // this is the first write of each procedure
+		err = cmp.Or(c.stalledQuorum(), err)
+	}
 	return resp.GetAlarms(), err
 }
 

@@ -111,6 +111,10 @@ func TestReclaim(t *testing.T) {
 			prepare: func(c *full) { c.Node(1).Down = true },
 			changes: "compact 500, defragment node3, defragment node2, disarm 1, disarm 3", prints: "node1 was skipped",
 		},
+		"a disk is stalled": {
+			prepare: func(c *full) { c.Stall(3) },
+			changes: "compact 500, defragment node2, defragment node1, disarm 1, disarm 3", prints: "skipped: its disk is stalled",
+		},
 		"a learner refuses to defragment": {
 			prepare: func(c *full) { c.Node(3).Listed.IsLearner = true },
 			changes: "compact 500, defragment node2, defragment node1, disarm 1, disarm 3", prints: "The learner node3 was skipped",

@@ -216,11 +216,13 @@ func TestSpecialCases(t *testing.T) {
 		"the URL is taken": {
 			down: []uint64{2}, options: Options{Member: "node2", PeerURLs: []string{"http://10.0.0.3:2380"}}, err: "peer URL of member node3",
 		},
-		"the client URL is taken": {options: Options{Member: "node2", PeerURLs: []string{"http://10.0.0.2:2390"}}, err: "--client-urls"},
-		"the name is taken":       {down: []uint64{2}, options: Options{Member: "node2", Name: "node3"}, err: "already named node3"},
-		"the name is ambiguous":   {prepare: func(c *fake) { c.Node(3).Listed.Name = "node2" }, options: node2, err: "2 members are named"},
-		"corrupt":                 {prepare: corrupt, options: node2, changes: inPlace, prints: "`quoinctl alarm disarm`"},
-		"corrupt, but needed":     {down: []uint64{3}, prepare: corrupt, options: node2, err: "would cost the quorum"},
+		"the client URL is taken":         {options: Options{Member: "node2", PeerURLs: []string{"http://10.0.0.2:2390"}}, err: "--client-urls"},
+		"the name is taken":               {down: []uint64{2}, options: Options{Member: "node2", Name: "node3"}, err: "already named node3"},
+		"the name is ambiguous":           {prepare: func(c *fake) { c.Node(3).Listed.Name = "node2" }, options: node2, err: "2 members are named"},
+		"corrupt":                         {prepare: corrupt, options: node2, changes: inPlace, prints: "`quoinctl alarm disarm`"},
+		"corrupt, but needed":             {down: []uint64{3}, prepare: corrupt, options: node2, err: "would cost the quorum"},
+		"stalled":                         {prepare: func(c *fake) { c.Stall(2) }, options: node2, changes: inPlace, prints: "its disk is stalled"},
+		"corrupt, but another is stalled": {prepare: func(c *fake) { corrupt(c); c.Stall(3) }, options: node2, err: "would cost the quorum"},
 		"rejoining": {
 			prepare: func(c *fake) {
 				c.Node(2).Status.Errors = []string{"etcdserver: this member lost its data and does not vote until it has caught up"}

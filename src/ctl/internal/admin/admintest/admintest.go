@@ -54,6 +54,11 @@ func (c *Cluster) Node(id uint64) *Node {
 	return nil
 }
 
+// Stall makes a member report that its disk is stalled.
+func (c *Cluster) Stall(id uint64) {
+	c.Node(id).Status.Errors = []string{"etcdserver: this member's disk is stalled: a write took longer than the election timeout"}
+}
+
 // Leader returns the ID of the leader, or 0 without a quorum.
 func (c *Cluster) Leader() uint64 {
 	voters := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n.Listed.IsLearner })
