@@ -41,6 +41,20 @@ func TestEmptyOrCutOffMemberIsNotStored(t *testing.T) {
 	}
 }
 
+func TestStalledMemberIsAvoided(t *testing.T) {
+	t.Parallel()
+	s, second := newSite(t), startMember(t)
+	second.become(s.fakeMember)
+	s.env["ETCDCTL_ENDPOINTS"] += "," + second.addr
+	s.stalled.Store(true)
+	s.run("--full-every=200ms") // follows the second
+
+	s.stalled.Store(false)
+	second.stalled.Store(true)
+	s.put(0, "a")
+	s.await(func(c listed) bool { return c.Revision == 2 })
+}
+
 func TestOnlyAVerifiedCopyReplacesTheLastOne(t *testing.T) {
 	s := newSite(t)
 	s.expect(0, "hash matches", "once")

@@ -37,6 +37,7 @@ type fakeMember struct {
 	damagedSnapshot                     atomic.Bool  // its pages fail their checksums, but its SHA-256 is right
 	crashAt                             atomic.Int64 // watches break within this revision
 	leaderless                          atomic.Bool  // linearizable reads fail
+	stalled                             atomic.Bool  // listing the alarms fails
 	lostRevisions                       atomic.Int64 // reads are this far ahead of the snapshot
 	reportedBytes, quotaBytes           atomic.Int64 // in its status
 	delivered                           atomic.Int64 // the last revision that a watch has sent
@@ -218,7 +219,10 @@ func (m *fakeMember) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespo
 	return &pb.StatusResponse{DbSize: m.reportedBytes.Load(), DbSizeQuota: m.quotaBytes.Load()}, nil
 }
 
-func (*fakeMember) Alarm(context.Context, *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+func (m *fakeMember) Alarm(context.Context, *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+	if m.stalled.Load() {
+		return nil, errors.New("timed out") // the real error would be retried for 10 s
+	}
 	return &pb.AlarmResponse{}, nil
 }
 

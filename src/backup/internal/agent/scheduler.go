@@ -69,6 +69,9 @@ func (s *scheduler) run(ctx context.Context, sessions <-chan *session) error {
 			case ctx.Err() == nil && s.session.ctx.Err() == nil: // the follower reports why a session has ended
 				s.report(opFull, err)
 				s.full.fail(min(s.FullEvery, maxFullBackoff))
+				if errors.Is(err, source.ErrNoWrites) {
+					s.session.end(err) // its watch may still work, so the follower would never leave it
+				}
 			}
 		}
 		s.verifyNewest(ctx)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"time"
 
@@ -95,13 +96,13 @@ func (m *Member) State(ctx context.Context, withLeases bool) (s catalog.State, e
 		return s, m.explain(bounded, "auth status", err)
 	}
 	s.AuthEnabled, s.AuthRevision = auth.Enabled, auth.AuthRevision
-	alarms, err := m.client.AlarmList(bounded)
+	alarms, err := m.alarms(ctx)
 	if err != nil {
-		return s, m.explain(bounded, "list alarms", err)
+		return s, err
 	}
 	// A sum does not depend on the order.
 	digest := func(n uint64) uint32 { return crc32.ChecksumIEEE(binary.BigEndian.AppendUint64(nil, n)) }
-	for _, a := range alarms.Alarms {
+	for _, a := range alarms {
 		s.Alarms += digest(a.MemberID + uint64(a.Alarm))
 	}
 	if !withLeases {
@@ -117,6 +118,20 @@ func (m *Member) State(ctx context.Context, withLeases bool) (s catalog.State, e
 		s.Leases += digest(uint64(l.ID))
 	}
 	return s, nil
+}
+
+// alarms lists the alarms. That is a write, and waits for the member's disk. Errors include ErrNoWrites.
+func (m *Member) alarms(ctx context.Context) ([]*client.AlarmMember, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	r, err := m.client.AlarmList(ctx)
+	if err == nil {
+		return r.Alarms, nil
+	}
+	if err = m.explain(ctx, "list alarms", err); !errors.Is(err, ErrRefused) {
+		err = fmt.Errorf("%w; %w", err, ErrNoWrites)
+	}
+	return nil, err
 }
 
 // LeaseTTL returns the TTL in seconds that a lease was granted with, or 0 if it is gone.

@@ -25,6 +25,9 @@ const (
 // ErrRefused means that the cluster does not accept the credentials, or that they lack the role root.
 var ErrRefused = errors.New("backups need a user with the root role: check --user and QUOIN_BACKUP_PASSWORD, or --cert")
 
+// ErrNoWrites means that the member did not complete a write, as when its disk is stalled.
+var ErrNoWrites = errors.New("check the member with `quoinctl status`")
+
 // A Member is a connection to one member. It is safe for concurrent use.
 type Member struct {
 	Endpoint string
@@ -32,13 +35,23 @@ type Member struct {
 	cluster  uint64 // the ID in its first response
 }
 
+// rank says how suitable a member is. Higher is better.
+type rank int
+
+const (
+	stalled rank = iota + 1 // it can deliver increments, but no full copy
+	leader
+	follower
+)
+
 type attempt struct {
 	member *Member
-	leader bool
+	rank   rank
 	err    error
 }
 
-// Connect connects to one of the endpoints that has a quorum. It prefers a follower, to spare the leader the work.
+// Connect connects to one of the endpoints that has a quorum. It prefers a follower, to spare the leader the work, and takes a member
+// whose disk is stalled only if there is no other.
 func Connect(ctx context.Context, cfg client.Config) (*Member, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -46,7 +59,7 @@ func Connect(ctx context.Context, cfg client.Config) (*Member, error) {
 	for _, endpoint := range cfg.Endpoints {
 		go func() { attempts <- try(ctx, cfg, endpoint) }()
 	}
-	var chosen *Member
+	var chosen attempt
 	var reasons []string
 	var refused error
 	for range cfg.Endpoints {
@@ -55,22 +68,22 @@ func Connect(ctx context.Context, cfg client.Config) (*Member, error) {
 			refused = a.err
 		case a.err != nil:
 			reasons = append(reasons, a.err.Error())
-		case chosen == nil && a.leader:
-			chosen = a.member
-			time.AfterFunc(followerWait, cancel)
-		case a.leader:
+		case a.rank <= chosen.rank:
 			a.member.Close()
 		default:
-			if chosen != nil {
-				chosen.Close()
+			if chosen.member != nil {
+				chosen.member.Close()
 			}
-			chosen = a.member
-			cancel()
+			if chosen = a; a.rank == follower {
+				cancel()
+			} else if a.rank == leader {
+				time.AfterFunc(followerWait, cancel)
+			}
 		}
 	}
 	switch {
-	case chosen != nil:
-		return chosen, nil
+	case chosen.member != nil:
+		return chosen.member, nil
 	case refused != nil:
 		return nil, refused
 	}
@@ -94,7 +107,12 @@ func try(ctx context.Context, cfg client.Config, endpoint string) attempt {
 		return attempt{err: err}
 	}
 	m.cluster = status.Cluster
-	return attempt{member: m, leader: status.leader}
+	if _, err := m.alarms(ctx); err != nil {
+		return attempt{member: m, rank: stalled}
+	} else if status.leader {
+		return attempt{member: m, rank: leader}
+	}
+	return attempt{member: m, rank: follower}
 }
 
 // checkCluster notices when a proxy has moved to another cluster.
