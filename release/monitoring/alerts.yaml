@@ -70,8 +70,8 @@ groups:
         annotations:
           summary: "The disk on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind the cluster."
           runbook: >-
-            Clients do not notice yet, but the cluster will be as slow as this disk if it loses its spare member. Do not restart other
-            members. Run `quoinctl status`, and check the disk and which other processes write to it.
+            Heavy writes through this member slow down to its disk's pace, and all writes will if the cluster loses its spare member.
+            Do not restart other members. Run `quoinctl status`, and check the disk's limits and which other processes write to it.
 
       - alert: QuoinDiskStalled
         expr: quoin_disk_stalled_seconds > 1 or increase(quoin_disk_stalls_total[10m]) > 0

@@ -62,7 +62,7 @@ groups:
           namespace: '@NAMESPACE@'
           severity: warning
         annotations:
-          runbook: Clients do not notice yet, but the cluster will be as slow as this disk if it loses its spare member. Do not restart other members. Run `quoinctl status`, and check the disk and which other processes write to it.
+          runbook: Heavy writes through this member slow down to its disk's pace, and all writes will if the cluster loses its spare member. Do not restart other members. Run `quoinctl status`, and check the disk's limits and which other processes write to it.
           summary: The disk on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind the cluster.
       - alert: QuoinDiskStalled
         expr: quoin_disk_stalled_seconds{job="@JOB@"} > 1 or increase(quoin_disk_stalls_total{job="@JOB@"}[10m]) > 0
