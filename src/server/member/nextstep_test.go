@@ -88,16 +88,19 @@ func TestMoveLeaderToAMemberThatIgnoresIt(t *testing.T) {
 }
 
 func TestMoveLeaderToADistantMemberUnderLoad(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		w, c := NewWithT(t), newFreezer(t, 0, nil)
-		leader, target := c.leaderAndFollower(t)
-		term := leader.node.Term()
-		c.network.Delay(300 * time.Millisecond)
-		defer repeat(t, func(int) { leader.tryPut(t, "k", 50*time.Millisecond) })()
-		time.Sleep(never)
-		w.Expect(leader.MoveLeader(t.Context(), target.id)).To(Succeed())
-		w.Expect(leader.node.Term()).To(Equal(term + 1))
-	})
+	t.Parallel()
+	for _, roundTrip := range []time.Duration{600 * time.Millisecond, 760 * time.Millisecond} {
+		runSimulated(t, roundTrip.String(), func(t *testing.T) {
+			w, c := NewWithT(t), newFreezer(t, 0, nil)
+			leader, target := c.leaderAndFollower(t)
+			term := leader.node.Term()
+			c.network.Delay(roundTrip / 2)
+			defer repeat(t, func(int) { leader.tryPut(t, "k", 50*time.Millisecond) })()
+			time.Sleep(never)
+			w.Expect(leader.MoveLeader(t.Context(), target.id)).To(Succeed())
+			w.Expect(leader.node.Term()).To(Equal(term + 1))
+		})
+	}
 }
 
 func TestFrozenMemberDoesNotCountInAMembershipChange(t *testing.T) {
@@ -113,7 +116,7 @@ func TestFrozenMemberDoesNotCountInAMembershipChange(t *testing.T) {
 			c.freeze(t, leader)
 			return leader
 		},
-		"follower that cannot record the restart of a peer": func(t *testing.T, c *freezer) *Member {
+		"follower, while a peer restarts": func(t *testing.T, c *freezer) *Member {
 			leader, follower := c.leaderAndFollower(t)
 			other := c.indexOf(c.third(leader, follower))
 			c.freeze(t, follower)

@@ -330,7 +330,7 @@ func (f *Fence) PeerKeepsUp(after time.Time) bool {
 }
 
 // PeerStalled reports whether a peer has said that its disk is stalled, or has stopped reporting. A report waits for the sender's disk
-// if it has something new to store, as after a restart of another member.
+// if it has something new to store.
 func (f *Fence) PeerStalled(id uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -334,6 +334,19 @@ func TestPeerKeepsUp(t *testing.T) {
 	w.Expect(m.PeerKeepsUp(time.Time{})).To(BeFalse())
 }
 
+func TestPeerStalled(t *testing.T) {
+	w := NewWithT(t)
+	m, other := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2)
+	w.Expect(m.PeerStalled(2)).To(BeFalse(), "it has never reported")
+	for _, reason := range []error{health.ErrDiskStalled, nil} {
+		other.Health.Set(health.DiskHung, reason)
+		other.tell(t, m)
+		w.Expect(m.PeerStalled(2)).To(Equal(reason != nil))
+	}
+	m.peers[2].heard = time.Time{}
+	w.Expect(m.PeerStalled(2)).To(BeTrue(), "its next report may wait for the disk")
+}
+
 func TestResumedMemberElectsNoShorterLog(t *testing.T) {
 	w := NewWithT(t)
 	m := start(t, 1, nil, 1, 2)
