@@ -87,8 +87,10 @@ func Decide(r Request, s State) Decision {
 		return orRedirect(NotServing, Decision{Action: RefuseLearner})
 	case s.Closed && !r.AboutMember:
 		return orRedirect(NotServing, turnAway)
-	case s.Starting && needsStart && (leaves || r.Client == EtcdClient):
-		return orRedirect(NotServing, untilStarted(r, turnAway))
+	case s.Starting && needsStart && leaves:
+		return Decision{Action: Redirect, Reason: NotServing}
+	case s.Starting && needsStart && r.Client == EtcdClient:
+		return untilStarted(r.Kind, s, turnAway)
 	case r.RequiresLeader && s.Electing: // an etcd follower would not have noticed the leader's crash yet
 		return Decision{Action: Wait}
 	case r.RequiresLeader && s.Leaderless:
@@ -103,13 +105,13 @@ func Decide(r Request, s State) Decision {
 	return Decision{Action: Serve}
 }
 
-// untilStarted decides on a call that cannot leave a starting member.
-func untilStarted(r Request, turnAway Decision) Decision {
-	switch r.Kind {
-	case Login:
-		return Decision{Action: Serve}
-	case Stream:
+// untilStarted decides on a call of etcd's client that stays on a starting member.
+func untilStarted(k Kind, s State, turnAway Decision) Decision {
+	switch {
+	case k == Stream, k == Login && s.Leaderless && !s.NoRedirects: // the logins before streams are identical, and look like retries
 		return turnAway
+	case k == Login:
+		return Decision{Action: Serve}
 	}
 	return Decision{Action: Wait}
 }
