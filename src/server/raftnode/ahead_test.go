@@ -206,3 +206,26 @@ func TestSlowWrite(t *testing.T) {
 		})
 	}
 }
+
+func TestAwaitPace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		g, leader, stalled, _ := newAheadGroup(t, nil)
+		n := g.nodes[stalled]
+		writeAndWait := func(bytes int) time.Duration {
+			w.Expect(g.nodes[leader].Propose(Proposal{Data: make([]byte, bytes)})).To(Succeed())
+			synctest.Wait()
+			begun := time.Now()
+			n.AwaitPace(t.Context())
+			return time.Since(begun)
+		}
+		w.Expect(writeAndWait(4*minStepBytes)).To(BeZero(), "a healthy disk")
+		writeAndWait(1)
+		g.disks[stalled].delay.Store(stuck)
+		w.Expect(writeAndWait(minStepBytes)).To(BeZero())
+		w.Expect(writeAndWait(2 * minStepBytes)).To(BeNumerically("~", n.electionTimeout()*6/10, n.cfg.TickInterval))
+		w.Expect(writeAndWait(20 * minStepBytes)).To(Equal(n.electionTimeout()))
+		time.Sleep(10 * n.electionTimeout())
+		w.Expect(writeAndWait(minStepBytes)).To(BeZero(), "a stalled disk")
+	})
+}

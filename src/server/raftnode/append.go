@@ -43,6 +43,9 @@ func (n *Node) runAppender() {
 		n.logSlowWrite(took)
 		n.compareWrite(changes, took)
 		stepBytes = nextStep(stepBytes, changes.bytes, took, n.electionTimeout()/2)
+		if changes.bytes > 0 {
+			n.lastWriteBytes.Store(min(changes.bytes, stepBytes))
+		}
 		n.storedCommit.Store(max(n.StoredCommit(), n.lastState.GetCommit()))
 		n.appends.written()
 		n.sendResponses(work)

@@ -90,10 +90,11 @@ type appendQueue struct {
 	mu              sync.Mutex // guards the fields below; no other lock is taken under it
 	filled, synced  sync.Cond
 	items           []appendWork
-	queued, writing unsynced // of items, and of the work that the appender has taken
-	last            uint64   // of the log in memory
-	closed          bool     // the core has stopped
-	ended           bool     // the appender has
+	queued, writing unsynced      // of items, and of the work that the appender has taken
+	wrote           chan struct{} // closed by written; nil while nobody waits for it
+	last            uint64        // of the log in memory
+	closed          bool          // the core has stopped
+	ended           bool          // the appender has
 }
 
 // unsynced sums up changes of the log. The zero value has none.
@@ -175,6 +176,10 @@ func (q *appendQueue) take(reuse []appendWork, stepBytes int64) (work []appendWo
 func (q *appendQueue) written() {
 	q.mu.Lock()
 	q.writing = unsynced{}
+	if q.wrote != nil {
+		close(q.wrote)
+		q.wrote = nil
+	}
 	q.busy.Store(len(q.items) > 0)
 	q.mu.Unlock()
 	q.synced.Broadcast()
@@ -225,6 +230,19 @@ func (u unsynced) exceeds(index uint64, slackBytes int64) bool {
 func (q *appendQueue) exceeds(index uint64, slackBytes int64) bool {
 	all, _ := q.pending()
 	return all.exceeds(index, slackBytes)
+}
+
+// nextWrite returns a channel that is closed after the next write if exceeds holds, and otherwise nil.
+func (q *appendQueue) nextWrite(index uint64, slackBytes int64) <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.pendingLocked().exceeds(index, slackBytes) {
+		return nil
+	}
+	if q.wrote == nil {
+		q.wrote = make(chan struct{})
+	}
+	return q.wrote
 }
 
 // await waits while exceeds holds. It returns false if the appender ends first.

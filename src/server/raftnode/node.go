@@ -134,6 +134,7 @@ type Node struct {
 	leader, term, commit atomic.Uint64
 	applied              atomic.Uint64     // see Applied
 	storedCommit         atomic.Uint64     // see StoredCommit
+	lastWriteBytes       atomic.Int64      // at most a step; see AwaitPace
 	soleVoter            atomic.Bool       // see CommitAlone
 	lastState            *raftpb.HardState // appender only
 	writing              stall.Watch       // times each batch of the appender, up to the end of its fsync

@@ -14,17 +14,17 @@ import (
 func TestSnapshotDoesNotOvertakeAChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWithT(t)
-		var deaf, rejections atomic.Uint64
+		var rejections atomic.Uint64
 		g, leader, stalled, _ := newAheadGroup(t, func(m *raftpb.Message) bool {
 			if m.GetType() == raftpb.MsgAppResp && m.GetReject() {
 				rejections.Add(1)
 			}
-			return m.GetType() == raftpb.MsgApp && m.GetTo() == deaf.Load()
+			return false
 		})
 		g.disks[stalled].delay.Store(int64(time.Second))
 		added := g.proposeChange(t, leader, raftpb.ConfChangeAddLearnerNode, 4)
 		w.Eventually(g.nodes[stalled].Commit).Should(Equal(added))
-		deaf.Store(stalled)
+		g.cutOff(stalled) // the test plays its leader from here on
 
 		index, term := added+10, g.nodes[leader].Term()
 		from := func(kind raftpb.MessageType) *raftpb.Message {
@@ -35,7 +35,6 @@ func TestSnapshotDoesNotOvertakeAChange(t *testing.T) {
 			Index: &index, Term: &term, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3, 4}},
 		}}
 		probe.Index, probe.LogTerm = &index, &term
-		g.cutOff(leader) // it has no such entries
 		g.nodes[stalled].Step(snapshot)
 		g.nodes[stalled].Step(probe)
 		g.disks[stalled].delay.Store(0)

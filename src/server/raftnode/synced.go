@@ -1,6 +1,10 @@
 package raftnode
 
-import "time"
+import (
+	"context"
+	"math"
+	"time"
+)
 
 // Synced returns the last index up to which the synced WAL equals the log in memory. It decreases if a leader overwrites entries, but
 // not to below a committed entry that it had reached.
@@ -36,4 +40,23 @@ func (n *Node) DiskLag(now time.Time) DiskLag {
 		return DiskLag{}
 	}
 	return DiskLag{Entries: commit - synced, Age: max(0, now.Sub(all.since)), Bytes: all.bytes}
+}
+
+// AwaitPace returns once the WAL lacks no more than two writes, or has all that is committed now. That allowance doubles for each election
+// timeout of a stall. It waits for at most one, or until ctx ends.
+func (n *Node) AwaitPace(ctx context.Context) {
+	for commit, begun := n.Commit(), time.Now(); n.appends.busy.Load() && time.Since(begun) < n.electionTimeout(); {
+		stall := float64(n.StalledFor(time.Now())) / float64(n.electionTimeout())
+		allowed := min(2*float64(max(n.lastWriteBytes.Load(), minStepBytes))*math.Exp2(stall), math.MaxInt32)
+		written := n.appends.nextWrite(commit, int64(allowed))
+		if written == nil {
+			return
+		}
+		select {
+		case <-written:
+		case <-time.After(n.cfg.TickInterval):
+		case <-ctx.Done():
+			return
+		}
+	}
 }

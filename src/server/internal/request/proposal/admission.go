@@ -1,7 +1,6 @@
 package proposal
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -10,7 +9,6 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/corrupt"
-	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/peer"
 )
 
@@ -85,16 +83,3 @@ func (p *Proposer) applyLags(urgent bool) bool {
 // pacedBytes is the size from which a write waits for the disk before it is proposed. In the apply loop, all other requests would wait
 // with it.
 const pacedBytes = 1 << 10
-
-// awaitDisk slows the writers of large values down to the pace of this member's disk. Errors: errs.ErrTimeout and that of ctx.
-func (p *Proposer) awaitDisk(ctx context.Context, r *pb.InternalRaftRequest) error {
-	bytes := r.Put.SizeVT() + r.Txn.SizeVT()
-	if bytes < pacedBytes || bytes > int(p.Config.Limits.MaxRequestBytes) {
-		return nil
-	}
-	err := p.AwaitDisk(ctx, int64(bytes))
-	if err != nil && ctx.Err() == nil {
-		return errs.ErrTimeout
-	}
-	return err
-}

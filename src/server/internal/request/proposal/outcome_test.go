@@ -70,6 +70,7 @@ func TestOutcomeAfterALeaderChange(t *testing.T) {
 // silentRaft accepts every proposal and never commits one.
 type silentRaft struct{}
 
+func (silentRaft) AwaitPace(context.Context)       {}
 func (silentRaft) Propose(raftnode.Proposal) error { return nil }
 func (silentRaft) TakeBack([]raftnode.Proposal)    {}
 func (silentRaft) Commit() uint64                  { return 0 }

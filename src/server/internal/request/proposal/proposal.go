@@ -6,6 +6,7 @@
 package proposal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -47,6 +48,7 @@ type Node interface {
 	Propose(raftnode.Proposal) error
 	TakeBack([]raftnode.Proposal)
 	Commit() uint64
+	AwaitPace(context.Context)
 }
 
 // Deps are the dependencies of a Proposer.
@@ -110,8 +112,11 @@ func DeferReads(ctx context.Context) context.Context {
 // ProposeIn is like Propose, on behalf of a user. Unless term is AnyTerm, the request is appended only while this member leads in
 // that term, and ctx must end with the term.
 func (p *Proposer) ProposeIn(ctx context.Context, term uint64, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
-	if err := p.awaitDisk(ctx, r); err != nil {
-		return apply.Result{}, err
+	if bytes := r.Put.SizeVT() + r.Txn.SizeVT(); bytes >= pacedBytes && bytes <= int(p.Config.Limits.MaxRequestBytes) {
+		if p.AwaitDisk(ctx, int64(bytes)) != nil {
+			return apply.Result{}, cmp.Or(ctx.Err(), errs.ErrTimeout)
+		}
+		defer p.Node.AwaitPace(ctx) // the WAL shows a sudden slowness long before a flush does
 	}
 	result, err := p.attempt(ctx, term, who, r, nil)
 	if err == nil || !lacksSpace(r, err) {
