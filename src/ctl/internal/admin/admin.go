@@ -100,11 +100,11 @@ func (c *Cluster) Survey(ctx context.Context) (clusterID uint64, members Members
 func (c *Cluster) noQuorum(cause error) error {
 	voters := c.latest.Voters()
 	silent := voters.Where(func(m Member) bool { return m.Status == nil })
-	switch {
+	switch stalled := c.stalledQuorum(); {
 	case len(voters)-len(silent) < Quorum(len(voters)):
 		return fmt.Errorf("%w: %d of %d voting members do not respond (%s)", ErrNoQuorum, len(silent), len(voters), silent.Names())
-	case c.stalledQuorum() != nil:
-		return c.stalledQuorum()
+	case stalled != nil:
+		return stalled
 	case cause != nil:
 		return fmt.Errorf("failed to list the members: %w", cause)
 	}

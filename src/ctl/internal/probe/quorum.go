@@ -87,7 +87,8 @@ func (p *Prober) probeWrites(f *diagnosis.Facts) {
 	var asked []*diagnosis.Member
 	lists, errs := make([]*client.AlarmResponse, len(f.Members)), make([]error, len(f.Members))
 	var listing sync.WaitGroup
-	for i, line := range diagnosis.Judge(*f).Members {
+	report := diagnosis.Judge(*f)
+	for i, line := range report.Members {
 		if line.Role != "leader" && line.Role != "follower" || line.Stalled() {
 			continue
 		}
@@ -101,8 +102,8 @@ func (p *Prober) probeWrites(f *diagnosis.Facts) {
 	errs = errs[:len(asked)]
 	succeeded := slices.Index(errs, nil)
 	if succeeded < 0 {
-		suspected := len(asked) > 0 || slices.ContainsFunc(f.Members, func(m diagnosis.Member) bool { return m.Stalled() })
-		f.NoCommits = suspected && !slices.ContainsFunc(errs, func(err error) bool { return !timedOut(err) })
+		// With fewer members in reach, the others may commit, and only the disks of these be stalled.
+		f.NoCommits = report.Working >= report.Quorum && !slices.ContainsFunc(errs, func(err error) bool { return !timedOut(err) })
 		return
 	}
 	f.Alarms = lists[succeeded].Alarms

@@ -3,6 +3,7 @@ package snapshotter
 import (
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	. "github.com/onsi/gomega"
@@ -114,4 +115,22 @@ func TestEntriesBeyondTheMemoryAreLeftToTheWAL(t *testing.T) {
 		w.Expect(maxBytes).To(Equal(c.maxBytes))
 		w.Expect(freeBytes).To(Equal(reserveBytes + c.copies*s.Store.SizeAhead()))
 	}
+}
+
+func TestApplyWaitsForASlowSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWithT(t)
+		s, saved := &Snapshotter{Stopper: stopper.New(), AfterBytes: 2 * entryOverheadBytes}, make(chan struct{})
+		s.saved.Store(&saved)
+		go func() {
+			for range 5 {
+				s.Count([]*raftpb.Entry{{}})
+			}
+		}()
+		synctest.Wait()
+		w.Expect(s.LogBytes()).To(Equal(s.AfterBytes))
+		close(saved)
+		synctest.Wait()
+		w.Expect(s.LogBytes()).To(BeEquivalentTo(5 * entryOverheadBytes))
+	})
 }
