@@ -330,12 +330,12 @@ func (f *Fence) PeerKeepsUp(after time.Time) bool {
 }
 
 // PeerStalled reports whether a peer has said that its disk is stalled, or has stopped reporting. A report waits for the sender's disk
-// if it has something new to store.
+// if it has something new to store, so silence proves nothing while this member has.
 func (f *Fence) PeerStalled(id uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.peers[id]
-	return p != nil && !p.etcd && p.report != nil && (p.report.Stalled || !f.heardLately(p))
+	return p != nil && !p.etcd && p.report != nil && (p.report.Stalled || !f.heardLately(p) && f.saved >= f.edits)
 }
 
 // Committed returns the last committed entry that a peer has reported as synced, if it has sent this process a report.
