@@ -23,8 +23,15 @@ const (
 
 func entryBytes(e *raftpb.Entry) int64 { return int64(len(e.GetData())) + entryOverheadBytes }
 
-// Count adds entries that are about to be applied to the size of the log.
+// Count adds entries that are about to be applied to the size of the log. If the log is full while a snapshot cannot be saved, it waits
+// for that, because nothing else shortens the log. The flush before it paces the apply loop by itself.
 func (s *Snapshotter) Count(entries []*raftpb.Entry) {
+	if saved := s.saved.Load(); saved != nil && s.logIsFull() {
+		select {
+		case <-*saved:
+		case <-s.Stopper.Done():
+		}
+	}
 	var bytes int64
 	for _, e := range entries {
 		bytes += entryBytes(e)

@@ -46,7 +46,7 @@ type Snapshotter struct {
 	Snaps   *snap.Dir
 	// AfterBytes is the size of the applied entries at which a snapshot is due. CatchupBytes of them may stay in memory after it.
 	AfterBytes, CatchupBytes int64
-	// StallBytes is the ExcessBytes at which a snapshot that cannot be saved is fatal.
+	// StallBytes bounds ExcessBytes.
 	StallBytes int64
 	// SegmentBytes is the size of a WAL segment.
 	SegmentBytes int64
@@ -65,8 +65,9 @@ type Snapshotter struct {
 	transfers transfers     // to followers
 	reading   atomic.Int32  // by clients
 
-	appliedBytes atomic.Int64 // of the entries since the last snapshot began
-	earlierBytes atomic.Int64 // of the earlier entries in memory
+	saved        atomic.Pointer[chan struct{}] // set after the flush of a snapshot, and closed when it has ended
+	appliedBytes atomic.Int64                  // of the entries since the last snapshot began
+	earlierBytes atomic.Int64                  // of the earlier entries in memory
 }
 
 // Status describes the snapshots of a member.
@@ -140,6 +141,9 @@ func (s *Snapshotter) take() error {
 	if err != nil {
 		return err
 	}
+	saved := make(chan struct{})
+	defer close(saved)
+	s.saved.Store(&saved)
 	if err := s.save(snapshot); err != nil {
 		return err
 	}
@@ -173,7 +177,7 @@ func (s *Snapshotter) take() error {
 const saveRetry = time.Second
 
 // save writes the .snap file, and waits for space or a descriptor if necessary. The WAL has everything meanwhile. It gives up after a
-// request timeout if the log has filled its share of memory.
+// request timeout if the log is so long that Count blocks the applier.
 func (s *Snapshotter) save(snapshot *raftpb.Snapshot) error {
 	for begun, warned := time.Now(), false; ; warned = true {
 		err := s.Snaps.Save(snapshot)
