@@ -45,8 +45,8 @@ func (p *Port) hold(conn *peekedConn) bool {
 	return true
 }
 
-// awaitsSettings reports whether the first bytes of a connection may be those of a gRPC client other than quoin's. In every language, such a
-// client uses an endpoint only after the server's SETTINGS. An HTTP client or a proxy sends its request at once.
+// awaitsSettings reports whether the first bytes of a connection may be those of a gRPC client other than quoin's. Such a client
+// uses an endpoint only after the server's SETTINGS. An HTTP client or a proxy sends its request at once.
 func awaitsSettings(first []byte) bool {
 	if len(first) > maxGreetingBytes || bytes.HasPrefix(first, []byte(quoinGreeting)) {
 		return false

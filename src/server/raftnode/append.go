@@ -42,8 +42,8 @@ func (n *Node) runAppender() {
 		took := n.writing.End()
 		n.logSlowWrite(took)
 		n.compareWrite(changes, took)
-		stepBytes = nextStep(stepBytes, changes.bytes, took, n.electionTimeout()/2)
 		if changes.bytes > 0 {
+			stepBytes = nextStep(stepBytes, changes.bytes, took, max(n.electionTimeout()/2, 2*time.Duration(n.pace.quorum.delay.Load())))
 			n.lastWriteBytes.Store(min(changes.bytes, stepBytes))
 		}
 		n.storedCommit.Store(max(n.StoredCommit(), n.lastState.GetCommit()))

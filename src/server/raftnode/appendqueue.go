@@ -14,7 +14,7 @@ import (
 const entryOverheadBytes = 128
 
 // A sync covers one step of the queue, so that a slow disk shows its progress. A step adapts to what the disk stores in half an election
-// timeout.
+// timeout, or in twice the time of a commit if all disks are slow.
 const minStepBytes, maxStepBytes = 256 << 10, 64 << 20
 
 // appendWork is either the contents of MsgStorageAppends, or a job that needs exclusive access to the WAL, such as recording a

@@ -231,6 +231,9 @@ func (n *Node) Stop() {
 	n.done.Wait()
 }
 
+// Stopped is closed when Stop begins.
+func (n *Node) Stopped() <-chan struct{} { return n.stop }
+
 // Leader returns the ID of the known leader, or 0 if there is none. Like Term and Commit, it may be slightly stale.
 func (n *Node) Leader() uint64 { return n.leader.Load() }
 

@@ -11,29 +11,27 @@ How far the writer may run ahead of the disk
 
 A flush waits for the raft log, so whatever the disk lacks is in the table. One rule bounds it: while a flush runs, the writer may add
 
-	a quarter of a period's work × 2^(elapsed / period)
+	first × 2^(elapsed / period)
 
-A period is a second, or what that flush takes at the measured rate if that is longer. So the writer gets at most half of what a flush
-stores, and a disk that makes progress owes about a second of its work. A larger backlog halves with each flush. The allowance grows
-continuously, so a small change never waits long. Only a flush that does not end lets it reach StallBytes.
+first is half of what the disk stores in a second, and the period is a second. So flushes grow until one takes that long, and a disk that
+makes progress owes about a second of its work. For a larger flush, first is a quarter of its size and the period is its expected time, so
+a backlog halves with each. The allowance grows continuously. Only a flush that does not end lets it reach StallBytes.
 */
 
 const (
 	// minAllowanceBytes is the allowance at the beginning of a flush, whatever the rate.
 	minAllowanceBytes = 256 << 10
-	// slowBytesPerSecond is the lowest rate that counts as progress. A quick flush may just have been small, and so proves no rate below
-	// quickBytesPerSecond.
-	slowBytesPerSecond, quickBytesPerSecond = 128 << 10, 512 << 10
+	// A flush is expected to reach busyBytesPerSecond, or slowBytesPerSecond if the last one was slow.
+	slowBytesPerSecond, busyBytesPerSecond = 128 << 10, 4 << 20
 	// pollInterval is how soon a waiter notices a failure or Close.
 	pollInterval = 100 * time.Millisecond
-	// busyBytesPerSecond is the rate below which a flush is overdue.
-	busyBytesPerSecond = 4 << 20
 )
 
 // debt is what the writer has added and the file lacks. A batch counts with its rows or its log entries, whichever is larger.
 // Backend.mu guards it.
 type debt struct {
 	logBytes       int64         // since the last flush began
+	largestBytes   int64         // of one of those entries
 	sealedBytes    int64         // of the flush in progress
 	bytesPerSecond float64       // of the last flush
 	slow           bool          // it took a second
@@ -41,16 +39,17 @@ type debt struct {
 	turn           chan struct{} // closed when a flush begins or ends; nil while nobody waits
 }
 
-// Charge adds the size of its raft entries to the open batch. It belongs to the writer.
-func (b *Backend) Charge(logBytes int64) {
+// Charge adds the size of its raft entries to the open batch, given that of the largest. It belongs to the writer.
+func (b *Backend) Charge(logBytes, largestBytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.logBytes += logBytes
+	b.logBytes, b.largestBytes = b.logBytes+logBytes, max(b.largestBytes, largestBytes)
 }
 
 // beginFlush moves the committed batches to the flush. The caller holds mu.
 func (b *Backend) beginFlush() {
-	b.sealedBytes, b.logBytes, b.since = max(b.logBytes, b.flushingBytes), 0, b.flushBegan
+	b.sealedBytes, b.since = max(b.logBytes, b.flushingBytes), b.flushBegan
+	b.logBytes, b.largestBytes = 0, 0
 	b.nextTurn()
 }
 
@@ -70,21 +69,20 @@ func (b *Backend) nextTurn() {
 	}
 }
 
-// room returns how much the writer may add now. If that is less than wantBytes, wait is the time until the current flush allows them, or
-// never. The caller holds mu.
-func (b *Backend) room(wantBytes int64) (bytes int64, wait time.Duration) {
-	rate := max(b.bytesPerSecond, quickBytesPerSecond)
-	if b.slow {
-		rate = max(b.bytesPerSecond, slowBytesPerSecond)
-	}
-	work := max(rate, float64(b.sealedBytes))
-	first := min(max(work/4, minAllowanceBytes), float64(b.o.PendingBytes/2))
-	limit := min(max(b.o.StallBytes, b.o.PendingBytes), b.o.PendingBytes+b.o.StallBytes-b.sealedBytes)
-	used := max(b.logBytes, b.committed.bytes)
+// room returns how much the writer may add now, not counting spareBytes of what it has added. If that is less than wantBytes, wait is the
+// time until the current flush allows them, or never. The caller holds mu.
+func (b *Backend) room(wantBytes, spareBytes int64) (bytes int64, wait time.Duration) {
+	first := min(max(b.bytesPerSecond/2, float64(b.sealedBytes)/4, minAllowanceBytes), float64(b.o.PendingBytes/2))
+	limit := min(max(b.o.StallBytes, b.o.PendingBytes), b.o.PendingBytes+b.o.StallBytes-b.sealedBytes) - spareBytes
+	used := max(b.logBytes, b.committed.bytes) - spareBytes
 	if bytes = min(int64(first), limit) - used; bytes >= wantBytes || b.since.IsZero() {
 		return bytes, never
 	}
-	period, elapsed := work/rate, time.Since(b.since).Seconds()
+	rate := max(b.bytesPerSecond, busyBytesPerSecond)
+	if b.slow {
+		rate = max(b.bytesPerSecond, slowBytesPerSecond)
+	}
+	period, elapsed := max(1, float64(b.sealedBytes)/rate), time.Since(b.since).Seconds()
 	if bytes = int64(min(first*math.Exp2(elapsed/period), float64(limit))) - used; used+wantBytes > limit {
 		return bytes, never
 	}
@@ -92,11 +90,11 @@ func (b *Backend) room(wantBytes int64) (bytes int64, wait time.Duration) {
 	return bytes, time.Duration((due-elapsed)*float64(time.Second)) + time.Millisecond
 }
 
-// AwaitRoom waits until the writer may add to the table, and returns how many bytes. The writer calls it before a batch, which may exceed
-// that by an entry. It also returns once the backend has failed or is closed. Error: that of ctx.
+// AwaitRoom waits until the writer may add to the table, and returns a size that fits. The writer calls it before a batch, which may exceed
+// that by an entry. One large entry does not delay the next. It also returns once the backend has failed or is closed. Error: that of ctx.
 func (b *Backend) AwaitRoom(ctx context.Context) (bytes int64, err error) {
 	err = b.awaitTurns(ctx, func() (done bool, wait time.Duration) {
-		bytes, wait = b.room(1)
+		bytes, wait = b.room(1, b.largestBytes)
 		return bytes > 0, wait
 	})
 	return bytes, err
@@ -106,7 +104,7 @@ func (b *Backend) AwaitRoom(ctx context.Context) (bytes int64, err error) {
 // two flushes, or once the file has all earlier changes. Any goroutine may call Admit. Errors: that of ctx, and context.DeadlineExceeded after timeout.
 func (b *Backend) Admit(ctx context.Context, bytes int64, timeout time.Duration) error {
 	b.mu.RLock()
-	room, _ := b.room(2 * bytes)
+	room, _ := b.room(2*bytes, 0)
 	owed := b.commits
 	b.mu.RUnlock()
 	if room >= 2*bytes {
@@ -115,7 +113,7 @@ func (b *Backend) Admit(ctx context.Context, bytes int64, timeout time.Duration)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return b.awaitTurns(ctx, func() (done bool, wait time.Duration) {
-		room, wait := b.room(2 * bytes)
+		room, wait := b.room(2*bytes, 0)
 		between := b.flushing == nil && room > 0 || b.flushedCommits >= owed
 		return room >= 2*bytes || between, wait
 	})

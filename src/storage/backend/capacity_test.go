@@ -45,6 +45,7 @@ type device struct {
 	t              *testing.T
 	loop           chan struct{} // held while an entry is applied
 	bytesPerSecond atomic.Int64  // 0 freezes it
+	latency        time.Duration // of each flush
 	mostBytes      int64         // that were pending
 }
 
@@ -58,6 +59,7 @@ func newDevice(t *testing.T, bytesPerSecond int64) *device {
 	d.Backend = open(t, Options{NoSync: true, PendingBytes: devicePendingBytes, StallBytes: deviceStallBytes})
 	d.bytesPerSecond.Store(bytesPerSecond)
 	d.beforeWrite = func() {
+		time.Sleep(d.latency)
 		for left := d.flushingBytes; left > 0; left -= d.bytesPerSecond.Load() / 100 {
 			time.Sleep(10 * time.Millisecond)
 		}
@@ -109,7 +111,7 @@ func TestSlowDiskOwesAboutASecond(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			d := newDevice(t, rate)
 			large, small := d.load(15 * time.Second)
-			if d.mostBytes > 2*rate || d.Size() < 12*rate || large > time.Second || small > 5*time.Millisecond {
+			if d.mostBytes > 5*rate/2 || d.Size() < 12*rate || large > time.Second || small > 5*time.Millisecond {
 				t.Errorf("at %d B/s, it has owed %d bytes and stored %d; writes have waited %v and %v", rate, d.mostBytes, d.Size(), large, small)
 			}
 		})
@@ -122,7 +124,7 @@ func TestEntriesWithoutRowsCount(t *testing.T) {
 		d := newDevice(t, 0)
 		begun := time.Now()
 		for range 40 {
-			d.Charge(largeBytes)
+			d.Charge(largeBytes, largeBytes)
 			d.apply(1)
 		}
 		if took := time.Since(begun); took < 3*time.Second || took > 5*time.Second {
@@ -209,6 +211,37 @@ func TestViewsAvoidTheMapOfAStalledDisk(t *testing.T) {
 			}
 			v.Close()
 			time.Sleep(2 * time.Second)
+		}
+	})
+}
+
+func TestSlowSyncsDoNotLimitTheRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDevice(t, 1_000_000_000)
+		d.latency = 400 * time.Millisecond
+		d.load(6 * time.Second)
+		before := d.Size()
+		if d.load(2 * time.Second); d.Size()-before < 12_000_000 {
+			t.Errorf("it has stored %d bytes in 2 s", d.Size()-before)
+		}
+	})
+}
+
+func TestFreezeInALargeFlushAfterALargeEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDevice(t, 0)
+		d.apply(4 << 20)
+		time.Sleep(time.Second)
+		d.Charge(3<<20, 3<<20)
+		d.apply(3 << 20)
+		if took := d.apply(smallBytes); took > 0 {
+			t.Errorf("the entry after a large one has waited %v", took)
+		}
+		time.Sleep(5 * time.Second)
+		for i := range 24 {
+			if took := d.apply(1 << 20); took > 0 {
+				t.Fatalf("after 6 s and %d MiB, an entry has waited %v", i, took)
+			}
 		}
 	})
 }

@@ -36,6 +36,9 @@ import (
 // commitEvery bounds the entries of one batch. Requests are completed when their batch is committed.
 const commitEvery = 256
 
+// entryOverheadBytes is the memory of an entry in addition to its data.
+const entryOverheadBytes = 128
+
 // Proposer is the part of proposal.Proposer that an Applier uses.
 type Proposer interface {
 	Take(id uint64) *proposal.Waiter
@@ -66,6 +69,7 @@ type Deps struct {
 	Stopper *stopper.Stopper
 	Node    interface {
 		Synced() uint64
+		Stopped() <-chan struct{}
 		ApplyConfChange(raftpb.ConfChangeI) *raftpb.ConfState
 	}
 	Store     *store.Store
@@ -98,6 +102,7 @@ type Applier struct {
 	backend *backend.Backend
 	// consistent is the consistent index of the database when it was opened. Entries up to it only rebuild raft's configuration.
 	consistent  uint64
+	synced      uint64                 // see nextBatch
 	history     *membership.Cluster    // the membership at the entry being replayed; nil if unknown
 	request     pb.InternalRaftRequest // reused for each entry
 	completions []completion           // of the open batch
@@ -141,24 +146,31 @@ func (a *Applier) Apply(entries []*raftpb.Entry) {
 	}
 }
 
-// nextBatch waits until the disk has room, and returns how many entries to apply: those that begin within it, or that the WAL has synced.
+// nextBatch waits until the disk has room, and returns how many entries to apply: those that begin within it. All that the WAL has synced by
+// then follow without another wait, while the write buffer lasts. So a disk with slow syncs batches as much as with etcd.
 func (a *Applier) nextBatch(entries []*raftpb.Entry) (count int) {
-	a.Committing.Begin()
-	room, err := a.backend.AwaitRoom(a.Stopper.Context())
-	a.Committing.End()
-	if a.halted = err != nil; a.halted {
-		return 0
+	var room, bytes, largest int64
+	if entries[0].GetIndex() > a.synced || a.backend.Pending().Bytes >= a.Store.PendingBytes {
+		var err error
+		a.Committing.Begin()
+		room, err = a.backend.AwaitRoom(a.Stopper.Context())
+		a.Committing.End()
+		if a.halted = err != nil; a.halted {
+			<-a.Node.Stopped() // raft must not learn that these entries are applied
+			return 0
+		}
+		a.synced = a.Node.Synced()
 	}
-	var bytes int64
 	for _, e := range entries {
-		if count > 0 && bytes >= room && e.GetIndex() > a.Node.Synced() {
+		if count > 0 && bytes >= room && e.GetIndex() > a.synced {
 			break
 		}
 		if count++; e.GetIndex() > a.consistent {
-			bytes += int64(len(e.GetData()))
+			size := int64(len(e.GetData())) + entryOverheadBytes
+			bytes, largest = bytes+size, max(largest, size)
 		}
 	}
-	a.backend.Charge(bytes)
+	a.backend.Charge(bytes, largest)
 	return count
 }
 

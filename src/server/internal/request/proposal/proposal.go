@@ -112,13 +112,15 @@ func DeferReads(ctx context.Context) context.Context {
 // ProposeIn is like Propose, on behalf of a user. Unless term is AnyTerm, the request is appended only while this member leads in
 // that term, and ctx must end with the term.
 func (p *Proposer) ProposeIn(ctx context.Context, term uint64, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
-	if bytes := r.Put.SizeVT() + r.Txn.SizeVT(); bytes >= pacedBytes && bytes <= int(p.Config.Limits.MaxRequestBytes) {
-		if p.AwaitDisk(ctx, int64(bytes)) != nil {
-			return apply.Result{}, cmp.Or(ctx.Err(), errs.ErrTimeout)
-		}
-		defer p.Node.AwaitPace(ctx) // the WAL shows a sudden slowness long before a flush does
+	bytes := r.Put.SizeVT() + r.Txn.SizeVT()
+	paced := bytes >= pacedBytes && bytes <= int(p.Config.Limits.MaxRequestBytes)
+	if paced && p.AwaitDisk(ctx, int64(bytes)) != nil {
+		return apply.Result{}, cmp.Or(ctx.Err(), errs.ErrTimeout)
 	}
 	result, err := p.attempt(ctx, term, who, r, nil)
+	if paced && err == nil {
+		p.Node.AwaitPace(ctx) // the WAL shows a sudden slowness long before a flush does
+	}
 	if err == nil || !lacksSpace(r, err) {
 		return result, err
 	}
