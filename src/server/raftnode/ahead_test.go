@@ -229,3 +229,20 @@ func TestAwaitPace(t *testing.T) {
 		w.Expect(writeAndWait(minStepBytes)).To(BeZero(), "a stalled disk")
 	})
 }
+
+func TestSlowDiskIsOutpacedLaterThanOneThatStalls(t *testing.T) {
+	for before, want := range map[time.Duration]time.Duration{0: 100 * time.Millisecond, 30 * time.Millisecond: 300 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			g, leader, slow, _ := newAheadGroup(t, nil)
+			g.disks[slow].delay.Store(int64(before))
+			proposeEach(t, g.nodes[leader], 200)
+			time.Sleep(100 * time.Millisecond)
+			g.disks[slow].delay.Store(stuck)
+			begun := time.Now()
+			for !g.nodes[slow].Outpaced(time.Now()) && time.Since(begun) < time.Second {
+				proposeEach(t, g.nodes[leader], 1)
+			}
+			NewWithT(t).Expect(time.Since(begun)).To(Equal(want))
+		})
+	}
+}

@@ -89,10 +89,14 @@ func (n *Node) SlowWrite(now time.Time) time.Duration {
 	return 0
 }
 
-// Outpaced reports whether the current WAL write has taken an election timeout, or an entry has waited for several, while a quorum without
-// this member stores entries several times faster.
+// Outpaced reports whether an entry has waited several election timeouts for the WAL, while a quorum without this member stores entries
+// several times faster. One write of an election timeout suffices, unless the disk is known to be slow and to make progress.
 func (n *Node) Outpaced(now time.Time) bool {
-	return n.outpaces(max(n.StalledFor(now), n.DiskLag(now).Age/outpacedFactor), n.electionTimeout())
+	waited := n.DiskLag(now).Age / outpacedFactor
+	if n.SlowWrite(now) == 0 {
+		waited = max(waited, n.StalledFor(now))
+	}
+	return n.outpaces(waited, n.electionTimeout())
 }
 
 // holdsBack reports whether a leader's disk is so far behind a quorum's that its apply loop slows the writers of all members.
