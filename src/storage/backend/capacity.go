@@ -72,7 +72,7 @@ func (b *Backend) nextTurn() {
 // room returns how much the writer may add now, not counting spareBytes of what it has added. If that is less than wantBytes, wait is the
 // time until the current flush allows them, or never. The caller holds mu.
 func (b *Backend) room(wantBytes, spareBytes int64) (bytes int64, wait time.Duration) {
-	first := min(max(b.bytesPerSecond/2, float64(b.sealedBytes)/4, minAllowanceBytes), float64(b.o.PendingBytes/2))
+	first := max(min(max(b.bytesPerSecond/2, float64(b.sealedBytes)/4), float64(b.o.PendingBytes/2)), minAllowanceBytes)
 	limit := min(max(b.o.StallBytes, b.o.PendingBytes), b.o.PendingBytes+b.o.StallBytes-b.sealedBytes) - spareBytes
 	used := max(b.logBytes, b.committed.bytes) - spareBytes
 	if bytes = min(int64(first), limit) - used; bytes >= wantBytes || b.since.IsZero() {
