@@ -100,8 +100,9 @@ func (b *Backend) AwaitRoom(ctx context.Context) (bytes int64, err error) {
 	return bytes, err
 }
 
-// Admit delays a write until it leaves as much room as it takes, so that smaller ones do not wait behind it. One that does not fit passes between
-// two flushes, or once the file has all earlier changes. Any goroutine may call Admit. Errors: that of ctx, and context.DeadlineExceeded after timeout.
+// Admit delays a write until it leaves as much room as it takes, so that smaller ones do not wait behind it. One that does not fit passes
+// between two flushes, or once the file has all earlier changes. Any goroutine may call Admit. Errors: that of ctx, and
+// context.DeadlineExceeded after timeout.
 func (b *Backend) Admit(ctx context.Context, bytes int64, timeout time.Duration) error {
 	b.mu.RLock()
 	room, _ := b.room(2*bytes, 0)
