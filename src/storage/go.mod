@@ -9,8 +9,8 @@ require (
 	go.uber.org/zap v1.28.0
 	golang.org/x/sys v0.51.0
 	google.golang.org/protobuf v1.36.12
-	quoin.dev/api v0.5.0
-	quoin.dev/pkg v0.5.0
+	quoin.dev/api v0.6.0
+	quoin.dev/pkg v0.6.0
 )
 
 require (
