@@ -68,6 +68,8 @@ func TestPatroniKeepsItsLeader(t *testing.T) {
 		return ""
 	}
 	want := leadership()
+	// While etcd 3.4 stops, it fails renewals with an error that demotes the primary. So each stop directly follows a renewal.
+	primary.awaitLog(t, "the leader with the lock")
 	for _, kind := range []lab.Kind{lab.Quoin, lab.Etcd34} {
 		for _, m := range c.Members {
 			m.Stop(t)
