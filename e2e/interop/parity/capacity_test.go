@@ -115,9 +115,12 @@ func (m *limited) fill(r resource, step, most int) (served int) {
 			}
 		}
 	}
-	if r.sockets && err != nil && served > 0 && m.Kind == lab.Quoin { // the last step may have ended in the spare places
-		served -= step
+	if r.sockets && err != nil && served > 0 && m.Kind == lab.Quoin {
 		m.checks = m.checks[:served/step]
+		if m.check(m.kv) != nil { // the last step ended in the spare places, from which the refused one has pushed it out
+			served -= step
+			m.checks = m.checks[:served/step]
+		}
 	}
 	m.t.Logf("served %d in %d MiB; killed: %v; error: %v", served, bytes>>20, m.killed(), err)
 	return served
