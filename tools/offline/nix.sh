@@ -130,11 +130,14 @@ toolchain_zip() {
 		fail "$module: $(sed -n 's/^[[:space:]]*"Error": "\(.*\)".*/\1/p' <<<"$json")"
 	sed -n 's/^[[:space:]]*"Zip": "\(.*\)",/\1/p' <<<"$json"
 }
-# go_modules makes the directory of modules.
+# go_modules makes the directory of modules with the flake's toolchain. Build constraints make imports depend on the release of Go,
+# so this machine's own may select other modules.
 go_modules() {
+	local root
+	root=$(cd / && proxied env GOTOOLCHAIN="go$version" go env GOROOT) || fail "cannot download Go $version: see above"
 	rm -rf "$dir/modules"
-	proxied bash release/nix/go-modules.sh "$dir/modules" "${platforms[@]}" 2>&1 | sed '/^go: downloading /d' >&2 ||
-		fail "the modules of go.work can not be had: see above"
+	proxied env GOROOT="$root" GOTOOLCHAIN=local PATH="$root/bin:$PATH" bash release/nix/go-modules.sh "$dir/modules" "${platforms[@]}" 2>&1 |
+		sed '/^go: downloading /d' >&2 || fail "the modules of go.work can not be had: see above"
 }
 seeds=$("$nix" eval "${on[@]}" --raw ".#legacyPackages.$system.seeds" 2>"$dir/errors") || { cat "$dir/errors" >&2; exit 1; }
 {

@@ -35,7 +35,7 @@ func updateVersionsCommand() *cobra.Command {
 		Short: "Set the version of all modules",
 		Long: `Sets the version that the modules require of each other in every go.mod, in go.work, and as the version of the product
 and of the Helm chart, and in the file and image names of the manual. It regenerates the Kubernetes manifests, which builds
-Helm on first use. Then run fix --nix, commit the result, and run push-tags.`,
+Helm on first use. Commit the result, then run push-tags.`,
 		Example: "  go run ./tools/release modules update-versions --version 0.2.0",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
