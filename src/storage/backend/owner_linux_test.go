@@ -32,7 +32,11 @@ func TestOrdinaryUserInheritsAccessWithoutLockingOutTheOwner(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
 			t.Chdir(t.TempDir()) // the user may not enter its parents
-			check(t, os.Chmod(".", 0o755|c.dirMode))
+			err := os.Chmod(".", 0o755|c.dirMode)
+			if c.dirMode != 0 && errors.Is(err, os.ErrPermission) {
+				t.Skip("needs the setgid bit, which Nix forbids in a build:", err)
+			}
+			check(t, err)
 			create := func(name string, a access) *os.File {
 				f, err := os.Create(name)
 				check(t, err)
