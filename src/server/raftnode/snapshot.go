@@ -6,8 +6,9 @@ import "go.etcd.io/raft/v3/raftpb"
 // then reach raft on top of a configuration that already includes it and later ones (etcd#11510). So a snapshot waits for such changes,
 // which to raft is a slow network. Only the core uses this file.
 
-// holdSnapshot reports whether m must not be stepped now. It keeps the latest such snapshot. It drops the appends that continue it,
-// because their rejection would make the leader send another one.
+// holdSnapshot reports whether m must not be stepped now. It keeps the latest such snapshot. It drops the appends of its leader,
+// because a rejection would make that send another one. Their index tells nothing: the leader probes at the snapshot that raft has asked
+// for, but sends a later database.
 func (n *Node) holdSnapshot(m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgSnap:
@@ -18,7 +19,7 @@ func (n *Node) holdSnapshot(m *raftpb.Message) bool {
 		return true
 	case raftpb.MsgApp:
 		held := n.heldSnapshot
-		return held != nil && m.GetTerm() == held.GetTerm() && m.GetIndex() >= held.GetSnapshot().GetMetadata().GetIndex()
+		return held != nil && m.GetTerm() == held.GetTerm()
 	}
 	return false
 }

@@ -35,8 +35,12 @@ func TestSnapshotDoesNotOvertakeAChange(t *testing.T) {
 			Index: &index, Term: &term, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3, 4}},
 		}}
 		probe.Index, probe.LogTerm = &index, &term
+		// A leader probes at the index of raft's snapshot, which is often older than the database that it has sent.
+		olderProbe := from(raftpb.MsgApp)
+		olderProbe.Index, olderProbe.LogTerm = new(index-5), &term
 		g.nodes[stalled].Step(snapshot)
 		g.nodes[stalled].Step(probe)
+		g.nodes[stalled].Step(olderProbe)
 		g.disks[stalled].delay.Store(0)
 
 		time.Sleep(3 * time.Second)
